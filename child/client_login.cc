@@ -25,6 +25,8 @@
 namespace weir::child {
 namespace {
 
+constexpr Milliseconds kSoon{1};
+constexpr Milliseconds kDefaultsWithin{500};
 constexpr Milliseconds kRetryDelay{200};
 
 // Parameters that SET cannot change (PGC_BACKEND, PGC_SU_BACKEND) and the two preload lists: part of a backend's key.
@@ -249,6 +251,9 @@ void ClientLogin::proceed() {
   if (verify_on_server_) return open_backend(true);
   if ((!info_->ready() || !identity_.key.fixed.empty()) && backend_ == nullptr) return open_backend(false);
   if (!info_->defaults_known && !asked_defaults_ && backend_ != nullptr && identity_.key.fixed.empty() && !identity_.is_replication()) return ask_defaults();
+  // Whoever has logged in first is being told them: without a path all names would be doubtful to this session.
+  const bool being_asked = info_->defaults_asked_at != Monotonic{} && worker_.loop().now() - info_->defaults_asked_at < kDefaultsWithin;
+  if (!info_->defaults_known && being_asked && !asked_defaults_ && identity_.key.fixed.empty() && !identity_.is_replication()) return retry_.arm(kSoon);
   if (!defaults_checked_ && !identity_.is_replication() && worker_.is_stale(*info_)) return check_defaults();
   if (!startup_checked_ && !identity_.is_replication()) return check_startup_set();
   welcome();
@@ -400,6 +405,7 @@ void ClientLogin::authenticated() {
 
 // What names mean for this user in this database, and which kind of transaction it gets by default.
 void ClientLogin::ask_defaults() {
+  info_->defaults_asked_at = worker_.loop().now();
   std::string query;
   wire::encode_query(query,
                      "SELECT pg_catalog.current_setting('search_path'), "

@@ -246,11 +246,20 @@ void ClientSession::on_drained() {
 
 // Only the owner of a backend opens the cancel connection, and keeps the backend until the server has taken the request. One
 // that had come long before the client asked for what is under way is too late for what it meant.
-void ClientSession::cancel(std::int64_t received_ms) {
+void ClientSession::cancel(std::int64_t received_ms, bool has_read) {
   if (state_ == ClientState::Closing) return;
+  if (!has_read && tracker_.idle() && in_.empty() && stream_.reading()) {
+    // The client has asked before it took that back, but of two sockets either may be read first.
+    worker_.loop().defer([this, received_ms, alive = std::weak_ptr<char>(alive_)] {
+      if (alive.expired() || state_ == ClientState::Closing) return;
+      if (stream_.reading()) read_client();
+      if (!alive.expired()) cancel(received_ms, true);
+    });
+    return;
+  }
   if (read_scheduled_ || pump_scheduled_) {  // what it means may have come, and is about to be looked at
     worker_.loop().defer([this, received_ms, alive = std::weak_ptr<char>(alive_)] {
-      if (!alive.expired()) cancel(received_ms);
+      if (!alive.expired()) cancel(received_ms, true);
     });
     return;
   }
@@ -269,11 +278,21 @@ void ClientSession::cancel(std::int64_t received_ms) {
   if (tracker_.idle()) cancel_next_ = about_to_ask && !in_.empty();
 }
 
-void ClientSession::ask_to_cancel() {
-  cancel_ = CancelRequest::start(worker_, active_->node(), active_->pid, active_->cancel_key, [this, meant = active_](bool told) {
+void ClientSession::ask_to_cancel(int tries) {
+  constexpr int kMostTries = 5;
+  static constexpr Milliseconds kAgain{20};
+  cancel_ = CancelRequest::start(worker_, active_->node(), active_->pid, active_->cancel_key, [this, meant = active_, ends = exchanges_ended_, tries](bool told) {
     worker_.loop().destroy_later(std::move(cancel_));
     // Whoever had the connection next could be the one who is cancelled.
     if (!told && active_ == meant) active_->tainted = true;
+    const auto still = [this, meant, ends] { return state_ != ClientState::Closing && active_ == meant && exchanges_ended_ == ends && !tracker_.idle(); };
+    if (told && tries < kMostTries && still()) {
+      // A server process that has not read the statement yet has nothing to cancel, and forgets the request.
+      cancel_again_.set(worker_.loop(), [this, still, tries] {
+        if (cancel_ == nullptr && still()) ask_to_cancel(tries + 1);
+      });
+      cancel_again_.arm(kAgain * (1 << tries));
+    }
     give_back();
     if (!in_.empty()) schedule_pump();
   });

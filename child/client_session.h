@@ -158,7 +158,7 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
 
   // --- used by the worker
   // A cancel request for this client has come (rule 24) at RECEIVED_MS of the monotonic clock.
-  void cancel(std::int64_t received_ms);
+  void cancel(std::int64_t received_ms, bool has_read = false);
   // The nodes have changed or time has passed: try again.
   void resume_parked();
   // GROWN: a node can be used that could not.
@@ -226,7 +226,7 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   };
 
   void set_state(ClientState state);
-  void ask_to_cancel();
+  void ask_to_cancel(int tries = 0);
   std::string held_for() const;
   admin::Pin pin() const;
 
@@ -719,6 +719,8 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   std::uint64_t drawn_at_start_ = 0;  // who had when the exchange under way began
   bool drew_in_doubt_ = false;
   std::unique_ptr<CancelRequest> cancel_;
+  Timer cancel_again_;
+  std::uint64_t exchanges_ended_ = 0;  // since the session began
   std::unique_ptr<SharedListening> listening_;  // null: it has no channel of the shared connection
   bool cancel_next_ = false;     // what waits at the start of the input is to be cancelled once it is sent
 };

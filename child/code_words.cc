@@ -45,7 +45,9 @@ void add_code_words(const parser::Statement& statement, std::set<std::string>& o
   add_names(statement.relations, out);
   add_names(statement.written_relations, out);
   add_names(statement.types, out);
-  if (!statement.operators.empty()) out.insert("pg_operator");
+  add_names(statement.operators, out);
+  const bool between = std::any_of(statement.operators.begin(), statement.operators.end(), [](const Name& name) { return name.name.find("BETWEEN") != std::string::npos; });
+  if (between) out.insert("\"<= >= < >\"");  // it stands for these
 }
 
 }  // namespace weir::child

@@ -30,6 +30,7 @@ struct LoginInfo {
 
   // Asked once, after the first login.
   bool defaults_known = false;
+  Monotonic defaults_asked_at{};  // when a login has begun to ask for them
   std::vector<std::string> search_path;  // "$user" replaced
   bool serializable_default = true;      // default_transaction_isolation is SERIALIZABLE
   bool unusual_isolation = true;         // default_transaction_* are not READ COMMITTED, READ WRITE

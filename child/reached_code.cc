@@ -79,7 +79,6 @@ constexpr std::string_view kReached = R"(WITH RECURSIVE code (language, text) AS
       WHERE lower(u.word) IN ('pg_event_trigger', 'create', 'alter', 'drop', 'comment', 'grant', 'revoke', 'refresh', 'import', 'security')
         OR (lower(u.word) = 'into' AND (c.text ~* E'\\mexecute\\M' OR c.text !~* E'\\mbegin\\M'))
     UNION ALL SELECT '', p.proname FROM pg_cast k JOIN pg_proc p ON p.oid = k.castfunc WHERE u.word = 'pg_cast' AND k.oid >= 16384
-    UNION ALL SELECT '', p.proname FROM pg_operator o JOIN pg_proc p ON p.oid = o.oprcode WHERE u.word = 'pg_operator' AND o.oid >= 16384
   ) s (language, text)
 )
 SELECT language, text FROM code WHERE text <> $1 UNION ALL SELECT 'end', '')";

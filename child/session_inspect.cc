@@ -158,7 +158,9 @@ void ClientSession::forget_doubt() {
   if (doubt_ != nullptr && feared) {
     const std::string words = joined(doubt_->words);
     const CodeTraces* reached = doubt_->reached ? &*doubt_->reached : worker_.reached_code().find(identity_.key.database, words, worker_.resolver().catalog().epoch());
-    const bool behind = !words.empty() && (reached == nullptr || reached->unseen || (reached->runs_texts && doubt_->given.unseen));
+    // Who had the connection to himself is asked nothing at the end, and most code leaves nothing: DISCARD ALL has to do.
+    const bool unknown = reached == nullptr && pool_mode_ != PoolMode::Session;
+    const bool behind = !words.empty() && (unknown || (reached != nullptr && (reached->unseen || (reached->runs_texts && doubt_->given.unseen))));
     const bool unseen = behind || doubt_->traces.unseen || (doubt_->traces.runs_texts && doubt_->given.unseen);
     for (const auto& backend : set_) backend->tainted = backend->tainted || (unseen && primary_backend(*backend));
   }
@@ -232,7 +234,8 @@ void ClientSession::settle_quiet_code() {
   if (primary == set_.end() || !(*primary)->alive() || (*primary)->status != 'I' || is_abandoned(**primary)) return;
   const std::optional<CodeTraces> traces = traces_in_doubt(**primary);
   if (!traces) return;
-  if (!traces->quiet || traces->unseen || traces->unclear_names) {
+  const bool hides = routing_.may_have_temp && !routing_.temp_names_known;  // a text that nobody could look at
+  if (!traces->quiet || traces->unseen || traces->unclear_names || hides) {
     endless_ = admin::Pin::Code;
     return;
   }

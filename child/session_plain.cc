@@ -174,6 +174,7 @@ bool ClientSession::take_plain_answer(Backend& backend, Bytes bytes) {
   stream_.write(bytes);
   traffic_.count(shmem::Traffic::Sent, bytes.size());
   if (!names_.nothing_pending()) names_.unnamed_succeeded(backend);
+  ++exchanges_ended_;
   tracker_.clear();
   running_.clear();
   running_head_ = 0;

@@ -273,6 +273,7 @@ bool ClientSession::on_reply(Backend& backend, char tag, Bytes message) {
       }
       ready_status_ = *status;
       ready_seen_ = true;
+      ++exchanges_ended_;
       // Before the client hears of it: what it does next, wherever, is to see it.
       if (*status == 'I') publish_login_change();
       if (*status == 'I' && std::exchange(catalog_changed_, false)) worker_.resolver().catalog_changed();

@@ -477,5 +477,44 @@ TEST_F(DegradedTest, a_promoted_standby_becomes_the_primary) {
       "1");
 }
 
+// Catalogue facts come from a standby where there is no primary, and a block that cannot go on there is refused like any other statement.
+TEST_F(DegradedTest, reads_need_no_primary) {
+  for (const char* mode : {"'session'", "'transaction'"}) {
+    Settings settings = kQuick;
+    settings.insert({{"auto_promote", "off"}, {"pool_mode", mode}});
+    Pgweir weir(cluster_, settings);
+    Connection client(weir.conninfo());
+    expect_soon("reads on a standby", [&] { return weir.node_of(client, kRead) > 0; });
+    client.must("BEGIN");
+    client.must(kRead);
+    cluster_.stop(0);
+    expect_soon("it is known", [&] { return down(weir, 0); });
+    const Answer write = client.exec("INSERT INTO written(v) VALUES ('nowhere')");
+    EXPECT_EQ(write.sqlstate, "57P03") << write.text();
+    EXPECT_EQ(client.exec(kRead).sqlstate, "25P02");
+    client.must("ROLLBACK");
+    EXPECT_EQ(client.value(kRead), "row 1");
+    Pgweir late(cluster_, settings);
+    Connection another(late.conninfo());
+    expect_soon("who was started without a primary reads too", [&] { return another.exec(kRead).value() == "row 1"; });
+    expect_soon("it says so", [&] { return late.logged("there is no primary"); });
+    cluster_.start(0);
+  }
+}
+
+// Code that has changed nothing of its session costs nobody a connection.
+TEST_F(DegradedTest, a_session_that_ran_harmless_code_outlives_its_connection) {
+  Pgweir weir(cluster_, kQuick);
+  Connection super(cluster_.conninfo(0, "postgres"));
+  for (const char* code : {"DO $$BEGIN INSERT INTO written(v) VALUES ('by code'); END$$", "DO $$BEGIN PERFORM count(*) FROM plain; END$$"}) {
+    Connection client(weir.conninfo());
+    client.must(code);
+    expect_soon("it reads on standbys again", [&] { return weir.node_of(client, kRead) > 0; });
+    super.must("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app' AND backend_type = 'client backend'");
+    expect_soon("its connection is gone", [&] { return super.value("SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND backend_type = 'client backend'") == "0"; });
+    client.must("INSERT INTO written(v) VALUES ('by code')");
+  }
+}
+
 } // namespace
 } // namespace weir::test

@@ -158,5 +158,28 @@ TEST_P(LastWordTest, while_startup_values_are_set_again) {
 
 INSTANTIATE_TEST_SUITE_P(modes, LastWordTest, testing::Values("session", "transaction"), [](const auto& mode) { return std::string(mode.param); });
 
+// Nothing is lost with it: the block is opened where its next statement goes. Drivers take a BEGIN that fails for no transaction, and their
+// client would never get out of a failed one.
+TEST(LastWordOfBegin, is_not_heard) {
+  const Cluster& cluster = Cluster::shared();
+  for (const char* mode : {"'session'", "'transaction'"}) {
+    Meddler primary(cluster.port(0));
+    const Pgweir weir(cluster, {{"pool_mode", mode}, {"backend_port0", std::to_string(primary.port())}, {"load_balance_mode", "off"}, {"query_wait_timeout", "60"}});
+    RawClient client(weir.port());
+    client.login();
+    client.ask(query(kInsert));
+    for (const char* begin : {"BEGIN", "BEGIN ISOLATION LEVEL REPEATABLE READ"}) {
+      primary.interrupt("BEGIN", 0, last_word());
+      client.send(query(begin));
+      expect_soon("it was sent", [&] { return primary.interrupted(); });
+      primary.hang_up();
+      EXPECT_EQ(outline(client.read_to_ready()), "C:BEGIN Z:T") << mode;
+      EXPECT_EQ(outline(client.ask(query("SHOW transaction_isolation"))), std::string("T D:") + (std::string(begin) == "BEGIN" ? "read committed" : "repeatable read") + " C:SHOW Z:T");
+      EXPECT_EQ(outline(client.ask(query("COMMIT"))), "C:COMMIT Z:I");
+    }
+    Connection(cluster.conninfo(0)).must("DELETE FROM written WHERE v = 'last word'");
+  }
+}
+
 } // namespace
 } // namespace weir::test

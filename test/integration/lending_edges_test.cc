@@ -2,7 +2,9 @@
 // outsiders found. One child, one connection to the primary, and BEGIN is the server's.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <thread>
+#include <vector>
 
 #include "test/support/pgweir.h"
 #include "test/support/raw_client.h"
@@ -208,6 +210,34 @@ TEST(MovedBlockTest, the_client_knows_the_settings_that_are_in_effect) {
     EXPECT_EQ(client.parameter("client_encoding"), "LATIN1") << mode;
     EXPECT_EQ(client.value("SHOW client_encoding"), "LATIN1");
   }
+}
+
+// Nobody waits in the place of a client that has gone, and what it has asked for is not done later.
+TEST_F(LendingEdgesTest, who_leaves_while_waiting_leaves_the_line) {
+  Pgweir weir(cluster_, {{"pool_mode", "'transaction'"}, {"num_init_children", "1"}, {"max_pool", "1"}, {"load_balance_mode", "off"}, {"query_wait_timeout", "60"}, {"admin_users", "'postgres'"}});
+  Connection owner(weir.conninfo());
+  owner.must("BEGIN");
+  owner.must("SELECT v FROM plain WHERE id = 1");
+  Connection console(weir.conninfo("postgres", "pgweir"));
+  const auto waiting = [&] {
+    const Answer pools = console.exec("SHOW POOLS");
+    const auto at = std::find(pools.columns.begin(), pools.columns.end(), "cl_waiting") - pools.columns.begin();
+    int sum = 0;
+    for (const Row& row : pools.rows) sum += std::stoi(row.at(static_cast<std::size_t>(at)).value_or("0"));
+    return sum;
+  };
+  {
+    std::vector<RawClient> clients;
+    for (int i = 0; i < 5; ++i) {
+      clients.emplace_back(weir.port());
+      clients.back().login();
+      clients.back().send(query("INSERT INTO written(v) VALUES ('a ghost')") + (i % 2 == 0 ? terminate() : ""));
+    }
+    expect_soon("they wait", [&] { return waiting() == 5; });
+  }
+  expect_soon("nobody waits", [&] { return waiting() == 0; });
+  owner.must("COMMIT");
+  EXPECT_EQ(owner.value("SELECT count(*) FROM written WHERE v = 'a ghost'"), "0");
 }
 
 }  // namespace

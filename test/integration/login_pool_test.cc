@@ -215,5 +215,16 @@ TEST_F(LoginPoolTest, a_used_connection_tells_of_startup_parameters) {
   EXPECT_EQ(before.value("SHOW work_mem"), "3MB");
 }
 
+// What only a login can set makes a connection of its own, which tells what others have not yet.
+TEST_F(LoginPoolTest, the_very_first_login_may_set_a_role) {
+  for (const char* mode : {"session", "transaction"}) {
+    const Pgweir weir(Cluster::shared(), with(mode));
+    Connection first(weir.conninfo("postgres") + " options='-c role=app'");
+    ASSERT_TRUE(first.ok()) << first.error();
+    EXPECT_EQ(first.value("SELECT current_user"), "app");
+    EXPECT_STREQ(PQparameterStatus(first.raw(), "client_encoding"), "UTF8");
+  }
+}
+
 } // namespace
 } // namespace weir::test

@@ -548,9 +548,12 @@ TEST_F(LongStatementTest, but_what_it_may_hide_does) {
   EXPECT_TRUE(stays_on_primary(kRead));
 }
 
-TEST_F(LongStatementTest, and_so_does_what_a_long_string_makes) {
+TEST_F(LongStatementTest, and_so_does_what_reads_what_a_long_string_makes) {
   client_.must("CREATE TEMP TABLE hidden (v text); INSERT INTO hidden VALUES ('" + std::string(100000, 'x') + "')");
-  EXPECT_TRUE(stays_on_primary(kRead));
+  for (int i = 0; i < 4; ++i) {
+    client_.must(kRead);  // may run anywhere
+    EXPECT_EQ(client_.value("SELECT length(v) FROM hidden"), "100000");
+  }
 }
 
 TEST(routing, load_balance_off) {

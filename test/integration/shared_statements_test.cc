@@ -106,11 +106,14 @@ TEST_F(StatementsTest, a_result_of_other_types_is_no_error) {
   EXPECT_EQ(shape(client.ask(run("s"))), "2 D C:SELECT 1 Z:I");
   ASSERT_EQ(outline(other.ask(parse("t", "SELECT * FROM changes_its_type") + sync())), "1 Z:I");
   other.ask(query("ALTER TABLE changes_its_type ADD y text DEFAULT 'new'"));
-  EXPECT_EQ(client.ask(run("s")).at(1).values().size(), 2U);
-  EXPECT_EQ(other.ask(run("t")).at(1).values().size(), 2U);
+  // Who does not ask for the new types would take the new rows for the old ones: the error is a driver's sign to prepare it anew.
+  EXPECT_EQ(outline(client.ask(run("s"))), "E:0A000 Z:I");
+  const auto described = [](const std::string& name) { return msg::bind("", name) + describe('P', "") + execute("") + sync(); };
+  EXPECT_EQ(client.ask(described("s")).at(2).values().size(), 2U);
+  EXPECT_EQ(other.ask(described("t")).at(2).values().size(), 2U);
   client.ask(query("ALTER TABLE changes_its_type ALTER x TYPE text"));
   EXPECT_EQ(outline(other.ask(describe('S', "t") + sync())), "t T Z:I");
-  EXPECT_EQ(value(client, run("s")), "1");
+  EXPECT_EQ(value(client, described("s")), "1");
   // In a transaction it is one.
   other.ask(query("ALTER TABLE changes_its_type DROP y"));
   client.ask(query("BEGIN"));
@@ -357,6 +360,30 @@ TEST_F(StatementsTest, a_new_name_keeps_a_connection_for_a_moment_only) {
     work = std::max(work, since(begun));
   }
   EXPECT_LT(best.count(), std::max<std::int64_t>(700, 7 * work.count())) << "a look-up that pauses takes 1 s and more";
+}
+
+// A failed block takes no Parse, and one in front of SET TRANSACTION would have taken its snapshot: what is prepared on this connection
+// stands behind what ends or begins the transaction.
+TEST_F(StatementsTest, are_prepared_behind_transaction_control) {
+  Pgweir weir(cluster_, settings({{"max_pool", "2"}}));
+  RawClient client = login(weir);
+  RawClient other = login(weir);
+  ASSERT_EQ(outline(client.ask(parse("mine", "SELECT v FROM plain WHERE id = 1") + sync())), "1 Z:I");
+  ASSERT_EQ(shape(client.ask(run("mine"))), "2 D C:SELECT 1 Z:I");
+  const auto and_mine = [](const std::string& control) { return parse("", control) + msg::bind("", "") + execute("") + msg::bind("", "mine") + execute("") + sync(); };
+  other.ask(query("BEGIN") + query(""));
+  other.read_to_ready();
+  ASSERT_EQ(outline(other.ask(query("SELECT 1"))), "T D:1 C:SELECT 1 Z:T") << "it has that connection now";
+  client.ask(query("BEGIN"));
+  ASSERT_EQ(outline(client.ask(query("SELECT 1/0"))), "E:22012 Z:E");
+  EXPECT_EQ(shape(client.ask(and_mine("ROLLBACK"))), "1 2 C:ROLLBACK 2 D C:SELECT 1 Z:I");
+  other.ask(query("DO $$BEGIN EXECUTE 'DEALLOCATE ALL'; END$$"));
+  for (const char* level : {"SERIALIZABLE", "REPEATABLE READ"}) {
+    client.ask(query("DISCARD ALL"));
+    ASSERT_EQ(outline(client.ask(parse("mine", "SELECT v FROM plain WHERE id = 1") + sync())), "1 Z:I");
+    EXPECT_EQ(shape(client.ask(and_mine(std::string("BEGIN ISOLATION LEVEL ") + level))), "1 2 C:BEGIN 2 D C:SELECT 1 Z:T");
+    client.ask(query("ROLLBACK"));
+  }
 }
 
 } // namespace

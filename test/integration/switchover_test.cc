@@ -90,6 +90,21 @@ TEST_P(SwitchoverTest, a_block_that_stays_open_stops_it) {
   expect_as_before();
 }
 
+// Who takes the new primary away on its way would leave none.
+TEST_P(SwitchoverTest, nobody_is_detached_meanwhile) {
+  start();
+  Connection slow(weir_->conninfo());
+  slow.must("BEGIN");
+  slow.must("INSERT INTO moved VALUES ('slow')");
+  auto change = std::async(std::launch::async, [this] { return Connection(console()).exec("SWITCHOVER TO 1 TIMEOUT 60").tag; });
+  expect_soon("it waits for the transaction", [&] { return weir_->logged("switchover to node 1: Draining"); });
+  Connection desk(console());
+  for (const char* node : {"0", "1", "2"}) EXPECT_NE(desk.exec(std::string("DETACH NODE ") + node).message.find("is becoming the primary"), std::string::npos) << node;
+  EXPECT_EQ(slow.exec("COMMIT").tag, "COMMIT");
+  EXPECT_EQ(change.get(), "SWITCHOVER");
+  EXPECT_EQ(shown(*weir_, 1, "role"), "primary");
+}
+
 // Its server goes on calling the transaction read-only, since it began on a standby.
 TEST_P(SwitchoverTest, a_block_that_has_read_on_the_new_primary_can_write) {
   start({{"log_per_node_statement", "on"}});
