@@ -271,6 +271,7 @@ void ClientSession::cancel(std::int64_t received_ms, bool has_read) {
     if (in_doubt_ != nullptr) return outcome_known({});
     return refuse_batch(make_error(sqlstate::kQueryCanceled, "canceling statement due to user request"));
   }
+  if (prelude_ != nullptr) prelude_->cancelled = true;
   const bool runs = !tracker_.idle() || tracker_.unsynced();
   if (cancel_ == nullptr && active_ != nullptr && runs) return ask_to_cancel();
   // What it means waits for the last one to be over, or for its connection to be made ready: see pump().

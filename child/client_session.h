@@ -4,7 +4,7 @@
 //
 // The code is in these files: client_session.cc (life), session_input.cc and session_long.cc (what the client sends),
 // session_dispatch.cc (routing), session_node.cc (choice of the node), session_wait.cc (backends got and waited for), session_times.cc (time limits),
-// session_effects.cc (what exchanges do to the session), session_prepare.cc and session_names.cc (a backend catches up),
+// session_effects.cc (what exchanges do to the session), session_prelude.cc, session_prepare.cc and session_names.cc (a backend catches up),
 // session_inspect.cc (what code has left on a backend is asked of it),
 // session_lend.cc, session_rename.cc, session_share.cc, session_hide.cc, session_heal.cc and session_sequences.cc (backends that are
 // lent by the transaction, and the names and sequences on them), session_block.cc
@@ -39,6 +39,7 @@
 #include "child/held_block.h"
 #include "child/login_info.h"
 #include "child/lost_exchange.h"
+#include "child/prelude.h"
 #include "child/prepared.h"
 #include "child/replay_messages.h"
 #include "child/reply_tracker.h"
@@ -327,7 +328,16 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   void settle_aside();
   void fail_block();
   void finish_aside();
+  // (session_prelude.cc)
+  bool may_send_prelude(const Backend& backend) const;
+  void plan_prelude(Backend& backend);
+  void send_behind_prelude(Backend& backend, std::string_view bytes);
+  Dispatch retain(bool run_again);
+  std::size_t on_prelude_bytes(Backend& backend, Bytes bytes);
+  void run_without_prelude(Backend& backend);
   // (session_prepare.cc)
+  bool has_state_of_session(const Backend& backend);
+  Replay lacking(const Backend& backend, bool before_block);
   bool prepare(Backend& backend);
   bool prepare_without_overruled(Backend& backend, bool before_block);
   const StateImagePtr& state_image();
@@ -508,6 +518,7 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   void restore_startup(Backend& backend);
   void finish_running();
   void schedule_pump();
+  void take_back_exchange();
   void retry_elsewhere(Backend& backend);
   void finish_retained();
   void lose_exchange(Backend& backend, const Error& error);
@@ -620,6 +631,16 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   bool acquiring_ = false;
 
   // The exchange(s) under way.
+  struct Prelude {
+    std::string messages;
+    PreludeAnswers answers;
+    bool retains = false;    // the batch is kept for its sake alone
+    bool cancelled = false;  // the client has asked for that meanwhile
+  };
+  std::unique_ptr<Prelude> prelude_;     // until it is answered
+  StateVersion prelude_refused_at_ = 0;  // this state of the session is replayed in exchanges of its own
+  // A server reports what differs from its last report, and that was of another session's settings.
+  bool reports_from_another_ = false;
   ReplyTracker tracker_;
   std::vector<Running> running_;
   std::size_t running_head_ = 0;

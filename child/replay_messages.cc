@@ -78,6 +78,27 @@ bool add_sets(std::string& out, std::string_view verb, const SessionState::Param
   return true;
 }
 
+void add_settings(std::string& out, const Replay& replay) {
+  const bool limits = std::any_of(replay.statements.begin(), replay.statements.end(), names_limit) ||
+                      std::any_of(replay.parameters.begin(), replay.parameters.end(), [](const auto& parameter) { return is_limit(parameter.first); });
+  if (limits || replay.reset_all) run(out, kNoLimit);
+  if (replay.reset_identity) {
+    run(out, "RESET SESSION AUTHORIZATION");
+    run(out, "RESET ROLE");
+  }
+  if (replay.reset_all) run(out, "RESET ALL");
+  set_all(out, replay.parameters, false);
+  for (const std::string& statement : replay.statements) {
+    if (!limits || !names_limit(statement)) run(out, statement);
+  }
+  if (limits) {
+    set_all(out, replay.parameters, true);
+    for (const std::string& statement : replay.statements) {
+      if (names_limit(statement)) run(out, statement);
+    }
+  }
+}
+
 }  // namespace
 
 ReplayMessages replay_messages(const Replay& replay) {
@@ -87,31 +108,24 @@ ReplayMessages replay_messages(const Replay& replay) {
     ++messages.ready;
     messages.discards = true;
   }
-  const bool limits = std::any_of(replay.statements.begin(), replay.statements.end(), names_limit) ||
-                      std::any_of(replay.parameters.begin(), replay.parameters.end(), [](const auto& parameter) { return is_limit(parameter.first); });
   const std::size_t before = messages.bytes.size();
-  if (limits || replay.reset_all) run(messages.bytes, kNoLimit);
-  if (replay.reset_identity) {
-    run(messages.bytes, "RESET SESSION AUTHORIZATION");
-    run(messages.bytes, "RESET ROLE");
-  }
-  if (replay.reset_all) run(messages.bytes, "RESET ALL");
-  set_all(messages.bytes, replay.parameters, false);
-  for (const std::string& statement : replay.statements) {
-    if (!limits || !names_limit(statement)) run(messages.bytes, statement);
-  }
-  if (limits) {
-    set_all(messages.bytes, replay.parameters, true);
-    for (const std::string& statement : replay.statements) {
-      if (names_limit(statement)) run(messages.bytes, statement);
-    }
-  }
+  add_settings(messages.bytes, replay);
   if (messages.bytes.size() > before) {
     wire::encode_close(messages.bytes, 'S', "");  // nothing of this is the client's to run
     wire::encode_sync(messages.bytes);
     ++messages.ready;
   }
   return messages;
+}
+
+std::string prelude_messages(const Replay& replay) {
+  std::string out;
+  add_settings(out, replay);
+  // Without a Sync only a block can be committed quietly. It begins last, so that a refusal leaves none open.
+  run(out, "START TRANSACTION");
+  run(out, "END");
+  wire::encode_close(out, 'S', "");
+  return out;
 }
 
 std::string restore_messages(const SessionState::Parameters& parameters, const SessionState::Parameters& local) {

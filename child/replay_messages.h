@@ -16,6 +16,11 @@ struct ReplayMessages {
 
 ReplayMessages replay_messages(const Replay& replay);
 
+// The same, but for DISCARD ALL, to stand in front of a client's batch: without a Sync, and with one Close, which is its end. It is
+// committed before the batch begins: no error of the client's undoes it, default_transaction_* count for the client's transaction, and
+// VACUUM and its like may follow.
+std::string prelude_messages(const Replay& replay);
+
 // Sets those of PARAMETERS again that a RESET has taken back to the server's values, and those of LOCAL until the end of
 // the block; what the client has set itself since stays. One ReadyForQuery, in or outside of a block.
 std::string restore_messages(const SessionState::Parameters& parameters, const SessionState::Parameters& local);

@@ -289,6 +289,7 @@ ClientSession::Dispatch ClientSession::dispatch(Bytes bytes) {
     return Dispatch::Waiting;
   }
   if (!in_flight && !tracker_.unsynced()) {
+    plan_prelude(*backend);
     if (!ask_parse_settings(*backend) || !prepare(*backend) || !give_names(*backend) || !forget_anothers_sequences(*backend)) return Dispatch::Waiting;
     if (listening_ != nullptr && !show_channels(*backend)) return Dispatch::Waiting;
     if (held_ == HeldBlock::Held && opens_with_batch(*backend)) {
@@ -305,11 +306,9 @@ ClientSession::Dispatch ClientSession::dispatch(Bytes bytes) {
   const bool again = !in_flight && may_run_again(*backend);
   plan_names(*backend);
   batch_.for_healing = !again && !in_flight && may_heal();
-  if (again || batch_.for_healing) remember_names();
+  if (again || batch_.for_healing || prelude_ != nullptr) remember_names();
   send_batch(*backend, bytes);
-  if (!again && !batch_.for_healing) return Dispatch::Sent;
-  batch_.retained = true;
-  return Dispatch::Retained;
+  return retain(again || batch_.for_healing);
 }
 
 // Only what was found to be a read, and only where the server itself says that it cannot write: nothing that may write is

@@ -39,7 +39,7 @@ bool ClientSession::may_heal() const {
 
 // The client goes on without waiting for the answer.
 void ClientSession::stop_retaining() {
-  if (!batch_.retained || !batch_.for_healing || discarding_) return;
+  if (!batch_.retained || !batch_.for_healing || discarding_ || prelude_ != nullptr) return;
   begin_answer();
   stream_.uncork();
   names_before_.reset();
@@ -86,18 +86,8 @@ bool ClientSession::heals(const Backend& backend) {
 // The server is done with the batch that has failed.
 void ClientSession::run_healed() {
   if (active_ == nullptr || active_->status != 'I') return fail(make_fatal(sqlstate::kProtocolViolation, "the server began a transaction that nobody asked for"));
-  tracker_.clear();
-  names_.drop_pending();
-  if (names_before_) names_ = std::move(*names_before_);
-  names_before_.reset();
-  running_.clear();
-  running_head_ = 0;
-  hold_.clear();
-  begun_ = failed_ = discarding_ = healing_ = false;
-  batch_.retained = batch_.for_healing = false;
-  batch_.retried = batch_.healed = true;
-  set_state(ClientState::Idle);
-  schedule_pump();
+  batch_.healed = true;
+  take_back_exchange();
 }
 
 // In front of what uses them next: with that they are prepared again.

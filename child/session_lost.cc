@@ -53,8 +53,8 @@ Error lost_error(std::string_view sqlstate, int node, std::string_view said) {
 
 }  // namespace
 
-// What a standby refused is run again: on the primary, or where a recovery conflict is not likely.
-void ClientSession::retry_elsewhere(Backend& backend) {
+// The client has heard nothing of the batch that was retained, and it is dispatched once more.
+void ClientSession::take_back_exchange() {
   tracker_.clear();
   names_.drop_pending();
   if (names_before_) names_ = std::move(*names_before_);
@@ -62,13 +62,17 @@ void ClientSession::retry_elsewhere(Backend& backend) {
   running_.clear();
   running_head_ = 0;
   hold_.clear();
-  begun_ = false;
-  failed_ = false;
-  discarding_ = false;
+  begun_ = failed_ = discarding_ = healing_ = false;
+  batch_.retained = batch_.for_healing = false;
+  batch_.retried = true;
+  set_state(ClientState::Idle);
+  schedule_pump();
+}
+
+// What a standby refused is run again: on the primary, or where a recovery conflict is not likely.
+void ClientSession::retry_elsewhere(Backend& backend) {
   ++retries_;
   excluded_.set(static_cast<std::size_t>(backend.node()));
-  batch_.retained = false;
-  batch_.retried = true;
   batch_.forced = lb::Reason::RunAgain;
   if (block_on_standby()) hold_block_again();
   batch_.node = retry_on_primary_ ? worker_.nodes().primary : -1;
@@ -77,8 +81,7 @@ void ClientSession::retry_elsewhere(Backend& backend) {
     batch_.node = block_node_;
     batch_.primary_only = true;
   }
-  set_state(ClientState::Idle);
-  schedule_pump();
+  take_back_exchange();
 }
 
 // The session can go on without BACKEND, though a transaction that is open there has failed then. A standby has nothing else of it.
@@ -95,6 +98,7 @@ void ClientSession::remove_backend(Backend& backend) {
   forget_abandoned(*owned);
   if (active_ == &backend) {
     active_ = nullptr;
+    prelude_.reset();
     tracker_.clear();
     names_.drop_pending();
   }

@@ -120,16 +120,15 @@ std::optional<ClientSession::Dispatch> ClientSession::dispatch_plain(Bytes bytes
   if (acquired != Dispatch::Sent) return acquired;
   if (set_.size() != 1 || set_.front()->node() != node) return std::nullopt;
   Backend& backend = *set_.front();
+  resolutions_.clear();
+  executed_.clear();
+  if (!has_state_of_session(backend)) plan_prelude(backend);
   if (!prepare(backend)) return Dispatch::Waiting;
   deadline_.reset();
   last_target_ = target;
   dry_run_node_.reset();
-  resolutions_.clear();
-  executed_.clear();
   send_plain(backend, bytes);
-  if (primary_backend(backend)) return Dispatch::Sent;
-  batch_.retained = true;
-  return Dispatch::Retained;
+  return retain(!primary_backend(backend));
 }
 
 void ClientSession::send_plain(Backend& backend, Bytes bytes) {
@@ -160,7 +159,7 @@ void ClientSession::send_plain(Backend& backend, Bytes bytes) {
     names_.forget_unnamed();
   }
   if (worker_.tells_statements()) log_statement(backend, bytes);
-  backend.send(bytes);
+  send_behind_prelude(backend, as_text(bytes));
   set_state(ClientState::InExchange);
 }
 
@@ -175,6 +174,7 @@ bool ClientSession::take_plain_answer(Backend& backend, Bytes bytes) {
   traffic_.count(shmem::Traffic::Sent, bytes.size());
   if (!names_.nothing_pending()) names_.unnamed_succeeded(backend);
   ++exchanges_ended_;
+  reports_from_another_ = false;
   tracker_.clear();
   running_.clear();
   running_head_ = 0;

@@ -12,6 +12,18 @@
 
 namespace weir::child {
 
+// Outside of blocks only.
+bool ClientSession::has_state_of_session(const Backend& backend) {
+  return backend.applied == Backend::kAsImage ? backend.image == state_image() : state_of_session_.caught_up(backend.applied);
+}
+
+Replay ClientSession::lacking(const Backend& backend, bool before_block) {
+  if (before_block && backend.applied == state_of_session_.block_version()) return {};
+  if (backend.applied != Backend::kAsImage) return state_of_session_.difference(backend.applied, before_block);
+  const StateImagePtr wanted = before_block ? worker_.images().intern(state_of_session_.image(true)) : state_image();
+  return difference(backend.image.get(), wanted.get());
+}
+
 // Brings the backend to where the session is; true if there is nothing (left) to do.
 bool ClientSession::prepare(Backend& backend) {
   if (internal_ != nullptr) return false;
@@ -20,15 +32,9 @@ bool ClientSession::prepare(Backend& backend) {
   // A block that will be opened there brings along what it has changed itself.
   const bool before_block = held_ == HeldBlock::Held || block_node_ >= 0;
   const StateVersion version = batch_.state != 0 ? batch_.state : before_block ? state_of_session_.block_version() : state_of_session_.version();
-  if (backend.applied == Backend::kAsImage) {
-    const StateImagePtr wanted = before_block ? worker_.images().intern(state_of_session_.image(true)) : state_image();
-    if (backend.image != wanted) messages = replay_messages(difference(backend.image.get(), wanted.get()));
-    if (messages.ready == 0) backend.applied = version;
-  } else if (backend.applied != version) {
-    messages = replay_messages(state_of_session_.difference(backend.applied, before_block));
-    if (messages.ready == 0) backend.applied = version;
-  }
+  if (backend.applied != version && (before_block || !has_state_of_session(backend))) messages = replay_messages(lacking(backend, before_block));
   if (messages.ready == 0) {
+    backend.applied = version;
     if (login_change_ != backend.login_change) tell_new_defaults(backend);
     return true;
   }

@@ -89,6 +89,7 @@ struct Uncork {
 
 std::size_t ClientSession::on_backend_bytes(Backend& backend, Bytes bytes) {
   if (state_ == ClientState::Closing) return bytes.size();
+  if (prelude_ != nullptr && &backend == active_) return on_prelude_bytes(backend, bytes);
   if (!short_way_.empty() && &backend == active_ && take_plain_answer(backend, bytes)) return bytes.size();
   if (&backend != active_) {
     // Another backend of the set has something to say of its own accord: only between two messages to the client.
@@ -143,6 +144,7 @@ void ClientSession::begin_answer() {
 // One pass over what has arrived. Runs of messages that go to the client leave in one write.
 std::size_t ClientSession::relay(Backend& backend, Bytes bytes) {
   const Uncork uncork{stream_};
+  if (reports_from_another_) stream_.cork();  // they are taken out of the answer, which leaves in one write all the same
   std::size_t pos = 0;
   std::size_t from = 0;  // [from, pos) goes to the client
   const auto flush = [&](std::size_t next) {
@@ -188,6 +190,10 @@ std::size_t ClientSession::relay(Backend& backend, Bytes bytes) {
     bool to_client = on_reply(backend, header.tag, message);
     if (state_ == ClientState::Closing || active_ != &backend) return bytes.size();
     const bool ready = std::exchange(ready_seen_, false);
+    if (ready && std::exchange(reports_from_another_, false) && to_client && !state_of_session_.owes_startup()) {
+      flush(pos);
+      tell_new_defaults(backend);
+    }
     if (ready && to_client && listening_ != nullptr && ready_status_ == 'I') {
       flush(pos);
       to_client = !await_own_notifications();
@@ -534,7 +540,7 @@ void ClientSession::restore_startup(Backend& backend) {
     if (result.error && !result.lost) log::print(log::Level::Warning, log_context(), "the startup parameters could not be set again: {}", result.error->one_line());
     state_of_session_.startup_restored();
     raw->prepared.erase(std::string());
-    for (const auto& [name, value] : result.parameters) tell_parameter(*raw, name, value);
+    if (!result.lost) tell_new_defaults(*raw);
     if (!result.lost) ready_status_ = result.status;
     std::string ready;
     wire::encode_ready_for_query(ready, ready_status_);

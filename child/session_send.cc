@@ -227,14 +227,14 @@ void ClientSession::send_batch(Backend& backend, Bytes bytes) {
     std::string& room = worker_.message_room();
     room.assign(injected);
     append_renamed(room, bytes, part, late);
-    backend.send(room);
+    send_behind_prelude(backend, room);
   } else if (injected.empty() && late.empty()) {
-    if (!bytes.empty()) backend.send(bytes);
+    if (!bytes.empty()) send_behind_prelude(backend, as_text(bytes));
   } else {
     injected.append(as_text(late.empty() ? bytes : bytes.first(items[part].offset)));
     if (!late.empty()) injected.append(late).append(as_text(bytes.subspan(items[part].offset)));
     if ((opening || with_xid) && batch_.kind == Batch::Kind::Simple) wire::encode_sync(injected);
-    backend.send(injected);
+    send_behind_prelude(backend, injected);
   }
   if (output_full()) stream_.pause_reading();
   set_state(ClientState::InExchange);

@@ -66,9 +66,10 @@ void compare(const std::vector<std::string>& argv, int exit_code = 0) {
   const Output direct = run_client(argv, cluster.port(0));
   ASSERT_EQ(direct.code, exit_code) << direct.out;
   ASSERT_FALSE(direct.out.empty());
-  for (const char* per_statement : {"off", "on"}) {
-    SCOPED_TRACE(std::string("statement_level_load_balance = ") + per_statement);
-    Pgweir weir(cluster, {{"statement_level_load_balance", per_statement}});
+  const Settings::value_type ways[] = {{"pool_mode", "session"}, {"statement_level_load_balance", "on"}, {"pool_mode", "transaction"}};
+  for (const auto& way : ways) {
+    SCOPED_TRACE(way.first + " = " + way.second);
+    Pgweir weir(cluster, {way});
     // Names are looked up when they are first seen: let that be done.
     Connection warm(weir.conninfo());
     ASSERT_TRUE(weir.reaches_standby(warm, "SELECT v FROM plain WHERE id = 1"));
@@ -110,6 +111,9 @@ TEST(clients, psycopg2) {
 }
 TEST(clients, asyncpg) {
   compare({"/usr/bin/python3", kClients + "asyncpg_client.py"});
+}
+TEST(clients, jdbc) {
+  compare({"/usr/bin/java", "-cp", "/usr/share/java/postgresql.jar", kClients + "Jdbc.java"});
 }
 TEST(clients, node_postgres) {
   const char* paths[] = {"/usr/bin/node", "/usr/bin/nodejs", "/usr/local/bin/node"};
