@@ -87,6 +87,7 @@ class Backend final : public StreamHandler {
 
   bool send(Bytes bytes);
   bool send(std::string_view text) { return send(as_bytes(text)); }
+  void send_soon(Bytes bytes) { if (stream_) stream_->write_soon(bytes); }
   std::size_t pending() const { return stream_ ? stream_->pending() : 0; }
   int connect_error() const { return stream_ ? stream_->connect_error() : 0; }
   int fd() const { return stream_ ? stream_->fd() : -1; }

@@ -42,7 +42,7 @@ void BackendCache::serve_waiters(Group& group, bool ask) {
   notice_limits();
   // Who was told to wait asks again when there is news, and not whenever somebody else is served.
   bool may_ask = ask || worker_.loop().now() >= group.ask_at;
-  for (std::size_t i = 0; i < group.waiters.size();) {
+  for (std::size_t i = 0; i < group.waiters.size() && (may_ask || !group.idle.empty());) {
     // Who wants a new login has a password to be tried: no other's connection will do.
     auto backend = group.waiters[i].request.fresh ? nullptr : take_idle(group, group.waiters[i].key, group.waiters[i].request);
     if (backend != nullptr) {

@@ -359,6 +359,8 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   void part_with(std::unique_ptr<Backend> backend);
   // (session_plain.cc)
   bool is_ordinary() const;
+  PreparedPtr plain_statement(Bytes bytes);
+  Bytes note_plain_extended(Bytes bytes);
   const Resolution* plain_read(Bytes bytes);
   std::optional<Dispatch> dispatch_plain(Bytes bytes);
   void send_plain(Backend& backend, Bytes bytes);

@@ -43,6 +43,7 @@ class Leases::Ending final : public StreamHandler {
       : lease(backend.lease), node(backend.node()), since(owner.worker_.loop().now()), owner_(owner), pid_(backend.pid), key_(backend.cancel_key), stream_(std::move(stream)) {
     stream_->set_handler(*this);
     stream_->uncork();
+    stream_->send_queued();
     if (stream_->pending() == 0) say_end();
     stream_->resume_reading();
   }

@@ -124,7 +124,6 @@ void Listener::accept_from(std::size_t index) {
   }
   int port = 0;
   std::string peer = socket.is_unix ? "[local]" : peer_text(address, port);
-  if (!socket.is_unix) set_tcp_options(fd.get());
   worker_.accepted(std::move(fd), socket.is_unix, std::move(peer), port);
 }
 

@@ -29,7 +29,7 @@ NewClient whose_new_client(int me, std::span<const ChildLoad> children) {
   for (int slot = 0; slot < static_cast<int>(children.size()); ++slot) {
     const ChildLoad& other = children[static_cast<std::size_t>(slot)];
     if (slot == me || !other.serves) continue;
-    const bool one_is_enough = other.busy + mine.busy <= kFree;
+    const bool one_is_enough = other.busy + mine.busy <= kRoomy;
     if (slot < me && one_is_enough) return NewClient::Anothers;
     others = others || !one_is_enough;
   }

@@ -10,6 +10,7 @@ namespace weir::child {
 
 // Of the time in thousandths, as every child measures its own over about a second.
 inline constexpr int kFree = 450;  // two children that are together no busier become one
+inline constexpr int kRoomy = 650;  // ... and one of two that are no busier than this takes all new clients
 inline constexpr int kFull = 800;  // one that is busier gives clients away
 inline constexpr int kCalm = 500;  // ... to one that is no busier than that
 

@@ -179,7 +179,7 @@ void ClientSession::finish_block_answer(std::string& out) {
   if (ready) wire::encode_ready_for_query(out, status_);
   active_at_ = worker_.loop().now();
   query_ends();
-  stream_.write(out);
+  stream_.write_soon(as_bytes(out));
 }
 
 void ClientSession::set_held(HeldBlock held) {

@@ -104,6 +104,7 @@ void ClientSession::pump() {
   }
   if (state_ == ClientState::Closing) return;
   if (input_ended_) {
+    stream_.send_queued();
     if (!answers_owed() && stream_.pending() == 0) end("the client closed the connection without saying goodbye");
     return;
   }

@@ -6,8 +6,10 @@
 #include <utility>
 
 #include "child/client_session.h"
+#include "child/leases.h"
 #include "child/shared_rows.h"
 #include "child/worker.h"
+#include "common/base/byte_reader.h"
 #include "common/config/config.h"
 #include "common/wire/frame.h"
 
@@ -16,8 +18,6 @@ namespace {
 
 // "S", its length and the status: how an answer ends.
 constexpr std::size_t kReadySize = 6;
-// Parse, Bind, Describe, Execute and Sync.
-constexpr std::size_t kDescribedItems = 5;
 
 // The answer to one read from its first message to the ReadyForQuery outside of any block, and nothing else: BEFORE the rows come
 // just these messages.
@@ -50,6 +50,25 @@ bool is_zero(Bytes bytes, std::size_t from, std::size_t count) {
   return true;
 }
 
+// Bind, perhaps Describe, Execute of all rows, and Sync.
+bool runs_unnamed_portal(std::span<const BatchItem> items, Bytes bytes) {
+  const auto is = [&](std::size_t index, Sent what, std::size_t zeros_at, std::size_t zeros) {
+    return items[index].what == what && is_zero(bytes, items[index].offset + 5 + zeros_at, zeros);
+  };
+  const bool fits = items.size() == 3 || (items.size() == 4 && is(1, Sent::DescribePortal, 1, 1));
+  return fits && is(0, Sent::Bind, 0, 1) && is(items.size() - 2, Sent::Execute, 0, 5) && items.back().what == Sent::Sync;
+}
+
+BatchItem& execute_of(Batch& batch) { return batch.items[batch.items.size() - 2]; }
+
+// False: something has to be prepared or closed there first.
+bool use_shared(Backend& backend, const PreparedStatement& statement) {
+  const auto there = backend.shared.find(statement.shared->number);
+  if (there == backend.shared.end() || !backend.unusable.empty()) return false;
+  there->second.used = ++backend.shared_uses;
+  return true;
+}
+
 }  // namespace
 
 // Asked when the last connection has been given back. Nothing of this can change but by an exchange of the usual way, which asks
@@ -66,69 +85,69 @@ bool ClientSession::is_ordinary() const {
   return usual_texts && nothing_kept && nothing_open && itself && worker_.lets_reads_through();
 }
 
-// What the batch reads, if it is one plain read and no more: a Query, or Parse, Bind, Describe, Execute and Sync without a name.
-const Resolution* ClientSession::plain_read(Bytes bytes) {
-  if (batch_.end != Batch::End::Complete || batch_.node >= 0 || batch_.retried || batch_.healed || batch_.forced || batch_.pattern || excluded_.any()) return nullptr;
-  const FactsPtr* facts = nullptr;
-  if (batch_.kind == Batch::Kind::Simple) {
-    facts = &batch_.items.front().facts;
-  } else if (batch_.kind == Batch::Kind::Extended) {
-    const PreparedPtr* statement = nullptr;
-    std::size_t next = 0;
-    static constexpr Sent kOrder[] = {Sent::Parse, Sent::Bind, Sent::DescribePortal, Sent::Execute, Sent::Sync};
-    for (const BatchItem& item : batch_.items) {
-      if (next == 2 && item.what == Sent::Execute) ++next;  // Describe may be missing
-      if (next >= std::size(kOrder) || item.what != kOrder[next]) return nullptr;
-      const std::size_t body = item.offset + 5;
-      switch (item.what) {
-        case Sent::Parse: statement = &item.statement; break;
-        case Sent::Bind:
-          if (!is_zero(bytes, body, 2)) return nullptr;  // two names
-          break;
-        case Sent::DescribePortal:
-          if (!is_zero(bytes, body + 1, 1)) return nullptr;
-          break;
-        case Sent::Execute:
-          if (!is_zero(bytes, body, 5)) return nullptr;  // a name, and of how many rows
-          break;
-        default: break;
-      }
-      ++next;
-    }
-    if (next != std::size(kOrder)) return nullptr;
-    const PreparedStatement& parsed = **statement;
-    if (!parsed.name.empty() || parsed.shared != nullptr || parsed.primary_pattern || parsed.parse_message.empty()) return nullptr;
-    facts = &parsed.facts;
+// Of an extended batch that runs one statement to its end and no more: the unnamed one that it parses, or a shared one.
+PreparedPtr ClientSession::plain_statement(Bytes bytes) {
+  const std::span<BatchItem> all(batch_.items);
+  const bool parses = all.front().what == Sent::Parse;
+  const std::span<BatchItem> items = all.subspan(parses ? 1 : 0);
+  if (!runs_unnamed_portal(items, bytes)) return nullptr;
+  BatchItem& bind = items.front();
+  const std::string_view name = ByteReader(bytes.subspan(bind.offset + 6)).cstring();
+  if (parses) {
+    const PreparedPtr& parsed = all.front().statement;
+    return name.empty() && parsed->name.empty() && parsed->shared == nullptr ? parsed : nullptr;
   }
-  if (facts == nullptr || *facts == nullptr) return nullptr;
+  if (name.empty() || !renames()) return nullptr;
+  bind.statement = names_.find_parsed(name);
+  return bind.statement != nullptr && bind.statement->shared != nullptr ? bind.statement : nullptr;
+}
+
+// What the batch reads, if it is one plain read and no more.
+const Resolution* ClientSession::plain_read(Bytes bytes) {
+  if (batch_.end != Batch::End::Complete || batch_.retried || batch_.healed || batch_.forced || batch_.pattern || batch_.state != 0) return nullptr;
+  const FactsPtr* facts = &batch_.items.front().facts;
+  if (batch_.kind == Batch::Kind::Extended) {
+    PreparedPtr statement = plain_statement(bytes);
+    if (statement == nullptr || statement->primary_pattern || statement->parse_message.empty()) return nullptr;
+    facts = &statement->facts;
+    execute_of(batch_).statement = std::move(statement);
+  }
+  if (*facts == nullptr) return nullptr;
   worker_.resolver().refresh();
   const Resolution& resolution = worker_.resolver().resolve(*facts, context_);
   return resolution.plain ? &resolution : nullptr;
 }
 
-// Nothing: the batch goes the usual way.
+// Nothing: the batch goes the usual way. Who had to wait for a connection comes here again with it.
 std::optional<ClientSession::Dispatch> ClientSession::dispatch_plain(Bytes bytes) {
-  if (!set_.empty() || status_ != 'I' || held_ != HeldBlock::None || !tracker_.idle() || tracker_.unsynced() || tracker_.skipping() || acquiring_) return std::nullopt;
+  if (status_ != 'I' || held_ != HeldBlock::None || !tracker_.idle() || tracker_.unsynced() || tracker_.skipping() || acquiring_) return std::nullopt;
+  if (excluded_.any() || set_.empty() != (batch_.node < 0)) return std::nullopt;
   const Resolution* resolution = plain_read(bytes);
   if (resolution == nullptr) return std::nullopt;
-  const lb::Target& target = *resolution->plain;
-  const int node = choose_node(target);
+  last_target_ = *resolution->plain;
+  const int node = set_.empty() ? choose_node(last_target_) : batch_.node;
   if (node < 0 || begins_on_held(node)) return std::nullopt;
-  batch_.node = node;
-  query_begins();
-  const Dispatch acquired = acquire(node);
-  if (acquired != Dispatch::Sent) return acquired;
+  if (set_.empty()) {
+    batch_.node = node;
+    query_begins();
+    if (const Dispatch acquired = acquire(node); acquired != Dispatch::Sent) return acquired;
+  } else if (set_.front()->has_moved() || worker_.leases().is_evicted(*set_.front())) {
+    return std::nullopt;
+  }
   if (set_.size() != 1 || set_.front()->node() != node) return std::nullopt;
   Backend& backend = *set_.front();
+  const bool by_name = batch_.items.front().what == Sent::Bind;
+  if (by_name && !use_shared(backend, *batch_.items.front().statement)) return std::nullopt;
   resolutions_.clear();
   executed_.clear();
   if (!has_state_of_session(backend)) plan_prelude(backend);
   if (!prepare(backend)) return Dispatch::Waiting;
   deadline_.reset();
-  last_target_ = target;
   dry_run_node_.reset();
   send_plain(backend, bytes);
-  return retain(!primary_backend(backend));
+  const bool standby = !primary_backend(backend);
+  batch_.for_healing = by_name && !standby && !more_follows_;
+  return retain(standby || batch_.for_healing);
 }
 
 void ClientSession::send_plain(Backend& backend, Bytes bytes) {
@@ -136,21 +155,12 @@ void ClientSession::send_plain(Backend& backend, Bytes bytes) {
   opening_left_ = 0;
   active_ = &backend;
   before_ = fears();
+  drawn_at_start_ = backend.drawn_by;
   traffic_.asks(worker_.loop().now(), false, false);
-  // Before it is counted and told of, the Execute has to know what it executes.
-  BatchItem& execute = batch_.items[batch_.items.size() > 1 ? batch_.items.size() - 2 : 0];
-  if (batch_.kind == Batch::Kind::Extended) execute.statement = batch_.items.front().statement;
   count_batch(backend);
+  if (worker_.tells_statements()) log_statement(backend, bytes);
   if (batch_.kind == Batch::Kind::Extended) {
-    // The portal has no name and ends with the Sync: nobody will ask for it.
-    const bool described = batch_.items.size() == kDescribedItems;
-    short_way_ = described ? "12T" : "12";
-    tracker_.sent_whole(described);
-    traffic_.count(shmem::Traffic::ClientParses);
-    traffic_.count(shmem::Traffic::ServerParses);
-    traffic_.count(shmem::Traffic::Binds);
-    running_.push_back({execute.statement->facts});
-    names_.parse_sent(execute.statement, false);
+    bytes = note_plain_extended(bytes);
   } else {
     short_way_ = "T";
     if (!backend.prepared.empty()) backend.prepared.erase(std::string());
@@ -158,9 +168,33 @@ void ClientSession::send_plain(Backend& backend, Bytes bytes) {
     running_.push_back({batch_.items.front().facts, {}, true});
     names_.forget_unnamed();
   }
-  if (worker_.tells_statements()) log_statement(backend, bytes);
   send_behind_prelude(backend, as_text(bytes));
   set_state(ClientState::InExchange);
+}
+
+// Returns BYTES as they go to the server. The portal has no name and ends with the Sync: nobody will ask for it.
+Bytes ClientSession::note_plain_extended(Bytes bytes) {
+  BatchItem& first = batch_.items.front();
+  const bool described = batch_.items[batch_.items.size() - 3].what == Sent::DescribePortal;
+  traffic_.count(shmem::Traffic::Binds);
+  running_.push_back({first.statement->facts});
+  if (first.what == Sent::Parse) {
+    short_way_ = described ? "12T" : "12";
+    tracker_.sent_whole(described);
+    traffic_.count(shmem::Traffic::ClientParses);
+    traffic_.count(shmem::Traffic::ServerParses);
+    names_.parse_sent(first.statement, false);
+    return bytes;
+  }
+  short_way_ = described ? "2T" : "2";
+  first.naming = Naming::Shared;
+  renamed_batch_ = true;
+  if (described) batch_.items[1].statement = first.statement;
+  for (const BatchItem& item : batch_.items) tracker_.sent(item.what, false, &item == &first ? first.statement->shared->number : 0);
+  std::string& room = worker_.message_room();
+  room.clear();
+  append_renamed(room, bytes, 0, {});
+  return as_bytes(room);
 }
 
 // False: it goes the usual way, and so does what is left of it.
@@ -170,7 +204,7 @@ bool ClientSession::take_plain_answer(Backend& backend, Bytes bytes) {
                            cancel_ == nullptr && tracker_.exchanges() == 1 && stream_.pending() == 0 && set_.size() == 1;
   if (!undisturbed || !is_whole_answer(bytes, before)) return false;
   const Monotonic now = worker_.loop().now();
-  stream_.write(bytes);
+  stream_.write_soon(bytes);
   traffic_.count(shmem::Traffic::Sent, bytes.size());
   if (!names_.nothing_pending()) names_.unnamed_succeeded(backend);
   ++exchanges_ended_;

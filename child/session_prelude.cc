@@ -38,7 +38,7 @@ void ClientSession::plan_prelude(Backend& backend) {
 
 void ClientSession::send_behind_prelude(Backend& backend, std::string_view bytes) {
   if (prelude_ != nullptr) bytes = prelude_->messages.append(bytes);
-  backend.send(bytes);
+  backend.send_soon(as_bytes(bytes));
 }
 
 // The batch has been sent. It is kept until the server has taken the prelude, and longer if it may RUN_AGAIN for another reason.

@@ -103,6 +103,7 @@ std::size_t ClientSession::on_backend_bytes(Backend& backend, Bytes bytes) {
   const std::size_t taken = relay(backend, bytes);
   traffic_.count(shmem::Traffic::Sent, taken);
   if (state_ == ClientState::Closing) return bytes.size();
+  if (input_ended_) stream_.send_queued();
   if (input_ended_ && !answers_owed()) schedule_pump();  // the server waits for data of a client that has gone
   if (input_ended_ && stream_.broken()) {  // it had not closed its sending side only
     end("the client closed the connection without saying goodbye");
@@ -127,7 +128,7 @@ void ClientSession::forward(Bytes bytes) {
     if (hold_.size() > kMaxHold) begin_answer();
     return;
   }
-  stream_.write(bytes);
+  stream_.write_soon(bytes);
 }
 
 // From here on the client sees the answer, and the exchange cannot be run elsewhere any more. What was held back goes

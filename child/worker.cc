@@ -91,6 +91,9 @@ Worker::~Worker() { leases_->forget_groups(); }
 
 int Worker::run() {
   watch_signals();
+  if (const Status opened = config_->use_io_uring ? loop_.outbox().open() : Status(); !opened && context_.slot == 0) {
+    log::info("io_uring cannot be used, so each write takes a system call: {}", opened.error().message);
+  }
   if (context_.mapping->status().config_generation.load() != context_.config_generation) reload();
   isolation_->look();
   refresh_nodes();

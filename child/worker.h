@@ -213,6 +213,8 @@ class Worker {
   void free_slot(int slot);
   bool move(ClientSession& session, int child);
   void put_to_sleep();
+  void put_to_sleep(std::unique_ptr<ClientSession>& session);
+  void make_room_for_newcomer(int slot);
   void move_idle_clients();
   void wake_sleeper(int slot);
   void wake_all_sleepers();
@@ -261,6 +263,7 @@ class Worker {
   std::unique_ptr<Balancer> balancer_;
   std::unique_ptr<Sleepers> sleepers_;
   std::vector<std::unique_ptr<ClientSession>> sessions_;  // by slot; null: free, or it sleeps
+  std::array<int, 128> newcomers_{};  // slots of the clients that came last
   std::vector<int> free_slots_;
   // Slots of clients that began elsewhere, by what they know as their process: not unique, since a place that one leaves is
   // taken by another.

@@ -56,6 +56,7 @@ void Worker::free_slot(int slot) {
 
 void Worker::accepted(UniqueFd fd, bool, std::string peer, int peer_port) {
   const int slot = take_slot();
+  make_room_for_newcomer(slot);
   ++served_;
   rows_->count_served();
   sessions_[static_cast<std::size_t>(slot)] = std::make_unique<ClientSession>(*this, slot, std::move(fd), std::move(peer), peer_port);
@@ -86,20 +87,31 @@ void Worker::put_to_sleep() {
   for (auto& session : sessions_) {
     if (session == nullptr) continue;
     if (!session->keeps_its_set() && !session->is_too_large()) may_sleep_soon();
-    if (!session->idle_for(now, after) || !may(session)) continue;
-    const std::optional<std::string> snapshot = session->snapshot(ClientSession::For::ThisProcess);
-    if (!snapshot || snapshot->size() > kLargest) {
-      session->note_too_large();
-      continue;
-    }
-    Sleepers::Asleep asleep{session->leave(), std::make_unique<char[]>(snapshot->size()), snapshot->size(), session->active_at(), session->idle_until()};
-    std::copy(snapshot->begin(), snapshot->end(), asleep.snapshot.get());
-    unpark(*session);
-    const int slot = session->slot();
-    loop_.destroy_later(std::move(session));
-    if (!sleepers_->add(slot, asleep)) restore(slot, std::move(asleep));
+    if (session->idle_for(now, after) && may(session)) put_to_sleep(session);
   }
   rows_->set_asleep(sleepers_->count());
+}
+
+void Worker::put_to_sleep(std::unique_ptr<ClientSession>& session) {
+  const std::optional<std::string> snapshot = session->snapshot(ClientSession::For::ThisProcess);
+  if (!snapshot || snapshot->size() > kLargest) {
+    session->note_too_large();
+    return;
+  }
+  Sleepers::Asleep asleep{session->leave(), std::make_unique<char[]>(snapshot->size()), snapshot->size(), session->active_at(), session->idle_until()};
+  std::copy(snapshot->begin(), snapshot->end(), asleep.snapshot.get());
+  unpark(*session);
+  const int slot = session->slot();
+  loop_.destroy_later(std::move(session));
+  if (!sleepers_->add(slot, asleep)) restore(slot, std::move(asleep));
+}
+
+// Thousands may come between two looks, and the heap would stay as large as all of them were awake.
+void Worker::make_room_for_newcomer(int slot) {
+  const int earlier = std::exchange(newcomers_[served_ % newcomers_.size()], slot);
+  const ClientSession* session = session_at(earlier);
+  if (session == nullptr || session_count_ <= kAwake || !session->idle_for(loop_.now(), Milliseconds(1))) return;
+  if (!session->is_too_large() && session->can_sleep()) put_to_sleep(sessions_[static_cast<std::size_t>(earlier)]);
 }
 
 void Worker::wake_sleeper(int slot) {
@@ -161,6 +173,7 @@ void Worker::give_clients(int child, int thousandths) {
 }
 
 bool Worker::move(ClientSession& session, int child) {
+  loop_.outbox().send();  // its last answer, before another process can give the next
   if (stopping_ != Stop::None || !session.can_sleep()) return false;
   const std::optional<std::string> snapshot = session.snapshot(ClientSession::For::Another);
   if (!snapshot) return false;

@@ -15,6 +15,7 @@
 #include <memory>
 
 #include "common/base/sqlstate.h"
+#include "common/base/stream.h"
 
 namespace weir::parent {
 namespace {
@@ -66,6 +67,7 @@ Status ListenSockets::open_tcp(const std::string& host, int port, int backlog) {
       continue;
     }
     const int on = 1;
+    set_tcp_options(fd.get());  // accepted sockets inherit them
     setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
     if (address->ai_family == AF_INET6) setsockopt(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on);
     if (::bind(fd.get(), address->ai_addr, address->ai_addrlen) != 0 || ::listen(fd.get(), backlog) != 0) {

@@ -259,7 +259,7 @@ std::optional<std::string> from_base64(std::string_view text) {
     return std::nullopt;
   }
   if (out.size() < padding) return std::nullopt;
-  out.resize(out.size() - padding);
+  out.erase(out.size() - padding);
   return out;
 }
 

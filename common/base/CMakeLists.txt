@@ -1,1 +1,1 @@
-weir_library(weir_base LINKS PkgConfig::LIBEVENT OpenSSL::SSL OpenSSL::Crypto fmt::fmt tl::expected Boost::headers Threads::Threads)
+weir_library(weir_base LINKS PkgConfig::LIBEVENT PkgConfig::LIBURING OpenSSL::SSL OpenSSL::Crypto fmt::fmt tl::expected Boost::headers Threads::Threads)

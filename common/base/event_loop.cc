@@ -23,6 +23,7 @@ void EventLoop::run() {
 }
 
 bool EventLoop::turn() {
+  outbox_.send();
   const bool pending = !deferred_.empty() || !doomed_.empty();
   is_current_ = events_are_done_ = false;
   if (streams_heard_ >= room_ && room_ < kMostRoom) room_ = static_cast<std::uint16_t>(room_ * 2);
@@ -31,6 +32,7 @@ bool EventLoop::turn() {
   const int result = event_base_loop(base_, EVLOOP_ONCE | (pending ? EVLOOP_NONBLOCK : 0));
   events_are_done_ = true;
   run_deferred();
+  outbox_.send();
   return result == 0 || !deferred_.empty() || !doomed_.empty();
 }
 

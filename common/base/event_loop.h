@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "common/base/clock.h"
+#include "common/base/outbox.h"
 
 namespace weir {
 
@@ -56,6 +57,7 @@ class EventLoop {
     return now_;
   }
 
+  Outbox& outbox() { return outbox_; }
   event_base* base() { return base_; }
 
   // For a freshly forked process: forgets the inherited base without disturbing the parent's registrations (both share
@@ -72,6 +74,7 @@ class EventLoop {
   void run_deferred();
 
   event_base* base_;
+  Outbox outbox_;
   std::vector<std::function<void()>> deferred_;
   std::vector<std::function<void()>> running_;  // of deferred_, empty between turns
   std::vector<std::shared_ptr<void>> doomed_;

@@ -44,17 +44,37 @@ Stream::ReadResult Stream::read(std::span<std::byte> into) {
   return {Outcome::Failed, 0};
 }
 
+void Stream::write_soon(Bytes bytes) {
+  if (queued_ || broken_ || corked_ || pending() > 0 || !fd_.valid() || !loop_->outbox().takes(bytes)) {
+    write(bytes);
+    return;
+  }
+  queued_ = true;
+  loop_->outbox().add(*this, bytes);
+}
+
 bool Stream::write(Bytes bytes) {
+  send_queued();
   if (broken_ || !fd_.valid()) return false;
   if (corked_ || pending() > 0) {
     keep(bytes);
     return true;
   }
-  const ssize_t sent = ::send(fd_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
+  return send(bytes);
+}
+
+bool Stream::send(Bytes bytes) {
+  const ssize_t count = ::send(fd_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
+  return sent(bytes, count >= 0 ? count : -errno);
+}
+
+// RESULT: how many of them the socket has taken, or the negative number of an error.
+bool Stream::sent(Bytes bytes, ssize_t result) {
+  queued_ = false;
   std::size_t done = 0;
-  if (sent >= 0) {
-    done = static_cast<std::size_t>(sent);
-  } else if (errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR) {
+  if (result >= 0) {
+    done = static_cast<std::size_t>(result);
+  } else if (result != -EAGAIN && result != -EINTR) {
     broken_ = true;
     return false;
   }
@@ -67,17 +87,16 @@ bool Stream::write(Bytes bytes) {
   return true;
 }
 
-bool Stream::uncork() {
+void Stream::uncork() {
   corked_ = false;
-  if (pending() == 0 || write_armed_) return !broken_;
+  if (pending() == 0 || write_armed_) return;
   std::string gathered = std::exchange(out_, {});
   const std::size_t from = std::exchange(out_sent_, 0);
-  const bool alive = write(as_bytes(gathered).subspan(from));
+  write_soon(as_bytes(gathered).subspan(from));
   if (out_.empty() && gathered.capacity() <= 4096) {
     gathered.clear();
     out_ = std::move(gathered);  // the small buffer is kept for the next exchange
   }
-  return alive;
 }
 
 void Stream::keep(Bytes bytes) { out_.append(as_text(bytes)); }
@@ -128,6 +147,7 @@ void Stream::discard_input() {
 }
 
 void Stream::close() {
+  send_queued();
   read_event_.release();
   write_event_.release();
   reading_ = false;
@@ -135,6 +155,7 @@ void Stream::close() {
 }
 
 UniqueFd Stream::release() {
+  send_queued();
   UniqueFd fd = std::move(fd_);
   close();
   return fd;

@@ -36,6 +36,7 @@ class Stream {
 
   // Takes a connected or connecting socket.
   Stream(EventLoop& loop, UniqueFd fd, StreamHandler& handler);
+  ~Stream() { send_queued(); }
   Stream(const Stream&) = delete;
   Stream& operator=(const Stream&) = delete;
 
@@ -49,10 +50,16 @@ class Stream {
   // False if the connection is gone; later writes are then swallowed and a read will say so.
   bool write(Bytes bytes);
   bool write(std::string_view text) { return write(as_bytes(text)); }
+  // Leaves before the loop waits again, and before this stream is written to again or closed (outbox.h).
+  void write_soon(Bytes bytes);
+  // ... or now: for who goes past the stream to its socket, or takes pending() for all that is unsent.
+  void send_queued() {
+    if (queued_) loop_->outbox().send();
+  }
 
-  // Between cork and uncork writes are gathered and leave in one system call.
+  // Between cork and uncork writes are gathered and leave in one piece, as by write_soon.
   void cork() { corked_ = true; }
-  bool uncork();
+  void uncork();
   // A write has failed: the peer will read nothing any more.
   bool broken() const { return broken_; }
 
@@ -69,6 +76,10 @@ class Stream {
   UniqueFd release();
 
  private:
+  friend class Outbox;
+
+  bool send(Bytes bytes);
+  bool sent(Bytes bytes, ssize_t result);
   static void readable(int fd, short what, void* self) noexcept;
   void flush();
   void keep(Bytes bytes);
@@ -81,6 +92,7 @@ class Stream {
   std::string out_;  // not yet written: [out_sent_, size)
   std::size_t out_sent_ = 0;
   bool reading_ = false;
+  bool queued_ = false;  // the outbox has something of it
   bool corked_ = false;
   bool write_armed_ = false;
   bool broken_ = false;

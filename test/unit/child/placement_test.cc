@@ -65,8 +65,8 @@ TEST(Placement, a_new_client_wakes_one_child) {
   using enum NewClient;
   const std::vector<Whose> cases = {
       {"nothing to do", {busy(0), busy(0)}, {Mine, Anothers}},
-      {"little to do", {busy(kFree), busy(0)}, {Mine, Anothers}},
-      {"enough for two", {busy(kFree), busy(10)}, {Whoevers, Whoevers}},
+      {"little to do", {busy(kRoomy), busy(0)}, {Mine, Anothers}},
+      {"enough for two", {busy(kRoomy), busy(10)}, {Whoevers, Whoevers}},
       {"the first is gone", {kGone, busy(10), busy(10)}, {Whoevers, Mine, Anothers}},
       {"alone", {busy(1000)}, {Mine}},
   };

@@ -25,7 +25,7 @@ struct Rule {
 const std::map<std::string, Rule>& rules() {
   static const std::map<std::string, Rule> table{
       {"common/base",
-       {{}, {}, {"event2/", "openssl/", "fmt/", "tl/", "boost/describe", "boost/mp11"}}},
+       {{}, {}, {"event2/", "liburing.h", "openssl/", "fmt/", "tl/", "boost/describe", "boost/mp11"}}},
       {"common/wire", {{"common/base"}, {}, {}}},
       {"common/config", {{"common/base"}, {}, {"re2/", "boost/describe", "fmt/"}}},
       {"common/shmem", {{"common/base"}, {}, {"boost/", "pthread.h"}}},
@@ -117,7 +117,7 @@ bool has_prefix(const std::vector<std::string>& prefixes, const std::string& tex
 // Third-party headers that anybody could reach for; all others in angle brackets are the language's
 // or the system's.
 bool is_third_party(const std::string& header) {
-  static const std::vector<std::string> known{"event2/", "openssl/", "fmt/",         "tl/",
+  static const std::vector<std::string> known{"event2/", "liburing.h", "openssl/", "fmt/",         "tl/",
                                               "boost/",  "re2/",     "bsd/",         "protobuf-c/",
                                               "CLI/",    "pg_query", "stringprep.h", "libpq-fe.h",
                                               "libpq/",  "spdlog/",  "pthread.h"};

@@ -1,0 +1,92 @@
+#include "common/base/outbox.h"
+
+#include <gtest/gtest.h>
+#include <sys/socket.h>
+
+#include <array>
+#include <list>
+#include <optional>
+#include <string>
+
+#include "common/base/stream.h"
+
+namespace weir {
+namespace {
+
+struct Pair final : StreamHandler {
+  explicit Pair(EventLoop& loop) {
+    std::array<int, 2> ends{};
+    EXPECT_EQ(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()), 0);
+    stream.emplace(loop, UniqueFd(ends[0]), *this);
+    peer = UniqueFd(ends[1]);
+  }
+  void on_readable() override {}
+  void on_drained() override {}
+  void soon(const std::string& text) {
+    stream->write_soon(as_bytes(text));
+    written += text;
+  }
+  const std::string& received() {
+    std::array<char, 4096> bytes{};
+    for (ssize_t count = 0; (count = ::recv(peer.get(), bytes.data(), bytes.size(), 0)) > 0;) read.append(bytes.data(), static_cast<std::size_t>(count));
+    return read;
+  }
+
+  std::optional<Stream> stream;
+  UniqueFd peer;
+  std::string written;
+  std::string read;
+};
+
+// With and without io_uring.
+class OutboxTest : public testing::TestWithParam<bool> {
+ protected:
+  void SetUp() override {
+    if (GetParam() && !loop_.outbox().open()) GTEST_SKIP() << "this system has no io_uring";
+  }
+  void turn() {
+    loop_.defer([] {});
+    loop_.turn();
+  }
+  EventLoop loop_;
+};
+
+TEST_P(OutboxTest, each_gets_its_own_by_the_end_of_the_turn) {
+  std::list<Pair> pairs;
+  for (int i = 0; i < 70; ++i) pairs.emplace_back(loop_).soon("for " + std::to_string(i));
+  EXPECT_EQ(pairs.back().received().empty(), GetParam());
+  turn();
+  for (Pair& pair : pairs) EXPECT_EQ(pair.received(), pair.written);
+}
+
+TEST_P(OutboxTest, nothing_overtakes_it) {
+  Pair pair(loop_);
+  pair.soon("a");
+  pair.stream->write("b");
+  pair.soon("c");
+  pair.stream->cork();
+  pair.soon("d");
+  pair.stream->uncork();
+  pair.stream.reset();
+  EXPECT_EQ(pair.received(), "abcd");
+}
+
+TEST_P(OutboxTest, who_does_not_read_or_is_gone_holds_up_nobody) {
+  Pair slow(loop_);
+  Pair gone(loop_);
+  Pair well(loop_);
+  gone.peer.reset();
+  for (int i = 0; slow.stream->pending() < 10'000; ++i) {
+    for (Pair* pair : {&slow, &gone, &well}) pair->soon(std::to_string(i) + std::string(3000, ' '));
+    turn();
+    ASSERT_EQ(well.received(), well.written);
+  }
+  EXPECT_TRUE(gone.stream->broken());
+  while (slow.received(), slow.stream->pending() > 0) turn();
+  EXPECT_EQ(slow.received(), slow.written);
+}
+
+INSTANTIATE_TEST_SUITE_P(ring, OutboxTest, testing::Bool());
+
+}  // namespace
+}  // namespace weir
