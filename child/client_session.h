@@ -431,6 +431,7 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   void forget_abandoned(const Backend& backend);
   Dispatch wait_for_primary();
   bool begins_on_held(int node) const;
+  void give_up_block(Error error);
   bool is_demoted(const Backend& backend) const;
   bool doubts_role(const Backend& backend, const lb::Target& target) const;
   void ask_role(Backend& backend);

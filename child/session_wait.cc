@@ -128,10 +128,14 @@ ClientSession::Dispatch ClientSession::wait_for_primary() {
   return Dispatch::Waiting;
 }
 
-// NODE is the primary and about to be another, and what is at hand would begin something there.
+// NODE is the primary and about to be another, and what is at hand would begin something there. Where other pgweirs may have replaced
+// it already, an open transaction does not go on either: what it commits would be lost.
 bool ClientSession::begins_on_held(int node) const {
   const shmem::NodeView& nodes = worker_.nodes();
-  return nodes.held && node == nodes.primary && block_node_ != node && tracker_.idle() && !tracker_.unsynced();
+  if (node < 0 || !tracker_.idle() || tracker_.unsynced()) return false;
+  if (node != block_node_) return node == nodes.primary && (nodes.held || worker_.is_out_of_touch());
+  if (status_ != 'T' || block_on_standby() || !worker_.config().use_watchdog) return false;
+  return worker_.is_out_of_touch() || nodes.nodes[static_cast<std::size_t>(node)].status == shmem::NodeStatus::Down;
 }
 
 // The server calls itself a standby, though it is taken for the primary: one of the two is old news.
@@ -172,6 +176,16 @@ void ClientSession::resume_parked() {
   if (state_ != ClientState::AwaitPrimary) worker_.unpark(*this);
 }
 
+// The open transaction has waited in vain to go on: it ends with its connection, and the batch is answered as in any that was lost.
+void ClientSession::give_up_block(Error error) {
+  set_state(ClientState::Idle);
+  Backend* backend = backend_at(block_node_);
+  if (backend == nullptr) return fail(std::move(error));
+  backend->give_up(error);
+  lost_block_ = std::move(error);
+  pump();
+}
+
 // The whole batch is answered with ERROR, and the session lives. What of it arrives later is thrown away.
 void ClientSession::refuse_batch(Error error, bool in_block) {
   if (state_ == ClientState::Closing) return;
@@ -180,6 +194,7 @@ void ClientSession::refuse_batch(Error error, bool in_block) {
   retries_ = 0;
   wait_notified_ = false;
   cancel_next_ = false;
+  if (!in_block && !batch_.aside && begins_on_held(block_node_)) return give_up_block(std::move(error));
   const bool whole = batch_.end == Batch::End::Complete && (batch_.kind != Batch::Kind::None);
   const bool held = held_ == HeldBlock::Held && status_ == 'T';
   // What it was to go on with cannot have its server: the block fails, and the standby that has it is left.

@@ -263,6 +263,10 @@ bool Worker::nothing_reachable() const {
   return no_node_since_ && loop_.now() - *no_node_since_ >= std::chrono::seconds(std::max<std::int64_t>(config_->server_login_retry, 1));
 }
 
+bool Worker::is_out_of_touch() const {
+  return config_->use_watchdog && passage_at(context_.mapping->watchdog(), monotonic_milliseconds(loop_.now())) != shmem::Passage::All;
+}
+
 void Worker::draw_readers_anew() { nodes_grown_at_ = loop_.now(); }
 
 std::span<const shmem::ReplicationDelay> Worker::delays() {

@@ -118,6 +118,8 @@ class Worker {
   void limits_were_set();
   // No node could be reached for server_login_retry: nobody waits for one.
   bool nothing_reachable() const;
+  // With the other pgweirs, by the clock: a process that thaws hears its clients before its timers.
+  bool is_out_of_touch() const;
   const Isolation& isolation() const { return *isolation_; }
 
   // --- sessions

@@ -149,6 +149,8 @@ bool all_know(const ClusterState& state, std::int64_t serial) {
 bool is_blind(const ClusterState& state, int self) {
   const Member* me = state.member(self);
   if (me == nullptr) return false;
+  const auto knows_the_loss = [&](const auto& one) { return state.agreed.node(one.second.record.primary).down; };
+  if (me->record.primary < 0 && std::any_of(state.members.begin(), state.members.end(), knows_the_loss)) return true;
   const int others = static_cast<int>(state.members.size()) - 1;
   for (std::size_t node = 0; node < me->record.nodes.size(); ++node) {
     const int id = static_cast<int>(node);

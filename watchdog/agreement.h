@@ -49,6 +49,7 @@ Transaction decide(const Keys& keys, const ClusterState& state, Revision term, c
 bool all_know(const ClusterState& state, std::int64_t serial);
 
 // SELF takes the primary for down, and most of the others do not: its network is broken, and it should not lead.
+// So is one that was started after the primary was lost: others know which server that was, and how far it had come.
 bool is_blind(const ClusterState& state, int self);
 
 // Nodes that others see otherwise than SELF: health should look at them now.

@@ -28,6 +28,8 @@ constexpr Milliseconds kAgain{500};
 constexpr Milliseconds kLeaving{3000};
 constexpr Milliseconds kAnnouncing{5000};
 constexpr int kMostUnread = 3;
+constexpr int kMostFailures = 3;
+constexpr std::chrono::minutes kUnable{10};
 // After it was taken: neighbours and switches may miss one.
 constexpr std::array kAnnouncements{Milliseconds{0}, Milliseconds{500}, Milliseconds{2000}, Milliseconds{5000}};
 
@@ -236,7 +238,11 @@ void Vip::gone() {
   if (const auto then = std::exchange(released_, nullptr)) then();
 }
 
+bool Vip::is_unable() const { return !held_ && failures_ > kMostFailures && monotonic_now() - failed_at_ < kUnable; }
+
 void Vip::complain(const std::string& problem) {
+  if (!held_) ++failures_;
+  failed_at_ = monotonic_now();
   if (complaints_.happened(monotonic_now())) log::warning("the virtual IP {} cannot be set: {}", settings_.delegate_ip, problem);
 }
 
@@ -245,6 +251,7 @@ bool Vip::write(const std::string& line) {
 }
 
 void Vip::set_held(bool held) {
+  if (held) failures_ = 0;
   if (std::exchange(held_, held) != held && changed_ != nullptr) changed_();
 }
 

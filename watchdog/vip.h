@@ -34,6 +34,8 @@ class Vip {
   void release(std::function<void()> done = {});
   // This machine has the address.
   bool held() const { return held_; }
+  // It has tried in vain several times in a row, and not long ago: better if another leads.
+  bool is_unable() const;
 
  private:
   enum class State : std::uint8_t { Free, Holding, Leaving };
@@ -59,6 +61,8 @@ class Vip {
   VipCommands commands_;
   UniqueFd pipe_;  // to the holder
   int unread_ = 0; // renewals in a row for which it had not read the one before
+  int failures_ = 0;  // since it was last held
+  Monotonic failed_at_{};
   int announced_ = 0;
   std::string said_;  // by a command: the last line
   command::Command holder_;

@@ -178,7 +178,7 @@ class Watchdog {
     if (pgweir_ != nullptr) {
       take_word();
       see_nodes();
-      pgweir_->reached(surroundings_->reached());
+      pgweir_->reached(surroundings_->reached() && (vip_ == nullptr || !vip_->is_unable()));
       pgweir_->tick();
       use_address();
     }

@@ -181,7 +181,15 @@ TEST_F(WatchdogTest, who_is_left_alone_takes_no_writes) {
   const auto signal_others = [&others](int number) {
     for (const pid_t pid : others) ::kill(pid, number);
   };
+  Connection open(weirs_[0]->conninfo());
+  open.must("BEGIN");
+  open.must("INSERT INTO written(v) VALUES ('alone')");
+  const std::size_t before = weirs_[0]->log_size();
   signal_others(SIGSTOP);
+  expect_soon("it notices", [&] { return weirs_[0]->log().find("out of touch", before) != std::string::npos; });
+  EXPECT_EQ(open.exec("COMMIT").sqlstate, "25006");
+  EXPECT_EQ(open.exec("SELECT 1").value(), "1");
+  EXPECT_EQ(Connection(cluster_.conninfo(0)).value("SELECT count(*) FROM written WHERE v = 'alone'"), "0");
   Connection client(weirs_[0]->conninfo());
   expect_soon("writes are refused", [&] { return client.exec("CREATE TEMP TABLE gone (i int)").sqlstate == "25006"; }, kLong);
   EXPECT_EQ(client.exec("SELECT 1").value(), "1");

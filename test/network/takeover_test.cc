@@ -141,9 +141,9 @@ class TakeoverTest : public testing::Test {
     weir(machine) = std::make_unique<Pgweir>(cluster_, settings, Pgweir::Unstarted{});
     weir(machine)->add_file("pgpool_node_id", std::to_string(machine) + "\n");
   }
-  void start(int machine) {
+  void start(int machine, bool sets_addresses = true) {
     SpawnOptions how;
-    how.sets_addresses = true;
+    how.sets_addresses = sets_addresses;
     weir(machine)->launch({}, network_->in(machine, how));
   }
   std::unique_ptr<Pgweir>& weir(int machine) { return weirs_.at(static_cast<std::size_t>(machine)); }
@@ -228,6 +228,19 @@ TEST_F(TakeoverTest, FromAPgweirThatIsStopped) {
   weir(first)->stop();
   expect_soon("another has it", [&] { return observer_->holder() >= 0 && observer_->holder() != first; }, kLong);
   expect_served("the leader was stopped");
+}
+
+TEST_F(TakeoverTest, FromALeaderThatMayNotSetTheAddress) {
+  const int first = leader();
+  const int unable = (first + 1) % kMachines;
+  weir(unable)->stop();
+  weir(unable)->set("wd_priority", "9");
+  start(unable, false);
+  ASSERT_TRUE(weir(unable)->wait_ready());
+  expect_soon("it is back", [&] { return Connection(weir(unable)->socket_conninfo() + " port=9999").exec("CREATE TEMP TABLE t ()").ok(); }, kLong);
+  weir(first)->stop();
+  expect_soon("the third has it", [&] { return observer_->holder() == (first + 2) % kMachines; }, kLong);
+  EXPECT_TRUE(weir(unable)->logged("cannot be set"));
 }
 
 }  // namespace

@@ -170,6 +170,17 @@ TEST(agreement, who_alone_does_not_see_the_primary_is_blind) {
   EXPECT_FALSE(is_blind(cluster({"", "uu"}), 0));
 }
 
+TEST(agreement, so_is_who_came_after_the_loss_of_the_primary) {
+  ClusterState state = cluster({"du", "du"});
+  state.members.at(0).record.primary = -1;
+  EXPECT_FALSE(is_blind(state, 0));
+  state.agreed.nodes.push_back({.down = true});
+  EXPECT_TRUE(is_blind(state, 0));
+  EXPECT_FALSE(is_blind(state, 1));
+  state.members.at(1).record.primary = -1;
+  EXPECT_FALSE(is_blind(state, 0)) << "nobody knows better";
+}
+
 TEST(agreement, disputed_nodes_are_looked_at) {
   EXPECT_EQ(disputed(cluster({"uuu", "udu", "u?u"}), 0), (std::vector<int>{1}));
   EXPECT_EQ(disputed(cluster({"uuu", "udu", "u?u"}), 2), (std::vector<int>{1}));
