@@ -11,7 +11,7 @@
 namespace weir::child {
 namespace {
 
-constexpr Milliseconds kFirstPause{5000};
+constexpr Milliseconds kFirstRefusalPause{5000};
 constexpr Milliseconds kLongestPause{20000};
 
 log::Context about(const BackendGroup& group) {
@@ -31,7 +31,7 @@ void BackendCache::note_refusal(Group& group, const std::optional<auth::Secret>&
   BackendGroup::Refusal& refusal = *group.refusal;
   if (secret) refusal.secret = secret;
   if (refusal.ask_at <= now) {
-    refusal.pause = std::clamp(2 * refusal.pause, kFirstPause, kLongestPause);
+    refusal.pause = std::clamp(2 * refusal.pause, kFirstRefusalPause, kLongestPause);
     refusal.ask_at = now + refusal.pause;
     refusal.may_try = false;
   }

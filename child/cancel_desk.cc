@@ -13,7 +13,7 @@
 namespace weir::child {
 namespace {
 
-constexpr std::chrono::seconds kPatience{1};
+constexpr std::chrono::seconds kDeskPatience{1};
 
 }  // namespace
 
@@ -101,7 +101,7 @@ void CancelDesk::answered(const shmem::CancelNote& note) {
 void CancelDesk::sweep(Monotonic now) {
   std::vector<Over> given_up;
   std::erase_if(asked_, [&](auto& one) {
-    if (now - one.second.since < kPatience) return false;
+    if (now - one.second.since < kDeskPatience) return false;
     given_up.push_back(std::move(one.second.over));
     return true;
   });

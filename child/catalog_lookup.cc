@@ -19,10 +19,10 @@ namespace weir::child {
 namespace {
 
 constexpr std::size_t kMaxWanted = 1000;  // names that wait; more are asked for when they are met again
-constexpr std::chrono::seconds kIdle{60};
-constexpr std::chrono::seconds kRetry{2};
+constexpr std::chrono::seconds kLookupIdle{60};
+constexpr std::chrono::seconds kLookupRetry{2};
 // Nobody waits for the answer: names are asked for when none was new for kPause, or some have waited for kLongest.
-constexpr std::chrono::seconds kPause{1};
+constexpr std::chrono::seconds kLookupPause{1};
 constexpr std::chrono::seconds kLongest{10};
 // Between two comparisons of the catalogue: what the servers spend on them stays small, however large the catalogue is.
 constexpr std::chrono::milliseconds kCompareEvery{200};
@@ -116,7 +116,7 @@ void CatalogLookup::open(Connection& connection) {
         log::warning("sr_check_user is not set: the catalogue cannot be asked, so every read stays on the primary");
       }
       break;
-    case ServiceOpening::BadPassword: connection.retry_at = worker_.loop().now() + kRetry; break;
+    case ServiceOpening::BadPassword: connection.retry_at = worker_.loop().now() + kLookupRetry; break;
   }
 }
 
@@ -139,7 +139,7 @@ void CatalogLookup::close(Connection& connection) {
     worker_.loop().destroy_later(std::move(connection.backend));
   }
   connection.busy = connection.prepared = false;
-  connection.retry_at = worker_.loop().now() + kRetry;
+  connection.retry_at = worker_.loop().now() + kLookupRetry;
   connection.wanted.clear();  // they are wanted again when they are met again
   connection.asked.clear();
   connection.known.clear();
@@ -240,9 +240,9 @@ void CatalogLookup::answered(const std::string& database, std::uint64_t epoch, I
 
 void CatalogLookup::sweep(Monotonic now) {
   for (auto& [database, connection] : connections_) {
-    if (connection->suspect || (!connection->wanted.empty() && (now - connection->last_name >= kPause || now - connection->waits_since >= kLongest))) run(*connection);
+    if (connection->suspect || (!connection->wanted.empty() && (now - connection->last_name >= kLookupPause || now - connection->waits_since >= kLongest))) run(*connection);
     if (connection->backend == nullptr || connection->login != nullptr || connection->busy) continue;
-    if (now - connection->idle_since > kIdle) close(*connection);
+    if (now - connection->idle_since > kLookupIdle) close(*connection);
   }
 }
 

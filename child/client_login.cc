@@ -21,6 +21,7 @@
 #include "common/config/effective.h"
 #include "common/wire/encode.h"
 #include "common/wire/frame.h"
+#include "common/base/ascii.h"
 
 namespace weir::child {
 namespace {
@@ -37,12 +38,6 @@ bool is_fixed(std::string_view name) {
                                                 // RESET and DISCARD bring its rights back in ways that only a server knows.
                                                 "role"};
   return std::find(std::begin(kFixed), std::end(kFixed), name) != std::end(kFixed);
-}
-
-std::string lower(std::string_view text) {
-  std::string out(text);
-  std::transform(out.begin(), out.end(), out.begin(), [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-  return out;
 }
 
 }  // namespace

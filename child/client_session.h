@@ -13,7 +13,7 @@
 // session_tell.cc (what the console is told of it, and sessions with the console),
 // session_listen.cc (LISTEN through the shared listening connection),
 // session_plain.cc (the short way of plain reads),
-// session_send.cc (an exchange on its way to a server), session_relay.cc (answers), session_lost.cc (reads
+// session_send.cc (an exchange on its way to a server), session_relay.cc, session_reported.cc and session_settle.cc (answers), session_lost.cc (reads
 // that are run again elsewhere, servers that are lost), session_commit.cc (a COMMIT in doubt is asked after).
 #pragma once
 
@@ -499,7 +499,7 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   lb::Reason sent_reason(const Backend& backend) const;
   std::string why(const Backend& backend) const;
 
-  // --- answers (session_relay.cc)
+  // --- answers (session_relay.cc, session_reported.cc, session_settle.cc, session_lost.cc)
   std::size_t relay(Backend& backend, Bytes bytes);
   std::size_t relay_idle(Backend& backend, Bytes bytes);
   void forward(Bytes bytes);
@@ -748,5 +748,8 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   std::unique_ptr<SharedListening> listening_;  // null: it has no channel of the shared connection
   bool cancel_next_ = false;     // what waits at the start of the input is to be cancelled once it is sent
 };
+
+// Unsent bytes at which notifications wait in their queue, where they are counted.
+inline constexpr std::size_t kOutputHighMark = 256U << 10U;
 
 }  // namespace weir::child

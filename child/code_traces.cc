@@ -8,17 +8,17 @@
 #include "child/executed_text.h"
 #include "lb/builtin.h"
 #include "parser/names.h"
+#include "common/base/ascii.h"
 
 namespace weir::child {
 namespace {
 
 // A server takes no longer names, and a text with more of them does not set them all.
 constexpr std::size_t kMaxParameters = 200;
-constexpr std::size_t kMaxNameBytes = 128;
+constexpr std::size_t kMaxParameterBytes = 128;
 constexpr std::size_t kMaxCallBytes = 4096;  // of a set_config(), up to its end
 
 bool is_word(char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_' || c == '$' || static_cast<unsigned char>(c) >= 0x80; }
-bool is_space(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
 
 // $$BEGIN, $x$SET
 std::string_view without_dollar_quotes(std::string_view word) {
@@ -55,13 +55,13 @@ bool may_end(std::string_view word) {
 }
 
 void add_name(std::string name, std::vector<std::string>& out) {
-  if (name.empty() || name.size() > kMaxNameBytes || name.find('.') == std::string::npos || out.size() >= kMaxParameters) return;
+  if (name.empty() || name.size() > kMaxParameterBytes || name.find('.') == std::string::npos || out.size() >= kMaxParameters) return;
   if (std::find(out.begin(), out.end(), name) == out.end()) out.push_back(std::move(name));
 }
 
-class Reader {
+class TraceReader {
  public:
-  Reader(std::string_view text, CodeTraces& out) : text_(text), out_(out) {}
+  TraceReader(std::string_view text, CodeTraces& out) : text_(text), out_(out) {}
 
   void read() {
     while (pos_ < text_.size()) {
@@ -72,7 +72,7 @@ class Reader {
       }
       const std::size_t from = pos_;
       while (pos_ < text_.size() && is_word(text_[pos_])) ++pos_;
-      take(parser::lower(without_dollar_quotes(text_.substr(from, pos_ - from))), from == 0);
+      take(lower(without_dollar_quotes(text_.substr(from, pos_ - from))), from == 0);
     }
   }
 
@@ -125,7 +125,7 @@ class Reader {
       if (text_[pos_] != '"') name += text_[pos_];
       ++pos_;
     }
-    return parser::lower(name);
+    return lower(name);
   }
   // There may be spaces around the dots.
   std::string spaced() {
@@ -150,7 +150,7 @@ class Reader {
         if (last == std::string_view::npos) return false;
         while (last < i && is_space(text_[last])) ++last;
         const std::string_view word = text_.substr(last, i - last);
-        return parser::lower(word.substr(0, word.find_last_not_of(" \t\r\n") + 1)) == "true";
+        return lower(word.substr(0, word.find_last_not_of(" \t\r\n") + 1)) == "true";
       }
     }
     return false;
@@ -195,7 +195,7 @@ class Reader {
       return;
     }
     ++pos_;
-    const bool seed = parser::lower(text_.substr(pos_, 16)).find("seed") != std::string::npos;  // which no end of a transaction takes back
+    const bool seed = lower(text_.substr(pos_, 16)).find("seed") != std::string::npos;  // which no end of a transaction takes back
     if (!seed && is_local()) return;
     out_.quiet = false;
     if (peek() == '$' && pos_ + 1 < text_.size() && std::isdigit(static_cast<unsigned char>(text_[pos_ + 1])) != 0) {
@@ -255,7 +255,7 @@ class Reader {
 
 }  // namespace
 
-void add_traces(std::string_view text, CodeTraces& out) { Reader(text, out).read(); }
+void add_traces(std::string_view text, CodeTraces& out) { TraceReader(text, out).read(); }
 
 void add_words(std::string_view text, std::set<std::string>& out) {
   for (std::size_t pos = 0; pos < text.size();) {
@@ -270,7 +270,7 @@ void add_dotted_names(std::string_view text, std::vector<std::string>& out) {
   for (std::size_t pos = 0; pos < text.size();) {
     const std::size_t from = pos;
     while (pos < text.size() && (is_word(text[pos]) || text[pos] == '.')) ++pos;
-    if (pos > from) add_name(parser::lower(text.substr(from, pos - from)), out);
+    if (pos > from) add_name(lower(text.substr(from, pos - from)), out);
     if (pos == from) ++pos;
   }
 }

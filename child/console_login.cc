@@ -16,7 +16,7 @@
 namespace weir::child {
 namespace {
 
-bool contains(const std::vector<std::string>& names, std::string_view name) { return std::find(names.begin(), names.end(), name) != names.end(); }
+bool is_listed(const std::vector<std::string>& names, std::string_view name) { return std::find(names.begin(), names.end(), name) != names.end(); }
 
 // The operating system's user that pgweir runs as, over a Unix socket.
 bool is_own_user(int fd) {
@@ -45,9 +45,9 @@ bool ClientLogin::begin_console() {
   if (admin::is_console(identity_.user) && is_own_user(session_.fd())) {
     console_access_ = ConsoleAccess::Admin;
     authenticated_ = true;
-  } else if (contains(config.admin_users, identity_.user)) {
+  } else if (is_listed(config.admin_users, identity_.user)) {
     console_access_ = ConsoleAccess::Admin;
-  } else if (contains(config.stats_users, identity_.user)) {
+  } else if (is_listed(config.stats_users, identity_.user)) {
     console_access_ = ConsoleAccess::Stats;
   } else {
     fail(make_fatal(sqlstate::kInvalidAuthorization, "not allowed", fmt::format("User \"{}\" may not use the console.", identity_.user),

@@ -17,12 +17,12 @@
 namespace weir::child {
 namespace {
 
-constexpr Milliseconds kRetry{5};
-constexpr std::chrono::seconds kPatience{1};
+constexpr Milliseconds kCommandRetry{5};
+constexpr std::chrono::seconds kCommandPatience{1};
 constexpr int kPoolTries = 50;
 constexpr int kNoNode = -1;  // the console reads nowhere
 
-using Kind = admin::ConsoleCommand::Kind;
+using CommandKind = admin::ConsoleCommand::Kind;
 
 Error notice(std::string message, std::string detail = {}) {
   Error error = make_error(sqlstate::kSuccessfulCompletion, std::move(message), std::move(detail));
@@ -50,9 +50,9 @@ ledger::OverrideKind kind_of(config::Section section) {
 }  // namespace
 
 std::vector<admin::Column> command_columns(const admin::ConsoleCommand& command) {
-  if (command.kind == Kind::Show) return admin::console_columns(command.show);
-  if (command.kind == Kind::ShowPool) return describe_show(command.name).value_or(std::vector<admin::Column>{});
-  if (command.kind == Kind::ShowParameter) return {{command.name}};
+  if (command.kind == CommandKind::Show) return admin::console_columns(command.show);
+  if (command.kind == CommandKind::ShowPool) return describe_show(command.name).value_or(std::vector<admin::Column>{});
+  if (command.kind == CommandKind::ShowParameter) return {{command.name}};
   return {};
 }
 
@@ -78,19 +78,19 @@ void ConsoleRunner::run(const admin::ConsoleCommand& command, Done done) {
   command_ = command;
   done_ = std::move(done);
   switch (command.kind) {
-    case Kind::Empty: return finish(LocalAnswer{});
-    case Kind::Show: {
+    case CommandKind::Empty: return finish(LocalAnswer{});
+    case CommandKind::Show: {
       const admin::Asked asked = admin::asked_by(command.show);
       if (asked != admin::Asked::Nothing) return worker_.survey().ask(static_cast<std::uint32_t>(asked), this, [this](admin::Census& census) { show(census); });
       admin::Census nothing;
       return show(nothing);
     }
-    case Kind::ShowPool: return finish(run_show(worker_, command.name, kNoNode).map([](admin::Rowset rows) { return LocalAnswer{std::move(rows), {}, {}}; }));
-    case Kind::ShowParameter: return finish(LocalAnswer{{command_columns(command), {admin::Row{command.value}}}, {}, {}});
-    case Kind::Ignored: return finish(LocalAnswer{{}, "SET", {notice("SET ignored")}});
-    case Kind::Block: return finish(LocalAnswer{{}, command.name, {notice("the console has no transactions")}});
-    case Kind::Node: return ask_for_node();
-    case Kind::SetLimits: give_up_at_ = worker_.loop().now() + kPatience; return try_to_set();
+    case CommandKind::ShowPool: return finish(run_show(worker_, command.name, kNoNode).map([](admin::Rowset rows) { return LocalAnswer{std::move(rows), {}, {}}; }));
+    case CommandKind::ShowParameter: return finish(LocalAnswer{{command_columns(command), {admin::Row{command.value}}}, {}, {}});
+    case CommandKind::Ignored: return finish(LocalAnswer{{}, "SET", {notice("SET ignored")}});
+    case CommandKind::Block: return finish(LocalAnswer{{}, command.name, {notice("the console has no transactions")}});
+    case CommandKind::Node: return ask_for_node();
+    case CommandKind::SetLimits: give_up_at_ = worker_.loop().now() + kCommandPatience; return try_to_set();
   }
 }
 
@@ -161,7 +161,7 @@ void ConsoleRunner::try_to_set() {
   if (worker_.loop().now() >= give_up_at_) {
     return finish(fail(make_error(sqlstate::kLockNotAvailable, "the limits cannot be set now", "Another process has the account of the connections for itself.", "Try again in a moment.")));
   }
-  retry_.arm(kRetry);
+  retry_.arm(kCommandRetry);
 }
 
 ledger::Outcome ConsoleRunner::set_limits() {

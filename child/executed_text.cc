@@ -6,6 +6,7 @@
 #include <string>
 
 #include "parser/names.h"
+#include "common/base/ascii.h"
 
 namespace weir::child {
 namespace {
@@ -13,8 +14,7 @@ namespace {
 constexpr auto npos = std::string_view::npos;
 
 bool is_digit(char c) { return std::isdigit(static_cast<unsigned char>(c)) != 0; }
-bool is_word(char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_' || static_cast<unsigned char>(c) >= 0x80; }
-bool is_space(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
+bool is_word_letter(char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_' || static_cast<unsigned char>(c) >= 0x80; }
 
 // They run nothing that is behind the names in them, so any name will do.
 constexpr std::array<std::string_view, 15> kRunNothing = {
@@ -49,8 +49,8 @@ class Cursor {
   }
   std::string word() {
     const std::size_t from = at_;
-    while (is_word(next())) skip();
-    return parser::lower(text_.substr(from, at_ - from));
+    while (is_word_letter(next())) skip();
+    return lower(text_.substr(from, at_ - from));
   }
 
  private:
@@ -61,8 +61,8 @@ class Cursor {
 std::string word_before(std::string_view code, std::size_t at) {
   while (at > 0 && is_space(code[at - 1])) --at;
   std::size_t from = at;
-  while (from > 0 && is_word(code[from - 1])) --from;
-  return parser::lower(code.substr(from, at - from));
+  while (from > 0 && is_word_letter(code[from - 1])) --from;
+  return lower(code.substr(from, at - from));
 }
 
 bool ends_executed(std::string_view word) { return word == "into" || word == "using" || word == "loop"; }
@@ -116,7 +116,7 @@ class Composed {
   bool take_piece() {
     if (at_.next() == '\'') return take_constant(false);
     if (at_.next() == '$') return take_dollars();
-    if (!is_word(at_.next())) return false;
+    if (!is_word_letter(at_.next())) return false;
     const std::string word = at_.word();
     at_.skip_spaces();
     if (at_.next() != '(') return false;
@@ -162,7 +162,7 @@ class Composed {
     do {
       tag += at_.next();
       at_.skip();
-    } while (is_word(at_.next()));
+    } while (is_word_letter(at_.next()));
     if (at_.next() != '$' || (tag.size() > 1 && is_digit(tag[1])) || !text_.empty()) return false;
     at_.skip();
     tag += '$';
@@ -205,7 +205,7 @@ class Composed {
     for (std::size_t at = text_.find('$'); at != npos; at = text_.find('$', at + 1)) {
       if (at + 1 >= text_.size() || !is_digit(text_[at + 1])) return false;  // no value of USING: it quotes
     }
-    return parser::lower(text_).find("set_config") == npos;
+    return lower(text_).find("set_config") == npos;
   }
 
   ExecutedText judge_verb() const {
@@ -224,9 +224,9 @@ class Composed {
   bool names_relations(bool defines) const {
     for (std::size_t at = text_.find(kName); at != npos; at = text_.find(kName, at)) {
       std::size_t from = at;  // of the whole name, with what stands before a dot
-      while (from > 0 && (is_word(text_[from - 1]) || text_[from - 1] == '.' || text_[from - 1] == '"')) --from;
+      while (from > 0 && (is_word_letter(text_[from - 1]) || text_[from - 1] == '.' || text_[from - 1] == '"')) --from;
       if (from < at && text_[at - 1] != '.') return false;  // a word runs into it
-      for (at += 2; at < text_.size() && (is_word(text_[at]) || text_[at] == '.' || text_[at] == kName); ++at) {
+      for (at += 2; at < text_.size() && (is_word_letter(text_[at]) || text_[at] == '.' || text_[at] == kName); ++at) {
         if (text_[at] == kName) ++at;
       }
       const std::size_t next = text_.find_first_not_of(" \t\r\n", at);
@@ -237,7 +237,7 @@ class Composed {
       if (opens && word != "into" && !(defines && (word == "table" || word == "exists" || word == "on"))) return false;
       if (defines ? !inherited && !contains(kBeforeNames, word) : word == "collate" || (word.empty() && text_.substr(0, from).ends_with(':'))) return false;
     }
-    const std::string text = parser::lower(text_);
+    const std::string text = lower(text_);
     return text.find("cast") == npos && text.find("operator") == npos;
   }
 
@@ -246,7 +246,7 @@ class Composed {
     std::string name = at.word();
     if (name == "local") {  // until the end of the transaction, but for SEED, which is read where it stands
       at.skip_spaces();
-      return is_word(at.next());
+      return is_word_letter(at.next());
     }
     if (name == "session") {
       at.skip_spaces();
@@ -254,7 +254,7 @@ class Composed {
     }
     if (name == "role" || name == "authorization") return is_space(at.next());
     if (names_ || name.empty()) return false;
-    while (at.next() == '.' || is_word(at.next())) at.skip();
+    while (at.next() == '.' || is_word_letter(at.next())) at.skip();
     const bool spaces = is_space(at.next());
     at.skip_spaces();
     return at.next() == '=' || (spaces && at.word() == "to");
@@ -285,7 +285,7 @@ ExecutedText text_in_variable(std::string_view code, const std::string& name) {
   bool any_relation = false;
   bool opens = false;
   for (Cursor at(code, 0); !at.ended();) {
-    if (!is_word(at.next())) {
+    if (!is_word_letter(at.next())) {
       at.skip();
       continue;
     }
@@ -326,7 +326,7 @@ ExecutedText text_in_variable(std::string_view code, const std::string& name) {
 // What begins here are the columns of a function's result: AS t(x int, y text)
 bool is_column_list(std::string_view statement, std::size_t at) {
   std::size_t from = at;
-  while (from > 0 && (is_word(statement[from - 1]) || is_space(statement[from - 1]))) --from;
+  while (from > 0 && (is_word_letter(statement[from - 1]) || is_space(statement[from - 1]))) --from;
   Cursor words(statement.substr(0, at), from);
   words.skip_spaces();
   if (from == 0 || statement[from - 1] != ')') return false;
@@ -337,7 +337,7 @@ bool is_column_list(std::string_view statement, std::size_t at) {
   words.skip_spaces();
   const std::string_view list = statement.substr(at + 1);
   const std::size_t end = std::min(list.find(')'), list.size());
-  return words.ended() && std::all_of(list.begin(), list.begin() + static_cast<std::ptrdiff_t>(end), [](char c) { return is_word(c) || is_space(c) || c == ','; });
+  return words.ended() && std::all_of(list.begin(), list.begin() + static_cast<std::ptrdiff_t>(end), [](char c) { return is_word_letter(c) || is_space(c) || c == ','; });
 }
 
 }  // namespace
@@ -347,13 +347,13 @@ ExecutedText executed_text(std::string_view code, std::size_t from) {
   at.skip_spaces();
   if (is_comment(code, from)) return ExecutedText::Readable;
   if (const ExecutedText what = composed_text(at); what != ExecutedText::MadeUp) return what;
-  if (!is_word(at.next()) || is_digit(at.next())) return ExecutedText::MadeUp;
+  if (!is_word_letter(at.next()) || is_digit(at.next())) return ExecutedText::MadeUp;
   const std::string word = at.word();
   const std::size_t behind = at.at();
   at.skip_spaces();
   const bool apart = at.at() > behind;
   // CREATE TRIGGER ... EXECUTE FUNCTION f(), GRANT EXECUTE ON FUNCTION f
-  if ((word == "function" || word == "procedure" || word == "on") && apart && (is_word(at.next()) || at.next() == '"')) return ExecutedText::Readable;
+  if ((word == "function" || word == "procedure" || word == "on") && apart && (is_word_letter(at.next()) || at.next() == '"')) return ExecutedText::Readable;
   const std::string next = at.word();
   const bool alone = next.empty() ? at.next() == ';' : apart && ends_executed(next);
   return alone ? text_in_variable(code, word) : ExecutedText::MadeUp;
@@ -382,7 +382,7 @@ bool gives_constants_only(std::string_view statement) {
     if (argument && next != '\'' && next != '$' && next != ')' && !is_digit(next)) return false;
     argument = next == '(' || (next == ',' && calls > 0);
     if (next == '\'') {
-      if (at.at() > 0 && (is_word(statement[at.at() - 1]) || statement[at.at() - 1] == '&')) return false;
+      if (at.at() > 0 && (is_word_letter(statement[at.at() - 1]) || statement[at.at() - 1] == '&')) return false;
       const std::size_t end = [&] {
         std::size_t i = at.at() + 1;
         while (i < statement.size() && (statement[i] != '\'' || statement.substr(i, 2) == "''")) i += statement[i] == '\'' ? 2 : 1;
@@ -396,7 +396,7 @@ bool gives_constants_only(std::string_view statement) {
     if (next == '$' && !is_digit(statement.substr(at.at() + 1).empty() ? '\0' : statement[at.at() + 1])) return false;
     if (next == '(' && ++calls > 1) return false;
     closed = closed || next == ')';
-    if (!is_word(next) && std::string_view("().,;:$*\"").find(next) == npos) return false;
+    if (!is_word_letter(next) && std::string_view("().,;:$*\"").find(next) == npos) return false;
     at.skip();
   }
   return calls == 1 && closed;

@@ -5,10 +5,10 @@ namespace {
 
 using parser::Statement;
 using parser::StatementKind;
-using Kind = BlockAnswer::Kind;
+using AnswerKind = BlockAnswer::Kind;
 
 BlockAnswer ended(std::string_view tag, bool chain) {
-  return {Kind::Complete, tag, chain ? HeldBlock::Held : HeldBlock::None, chain};
+  return {AnswerKind::Complete, tag, chain ? HeldBlock::Held : HeldBlock::None, chain};
 }
 
 // SET TRANSACTION with modes; a snapshot, or a mode that is no literal, is the server's to judge.
@@ -24,20 +24,20 @@ BlockAnswer in_held(const Statement& statement) {
     case StatementKind::Rollback: return ended("ROLLBACK", statement.transaction.chain);
     case StatementKind::SetTransaction:
       if (!says_modes(statement)) return {};
-      return {Kind::Complete, "SET", HeldBlock::Held, true};
+      return {AnswerKind::Complete, "SET", HeldBlock::Held, true};
     default: return {};
   }
 }
 
 BlockAnswer in_aborted(const Statement& statement, bool savepoint_known) {
   switch (statement.kind) {
-    case StatementKind::Empty: return {Kind::Empty, {}, HeldBlock::Aborted, true};
+    case StatementKind::Empty: return {AnswerKind::Empty, {}, HeldBlock::Aborted, true};
     case StatementKind::Commit:
     case StatementKind::Rollback: return ended("ROLLBACK", statement.transaction.chain);
     case StatementKind::RollbackTo:
-      if (savepoint_known) return {Kind::Complete, "ROLLBACK", HeldBlock::Held, true};
-      return {Kind::NoSavepoint, {}, HeldBlock::Aborted, true};
-    default: return {Kind::Refused, {}, HeldBlock::Aborted, true};
+      if (savepoint_known) return {AnswerKind::Complete, "ROLLBACK", HeldBlock::Held, true};
+      return {AnswerKind::NoSavepoint, {}, HeldBlock::Aborted, true};
+    default: return {AnswerKind::Refused, {}, HeldBlock::Aborted, true};
   }
 }
 
@@ -47,7 +47,7 @@ BlockAnswer answer_in_block(HeldBlock block, const Statement& statement, bool ma
   switch (block) {
     case HeldBlock::None:
       if (statement.kind != StatementKind::Begin || !may_hold) return {};
-      return {Kind::Complete, "BEGIN", HeldBlock::Held, true};
+      return {AnswerKind::Complete, "BEGIN", HeldBlock::Held, true};
     case HeldBlock::Held: return in_held(statement);
     case HeldBlock::Aborted: return in_aborted(statement, savepoint_known);
   }

@@ -7,6 +7,7 @@
 #include "child/internal_query.h"
 #include "child/replay_messages.h"
 #include "child/worker.h"
+#include "child/login_info.h"
 
 namespace weir::child {
 
@@ -50,11 +51,6 @@ void ClientLogin::forget_siblings() {
 
 // ------------------------------------------------------------------------------------------------- startup parameters
 
-namespace {
-
-constexpr std::size_t kMaxStartupSets = 256;
-
-}  // namespace
 
 void ClientLogin::note_startup_set() {
   startup_set_.clear();

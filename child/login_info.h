@@ -48,4 +48,6 @@ struct LoginInfo {
   bool ready() const { return !parameters.empty() && method != auth::AskedMethod::Unknown; }
 };
 
+inline constexpr std::size_t kMaxStartupSets = 256;
+
 }  // namespace weir::child

@@ -8,7 +8,7 @@
 namespace weir::child {
 namespace {
 
-constexpr Milliseconds kRetry{10};
+constexpr Milliseconds kAskRetry{10};
 
 }  // namespace
 
@@ -47,7 +47,7 @@ void NodeAsker::look() {
     untold_ = false;
     worker_.context().wakes->at(process::RoleContext::kParentWake).notify();
   }
-  if (untold_) timer_.arm(kRetry);  // the ring is full
+  if (untold_) timer_.arm(kAskRetry);  // the ring is full
   for (auto& [done, outcome] : told) done(outcome);
 }
 

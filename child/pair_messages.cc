@@ -27,8 +27,6 @@ void answer_fields(Codec& codec, Answer& answer) {
   list(codec, answer.startup_set, kPair);
 }
 
-bool is_name(const std::string& text) { return !text.empty() && text.find('\0') == std::string::npos; }
-
 // As they go to clients in ParameterStatus, where a zero byte ends a text.
 bool may_be_told(const SessionSnapshot::Parameters& parameters) {
   const auto sound = [](const auto& parameter) { return is_name(parameter.first) && parameter.second.find('\0') == std::string::npos; };

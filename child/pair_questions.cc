@@ -10,6 +10,7 @@
 #include "common/base/log.h"
 #include "common/base/random.h"
 #include "common/shmem/mapping.h"
+#include "child/login_info.h"
 
 namespace weir::child {
 namespace {
@@ -18,7 +19,6 @@ namespace {
 constexpr std::size_t kMostKept = 256;
 // A question to which all have said no is sent again for a login that comes later than that: there may be other siblings by then.
 constexpr std::chrono::seconds kAgain{1};
-constexpr std::size_t kMaxStartupSets = 256;
 
 bool is_same(const PairQuestion& one, const PairQuestion& other) {
   return one.database == other.database && one.user == other.user && one.startup_set == other.startup_set && one.for_console == other.for_console;

@@ -3,6 +3,7 @@
 #include "child/reported_parameters.h"
 #include "common/base/byte_reader.h"
 #include "common/shmem/node_view.h"
+#include "child/record_fields.h"
 
 namespace weir::child {
 namespace {
@@ -28,8 +29,6 @@ std::string read_text(ByteReader& reader) {
   const std::uint32_t size = reader.u32();
   return std::string(as_text(reader.take(size)));
 }
-
-bool is_name(const std::string& text) { return !text.empty() && text.find('\0') == std::string::npos; }
 
 }  // namespace
 

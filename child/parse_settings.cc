@@ -18,12 +18,6 @@ constexpr std::string_view kSettings[] = {"client_encoding", "array_nulls", "bac
 // ... of which these tell what names mean and who may use it.
 constexpr std::string_view kOfNames[] = {"default_text_search_config", "session_authorization", "role", "search_path"};
 
-void run(std::string& out, std::string_view sql) {
-  wire::encode_parse(out, "", sql);
-  wire::encode_bind(out, "", "", {});
-  wire::encode_execute(out, "", 0);
-}
-
 }  // namespace
 
 std::optional<std::string> settings_for_parse(const SessionState& state) {
@@ -63,28 +57,28 @@ std::optional<std::string> settings_of_rows(const std::vector<std::vector<std::o
 
 std::string prepare_messages(std::string_view text) {
   std::string out;
-  run(out, text);
+  wire::encode_run(out, text);
   return out;
 }
 
 std::string as_then(std::string_view messages, std::string_view then, bool in_block, bool names_as_now) {
   std::string out;
-  if (in_block) run(out, "SAVEPOINT pgweir_prepares");
+  if (in_block) wire::encode_run(out, "SAVEPOINT pgweir_prepares");
   for (const std::string_view name : kSettings) {
     if (names_as_now && std::find(std::begin(kOfNames), std::end(kOfNames), name) != std::end(kOfNames)) continue;
     const std::string line = std::string(name) + '=';
     std::size_t at = then.starts_with(line) ? 0 : then.find('\n' + line);
     if (at == std::string_view::npos) {
-      run(out, "SET LOCAL \"" + std::string(name) + "\" TO DEFAULT");
+      wire::encode_run(out, "SET LOCAL \"" + std::string(name) + "\" TO DEFAULT");
       continue;
     }
     at = then.find('=', at) + 1;
-    run(out, "SELECT pg_catalog.set_config(" + sql_literal(name) + ", " + sql_literal(then.substr(at, then.find('\n', at) - at)) + ", true)");
+    wire::encode_run(out, "SELECT pg_catalog.set_config(" + sql_literal(name) + ", " + sql_literal(then.substr(at, then.find('\n', at) - at)) + ", true)");
   }
   out += messages;
   if (in_block) {
-    run(out, "ROLLBACK TO pgweir_prepares");
-    run(out, "RELEASE pgweir_prepares");
+    wire::encode_run(out, "ROLLBACK TO pgweir_prepares");
+    wire::encode_run(out, "RELEASE pgweir_prepares");
   }
   wire::encode_close(out, 'S', "");
   wire::encode_sync(out);

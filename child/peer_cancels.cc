@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::size_t kMaxActive = 100;   // where nothing says less: each is a descriptor
 constexpr std::size_t kMaxWaiting = 1000;
-constexpr Milliseconds kLookAgain{200};
+constexpr Milliseconds kPeerLookAgain{200};
 
 std::string four_bytes(std::uint32_t value) {
   std::string out;
@@ -40,7 +40,7 @@ void PeerCancels::forward(int peer, CancelKey key, Over over) {
   if (static_cast<std::size_t>(target.active) < limit(peer)) return send(peer, std::move(request));
   if (target.waiting.size() < kMaxWaiting) {
     target.waiting.push_back(std::move(request));
-    if (!timer_.armed()) timer_.arm(kLookAgain);
+    if (!timer_.armed()) timer_.arm(kPeerLookAgain);
     return;
   }
   log::warning("a cancel request for peer {} is lost: too many wait already", peer);
@@ -59,7 +59,7 @@ void PeerCancels::expire() {
     }
     more = more || !target.waiting.empty();
   }
-  if (more) timer_.arm(kLookAgain);
+  if (more) timer_.arm(kPeerLookAgain);
   for (const Over& over : lost) over();
 }
 

@@ -10,10 +10,10 @@ namespace {
 
 constexpr std::size_t kMostKnown = 1000;
 constexpr std::size_t kMostSilent = 10000;
-constexpr std::size_t kMaxWords = 16U << 10U;
+constexpr std::size_t kMaxSilentWords = 16U << 10U;
 
 // Only until the Sync: nobody's operators stand in for PostgreSQL's own, and no plan is compiled for a question of a moment.
-constexpr std::string_view kSettings =
+constexpr std::string_view kQuestionSettings =
     "SELECT pg_catalog.set_config('search_path', 'pg_catalog', true), pg_catalog.set_config('jit', 'off', true), "
     "pg_catalog.set_config('statement_timeout', '10s', true)";
 
@@ -85,13 +85,7 @@ SELECT language, text FROM code WHERE text <> $1 UNION ALL SELECT 'end', '')";
 
 constexpr std::string_view kCasts = "pg_cast";  // looked up in any case
 
-void run(std::string& out, std::string_view sql, const std::vector<std::optional<std::string_view>>& values = {}) {
-  wire::encode_parse(out, "", sql);
-  wire::encode_bind(out, "", "", values);
-  wire::encode_execute(out, "", 0);
-}
-
-std::string key_of(std::string_view database, std::string_view words) {
+std::string words_key(std::string_view database, std::string_view words) {
   std::string key(database);
   key += '\0';
   return key.append(words);
@@ -101,8 +95,8 @@ std::string key_of(std::string_view database, std::string_view words) {
 
 std::string ask_reached_code(std::string_view words) {
   std::string out;
-  run(out, kSettings);
-  run(out, kReached, {words});
+  wire::encode_run(out, kQuestionSettings);
+  wire::encode_run(out, kReached, {words});
   wire::encode_close(out, 'S', "");
   wire::encode_sync(out);
   return out;
@@ -134,7 +128,7 @@ std::optional<CodeTraces> traces_of_reached(const std::vector<std::vector<std::o
 
 const CodeTraces* ReachedCode::find(std::string_view database, std::string_view words, std::uint64_t epoch) {
   begin(epoch);
-  const auto it = known_.find(key_of(database, words));
+  const auto it = known_.find(words_key(database, words));
   return it != known_.end() ? &it->second : nullptr;
 }
 
@@ -147,18 +141,18 @@ void ReachedCode::begin(std::uint64_t epoch) {
 
 bool ReachedCode::tells_no_statements(std::string_view database, const std::set<std::string>& words, std::uint64_t epoch) {
   begin(epoch);
-  return std::all_of(words.begin(), words.end(), [&](const std::string& word) { return silent_.contains(key_of(database, word)); });
+  return std::all_of(words.begin(), words.end(), [&](const std::string& word) { return silent_.contains(words_key(database, word)); });
 }
 
 void ReachedCode::learn_silent(std::string_view database, const std::set<std::string>& words) {
   if (silent_.size() + words.size() > kMostSilent) silent_.clear();
-  for (const std::string& word : words) silent_.insert(key_of(database, word));
+  for (const std::string& word : words) silent_.insert(words_key(database, word));
 }
 
 void ReachedCode::learn(std::string_view database, std::string_view words, CodeTraces traces) {
-  if (words.size() > kMaxWords) return;
+  if (words.size() > kMaxSilentWords) return;
   if (known_.size() >= kMostKnown) known_.clear();
-  known_.insert_or_assign(key_of(database, words), std::move(traces));
+  known_.insert_or_assign(words_key(database, words), std::move(traces));
 }
 
 }  // namespace weir::child

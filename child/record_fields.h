@@ -167,4 +167,6 @@ inline void optional_pair(Reader& reader, std::optional<SessionSnapshot::Pair>& 
   if (there) facts_of_pair(reader, pair.emplace());
 }
 
+inline bool is_name(const std::string& text) { return !text.empty() && text.find('\0') == std::string::npos; }
+
 }  // namespace weir::child::record

@@ -8,18 +8,13 @@
 #include "common/base/sql_literal.h"
 #include "common/wire/encode.h"
 #include "parser/names.h"
+#include "common/base/ascii.h"
 
 namespace weir::child {
 namespace {
 
 // Until the Sync, or what is set behind it.
 constexpr std::string_view kNoLimit = "SELECT pg_catalog.set_config('statement_timeout', '0', true)";
-
-void run(std::string& out, std::string_view sql, const std::vector<std::optional<std::string_view>>& values = {}) {
-  wire::encode_parse(out, "", sql);
-  wire::encode_bind(out, "", "", values);
-  wire::encode_execute(out, "", 0);
-}
 
 void restore(std::string& out, const SessionState::Parameters& parameters, bool local) {
   if (parameters.empty()) return;
@@ -37,13 +32,13 @@ void restore(std::string& out, const SessionState::Parameters& parameters, bool 
   sql +=
       ") AS p(n, v) LEFT JOIN pg_catalog.pg_settings AS s ON pg_catalog.lower(s.name) = p.n "
       "WHERE CASE WHEN s.name IS NULL THEN coalesce(pg_catalog.current_setting(p.n, true), '') = '' ELSE s.source <> 'session' END";
-  run(out, sql, values);
+  wire::encode_run(out, sql, values);
 }
 
 // What may end the statements behind it: set last, and those in front must not be ended by what somebody else has set.
 bool is_limit(std::string_view parameter) { return parameter == "statement_timeout" || parameter == "transaction_timeout"; }
 bool names_limit(std::string_view statement) {
-  const std::string text = parser::lower(statement);
+  const std::string text = lower(statement);
   return text.find("statement_timeout") != std::string::npos || text.find("transaction_timeout") != std::string::npos;
 }
 
@@ -57,7 +52,7 @@ void set_all(std::string& out, const SessionState::Parameters& parameters, bool 
     values.emplace_back(name);
     values.emplace_back(value);
   }
-  if (!values.empty()) run(out, sql, values);
+  if (!values.empty()) wire::encode_run(out, sql, values);
 }
 
 // SET takes each of their values for one name (GUC_LIST_QUOTE in PostgreSQL's table of parameters).
@@ -73,7 +68,7 @@ bool add_sets(std::string& out, std::string_view verb, const SessionState::Param
       if (c == '"') sql += '"';
       sql += c;
     }
-    run(out, sql + "\" TO " + sql_literal(value));
+    wire::encode_run(out, sql + "\" TO " + sql_literal(value));
   }
   return true;
 }
@@ -81,20 +76,20 @@ bool add_sets(std::string& out, std::string_view verb, const SessionState::Param
 void add_settings(std::string& out, const Replay& replay) {
   const bool limits = std::any_of(replay.statements.begin(), replay.statements.end(), names_limit) ||
                       std::any_of(replay.parameters.begin(), replay.parameters.end(), [](const auto& parameter) { return is_limit(parameter.first); });
-  if (limits || replay.reset_all) run(out, kNoLimit);
+  if (limits || replay.reset_all) wire::encode_run(out, kNoLimit);
   if (replay.reset_identity) {
-    run(out, "RESET SESSION AUTHORIZATION");
-    run(out, "RESET ROLE");
+    wire::encode_run(out, "RESET SESSION AUTHORIZATION");
+    wire::encode_run(out, "RESET ROLE");
   }
-  if (replay.reset_all) run(out, "RESET ALL");
+  if (replay.reset_all) wire::encode_run(out, "RESET ALL");
   set_all(out, replay.parameters, false);
   for (const std::string& statement : replay.statements) {
-    if (!limits || !names_limit(statement)) run(out, statement);
+    if (!limits || !names_limit(statement)) wire::encode_run(out, statement);
   }
   if (limits) {
     set_all(out, replay.parameters, true);
     for (const std::string& statement : replay.statements) {
-      if (names_limit(statement)) run(out, statement);
+      if (names_limit(statement)) wire::encode_run(out, statement);
     }
   }
 }
@@ -122,8 +117,8 @@ std::string prelude_messages(const Replay& replay) {
   std::string out;
   add_settings(out, replay);
   // Without a Sync only a block can be committed quietly. It begins last, so that a refusal leaves none open.
-  run(out, "START TRANSACTION");
-  run(out, "END");
+  wire::encode_run(out, "START TRANSACTION");
+  wire::encode_run(out, "END");
   wire::encode_close(out, 'S', "");
   return out;
 }

@@ -16,7 +16,7 @@ constexpr std::size_t kMaxResolutions = 20000;
 constexpr std::size_t kMaxContexts = 10000;
 constexpr std::size_t kMaxLongFacts = 1000;
 
-std::uint32_t seconds(Monotonic now) {
+std::uint32_t whole_seconds(Monotonic now) {
   return static_cast<std::uint32_t>(std::chrono::duration_cast<std::chrono::seconds>(now.time_since_epoch()).count());
 }
 
@@ -104,9 +104,9 @@ lb::ResolveInput Resolver::input(ContextId context) const {
 }
 
 void Resolver::fill(Resolution& resolution, ContextId context) {
-  catalog_->set_now(seconds(worker_.loop().now()));
+  catalog_->set_now(whole_seconds(worker_.loop().now()));
   catalog_->set_max_age(static_cast<std::uint32_t>(worker_.config().relcache_expire));
-  resolution.at = seconds(worker_.loop().now());
+  resolution.at = whole_seconds(worker_.loop().now());
   resolution.resolved = lb::resolve(resolution.facts->facts, input(context), worker_.policy(), *catalog_);
   resolution.effects = lb::effects(resolution.facts->facts, resolution.resolved);
   resolution.sequences = lb::sequence_use(resolution.facts->facts, resolution.resolved, false);
@@ -149,11 +149,11 @@ void Resolver::tells_no_statements(const FactsPtr& facts, ContextId context) {
 
 bool Resolver::expired(const Resolution& resolution) const {
   const auto limit = worker_.config().relcache_expire;
-  return limit > 0 && seconds(worker_.loop().now()) - resolution.at >= static_cast<std::uint32_t>(limit);
+  return limit > 0 && whole_seconds(worker_.loop().now()) - resolution.at >= static_cast<std::uint32_t>(limit);
 }
 
 lb::Verified Resolver::verify(const lb::Unverified& use, ContextId context) {
-  catalog_->set_now(seconds(worker_.loop().now()));
+  catalog_->set_now(whole_seconds(worker_.loop().now()));
   std::vector<lb::Missing> missing;
   const lb::Verified verdict = lb::verify(use, input(context), worker_.policy(), *catalog_, &missing);
   if (!missing.empty()) worker_.catalog_lookup().want(contexts_[context].database, missing);

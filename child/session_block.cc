@@ -18,14 +18,14 @@
 namespace weir::child {
 namespace {
 
-using Kind = BlockAnswer::Kind;
+using AnswerKind = BlockAnswer::Kind;
 
 const parser::Statement* only_statement(const FactsPtr& facts) {
   return facts != nullptr && facts->facts.statements.size() == 1 ? &facts->facts.statements.front() : nullptr;
 }
 
 Error refusal(const BlockAnswer& answer, const parser::Statement* statement) {
-  if (answer.kind == Kind::NoSavepoint) return make_error(sqlstate::kInvalidSavepoint, fmt::format("savepoint \"{}\" does not exist", statement->identifier));
+  if (answer.kind == AnswerKind::NoSavepoint) return make_error(sqlstate::kInvalidSavepoint, fmt::format("savepoint \"{}\" does not exist", statement->identifier));
   return make_error(sqlstate::kInFailedTransaction, "current transaction is aborted, commands ignored until end of transaction block");
 }
 
@@ -47,13 +47,13 @@ bool ClientSession::answer_block_statement(std::string& out, const FactsPtr& fac
   if (statement == nullptr) {
     statement = facts != nullptr && !facts->facts.statements.empty() ? &facts->facts.statements.front() : &kUnknown;
     // The first of several: an end of the block that more follows is left to the server.
-    if (answer_in_block(HeldBlock::Aborted, *statement, false, false).kind == Kind::Complete) return false;
+    if (answer_in_block(HeldBlock::Aborted, *statement, false, false).kind == AnswerKind::Complete) return false;
   }
   const bool may = statement->kind == parser::StatementKind::Begin && block_answer_.held == HeldBlock::None && may_hold(*statement);
   const BlockAnswer answer = answer_in_block(block_answer_.held, *statement, may, state_of_session_.has_savepoint(statement->identifier));
   switch (answer.kind) {
-    case Kind::Server: return false;
-    case Kind::Complete: {
+    case AnswerKind::Server: return false;
+    case AnswerKind::Complete: {
       const bool start = statement->kind == parser::StatementKind::Begin && !statement->identifier.empty();
       const std::string_view tag = start ? "START TRANSACTION" : answer.tag;
       const Error lost = std::exchange(lost_block_, Error{});
@@ -66,9 +66,9 @@ bool ClientSession::answer_block_statement(std::string& out, const FactsPtr& fac
       block_answer_.done.emplace_back(facts, tag);
       break;
     }
-    case Kind::Empty: wire::encode_empty_query_response(out); break;
-    case Kind::Refused:
-    case Kind::NoSavepoint:
+    case AnswerKind::Empty: wire::encode_empty_query_response(out); break;
+    case AnswerKind::Refused:
+    case AnswerKind::NoSavepoint:
       // The first thing that the client hears of a transaction that was lost while it was silent.
       wire::encode_error(out, lost_block_.message.empty() ? refusal(answer, statement) : std::exchange(lost_block_, Error{}));
       block_answer_.failed = true;
@@ -91,12 +91,12 @@ bool ClientSession::answer_block_extended(Bytes bytes, std::string& out) {
     const bool aborted = block_answer_.held == HeldBlock::Aborted;
     const parser::Statement* statement = item.statement != nullptr ? only_statement(item.statement->facts) : nullptr;
     const BlockAnswer would = statement != nullptr ? answer_in_block(block_answer_.held, *statement, true, true) : BlockAnswer{};
-    if (aborted && would.kind != Kind::Complete && would.kind != Kind::Empty && item.what != Sent::Close) {
-      wire::encode_error(out, lost_block_.message.empty() ? refusal({Kind::Refused, {}, HeldBlock::Aborted, true}, nullptr) : std::exchange(lost_block_, Error{}));
+    if (aborted && would.kind != AnswerKind::Complete && would.kind != AnswerKind::Empty && item.what != Sent::Close) {
+      wire::encode_error(out, lost_block_.message.empty() ? refusal({AnswerKind::Refused, {}, HeldBlock::Aborted, true}, nullptr) : std::exchange(lost_block_, Error{}));
       block_answer_.failed = block_answer_.skip = true;
       continue;
     }
-    if (item.what != Sent::Close && would.kind != Kind::Complete && would.kind != Kind::Empty) return false;
+    if (item.what != Sent::Close && would.kind != AnswerKind::Complete && would.kind != AnswerKind::Empty) return false;
     const Bytes body = bytes.subspan(item.offset + 5, item.size - 5);
     switch (item.what) {
       case Sent::Parse: {
@@ -267,9 +267,7 @@ void ClientSession::open_with_batch(Backend& backend) {
 std::string ClientSession::opening_messages(Backend& backend) {
   std::string out;
   for (const std::string& text : state_of_session_.block()) {
-    wire::encode_parse(out, "", text);
-    wire::encode_bind(out, "", "", {});
-    wire::encode_execute(out, "", 0);
+    wire::encode_run(out, text);
     tracker_.sent(Sent::Parse, true);
     tracker_.sent(Sent::Bind, true);
     tracker_.sent(Sent::Execute, true);

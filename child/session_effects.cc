@@ -9,6 +9,7 @@
 #include "common/base/log.h"
 #include "lb/resolve.h"
 #include "parser/names.h"
+#include "common/base/ascii.h"
 
 namespace weir::child {
 namespace {
@@ -175,7 +176,7 @@ ClientSession::IsolationDefaults ClientSession::isolation_defaults() const {
   const auto note = [&](std::string_view parameter, auto is_usual) {
     const auto literal = state_of_session_.literal(parameter);
     if (!literal && !state_of_session_.has_set(parameter)) return;
-    const std::string value = parser::lower(literal.value_or(""));
+    const std::string value = lower(literal.value_or(""));
     if (!is_usual(value)) unusual = true;
     if (parameter == "default_transaction_isolation") serializable = !is_usual(value) && value != "repeatable read";
   };

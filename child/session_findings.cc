@@ -3,6 +3,7 @@
 #include "common/base/sql_literal.h"
 #include "common/wire/encode.h"
 #include "parser/names.h"
+#include "common/base/ascii.h"
 
 namespace weir::child {
 namespace {
@@ -64,7 +65,7 @@ std::optional<Findings> parse_findings(const std::vector<std::vector<std::option
   for (const auto& row : std::span(rows).subspan(lifted ? 1 : 0)) {
     if (row.size() != 3 || !row[0] || !row[1]) return std::nullopt;
     const std::string& kind = *row[0];
-    std::string name = parser::lower(*row[1]);
+    std::string name = lower(*row[1]);
     if (lifted && name == kLimit) continue;  // as it is for the question
     if (kind == "set" || kind == "own" || kind == "unset" || kind == "user") {
       found.parameters.push_back({std::move(name), row[2]});

@@ -19,8 +19,6 @@ namespace {
 
 // A client that waits may send this much ahead before it is no longer read.
 constexpr std::size_t kInputHighMark = 2 * Batch::kLimit;
-// Unsent bytes of one side at which the other side is no longer read.
-constexpr std::size_t kOutputHighMark = 256U << 10U;
 // A prefix of an oversize message that must have arrived before it is looked at: names are far shorter.
 constexpr std::size_t kOversizePrefix = 1024;
 constexpr std::size_t kFlushSize = 5;

@@ -15,19 +15,14 @@
 #include "common/config/config.h"
 #include "common/wire/backend.h"
 #include "common/wire/encode.h"
+#include "common/base/ascii.h"
 
 namespace weir::child {
 namespace {
 
 using Answer = SharedListener::Answer;
 
-// Unsent bytes at which notifications wait in their queue, where they are counted.
-constexpr std::size_t kOutputHighMark = 256U << 10U;
 constexpr std::size_t kWriteSize = 64U << 10U;
-
-bool is_ascii(std::string_view text) {
-  return std::all_of(text.begin(), text.end(), [](char c) { return static_cast<unsigned char>(c) < 0x80; });
-}
 
 // In the place of a notification that the client could not read.
 NotificationPtr unreadable(const Notification& notification) {

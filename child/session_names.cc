@@ -18,7 +18,7 @@ namespace {
 using parser::Statement;
 using parser::StatementKind;
 
-constexpr std::size_t kMaxNameBytes = 62;           // the server cuts longer ones, and so makes two names the same
+constexpr std::size_t kMaxStatementNameBytes = 62;           // the server cuts longer ones, and so makes two names the same
 constexpr std::uint64_t kTakenAway = static_cast<std::uint64_t>(-1);
 constexpr std::uint64_t kStandsIn = 0;  // a name is there, for another text or perhaps
 
@@ -93,7 +93,7 @@ lb::RouteItem ClientSession::route_item(const Resolution& resolution, bool prima
   item.kept_by_write = kept_by_write(resolution);
   const auto& statements = item.facts->statements;
   const bool executes = statements.size() == 1 && item.facts->runs.empty() && statements.front().kind == StatementKind::Execute;
-  if (!executes || names_in_doubt_ || statements.front().identifier.size() > kMaxNameBytes) return item;
+  if (!executes || names_in_doubt_ || statements.front().identifier.size() > kMaxStatementNameBytes) return item;
   const PreparedPtr prepared = names_.find(statements.front().identifier);
   if (prepared == nullptr || prepared->facts == nullptr) return item;
   const Resolution& meant = worker_.resolver().resolve(prepared->facts, context_);

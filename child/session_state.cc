@@ -6,6 +6,7 @@
 
 #include "child/overruled_state.h"
 #include "common/base/sql_literal.h"
+#include "common/base/ascii.h"
 
 namespace weir::child {
 
@@ -33,10 +34,6 @@ std::string set_text(std::string_view parameter, std::string_view value, bool lo
   text += ", ";
   text += sql_literal(value);
   return text + (local ? ", true)" : ", false)");
-}
-
-bool is_ascii(std::string_view text) {
-  return std::all_of(text.begin(), text.end(), [](char c) { return static_cast<unsigned char>(c) < 0x80; });
 }
 
 // VALUE, given in ENCODING, as a statement that any connection reads alike, whatever its client_encoding is.

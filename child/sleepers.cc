@@ -11,7 +11,7 @@ namespace weir::child {
 namespace {
 
 // At one turn of the loop; the others are told of at the next one.
-constexpr int kAtOnce = 64;
+constexpr int kWokenAtOnce = 64;
 
 }  // namespace
 
@@ -40,8 +40,8 @@ Sleepers::Asleep Sleepers::take(int slot) {
 }
 
 void Sleepers::look() {
-  std::array<epoll_event, kAtOnce> events;
-  const int ready = ::epoll_wait(epoll_.get(), events.data(), kAtOnce, 0);
+  std::array<epoll_event, kWokenAtOnce> events;
+  const int ready = ::epoll_wait(epoll_.get(), events.data(), kWokenAtOnce, 0);
   for (int i = 0; i < ready; ++i) on_awake_(static_cast<int>(events[static_cast<std::size_t>(i)].data.u32));
 }
 

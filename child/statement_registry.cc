@@ -8,6 +8,7 @@
 
 #include "common/base/byte_reader.h"
 #include "common/base/check.h"
+#include "common/base/ascii.h"
 
 namespace weir::child {
 namespace {
@@ -31,8 +32,6 @@ std::string_view definition_of(Bytes parse) {
   const std::size_t offset = name_offset(parse);
   return as_text(parse.subspan(offset + name_size(parse, offset) + 1));
 }
-
-char lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
 
 void append_length(std::string& out, std::size_t length) {
   for (int shift = 24; shift >= 0; shift -= 8) out += static_cast<char>(static_cast<std::uint32_t>(length) >> static_cast<unsigned>(shift) & 0xffU);

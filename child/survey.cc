@@ -11,9 +11,9 @@
 namespace weir::child {
 namespace {
 
-constexpr std::chrono::seconds kPatience{1};
+constexpr std::chrono::seconds kSurveyPatience{1};
 // In which children that have gone are noticed, and answers that were being written.
-constexpr Milliseconds kLook{20};
+constexpr Milliseconds kSurveyLook{20};
 
 }  // namespace
 
@@ -54,10 +54,10 @@ void Survey::begin_round() {
     awaited_.push_back({slot, pid});
     worker_.wake_child(slot);
   }
-  deadline_ = worker_.loop().now() + kPatience;
+  deadline_ = worker_.loop().now() + kSurveyPatience;
   take_census(worker_, wanted_, census_);
   // Nobody is told of anything while it still asks.
-  timer_.arm(awaited_.empty() ? Milliseconds{0} : kLook);
+  timer_.arm(awaited_.empty() ? Milliseconds{0} : kSurveyLook);
 }
 
 void Survey::collect() {
@@ -72,7 +72,7 @@ void Survey::collect() {
     awaited_.clear();
   }
   if (awaited_.empty()) return finish_round();
-  if (!timer_.armed()) timer_.arm(kLook);
+  if (!timer_.armed()) timer_.arm(kSurveyLook);
 }
 
 Survey::Heard Survey::hear(const Awaited& child) {

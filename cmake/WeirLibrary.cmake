@@ -1,3 +1,7 @@
+# The files of a folder need the same templates, which are then compiled once for a dozen of them. So names that are local to a
+# file differ within its folder.
+option(WEIR_UNITY "compile several files of a folder as one" ON)
+
 # weir_library(NAME [USES weir_a weir_b ...] [LINKS third-party ...] [PRECOMPILE headers that nearly all of its files need])
 # One static library a folder, made of all its .cc files (NAME_main.cc-style tools excepted with EXCLUDE), with a header
 # set so that every header is compiled alone (target all_verify_interface_header_sets).
@@ -11,6 +15,7 @@ function(weir_library name)
   if(sources)
     add_library(${name} STATIC ${sources})
     set(scope PUBLIC)
+    set_target_properties(${name} PROPERTIES UNITY_BUILD ${WEIR_UNITY} UNITY_BUILD_BATCH_SIZE 12)
     target_link_libraries(${name} PRIVATE weir_warnings)
     if(ARG_PRECOMPILE AND WEIR_PRECOMPILE)
       target_precompile_headers(${name} PRIVATE ${weir_common_headers} ${ARG_PRECOMPILE})

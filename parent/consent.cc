@@ -14,7 +14,7 @@ using shmem::NodeWish;
 constexpr std::chrono::seconds kAgreeing{10};
 constexpr std::chrono::seconds kLeaving{5};
 constexpr std::chrono::seconds kAfterRefusal{5};
-constexpr const char* kBy = "the other pgweirs";
+constexpr const char* kByOthers = "the other pgweirs";
 
 }  // namespace
 
@@ -56,9 +56,9 @@ void Consent::take() {
   for (const NodeOrder& order : orders(nodes_.view(), taken_ ? &*taken_ : nullptr, word_.nodes)) {
     if (order.node == spared_) continue;
     switch (order.kind) {
-      case NodeOrder::Kind::Detach: nodes_.set_admin(order.node, NodeAdmin::Detached, kBy); break;
-      case NodeOrder::Kind::Attach: nodes_.set_admin(order.node, NodeAdmin::Ready, kBy); break;
-      case NodeOrder::Kind::Fence: nodes_.fence(order.node, kBy); break;
+      case NodeOrder::Kind::Detach: nodes_.set_admin(order.node, NodeAdmin::Detached, kByOthers); break;
+      case NodeOrder::Kind::Attach: nodes_.set_admin(order.node, NodeAdmin::Ready, kByOthers); break;
+      case NodeOrder::Kind::Fence: nodes_.fence(order.node, kByOthers); break;
       case NodeOrder::Kind::Release: nodes_.release(order.node); break;
     }
   }

@@ -8,7 +8,7 @@
 namespace weir::parent {
 namespace {
 
-constexpr Milliseconds kPause{20};  // between two looks
+constexpr Milliseconds kPromotionPause{20};  // between two looks
 constexpr const char* kRole = "SELECT pg_catalog.pg_is_in_recovery()";
 
 bool is_true(const SqlRows& rows) { return rows.size() == 1 && rows[0].size() == 1 && rows[0][0] == "t"; }
@@ -35,7 +35,7 @@ void Promotion::promote() {
     begun_ = rows || rows.error().sqlstate == sqlstate::kConnectionFailure;
     if (!rows) return finish(fail(rows.error()));
     if (!is_true(*rows)) return finish(fail(make_error(sqlstate::kInternalError, "pg_promote() has failed there")));
-    next_.arm(kPause);
+    next_.arm(kPromotionPause);
   });
 }
 
@@ -43,7 +43,7 @@ void Promotion::look() {
   if (monotonic_now() >= until_) return finish(fail(make_error(sqlstate::kConnectionFailure, "it was told to become the primary, and is still in recovery")));
   server_.ask(kRole, left(), [this](const Result<SqlRows>& rows) {
     if (!rows) return finish(fail(rows.error()));
-    is_true(*rows) ? next_.arm(kPause) : finish({});
+    is_true(*rows) ? next_.arm(kPromotionPause) : finish({});
   });
 }
 

@@ -13,7 +13,7 @@
 namespace weir::parent {
 namespace {
 
-constexpr Milliseconds kPause{50};  // between two looks
+constexpr Milliseconds kRepointPause{50};  // between two looks
 
 bool is_of_this_machine(std::string_view host) {
   return host.empty() || host.front() == '/' || host == "localhost" || host == "::1" || host.starts_with("127.");
@@ -94,7 +94,7 @@ class Repointing::Follower {
     mapping_.looks().add(standby_.node);
     mapping_.looks().add(primary_.node);
     health_.notify();
-    next_.arm(kPause);
+    next_.arm(kRepointPause);
   }
 
   void ended(const std::string& what, const Error& error, const char* hint) {

@@ -13,7 +13,7 @@ namespace {
 
 using Phase = SwitchoverPhase;
 
-constexpr Milliseconds kTick{20};
+constexpr Milliseconds kSwitchoverTick{20};
 
 double seconds(Monotonic from) { return std::chrono::duration<double>(monotonic_now() - from).count(); }
 
@@ -56,7 +56,7 @@ void Switchover::begin(const shmem::NodeRequest& request, const config::Config& 
                                                           [this, from = running_->from] { return own_processes(mapping_, from); });
   log::info("node {} shall be the primary in the place of node {}, as asked by {}", running_->to, running_->from, request.asked_by.view());
   running_->servers->greet(task_done());
-  tick_.arm(kTick);
+  tick_.arm(kSwitchoverTick);
 }
 
 SwitchoverServers::Done Switchover::task_done() {
@@ -105,7 +105,7 @@ void Switchover::look() {
   }
   if (running_ == nullptr) return;
   if (running_->step.phase == Phase::Adopting) owner_.look_at(running_->to);
-  tick_.arm(kTick);
+  tick_.arm(kSwitchoverTick);
 }
 
 void Switchover::enter(const SwitchoverStep& step) {

@@ -7,6 +7,7 @@
 #include "parser/hints.h"
 #include "parser/lexical.h"
 #include "parser/names.h"
+#include "common/base/ascii.h"
 
 namespace weir::parser {
 namespace {

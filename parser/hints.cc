@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "parser/lexical.h"
+#include "common/base/ascii.h"
 
 namespace weir::parser {
 namespace {
@@ -16,30 +17,22 @@ std::string_view trim(std::string_view text) {
   return text;
 }
 
-bool same(std::string_view text, std::string_view lower) {
-  const auto fold = [](char c) {
-    return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c;
-  };
-  return text.size() == lower.size() && std::equal(text.begin(), text.end(), lower.begin(),
-                                                   [&](char a, char b) { return fold(a) == b; });
-}
-
 // COMMENT is what stands between the marks.
 Hint read_hint(std::string_view comment) {
   constexpr std::string_view kPrefix = "pgweir:";
   constexpr std::string_view kNode = "node=";
   Hint hint;
   comment = trim(comment);
-  if (same(comment, "no load balance"))
+  if (is_same_word(comment, "no load balance"))
     hint.kind = Hint::Kind::NoLoadBalance;
-  if (!same(comment.substr(0, kPrefix.size()), kPrefix))
+  if (!is_same_word(comment.substr(0, kPrefix.size()), kPrefix))
     return hint;
   const std::string_view what = trim(comment.substr(kPrefix.size()));
-  if (same(what, "primary"))
+  if (is_same_word(what, "primary"))
     hint.kind = Hint::Kind::Primary;
-  if (same(what, "standby"))
+  if (is_same_word(what, "standby"))
     hint.kind = Hint::Kind::Standby;
-  if (same(what.substr(0, kNode.size()), kNode)) {
+  if (is_same_word(what.substr(0, kNode.size()), kNode)) {
     const std::string_view digits = what.substr(kNode.size());
     int node = -1;
     const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), node);

@@ -1,11 +1,9 @@
 #include "parser/lexical.h"
 
+#include "common/base/ascii.h"
+
 namespace weir::parser {
 namespace {
-
-bool is_digit(char c) {
-  return c >= '0' && c <= '9';
-}
 
 bool is_one_of(char c, std::string_view set) {
   return set.find(c) != std::string_view::npos;

@@ -6,6 +6,7 @@
 
 #include "parser/long_words.h"
 #include "parser/names.h"
+#include "common/base/ascii.h"
 
 namespace weir::parser {
 namespace {

@@ -5,6 +5,7 @@
 
 #include "parser/classify.h"
 #include "parser/names.h"
+#include "common/base/ascii.h"
 
 namespace weir::parser {
 namespace {
@@ -13,7 +14,7 @@ namespace {
 constexpr std::size_t kMaxParsed = 4 * kMaxText; // bytes given to the parser
 constexpr std::size_t kMaxStatements = 200;      // that are not alike
 constexpr std::size_t kMaxRuns = 4000;
-constexpr std::size_t kMaxNames = 300;
+constexpr std::size_t kMaxNamesOfText = 300;
 
 void join(std::vector<Name>& to, std::vector<Name>& from, std::size_t& names) {
   for (Name& name : from) {
@@ -119,7 +120,7 @@ void LongText::add(Statement statement) {
     facts_.runs.push_back({index, 0});
   ++facts_.runs.back().count;
   unknown_ = same->kind == StatementKind::Unknown || list.size() > kMaxStatements ||
-             facts_.runs.size() > kMaxRuns || names_ > kMaxNames;
+             facts_.runs.size() > kMaxRuns || names_ > kMaxNamesOfText;
 }
 
 StatementFacts LongText::finish() {

@@ -4,14 +4,12 @@
 #include <array>
 #include <cstring>
 
+#include "common/base/ascii.h"
+
 namespace weir::parser {
 namespace {
 
 constexpr std::size_t kMaxDateText = 128; // the server refuses longer dates
-
-char fold(char c) {
-  return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c;
-}
 
 bool is_letter(char c) {
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
@@ -22,32 +20,20 @@ bool in(const std::array<std::string_view, N>& table, std::string_view name) {
   return std::find(table.begin(), table.end(), name) != table.end();
 }
 
-bool same(std::string_view text, std::string_view lower_case) {
-  return text.size() == lower_case.size() &&
-         std::equal(text.begin(), text.end(), lower_case.begin(),
-                    [](char a, char b) { return fold(a) == b; });
-}
-
 bool is_date_word(std::string_view word) {
-  switch (fold(word.front())) {
+  switch (lower(word.front())) {
   case 'n':
-    return same(word, "now");
+    return is_same_word(word, "now");
   case 't':
-    return same(word, "today") || same(word, "tomorrow");
+    return is_same_word(word, "today") || is_same_word(word, "tomorrow");
   case 'y':
-    return same(word, "yesterday");
+    return is_same_word(word, "yesterday");
   default:
     return false;
   }
 }
 
 } // namespace
-
-std::string lower(std::string_view text) {
-  std::string out(text);
-  std::transform(out.begin(), out.end(), out.begin(), fold);
-  return out;
-}
 
 bool is_now_like(std::string_view function) {
   static constexpr std::array<std::string_view, 19> kNames = {"now",
@@ -151,8 +137,8 @@ bool contains_temp(std::string_view text) {
     const std::size_t at = text.find('_', from);
     if (at == std::string_view::npos)
       return false;
-    if (same(text.substr(at + 1, kAfter.size()), kAfter) &&
-        same(text.substr(at - kBefore.size(), kBefore.size()), kBefore)) {
+    if (is_same_word(text.substr(at + 1, kAfter.size()), kAfter) &&
+        is_same_word(text.substr(at - kBefore.size(), kBefore.size()), kBefore)) {
       return true;
     }
     from = at + 1;

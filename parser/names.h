@@ -7,9 +7,6 @@
 
 namespace weir::parser {
 
-// ASCII only: what the grammar has not folded already (names of settings in quotes).
-std::string lower(std::string_view text);
-
 // now() and its kin, transaction ids, pids: their answer ties a transaction to its node. By name
 // alone: a function of that name in another schema is treated alike.
 bool is_now_like(std::string_view function);

@@ -123,7 +123,7 @@ Statement own(std::string identifier, std::string argument) {
   return statement;
 }
 
-std::optional<Statement> read_show(Reader& reader) {
+std::optional<Statement> read_own_show(Reader& reader) {
   std::string name = reader.word();
   reader.next();
   if (is_pool_show(name)) return reader.at_end() ? std::optional(own(std::move(name), {})) : std::nullopt;
@@ -169,7 +169,7 @@ std::optional<Statement> read_own_command(std::string_view text, bool plain_only
   if (first != "show" && first != "pgpool") return std::nullopt;
   if (plain_only && !is_plain(text)) return std::nullopt;
   reader.next();
-  return first == "show" ? read_show(reader) : read_pgpool(reader);
+  return first == "show" ? read_own_show(reader) : read_pgpool(reader);
 }
 
 }  // namespace weir::parser

@@ -5,6 +5,7 @@
 
 #include "parser/lexical.h"
 #include "parser/names.h"
+#include "common/base/ascii.h"
 
 namespace weir::parser {
 namespace {

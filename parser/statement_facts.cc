@@ -7,6 +7,7 @@
 #include "parser/set_facts.h"
 #include "parser/statement_kind.h"
 #include "parser/walk.h"
+#include "common/base/ascii.h"
 
 namespace weir::parser {
 namespace {

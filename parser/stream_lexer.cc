@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "parser/lexical.h"
+#include "common/base/ascii.h"
 
 namespace weir::parser {
 namespace {
@@ -13,10 +14,6 @@ constexpr std::size_t kMaxOperator = 64; // the server refuses longer ones
 bool is_operator(char c) {
   constexpr std::string_view kChars = "+-*/<>=~!@#%^&|`?";
   return kChars.find(c) != std::string_view::npos;
-}
-
-bool is_digit(char c) {
-  return c >= '0' && c <= '9';
 }
 
 bool is_line_end(char c) {

@@ -20,7 +20,7 @@
 namespace weir::pcp {
 namespace {
 
-tl::unexpected<Error> refused(std::string message, std::string detail) { return fail(make_error(sqlstate::kInternalError, std::move(message), std::move(detail))); }
+tl::unexpected<Error> command_refused(std::string message, std::string detail) { return fail(make_error(sqlstate::kInternalError, std::move(message), std::move(detail))); }
 
 struct NodeCommand {
   shmem::NodeAction action;
@@ -86,7 +86,7 @@ Status CommandRunner::answer(const Request& request, Outcome& outcome) {
     case Command::Stop:
     case Command::StopCluster:
       outcome.signal = stop_signal(request.letter);
-      if (outcome.signal == 0) return refused("process stop request failed", "the mode must be s (smart), f (fast) or i (immediate)");
+      if (outcome.signal == 0) return command_refused("process stop request failed", "the mode must be s (smart), f (fast) or i (immediate)");
       add_done(out, request.command);
       return {};
     case Command::ReloadConfig:
@@ -95,18 +95,18 @@ Status CommandRunner::answer(const Request& request, Outcome& outcome) {
       add_done(out, request.command);
       return {};
     case Command::SetParameter: add_done(out, request.command); return {};
-    case Command::RotateLog: return refused("process log rotation request failed", "logging_collector is not offered: the log goes to standard error or syslog, and those who keep it rotate it");
-    case Command::InvalidateCache: return refused("process query cache invalidation request failed", "query cache is not enabled: it is not built yet");
+    case Command::RotateLog: return command_refused("process log rotation request failed", "logging_collector is not offered: the log goes to standard error or syslog, and those who keep it rotate it");
+    case Command::InvalidateCache: return command_refused("process query cache invalidation request failed", "query cache is not enabled: it is not built yet");
     case Command::WatchdogInfo: {
-      if (!config_->use_watchdog) return refused("PCP: informing watchdog info failed", "watchdog is not enabled");
+      if (!config_->use_watchdog) return command_refused("PCP: informing watchdog info failed", "watchdog is not enabled");
       shmem::WatchdogWord word;
       context_.mapping->watchdog().watchdog.read(word);
       const std::string text = watchdog_json(*config_, word, request.id);
-      if (text.empty()) return refused("PCP: informing watchdog info failed", fmt::format("invalid watchdog node ID: {}", request.id));
+      if (text.empty()) return command_refused("PCP: informing watchdog info failed", fmt::format("invalid watchdog node ID: {}", request.id));
       add_done(out, request.command, {text});
       return {};
     }
-    default: return refused("invalid PCP packet", "it has no place here");
+    default: return command_refused("invalid PCP packet", "it has no place here");
   }
 }
 
@@ -130,7 +130,7 @@ Status CommandRunner::check_configuration() const {
     error = config::nothing_to_serve(*outcome.config);
   }
   if (!error) return {};
-  return refused("process reload config request failed", fmt::format("{}:{}: {}; nothing is changed", error->file, error->line, error->message));
+  return command_refused("process reload config request failed", fmt::format("{}:{}: {}; nothing is changed", error->file, error->line, error->message));
 }
 
 Status CommandRunner::ask_parent(const Request& request, const std::string& user, Outcome& outcome) {
@@ -140,7 +140,7 @@ Status CommandRunner::ask_parent(const Request& request, const std::string& user
   asked.node = request.id;
   asked.asked_by.assign(user);
   outcome.awaits = context_.mapping->node_requests().ask(asked);
-  if (!outcome.awaits) return refused(std::string(command.refusal), "too many others wait for an answer: try again");
+  if (!outcome.awaits) return command_refused(std::string(command.refusal), "too many others wait for an answer: try again");
   context_.wakes->at(process::RoleContext::kParentWake).notify();
   return {};
 }

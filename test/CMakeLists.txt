@@ -12,6 +12,11 @@ endif()
 include(GoogleTest)
 option(WEIR_INTEGRATION_TESTS "build the tests that need PostgreSQL servers" ON)
 
+# Tests are most of what is compiled, and little of what runs. They keep their line numbers.
+if(CMAKE_BUILD_TYPE STREQUAL "Debug")
+  add_compile_options(-O0 -g1)
+endif()
+
 # Both trees that ./check builds are tested in one run of ctest: names tell them apart.
 set(WEIR_TEST_PREFIX "")
 if(WEIR_SANITIZE MATCHES "address")
@@ -52,6 +57,9 @@ function(simulation)
   gtest_discover_tests(unit_sim TEST_PREFIX "${WEIR_TEST_PREFIX}unit." PROPERTIES LABELS unit TIMEOUT 120 DISCOVERY_TIMEOUT 60)
 endfunction()
 
+add_library(weir_corpus_main OBJECT fuzz/corpus_main.cc)
+target_link_libraries(weir_corpus_main PRIVATE weir_warnings)
+
 # fuzz_target(NAME LIBRARIES...): fuzz/NAME_fuzz.cc with corpus in fuzz/corpus/NAME
 function(fuzz_target name)
   add_executable(fuzz_${name} fuzz/${name}_fuzz.cc)
@@ -59,7 +67,7 @@ function(fuzz_target name)
   if(WEIR_FUZZ)
     target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
   else()
-    target_sources(fuzz_${name} PRIVATE fuzz/corpus_main.cc)
+    target_link_libraries(fuzz_${name} PRIVATE weir_corpus_main)
     add_test(NAME ${WEIR_TEST_PREFIX}fuzz.corpus.${name} COMMAND fuzz_${name} ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/corpus/${name})
     set_tests_properties(${WEIR_TEST_PREFIX}fuzz.corpus.${name} PROPERTIES LABELS unit TIMEOUT 120)
   endif()

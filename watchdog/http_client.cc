@@ -24,7 +24,7 @@ constexpr ev_ssize_t kLongestHeaders = 16 << 10;
 constexpr ev_ssize_t kLongestBody = 8 << 20;  // also all pieces of a stream together: whoever streams begins it anew then
 constexpr timeval kNever{7 * 86400, 0};       // the library's own time limits: there are ours
 
-std::string_view words(evhttp_request_error error) {
+std::string_view error_words(evhttp_request_error error) {
   switch (error) {
     case EVREQ_HTTP_TIMEOUT: return "was silent";
     case EVREQ_HTTP_EOF: return "closed the connection";
@@ -214,7 +214,7 @@ void HttpClient::Call::on_answer(evhttp_request* request, void* argument) noexce
   if (status == 0 || call->failed) {
     // Without an error of the request there was no connection on which it could have gone.
     answer.end = call->failed ? HttpAnswer::End::Unknown : HttpAnswer::End::NotSent;
-    answer.problem = call->failed ? words(call->error) : "cannot be connected to";
+    answer.problem = call->failed ? error_words(call->error) : "cannot be connected to";
     if (const unsigned long tls = request == nullptr ? 0 : bufferevent_get_openssl_error(evhttp_connection_get_bufferevent(call->connection->http))) {
       const char* reason = ERR_reason_error_string(tls);
       answer.problem = fmt::format("refuses TLS or is refused ({})", reason == nullptr ? "no reason" : reason);

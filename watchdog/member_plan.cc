@@ -12,7 +12,7 @@ namespace {
 using Kind = MemberStep::Kind;
 
 // Machines that are started together shall not all found a cluster: the one with the lowest number does.
-constexpr Milliseconds kTurn{1000};
+constexpr Milliseconds kFoundersTurn{1000};
 // A cluster that has worked and does not may only be starting. Longer than a machine takes for that.
 constexpr Milliseconds kRecovery{15000};
 
@@ -102,7 +102,7 @@ MemberStep plan_member(const MemberSituation& situation) {
   if (const Sight* sight = working(situation)) return join(*sight, situation);
   if (const Sight* sight = gathering(situation)) return follow(*sight);
   const bool may_recover = std::ranges::any_of(situation.others, &Sight::has_worked);
-  const Milliseconds patience = kTurn * situation.machine + (may_recover ? kRecovery : Milliseconds{0});
+  const Milliseconds patience = kFoundersTurn * situation.machine + (may_recover ? kRecovery : Milliseconds{0});
   return {situation.looked >= patience ? Kind::Found : Kind::Wait};
 }
 

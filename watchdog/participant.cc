@@ -8,8 +8,8 @@ namespace {
 
 constexpr Milliseconds kWithin{1000};       // for each answer of the store
 constexpr Milliseconds kLookEvery{1000};
-constexpr Milliseconds kLookAgain{250};     // after one in vain
-constexpr Milliseconds kTurn{200};          // more than that does not pass between two ticks
+constexpr Milliseconds kReadAgain{250};     // after one in vain
+constexpr Milliseconds kLongestTurn{200};          // more than that does not pass between two ticks
 constexpr Milliseconds kWriteAgain{20};     // when somebody else was quicker
 constexpr Milliseconds kWriteLater{500};    // when the store does not take it
 
@@ -72,7 +72,7 @@ void Participant::take_picture(const RangeAnswer& answer, Monotonic sent) {
   answered_ = answer.ok() && answer.revision >= cluster_.revision;
   if (!answered_) {
     stale_ = true;
-    read_at_ = now + kLookAgain;
+    read_at_ = now + kReadAgain;
     say(answer.status == KvStatus::Unknown ? "the store of the watchdog does not answer: " + answer.message : "the store of the watchdog is of no use: " + answer.message);
     return;
   }
@@ -126,7 +126,7 @@ void Participant::wait_for_address(Monotonic now) {
   const auto passed = std::chrono::floor<Milliseconds>(now - waited_);
   if (passed <= Milliseconds::zero()) return;
   waited_ += passed;
-  address_wait_ -= std::min({passed, kTurn, address_wait_});
+  address_wait_ -= std::min({passed, kLongestTurn, address_wait_});
 }
 
 void Participant::settle_wishes(Monotonic now) {

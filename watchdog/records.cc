@@ -32,9 +32,9 @@ std::optional<E> enum_value(std::string_view name) {
 }
 
 // Takes fields out of an object. One that is missing leaves the value as it is; one of the wrong kind or range spoils the whole.
-class Fields {
+class RecordFields {
  public:
-  explicit Fields(const json::value& value) : object_(value.if_object()), good_(object_ != nullptr) {}
+  explicit RecordFields(const json::value& value) : object_(value.if_object()), good_(object_ != nullptr) {}
 
   bool good() const { return good_; }
   void spoil() { good_ = false; }
@@ -80,7 +80,7 @@ class Fields {
     const json::array* array = found->if_array();
     if (array == nullptr || array->size() > most) return spoil();
     for (const json::value& value : *array) {
-      Fields fields(value);
+      RecordFields fields(value);
       take(fields);
       good_ = good_ && fields.good();
     }
@@ -91,7 +91,7 @@ class Fields {
   bool good_;
 };
 
-std::optional<json::value> parse(std::string_view text) {
+std::optional<json::value> parse_record(std::string_view text) {
   if (text.size() > kMaxText) return std::nullopt;
   json::error_code error;
   json::value value = json::parse(json::string_view(text.data(), text.size()), error);
@@ -110,7 +110,7 @@ json::value to_json(const Decision& decision) {
   return made;
 }
 
-Decision decision_in(Fields& fields) {
+Decision decision_in(RecordFields& fields) {
   Decision decision;
   fields.number("serial", decision.serial, 1, kMost);
   fields.word("what", decision.what);
@@ -144,28 +144,28 @@ std::string to_text(const Agreed& agreed) {
 }
 
 std::optional<Agreed> agreed_in(std::string_view text) {
-  const std::optional<json::value> value = parse(text);
+  const std::optional<json::value> value = parse_record(text);
   if (!value) return std::nullopt;
-  Fields fields(*value);
+  RecordFields fields(*value);
   Agreed agreed;
   fields.number("serial", agreed.serial, 0, kMost - 1);
   fields.number("lost", agreed.lost, -1, kMaxNodes - 1);
   fields.number("candidate", agreed.candidate, -1, kMaxNodes - 1);
-  fields.each("nodes", kMaxNodes, [&](Fields& one) {
+  fields.each("nodes", kMaxNodes, [&](RecordFields& one) {
     AgreedNode node;
     one.flag("down", node.down);
     one.flag("detached", node.detached);
     one.flag("fenced", node.fenced);
     agreed.nodes.push_back(node);
   });
-  fields.each("served", kMaxMembers, [&](Fields& one) {
+  fields.each("served", kMaxMembers, [&](RecordFields& one) {
     int member = 0;
     std::string token;
     one.number("member", member, 0, kMaxMembers - 1);
     one.text("token", token);
     agreed.served[member] = token;
   });
-  fields.each("revoked", kMaxMembers, [&](Fields& one) {
+  fields.each("revoked", kMaxMembers, [&](RecordFields& one) {
     int member = 0;
     Membership why = Membership::RevokedLost;
     one.number("member", member, 0, kMaxMembers - 1);
@@ -173,7 +173,7 @@ std::optional<Agreed> agreed_in(std::string_view text) {
     if (why != Membership::Member) agreed.revoked[member] = why;
   });
   // Without a gap up to the last one: else nobody could tell what he has missed.
-  fields.each("log", kLogLength, [&](Fields& one) { agreed.log.push_back(decision_in(one)); });
+  fields.each("log", kLogLength, [&](RecordFields& one) { agreed.log.push_back(decision_in(one)); });
   for (std::size_t i = 0; i < agreed.log.size(); ++i) {
     if (agreed.log[i].serial != agreed.serial - static_cast<std::int64_t>(agreed.log.size() - 1 - i)) fields.spoil();
   }
@@ -204,9 +204,9 @@ std::string to_text(const MemberRecord& member) {
 }
 
 std::optional<MemberRecord> member_in(std::string_view text) {
-  const std::optional<json::value> value = parse(text);
+  const std::optional<json::value> value = parse_record(text);
   if (!value) return std::nullopt;
-  Fields fields(*value);
+  RecordFields fields(*value);
   MemberRecord member;
   fields.text("name", member.name);
   fields.text("host", member.host);
@@ -217,14 +217,14 @@ std::optional<MemberRecord> member_in(std::string_view text) {
   fields.flag("reached", member.reached);
   fields.number("primary", member.primary, -1, kMaxNodes - 1);
   fields.number("knows", member.knows, 0, kMost);
-  fields.each("nodes", kMaxNodes, [&](Fields& one) {
+  fields.each("nodes", kMaxNodes, [&](RecordFields& one) {
     NodeSight node;
     one.word("sees", node.seen);
     one.number("reports", node.reports, 1, kMaxReports);
     member.nodes.push_back(node);
   });
   if (const json::value* found = fields.find("wish")) {
-    Fields wish(*found);
+    RecordFields wish(*found);
     wish.text("token", member.wish.token);
     wish.word("what", member.wish.what);
     wish.number("node", member.wish.node, -1, kMaxNodes - 1);
@@ -239,9 +239,9 @@ std::optional<MemberRecord> member_in(std::string_view text) {
 std::string to_text(const LeaderRecord& leader) { return json::serialize(json::object{{"member", leader.member}, {"clean", leader.clean}}); }
 
 std::optional<LeaderRecord> leader_in(std::string_view text) {
-  const std::optional<json::value> value = parse(text);
+  const std::optional<json::value> value = parse_record(text);
   if (!value) return std::nullopt;
-  Fields fields(*value);
+  RecordFields fields(*value);
   LeaderRecord leader;
   fields.number("member", leader.member, 0, kMaxMembers - 1);
   fields.flag("clean", leader.clean);

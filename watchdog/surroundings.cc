@@ -14,8 +14,8 @@
 namespace weir::watchdog {
 namespace {
 
-constexpr std::chrono::seconds kAgain{3};
-constexpr std::chrono::seconds kPatience{10};
+constexpr std::chrono::seconds kPingAgain{3};
+constexpr std::chrono::seconds kPingPatience{10};
 constexpr std::chrono::seconds kLinks{1};
 
 std::string order_for(const SurroundingsSettings& settings, const std::string& host) {
@@ -67,7 +67,7 @@ void Surroundings::ask() {
   command::Order order;
   order.line = order_for(settings_, host);
   order.purpose = command::Purpose::Answer;
-  order.limit = kPatience;
+  order.limit = kPingPatience;
   command_.run(std::move(order), [this](const command::Outcome& outcome) { answered(outcome.ok()); });
 }
 
@@ -80,7 +80,7 @@ void Surroundings::answered(bool well) {
     at_ = (at_ + 1) % settings_.hosts.size();
     if (++silent_ >= settings_.hosts.size()) answers_ = false;
   }
-  next_.arm(well || !answers_ ? Milliseconds(kAgain) : Milliseconds::zero());
+  next_.arm(well || !answers_ ? Milliseconds(kPingAgain) : Milliseconds::zero());
   tell(before);
 }
 

@@ -40,7 +40,7 @@ struct Parsed {
   Address bytes{};
 };
 
-Parsed parse(const std::string& text) {
+Parsed parse_address(const std::string& text) {
   Parsed parsed;
   if (inet_pton(AF_INET, text.c_str(), parsed.bytes.data()) == 1) return {AF_INET, 4, parsed.bytes};
   if (inet_pton(AF_INET6, text.c_str(), parsed.bytes.data()) == 1) return {AF_INET6, 16, parsed.bytes};
@@ -77,7 +77,7 @@ bool is_privileged() {
 }  // namespace
 
 std::string interface_for(const std::string& address) {
-  const Parsed wanted = parse(address);
+  const Parsed wanted = parse_address(address);
   std::string best;
   int longest = -1;
   each_address([&](const ifaddrs& each) {
@@ -97,7 +97,7 @@ std::string interface_for(const std::string& address) {
 }
 
 bool has_address(const std::string& address) {
-  const Parsed wanted = parse(address);
+  const Parsed wanted = parse_address(address);
   bool found = false;
   each_address([&](const ifaddrs& each) { found = found || bytes_of(each.ifa_addr, wanted.family) == wanted.bytes; });
   return found;

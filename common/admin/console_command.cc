@@ -12,6 +12,7 @@
 #include "common/admin/command.h"
 #include "common/admin/console_view.h"
 #include "common/base/sqlstate.h"
+#include "common/base/ascii.h"
 
 namespace weir::admin {
 namespace {
@@ -78,17 +79,8 @@ const SessionParameter* session_parameter(std::string_view name) {
   return it == std::end(kSessionParameters) ? nullptr : it;
 }
 
-bool is_blank(char c) { return c == ' ' || c == '\t' || c == '\n' || c == '\r' || c == '\f' || c == '\v'; }
 bool is_word(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_'; }
-bool ends_name(char c) { return is_blank(c) || c == '"' || c == '\'' || c == '.' || c == '=' || c == ';'; }
-
-std::string lower(std::string_view text) {
-  std::string out(text);
-  for (char& c : out) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
-  return out;
-}
+bool ends_name(char c) { return is_space(c) || c == '"' || c == '\'' || c == '.' || c == '=' || c == ';'; }
 
 // Not cut within a character of UTF-8.
 std::string_view shown(std::string_view text) {
@@ -162,17 +154,17 @@ class Words {
     return found;
   }
   void skip_blanks() {
-    while (!text_.empty() && is_blank(text_.front())) text_.remove_prefix(1);
+    while (!text_.empty() && is_space(text_.front())) text_.remove_prefix(1);
   }
 
   std::string_view text_;
 };
 
 std::string_view without_end(std::string_view text) {
-  while (!text.empty() && is_blank(text.back())) text.remove_suffix(1);
+  while (!text.empty() && is_space(text.back())) text.remove_suffix(1);
   if (!text.empty() && text.back() == ';') text.remove_suffix(1);
-  while (!text.empty() && is_blank(text.back())) text.remove_suffix(1);
-  while (!text.empty() && is_blank(text.front())) text.remove_prefix(1);
+  while (!text.empty() && is_space(text.back())) text.remove_suffix(1);
+  while (!text.empty() && is_space(text.front())) text.remove_prefix(1);
   return text;
 }
 

@@ -7,8 +7,6 @@
 namespace weir::admin {
 namespace {
 
-constexpr std::int64_t kMicroseconds = 1'000'000;
-
 std::optional<std::string> host_order(const config::Config& config, std::string_view database) {
   const config::SectionSettings* line = config::database_settings(config, database);
   if (line == nullptr || !line->load_balance_hosts) return std::nullopt;

@@ -7,8 +7,6 @@
 namespace weir::admin {
 namespace {
 
-constexpr std::int64_t kMicroseconds = 1'000'000;
-
 std::string pointer(std::uint64_t number) { return number == 0 ? std::string() : fmt::format("{:#x}", number); }
 
 std::optional<std::string> number_or_null(std::int64_t value) {

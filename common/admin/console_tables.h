@@ -45,4 +45,6 @@ inline std::int32_t shown_limit(std::int32_t limit) { return limit == config::kN
 // Server connections of USER in DATABASE: as the ledger counts them, over all nodes.
 std::int32_t leased(const ConsoleView& view, std::string_view database, std::string_view user);
 
+inline constexpr std::int64_t kMicroseconds = 1'000'000;
+
 }  // namespace weir::admin

@@ -4,29 +4,19 @@
 #include <utility>
 
 #include "common/base/sqlstate.h"
+#include "common/base/ascii.h"
 
 namespace weir::admin {
 namespace {
 
-constexpr std::size_t kLongestShown = 64;  // of a client's text in an error of ours
+constexpr std::size_t kLongestQuoted = 64;  // of a client's text in an error of ours
 
-// As PostgreSQL's lexer: not the locale's idea of a blank.
-bool is_blank(char c) { return c == ' ' || c == '\t' || c == '\n' || c == '\r' || c == '\f' || c == '\v'; }
-
-bool ends_word(char c) { return is_blank(c) || c == '\'' || c == '"' || c == '=' || c == ',' || c == ';'; }
-
-std::string lower(std::string_view text) {
-  std::string out(text);
-  for (char& c : out) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
-  return out;
-}
+bool ends_word(char c) { return is_space(c) || c == '\'' || c == '"' || c == '=' || c == ',' || c == ';'; }
 
 // The words one by one.
-class Words {
+class PgpoolWords {
  public:
-  explicit Words(std::string_view text) : text_(text) { skip_blanks(); }
+  explicit PgpoolWords(std::string_view text) : text_(text) { skip_blanks(); }
 
   bool at_end() const { return text_.empty(); }
   std::string_view rest() const { return text_; }
@@ -66,7 +56,7 @@ class Words {
 
  private:
   void skip_blanks() {
-    while (!text_.empty() && is_blank(text_.front())) text_.remove_prefix(1);
+    while (!text_.empty() && is_space(text_.front())) text_.remove_prefix(1);
   }
 
   std::string_view text_;
@@ -75,17 +65,17 @@ class Words {
 tl::unexpected<Error> syntax_error(std::string_view verb, std::string_view at, const char* form) {
   std::string message = "syntax error in PGPOOL ";
   message += verb;
-  if (!at.empty()) ((message += " at or near \"") += at.substr(0, kLongestShown)) += '"';
+  if (!at.empty()) ((message += " at or near \"") += at.substr(0, kLongestQuoted)) += '"';
   return fail(make_error(sqlstate::kSyntaxError, std::move(message), {}, form));
 }
 
-std::optional<std::string> take_name(Words& words) {
+std::optional<std::string> take_name(PgpoolWords& words) {
   if (auto name = words.quoted('"')) return name->empty() ? std::nullopt : std::move(name);
   std::string name = lower(words.word());
   return name.empty() ? std::nullopt : std::optional(std::move(name));
 }
 
-Result<PgpoolCommand> parse_one_name(Words& words, PgpoolCommand::Kind kind, std::string_view verb, const char* form) {
+Result<PgpoolCommand> parse_one_name(PgpoolWords& words, PgpoolCommand::Kind kind, std::string_view verb, const char* form) {
   PgpoolCommand command;
   command.kind = kind;
   const std::string_view at = words.rest();
@@ -98,7 +88,7 @@ Result<PgpoolCommand> parse_one_name(Words& words, PgpoolCommand::Kind kind, std
   return command;
 }
 
-Result<PgpoolCommand> parse_set(Words& words) {
+Result<PgpoolCommand> parse_pgpool_set(PgpoolWords& words) {
   constexpr const char* kForm = "PGPOOL SET name TO value";
   PgpoolCommand command;
   command.kind = PgpoolCommand::Kind::Set;
@@ -134,12 +124,12 @@ Result<PgpoolCommand> parse_set(Words& words) {
 }  // namespace
 
 Result<PgpoolCommand> parse_pgpool(std::string_view text) {
-  Words words(text);
-  const std::string verb = lower(words.word().substr(0, kLongestShown));
+  PgpoolWords words(text);
+  const std::string verb = lower(words.word().substr(0, kLongestQuoted));
   using Kind = PgpoolCommand::Kind;
   if (verb == "show") return parse_one_name(words, Kind::Show, "SHOW", "PGPOOL SHOW name, or ALL");
   if (verb == "reset") return parse_one_name(words, Kind::Reset, "RESET", "PGPOOL RESET name, or ALL");
-  if (verb == "set") return parse_set(words);
+  if (verb == "set") return parse_pgpool_set(words);
   return syntax_error("command", verb, "PGPOOL SHOW, PGPOOL SET or PGPOOL RESET");
 }
 

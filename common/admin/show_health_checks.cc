@@ -10,7 +10,7 @@
 namespace weir::admin {
 namespace {
 
-std::string average(std::uint64_t sum, std::uint64_t count) {
+std::string average_text(std::uint64_t sum, std::uint64_t count) {
   return fmt::format("{:.6f}", count > 0 ? static_cast<double>(sum) / static_cast<double>(count) : 0.0);
 }
 
@@ -56,11 +56,11 @@ Rowset show_health_checks(const shmem::NodeView& nodes, std::span<const shmem::C
                            std::to_string(checks.failed),
                            "0",
                            std::to_string(checks.retries),
-                           average(checks.retries, checks.total),
+                           average_text(checks.retries, checks.total),
                            std::to_string(checks.most_retries),
                            std::to_string(checks.most_ms),
                            std::to_string(checks.least_ms),
-                           average(checks.sum_ms, checks.total),
+                           average_text(checks.sum_ms, checks.total),
                            time_text(checks.last),
                            time_text(checks.last_good),
                            "",

@@ -12,7 +12,7 @@ namespace {
 constexpr std::string_view kScramPrefix = "SCRAM-SHA-256$";
 constexpr std::string_view kAesPrefix = "AES";
 constexpr std::string_view kTextPrefix = "TEXT";
-constexpr int kMaxIterations = 10000000;
+constexpr int kMaxStoredIterations = 10000000;
 
 // TEXT up to END, which is taken off with it; nothing if there is no END.
 std::optional<std::string_view> up_to(std::string_view& text, char end) {
@@ -26,7 +26,7 @@ std::optional<std::string_view> up_to(std::string_view& text, char end) {
 std::optional<int> count_of(std::string_view text) {
   int value = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size() || value < 1 || value > kMaxIterations) {
+  if (error != std::errc() || end != text.data() + text.size() || value < 1 || value > kMaxStoredIterations) {
     return std::nullopt;
   }
   return value;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstring>
+#include <optional>
 #include <string_view>
 
 #include "common/base/bytes.h"
@@ -62,5 +63,11 @@ class ByteReader {
   Bytes rest_;
   bool ok_ = true;
 };
+
+template <typename T>
+std::optional<T> if_all_read(const ByteReader& reader, T value) {
+  if (!reader.ok() || !reader.at_end()) return std::nullopt;
+  return value;
+}
 
 }  // namespace weir

@@ -28,7 +28,7 @@ std::string text_of(const PgweirConfig& pgweir) {
   return pgweir.hostname.empty() ? "not there" : fmt::format("{}, wd_port {}, pgpool_port {}", pgweir.hostname, pgweir.wd_port, pgweir.pgpool_port);
 }
 
-std::string line_of(const Config& config, const std::string& section, const std::string& name) {
+std::string text_of_line(const Config& config, const std::string& section, const std::string& name) {
   const auto entries = config.sections.find(section);
   if (entries == config.sections.end()) return "not there";
   const auto line = entries->second.find(name);
@@ -49,7 +49,7 @@ void diff_sections(const Config& before, const Config& after, std::vector<Change
     const bool in_both = old_entries != before.sections.end() && new_entries != after.sections.end() && old_entries->second.contains(name) &&
                          new_entries->second.contains(name);
     if (in_both && old_entries->second.at(name) == new_entries->second.at(name)) continue;
-    changes.push_back({fmt::format("[{}] {}", section, name), line_of(before, section, name), line_of(after, section, name), false});
+    changes.push_back({fmt::format("[{}] {}", section, name), text_of_line(before, section, name), text_of_line(after, section, name), false});
   }
 }
 

@@ -155,7 +155,7 @@ std::string keys_for(unsigned section) {
   return text;
 }
 
-tl::unexpected<Error> bad(std::string message, std::string hint) {
+tl::unexpected<Error> bad_limit(std::string message, std::string hint) {
   return fail(make_error(sqlstate::kInvalidParameterValue, std::move(message), {}, std::move(hint)));
 }
 
@@ -163,10 +163,10 @@ Status set_runtime(unsigned section, std::string_view word, RuntimeLimits& limit
   const std::size_t equals = word.find('=');
   const std::string_view name = word.substr(0, equals);
   const auto* key = std::find_if(std::begin(kRuntimeKeys), std::end(kRuntimeKeys), [&](const RuntimeKey& k) { return k.name == name && (k.sections & section) != 0; });
-  if (key == std::end(kRuntimeKeys)) return bad(fmt::format("unknown limit \"{}\"", name.substr(0, 63)), fmt::format("There are {}.", keys_for(section)));
+  if (key == std::end(kRuntimeKeys)) return bad_limit(fmt::format("unknown limit \"{}\"", name.substr(0, 63)), fmt::format("There are {}.", keys_for(section)));
   const auto value = equals == std::string_view::npos ? std::nullopt : parse_integer(word.substr(equals + 1), "");
   if (!value || *value < -1 || *value > kNoLimit) {
-    return bad(fmt::format("{} must be a number from -1 to {}", key->name, kNoLimit), "-1 is the configured value again, 0 lets nobody in.");
+    return bad_limit(fmt::format("{} must be a number from -1 to {}", key->name, kNoLimit), "-1 is the configured value again, 0 lets nobody in.");
   }
   limits.*key->field = static_cast<std::int32_t>(*value);
   return {};
@@ -186,7 +186,7 @@ Status parse_runtime_limits(Section section, std::string_view text, RuntimeLimit
     text.remove_prefix(end);
     any = true;
   }
-  if (!any) return bad("no limit is named", fmt::format("Write name=value; there are {}.", keys_for(static_cast<unsigned>(section))));
+  if (!any) return bad_limit("no limit is named", fmt::format("Write name=value; there are {}.", keys_for(static_cast<unsigned>(section))));
   limits = parsed;
   return {};
 }

@@ -11,6 +11,7 @@
 
 #include "common/base/sqlstate.h"
 #include "common/config/units.h"
+#include "common/base/ascii.h"
 
 namespace weir::config {
 namespace {
@@ -32,12 +33,6 @@ const Parameter kParameters[] = {
 #include "common/config/parameters.def"
 #undef PARAM
 };
-
-std::string lower(std::string_view text) {
-  std::string out(text);
-  for (char& c : out) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return out;
-}
 
 Status bad(std::string message) { return fail(make_error(sqlstate::kInvalidParameterValue, std::move(message))); }
 

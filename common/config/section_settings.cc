@@ -9,6 +9,7 @@
 
 #include "common/config/parameter.h"
 #include "common/config/units.h"
+#include "common/base/ascii.h"
 
 namespace weir::config {
 namespace {
@@ -53,12 +54,6 @@ unsigned bit_of(std::string_view section) {
     if (known.name == section) return known.bit;
   }
   return 0;
-}
-
-std::string lower(std::string_view text) {
-  std::string out(text);
-  for (char& c : out) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return out;
 }
 
 bool has_name(const SectionKey& key, std::string_view name) {

@@ -7,6 +7,8 @@
 #include <iterator>
 #include <utility>
 
+#include "common/base/ascii.h"
+
 namespace weir::config {
 namespace {
 
@@ -26,11 +28,9 @@ const Unit* find_unit(const Unit (&units)[N], std::string_view name) {
   return nullptr;
 }
 
-bool blank(char c) { return c == ' ' || c == '\t' || c == '\n' || c == '\r'; }
-
 std::string_view trim(std::string_view text) {
-  while (!text.empty() && blank(text.front())) text.remove_prefix(1);
-  while (!text.empty() && blank(text.back())) text.remove_suffix(1);
+  while (!text.empty() && is_space(text.front())) text.remove_prefix(1);
+  while (!text.empty() && is_space(text.back())) text.remove_suffix(1);
   return text;
 }
 

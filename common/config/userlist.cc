@@ -4,7 +4,7 @@ namespace weir::config {
 namespace {
 
 // "..." with "" for a quote; takes it off LINE.
-bool quoted(std::string_view& line, std::string& out) {
+bool read_quoted(std::string_view& line, std::string& out) {
   if (line.empty() || line.front() != '"') return false;
   for (std::size_t i = 1; i < line.size(); ++i) {
     if (line[i] != '"') {
@@ -41,9 +41,9 @@ UserList parse_userlist(std::string_view text) {
     std::string user;
     std::string secret;
     if (line.front() == '"') {
-      bool good = quoted(line, user);
+      bool good = read_quoted(line, user);
       while (!line.empty() && (line.front() == ' ' || line.front() == '\t')) line.remove_prefix(1);
-      good = good && quoted(line, secret);
+      good = good && read_quoted(line, secret);
       if (!good) {
         list.errors.push_back({number, "a line is: \"user\" \"secret\""});
         continue;

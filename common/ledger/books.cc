@@ -15,7 +15,6 @@ namespace {
 constexpr std::size_t kPage = 4096;
 // What the mutex guards takes microseconds; longer than this it is not waited for.
 constexpr int kLockTries = 300;
-constexpr auto kRelaxed = std::memory_order_relaxed;
 
 constexpr std::size_t whole_pages(std::size_t value) { return (value + kPage - 1) / kPage * kPage; }
 

@@ -181,4 +181,6 @@ class Books {
   int freed_ = 0;
 };
 
+inline constexpr auto kRelaxed = std::memory_order_relaxed;
+
 }  // namespace weir::ledger::detail

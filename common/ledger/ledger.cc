@@ -7,6 +7,9 @@
 #include "common/ledger/books.h"
 
 namespace weir::ledger {
+
+using detail::kRelaxed;
+
 namespace {
 
 using detail::Books;
@@ -16,8 +19,6 @@ using detail::LeaseState;
 using detail::Region;
 using detail::WaitRow;
 using detail::WaitState;
-
-constexpr auto kRelaxed = std::memory_order_relaxed;
 
 LeaseRow& lease_row(Header& header, int slot, LeaseId lease) {
   WEIR_CHECK(lease >= 0 && lease < header.leases_per_child);

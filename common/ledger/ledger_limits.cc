@@ -6,6 +6,9 @@
 #include "common/ledger/ledger.h"
 
 namespace weir::ledger {
+
+using detail::kRelaxed;
+
 namespace {
 
 using detail::Books;
@@ -17,8 +20,6 @@ using detail::OverrideEntry;
 using detail::Region;
 using detail::WaitRow;
 using detail::WaitState;
-
-constexpr auto kRelaxed = std::memory_order_relaxed;
 
 bool is_for(const OverrideEntry& entry, OverrideKind kind, const Name& database, const Name& user) {
   return entry.kind.load(kRelaxed) == kind && entry.database.chars == database.chars && entry.user.chars == user.chars;

@@ -7,7 +7,7 @@
 namespace weir::shmem {
 namespace {
 
-constexpr std::uint64_t kMagic = 0x77656972'72637432;  // "weirrct2"
+constexpr std::uint64_t kRecentWritesMagic = 0x77656972'72637432;  // "weirrct2"
 constexpr std::size_t kProbes = 16;
 constexpr std::size_t kMaxEntries = 1U << 20U;
 
@@ -47,14 +47,14 @@ RecentWrites RecentWrites::create(std::span<std::byte> memory, std::int64_t now)
   auto* header = reinterpret_cast<Header*>(memory.data());
   header->entries = std::min((memory.size() - sizeof(Header)) / sizeof(Slot), kMaxEntries);
   header->created_at = now;
-  header->magic = kMagic;  // the slots are valid as zeros: not touching them costs no memory
+  header->magic = kRecentWritesMagic;  // the slots are valid as zeros: not touching them costs no memory
   return RecentWrites(header);
 }
 
 RecentWrites RecentWrites::attach(std::span<std::byte> memory) {
   if (memory.size() < bytes_for(0)) return {};
   auto* header = std::launder(reinterpret_cast<Header*>(memory.data()));
-  const bool whole = header->magic == kMagic && header->entries >= kProbes &&
+  const bool whole = header->magic == kRecentWritesMagic && header->entries >= kProbes &&
                      header->entries <= (memory.size() - sizeof(Header)) / sizeof(Slot);
   return whole ? RecentWrites(header) : RecentWrites();
 }

@@ -8,7 +8,7 @@
 namespace weir::shmem {
 namespace {
 
-constexpr int kTries = 20;
+constexpr int kReportTries = 20;
 constexpr auto kRelaxed = std::memory_order_relaxed;
 
 std::size_t words_for(std::size_t bytes) { return (bytes + sizeof(std::uint64_t) - 1) / sizeof(std::uint64_t); }
@@ -60,7 +60,7 @@ void ReportDesk::forget() {
 }
 
 bool ReportDesk::read(std::string& text, std::uint32_t& holds) const {
-  for (int i = 0; i < kTries; ++i) {
+  for (int i = 0; i < kReportTries; ++i) {
     const std::uint64_t version = head_.version.load(std::memory_order_acquire);
     if ((version & 1U) != 0) continue;
     const std::size_t size = std::min<std::size_t>(head_.size.load(kRelaxed), words_.size_bytes());

@@ -8,12 +8,6 @@
 namespace weir::wire {
 namespace {
 
-template <typename T>
-std::optional<T> whole(const ByteReader& reader, T value) {
-  if (!reader.ok() || !reader.at_end()) return std::nullopt;
-  return value;
-}
-
 // A count that says how many parts of at least SMALLEST bytes follow: nothing if there is no room for so many, so that
 // nobody makes us reserve more than was sent.
 std::optional<std::size_t> count_of(ByteReader& reader, std::int64_t count, std::size_t smallest) {
@@ -39,15 +33,15 @@ std::optional<Authentication> parse_authentication(Bytes body) {
   if (!reader.ok()) return std::nullopt;
   switch (message.code) {
     case 0:
-    case 3: return whole(reader, std::move(message));
-    case 5: message.data = reader.take(4); return whole(reader, std::move(message));
+    case 3: return if_all_read(reader, std::move(message));
+    case 5: message.data = reader.take(4); return if_all_read(reader, std::move(message));
     case 10:
       while (true) {
         const std::string_view mechanism = reader.cstring();
         if (mechanism.empty()) break;  // also when there is no NUL any more
         message.mechanisms.push_back(mechanism);
       }
-      return whole(reader, std::move(message));
+      return if_all_read(reader, std::move(message));
     default: message.data = reader.rest(); return message;
   }
 }
@@ -80,7 +74,7 @@ std::optional<char> parse_ready_for_query(Bytes body) {
 std::optional<std::string_view> parse_command_complete(Bytes body) {
   ByteReader reader(body);
   const std::string_view tag = reader.cstring();
-  return whole(reader, tag);
+  return if_all_read(reader, tag);
 }
 
 std::optional<ErrorFields> parse_error_fields(Bytes body) {
@@ -124,7 +118,7 @@ std::optional<RowDescription> parse_row_description(Bytes body) {
     column.type_modifier = reader.i32();
     column.format = reader.i16();
   }
-  return whole(reader, std::move(row));
+  return if_all_read(reader, std::move(row));
 }
 
 std::optional<DataRow> parse_data_row(Bytes body) {
@@ -138,7 +132,7 @@ std::optional<DataRow> parse_data_row(Bytes body) {
     if (length < -1) return std::nullopt;
     if (length >= 0) value = as_text(reader.take(static_cast<std::size_t>(length)));
   }
-  return whole(reader, std::move(row));
+  return if_all_read(reader, std::move(row));
 }
 
 std::optional<NotificationResponse> parse_notification(Bytes body) {
@@ -147,7 +141,7 @@ std::optional<NotificationResponse> parse_notification(Bytes body) {
   message.pid = reader.i32();
   message.channel = reader.cstring();
   message.payload = reader.cstring();
-  return whole(reader, message);
+  return if_all_read(reader, message);
 }
 
 std::optional<CopyResponse> parse_copy_response(Bytes body) {
@@ -157,7 +151,7 @@ std::optional<CopyResponse> parse_copy_response(Bytes body) {
   const auto count = count_of(reader, reader.i16(), 2);
   if (!count || message.format < 0 || message.format > 1) return std::nullopt;
   message.column_formats = reader.take(*count * 2);
-  return whole(reader, message);
+  return if_all_read(reader, message);
 }
 
 std::optional<NegotiateProtocolVersion> parse_negotiate_protocol_version(Bytes body) {
@@ -168,7 +162,7 @@ std::optional<NegotiateProtocolVersion> parse_negotiate_protocol_version(Bytes b
   const auto count = count_of(reader, reader.i32(), 1);
   if (!count) return std::nullopt;
   for (std::size_t i = 0; i < *count && reader.ok(); ++i) message.options.push_back(reader.cstring());
-  return whole(reader, std::move(message));
+  return if_all_read(reader, std::move(message));
 }
 
 }  // namespace weir::wire

@@ -179,4 +179,10 @@ void encode_negotiate_protocol_version(std::string& out, std::int32_t minor,
   });
 }
 
+void encode_run(std::string& out, std::string_view sql, const std::vector<std::optional<std::string_view>>& values) {
+  encode_parse(out, "", sql);
+  encode_bind(out, "", "", values);
+  encode_execute(out, "", 0);
+}
+
 }  // namespace weir::wire

@@ -66,4 +66,7 @@ void encode_parameter_description(std::string& out, std::span<const std::uint32_
 // The newest minor version of protocol 3 that is spoken, and the options that are not known.
 void encode_negotiate_protocol_version(std::string& out, std::int32_t minor, std::span<const std::string_view> options);
 
+// Parse, Bind and Execute of SQL, all without a name.
+void encode_run(std::string& out, std::string_view sql, const std::vector<std::optional<std::string_view>>& values = {});
+
 }  // namespace weir::wire

@@ -22,16 +22,10 @@ bool skip_values(ByteReader& reader, std::size_t& count) {
   return true;
 }
 
-template <typename T>
-std::optional<T> whole(const ByteReader& reader, T value) {
-  if (!reader.ok() || !reader.at_end()) return std::nullopt;
-  return value;
-}
-
 std::optional<std::string_view> only_text(Bytes body) {
   ByteReader reader(body);
   const std::string_view text = reader.cstring();
-  return whole(reader, text);
+  return if_all_read(reader, text);
 }
 
 std::optional<DescribeMessage> kind_and_name(Bytes body) {
@@ -40,7 +34,7 @@ std::optional<DescribeMessage> kind_and_name(Bytes body) {
   message.kind = static_cast<char>(reader.u8());
   message.name = reader.cstring();
   if (message.kind != 'S' && message.kind != 'P') return std::nullopt;
-  return whole(reader, message);
+  return if_all_read(reader, message);
 }
 
 }  // namespace
@@ -58,7 +52,7 @@ std::optional<ParseMessage> parse_parse(Bytes body) {
   message.query = reader.cstring();
   const std::size_t count = reader.u16();
   message.types = reader.take(count * 4);
-  return whole(reader, message);
+  return if_all_read(reader, message);
 }
 
 std::optional<BindMessage> parse_bind(Bytes body) {
@@ -72,7 +66,7 @@ std::optional<BindMessage> parse_bind(Bytes body) {
   if (!skip_values(reader, message.value_count)) return std::nullopt;
   if (reader.ok()) message.values = values.first(values.size() - reader.remaining()).subspan(2);
   skip_formats(reader);
-  return whole(reader, message);
+  return if_all_read(reader, message);
 }
 
 std::optional<DescribeMessage> parse_describe(Bytes body) { return kind_and_name(body); }
@@ -83,7 +77,7 @@ std::optional<ExecuteMessage> parse_execute(Bytes body) {
   ExecuteMessage message;
   message.portal = reader.cstring();
   message.max_rows = reader.i32();
-  return whole(reader, message);
+  return if_all_read(reader, message);
 }
 
 std::optional<FunctionCallMessage> parse_function_call(Bytes body) {
@@ -93,7 +87,7 @@ std::optional<FunctionCallMessage> parse_function_call(Bytes body) {
   skip_formats(reader);
   if (!skip_values(reader, message.argument_count)) return std::nullopt;
   reader.u16();  // the format of the result
-  return whole(reader, message);
+  return if_all_read(reader, message);
 }
 
 std::optional<std::string_view> parse_copy_fail(Bytes body) { return only_text(body); }
@@ -106,7 +100,7 @@ std::optional<SaslInitialResponse> parse_sasl_initial(Bytes body) {
   const std::int32_t length = reader.i32();
   if (length < -1) return std::nullopt;
   if (length >= 0) message.data = as_text(reader.take(static_cast<std::size_t>(length)));
-  return whole(reader, message);
+  return if_all_read(reader, message);
 }
 
 }  // namespace weir::wire
