@@ -104,11 +104,12 @@ bool ClientSession::is_demoted(const Backend& backend) const {
 }
 
 bool ClientSession::works_on_primary() const {
-  const int primary = worker_.nodes().primary;
+  const shmem::NodeView& nodes = worker_.nodes();
   if (identity_.is_replication()) return false;  // its stream has no end
   return std::any_of(set_.begin(), set_.end(), [&](const auto& backend) {
     const bool busy = backend.get() == active_ && (!tracker_.idle() || tracker_.unsynced() || tracker_.skipping() || stream_left_ > 0);
-    return backend->node() == primary && (backend->status != 'I' || busy || preparing(*backend));
+    const bool primary = nodes.primary >= 0 ? backend->node() == nodes.primary : nodes.nodes[static_cast<std::size_t>(backend->node())].fenced;
+    return primary && (backend->status != 'I' || busy || preparing(*backend));
   });
 }
 

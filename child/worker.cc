@@ -242,10 +242,10 @@ void Worker::refresh_nodes() {
   look_at_unfinished();
 }
 
-// While the primary is held: the parent waits until nothing is under way there. What ends is looked for, so that nobody else has to
+// While the primary is held, or another pgweir is changing it: the parent waits until nothing is under way there. What ends is looked for, so that nobody else has to
 // think of it at the end of each exchange.
 void Worker::look_at_unfinished() {
-  if (!nodes_.held) return;
+  if (!nodes_.held && (nodes_.primary >= 0 || !config_->use_watchdog)) return;
   shmem::ChildRow& row = context_.mapping->child_row(context_.slot);
   const auto count = std::count_if(sessions_.begin(), sessions_.end(), [](const auto& session) { return session != nullptr && session->works_on_primary(); });
   row.unfinished.store(static_cast<std::uint32_t>(count), std::memory_order_relaxed);

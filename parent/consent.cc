@@ -67,8 +67,19 @@ void Consent::take() {
   taken_serial_ = word_.serial;
 }
 
+// The leader changes a primary that is well, and would end the transactions that clients of this pgweir still have there.
+bool Consent::is_draining() const {
+  const shmem::NodeView& view = nodes_.view();
+  if (word_.lost < 0 || word_.lost >= view.count || view.primary >= 0 || word_.nodes.at(static_cast<std::size_t>(word_.lost)).down) return false;
+  for (int slot = 0; slot < mapping_.children(); ++slot) {
+    const shmem::ChildRow& row = mapping_.child_row(slot);
+    if (row.pid != 0 && row.quiet_epoch.load(std::memory_order_acquire) < view.epoch) return true;
+  }
+  return false;
+}
+
 void Consent::published() {
-  if (!used_ || own_.applied == taken_serial_) return;
+  if (!used_ || own_.applied == taken_serial_ || is_draining()) return;
   own_.applied = taken_serial_;
   say();
 }
@@ -96,10 +107,16 @@ void Consent::ask(const NodeProposal& proposal) {
   say();
 }
 
-void Consent::promote(int candidate, int lost, bool planned, Done done) {
+void Consent::promote(int candidate, int lost, Done done) {
   asked_ = Asked{std::move(done), 0, monotonic_now() + kAgreeing};
-  if (planned) spared_ = lost;
-  waits_ = NodeProposal{planned ? NodeWish::Switch : NodeWish::Promote, candidate, lost};
+  waits_ = NodeProposal{NodeWish::Promote, candidate, lost};
+  propose();
+}
+
+void Consent::begin_switch(int candidate, int primary, std::chrono::seconds limit, Done done) {
+  asked_ = Asked{std::move(done), 0, monotonic_now() + limit};
+  spared_ = primary;
+  waits_ = NodeProposal{NodeWish::Switch, candidate, primary};
   propose();
 }
 
@@ -113,7 +130,8 @@ void Consent::settle() {
     asked_->serial = word_.serial;
   }
   if (asked_->serial > 0 && word_.known_by_all >= asked_->serial) return finish({});
-  if (monotonic_now() >= asked_->until) refused("the pgweirs have not agreed in time");
+  if (monotonic_now() < asked_->until) return;
+  refused(spared_ >= 0 && asked_->serial > 0 ? "a client of another pgweir had a transaction open for too long: nothing is changed" : "the pgweirs have not agreed in time");
 }
 
 void Consent::finish(Status status) {

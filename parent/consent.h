@@ -33,8 +33,10 @@ class Consent {
   // It is: whatever look() has brought is in effect.
   void published();
   // CANDIDATE shall take the place of LOST. DONE: everybody has agreed and has stopped to use LOST, or why not.
-  // PLANNED: LOST is well, and this pgweir looks after it itself until end_switch().
-  void promote(int candidate, int lost, bool planned, Done done);
+  void promote(int candidate, int lost, Done done);
+  // The same of a PRIMARY that is well: transactions of the others have LIMIT to end. This pgweir looks after its own until end_switch().
+  void begin_switch(int candidate, int primary, std::chrono::seconds limit, Done done);
+  bool switches() const { return spared_ >= 0; }
   void end_switch() { spared_ = -1; }
 
   // This pgweir is being stopped: another shall lead.
@@ -48,6 +50,7 @@ class Consent {
     std::int64_t serial = 0;  // decisions that all must know; 0: not decided yet
     Monotonic until{};
   };
+  bool is_draining() const;
   void take();
   void propose();
   void ask(const NodeProposal& proposal);

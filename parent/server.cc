@@ -89,7 +89,7 @@ Status Server::prepare() {
                                    [this](const shmem::NodeRequest& request, NodeRequests::Answer answer) { recovery_->begin(request, config_, std::move(answer)); },
                                    [this](const shmem::NodeRequest& request, NodeRequests::Answer answer) { switch_over(request, std::move(answer)); },
                                    [this](const shmem::NodeRequest& request, NodeRequests::Answer answer) { replace_primary(request, std::move(answer)); },
-                                   [this] { return switchover_->active(); }});
+                                   [this] { return switchover_->active() || consent_->switches(); }});
   recovery_ = std::make_unique<Recovery>(
       loop_, *mapping_, *nodes_, [this](int node) { return node_address(*config_, nodes_->view(), node, context_.password_key).login; }, [this] { draining_.arm(Milliseconds::zero()); });
   node_commands_ = std::make_unique<NodeCommands>(loop_);
@@ -187,7 +187,7 @@ FailoverHooks Server::failover_hooks() {
   if (consent_->used()) {
     hooks.may_lead = [this] { return consent_->may_lead(); };
     hooks.begun = [this] { return std::pair(consent_->candidate(), consent_->lost()); };
-    hooks.agree = [this](int candidate, int lost, std::function<void(Status)> agreed) { consent_->promote(candidate, lost, false, std::move(agreed)); };
+    hooks.agree = [this](int candidate, int lost, std::function<void(Status)> agreed) { consent_->promote(candidate, lost, std::move(agreed)); };
   }
   hooks.has_promote = [](const config::Config& config) { return NodeCommands::has(config, NodeEvent::PrimaryLost); };
   hooks.run_promote = [this](int lost, int candidate, std::function<void(Status)> ended) {
@@ -218,7 +218,7 @@ void Server::replace_primary(const shmem::NodeRequest& request, NodeRequests::An
 
 void Server::switch_over(const shmem::NodeRequest& request, NodeRequests::Answer answer) {
   shmem::NodeOutcome outcome;
-  if (switchover_->active() || !failover_->idle()) {
+  if (switchover_->active() || consent_->switches() || !failover_->idle()) {
     outcome.reason.assign("another change of the primary is under way");
     return answer(outcome);
   }
@@ -229,7 +229,8 @@ void Server::switch_over(const shmem::NodeRequest& request, NodeRequests::Answer
   failover_->stand_still(true);
   if (!consent_->used()) return switchover_->begin(request, *config_, std::move(answer));
   // By then nobody writes to the old primary through another pgweir.
-  consent_->promote(request.node, nodes_->view().primary, true, [this, request, answer = std::move(answer)](const Status& agreed) {
+  const std::chrono::seconds limit(request.timeout > 0 ? request.timeout : config_->switchover_timeout);
+  consent_->begin_switch(request.node, nodes_->view().primary, limit, [this, request, answer = std::move(answer)](const Status& agreed) {
     if (agreed) return switchover_->begin(request, *config_, answer);
     failover_->stand_still(false);
     shmem::NodeOutcome refused;

@@ -8,6 +8,7 @@
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
+#include <future>
 #include <memory>
 #include <string>
 #include <vector>
@@ -195,6 +196,23 @@ TEST_F(WatchdogTest, who_is_left_alone_takes_no_writes) {
   EXPECT_EQ(client.exec("SELECT 1").value(), "1");
   signal_others(SIGCONT);
   expect_soon("and taken again", [&] { return writes(0); }, kLong);
+}
+
+TEST_F(WatchdogTest, a_switchover_waits_for_transactions_of_the_others) {
+  make();
+  const auto led = static_cast<std::size_t>(leader());
+  const Pgweir& other = *weirs_[(led + 1) % 3];
+  Connection slow(other.conninfo());
+  slow.must("BEGIN");
+  slow.must("INSERT INTO written(v) VALUES ('slow')");
+  Connection console(weirs_[led]->conninfo("app", "pgweir"));
+  EXPECT_NE(console.exec("SWITCHOVER TO 1 TIMEOUT 3").message.find("nothing is changed"), std::string::npos);
+  expect_soon("all is as before", [this] { return writes(0) && writes(1) && writes(2) && everywhere(1, "status").find("down") == std::string::npos; });
+  auto change = std::async(std::launch::async, [&] { return console.exec("SWITCHOVER TO 2 TIMEOUT 60").tag; });
+  expect_soon("it is decided", [&] { return other.logged("Switch node 2"); });
+  EXPECT_EQ(slow.exec("COMMIT").tag, "COMMIT");
+  EXPECT_EQ(change.get(), "SWITCHOVER");
+  EXPECT_EQ(Connection(cluster_.conninfo(2)).value("SELECT count(*) FROM written WHERE v = 'slow'"), "1");
 }
 
 } // namespace

@@ -113,7 +113,7 @@ TEST_F(ConsentTest, nobody_is_promoted_before_all_know) {
   lead();
   turn();
   std::optional<Status> agreed;
-  consent_->promote(1, 0, false, [&](const Status& status) { agreed = status; });
+  consent_->promote(1, 0, [&](const Status& status) { agreed = status; });
   turn();
   EXPECT_EQ(asked_.wish, NodeWish::Promote);
   EXPECT_EQ(asked_.node, 1);
@@ -135,7 +135,7 @@ TEST_F(ConsentTest, who_does_not_lead_any_more_promotes_nobody) {
   lead();
   turn();
   std::optional<Status> agreed;
-  consent_->promote(1, 0, false, [&](const Status& status) { agreed = status; });
+  consent_->promote(1, 0, [&](const Status& status) { agreed = status; });
   turn();
   word_.leads_until_ms = 0;
   answer(true);
