@@ -28,6 +28,7 @@ void Batch::clear() {
   end = End::Open;
   length = 0;
   items.clear();
+  changes_reading = false;
   node = -1;
   retained = false;
   for_healing = false;

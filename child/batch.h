@@ -54,6 +54,7 @@ struct Batch {
   End end = End::Open;
   std::size_t length = 0;  // bytes looked at
   std::vector<BatchItem> items;
+  bool changes_reading = false;  // of texts: a statement that it has named so far may, if it is executed
 
   // How it is being carried out:
   int node = -1;            // chosen, -1: not yet

@@ -390,6 +390,7 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   void append_renamed(std::string& out, Bytes bytes, std::size_t part, std::string_view late) const;
   // (session_share.cc)
   bool keeps_unnamed() const;
+  void note_reading(const PreparedPtr& statement);
   bool means_what_others_mean() const;
   std::optional<std::string> parse_settings() const;
   SharedStatementPtr share(Bytes message, std::string_view text, const std::optional<std::string>& settings) const;

@@ -85,4 +85,25 @@ std::string as_then(std::string_view messages, std::string_view then, bool in_bl
   return out;
 }
 
+bool is_parse_setting(std::string_view parameter) { return std::find(std::begin(kSettings), std::end(kSettings), parameter) != std::end(kSettings); }
+
+bool may_change_parse_settings(const parser::StatementFacts& facts, bool in_local) {
+  return std::any_of(facts.statements.begin(), facts.statements.end(), [in_local](const parser::Statement& statement) {
+    using enum parser::StatementKind;
+    switch (statement.kind) {
+      case Begin:
+      case Savepoint:
+      case Release:
+      case SetTransaction: return false;
+      case Commit: return in_local;
+      case Set: return statement.opaque_effects || is_parse_setting(statement.identifier);
+      case Select:
+      case Insert:
+      case Update:
+      case Delete: return statement.opaque_effects || statement.creates_temp || !statement.functions.empty();
+      default: return true;
+    }
+  });
+}
+
 }  // namespace weir::child

@@ -27,4 +27,9 @@ std::string as_then(std::string_view messages, std::string_view then, bool in_bl
 // The messages of a PREPARE.
 std::string prepare_messages(std::string_view text);
 
+// A server reads texts by that parameter.
+bool is_parse_setting(std::string_view parameter);
+// Behind a text of these FACTS a server may read others differently. IN_LOCAL: a SET LOCAL is in effect.
+bool may_change_parse_settings(const parser::StatementFacts& facts, bool in_local);
+
 }  // namespace weir::child

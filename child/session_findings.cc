@@ -16,6 +16,8 @@ UNION ALL SELECT CASE WHEN s.name IS NULL THEN 'own' ELSE 'unset' END, w.name, C
   FROM wanted w LEFT JOIN settings s ON s.key = w.name
   WHERE CASE WHEN s.name IS NULL THEN pg_catalog.strpos(w.name, '.') > 0 ELSE s.source <> 'session' END
 UNION ALL SELECT 'user', 'session_authorization', CASE WHEN session_user <> u.name THEN session_user::pg_catalog.text END FROM login u
+UNION ALL SELECT 'privileged', s.name, '' FROM settings s WHERE s.source = 'session' AND s.context = 'superuser'
+  AND NOT EXISTS (SELECT FROM pg_catalog.pg_roles r, login u WHERE r.rolname = u.name AND r.rolsuper)
 UNION ALL SELECT 'role', 'role', pg_catalog.current_setting('role')
 UNION ALL SELECT 'temp', '', '' WHERE pg_catalog.pg_my_temp_schema() <> 0 AND EXISTS (SELECT FROM pg_catalog.pg_depend d
   WHERE d.refclassid = 'pg_catalog.pg_namespace'::pg_catalog.regclass AND d.refobjid = pg_catalog.pg_my_temp_schema())
@@ -40,18 +42,14 @@ std::string ask_findings(std::span<const std::string> parameters, std::string_vi
     text += sql_literal(name);
   }
   // Once for both that use it: it is the dearest part.
-  text += "]::pg_catalog.text[])), settings (key, name, source) AS (SELECT pg_catalog.lower(s.name), s.name, s.source FROM pg_catalog.pg_settings s)";
+  text += "]::pg_catalog.text[])), settings (key, name, source, context) AS (SELECT pg_catalog.lower(s.name), s.name, s.source, s.context FROM pg_catalog.pg_settings s)";
   text += kQuestion;
   std::string out;
   if (limit == Limit::AsItIs) {
     wire::encode_query(out, text);
     return out;
   }
-  for (const std::string_view sql : {kLift, std::string_view(text)}) {
-    wire::encode_parse(out, "", sql);
-    wire::encode_bind(out, "", "", {});
-    wire::encode_execute(out, "", 0);
-  }
+  for (const std::string_view sql : {kLift, std::string_view(text)}) wire::encode_run(out, sql);
   wire::encode_close(out, 'S', "");
   wire::encode_sync(out);
   return out;
@@ -73,6 +71,8 @@ std::optional<Findings> parse_findings(const std::vector<std::vector<std::option
       if (!row[2]) return std::nullopt;
       found.parameters.push_back({std::move(name), *row[2] != "none" ? row[2] : std::nullopt});
       whole = true;  // it is there in any case
+    } else if (kind == "privileged") {
+      found.privileged.push_back(std::move(name));
     } else if (kind == "temp") {
       found.temp_objects = true;
     } else if (kind == "lock") {

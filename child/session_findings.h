@@ -21,6 +21,7 @@ struct Findings {
   bool listens = false;
   bool hold_cursors = false;
   std::vector<std::string> prepared;  // by SQL's PREPARE, as a server folds the names
+  std::vector<std::string> privileged = {};  // parameters that are set, and need rights that the login may lack
   bool operator==(const Findings&) const = default;
 };
 

@@ -310,12 +310,16 @@ bool ClientSession::collect_extended(Bytes message, char tag) {
       if (!parse) return protocol_error("invalid Parse message"), false;
       item.what = Sent::Parse;
       item.statement = new_statement(parse->name, message, parse->query);
+      note_reading(item.statement);
       break;
     }
-    case 'B':
-      if (!wire::parse_bind(body)) return protocol_error("invalid Bind message"), false;
+    case 'B': {
+      const auto bind = wire::parse_bind(body);
+      if (!bind) return protocol_error("invalid Bind message"), false;
       item.what = Sent::Bind;
+      if (!bind->statement.empty() || batch_.items.size() == 1) note_reading(names_.find(bind->statement));
       break;
+    }
     case 'D': {
       const auto describe = wire::parse_describe(body);
       if (!describe) return protocol_error("invalid Describe message"), false;

@@ -325,6 +325,12 @@ void ClientSession::ask_what_is_left(Backend& backend, const std::vector<std::st
 }
 
 void ClientSession::take_findings(Backend& backend, const Findings& findings) {
+  // What a SECURITY DEFINER function has set with its owner's rights cannot be set again.
+  const auto by_code = [this](const std::string& name) { return !state_of_session_.has_set(name) && !state_of_session_.literal(name); };
+  if (routing_.opaque_state && std::any_of(findings.privileged.begin(), findings.privileged.end(), by_code)) {
+    endless_ = admin::Pin::Code;
+    return;
+  }
   backend.applied = state_of_session_.adopt(findings.parameters, reported("client_encoding"));
   // Code may have made others than those whose names are known.
   if (routing_.opaque_state || !findings.temp_objects) routing_.temp_names_known = false;

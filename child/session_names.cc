@@ -176,16 +176,15 @@ void ClientSession::add_name(const Backend& backend, std::string_view name, bool
     return;
   }
   if (has) wire::encode_close(messages.bytes, 'S', name);
-  const bool stands_in = only_name && (statement->by_sql || !by_text);
-  const std::string prepares = stands_in ? prepare_messages(stand_in(name)) : statement->by_sql ? prepare_messages(statement->prepare_text) : statement->parse_message;
-  if (!stands_in && statement->settings && settings_for_parse(state_of_session_) != statement->settings) {
+  const std::string prepares = only_name ? prepare_messages(stand_in(name)) : statement->by_sql ? prepare_messages(statement->prepare_text) : statement->parse_message;
+  if (!only_name && statement->settings && settings_for_parse(state_of_session_) != statement->settings) {
     messages.bytes += as_then(prepares, *statement->settings, backend.status == 'T', batch_.names_as_now);
   } else {
     messages.bytes += prepares;
     wire::encode_sync(messages.bytes);
   }
   ++messages.ready;
-  messages.names.emplace_back(name, only_name && statement->by_sql ? kStandsIn : statement->generation);
+  messages.names.emplace_back(name, only_name ? kStandsIn : statement->generation);
 }
 
 // From FROM on, what in the batch names a statement of the protocol that BACKEND lacks, and that was parsed by other settings than

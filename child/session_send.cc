@@ -10,6 +10,7 @@
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
 #include "common/wire/encode.h"
+#include "child/parse_settings.h"
 
 namespace weir::child {
 namespace {
@@ -163,6 +164,7 @@ std::size_t ClientSession::behind_transaction_control() const {
     const BatchItem& item = batch_.items[i];
     if (item.what != Sent::Execute || item.statement == nullptr || item.statement->facts == nullptr) continue;
     const auto& statements = item.statement->facts->facts.statements;
+    if (statements.size() == 1 && statements.front().kind == parser::StatementKind::Set && !is_parse_setting(statements.front().identifier)) continue;
     if (statements.size() != 1 || !controls_transaction(statements.front().kind)) break;
     behind = i + 1;
   }

@@ -40,10 +40,6 @@ void ClientSession::on_statement_done(Bytes message, char tag) {
   if (tag == 'C' && may_change_login(completion)) login_changed_ = true;
   if (running_head_ >= running_.size()) return;
   Running& running = running_[running_head_];
-  if (tag == 's') {
-    ++running_head_;
-    return;
-  }
   if (running.facts == nullptr) note_tag(completion);
   if (running.facts != nullptr) {
     const auto& statements = running.facts->facts.statements;
@@ -53,9 +49,10 @@ void ClientSession::on_statement_done(Bytes message, char tag) {
                                            : completion == "DISCARD ALL" ? discard_all()
                                                                            : statements.front();
       if (unknown) note_tag(completion);
-      if (unknown && lb::tag_may_change_catalog(completion)) catalog_changed_ = true;
+      if (unknown && tag != 's' && lb::tag_may_change_catalog(completion)) catalog_changed_ = true;
       if (takes_snapshot(statement)) state_of_session_.on_query();
-      if (changes_state(statement)) {
+      // set_config() has run with the only row, also if its portal is suspended there; and not again when that is asked for more.
+      if (changes_state(statement) && (statement.sets.empty() || completion != "SELECT 0")) {
         state_of_session_.on_completed(statement, completion, statement.sets.empty() ? std::string_view() : reported("client_encoding"));
         if (listening_ != nullptr) listening_->channels.on_completed(statement, completion);
         completed(statement, running.facts->facts);

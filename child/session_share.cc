@@ -32,9 +32,15 @@ bool is_worth_keeping(const parser::StatementFacts& facts) {
 
 bool ClientSession::keeps_unnamed() const { return worker_.config().plan_unnamed && renames(); }
 
+// The batch that is being collected names STATEMENT.
+void ClientSession::note_reading(const PreparedPtr& statement) {
+  if (statement == nullptr || batch_.changes_reading) return;
+  batch_.changes_reading = statement->facts == nullptr || may_change_parse_settings(statement->facts->facts, state_of_session_.has_local());
+}
+
 // Nothing that only this session has, and that is not known, can bear on what its texts mean.
 bool ClientSession::means_what_others_mean() const {
-  if (routing_.may_have_temp || routing_.opaque_state) return false;
+  if (routing_.may_have_temp || routing_.opaque_state || (batch_.changes_reading && batch_.has_execute())) return false;
   // A SET that is under way may succeed or not.
   return std::none_of(running_.begin() + static_cast<std::ptrdiff_t>(std::min(running_head_, running_.size())), running_.end(), [](const Running& running) {
     if (running.facts == nullptr) return true;

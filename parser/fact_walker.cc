@@ -177,6 +177,8 @@ bool FactWalker::collect_name(const Message& message, bool target) {
     on_range_var(*relation, target);
   } else if (const auto* call = as<PgQuery__FuncCall>(message)) {
     on_function(*call);
+  } else if (const auto* fields = as<PgQuery__AIndirection>(message)) {
+    on_fields(*fields);
   } else if (const auto* type = as<PgQuery__TypeName>(message)) {
     on_type(*type);
   } else if (const auto* constant = as<PgQuery__AConst>(message)) {
@@ -256,6 +258,17 @@ void FactWalker::on_function(const PgQuery__FuncCall& call) {
     statement_.opaque_effects = true;
   }
   add_once(statement_.functions, std::move(name));
+}
+
+// (5).pg_advisory_lock is a call. No field is named like the functions of sequences and locks.
+void FactWalker::on_fields(const PgQuery__AIndirection& fields) {
+  for (std::size_t i = 0; i < fields.n_indirection; ++i) {
+    const std::string_view name = string_of(fields.indirection[i]);
+    if (!literal_matters(name))
+      continue;
+    exact_ = true;
+    add_once(statement_.functions, Name{{}, std::string(name)});
+  }
 }
 
 void FactWalker::add_operator(std::string_view name) {

@@ -37,6 +37,7 @@ private:
 
   void on_range_var(const PgQuery__RangeVar& relation, bool target);
   void on_function(const PgQuery__FuncCall& call);
+  void on_fields(const PgQuery__AIndirection& fields);
   void on_expression(const PgQuery__AExpr& expression);
   void on_type(const PgQuery__TypeName& type);
   void on_constant(const PgQuery__AConst& constant);

@@ -49,6 +49,7 @@ template <typename T> struct TypeOf;
 
 WEIR_PG_MESSAGE(AConst, a__const);
 WEIR_PG_MESSAGE(AExpr, a__expr);
+WEIR_PG_MESSAGE(AIndirection, a__indirection);
 WEIR_PG_MESSAGE(AlterDatabaseStmt, alter_database_stmt);
 WEIR_PG_MESSAGE(AlterSubscriptionStmt, alter_subscription_stmt);
 WEIR_PG_MESSAGE(AlterSystemStmt, alter_system_stmt);

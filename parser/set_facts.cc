@@ -12,6 +12,12 @@ namespace {
 
 using Isolation = TransactionModes::Isolation;
 
+// A server still knows two of its parameters by their old names.
+std::string parameter_named(std::string_view written) {
+  std::string name = lower(written);
+  return name == "sort_mem" ? "work_mem" : name == "vacuum_mem" ? "maintenance_work_mem" : name;
+}
+
 Isolation isolation_of(std::string_view level) {
   if (level == "serializable")
     return Isolation::Serializable;
@@ -134,7 +140,7 @@ bool read_call(const PgQuery__FuncCall& call, SetChange& change) {
   if (!null && value->val_case != PG_QUERY__A__CONST__VAL_SVAL)
     return false;
   const std::string_view written = text_of(name->sval->sval);
-  change.parameter = lower(written);
+  change.parameter = parameter_named(written);
   if (is_transaction_setting(change.parameter) || change.parameter == "seed")
     return false;
   if (null) {
@@ -189,7 +195,7 @@ void read_modes(std::size_t count, PgQuery__Node* const* options, TransactionMod
 }
 
 void read_set(const PgQuery__VariableSetStmt& set, std::string_view text, Statement& out) {
-  const std::string name = lower(text_of(set.name));
+  const std::string name = parameter_named(text_of(set.name));
   if (name == "transaction" || name == "transaction snapshot" || is_transaction_setting(name)) {
     read_set_transaction(set, name, out);
     return;

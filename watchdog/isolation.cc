@@ -10,13 +10,14 @@ constexpr Milliseconds kDoubt{5000};
 
 }  // namespace
 
-bool nobody_decides(const std::vector<StoreMember>& members) {
-  const auto gone = static_cast<std::size_t>(std::count(members.begin(), members.end(), StoreMember::Gone));
-  return !members.empty() && members.size() - gone < members.size() / 2 + 1;
+bool nobody_decides(const Outlook& outlook) {
+  const auto& members = outlook.members;
+  const bool all_gone = !members.empty() && std::all_of(members.begin(), members.end(), [](StoreMember member) { return member == StoreMember::Gone; });
+  return all_gone && 2 * outlook.nodes_up > outlook.nodes;
 }
 
-Passage passage(IsolationMode mode, Milliseconds lost, const std::vector<StoreMember>& members) {
-  if (lost < Milliseconds::zero() || mode == IsolationMode::Serve || nobody_decides(members)) return Passage::All;
+Passage passage(IsolationMode mode, Milliseconds lost, const Outlook& outlook) {
+  if (lost < Milliseconds::zero() || mode == IsolationMode::Serve || nobody_decides(outlook)) return Passage::All;
   if (lost < kDoubt) return Passage::Held;
   return mode == IsolationMode::ReadOnly ? Passage::Reads : Passage::None;
 }

@@ -25,10 +25,18 @@ enum class StoreMember : std::uint8_t {
 };
 BOOST_DESCRIBE_ENUM(StoreMember, Silent, Gone, There)
 
-// So few members of the store run that they are no majority: nobody decides anything, and nothing can have changed.
-bool nobody_decides(const std::vector<StoreMember>& members);
+// What a pgweir sees without the store.
+struct Outlook {
+  std::vector<StoreMember> members;
+  int nodes = 0;     // that were in service when it last heard of the others
+  int nodes_up = 0;  // of those, by its own checks
+};
+
+// The store is down as a whole, and nothing can have changed. A firewall that rejects looks like a member that is gone, so no member
+// may be there, and this pgweir must be on the side of most nodes.
+bool nobody_decides(const Outlook& outlook);
 
 // LOST: for how long this pgweir has been out of touch; negative: it is not.
-Passage passage(IsolationMode mode, Milliseconds lost, const std::vector<StoreMember>& members);
+Passage passage(IsolationMode mode, Milliseconds lost, const Outlook& outlook);
 
 }  // namespace weir::watchdog

@@ -261,6 +261,18 @@ class Watchdog {
     said_.wish_reason.assign(accepted ? "" : why);
   }
 
+  Outlook outlook() const {
+    Outlook made;
+    if (probe_ != nullptr) made.members = probe_->members();
+    for (int id = 0; id < static_cast<int>(config_->backends.size()); ++id) {
+      if (config_->backends[static_cast<std::size_t>(id)].port == 0 || agreed_.node(id) != AgreedNode{}) continue;
+      shmem::Observation seen;
+      ++made.nodes;
+      if (context_.mapping->observations().read(id, seen) && seen.belief == shmem::Belief::Up) ++made.nodes_up;
+    }
+    return made;
+  }
+
   // Behind in_touch_until_ms the children do what `passage` says, whether this process runs or not.
   void let_through() {
     const Monotonic until = pgweir_ != nullptr ? pgweir_->in_touch_until() : Monotonic{};
@@ -274,7 +286,7 @@ class Watchdog {
       probed_ = true;
       probe_->look();
     }
-    const Passage next = until > now ? Passage::Held : passage(isolation_mode(*config_), lost, probe_ != nullptr ? probe_->members() : std::vector<StoreMember>{});
+    const Passage next = until > now ? Passage::Held : passage(isolation_mode(*config_), lost, outlook());
     const bool changed = board_.passage.exchange(next) != next;
     const std::int64_t moment = until > now ? shared_moment(until) : 1;
     const bool came_or_went = (moment == 1) != (board_.in_touch_until_ms.exchange(moment) <= 1);

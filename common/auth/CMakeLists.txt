@@ -1,1 +1,1 @@
-weir_library(weir_auth USES weir_base weir_wire LINKS OpenSSL::Crypto PkgConfig::LIBIDN)
+weir_library(weir_auth USES weir_base weir_wire weir_config LINKS OpenSSL::Crypto PkgConfig::LIBIDN)

@@ -8,6 +8,7 @@
 
 #include "test/support/pgweir.h"
 #include "test/support/raw_client.h"
+#include "test/support/pipelined.h"
 
 namespace weir::test {
 namespace {
@@ -238,6 +239,27 @@ TEST_F(LendingEdgesTest, who_leaves_while_waiting_leaves_the_line) {
   expect_soon("nobody waits", [&] { return waiting() == 0; });
   owner.must("COMMIT");
   EXPECT_EQ(owner.value("SELECT count(*) FROM written WHERE v = 'a ghost'"), "0");
+}
+
+// As asyncpg's fetchval() does.
+TEST_F(LendingEdgesTest, set_config_counts_with_its_row) {
+  RawClient client(weir_.port());
+  client.login();
+  const std::string first_row = parse("", "SELECT set_config('work_mem', '3MB', false)") + msg::bind("p", "") + execute("p", 1);
+  EXPECT_EQ(outline(client.ask(first_row + sync())), "1 2 D:3MB s Z:I");
+  EXPECT_EQ(Connection(weir_.conninfo()).value("SHOW work_mem"), "4MB");
+  EXPECT_EQ(outline(client.ask(query("SHOW work_mem"))), "T D:3MB C:SHOW Z:I");
+  client.ask(first_row + parse("", "SET work_mem = '5MB'") + msg::bind("", "") + execute("") + execute("p", 1) + sync());
+  expect_free("the rest of the portal");
+  EXPECT_EQ(outline(client.ask(query("SHOW work_mem"))), "T D:5MB C:SHOW Z:I");
+}
+
+TEST_F(LendingEdgesTest, what_is_parsed_behind_a_set_is_not_for_others) {
+  const std::string prepare = "p=SELECT extract(epoch FROM timestamptz '1970-01-01')::int";
+  Connection first(weir_.conninfo() + " options=-cTimeZone=UTC");
+  Connection second(weir_.conninfo() + " options=-cTimeZone=UTC");
+  EXPECT_TRUE(run_pipelined(first, {"SET TimeZone TO 'Asia/Tokyo'", prepare, "p!"}, Syncs::One).ends_with(";-32400;"));
+  EXPECT_TRUE(run_pipelined(second, {prepare, "p!"}, Syncs::One).ends_with(";0;"));
 }
 
 }  // namespace

@@ -10,15 +10,14 @@ constexpr StoreMember kSilent = StoreMember::Silent;
 constexpr StoreMember kGone = StoreMember::Gone;
 constexpr StoreMember kThere = StoreMember::There;
 
-TEST(isolation, nobody_decides_where_no_majority_runs) {
-  EXPECT_FALSE(nobody_decides({}));
-  EXPECT_FALSE(nobody_decides({kSilent, kSilent, kSilent}));
-  EXPECT_FALSE(nobody_decides({kGone, kSilent, kSilent}));
-  EXPECT_FALSE(nobody_decides({kGone, kThere, kThere}));
-  EXPECT_TRUE(nobody_decides({kGone, kGone, kSilent}));
-  EXPECT_TRUE(nobody_decides({kGone, kSilent}));
-  EXPECT_TRUE(nobody_decides({kGone}));
-  EXPECT_FALSE(nobody_decides({kThere}));
+TEST(isolation, nobody_decides_where_no_member_runs) {
+  EXPECT_TRUE(nobody_decides({{kGone, kGone, kGone}, 3, 3}));
+  EXPECT_TRUE(nobody_decides({{kGone}, 3, 2}));
+  EXPECT_FALSE(nobody_decides({{}, 3, 3}));
+  EXPECT_FALSE(nobody_decides({{kGone, kGone, kSilent}, 3, 3}));
+  EXPECT_FALSE(nobody_decides({{kThere, kGone, kGone}, 3, 3})) << "behind a firewall";
+  EXPECT_FALSE(nobody_decides({{kGone, kGone, kGone}, 3, 1})) << "behind one, with the primary";
+  EXPECT_FALSE(nobody_decides({{kGone, kGone, kGone}, 2, 1}));
 }
 
 TEST(isolation, table) {
@@ -40,7 +39,7 @@ TEST(isolation, table) {
       {"the store is down everywhere", IsolationMode::Refuse, 60000, {kGone, kGone, kGone}, Passage::All},
       {"this machine's member is down, and the others are out of reach", IsolationMode::ReadOnly, 60000, {kGone, kSilent, kSilent}, Passage::Reads},
   };
-  for (const Row& row : rows) EXPECT_EQ(enum_name(passage(row.mode, Milliseconds(row.lost), row.members)), enum_name(row.passage)) << row.name;
+  for (const Row& row : rows) EXPECT_EQ(enum_name(passage(row.mode, Milliseconds(row.lost), {row.members, 3, 3})), enum_name(row.passage)) << row.name;
 }
 
 }  // namespace
