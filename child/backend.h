@@ -18,6 +18,7 @@
 #include "common/base/stream.h"
 #include "common/base/unique_fd.h"
 #include "common/ledger/ledger.h"
+#include "child/result_shape.h"
 
 namespace weir::child {
 
@@ -135,6 +136,7 @@ class Backend final : public StreamHandler {
   struct SharedStatement {
     std::uint64_t used = 0;     // when last, in uses
     std::uint64_t catalog = 0;  // the catalogue's epoch when the server was told to prepare it
+    ResultShape shape = 0;
   };
   boost::unordered_flat_map<std::uint64_t, SharedStatement> shared;
   std::uint64_t shared_uses = 0;
@@ -149,6 +151,8 @@ class Backend final : public StreamHandler {
   char status = 'I';
   // What the server said before it ended this connection; empty: nothing, or it has not.
   Error farewell;
+  // Its user has taken settings back, perhaps those of connect_query.
+  bool was_reset = false;
   // Something may have been left that DISCARD ALL does not clear: close instead of reuse.
   bool tainted = false;
 

@@ -13,6 +13,7 @@
 #include "common/wire/backend.h"
 #include "common/wire/encode.h"
 #include "common/wire/frame.h"
+#include "common/base/ascii.h"
 
 namespace weir::child {
 namespace {
@@ -20,6 +21,18 @@ namespace {
 constexpr std::chrono::seconds kSaturatedPause{1};
 // At idle connections of which the server has something to say, before one is opened instead.
 constexpr int kLooks = 16;
+
+// What connect_query has set is gone, or would be when the settings of its last user are reset for the next.
+bool undoes_connect_query(const Backend& backend) {
+  if (backend.home->times.connect_query.empty()) return false;
+  if (backend.was_reset || backend.image == nullptr) return backend.was_reset;
+  std::string text = lower(backend.home->times.connect_query);
+  std::erase(text, ' ');  // TIME ZONE
+  const auto names = [&text](std::string_view word) { return text.find(word) != std::string::npos; };
+  return std::any_of(backend.image->settings.begin(), backend.image->settings.end(), [&](const StateImage::Setting& setting) {
+    return is_identity(setting.parameter) ? names("role") || names("authorization") : names(setting.parameter);
+  });
+}
 
 }  // namespace
 
@@ -302,7 +315,7 @@ void BackendCache::release(std::unique_ptr<Backend> backend) {
 }
 
 void BackendCache::give_back(std::unique_ptr<Backend> backend) {
-  if (worker_.config().server_reset_query_always) return release(std::move(backend));
+  if (worker_.config().server_reset_query_always || undoes_connect_query(*backend)) return release(std::move(backend));
   if (!may_keep(*backend)) return discard(std::move(backend));
   backend->set_state(BackendState::Idle, true);
   Group& owner = *backend->home;
@@ -326,6 +339,7 @@ void BackendCache::reset(std::unique_ptr<Backend> backend) {
   backend->applied = 0;
   backend->image = nullptr;
   backend->drawn_by = 0;
+  backend->was_reset = false;
   backend->forget_statements();
   Backend* raw = backend.get();
   resetting_.push_back(std::move(backend));

@@ -36,6 +36,8 @@ void Batch::clear() {
   aside = false;
   retried = false;
   state = 0;
+  shapes_asked = 0;
+  large_object = false;
   shows_prepared = false;
   names_as_now = begins_anywhere = false;
   pattern = false;

@@ -22,6 +22,7 @@ enum class Naming : std::uint8_t {
   AlreadyThere,  // a Parse of what the server has: a Close of nothing stands for it
   Nothing,       // a Close of a shared statement: the others keep it
   Foreign,       // not known, and looks like one of pgweir's own names
+  Outdated,      // a Bind of what has other columns than the client knows: it names nothing, and fails in its place
 };
 
 struct BatchItem {
@@ -35,6 +36,7 @@ struct BatchItem {
   bool of_statement = false;  // Describe and Close: a statement, not a portal
   std::string_view statement_name = {};  // Parse, Bind, Describe and Close of a statement; valid as `name` is
   Naming naming = Naming::AsSent;
+  std::size_t prepared_at = 0;  // the item in front of which its statement is prepared, if the server lacks it
 };
 
 struct Batch {
@@ -64,6 +66,8 @@ struct Batch {
   bool aside = false;       // a read on a standby beside the block that is open on the primary
   bool retried = false;     // its effects count already
   std::uint64_t state = 0;  // the version of the session's state with which it runs, if that is not the newest
+  std::size_t shapes_asked = 0;  // the columns of the items before this one were asked for
+  bool large_object = false;     // it is a FunctionCall of lo_open() or its kin
   bool shows_prepared = false;   // it reads pg_prepared_statements, which tells what the connection has
   bool names_as_now = false;     // what it lacks is prepared with the names of objects as they are meant now: what they once meant is gone
   bool begins_anywhere = false;  // its BEGIN may be held, although no standby could get the block
@@ -75,6 +79,8 @@ struct Batch {
   std::size_t oversize = 0;  // size of the message that follows in pieces (End::Oversize)
 
   bool has_execute() const;
+  // It is a FunctionCall that may do anything.
+  bool calls_unknown() const { return kind == Kind::Function && !large_object; }
   // All of it done, a transaction block is open that one of its statements has begun.
   bool leaves_block_open() const;
   void clear();

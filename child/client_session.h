@@ -6,7 +6,7 @@
 // session_dispatch.cc (routing), session_node.cc (choice of the node), session_wait.cc (backends got and waited for), session_times.cc (time limits),
 // session_effects.cc (what exchanges do to the session), session_prelude.cc, session_prepare.cc and session_names.cc (a backend catches up),
 // session_inspect.cc (what code has left on a backend is asked of it),
-// session_lend.cc, session_rename.cc, session_share.cc, session_hide.cc, session_heal.cc and session_sequences.cc (backends that are
+// session_lend.cc, session_rename.cc, session_share.cc, session_shape.cc, session_hide.cc, session_heal.cc and session_sequences.cc (backends that are
 // lent by the transaction, and the names and sequences on them), session_block.cc
 // (transaction blocks held and moved), session_side.cc (reads beside a block, and what was written), session_local.cc and
 // session_command.cc (statements of pgweir's own), session_sleep.cc (idle sessions become snapshots),
@@ -384,10 +384,10 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   Naming naming_of_unnamed(const Backend& backend, std::size_t index) const;
   bool has_shared(const Backend& backend, std::size_t index) const;
   bool may_answer_parse(const Backend& backend, std::size_t index) const;
-  void inject_shared(Backend& backend, std::span<const BatchItem> items, std::string& out);
-  void make_room_for_statement(Backend& backend, const std::vector<std::uint64_t>& used, std::string& out);
+  void inject_shared(Backend& backend, std::size_t at, bool may_evict, std::string& out);
+  std::uint64_t statement_to_evict(const Backend& backend) const;
   bool uses_shared(std::uint64_t number) const;
-  void append_renamed(std::string& out, Bytes bytes, std::size_t part, std::string_view late) const;
+  void append_renamed(std::string& out, Bytes bytes, std::span<const std::string> late) const;
   // (session_share.cc)
   bool keeps_unnamed() const;
   void note_reading(const PreparedPtr& statement);
@@ -396,6 +396,12 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   SharedStatementPtr share(Bytes message, std::string_view text, const std::optional<std::string>& settings) const;
   bool ask_parse_settings(Backend& backend);
   SharedStatementPtr share_unnamed(Bytes message, std::string_view text, const FactsPtr& facts) const;
+  // (session_shape.cc)
+  void note_describe(const PreparedPtr& statement);
+  void note_shape(Backend& backend, Bytes message);
+  bool has_other_shape(const Backend& backend, std::size_t index) const;
+  std::optional<std::size_t> shape_in_doubt(const Backend& backend) const;
+  bool ask_shapes(Backend& backend);
   // (session_hide.cc)
   bool may_tell_statements(const Resolution& resolution) const;
   bool batch_may_tell_statements() const;
@@ -404,7 +410,6 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   bool may_heal() const;
   void stop_retaining();
   bool note_unusable(Backend& backend, const Progress& progress, std::string_view sqlstate);
-  bool learns_types(std::uint64_t label) const;
   bool heals(const Backend& backend);
   void run_healed();
   void close_unusable(Backend& backend, std::string& out);
@@ -489,7 +494,10 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
 
   // --- sending (session_send.cc)
   void send_batch(Backend& backend, Bytes bytes);
-  std::string injected_parses(Backend& backend, std::span<const BatchItem> items);
+  std::string injected_parses(Backend& backend, std::size_t at);
+  void place_preparations();
+  std::string preparations(Backend& backend, std::size_t at, bool may_evict);
+  void write_batch(Backend& backend, Bytes bytes);
   std::size_t behind_transaction_control() const;
   bool is_stale(const Backend& backend, const BatchItem& item) const;
   void note_sent(const BatchItem& item, bool opening);
@@ -646,6 +654,7 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   // A server reports what differs from its last report, and that was of another session's settings.
   bool reports_from_another_ = false;
   ReplyTracker tracker_;
+  std::vector<PreparedPtr> described_;  // the last of them are what the outstanding Describes mean
   std::vector<Running> running_;
   std::size_t running_head_ = 0;
   std::string hold_;             // replies held back until the answer has begun

@@ -76,6 +76,7 @@ std::size_t InternalQuery::on_backend_bytes(Backend& backend, Bytes bytes) {
 }
 
 bool InternalQuery::take(Backend& backend, char tag, Bytes body) {
+  if (tag == 'T') result_.shape = shape_of(body);
   switch (tag) {
     case 'Z': {
       const auto ready = wire::parse_ready_for_query(body);

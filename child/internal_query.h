@@ -21,6 +21,7 @@ struct InternalResult {
   std::optional<Error> error;  // the first one
   bool lost = false;           // the connection ended; the backend is closed
   char status = 'I';
+  ResultShape shape = 0;  // of the last RowDescription
   std::vector<std::vector<std::optional<std::string>>> rows;
   std::vector<std::pair<std::string, std::string>> parameters;  // ParameterStatus that came with it
   std::vector<std::string> notifications;                       // ... and whole NotificationResponses

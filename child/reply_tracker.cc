@@ -9,6 +9,7 @@ void ReplyTracker::count(Sent what, int delta) {
   const auto change = static_cast<std::uint32_t>(delta);
   if (what == Sent::Sync || what == Sent::Query || what == Sent::FunctionCall) exchanges_ += change;
   if (what == Sent::Execute || what == Sent::Query || what == Sent::FunctionCall) executing_ += change;
+  if (what == Sent::DescribeStatement || what == Sent::DescribePortal) describing_ += change;
 }
 
 void ReplyTracker::sent(Sent what, bool hidden, std::uint64_t label) {
@@ -57,6 +58,7 @@ void ReplyTracker::sent_whole(bool described) {
   static constexpr Item kItems[] = {{Sent::Parse, false}, {Sent::Bind, false}, {Sent::DescribePortal, false}, {Sent::Execute, false}, {Sent::Sync, false}};
   begin_whole();
   queue_.assign(std::begin(kItems), std::end(kItems));
+  describing_ = described ? 1 : 0;
   if (!described) queue_.erase(queue_.begin() + 2);
 }
 

@@ -61,6 +61,7 @@ class ReplyTracker {
   // An Execute or Query is among what is outstanding.
   bool executing() const { return executing_ != 0; }
   std::uint32_t executing_count() const { return executing_; }
+  std::uint32_t describing() const { return describing_; }  // Describes that are
   // What is outstanding, in order, without what pgweir itself has sent.
   std::vector<Sent> outstanding() const;
   void clear();
@@ -84,6 +85,7 @@ class ReplyTracker {
   std::size_t head_ = 0;
   std::uint32_t exchanges_ = 0;
   std::uint32_t executing_ = 0;
+  std::uint32_t describing_ = 0;
   bool unsynced_ = false;
   bool skipping_ = false;
   bool copy_in_ = false;

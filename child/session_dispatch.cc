@@ -290,7 +290,7 @@ ClientSession::Dispatch ClientSession::dispatch(Bytes bytes) {
   }
   if (!in_flight && !tracker_.unsynced()) {
     plan_prelude(*backend);
-    if (!ask_parse_settings(*backend) || !prepare(*backend) || !give_names(*backend) || !forget_anothers_sequences(*backend)) return Dispatch::Waiting;
+    if (!ask_parse_settings(*backend) || !prepare(*backend) || !give_names(*backend) || !ask_shapes(*backend) || !forget_anothers_sequences(*backend)) return Dispatch::Waiting;
     if (listening_ != nullptr && !show_channels(*backend)) return Dispatch::Waiting;
     if (held_ == HeldBlock::Held && opens_with_batch(*backend)) {
       open_with_batch(*backend);

@@ -26,7 +26,7 @@ bool may_be_new(Worker& worker, const std::string& database, const lb::Unverifie
 // What sending the batch may do to the session counts from now on.
 void ClientSession::apply_effects() {
   if (unverified_.empty() && unverified_now_.empty()) drew_in_doubt_ = false;
-  if (batch_.kind == Batch::Kind::Function) routing_.opaque_state = catalog_suspect_ = true;
+  if (batch_.calls_unknown()) routing_.opaque_state = catalog_suspect_ = true;
   for (const Resolution* resolution : resolutions_) note_effects(*resolution);
   for (const Executed& executed : executed_) note_execution(*executed.prepared);
   note_written_unseen();

@@ -48,7 +48,7 @@ void ClientSession::stop_retaining() {
 
 // True: the message has failed for that reason alone.
 bool ClientSession::note_unusable(Backend& backend, const Progress& progress, std::string_view sqlstate) {
-  if (progress.label == 0 || progress.label == kForeignStatement) return false;
+  if (progress.label == 0 || progress.label == kForeignStatement || progress.label == kOutdatedStatement) return false;
   const bool uses = uses_statement(progress.of);
   if (uses && sqlstate == sqlstate::kInvalidSqlStatementName) {
     // Where one is gone, the others are too.
@@ -61,15 +61,6 @@ bool ClientSession::note_unusable(Backend& backend, const Progress& progress, st
   if (std::find(backend.unusable.begin(), backend.unusable.end(), progress.label) == backend.unusable.end()) backend.unusable.push_back(progress.label);
   backend.shared.erase(progress.label);
   return true;
-}
-
-// A client that does not ask for the types of the new result would take it for the old one: it gets the server's error, as on a connection
-// of its own.
-bool ClientSession::learns_types(std::uint64_t label) const {
-  return std::any_of(batch_.items.begin(), batch_.items.end(), [label](const BatchItem& item) {
-    const bool describes = item.what == Sent::DescribeStatement || item.what == Sent::DescribePortal;
-    return describes && item.statement != nullptr && item.statement->shared != nullptr && item.statement->shared->number == label;
-  });
 }
 
 // The batch at hand runs again, and its answer up to here is thrown away.
@@ -100,6 +91,7 @@ void ClientSession::close_unusable(Backend& backend, std::string& out) {
 std::string ClientSession::error_for_client(Bytes message, const Progress& progress, std::string_view sqlstate) {
   if (progress.label == 0 || !names_statements(sqlstate)) return {};
   if (message.size() != std::size_t{1} + ByteReader(message.subspan(1)).u32()) return {};  // longer than is looked at
+  if (progress.label == kOutdatedStatement) return changed_shape_error();
   if (progress.label == kForeignStatement) return rename_in_error(message, kForeignPrefix, kServerNamePrefix);
   std::string name;
   const auto item = std::find_if(batch_.items.begin(), batch_.items.end(), [&](const BatchItem& one) {

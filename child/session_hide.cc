@@ -27,7 +27,7 @@ bool ClientSession::may_tell_statements(const Resolution& resolution) const {
 }
 
 bool ClientSession::batch_may_tell_statements() const {
-  if (batch_.kind == Batch::Kind::Function || batch_.shows_prepared) return true;
+  if (batch_.calls_unknown() || batch_.shows_prepared) return true;
   const bool by_name = std::any_of(batch_.items.begin(), batch_.items.end(), [this](const BatchItem& item) {
     return item.what == Sent::Bind && item.statement == nullptr && names_.is_by_sql(item.statement_name);
   });

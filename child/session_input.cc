@@ -13,6 +13,7 @@
 #include "common/wire/encode.h"
 #include "common/wire/frame.h"
 #include "common/wire/frontend.h"
+#include "common/base/byte_reader.h"
 
 namespace weir::child {
 namespace {
@@ -22,6 +23,12 @@ constexpr std::size_t kInputHighMark = 2 * Batch::kLimit;
 // A prefix of an oversize message that must have arrived before it is looked at: names are far shorter.
 constexpr std::size_t kOversizePrefix = 1024;
 constexpr std::size_t kFlushSize = 5;
+
+// The functions of large objects that drivers call, by their fixed oids. What they open ends with the transaction.
+bool calls_large_object(Bytes message) {
+  static constexpr std::uint32_t kOids[] = {715, 952, 953, 954, 955, 956, 957, 958, 964, 1004, 3170, 3171, 3172};
+  return std::find(std::begin(kOids), std::end(kOids), ByteReader(message.subspan(5)).u32()) != std::end(kOids);
+}
 
 }  // namespace
 
@@ -213,6 +220,7 @@ bool ClientSession::collect(Bytes bytes) {
       invalid_frame(header);
       return true;
     }
+    if (header.tag == 'F') batch_.large_object = calls_large_object(rest);
     if (header.total() > Batch::kLimit && header.tag != 'd') {
       if (rest.size() < std::min(header.total(), kOversizePrefix)) return false;
       return collect_oversize(rest, header.tag, header.total());

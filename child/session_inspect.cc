@@ -100,11 +100,11 @@ void ClientSession::note_code_of(std::string_view text, const parser::StatementF
 // The batch is on its way: what of it may run code of which the effects are not known.
 void ClientSession::note_code(Bytes bytes) {
   if (endless_ != admin::Pin::None || identity_.is_replication()) return;
-  const bool any = batch_.kind == Batch::Kind::Function || std::any_of(resolutions_.begin(), resolutions_.end(), [](const Resolution* one) { return may_run_code(*one); }) ||
+  const bool any = batch_.calls_unknown() || std::any_of(resolutions_.begin(), resolutions_.end(), [](const Resolution* one) { return may_run_code(*one); }) ||
                    (!executed_.empty() && routing_.opaque_state);
   if (!any) return;
   if (doubt_ == nullptr) doubt_ = std::make_unique<Doubt>();
-  if (batch_.kind == Batch::Kind::Function) doubt_->traces.unclear_names = true;
+  if (batch_.calls_unknown()) doubt_->traces.unclear_names = true;
   const PreparedStatement* last = nullptr;
   for (const BatchItem& item : batch_.items) {
     const FactsPtr& facts = item.statement != nullptr ? item.statement->facts : item.facts;

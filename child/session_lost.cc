@@ -65,6 +65,7 @@ void ClientSession::take_back_exchange() {
   begun_ = failed_ = discarding_ = healing_ = false;
   batch_.retained = batch_.for_healing = false;
   batch_.retried = true;
+  batch_.shapes_asked = 0;
   set_state(ClientState::Idle);
   schedule_pump();
 }

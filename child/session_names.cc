@@ -147,7 +147,7 @@ bool ClientSession::needs_own_round() const {
     return item.what == Sent::Parse && item.statement->shared != nullptr && names_.is_shared_pending(item.statement->shared->number);
   });
   if (hangs_on_earlier) return true;
-  if (active_ != nullptr && next_parsed_otherwise(*active_, 0) < batch_.items.size()) return true;
+  if (active_ != nullptr && (next_parsed_otherwise(*active_, 0) < batch_.items.size() || names_sql_statement() || shape_in_doubt(*active_))) return true;
   return std::any_of(resolutions_.begin(), resolutions_.end(), [](const Resolution* resolution) {
     const auto& statements = resolution->facts->facts.statements;
     return std::any_of(statements.begin(), statements.end(), names_prepared);

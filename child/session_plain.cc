@@ -59,12 +59,13 @@ bool runs_unnamed_portal(std::span<const BatchItem> items, Bytes bytes) {
   return fits && is(0, Sent::Bind, 0, 1) && is(items.size() - 2, Sent::Execute, 0, 5) && items.back().what == Sent::Sync;
 }
 
-BatchItem& execute_of(Batch& batch) { return batch.items[batch.items.size() - 2]; }
-
-// False: something has to be prepared or closed there first.
-bool use_shared(Backend& backend, const PreparedStatement& statement) {
+// False: something has to be prepared or closed there first, or found out about its columns.
+bool use_shared(Backend& backend, const Batch& batch) {
+  const PreparedStatement& statement = *batch.items.front().statement;
   const auto there = backend.shared.find(statement.shared->number);
   if (there == backend.shared.end() || !backend.unusable.empty()) return false;
+  const bool described = batch.items[1].what == Sent::DescribePortal;
+  if (statement.shape == 0 ? described : !described && statement.shape != there->second.shape) return false;
   there->second.used = ++backend.shared_uses;
   return true;
 }
@@ -110,7 +111,7 @@ const Resolution* ClientSession::plain_read(Bytes bytes) {
     PreparedPtr statement = plain_statement(bytes);
     if (statement == nullptr || statement->primary_pattern || statement->parse_message.empty()) return nullptr;
     facts = &statement->facts;
-    execute_of(batch_).statement = std::move(statement);
+    for (BatchItem& item : std::span(batch_.items).first(batch_.items.size() - 1)) item.statement = statement;
   }
   if (*facts == nullptr) return nullptr;
   worker_.resolver().refresh();
@@ -137,7 +138,7 @@ std::optional<ClientSession::Dispatch> ClientSession::dispatch_plain(Bytes bytes
   if (set_.size() != 1 || set_.front()->node() != node) return std::nullopt;
   Backend& backend = *set_.front();
   const bool by_name = batch_.items.front().what == Sent::Bind;
-  if (by_name && !use_shared(backend, *batch_.items.front().statement)) return std::nullopt;
+  if (by_name && !use_shared(backend, batch_)) return std::nullopt;
   resolutions_.clear();
   executed_.clear();
   if (!has_state_of_session(backend)) plan_prelude(backend);
@@ -176,6 +177,7 @@ void ClientSession::send_plain(Backend& backend, Bytes bytes) {
 Bytes ClientSession::note_plain_extended(Bytes bytes) {
   BatchItem& first = batch_.items.front();
   const bool described = batch_.items[batch_.items.size() - 3].what == Sent::DescribePortal;
+  described_.clear();
   traffic_.count(shmem::Traffic::Binds);
   running_.push_back({first.statement->facts});
   if (first.what == Sent::Parse) {
@@ -189,11 +191,10 @@ Bytes ClientSession::note_plain_extended(Bytes bytes) {
   short_way_ = described ? "2T" : "2";
   first.naming = Naming::Shared;
   renamed_batch_ = true;
-  if (described) batch_.items[1].statement = first.statement;
   for (const BatchItem& item : batch_.items) tracker_.sent(item.what, false, &item == &first ? first.statement->shared->number : 0);
   std::string& room = worker_.message_room();
   room.clear();
-  append_renamed(room, bytes, 0, {});
+  append_renamed(room, bytes, {});
   return as_bytes(room);
 }
 

@@ -29,7 +29,7 @@ void ClientSession::plan_prelude(Backend& backend) {
   if (sequences) replay.statements.emplace_back("DISCARD SEQUENCES");
   if (replay.empty() || replay.discard_all) return;
   backend.prepared.erase(std::string());  // either way closes it
-  if (!names_are_there(backend)) return;
+  if (!names_are_there(backend) || shape_in_doubt(backend)) return;
   prelude_ = std::make_unique<Prelude>();
   prelude_->messages = prelude_messages(replay);
   backend.applied = before_block ? state_of_session_.block_version() : state_of_session_.version();

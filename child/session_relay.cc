@@ -199,6 +199,7 @@ std::size_t ClientSession::relay(Backend& backend, Bytes bytes) {
     }
   }
   flush(pos);
+  if (tracker_.unsynced()) active_at_ = worker_.loop().now();
   if (tracker_.idle() && (!in_.empty() || input_ended_)) schedule_pump();  // the replies of an unfinished batch are all there
   return pos;
 }
@@ -265,7 +266,9 @@ bool ClientSession::on_reply(Backend& backend, char tag, Bytes message) {
       if (!discarding_) begin_answer();
       return !discarding_ && opening_left_ == 0 && !batch_.aside;
     }
-    case Event::Other: return !progress.hidden && !discarding_;
+    case Event::Other:
+      if (tag == 'T' && (progress.of == Sent::DescribeStatement || progress.of == Sent::DescribePortal)) note_shape(backend, message);
+      return !progress.hidden && !discarding_;
   }
   return true;
 }
@@ -276,7 +279,7 @@ bool ClientSession::on_error_reply(Backend& backend, Bytes message, const Progre
   instead_ = error_for_client(message, progress, sqlstate);
   names_.skipped(progress.skipped_parses + progress.skipped_closes, progress.of == Sent::Parse);
   const bool unusable = note_unusable(backend, progress, sqlstate);
-  if (unusable && (sqlstate != sqlstate::kFeatureNotSupported || learns_types(progress.label)) && heals(backend)) return false;
+  if (unusable && heals(backend)) return false;
   const bool fatal = fields && (fields->severity == "FATAL" || fields->severity == "PANIC");
   // An error of the text itself: no code of the user's has run. What that has done to the session no rollback takes back.
   failed_early_ = fields && fields->where.empty() && is_early(sqlstate);

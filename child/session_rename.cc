@@ -46,6 +46,7 @@ Naming ClientSession::naming_of(const Backend& backend, std::size_t index) const
   const auto parses_of_name = std::count_if(batch_.items.begin(), batch_.items.end(), [&](const BatchItem& other) { return is_parse(other) && other.name == item.statement_name; });
   if (parses_of_name > 1) return Naming::AsSent;
   if (item.what == Sent::Close) return Naming::Nothing;
+  if (has_other_shape(backend, index)) return Naming::Outdated;
   // What is parsed here under the client's own name is used under it.
   if (!is_parse(item)) return earlier([&](const BatchItem& other) { return is_parse(other) && other.statement == item.statement && other.naming == Naming::AsSent; }) ? Naming::AsSent : Naming::Shared;
   const bool closed = earlier([&](const BatchItem& other) { return other.what == Sent::Close && other.of_statement && other.name == item.name; });
@@ -84,13 +85,13 @@ bool ClientSession::has_shared(const Backend& backend, std::size_t index) const 
   });
 }
 
-// What the batch uses and BACKEND does not have is prepared in front of it; what was not used for longest makes room.
-void ClientSession::inject_shared(Backend& backend, std::span<const BatchItem> items, std::string& out) {
+// What the batch uses and BACKEND does not have is prepared in front of item AT; what was not used for longest makes room.
+void ClientSession::inject_shared(Backend& backend, std::size_t at, bool may_evict, std::string& out) {
   if (!renamed_batch_) return;
   close_unusable(backend, out);
   std::vector<std::uint64_t> used;
-  for (const BatchItem& item : items) {
-    if (item.naming != Naming::Shared && item.naming != Naming::AlreadyThere) continue;
+  for (const BatchItem& item : batch_.items) {
+    if (item.prepared_at != at || (item.naming != Naming::Shared && item.naming != Naming::AlreadyThere)) continue;
     const std::uint64_t number = item.statement->shared->number;
     if (std::find(used.begin(), used.end(), number) != used.end()) continue;
     used.push_back(number);
@@ -101,7 +102,7 @@ void ClientSession::inject_shared(Backend& backend, std::span<const BatchItem> i
       }
       close_shared(backend, number, out);  // the server is to look at the text again
     }
-    if (tracker_.idle() || tracker_.unsynced() == false) make_room_for_statement(backend, used, out);
+    while (const std::uint64_t evicted = may_evict ? statement_to_evict(backend) : 0) close_shared(backend, evicted, out);
     if (is_parse(item) || names_.is_shared_pending(number)) continue;
     traffic_.count(shmem::Traffic::ServerParses);
     encode_renamed(out, as_bytes(item.statement->parse_message), item.statement->shared->server_name);
@@ -110,17 +111,14 @@ void ClientSession::inject_shared(Backend& backend, std::span<const BatchItem> i
   }
 }
 
-void ClientSession::make_room_for_statement(Backend& backend, const std::vector<std::uint64_t>& used, std::string& out) {
-  const auto limit = static_cast<std::size_t>(worker_.config().max_prepared_statements);
-  while (backend.shared.size() >= limit) {
-    auto oldest = backend.shared.end();
-    for (auto it = backend.shared.begin(); it != backend.shared.end(); ++it) {
-      const bool needed = std::find(used.begin(), used.end(), it->first) != used.end() || uses_shared(it->first);
-      if (!needed && (oldest == backend.shared.end() || it->second.used < oldest->second.used)) oldest = it;
-    }
-    if (oldest == backend.shared.end()) return;
-    close_shared(backend, oldest->first, out);
+// Which one has to go so that there is room for another; 0: none, or the batch needs them all.
+std::uint64_t ClientSession::statement_to_evict(const Backend& backend) const {
+  if (backend.shared.size() < static_cast<std::size_t>(worker_.config().max_prepared_statements)) return 0;
+  auto oldest = backend.shared.end();
+  for (auto it = backend.shared.begin(); it != backend.shared.end(); ++it) {
+    if ((oldest == backend.shared.end() || it->second.used < oldest->second.used) && !uses_shared(it->first)) oldest = it;
   }
+  return oldest != backend.shared.end() ? oldest->first : 0;
 }
 
 void ClientSession::close_shared(Backend& backend, std::uint64_t number, std::string& out) {
@@ -132,17 +130,17 @@ void ClientSession::close_shared(Backend& backend, std::uint64_t number, std::st
 
 bool ClientSession::uses_shared(std::uint64_t number) const {
   return std::any_of(batch_.items.begin(), batch_.items.end(), [number](const BatchItem& item) {
-    return (item.naming == Naming::Shared || item.naming == Naming::AlreadyThere) && item.statement->shared->number == number;
+    return item.statement != nullptr && item.statement->shared != nullptr && item.statement->shared->number == number;
   });
 }
 
-// The batch as it goes to the server, appended to OUT, with LATE in front of item PART.
-void ClientSession::append_renamed(std::string& out, Bytes bytes, std::size_t part, std::string_view late) const {
+// The batch as it goes to the server, appended to OUT, with what LATE has for an item in front of that.
+void ClientSession::append_renamed(std::string& out, Bytes bytes, std::span<const std::string> late) const {
   std::size_t from = 0;
   for (std::size_t i = 0; i < batch_.items.size(); ++i) {
     const BatchItem& item = batch_.items[i];
-    if (i == part && !late.empty()) {
-      out.append(as_text(bytes.subspan(from, item.offset - from))).append(late);
+    if (i < late.size() && !late[i].empty()) {
+      out.append(as_text(bytes.subspan(from, item.offset - from))).append(late[i]);
       from = item.offset;
     }
     if (item.naming == Naming::AsSent) continue;
@@ -151,6 +149,7 @@ void ClientSession::append_renamed(std::string& out, Bytes bytes, std::size_t pa
     const Bytes message = bytes.subspan(item.offset, item.size);
     switch (item.naming) {
       case Naming::Shared: encode_renamed(out, message, item.statement->shared->server_name); break;
+      case Naming::Outdated: encode_renamed(out, message, kNoStatement); break;
       case Naming::Foreign: encode_renamed(out, message, std::string(kServerNamePrefix) + std::string(item.statement_name)); break;
       default: wire::encode_close(out, 'S', kNoStatement); break;
     }

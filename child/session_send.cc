@@ -58,11 +58,11 @@ bool leaves_names_open(const Batch& batch) {
 
 // Statements that the batch uses and that this backend does not have are prepared there first, in the same write: if one
 // fails the server skips the rest up to the client's Sync, and its error is the client's.
-std::string ClientSession::injected_parses(Backend& backend, std::span<const BatchItem> items) {
+std::string ClientSession::injected_parses(Backend& backend, std::size_t at) {
   std::string out;
   std::vector<std::string_view> done;
-  for (const BatchItem& item : items) {
-    if (item.naming != Naming::AsSent) continue;
+  for (const BatchItem& item : batch_.items) {
+    if (item.prepared_at != at || item.naming != Naming::AsSent) continue;
     if (is_stale(backend, item)) {
       wire::encode_close(out, 'S', item.statement_name);
       tracker_.sent(Sent::Close, true);
@@ -125,7 +125,7 @@ void ClientSession::note_sent(const BatchItem& item, bool opening) {
   } else if (item.naming == Naming::AlreadyThere) {
     tracker_.sent_close_for_parse();
   } else {
-    const std::uint64_t label = item.naming == Naming::Shared ? item.statement->shared->number : item.naming == Naming::Foreign ? kForeignStatement : 0;
+    const std::uint64_t label = item.naming == Naming::Shared ? item.statement->shared->number : item.naming == Naming::Foreign ? kForeignStatement : item.naming == Naming::Outdated ? kOutdatedStatement : 0;
     tracker_.sent(item.what, false, label);
   }
   if (tracker_.skipping()) return;
@@ -146,6 +146,8 @@ void ClientSession::note_sent(const BatchItem& item, bool opening) {
       traffic_.count(shmem::Traffic::Binds);
       if (item.statement != nullptr) portals_.insert_or_assign(std::string(item.name), item.statement);
       break;
+    case Sent::DescribeStatement:
+    case Sent::DescribePortal: note_describe(item.statement); break;
     case Sent::Execute: running_.push_back({item.statement != nullptr ? item.statement->facts : nullptr}); break;
     case Sent::Query:
       running_.push_back({item.facts, {}, true, long_text_ != nullptr});
@@ -171,6 +173,26 @@ std::size_t ClientSession::behind_transaction_control() const {
   return behind;
 }
 
+// As early as can be, by the settings of now. But what was first parsed behind something that may have changed those, and is
+// nobody else's for that, stays behind it.
+void ClientSession::place_preparations() {
+  const std::size_t part = behind_transaction_control();
+  std::size_t behind_execute = 0;
+  for (std::size_t i = 0; i < batch_.items.size(); ++i) {
+    BatchItem& item = batch_.items[i];
+    const bool in_place = batch_.changes_reading && item.statement != nullptr && !item.statement->name.empty() && !item.statement->settings;
+    item.prepared_at = in_place ? behind_execute : i >= part ? part : 0;
+    if (item.what == Sent::Execute) behind_execute = i + 1;
+  }
+}
+
+// What goes in front of item AT.
+std::string ClientSession::preparations(Backend& backend, std::size_t at, bool may_evict) {
+  std::string out;
+  inject_shared(backend, at, may_evict, out);
+  return out + injected_parses(backend, at);
+}
+
 void ClientSession::send_batch(Backend& backend, Bytes bytes) {
   if (tracker_.idle() && !tracker_.skipping()) {
     begun_ = false;
@@ -194,52 +216,54 @@ void ClientSession::send_batch(Backend& backend, Bytes bytes) {
   if (std::any_of(resolutions_.begin(), resolutions_.end(), [](const Resolution* one) { return one->resolved.outlives_reset; })) backend.tainted = true;
   // Before a BEGIN of pgweir's own goes out with it.
   if (tracker_.idle() && !tracker_.unsynced()) traffic_.asks(worker_.loop().now(), status_ != 'I', batch_.retried);
-  const bool by_name = batch_.kind == Batch::Kind::Extended;
-  const bool opening = std::exchange(opening_, false);
-  const bool with_xid = !opening && asks_xid(backend);
-  commit_xid_ = 0;
-  std::string injected;
-  hide_statements(backend, injected);
-  const std::size_t hides = injected.size();
-  if (opening) injected += opening_messages(backend);
-  if (with_xid) injected += xid_question(backend);
-  const auto items = std::span<const BatchItem>(batch_.items);
-  const std::size_t part = by_name ? behind_transaction_control() : items.size();
-  if (by_name && !tracker_.skipping()) {
-    inject_shared(backend, items.first(part), injected);
-    injected += injected_parses(backend, items.first(part));
-  }
-  begins_behind_injected_ = begins_behind_injected_ || (injected.size() > hides && !opening && status_ == 'I' && batch_.leaves_block_open());
   note_startup_taken_back();
   names_under_way_ = names_under_way_ || changes_names(resolutions_) || parses_known_name() || leaves_names_open(batch_);
   note_sequences(backend);
   if (!tracker_.skipping()) count_batch(backend);
-  std::string late;  // injected in the middle
+  const config::Config& settings = config();
+  if (settings.log_statement || settings.log_per_node_statement || settings.notice_per_node_statement) log_statement(backend, bytes);
+  write_batch(backend, bytes);
+  if (output_full()) stream_.pause_reading();
+  set_state(ClientState::InExchange);
+}
+
+// With what pgweir has to add, in one write; the tracker is told of each message in its order.
+void ClientSession::write_batch(Backend& backend, Bytes bytes) {
+  const bool by_name = batch_.kind == Batch::Kind::Extended && !tracker_.skipping();
+  const bool may_evict = tracker_.idle() || !tracker_.unsynced();
+  const bool opening = std::exchange(opening_, false);
+  const bool with_xid = !opening && asks_xid(backend);
+  commit_xid_ = 0;
+  std::string& out = worker_.message_room();
+  out.clear();
+  hide_statements(backend, out);
+  const std::size_t hides = out.size();
+  if (opening) out += opening_messages(backend);
+  if (with_xid) out += xid_question(backend);
+  if (by_name) {
+    place_preparations();
+    out += preparations(backend, 0, may_evict);
+  }
+  begins_behind_injected_ = begins_behind_injected_ || (out.size() > hides && !opening && status_ == 'I' && batch_.leaves_block_open());
+  const auto items = std::span<const BatchItem>(batch_.items);
+  std::vector<std::string> late;  // by item
   for (std::size_t i = 0; i < items.size(); ++i) {
-    if (i == part && !tracker_.skipping()) {
-      inject_shared(backend, items.subspan(part), late);
-      late += injected_parses(backend, items.subspan(part));
+    const auto is_here = [i](const BatchItem& item) { return item.prepared_at == i; };
+    const bool prepares = by_name && i > 0 && items[i - 1].what == Sent::Execute && (batch_.changes_reading ? std::ranges::any_of(items.subspan(i), is_here) : is_here(items[i]));
+    if (std::string more = prepares ? preparations(backend, i, may_evict) : std::string(); !more.empty()) {
+      late.resize(i);
+      late.push_back(std::move(more));
     }
     note_sent(items[i], opening || with_xid);
   }
   if (batch_.kind == Batch::Kind::Simple) backend.prepared.erase(std::string());
-  const config::Config& settings = config();
-  if (settings.log_statement || settings.log_per_node_statement || settings.notice_per_node_statement) log_statement(backend, bytes);
-  if (by_name && renamed_batch_ && !tracker_.skipping()) {
-    std::string& room = worker_.message_room();
-    room.assign(injected);
-    append_renamed(room, bytes, part, late);
-    send_behind_prelude(backend, room);
-  } else if (injected.empty() && late.empty()) {
-    if (!bytes.empty()) send_behind_prelude(backend, as_text(bytes));
-  } else {
-    injected.append(as_text(late.empty() ? bytes : bytes.first(items[part].offset)));
-    if (!late.empty()) injected.append(late).append(as_text(bytes.subspan(items[part].offset)));
-    if ((opening || with_xid) && batch_.kind == Batch::Kind::Simple) wire::encode_sync(injected);
-    send_behind_prelude(backend, injected);
+  if (by_name && (renamed_batch_ || !late.empty())) {
+    append_renamed(out, bytes, late);
+  } else if (!out.empty()) {
+    out.append(as_text(bytes));
+    if ((opening || with_xid) && batch_.kind == Batch::Kind::Simple) wire::encode_sync(out);
   }
-  if (output_full()) stream_.pause_reading();
-  set_state(ClientState::InExchange);
+  if (!out.empty() || !bytes.empty()) send_behind_prelude(backend, out.empty() ? as_text(bytes) : out);
 }
 
 void ClientSession::note_startup_taken_back() {

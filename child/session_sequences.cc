@@ -13,7 +13,8 @@ namespace weir::child {
 
 lb::SequenceUse ClientSession::sequence_use() const {
   lb::SequenceUse sum;
-  if (batch_.kind == Batch::Kind::Function || batch_.end == Batch::End::Oversize) sum = {true, true, false, true};
+  if (batch_.calls_unknown() || batch_.end == Batch::End::Oversize) sum = {true, true, false, true};
+  sum.asks = sum.asks || batch_.end != Batch::End::Complete;  // the rest of it may, and then it is too late
   const auto add = [&](const Resolution& resolution, bool told) {
     const lb::SequenceUse& one = told ? resolution.sequences_told : resolution.sequences;
     sum.draws = sum.draws || one.draws;

@@ -31,6 +31,11 @@ void forget_named_statements(Backend& backend) {
   if (generation != 0) backend.prepared.insert_or_assign(std::string(), generation);
 }
 
+bool takes_settings_back(const parser::Statement& statement) {
+  const auto takes_back = [](const parser::SetChange& change) { return change.to_default || change.action != parser::SetAction::Value; };
+  return (statement.kind == parser::StatementKind::Discard && statement.all) || std::any_of(statement.sets.begin(), statement.sets.end(), takes_back);
+}
+
 }  // namespace
 
 void ClientSession::on_statement_done(Bytes message, char tag) {
@@ -56,6 +61,7 @@ void ClientSession::on_statement_done(Bytes message, char tag) {
         state_of_session_.on_completed(statement, completion, statement.sets.empty() ? std::string_view() : reported("client_encoding"));
         if (listening_ != nullptr) listening_->channels.on_completed(statement, completion);
         completed(statement, running.facts->facts);
+        if (takes_settings_back(statement)) active_->was_reset = true;
         state_changed_ = true;
       }
     }

@@ -96,7 +96,7 @@ std::optional<std::string> ClientSession::snapshot(For whom) const {
   if (secret_) save_secret(snapshot, *secret_, worker_.secret_of(identity_.user));
   snapshot.told = told_;
   for (const auto& [name, statement] : names_.known()) {
-    snapshot.statements.push_back({name, statement->parse_message, statement->under, statement->generation, statement->settings});
+    snapshot.statements.push_back({name, statement->parse_message, statement->under, statement->generation, statement->settings, statement->shape});
   }
   snapshot.generation = generation_;
   snapshot.reader_node = reader_node_;
@@ -160,6 +160,7 @@ ClientSession::ClientSession(Worker& worker, int slot, UniqueFd fd, SessionSnaps
     statement->facts = facts_of(statement->text());
     statement->under = kept.under;
     statement->generation = kept.generation;
+    statement->shape = kept.shape;
     statement->primary_pattern = worker.policy().matches_primary_pattern(statement->text());
     statement->settings = std::move(kept.settings);
     if (!statement->name.empty() && renames()) statement->shared = share(as_bytes(statement->parse_message), statement->text(), statement->settings);

@@ -25,6 +25,7 @@ void statement_fields(Codec& codec, Statement& statement) {
   field(codec, statement.under.local);
   field(codec, statement.generation);
   optional_text(codec, statement.settings);
+  field(codec, statement.shape);
 }
 
 template <typename Codec, typename Snapshot>

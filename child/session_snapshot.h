@@ -38,6 +38,7 @@ struct SessionSnapshot {
     PreparedUnder under;
     std::uint64_t generation = 0;
     std::optional<std::string> settings = {};  // by which it was parsed
+    ResultShape shape = 0;
     bool operator==(const Statement&) const = default;
   };
   using Parameters = std::vector<std::pair<std::string, std::string>>;

@@ -57,6 +57,7 @@ TimeState ClientSession::time_state() const {
     state.phase = Phase::Running;
   }
   state.in_transaction = status_ != 'I';
+  state.awaits_sync = state_ == ClientState::InExchange && tracker_.idle() && tracker_.unsynced();
   state.notified = wait_notified_;
   state.query_since = query_since_;
   state.transaction_since = transaction_since_;

@@ -55,6 +55,8 @@ class StatementRegistry {
 
 // How a message about a statement is marked that a client names like one of ours.
 inline constexpr std::uint64_t kForeignStatement = ~std::uint64_t{0};
+// ... and a Bind that is made to fail, since its result has other columns than the client knows.
+inline constexpr std::uint64_t kOutdatedStatement = kForeignStatement - 1;
 
 // Such words in a text mean the moment at which it is parsed ('now', 'today', ...), or may: two who send it do not mean the
 // same. Sees more of them than there are.

@@ -87,7 +87,7 @@ TimeVerdict judge_time(const TimeState& state, const TimeLimits& limits, Monoton
   // A client that waits for its first server connection has no transaction that would hold up anybody.
   if (state.in_transaction || state.phase == Phase::Running) judge.limit(TimeOver::Transaction, limits.transaction, state.transaction_since);
   if (state.phase == Phase::Waiting && !state.notified) judge.limit(TimeOver::NotifyWaiting, limits.query_notify, state.query_since);
-  if (state.phase == Phase::Idle && state.in_transaction) judge.limit(TimeOver::IdleTransaction, limits.idle_transaction, state.active_at);
+  if ((state.phase == Phase::Idle && state.in_transaction) || state.awaits_sync) judge.limit(TimeOver::IdleTransaction, limits.idle_transaction, state.active_at);
   if (state.phase == Phase::Idle) judge.limit(TimeOver::ClientIdle, limits.client_idle, state.active_at);
   return judge.verdict();
 }

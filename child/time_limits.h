@@ -33,6 +33,7 @@ struct TimeState {
   Monotonic query_since{};        // since it asked; with Waiting and Running
   Monotonic transaction_since{};  // since the first query of the transaction; with in_transaction and Running
   Monotonic active_at{};          // when the client was last heard or answered
+  bool awaits_sync = false;  // all of an unfinished batch is answered: to the server that is an idle transaction
 };
 
 enum class TimeOver { Nothing, NotifyWaiting, ClientIdle, IdleTransaction, Transaction, Query, QueryWaiting };

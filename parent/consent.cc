@@ -33,6 +33,7 @@ bool Consent::may_lead() const { return !used_ || word_.leads_until_ms > monoton
 
 void Consent::look() {
   if (!used_) return;
+  mapping_.watchdog().parent_beat_ms = monotonic_milliseconds(monotonic_now());
   mapping_.watchdog().watchdog.read(word_);
   if (word_.left && left_) {
     limit_.disarm();

@@ -245,10 +245,10 @@ void EtcdClient::log_in(Request request) {
 }
 
 void EtcdClient::check_cluster(EtcdResult<EtcdAnswer>& answer) {
-  if (!answer || answer->cluster == 0) return;
+  if (!answer || answer->cluster == 0 || settings_.any_cluster) return;
   if (cluster_ == 0) cluster_ = answer->cluster;
   if (answer->cluster == cluster_) return;
-  answer = tl::unexpected(EtcdError{KvStatus::OtherCluster, fmt::format("it belongs to another cluster ({:x}) than before ({:x})", answer->cluster, cluster_)});
+  answer = tl::unexpected(EtcdError{KvStatus::OtherCluster, fmt::format("it belongs to another cluster ({:x}) than before ({:x}); if that is meant, restart pgweir", answer->cluster, cluster_)});
 }
 
 // --- endpoints

@@ -27,6 +27,7 @@ struct EtcdClientSettings {
   bool check_names = false;         // certificates must be those of the endpoints' hosts
   std::string user{};               // of etcd; empty: it asks for none
   std::string password{};
+  bool any_cluster = false;  // of the members that pgweirs run only one cluster can work, and it may be a new one
 };
 
 class EtcdClient final : public Kv {

@@ -12,6 +12,8 @@ constexpr Milliseconds kReadAgain{250};     // after one in vain
 constexpr Milliseconds kLongestTurn{200};          // more than that does not pass between two ticks
 constexpr Milliseconds kWriteAgain{20};     // when somebody else was quicker
 constexpr Milliseconds kWriteLater{500};    // when the store does not take it
+constexpr Milliseconds kLongDissent{5000};
+constexpr Milliseconds kDissentCounts{60000};
 
 }  // namespace
 
@@ -29,7 +31,7 @@ void Participant::tick() {
 }
 
 void Participant::keep_lease(Monotonic now) {
-  if (granting_ || (kept_ != Monotonic{} && now - kept_ < settings_.times.keep)) return;
+  if (granting_ || went_back_ || (kept_ != Monotonic{} && now - kept_ < settings_.times.keep)) return;
   kept_ = now;
   if (lease_ == 0) {
     granting_ = true;
@@ -69,7 +71,9 @@ void Participant::look(Monotonic now) {
 
 void Participant::take_picture(const RangeAnswer& answer, Monotonic sent) {
   const Monotonic now = owner_.now();
-  answered_ = answer.ok() && answer.revision >= cluster_.revision;
+  if (answer.ok() && answer.revision < cluster_.revision) return outlive_store(now);
+  went_back_.reset();
+  answered_ = answer.ok();
   if (!answered_) {
     stale_ = true;
     read_at_ = now + kReadAgain;
@@ -90,8 +94,42 @@ void Participant::take_picture(const RangeAnswer& answer, Monotonic sent) {
     roster_.forget();
   }
   if (!ours) term_ = 0;
+  note_dissent(now);
   watch();
   deliver();
+}
+
+// It was wiped, or restored from a snapshot. It is taken as it is once nobody can lead or hold the address by the old one.
+void Participant::outlive_store(Monotonic now) {
+  say("the store of the watchdog has lost what it knew: the pgweirs begin anew with it");
+  answered_ = false;
+  stale_ = true;
+  read_at_ = now + kReadAgain;
+  if (!went_back_) went_back_ = now;
+  lease_ = 0;
+  lease_until_ = {};
+  term_ = given_up_ = 0;
+  watch_.reset();
+  if (now - *went_back_ >= settings_.times.ttl) cluster_ = {};
+}
+
+void Participant::note_dissent(Monotonic now) {
+  dissent_.resize(nodes_.size());
+  for (std::size_t node = 0; node < nodes_.size(); ++node) {
+    Dissent& dissent = dissent_[node];
+    if (nodes_[node].seen != Seen::Down) {
+      dissent = {};
+    } else if (count_votes(cluster_, static_cast<int>(node), settings_.agreement).up > 0) {
+      dissent = {dissent.since == Monotonic{} ? now : dissent.since, now};
+    }
+  }
+}
+
+// Who was outvoted for long is not right just because the others are being restarted.
+bool Participant::was_outvoted(const Decision& decision, Monotonic now) const {
+  const auto node = static_cast<std::size_t>(decision.node);
+  if (decision.what != What::Down || cluster_.members.size() > 1 || node >= dissent_.size()) return false;
+  return dissent_[node].until - dissent_[node].since >= kLongDissent && now - dissent_[node].until < kDissentCounts;
 }
 
 // News are only a reason to look: what is lost on the way is found by the next look all the same.
@@ -204,7 +242,7 @@ std::optional<Transaction> Participant::decision(Monotonic now) {
   if (!leads() || cluster_.agreed_is_damaged) return std::nullopt;
   if (cluster_.agreed_modified == 0 && agreed_.serial > 0) return decide(settings_.keys, cluster_, term_, agreed_);  // the store was emptied
   std::optional<Decision> next = next_decision(cluster_, settings_.self, settings_.agreement);
-  if (!next) next = roster_.look(cluster_, settings_.keys.members, settings_.membership, now);
+  if (!next || was_outvoted(*next, now)) next = roster_.look(cluster_, settings_.keys.members, settings_.membership, now);
   if (!next) return std::nullopt;
   next->term = term_;
   return decide(settings_.keys, cluster_, term_, after(cluster_.agreed, std::move(*next)));
@@ -245,6 +283,13 @@ void Participant::say(const std::string& text) {
   if (text == said_) return;
   said_ = text;
   if (!text.empty()) owner_.say(text);
+}
+
+void Participant::come_back() {
+  leaving_ = farewell_ = left_ = false;
+  lease_ = 0;
+  lease_until_ = kept_ = {};
+  stale_ = true;
 }
 
 }  // namespace weir::watchdog

@@ -68,6 +68,8 @@ class Participant {
   // It ends: nobody uses this pgweir any more, and the others are told. left(): they were.
   void leave() { leaving_ = farewell_ = true; }
   bool left() const { return left_; }
+  // Behind left(): it takes part again.
+  void come_back();
   // Whether the address is, or may be, in use here. As long as it is nobody else gets the key by our doing.
   void use_address(bool used) { address_is_used_ = used; }
 
@@ -91,6 +93,15 @@ class Participant {
     Monotonic until;
   };
 
+  // Others have seen a node up that is down for this one.
+  struct Dissent {
+    Monotonic since{};
+    Monotonic until{};
+  };
+
+  void outlive_store(Monotonic now);
+  void note_dissent(Monotonic now);
+  bool was_outvoted(const Decision& decision, Monotonic now) const;
   void keep_lease(Monotonic now);
   void look(Monotonic now);
   void take_picture(const RangeAnswer& answer, Monotonic sent);
@@ -119,6 +130,7 @@ class Participant {
   ClusterState cluster_;
   Monotonic heard_{};           // when the picture was asked for
   Monotonic read_at_{};         // not before, one is asked for again
+  std::optional<Monotonic> went_back_;  // since when the store is older than the picture
   bool reading_ = false;
   bool answered_ = true;        // the last time
   bool stale_ = true;           // something has changed since the picture was asked for
@@ -138,6 +150,7 @@ class Participant {
   bool left_ = false;
 
   std::vector<NodeSight> nodes_;
+  std::vector<Dissent> dissent_;  // by node
   int primary_ = -1;
   bool reached_ = true;
   std::int64_t applied_ = 0;

@@ -10,8 +10,6 @@
 namespace weir::watchdog {
 namespace {
 
-constexpr Milliseconds kEvery{500};
-
 StoreMember meaning(int error) {
   if (error == 0) return StoreMember::There;
   return error == ECONNREFUSED ? StoreMember::Gone : StoreMember::Silent;
@@ -19,12 +17,12 @@ StoreMember meaning(int error) {
 
 }  // namespace
 
-StoreProbe::StoreProbe(EventLoop& loop, std::vector<StorePlace> members)
-    : loop_(loop), places_(std::move(members)), resolver_(loop), members_(places_.size(), StoreMember::Silent), attempts_(places_.size()) {}
+StoreProbe::StoreProbe(EventLoop& loop, std::vector<StorePlace> members, Milliseconds every)
+    : loop_(loop), places_(std::move(members)), every_(every), resolver_(loop), members_(places_.size(), StoreMember::Silent), attempts_(places_.size()) {}
 
 void StoreProbe::look() {
   const Monotonic now = monotonic_now();
-  if (now - looked_ < kEvery) return;
+  if (now - looked_ < every_) return;
   looked_ = now;
   for (std::size_t i = 0; i < places_.size(); ++i) connect(i);
 }
@@ -34,7 +32,7 @@ void StoreProbe::forget() {
   for (auto& attempt : attempts_) attempt.reset();
 }
 
-// An attempt that is still under way has had no answer for half a second.
+// An attempt that is still under way has had no answer since the last look.
 void StoreProbe::connect(std::size_t member) {
   if (attempts_[member] != nullptr) members_[member] = StoreMember::Silent;
   attempts_[member].reset();

@@ -19,7 +19,7 @@ struct StorePlace {
 
 class StoreProbe {
  public:
-  StoreProbe(EventLoop& loop, std::vector<StorePlace> members);
+  StoreProbe(EventLoop& loop, std::vector<StorePlace> members, Milliseconds every = Milliseconds(500));
   // Asks each once more, unless that was done a moment ago.
   void look();
   // Who has said nothing since forget() is silent.
@@ -36,6 +36,7 @@ class StoreProbe {
 
   EventLoop& loop_;
   const std::vector<StorePlace> places_;
+  const Milliseconds every_;
   HostResolver resolver_;
   std::vector<StoreMember> members_;
   std::vector<std::unique_ptr<Attempt>> attempts_;

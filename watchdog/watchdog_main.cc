@@ -38,6 +38,9 @@ constexpr Milliseconds kWishWithin{10000};
 constexpr std::chrono::seconds kStartAgain{5};
 constexpr std::chrono::minutes kTidy{1};
 constexpr std::chrono::seconds kHandsOver{5};
+constexpr Milliseconds kWitnessLook{3000};
+// Parent and children show a sign of life each second.
+constexpr std::int64_t kFrozenMs = 3500;
 
 // Runs on while the machine is suspended, which the monotonic clock does not.
 Monotonic lease_clock() {
@@ -139,6 +142,10 @@ class Watchdog {
     EtcdClientSettings settings;
     settings.endpoints = member_->endpoints();
     settings.credentials = member_->credentials();
+    settings.any_cluster = true;
+    std::vector<StorePlace> places;
+    for (const config::PgweirConfig& pgweir : config_->pgweirs) places.push_back({pgweir.hostname, static_cast<int>(pgweir.wd_port)});
+    witnesses_ = std::make_unique<StoreProbe>(loop_, std::move(places), kWitnessLook);
     return join(std::move(settings));
   }
 
@@ -176,15 +183,40 @@ class Watchdog {
   void turn() {
     tick_.arm(kTurn);
     if (pgweir_ != nullptr) {
+      watch_parent();
       take_word();
       see_nodes();
-      pgweir_->reached(surroundings_->reached() && (vip_ == nullptr || !vip_->is_unable()));
+      pgweir_->reached(surroundings_->reached() && !children_are_frozen() && (vip_ == nullptr || !vip_->is_unable()));
       pgweir_->tick();
       use_address();
     }
     let_through();
     publish();
     look_at_beginning_anew();
+  }
+
+  static bool is_old(std::int64_t beat_ms) { return beat_ms != 0 && monotonic_milliseconds(monotonic_now()) - beat_ms > kFrozenMs; }
+
+  // One that stands still carries out no decision: the others must not wait for it, nor its children write.
+  void watch_parent() {
+    const bool frozen = is_old(board_.parent_beat_ms);
+    if (frozen && !std::exchange(stands_aside_, true)) {
+      log::warning("watchdog: the main process shows no sign of life: this pgweir stands aside");
+      pgweir_->leave();
+    }
+    if (frozen || !stands_aside_ || !pgweir_->left()) return;
+    stands_aside_ = false;
+    pgweir_->come_back();
+  }
+
+  bool children_are_frozen() const {
+    bool any = false;
+    for (int slot = 0; slot < context_.mapping->children(); ++slot) {
+      const shmem::ChildRow& row = context_.mapping->child_row(slot);
+      if (row.running() && !is_old(row.busy_at_ms)) return false;
+      any = any || row.running();
+    }
+    return any;
   }
 
   // What the parent wants.
@@ -287,6 +319,7 @@ class Watchdog {
       probe_->look();
     }
     const Passage next = until > now ? Passage::Held : passage(isolation_mode(*config_), lost, outlook());
+    if (next == Passage::All) last_touch_ = now;  // a store that comes back needs a moment, which is no error either
     const bool changed = board_.passage.exchange(next) != next;
     const std::int64_t moment = until > now ? shared_moment(until) : 1;
     const bool came_or_went = (moment == 1) != (board_.in_touch_until_ms.exchange(moment) <= 1);
@@ -302,7 +335,7 @@ class Watchdog {
     if (pgweir_ != nullptr) {
       const ClusterState& cluster = pgweir_->cluster();
       next.state = pgweir_->state();
-      next.left = pgweir_->left();
+      next.left = pgweir_->left() && !stands_aside_;
       next.known = cluster.revision != 0;
       next.leader = cluster.leader ? cluster.leader->member : -1;
       next.leads_until_ms = shared_moment(pgweir_->leads_until());
@@ -329,7 +362,7 @@ class Watchdog {
     else if (next.left && member_ == nullptr) loop_.stop();
   }
 
-  static void tell_pgweirs(const ClusterState& cluster, WatchdogWord& word) {
+  void tell_pgweirs(const ClusterState& cluster, WatchdogWord& word) {
     using Presence = shmem::PgweirView::Presence;
     for (std::size_t i = 0; i < word.pgweirs.size(); ++i) {
       const int id = static_cast<int>(i);
@@ -337,6 +370,10 @@ class Watchdog {
       const Member* member = cluster.member(id);
       const bool was_there = pgweir.presence == Presence::There || pgweir.presence == Presence::Lost;
       pgweir.presence = member != nullptr ? Presence::There : cluster.left.contains(id) ? Presence::Left : was_there ? Presence::Lost : Presence::Unknown;
+      if (pgweir.presence == Presence::Unknown && id != context_.pgweir_id && witnesses_ != nullptr && i < witnesses_->members().size() && pgweir_->has_quorum()) {
+        witnesses_->look();
+        if (witnesses_->members()[i] == StoreMember::There) pgweir.presence = Presence::Witness;
+      }
       if (member != nullptr) pgweir.priority = member->record.priority;
       const auto revoked = cluster.agreed.revoked.find(id);
       pgweir.revoked = revoked == cluster.agreed.revoked.end() ? 0 : static_cast<std::uint8_t>(revoked->second);
@@ -351,6 +388,7 @@ class Watchdog {
   std::unique_ptr<EtcdMember> member_;  // null: the store is somebody else's
   std::unique_ptr<EtcdClient> store_;
   std::unique_ptr<StoreProbe> probe_;
+  std::unique_ptr<StoreProbe> witnesses_;  // by pgweir; null: the store is somebody else's
   std::unique_ptr<Participant> pgweir_;
   std::unique_ptr<Vip> vip_;            // null: there is no address
   Escalation escalation_;
@@ -369,6 +407,7 @@ class Watchdog {
   bool probed_ = false;
   bool uses_address_ = false;
   bool releasing_ = false;
+  bool stands_aside_ = false;
   bool stopping_ = false;
   std::optional<Monotonic> begins_anew_;
   std::unique_ptr<Surroundings> surroundings_;

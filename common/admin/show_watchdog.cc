@@ -20,6 +20,7 @@ PgweirState pgweir_state(const shmem::WatchdogWord& word, int id) {
   if (id == word.leader) return {4, "LEADER"};
   switch (word.pgweirs.at(static_cast<std::size_t>(id)).presence) {
     case Presence::There: return {7, "STANDBY"};
+    case Presence::Witness: return {7, "WITNESS"};
     case Presence::Left: return {10, "SHUTDOWN"};
     case Presence::Lost: return {8, "LOST"};
     case Presence::Unknown: break;

@@ -48,7 +48,7 @@ struct AgreedNodeState {
 
 // One of the pgweirs, as the others know it.
 struct PgweirView {
-  enum class Presence : std::uint8_t { Unknown, There, Left, Lost };  // Left: stopped on purpose
+  enum class Presence : std::uint8_t { Unknown, There, Left, Lost, Witness };  // Left: stopped on purpose. Witness: only its etcd is there
   Presence presence = Presence::Unknown;
   std::uint8_t revoked = 0;  // 0: it is a member; else not any more since it was stopped (1), never came (2) or was lost (3)
   std::int32_t priority = 0;
@@ -77,6 +77,8 @@ struct WatchdogWord {
 struct WatchdogBoard {
   Published<ParentWord> parent;
   Published<WatchdogWord> watchdog;
+  // Writer: the parent, at least once a second. By the monotonic clock; 0: never yet.
+  std::atomic<std::int64_t> parent_beat_ms{0};
   // For the children, writer: the watchdog. Milliseconds of the monotonic clock behind which `passage` counts and not All; 0: no
   // watchdog is used. So a watchdog that is frozen lets nobody write to a primary that was replaced meanwhile.
   std::atomic<std::int64_t> in_touch_until_ms{0};

@@ -262,5 +262,47 @@ TEST_F(LendingEdgesTest, what_is_parsed_behind_a_set_is_not_for_others) {
   EXPECT_TRUE(run_pipelined(second, {prepare, "p!"}, Syncs::One).ends_with(";0;"));
 }
 
+TEST_F(LendingEdgesTest, is_prepared_again_behind_what_it_needs) {
+  Connection client(weir_.conninfo());
+  const std::string make = "CREATE TEMP TABLE passing ON COMMIT DROP AS SELECT 7";
+  EXPECT_TRUE(run_pipelined(client, {make, "p=TABLE passing", "p!"}, Syncs::One).ends_with(";7;"));
+  Connection(weir_.conninfo()).must("DISCARD ALL");
+  EXPECT_TRUE(run_pipelined(client, {make, "p!"}, Syncs::One).ends_with(";7;"));
+}
+
+TEST_F(LendingEdgesTest, large_objects_keep_no_connection) {
+  Connection client(weir_.conninfo());
+  EXPECT_EQ(lo_unlink(client.raw(), lo_create(client.raw(), 0)), 1);
+  expect_free("calls of their functions");
+}
+
+TEST_F(LendingEdgesTest, the_rest_of_a_batch_is_not_told_what_others_have_drawn) {
+  RawClient client(weir_.port());
+  client.login();
+  Connection other(weir_.conninfo());
+  other.must("BEGIN; INSERT INTO written(v) VALUES ('drawn'); ROLLBACK");
+  client.send(parse("", "SELECT 1") + msg::bind("", "") + execute("") + flush());
+  client.read_to('C');
+  EXPECT_EQ(outline(client.ask(parse("", "SELECT lastval()") + msg::bind("", "") + execute("") + sync())), "1 2 E:55000 Z:I");
+}
+
+TEST_F(LendingEdgesTest, silence_before_the_sync_is_an_idle_transaction) {
+  const Pgweir weir(cluster_, {{"pool_mode", "transaction"}, {"idle_transaction_timeout", "1"}});
+  RawClient client(weir.port());
+  client.login();
+  EXPECT_EQ(client.ask(parse("", "SELECT 1") + msg::bind("", "") + execute("") + flush()).back().field('C'), "25P03");
+}
+
+TEST_F(LendingEdgesTest, nobody_undoes_connect_query_for_others) {
+  Settings with_query = settings();
+  with_query["[databases]\napp"] = "connect_query='SET work_mem = 777'";
+  const Pgweir weir(cluster_, with_query);
+  Connection other(weir.conninfo());
+  for (const char* sql : {"SET work_mem = 888", "RESET work_mem", "RESET ALL", "DISCARD ALL"}) {
+    Connection(weir.conninfo()).must(sql);
+    EXPECT_EQ(other.value("SHOW work_mem"), "777kB") << sql;
+  }
+}
+
 }  // namespace
 }  // namespace weir::test

@@ -102,12 +102,18 @@ TEST_F(StatementsTest, a_result_of_other_types_is_no_error) {
   RawClient client = login(weir);
   RawClient other = login(weir);
   client.ask(query("DROP TABLE IF EXISTS changes_its_type; CREATE TABLE changes_its_type (x int); INSERT INTO changes_its_type VALUES (1)"));
-  ASSERT_EQ(outline(client.ask(parse("s", "SELECT * FROM changes_its_type") + sync())), "1 Z:I");
+  ASSERT_EQ(outline(client.ask(parse("s", "SELECT * FROM changes_its_type") + describe('S', "s") + sync())), "1 t T Z:I");
   EXPECT_EQ(shape(client.ask(run("s"))), "2 D C:SELECT 1 Z:I");
   ASSERT_EQ(outline(other.ask(parse("t", "SELECT * FROM changes_its_type") + sync())), "1 Z:I");
   other.ask(query("ALTER TABLE changes_its_type ADD y text DEFAULT 'new'"));
   // Who does not ask for the new types would take the new rows for the old ones: the error is a driver's sign to prepare it anew.
   EXPECT_EQ(outline(client.ask(run("s"))), "E:0A000 Z:I");
+  EXPECT_EQ(other.ask(run("t")).at(1).values().size(), 2U) << "it was never told others";
+  EXPECT_EQ(client.ask(run("s")).at(0).field('R'), "RevalidateCachedQuery") << "also where it has been prepared anew";
+  other.ask(query("DEALLOCATE ALL"));
+  other.ask(parse("t", "SELECT * FROM changes_its_type") + sync());
+  EXPECT_EQ(outline(client.ask(parse("", "BEGIN") + msg::bind("", "") + execute("") + run("s"))), "1 2 C:BEGIN E:0A000 Z:E");
+  client.ask(query("ROLLBACK"));
   const auto described = [](const std::string& name) { return msg::bind("", name) + describe('P', "") + execute("") + sync(); };
   EXPECT_EQ(client.ask(described("s")).at(2).values().size(), 2U);
   EXPECT_EQ(other.ask(described("t")).at(2).values().size(), 2U);
@@ -119,7 +125,7 @@ TEST_F(StatementsTest, a_result_of_other_types_is_no_error) {
   client.ask(query("BEGIN"));
   EXPECT_EQ(outline(client.ask(run("s"))), "E:0A000 Z:E");
   client.ask(query("ROLLBACK"));
-  EXPECT_EQ(client.ask(run("s")).at(1).values().size(), 1U);
+  EXPECT_EQ(client.ask(described("s")).at(2).values().size(), 1U);
   client.ask(query("DROP TABLE changes_its_type"));
   EXPECT_EQ(outline(client.ask(run("s"))), "E:42P01 Z:I");
 }

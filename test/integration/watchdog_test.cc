@@ -8,6 +8,7 @@
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
+#include <filesystem>
 #include <future>
 #include <memory>
 #include <string>
@@ -213,6 +214,35 @@ TEST_F(WatchdogTest, a_switchover_waits_for_transactions_of_the_others) {
   EXPECT_EQ(slow.exec("COMMIT").tag, "COMMIT");
   EXPECT_EQ(change.get(), "SWITCHOVER");
   EXPECT_EQ(Connection(cluster_.conninfo(2)).value("SELECT count(*) FROM written WHERE v = 'slow'"), "1");
+}
+
+TEST_F(WatchdogTest, a_frozen_parent_stands_in_nobodys_way) {
+  make();
+  const auto led = static_cast<std::size_t>(leader());
+  weirs_[led]->signal(SIGSTOP);
+  cluster_.kill_hard(0);
+  expect_soon("the others fail over", [&] { return writes((led + 1) % 3); }, kLong);
+  weirs_[led]->signal(SIGCONT);
+  expect_soon("it comes back", [&] { return writes(led); }, kLong);
+}
+
+TEST_F(WatchdogTest, all_of_etcd_loses_its_data) {
+  make({{"wd_etcd_directory", "'store'"}});
+  Connection console(weirs_[0]->conninfo("app", "pgweir"));
+  console.must("DETACH NODE 2");
+  expect_soon("detached everywhere", [this] { return everywhere(2, "status") == "down down down "; });
+  std::vector<pid_t> members;
+  for (const auto& weir : weirs_) {
+    for (const pid_t pid : process_tree(weir->pid())) {
+      if (read_file("/proc/" + std::to_string(pid) + "/comm") == "etcd\n") members.push_back(pid);
+    }
+    std::filesystem::rename(weir->folder() + "/store/data", weir->folder() + "/lost");
+  }
+  ASSERT_EQ(members.size(), 3U);
+  for (const pid_t pid : members) ::kill(pid, SIGKILL);
+  console.must("DETACH NODE 1");
+  expect_soon("they agree again", [this] { return everywhere(1, "status") == "down down down " && writes(0) && writes(1) && writes(2); }, kLong);
+  EXPECT_EQ(everywhere(2, "status"), "down down down ");
 }
 
 } // namespace

@@ -169,5 +169,19 @@ TEST_F(ParticipantTest, an_idle_cluster_writes_nothing) {
   EXPECT_EQ(store_.get({"/", {}}).revision, before);
 }
 
+TEST_F(ParticipantTest, who_was_outvoted_waits_for_the_other_to_come_back) {
+  One& one = start(0);
+  One& other = start(1);
+  one.pgweir->see({{watchdog::Seen::Down, 1}}, 0);
+  other.pgweir->see({{watchdog::Seen::Up, 1}}, 0);
+  pass(10000);
+  other.pgweir->leave();
+  pass(30000);
+  ASSERT_TRUE(one.pgweir->leads());
+  EXPECT_FALSE(one.pgweir->cluster().agreed.node(0).down);
+  pass(40000);
+  EXPECT_TRUE(one.pgweir->cluster().agreed.node(0).down) << "but not for ever";
+}
+
 }  // namespace
 }  // namespace weir::sim
