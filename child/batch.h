@@ -61,7 +61,7 @@ struct Batch {
   // How it is being carried out:
   int node = -1;            // chosen, -1: not yet
   bool retained = false;    // kept until its answer has begun: sent to a standby, it may be run again elsewhere, or ...
-  bool for_healing = false; // ... the server may refuse what pgweir has added (a prelude, a statement that it has lost)
+  bool for_healing = false; // ... only while the client sends no more: the server may refuse what pgweir has added, or be lost
   bool healed = false;      // it has run again for that
   bool aside = false;       // a read on a standby beside the block that is open on the primary
   bool retried = false;     // its effects count already

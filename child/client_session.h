@@ -277,6 +277,7 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   void resolve_items(Bytes bytes);
   bool block_on_standby() const;
   bool may_run_again(const Backend& backend) const;
+  bool is_balanced_read() const;
   void remember_names();
   Dispatch leave_unsynced();
   bool takes_back_startup_midway() const;
@@ -377,6 +378,9 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   void ask_what_is_left(Backend& backend, const std::vector<std::string>& parameters, Limit limit);
   void take_findings(Backend& backend, const Findings& findings);
   void forget_doubt();
+  bool has_called_unknown() const;
+  void note_committed_state();
+  void judge_lost_state(bool with_transaction);
   // (session_rename.cc)
   bool renames() const;
   void plan_names(const Backend& backend);
@@ -421,6 +425,7 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   bool answer_block(Bytes bytes);
   bool answer_block_statement(std::string& out, const FactsPtr& facts);
   bool answer_block_extended(Bytes bytes, std::string& out);
+  void refuse_in_failed_block(std::string& out);
   void finish_block_answer(std::string& out);
   void set_held(HeldBlock held);
   bool block_can_move() const;
@@ -741,6 +746,7 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
     std::optional<CodeTraces> reached;  // ... and of what stands behind the words
   };
   std::unique_ptr<Doubt> doubt_;
+  bool committed_unknown_ = false;  // a transaction that is over may have left state by code, or temporary objects
   bool ordinary_ = false;         // as is_ordinary() was told when nothing was under way
   std::string_view short_way_;    // what is to come before the rows of a plain read that was sent that way; empty: there is none
   bool stirred_ = false;          // since the last answer something has run that may have changed what keeps the connection

@@ -29,6 +29,16 @@ Error refusal(const BlockAnswer& answer, const parser::Statement* statement) {
   return make_error(sqlstate::kInFailedTransaction, "current transaction is aborted, commands ignored until end of transaction block");
 }
 
+bool begins_with_rollback(const Batch& batch) {
+  for (const BatchItem& item : batch.items) {
+    const FactsPtr& facts = item.statement != nullptr ? item.statement->facts : item.facts;
+    if (item.what == Sent::Close || facts == nullptr || facts->facts.statements.empty()) continue;
+    const parser::Statement& first = facts->facts.statements.front();
+    return first.kind == parser::StatementKind::Rollback && !first.transaction.chain;
+  }
+  return false;
+}
+
 }  // namespace
 
 // Holding makes sense only if a standby could get the block.
@@ -149,7 +159,9 @@ bool ClientSession::answer_block(Bytes bytes) {
   const bool answered = batch_.kind == Batch::Kind::Extended ? answer_block_extended(bytes, out)
                                                              : answer_block_statement(out, batch_.items.empty() ? nullptr : batch_.items.front().facts);
   if (!answered && !aborted) return false;
-  if (!answered) {  // the end of the block and more: the server gets all of it, and has no block to end
+  if (!answered && !begins_with_rollback(batch_)) {
+    refuse_in_failed_block(out);
+  } else if (!answered) {  // the end of the block and more: the server gets all of it, and has no block to end
     lost_block_ = Error{};
     set_held(HeldBlock::None);
     state_of_session_.on_ready(status_ = 'I', true);
@@ -158,6 +170,18 @@ bool ClientSession::answer_block(Bytes bytes) {
   }
   finish_block_answer(out);
   return true;
+}
+
+// More stands behind a COMMIT, a chain or ROLLBACK TO. A server that has no block would call the first done, and commit the rest by itself.
+void ClientSession::refuse_in_failed_block(std::string& out) {
+  out.clear();
+  wire::encode_error(out, make_error(sqlstate::kSerializationFailure, "the transaction has failed, and no server has it any more", {}, "ROLLBACK, and run it again."));
+  lost_block_ = Error{};
+  block_answer_.done.clear();
+  block_answer_.parsed.clear();
+  block_answer_.held = HeldBlock::Aborted;
+  block_answer_.in_block = block_answer_.failed = true;
+  block_answer_.skip = batch_.end != Batch::End::Complete;
 }
 
 void ClientSession::finish_block_answer(std::string& out) {

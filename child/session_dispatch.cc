@@ -146,8 +146,9 @@ lb::Target ClientSession::route_batch(Bytes bytes) {
   // that has, and so refuses a second time, what SQL has prepared.
   const bool portal = opens_portal_in_block();
   const bool date_word = !portal && binds_date_word_in_block(bytes);
-  if (portal || date_word || names_sql_statement()) {
-    const lb::Reason cause = portal ? lb::Reason::OpenCursor : date_word ? lb::Reason::NowInBlock : lb::Reason::SqlPrepare;
+  const bool calls = batch_.kind == Batch::Kind::Function;
+  if (portal || date_word || calls || names_sql_statement()) {
+    const lb::Reason cause = portal ? lb::Reason::OpenCursor : date_word ? lb::Reason::NowInBlock : calls ? lb::Reason::FunctionCall : lb::Reason::SqlPrepare;
     if (status_ == 'I' || held_ == HeldBlock::Held) {
       batch_.primary_only = true;
       batch_.forced = cause;
@@ -305,7 +306,7 @@ ClientSession::Dispatch ClientSession::dispatch(Bytes bytes) {
   last_target_ = target;
   const bool again = !in_flight && may_run_again(*backend);
   plan_names(*backend);
-  batch_.for_healing = !again && !in_flight && may_heal();
+  batch_.for_healing = !again && !in_flight && (may_heal() || (!more_follows_ && !tracker_.unsynced() && is_balanced_read()));
   if (again || batch_.for_healing || prelude_ != nullptr) remember_names();
   send_batch(*backend, bytes);
   return retain(again || batch_.for_healing);
@@ -318,6 +319,12 @@ bool ClientSession::may_run_again(const Backend& backend) const {
   if (batch_.aside) return true;
   if (status_ != 'I') return status_ == 'T' && block_can_move();
   return last_target_.scope == lb::Scope::AnyReadable || last_target_.scope == lb::Scope::Node;
+}
+
+// It runs on the primary by its weight alone: if that is lost, another node can answer.
+bool ClientSession::is_balanced_read() const {
+  const bool read = last_target_.scope == lb::Scope::AnyReadable && last_target_.reason == lb::Reason::PlainRead;
+  return read && status_ == 'I' && batch_.end == Batch::End::Complete && !batch_.primary_only && worker_.nodes().count > 1;
 }
 
 // A batch that is run again begins with the names that there were before it.

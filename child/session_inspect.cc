@@ -153,8 +153,7 @@ void ClientSession::note_code(Bytes bytes) {
 // What is still in doubt may have left on the connection what no reset takes back: it is nobody else's then. (Of a name that is being
 // looked up only a function of the user's is feared so: others would cost a connection each time that somebody leaves quickly.)
 void ClientSession::forget_doubt() {
-  const bool feared = routing_.opaque_state || std::any_of(unverified_.begin(), unverified_.end(), may_be_users_function) ||
-                      std::any_of(unverified_now_.begin(), unverified_now_.end(), may_be_users_function);
+  const bool feared = routing_.opaque_state || has_called_unknown();
   if (doubt_ != nullptr && feared) {
     const std::string words = joined(doubt_->words);
     const CodeTraces* reached = doubt_->reached ? &*doubt_->reached : worker_.reached_code().find(identity_.key.database, words, worker_.resolver().catalog().epoch());
@@ -167,6 +166,25 @@ void ClientSession::forget_doubt() {
   doubt_.reset();
   stirred_ = false;
   endless_ = admin::Pin::None;
+}
+
+bool ClientSession::has_called_unknown() const {
+  return std::ranges::any_of(unverified_, may_be_users_function) || std::ranges::any_of(unverified_now_, may_be_users_function);
+}
+
+void ClientSession::note_committed_state() { committed_unknown_ = routing_.opaque_state || routing_.may_have_temp || has_called_unknown(); }
+
+// The primary's connection is lost, perhaps WITH_TRANSACTION: the client gets an error for that, and does not count on what its
+// triggers and functions have done. Of any other code it must be known that it has left nothing.
+void ClientSession::judge_lost_state(bool with_transaction) {
+  if (with_transaction && !committed_unknown_ && commit_xid_ == 0) {
+    routing_.opaque_state = routing_.may_have_temp = false;
+    unverified_.clear();
+    unverified_now_.clear();
+    forget_doubt();
+  }
+  verify_writes();
+  routing_.opaque_state = routing_.opaque_state || has_called_unknown();
 }
 
 // What the catalogue does not know (a temporary table that code has made, say), or cannot be asked for, the connection itself is asked.

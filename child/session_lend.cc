@@ -46,6 +46,7 @@ bool ClientSession::part_with_surplus(Backend& backend) {
 
 // Between two transactions no backend is the session's, those excepted that hold what cannot be replayed.
 void ClientSession::give_back() {
+  if (pool_mode_ == PoolMode::Session && !unverified_.empty() && worker_.knows_roles()) worker_.park(*this);
   if (pool_mode_ == PoolMode::Session) return settle_quiet_code();
   if (set_.empty() || state_ != ClientState::Idle || status_ != 'I' || held_ != HeldBlock::None) return;
   if (internal_ != nullptr || acquiring_ || cancel_ != nullptr || !tracker_.idle() || tracker_.unsynced() || tracker_.skipping()) return;

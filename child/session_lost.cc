@@ -111,6 +111,7 @@ void ClientSession::on_backend_lost(Backend& backend, const Error& error) {
   if (state_ == ClientState::Closing) return;
   worker_.suspect(backend.node());
   const bool under_way = &backend == active_ && (!tracker_.idle() || tracker_.unsynced());
+  if (primary_backend(backend)) judge_lost_state(under_way || backend.node() == block_node_);
   if (under_way) return lose_exchange(backend, error);
   if (told_fatal_ && &backend == active_) return end(backend.farewell.one_line());  // the client has it from the server itself
   if (backend.node() == block_node_ && block_can_move()) {
@@ -124,6 +125,7 @@ void ClientSession::on_backend_lost(Backend& backend, const Error& error) {
     lost_block_ = make_error(sqlstate::kSerializationFailure, "the transaction was lost with the connection to its server",
                              fmt::format("Node {}: {}.", backend.node(), error.message), "Nothing of it was committed: run it again.");
     state_of_session_.on_ready('E', true);
+    state_of_session_.forget_savepoints();
     set_held(HeldBlock::Aborted);
     return remove_backend(backend);
   }
@@ -168,7 +170,12 @@ void ClientSession::lose_exchange(Backend& backend, const Error& error) {
     }
     return answer_lost_read(backend, error);
   }
-  if (server_left_ > 0) return end("the server was lost in the middle of a message");
+  if (server_left_ > 0) return fail(make_fatal(sqlstate::kConnectionFailure, fmt::format("node {} was lost in the middle of a message", backend.node())));
+  if (batch_.retained && !begun_ && is_balanced_read() && nothing_is_lost_with(backend) && error.sqlstate == sqlstate::kConnectionFailure && retries_ == 0) {
+    remove_backend(backend);
+    retry_on_primary_ = false;
+    return retry_elsewhere(backend);
+  }
   if (told_fatal_) return end(backend.farewell.one_line());  // the client has it from the server itself
   if (nothing_is_lost_with(backend) && error.sqlstate != sqlstate::kAdminShutdown) return answer_lost_exchanges(backend, error);
   if (error.sqlstate == sqlstate::kAdminShutdown) {  // pgweir's own doing
@@ -280,6 +287,7 @@ void ClientSession::end_lost_exchanges(char status, bool same_block, bool failed
   status_ = status;
   if (!same_block && status_ == 'E') state_of_session_.begin_refused();
   state_of_session_.on_ready(status_, failed);
+  state_of_session_.forget_savepoints();
   forget_exchanges();
   set_held(status_ == 'E' ? HeldBlock::Aborted : HeldBlock::None);
   if (status_ == 'I') forget_written();

@@ -169,7 +169,7 @@ void ClientSession::add_name(const Backend& backend, std::string_view name, bool
     return;
   }
   if (has && (only_name || there->second == statement->generation)) return;
-  const bool moves = pool_mode_ != PoolMode::Session && primary_backend(backend) && statement->settings.has_value();
+  const bool moves = primary_backend(backend) && statement->settings.has_value();
   const bool by_text = statement->by_sql ? means_the_same(*statement) || (moves && !statement->prepare_text.empty()) : !statement->parse_message.empty();
   if (!by_text && !only_name) {
     messages.elsewhere = !primary_backend(backend);

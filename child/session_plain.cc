@@ -147,7 +147,7 @@ std::optional<ClientSession::Dispatch> ClientSession::dispatch_plain(Bytes bytes
   dry_run_node_.reset();
   send_plain(backend, bytes);
   const bool standby = !primary_backend(backend);
-  batch_.for_healing = by_name && !standby && !more_follows_;
+  batch_.for_healing = (by_name || is_balanced_read()) && !standby && !more_follows_;
   return retain(standby || batch_.for_healing);
 }
 

@@ -151,6 +151,8 @@ std::size_t ClientSession::relay(Backend& backend, Bytes bytes) {
       return bytes.size();
     }
     const std::size_t total = header.total();
+    // Rows, too, go whole: behind half of one a client could not be told that its server is lost.
+    if (total > rest.size() && total <= kMaxLookedAt) break;
     const bool bulk = header.tag == 'D' || header.tag == 'd';
     if (bulk && begun_ && !discarding_ && tracker_.executing()) {
       // The hot path of large results: nothing to learn from a row.
@@ -160,7 +162,6 @@ std::size_t ClientSession::relay(Backend& backend, Bytes bytes) {
       pos += here;
       continue;
     }
-    if (total > rest.size() && total <= kMaxLookedAt && !bulk) break;  // wait for the whole message
     if (header.tag == 'E' && tracker_.idle()) flush(pos);  // with it the connection may go, and none of this
     const bool whole = total <= rest.size();
     const Bytes message = rest.first(std::min(total, rest.size()));

@@ -210,6 +210,7 @@ void ClientSession::send_batch(Backend& backend, Bytes bytes) {
   if (tracker_.idle() && !tracker_.unsynced()) drawn_at_start_ = drawn_before_.value_or(backend.drawn_by);
   if (long_text_ != nullptr) long_before_ = fears();
   if (!batch_.retried) {
+    if (tracker_.idle() && !tracker_.unsynced() && backend.status == 'I' && !batch_.aside) note_committed_state();
     apply_effects();
     if (routing_.opaque_state || !unverified_now_.empty()) note_code(bytes);
   }

@@ -121,6 +121,7 @@ void ClientSession::completed(const parser::Statement& statement, const parser::
         if (active_ != nullptr) active_->prepared.erase(statement.identifier);
       }
       break;
+    case StatementKind::Commit: note_committed_state(); break;
     case StatementKind::Prepare: note_prepared(statement, text); break;
     case StatementKind::CloseCursor:
       if (statement.all && status_ == 'I' && !runs_more()) routing_.open_cursor = hold_cursor_ = false;
@@ -194,6 +195,7 @@ void ClientSession::settle(Backend& backend) {
   if (nothing_ran && failed_in_text_) drew_nothing(backend);
   if (tracker_.exchanges() == 0) completed_any_ = begins_behind_injected_ = false;
   if (ready_status_ == 'I') {
+    note_committed_state();
     block_node_ = -1;
     unread_settings_ = false;
     routing_.block_on_standby = false;

@@ -150,6 +150,8 @@ class SessionState {
   const parser::TransactionModes& block_modes() const { return block_modes_; }
   // Those of them that a block chained to this one has even if this one has failed.
   const parser::TransactionModes& inherited_modes() const { return inherited_modes_; }
+  // What was done before them is gone with its server: there is nothing to return to.
+  void forget_savepoints() { savepoints_.clear(); }
   bool has_savepoint(std::string_view name) const;
 
  private:

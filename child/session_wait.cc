@@ -16,6 +16,12 @@
 #include "common/wire/encode.h"
 
 namespace weir::child {
+namespace {
+
+// What the catalogue has not told by then it will not.
+constexpr Milliseconds kLookUpTime{5000};
+
+}  // namespace
 
 Monotonic ClientSession::wait_deadline() {
   if (!deadline_) {
@@ -165,7 +171,7 @@ void ClientSession::ask_role(Backend& backend) {
 
 void ClientSession::resume_parked() {
   if (state_ != ClientState::AwaitPrimary) {
-    if (unverified_.empty() || pool_mode_ == PoolMode::Session) return worker_.unpark(*this);
+    if (unverified_.empty() || (pool_mode_ == PoolMode::Session && idle_for(worker_.loop().now(), kLookUpTime))) return worker_.unpark(*this);
     if (state_ != ClientState::Idle) return;
     verify_writes();
     return give_back();

@@ -17,7 +17,7 @@ bool ended_all(Finding finding) { return finding == Finding::Refused || finding 
 
 // Something that the parent makes the node table of. Positions move all the time.
 bool is_news(const shmem::Observation& a, const shmem::Observation& b) {
-  return a.belief != b.belief || a.saturated != b.saturated || a.gone != b.gone || a.in_recovery != b.in_recovery || a.streams != b.streams || a.timeline != b.timeline || a.port != b.port ||
+  return a.belief != b.belief || a.saturated != b.saturated || a.gone != b.gone || a.in_recovery != b.in_recovery || a.streams != b.streams || a.timeline != b.timeline || a.system != b.system || a.port != b.port ||
          a.hostname.view() != b.hostname.view() || a.address.view() != b.address.view() || a.text.view() != b.text.view();
 }
 
@@ -110,6 +110,8 @@ void NodeWatch::kept_answered(const ProbeAnswer& answer) {
   late_ = false;
   if (good) {
     if (answer.timeline != 0) seen_.timeline = answer.timeline;  // a standby whose primary is gone tells none, but has what it had
+    if (seen_.timeline == 0) seen_.timeline = answer.least_timeline;
+    if (answer.fresh) seen_.system = answer.system;
     seen_.asked_at_ms = monotonic_milliseconds(answer.asked);
     seen_.in_recovery = static_cast<std::int8_t>(answer.in_recovery);
     seen_.streams = answer.streams;

@@ -51,6 +51,13 @@ constexpr const char* kEndQuestion =
     "AND ((SELECT rolsuper FROM pg_catalog.pg_roles WHERE rolname = current_user) "
     "OR (NOT r.rolsuper AND (pg_catalog.pg_has_role(a.usesysid, 'USAGE') OR pg_catalog.pg_has_role('pg_signal_backend', 'USAGE'))))";
 
+// Once a connection, and last, since some providers forbid it. The timeline is for a standby that receives nothing, and only for a
+// user who will be told the next one.
+constexpr const char* kControlQuestion =
+    "; SELECT s.system_identifier, CASE WHEN pg_catalog.pg_has_role('pg_read_all_stats', 'USAGE') THEN r.min_recovery_end_timeline END "
+    "FROM pg_catalog.pg_control_system() s, pg_catalog.pg_control_recovery() r";
+constexpr const char* kSystem = "system_identifier";
+
 constexpr int kFields = 10;
 constexpr int kReplicationFields = 4;
 
@@ -204,6 +211,7 @@ void Probe::query() {
   if (!target_.pids.empty()) question += ')';
   question += kClientsQuestion;
   for (const auto& [pid, ago] : target_.end) fmt::format_to(std::back_inserter(question), fmt::runtime(kEndQuestion), pid, static_cast<double>(ago) / 1000);
+  if (!reused_) question += kControlQuestion;
   if (PQsendQuery(connection_.get(), question.c_str()) == 0) return on_ready();
   watch(false);
   if (PQflush(connection_.get()) != 0) {
@@ -235,6 +243,11 @@ void Probe::read_answer(const PGresult* result, ProbeAnswer& answer) const {
   if (PQntuples(result) == 1 && PQnfields(result) == 2 && std::strcmp(PQfname(result, 0), kClients) == 0) {
     answer.clients = std::atoi(PQgetvalue(result, 0, 0));
     answer.taken = std::atoi(PQgetvalue(result, 0, 1));
+    return;
+  }
+  if (PQntuples(result) == 1 && PQnfields(result) == 2 && std::strcmp(PQfname(result, 0), kSystem) == 0) {
+    answer.system = std::strtoull(PQgetvalue(result, 0, 0), nullptr, 10);
+    answer.least_timeline = static_cast<std::uint32_t>(std::strtoul(PQgetvalue(result, 0, 1), nullptr, 10));
     return;
   }
   if (PQnfields(result) != kReplicationFields) return;

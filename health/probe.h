@@ -51,6 +51,8 @@ struct ProbeAnswer {
   std::uint64_t next_xid = 0;     // no transaction has begun that has this number or a higher one
   bool streams = false;           // a standby that receives WAL
   std::uint32_t timeline = 0;     // that it writes, or has received last; 0: a standby tells it only while it has a receiver
+  std::uint32_t least_timeline = 0;  // of a standby, by its control file; 0: not told
+  std::uint64_t system = 0;       // its system identifier; 0: not told
   bool synchronous = false;       // it is told to wait for standbys at each commit
   std::int64_t commit_age = -1;   // microseconds since the last commit that a standby has replayed, -1: not told
   int max_connections = 0;

@@ -21,6 +21,7 @@ constexpr Milliseconds kComeAlong{5000};    // a standby is given so long to fol
 constexpr Milliseconds kHelpAgain{300000};
 constexpr Milliseconds kStandsStill{10000};  // ... and after that nothing is read there until it does
 constexpr std::int64_t kNewsMs = 2000;      // so soon after the delay the positions of all standbys are known
+constexpr std::int64_t kReopeningMs = 500;
 constexpr const char* kBy = "failover";
 
 bool streaming(const config::Config& config) {
@@ -261,9 +262,30 @@ void Failover::look_after_overtaken() {
     const bool wanted = config_->auto_promote && !(hooks_.has_promote && hooks_.has_promote(*config_));
     if (node.status == shmem::NodeStatus::Up) rights_.look(id, node_address(*config_, view, id, password_key_).login, wanted);
   }
+  changed = undo_abandoned_change(seen) || changed;
   changed = mark_standing_still(seen) || changed;
   if (changed) publish_();
   look_after_left_behind(seen);
+}
+
+// The leader before this one is gone in the middle of a change of the primary, and no server has changed its role.
+bool Failover::undo_abandoned_change(const std::vector<shmem::Observation>& seen) {
+  const shmem::NodeView& view = nodes_.view();
+  const bool nobodys = hooks_.begun && hooks_.may_lead() && !still_ && idle();
+  const auto [candidate, lost] = nobodys ? hooks_.begun() : std::pair(-1, -1);
+  const std::int64_t now = monotonic_milliseconds(monotonic_now());
+  if (!is_unchanged(view, seen, candidate, lost)) {
+    abandoned_since_ms_ = 0;
+    return false;
+  }
+  if (abandoned_since_ms_ == 0) {
+    abandoned_since_ms_ = now;
+    rights_.look_again(lost, node_address(*config_, view, lost, password_key_).login);  // it may have been made read-only
+  }
+  if (seen[static_cast<std::size_t>(candidate)].asked_at_ms < abandoned_since_ms_ + kReopeningMs) return false;
+  say(fmt::format("node {} was to take the place of node {}, and who had begun that is gone: node {} stays the primary", candidate, lost, lost));
+  nodes_.release(lost);
+  return true;
 }
 
 // While there is no primary nobody can tell who follows it: all stays as it was.
@@ -303,7 +325,8 @@ void Failover::look_after_left_behind(const std::vector<shmem::Observation>& see
     } else if (at == Monotonic{}) {
       at = now + kComeAlong;
     } else if (now >= at && repointing_ == nullptr) {
-      at = now + kHelpAgain;
+      const Monotonic since = behind_since_[id] != Monotonic{} ? behind_since_[id] : now - kHelpAgain;
+      at = now + std::clamp(std::chrono::duration_cast<Milliseconds>(now - since) / 4, kComeAlong, kHelpAgain);
       due.push_back(static_cast<int>(id));
     }
   }

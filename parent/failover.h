@@ -72,6 +72,7 @@ class Failover {
   void run_repointing(int primary, const std::vector<int>& standbys);
   void repointed(const std::vector<Repointing::Outcome>& outcomes);
   void look_after_overtaken();
+  bool undo_abandoned_change(const std::vector<shmem::Observation>& seen);
   bool mark_standing_still(const std::vector<shmem::Observation>& seen);
   void look_after_left_behind(const std::vector<shmem::Observation>& seen);
   void say(const std::string& text);
@@ -93,6 +94,7 @@ class Failover {
   RightsReporter rights_;
   std::array<Monotonic, shmem::kMaxNodes> repoint_at_{};  // when a standby that follows nobody is helped; {}: none such
   std::array<Monotonic, shmem::kMaxNodes> behind_since_{};  // {}: it follows the primary
+  std::int64_t abandoned_since_ms_ = 0;  // a change that nobody looks after; 0: there is none
   Timer next_;
   std::string said_;
   bool still_ = false;

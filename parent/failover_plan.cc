@@ -52,6 +52,19 @@ std::optional<FailoverPlan> go_on(const shmem::NodeView& view, const FailoverFac
   return std::nullopt;
 }
 
+// A standby that is down, and of which it is not known that it was so before the primary wrote its last; -1: none.
+int may_have_confirmed(const shmem::NodeView& view, const std::vector<Observation>& observations, const FailoverFacts& facts) {
+  constexpr std::int64_t kBetweenLooksMs = 2000;
+  const std::int64_t last = observations.at(static_cast<std::size_t>(facts.lost)).asked_at_ms;
+  for (int id = 0; id < view.count; ++id) {
+    const Node& node = view.nodes.at(static_cast<std::size_t>(id));
+    const std::int64_t asked = observations.at(static_cast<std::size_t>(id)).asked_at_ms;
+    if (node.status != NodeStatus::Down || node.admin != NodeAdmin::Ready || node.role == NodeRole::Primary || contains(facts.told, id)) continue;
+    if (asked == 0 || asked + kBetweenLooksMs > last) return id;
+  }
+  return -1;
+}
+
 }  // namespace
 
 FailoverPlan plan_failover(const shmem::NodeView& view, const std::vector<Observation>& observations, const FailoverFacts& facts, const FailoverPolicy& policy) {
@@ -68,13 +81,14 @@ FailoverPlan plan_failover(const shmem::NodeView& view, const std::vector<Observ
   if (auto begun = go_on(view, facts)) return *begun;
 
   const Observation& before = seen(facts.lost);
+  if (before.asked_at_ms == 0) return nothing(fmt::format("node {} has never answered at the address that it has now", facts.lost));
   std::vector<Standby> healthy;
   std::vector<Standby> others;  // known, but out of reach
   bool barred = false;          // one is well, but never promoted
   for (int id = 0; id < view.count; ++id) {
     if (id == facts.lost || node(id).role != NodeRole::Standby || node(id).status == NodeStatus::Unused) continue;
     const Standby standby{id, seen(id).timeline, seen(id).lsn, priority_of(policy, id)};
-    const bool excluded = contains(facts.excluded, id) || standby.priority == 0;
+    const bool excluded = contains(facts.excluded, id) || standby.priority == 0 || (before.synchronous && node(id).stands_still);
     barred = barred || (standby.priority == 0 && node(id).usable());
     if (excluded || node(id).admin != NodeAdmin::Ready || node(id).status != NodeStatus::Up) {
       // Who is in doubt may be the best, and a verdict comes soon.
@@ -101,12 +115,16 @@ FailoverPlan plan_failover(const shmem::NodeView& view, const std::vector<Observ
                                lsn_text(best.lsn), lsn_text(facts.floor)));
   }
   const std::uint64_t lag = before.lsn > best.lsn ? before.lsn - best.lsn : 0;
+  if (const int away = before.synchronous && lag > 0 ? may_have_confirmed(view, observations, facts) : -1; away >= 0) {
+    return nothing(fmt::format("node {} lacks {} bytes, and node {}, which is away, may have them: rows that clients were told of may be there alone", best.id, lag, away));
+  }
   if (policy.max_lag > 0 && lag > policy.max_lag) {
     return nothing(fmt::format("the best standby, node {}, lacks {} bytes of what the primary had written, and promote_max_lag is {}", best.id, lag, policy.max_lag));
   }
   return {Verdict::Promote, best.id,
-          fmt::format("it has WAL up to {} of timeline {}{}", lsn_text(best.lsn), best.timeline,
-                      lag > 0 ? fmt::format("; the primary was seen {} bytes further", lag) : std::string())};
+          fmt::format("it has WAL up to {} of timeline {}{}{}", lsn_text(best.lsn), best.timeline,
+                      lag > 0 ? fmt::format("; the primary was seen {} bytes further", lag) : std::string(),
+                      ahead != others.end() ? fmt::format("; node {} has more, but cannot be promoted, and will have to be rebuilt", ahead->id) : std::string())};
 }
 
 int successor(const shmem::NodeView& view, const std::vector<Observation>& observations, const FailoverPolicy& policy) {
@@ -154,6 +172,14 @@ bool may_rejoin(const shmem::NodeView& view, int id, const std::vector<Observati
   const std::uint32_t timeline = observations.at(static_cast<std::size_t>(view.primary)).timeline;
   return node.fenced && node.admin == NodeAdmin::Detached && node.status == NodeStatus::Up && node.role == NodeRole::Standby && seen.streams && timeline != 0 &&
          seen.timeline == timeline;
+}
+
+bool is_unchanged(const shmem::NodeView& view, const std::vector<Observation>& observations, int candidate, int lost) {
+  if (view.primary >= 0 || std::min(candidate, lost) < 0 || std::max(candidate, lost) >= view.count) return false;
+  const Observation& from = observations.at(static_cast<std::size_t>(lost));
+  const Observation& to = observations.at(static_cast<std::size_t>(candidate));
+  const bool well = from.belief == shmem::Belief::Up && to.belief == shmem::Belief::Up;
+  return well && view.nodes.at(static_cast<std::size_t>(lost)).fenced && from.in_recovery == 0 && to.streams && to.timeline == from.timeline;
 }
 
 }  // namespace weir::parent

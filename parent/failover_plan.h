@@ -54,4 +54,7 @@ std::vector<int> left_behind(const shmem::NodeView& view, const std::vector<shme
 // A node that was detached since another took its place follows that one now: it may be used again. Pure.
 bool may_rejoin(const shmem::NodeView& view, int node, const std::vector<shmem::Observation>& observations);
 
+// CANDIDATE was to take the place of LOST, which is fenced for that; but LOST is well, and CANDIDATE still receives its WAL. Pure.
+bool is_unchanged(const shmem::NodeView& view, const std::vector<shmem::Observation>& observations, int candidate, int lost);
+
 }  // namespace weir::parent

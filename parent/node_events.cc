@@ -20,6 +20,7 @@ std::vector<NodeEvents::Seen> NodeEvents::look(const shmem::NodeView& view) {
     const bool exists = static_cast<int>(id) < view.count && node.status != shmem::NodeStatus::Unused && node.status != shmem::NodeStatus::Unknown;
     Service now = service_[id];
     if (!exists) now = Service::Unknown;
+    else if (node.quarantined) continue;
     else if (node.admin == shmem::NodeAdmin::Detached || node.status == shmem::NodeStatus::Down) now = Service::Out;
     else if (node.status == shmem::NodeStatus::Up) now = Service::In;
     const Service before = std::exchange(service_[id], now);

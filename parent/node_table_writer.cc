@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstring>
 #include <functional>
+#include <map>
 #include <memory>
 #include <utility>
 
@@ -98,6 +99,28 @@ int find_primary(const shmem::NodeView& old, const shmem::NodeView& view, bool b
   return newest(writable, observations, [&](int id) { return id < old.count && old.nodes[static_cast<std::size_t>(id)].holds_place; });
 }
 
+// Servers of another cluster have no role in this one. Which one is meant: a primary counts for more than two standbys, and the known
+// one for more than another.
+void shut_out_strangers(const shmem::NodeView& old, shmem::NodeView& view, const std::vector<shmem::Observation>& observations) {
+  const auto count = static_cast<std::size_t>(view.count);
+  std::map<std::uint64_t, int> weights;
+  int most = 0;
+  for (std::size_t id = 0; id < count; ++id) {
+    const shmem::Node& node = view.nodes[id];
+    if (observations[id].system == 0 || (node.admin != shmem::NodeAdmin::Ready && !node.fenced)) continue;
+    const int as_primary = old.nodes[id].role == shmem::NodeRole::Primary ? 6 : 5;
+    most = std::max(most, weights[observations[id].system] += node.role == shmem::NodeRole::Primary ? as_primary : node.usable() ? 2 : 0);
+  }
+  for (std::size_t id = 0; id < count; ++id) {
+    shmem::Node& node = view.nodes[id];
+    if (observations[id].system == 0 || weights[observations[id].system] == most || node.always_primary) continue;
+    node.role = shmem::NodeRole::Unknown;
+    node.saturated = node.overtaken = false;
+    if (node.status == shmem::NodeStatus::Up) node.status = shmem::NodeStatus::Suspect;
+    node.reason.assign("it belongs to another cluster than the other nodes (its system identifier differs)");
+  }
+}
+
 // What is said of a node that is not used, or not as others are.
 std::string_view reason_of(const shmem::Node& node, const shmem::Observation& seen) {
   if (node.fenced) return "another node has taken its place as the primary: it is used again when it follows that one";
@@ -153,6 +176,7 @@ shmem::NodeView next_view(const shmem::NodeView& old, const std::vector<config::
     node.changed_at = before.changed_at;
   }
   const bool by_place = clustering != Clustering::Streaming || !roles_known;
+  if (!by_place) shut_out_strangers(old, view, observations);
   view.primary = find_primary(old, view, by_place, observations);
   const bool torn = !by_place && view.primary < 0 && writable_in(view).size() > 1;
   for (int id = 0; id < view.count; ++id) {
@@ -169,7 +193,7 @@ shmem::NodeView next_view(const shmem::NodeView& old, const std::vector<config::
     // A second writable server is no standby and gets no reads.
     if (!by_place && node.role == shmem::NodeRole::Primary && id != view.primary && node.status == shmem::NodeStatus::Up) {
       const std::uint32_t newest = view.primary >= 0 ? observations[static_cast<std::size_t>(view.primary)].timeline : 0;
-      node.overtaken = node.overtaken || (observations[index].timeline != 0 && observations[index].timeline < newest);
+      node.overtaken = node.overtaken || (observations[index].timeline != 0 && newest != 0 && observations[index].system == observations[static_cast<std::size_t>(view.primary)].system && observations[index].timeline < newest);
       node.status = shmem::NodeStatus::Suspect;
       node.saturated = false;  // nobody is served there
       node.reason.assign(torn ? "it is writable, and so is another that is as new: nothing is written until one of them is detached"

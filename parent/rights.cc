@@ -56,6 +56,12 @@ void RightsReporter::look(int node, const ServerLogin& login, bool promotes) {
   asked.query->ask(kQuestion, kLimit, [this, node](const Result<SqlRows>& rows) { learn(node, rows); });
 }
 
+void RightsReporter::look_again(int node, const ServerLogin& login) {
+  Asked& asked = asked_.at(static_cast<std::size_t>(node));
+  asked.whom.clear();
+  look(node, login, asked.promotes);
+}
+
 void RightsReporter::learn(int node, const Result<SqlRows>& rows) {
   Asked& asked = asked_.at(static_cast<std::size_t>(node));
   if (rows && rows->size() == 1 && rows->front().size() == 8 && rows->front()[7] == "t") reopen(node);

@@ -34,6 +34,7 @@ class RightsReporter {
   explicit RightsReporter(EventLoop& loop) : loop_(loop) {}
   // NODE is up, and LOGIN is how it would be promoted. Asks once for each server and user. PROMOTES: missing rights are told.
   void look(int node, const ServerLogin& login, bool promotes);
+  void look_again(int node, const ServerLogin& login);
   // Somebody else promotes servers of this cluster.
   bool managed() const { return managed_; }
 

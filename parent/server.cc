@@ -17,7 +17,6 @@
 #include "parent/node_decision.h"
 #include "parent/pid_file.h"
 #include "parent/sd_notify.h"
-#include "watchdog/settings.h"
 #include "watchdog/watchdog_main.h"
 
 namespace weir::parent {
@@ -334,12 +333,9 @@ void Server::reload() {
     log::error("reload: nothing is changed");
     return;
   }
-  if (context_.pgweir_id >= 0) {
-    const Result<int> id = watchdog::own_id(std::to_string(context_.pgweir_id), *outcome.config);
-    if (!id) {
-      log::error("reload: nothing is changed: this pgweir is number {}, and the list has none of that number any more; stop it before you take it off", context_.pgweir_id);
-      return;
-    }
+  if (context_.pgweir_id >= 0 && !watchdog::is_listed(context_.pgweir_id, *outcome.config)) {
+    log::error("reload: nothing is changed: this pgweir is number {}, and the list has none of that number any more; stop it before you take it off", context_.pgweir_id);
+    return;
   }
   for (const config::Change& change : config::diff(*config_, *outcome.config)) {
     if (change.needs_restart) {

@@ -24,6 +24,14 @@ bool is_lost(shmem::Mapping& mapping, int node) {
   return seen.belief == shmem::Belief::Down || (seen.belief == shmem::Belief::Doubtful && seen.gone);
 }
 
+bool waits_for_nobody(shmem::Mapping& mapping, const shmem::NodeView& view, int from, int to) {
+  for (int id = 0; id < view.count; ++id) {
+    if (id != from && id != to && view.nodes.at(static_cast<std::size_t>(id)).status == shmem::NodeStatus::Up) return false;
+  }
+  shmem::Observation seen;
+  return mapping.observations().read(to, seen) && seen.synchronous;
+}
+
 // Server processes that children have at NODE.
 std::vector<std::int32_t> own_processes(shmem::Mapping& mapping, int node) {
   std::vector<std::int32_t> pids;
@@ -155,6 +163,9 @@ void Switchover::finish() {
   const std::string text = done ? fmt::format("node {} is the primary; writes have waited for {:.2f} s. Node {} is detached, and must be rebuilt as a standby", now.to, seconds(now.held), now.from)
                                 : failure();
   log::print(done ? log::Level::Log : log::Level::Warning, {}, "switchover: {}", text);
+  if (done && waits_for_nobody(mapping_, nodes_.view(), now.from, now.to)) {
+    log::warning("commits on node {} wait for a standby (synchronous_standby_names), and there is none until node {} is rebuilt", now.to, now.from);
+  }
   outcome.reason.assign(text);
   if (done) nodes_.fence(now.from, "switchover");
   if (now.step.bar_target) nodes_.fence(now.to, "switchover");

@@ -53,7 +53,7 @@ std::string watchdog_json(const config::Config& config, const shmem::WatchdogWor
     else listed.push_back(each);
     if (each == word.self) continue;
     members += word.pgweirs[index].revoked == 0 ? 1 : 0;
-    alive += word.pgweirs[index].presence == Presence::There ? 1 : 0;
+    alive += word.pgweirs[index].presence == Presence::There || word.pgweirs[index].presence == Presence::Witness ? 1 : 0;
   }
   const int total = static_cast<int>(listed.size());
   if (id >= total) return {};

@@ -108,7 +108,7 @@ Status EtcdMember::start() {
     }
   }
   WEIR_TRY(prepare_folder());
-  if (secure()) WEIR_TRY(write_certificates());
+  if (secure()) WEIR_TRY(make_certificates());
   looking_since_ = monotonic_now();
   phase_ = Phase::Looking;
   tick_.arm(Milliseconds{0});
@@ -128,7 +128,7 @@ Status EtcdMember::prepare_folder() const {
                          "It must be a folder of the user that pgweir runs as, or one that can be made."));
 }
 
-Status EtcdMember::write_certificates() {
+Status EtcdMember::make_certificates() {
   auto authority = Authority::derive(settings_.authkey);
   if (!authority) return fail(std::move(authority).error());
   std::vector<std::string> names{settings_.machines[static_cast<std::size_t>(settings_.machine)].host};
@@ -143,11 +143,20 @@ Status EtcdMember::write_certificates() {
   auto context = client_context(credentials_);
   if (!context) return fail(std::move(context).error());
   http_.use_tls(*std::move(context), false);
+  of_machine_ = *machine;
+  return {};
+}
+
+// Not at the start: with a full disk this pgweir can still use the members of the others.
+Status EtcdMember::write_files(const MemberName& name) const {
+  WEIR_TRY(write_private(settings_.folder + "/name", name.text() + "\n"));
+  WEIR_TRY(write_private(settings_.folder + "/url", peer_url(settings_.machine) + "\n"));
+  if (!secure()) return {};
   const std::string folder = settings_.folder + "/tls";
   ::mkdir(folder.c_str(), 0700);
-  WEIR_TRY(write_private(folder + "/authority.pem", machine->authority));
-  WEIR_TRY(write_private(folder + "/machine.pem", machine->certificate));
-  return write_private(folder + "/machine.key", machine->key);
+  WEIR_TRY(write_private(folder + "/authority.pem", of_machine_.authority));
+  WEIR_TRY(write_private(folder + "/machine.pem", of_machine_.certificate));
+  return write_private(folder + "/machine.key", of_machine_.key);
 }
 
 // --- looking at the others
@@ -175,6 +184,9 @@ void EtcdMember::look() {
 
 void EtcdMember::see(int machine, const HttpAnswer& answer) {
   Sight sight{machine, answer.cluster, {}, false};
+  if (answer.problem.find("TLS") != std::string::npos && !std::exchange(told_of_key_, true)) {
+    log::warning("watchdog: {} {}: is wd_authkey the same there?", peer_url(machine), answer.problem);
+  }
   auto members = read_peer_list(answer.body);
   if (answer.status != 200 || !members || answer.cluster.empty()) return saw({});
   sight.members = *std::move(members);
@@ -215,6 +227,10 @@ void EtcdMember::decide() {
   switch (step.kind) {
     case Kind::Wait: return tick_.arm(phase_ == Phase::Running ? kCheck : kLookAgain);
     case Kind::Start: {
+      if (const std::string was = read_line(settings_.folder + "/url"); !was.empty() && was != peer_url(settings_.machine)) {
+        say(fmt::format("the others know this machine's etcd as {}: it joins them anew", was), false);
+        return move_aside();
+      }
       // The list is not heeded where there are data. Should etcd not find them after all, it must not found a cluster of one.
       const auto name = parse_member_name(read_line(settings_.folder + "/name")).value_or(MemberName{settings_.machine, {settings_.machine, "0"}});
       return launch(name, all_machines(name.token), true);
@@ -279,6 +295,26 @@ void EtcdMember::drop_unlisted() {
   });
 }
 
+void EtcdMember::leave_lead_to_another() {
+  if (!works_) return;
+  http_.call(client(settings_.machine), {"/v3/cluster/member/list", "{}"}, [this](const HttpAnswer& answer) {
+    auto told = read_answer(answer.status, answer.body);
+    if (!told) return;
+    const auto leads_here = [this](const ListedMember& member) { return member.id == leader_ && member.peer_urls == std::vector{peer_url(settings_.machine)}; };
+    if (std::erase_if(told->members, leads_here) == 0 || told->members.empty()) return;
+    const ListedMember& other = told->members[secure_random_u32() % told->members.size()];
+    if (other.client_urls.empty()) return;
+    const auto there = parse_endpoint(other.client_urls.front());
+    if (!there) return;
+    // While etcd waits for one that is away it takes no writes.
+    http_.call(*there, {"/v3/maintenance/status", "{}"}, [this, id = other.id](const HttpAnswer& status) {
+      const auto its = read_answer(status.status, status.body);
+      if (!its || its->leader != leader_) return;
+      http_.call(client(settings_.machine), {"/v3/maintenance/transfer-leadership", fmt::format(R"({{"targetID":"{}"}})", id)}, [](const HttpAnswer&) {});
+    });
+  });
+}
+
 bool EtcdMember::is_configured(const ListedMember& member) const {
   for (int i = 0; i < static_cast<int>(settings_.machines.size()); ++i) {
     if (std::ranges::find(member.peer_urls, peer_url(i)) != member.peer_urls.end()) return true;
@@ -299,7 +335,7 @@ void EtcdMember::drop_if_silent(std::uint64_t id, const std::string& url) {
 // --- the process
 
 void EtcdMember::launch(const MemberName& name, std::vector<ListedMember> cluster, bool existing) {
-  if (const Status written = write_private(settings_.folder + "/name", name.text() + "\n"); !written) return pause(written.error().one_line());
+  if (const Status written = write_files(name); !written) return pause(written.error().one_line());
   const MemberMachine& own = settings_.machines[static_cast<std::size_t>(settings_.machine)];
   MemberLaunch launch;
   launch.program = settings_.program;
@@ -339,6 +375,7 @@ void EtcdMember::checked(const HttpAnswer& answer) {
   const Monotonic now = monotonic_now();
   if (std::exchange(works_, works) != works) say(works ? "works" : "etcd on this machine has lost the others", !works);
   if (works) {
+    leader_ = told->leader;
     has_worked_ = true;
     backoff_ = {};
     alone_since_ = silent_since_ = looking_since_ = now;

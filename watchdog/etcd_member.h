@@ -63,6 +63,8 @@ class EtcdMember {
   // Takes members off the cluster's list whose machines are neither configured here nor answer: while they count, so does their
   // absence. One that answers may be new, and only this machine's list old. For one machine at a time: the leader.
   void drop_unlisted();
+  // For the leading pgweir: if etcd's own leader died with it, the election would begin all leases anew and delay the successor.
+  void leave_lead_to_another();
 
  private:
   enum class Phase : std::uint8_t { Off, Looking, Running, Pausing, MovingAside, Stopping };
@@ -72,7 +74,8 @@ class EtcdMember {
   Endpoint peer(int machine) const;
   Endpoint client(int machine) const;
   Status prepare_folder() const;
-  Status write_certificates();
+  Status make_certificates();
+  Status write_files(const MemberName& name) const;
 
   void look();
   void see(int machine, const HttpAnswer& answer);
@@ -98,6 +101,9 @@ class EtcdMember {
   EventLoop& loop_;
   const MemberSettings settings_;
   Credentials credentials_;
+  Credentials of_machine_;  // what its etcd shows
+  std::uint64_t leader_ = 0;  // of etcd, as last told
+  bool told_of_key_ = false;
   HttpClient http_;
   command::Command process_;
   Timer tick_;

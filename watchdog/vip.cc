@@ -26,6 +26,7 @@ constexpr Milliseconds kRenewal{500};
 constexpr Milliseconds kLook{20};
 constexpr Milliseconds kAgain{500};
 constexpr Milliseconds kLeaving{3000};
+constexpr Milliseconds kLeavingByCommand{30000};
 constexpr Milliseconds kAnnouncing{5000};
 constexpr int kMostUnread = 3;
 constexpr int kMostFailures = 3;
@@ -109,6 +110,19 @@ Vip::Vip(EventLoop& loop, VipSettings settings, std::function<void()> changed)
   look_.set(loop_, [this] { look(); });
   announcement_.set(loop_, [this] { announce(); });
   too_long_.set(loop_, [this] { holder_.stop(); });
+  if (has_address(settings_.delegate_ip)) remove_stale();
+}
+
+void Vip::remove_stale() {
+  const auto commands = vip_commands(settings_, {interface_for(settings_.delegate_ip), is_privileged()});
+  if (!commands || commands->removal.empty()) return;
+  log::warning("this machine has the virtual IP {} from before: if_down_cmd is run", settings_.delegate_ip);
+  command::Order order;
+  order.line = commands->removal;
+  order.limit = kLeavingByCommand;
+  holder_.run(std::move(order), [](const command::Outcome& outcome) {
+    if (!outcome.ok()) log::warning("if_down_cmd {}", outcome.problem);
+  });
 }
 
 Vip::~Vip() {
@@ -124,6 +138,7 @@ void Vip::hold(Monotonic until) {
 
 void Vip::begin() {
   if (monotonic_now() >= until_) return;
+  if (holder_.running()) return renewal_.arm(kAgain);  // what was left is being removed
   auto commands = vip_commands(settings_, {interface_for(settings_.delegate_ip), is_privileged()});
   std::array<int, 2> ends{};
   if (!commands || ::pipe2(ends.data(), O_CLOEXEC) != 0) {
@@ -209,7 +224,7 @@ void Vip::leave() {
   look_.disarm();
   announcement_.disarm();
   announcer_.stop();
-  too_long_.arm(kLeaving);
+  too_long_.arm(commands_.leased ? kLeaving : kLeavingByCommand);
 }
 
 void Vip::ended(const command::Outcome& outcome) {

@@ -40,6 +40,7 @@ class Vip {
  private:
   enum class State : std::uint8_t { Free, Holding, Leaving };
 
+  void remove_stale();
   void begin();
   void look();
   void renew();

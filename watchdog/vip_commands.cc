@@ -89,6 +89,7 @@ VipCommands guard(const std::string& up, const std::string& down, const std::str
       "{{ {}\n}} >/dev/null 2>&1\nexit $code",
       up, down.empty() ? ":" : down);
   commands.holder = with_path(folder, line);
+  if (!down.empty()) commands.removal = with_path(folder, down);
   commands.renewal = "held\n";
   return commands;
 }

@@ -29,6 +29,7 @@ struct VipCommands {
   std::string holder;    // runs while the address is held, and reads a line each half second
   std::string renewal;   // that line
   std::string goodbye;   // the last one; the holder ends at the end of its input
+  std::string removal;   // takes away what a killed holder has left; empty: the kernel does
   std::string announce;  // tells the neighbours; empty: nothing to tell them with
 };
 

@@ -37,6 +37,7 @@ constexpr Milliseconds kTurn{100};
 constexpr Milliseconds kWishWithin{10000};
 constexpr std::chrono::seconds kStartAgain{5};
 constexpr std::chrono::minutes kTidy{1};
+constexpr std::chrono::seconds kApart{2};
 constexpr std::chrono::seconds kHandsOver{5};
 constexpr Milliseconds kWitnessLook{3000};
 // Parent and children show a sign of life each second.
@@ -95,6 +96,11 @@ class Watchdog {
       if (member_ != nullptr && pgweir_ != nullptr && pgweir_->leads()) member_->drop_unlisted();
     });
     tidy_.arm(kTidy);
+    apart_.set(loop_, [this] {
+      apart_.arm(kApart);
+      if (member_ != nullptr && pgweir_ != nullptr && pgweir_->may_hold_address()) member_->leave_lead_to_another();
+    });
+    apart_.arm(kApart);
     if (context_.mapping->status().config_generation.load() != context_.config_generation) reload();
     surroundings_->start();
     start();
@@ -107,7 +113,7 @@ class Watchdog {
   // The nodes may be others now. For another list of pgweirs this process starts anew, with its member of the store.
   void reload() {
     const config::LoadOutcome outcome = config::reload(*config_);
-    if (outcome.config == nullptr || !own_id(std::to_string(context_.pgweir_id), *outcome.config)) return;  // the parent tells
+    if (outcome.config == nullptr || !is_listed(context_.pgweir_id, *outcome.config)) return;  // the parent tells
     const bool same = outcome.config->pgweirs == config_->pgweirs;
     config_ = std::make_shared<const config::Config>(config::keep_startup_parameters(*config_, *outcome.config));
     log::configure(config::log_settings(*config_));
@@ -417,6 +423,7 @@ class Watchdog {
   Timer tick_;
   Timer start_;
   Timer tidy_;
+  Timer apart_;
 };
 
 }  // namespace
@@ -435,5 +442,7 @@ Result<int> read_own_id(const config::Config& config) {
   std::getline(file, text);
   return own_id(text, config);
 }
+
+bool is_listed(int id, const config::Config& config) { return own_id(std::to_string(id), config).has_value(); }
 
 }  // namespace weir::watchdog

@@ -11,4 +11,7 @@ int watchdog_main(process::RoleContext& context);
 // The parent, before it forks: this pgweir's number, of the file pgpool_node_id beside the configuration.
 Result<int> read_own_id(const config::Config& config);
 
+// CONFIG has a pgweir of that number.
+bool is_listed(int id, const config::Config& config);
+
 }  // namespace weir::watchdog

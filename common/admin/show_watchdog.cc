@@ -17,6 +17,7 @@ constexpr std::string_view kMemberships[] = {"MEMBER", "REVOKED-SHUTDOWN", "REVO
 PgweirState pgweir_state(const shmem::WatchdogWord& word, int id) {
   if (id == word.self && word.state == WatchdogState::Joining) return {2, "JOINING"};
   if (id == word.self && word.state == WatchdogState::NoQuorum) return {12, "NETWORK ISOLATION"};
+  if (word.state == WatchdogState::NoQuorum && word.pgweirs.at(static_cast<std::size_t>(id)).presence == Presence::There) return {8, "LOST"};
   if (id == word.leader) return {4, "LEADER"};
   switch (word.pgweirs.at(static_cast<std::size_t>(id)).presence) {
     case Presence::There: return {7, "STANDBY"};

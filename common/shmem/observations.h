@@ -55,6 +55,7 @@ struct Observation {
   std::int64_t observed_at = 0;       // epoch seconds of the last answer
   std::int64_t asked_at_ms = 0;       // by the monotonic clock, when the question was sent whose answer told role, position and timeline
   std::uint32_t timeline = 0;         // the newest that it writes or has received, 0: not known
+  std::uint64_t system = 0;           // the identifier that all servers of one cluster have, 0: not known
   std::uint64_t next_xid = 0;         // of a writable server: the number of its next transaction, at the time of the last answer
   std::int32_t max_connections = 0;   // as the server offers, 0: not known
   std::int32_t reserved_connections = 0;  // for superusers, and what other programs have: not for pgweir

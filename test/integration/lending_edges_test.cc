@@ -294,9 +294,9 @@ TEST_F(LendingEdgesTest, silence_before_the_sync_is_an_idle_transaction) {
 }
 
 TEST_F(LendingEdgesTest, nobody_undoes_connect_query_for_others) {
-  Settings with_query = settings();
-  with_query["[databases]\napp"] = "connect_query='SET work_mem = 777'";
-  const Pgweir weir(cluster_, with_query);
+  Pgweir weir(cluster_, settings(), Pgweir::Unstarted{});
+  weir.add_file("pgweir.conf", read_file(weir.config_file()) + "[databases]\napp = connect_query='SET work_mem = 777'\n");
+  weir.start();
   Connection other(weir.conninfo());
   for (const char* sql : {"SET work_mem = 888", "RESET work_mem", "RESET ALL", "DISCARD ALL"}) {
     Connection(weir.conninfo()).must(sql);

@@ -245,5 +245,18 @@ TEST_F(WatchdogTest, all_of_etcd_loses_its_data) {
   EXPECT_EQ(everywhere(2, "status"), "down down down ");
 }
 
+TEST_F(WatchdogTest, a_switchover_whose_leader_dies_is_undone) {
+  make({{"log_min_messages", "info"}});
+  const auto led = static_cast<std::size_t>(leader());
+  Connection(cluster_.conninfo(1, "postgres")).must("SELECT pg_wal_replay_pause()");
+  auto change = std::async(std::launch::async, [&] { Connection(weirs_[led]->conninfo("app", "pgweir")).exec("SWITCHOVER TO 1 TIMEOUT 60"); });
+  expect_soon("the primary is closed", [&] { return weirs_[led]->logged("switchover to node 1: Following"); });
+  for (const pid_t pid : process_tree(weirs_[led]->pid())) ::kill(pid, SIGKILL);
+  weirs_[led]->wait_end();
+  expect_soon("the others write again", [&] { return writes((led + 1) % 3) && writes((led + 2) % 3); }, kLong);
+  weirs_[led]->launch();
+  expect_soon("and so does it", [&] { return writes(led); }, kLong);
+}
+
 } // namespace
 } // namespace weir::test

@@ -382,5 +382,17 @@ TEST(NextView, HolesAndEnds) {
   EXPECT_EQ(next_view({}, backends(shmem::kMaxNodes + 5), Clustering::Streaming, true, observed("P"), 100).count, shmem::kMaxNodes);
 }
 
+TEST(NextView, a_server_of_another_cluster_has_no_role) {
+  const NodeView known = next({}, "PS");
+  for (const auto& [letters, primary] : {std::pair("PSS", 0), {"PSP", 0}, {"PsP", 0}, {"psP", -1}}) {
+    std::vector<Observation> seen = observed(letters);
+    for (Observation& one : seen) one.system = one.timeline = 1;
+    seen[2].system = seen[2].timeline = 9;
+    const NodeView view = next_view(known, backends(3), Clustering::Streaming, true, seen, 100);
+    EXPECT_EQ(view.primary, primary) << letters;
+    EXPECT_FALSE(view.nodes[2].usable()) << letters;
+  }
+}
+
 }  // namespace
 }  // namespace weir::parent

@@ -1,0 +1,92 @@
+// What a session has lost with its connection it is told of; and it is not thrown out for what it has not.
+#include <gtest/gtest.h>
+
+#include "test/support/meddler.h"
+#include "test/support/pgweir.h"
+#include "test/support/raw_client.h"
+#include "test/support/session_objects.h"
+
+namespace weir::test {
+namespace {
+
+using namespace msg;
+
+class LostStateTest : public testing::TestWithParam<const char*> {
+protected:
+  LostStateTest() { make_session_objects(cluster_); }
+  std::string backend() { return client_.value("/*NO LOAD BALANCE*/ SELECT pg_backend_pid()"); }
+  void end_backend(const std::string& pid) { Connection(cluster_.conninfo(0, "postgres")).must("SELECT pg_terminate_backend(" + pid + ", 30000)"); }
+  void lose_block(const std::string& work) {
+    client_.must("BEGIN");
+    client_.must(work);
+    client_.must("SAVEPOINT half");
+    end_backend(backend());
+  }
+
+  const Cluster& cluster_ = Cluster::shared();
+  Pgweir weir_{cluster_, {{"pool_mode", GetParam()}, {"num_init_children", "1"}}};
+  Connection client_{weir_.conninfo()};
+};
+
+TEST_P(LostStateTest, nothing_revives_a_lost_block) {
+  for (const char* attempt : {"ROLLBACK TO half", "ROLLBACK TO half; SELECT 1", "COMMIT; SELECT 1", "ROLLBACK AND CHAIN; SELECT 1"}) {
+    lose_block("INSERT INTO written(v) VALUES ('half')");
+    for (int i = 0; i < 2; ++i) {
+      EXPECT_FALSE(client_.exec(attempt).ok()) << attempt;
+      EXPECT_EQ(PQtransactionStatus(client_.raw()), PQTRANS_INERROR) << attempt;
+    }
+    client_.must("ROLLBACK");
+  }
+}
+
+TEST_P(LostStateTest, code_of_a_lost_block_costs_no_connection) {
+  for (const char* work : {"INSERT INTO state_triggered VALUES ('lost')", "DO $$BEGIN SET work_mem = '3MB'; END$$", "CREATE TEMP TABLE lost ()"}) {
+    lose_block(work);
+    EXPECT_EQ(client_.exec("SELECT 1").sqlstate, "40001") << work;
+    client_.must("ROLLBACK");
+  }
+}
+
+TEST_P(LostStateTest, what_a_new_function_has_set_is_not_lost_silently) {
+  const std::string pid = backend();
+  client_.must("SELECT state_sets('3MB')");
+  end_backend(pid);
+  const Answer answer = client_.exec("/*NO LOAD BALANCE*/ SHOW work_mem");
+  EXPECT_TRUE(answer.value() == "3MB" || PQstatus(client_.raw()) == CONNECTION_BAD) << answer.text();
+}
+
+TEST_P(LostStateTest, what_sql_has_prepared_is_there_again) {
+  client_.must("PREPARE p AS DELETE FROM written WHERE false");
+  client_.must("SET work_mem = '3MB'");
+  end_backend(backend());
+  client_.must("EXECUTE p");
+}
+
+TEST_P(LostStateTest, half_a_row_goes_to_nobody) {
+  Meddler standby(cluster_.port(1));
+  const Pgweir weir(cluster_, {{"pool_mode", GetParam()}, {"backend_port1", std::to_string(standby.port())}, {"backend_weight2", "0"}});
+  RawClient client(weir.port());
+  client.login();
+  standby.interrupt("first row", 2, tagged('D', std::string(40, 'x')).substr(0, 20));
+  client.send(query("VALUES ('first row'), ('second')"));
+  EXPECT_EQ(outline(client.read_to('D')), "T D:first row");
+  standby.hang_up();
+  EXPECT_EQ(outline(client.read_to_ready()), "E:40001 Z:I");
+}
+
+TEST_P(LostStateTest, a_read_that_was_drawn_for_the_primary_runs_again) {
+  Meddler primary(cluster_.port(0));
+  const Pgweir weir(cluster_, {{"pool_mode", GetParam()}, {"backend_port0", std::to_string(primary.port())}, {"backend_weight0", "1"}, {"backend_weight1", "0"}, {"backend_weight2", "0"}});
+  RawClient client(weir.port());
+  client.login();
+  primary.interrupt("once more", 1, "");
+  client.send(query("SELECT 'once more'"));
+  expect_soon("it has run", [&] { return primary.interrupted(); });
+  primary.hang_up();
+  EXPECT_EQ(outline(client.read_to_ready()), "T D:once more C:SELECT 1 Z:I");
+}
+
+INSTANTIATE_TEST_SUITE_P(modes, LostStateTest, testing::Values("session", "transaction"), [](const auto& mode) { return std::string(mode.param); });
+
+} // namespace
+} // namespace weir::test
