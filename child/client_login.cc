@@ -301,6 +301,7 @@ void ClientLogin::on_backend(std::unique_ptr<Backend> backend) {
   backend_->resume_reading();
   if (verify_on_server_) {
     verify_on_server_ = false;
+    info_->accepted_change = backend_->login_change;
     if (secret_) auth::remember_password(info_->accepted_salt, info_->accepted_digest, secret_->plain());
   }
   proceed();
@@ -389,7 +390,7 @@ std::size_t ClientLogin::take_password(Bytes bytes) {
 }
 
 bool ClientLogin::accepted_before(std::string_view password) const {
-  return info_->ready() && auth::same_password(info_->accepted_salt, info_->accepted_digest, password);
+  return info_->ready() && info_->accepted_change == worker_.login_changes() && auth::same_password(info_->accepted_salt, info_->accepted_digest, password);
 }
 
 void ClientLogin::authenticated() {

@@ -402,6 +402,7 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   SharedStatementPtr share_unnamed(Bytes message, std::string_view text, const FactsPtr& facts) const;
   // (session_shape.cc)
   void note_describe(const PreparedPtr& statement);
+  void note_parameter_types(Bytes message);
   void note_shape(Backend& backend, Bytes message);
   bool has_other_shape(const Backend& backend, std::size_t index) const;
   std::optional<std::size_t> shape_in_doubt(const Backend& backend) const;
@@ -747,6 +748,7 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   };
   std::unique_ptr<Doubt> doubt_;
   bool committed_unknown_ = false;  // a transaction that is over may have left state by code, or temporary objects
+  bool lost_unverified_ = false;    // the connection on which unverified_ was used is lost
   bool ordinary_ = false;         // as is_ordinary() was told when nothing was under way
   std::string_view short_way_;    // what is to come before the rows of a plain read that was sent that way; empty: there is none
   bool stirred_ = false;          // since the last answer something has run that may have changed what keeps the connection

@@ -220,6 +220,7 @@ void Leases::enforce_evictions() {
     Backend& backend = *backends_[index];
     if (backend.state() != BackendState::Busy) continue;
     log::warning("closing a connection to node {} that is in use: there are more than a limit that was lowered allows", backend.node());
+    worker_.cancel_before_exit(backend.node(), backend.pid, backend.cancel_key);
     backend.give_up(make_error(sqlstate::kAdminShutdown, "terminating connection: there are more server connections than a limit that was lowered allows",
                                fmt::format("Database \"{}\", user \"{}\", node {}.", backend.key().database, backend.key().user, backend.node()),
                                "See pool_size, max_db_connections and max_user_connections."));

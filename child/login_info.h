@@ -44,6 +44,7 @@ struct LoginInfo {
   // A clear text password that a server accepted, as a salted digest; for users that pool_passwd does not have.
   std::string accepted_salt;
   std::string accepted_digest;
+  std::uint64_t accepted_change = 0;  // of logins: the next one may be of the password
 
   bool ready() const { return !parameters.empty() && method != auth::AskedMethod::Unknown; }
 };

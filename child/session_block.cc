@@ -84,7 +84,7 @@ bool ClientSession::answer_block_statement(std::string& out, const FactsPtr& fac
       block_answer_.failed = true;
       break;
   }
-  block_answer_.held = answer.after;
+  block_answer_.held = block_answer_.failed && answer.in_block ? HeldBlock::Aborted : answer.after;
   block_answer_.in_block = answer.in_block;
   return true;
 }

@@ -10,6 +10,7 @@
 #include "lb/resolve.h"
 #include "parser/names.h"
 #include "common/base/ascii.h"
+#include "common/base/sqlstate.h"
 
 namespace weir::child {
 namespace {
@@ -271,6 +272,12 @@ void ClientSession::verify_writes() {
     }
   }
   if (opaque) routing_.opaque_state = catalog_suspect_ = true;
+  if (opaque && lost_unverified_) {
+    worker_.loop().defer([this, alive = std::weak_ptr<char>(alive_)] {
+      if (!alive.expired()) fail(make_fatal(sqlstate::kAdminShutdown, "the connection to the server was lost", "A trigger or view may have changed the session's state there."));
+    });
+  }
+  lost_unverified_ = lost_unverified_ && !unverified_.empty();
   settle_draws();
 }
 

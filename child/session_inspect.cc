@@ -31,6 +31,8 @@ bool writes_settings(const Statement& statement) {
 }
 
 bool may_be_users_function(const lb::Unverified& use) {
+  static constexpr std::string_view kBuiltin[] = {"currval", "lastval", "nextval", "set_config", "setval", "txid_current"};
+  if (std::ranges::find(kBuiltin, use.name.name) != std::end(kBuiltin)) return false;
   return use.use == lb::NameUse::Function && !use.name.name.starts_with("pg_") && lb::builtin_function(use.name.name) != lb::BuiltinFunction::Harmless;
 }
 
@@ -157,8 +159,8 @@ void ClientSession::forget_doubt() {
   if (doubt_ != nullptr && feared) {
     const std::string words = joined(doubt_->words);
     const CodeTraces* reached = doubt_->reached ? &*doubt_->reached : worker_.reached_code().find(identity_.key.database, words, worker_.resolver().catalog().epoch());
-    // Who had the connection to himself is asked nothing at the end, and most code leaves nothing: DISCARD ALL has to do.
-    const bool unknown = reached == nullptr && pool_mode_ != PoolMode::Session;
+    // With pooling by session nothing is asked at the end, and most code leaves nothing: but for a new function DISCARD ALL has to do.
+    const bool unknown = reached == nullptr && (pool_mode_ != PoolMode::Session || has_called_unknown());
     const bool behind = !words.empty() && (unknown || (reached != nullptr && (reached->unseen || (reached->runs_texts && doubt_->given.unseen))));
     const bool unseen = behind || doubt_->traces.unseen || (doubt_->traces.runs_texts && doubt_->given.unseen);
     for (const auto& backend : set_) backend->tainted = backend->tainted || (unseen && primary_backend(*backend));
@@ -185,6 +187,7 @@ void ClientSession::judge_lost_state(bool with_transaction) {
   }
   verify_writes();
   routing_.opaque_state = routing_.opaque_state || has_called_unknown();
+  lost_unverified_ = !unverified_.empty();
 }
 
 // What the catalogue does not know (a temporary table that code has made, say), or cannot be asked for, the connection itself is asked.

@@ -356,16 +356,17 @@ void ClientSession::answer_lost_read(const Backend& backend, const Error& error)
     running_head_ = 0;
     return fail_block();
   }
-  if (status_ != 'I') {
+  // Its own BEGIN counts, of which no ReadyForQuery has told yet.
+  if (status_ != 'I' || !state_of_session_.block().empty() || batch_.leaves_block_open()) {
     status_ = 'E';
-    state_of_session_.on_ready(status_, true);
+    state_of_session_.begin_refused();
     set_held(HeldBlock::Aborted);
   }
+  state_of_session_.on_ready(status_, true);
   wire::encode_ready_for_query(out, status_);
   stream_.write(out);
-  running_.clear();
-  running_head_ = 0;
-  excluded_.reset();
+  forget_exchanges();
+  refresh_routing();
   query_ends();
   set_state(ClientState::Idle);
   finish_retained();

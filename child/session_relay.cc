@@ -268,6 +268,7 @@ bool ClientSession::on_reply(Backend& backend, char tag, Bytes message) {
       return !discarding_ && opening_left_ == 0 && !batch_.aside;
     }
     case Event::Other:
+      if (tag == 't' && !discarding_) note_parameter_types(message);
       if (tag == 'T' && (progress.of == Sent::DescribeStatement || progress.of == Sent::DescribePortal)) note_shape(backend, message);
       return !progress.hidden && !discarding_;
   }

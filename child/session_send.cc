@@ -180,7 +180,8 @@ void ClientSession::place_preparations() {
   std::size_t behind_execute = 0;
   for (std::size_t i = 0; i < batch_.items.size(); ++i) {
     BatchItem& item = batch_.items[i];
-    const bool in_place = batch_.changes_reading && item.statement != nullptr && !item.statement->name.empty() && !item.statement->settings;
+    const bool meets_old_name = item.what == Sent::Parse && item.naming == Naming::AsSent;
+    const bool in_place = batch_.changes_reading && !meets_old_name && item.statement != nullptr && !item.statement->name.empty() && !item.statement->settings;
     item.prepared_at = in_place ? behind_execute : i >= part ? part : 0;
     if (item.what == Sent::Execute) behind_execute = i + 1;
   }

@@ -46,6 +46,20 @@ void ClientSession::note_shape(Backend& backend, Bytes message) {
   if (there != backend.shared.end() && !backend.prepared.contains(statement->name)) there->second.shape = statement->shape;
 }
 
+// A server keeps the types that it has once found for the parameters, and the client encodes its values by them: wherever the
+// statement is prepared again they are said.
+void ClientSession::note_parameter_types(Bytes message) {
+  if (described_.size() < tracker_.describing()) return;
+  PreparedPtr& statement = described_[described_.size() - tracker_.describing()];
+  if (statement == nullptr || statement->name.empty() || statement->parse_message.empty() || names_.find(statement->name) != statement) return;
+  std::string parse = with_parameter_types(as_bytes(statement->parse_message), message.subspan(5));
+  if (parse == statement->parse_message) return;
+  auto typed = std::make_shared<PreparedStatement>(*statement);
+  typed->parse_message = std::move(parse);
+  if (typed->shared != nullptr) typed->shared = share(as_bytes(typed->parse_message), typed->text(), typed->settings);
+  names_.define(statement = typed);
+}
+
 void ClientSession::note_describe(const PreparedPtr& statement) {
   described_.push_back(statement);
   if (described_.size() >= 2 * std::size_t{tracker_.describing()}) described_.erase(described_.begin(), described_.end() - tracker_.describing());

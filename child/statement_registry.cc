@@ -147,4 +147,14 @@ void encode_renamed(std::string& out, Bytes message, std::string_view name) {
   out += text.substr(offset + old_size);
 }
 
+std::string with_parameter_types(Bytes parse, Bytes told) {
+  const auto count = static_cast<std::uint16_t>(ByteReader(told).i16());
+  if (told.size() != 2 + 4 * std::size_t{count}) return std::string(as_text(parse));
+  const std::size_t name = name_size(parse, kHeader) + 1;
+  const Bytes texts = parse.subspan(kHeader, name + name_size(parse, kHeader + name) + 1);
+  std::string out = "P";
+  append_length(out, 4 + texts.size() + told.size());
+  return out.append(as_text(texts)).append(as_text(told));
+}
+
 }  // namespace weir::child

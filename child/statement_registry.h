@@ -69,4 +69,7 @@ std::string rename_in_error(Bytes message, std::string_view old_name, std::strin
 // Appends MESSAGE, a whole Parse, Bind, Describe or Close of a statement that was checked, with NAME as that of the statement.
 void encode_renamed(std::string& out, Bytes message, std::string_view name);
 
+// PARSE, a whole message that was checked, with the types in the body of a ParameterDescription; as it is if TOLD is malformed.
+std::string with_parameter_types(Bytes parse, Bytes told);
+
 }  // namespace weir::child

@@ -83,6 +83,7 @@ class Health {
   }
 
   void arm_tick() {
+    hurried_ = false;
     const bool well = nodes_seen_.primary >= 0 && nodes_seen_.nodes[static_cast<std::size_t>(nodes_seen_.primary)].status == shmem::NodeStatus::Up;
     well ? tick_.arm(kPeriod) : tick_.arm(kWithoutPrimary);
   }
@@ -110,7 +111,7 @@ class Health {
       if (static_cast<int>(id) != nodes_seen_.primary) continue;
       // It may be that another is the primary now.
       for (std::size_t other = 0; other < nodes_.size(); ++other) look_at(static_cast<int>(other));
-      tick_.arm(kWithoutPrimary);
+      if (!std::exchange(hurried_, true)) tick_.arm(kWithoutPrimary);
     }
   }
 
@@ -203,6 +204,7 @@ class Health {
   std::vector<Watched> nodes_;
   SignalEvent on_term_, on_int_, on_hup_;
   FdEvent on_wake_;
+  bool hurried_ = false;  // the next tick was brought forward: more hints must not put it off
   Timer tick_;
   Timer orphans_timer_;
   bool warned_ = false;

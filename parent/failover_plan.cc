@@ -88,7 +88,7 @@ FailoverPlan plan_failover(const shmem::NodeView& view, const std::vector<Observ
   for (int id = 0; id < view.count; ++id) {
     if (id == facts.lost || node(id).role != NodeRole::Standby || node(id).status == NodeStatus::Unused) continue;
     const Standby standby{id, seen(id).timeline, seen(id).lsn, priority_of(policy, id)};
-    const bool excluded = contains(facts.excluded, id) || standby.priority == 0 || (before.synchronous && node(id).stands_still);
+    const bool excluded = contains(facts.excluded, id) || standby.priority == 0 || node(id).stands_still;
     barred = barred || (standby.priority == 0 && node(id).usable());
     if (excluded || node(id).admin != NodeAdmin::Ready || node(id).status != NodeStatus::Up) {
       // Who is in doubt may be the best, and a verdict comes soon.

@@ -39,6 +39,25 @@ TEST_P(LostStateTest, nothing_revives_a_lost_block) {
   }
 }
 
+TEST_P(LostStateTest, a_chain_that_fails_is_a_failed_block) {
+  lose_block("INSERT INTO written(v) VALUES ('half')");
+  EXPECT_FALSE(client_.exec("COMMIT AND CHAIN").ok());
+  EXPECT_EQ(client_.exec("SELECT 1").sqlstate, "25P02");
+}
+
+TEST_P(LostStateTest, a_block_that_began_with_the_lost_read_has_failed) {
+  Meddler standby(cluster_.port(1));
+  const Pgweir weir(cluster_, {{"pool_mode", GetParam()}, {"backend_port1", std::to_string(standby.port())}, {"backend_weight2", "0"}});
+  RawClient client(weir.port());
+  client.login();
+  standby.interrupt("in a block", 1, "");
+  client.send(query("BEGIN; SELECT 'in a block'"));
+  EXPECT_EQ(outline(client.read_to('C')), "C:BEGIN");
+  standby.hang_up();
+  EXPECT_EQ(outline(client.read_to_ready()), "E:40001 Z:E");
+  EXPECT_EQ(outline(client.ask(query("SELECT 1"))), "E:25P02 Z:E");
+}
+
 TEST_P(LostStateTest, code_of_a_lost_block_costs_no_connection) {
   for (const char* work : {"INSERT INTO state_triggered VALUES ('lost')", "DO $$BEGIN SET work_mem = '3MB'; END$$", "CREATE TEMP TABLE lost ()"}) {
     lose_block(work);

@@ -392,5 +392,18 @@ TEST_F(StatementsTest, are_prepared_behind_transaction_control) {
   }
 }
 
+// The client encodes its values by them.
+TEST_F(StatementsTest, parameters_keep_the_types_that_were_told) {
+  Pgweir weir(cluster_, settings());
+  RawClient client = login(weir);
+  RawClient other = login(weir);
+  other.ask(query("DROP TABLE IF EXISTS retyped; CREATE TABLE retyped (x int8)"));
+  const Message told = client.ask(parse("s", "INSERT INTO retyped VALUES ($1)") + describe('S', "s") + sync()).at(1);
+  ASSERT_EQ(told.tag, 't');
+  other.ask(query("ALTER TABLE retyped ALTER x TYPE float8; DEALLOCATE ALL"));
+  EXPECT_EQ(client.ask(describe('S', "s") + sync()).at(0).body, told.body);
+  other.ask(query("DROP TABLE retyped"));
+}
+
 } // namespace
 } // namespace weir::test

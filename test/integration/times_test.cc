@@ -448,7 +448,8 @@ TEST_F(UnreachableTest, a_server_that_does_not_answer_a_login) {
   const auto since = Clock::now();
   Connection stranger(weir.conninfo("weir_trust"));
   EXPECT_FALSE(stranger.ok());
-  EXPECT_NE(stranger.error().find("server login has been failing, cached error: node 0 did not answer in time (server_login_retry)"), std::string::npos) << stranger.error();
+  // Why, is told by its own login or by health's, whichever gives up first.
+  EXPECT_NE(stranger.error().find("server login has been failing, cached error: node 0 "), std::string::npos) << stranger.error();
   EXPECT_GE(Clock::now() - since, milliseconds(1900));
   EXPECT_LE(Clock::now() - since, seconds(25));
   cluster_.thaw(0);

@@ -1,5 +1,5 @@
 # Machines in network namespaces, real etcd members and real addresses: NAME_test.cc becomes network_NAME. Tests that need rights which
-# they do not have are skipped, and say which. They judge how fast others take over, which a machine that does other work cannot tell: so they
+# they do not have are skipped, and say which. They judge how fast others take over, which a machine that does other work cannot tell: so most
 # are no part of ./check, and run one at a time with: cmake --build build/dev --target network
 file(GLOB tests CONFIGURE_DEPENDS *_test.cc)
 set(programs "")
@@ -14,3 +14,8 @@ foreach(source IN LISTS tests)
   list(APPEND runs COMMAND network_${name})
 endforeach()
 add_custom_target(network COMMAND test_cluster start ${runs} DEPENDS ${programs} test_cluster pgweir USES_TERMINAL VERBATIM)
+
+# These judge no times, only that there are never two holders.
+add_test(NAME ${WEIR_TEST_PREFIX}network.takeover COMMAND network_takeover --gtest_filter=*ThatFreezes:*ThatIsCutOff)
+set_tests_properties(${WEIR_TEST_PREFIX}network.takeover PROPERTIES LABELS integration TIMEOUT 600 RUN_SERIAL ON
+  FIXTURES_REQUIRED ${WEIR_TEST_PREFIX}integration.cluster SKIP_REGULAR_EXPRESSION "SKIPPED")
