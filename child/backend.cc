@@ -1,10 +1,10 @@
 #include "child/backend.h"
 
+#include <arpa/inet.h>
 #include <fmt/format.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <sys/un.h>
-#include <arpa/inet.h>
 
 #include <array>
 #include <cerrno>
@@ -54,17 +54,17 @@ bool legal(BackendState from, BackendState to) {
   using enum BackendState;
   if (to == Closing) return true;
   switch (from) {
-    case Connecting: return to == Authenticating;
-    case Authenticating: return to == Idle || to == Busy;
-    case Idle: return to == Busy;
-    case Busy: return to == Resetting || to == Idle;
-    case Resetting: return to == Idle || to == Busy;
-    case Closing: return false;
+  case Connecting: return to == Authenticating;
+  case Authenticating: return to == Idle || to == Busy;
+  case Idle: return to == Busy;
+  case Busy: return to == Resetting || to == Idle;
+  case Resetting: return to == Idle || to == Busy;
+  case Closing: return false;
   }
   return false;
 }
 
-}  // namespace
+} // namespace
 
 bool only_unasked(Bytes bytes) {
   while (!bytes.empty()) {
@@ -88,16 +88,22 @@ UniqueFd connect_socket(std::string_view host, int port) {
   UniqueFd fd(::socket(address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (!fd.valid()) return {};
   if (address.ss_family != AF_UNIX) set_tcp_options(fd.get());
-  if (::connect(fd.get(), reinterpret_cast<sockaddr*>(&address), size) != 0 && errno != EINPROGRESS) return {};
+  if (::connect(fd.get(), reinterpret_cast<sockaddr*>(&address), size) != 0 && errno != EINPROGRESS)
+    return {};
   return fd;
 }
 
 Backend::Backend(Worker& worker, int node, BackendKey key)
-    : connected_at(worker.loop().now()), released_at(connected_at), worker_(worker), node_(node), place_(worker.place(node)), key_(std::move(key)) {}
+    : connected_at(worker.loop().now()), released_at(connected_at), worker_(worker), node_(node),
+      place_(worker.place(node)), key_(std::move(key)) {}
 
-Backend::~Backend() { close(); }
+Backend::~Backend() {
+  close();
+}
 
-bool Backend::has_moved() const { return place_ != worker_.place(node_); }
+bool Backend::has_moved() const {
+  return place_ != worker_.place(node_);
+}
 
 bool Backend::connect(std::string_view address, int port) {
   UniqueFd fd = connect_socket(address, port);
@@ -134,12 +140,14 @@ void Backend::set_state(BackendState state, bool quietly) {
   }
 }
 
-bool Backend::send(Bytes bytes) { return stream_ != nullptr && stream_->write(bytes); }
+bool Backend::send(Bytes bytes) {
+  return stream_ != nullptr && stream_->write(bytes);
+}
 
 void Backend::close() {
   if (stream_ == nullptr) return;
-  // In the middle of a message a Terminate would be taken for its rest; then, and after any other, the end of the stream
-  // says the same.
+  // In the middle of a message a Terminate would be taken for its rest; then, and after any other,
+  // the end of the stream says the same.
   if (state_ == BackendState::Idle || (state_ == BackendState::Busy && lease < 0)) {
     std::string bye;
     wire::encode_terminate(bye);
@@ -169,15 +177,19 @@ void Backend::lost(Error error, bool by_server) {
 void Backend::on_readable() {
   std::span<std::byte> scratch = worker_.scratch();
   const std::size_t kept = left_over_.size();
-  if (kept + Worker::kReadSize > scratch.size()) {  // no user holds back more than a message of bounded size
-    return lost(make_error(sqlstate::kProtocolViolation, "the server sent a message that is too long here"));
+  // no user holds back more than a message of bounded size
+  if (kept + Worker::kReadSize > scratch.size()) {
+    return lost(make_error(sqlstate::kProtocolViolation,
+                           "the server sent a message that is too long here"));
   }
   if (kept > 0) std::memcpy(scratch.data(), left_over_.data(), kept);
   const Stream::ReadResult got = stream_->read(scratch.subspan(kept, Worker::kReadSize));
   if (got.outcome == Stream::Outcome::WouldBlock) return;
   if (got.outcome != Stream::Outcome::Data) {
-    return lost(make_error(sqlstate::kConnectionFailure,
-                           fmt::format("server closed the connection unexpectedly (node {})", node_)), true);
+    return lost(
+        make_error(sqlstate::kConnectionFailure,
+                   fmt::format("server closed the connection unexpectedly (node {})", node_)),
+        true);
   }
   const Bytes bytes(scratch.data(), kept + got.count);
   const std::size_t taken = user_ != nullptr ? user_->on_backend_bytes(*this, bytes) : bytes.size();
@@ -199,7 +211,9 @@ bool Backend::look() {
     left_over_.append(as_text(Bytes(bytes.data(), got.count)));
     poke();
   } else {
-    lost(make_error(sqlstate::kConnectionFailure, fmt::format("server closed the connection unexpectedly (node {})", node_)), true);
+    lost(make_error(sqlstate::kConnectionFailure,
+                    fmt::format("server closed the connection unexpectedly (node {})", node_)),
+         true);
   }
   return true;
 }
@@ -215,4 +229,4 @@ void Backend::on_drained() {
   if (user_ != nullptr) user_->on_backend_drained(*this);
 }
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -13,12 +13,10 @@
 
 namespace weir::child {
 
-BackendLogin::BackendLogin(Worker& worker, Backend& backend, std::optional<auth::Secret> secret, Done done)
-    : worker_(worker),
-      backend_(backend),
-      has_secret_(secret.has_value()),
-      auth_(backend.key().user, std::move(secret), worker.keys()),
-      done_(std::move(done)) {}
+BackendLogin::BackendLogin(Worker& worker, Backend& backend, std::optional<auth::Secret> secret,
+                           Done done)
+    : worker_(worker), backend_(backend), has_secret_(secret.has_value()),
+      auth_(backend.key().user, std::move(secret), worker.keys()), done_(std::move(done)) {}
 
 BackendLogin::~BackendLogin() = default;
 
@@ -27,7 +25,8 @@ void BackendLogin::start(std::string_view address, int port, Milliseconds timeou
   deadline_.set(worker_.loop(), [this] {
     LoginFailure failure;
     failure.kind = LoginFailure::Kind::Timeout;
-    failure.error = make_error(sqlstate::kConnectionFailure, fmt::format("node {} did not answer in time", backend_.node()), {},
+    failure.error = make_error(sqlstate::kConnectionFailure,
+                               fmt::format("node {} did not answer in time", backend_.node()), {},
                                "See connect_timeout.");
     fail(std::move(failure));
   });
@@ -37,7 +36,9 @@ void BackendLogin::start(std::string_view address, int port, Milliseconds timeou
   worker_.loop().defer([this, error, alive = std::weak_ptr<char>(alive_)] {
     if (alive.expired()) return;
     LoginFailure failure;
-    failure.error = make_error(sqlstate::kConnectionFailure, fmt::format("could not connect to node {}: {}", backend_.node(), std::strerror(error)));
+    failure.error = make_error(
+        sqlstate::kConnectionFailure,
+        fmt::format("could not connect to node {}: {}", backend_.node(), std::strerror(error)));
     fail(std::move(failure));
   });
 }
@@ -46,13 +47,17 @@ void BackendLogin::on_backend_drained(Backend& backend) {
   if (connected_ || finished_) return;
   if (const int error = backend.connect_error(); error != 0) {
     LoginFailure failure;
-    failure.error = make_error(sqlstate::kConnectionFailure, fmt::format("could not connect to node {}: {}", backend.node(), std::strerror(error)));
+    failure.error =
+        make_error(sqlstate::kConnectionFailure, fmt::format("could not connect to node {}: {}",
+                                                             backend.node(), std::strerror(error)));
     return fail(std::move(failure));
   }
   connected_ = true;
   backend.set_state(BackendState::Authenticating);
-  std::vector<std::pair<std::string, std::string>> parameters = {{"user", backend.key().user}, {"database", backend.key().database}};
-  if (!backend.key().replication.empty()) parameters.emplace_back("replication", backend.key().replication);
+  std::vector<std::pair<std::string, std::string>> parameters = {
+      {"user", backend.key().user}, {"database", backend.key().database}};
+  if (!backend.key().replication.empty())
+    parameters.emplace_back("replication", backend.key().replication);
   parameters.insert(parameters.end(), backend.key().fixed.begin(), backend.key().fixed.end());
   std::string out;
   wire::encode_startup(out, parameters);
@@ -88,33 +93,34 @@ std::size_t BackendLogin::on_backend_bytes(Backend&, Bytes bytes) {
 void BackendLogin::break_off(std::string_view what) {
   LoginFailure failure;
   failure.kind = LoginFailure::Kind::Refused;
-  failure.error = make_error(sqlstate::kProtocolViolation, fmt::format("node {} {}", backend_.node(), what));
+  failure.error =
+      make_error(sqlstate::kProtocolViolation, fmt::format("node {} {}", backend_.node(), what));
   fail(std::move(failure));
 }
 
 bool BackendLogin::take(char tag, Bytes body) {
   switch (tag) {
-    case 'R': on_authentication(body); return true;
-    case 'S': {
-      const auto parameter = wire::parse_parameter_status(body);
-      return parameter && backend_.parameters.note(parameter->name, parameter->value);
-    }
-    case 'K': {
-      const auto key = wire::parse_backend_key_data(body);
-      if (!key) return false;
-      backend_.pid = key->pid;
-      worker_.leases().note_pid(backend_);
-      backend_.cancel_key = as_text(key->key);
-      return true;
-    }
-    case 'E': on_error(body); return true;
-    case 'Z':
-      if (!auth_.done()) return false;
-      finish(nullptr);
-      return true;
-    case 'N':
-    case 'v': return true;
-    default: return false;
+  case 'R': on_authentication(body); return true;
+  case 'S': {
+    const auto parameter = wire::parse_parameter_status(body);
+    return parameter && backend_.parameters.note(parameter->name, parameter->value);
+  }
+  case 'K': {
+    const auto key = wire::parse_backend_key_data(body);
+    if (!key) return false;
+    backend_.pid = key->pid;
+    worker_.leases().note_pid(backend_);
+    backend_.cancel_key = as_text(key->key);
+    return true;
+  }
+  case 'E': on_error(body); return true;
+  case 'Z':
+    if (!auth_.done()) return false;
+    finish(nullptr);
+    return true;
+  case 'N':
+  case 'v': return true;
+  default: return false;
   }
 }
 
@@ -123,7 +129,9 @@ void BackendLogin::on_authentication(Bytes body) {
   LoginFailure failure;
   if (!request) {
     failure.kind = LoginFailure::Kind::Refused;
-    failure.error = make_error(sqlstate::kProtocolViolation, fmt::format("node {} sent an invalid authentication request", backend_.node()));
+    failure.error =
+        make_error(sqlstate::kProtocolViolation,
+                   fmt::format("node {} sent an invalid authentication request", backend_.node()));
     return fail(std::move(failure));
   }
   const Result<std::string> answer = auth_.step(*request);
@@ -141,9 +149,12 @@ void BackendLogin::on_error(Bytes body) {
   failure.kind = LoginFailure::Kind::Refused;
   failure.method = auth_.asked();
   const auto fields = wire::parse_error_fields(body);
-  failure.error = fields ? fields->to_error() : make_error(sqlstate::kConnectionFailure, "the server refused the login");
-  if (failure.error.sqlstate == sqlstate::kTooManyConnections) failure.kind = LoginFailure::Kind::Saturated;
-  if (failure.error.sqlstate == sqlstate::kCannotConnectNow) failure.kind = LoginFailure::Kind::NotUsable;
+  failure.error = fields ? fields->to_error()
+                         : make_error(sqlstate::kConnectionFailure, "the server refused the login");
+  if (failure.error.sqlstate == sqlstate::kTooManyConnections)
+    failure.kind = LoginFailure::Kind::Saturated;
+  if (failure.error.sqlstate == sqlstate::kCannotConnectNow)
+    failure.kind = LoginFailure::Kind::NotUsable;
   fail(std::move(failure));
 }
 
@@ -153,7 +164,9 @@ void BackendLogin::on_backend_lost(Backend&, const Error& error) {
   fail(std::move(failure));
 }
 
-void BackendLogin::fail(LoginFailure failure) { finish(&failure); }
+void BackendLogin::fail(LoginFailure failure) {
+  finish(&failure);
+}
 
 void BackendLogin::finish(const LoginFailure* failure) {
   if (finished_) return;
@@ -163,4 +176,4 @@ void BackendLogin::finish(const LoginFailure* failure) {
   done(failure);
 }
 
-}  // namespace weir::child
+} // namespace weir::child

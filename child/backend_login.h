@@ -1,4 +1,5 @@
-// One attempt to open a server connection: connect, startup packet, authentication, until ReadyForQuery.
+// One attempt to open a server connection: connect, startup packet, authentication, until
+// ReadyForQuery.
 #pragma once
 
 #include <functional>
@@ -17,11 +18,11 @@ namespace weir::child {
 
 struct LoginFailure {
   enum class Kind {
-    Unreachable,    // no connection, or it ended before the server said anything
-    NeedPassword,   // the server asks for one (METHOD) and there is none that fits
-    Refused,        // the server's own error, other than:
-    Saturated,      // 53300
-    NotUsable,      // 57P03: starting up, shutting down
+    Unreachable,  // no connection, or it ended before the server said anything
+    NeedPassword, // the server asks for one (METHOD) and there is none that fits
+    Refused,      // the server's own error, other than:
+    Saturated,    // 53300
+    NotUsable,    // 57P03: starting up, shutting down
     Timeout,
   } kind = Kind::Unreachable;
   auth::AskedMethod method = auth::AskedMethod::Unknown;
@@ -29,8 +30,9 @@ struct LoginFailure {
 };
 
 class BackendLogin final : public BackendUser {
- public:
-  // FAILURE is null on success; then the backend is ready. Called once, never from inside the constructor.
+public:
+  // FAILURE is null on success; then the backend is ready. Called once, never from inside the
+  // constructor.
   using Done = std::function<void(const LoginFailure* failure)>;
 
   BackendLogin(Worker& worker, Backend& backend, std::optional<auth::Secret> secret, Done done);
@@ -39,7 +41,7 @@ class BackendLogin final : public BackendUser {
   void start(std::string_view address, int port, Milliseconds timeout);
   auth::AskedMethod method() const { return auth_.asked(); }
 
- private:
+private:
   std::size_t on_backend_bytes(Backend& backend, Bytes bytes) override;
   void on_backend_drained(Backend& backend) override;
   void on_backend_lost(Backend& backend, const Error& error) override;
@@ -61,4 +63,4 @@ class BackendLogin final : public BackendUser {
   std::shared_ptr<char> alive_ = std::make_shared<char>('\0');
 };
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -1,4 +1,5 @@
-// Those who wait for a connection of the cache, and connections that go to other children: see backend_cache.h.
+// Those who wait for a connection of the cache, and connections that go to other children: see
+// backend_cache.h.
 #include <algorithm>
 
 #include "child/backend_cache.h"
@@ -14,17 +15,18 @@ namespace {
 // Timers are not exact, and many who wait share one.
 constexpr Milliseconds kShortest{1};
 
-}  // namespace
+} // namespace
 
 void BackendCache::withdraw(BackendWaiter& waiter) {
   for (auto& attempt : attempts_) {
     if (attempt->waiting.waiter == &waiter) {
-      attempt->waiting.waiter = nullptr;  // the login goes on: the connection will be cached
+      attempt->waiting.waiter = nullptr; // the login goes on: the connection will be cached
       --waiting_;
     }
   }
   for (auto& [key, group] : groups_) {
-    const auto gone = std::erase_if(group->waiters, [&](const Waiting& w) { return w.waiter == &waiter; });
+    const auto gone =
+        std::erase_if(group->waiters, [&](const Waiting& w) { return w.waiter == &waiter; });
     if (gone == 0) continue;
     waiting_ -= static_cast<std::size_t>(gone);
     worker_.leases().waiters_changed(*group);
@@ -44,7 +46,9 @@ void BackendCache::serve_waiters(Group& group, bool ask) {
   bool may_ask = ask || worker_.loop().now() >= group.ask_at;
   for (std::size_t i = 0; i < group.waiters.size() && (may_ask || !group.idle.empty());) {
     // Who wants a new login has a password to be tried: no other's connection will do.
-    auto backend = group.waiters[i].request.fresh ? nullptr : take_idle(group, group.waiters[i].key, group.waiters[i].request);
+    auto backend = group.waiters[i].request.fresh
+                       ? nullptr
+                       : take_idle(group, group.waiters[i].key, group.waiters[i].request);
     if (backend != nullptr) {
       Waiting waiting = std::move(group.waiters[i]);
       group.waiters.erase(group.waiters.begin() + static_cast<std::ptrdiff_t>(i));
@@ -59,7 +63,8 @@ void BackendCache::serve_waiters(Group& group, bool ask) {
     }
     ledger::LeaseId lease = -1;
     if (may_ask && !group.waiters[i].no_room) {
-      const Opening opening = may_open(group, group.waiters[i].request, group.waiters[i].since, lease);
+      const Opening opening =
+          may_open(group, group.waiters[i].request, group.waiters[i].since, lease);
       may_ask = opening == Opening::Open;
       if (opening == Opening::NoRoom) refuse_at_once(group.waiters[i]);
     }
@@ -86,10 +91,11 @@ void BackendCache::lease_is_back(Group& group) {
 
 void BackendCache::serve_later() {
   // Not here: the one who closed it may be in the middle of its work.
-  if (!serve_soon_) worker_.loop().defer([this] {
-    serve_soon_ = false;
-    serve_all();
-  });
+  if (!serve_soon_)
+    worker_.loop().defer([this] {
+      serve_soon_ = false;
+      serve_all();
+    });
   serve_soon_ = true;
 }
 
@@ -107,7 +113,8 @@ void BackendCache::obey_ledger() {
   for (const ledger::CallIn& call : std::vector<ledger::CallIn>(leases.calls())) {
     Group* group = leases.group_of(call.lease);
     if (group == nullptr || group->idle.empty()) continue;
-    auto which = std::find_if(group->idle.begin(), group->idle.end(), [&](const auto& backend) { return backend->lease == call.lease; });
+    auto which = std::find_if(group->idle.begin(), group->idle.end(),
+                              [&](const auto& backend) { return backend->lease == call.lease; });
     if (which == group->idle.end()) which = group->idle.begin();
     leases.fulfil(call);
     part_with(take_out(*group, which), call);
@@ -125,7 +132,9 @@ void BackendCache::close_evicted() {
   for (const ledger::Eviction& eviction : std::vector<ledger::Eviction>(leases.evictions())) {
     Group* group = leases.group_of(eviction.lease);
     if (group == nullptr) continue;
-    const auto it = std::find_if(group->idle.begin(), group->idle.end(), [&](const auto& backend) { return backend->lease == eviction.lease; });
+    const auto it = std::find_if(group->idle.begin(), group->idle.end(), [&](const auto& backend) {
+      return backend->lease == eviction.lease;
+    });
     if (it == group->idle.end() || !leases.is_evicted(**it)) continue;
     std::iter_swap(group->idle.begin(), it);
     make_room(*group);
@@ -137,7 +146,9 @@ void BackendCache::keep_minimum(Monotonic now) {
   if (worker_.draining()) return;
   for (auto& [key, group] : groups_) {
     const int node = std::get<2>(key);
-    if (!group->secret_known || !group->waiters.empty() || now < group->saturated_until || !worker_.node_accepts(node)) continue;
+    if (!group->secret_known || !group->waiters.empty() || now < group->saturated_until ||
+        !worker_.node_accepts(node))
+      continue;
     const std::int32_t minimum = worker_.leases().minimum(*group);
     ledger::LeaseId lease = -1;
     if (minimum <= 0 || !worker_.leases().ask_minimum(*group, minimum, lease)) continue;
@@ -150,22 +161,26 @@ void BackendCache::keep_minimum(Monotonic now) {
 }
 
 // BACKEND is in no list any more. CALL: of the sibling that it is for; nothing: nobody's.
-void BackendCache::part_with(std::unique_ptr<Backend> backend, const std::optional<ledger::CallIn>& call) {
+void BackendCache::part_with(std::unique_ptr<Backend> backend,
+                             const std::optional<ledger::CallIn>& call) {
   Group& owner = *backend->home;
-  if (backend->state() != BackendState::Idle || !call || !worker_.hand_over().give(backend, *call)) return discard(std::move(backend));
+  if (backend->state() != BackendState::Idle || !call || !worker_.hand_over().give(backend, *call))
+    return discard(std::move(backend));
   --owner.total;
   if (!owner.waiters.empty()) serve_waiters(owner);
 }
 
 void BackendCache::handed_away(std::unique_ptr<Backend> backend) {
-  if (backend->alive()) {  // nobody took it
+  if (backend->alive()) { // nobody took it
     ++backend->home->total;
     return discard(std::move(backend));
   }
   worker_.loop().destroy_later(std::move(backend));
 }
 
-BackendGroup& BackendCache::group_for(const Backend& backend) { return group(backend.key(), backend.node()); }
+BackendGroup& BackendCache::group_for(const Backend& backend) {
+  return group(backend.key(), backend.node());
+}
 
 void BackendCache::take_in(std::unique_ptr<Backend> backend, bool has_statements) {
   Group& owner = group_for(*backend);
@@ -188,7 +203,9 @@ void BackendCache::take_in(std::unique_ptr<Backend> backend, bool has_statements
 
 void BackendCache::arm_deadlines(const Group& group) {
   const Monotonic now = worker_.loop().now();
-  const Monotonic next = std::max(group.waiters.back().no_room ? now : std::min(group.ask_at, now + kLedgerRetry), now + kShortest);
+  const Monotonic next =
+      std::max(group.waiters.back().no_room ? now : std::min(group.ask_at, now + kLedgerRetry),
+               now + kShortest);
   if (deadline_timer_.armed() && deadline_at_ <= next) return;
   deadline_at_ = next;
   deadline_timer_.arm(next - now);
@@ -205,7 +222,12 @@ void BackendCache::check_deadlines() {
   for (auto& [key, group] : groups_) {
     for (auto it = group->waiters.begin(); it != group->waiters.end();) {
       if (it->request.deadline <= now) {
-        expired.push_back({it->waiter, std::get<2>(key), {it->no_room ? AcquireFailure::Kind::NoRoom : AcquireFailure::Kind::Timeout, {}, group->refused_by}});
+        expired.push_back(
+            {it->waiter,
+             std::get<2>(key),
+             {it->no_room ? AcquireFailure::Kind::NoRoom : AcquireFailure::Kind::Timeout,
+              {},
+              group->refused_by}});
         it = group->waiters.erase(it);
         --waiting_;
       } else {
@@ -214,10 +236,10 @@ void BackendCache::check_deadlines() {
     }
     worker_.leases().waiters_changed(*group);
     if (group->waiters.empty()) continue;
-    serve_waiters(*group);  // which arms the timer again
+    serve_waiters(*group); // which arms the timer again
   }
   worker_.publish_waiting(waiting_);
   for (const Expired& one : expired) one.waiter->on_backend_failed(one.node, one.failure);
 }
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -21,7 +21,7 @@ std::int64_t processor_time_ns() {
   return std::int64_t{used.tv_sec} * 1'000'000'000 + used.tv_nsec;
 }
 
-}  // namespace
+} // namespace
 
 std::size_t most_clients() {
   rlimit limit{};
@@ -30,7 +30,8 @@ std::size_t most_clients() {
 }
 
 Balancer::Balancer(Worker& worker)
-    : worker_(worker), measured_at_(monotonic_now()), used_at_then_ns_(processor_time_ns()), most_clients_(most_clients()) {}
+    : worker_(worker), measured_at_(monotonic_now()), used_at_then_ns_(processor_time_ns()),
+      most_clients_(most_clients()) {}
 
 void Balancer::look(Monotonic now) {
   if (!measure(now)) return;
@@ -39,16 +40,19 @@ void Balancer::look(Monotonic now) {
   // Twice the same: one measurement is no load.
   const bool again = move.to >= 0 && move.to == last_.to;
   last_ = again ? Move{} : move;
-  // Those that were told to go and have not had a quiet moment stay, if that is no longer the advice.
+  // Those that were told to go and have not had a quiet moment stay, if that is no longer the
+  // advice.
   if (again || giving_) worker_.give_clients(again ? move.to : -1, move.thousandths);
   giving_ = again;
 }
 
 bool Balancer::measure(Monotonic now) {
-  const auto passed = std::chrono::duration_cast<std::chrono::nanoseconds>(now - measured_at_).count();
+  const auto passed =
+      std::chrono::duration_cast<std::chrono::nanoseconds>(now - measured_at_).count();
   if (passed < std::chrono::nanoseconds(kBetween).count()) return false;
   const std::int64_t used = processor_time_ns();
-  const auto busy = static_cast<int>(std::clamp<std::int64_t>((used - used_at_then_ns_) * 1000 / passed, 0, 1000));
+  const auto busy = static_cast<int>(
+      std::clamp<std::int64_t>((used - used_at_then_ns_) * 1000 / passed, 0, 1000));
   // The last half second counts half.
   busy_ = (busy_ + busy) / 2;
   measured_at_ = now;
@@ -59,15 +63,18 @@ bool Balancer::measure(Monotonic now) {
   return true;
 }
 
-void read_loads(shmem::Mapping& mapping, Monotonic now, std::size_t most_clients, std::vector<ChildLoad>& loads) {
+void read_loads(shmem::Mapping& mapping, Monotonic now, std::size_t most_clients,
+                std::vector<ChildLoad>& loads) {
   loads.resize(static_cast<std::size_t>(mapping.children()));
   for (int slot = 0; slot < mapping.children(); ++slot) {
     const shmem::ChildRow& row = mapping.child_row(slot);
-    const std::int64_t age = monotonic_milliseconds(now) - row.busy_at_ms.load(std::memory_order_relaxed);
+    const std::int64_t age =
+        monotonic_milliseconds(now) - row.busy_at_ms.load(std::memory_order_relaxed);
     ChildLoad& load = loads[static_cast<std::size_t>(slot)];
-    load.serves = row.running() && age <= kFreshMs && row.clients.load(std::memory_order_relaxed) < most_clients;
+    load.serves = row.running() && age <= kFreshMs &&
+                  row.clients.load(std::memory_order_relaxed) < most_clients;
     load.busy = static_cast<int>(row.busy.load(std::memory_order_relaxed));
   }
 }
 
-}  // namespace weir::child
+} // namespace weir::child

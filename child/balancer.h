@@ -16,27 +16,28 @@ namespace weir::child {
 class Worker;
 
 // How busy each child has lately said to be, into LOADS; MOST_CLIENTS that one may have.
-void read_loads(shmem::Mapping& mapping, Monotonic now, std::size_t most_clients, std::vector<ChildLoad>& loads);
+void read_loads(shmem::Mapping& mapping, Monotonic now, std::size_t most_clients,
+                std::vector<ChildLoad>& loads);
 // Of one child, so that its descriptors suffice.
 std::size_t most_clients();
 
 class Balancer {
- public:
+public:
   explicit Balancer(Worker& worker);
   // Often enough: it measures not more often than four times a second.
   void look(Monotonic now);
 
- private:
+private:
   bool measure(Monotonic now);
 
   Worker& worker_;
   Monotonic measured_at_;
-  std::int64_t used_at_then_ns_;  // processor time
-  int busy_ = 0;                  // thousandths
+  std::int64_t used_at_then_ns_; // processor time
+  int busy_ = 0;                 // thousandths
   std::size_t most_clients_;
   std::vector<ChildLoad> loads_;
   Move last_;
-  bool giving_ = false;           // some may still be on their way
+  bool giving_ = false; // some may still be on their way
 };
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -5,7 +5,8 @@
 namespace weir::child {
 
 bool Batch::has_execute() const {
-  return std::any_of(items.begin(), items.end(), [](const BatchItem& item) { return item.what == Sent::Execute; });
+  return std::any_of(items.begin(), items.end(),
+                     [](const BatchItem& item) { return item.what == Sent::Execute; });
 }
 
 bool Batch::leaves_block_open() const {
@@ -13,11 +14,13 @@ bool Batch::leaves_block_open() const {
   bool open = false;
   for (const BatchItem& item : items) {
     if (item.what != Sent::Query && item.what != Sent::Execute) continue;
-    const parser::Entry* entry = item.statement != nullptr ? item.statement->facts.get() : item.facts.get();
+    const parser::Entry* entry =
+        item.statement != nullptr ? item.statement->facts.get() : item.facts.get();
     if (entry == nullptr) continue;
     for (const parser::Statement& statement : entry->facts.statements) {
       if (statement.kind == StatementKind::Begin) open = true;
-      if (statement.kind == StatementKind::Commit || statement.kind == StatementKind::Rollback) open = open && statement.transaction.chain;
+      if (statement.kind == StatementKind::Commit || statement.kind == StatementKind::Rollback)
+        open = open && statement.transaction.chain;
     }
   }
   return open;
@@ -48,4 +51,4 @@ void Batch::clear() {
   oversize_statement.clear();
 }
 
-}  // namespace weir::child
+} // namespace weir::child

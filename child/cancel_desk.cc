@@ -15,24 +15,29 @@ namespace {
 
 constexpr std::chrono::seconds kDeskPatience{1};
 
-}  // namespace
+} // namespace
 
-CancelDesk::CancelDesk(Worker& worker) : worker_(worker), peers_(std::make_unique<PeerCancels>(worker)) {}
+CancelDesk::CancelDesk(Worker& worker)
+    : worker_(worker), peers_(std::make_unique<PeerCancels>(worker)) {}
 CancelDesk::~CancelDesk() = default;
 
 CancelKey CancelDesk::new_key(int slot) {
   const auto peer_id = static_cast<int>(worker_.config().peer_id);
-  return peer_id > 0 ? peer_key(secrets_.next(), peer_id) : local_key(worker_.context().slot, slot, static_cast<std::uint32_t>(secrets_.next()));
+  return peer_id > 0
+             ? peer_key(secrets_.next(), peer_id)
+             : local_key(worker_.context().slot, slot, static_cast<std::uint32_t>(secrets_.next()));
 }
 
 // There is room for more children than there are.
 bool CancelDesk::is_there(int child) const {
   shmem::Mapping& mapping = *worker_.context().mapping;
-  return child >= 0 && child < mapping.children() && mapping.child_row(child).state.load(std::memory_order_relaxed) != shmem::ChildState::Empty;
+  return child >= 0 && child < mapping.children() &&
+         mapping.child_row(child).state.load(std::memory_order_relaxed) != shmem::ChildState::Empty;
 }
 
 bool CancelDesk::post(int child, const shmem::CancelNote& note) {
-  if (!is_there(child) || !worker_.context().mapping->cancel_mailbox(child).post(note)) return false;
+  if (!is_there(child) || !worker_.context().mapping->cancel_mailbox(child).post(note))
+    return false;
   worker_.wake_child(child);
   return true;
 }
@@ -41,13 +46,21 @@ void CancelDesk::route(CancelKey key, const Over& over) {
   const auto peer_id = static_cast<int>(worker_.config().peer_id);
   const CancelRoute route = route_of(key, peer_id, worker_.config().settings.peers);
   switch (route.kind) {
-    case CancelRoute::Kind::Peer: return peers_->forward(route.peer, route.key, over);
-    case CancelRoute::Kind::NoSuchPeer: log::print(log::Level::Log, {}, "a cancel request for peer {} is lost: [peers] has no such line", route.peer); return over();
-    case CancelRoute::Kind::NoHopsLeft: log::print(log::Level::Log, {}, "a cancel request for peer {} is lost: it was handed on too often", route.peer); return over();
-    case CancelRoute::Kind::Own: break;
+  case CancelRoute::Kind::Peer: return peers_->forward(route.peer, route.key, over);
+  case CancelRoute::Kind::NoSuchPeer:
+    log::print(log::Level::Log, {},
+               "a cancel request for peer {} is lost: [peers] has no such line", route.peer);
+    return over();
+  case CancelRoute::Kind::NoHopsLeft:
+    log::print(log::Level::Log, {},
+               "a cancel request for peer {} is lost: it was handed on too often", route.peer);
+    return over();
+  case CancelRoute::Kind::Own: break;
   }
   const std::uint32_t number = ++numbers_;
-  const shmem::CancelNote note{key.pid, key.secret, monotonic_milliseconds(monotonic_now()), false, worker_.context().slot, number};
+  const shmem::CancelNote note{
+      key.pid, key.secret, monotonic_milliseconds(monotonic_now()), false, worker_.context().slot,
+      number};
   const int owner = static_cast<int>((key.pid - 1) >> 20U);
   int answers = 0;
   // With peers a key does not tell the child.
@@ -60,7 +73,8 @@ void CancelDesk::route(CancelKey key, const Over& over) {
 }
 
 void CancelDesk::look() {
-  for (const shmem::CancelNote& note : worker_.context().mapping->cancel_mailbox(worker_.context().slot).drain()) {
+  for (const shmem::CancelNote& note :
+       worker_.context().mapping->cancel_mailbox(worker_.context().slot).drain()) {
     if (note.answer) {
       answered(note);
     } else {
@@ -82,7 +96,7 @@ void CancelDesk::deal_with(const shmem::CancelNote& note) {
     }
   }
   answer.more = static_cast<std::int32_t>(others.size());
-  post(note.asker, answer);  // before the others can answer
+  post(note.asker, answer); // before the others can answer
   shmem::CancelNote passed_on = note;
   passed_on.passed_on = true;
   for (const int child : others) post(child, passed_on);
@@ -108,4 +122,4 @@ void CancelDesk::sweep(Monotonic now) {
   for (const Over& over : given_up) over();
 }
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -1,8 +1,8 @@
-// Cancel requests that have come to this child, until whoever has the client has dealt with them, and those that other children
-// have received for clients of this one (rule 24).
+// Cancel requests that have come to this child, until whoever has the client has dealt with them,
+// and those that other children have received for clients of this one (rule 24).
 //
-// Who sends a cancel request waits for the end of that connection before it goes on. It ends only when the request was dealt with:
-// so what the client asks next is never hit by it.
+// Who sends a cancel request waits for the end of that connection before it goes on. It ends only
+// when the request was dealt with: so what the client asks next is never hit by it.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +21,7 @@ class PeerCancels;
 class Worker;
 
 class CancelDesk {
- public:
+public:
   // Told once: when whoever has sent the request may be told that it was taken.
   using Over = std::function<void()>;
   explicit CancelDesk(Worker& worker);
@@ -35,10 +35,10 @@ class CancelDesk {
   // Once a second: nobody waits for ever for a child that has died or hangs.
   void sweep(Monotonic now);
 
- private:
+private:
   struct Asked {
     Over over;
-    int answers = 0;  // still to come
+    int answers = 0; // still to come
     Monotonic since{};
   };
   void deal_with(const shmem::CancelNote& note);
@@ -49,8 +49,8 @@ class CancelDesk {
   Worker& worker_;
   SecretStock secrets_;
   std::unique_ptr<PeerCancels> peers_;
-  std::map<std::uint32_t, Asked> asked_;  // by number
+  std::map<std::uint32_t, Asked> asked_; // by number
   std::uint32_t numbers_ = 0;
 };
 
-}  // namespace weir::child
+} // namespace weir::child

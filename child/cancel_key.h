@@ -1,10 +1,14 @@
-// The keys by which clients ask for their query to be cancelled, and where a request goes. Eight bytes, as clients know
-// them: a number that they take for a process id, and a secret. With peer_id the layout is PgBouncer's, so that a request
-// that comes to another pgweir (or PgBouncer) of [peers], behind one address, finds its way:
+// The keys by which clients ask for their query to be cancelled, and where a request goes. Eight
+// bytes, as clients know them: a number that they take for a process id, and a secret. With peer_id
+// the layout is PgBouncer's, so that a request that comes to another pgweir (or PgBouncer) of
+// [peers], behind one address, finds its way:
 //
 //   byte 0: seven bits at random, the highest is 0 (the number is positive)   byte 3: random
-//   byte 1, 2: peer_id, its low and its high byte                              byte 4 to 7: random, but for the
-//                                                                              two lowest bits: hops left, at first 3
+//   byte 1, 2: peer_id, its low and its high byte                              byte 4 to 7: random,
+//   but for the
+//                                                                              two lowest bits:
+//                                                                              hops left, at first
+//                                                                              3
 //
 // Without peer_id the number tells child and client, and the secret is 32 bits at random. Pure.
 #pragma once
@@ -34,16 +38,17 @@ bool is_same_client(CancelKey a, CancelKey b);
 
 struct CancelRoute {
   enum class Kind : std::uint8_t {
-    Own,          // a client of this pgweir, if of anybody
-    Peer,         // `key` is to be sent to `peer`
+    Own,  // a client of this pgweir, if of anybody
+    Peer, // `key` is to be sent to `peer`
     NoSuchPeer,
-    NoHopsLeft,   // it has been going round in a circle
+    NoHopsLeft, // it has been going round in a circle
   } kind = Kind::Own;
   int peer = 0;
-  CancelKey key;  // with a hop less
+  CancelKey key; // with a hop less
 };
 
 // OWN_ID: peer_id; 0: there are no peers, and every key is one of ours.
-CancelRoute route_of(CancelKey key, int own_id, const std::map<int, config::SectionSettings>& peers);
+CancelRoute route_of(CancelKey key, int own_id,
+                     const std::map<int, config::SectionSettings>& peers);
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -18,31 +18,40 @@
 namespace weir::child {
 namespace {
 
-constexpr std::size_t kMaxWanted = 1000;  // names that wait; more are asked for when they are met again
+// names that wait; more are asked for when they are met again
+constexpr std::size_t kMaxWanted = 1000;
 constexpr std::chrono::seconds kLookupIdle{60};
 constexpr std::chrono::seconds kLookupRetry{2};
-// Nobody waits for the answer: names are asked for when none was new for kPause, or some have waited for kLongest.
+// Nobody waits for the answer: names are asked for when none was new for kPause, or some have
+// waited for kLongest.
 constexpr std::chrono::seconds kLookupPause{1};
 constexpr std::chrono::seconds kLongest{10};
-// Between two comparisons of the catalogue: what the servers spend on them stays small, however large the catalogue is.
+// Between two comparisons of the catalogue: what the servers spend on them stays small, however
+// large the catalogue is.
 constexpr std::chrono::milliseconds kCompareEvery{200};
 constexpr int kCompareShare = 30;
 
-// Somebody waits for the answer: reads that could leave the primary (for nodes that are there, or come back), or connections
-// that are given back only once it is known what was done on them.
-bool is_awaited(const Worker& worker) { return (worker.policy().load_balance() && worker.nodes().count > 1) || worker.lends(); }
+// Somebody waits for the answer: reads that could leave the primary (for nodes that are there, or
+// come back), or connections that are given back only once it is known what was done on them.
+bool is_awaited(const Worker& worker) {
+  return (worker.policy().load_balance() && worker.nodes().count > 1) || worker.lends();
+}
 
 // While there is no primary nothing changes, and a standby knows as much.
 int whom_to_ask(const shmem::NodeView& nodes) {
   if (nodes.primary >= 0) return nodes.primary;
   const auto* const end = nodes.nodes.begin() + nodes.count;
-  const auto* const it = std::find_if(nodes.nodes.begin(), end, [](const shmem::Node& node) { return node.usable() && !node.stands_still; });
+  const auto* const it = std::find_if(nodes.nodes.begin(), end, [](const shmem::Node& node) {
+    return node.usable() && !node.stands_still;
+  });
   return it != end ? static_cast<int>(it - nodes.nodes.begin()) : -1;
 }
 
-std::string id_of(const lb::Missing& name) { return std::to_string(static_cast<int>(name.kind)) + ":" + name.name; }
+std::string id_of(const lb::Missing& name) {
+  return std::to_string(static_cast<int>(name.kind)) + ":" + name.name;
+}
 
-}  // namespace
+} // namespace
 
 CatalogLookup::CatalogLookup(Worker& worker) : worker_(worker) {}
 CatalogLookup::~CatalogLookup() = default;
@@ -67,7 +76,7 @@ void CatalogLookup::want(const std::string& database, std::span<const lb::Missin
     fresh = true;
   }
   if (fresh) slot->last_name = worker_.loop().now();
-  if (!is_awaited(worker_)) return;  // sweep() asks
+  if (!is_awaited(worker_)) return; // sweep() asks
   if (fresh || (!slot->wanted.empty() && slot->backend == nullptr)) run(*slot);
 }
 
@@ -75,7 +84,9 @@ bool CatalogLookup::ask_again(const std::string& database, const lb::Missing& na
   Connection& connection = connection_to(database);
   const std::string id = id_of(name);
   if (connection.known.contains(id)) return true;
-  if (connection.doubted.erase(id) > 0 || connection.wanted.size() >= kMaxWanted || connection.doubted.size() >= kMaxWanted) return false;
+  if (connection.doubted.erase(id) > 0 || connection.wanted.size() >= kMaxWanted ||
+      connection.doubted.size() >= kMaxWanted)
+    return false;
   connection.doubted.insert(id);
   want(database, {&name, 1});
   return true;
@@ -90,7 +101,8 @@ void CatalogLookup::suspect(const std::string& database) {
 void CatalogLookup::run(Connection& connection) {
   const bool compares = connection.suspect && worker_.loop().now() >= connection.compare_at;
   if (connection.busy || (connection.wanted.empty() && !compares)) return;
-  if (connection.backend != nullptr && connection.login == nullptr && (!connection.backend->alive() || connection.backend->has_moved())) {
+  if (connection.backend != nullptr && connection.login == nullptr &&
+      (!connection.backend->alive() || connection.backend->has_moved())) {
     worker_.loop().destroy_later(std::move(connection.backend));
   }
   if (connection.backend != nullptr && connection.login == nullptr) {
@@ -103,20 +115,26 @@ void CatalogLookup::run(Connection& connection) {
 void CatalogLookup::open(Connection& connection) {
   ServiceConnection opened;
   const ServiceOpening opening = open_service_connection(
-      worker_, whom_to_ask(worker_.nodes()), connection.database, {}, opened, [this, database = connection.database](const LoginFailure* failure) { logged_in(database, failure); });
+      worker_, whom_to_ask(worker_.nodes()), connection.database, {}, opened,
+      [this, database = connection.database](const LoginFailure* failure) {
+        logged_in(database, failure);
+      });
   switch (opening) {
-    case ServiceOpening::Begun:
-      connection.prepared = false;
-      connection.backend = std::move(opened.backend);
-      connection.login = std::move(opened.login);
-      break;
-    case ServiceOpening::NoPrimary: break;
-    case ServiceOpening::NoUser:
-      if (!std::exchange(warned_, true)) {
-        log::warning("sr_check_user is not set: the catalogue cannot be asked, so every read stays on the primary");
-      }
-      break;
-    case ServiceOpening::BadPassword: connection.retry_at = worker_.loop().now() + kLookupRetry; break;
+  case ServiceOpening::Begun:
+    connection.prepared = false;
+    connection.backend = std::move(opened.backend);
+    connection.login = std::move(opened.login);
+    break;
+  case ServiceOpening::NoPrimary: break;
+  case ServiceOpening::NoUser:
+    if (!std::exchange(warned_, true)) {
+      log::warning(
+          "sr_check_user is not set: the catalogue cannot be asked, so every read stays on the primary");
+    }
+    break;
+  case ServiceOpening::BadPassword:
+    connection.retry_at = worker_.loop().now() + kLookupRetry;
+    break;
   }
 }
 
@@ -128,7 +146,8 @@ void CatalogLookup::logged_in(const std::string& database, const LoginFailure* f
     connection.backend->set_state(BackendState::Busy);
     return run(connection);
   }
-  log::warning("the catalogue of database \"{}\" cannot be read, reads stay on the primary: {}", database, failure->error.one_line());
+  log::warning("the catalogue of database \"{}\" cannot be read, reads stay on the primary: {}",
+               database, failure->error.one_line());
   close(connection);
 }
 
@@ -140,7 +159,7 @@ void CatalogLookup::close(Connection& connection) {
   }
   connection.busy = connection.prepared = false;
   connection.retry_at = worker_.loop().now() + kLookupRetry;
-  connection.wanted.clear();  // they are wanted again when they are met again
+  connection.wanted.clear(); // they are wanted again when they are met again
   connection.asked.clear();
   connection.known.clear();
   connection.doubted.clear();
@@ -151,17 +170,22 @@ void CatalogLookup::ask(Connection& connection) {
   const bool alone = connection.one_by_one > 0;
   const std::size_t count = alone ? 1 : std::min(connection.wanted.size(), lb::kMaxQueryNames);
   if (alone) --connection.one_by_one;
-  connection.asked.assign(connection.wanted.begin(), connection.wanted.begin() + static_cast<std::ptrdiff_t>(count));
-  connection.wanted.erase(connection.wanted.begin(), connection.wanted.begin() + static_cast<std::ptrdiff_t>(count));
+  connection.asked.assign(connection.wanted.begin(),
+                          connection.wanted.begin() + static_cast<std::ptrdiff_t>(count));
+  connection.wanted.erase(connection.wanted.begin(),
+                          connection.wanted.begin() + static_cast<std::ptrdiff_t>(count));
   connection.busy = true;
-  // The epoch is read before the question: an answer that a change of the catalogue overtook is then never used.
+  // The epoch is read before the question: an answer that a change of the catalogue overtook is
+  // then never used.
   const std::uint64_t epoch = worker_.resolver().catalog().epoch();
   std::string query;
   const bool prepares = !std::exchange(connection.prepared, true);
   if (prepares) wire::encode_query(query, lb::catalog_preparation());
   wire::encode_query(query, lb::catalog_query(connection.asked));
   InternalQuery::start(worker_, *connection.backend, std::move(query), prepares ? 2 : 1,
-                       [this, database = connection.database, epoch](InternalResult& result) { answered(database, epoch, result); });
+                       [this, database = connection.database, epoch](InternalResult& result) {
+                         answered(database, epoch, result);
+                       });
 }
 
 void CatalogLookup::compare(Connection& connection) {
@@ -170,16 +194,20 @@ void CatalogLookup::compare(Connection& connection) {
   std::string query;
   wire::encode_query(query, lb::catalog_fingerprint_query());
   InternalQuery::start(worker_, *connection.backend, std::move(query), 1,
-                       [this, database = connection.database, at = worker_.loop().now(), suspect](InternalResult& result) { compared(database, at, suspect, result); });
+                       [this, database = connection.database, at = worker_.loop().now(), suspect](
+                           InternalResult& result) { compared(database, at, suspect, result); });
 }
 
-void CatalogLookup::compared(const std::string& database, Monotonic asked_at, bool suspect, InternalResult& result) {
+void CatalogLookup::compared(const std::string& database, Monotonic asked_at, bool suspect,
+                             InternalResult& result) {
   Connection& connection = *connections_.at(database);
   connection.busy = false;
   const Monotonic now = worker_.loop().now();
-  connection.compare_at = now + std::max<Monotonic::duration>(kCompareEvery, kCompareShare * (now - asked_at));
+  connection.compare_at =
+      now + std::max<Monotonic::duration>(kCompareEvery, kCompareShare * (now - asked_at));
   connection.idle_since = now;
-  const bool told = !result.error && result.rows.size() == 1 && result.rows.front().size() == 1 && !result.rows.front().front().value_or("").empty();
+  const bool told = !result.error && result.rows.size() == 1 && result.rows.front().size() == 1 &&
+                    !result.rows.front().front().value_or("").empty();
   std::string fingerprint = told ? *result.rows.front().front() : "not told";
   const bool same = told && connection.fingerprint == fingerprint;
   if (suspect && !same) {
@@ -188,28 +216,34 @@ void CatalogLookup::compared(const std::string& database, Monotonic asked_at, bo
   }
   connection.fingerprint = std::move(fingerprint);
   if (result.lost) {
-    log::warning("the catalogue of database \"{}\" cannot be read: {}", database, result.error->one_line());
+    log::warning("the catalogue of database \"{}\" cannot be read: {}", database,
+                 result.error->one_line());
     return close(connection);
   }
   run(connection);
 }
 
-void CatalogLookup::answered(const std::string& database, std::uint64_t epoch, InternalResult& result) {
+void CatalogLookup::answered(const std::string& database, std::uint64_t epoch,
+                             InternalResult& result) {
   Connection& connection = *connections_.at(database);
   connection.busy = false;
   if (result.error) {
     connection.prepared = false;
     if (result.lost) {
-      log::warning("a catalogue look-up in database \"{}\" failed: {}", database, result.error->one_line());
+      log::warning("a catalogue look-up in database \"{}\" failed: {}", database,
+                   result.error->one_line());
       return close(connection);
     }
-    // One name that the server will not look up must not take the others along: each is asked alone, and the culprit
-    // is left unknown (which is the primary) until this connection is closed.
+    // One name that the server will not look up must not take the others along: each is asked
+    // alone, and the culprit is left unknown (which is the primary) until this connection is
+    // closed.
     if (connection.asked.size() > 1) {
-      connection.wanted.insert(connection.wanted.begin(), connection.asked.begin(), connection.asked.end());
+      connection.wanted.insert(connection.wanted.begin(), connection.asked.begin(),
+                               connection.asked.end());
       connection.one_by_one += connection.asked.size();
     } else {
-      log::info("the catalogue of database \"{}\" does not tell what \"{}\" is: {}", database, connection.asked.front().name, result.error->one_line());
+      log::info("the catalogue of database \"{}\" does not tell what \"{}\" is: {}", database,
+                connection.asked.front().name, result.error->one_line());
     }
     connection.asked.clear();
     return run(connection);
@@ -219,14 +253,18 @@ void CatalogLookup::answered(const std::string& database, std::uint64_t epoch, I
     log::warning("a catalogue look-up in database \"{}\" gave an unexpected answer", database);
     return close(connection);
   }
-  shmem::CatalogFacts table = shmem::CatalogFacts::attach(worker_.context().mapping->catalog_region());
-  const auto now = static_cast<std::uint32_t>(std::chrono::duration_cast<std::chrono::seconds>(worker_.loop().now().time_since_epoch()).count());
+  shmem::CatalogFacts table =
+      shmem::CatalogFacts::attach(worker_.context().mapping->catalog_region());
+  const auto now = static_cast<std::uint32_t>(
+      std::chrono::duration_cast<std::chrono::seconds>(worker_.loop().now().time_since_epoch())
+          .count());
   for (const lb::CatalogFact& fact : *facts) {
     std::vector<shmem::SchemaFact> schemas;
     schemas.reserve(fact.schemas.size());
     for (const lb::SchemaFlags& flags : fact.schemas) {
-      schemas.push_back({flags.schema, flags.plain, flags.plain_to_write, flags.builtin, flags.quiet, flags.late, flags.path_doubts,
-                         flags.reads_itself, flags.writes_itself, flags.draws_nothing, flags.tells_time});
+      schemas.push_back({flags.schema, flags.plain, flags.plain_to_write, flags.builtin,
+                         flags.quiet, flags.late, flags.path_doubts, flags.reads_itself,
+                         flags.writes_itself, flags.draws_nothing, flags.tells_time});
     }
     table.insert(epoch, database, fact.kind, fact.name, schemas, now);
     if (!schemas.empty()) connection.doubted.erase(id_of({fact.kind, fact.name}));
@@ -240,8 +278,12 @@ void CatalogLookup::answered(const std::string& database, std::uint64_t epoch, I
 
 void CatalogLookup::sweep(Monotonic now) {
   for (auto& [database, connection] : connections_) {
-    if (connection->suspect || (!connection->wanted.empty() && (now - connection->last_name >= kLookupPause || now - connection->waits_since >= kLongest))) run(*connection);
-    if (connection->backend == nullptr || connection->login != nullptr || connection->busy) continue;
+    if (connection->suspect ||
+        (!connection->wanted.empty() && (now - connection->last_name >= kLookupPause ||
+                                         now - connection->waits_since >= kLongest)))
+      run(*connection);
+    if (connection->backend == nullptr || connection->login != nullptr || connection->busy)
+      continue;
     if (now - connection->idle_since > kLookupIdle) close(*connection);
   }
 }
@@ -249,8 +291,12 @@ void CatalogLookup::sweep(Monotonic now) {
 void CatalogLookup::reconnect() {
   const int primary = worker_.nodes().primary;
   for (auto& [database, connection] : connections_) {
-    if (connection->backend == nullptr || connection->backend->node() == primary || connection->login != nullptr || connection->busy) continue;
-    if (primary < 0 && connection->backend->alive() && worker_.node_accepts(connection->backend->node())) continue;
+    if (connection->backend == nullptr || connection->backend->node() == primary ||
+        connection->login != nullptr || connection->busy)
+      continue;
+    if (primary < 0 && connection->backend->alive() &&
+        worker_.node_accepts(connection->backend->node()))
+      continue;
     // A standby may not have had all yet.
     connection->suspect = true;
     close(*connection);
@@ -258,4 +304,4 @@ void CatalogLookup::reconnect() {
   }
 }
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -22,19 +22,24 @@ namespace {
 using admin::PoolCount;
 using admin::SocketState;
 
-bool wants(std::uint32_t wanted, admin::Asked what) { return (wanted & static_cast<std::uint32_t>(what)) != 0; }
+bool wants(std::uint32_t wanted, admin::Asked what) {
+  return (wanted & static_cast<std::uint32_t>(what)) != 0;
+}
 
 // Numbers that no two sockets of all children have at a time.
 std::uint64_t client_number(Worker& worker, int session) {
-  return static_cast<std::uint64_t>(worker.context().slot + 1) << 32U | static_cast<std::uint64_t>(session + 1);
+  return static_cast<std::uint64_t>(worker.context().slot + 1) << 32U |
+         static_cast<std::uint64_t>(session + 1);
 }
 std::uint64_t server_number(Worker& worker, const Backend& backend) {
-  return static_cast<std::uint64_t>(worker.context().slot + 1) << 32U | 0x80000000U | static_cast<std::uint64_t>(backend.row + 1);
+  return static_cast<std::uint64_t>(worker.context().slot + 1) << 32U | 0x80000000U |
+         static_cast<std::uint64_t>(backend.row + 1);
 }
 
 std::int64_t epoch_of(Monotonic moment) {
   if (moment == Monotonic{}) return 0;
-  return epoch_seconds(wall_now() - std::chrono::duration_cast<Wall::duration>(monotonic_now() - moment));
+  return epoch_seconds(wall_now() -
+                       std::chrono::duration_cast<Wall::duration>(monotonic_now() - moment));
 }
 
 void name_address(const sockaddr_storage& address, std::string& text, std::int32_t& port) {
@@ -56,12 +61,16 @@ void name_ends(int fd, std::int32_t port, admin::SocketFacts& facts) {
   sockaddr_storage address{};
   socklen_t size = sizeof address;
   facts.port = facts.local_port = port;
-  if (::getpeername(fd, reinterpret_cast<sockaddr*>(&address), &size) == 0) name_address(address, facts.address, facts.port);
+  if (::getpeername(fd, reinterpret_cast<sockaddr*>(&address), &size) == 0)
+    name_address(address, facts.address, facts.port);
   size = sizeof address;
-  if (::getsockname(fd, reinterpret_cast<sockaddr*>(&address), &size) == 0) name_address(address, facts.local_address, facts.local_port);
+  if (::getsockname(fd, reinterpret_cast<sockaddr*>(&address), &size) == 0)
+    name_address(address, facts.local_address, facts.local_port);
   ucred peer{};
   size = sizeof peer;
-  if (facts.address == "unix" && facts.remote_pid == 0 && ::getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0) facts.remote_pid = peer.pid;
+  if (facts.address == "unix" && facts.remote_pid == 0 &&
+      ::getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0)
+    facts.remote_pid = peer.pid;
 }
 
 std::string_view replication_text(const BackendKey& key) {
@@ -70,7 +79,7 @@ std::string_view replication_text(const BackendKey& key) {
 }
 
 class Taker {
- public:
+public:
   Taker(Worker& worker, admin::Census& into) : worker_(worker), into_(into) {
     for (const auto& session : worker.sessions()) {
       if (session == nullptr) continue;
@@ -83,20 +92,24 @@ class Taker {
       if (session != nullptr) count(*session);
     }
     worker_.sleepers().for_each([this](int, const Sleepers::Asleep& asleep) {
-      if (const auto snapshot = decode_snapshot(as_bytes(asleep.bytes()))) ++pool(snapshot->database, snapshot->user).count(PoolCount::ClActive);
+      if (const auto snapshot = decode_snapshot(as_bytes(asleep.bytes())))
+        ++pool(snapshot->database, snapshot->user).count(PoolCount::ClActive);
     });
     for (const Backend* backend : worker_.rows().backends()) {
       if (backend != nullptr) count(*backend);
     }
-    worker_.backends().each_closing([this](const std::string& database, const std::string& user, int closing) {
-      pool(database, user).count(PoolCount::SvClosing) += closing;
-    });
+    worker_.backends().each_closing(
+        [this](const std::string& database, const std::string& user, int closing) {
+          pool(database, user).count(PoolCount::SvClosing) += closing;
+        });
     for (auto& [key, pool] : pools_) into_.pools.push_back(std::move(pool));
   }
 
   void list_clients() {
     for (const auto& session : worker_.sessions()) {
-      if (session == nullptr || session->state() == ClientState::Startup || session->state() == ClientState::Closing) continue;
+      if (session == nullptr || session->state() == ClientState::Startup ||
+          session->state() == ClientState::Closing)
+        continue;
       admin::SocketFacts facts = session->facts();
       facts.self = client_number(worker_, session->slot());
       facts.child = getpid();
@@ -107,7 +120,8 @@ class Taker {
       name_ends(session->fd(), static_cast<std::int32_t>(worker_.config().port), facts);
       into_.clients.push_back(std::move(facts));
     }
-    worker_.sleepers().for_each([this](int slot, const Sleepers::Asleep& asleep) { list_asleep(slot, asleep); });
+    worker_.sleepers().for_each(
+        [this](int slot, const Sleepers::Asleep& asleep) { list_asleep(slot, asleep); });
   }
 
   void list_servers() {
@@ -116,7 +130,7 @@ class Taker {
     }
   }
 
- private:
+private:
   void list_asleep(int slot, const Sleepers::Asleep& asleep) {
     const auto snapshot = decode_snapshot(as_bytes(asleep.bytes()));
     if (!snapshot) return;
@@ -161,25 +175,28 @@ class Taker {
     if (backend.state() == BackendState::Closing) return;
     admin::PoolFacts& facts = pool(backend.key().database, backend.key().user);
     switch (state_of(backend)) {
-      case SocketState::BeingCanceled: ++facts.count(PoolCount::SvBeingCanceled); break;
-      case SocketState::Idle: ++facts.count(PoolCount::SvIdle); break;
-      case SocketState::Used: ++facts.count(PoolCount::SvUsed); break;
-      case SocketState::Tested: ++facts.count(PoolCount::SvTested); break;
-      case SocketState::Login: ++facts.count(PoolCount::SvLogin); break;
-      default: ++facts.count(PoolCount::SvActive); break;
+    case SocketState::BeingCanceled: ++facts.count(PoolCount::SvBeingCanceled); break;
+    case SocketState::Idle: ++facts.count(PoolCount::SvIdle); break;
+    case SocketState::Used: ++facts.count(PoolCount::SvUsed); break;
+    case SocketState::Tested: ++facts.count(PoolCount::SvTested); break;
+    case SocketState::Login: ++facts.count(PoolCount::SvLogin); break;
+    default: ++facts.count(PoolCount::SvActive); break;
     }
   }
 
   SocketState state_of(const Backend& backend) const {
     switch (backend.state()) {
-      case BackendState::Connecting:
-      case BackendState::Authenticating: return SocketState::Login;
-      case BackendState::Idle: return SocketState::Idle;
-      case BackendState::Resetting: return SocketState::Tested;
-      default: break;
+    case BackendState::Connecting:
+    case BackendState::Authenticating: return SocketState::Login;
+    case BackendState::Idle: return SocketState::Idle;
+    case BackendState::Resetting: return SocketState::Tested;
+    default: break;
     }
     const ClientSession* holder = holder_of(backend);
-    return holder != nullptr && holder->linked() == &backend && holder->cancelling() && holder->answered() ? SocketState::BeingCanceled : SocketState::Active;
+    return holder != nullptr && holder->linked() == &backend && holder->cancelling() &&
+                   holder->answered()
+               ? SocketState::BeingCanceled
+               : SocketState::Active;
   }
 
   const ClientSession* holder_of(const Backend& backend) const {
@@ -197,8 +214,12 @@ class Taker {
     facts.close_needed = backend.tainted;
     facts.self = server_number(worker_, backend);
     facts.remote_pid = backend.pid;
-    facts.prepared_statements = static_cast<std::int32_t>(backend.prepared.size() + backend.shared.size());
-    facts.id = static_cast<std::int32_t>((static_cast<std::uint32_t>(worker_.context().slot) << 20U | 0x80000U | static_cast<std::uint32_t>(backend.row)) + 1);
+    facts.prepared_statements =
+        static_cast<std::int32_t>(backend.prepared.size() + backend.shared.size());
+    facts.id =
+        static_cast<std::int32_t>((static_cast<std::uint32_t>(worker_.context().slot) << 20U |
+                                   0x80000U | static_cast<std::uint32_t>(backend.row)) +
+                                  1);
     facts.child = getpid();
     facts.node = backend.node();
     facts.requested_at = epoch_of(backend.released_at);
@@ -219,7 +240,7 @@ class Taker {
   std::map<std::pair<std::string, std::string>, admin::PoolFacts> pools_;
 };
 
-}  // namespace
+} // namespace
 
 void take_census(Worker& worker, std::uint32_t wanted, admin::Census& into) {
   Taker taker(worker, into);
@@ -228,4 +249,4 @@ void take_census(Worker& worker, std::uint32_t wanted, admin::Census& into) {
   if (wants(wanted, admin::Asked::Servers)) taker.list_servers();
 }
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -1,4 +1,5 @@
-// What this child has at hand, for the console: its clients, its server connections, and their sums by pool.
+// What this child has at hand, for the console: its clients, its server connections, and their sums
+// by pool.
 #pragma once
 
 #include <cstdint>
@@ -12,4 +13,4 @@ class Worker;
 // Adds what WANTED (bits of admin::Asked) names to INTO.
 void take_census(Worker& worker, std::uint32_t wanted, admin::Census& into);
 
-}  // namespace weir::child
+} // namespace weir::child

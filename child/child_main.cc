@@ -15,4 +15,4 @@ int child_main(process::RoleContext& context) {
   return worker.run();
 }
 
-}  // namespace weir::child
+} // namespace weir::child

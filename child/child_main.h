@@ -8,4 +8,4 @@ namespace weir::child {
 // The exit code: 0, the child asks for its replacement or was told to stop.
 int child_main(process::RoleContext& context);
 
-}  // namespace weir::child
+} // namespace weir::child

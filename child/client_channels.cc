@@ -12,28 +12,30 @@ void ClientChannels::drop(std::string_view channel) {
 void ClientChannels::on_completed(const parser::Statement& statement, std::string_view completion) {
   using parser::StatementKind;
   switch (statement.kind) {
-    case StatementKind::Listen:
-      // Another one lasts on the client's own connection.
-      if (is_reserved(statement.identifier)) changes_.push_back({What::Listen, statement.identifier});
-      break;
-    case StatementKind::Unlisten: changes_.push_back({statement.all ? What::UnlistenAll : What::Unlisten, statement.identifier}); break;
-    case StatementKind::Discard:
-      if (!statement.all) break;
-      changes_.push_back({What::UnlistenAll, {}});
-      commit();  // a server does so at once, whatever comes behind it in its batch
-      break;
-    case StatementKind::Savepoint: changes_.push_back({What::Savepoint, statement.identifier}); break;
-    case StatementKind::Release: release(statement.identifier); break;
-    case StatementKind::RollbackTo: roll_back_to(statement.identifier); break;
-    case StatementKind::Commit:
-      if (completion == "COMMIT") {
-        commit();
-      } else {
-        changes_.clear();
-      }
-      break;
-    case StatementKind::Rollback: changes_.clear(); break;
-    default: break;
+  case StatementKind::Listen:
+    // Another one lasts on the client's own connection.
+    if (is_reserved(statement.identifier)) changes_.push_back({What::Listen, statement.identifier});
+    break;
+  case StatementKind::Unlisten:
+    changes_.push_back({statement.all ? What::UnlistenAll : What::Unlisten, statement.identifier});
+    break;
+  case StatementKind::Discard:
+    if (!statement.all) break;
+    changes_.push_back({What::UnlistenAll, {}});
+    commit(); // a server does so at once, whatever comes behind it in its batch
+    break;
+  case StatementKind::Savepoint: changes_.push_back({What::Savepoint, statement.identifier}); break;
+  case StatementKind::Release: release(statement.identifier); break;
+  case StatementKind::RollbackTo: roll_back_to(statement.identifier); break;
+  case StatementKind::Commit:
+    if (completion == "COMMIT") {
+      commit();
+    } else {
+      changes_.clear();
+    }
+    break;
+  case StatementKind::Rollback: changes_.clear(); break;
+  default: break;
   }
 }
 
@@ -62,13 +64,13 @@ std::vector<std::string> ClientChannels::take_left_behind() {
 void ClientChannels::commit() {
   for (Change& change : changes_) {
     switch (change.what) {
-      case What::Listen:
-        left_behind_.insert(change.name);
-        listened_.insert(std::move(change.name));
-        break;
-      case What::Unlisten: listened_.erase(change.name); break;
-      case What::UnlistenAll: listened_.clear(); break;
-      case What::Savepoint: break;
+    case What::Listen:
+      left_behind_.insert(change.name);
+      listened_.insert(std::move(change.name));
+      break;
+    case What::Unlisten: listened_.erase(change.name); break;
+    case What::UnlistenAll: listened_.clear(); break;
+    case What::Savepoint: break;
     }
   }
   changes_.clear();
@@ -76,19 +78,24 @@ void ClientChannels::commit() {
 
 // A savepoint that is not known is older than the first change.
 void ClientChannels::roll_back_to(std::string_view savepoint) {
-  while (!changes_.empty() && (changes_.back().what != What::Savepoint || changes_.back().name != savepoint)) changes_.pop_back();
+  while (!changes_.empty() &&
+         (changes_.back().what != What::Savepoint || changes_.back().name != savepoint))
+    changes_.pop_back();
 }
 
 // What was done since stays, and the savepoints that were made since are gone with it.
 void ClientChannels::release(std::string_view savepoint) {
   const auto is_savepoint = [](const Change& change) { return change.what == What::Savepoint; };
-  const auto named = std::find_if(changes_.rbegin(), changes_.rend(), [&](const Change& change) { return is_savepoint(change) && change.name == savepoint; });
+  const auto named = std::find_if(changes_.rbegin(), changes_.rend(), [&](const Change& change) {
+    return is_savepoint(change) && change.name == savepoint;
+  });
   const auto from = named == changes_.rend() ? changes_.begin() : std::prev(named.base());
   changes_.erase(std::remove_if(from, changes_.end(), is_savepoint), changes_.end());
 }
 
 bool is_certain_channel(std::string_view folded, bool utf8) {
-  return utf8 || std::all_of(folded.begin(), folded.end(), [](char c) { return static_cast<unsigned char>(c) < 0x80; });
+  return utf8 || std::all_of(folded.begin(), folded.end(),
+                             [](char c) { return static_cast<unsigned char>(c) < 0x80; });
 }
 
 std::string for_each_channel(std::string_view verb, const std::vector<std::string>& channels) {
@@ -106,4 +113,4 @@ std::string for_each_channel(std::string_view verb, const std::vector<std::strin
   return sql;
 }
 
-}  // namespace weir::child
+} // namespace weir::child

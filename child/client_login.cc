@@ -14,6 +14,7 @@
 #include "child/shared_rows.h"
 #include "child/worker.h"
 #include "common/auth/digest.h"
+#include "common/base/ascii.h"
 #include "common/base/byte_reader.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
@@ -21,7 +22,6 @@
 #include "common/config/effective.h"
 #include "common/wire/encode.h"
 #include "common/wire/frame.h"
-#include "common/base/ascii.h"
 
 namespace weir::child {
 namespace {
@@ -30,25 +30,30 @@ constexpr Milliseconds kSoon{1};
 constexpr Milliseconds kDefaultsWithin{500};
 constexpr Milliseconds kRetryDelay{200};
 
-// Parameters that SET cannot change (PGC_BACKEND, PGC_SU_BACKEND) and the two preload lists: part of a backend's key.
+// Parameters that SET cannot change (PGC_BACKEND, PGC_SU_BACKEND) and the two preload lists: part
+// of a backend's key.
 bool is_fixed(std::string_view name) {
-  static constexpr std::string_view kFixed[] = {"ignore_system_indexes", "post_auth_delay", "jit_debugging_support",
-                                                "jit_profiling_support", "log_connections", "log_disconnections",
-                                                "session_preload_libraries", "local_preload_libraries",
-                                                // RESET and DISCARD bring its rights back in ways that only a server knows.
-                                                "role"};
+  static constexpr std::string_view kFixed[] = {
+      "ignore_system_indexes", "post_auth_delay", "jit_debugging_support", "jit_profiling_support",
+      "log_connections", "log_disconnections", "session_preload_libraries",
+      "local_preload_libraries",
+      // RESET and DISCARD bring its rights back in ways that only a server knows.
+      "role"};
   return std::find(std::begin(kFixed), std::end(kFixed), name) != std::end(kFixed);
 }
 
-}  // namespace
+} // namespace
 
-ClientLogin::ClientLogin(Worker& worker, ClientSession& session) : worker_(worker), session_(session) {
+ClientLogin::ClientLogin(Worker& worker, ClientSession& session)
+    : worker_(worker), session_(session) {
   identity_ = session.identity();
   deadline_.set(worker.loop(), [this] {
-    fail(make_fatal(sqlstate::kQueryCanceled, "canceling authentication due to timeout", {},
-                    fmt::format("authentication_timeout is {} s.", worker_.config().authentication_timeout)));
+    fail(make_fatal(
+        sqlstate::kQueryCanceled, "canceling authentication due to timeout", {},
+        fmt::format("authentication_timeout is {} s.", worker_.config().authentication_timeout)));
   });
-  if (worker.config().authentication_timeout > 0) deadline_.arm(std::chrono::seconds(worker.config().authentication_timeout));
+  if (worker.config().authentication_timeout > 0)
+    deadline_.arm(std::chrono::seconds(worker.config().authentication_timeout));
   retry_.set(worker.loop(), [this] { proceed(); });
 }
 
@@ -67,15 +72,15 @@ void ClientLogin::abandon() {
 
 void ClientLogin::fail(Error error) {
   if (phase_ == Phase::Over) return;
-  session_.fail(std::move(error));  // calls abandon()
+  session_.fail(std::move(error)); // calls abandon()
 }
 
 std::size_t ClientLogin::take(Bytes bytes) {
   switch (phase_) {
-    case Phase::Startup: return bytes.empty() ? 0 : take_startup(bytes);
-    case Phase::Password: return bytes.empty() ? 0 : take_password(bytes);
-    case Phase::Server:
-    case Phase::Over: return 0;
+  case Phase::Startup: return bytes.empty() ? 0 : take_startup(bytes);
+  case Phase::Password: return bytes.empty() ? 0 : take_password(bytes);
+  case Phase::Server:
+  case Phase::Over: return 0;
   }
   return 0;
 }
@@ -83,35 +88,38 @@ std::size_t ClientLogin::take(Bytes bytes) {
 std::size_t ClientLogin::take_startup(Bytes bytes) {
   const wire::StartupResult result = wire::parse_startup(bytes);
   switch (result.kind) {
-    case wire::StartupResult::Kind::NeedMore: return 0;
-    case wire::StartupResult::Kind::Violation: fail(result.error); return bytes.size();
-    case wire::StartupResult::Kind::SslRequest:
-    case wire::StartupResult::Kind::GssRequest:
-      if (bytes.size() > result.size) {
-        // What was sent ahead of the answer could be taken for encrypted later on.
-        fail(make_fatal(sqlstate::kProtocolViolation, "received unencrypted data after a request for encryption", "This could be either a client-software bug or evidence of an attempted man-in-the-middle attack."));
-        return bytes.size();
-      }
-      if (++requests_ > 2) {
-        fail(make_fatal(sqlstate::kProtocolViolation, "encryption was asked for too often"));
-        return bytes.size();
-      }
-      session_.write("N");
-      return result.size;
-    case wire::StartupResult::Kind::CancelRequest:
-      phase_ = Phase::Over;
-      if (result.cancel.key.size() == 4) {
-        ByteReader key(result.cancel.key);
-        worker_.cancels().route({static_cast<std::uint32_t>(result.cancel.pid), key.u32()}, session_.ending("a cancel request"));
-      } else {
-        session_.end("a cancel request");
-      }
+  case wire::StartupResult::Kind::NeedMore: return 0;
+  case wire::StartupResult::Kind::Violation: fail(result.error); return bytes.size();
+  case wire::StartupResult::Kind::SslRequest:
+  case wire::StartupResult::Kind::GssRequest:
+    if (bytes.size() > result.size) {
+      // What was sent ahead of the answer could be taken for encrypted later on.
+      fail(make_fatal(
+          sqlstate::kProtocolViolation, "received unencrypted data after a request for encryption",
+          "This could be either a client-software bug or evidence of an attempted man-in-the-middle attack."));
       return bytes.size();
-    case wire::StartupResult::Kind::Startup: {
-      const std::size_t size = result.size;
-      on_startup(result.startup);
-      return size;
     }
+    if (++requests_ > 2) {
+      fail(make_fatal(sqlstate::kProtocolViolation, "encryption was asked for too often"));
+      return bytes.size();
+    }
+    session_.write("N");
+    return result.size;
+  case wire::StartupResult::Kind::CancelRequest:
+    phase_ = Phase::Over;
+    if (result.cancel.key.size() == 4) {
+      ByteReader key(result.cancel.key);
+      worker_.cancels().route({static_cast<std::uint32_t>(result.cancel.pid), key.u32()},
+                              session_.ending("a cancel request"));
+    } else {
+      session_.end("a cancel request");
+    }
+    return bytes.size();
+  case wire::StartupResult::Kind::Startup: {
+    const std::size_t size = result.size;
+    on_startup(result.startup);
+    return size;
+  }
   }
   return 0;
 }
@@ -141,7 +149,7 @@ bool ClientLogin::read_options(const wire::StartupMessage& startup) {
     for (const auto& [option, setting] : *options) {
       const std::string name = lower(option);
       if (name == "session_authorization") {
-        identity_.key.fixed.emplace_back(name, setting);  // the server knows who may
+        identity_.key.fixed.emplace_back(name, setting); // the server knows who may
       } else if (!add_parameter(name, setting)) {
         return false;
       }
@@ -168,7 +176,8 @@ bool ClientLogin::read_parameters(const wire::StartupMessage& startup) {
     }
   }
   if (identity_.user.empty()) {
-    fail(make_fatal(sqlstate::kInvalidAuthorization, "no PostgreSQL user name specified in startup packet"));
+    fail(make_fatal(sqlstate::kInvalidAuthorization,
+                    "no PostgreSQL user name specified in startup packet"));
     return false;
   }
   if (identity_.database.empty()) identity_.database = identity_.user;
@@ -182,13 +191,16 @@ bool ClientLogin::read_parameters(const wire::StartupMessage& startup) {
 // PostgreSQL: "database", or a boolean as its parse_bool() takes it.
 bool ClientLogin::read_replication(std::string_view value) {
   const std::string word = lower(value);
-  const auto begins = [&](std::string_view whole, std::size_t least) { return word.size() >= least && whole.starts_with(word); };
+  const auto begins = [&](std::string_view whole, std::size_t least) {
+    return word.size() >= least && whole.starts_with(word);
+  };
   if (value == "database") {
     identity_.key.replication = "database";
   } else if (begins("true", 1) || begins("yes", 1) || begins("on", 2) || word == "1") {
     identity_.key.replication = "true";
   } else if (!begins("false", 1) && !begins("no", 1) && !begins("off", 2) && word != "0") {
-    fail(make_fatal(sqlstate::kInvalidParameterValue, fmt::format("invalid value for parameter \"replication\": \"{}\"", value), {},
+    fail(make_fatal(sqlstate::kInvalidParameterValue,
+                    fmt::format("invalid value for parameter \"replication\": \"{}\"", value), {},
                     "Valid values are: \"false\", 0, \"true\", 1, \"database\"."));
     return false;
   }
@@ -197,10 +209,12 @@ bool ClientLogin::read_replication(std::string_view value) {
 
 bool ClientLogin::add_parameter(std::string_view name, std::string_view given) {
   if (name.empty() || name.size() > 255) {
-    fail(make_fatal(sqlstate::kProtocolViolation, name.empty() ? "invalid startup packet: a parameter has no name" : "invalid startup packet: the name of a parameter is too long"));
+    fail(make_fatal(sqlstate::kProtocolViolation,
+                    name.empty() ? "invalid startup packet: a parameter has no name"
+                                 : "invalid startup packet: the name of a parameter is too long"));
     return false;
   }
-  if (name == "session_authorization") return true;  // as a server: it is the user of the packet
+  if (name == "session_authorization") return true; // as a server: it is the user of the packet
   std::string value(given);
   if (name == "application_name") {
     // The server takes no byte but printable ASCII here, in whatever encoding they are.
@@ -212,7 +226,7 @@ bool ClientLogin::add_parameter(std::string_view name, std::string_view given) {
   auto& list = is_fixed(name) || identity_.is_replication() ? identity_.key.fixed : parameters_;
   for (auto& [known, last] : list) {
     if (known == name) {
-      last = value;  // the last one counts
+      last = value; // the last one counts
       return true;
     }
   }
@@ -228,9 +242,12 @@ bool ClientLogin::admit() {
   }
   const auto& config = worker_.config();
   const std::int64_t allowed = config.max_client_conn - config.reserved_connections;
-  if (config.max_client_conn <= 0 || static_cast<std::int64_t>(worker_.rows().total_clients()) <= allowed) return true;
+  if (config.max_client_conn <= 0 ||
+      static_cast<std::int64_t>(worker_.rows().total_clients()) <= allowed)
+    return true;
   fail(make_fatal(sqlstate::kTooManyConnections, "Sorry, too many clients already",
-                  fmt::format("max_client_conn is {}, reserved_connections is {}.", config.max_client_conn, config.reserved_connections)));
+                  fmt::format("max_client_conn is {}, reserved_connections is {}.",
+                              config.max_client_conn, config.reserved_connections)));
   return false;
 }
 
@@ -240,23 +257,35 @@ void ClientLogin::proceed() {
   if (asks_siblings()) return;
   if (console_access_ != ConsoleAccess::None) return proceed_to_console();
   if (identity_.is_replication() && backend_ == nullptr) return open_backend(true);
-  if (!info_->ready() && backend_ == nullptr && info_->method == auth::AskedMethod::Unknown) return open_backend(false);
+  if (!info_->ready() && backend_ == nullptr && info_->method == auth::AskedMethod::Unknown)
+    return open_backend(false);
   if (got_a_used_one()) return open_backend(true);
   if (!authenticated_) return begin_authentication(info_->method);
   if (verify_on_server_) return open_backend(true);
-  if ((!info_->ready() || !identity_.key.fixed.empty()) && backend_ == nullptr) return open_backend(false);
-  if (!info_->defaults_known && !asked_defaults_ && backend_ != nullptr && identity_.key.fixed.empty() && !identity_.is_replication()) return ask_defaults();
-  // Whoever has logged in first is being told them: without a path all names would be doubtful to this session.
-  const bool being_asked = info_->defaults_asked_at != Monotonic{} && worker_.loop().now() - info_->defaults_asked_at < kDefaultsWithin;
-  if (!info_->defaults_known && being_asked && !asked_defaults_ && identity_.key.fixed.empty() && !identity_.is_replication()) return retry_.arm(kSoon);
-  if (!defaults_checked_ && !identity_.is_replication() && worker_.is_stale(*info_)) return check_defaults();
+  if ((!info_->ready() || !identity_.key.fixed.empty()) && backend_ == nullptr)
+    return open_backend(false);
+  if (!info_->defaults_known && !asked_defaults_ && backend_ != nullptr &&
+      identity_.key.fixed.empty() && !identity_.is_replication())
+    return ask_defaults();
+  // Whoever has logged in first is being told them: without a path all names would be doubtful to
+  // this session.
+  const bool being_asked = info_->defaults_asked_at != Monotonic{} &&
+                           worker_.loop().now() - info_->defaults_asked_at < kDefaultsWithin;
+  if (!info_->defaults_known && being_asked && !asked_defaults_ && identity_.key.fixed.empty() &&
+      !identity_.is_replication())
+    return retry_.arm(kSoon);
+  if (!defaults_checked_ && !identity_.is_replication() && worker_.is_stale(*info_))
+    return check_defaults();
   if (!startup_checked_ && !identity_.is_replication()) return check_startup_set();
   welcome();
 }
 
-// One that a sibling's clients have used tells neither how the server asks for passwords nor what it reports at a login.
+// One that a sibling's clients have used tells neither how the server asks for passwords nor what
+// it reports at a login.
 bool ClientLogin::got_a_used_one() {
-  if (backend_ == nullptr || info_->ready() || opened_fresh_ || !identity_.key.fixed.empty() || identity_.is_replication()) return false;
+  if (backend_ == nullptr || info_->ready() || opened_fresh_ || !identity_.key.fixed.empty() ||
+      identity_.is_replication())
+    return false;
   worker_.backends().release(std::move(backend_));
   return true;
 }
@@ -270,14 +299,17 @@ void ClientLogin::open_backend(bool fresh) {
     if (nodes.nodes[static_cast<std::size_t>(id)].usable()) node = id;
   }
   if (node < 0 && worker_.nothing_reachable()) return fail(nothing_is_reachable());
-  if (node < 0) return wait_for_node(make_fatal(sqlstate::kCannotConnectNow, "no server can be reached", "No node is known to be usable."));
+  if (node < 0)
+    return wait_for_node(make_fatal(sqlstate::kCannotConnectNow, "no server can be reached",
+                                    "No node is known to be usable."));
   AcquireRequest request;
   request.key = &identity_.key;
   request.node = node;
   request.secret = &secret_;
   request.fresh = fresh;
   request.may_wait = true;
-  const auto limit = config::effective_client(worker_.config(), identity_.database, identity_.user).query_wait_timeout;
+  const auto limit = config::effective_client(worker_.config(), identity_.database, identity_.user)
+                         .query_wait_timeout;
   request.deadline = worker_.loop().now() + std::chrono::seconds(limit > 0 ? limit : 86400);
   BackendCache::Acquired acquired = worker_.backends().acquire(request, *this);
   if (acquired.failure) return on_backend_failed(node, *acquired.failure);
@@ -287,10 +319,12 @@ void ClientLogin::open_backend(bool fresh) {
 // Tries again in a moment, up to query_wait_timeout; then the client is told REASON.
 void ClientLogin::wait_for_node(Error reason) {
   const auto limit = worker_.config().query_wait_timeout;
-  if (!give_up_at_) give_up_at_ = worker_.loop().now() + std::chrono::seconds(limit > 0 ? limit : 86400);
+  if (!give_up_at_)
+    give_up_at_ = worker_.loop().now() + std::chrono::seconds(limit > 0 ? limit : 86400);
   if (worker_.loop().now() < *give_up_at_) return retry_.arm(kRetryDelay);
   reason.sqlstate = sqlstate::kCannotConnectNow;
-  if (reason.hint.empty()) reason.hint = "The log of pgweir tells the state of each node and its reason.";
+  if (reason.hint.empty())
+    reason.hint = "The log of pgweir tells the state of each node and its reason.";
   fail(std::move(reason));
 }
 
@@ -302,7 +336,8 @@ void ClientLogin::on_backend(std::unique_ptr<Backend> backend) {
   if (verify_on_server_) {
     verify_on_server_ = false;
     info_->accepted_change = backend_->login_change;
-    if (secret_) auth::remember_password(info_->accepted_salt, info_->accepted_digest, secret_->plain());
+    if (secret_)
+      auth::remember_password(info_->accepted_salt, info_->accepted_digest, secret_->plain());
   }
   proceed();
 }
@@ -311,21 +346,24 @@ void ClientLogin::on_backend_failed(int node, const AcquireFailure& failure) {
   if (phase_ == Phase::Over) return;
   if (failure.kind != AcquireFailure::Kind::Login) {
     if (failure.kind == AcquireFailure::Kind::NoRoom) return fail(no_room_in_ledger());
-    return fail(no_connection_in_time(failure.limit, {identity_.key.database, identity_.key.user, node}, worker_.config(),
-                                      worker_.leases().overrides_for(identity_.key.database, identity_.key.user),
-                                      config::effective_client(worker_.config(), identity_.database, identity_.user).query_wait_timeout));
+    return fail(no_connection_in_time(
+        failure.limit, {identity_.key.database, identity_.key.user, node}, worker_.config(),
+        worker_.leases().overrides_for(identity_.key.database, identity_.key.user),
+        config::effective_client(worker_.config(), identity_.database, identity_.user)
+            .query_wait_timeout));
   }
   const LoginFailure& login = failure.login;
   switch (login.kind) {
-    case LoginFailure::Kind::NeedPassword:
-      info_->method = login.method;
-      if (authenticated_) return fail(login.error);
-      return begin_authentication(login.method);
-    case LoginFailure::Kind::Unreachable:
-    case LoginFailure::Kind::NotUsable:
-    case LoginFailure::Kind::Timeout: return failure.give_up ? fail(login.error) : wait_for_node(login.error);
-    case LoginFailure::Kind::Refused:
-    case LoginFailure::Kind::Saturated: return fail(login.error);
+  case LoginFailure::Kind::NeedPassword:
+    info_->method = login.method;
+    if (authenticated_) return fail(login.error);
+    return begin_authentication(login.method);
+  case LoginFailure::Kind::Unreachable:
+  case LoginFailure::Kind::NotUsable:
+  case LoginFailure::Kind::Timeout:
+    return failure.give_up ? fail(login.error) : wait_for_node(login.error);
+  case LoginFailure::Kind::Refused:
+  case LoginFailure::Kind::Saturated: return fail(login.error);
   }
 }
 
@@ -342,9 +380,11 @@ void ClientLogin::begin_authentication(auth::AskedMethod asked) {
   auth::Method method = auth::method_for(asked, secret_);
   if (!secret_) {
     if (!worker_.config().allow_clear_text_frontend_auth) {
-      return fail(make_fatal(sqlstate::kInvalidPassword, fmt::format("password authentication failed for user \"{}\"", identity_.user),
-                             "The server asks for a password, and pgweir has none for this user.",
-                             "Add the user to the file of pool_passwd, or set allow_clear_text_frontend_auth = on."));
+      return fail(make_fatal(
+          sqlstate::kInvalidPassword,
+          fmt::format("password authentication failed for user \"{}\"", identity_.user),
+          "The server asks for a password, and pgweir has none for this user.",
+          "Add the user to the file of pool_passwd, or set allow_clear_text_frontend_auth = on."));
     }
     method = auth::Method::Cleartext;
   }
@@ -380,17 +420,19 @@ std::size_t ClientLogin::take_password(Bytes bytes) {
     secret_ = auth::Secret::from_plain(step.clear_text);
     verify_on_server_ = !accepted_before(step.clear_text);
   } else if (!step.clear_text.empty()) {
-    secret_ = auth::Secret::from_plain(step.clear_text);  // better than the hash that it was judged by
+    // better than the hash that it was judged by
+    secret_ = auth::Secret::from_plain(step.clear_text);
   } else if (!step.client_key.empty()) {
     secret_->set_client_key(step.client_key);
   }
   authenticated();
-  session_.send_gathered();  // unless it has been welcomed
+  session_.send_gathered(); // unless it has been welcomed
   return header.total();
 }
 
 bool ClientLogin::accepted_before(std::string_view password) const {
-  return info_->ready() && info_->accepted_change == worker_.login_changes() && auth::same_password(info_->accepted_salt, info_->accepted_digest, password);
+  return info_->ready() && info_->accepted_change == worker_.login_changes() &&
+         auth::same_password(info_->accepted_salt, info_->accepted_digest, password);
 }
 
 void ClientLogin::authenticated() {
@@ -403,30 +445,36 @@ void ClientLogin::authenticated() {
 void ClientLogin::ask_defaults() {
   info_->defaults_asked_at = worker_.loop().now();
   std::string query;
-  wire::encode_query(query,
-                     "SELECT pg_catalog.current_setting('search_path'), "
-                     "pg_catalog.current_setting('default_transaction_isolation'), "
-                     "pg_catalog.current_setting('default_transaction_read_only'), "
-                     "pg_catalog.current_setting('default_transaction_deferrable'), " + fingerprint_of_defaults(identity_.key.user));
+  wire::encode_query(query, "SELECT pg_catalog.current_setting('search_path'), "
+                            "pg_catalog.current_setting('default_transaction_isolation'), "
+                            "pg_catalog.current_setting('default_transaction_read_only'), "
+                            "pg_catalog.current_setting('default_transaction_deferrable'), " +
+                                fingerprint_of_defaults(identity_.key.user));
   Backend* raw = backend_.get();
-  internal_ = InternalQuery::start(worker_, *raw, std::move(query), 1, [this, changes = worker_.login_changes()](InternalResult& result) {
-    internal_ = nullptr;
-    if (result.lost) return on_backend_lost(*backend_, *result.error);
-    backend_->set_user(this);
-    info_->defaults_known = asked_defaults_ = true;
-    if (result.error) info_->defaults_known = false;  // without a path no name would mean anything
-    if (result.rows.size() == 1 && result.rows[0].size() == 5) {
-      const auto& row = result.rows[0];
-      note_fingerprint(row[4].value_or(""), changes);
-      info_->search_path = split_path(row[0].value_or(""), identity_.user);
-      info_->serializable_default = row[1] == "serializable";
-      info_->unusual_isolation = row[1] != "read committed" || row[2] != "off" || row[3] != "off";
-    }
-    proceed();
-  });
+  internal_ =
+      InternalQuery::start(worker_, *raw, std::move(query), 1,
+                           [this, changes = worker_.login_changes()](InternalResult& result) {
+                             internal_ = nullptr;
+                             if (result.lost) return on_backend_lost(*backend_, *result.error);
+                             backend_->set_user(this);
+                             info_->defaults_known = asked_defaults_ = true;
+                             if (result.error)
+                               info_->defaults_known =
+                                   false; // without a path no name would mean anything
+                             if (result.rows.size() == 1 && result.rows[0].size() == 5) {
+                               const auto& row = result.rows[0];
+                               note_fingerprint(row[4].value_or(""), changes);
+                               info_->search_path = split_path(row[0].value_or(""), identity_.user);
+                               info_->serializable_default = row[1] == "serializable";
+                               info_->unusual_isolation =
+                                   row[1] != "read committed" || row[2] != "off" || row[3] != "off";
+                             }
+                             proceed();
+                           });
 }
 
-// What the primary tells on a connection that was opened behind all CHANGES is what that connection has.
+// What the primary tells on a connection that was opened behind all CHANGES is what that connection
+// has.
 void ClientLogin::note_fingerprint(std::string fingerprint, std::uint64_t changes) {
   if (backend_->node() != worker_.nodes().primary || backend_->login_change < changes) return;
   info_->fingerprint = std::move(fingerprint);
@@ -434,30 +482,33 @@ void ClientLogin::note_fingerprint(std::string fingerprint, std::uint64_t change
   info_->check_again = false;
 }
 
-// A statement has been seen that may have changed what this login gives. If it has, connections that are open now are not
-// for this client or those behind it.
+// A statement has been seen that may have changed what this login gives. If it has, connections
+// that are open now are not for this client or those behind it.
 void ClientLogin::check_defaults() {
   const int primary = worker_.nodes().primary;
   if (backend_ == nullptr && primary >= 0) return open_backend(false);
-  if (backend_ == nullptr || backend_->node() != primary) {  // the next one will know
+  if (backend_ == nullptr || backend_->node() != primary) { // the next one will know
     defaults_checked_ = true;
     return proceed();
   }
   std::string query;
   wire::encode_query(query, ask_fingerprint(identity_.key.user));
-  internal_ = InternalQuery::start(worker_, *backend_, std::move(query), 1, [this, changes = worker_.login_changes()](InternalResult& result) {
-    internal_ = nullptr;
-    if (result.lost) return on_backend_lost(*backend_, *result.error);
-    backend_->set_user(this);
-    defaults_checked_ = true;
-    const bool told = !result.error && result.rows.size() == 1 && result.rows[0].size() == 1;
-    if (!told || info_->fingerprint.empty() || result.rows[0][0] != info_->fingerprint) return defaults_have_changed(changes);
-    if (identity_.key.fixed.empty()) {
-      info_->checked_change = changes;
-      info_->check_again = false;
-    }
-    proceed();
-  });
+  internal_ = InternalQuery::start(
+      worker_, *backend_, std::move(query), 1,
+      [this, changes = worker_.login_changes()](InternalResult& result) {
+        internal_ = nullptr;
+        if (result.lost) return on_backend_lost(*backend_, *result.error);
+        backend_->set_user(this);
+        defaults_checked_ = true;
+        const bool told = !result.error && result.rows.size() == 1 && result.rows[0].size() == 1;
+        if (!told || info_->fingerprint.empty() || result.rows[0][0] != info_->fingerprint)
+          return defaults_have_changed(changes);
+        if (identity_.key.fixed.empty()) {
+          info_->checked_change = changes;
+          info_->check_again = false;
+        }
+        proceed();
+      });
 }
 
 void ClientLogin::defaults_have_changed(std::uint64_t changes) {
@@ -476,10 +527,14 @@ void ClientLogin::welcome() {
     session_.gather();
     session_.write(out);
   }
-  const auto application = std::find_if(parameters_.begin(), parameters_.end(), [](const auto& p) { return p.first == "application_name"; });
-  if (application != parameters_.end()) reported_.emplace_back("application_name", application->second);
+  const auto application = std::find_if(parameters_.begin(), parameters_.end(), [](const auto& p) {
+    return p.first == "application_name";
+  });
+  if (application != parameters_.end())
+    reported_.emplace_back("application_name", application->second);
   if ((identity_.is_replication() || !identity_.key.fixed.empty()) && backend_ != nullptr) {
-    // Such a connection has parameters of its own, and a walsender reports other ones than a session without a database.
+    // Such a connection has parameters of its own, and a walsender reports other ones than a
+    // session without a database.
     reported_.assign(backend_->parameters.begin(), backend_->parameters.end());
   }
   forget_siblings();
@@ -489,7 +544,8 @@ void ClientLogin::welcome() {
     worker_.pair_questions().found_out(identity_.key.database, identity_.key.user);
     give_backend_back();
   }
-  session_.welcome(std::move(identity_), std::move(parameters_), std::move(secret_), *info_, reported_);
+  session_.welcome(std::move(identity_), std::move(parameters_), std::move(secret_), *info_,
+                   reported_);
 }
 
-}  // namespace weir::child
+} // namespace weir::child

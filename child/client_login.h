@@ -1,6 +1,6 @@
-// From the first byte of a client to its first ReadyForQuery: SSLRequest, GSSENCRequest, CancelRequest, StartupMessage,
-// authentication (rules 28 and 29: pgweir asks of a client what the primary asked of pgweir), what the server makes of
-// the startup parameters, welcome.
+// From the first byte of a client to its first ReadyForQuery: SSLRequest, GSSENCRequest,
+// CancelRequest, StartupMessage, authentication (rules 28 and 29: pgweir asks of a client what the
+// primary asked of pgweir), what the server makes of the startup parameters, welcome.
 #pragma once
 
 #include <functional>
@@ -20,16 +20,17 @@
 namespace weir::child {
 
 class ClientLogin final : private BackendWaiter, private BackendUser, private PairAsker {
- public:
+public:
   ClientLogin(Worker& worker, ClientSession& session);
   ~ClientLogin();
 
-  // Bytes of the client; returns how many were taken (0: more are needed, or the login waits for a server).
+  // Bytes of the client; returns how many were taken (0: more are needed, or the login waits for a
+  // server).
   std::size_t take(Bytes bytes);
   // The session ends: nothing calls back any more.
   void abandon();
 
- private:
+private:
   enum class Phase { Startup, Server, Password, Over };
 
   std::size_t take_startup(Bytes bytes);
@@ -78,8 +79,9 @@ class ClientLogin final : private BackendWaiter, private BackendUser, private Pa
   ClientSession& session_;
   Phase phase_ = Phase::Startup;
   ClientIdentity identity_;
-  SessionState::Parameters parameters_;  // startup parameters that are state
-  std::string startup_set_;              // ... as a key of LoginInfo::startup_sets; empty: the server need not be asked
+  SessionState::Parameters parameters_; // startup parameters that are state
+  // ... as a key of LoginInfo::startup_sets; empty: the server need not be asked
+  std::string startup_set_;
   LoginInfo* info_ = nullptr;
   std::optional<auth::Secret> secret_;
   std::unique_ptr<auth::ClientAuth> auth_;
@@ -87,19 +89,19 @@ class ClientLogin final : private BackendWaiter, private BackendUser, private Pa
   InternalQuery* internal_ = nullptr;
   Timer deadline_;
   Timer retry_;
-  std::optional<Monotonic> give_up_at_;  // of waiting for a node
+  std::optional<Monotonic> give_up_at_; // of waiting for a node
   ParameterList reported_;
-  int requests_ = 0;               // SSLRequest and GSSENCRequest seen
+  int requests_ = 0; // SSLRequest and GSSENCRequest seen
   bool asked_siblings_ = false;
   bool awaits_siblings_ = false;
   bool authenticated_ = false;
-  bool ok_sent_ = false;           // AuthenticationOk
-  bool opened_fresh_ = false;      // what was asked for last is a login of its own
-  bool verify_on_server_ = false;  // the clear text password must be tried on a server
+  bool ok_sent_ = false;          // AuthenticationOk
+  bool opened_fresh_ = false;     // what was asked for last is a login of its own
+  bool verify_on_server_ = false; // the clear text password must be tried on a server
   bool asked_defaults_ = false;
-  bool defaults_checked_ = false;  // ... or cannot be now
+  bool defaults_checked_ = false; // ... or cannot be now
   bool startup_checked_ = false;
-  ConsoleAccess console_access_ = ConsoleAccess::None;  // None: it is no client of the console
+  ConsoleAccess console_access_ = ConsoleAccess::None; // None: it is no client of the console
 };
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -1,20 +1,23 @@
-// One frontend connection: its stream, its states and what it has under way. Collects what the client sends, has it
-// routed, gets a backend (from its own set, the cache, or by waiting), brings the session's state up to date there, and
-// relays both ways until ReadyForQuery.
+// One frontend connection: its stream, its states and what it has under way. Collects what the
+// client sends, has it routed, gets a backend (from its own set, the cache, or by waiting), brings
+// the session's state up to date there, and relays both ways until ReadyForQuery.
 //
-// The code is in these files: client_session.cc (life), session_input.cc and session_long.cc (what the client sends),
-// session_dispatch.cc (routing), session_node.cc (choice of the node), session_wait.cc (backends got and waited for), session_times.cc (time limits),
-// session_effects.cc (what exchanges do to the session), session_prelude.cc, session_prepare.cc and session_names.cc (a backend catches up),
-// session_inspect.cc (what code has left on a backend is asked of it),
-// session_lend.cc, session_rename.cc, session_share.cc, session_shape.cc, session_hide.cc, session_heal.cc and session_sequences.cc (backends that are
-// lent by the transaction, and the names and sequences on them), session_block.cc
-// (transaction blocks held and moved), session_side.cc (reads beside a block, and what was written), session_local.cc and
-// session_command.cc (statements of pgweir's own), session_sleep.cc (idle sessions become snapshots),
-// session_tell.cc (what the console is told of it, and sessions with the console),
+// The code is in these files: client_session.cc (life), session_input.cc and session_long.cc (what
+// the client sends), session_dispatch.cc (routing), session_node.cc (choice of the node),
+// session_wait.cc (backends got and waited for), session_times.cc (time limits), session_effects.cc
+// (what exchanges do to the session), session_prelude.cc, session_prepare.cc and session_names.cc
+// (a backend catches up), session_inspect.cc (what code has left on a backend is asked of it),
+// session_lend.cc, session_rename.cc, session_share.cc, session_shape.cc, session_hide.cc,
+// session_heal.cc and session_sequences.cc (backends that are lent by the transaction, and the
+// names and sequences on them), session_block.cc (transaction blocks held and moved),
+// session_side.cc (reads beside a block, and what was written), session_local.cc and
+// session_command.cc (statements of pgweir's own), session_sleep.cc (idle sessions become
+// snapshots), session_tell.cc (what the console is told of it, and sessions with the console),
 // session_listen.cc (LISTEN through the shared listening connection),
 // session_plain.cc (the short way of plain reads),
-// session_send.cc (an exchange on its way to a server), session_relay.cc, session_reported.cc and session_settle.cc (answers), session_lost.cc (reads
-// that are run again elsewhere, servers that are lost), session_commit.cc (a COMMIT in doubt is asked after).
+// session_send.cc (an exchange on its way to a server), session_relay.cc, session_reported.cc and
+// session_settle.cc (answers), session_lost.cc (reads that are run again elsewhere, servers that
+// are lost), session_commit.cc (a COMMIT in doubt is asked after).
 #pragma once
 
 #include <cstdint>
@@ -50,9 +53,9 @@
 #include "child/session_traffic.h"
 #include "child/show_route.h"
 #include "child/subscriptions.h"
+#include "child/time_limits.h"
 #include "common/admin/census.h"
 #include "common/admin/pins.h"
-#include "child/time_limits.h"
 #include "common/admin/rowset.h"
 #include "common/base/event.h"
 #include "common/base/log.h"
@@ -81,15 +84,16 @@ struct Findings;
 enum class Limit : std::uint8_t;
 
 enum class ClientState : std::uint8_t {
-  Startup,       // until authenticated (ClientLogin)
-  Idle,          // nothing under way; a batch may be being collected
-  AwaitBackend,  // in a queue, or a connection is being opened
-  AwaitPrimary,  // there is no primary now
-  Preparing,     // the backend catches up with the session's state
+  Startup,      // until authenticated (ClientLogin)
+  Idle,         // nothing under way; a batch may be being collected
+  AwaitBackend, // in a queue, or a connection is being opened
+  AwaitPrimary, // there is no primary now
+  Preparing,    // the backend catches up with the session's state
   InExchange,
   Closing,
 };
-BOOST_DESCRIBE_ENUM(ClientState, Startup, Idle, AwaitBackend, AwaitPrimary, Preparing, InExchange, Closing)
+BOOST_DESCRIBE_ENUM(ClientState, Startup, Idle, AwaitBackend, AwaitPrimary, Preparing, InExchange,
+                    Closing)
 
 // When a server connection is given back. Replication connections are always of Session.
 using config::PoolMode;
@@ -99,17 +103,21 @@ struct ClientIdentity {
   std::string user;
   std::string database;
   std::string application_name;
-  std::string peer;  // numeric address, or "[local]"
+  std::string peer; // numeric address, or "[local]"
   int peer_port = 0;
   BackendKey key;
   bool is_replication() const { return !key.replication.empty(); }
 };
 
-class ClientSession final : private StreamHandler, private BackendUser, private BackendWaiter, private Subscriber {
- public:
+class ClientSession final : private StreamHandler,
+                            private BackendUser,
+                            private BackendWaiter,
+                            private Subscriber {
+public:
   ClientSession(Worker& worker, int slot, UniqueFd fd, std::string peer, int peer_port);
   // A client that was asleep, or came from another process: idle, with FD to its client.
-  ClientSession(Worker& worker, int slot, UniqueFd fd, SessionSnapshot snapshot, Monotonic active_at);
+  ClientSession(Worker& worker, int slot, UniqueFd fd, SessionSnapshot snapshot,
+                Monotonic active_at);
   ~ClientSession();
   ClientSession(const ClientSession&) = delete;
   ClientSession& operator=(const ClientSession&) = delete;
@@ -125,15 +133,17 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
 
   // --- used by ClientLogin
   void write(std::string_view bytes) { stream_.write(bytes); }
-  // What is written from now on leaves with the welcome, or at send_gathered(): one system call, and the client wakes once.
+  // What is written from now on leaves with the welcome, or at send_gathered(): one system call,
+  // and the client wakes once.
   void gather() { stream_.cork(); }
   void send_gathered() { stream_.uncork(); }
   // ERROR or FATAL to the client (always as FATAL before the login is done), then the end.
   void fail(Error error);
   void end(std::string_view why);
-  // The login is done: SECRET is what servers may be told, HELD a backend that the login has opened.
-  void welcome(ClientIdentity identity, SessionState::Parameters startup, std::optional<auth::Secret> secret,
-               LoginInfo& info, const ParameterList& reported);
+  // The login is done: SECRET is what servers may be told, HELD a backend that the login has
+  // opened.
+  void welcome(ClientIdentity identity, SessionState::Parameters startup,
+               std::optional<auth::Secret> secret, LoginInfo& info, const ParameterList& reported);
   void hold(std::unique_ptr<Backend> backend);
   SessionState& session_state() { return state_of_session_; }
   // INFO is about to tell other parameters than its clients were told.
@@ -166,17 +176,18 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   void nodes_changed(bool grown);
   // Something of it is under way on the primary, or a transaction is open there.
   bool works_on_primary() const;
-  void shut_down();       // FATAL 57P01
-  void config_changed();  // the worker has another configuration
+  void shut_down();      // FATAL 57P01
+  void config_changed(); // the worker has another configuration
   bool idle_for(Monotonic now, Milliseconds limit) const;
   Monotonic active_at() const { return active_at_; }
   // Has connections until its client goes: it will never sleep.
   bool keeps_its_set() const { return pool_mode_ == PoolMode::Session && !set_.empty(); }
-  // (session_sleep.cc) Whether it may become a snapshot now; the encoded one; and the socket, after which the session is to be
-  // destroyed. wake(): the socket of one that was asleep has something to read.
+  // (session_sleep.cc) Whether it may become a snapshot now; the encoded one; and the socket, after
+  // which the session is to be destroyed. wake(): the socket of one that was asleep has something
+  // to read.
   bool can_sleep() const;
-  // Its snapshot was too large to be worth its place: so it is until something happens on it. One that listens through the
-  // shared connection stays awake, too.
+  // Its snapshot was too large to be worth its place: so it is until something happens on it. One
+  // that listens through the shared connection stays awake, too.
   void note_too_large() { too_large_at_ = active_at_; }
   bool is_too_large() const { return too_large_at_ == active_at_ || listening_ != nullptr; }
   enum class For : std::uint8_t { ThisProcess, Another };
@@ -188,18 +199,20 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   // It is to go to another child as soon as nothing of it is under way; -1: it stays.
   void should_move(int child) { move_to_ = child; }
   int move_to() const { return move_to_; }
-  // Ends the client if one of its times is over. When to ask again, if nothing happens till then; max: no need to.
+  // Ends the client if one of its times is over. When to ask again, if nothing happens till then;
+  // max: no need to.
   Monotonic check_times(Monotonic now);
   // If it stays idle; max: for ever.
   Monotonic idle_until() const;
 
- private:
+private:
   enum class Dispatch { Sent, Retained, Waiting, Ended };
-  // A portal of a statement of pgweir's own: its result formats, and its answer once it was executed.
+  // A portal of a statement of pgweir's own: its result formats, and its answer once it was
+  // executed.
   struct LocalPortal {
     std::vector<std::int16_t> formats;
     std::optional<LocalAnswer> answer;
-    std::size_t next = 0;  // row
+    std::size_t next = 0; // row
   };
 
   // StreamHandler
@@ -216,7 +229,8 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   // Subscriber
   void on_notification(const NotificationPtr& notification) override;
 
-  // What the session was feared to have before the exchange: an exchange that failed has changed nothing of it.
+  // What the session was feared to have before the exchange: an exchange that failed has changed
+  // nothing of it.
   struct Fears {
     bool may_have_temp = false;
     bool opaque_state = false;
@@ -235,8 +249,11 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   void read_client();
   void pump();
   bool answers_owed() const;
-  bool waits_for_server() const { return state_ == ClientState::AwaitBackend || state_ == ClientState::AwaitPrimary; }
-  // A client that has gone while it waits, and is not only through with sending, is nobody to keep a place for.
+  bool waits_for_server() const {
+    return state_ == ClientState::AwaitBackend || state_ == ClientState::AwaitPrimary;
+  }
+  // A client that has gone while it waits, and is not only through with sending, is nobody to keep
+  // a place for.
   static constexpr Milliseconds kStaysInLine{200};
   std::size_t process(Bytes bytes);
   bool blocked() const;
@@ -257,7 +274,9 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   bool output_full() const;
   static std::string printable(char tag);
   log::Context log_context() const;
-  bool preparing(const Backend& backend) const { return internal_ != nullptr && internal_backend_ == &backend; }
+  bool preparing(const Backend& backend) const {
+    return internal_ != nullptr && internal_backend_ == &backend;
+  }
 
   // --- routing and backends (session_dispatch.cc, session_node.cc, session_wait.cc)
   Dispatch dispatch(Bytes bytes);
@@ -265,7 +284,8 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   Dispatch answer_locally(Bytes bytes);
   void answer_local_extended(Bytes bytes, std::string& out);
   bool local_query(std::string& out, const FactsPtr& facts);
-  bool local_execute(std::string& out, const FactsPtr& facts, LocalPortal& portal, std::size_t limit);
+  bool local_execute(std::string& out, const FactsPtr& facts, LocalPortal& portal,
+                     std::size_t limit);
   std::optional<Error> local_refusal() const;
   // (session_command.cc)
   Result<LocalAnswer> run_local(const parser::Statement& statement);
@@ -308,10 +328,11 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   bool give_names(Backend& backend);
   struct NameMessages;
   NameMessages name_messages(const Backend& backend);
-  void add_name(const Backend& backend, std::string_view name, bool only_name, NameMessages& messages) const;
+  void add_name(const Backend& backend, std::string_view name, bool only_name,
+                NameMessages& messages) const;
   std::size_t next_parsed_otherwise(const Backend& backend, std::size_t from) const;
   void add_parsed_otherwise(const Backend& backend, NameMessages& messages) const;
-  bool shows_prepared() const;  // for batch_
+  bool shows_prepared() const; // for batch_
   bool is_named_by_sql(std::string_view name) const;
   void leave_to_primary(lb::Reason reason);
   void names_given(Backend& backend, InternalResult& result);
@@ -354,8 +375,8 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   void give_back();
   bool keeps_primary() const;
   void count_pin();
-  // A new transaction is to begin on BACKEND, which is to go since a limit was lowered. False: it waits until it is known
-  // whether the session can do without it.
+  // A new transaction is to begin on BACKEND, which is to go since a limit was lowered. False: it
+  // waits until it is known whether the session can do without it.
   bool part_with_surplus(Backend& backend);
   void part_with(std::unique_ptr<Backend> backend);
   // (session_plain.cc)
@@ -397,9 +418,11 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   void note_reading(const PreparedPtr& statement);
   bool means_what_others_mean() const;
   std::optional<std::string> parse_settings() const;
-  SharedStatementPtr share(Bytes message, std::string_view text, const std::optional<std::string>& settings) const;
+  SharedStatementPtr share(Bytes message, std::string_view text,
+                           const std::optional<std::string>& settings) const;
   bool ask_parse_settings(Backend& backend);
-  SharedStatementPtr share_unnamed(Bytes message, std::string_view text, const FactsPtr& facts) const;
+  SharedStatementPtr share_unnamed(Bytes message, std::string_view text,
+                                   const FactsPtr& facts) const;
   // (session_shape.cc)
   void note_describe(const PreparedPtr& statement);
   void note_parameter_types(Bytes message);
@@ -420,7 +443,8 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   void close_unusable(Backend& backend, std::string& out);
   void close_shared(Backend& backend, std::uint64_t number, std::string& out);
   std::string error_for_client(Bytes message, const Progress& progress, std::string_view sqlstate);
-  void start_internal(Backend& backend, std::string messages, int ready, std::function<void(InternalResult&)> done);
+  void start_internal(Backend& backend, std::string messages, int ready,
+                      std::function<void(InternalResult&)> done);
   // (session_block.cc)
   bool may_hold(const parser::Statement& begin) const;
   bool answer_block(Bytes bytes);
@@ -561,9 +585,9 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
 
   struct Running {
     FactsPtr facts;
-    parser::StatementCursor next{};  // of a Query: what completes next
+    parser::StatementCursor next{}; // of a Query: what completes next
     bool query = false;
-    bool streams = false;  // its text is still being looked at: no answer can have come
+    bool streams = false; // its text is still being looked at: no answer can have come
   };
 
   Worker& worker_;
@@ -577,71 +601,76 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   LoginInfo* info_ = nullptr;
   std::optional<auth::Secret> secret_;
   CancelKey cancel_key_;
-  Monotonic asked_at_{};  // when the exchange under way, or waited for, was asked for
+  Monotonic asked_at_{}; // when the exchange under way, or waited for, was asked for
   std::int64_t connected_epoch_ = epoch_seconds(wall_now());
-  Monotonic active_at_;  // last sign of life of the client
-  Monotonic query_since_{};        // since when it waits for an answer; Monotonic{}: it does not
-  Monotonic transaction_since_{};  // when the first query of the transaction came; Monotonic{}: there is none
+  Monotonic active_at_;     // last sign of life of the client
+  Monotonic query_since_{}; // since when it waits for an answer; Monotonic{}: it does not
+  // when the first query of the transaction came; Monotonic{}: there is none
+  Monotonic transaction_since_{};
 
   // Input that could not be acted on yet, and the batch at its start.
   std::string in_;
   Batch batch_;
-  std::size_t stream_left_ = 0;  // bytes of an oversize message or copy data still to be passed on
-  bool stream_drop_ = false;     // ... or thrown away
-  std::unique_ptr<parser::LongText> long_text_;  // looks at the text that streams by
-  std::size_t long_skip_ = 0;                    // bytes of its message before the text
+  std::size_t stream_left_ = 0; // bytes of an oversize message or copy data still to be passed on
+  bool stream_drop_ = false;    // ... or thrown away
+  std::unique_ptr<parser::LongText> long_text_; // looks at the text that streams by
+  std::size_t long_skip_ = 0;                   // bytes of its message before the text
   bool long_text_over_ = false;
-  std::shared_ptr<PreparedStatement> long_statement_;  // what it is the text of, if it is a Parse
+  std::shared_ptr<PreparedStatement> long_statement_; // what it is the text of, if it is a Parse
   Fears long_before_;
   bool pumping_ = false;
   bool pump_again_ = false;
   bool input_ended_ = false;
   Monotonic input_ended_at_{};
-  bool skips_input_ = false;    // after an error of pgweir's own in the middle of a batch: up to the client's Sync
-  Error owed_error_;            // ... which the client is told with its next message; empty: it has been told
-  bool wait_notified_ = false;  // that it waits, in this wait
+  // after an error of pgweir's own in the middle of a batch: up to the client's Sync
+  bool skips_input_ = false;
+  Error owed_error_; // ... which the client is told with its next message; empty: it has been told
+  bool wait_notified_ = false; // that it waits, in this wait
 
-  const std::uint64_t number_;  // of this session in this process
+  const std::uint64_t number_; // of this session in this process
   PoolMode pool_mode_ = PoolMode::Session;
   int move_to_ = -1;
-  StateImagePtr image_;         // of the session's state at image_version_
+  StateImagePtr image_; // of the session's state at image_version_
   StateVersion image_version_ = 0;
   // The connection set: one backend a node used.
   std::vector<std::unique_ptr<Backend>> set_;
-  Backend* active_ = nullptr;    // whom the last exchange was sent to
-  char status_ = 'I';            // as the client was last told
-  int block_node_ = -1;          // where the open transaction block is
-  HeldBlock held_ = HeldBlock::None;  // a block that is open nowhere
-  bool opening_ = false;              // the batch that is to be sent opens the block
-  std::size_t opening_left_ = 0;      // statements that open the block, of which the server has not told the end
-  bool begins_behind_injected_ = false;  // what is under way has a BEGIN behind messages of pgweir's own
-  bool ready_seen_ = false;           // the reply at hand ends an exchange
-  bool renamed_batch_ = false;        // a name in the batch goes to the server as another one
-  bool stands_for_parse_ = false;     // the reply at hand is to the client a ParseComplete
-  std::string instead_;               // what the client gets in the place of the reply at hand
-  bool healing_ = false;              // what is being discarded runs again on the same connection
-  bool more_follows_ = false;         // there is input behind the batch
-  struct BlockAnswers {               // of the batch at hand, until it is known that pgweir can give all of them
+  Backend* active_ = nullptr;        // whom the last exchange was sent to
+  char status_ = 'I';                // as the client was last told
+  int block_node_ = -1;              // where the open transaction block is
+  HeldBlock held_ = HeldBlock::None; // a block that is open nowhere
+  bool opening_ = false;             // the batch that is to be sent opens the block
+  // statements that open the block, of which the server has not told the end
+  std::size_t opening_left_ = 0;
+  // what is under way has a BEGIN behind messages of pgweir's own
+  bool begins_behind_injected_ = false;
+  bool ready_seen_ = false;       // the reply at hand ends an exchange
+  bool renamed_batch_ = false;    // a name in the batch goes to the server as another one
+  bool stands_for_parse_ = false; // the reply at hand is to the client a ParseComplete
+  std::string instead_;           // what the client gets in the place of the reply at hand
+  bool healing_ = false;          // what is being discarded runs again on the same connection
+  bool more_follows_ = false;     // there is input behind the batch
+  struct BlockAnswers { // of the batch at hand, until it is known that pgweir can give all of them
     HeldBlock held = HeldBlock::None;
     bool in_block = false;
     bool failed = false;
-    bool skip = false;                // up to the next Sync; also between batches
+    bool skip = false; // up to the next Sync; also between batches
     std::string out;
     std::vector<std::pair<FactsPtr, std::string_view>> done;
     std::vector<PreparedPtr> parsed;
   } block_answer_;
-  int reader_node_ = -1;         // drawn for this session
-  Monotonic reader_since_{};     // ... and when
-  std::optional<Monotonic> read_sent_;    // a read whose first answer is awaited, for least_latency
-  std::optional<lb::Redirect> redirect_;  // of its reads, looked up at the first of them
-  double redirect_unit_ = -1;    // the draw of the redirect's ratio, of the session or of its last statement
-  lb::NodeSet excluded_;         // nodes that failed this batch
+  int reader_node_ = -1;                 // drawn for this session
+  Monotonic reader_since_{};             // ... and when
+  std::optional<Monotonic> read_sent_;   // a read whose first answer is awaited, for least_latency
+  std::optional<lb::Redirect> redirect_; // of its reads, looked up at the first of them
+  // the draw of the redirect's ratio, of the session or of its last statement
+  double redirect_unit_ = -1;
+  lb::NodeSet excluded_; // nodes that failed this batch
   int retries_ = 0;
-  std::optional<Monotonic> deadline_;  // of waiting for a backend
-  InternalQuery* internal_ = nullptr;  // what pgweir itself asks of internal_backend_ now
+  std::optional<Monotonic> deadline_; // of waiting for a backend
+  InternalQuery* internal_ = nullptr; // what pgweir itself asks of internal_backend_ now
   Backend* internal_backend_ = nullptr;
-  Backend* internal_backend_done_ = nullptr;  // whom the last finished one was asked of
-  struct Abandoned {  // its block is being rolled back, for nobody
+  Backend* internal_backend_done_ = nullptr; // whom the last finished one was asked of
+  struct Abandoned {                         // its block is being rolled back, for nobody
     Backend* backend = nullptr;
     InternalQuery* query = nullptr;
   };
@@ -652,31 +681,34 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   struct Prelude {
     std::string messages;
     PreludeAnswers answers;
-    bool retains = false;    // the batch is kept for its sake alone
-    bool cancelled = false;  // the client has asked for that meanwhile
+    bool retains = false;   // the batch is kept for its sake alone
+    bool cancelled = false; // the client has asked for that meanwhile
   };
-  std::unique_ptr<Prelude> prelude_;     // until it is answered
-  StateVersion prelude_refused_at_ = 0;  // this state of the session is replayed in exchanges of its own
+  std::unique_ptr<Prelude> prelude_; // until it is answered
+  // this state of the session is replayed in exchanges of its own
+  StateVersion prelude_refused_at_ = 0;
   // A server reports what differs from its last report, and that was of another session's settings.
   bool reports_from_another_ = false;
   ReplyTracker tracker_;
-  std::vector<PreparedPtr> described_;  // the last of them are what the outstanding Describes mean
+  std::vector<PreparedPtr> described_; // the last of them are what the outstanding Describes mean
   std::vector<Running> running_;
   std::size_t running_head_ = 0;
-  std::string hold_;             // replies held back until the answer has begun
+  std::string hold_; // replies held back until the answer has begun
   bool begun_ = false;
-  bool failed_ = false;          // the client has been told an error in this exchange
-  bool discarding_ = false;      // the rest of this exchange's answer is not wanted: it will be run again
-  std::size_t server_left_ = 0;  // bytes of a message of the server still to come
-  bool server_forward_ = true;   // ... and whether they go to the client
-  char ready_status_ = 'I';      // of the ReadyForQuery just seen
+  bool failed_ = false; // the client has been told an error in this exchange
+  // the rest of this exchange's answer is not wanted: it will be run again
+  bool discarding_ = false;
+  std::size_t server_left_ = 0; // bytes of a message of the server still to come
+  bool server_forward_ = true;  // ... and whether they go to the client
+  char ready_status_ = 'I';     // of the ReadyForQuery just seen
   bool catalog_changed_ = false;
-  bool catalog_suspect_ = false;  // ... or may have, by what user-defined code has done
+  bool catalog_suspect_ = false; // ... or may have, by what user-defined code has done
   bool login_changed_ = false;   // ... and so may what logins give (login_defaults.h)
   bool state_changed_ = false;
-  bool failed_early_ = false;    // ... has failed before it ran
-  bool failed_in_text_ = false;  // ... for a word in its text, and so certainly
-  bool completed_any_ = false;   // a statement of this exchange has completed, or has run until it failed
+  bool failed_early_ = false;   // ... has failed before it ran
+  bool failed_in_text_ = false; // ... for a word in its text, and so certainly
+  // a statement of this exchange has completed, or has run until it failed
+  bool completed_any_ = false;
   bool retry_on_primary_ = false;
   bool pump_scheduled_ = false;
   bool read_scheduled_ = false;
@@ -684,29 +716,35 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   IsolationDefaults settled_;
   IsolationDefaults settled_from_;
   StateVersion settled_at_ = 0;
-  bool flush_asked_ = false;     // the client has sent a Flush behind what is under way
-  bool flushed_ = false;         // the active backend was told to flush the replies of an unfinished batch
-  bool refused_ = false;         // the batch at hand was answered by pgweir itself
-  // With resolve_commit: the number of the transaction that the COMMIT under way ends, 0: not known; and a COMMIT that was lost with
-  // its server, until the new primary has told what became of it.
+  bool flush_asked_ = false; // the client has sent a Flush behind what is under way
+  bool flushed_ = false; // the active backend was told to flush the replies of an unfinished batch
+  bool refused_ = false; // the batch at hand was answered by pgweir itself
+  // With resolve_commit: the number of the transaction that the COMMIT under way ends, 0: not
+  // known; and a COMMIT that was lost with its server, until the new primary has told what became
+  // of it.
   std::uint64_t commit_xid_ = 0;
   struct CommitInDoubt {
     std::uint64_t xid = 0;
-    int node = -1;       // that was lost,
-    Monotonic since{};   // and when
-    FactsPtr facts;      // of the COMMIT
-    std::string done;    // the answer if it was carried out, without ReadyForQuery
-    Error unknown;       // ... and if that stays unknown
+    int node = -1;     // that was lost,
+    Monotonic since{}; // and when
+    FactsPtr facts;    // of the COMMIT
+    std::string done;  // the answer if it was carried out, without ReadyForQuery
+    Error unknown;     // ... and if that stays unknown
   };
   std::unique_ptr<CommitInDoubt> in_doubt_;
-  Error lost_block_;             // the open block was lost while the client was silent: it is told when it goes on; empty: it was not
-  bool told_fatal_ = false;      // the client was told the active backend's farewell
+  // the open block was lost while the client was silent: it is told when it goes on; empty: it was
+  // not
+  Error lost_block_;
+  bool told_fatal_ = false; // the client was told the active backend's farewell
   lb::Target last_target_;
-  std::optional<int> dry_run_node_;  // with routing_dry_run: where the last decision would have sent it
-  std::vector<std::pair<std::string, std::uint64_t>> giving_names_;  // what is under way: generation, 0: taken away
+  // with routing_dry_run: where the last decision would have sent it
+  std::optional<int> dry_run_node_;
+  // what is under way: generation, 0: taken away
+  std::vector<std::pair<std::string, std::uint64_t>> giving_names_;
   std::map<std::string, LocalPortal> local_portals_;
-  bool local_failed_ = false;    // ... and an error among them: skipped up to Sync
-  std::shared_ptr<char> alive_ = std::make_shared<char>('\0');  // for deferred work: does the session still exist?
+  bool local_failed_ = false; // ... and an error among them: skipped up to Sync
+  // for deferred work: does the session still exist?
+  std::shared_ptr<char> alive_ = std::make_shared<char>('\0');
 
   // The session.
   SessionSettings settings_;
@@ -715,59 +753,70 @@ class ClientSession final : private StreamHandler, private BackendUser, private 
   PreparedPtr last_unnamed_;
   NameMap<PreparedPtr> portals_;
   lb::SessionRouting routing_;
-  lb::WrittenTables written_;    // in the open block, or by what is under way
+  lb::WrittenTables written_; // in the open block, or by what is under way
   std::vector<lb::RouteItem> route_items_;
   std::vector<const Resolution*> resolutions_;
-  struct Executed {  // by an EXECUTE among them
+  struct Executed { // by an EXECUTE among them
     const Resolution* by = nullptr;
     const Resolution* prepared = nullptr;
   };
   std::vector<Executed> executed_;
   Monotonic too_large_at_ = Monotonic::max();
-  Monotonic surplus_since_{};  // since when it waits for that; Monotonic{}: it does not
+  Monotonic surplus_since_{}; // since when it waits for that; Monotonic{}: it does not
   std::vector<lb::Unverified> unverified_;
-  std::vector<lb::Unverified> unverified_now_;  // of the exchange under way: one that fails has changed nothing
-  std::optional<StatementNames> names_before_;  // as they were before a batch that may have to be run again
+  // of the exchange under way: one that fails has changed nothing
+  std::vector<lb::Unverified> unverified_now_;
+  // as they were before a batch that may have to be run again
+  std::optional<StatementNames> names_before_;
   ContextId context_ = 0;
-  std::uint64_t login_change_ = 0;  // (login_defaults.h) the client knows what connections report that were opened behind it
-  ParameterList told_;           // what the client was told beyond the pair's common parameters
+  // (login_defaults.h) the client knows what connections report that were opened behind it
+  std::uint64_t login_change_ = 0;
+  ParameterList told_; // what the client was told beyond the pair's common parameters
   std::uint64_t generation_ = 0;
   Fears before_;
-  bool names_under_way_ = false;   // what is under way makes or ends prepared statements by SQL
-  bool startup_in_doubt_ = false;  // what is under way may take startup values back, and they are not set again yet
-  bool sql_prepared_ = false;    // SQL's PREPARE was used: the primary's connection has the statement
-  bool unread_settings_ = false;  // something was prepared in the open block by settings that code may have changed
-  bool names_in_doubt_ = false;  // a text that was not looked at has prepared or deallocated something
+  bool names_under_way_ = false; // what is under way makes or ends prepared statements by SQL
+  // what is under way may take startup values back, and they are not set again yet
+  bool startup_in_doubt_ = false;
+  bool sql_prepared_ = false; // SQL's PREPARE was used: the primary's connection has the statement
+  // something was prepared in the open block by settings that code may have changed
+  bool unread_settings_ = false;
+  // a text that was not looked at has prepared or deallocated something
+  bool names_in_doubt_ = false;
   bool session_locks_ = false;
-  // Code that has run and may have changed the session without telling, until it is known what it has done.
+  // Code that has run and may have changed the session without telling, until it is known what it
+  // has done.
   struct Doubt {
-    std::set<std::string> words;  // names of what it may have called
-    CodeTraces traces;            // of the client's own texts
-    CodeTraces given;             // ... and of the values in them and beside them, which code may run
-    std::optional<CodeTraces> reached;  // ... and of what stands behind the words
+    std::set<std::string> words; // names of what it may have called
+    CodeTraces traces;           // of the client's own texts
+    CodeTraces given; // ... and of the values in them and beside them, which code may run
+    std::optional<CodeTraces> reached; // ... and of what stands behind the words
   };
   std::unique_ptr<Doubt> doubt_;
-  bool committed_unknown_ = false;  // a transaction that is over may have left state by code, or temporary objects
-  bool lost_unverified_ = false;    // the connection on which unverified_ was used is lost
-  bool ordinary_ = false;         // as is_ordinary() was told when nothing was under way
-  std::string_view short_way_;    // what is to come before the rows of a plain read that was sent that way; empty: there is none
-  bool stirred_ = false;          // since the last answer something has run that may have changed what keeps the connection
-  admin::Pin endless_ = admin::Pin::None;  // it will not be known before DISCARD ALL
+  // a transaction that is over may have left state by code, or temporary objects
+  bool committed_unknown_ = false;
+  bool lost_unverified_ = false; // the connection on which unverified_ was used is lost
+  bool ordinary_ = false;        // as is_ordinary() was told when nothing was under way
+  // what is to come before the rows of a plain read that was sent that way; empty: there is none
+  std::string_view short_way_;
+  // since the last answer something has run that may have changed what keeps the connection
+  bool stirred_ = false;
+  admin::Pin endless_ = admin::Pin::None; // it will not be known before DISCARD ALL
   admin::Pin counted_pin_ = admin::Pin::None;
   bool hold_cursor_ = false;
-  bool asks_sequences_ = false;  // currval() or lastval() has been called
+  bool asks_sequences_ = false; // currval() or lastval() has been called
   // While names are looked up that may draw: who had drawn before, and whether one of them does.
   std::optional<std::uint64_t> drawn_before_;
-  std::uint64_t drawn_at_start_ = 0;  // who had when the exchange under way began
+  std::uint64_t drawn_at_start_ = 0; // who had when the exchange under way began
   bool drew_in_doubt_ = false;
   std::unique_ptr<CancelRequest> cancel_;
   Timer cancel_again_;
-  std::uint64_t exchanges_ended_ = 0;  // since the session began
-  std::unique_ptr<SharedListening> listening_;  // null: it has no channel of the shared connection
-  bool cancel_next_ = false;     // what waits at the start of the input is to be cancelled once it is sent
+  std::uint64_t exchanges_ended_ = 0;          // since the session began
+  std::unique_ptr<SharedListening> listening_; // null: it has no channel of the shared connection
+  // what waits at the start of the input is to be cancelled once it is sent
+  bool cancel_next_ = false;
 };
 
 // Unsent bytes at which notifications wait in their queue, where they are counted.
 inline constexpr std::size_t kOutputHighMark = 256U << 10U;
 
-}  // namespace weir::child
+} // namespace weir::child

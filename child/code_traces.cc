@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "child/executed_text.h"
+#include "common/base/ascii.h"
 #include "lb/builtin.h"
 #include "parser/names.h"
-#include "common/base/ascii.h"
 
 namespace weir::child {
 namespace {
@@ -16,9 +16,12 @@ namespace {
 // A server takes no longer names, and a text with more of them does not set them all.
 constexpr std::size_t kMaxParameters = 200;
 constexpr std::size_t kMaxParameterBytes = 128;
-constexpr std::size_t kMaxCallBytes = 4096;  // of a set_config(), up to its end
+constexpr std::size_t kMaxCallBytes = 4096; // of a set_config(), up to its end
 
-bool is_word(char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_' || c == '$' || static_cast<unsigned char>(c) >= 0x80; }
+bool is_word(char c) {
+  return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_' || c == '$' ||
+         static_cast<unsigned char>(c) >= 0x80;
+}
 
 // $$BEGIN, $x$SET
 std::string_view without_dollar_quotes(std::string_view word) {
@@ -27,40 +30,55 @@ std::string_view without_dollar_quotes(std::string_view word) {
   return word.substr(0, word.find('$'));
 }
 
-// What may change something that stays with the session, beside SET and set_config(). EXECUTE: a text that nobody has seen.
-// set_limit() is pg_trgm's.
+// What may change something that stays with the session, beside SET and set_config(). EXECUTE: a
+// text that nobody has seen. set_limit() is pg_trgm's.
 constexpr std::array<std::string_view, 11> kStirs = {
-    "deallocate", "discard", "hold", "listen", "pg_temp", "prepare", "reset", "set_limit", "temp", "temporary", "unlisten",
+    "deallocate", "discard",   "hold", "listen",    "pg_temp",  "prepare",
+    "reset",      "set_limit", "temp", "temporary", "unlisten",
 };
 
 bool stirs(std::string_view word) {
-  return std::find(kStirs.begin(), kStirs.end(), word) != kStirs.end() || word.find("advisory") != std::string_view::npos || word.starts_with("dblink");
+  return std::find(kStirs.begin(), kStirs.end(), word) != kStirs.end() ||
+         word.find("advisory") != std::string_view::npos || word.starts_with("dblink");
 }
 
 // Most words are none of PostgreSQL's functions of the kind, all of which have such names.
-bool runs_text(std::string_view word) { return word.find('_') != std::string_view::npos && lb::builtin_function(word) == lb::BuiltinFunction::OpaqueEffect; }
+bool runs_text(std::string_view word) {
+  return word.find('_') != std::string_view::npos &&
+         lb::builtin_function(word) == lb::BuiltinFunction::OpaqueEffect;
+}
 
 // Of extensions: C code that says it is STABLE. (dblink's is feared for more.)
-bool runs_query_of_extension(std::string_view word) { return word.starts_with("crosstab") || word.starts_with("connectby") || word.starts_with("xpath_table"); }
+bool runs_query_of_extension(std::string_view word) {
+  return word.starts_with("crosstab") || word.starts_with("connectby") ||
+         word.starts_with("xpath_table");
+}
 
 // ... and these run a query that they are given, or read a relation of a name that they are given.
 bool runs_query(std::string_view word) {
-  return word.starts_with("query_to_xml") || word.starts_with("table_to_xml") || word == "ts_stat" || runs_query_of_extension(word);
+  return word.starts_with("query_to_xml") || word.starts_with("table_to_xml") ||
+         word == "ts_stat" || runs_query_of_extension(word);
 }
 // These run whatever there is, or what nobody has looked for.
-bool runs_anything(std::string_view word) { return word.starts_with("schema_to_xml") || word.starts_with("database_to_xml") || word == "ts_rewrite"; }
+bool runs_anything(std::string_view word) {
+  return word.starts_with("schema_to_xml") || word.starts_with("database_to_xml") ||
+         word == "ts_rewrite";
+}
 
 bool may_end(std::string_view word) {
-  return word == "drop" || word == "discard" || word == "close" || word == "unlisten" || word == "deallocate" || word.find("unlock") != std::string_view::npos;
+  return word == "drop" || word == "discard" || word == "close" || word == "unlisten" ||
+         word == "deallocate" || word.find("unlock") != std::string_view::npos;
 }
 
 void add_name(std::string name, std::vector<std::string>& out) {
-  if (name.empty() || name.size() > kMaxParameterBytes || name.find('.') == std::string::npos || out.size() >= kMaxParameters) return;
+  if (name.empty() || name.size() > kMaxParameterBytes || name.find('.') == std::string::npos ||
+      out.size() >= kMaxParameters)
+    return;
   if (std::find(out.begin(), out.end(), name) == out.end()) out.push_back(std::move(name));
 }
 
 class TraceReader {
- public:
+public:
   TraceReader(std::string_view text, CodeTraces& out) : text_(text), out_(out) {}
 
   void read() {
@@ -76,15 +94,18 @@ class TraceReader {
     }
   }
 
- private:
+private:
   void take(const std::string& word, bool first) {
     if (word == "update") updates_ = true;
-    if (word == "pg_settings" && updates_) out_.quiet = false;  // an UPDATE of it is a SET, of what a server lists
+    // an UPDATE of it is a SET, of what a server lists
+    if (word == "pg_settings" && updates_) out_.quiet = false;
     const bool given = word == "execute" || runs_text(word) || runs_query_of_extension(word);
     if (given || stirs(word)) out_.quiet = false;
     if (may_end(word)) out_.ends = true;
-    if (word.find("pg_prepared_statement") != std::string::npos || (word == "u" && text_.substr(pos_, 2) == "&\"")) out_.names_statements = true;
-    if (word == "u" && text_.substr(pos_, 2) == "&\"") {  // a name that may be any
+    if (word.find("pg_prepared_statement") != std::string::npos ||
+        (word == "u" && text_.substr(pos_, 2) == "&\""))
+      out_.names_statements = true;
+    if (word == "u" && text_.substr(pos_, 2) == "&\"") { // a name that may be any
       out_.quiet = false;
       out_.unclear_names = true;
     }
@@ -121,7 +142,8 @@ class TraceReader {
   // Words with dots between them, as a name is written, folded; what stands behind it is next.
   std::string dotted() {
     std::string name;
-    while (pos_ < text_.size() && (is_word(text_[pos_]) || text_[pos_] == '.' || text_[pos_] == '"')) {
+    while (pos_ < text_.size() &&
+           (is_word(text_[pos_]) || text_[pos_] == '.' || text_[pos_] == '"')) {
       if (text_[pos_] != '"') name += text_[pos_];
       ++pos_;
     }
@@ -130,11 +152,13 @@ class TraceReader {
   // There may be spaces around the dots.
   std::string spaced() {
     std::string name = dotted();
-    while (!name.empty() && (peek() == '.' || (name.ends_with('.') && is_word(peek())))) name += dotted();
+    while (!name.empty() && (peek() == '.' || (name.ends_with('.') && is_word(peek()))))
+      name += dotted();
     return name;
   }
 
-  // Of the call whose arguments begin here: the last one is the word TRUE, and what is set ends with the transaction.
+  // Of the call whose arguments begin here: the last one is the word TRUE, and what is set ends
+  // with the transaction.
   bool is_local() const {
     int depth = 1;
     bool quoted = false;
@@ -166,7 +190,8 @@ class TraceReader {
   // query_to_xml('SELECT ...'), query_to_xml($1)
   void take_query() {
     const std::size_t begin = text_.find_first_not_of(" \t\r\n", pos_ + 1);
-    if (begin != std::string_view::npos && text_[begin] == '$' && begin + 1 < text_.size() && std::isdigit(static_cast<unsigned char>(text_[begin + 1])) != 0) {
+    if (begin != std::string_view::npos && text_[begin] == '$' && begin + 1 < text_.size() &&
+        std::isdigit(static_cast<unsigned char>(text_[begin + 1])) != 0) {
       pos_ = begin + 1;
       skip_word();
       (ends_argument() ? out_.runs_given : out_.unclear_names) = true;
@@ -189,22 +214,26 @@ class TraceReader {
   }
 
   void take_set_config() {
-    if (peek() != '(') {  // a word in a comment, or the name of something, or the text goes on elsewhere
+    // a word in a comment, or the name of something, or the text goes on elsewhere
+    if (peek() != '(') {
       out_.quiet = false;
       if (peek() == '\'') out_.unclear_names = true;
       return;
     }
     ++pos_;
-    const bool seed = lower(text_.substr(pos_, 16)).find("seed") != std::string::npos;  // which no end of a transaction takes back
+    // which no end of a transaction takes back
+    const bool seed = lower(text_.substr(pos_, 16)).find("seed") != std::string::npos;
     if (!seed && is_local()) return;
     out_.quiet = false;
-    if (peek() == '$' && pos_ + 1 < text_.size() && std::isdigit(static_cast<unsigned char>(text_[pos_ + 1])) != 0) {
+    if (peek() == '$' && pos_ + 1 < text_.size() &&
+        std::isdigit(static_cast<unsigned char>(text_[pos_ + 1])) != 0) {
       ++pos_;
       skip_word();
       (ends_argument() ? out_.bound_names : out_.unclear_names) = true;
       return;
     }
-    if ((peek() == 'E' || peek() == 'e') && pos_ + 1 < text_.size() && text_[pos_ + 1] == '\'') ++pos_;
+    if ((peek() == 'E' || peek() == 'e') && pos_ + 1 < text_.size() && text_[pos_ + 1] == '\'')
+      ++pos_;
     if (peek() != '\'') {
       out_.unclear_names = true;
       return;
@@ -229,11 +258,13 @@ class TraceReader {
     take_name(name, !goes_on(name));
   }
 
-  // NAME, which ends here, is but a part of one: format('SET %I = ...'), 'SET ' || name, SET app/**/.tenant, E'SET app\x2etenant'
+  // NAME, which ends here, is but a part of one: format('SET %I = ...'), 'SET ' || name, SET
+  // app/**/.tenant, E'SET app\x2etenant'
   bool goes_on(std::string_view name) {
     const char next = peek();
     const std::string_view two = text_.substr(pos_, 2);
-    if (next == '%' || next == '\\' || two == "||" || two == "--" || two == "/*" || two == "&\"") return true;
+    if (next == '%' || next == '\\' || two == "||" || two == "--" || two == "/*" || two == "&\"")
+      return true;
     return next == '\'' && (name.empty() || name.ends_with('.'));
   }
 
@@ -250,18 +281,21 @@ class TraceReader {
   std::string_view text_;
   CodeTraces& out_;
   std::size_t pos_ = 0;
-  bool updates_ = false;  // the next SET is that of an UPDATE
+  bool updates_ = false; // the next SET is that of an UPDATE
 };
 
-}  // namespace
+} // namespace
 
-void add_traces(std::string_view text, CodeTraces& out) { TraceReader(text, out).read(); }
+void add_traces(std::string_view text, CodeTraces& out) {
+  TraceReader(text, out).read();
+}
 
 void add_words(std::string_view text, std::set<std::string>& out) {
   for (std::size_t pos = 0; pos < text.size();) {
     const std::size_t from = pos;
     while (pos < text.size() && is_word(text[pos])) ++pos;
-    if (pos > from && std::isdigit(static_cast<unsigned char>(text[from])) == 0) out.emplace(text.substr(from, pos - from));
+    if (pos > from && std::isdigit(static_cast<unsigned char>(text[from])) == 0)
+      out.emplace(text.substr(from, pos - from));
     if (pos == from) ++pos;
   }
 }
@@ -289,4 +323,4 @@ void add_all(const CodeTraces& other, CodeTraces& out) {
   for (const std::string& name : other.parameters) add_name(name, out.parameters);
 }
 
-}  // namespace weir::child
+} // namespace weir::child

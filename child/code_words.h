@@ -1,4 +1,5 @@
-// What a statement runs beside itself is behind the names in it, and these are what a server is asked by (reached_code.h). Pure.
+// What a statement runs beside itself is behind the names in it, and these are what a server is
+// asked by (reached_code.h). Pure.
 #pragma once
 
 #include <set>
@@ -14,4 +15,4 @@ bool tells_names(const parser::Statement& statement);
 bool names_tell_all(const parser::Statement& statement);
 void add_code_words(const parser::Statement& statement, std::set<std::string>& out);
 
-}  // namespace weir::child
+} // namespace weir::child

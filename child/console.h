@@ -1,4 +1,5 @@
-// SHOW POOL_NODES and its kin: gathers what shared memory tells and answers as a PostgreSQL server would.
+// SHOW POOL_NODES and its kin: gathers what shared memory tells and answers as a PostgreSQL server
+// would.
 #pragma once
 
 #include <cstdint>
@@ -28,11 +29,13 @@ Result<admin::Rowset> run_show(Worker& worker, std::string_view name, int load_b
 Result<std::vector<admin::Column>> describe_show(std::string_view name);
 
 // FORMATS: result format codes of a Bind; empty: text.
-void encode_columns(std::string& out, const std::vector<admin::Column>& columns, const std::vector<std::int16_t>& formats);
+void encode_columns(std::string& out, const std::vector<admin::Column>& columns,
+                    const std::vector<std::int16_t>& formats);
 // DataRow messages of COUNT rows from FIRST on.
-void encode_rows(std::string& out, const admin::Rowset& rows, std::size_t first, std::size_t count, const std::vector<std::int16_t>& formats);
+void encode_rows(std::string& out, const admin::Rowset& rows, std::size_t first, std::size_t count,
+                 const std::vector<std::int16_t>& formats);
 
 // The result format codes at the end of the body of a Bind that was checked already.
 std::vector<std::int16_t> result_formats(Bytes body);
 
-}  // namespace weir::child
+} // namespace weir::child

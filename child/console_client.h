@@ -1,5 +1,5 @@
-// The protocol of a client of the admin console, simple and extended (without parameters). It stands in the place of
-// routing, backends and exchanges: nothing of it ever goes to a server.
+// The protocol of a client of the admin console, simple and extended (without parameters). It
+// stands in the place of routing, backends and exchanges: nothing of it ever goes to a server.
 #pragma once
 
 #include <cstddef>
@@ -22,22 +22,23 @@ class ClientSession;
 class Worker;
 
 class ConsoleClient {
- public:
+public:
   ConsoleClient(Worker& worker, ClientSession& session, ConsoleAccess access);
 
-  // Bytes of the client; returns how many were taken (0: more are needed, or a command is under way).
+  // Bytes of the client; returns how many were taken (0: more are needed, or a command is under
+  // way).
   std::size_t take(Bytes bytes);
   // A command is under way: console_answered() of the session follows.
   bool busy() const { return busy_; }
   // The session ends: nothing calls back any more.
   void abandon() { runner_.abandon(); }
 
- private:
+private:
   struct Portal {
     admin::ConsoleCommand command;
     std::vector<std::int16_t> formats;
-    std::optional<LocalAnswer> answer;  // once it was executed
-    std::size_t next = 0;               // row
+    std::optional<LocalAnswer> answer; // once it was executed
+    std::size_t next = 0;              // row
   };
 
   bool take_message(char tag, Bytes body);
@@ -59,10 +60,10 @@ class ConsoleClient {
   ConsoleRunner runner_;
   std::map<std::string, admin::ConsoleCommand, std::less<>> statements_;
   std::map<std::string, Portal, std::less<>> portals_;
-  bool extended_ = false;  // what is under way came by Execute
-  bool skip_ = false;      // an error: up to Sync
+  bool extended_ = false; // what is under way came by Execute
+  bool skip_ = false;     // an error: up to Sync
   bool busy_ = false;
   bool taking_ = false;
 };
 
-}  // namespace weir::child
+} // namespace weir::child

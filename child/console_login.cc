@@ -1,5 +1,6 @@
-// The login of a client of the admin console: see client_login.h. Its password is asked for as by pool_passwd, or, if the user
-// is not in that file, as the primary asks for it in sr_check_database.
+// The login of a client of the admin console: see client_login.h. Its password is asked for as by
+// pool_passwd, or, if the user is not in that file, as the primary asks for it in
+// sr_check_database.
 #include <fmt/format.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -16,7 +17,9 @@
 namespace weir::child {
 namespace {
 
-bool is_listed(const std::vector<std::string>& names, std::string_view name) { return std::find(names.begin(), names.end(), name) != names.end(); }
+bool is_listed(const std::vector<std::string>& names, std::string_view name) {
+  return std::find(names.begin(), names.end(), name) != names.end();
+}
 
 // The operating system's user that pgweir runs as, over a Unix socket.
 bool is_own_user(int fd) {
@@ -24,15 +27,18 @@ bool is_own_user(int fd) {
   socklen_t size = sizeof peer;
   sockaddr_storage address{};
   socklen_t address_size = sizeof address;
-  if (::getsockname(fd, reinterpret_cast<sockaddr*>(&address), &address_size) != 0 || address.ss_family != AF_UNIX) return false;
+  if (::getsockname(fd, reinterpret_cast<sockaddr*>(&address), &address_size) != 0 ||
+      address.ss_family != AF_UNIX)
+    return false;
   return ::getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 && peer.uid == ::geteuid();
 }
 
 auth::AskedMethod method_by(const auth::Secret& secret) {
-  return secret.kind() == auth::Secret::Kind::Md5 ? auth::AskedMethod::Md5 : auth::AskedMethod::Scram;
+  return secret.kind() == auth::Secret::Kind::Md5 ? auth::AskedMethod::Md5
+                                                  : auth::AskedMethod::Scram;
 }
 
-}  // namespace
+} // namespace
 
 // True: the client means the console, and its login goes on there or has failed.
 bool ClientLogin::begin_console() {
@@ -50,7 +56,8 @@ bool ClientLogin::begin_console() {
   } else if (is_listed(config.stats_users, identity_.user)) {
     console_access_ = ConsoleAccess::Stats;
   } else {
-    fail(make_fatal(sqlstate::kInvalidAuthorization, "not allowed", fmt::format("User \"{}\" may not use the console.", identity_.user),
+    fail(make_fatal(sqlstate::kInvalidAuthorization, "not allowed",
+                    fmt::format("User \"{}\" may not use the console.", identity_.user),
                     "admin_users and stats_users name those who may."));
     return true;
   }
@@ -69,7 +76,9 @@ bool ClientLogin::begin_console() {
 
 void ClientLogin::proceed_to_console() {
   if (!authenticated_ && secret_) return begin_authentication(method_by(*secret_));
-  if (!authenticated_ && !info_->ready() && backend_ == nullptr && info_->method == auth::AskedMethod::Unknown) return open_backend(false);
+  if (!authenticated_ && !info_->ready() && backend_ == nullptr &&
+      info_->method == auth::AskedMethod::Unknown)
+    return open_backend(false);
   if (!authenticated_ && got_a_used_one()) return open_backend(true);
   if (!authenticated_) return begin_authentication(info_->method);
   if (verify_on_server_) return open_backend(true);
@@ -89,4 +98,4 @@ void ClientLogin::proceed_to_console() {
   session_.welcome_to_console(std::move(identity_), console_access_);
 }
 
-}  // namespace weir::child
+} // namespace weir::child

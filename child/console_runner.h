@@ -1,4 +1,5 @@
-// Runs the commands of the admin console: gathers what SHOW needs from all children, writes limits into the ledger.
+// Runs the commands of the admin console: gathers what SHOW needs from all children, writes limits
+// into the ledger.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +23,7 @@ enum class ConsoleAccess : std::uint8_t { None, Stats, Admin };
 std::vector<admin::Column> command_columns(const admin::ConsoleCommand& command);
 
 class ConsoleRunner {
- public:
+public:
   using Done = std::function<void(Result<LocalAnswer>)>;
 
   explicit ConsoleRunner(Worker& worker);
@@ -30,11 +31,12 @@ class ConsoleRunner {
   ConsoleRunner(const ConsoleRunner&) = delete;
   ConsoleRunner& operator=(const ConsoleRunner&) = delete;
 
-  // One at a time. DONE is called once, perhaps before this returns, unless the runner is destroyed or abandoned first.
+  // One at a time. DONE is called once, perhaps before this returns, unless the runner is destroyed
+  // or abandoned first.
   void run(const admin::ConsoleCommand& command, Done done);
   void abandon();
 
- private:
+private:
   void show(admin::Census& census);
   admin::ConsoleView view(admin::Census& census);
   void ask_for_node();
@@ -49,4 +51,4 @@ class ConsoleRunner {
   Monotonic give_up_at_{};
 };
 
-}  // namespace weir::child
+} // namespace weir::child

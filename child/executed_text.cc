@@ -5,30 +5,41 @@
 #include <cctype>
 #include <string>
 
-#include "parser/names.h"
 #include "common/base/ascii.h"
+#include "parser/names.h"
 
 namespace weir::child {
 namespace {
 
 constexpr auto npos = std::string_view::npos;
 
-bool is_digit(char c) { return std::isdigit(static_cast<unsigned char>(c)) != 0; }
-bool is_word_letter(char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_' || static_cast<unsigned char>(c) >= 0x80; }
+bool is_digit(char c) {
+  return std::isdigit(static_cast<unsigned char>(c)) != 0;
+}
+bool is_word_letter(char c) {
+  return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_' ||
+         static_cast<unsigned char>(c) >= 0x80;
+}
 
 // They run nothing that is behind the names in them, so any name will do.
 constexpr std::array<std::string_view, 15> kRunNothing = {
-    "analyze", "close", "comment", "deallocate", "discard", "drop", "grant", "listen", "lock", "notify", "release", "reset", "revoke", "unlisten", "vacuum",
+    "analyze", "close",  "comment", "deallocate", "discard", "drop",     "grant",  "listen",
+    "lock",    "notify", "release", "reset",      "revoke",  "unlisten", "vacuum",
 };
 
 // What they run beside their own text is behind the relations that they name.
-constexpr std::array<std::string_view, 10> kRunRelations = {"copy", "delete", "insert", "merge", "refresh", "select", "truncate", "update", "values", "with"};
+constexpr std::array<std::string_view, 10> kRunRelations = {
+    "copy",   "delete",   "insert", "merge",  "refresh",
+    "select", "truncate", "update", "values", "with"};
 // Likewise CREATE and ALTER, if this is the next word.
-constexpr std::array<std::string_view, 6> kMadeOfRelations = {"index", "table", "temp", "temporary", "unique", "unlogged"};
+constexpr std::array<std::string_view, 6> kMadeOfRelations = {"index",     "table",  "temp",
+                                                              "temporary", "unique", "unlogged"};
 // There a name behind any other word could be that of a type.
-constexpr std::array<std::string_view, 17> kBeforeNames = {"add", "column", "concurrently", "constraint", "exists", "from", "index", "join", "like", "of", "on", "only", "partition", "references", "rename", "table", "to"};
+constexpr std::array<std::string_view, 17> kBeforeNames = {
+    "add", "column", "concurrently", "constraint", "exists",     "from",   "index", "join", "like",
+    "of",  "on",     "only",         "partition",  "references", "rename", "table", "to"};
 
-constexpr char kName = '\x01';  // stands for one that is not known, with a space behind it
+constexpr char kName = '\x01'; // stands for one that is not known, with a space behind it
 
 template <std::size_t kSize>
 bool contains(const std::array<std::string_view, kSize>& words, std::string_view word) {
@@ -36,7 +47,7 @@ bool contains(const std::array<std::string_view, kSize>& words, std::string_view
 }
 
 class Cursor {
- public:
+public:
   Cursor(std::string_view text, std::size_t at) : text_(text), at_(std::min(at, text.size())) {}
 
   std::size_t at() const { return at_; }
@@ -53,7 +64,7 @@ class Cursor {
     return lower(text_.substr(from, at_ - from));
   }
 
- private:
+private:
   std::string_view text_;
   std::size_t at_;
 };
@@ -65,13 +76,16 @@ std::string word_before(std::string_view code, std::size_t at) {
   return lower(code.substr(from, at - from));
 }
 
-bool ends_executed(std::string_view word) { return word == "into" || word == "using" || word == "loop"; }
+bool ends_executed(std::string_view word) {
+  return word == "into" || word == "using" || word == "loop";
+}
 
-// A text that is put together from constants, values (quote_literal(), %L) and names (quote_ident(), %I), and from nothing else. Its
-// constants are read with the rest of the code: here it is made sure that none of their words is cut in two, and that what is put
-// between them stays a value or a name.
+// A text that is put together from constants, values (quote_literal(), %L) and names
+// (quote_ident(), %I), and from nothing else. Its constants are read with the rest of the code:
+// here it is made sure that none of their words is cut in two, and that what is put between them
+// stays a value or a name.
 class Composed {
- public:
+public:
   explicit Composed(Cursor at) : at_(at) {}
 
   // Readable, AnyRelation or MadeUp.
@@ -91,7 +105,7 @@ class Composed {
     return first != text_.find('.');
   }
 
- private:
+private:
   bool read_pieces() {
     do {
       at_.skip_spaces();
@@ -131,7 +145,7 @@ class Composed {
   }
 
   bool take_constant(bool format) {
-    if (at_.follows("''")) return false;  // empty, or within another text
+    if (at_.follows("''")) return false; // empty, or within another text
     bool first = pieces_ > 0 || !text_.empty();
     for (at_.skip(); !at_.ended(); at_.skip()) {
       char next = at_.next();
@@ -140,7 +154,8 @@ class Composed {
         at_.skip();
         if (at_.next() != '\'') return true;
       }
-      if (first && !text_.empty() && !(is_closed() && (parts(text_.back()) || parts(next)))) return false;
+      if (first && !text_.empty() && !(is_closed() && (parts(text_.back()) || parts(next))))
+        return false;
       first = false;
       if (format && next == '%') {
         at_.skip();
@@ -198,12 +213,18 @@ class Composed {
   }
 
   // Outside of strings and quoted names.
-  bool is_closed() const { return std::count(text_.begin(), text_.end(), '\'') % 2 == 0 && std::count(text_.begin(), text_.end(), '"') % 2 == 0; }
+  bool is_closed() const {
+    return std::count(text_.begin(), text_.end(), '\'') % 2 == 0 &&
+           std::count(text_.begin(), text_.end(), '"') % 2 == 0;
+  }
 
   bool is_plain() const {
-    if (!is_closed() || text_.find(';') != npos || text_.find("--") != npos || text_.find("/*") != npos) return false;
+    if (!is_closed() || text_.find(';') != npos || text_.find("--") != npos ||
+        text_.find("/*") != npos)
+      return false;
     for (std::size_t at = text_.find('$'); at != npos; at = text_.find('$', at + 1)) {
-      if (at + 1 >= text_.size() || !is_digit(text_[at + 1])) return false;  // no value of USING: it quotes
+      // no value of USING: it quotes
+      if (at + 1 >= text_.size() || !is_digit(text_[at + 1])) return false;
     }
     return lower(text_).find("set_config") == npos;
   }
@@ -216,26 +237,40 @@ class Composed {
     at.skip_spaces();
     if (verb == "set") return sets_plainly(at) ? ExecutedText::Readable : ExecutedText::MadeUp;
     if (!names_ || contains(kRunNothing, verb)) return ExecutedText::Readable;
-    const bool defines = (verb == "create" || verb == "alter") && contains(kMadeOfRelations, at.word());
-    return (defines || contains(kRunRelations, verb)) && names_relations(defines) ? ExecutedText::AnyRelation : ExecutedText::MadeUp;
+    const bool defines =
+        (verb == "create" || verb == "alter") && contains(kMadeOfRelations, at.word());
+    return (defines || contains(kRunRelations, verb)) && names_relations(defines)
+               ? ExecutedText::AnyRelation
+               : ExecutedText::MadeUp;
   }
 
-  // No name that is not known can be that of a type, or of a function but one that is written as a column (t.f), which relations count as theirs.
+  // No name that is not known can be that of a type, or of a function but one that is written as a
+  // column (t.f), which relations count as theirs.
   bool names_relations(bool defines) const {
     for (std::size_t at = text_.find(kName); at != npos; at = text_.find(kName, at)) {
-      std::size_t from = at;  // of the whole name, with what stands before a dot
-      while (from > 0 && (is_word_letter(text_[from - 1]) || text_[from - 1] == '.' || text_[from - 1] == '"')) --from;
-      if (from < at && text_[at - 1] != '.') return false;  // a word runs into it
-      for (at += 2; at < text_.size() && (is_word_letter(text_[at]) || text_[at] == '.' || text_[at] == kName); ++at) {
+      std::size_t from = at; // of the whole name, with what stands before a dot
+      while (from > 0 &&
+             (is_word_letter(text_[from - 1]) || text_[from - 1] == '.' || text_[from - 1] == '"'))
+        --from;
+      if (from < at && text_[at - 1] != '.') return false; // a word runs into it
+      for (at += 2; at < text_.size() &&
+                    (is_word_letter(text_[at]) || text_[at] == '.' || text_[at] == kName);
+           ++at) {
         if (text_[at] == kName) ++at;
       }
       const std::size_t next = text_.find_first_not_of(" \t\r\n", at);
       const bool opens = next != npos && text_[next] == '(';
-      if (next != npos && (text_[next] == '\'' || is_digit(text_[next]))) return false;  // a type and its value
+      // a type and its value
+      if (next != npos && (text_[next] == '\'' || is_digit(text_[next]))) return false;
       const std::string word = word_before(text_, from);
-      const bool inherited = defines && text_.substr(0, from).ends_with('(') && word_before(text_, from - 1) == "inherits";
-      if (opens && word != "into" && !(defines && (word == "table" || word == "exists" || word == "on"))) return false;
-      if (defines ? !inherited && !contains(kBeforeNames, word) : word == "collate" || (word.empty() && text_.substr(0, from).ends_with(':'))) return false;
+      const bool inherited = defines && text_.substr(0, from).ends_with('(') &&
+                             word_before(text_, from - 1) == "inherits";
+      if (opens && word != "into" &&
+          !(defines && (word == "table" || word == "exists" || word == "on")))
+        return false;
+      if (defines ? !inherited && !contains(kBeforeNames, word)
+                  : word == "collate" || (word.empty() && text_.substr(0, from).ends_with(':')))
+        return false;
     }
     const std::string text = lower(text_);
     return text.find("cast") == npos && text.find("operator") == npos;
@@ -244,7 +279,8 @@ class Composed {
   // A name that is set is read with the rest of the code, if it is whole.
   bool sets_plainly(Cursor at) const {
     std::string name = at.word();
-    if (name == "local") {  // until the end of the transaction, but for SEED, which is read where it stands
+    // until the end of the transaction, but for SEED, which is read where it stands
+    if (name == "local") {
       at.skip_spaces();
       return is_word_letter(at.next());
     }
@@ -267,19 +303,26 @@ class Composed {
   bool names_ = false;
 };
 
-ExecutedText composed_text(Cursor at) { return Composed(at).read(); }
+ExecutedText composed_text(Cursor at) {
+  return Composed(at).read();
+}
 
-// "--" stands in front of AT in its line, with nothing between them that could end a string or another comment.
+// "--" stands in front of AT in its line, with nothing between them that could end a string or
+// another comment.
 bool is_comment(std::string_view code, std::size_t at) {
   const std::size_t newline = code.substr(0, at).find_last_of("\r\n");
-  const std::string_view line = code.substr(newline == npos ? 0 : newline + 1, at - (newline == npos ? 0 : newline + 1));
+  const std::string_view line =
+      code.substr(newline == npos ? 0 : newline + 1, at - (newline == npos ? 0 : newline + 1));
   const std::size_t dashes = line.find("--");
   return dashes != npos && line.find_first_of("'\"$") == npos && line.find("*/") == npos;
 }
 
-bool is_text_type(std::string_view word) { return word == "text" || word == "varchar"; }
+bool is_text_type(std::string_view word) {
+  return word == "text" || word == "varchar";
+}
 
-// All that ever becomes of the variable NAME in CODE can be read. Given: nothing does, it is a parameter.
+// All that ever becomes of the variable NAME in CODE can be read. Given: nothing does, it is a
+// parameter.
 ExecutedText text_in_variable(std::string_view code, const std::string& name) {
   bool assigned = false;
   bool any_relation = false;
@@ -292,7 +335,8 @@ ExecutedText text_in_variable(std::string_view code, const std::string& name) {
     const std::size_t from = at.at();
     if (at.word() != name) continue;
     if (word_before(code, from) == "execute") continue;
-    if (from > 0 && (code[from - 1] == '.' || code[from - 1] == '"' || code[from - 1] == '$')) return ExecutedText::MadeUp;
+    if (from > 0 && (code[from - 1] == '.' || code[from - 1] == '"' || code[from - 1] == '$'))
+      return ExecutedText::MadeUp;
     Cursor behind = at;
     behind.skip_spaces();
     if (is_text_type(behind.word())) {
@@ -306,7 +350,7 @@ ExecutedText text_in_variable(std::string_view code, const std::string& name) {
     behind.skip(2);
     behind.skip_spaces();
     Cursor again = behind;
-    if (again.word() == name) {  // q := q || ' LIMIT 1'
+    if (again.word() == name) { // q := q || ' LIMIT 1'
       again.skip_spaces();
       if (!again.follows("||")) return ExecutedText::MadeUp;
       again.skip(2);
@@ -337,10 +381,12 @@ bool is_column_list(std::string_view statement, std::size_t at) {
   words.skip_spaces();
   const std::string_view list = statement.substr(at + 1);
   const std::size_t end = std::min(list.find(')'), list.size());
-  return words.ended() && std::all_of(list.begin(), list.begin() + static_cast<std::ptrdiff_t>(end), [](char c) { return is_word_letter(c) || is_space(c) || c == ','; });
+  return words.ended() &&
+         std::all_of(list.begin(), list.begin() + static_cast<std::ptrdiff_t>(end),
+                     [](char c) { return is_word_letter(c) || is_space(c) || c == ','; });
 }
 
-}  // namespace
+} // namespace
 
 ExecutedText executed_text(std::string_view code, std::size_t from) {
   Cursor at(code, from);
@@ -353,7 +399,9 @@ ExecutedText executed_text(std::string_view code, std::size_t from) {
   at.skip_spaces();
   const bool apart = at.at() > behind;
   // CREATE TRIGGER ... EXECUTE FUNCTION f(), GRANT EXECUTE ON FUNCTION f
-  if ((word == "function" || word == "procedure" || word == "on") && apart && (is_word_letter(at.next()) || at.next() == '"')) return ExecutedText::Readable;
+  if ((word == "function" || word == "procedure" || word == "on") && apart &&
+      (is_word_letter(at.next()) || at.next() == '"'))
+    return ExecutedText::Readable;
   const std::string next = at.word();
   const bool alone = next.empty() ? at.next() == ';' : apart && ends_executed(next);
   return alone ? text_in_variable(code, word) : ExecutedText::MadeUp;
@@ -362,13 +410,14 @@ ExecutedText executed_text(std::string_view code, std::size_t from) {
 bool gives_constants_only(std::string_view statement) {
   std::size_t calls = 0;
   bool closed = false;
-  bool argument = false;  // one is to begin
+  bool argument = false; // one is to begin
   for (Cursor at(statement, 0); !at.ended();) {
     at.skip_spaces();
     if (at.ended()) break;
     if (argument) {
       Cursor behind = at;
-      if (const std::string word = behind.word(); word == "true" || word == "false" || word == "null") {
+      if (const std::string word = behind.word();
+          word == "true" || word == "false" || word == "null") {
         at = behind;
         argument = false;
         continue;
@@ -382,10 +431,12 @@ bool gives_constants_only(std::string_view statement) {
     if (argument && next != '\'' && next != '$' && next != ')' && !is_digit(next)) return false;
     argument = next == '(' || (next == ',' && calls > 0);
     if (next == '\'') {
-      if (at.at() > 0 && (is_word_letter(statement[at.at() - 1]) || statement[at.at() - 1] == '&')) return false;
+      if (at.at() > 0 && (is_word_letter(statement[at.at() - 1]) || statement[at.at() - 1] == '&'))
+        return false;
       const std::size_t end = [&] {
         std::size_t i = at.at() + 1;
-        while (i < statement.size() && (statement[i] != '\'' || statement.substr(i, 2) == "''")) i += statement[i] == '\'' ? 2 : 1;
+        while (i < statement.size() && (statement[i] != '\'' || statement.substr(i, 2) == "''"))
+          i += statement[i] == '\'' ? 2 : 1;
         return i;
       }();
       at.skip(end + 1 - at.at());
@@ -393,7 +444,9 @@ bool gives_constants_only(std::string_view statement) {
       if (!at.ended() && at.next() != ',' && at.next() != ')' && at.next() != ':') return false;
       continue;
     }
-    if (next == '$' && !is_digit(statement.substr(at.at() + 1).empty() ? '\0' : statement[at.at() + 1])) return false;
+    if (next == '$' &&
+        !is_digit(statement.substr(at.at() + 1).empty() ? '\0' : statement[at.at() + 1]))
+      return false;
     if (next == '(' && ++calls > 1) return false;
     closed = closed || next == ')';
     if (!is_word_letter(next) && std::string_view("().,;:$*\"").find(next) == npos) return false;
@@ -402,4 +455,4 @@ bool gives_constants_only(std::string_view statement) {
   return calls == 1 && closed;
 }
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -16,7 +16,7 @@ namespace {
 constexpr Milliseconds kBusyRetry{2};
 constexpr Milliseconds kCheck{20};
 
-}  // namespace
+} // namespace
 
 HandOver::HandOver(Worker& worker) : worker_(worker) {
   timer_.set(worker.loop(), [this] {
@@ -28,15 +28,19 @@ HandOver::HandOver(Worker& worker) : worker_(worker) {
 HandOver::~HandOver() = default;
 
 void HandOver::start() {
-  worker_.siblings().take(Siblings::Kind::Connection, [this](Bytes bytes, UniqueFd fd) { receive(bytes, std::move(fd)); });
+  worker_.siblings().take(Siblings::Kind::Connection,
+                          [this](Bytes bytes, UniqueFd fd) { receive(bytes, std::move(fd)); });
 }
 
-// -------------------------------------------------------------------------------------------------------------- giving
+// --------------------------------------------------------------------------------------------------------------
+// giving
 
 bool HandOver::may_give(const Backend& backend) const {
-  const bool named = backend.prepared.size() > (backend.prepared.contains(std::string_view()) ? 1U : 0U);
-  return backend.alive() && backend.quiet() && backend.lease >= 0 && backend.pid > 0 && backend.state() == BackendState::Idle && backend.status == 'I' &&
-         !backend.tainted && !named && backend.key().replication.empty() && backend.key().fixed.empty();
+  const bool named =
+      backend.prepared.size() > (backend.prepared.contains(std::string_view()) ? 1U : 0U);
+  return backend.alive() && backend.quiet() && backend.lease >= 0 && backend.pid > 0 &&
+         backend.state() == BackendState::Idle && backend.status == 'I' && !backend.tainted &&
+         !named && backend.key().replication.empty() && backend.key().fixed.empty();
 }
 
 bool HandOver::give(std::unique_ptr<Backend>& backend, const ledger::CallIn& call) {
@@ -66,7 +70,8 @@ bool HandOver::give(std::unique_ptr<Backend>& backend, const ledger::CallIn& cal
   backend->set_user(nullptr);
   backend->pause_reading();
   worker_.leases().begin_handing(*backend);
-  if (!worker_.siblings().send(call.waiter_child, Siblings::Kind::Connection, bytes, backend->fd())) {
+  if (!worker_.siblings().send(call.waiter_child, Siblings::Kind::Connection, bytes,
+                               backend->fd())) {
     worker_.leases().take_back(*backend);
     return false;
   }
@@ -80,7 +85,8 @@ void HandOver::check() {
     Given& one = given_[i];
     const bool over = worker_.loop().now() - one.at >= kPatience;
     // Taken back, nobody can adopt it any more; if that fails, somebody just has.
-    if (!worker_.leases().is_adopted(*one.backend) && !(over && worker_.leases().take_back(*one.backend))) {
+    if (!worker_.leases().is_adopted(*one.backend) &&
+        !(over && worker_.leases().take_back(*one.backend))) {
       ++i;
       continue;
     }
@@ -92,7 +98,8 @@ void HandOver::check() {
   if (!given_.empty() && !timer_.armed()) timer_.arm(kCheck);
 }
 
-// -------------------------------------------------------------------------------------------------------------- taking
+// --------------------------------------------------------------------------------------------------------------
+// taking
 
 void HandOver::receive(Bytes bytes, UniqueFd fd) {
   auto parcel = decode_parcel(bytes);
@@ -105,28 +112,36 @@ void HandOver::receive(Bytes bytes, UniqueFd fd) {
 void HandOver::take_in() {
   while (!arrived_.empty()) {
     // By the clock itself: this process may just have been stopped.
-    const std::int64_t age = monotonic_milliseconds(monotonic_now()) - arrived_.front().parcel.sent_ms;
-    if (age >= 0 && age < kPatience.count() && !adopt(arrived_.front())) return timer_.arm(kBusyRetry);
+    const std::int64_t age =
+        monotonic_milliseconds(monotonic_now()) - arrived_.front().parcel.sent_ms;
+    if (age >= 0 && age < kPatience.count() && !adopt(arrived_.front()))
+      return timer_.arm(kBusyRetry);
     arrived_.pop_front();
   }
 }
 
 bool HandOver::adopt(Arrived& arrived) {
   Parcel& parcel = arrived.parcel;
-  if (parcel.place != worker_.place(parcel.node)) return true;  // one of both has not heard yet that the node has moved
-  auto backend = std::make_unique<Backend>(worker_, parcel.node, BackendKey{parcel.database, parcel.user, {}, {}});
+  // one of both has not heard yet that the node has moved
+  if (parcel.place != worker_.place(parcel.node)) return true;
+  auto backend = std::make_unique<Backend>(worker_, parcel.node,
+                                           BackendKey{parcel.database, parcel.user, {}, {}});
   for (const auto& [name, value] : parcel.parameters) {
     if (!backend->parameters.note(name, value)) return true;
   }
-  switch (worker_.leases().adopt(parcel.giver, parcel.lease, worker_.backends().group_for(*backend), backend->lease)) {
-    case Leases::Answer::Wait: return false;
-    case Leases::Answer::NoRoom: return true;
-    case Leases::Answer::Granted: break;
+  switch (worker_.leases().adopt(parcel.giver, parcel.lease, worker_.backends().group_for(*backend),
+                                 backend->lease)) {
+  case Leases::Answer::Wait: return false;
+  case Leases::Answer::NoRoom: return true;
+  case Leases::Answer::Granted: break;
   }
   worker_.wake_child(parcel.giver);
   backend->pid = parcel.backend_pid;
   backend->cancel_key = std::move(parcel.cancel_key);
-  backend->connected_at = std::min(worker_.loop().now(), Monotonic(Milliseconds(std::min(parcel.connected_ms, monotonic_milliseconds(worker_.loop().now())))));
+  backend->connected_at =
+      std::min(worker_.loop().now(),
+               Monotonic(Milliseconds(
+                   std::min(parcel.connected_ms, monotonic_milliseconds(worker_.loop().now())))));
   backend->uses = parcel.uses;
   backend->login_change = parcel.login_change;
   backend->generation = worker_.backends().group_for(*backend).generation;
@@ -140,4 +155,4 @@ bool HandOver::adopt(Arrived& arrived) {
   return true;
 }
 
-}  // namespace weir::child
+} // namespace weir::child

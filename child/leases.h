@@ -1,5 +1,6 @@
-// This child's side of the ledger (common/ledger/ledger.h): a lease for each server connection of clients, from before it is
-// opened until the server has ended its process. What pgweir asks for itself (catalogue, cancels) has none: rule 23.
+// This child's side of the ledger (common/ledger/ledger.h): a lease for each server connection of
+// clients, from before it is opened until the server has ended its process. What pgweir asks for
+// itself (catalogue, cancels) has none: rule 23.
 #pragma once
 
 #include <cstddef>
@@ -17,23 +18,25 @@
 namespace weir::child {
 
 class Leases {
- public:
+public:
   explicit Leases(Worker& worker);
   ~Leases();
   Leases(const Leases&) = delete;
   Leases& operator=(const Leases&) = delete;
 
-  // Another connection of GROUP, for somebody who waits since SINCE. Wait: the group is in the line of all children if
-  // MAY_WAIT; ask again when woken or after a while. NoRoom: the ledger has no room for it.
+  // Another connection of GROUP, for somebody who waits since SINCE. Wait: the group is in the line
+  // of all children if MAY_WAIT; ask again when woken or after a while. NoRoom: the ledger has no
+  // room for it.
   enum class Answer { Granted, Wait, NoRoom };
   Answer ask(BackendGroup& group, Monotonic since, bool may_wait, ledger::LeaseId& lease);
-  // Another connection of GROUP, if all children together have fewer than MIN of that pool. False: they have them, or some
-  // limit is in the way.
+  // Another connection of GROUP, if all children together have fewer than MIN of that pool. False:
+  // they have them, or some limit is in the way.
   bool ask_minimum(BackendGroup& group, std::int32_t min, ledger::LeaseId& lease);
   // min_pool_size of GROUP.
   std::int32_t minimum(const BackendGroup& group) const;
-  // How many of COUNT connections that have been idle for long may be closed now: all children together keep min_pool_size. Since what is
-  // being closed counts until the server has ended it, that is one at a time.
+  // How many of COUNT connections that have been idle for long may be closed now: all children
+  // together keep min_pool_size. Since what is being closed counts until the server has ended it,
+  // that is one at a time.
   std::size_t may_retire(const BackendGroup& group, std::size_t count) const;
   // Of those who wait in GROUP the oldest has changed, or nobody does any more.
   void waiters_changed(BackendGroup& group);
@@ -45,21 +48,21 @@ class Leases {
   void note_pid(const Backend& backend);
   // The server has ended the connection.
   void ended(Backend& backend);
-  // pgweir has done with it: the socket is kept until the server has ended its process, which is not before what it does
-  // now is over.
+  // pgweir has done with it: the socket is kept until the server has ended its process, which is
+  // not before what it does now is over.
   void close(Backend& backend, std::unique_ptr<Stream> stream);
 
-  // Takes in what is asked of this child, by others who wait and by limits that were lowered. One load if there is nothing
-  // new.
+  // Takes in what is asked of this child, by others who wait and by limits that were lowered. One
+  // load if there is nothing new.
   void look();
   const std::vector<ledger::CallIn>& calls() const { return calls_; }
   const std::vector<ledger::Eviction>& evictions() const { return evictions_; }
   BackendGroup* group_of(ledger::LeaseId lease) const;
-  // Does a connection that has just come free go, instead of staying for the group's own? To be asked once for each: a
-  // wish is then fulfilled.
+  // Does a connection that has just come free go, instead of staying for the group's own? To be
+  // asked once for each: a wish is then fulfilled.
   struct Fate {
     bool goes = false;
-    std::optional<ledger::CallIn> call;  // nothing: a limit was lowered
+    std::optional<ledger::CallIn> call; // nothing: a limit was lowered
   };
   Fate fate_of(const BackendGroup& group, const Backend& backend);
   // A connection of the group goes to the one who called: no other goes for that.
@@ -73,10 +76,11 @@ class Leases {
   bool is_adopted(Backend& backend);
   // False: somebody has just adopted it.
   bool take_back(const Backend& backend);
-  // The lease of a sibling, which is on its way, becomes LEASE of GROUP. Wait: the ledger is busy. NoRoom: it cannot be had.
+  // The lease of a sibling, which is on its way, becomes LEASE of GROUP. Wait: the ledger is busy.
+  // NoRoom: it cannot be had.
   Answer adopt(int giver, ledger::LeaseId given, BackendGroup& group, ledger::LeaseId& lease);
-  // Takes in limits that were set at run time since, so that nothing is lent past them: true if connections of this child are
-  // to go now (evictions()). One load if there is nothing new.
+  // Takes in limits that were set at run time since, so that nothing is lent past them: true if
+  // connections of this child are to go now (evictions()). One load if there is nothing new.
   bool notice_limits();
   // BACKEND is one too many since a limit was lowered.
   bool is_evicted(const Backend& backend) const;
@@ -92,7 +96,7 @@ class Leases {
   // Connections whose server process may still live.
   std::size_t ending() const { return ending_.size(); }
 
- private:
+private:
   class Ending;
 
   std::int64_t now_ms() const;
@@ -112,19 +116,20 @@ class Leases {
   Worker& worker_;
   ledger::Ledger& ledger_;
   const int slot_;
-  std::vector<BackendGroup*> groups_;  // by lease
-  std::vector<Backend*> backends_;     // by lease; null: it is being opened, closed, or is on its way to a sibling
+  std::vector<BackendGroup*> groups_; // by lease
+  // by lease; null: it is being opened, closed, or is on its way to a sibling
+  std::vector<Backend*> backends_;
   std::vector<std::unique_ptr<Ending>> ending_;
   std::vector<ledger::CallIn> calls_;
   std::int64_t calls_at_ms_ = 0;
-  std::vector<ledger::CallIn> fulfilled_;  // of late
+  std::vector<ledger::CallIn> fulfilled_; // of late
   std::vector<ledger::Eviction> evictions_;
   std::uint32_t calls_seen_ = 0;
   bool look_again_ = false;
   std::vector<ledger::Override> overrides_;
   std::uint64_t epoch_ = 0;
-  std::uint64_t version_ = 1;   // of what limits are computed from
+  std::uint64_t version_ = 1; // of what limits are computed from
   bool surplus_due_ = false;
 };
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -10,9 +10,10 @@
 
 namespace weir::child {
 
-// LIMIT is what said no; None: max_pool of this process, or the server itself. WAITED in seconds. SET: limits set at run time
-// that bear on POOL.
-Error no_connection_in_time(ledger::Limit limit, const ledger::PoolName& pool, const config::Config& config, const config::RuntimeOverrides& set,
+// LIMIT is what said no; None: max_pool of this process, or the server itself. WAITED in seconds.
+// SET: limits set at run time that bear on POOL.
+Error no_connection_in_time(ledger::Limit limit, const ledger::PoolName& pool,
+                            const config::Config& config, const config::RuntimeOverrides& set,
                             std::int64_t waited);
 // More connections, or names of databases and users, than pgweir keeps account of.
 Error no_room_in_ledger();
@@ -21,4 +22,4 @@ Error nothing_is_reachable();
 // Of a write that would have to wait for a primary.
 Error is_isolated();
 
-}  // namespace weir::child
+} // namespace weir::child

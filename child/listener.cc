@@ -20,8 +20,9 @@ namespace weir::child {
 namespace {
 
 constexpr Milliseconds kPause{10};
-constexpr Milliseconds kLongPause{50};  // for one that has nothing else to do, unless it is stuck
-constexpr Milliseconds kExhaustedPause{200};  // a session that ends in the meantime ends the pause too
+constexpr Milliseconds kLongPause{50}; // for one that has nothing else to do, unless it is stuck
+// a session that ends in the meantime ends the pause too
+constexpr Milliseconds kExhaustedPause{200};
 
 std::string peer_text(const sockaddr_storage& address, int& port) {
   char text[INET6_ADDRSTRLEN] = {};
@@ -41,7 +42,7 @@ std::string peer_text(const sockaddr_storage& address, int& port) {
   return "[local]";
 }
 
-}  // namespace
+} // namespace
 
 Listener::Listener(Worker& worker) : worker_(worker), most_clients_(most_clients()) {
   retry_.set(worker.loop(), [this] {
@@ -67,7 +68,8 @@ void Listener::stop() {
   stopped_ = true;
   retry_.disarm();
   events_.clear();
-  // As long as one process has a socket open the kernel takes clients in whom nobody will ever hear.
+  // As long as one process has a socket open the kernel takes clients in whom nobody will ever
+  // hear.
   for (auto& socket : *worker_.context().sockets) socket.fd.reset();
 }
 
@@ -96,7 +98,8 @@ void Listener::pause(Milliseconds time) {
 
 void Listener::exhausted(int error) {
   if (const auto failures = failures_.happened(worker_.loop().now())) {
-    log::warning("cannot accept a client: {} ({} failed attempts since this was last said)", std::strerror(error), *failures);
+    log::warning("cannot accept a client: {} ({} failed attempts since this was last said)",
+                 std::strerror(error), *failures);
   }
   pause(kExhaustedPause);
 }
@@ -115,7 +118,8 @@ void Listener::accept_from(std::size_t index) {
   auto& socket = worker_.context().sockets->at(index);
   sockaddr_storage address{};
   socklen_t size = sizeof address;
-  UniqueFd fd(::accept4(socket.fd.get(), reinterpret_cast<sockaddr*>(&address), &size, SOCK_NONBLOCK | SOCK_CLOEXEC));
+  UniqueFd fd(::accept4(socket.fd.get(), reinterpret_cast<sockaddr*>(&address), &size,
+                        SOCK_NONBLOCK | SOCK_CLOEXEC));
   if (!fd.valid()) {
     if (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS) {
       exhausted(errno);
@@ -127,4 +131,4 @@ void Listener::accept_from(std::size_t index) {
   worker_.accepted(std::move(fd), socket.is_unix, std::move(peer), port);
 }
 
-}  // namespace weir::child
+} // namespace weir::child

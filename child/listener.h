@@ -1,4 +1,5 @@
-// Accepts from the sockets that all children share, while this child is no busier than its siblings on average.
+// Accepts from the sockets that all children share, while this child is no busier than its siblings
+// on average.
 #pragma once
 
 #include <memory>
@@ -13,7 +14,7 @@ namespace weir::child {
 class Worker;
 
 class Listener {
- public:
+public:
   explicit Listener(Worker& worker);
   void start();
   // For good: this process closes its copies of the sockets.
@@ -21,7 +22,7 @@ class Listener {
   // The load has changed: perhaps this child may accept again.
   void reconsider();
 
- private:
+private:
   bool may_accept();
   void accept_from(std::size_t index);
   void pause(Milliseconds time);
@@ -33,11 +34,11 @@ class Listener {
   Timer retry_;
   std::vector<ChildLoad> loads_;
   const std::size_t most_clients_;
-  Milliseconds pause_{};  // how long others are given who should have the client
+  Milliseconds pause_{}; // how long others are given who should have the client
   SpacedReports failures_{std::chrono::seconds(1)};
   bool accepting_ = false;
   bool stopped_ = true;
-  bool overdue_ = false;  // was paused for a while: accept one even so, since a sibling may be stuck
+  bool overdue_ = false; // was paused for a while: accept one even so, since a sibling may be stuck
 };
 
-}  // namespace weir::child
+} // namespace weir::child

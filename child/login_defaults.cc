@@ -3,7 +3,9 @@
 #include "common/base/sql_literal.h"
 
 namespace weir::child {
-bool may_change_login(std::string_view tag) { return tag == "ALTER ROLE" || tag == "ALTER DATABASE" || tag == "DROP ROLE"; }
+bool may_change_login(std::string_view tag) {
+  return tag == "ALTER ROLE" || tag == "ALTER DATABASE" || tag == "DROP ROLE";
+}
 
 std::string fingerprint_of_defaults(std::string_view user) {
   return "(SELECT pg_catalog.concat(r.oid, '/', (SELECT pg_catalog.hashtextextended(pg_catalog.string_agg("
@@ -16,6 +18,8 @@ std::string fingerprint_of_defaults(std::string_view user) {
          sql_literal(user) + ")";
 }
 
-std::string ask_fingerprint(std::string_view user) { return "SELECT " + fingerprint_of_defaults(user); }
+std::string ask_fingerprint(std::string_view user) {
+  return "SELECT " + fingerprint_of_defaults(user);
+}
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -8,10 +8,20 @@
 namespace weir::child {
 
 SessionSnapshot::Pair facts_of_pair(const LoginInfo& info) {
-  return {info.method, info.from_primary, info.parameters, info.defaults_known, info.search_path, info.serializable_default, info.unusual_isolation, info.foreign_role_settings, info.checked_change, info.fingerprint};
+  return {info.method,
+          info.from_primary,
+          info.parameters,
+          info.defaults_known,
+          info.search_path,
+          info.serializable_default,
+          info.unusual_isolation,
+          info.foreign_role_settings,
+          info.checked_change,
+          info.fingerprint};
 }
 
-void follow_change(Worker& worker, const std::string& database, const std::string& user, LoginInfo& info, const SessionSnapshot::Pair& pair) {
+void follow_change(Worker& worker, const std::string& database, const std::string& user,
+                   LoginInfo& info, const SessionSnapshot::Pair& pair) {
   if (pair.checked_change <= info.checked_change) return;
   if (pair.fingerprint != info.fingerprint) {
     worker.login_has_changed(info, database, user, pair.checked_change);
@@ -41,12 +51,14 @@ void learn_pair(LoginInfo& info, SessionSnapshot::Pair pair, ParameterList& told
   info.foreign_role_settings = pair.foreign_role_settings;
 }
 
-bool learn_of_siblings(Worker& worker, const std::string& database, const std::string& user, LoginInfo& info, SessionSnapshot::Pair pair,
-                       std::uint64_t oldest_change) {
+bool learn_of_siblings(Worker& worker, const std::string& database, const std::string& user,
+                       LoginInfo& info, SessionSnapshot::Pair pair, std::uint64_t oldest_change) {
   if (pair.checked_change < info.checked_change) return false;
   if (!info.ready()) {
-    // Nothing is known here that could have changed: connections from before the last change of the pair are not for it, later ones are.
-    if (oldest_change > info.oldest_change) worker.login_has_changed(info, database, user, oldest_change);
+    // Nothing is known here that could have changed: connections from before the last change of the
+    // pair are not for it, later ones are.
+    if (oldest_change > info.oldest_change)
+      worker.login_has_changed(info, database, user, oldest_change);
     info.fingerprint = pair.fingerprint;
     info.checked_change = pair.checked_change;
   } else {
@@ -57,4 +69,4 @@ bool learn_of_siblings(Worker& worker, const std::string& database, const std::s
   return true;
 }
 
-}  // namespace weir::child
+} // namespace weir::child

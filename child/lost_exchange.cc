@@ -10,28 +10,29 @@ namespace {
 
 using Did = LostExchange::Did;
 
-// The transactions that the client has sent, by number: what was done in one is done if its COMMIT was sent too.
+// The transactions that the client has sent, by number: what was done in one is done if its COMMIT
+// was sent too.
 class Transactions {
- public:
+public:
   explicit Transactions(char status) : open_(status != 'I'), failed_(status == 'E') {}
 
   // ENDED: the end of its exchange was sent, which commits what stands alone.
   void add(Did did, bool ended) {
     switch (did) {
-      case Did::Begin:
-        if (!open_) begin();
-        break;
-      case Did::Commit:
-      case Did::CommitAndChain:
-        if (!failed_) doubtful();
-        return end(did == Did::CommitAndChain);
-      case Did::Rollback:
-      case Did::RollbackAndChain: return end(did == Did::RollbackAndChain);
-      case Did::Write:
-      case Did::WriteAtOnce:
-        if (!open_ && (ended || did == Did::WriteAtOnce)) doubtful();
-        break;
-      case Did::Anything: doubtful(); break;
+    case Did::Begin:
+      if (!open_) begin();
+      break;
+    case Did::Commit:
+    case Did::CommitAndChain:
+      if (!failed_) doubtful();
+      return end(did == Did::CommitAndChain);
+    case Did::Rollback:
+    case Did::RollbackAndChain: return end(did == Did::RollbackAndChain);
+    case Did::Write:
+    case Did::WriteAtOnce:
+      if (!open_ && (ended || did == Did::WriteAtOnce)) doubtful();
+      break;
+    case Did::Anything: doubtful(); break;
     }
   }
   // What stands alone is done at the end of its exchange.
@@ -41,10 +42,11 @@ class Transactions {
   bool open() const { return open_; }
   std::size_t current() const { return current_; }
   bool in_doubt(std::size_t first, std::size_t last) const {
-    return std::any_of(doubtful_.begin(), doubtful_.end(), [&](std::size_t one) { return one >= first && one <= last; });
+    return std::any_of(doubtful_.begin(), doubtful_.end(),
+                       [&](std::size_t one) { return one >= first && one <= last; });
   }
 
- private:
+private:
   void begin() {
     ++current_;
     open_ = true;
@@ -63,7 +65,7 @@ class Transactions {
   std::vector<std::size_t> doubtful_;
 };
 
-}  // namespace
+} // namespace
 
 void add_what_was_done(const parser::StatementFacts* facts, std::vector<Did>& did) {
   using parser::StatementKind;
@@ -71,23 +73,25 @@ void add_what_was_done(const parser::StatementFacts* facts, std::vector<Did>& di
   for (const parser::Statement& statement : facts->statements) {
     const bool chain = statement.transaction.chain;
     switch (statement.kind) {
-      case StatementKind::Empty:
-      case StatementKind::Show: break;
-      case StatementKind::Begin: did.push_back(Did::Begin); break;
-      case StatementKind::Commit: did.push_back(chain ? Did::CommitAndChain : Did::Commit); break;
-      case StatementKind::Rollback: did.push_back(chain ? Did::RollbackAndChain : Did::Rollback); break;
-      case StatementKind::TwoPhase:  // PREPARE TRANSACTION ends a block; the others stand alone
-        did.push_back(Did::WriteAtOnce);
-        did.push_back(Did::Commit);
-        break;
-      case StatementKind::Unknown: did.push_back(Did::Anything); break;
-      case StatementKind::Execute:
-      case StatementKind::Call:
-      case StatementKind::Do:
-      case StatementKind::Vacuum:
-      case StatementKind::Ddl:
-      case StatementKind::OtherWrite: did.push_back(Did::WriteAtOnce); break;
-      default: did.push_back(Did::Write); break;
+    case StatementKind::Empty:
+    case StatementKind::Show: break;
+    case StatementKind::Begin: did.push_back(Did::Begin); break;
+    case StatementKind::Commit: did.push_back(chain ? Did::CommitAndChain : Did::Commit); break;
+    case StatementKind::Rollback:
+      did.push_back(chain ? Did::RollbackAndChain : Did::Rollback);
+      break;
+    case StatementKind::TwoPhase: // PREPARE TRANSACTION ends a block; the others stand alone
+      did.push_back(Did::WriteAtOnce);
+      did.push_back(Did::Commit);
+      break;
+    case StatementKind::Unknown: did.push_back(Did::Anything); break;
+    case StatementKind::Execute:
+    case StatementKind::Call:
+    case StatementKind::Do:
+    case StatementKind::Vacuum:
+    case StatementKind::Ddl:
+    case StatementKind::OtherWrite: did.push_back(Did::WriteAtOnce); break;
+    default: did.push_back(Did::Write); break;
     }
   }
 }
@@ -114,11 +118,13 @@ LostAnswers answer_lost(const std::vector<LostExchange>& exchanges, char status)
     const bool known = before == 'E' && span.open && span.first == span.last;
     LostAnswers::Answer answer;
     answer.status = span.open ? 'E' : 'I';
-    answer.rolls_back = !span.open && !exchanges[i].unanswered.empty() && exchanges[i].did == std::vector{Did::Rollback};
+    answer.rolls_back = !span.open && !exchanges[i].unanswered.empty() &&
+                        exchanges[i].did == std::vector{Did::Rollback};
     if (exchanges[i].asks && !answer.rolls_back) {
-      answer.sqlstate = known                                         ? sqlstate::kInFailedTransaction
-                        : transactions.in_doubt(span.first, span.last) ? sqlstate::kStatementCompletionUnknown
-                                                                       : sqlstate::kSerializationFailure;
+      answer.sqlstate = known ? sqlstate::kInFailedTransaction
+                        : transactions.in_doubt(span.first, span.last)
+                            ? sqlstate::kStatementCompletionUnknown
+                            : sqlstate::kSerializationFailure;
     }
     all.answers.push_back(answer);
   }
@@ -126,4 +132,4 @@ LostAnswers answer_lost(const std::vector<LostExchange>& exchanges, char status)
   return all;
 }
 
-}  // namespace weir::child
+} // namespace weir::child

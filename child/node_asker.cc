@@ -10,7 +10,7 @@ namespace {
 
 constexpr Milliseconds kAskRetry{10};
 
-}  // namespace
+} // namespace
 
 NodeAsker::NodeAsker(Worker& worker) : worker_(worker) {
   timer_.set(worker.loop(), [this] { look(); });
@@ -47,8 +47,8 @@ void NodeAsker::look() {
     untold_ = false;
     worker_.context().wakes->at(process::RoleContext::kParentWake).notify();
   }
-  if (untold_) timer_.arm(kAskRetry);  // the ring is full
+  if (untold_) timer_.arm(kAskRetry); // the ring is full
   for (auto& [done, outcome] : told) done(outcome);
 }
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -12,7 +12,7 @@ namespace weir::child {
 class Worker;
 
 class NodeAsker {
- public:
+public:
   using Done = std::function<void(const shmem::NodeOutcome&)>;
   explicit NodeAsker(Worker& worker);
 
@@ -23,17 +23,17 @@ class NodeAsker {
   // The parent may have answered: it wakes this process when it does.
   void look();
 
- private:
+private:
   struct Waiting {
     shmem::NodeRequestDesk::Ticket ticket;
     const void* owner;
-    Done done;  // empty: nobody wants to know any more
+    Done done; // empty: nobody wants to know any more
   };
 
   Worker& worker_;
   Timer timer_;
   std::vector<Waiting> waiting_;
-  bool untold_ = false;  // the parent does not know yet that something lies there
+  bool untold_ = false; // the parent does not know yet that something lies there
 };
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -30,4 +30,4 @@ void NotificationQueue::take(std::string& out, std::size_t size) {
   }
 }
 
-}  // namespace weir::child
+} // namespace weir::child

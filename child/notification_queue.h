@@ -1,5 +1,5 @@
-// What a client is still to be told by the shared listening connection, in order. The messages themselves are shared by all
-// clients that wait for them. Pure.
+// What a client is still to be told by the shared listening connection, in order. The messages
+// themselves are shared by all clients that wait for them. Pure.
 #pragma once
 
 #include <cstddef>
@@ -12,13 +12,13 @@
 namespace weir::child {
 
 struct Notification {
-  std::string channel;  // empty: a notice to everybody
-  std::string message;  // as it goes to the client
+  std::string channel; // empty: a notice to everybody
+  std::string message; // as it goes to the client
 };
 using NotificationPtr = std::shared_ptr<const Notification>;
 
 class NotificationQueue {
- public:
+public:
   // LIMIT: the bytes of all messages that may wait.
   explicit NotificationQueue(std::size_t limit) : limit_(limit) {}
 
@@ -31,11 +31,11 @@ class NotificationQueue {
   // Appends the oldest ones to OUT, until that has SIZE bytes or more.
   void take(std::string& out, std::size_t size);
 
- private:
+private:
   std::size_t limit_;
   std::size_t bytes_ = 0;
   std::deque<NotificationPtr> waiting_;
   bool overflowed_ = false;
 };
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -1,18 +1,19 @@
 // The bytes of a Parcel: see hand_over.h.
 #include "child/hand_over.h"
+#include "child/record_fields.h"
 #include "child/reported_parameters.h"
 #include "common/base/byte_reader.h"
 #include "common/shmem/node_view.h"
-#include "child/record_fields.h"
 
 namespace weir::child {
 namespace {
 
-constexpr std::uint32_t kMagic = 0x57504331;  // of this very build's children: no versions
+constexpr std::uint32_t kMagic = 0x57504331; // of this very build's children: no versions
 constexpr std::size_t kMaxSettings = 1000;
 
 void put(std::string& out, std::uint64_t value, int bytes) {
-  for (int i = bytes - 1; i >= 0; --i) out += static_cast<char>(value >> (8U * static_cast<unsigned>(i)) & 0xffU);
+  for (int i = bytes - 1; i >= 0; --i)
+    out += static_cast<char>(value >> (8U * static_cast<unsigned>(i)) & 0xffU);
 }
 
 void put(std::string& out, std::string_view text) {
@@ -30,9 +31,11 @@ std::string read_text(ByteReader& reader) {
   return std::string(as_text(reader.take(size)));
 }
 
-}  // namespace
+} // namespace
 
-bool Parcel::operator==(const Parcel& other) const { return encode_parcel(*this) == encode_parcel(other); }
+bool Parcel::operator==(const Parcel& other) const {
+  return encode_parcel(*this) == encode_parcel(other);
+}
 
 std::string encode_parcel(const Parcel& parcel) {
   std::string out;
@@ -82,7 +85,8 @@ std::optional<Parcel> decode_parcel(Bytes bytes) {
   parcel.sent_ms = static_cast<std::int64_t>(read_u64(reader));
   parcel.uses = read_u64(reader);
   parcel.login_change = read_u64(reader);
-  if (!reader.ok() || method > static_cast<std::uint8_t>(auth::AskedMethod::Scram) || flags > 3) return std::nullopt;
+  if (!reader.ok() || method > static_cast<std::uint8_t>(auth::AskedMethod::Scram) || flags > 3)
+    return std::nullopt;
   parcel.method = static_cast<auth::AskedMethod>(method);
   parcel.has_statements = (flags & 1U) != 0;
   parcel.has_drawn = (flags & 2U) != 0;
@@ -101,10 +105,12 @@ std::optional<Parcel> decode_parcel(Bytes bytes) {
     if (!is_name(setting.parameter) || !is_name(setting.replay)) return std::nullopt;
     parcel.image.settings.push_back(std::move(setting));
   }
-  const bool sound = parcel.giver >= 0 && parcel.lease >= 0 && parcel.node >= 0 && parcel.node < shmem::kMaxNodes && is_name(parcel.database) &&
-                     is_name(parcel.user) && parcel.backend_pid > 0 && parcel.connected_ms >= 0 && parcel.sent_ms >= 0;
+  const bool sound = parcel.giver >= 0 && parcel.lease >= 0 && parcel.node >= 0 &&
+                     parcel.node < shmem::kMaxNodes && is_name(parcel.database) &&
+                     is_name(parcel.user) && parcel.backend_pid > 0 && parcel.connected_ms >= 0 &&
+                     parcel.sent_ms >= 0;
   if (!reader.ok() || !reader.at_end() || !sound) return std::nullopt;
   return parcel;
 }
 
-}  // namespace weir::child
+} // namespace weir::child

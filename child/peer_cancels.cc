@@ -11,17 +11,18 @@
 namespace weir::child {
 namespace {
 
-constexpr std::size_t kMaxActive = 100;   // where nothing says less: each is a descriptor
+constexpr std::size_t kMaxActive = 100; // where nothing says less: each is a descriptor
 constexpr std::size_t kMaxWaiting = 1000;
 constexpr Milliseconds kPeerLookAgain{200};
 
 std::string four_bytes(std::uint32_t value) {
   std::string out;
-  for (int shift = 24; shift >= 0; shift -= 8) out += static_cast<char>(value >> static_cast<unsigned>(shift) & 0xffU);
+  for (int shift = 24; shift >= 0; shift -= 8)
+    out += static_cast<char>(value >> static_cast<unsigned>(shift) & 0xffU);
   return out;
 }
 
-}  // namespace
+} // namespace
 
 PeerCancels::PeerCancels(Worker& worker) : worker_(worker), hosts_(worker.loop()) {
   timer_.set(worker.loop(), [this] { expire(); });
@@ -30,7 +31,8 @@ PeerCancels::PeerCancels(Worker& worker) : worker_(worker), hosts_(worker.loop()
 std::size_t PeerCancels::limit(int peer) const {
   const auto line = worker_.config().settings.peers.find(peer);
   std::int64_t size = worker_.config().default_pool_size;
-  if (line != worker_.config().settings.peers.end() && line->second.pool_size) size = *line->second.pool_size;
+  if (line != worker_.config().settings.peers.end() && line->second.pool_size)
+    size = *line->second.pool_size;
   return size > 0 ? std::min(kMaxActive, static_cast<std::size_t>(size)) : kMaxActive;
 }
 
@@ -52,8 +54,10 @@ void PeerCancels::expire() {
   std::vector<Over> lost;
   bool more = false;
   for (auto& [peer, target] : peers_) {
-    while (limit.count() > 0 && !target.waiting.empty() && worker_.loop().now() - target.waiting.front().since >= limit) {
-      log::info("a cancel request for peer {} is lost: it has waited for cancel_wait_timeout", peer);
+    while (limit.count() > 0 && !target.waiting.empty() &&
+           worker_.loop().now() - target.waiting.front().since >= limit) {
+      log::info("a cancel request for peer {} is lost: it has waited for cancel_wait_timeout",
+                peer);
       lost.push_back(std::move(target.waiting.front().over));
       target.waiting.pop_front();
     }
@@ -65,7 +69,7 @@ void PeerCancels::expire() {
 
 void PeerCancels::send(int peer, Request request) {
   const auto line = worker_.config().settings.peers.find(peer);
-  if (line == worker_.config().settings.peers.end()) return request.over();  // gone while it waited
+  if (line == worker_.config().settings.peers.end()) return request.over(); // gone while it waited
   const std::string address = hosts_.address(line->second.host.value_or(std::string()));
   const auto port = static_cast<int>(line->second.port.value_or(worker_.config().port));
   const auto free = std::find(requests_.begin(), requests_.end(), nullptr);
@@ -74,11 +78,14 @@ void PeerCancels::send(int peer, Request request) {
   const Over over = std::move(request.over);
   std::unique_ptr<CancelRequest> begun;
   if (!address.empty()) {
-    begun = CancelRequest::start_at(worker_, address, port, static_cast<std::int32_t>(request.key.pid), four_bytes(request.key.secret),
-                                    [this, peer, slot, over](bool delivered) { sent(peer, slot, delivered, over); });
+    begun = CancelRequest::start_at(
+        worker_, address, port, static_cast<std::int32_t>(request.key.pid),
+        four_bytes(request.key.secret),
+        [this, peer, slot, over](bool delivered) { sent(peer, slot, delivered, over); });
   }
   if (begun == nullptr) {
-    log::warning("a cancel request cannot be handed on to peer {} ({} port {})", peer, line->second.host.value_or(std::string()), port);
+    log::warning("a cancel request cannot be handed on to peer {} ({} port {})", peer,
+                 line->second.host.value_or(std::string()), port);
     return over();
   }
   requests_[slot] = std::move(begun);
@@ -98,4 +105,4 @@ void PeerCancels::sent(int peer, std::size_t slot, bool delivered, const Over& o
   over();
 }
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -1,6 +1,6 @@
-// Hands cancel requests on to the pgweir whose client they are for: over a connection each, as many to one peer at a time as
-// the pool_size of its line in [peers], else default_pool_size, says. A request that cannot be delivered is lost with a line
-// in the log, as a cancel may be.
+// Hands cancel requests on to the pgweir whose client they are for: over a connection each, as many
+// to one peer at a time as the pool_size of its line in [peers], else default_pool_size, says. A
+// request that cannot be delivered is lost with a line in the log, as a cancel may be.
 #pragma once
 
 #include <deque>
@@ -21,14 +21,15 @@ namespace weir::child {
 class Worker;
 
 class PeerCancels {
- public:
+public:
   using Over = std::function<void()>;
   explicit PeerCancels(Worker& worker);
 
-  // OVER is called once, perhaps before this returns: when the peer has taken the request, or it is lost.
+  // OVER is called once, perhaps before this returns: when the peer has taken the request, or it is
+  // lost.
   void forward(int peer, CancelKey key, Over over);
 
- private:
+private:
   struct Request {
     CancelKey key;
     Over over;
@@ -48,7 +49,7 @@ class PeerCancels {
   HostResolver hosts_;
   std::map<int, Peer> peers_;
   Timer timer_;
-  std::vector<std::unique_ptr<CancelRequest>> requests_;  // null: a free place
+  std::vector<std::unique_ptr<CancelRequest>> requests_; // null: a free place
 };
 
-}  // namespace weir::child
+} // namespace weir::child

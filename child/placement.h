@@ -1,6 +1,7 @@
-// Which child serves which clients. Processes that are hardly busy cost more than one that is: each is woken for less work, and
-// shares nothing that is warm. So clients of pooling by transaction are served by as few children as are not busy, the lowest
-// slots first, and spread over more when those are. Pure: loads in, advice out.
+// Which child serves which clients. Processes that are hardly busy cost more than one that is: each
+// is woken for less work, and shares nothing that is warm. So clients of pooling by transaction are
+// served by as few children as are not busy, the lowest slots first, and spread over more when
+// those are. Pure: loads in, advice out.
 #pragma once
 
 #include <cstdint>
@@ -9,31 +10,33 @@
 namespace weir::child {
 
 // Of the time in thousandths, as every child measures its own over about a second.
-inline constexpr int kFree = 450;  // two children that are together no busier become one
-inline constexpr int kRoomy = 650;  // ... and one of two that are no busier than this takes all new clients
-inline constexpr int kFull = 800;  // one that is busier gives clients away
-inline constexpr int kCalm = 500;  // ... to one that is no busier than that
+inline constexpr int kFree = 450; // two children that are together no busier become one
+// ... and one of two that are no busier than this takes all new clients
+inline constexpr int kRoomy = 650;
+inline constexpr int kFull = 800; // one that is busier gives clients away
+inline constexpr int kCalm = 500; // ... to one that is no busier than that
 
 struct ChildLoad {
-  bool serves = false;  // runs, has room for clients, and has lately said how busy it is
-  int busy = 0;         // thousandths
+  bool serves = false; // runs, has room for clients, and has lately said how busy it is
+  int busy = 0;        // thousandths
 };
 
 struct Move {
-  int to = -1;          // slot; -1: nobody is moved
-  int thousandths = 0;  // of the clients that are active
+  int to = -1;         // slot; -1: nobody is moved
+  int thousandths = 0; // of the clients that are active
   bool operator==(const Move&) const = default;
 };
 
 // Whom of its clients the child ME should give away.
 Move choose_move(int me, std::span<const ChildLoad> children);
 
-// Whose a new client is, as the child ME sees it. One that nobody has to wake the others for, and move later.
+// Whose a new client is, as the child ME sees it. One that nobody has to wake the others for, and
+// move later.
 enum class NewClient : std::uint8_t {
-  Mine,       // this child serves all there is to serve
-  Anothers,   // a lower one does
-  Whoevers,   // there is enough to do for several
+  Mine,     // this child serves all there is to serve
+  Anothers, // a lower one does
+  Whoevers, // there is enough to do for several
 };
 NewClient whose_new_client(int me, std::span<const ChildLoad> children);
 
-}  // namespace weir::child
+} // namespace weir::child

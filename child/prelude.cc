@@ -13,7 +13,7 @@ namespace {
 constexpr std::string_view kSkipped = "12DCNA";
 constexpr std::size_t kLongestLookedAt = 64U << 10U;
 
-}  // namespace
+} // namespace
 
 PreludeAnswers::Step PreludeAnswers::read(Bytes bytes, ReportedParameters& parameters) {
   std::size_t at = 0;
@@ -33,13 +33,15 @@ PreludeAnswers::Step PreludeAnswers::read(Bytes bytes, ReportedParameters& param
       missing_ = header.total();
       continue;
     }
-    if ((header.tag != '3' && header.tag != 'S') || header.total() > kLongestLookedAt) return {Outcome::Invalid, at};
+    if ((header.tag != '3' && header.tag != 'S') || header.total() > kLongestLookedAt)
+      return {Outcome::Invalid, at};
     if (header.total() > rest.size()) break;
     at += header.total();
     if (header.tag == '3') return {Outcome::Done, at};
-    if (const auto told = wire::parse_parameter_status(rest.subspan(5, header.total() - 5))) parameters.note(told->name, told->value);
+    if (const auto told = wire::parse_parameter_status(rest.subspan(5, header.total() - 5)))
+      parameters.note(told->name, told->value);
   }
   return {Outcome::Pending, at};
 }
 
-}  // namespace weir::child
+} // namespace weir::child

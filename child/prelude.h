@@ -13,23 +13,23 @@
 namespace weir::child {
 
 class PreludeAnswers {
- public:
+public:
   enum class Outcome : std::uint8_t {
     Pending,
-    Done,     // what follows answers the client's batch
-    Refused,  // nothing of the client's batch has run, or will
-    Invalid,  // no server answers so: nothing is known
+    Done,    // what follows answers the client's batch
+    Refused, // nothing of the client's batch has run, or will
+    Invalid, // no server answers so: nothing is known
   };
   struct Step {
     Outcome outcome = Outcome::Pending;
-    std::size_t taken = 0;  // while it is Pending the rest is to come again, with more behind it
+    std::size_t taken = 0; // while it is Pending the rest is to come again, with more behind it
   };
 
   // What the server reports on the way is noted in PARAMETERS.
   Step read(Bytes bytes, ReportedParameters& parameters);
 
- private:
-  std::size_t missing_ = 0;  // of a message that has come in part
+private:
+  std::size_t missing_ = 0; // of a message that has come in part
 };
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -40,7 +40,8 @@ void StatementNames::define(PreparedPtr statement) {
   names_.insert_or_assign(std::move(name), std::move(statement));
 }
 
-void StatementNames::parse_sent(PreparedPtr statement, bool hidden, bool shared, std::uint64_t catalog) {
+void StatementNames::parse_sent(PreparedPtr statement, bool hidden, bool shared,
+                                std::uint64_t catalog) {
   std::string name = statement->name;
   pending_.push_back({std::move(statement), std::move(name), hidden, shared, catalog});
 }
@@ -52,12 +53,18 @@ bool StatementNames::is_shared_pending(std::uint64_t number) const {
 }
 
 std::string StatementNames::name_of_shared(std::uint64_t number) const {
-  const auto is = [number](const PreparedPtr& statement) { return statement != nullptr && statement->shared != nullptr && statement->shared->number == number; };
-  const auto sent = std::find_if(pending_.rbegin(), pending_.rend(), [&](const Pending& pending) { return is(pending.statement); });
+  const auto is = [number](const PreparedPtr& statement) {
+    return statement != nullptr && statement->shared != nullptr &&
+           statement->shared->number == number;
+  };
+  const auto sent = std::find_if(pending_.rbegin(), pending_.rend(),
+                                 [&](const Pending& pending) { return is(pending.statement); });
   if (sent != pending_.rend()) return sent->name;
-  const auto known = std::find_if(names_.begin(), names_.end(), [&](const auto& entry) { return is(entry.second); });
+  const auto known = std::find_if(names_.begin(), names_.end(),
+                                  [&](const auto& entry) { return is(entry.second); });
   if (known != names_.end()) return known->first;
-  const auto skipped = std::find_if(skipped_.rbegin(), skipped_.rend(), [number](const auto& entry) { return entry.first == number; });
+  const auto skipped = std::find_if(skipped_.rbegin(), skipped_.rend(),
+                                    [number](const auto& entry) { return entry.first == number; });
   return skipped != skipped_.rend() ? skipped->second : std::string();
 }
 
@@ -69,7 +76,9 @@ bool StatementNames::has_unrepeatable() const {
   });
 }
 
-void StatementNames::close_sent(std::string name, bool hidden) { pending_.push_back({nullptr, std::move(name), hidden, false, 0}); }
+void StatementNames::close_sent(std::string name, bool hidden) {
+  pending_.push_back({nullptr, std::move(name), hidden, false, 0});
+}
 
 void StatementNames::succeeded(Backend& backend) {
   if (pending_.empty()) return;
@@ -78,11 +87,14 @@ void StatementNames::succeeded(Backend& backend) {
   if (done.statement != nullptr) {
     // A Query behind it, sent before this was known, has ended it.
     if (done.shared) {
-      backend.shared.insert_or_assign(done.statement->shared->number, Backend::SharedStatement{++backend.shared_uses, done.catalog});
+      backend.shared.insert_or_assign(
+          done.statement->shared->number,
+          Backend::SharedStatement{++backend.shared_uses, done.catalog});
     } else if (!done.ended) {
       backend.prepared.insert_or_assign(done.name, done.statement->generation);
     }
-    if (!done.hidden && !done.ended) names_.insert_or_assign(std::move(done.name), std::move(done.statement));
+    if (!done.hidden && !done.ended)
+      names_.insert_or_assign(std::move(done.name), std::move(done.statement));
   } else {
     backend.prepared.erase(done.name);
     if (!done.hidden) names_.erase(done.name);
@@ -107,14 +119,17 @@ void StatementNames::unnamed_succeeded(Backend& backend) {
 }
 
 void StatementNames::skipped(std::uint32_t count, bool first_failed) {
-  const bool unnamed = first_failed && count > 0 && !pending_.empty() && pending_.front().statement != nullptr && pending_.front().name.empty();
+  const bool unnamed = first_failed && count > 0 && !pending_.empty() &&
+                       pending_.front().statement != nullptr && pending_.front().name.empty();
   for (; count > 0 && !pending_.empty(); --count) {
-    if (pending_.front().shared) skipped_.emplace_back(pending_.front().statement->shared->number, pending_.front().name);
+    if (pending_.front().shared)
+      skipped_.emplace_back(pending_.front().statement->shared->number, pending_.front().name);
     pending_.pop_front();
   }
   constexpr std::size_t kRemembered = 8;
   if (skipped_.size() > kRemembered) skipped_.erase(skipped_.begin(), skipped_.end() - kRemembered);
-  if (unnamed && !names_.empty()) names_.erase(std::string());  // what stands behind it is another one
+  // what stands behind it is another one
+  if (unnamed && !names_.empty()) names_.erase(std::string());
 }
 
 void StatementNames::forget_unnamed() {
@@ -128,4 +143,4 @@ void StatementNames::forget_all() {
   erase_if(names_, [](const auto& entry) { return !entry.first.empty(); });
 }
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -12,14 +12,17 @@ constexpr std::size_t kMostKnown = 1000;
 constexpr std::size_t kMostSilent = 10000;
 constexpr std::size_t kMaxSilentWords = 16U << 10U;
 
-// Only until the Sync: nobody's operators stand in for PostgreSQL's own, and no plan is compiled for a question of a moment.
+// Only until the Sync: nobody's operators stand in for PostgreSQL's own, and no plan is compiled
+// for a question of a moment.
 constexpr std::string_view kQuestionSettings =
     "SELECT pg_catalog.set_config('search_path', 'pg_catalog', true), pg_catalog.set_config('jit', 'off', true), "
     "pg_catalog.set_config('statement_timeout', '10s', true)";
 
-// From each text to those behind its words; what stands between quotation marks is one, too. A C function that may change something is named as 'c', unless it comes with an extension
-// that is known to keep nothing in its session; PostgreSQL's own functions have oids below 16384. A function that takes a row can be written
-// like a column of it, and an operator is named by no word: both count where they could be meant.
+// From each text to those behind its words; what stands between quotation marks is one, too. A C
+// function that may change something is named as 'c', unless it comes with an extension that is
+// known to keep nothing in its session; PostgreSQL's own functions have oids below 16384. A
+// function that takes a row can be written like a column of it, and an operator is named by no
+// word: both count where they could be meant.
 constexpr std::string_view kReached = R"(WITH RECURSIVE code (language, text) AS (
   SELECT '' COLLATE "C", w COLLATE "C" FROM (VALUES ($1::text), ('pg_cast')) v (w)
   UNION
@@ -83,7 +86,7 @@ constexpr std::string_view kReached = R"(WITH RECURSIVE code (language, text) AS
 )
 SELECT language, text FROM code WHERE text <> $1 UNION ALL SELECT 'end', '')";
 
-constexpr std::string_view kCasts = "pg_cast";  // looked up in any case
+constexpr std::string_view kCasts = "pg_cast"; // looked up in any case
 
 std::string words_key(std::string_view database, std::string_view words) {
   std::string key(database);
@@ -91,7 +94,7 @@ std::string words_key(std::string_view database, std::string_view words) {
   return key.append(words);
 }
 
-}  // namespace
+} // namespace
 
 std::string ask_reached_code(std::string_view words) {
   std::string out;
@@ -102,12 +105,14 @@ std::string ask_reached_code(std::string_view words) {
   return out;
 }
 
-std::optional<CodeTraces> traces_of_reached(const std::vector<std::vector<std::optional<std::string>>>& rows) {
+std::optional<CodeTraces>
+traces_of_reached(const std::vector<std::vector<std::optional<std::string>>>& rows) {
   CodeTraces traces;
   std::size_t texts = 0;
-  if (rows.empty() || rows.back().empty() || rows.back()[0] != "end") return std::nullopt;  // more than is taken of one answer
+  // more than is taken of one answer
+  if (rows.empty() || rows.back().empty() || rows.back()[0] != "end") return std::nullopt;
   for (const auto& row : rows) {
-    if (row.size() == 3) continue;  // the settings
+    if (row.size() == 3) continue; // the settings
     if (row.size() != 2 || !row[0]) return std::nullopt;
     if (*row[0] == "c") {
       traces.unseen = true;
@@ -115,7 +120,9 @@ std::optional<CodeTraces> traces_of_reached(const std::vector<std::vector<std::o
     }
     if (row[1]) add_traces(*row[1], traces);
     // The name of a C function is no caller, nor is that of a type.
-    if (row[1] && row[1]->find_first_of(" \t\r\n") < row[1]->find_last_not_of(" \t\r\n") && *row[1] != kCasts) ++texts;
+    if (row[1] && row[1]->find_first_of(" \t\r\n") < row[1]->find_last_not_of(" \t\r\n") &&
+        *row[1] != kCasts)
+      ++texts;
   }
   // What else there is may be its caller, and have made up what it gives.
   constexpr std::size_t kItself = 1;
@@ -126,7 +133,8 @@ std::optional<CodeTraces> traces_of_reached(const std::vector<std::vector<std::o
   return traces;
 }
 
-const CodeTraces* ReachedCode::find(std::string_view database, std::string_view words, std::uint64_t epoch) {
+const CodeTraces* ReachedCode::find(std::string_view database, std::string_view words,
+                                    std::uint64_t epoch) {
   begin(epoch);
   const auto it = known_.find(words_key(database, words));
   return it != known_.end() ? &it->second : nullptr;
@@ -139,9 +147,12 @@ void ReachedCode::begin(std::uint64_t epoch) {
   epoch_ = epoch;
 }
 
-bool ReachedCode::tells_no_statements(std::string_view database, const std::set<std::string>& words, std::uint64_t epoch) {
+bool ReachedCode::tells_no_statements(std::string_view database, const std::set<std::string>& words,
+                                      std::uint64_t epoch) {
   begin(epoch);
-  return std::all_of(words.begin(), words.end(), [&](const std::string& word) { return silent_.contains(words_key(database, word)); });
+  return std::all_of(words.begin(), words.end(), [&](const std::string& word) {
+    return silent_.contains(words_key(database, word));
+  });
 }
 
 void ReachedCode::learn_silent(std::string_view database, const std::set<std::string>& words) {
@@ -155,4 +166,4 @@ void ReachedCode::learn(std::string_view database, std::string_view words, CodeT
   known_.insert_or_assign(words_key(database, words), std::move(traces));
 }
 
-}  // namespace weir::child
+} // namespace weir::child

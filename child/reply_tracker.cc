@@ -8,7 +8,8 @@ namespace weir::child {
 void ReplyTracker::count(Sent what, int delta) {
   const auto change = static_cast<std::uint32_t>(delta);
   if (what == Sent::Sync || what == Sent::Query || what == Sent::FunctionCall) exchanges_ += change;
-  if (what == Sent::Execute || what == Sent::Query || what == Sent::FunctionCall) executing_ += change;
+  if (what == Sent::Execute || what == Sent::Query || what == Sent::FunctionCall)
+    executing_ += change;
   if (what == Sent::DescribeStatement || what == Sent::DescribePortal) describing_ += change;
 }
 
@@ -22,7 +23,7 @@ void ReplyTracker::sent(Sent what, bool hidden, std::uint64_t label) {
     if (idle()) return;
   } else if (copy_in_ && what == Sent::Sync) {
     ++swallowed_;
-    return;  // ignored by a server that copies in
+    return; // ignored by a server that copies in
   }
   if (idle()) swallowed_ = 0;
   if (skipping_) {
@@ -55,7 +56,11 @@ void ReplyTracker::sent_query() {
 }
 
 void ReplyTracker::sent_whole(bool described) {
-  static constexpr Item kItems[] = {{Sent::Parse, false}, {Sent::Bind, false}, {Sent::DescribePortal, false}, {Sent::Execute, false}, {Sent::Sync, false}};
+  static constexpr Item kItems[] = {{Sent::Parse, false},
+                                    {Sent::Bind, false},
+                                    {Sent::DescribePortal, false},
+                                    {Sent::Execute, false},
+                                    {Sent::Sync, false}};
   begin_whole();
   queue_.assign(std::begin(kItems), std::end(kItems));
   describing_ = described ? 1 : 0;
@@ -93,7 +98,8 @@ std::vector<Sent> ReplyTracker::outstanding() const {
   std::vector<Sent> items;
   for (std::size_t i = head_; i < queue_.size(); ++i) {
     // Of a Query with a Sync of pgweir's own behind it the client knows one.
-    const bool own = queue_[i].hidden || (queue_[i].what == Sent::Sync && i > head_ && queue_[i - 1].ready_hidden);
+    const bool own = queue_[i].hidden ||
+                     (queue_[i].what == Sent::Sync && i > head_ && queue_[i - 1].ready_hidden);
     if (!own && queue_[i].what != Sent::CopyEnd) items.push_back(queue_[i].what);
   }
   return items;
@@ -110,8 +116,11 @@ Progress ReplyTracker::error() {
   copy_in_ = false;
   if (idle()) return {Progress::Event::Error, Sent::Sync, false, 0, 0, 0};
   answered_ = true;
-  Progress progress{Progress::Event::Error, head(), queue_[head_].hidden, 0, 0, queue_[head_].label};
-  if (head() == Sent::Query || head() == Sent::FunctionCall || head() == Sent::Sync) return progress;  // ReadyForQuery follows
+  Progress progress{Progress::Event::Error, head(), queue_[head_].hidden, 0, 0,
+                    queue_[head_].label};
+  // ReadyForQuery follows
+  if (head() == Sent::Query || head() == Sent::FunctionCall || head() == Sent::Sync)
+    return progress;
   while (!idle() && head() != Sent::Sync) {
     if (head() == Sent::Parse) ++progress.skipped_parses;
     if (head() == Sent::Close) ++progress.skipped_closes;
@@ -122,7 +131,8 @@ Progress ReplyTracker::error() {
 }
 
 void ReplyTracker::begin_copy_in() {
-  // The Syncs that were sent after the statement and before the end of the copy are ignored by the server.
+  // The Syncs that were sent after the statement and before the end of the copy are ignored by the
+  // server.
   copy_in_ = true;
   queue_[head_].ready_hidden = false;
   std::size_t keep = head_ + 1;
@@ -147,7 +157,8 @@ Progress ReplyTracker::feed(char tag) {
   using Event = Progress::Event;
   if (tag == 'E') return error();
   if (idle()) {
-    // A Sync that a COPY IN swallowed on our side may have reached a server that had failed already.
+    // A Sync that a COPY IN swallowed on our side may have reached a server that had failed
+    // already.
     if (tag == 'Z' && swallowed_ > 0) {
       --swallowed_;
       skipping_ = false;
@@ -165,40 +176,44 @@ Progress ReplyTracker::feed(char tag) {
     return Progress{event, of, hidden, 0, 0, 0};
   };
   switch (tag) {
-    case '1': return simple(of == Sent::Parse, Event::Parsed, true);
-    case '2': return simple(of == Sent::Bind, Event::Other, true);
-    case '3': {
-      const Event event = queue_[head_].for_parse ? Event::ParsedAlready : Event::Closed;
-      return simple(of == Sent::Close, event, true);
-    }
-    case 't': return simple(of == Sent::DescribeStatement, Event::Other, false);
-    case 'n': return simple(of == Sent::DescribeStatement || of == Sent::DescribePortal, Event::Other, true);
-    case 'T':
-      if (query || of == Sent::Execute) return {Event::Other, of, hidden, 0, 0, 0};
-      return simple(of == Sent::DescribeStatement || of == Sent::DescribePortal, Event::Other, true);
-    case 'D':
-    case 'd':
-    case 'H':
-    case 'W':
-    case 'c': return simple(query || of == Sent::Execute, Event::Answer, false);
-    case 'G':
-      if (!query && of != Sent::Execute) return {Event::Unexpected, of, hidden, 0, 0, 0};
-      begin_copy_in();
-      return {Event::CopyIn, of, hidden, 0, 0, 0};
-    case 'C':
-    case 'I':
-      copy_in_ = false;
-      answered_ = true;
-      return simple(query || of == Sent::Execute, Event::StatementDone, of == Sent::Execute);
-    case 's': return simple(of == Sent::Execute, Event::StatementDone, true);
-    case 'V': answered_ = true; return simple(of == Sent::FunctionCall, Event::Answer, false);
-    case 'Z':
-      copy_in_ = false;
-      if (query && answered_ && queue_[head_].ready_hidden) return pop(), Progress{Event::Other, of, true, 0, 0, 0};
-      // A Query has an answer before it, if only an error: one without is left over from what was before.
-      return simple(of == Sent::Sync || ((query || of == Sent::FunctionCall) && answered_), Event::Ready, true);
-    default: return {Event::Unexpected, of, hidden, 0, 0, 0};
+  case '1': return simple(of == Sent::Parse, Event::Parsed, true);
+  case '2': return simple(of == Sent::Bind, Event::Other, true);
+  case '3': {
+    const Event event = queue_[head_].for_parse ? Event::ParsedAlready : Event::Closed;
+    return simple(of == Sent::Close, event, true);
+  }
+  case 't': return simple(of == Sent::DescribeStatement, Event::Other, false);
+  case 'n':
+    return simple(of == Sent::DescribeStatement || of == Sent::DescribePortal, Event::Other, true);
+  case 'T':
+    if (query || of == Sent::Execute) return {Event::Other, of, hidden, 0, 0, 0};
+    return simple(of == Sent::DescribeStatement || of == Sent::DescribePortal, Event::Other, true);
+  case 'D':
+  case 'd':
+  case 'H':
+  case 'W':
+  case 'c': return simple(query || of == Sent::Execute, Event::Answer, false);
+  case 'G':
+    if (!query && of != Sent::Execute) return {Event::Unexpected, of, hidden, 0, 0, 0};
+    begin_copy_in();
+    return {Event::CopyIn, of, hidden, 0, 0, 0};
+  case 'C':
+  case 'I':
+    copy_in_ = false;
+    answered_ = true;
+    return simple(query || of == Sent::Execute, Event::StatementDone, of == Sent::Execute);
+  case 's': return simple(of == Sent::Execute, Event::StatementDone, true);
+  case 'V': answered_ = true; return simple(of == Sent::FunctionCall, Event::Answer, false);
+  case 'Z':
+    copy_in_ = false;
+    if (query && answered_ && queue_[head_].ready_hidden)
+      return pop(), Progress{Event::Other, of, true, 0, 0, 0};
+    // A Query has an answer before it, if only an error: one without is left over from what was
+    // before.
+    return simple(of == Sent::Sync || ((query || of == Sent::FunctionCall) && answered_),
+                  Event::Ready, true);
+  default: return {Event::Unexpected, of, hidden, 0, 0, 0};
   }
 }
 
-}  // namespace weir::child
+} // namespace weir::child

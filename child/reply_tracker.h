@@ -1,7 +1,8 @@
-// Headers from a server -> progress of what was asked of it. One tracker a session and backend: a queue of the replies
-// that are still to come, in the order in which the messages were sent, each with what to do with it. Pure.
-// Rules: PostgreSQL protocol, "Extended Query" (after an error the server skips to Sync), "COPY Operations" (Sync and
-// Flush are ignored during COPY IN), "Message Flow".
+// Headers from a server -> progress of what was asked of it. One tracker a session and backend: a
+// queue of the replies that are still to come, in the order in which the messages were sent, each
+// with what to do with it. Pure. Rules: PostgreSQL protocol, "Extended Query" (after an error the
+// server skips to Sync), "COPY Operations" (Sync and Flush are ignored during COPY IN), "Message
+// Flow".
 #pragma once
 
 #include <cstddef>
@@ -11,43 +12,60 @@
 namespace weir::child {
 
 // What was sent and will be answered. CopyEnd (CopyDone or CopyFail) has no answer of its own.
-enum class Sent : std::uint8_t { Parse, Bind, DescribeStatement, DescribePortal, Execute, Close, Sync, Query, FunctionCall, CopyEnd };
+enum class Sent : std::uint8_t {
+  Parse,
+  Bind,
+  DescribeStatement,
+  DescribePortal,
+  Execute,
+  Close,
+  Sync,
+  Query,
+  FunctionCall,
+  CopyEnd
+};
 
 struct Progress {
   enum class Event : std::uint8_t {
-    Other,          // nothing that the owner must act on
-    Parsed,         // ParseComplete of the oldest Parse
-    Closed,         // CloseComplete of the oldest Close
-    ParsedAlready,  // ... that stands for a Parse of what the server has already: ParseComplete to the client
-    Answer,         // the answer has begun: DataRow, CopyOutResponse, ...
-    StatementDone,  // CommandComplete, EmptyQueryResponse or PortalSuspended
-    CopyIn,         // the server wants data
-    Error,          // ErrorResponse; the rest up to Sync will not be answered
-    Ready,          // ReadyForQuery: one exchange is done
-    Unexpected,     // no such reply can come now: the server is not to be trusted any more
+    Other,  // nothing that the owner must act on
+    Parsed, // ParseComplete of the oldest Parse
+    Closed, // CloseComplete of the oldest Close
+    // ... that stands for a Parse of what the server has already: ParseComplete to the client
+    ParsedAlready,
+    Answer,        // the answer has begun: DataRow, CopyOutResponse, ...
+    StatementDone, // CommandComplete, EmptyQueryResponse or PortalSuspended
+    CopyIn,        // the server wants data
+    Error,         // ErrorResponse; the rest up to Sync will not be answered
+    Ready,         // ReadyForQuery: one exchange is done
+    Unexpected,    // no such reply can come now: the server is not to be trusted any more
   };
   Event event = Event::Other;
-  Sent of = Sent::Sync;    // which message it answers
-  bool hidden = false;     // ... and whether pgweir sent it itself: its replies are swallowed, errors excepted
-  std::uint32_t skipped_parses = 0;  // with Error: how many Parse and
-  std::uint32_t skipped_closes = 0;  // Close messages will not be done
-  std::uint64_t label = 0;  // with Error: what the sender called the message that failed
+  Sent of = Sent::Sync; // which message it answers
+  // ... and whether pgweir sent it itself: its replies are swallowed, errors excepted
+  bool hidden = false;
+  std::uint32_t skipped_parses = 0; // with Error: how many Parse and
+  std::uint32_t skipped_closes = 0; // Close messages will not be done
+  std::uint64_t label = 0;          // with Error: what the sender called the message that failed
 };
 
 class ReplyTracker {
- public:
-  // HIDDEN: sent by pgweir itself, ahead of what the client asked for. LABEL means something to the owner alone.
+public:
+  // HIDDEN: sent by pgweir itself, ahead of what the client asked for. LABEL means something to the
+  // owner alone.
   void sent(Sent what, bool hidden = false, std::uint64_t label = 0);
-  // One statement and its end, while nothing else is under way: a Query, or Parse, Bind, perhaps Describe, Execute and Sync.
+  // One statement and its end, while nothing else is under way: a Query, or Parse, Bind, perhaps
+  // Describe, Execute and Sync.
   void sent_query();
   void sent_whole(bool described);
-  // A Close of what does not exist, in the place of a Parse of what the server has already: it fails, is skipped and is
-  // answered just where that would be.
+  // A Close of what does not exist, in the place of a Parse of what the server has already: it
+  // fails, is skipped and is answered just where that would be.
   void sent_close_for_parse();
-  // A Query with a Sync of pgweir's own behind it, because messages of its own without a Sync stand before it: two
-  // ReadyForQuery come, of which the owner sees one. Not for a text that may copy in: a Sync is lost in the data.
+  // A Query with a Sync of pgweir's own behind it, because messages of its own without a Sync stand
+  // before it: two ReadyForQuery come, of which the owner sees one. Not for a text that may copy
+  // in: a Sync is lost in the data.
   void sent_query_and_sync();
-  // A reply of the server (never called for NoticeResponse, ParameterStatus and NotificationResponse).
+  // A reply of the server (never called for NoticeResponse, ParameterStatus and
+  // NotificationResponse).
   Progress feed(char tag);
 
   bool idle() const { return queue_.size() == head_; }
@@ -61,18 +79,18 @@ class ReplyTracker {
   // An Execute or Query is among what is outstanding.
   bool executing() const { return executing_ != 0; }
   std::uint32_t executing_count() const { return executing_; }
-  std::uint32_t describing() const { return describing_; }  // Describes that are
+  std::uint32_t describing() const { return describing_; } // Describes that are
   // What is outstanding, in order, without what pgweir itself has sent.
   std::vector<Sent> outstanding() const;
   void clear();
 
- private:
+private:
   struct Item {
     Sent what;
     bool hidden;
-    bool for_parse = false;     // a Close
+    bool for_parse = false; // a Close
     std::uint64_t label = 0;
-    bool ready_hidden = false;  // a Query's ReadyForQuery: that of the Sync behind it counts
+    bool ready_hidden = false; // a Query's ReadyForQuery: that of the Sync behind it counts
   };
   Sent head() const { return queue_[head_].what; }
   void begin_whole();
@@ -81,7 +99,7 @@ class ReplyTracker {
   void begin_copy_in();
   void count(Sent what, int delta);
 
-  std::vector<Item> queue_;  // [head_, size) is outstanding
+  std::vector<Item> queue_; // [head_, size) is outstanding
   std::size_t head_ = 0;
   std::uint32_t exchanges_ = 0;
   std::uint32_t executing_ = 0;
@@ -89,8 +107,9 @@ class ReplyTracker {
   bool unsynced_ = false;
   bool skipping_ = false;
   bool copy_in_ = false;
-  bool answered_ = false;  // the Query or FunctionCall at the head has got what must come before ReadyForQuery
-  std::uint32_t swallowed_ = 0;  // Syncs taken for ignored by a server that copies in
+  // the Query or FunctionCall at the head has got what must come before ReadyForQuery
+  bool answered_ = false;
+  std::uint32_t swallowed_ = 0; // Syncs taken for ignored by a server that copies in
 };
 
-}  // namespace weir::child
+} // namespace weir::child

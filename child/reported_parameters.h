@@ -1,5 +1,5 @@
-// ParameterStatus as one server last reported it. A server reports some fifteen parameters; what a hostile one makes of
-// that must cost neither time nor memory.
+// ParameterStatus as one server last reported it. A server reports some fifteen parameters; what a
+// hostile one makes of that must cost neither time nor memory.
 #pragma once
 
 #include <boost/unordered/unordered_flat_map.hpp>
@@ -13,15 +13,17 @@ namespace weir::child {
 
 struct StringHash {
   using is_transparent = void;
-  std::size_t operator()(std::string_view text) const { return boost::hash<std::string_view>()(text); }
+  std::size_t operator()(std::string_view text) const {
+    return boost::hash<std::string_view>()(text);
+  }
 };
 template <typename V>
 using NameMap = boost::unordered_flat_map<std::string, V, StringHash, std::equal_to<>>;
 
 class ReportedParameters {
- public:
+public:
   static constexpr std::size_t kMaxNames = 1000;
-  static constexpr std::size_t kMaxBytes = 256U << 10U;  // of all names and values
+  static constexpr std::size_t kMaxBytes = 256U << 10U; // of all names and values
 
   // False: it would be more than that, and is not taken.
   bool note(std::string_view name, std::string_view value) {
@@ -46,10 +48,10 @@ class ReportedParameters {
   // in_hot_standby is on, which nothing but "off" says it is not; nothing: it was not reported.
   std::optional<bool> standby() const { return standby_; }
 
- private:
+private:
   NameMap<std::string> values_;
   std::size_t bytes_ = 0;
   std::optional<bool> standby_;
 };
 
-}  // namespace weir::child
+} // namespace weir::child

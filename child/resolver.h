@@ -1,5 +1,5 @@
-// Facts of a text (parsed once, cached) and what the catalogue makes of them in a session's context, remembered until
-// the catalogue's epoch changes: a repeated statement costs two look-ups.
+// Facts of a text (parsed once, cached) and what the catalogue makes of them in a session's
+// context, remembered until the catalogue's epoch changes: a repeated statement costs two look-ups.
 #pragma once
 
 #include <cstdint>
@@ -37,33 +37,38 @@ struct Resolution {
   FactsPtr facts;
   lb::Resolved resolved;
   lb::Effects effects;
-  lb::SequenceUse sequences;  // if what an EXECUTE runs is not known, and ...
+  lb::SequenceUse sequences; // if what an EXECUTE runs is not known, and ...
   lb::SequenceUse sequences_told;
   lb::PreparedUse prepared = lb::PreparedUse::Code;
-  std::uint32_t at = 0;  // seconds of the loop's clock when the catalogue was asked
-  // One read that does nothing to its session, nor hangs on it: where it goes if the session has nothing of its own.
+  std::uint32_t at = 0; // seconds of the loop's clock when the catalogue was asked
+  // One read that does nothing to its session, nor hangs on it: where it goes if the session has
+  // nothing of its own.
   std::optional<lb::Target> plain;
 };
 
 class Resolver {
- public:
+public:
   Resolver(Worker& worker);
   ~Resolver();
 
   FactsPtr facts(std::string_view text);
   // The facts of a text that may not be looked at (too large, unsafe encoding).
   const FactsPtr& unclassified() const { return unclassified_; }
-  // Those of a statement of pgweir's own that means the same however the session has its texts read; null: it is none.
+  // Those of a statement of pgweir's own that means the same however the session has its texts
+  // read; null: it is none.
   static FactsPtr own_command(std::string_view text);
-  // An entry with these FACTS of a text that was too long to be kept; shared if they are names only.
+  // An entry with these FACTS of a text that was too long to be kept; shared if they are names
+  // only.
   FactsPtr long_facts(parser::StatementFacts facts);
   ContextId context(NameContext context);
   const NameContext& context_of(ContextId id) const { return contexts_[id]; }
   // As lb::resolve() takes it; lives until the next call of context().
   lb::ResolveInput input(ContextId context) const;
-  // To be called before the texts of a batch are resolved: drops what a change of the catalogue has made doubtful.
+  // To be called before the texts of a batch are resolved: drops what a change of the catalogue has
+  // made doubtful.
   void refresh();
-  // Lives until the next call of forget() or refresh(); unknown names are asked for, old answers asked again.
+  // Lives until the next call of forget() or refresh(); unknown names are asked for, old answers
+  // asked again.
   const Resolution& resolve(const FactsPtr& facts, ContextId context);
   // For facts that no other text will have: lives until the next call.
   const Resolution& resolve_once(const FactsPtr& facts, ContextId context);
@@ -75,7 +80,7 @@ class Resolver {
   void forget();
   const shmem::SharedCatalog& catalog() const { return *catalog_; }
 
- private:
+private:
   struct Key {
     const void* facts;
     ContextId context;
@@ -92,7 +97,7 @@ class Resolver {
   Worker& worker_;
   parser::FactsCache cache_;
   FactsPtr unclassified_;
-  std::map<std::string, FactsPtr> long_facts_;  // by kind and names
+  std::map<std::string, FactsPtr> long_facts_; // by kind and names
   std::vector<NameContext> contexts_;
   boost::unordered_flat_map<Key, std::unique_ptr<Resolution>, KeyHash> resolutions_;
   Resolution once_;
@@ -100,4 +105,4 @@ class Resolver {
   std::unique_ptr<shmem::SharedCatalog> catalog_;
 };
 
-}  // namespace weir::child
+} // namespace weir::child

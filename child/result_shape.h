@@ -14,7 +14,8 @@ using ResultShape = std::uint64_t;
 // Of the BODY of a RowDescription; that of a statement is that of its portals.
 ResultShape shape_of(Bytes body);
 
-// The ErrorResponse of a server that finds the shape changed. Drivers know it by its routine, and prepare anew.
+// The ErrorResponse of a server that finds the shape changed. Drivers know it by its routine, and
+// prepare anew.
 std::string changed_shape_error();
 
-}  // namespace weir::child
+} // namespace weir::child

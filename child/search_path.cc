@@ -30,12 +30,14 @@ std::vector<std::string> split_path(std::string_view text, const std::string& us
   return schemas;
 }
 
-std::optional<std::vector<std::string>> path_of_literal(std::string_view literal, const std::string& user) {
+std::optional<std::vector<std::string>> path_of_literal(std::string_view literal,
+                                                        const std::string& user) {
   const bool simple = std::all_of(literal.begin(), literal.end(), [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_' || c == '$' || c == ',' || c == ' ';
+    return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_' || c == '$' || c == ',' ||
+           c == ' ';
   });
   if (!simple) return std::nullopt;
   return split_path(literal, user);
 }
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -6,11 +6,11 @@
 #include "child/client_session.h"
 #include "child/search_path.h"
 #include "child/worker.h"
+#include "common/base/ascii.h"
 #include "common/base/log.h"
+#include "common/base/sqlstate.h"
 #include "lb/resolve.h"
 #include "parser/names.h"
-#include "common/base/ascii.h"
-#include "common/base/sqlstate.h"
 
 namespace weir::child {
 namespace {
@@ -18,11 +18,14 @@ namespace {
 // The catalogue was asked before somebody else made it: it is being asked again.
 bool may_be_new(Worker& worker, const std::string& database, const lb::Unverified& use) {
   const bool relation = use.use == lb::NameUse::Read || use.use == lb::NameUse::Written;
-  if ((!relation && use.use != lb::NameUse::Function) || use.name.schema.starts_with("pg_temp")) return false;
-  return worker.catalog_lookup().ask_again(database, {relation ? shmem::FactKind::Relation : shmem::FactKind::Function, std::string(use.name.name)});
+  if ((!relation && use.use != lb::NameUse::Function) || use.name.schema.starts_with("pg_temp"))
+    return false;
+  return worker.catalog_lookup().ask_again(
+      database, {relation ? shmem::FactKind::Relation : shmem::FactKind::Function,
+                 std::string(use.name.name)});
 }
 
-}  // namespace
+} // namespace
 
 // What sending the batch may do to the session counts from now on.
 void ClientSession::apply_effects() {
@@ -57,14 +60,16 @@ void ClientSession::note_fears(const lb::Effects& effects) {
   catalog_changed_ |= effects.changes_catalog && !effects.catalog_by_tag;
   // A pipeline may use the same names a thousand times before any of it is answered.
   for (const lb::Unverified& use : effects.unverified) {
-    if (std::find(unverified_now_.begin(), unverified_now_.end(), use) == unverified_now_.end()) unverified_now_.push_back(use);
+    if (std::find(unverified_now_.begin(), unverified_now_.end(), use) == unverified_now_.end())
+      unverified_now_.push_back(use);
   }
 }
 
 // A table that is made without a schema is temporary if the path begins with pg_temp.
 bool ClientSession::may_create_in_temp() const {
   const auto path = state_of_session_.literal("search_path");
-  return path ? path->find("pg_temp") != std::string_view::npos : pool_mode_ != PoolMode::Session && state_of_session_.has_set("search_path");
+  return path ? path->find("pg_temp") != std::string_view::npos
+              : pool_mode_ != PoolMode::Session && state_of_session_.has_set("search_path");
 }
 
 // What PREPARED was made of is executed now. Parse, unlike PREPARE, takes any statement.
@@ -73,17 +78,18 @@ void ClientSession::note_execution(const Resolution& prepared) {
   note_write(prepared, true);
   note_fears(prepared.effects);
   const auto& statements = prepared.facts->facts.statements;
-  const bool usual = std::all_of(statements.begin(), statements.end(), [](const parser::Statement& statement) {
-    switch (statement.kind) {
-      case StatementKind::Prepare:
-      case StatementKind::Select:
-      case StatementKind::Insert:
-      case StatementKind::Update:
-      case StatementKind::Delete:
-      case StatementKind::Merge: return true;
-      default: return false;
-    }
-  });
+  const bool usual =
+      std::all_of(statements.begin(), statements.end(), [](const parser::Statement& statement) {
+        switch (statement.kind) {
+        case StatementKind::Prepare:
+        case StatementKind::Select:
+        case StatementKind::Insert:
+        case StatementKind::Update:
+        case StatementKind::Delete:
+        case StatementKind::Merge: return true;
+        default: return false;
+        }
+      });
   if (!usual) routing_.opaque_state = true;
 }
 
@@ -92,16 +98,25 @@ void ClientSession::note_write(const Resolution& resolution, bool executed) {
   const lb::WriteKeeps keeps = worker_.policy().write_keeps();
   if (keeps == lb::WriteKeeps::Transaction) return;
   // An EXECUTE of something known counts as that.
-  if (std::any_of(executed_.begin(), executed_.end(), [&](const Executed& one) { return one.by == &resolution; })) return;
-  const bool tables = keeps == lb::WriteKeeps::Nothing || keeps == lb::WriteKeeps::Tables || keeps == lb::WriteKeeps::RecentTables;
+  if (std::any_of(executed_.begin(), executed_.end(),
+                  [&](const Executed& one) { return one.by == &resolution; }))
+    return;
+  const bool tables = keeps == lb::WriteKeeps::Nothing || keeps == lb::WriteKeeps::Tables ||
+                      keeps == lb::WriteKeeps::RecentTables;
   if (tables) return note_written(resolution, executed);
   const auto& facts = resolution.facts->facts;
-  if (!(executed ? lb::execution_counts_as_write(facts, resolution.resolved) : lb::counts_as_write(facts, resolution.resolved))) return;
+  if (!(executed ? lb::execution_counts_as_write(facts, resolution.resolved)
+                 : lb::counts_as_write(facts, resolution.resolved)))
+    return;
   if (keeps == lb::WriteKeeps::Everything) routing_.reads_kept = true;
-  const bool in_block = status_ != 'I' || std::any_of(resolutions_.begin(), resolutions_.end(), [](const Resolution* other) {
-    const auto& statements = other->facts->facts.statements;
-    return std::any_of(statements.begin(), statements.end(), [](const parser::Statement& s) { return s.kind == parser::StatementKind::Begin; });
-  });
+  const bool in_block =
+      status_ != 'I' ||
+      std::any_of(resolutions_.begin(), resolutions_.end(), [](const Resolution* other) {
+        const auto& statements = other->facts->facts.statements;
+        return std::any_of(statements.begin(), statements.end(), [](const parser::Statement& s) {
+          return s.kind == parser::StatementKind::Begin;
+        });
+      });
   if (in_block) routing_.transactions_kept = true;
 }
 
@@ -119,11 +134,13 @@ bool ClientSession::is_known_temp(const lb::Unverified& use) const {
   if (use.use != lb::NameUse::Read && use.use != lb::NameUse::Written) return false;
   if (!use.name.schema.empty() && use.name.schema != "pg_temp") return false;
   const auto& names = routing_.temp_names;
-  return routing_.temp_names_known && std::find(names.begin(), names.end(), use.name.name) != names.end();
+  return routing_.temp_names_known &&
+         std::find(names.begin(), names.end(), use.name.name) != names.end();
 }
 
 ClientSession::Fears ClientSession::fears() const {
-  return {routing_.may_have_temp, routing_.opaque_state, routing_.unusual_isolation, routing_.serializable_default, routing_.listening, routing_.temp_names_known};
+  return {routing_.may_have_temp,        routing_.opaque_state, routing_.unusual_isolation,
+          routing_.serializable_default, routing_.listening,    routing_.temp_names_known};
 }
 
 void ClientSession::fears(const Fears& fears) {
@@ -137,23 +154,25 @@ void ClientSession::fears(const Fears& fears) {
 
 void ClientSession::apply_named(const lb::NamedEffect& named) {
   switch (named.change) {
-    case lb::NamedChange::OpenCursor: routing_.open_cursor = true; break;
-    case lb::NamedChange::OpenHoldCursor: routing_.open_cursor = hold_cursor_ = true; break;
-    case lb::NamedChange::Prepare: sql_prepared_ = true; break;
-    case lb::NamedChange::Listen: routing_.listening = routing_.listening || !listens_through(named.name); break;
-    case lb::NamedChange::CreateTemp: {
-      constexpr std::size_t kMaxNames = 100;
-      constexpr std::size_t kMaxNameBytes = 63;  // the server cuts longer ones
-      auto& names = routing_.temp_names;
-      if (std::find(names.begin(), names.end(), named.name) != names.end()) break;
-      if (names.size() >= kMaxNames || named.name.size() > kMaxNameBytes) {
-        routing_.temp_names_known = false;
-      } else {
-        names.emplace_back(named.name);
-      }
-      break;
+  case lb::NamedChange::OpenCursor: routing_.open_cursor = true; break;
+  case lb::NamedChange::OpenHoldCursor: routing_.open_cursor = hold_cursor_ = true; break;
+  case lb::NamedChange::Prepare: sql_prepared_ = true; break;
+  case lb::NamedChange::Listen:
+    routing_.listening = routing_.listening || !listens_through(named.name);
+    break;
+  case lb::NamedChange::CreateTemp: {
+    constexpr std::size_t kMaxNames = 100;
+    constexpr std::size_t kMaxNameBytes = 63; // the server cuts longer ones
+    auto& names = routing_.temp_names;
+    if (std::find(names.begin(), names.end(), named.name) != names.end()) break;
+    if (names.size() >= kMaxNames || named.name.size() > kMaxNameBytes) {
+      routing_.temp_names_known = false;
+    } else {
+      names.emplace_back(named.name);
     }
-    default: break;
+    break;
+  }
+  default: break;
   }
 }
 
@@ -179,10 +198,15 @@ ClientSession::IsolationDefaults ClientSession::isolation_defaults() const {
     if (!literal && !state_of_session_.has_set(parameter)) return;
     const std::string value = lower(literal.value_or(""));
     if (!is_usual(value)) unusual = true;
-    if (parameter == "default_transaction_isolation") serializable = !is_usual(value) && value != "repeatable read";
+    if (parameter == "default_transaction_isolation")
+      serializable = !is_usual(value) && value != "repeatable read";
   };
-  const auto off = [](const std::string& value) { return value == "off" || value == "false" || value == "no" || value == "0"; };
-  note("default_transaction_isolation", [](const std::string& value) { return value == "read committed" || value == "read uncommitted"; });
+  const auto off = [](const std::string& value) {
+    return value == "off" || value == "false" || value == "no" || value == "0";
+  };
+  note("default_transaction_isolation", [](const std::string& value) {
+    return value == "read committed" || value == "read uncommitted";
+  });
   note("default_transaction_read_only", off);
   note("default_transaction_deferrable", off);
   return {unusual, serializable};
@@ -191,19 +215,26 @@ ClientSession::IsolationDefaults ClientSession::isolation_defaults() const {
 void ClientSession::refresh_routing() {
   const auto is = [](std::optional<std::string_view> value, std::string_view text) {
     return value && value->size() == text.size() &&
-           std::equal(text.begin(), text.end(), value->begin(), [](char a, char b) { return a == static_cast<char>(std::tolower(static_cast<unsigned char>(b))); });
+           std::equal(text.begin(), text.end(), value->begin(), [](char a, char b) {
+             return a == static_cast<char>(std::tolower(static_cast<unsigned char>(b)));
+           });
   };
   NameContext context;
   context.database = identity_.database;
   context.search_path_known = info_ != nullptr && info_->defaults_known;
   if (context.search_path_known) context.search_path = info_->search_path;
-  // "$user" is another one after SET ROLE, and pg_temp and "$user" mean nothing to those who may not use them: all count.
+  // "$user" is another one after SET ROLE, and pg_temp and "$user" mean nothing to those who may
+  // not use them: all count.
   const auto& fixed = identity_.key.fixed;
-  const bool other_role = std::any_of(fixed.begin(), fixed.end(), [](const auto& p) { return p.first == "role" || p.first == "session_authorization"; });
-  const bool other_user = other_role || state_of_session_.has_set("role") || state_of_session_.has_set("session_authorization");
+  const bool other_role = std::any_of(fixed.begin(), fixed.end(), [](const auto& p) {
+    return p.first == "role" || p.first == "session_authorization";
+  });
+  const bool other_user = other_role || state_of_session_.has_set("role") ||
+                          state_of_session_.has_set("session_authorization");
   const auto given_path = state_of_session_.literal("search_path");
   if (other_user || given_path || state_of_session_.has_set("search_path")) {
-    auto path = given_path && !other_user ? path_of_literal(*given_path, identity_.user) : std::nullopt;
+    auto path =
+        given_path && !other_user ? path_of_literal(*given_path, identity_.user) : std::nullopt;
     context.search_path_known = path.has_value();
     context.search_path = std::move(path).value_or(std::vector<std::string>{});
   }
@@ -212,8 +243,10 @@ void ClientSession::refresh_routing() {
   const auto current = [this](std::string_view name) -> std::optional<std::string_view> {
     const auto own = state_of_session_.literal(name);
     if (own || state_of_session_.has_set(name) || info_ == nullptr) return own;
-    const auto it = std::find_if(info_->parameters.begin(), info_->parameters.end(), [&](const auto& p) { return p.first == name; });
-    return it != info_->parameters.end() ? std::optional<std::string_view>(it->second) : std::nullopt;
+    const auto it = std::find_if(info_->parameters.begin(), info_->parameters.end(),
+                                 [&](const auto& p) { return p.first == name; });
+    return it != info_->parameters.end() ? std::optional<std::string_view>(it->second)
+                                         : std::nullopt;
   };
   const auto encoding = current("client_encoding");
   routing_.unsafe_encoding = !encoding && state_of_session_.has_set("client_encoding");
@@ -221,16 +254,22 @@ void ClientSession::refresh_routing() {
     // The server looks at letters and digits only: 'utf-8', UTF8 and "Utf_8" are one name.
     std::string name;
     for (char c : *encoding) {
-      if (std::isalnum(static_cast<unsigned char>(c)) != 0) name += static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+      if (std::isalnum(static_cast<unsigned char>(c)) != 0)
+        name += static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
     }
-    static constexpr std::string_view kSafe[] = {"utf8",    "unicode", "sqlascii", "latin1",  "iso88591", "latin2",  "iso88592", "latin9", "iso885915", "win1250",
-                                                 "win1251", "win1252", "windows1250", "windows1251", "windows1252", "koi8", "koi8r", "eucjp", "euckr", "euccn", "euctw"};
-    routing_.unsafe_encoding = std::find(std::begin(kSafe), std::end(kSafe), name) == std::end(kSafe);
+    static constexpr std::string_view kSafe[] = {
+        "utf8",        "unicode",   "sqlascii", "latin1",  "iso88591", "latin2",      "iso88592",
+        "latin9",      "iso885915", "win1250",  "win1251", "win1252",  "windows1250", "windows1251",
+        "windows1252", "koi8",      "koi8r",    "eucjp",   "euckr",    "euccn",       "euctw"};
+    routing_.unsafe_encoding =
+        std::find(std::begin(kSafe), std::end(kSafe), name) == std::end(kSafe);
     context.foreign_encoding = name != "utf8" && name != "unicode";
   }
   const auto strings = current("standard_conforming_strings");
-  routing_.nonstandard_strings = state_of_session_.has_set("standard_conforming_strings") ? !is(strings, "on") && !is(strings, "true") && !is(strings, "1")
-                                                                                              : strings && !is(strings, "on");
+  routing_.nonstandard_strings =
+      state_of_session_.has_set("standard_conforming_strings")
+          ? !is(strings, "on") && !is(strings, "true") && !is(strings, "1")
+          : strings && !is(strings, "on");
   routing_.session_parameters = state_of_session_.known_parameters();
   context_ = worker_.resolver().context(std::move(context));
   last_unnamed_.reset();
@@ -255,11 +294,17 @@ void ClientSession::verify_writes() {
   for (auto* list : {&unverified_, &unverified_now_}) {
     std::erase_if(*list, [&](const lb::Unverified& use) {
       lb::Verified verdict = worker_.resolver().verify(use, context_);
-      if (verdict.effect == lb::Verification::Unknown && is_known_temp(use)) verdict = {lb::Verification::Harmless, true};
-      // It was there when it was used, or nothing has run. If it is gone, nobody can tell any more what it did to the session.
-      if (verdict.absent && status_ == 'I' && tracker_.idle() && !may_be_new(worker_, identity_.database, use)) verdict.effect = lb::Verification::Opaque;
-      if (verdict.effect == lb::Verification::Opaque && !routing_.opaque_state && log::enabled(log::Level::Debug1)) {
-        log::print(log::Level::Debug1, log_context(), "\"{}\" may have changed the session: {}", use.name.name, verdict.absent ? "nobody knows it" : "it runs code");
+      if (verdict.effect == lb::Verification::Unknown && is_known_temp(use))
+        verdict = {lb::Verification::Harmless, true};
+      // It was there when it was used, or nothing has run. If it is gone, nobody can tell any more
+      // what it did to the session.
+      if (verdict.absent && status_ == 'I' && tracker_.idle() &&
+          !may_be_new(worker_, identity_.database, use))
+        verdict.effect = lb::Verification::Opaque;
+      if (verdict.effect == lb::Verification::Opaque && !routing_.opaque_state &&
+          log::enabled(log::Level::Debug1)) {
+        log::print(log::Level::Debug1, log_context(), "\"{}\" may have changed the session: {}",
+                   use.name.name, verdict.absent ? "nobody knows it" : "it runs code");
       }
       opaque = opaque || verdict.effect == lb::Verification::Opaque;
       if (verdict.effect == lb::Verification::Unknown) return false;
@@ -274,11 +319,13 @@ void ClientSession::verify_writes() {
   if (opaque) routing_.opaque_state = catalog_suspect_ = true;
   if (opaque && lost_unverified_) {
     worker_.loop().defer([this, alive = std::weak_ptr<char>(alive_)] {
-      if (!alive.expired()) fail(make_fatal(sqlstate::kAdminShutdown, "the connection to the server was lost", "A trigger or view may have changed the session's state there."));
+      if (!alive.expired())
+        fail(make_fatal(sqlstate::kAdminShutdown, "the connection to the server was lost",
+                        "A trigger or view may have changed the session's state there."));
     });
   }
   lost_unverified_ = lost_unverified_ && !unverified_.empty();
   settle_draws();
 }
 
-}  // namespace weir::child
+} // namespace weir::child

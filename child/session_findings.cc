@@ -1,15 +1,15 @@
 #include "child/session_findings.h"
 
+#include "common/base/ascii.h"
 #include "common/base/sql_literal.h"
 #include "common/wire/encode.h"
 #include "parser/names.h"
-#include "common/base/ascii.h"
 
 namespace weir::child {
 namespace {
 
-// Temporary objects are what DISCARD TEMP would drop: all that depends on the session's own schema. A role that is nobody's, or was
-// set back, is 'none'.
+// Temporary objects are what DISCARD TEMP would drop: all that depends on the session's own schema.
+// A role that is nobody's, or was set back, is 'none'.
 constexpr std::string_view kQuestion = R"(
 SELECT 'set', s.name, pg_catalog.current_setting(s.name) FROM settings s WHERE s.source = 'session'
 UNION ALL SELECT CASE WHEN s.name IS NULL THEN 'own' ELSE 'unset' END, w.name, CASE WHEN s.name IS NULL THEN pg_catalog.current_setting(w.name, true) END
@@ -31,9 +31,10 @@ constexpr std::string_view kLimit = "statement_timeout";
 constexpr std::string_view kLift =
     "SELECT 'lifted', 'statement_timeout', pg_catalog.current_setting('statement_timeout'), pg_catalog.set_config('statement_timeout', '0', true)";
 
-}  // namespace
+} // namespace
 
-std::string ask_findings(std::span<const std::string> parameters, std::string_view user, Limit limit) {
+std::string ask_findings(std::span<const std::string> parameters, std::string_view user,
+                         Limit limit) {
   std::string text = "/* pgweir: what is left of the session? */ WITH login (name) AS (SELECT ";
   text += sql_literal(user);
   text += "::pg_catalog.text), wanted (name) AS (SELECT * FROM pg_catalog.unnest(ARRAY[";
@@ -42,7 +43,8 @@ std::string ask_findings(std::span<const std::string> parameters, std::string_vi
     text += sql_literal(name);
   }
   // Once for both that use it: it is the dearest part.
-  text += "]::pg_catalog.text[])), settings (key, name, source, context) AS (SELECT pg_catalog.lower(s.name), s.name, s.source, s.context FROM pg_catalog.pg_settings s)";
+  text +=
+      "]::pg_catalog.text[])), settings (key, name, source, context) AS (SELECT pg_catalog.lower(s.name), s.name, s.source, s.context FROM pg_catalog.pg_settings s)";
   text += kQuestion;
   std::string out;
   if (limit == Limit::AsItIs) {
@@ -55,7 +57,8 @@ std::string ask_findings(std::span<const std::string> parameters, std::string_vi
   return out;
 }
 
-std::optional<Findings> parse_findings(const std::vector<std::vector<std::optional<std::string>>>& rows) {
+std::optional<Findings>
+parse_findings(const std::vector<std::vector<std::optional<std::string>>>& rows) {
   Findings found;
   bool whole = false;
   const bool lifted = !rows.empty() && rows.front().size() == 4 && rows.front()[0] == "lifted";
@@ -64,13 +67,13 @@ std::optional<Findings> parse_findings(const std::vector<std::vector<std::option
     if (row.size() != 3 || !row[0] || !row[1]) return std::nullopt;
     const std::string& kind = *row[0];
     std::string name = lower(*row[1]);
-    if (lifted && name == kLimit) continue;  // as it is for the question
+    if (lifted && name == kLimit) continue; // as it is for the question
     if (kind == "set" || kind == "own" || kind == "unset" || kind == "user") {
       found.parameters.push_back({std::move(name), row[2]});
     } else if (kind == "role") {
       if (!row[2]) return std::nullopt;
       found.parameters.push_back({std::move(name), *row[2] != "none" ? row[2] : std::nullopt});
-      whole = true;  // it is there in any case
+      whole = true; // it is there in any case
     } else if (kind == "privileged") {
       found.privileged.push_back(std::move(name));
     } else if (kind == "temp") {
@@ -90,4 +93,4 @@ std::optional<Findings> parse_findings(const std::vector<std::vector<std::option
   return whole ? std::optional<Findings>(std::move(found)) : std::nullopt;
 }
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -8,41 +8,47 @@
 #include "child/console_client.h"
 #include "child/time_sweep.h"
 #include "child/worker.h"
+#include "common/base/byte_reader.h"
 #include "common/base/clock.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/encode.h"
 #include "common/wire/frame.h"
 #include "common/wire/frontend.h"
-#include "common/base/byte_reader.h"
 
 namespace weir::child {
 namespace {
 
 // A client that waits may send this much ahead before it is no longer read.
 constexpr std::size_t kInputHighMark = 2 * Batch::kLimit;
-// A prefix of an oversize message that must have arrived before it is looked at: names are far shorter.
+// A prefix of an oversize message that must have arrived before it is looked at: names are far
+// shorter.
 constexpr std::size_t kOversizePrefix = 1024;
 constexpr std::size_t kFlushSize = 5;
 
-// The functions of large objects that drivers call, by their fixed oids. What they open ends with the transaction.
+// The functions of large objects that drivers call, by their fixed oids. What they open ends with
+// the transaction.
 bool calls_large_object(Bytes message) {
-  static constexpr std::uint32_t kOids[] = {715, 952, 953, 954, 955, 956, 957, 958, 964, 1004, 3170, 3171, 3172};
-  return std::find(std::begin(kOids), std::end(kOids), ByteReader(message.subspan(5)).u32()) != std::end(kOids);
+  static constexpr std::uint32_t kOids[] = {715, 952, 953,  954,  955,  956, 957,
+                                            958, 964, 1004, 3170, 3171, 3172};
+  return std::find(std::begin(kOids), std::end(kOids), ByteReader(message.subspan(5)).u32()) !=
+         std::end(kOids);
 }
 
-}  // namespace
+} // namespace
 
 void ClientSession::keep_input(Bytes bytes) {
   in_.append(as_text(bytes));
   if (in_.size() > kInputHighMark) stream_.pause_reading();
 }
 
-// Last in its turn: what servers have said by now is heard first, and what they have answered gives connections back.
+// Last in its turn: what servers have said by now is heard first, and what they have answered gives
+// connections back.
 void ClientSession::on_readable() {
-  const bool will_borrow = set_.empty() && pool_mode_ != PoolMode::Session && login_ == nullptr && console_ == nullptr;
+  const bool will_borrow =
+      set_.empty() && pool_mode_ != PoolMode::Session && login_ == nullptr && console_ == nullptr;
   if (!will_borrow || worker_.loop().events_are_done()) return read_client();
   if (std::exchange(read_scheduled_, true)) return;
-  worker_.loop().defer([this] {  // runs before anything that ends in this turn is destroyed
+  worker_.loop().defer([this] { // runs before anything that ends in this turn is destroyed
     read_scheduled_ = false;
     if (state_ != ClientState::Closing && stream_.reading()) read_client();
   });
@@ -60,7 +66,8 @@ void ClientSession::read_client() {
     stream_.pause_reading();
     return;
   }
-  if (got.outcome != Stream::Outcome::Data) return end("the client closed the connection without saying goodbye");
+  if (got.outcome != Stream::Outcome::Data)
+    return end("the client closed the connection without saying goodbye");
   active_at_ = worker_.loop().now();
   traffic_.count(shmem::Traffic::Received, got.count);
   const Bytes bytes(scratch.data(), got.count);
@@ -82,7 +89,8 @@ bool ClientSession::answers_owed() const {
   if (console_ != nullptr) return console_->busy();
   if (login_ != nullptr || tracker_.copy_in() || stream_left_ > 0) return false;
   if ((flush_asked_ && !tracker_.idle()) || (listening_ != nullptr && owes_ready())) return true;
-  return tracker_.exchanges() > 0 || batch_.retained || state_ == ClientState::AwaitBackend || state_ == ClientState::AwaitPrimary || state_ == ClientState::Preparing;
+  return tracker_.exchanges() > 0 || batch_.retained || state_ == ClientState::AwaitBackend ||
+         state_ == ClientState::AwaitPrimary || state_ == ClientState::Preparing;
 }
 
 void ClientSession::pump() {
@@ -110,23 +118,27 @@ void ClientSession::pump() {
   if (state_ == ClientState::Closing) return;
   if (input_ended_) {
     stream_.send_queued();
-    if (!answers_owed() && stream_.pending() == 0) end("the client closed the connection without saying goodbye");
+    if (!answers_owed() && stream_.pending() == 0)
+      end("the client closed the connection without saying goodbye");
     return;
   }
   if (in_.size() <= kInputHighMark && !output_full()) stream_.resume_reading();
   if (listening_ != nullptr) notify();
 }
 
-bool ClientSession::output_full() const { return active_ != nullptr && active_->pending() > kOutputHighMark; }
+bool ClientSession::output_full() const {
+  return active_ != nullptr && active_->pending() > kOutputHighMark;
+}
 
 bool ClientSession::blocked() const {
-  return state_ == ClientState::Closing || state_ == ClientState::AwaitBackend || state_ == ClientState::AwaitPrimary ||
-         state_ == ClientState::Preparing || batch_.retained || output_full() || (listening_ != nullptr && owes_ready()) ||
+  return state_ == ClientState::Closing || state_ == ClientState::AwaitBackend ||
+         state_ == ClientState::AwaitPrimary || state_ == ClientState::Preparing ||
+         batch_.retained || output_full() || (listening_ != nullptr && owes_ready()) ||
          (cancel_ != nullptr && tracker_.idle());
 }
 
-// Returns how many bytes were dealt with. A batch that must wait, or that may have to be run again, is not: it stays at
-// the start of the input.
+// Returns how many bytes were dealt with. A batch that must wait, or that may have to be run again,
+// is not: it stays at the start of the input.
 std::size_t ClientSession::process(Bytes bytes) {
   std::size_t done = 0;
   while (!blocked()) {
@@ -188,7 +200,8 @@ std::size_t ClientSession::process(Bytes bytes) {
 std::size_t ClientSession::forward_copy(Bytes bytes) {
   std::size_t end = 0;
   while (end < bytes.size()) {
-    const wire::FrameHeader header = wire::peek_frame(wire::Direction::FromClient, bytes.subspan(end));
+    const wire::FrameHeader header =
+        wire::peek_frame(wire::Direction::FromClient, bytes.subspan(end));
     if (header.status != wire::FrameStatus::Ok) break;
     if (header.tag != 'd' && header.tag != 'c' && header.tag != 'f') break;
     if (header.tag != 'd') tracker_.sent(Sent::CopyEnd);
@@ -201,7 +214,8 @@ std::size_t ClientSession::forward_copy(Bytes bytes) {
   }
   if (end == 0) return 0;
   long_text_.reset();
-  // Outside of an exchange the server ignores copy data ("may be from a failed COPY"): so does pgweir.
+  // Outside of an exchange the server ignores copy data ("may be from a failed COPY"): so does
+  // pgweir.
   stream_drop_ = tracker_.idle() || active_ == nullptr;
   if (!stream_drop_) {
     active_->send(bytes.first(end));
@@ -234,25 +248,30 @@ bool ClientSession::collect(Bytes bytes) {
       // Some drivers say Flush just before Sync: it asks for nothing that Sync does not give.
       const Bytes behind = rest.subspan(kFlushSize);
       const wire::FrameHeader next = wire::peek_frame(wire::Direction::FromClient, behind);
-      if (next.status == wire::FrameStatus::Ok && next.tag == 'S' && next.total() <= behind.size()) {
+      if (next.status == wire::FrameStatus::Ok && next.tag == 'S' &&
+          next.total() <= behind.size()) {
         batch_.kind = Batch::Kind::Extended;
         batch_.length += kFlushSize;
         continue;
       }
     }
-    if (!collect_message(rest.first(header.total()), header.tag, header.total())) return true;  // session is over
+    // session is over
+    if (!collect_message(rest.first(header.total()), header.tag, header.total())) return true;
   }
   return true;
 }
 
 std::string ClientSession::printable(char tag) {
-  return tag >= 0x20 && tag < 0x7f ? std::string(1, tag) : fmt::format("\\x{:02x}", static_cast<unsigned char>(tag));
+  return tag >= 0x20 && tag < 0x7f ? std::string(1, tag)
+                                   : fmt::format("\\x{:02x}", static_cast<unsigned char>(tag));
 }
 
 void ClientSession::invalid_frame(const wire::FrameHeader& header) {
   protocol_error(header.status == wire::FrameStatus::Violation
-                     ? fmt::format("invalid message length {} of type \"{}\"", header.length, printable(header.tag))
-                     : fmt::format("invalid frontend message type {}", static_cast<int>(static_cast<unsigned char>(header.tag))));
+                     ? fmt::format("invalid message length {} of type \"{}\"", header.length,
+                                   printable(header.tag))
+                     : fmt::format("invalid frontend message type {}",
+                                   static_cast<int>(static_cast<unsigned char>(header.tag))));
 }
 
 void ClientSession::protocol_error(std::string message) {
@@ -262,42 +281,39 @@ void ClientSession::protocol_error(std::string message) {
 bool ClientSession::collect_message(Bytes message, char tag, std::size_t total) {
   const Bytes body = message.subspan(5);
   switch (tag) {
-    case 'Q': {
-      if (batch_.kind == Batch::Kind::Extended) {  // a Query closes what went before: judge that first
-        batch_.end = Batch::End::Overflow;
-        return true;
-      }
-      const auto query = wire::parse_query(body);
-      if (!query) return protocol_error("invalid Query message"), false;
-      BatchItem item{Sent::Query, 0, total, {}, nullptr, facts_of(query->text), false};
-      batch_.kind = Batch::Kind::Simple;
-      batch_.items.push_back(std::move(item));
-      batch_.pattern = worker_.policy().matches_primary_pattern(query->text);
-      batch_.length = total;
-      batch_.end = Batch::End::Complete;
+  case 'Q': {
+    // a Query closes what went before: judge that first
+    if (batch_.kind == Batch::Kind::Extended) {
+      batch_.end = Batch::End::Overflow;
       return true;
     }
-    case 'F': {
-      if (batch_.kind == Batch::Kind::Extended) {
-        batch_.end = Batch::End::Overflow;
-        return true;
-      }
-      batch_.kind = Batch::Kind::Function;
-      batch_.items.push_back({Sent::FunctionCall, 0, total, {}, nullptr, nullptr, false});
-      batch_.length = total;
-      batch_.end = Batch::End::Complete;
+    const auto query = wire::parse_query(body);
+    if (!query) return protocol_error("invalid Query message"), false;
+    BatchItem item{Sent::Query, 0, total, {}, nullptr, facts_of(query->text), false};
+    batch_.kind = Batch::Kind::Simple;
+    batch_.items.push_back(std::move(item));
+    batch_.pattern = worker_.policy().matches_primary_pattern(query->text);
+    batch_.length = total;
+    batch_.end = Batch::End::Complete;
+    return true;
+  }
+  case 'F': {
+    if (batch_.kind == Batch::Kind::Extended) {
+      batch_.end = Batch::End::Overflow;
       return true;
     }
-    case 'X':
-      end("the client said goodbye");
-      return false;
-    case 'd':
-    case 'c':
-    case 'f':
-      batch_.end = Batch::End::CopyData;
-      return true;
-    case 'p': return protocol_error("unexpected password message"), false;
-    default: return collect_extended(message, tag);
+    batch_.kind = Batch::Kind::Function;
+    batch_.items.push_back({Sent::FunctionCall, 0, total, {}, nullptr, nullptr, false});
+    batch_.length = total;
+    batch_.end = Batch::End::Complete;
+    return true;
+  }
+  case 'X': end("the client said goodbye"); return false;
+  case 'd':
+  case 'c':
+  case 'f': batch_.end = Batch::End::CopyData; return true;
+  case 'p': return protocol_error("unexpected password message"), false;
+  default: return collect_extended(message, tag);
   }
 }
 
@@ -309,48 +325,51 @@ bool ClientSession::collect_extended(Bytes message, char tag) {
     batch_.end = Batch::End::Flush;
     return true;
   }
-  BatchItem& item = batch_.items.emplace_back();  // of a message that is refused nobody hears: the session ends
+  // of a message that is refused nobody hears: the session ends
+  BatchItem& item = batch_.items.emplace_back();
   item.offset = batch_.length;
   item.size = message.size();
   switch (tag) {
-    case 'P': {
-      const auto parse = wire::parse_parse(body);
-      if (!parse) return protocol_error("invalid Parse message"), false;
-      item.what = Sent::Parse;
-      item.statement = new_statement(parse->name, message, parse->query);
-      note_reading(item.statement);
-      break;
-    }
-    case 'B': {
-      const auto bind = wire::parse_bind(body);
-      if (!bind) return protocol_error("invalid Bind message"), false;
-      item.what = Sent::Bind;
-      if (!bind->statement.empty() || batch_.items.size() == 1) note_reading(names_.find(bind->statement));
-      break;
-    }
-    case 'D': {
-      const auto describe = wire::parse_describe(body);
-      if (!describe) return protocol_error("invalid Describe message"), false;
-      item.of_statement = describe->kind == 'S';
-      item.what = item.of_statement ? Sent::DescribeStatement : Sent::DescribePortal;
-      break;
-    }
-    case 'C': {
-      const auto close = wire::parse_close(body);
-      if (!close) return protocol_error("invalid Close message"), false;
-      item.what = Sent::Close;
-      item.of_statement = close->kind == 'S';
-      break;
-    }
-    case 'E':
-      if (!wire::parse_execute(body)) return protocol_error("invalid Execute message"), false;
-      item.what = Sent::Execute;
-      break;
-    case 'S':
-      item.what = Sent::Sync;
-      batch_.end = Batch::End::Complete;
-      break;
-    default: return protocol_error(fmt::format("unexpected message type \"{}\"", printable(tag))), false;
+  case 'P': {
+    const auto parse = wire::parse_parse(body);
+    if (!parse) return protocol_error("invalid Parse message"), false;
+    item.what = Sent::Parse;
+    item.statement = new_statement(parse->name, message, parse->query);
+    note_reading(item.statement);
+    break;
+  }
+  case 'B': {
+    const auto bind = wire::parse_bind(body);
+    if (!bind) return protocol_error("invalid Bind message"), false;
+    item.what = Sent::Bind;
+    if (!bind->statement.empty() || batch_.items.size() == 1)
+      note_reading(names_.find(bind->statement));
+    break;
+  }
+  case 'D': {
+    const auto describe = wire::parse_describe(body);
+    if (!describe) return protocol_error("invalid Describe message"), false;
+    item.of_statement = describe->kind == 'S';
+    item.what = item.of_statement ? Sent::DescribeStatement : Sent::DescribePortal;
+    break;
+  }
+  case 'C': {
+    const auto close = wire::parse_close(body);
+    if (!close) return protocol_error("invalid Close message"), false;
+    item.what = Sent::Close;
+    item.of_statement = close->kind == 'S';
+    break;
+  }
+  case 'E':
+    if (!wire::parse_execute(body)) return protocol_error("invalid Execute message"), false;
+    item.what = Sent::Execute;
+    break;
+  case 'S':
+    item.what = Sent::Sync;
+    batch_.end = Batch::End::Complete;
+    break;
+  default:
+    return protocol_error(fmt::format("unexpected message type \"{}\"", printable(tag))), false;
   }
   batch_.length += message.size();
   return true;
@@ -358,17 +377,22 @@ bool ClientSession::collect_extended(Bytes message, char tag) {
 
 FactsPtr ClientSession::facts_of(std::string_view text) {
   // What standard_conforming_strings means for a text is what its backslashes mean.
-  if ((routing_.nonstandard_strings && text.find('\\') != std::string_view::npos) || routing_.unsafe_encoding) {
+  if ((routing_.nonstandard_strings && text.find('\\') != std::string_view::npos) ||
+      routing_.unsafe_encoding) {
     const FactsPtr own = worker_.resolver().own_command(text);
     return own != nullptr ? own : worker_.resolver().unclassified();
   }
   return worker_.resolver().facts(text);
 }
 
-PreparedPtr ClientSession::new_statement(std::string_view name, Bytes message, std::string_view text) {
+PreparedPtr ClientSession::new_statement(std::string_view name, Bytes message,
+                                         std::string_view text) {
   // Drivers send the same unnamed statement again and again.
-  if (name.empty() && last_unnamed_ != nullptr && last_unnamed_->parse_message == as_text(message)) {
-    const bool decided = last_unnamed_->shared != nullptr ? means_what_others_mean() : last_unnamed_->never_kept || !keeps_unnamed();
+  if (name.empty() && last_unnamed_ != nullptr &&
+      last_unnamed_->parse_message == as_text(message)) {
+    const bool decided = last_unnamed_->shared != nullptr
+                             ? means_what_others_mean()
+                             : last_unnamed_->never_kept || !keeps_unnamed();
     if (decided) return last_unnamed_;
   }
   auto statement = std::make_shared<PreparedStatement>();
@@ -377,7 +401,8 @@ PreparedPtr ClientSession::new_statement(std::string_view name, Bytes message, s
   statement->facts = facts_of(text);
   statement->generation = ++generation_;
   if (!name.empty()) statement->settings = parse_settings();
-  unread_settings_ = unread_settings_ || (!name.empty() && !statement->settings && routing_.opaque_state && status_ == 'T');
+  unread_settings_ = unread_settings_ || (!name.empty() && !statement->settings &&
+                                          routing_.opaque_state && status_ == 'T');
   if (!name.empty() && renames()) statement->shared = share(message, text, statement->settings);
   if (name.empty() && keeps_unnamed() && worker_.statements().seen_before(message)) {
     statement->shared = share_unnamed(message, text, statement->facts);
@@ -389,6 +414,7 @@ PreparedPtr ClientSession::new_statement(std::string_view name, Bytes message, s
   return statement;
 }
 
-// ------------------------------------------------------------------------------------------------------- told by others
+// -------------------------------------------------------------------------------------------------------
+// told by others
 
-}  // namespace weir::child
+} // namespace weir::child

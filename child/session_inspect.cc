@@ -1,6 +1,7 @@
-// What code of the user's has left on the primary's connection, where no text tells it: see client_session.h. Before the connection
-// is another's the server is asked for what is there (session_findings.h); what can be replayed is recorded, and the rest keeps the
-// connection for as long as it is there. Code that can change nothing of the kind (code_traces.h) needs no question.
+// What code of the user's has left on the primary's connection, where no text tells it: see
+// client_session.h. Before the connection is another's the server is asked for what is there
+// (session_findings.h); what can be replayed is recorded, and the rest keeps the connection for as
+// long as it is there. Code that can change nothing of the kind (code_traces.h) needs no question.
 #include <algorithm>
 
 #include "child/client_session.h"
@@ -24,19 +25,25 @@ using parser::StatementKind;
 
 constexpr std::size_t kMaxWords = 1000;
 
-bool may_run_code(const Resolution& resolution) { return resolution.effects.opaque_state || !resolution.effects.unverified.empty(); }
+bool may_run_code(const Resolution& resolution) {
+  return resolution.effects.opaque_state || !resolution.effects.unverified.empty();
+}
 
 bool writes_settings(const Statement& statement) {
-  return std::any_of(statement.written_relations.begin(), statement.written_relations.end(), [](const parser::Name& name) { return name.name == "pg_settings"; });
+  return std::any_of(statement.written_relations.begin(), statement.written_relations.end(),
+                     [](const parser::Name& name) { return name.name == "pg_settings"; });
 }
 
 bool may_be_users_function(const lb::Unverified& use) {
-  static constexpr std::string_view kBuiltin[] = {"currval", "lastval", "nextval", "set_config", "setval", "txid_current"};
+  static constexpr std::string_view kBuiltin[] = {"currval",    "lastval", "nextval",
+                                                  "set_config", "setval",  "txid_current"};
   if (std::ranges::find(kBuiltin, use.name.name) != std::end(kBuiltin)) return false;
-  return use.use == lb::NameUse::Function && !use.name.name.starts_with("pg_") && lb::builtin_function(use.name.name) != lb::BuiltinFunction::Harmless;
+  return use.use == lb::NameUse::Function && !use.name.name.starts_with("pg_") &&
+         lb::builtin_function(use.name.name) != lb::BuiltinFunction::Harmless;
 }
 
-// Words of what a client gives to its code stand behind a quotation mark: they are names if something runs what it is given.
+// Words of what a client gives to its code stand behind a quotation mark: they are names if
+// something runs what it is given.
 constexpr char kGiven = '\'';
 
 std::string joined(const std::set<std::string>& words) {
@@ -48,7 +55,7 @@ std::string joined(const std::set<std::string>& words) {
 }
 
 void add_given_words(std::string_view text, std::set<std::string>& out) {
-  if (out.size() > 2 * kMaxWords) return;  // too many to be looked up: see note_code_of()
+  if (out.size() > 2 * kMaxWords) return; // too many to be looked up: see note_code_of()
   std::set<std::string> words;
   add_words(text, words);
   for (const std::string& word : words) out.insert(kGiven + word);
@@ -70,7 +77,7 @@ bool take_given_words(std::set<std::string>& words) {
   return words.size() > before;
 }
 
-}  // namespace
+} // namespace
 
 // TEXT is empty if it was too long to be kept: then the names that FACTS tell must do.
 void ClientSession::note_code_of(std::string_view text, const parser::StatementFacts& facts) {
@@ -81,12 +88,15 @@ void ClientSession::note_code_of(std::string_view text, const parser::StatementF
   add_traces(text, told ? doubt_->given : doubt_->traces);
   add_given_words(text, doubt_->words);
   // The $1 of a text that DO runs is made up by its USING.
-  const bool block = std::any_of(facts.statements.begin(), facts.statements.end(), [](const Statement& statement) { return statement.kind == StatementKind::Do; });
+  const bool block =
+      std::any_of(facts.statements.begin(), facts.statements.end(),
+                  [](const Statement& statement) { return statement.kind == StatementKind::Do; });
   if (block && doubt_->traces.bound_names) doubt_->traces.unclear_names = true;
   doubt_->given.composed = doubt_->given.composed || !gives_constants_only(text);
   for (const Statement& statement : facts.statements) {
     if (writes_settings(statement)) doubt_->traces.quiet = false;
-    if (text.empty() && (!tells_names(statement) || statement.opaque_effects)) doubt_->traces.unclear_names = true;
+    if (text.empty() && (!tells_names(statement) || statement.opaque_effects))
+      doubt_->traces.unclear_names = true;
     if (!tells_names(statement)) {
       add_words(text, doubt_->words);
       if (statement.kind == StatementKind::Ddl) doubt_->words.insert("pg_event_trigger");
@@ -94,7 +104,8 @@ void ClientSession::note_code_of(std::string_view text, const parser::StatementF
     }
     add_code_words(statement, doubt_->words);
   }
-  const auto names = std::count_if(doubt_->words.begin(), doubt_->words.end(), [](const std::string& word) { return word.front() != kGiven; });
+  const auto names = std::count_if(doubt_->words.begin(), doubt_->words.end(),
+                                   [](const std::string& word) { return word.front() != kGiven; });
   if (static_cast<std::size_t>(names) > kMaxWords) doubt_->traces.unclear_names = true;
   if (doubt_->words.size() > 2 * kMaxWords) doubt_->given.bound_names = true;
 }
@@ -102,7 +113,9 @@ void ClientSession::note_code_of(std::string_view text, const parser::StatementF
 // The batch is on its way: what of it may run code of which the effects are not known.
 void ClientSession::note_code(Bytes bytes) {
   if (endless_ != admin::Pin::None || identity_.is_replication()) return;
-  const bool any = batch_.calls_unknown() || std::any_of(resolutions_.begin(), resolutions_.end(), [](const Resolution* one) { return may_run_code(*one); }) ||
+  const bool any = batch_.calls_unknown() ||
+                   std::any_of(resolutions_.begin(), resolutions_.end(),
+                               [](const Resolution* one) { return may_run_code(*one); }) ||
                    (!executed_.empty() && routing_.opaque_state);
   if (!any) return;
   if (doubt_ == nullptr) doubt_ = std::make_unique<Doubt>();
@@ -111,11 +124,17 @@ void ClientSession::note_code(Bytes bytes) {
   for (const BatchItem& item : batch_.items) {
     const FactsPtr& facts = item.statement != nullptr ? item.statement->facts : item.facts;
     if (facts == nullptr || (last != nullptr && item.statement.get() == last)) continue;
-    if (long_text_ != nullptr && &item == &batch_.items.back()) continue;  // it is still being looked at
-    const auto is_its = [&](const Resolution* one) { return one->facts == facts && may_run_code(*one); };
+    // it is still being looked at
+    if (long_text_ != nullptr && &item == &batch_.items.back()) continue;
+    const auto is_its = [&](const Resolution* one) {
+      return one->facts == facts && may_run_code(*one);
+    };
     const bool whole = item.offset + item.size <= bytes.size();
-    const std::string_view query = item.what == Sent::Query && whole ? as_text(bytes.subspan(item.offset + 5, item.size - 6)) : std::string_view();
-    if (std::any_of(resolutions_.begin(), resolutions_.end(), is_its)) note_code_of(item.statement != nullptr ? item.statement->text() : query, facts->facts);
+    const std::string_view query = item.what == Sent::Query && whole
+                                       ? as_text(bytes.subspan(item.offset + 5, item.size - 6))
+                                       : std::string_view();
+    if (std::any_of(resolutions_.begin(), resolutions_.end(), is_its))
+      note_code_of(item.statement != nullptr ? item.statement->text() : query, facts->facts);
     if (doubt_->traces.bound_names) add_dotted_names(query, doubt_->traces.parameters);
     last = item.statement.get();
   }
@@ -124,14 +143,17 @@ void ClientSession::note_code(Bytes bytes) {
     const PreparedPtr prepared = names_.find(statements.front().identifier);
     if (prepared == nullptr || !may_run_code(*executed.prepared)) continue;
     const parser::StatementFacts& facts = executed.prepared->facts->facts;
-    doubt_->given.composed = true;  // by EXECUTE's own arguments
-    note_code_of(prepared->by_sql ? std::string_view(facts.statements.front().argument) : prepared->text(), facts);
+    doubt_->given.composed = true; // by EXECUTE's own arguments
+    note_code_of(prepared->by_sql ? std::string_view(facts.statements.front().argument)
+                                  : prepared->text(),
+                 facts);
     for (const BatchItem& item : batch_.items) {
       if (item.what != Sent::Query || item.offset + item.size > bytes.size()) continue;
       const std::string_view query = as_text(bytes.subspan(item.offset + 5, item.size - 6));
       add_dotted_names(query, doubt_->traces.parameters);
       add_given_words(query, doubt_->words);
-      if (doubt_->traces.bound_names && !gives_constants_only(query)) doubt_->traces.unclear_names = true;
+      if (doubt_->traces.bound_names && !gives_constants_only(query))
+        doubt_->traces.unclear_names = true;
     }
   }
   for (const BatchItem& item : batch_.items) {
@@ -152,18 +174,29 @@ void ClientSession::note_code(Bytes bytes) {
   }
 }
 
-// What is still in doubt may have left on the connection what no reset takes back: it is nobody else's then. (Of a name that is being
-// looked up only a function of the user's is feared so: others would cost a connection each time that somebody leaves quickly.)
+// What is still in doubt may have left on the connection what no reset takes back: it is nobody
+// else's then. (Of a name that is being looked up only a function of the user's is feared so:
+// others would cost a connection each time that somebody leaves quickly.)
 void ClientSession::forget_doubt() {
   const bool feared = routing_.opaque_state || has_called_unknown();
   if (doubt_ != nullptr && feared) {
     const std::string words = joined(doubt_->words);
-    const CodeTraces* reached = doubt_->reached ? &*doubt_->reached : worker_.reached_code().find(identity_.key.database, words, worker_.resolver().catalog().epoch());
-    // With pooling by session nothing is asked at the end, and most code leaves nothing: but for a new function DISCARD ALL has to do.
-    const bool unknown = reached == nullptr && (pool_mode_ != PoolMode::Session || has_called_unknown());
-    const bool behind = !words.empty() && (unknown || (reached != nullptr && (reached->unseen || (reached->runs_texts && doubt_->given.unseen))));
-    const bool unseen = behind || doubt_->traces.unseen || (doubt_->traces.runs_texts && doubt_->given.unseen);
-    for (const auto& backend : set_) backend->tainted = backend->tainted || (unseen && primary_backend(*backend));
+    const CodeTraces* reached =
+        doubt_->reached ? &*doubt_->reached
+                        : worker_.reached_code().find(identity_.key.database, words,
+                                                      worker_.resolver().catalog().epoch());
+    // With pooling by session nothing is asked at the end, and most code leaves nothing: but for a
+    // new function DISCARD ALL has to do.
+    const bool unknown =
+        reached == nullptr && (pool_mode_ != PoolMode::Session || has_called_unknown());
+    const bool behind =
+        !words.empty() &&
+        (unknown || (reached != nullptr &&
+                     (reached->unseen || (reached->runs_texts && doubt_->given.unseen))));
+    const bool unseen =
+        behind || doubt_->traces.unseen || (doubt_->traces.runs_texts && doubt_->given.unseen);
+    for (const auto& backend : set_)
+      backend->tainted = backend->tainted || (unseen && primary_backend(*backend));
   }
   doubt_.reset();
   stirred_ = false;
@@ -171,13 +204,17 @@ void ClientSession::forget_doubt() {
 }
 
 bool ClientSession::has_called_unknown() const {
-  return std::ranges::any_of(unverified_, may_be_users_function) || std::ranges::any_of(unverified_now_, may_be_users_function);
+  return std::ranges::any_of(unverified_, may_be_users_function) ||
+         std::ranges::any_of(unverified_now_, may_be_users_function);
 }
 
-void ClientSession::note_committed_state() { committed_unknown_ = routing_.opaque_state || routing_.may_have_temp || has_called_unknown(); }
+void ClientSession::note_committed_state() {
+  committed_unknown_ = routing_.opaque_state || routing_.may_have_temp || has_called_unknown();
+}
 
-// The primary's connection is lost, perhaps WITH_TRANSACTION: the client gets an error for that, and does not count on what its
-// triggers and functions have done. Of any other code it must be known that it has left nothing.
+// The primary's connection is lost, perhaps WITH_TRANSACTION: the client gets an error for that,
+// and does not count on what its triggers and functions have done. Of any other code it must be
+// known that it has left nothing.
 void ClientSession::judge_lost_state(bool with_transaction) {
   if (with_transaction && !committed_unknown_ && commit_xid_ == 0) {
     routing_.opaque_state = routing_.may_have_temp = false;
@@ -190,16 +227,18 @@ void ClientSession::judge_lost_state(bool with_transaction) {
   lost_unverified_ = !unverified_.empty();
 }
 
-// What the catalogue does not know (a temporary table that code has made, say), or cannot be asked for, the connection itself is asked.
+// What the catalogue does not know (a temporary table that code has made, say), or cannot be asked
+// for, the connection itself is asked.
 void ClientSession::judge_unverified() {
   if (unverified_.empty()) return;
-  verify_writes();  // an answer may have come since, and most are harmless
+  verify_writes(); // an answer may have come since, and most are harmless
   const config::Config& settings = worker_.config();
   const bool asked = !settings.sr_check_user.empty() || !settings.health_check_user.empty();
   const Resolver& resolver = worker_.resolver();
   const auto known = std::erase_if(unverified_, [&](const lb::Unverified& use) {
     std::vector<lb::Missing> missing;
-    const lb::Verified verdict = lb::verify(use, resolver.input(context_), worker_.policy(), resolver.catalog(), &missing);
+    const lb::Verified verdict =
+        lb::verify(use, resolver.input(context_), worker_.policy(), resolver.catalog(), &missing);
     return !asked || (verdict.effect == lb::Verification::Unknown && missing.empty());
   });
   if (known == 0) return;
@@ -207,9 +246,10 @@ void ClientSession::judge_unverified() {
   verify_writes();
 }
 
-// What the code that has run may have done, as far as its text tells. Nothing: PRIMARY is being asked for that text.
+// What the code that has run may have done, as far as its text tells. Nothing: PRIMARY is being
+// asked for that text.
 std::optional<CodeTraces> ClientSession::traces_in_doubt(Backend& primary) {
-  if (doubt_ == nullptr) {  // it is not known what has run
+  if (doubt_ == nullptr) { // it is not known what has run
     CodeTraces unknown;
     unknown.unclear_names = true;
     return unknown;
@@ -219,7 +259,8 @@ std::optional<CodeTraces> ClientSession::traces_in_doubt(Backend& primary) {
     traces.bound_names = false;
     if (const std::string words = joined(doubt_->words); !words.empty()) {
       if (!doubt_->reached) {
-        const CodeTraces* known = worker_.reached_code().find(identity_.key.database, words, worker_.resolver().catalog().epoch());
+        const CodeTraces* known = worker_.reached_code().find(identity_.key.database, words,
+                                                              worker_.resolver().catalog().epoch());
         if (known == nullptr) {
           ask_what_is_reached(primary, words);
           return std::nullopt;
@@ -229,8 +270,10 @@ std::optional<CodeTraces> ClientSession::traces_in_doubt(Backend& primary) {
       add_all(*doubt_->reached, traces);
     }
     const bool more = (traces.any_relation && doubt_->words.emplace(kAnyRelation).second) ||
-                      // Data that only looks like code is not run as it is: a constant that code runs is read with it.
-                      (traces.runs_texts && (traces.runs_given || doubt_->traces.runs_texts) && take_given_words(doubt_->words));
+                      // Data that only looks like code is not run as it is: a constant that code
+                      // runs is read with it.
+                      (traces.runs_texts && (traces.runs_given || doubt_->traces.runs_texts) &&
+                       take_given_words(doubt_->words));
     if (more) {
       doubt_->reached.reset();
       continue;
@@ -238,24 +281,37 @@ std::optional<CodeTraces> ClientSession::traces_in_doubt(Backend& primary) {
     if (!traces.runs_texts) return traces;
     const bool runs_given = traces.runs_given;
     // What stands for $1 in it is the code's to say.
-    const bool unclear = traces.unclear_names || doubt_->given.bound_names || (runs_given && (doubt_->given.composed || doubt_->given.runs_given || doubt_->given.unclear_names));
+    const bool unclear = traces.unclear_names || doubt_->given.bound_names ||
+                         (runs_given && (doubt_->given.composed || doubt_->given.runs_given ||
+                                         doubt_->given.unclear_names));
     add_all(doubt_->given, traces);
     traces.unclear_names = unclear;
     return traces;
   }
 }
 
-// With pooling by session nobody else gets the connection, and nothing has to be found out there. But a session whose code can have changed
-// nothing of it may read on standbys, and outlive its connection.
+// With pooling by session nobody else gets the connection, and nothing has to be found out there.
+// But a session whose code can have changed nothing of it may read on standbys, and outlive its
+// connection.
 void ClientSession::settle_quiet_code() {
-  if (doubt_ == nullptr || !routing_.opaque_state || endless_ != admin::Pin::None || state_ != ClientState::Idle || status_ != 'I' || held_ != HeldBlock::None) return;
-  if (internal_ != nullptr || acquiring_ || cancel_ != nullptr || !tracker_.idle() || tracker_.unsynced() || tracker_.skipping()) return;
-  if (server_left_ > 0 || stream_left_ > 0 || batch_.retained || input_ended_ || !unverified_.empty() || !unverified_now_.empty()) return;
-  const auto primary = std::find_if(set_.begin(), set_.end(), [this](const auto& backend) { return primary_backend(*backend); });
-  if (primary == set_.end() || !(*primary)->alive() || (*primary)->status != 'I' || is_abandoned(**primary)) return;
+  if (doubt_ == nullptr || !routing_.opaque_state || endless_ != admin::Pin::None ||
+      state_ != ClientState::Idle || status_ != 'I' || held_ != HeldBlock::None)
+    return;
+  if (internal_ != nullptr || acquiring_ || cancel_ != nullptr || !tracker_.idle() ||
+      tracker_.unsynced() || tracker_.skipping())
+    return;
+  if (server_left_ > 0 || stream_left_ > 0 || batch_.retained || input_ended_ ||
+      !unverified_.empty() || !unverified_now_.empty())
+    return;
+  const auto primary = std::find_if(
+      set_.begin(), set_.end(), [this](const auto& backend) { return primary_backend(*backend); });
+  if (primary == set_.end() || !(*primary)->alive() || (*primary)->status != 'I' ||
+      is_abandoned(**primary))
+    return;
   const std::optional<CodeTraces> traces = traces_in_doubt(**primary);
   if (!traces) return;
-  const bool hides = routing_.may_have_temp && !routing_.temp_names_known;  // a text that nobody could look at
+  // a text that nobody could look at
+  const bool hides = routing_.may_have_temp && !routing_.temp_names_known;
   if (!traces->quiet || traces->unseen || traces->unclear_names || hides) {
     endless_ = admin::Pin::Code;
     return;
@@ -271,16 +327,20 @@ bool ClientSession::asks_what_is_left() {
   judge_unverified();
   if (!unverified_.empty() || !unverified_now_.empty()) return false;
   if (!stirred_ && !routing_.opaque_state) {
-    doubt_.reset();  // all of it was harmless
+    doubt_.reset(); // all of it was harmless
     return false;
   }
-  const bool pinned = routing_.may_have_temp || hold_cursor_ || routing_.listening || session_locks_ || names_in_doubt_;
+  const bool pinned = routing_.may_have_temp || hold_cursor_ || routing_.listening ||
+                      session_locks_ || names_in_doubt_;
   if (!pinned && !routing_.opaque_state) {
     forget_doubt();
     return false;
   }
-  const auto primary = std::find_if(set_.begin(), set_.end(), [this](const auto& backend) { return primary_backend(*backend); });
-  if (endless_ != admin::Pin::None || primary == set_.end() || !(*primary)->alive() || (*primary)->status != 'I') return false;
+  const auto primary = std::find_if(
+      set_.begin(), set_.end(), [this](const auto& backend) { return primary_backend(*backend); });
+  if (endless_ != admin::Pin::None || primary == set_.end() || !(*primary)->alive() ||
+      (*primary)->status != 'I')
+    return false;
   CodeTraces traces;
   if (routing_.opaque_state) {
     const std::optional<CodeTraces> found = traces_in_doubt(**primary);
@@ -309,46 +369,61 @@ bool ClientSession::asks_what_is_left() {
 void ClientSession::ask_what_is_reached(Backend& backend, const std::string& words) {
   const std::uint64_t epoch = worker_.resolver().catalog().epoch();
   backend.prepared.erase(std::string());
-  start_internal(backend, ask_reached_code(words), 1, [this, raw = &backend, words, epoch](InternalResult& result) {
-    if (result.lost) return on_backend_lost(*raw, *result.error), pump();
-    std::optional<CodeTraces> traces = result.error ? std::nullopt : traces_of_reached(result.rows);
-    if (!traces) {
-      log::print(log::Level::Info, log_context(), "node {} does not tell which code has run: {}", raw->node(), result.error ? result.error->one_line() : "unexpected rows");
-      traces.emplace().unclear_names = true;
-    }
-    if (!result.error && worker_.resolver().catalog().epoch() == epoch) {
-      if (doubt_ != nullptr && !traces->may_tell_statements()) worker_.reached_code().learn_silent(identity_.key.database, doubt_->words);
-      worker_.reached_code().learn(identity_.key.database, words, *traces);
-    }
-    if (doubt_ != nullptr) doubt_->reached = std::move(traces);
-    give_back();
-    pump();
-  });
+  start_internal(backend, ask_reached_code(words), 1,
+                 [this, raw = &backend, words, epoch](InternalResult& result) {
+                   if (result.lost) return on_backend_lost(*raw, *result.error), pump();
+                   std::optional<CodeTraces> traces =
+                       result.error ? std::nullopt : traces_of_reached(result.rows);
+                   if (!traces) {
+                     log::print(log::Level::Info, log_context(),
+                                "node {} does not tell which code has run: {}", raw->node(),
+                                result.error ? result.error->one_line() : "unexpected rows");
+                     traces.emplace().unclear_names = true;
+                   }
+                   if (!result.error && worker_.resolver().catalog().epoch() == epoch) {
+                     if (doubt_ != nullptr && !traces->may_tell_statements())
+                       worker_.reached_code().learn_silent(identity_.key.database, doubt_->words);
+                     worker_.reached_code().learn(identity_.key.database, words, *traces);
+                   }
+                   if (doubt_ != nullptr) doubt_->reached = std::move(traces);
+                   give_back();
+                   pump();
+                 });
 }
 
-void ClientSession::ask_what_is_left(Backend& backend, const std::vector<std::string>& parameters, Limit limit) {
-  backend.prepared.erase(std::string());  // the Query ends it
+void ClientSession::ask_what_is_left(Backend& backend, const std::vector<std::string>& parameters,
+                                     Limit limit) {
+  backend.prepared.erase(std::string()); // the Query ends it
   // A limit that is meant for the client's statements may end this one.
-  start_internal(backend, ask_findings(parameters, identity_.key.user, limit), 1, [this, raw = &backend, parameters, limit](InternalResult& result) {
-    if (result.lost) return on_backend_lost(*raw, *result.error), pump();
-    if (result.error && result.error->sqlstate == sqlstate::kQueryCanceled && limit == Limit::AsItIs) return ask_what_is_left(*raw, parameters, Limit::Lifted);
-    const std::optional<Findings> findings = result.error ? std::nullopt : parse_findings(result.rows);
-    stirred_ = false;
-    if (findings) {
-      take_findings(*raw, *findings);
-    } else {
-      if (routing_.opaque_state) endless_ = admin::Pin::Code;
-      log::print(log::Level::Info, log_context(), "node {} does not tell what the session has there: {}", raw->node(), result.error ? result.error->one_line() : "unexpected rows");
-    }
-    give_back();
-    pump();
-  });
+  start_internal(backend, ask_findings(parameters, identity_.key.user, limit), 1,
+                 [this, raw = &backend, parameters, limit](InternalResult& result) {
+                   if (result.lost) return on_backend_lost(*raw, *result.error), pump();
+                   if (result.error && result.error->sqlstate == sqlstate::kQueryCanceled &&
+                       limit == Limit::AsItIs)
+                     return ask_what_is_left(*raw, parameters, Limit::Lifted);
+                   const std::optional<Findings> findings =
+                       result.error ? std::nullopt : parse_findings(result.rows);
+                   stirred_ = false;
+                   if (findings) {
+                     take_findings(*raw, *findings);
+                   } else {
+                     if (routing_.opaque_state) endless_ = admin::Pin::Code;
+                     log::print(log::Level::Info, log_context(),
+                                "node {} does not tell what the session has there: {}", raw->node(),
+                                result.error ? result.error->one_line() : "unexpected rows");
+                   }
+                   give_back();
+                   pump();
+                 });
 }
 
 void ClientSession::take_findings(Backend& backend, const Findings& findings) {
   // What a SECURITY DEFINER function has set with its owner's rights cannot be set again.
-  const auto by_code = [this](const std::string& name) { return !state_of_session_.has_set(name) && !state_of_session_.literal(name); };
-  if (routing_.opaque_state && std::any_of(findings.privileged.begin(), findings.privileged.end(), by_code)) {
+  const auto by_code = [this](const std::string& name) {
+    return !state_of_session_.has_set(name) && !state_of_session_.literal(name);
+  };
+  if (routing_.opaque_state &&
+      std::any_of(findings.privileged.begin(), findings.privileged.end(), by_code)) {
     endless_ = admin::Pin::Code;
     return;
   }
@@ -362,7 +437,11 @@ void ClientSession::take_findings(Backend& backend, const Findings& findings) {
   session_locks_ = findings.session_locks;
   std::vector<std::string> gone;
   for (const auto& [name, statement] : names_.known()) {
-    if (statement->by_sql && std::find(findings.prepared.begin(), findings.prepared.end(), name) == findings.prepared.end() && backend.prepared.contains(name)) gone.push_back(name);
+    if (statement->by_sql &&
+        std::find(findings.prepared.begin(), findings.prepared.end(), name) ==
+            findings.prepared.end() &&
+        backend.prepared.contains(name))
+      gone.push_back(name);
   }
   for (const std::string& name : gone) {
     names_.forget(name);
@@ -370,7 +449,7 @@ void ClientSession::take_findings(Backend& backend, const Findings& findings) {
   }
   for (const std::string& name : findings.prepared) {
     if (backend.prepared.contains(name)) continue;
-    auto statement = std::make_shared<PreparedStatement>();  // whose text nobody has
+    auto statement = std::make_shared<PreparedStatement>(); // whose text nobody has
     statement->name = name;
     statement->by_sql = true;
     statement->generation = ++generation_;
@@ -381,4 +460,4 @@ void ClientSession::take_findings(Backend& backend, const Findings& findings) {
   refresh_routing();
 }
 
-}  // namespace weir::child
+} // namespace weir::child

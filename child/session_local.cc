@@ -11,9 +11,11 @@
 namespace weir::child {
 namespace {
 
-const parser::Statement& statement_of(const FactsPtr& facts) { return facts->facts.statements.front(); }
+const parser::Statement& statement_of(const FactsPtr& facts) {
+  return facts->facts.statements.front();
+}
 
-}  // namespace
+} // namespace
 
 ClientSession::Dispatch ClientSession::answer_locally(Bytes bytes) {
   std::string out;
@@ -29,7 +31,9 @@ ClientSession::Dispatch ClientSession::answer_locally(Bytes bytes) {
 
 std::optional<Error> ClientSession::local_refusal() const {
   if (status_ != 'E') return std::nullopt;
-  return make_error(sqlstate::kInFailedTransaction, "current transaction is aborted, commands ignored until end of transaction block");
+  return make_error(
+      sqlstate::kInFailedTransaction,
+      "current transaction is aborted, commands ignored until end of transaction block");
 }
 
 // True: rows were sent; false: an error.
@@ -43,7 +47,8 @@ bool ClientSession::local_query(std::string& out, const FactsPtr& facts) {
 }
 
 // LIMIT: of an Execute; 0: all rows.
-bool ClientSession::local_execute(std::string& out, const FactsPtr& facts, LocalPortal& portal, std::size_t limit) {
+bool ClientSession::local_execute(std::string& out, const FactsPtr& facts, LocalPortal& portal,
+                                  std::size_t limit) {
   if (const auto refusal = local_refusal()) {
     wire::encode_error(out, *refusal);
     return false;
@@ -84,48 +89,53 @@ void ClientSession::answer_local_extended(Bytes bytes, std::string& out) {
       good = true;
       continue;
     }
-    if (!good) continue;  // skipped up to Sync, as a server does
+    if (!good) continue; // skipped up to Sync, as a server does
     const FactsPtr facts = item.statement != nullptr ? item.statement->facts : nullptr;
     switch (item.what) {
-      case Sent::Parse:
-        names_.define(item.statement);
-        wire::encode_parse_complete(out);
-        break;
-      case Sent::Bind:
-        portals_.insert_or_assign(std::string(item.name), item.statement);
-        local_portals_[std::string(item.name)] = {result_formats(bytes.subspan(item.offset + 5, item.size - 5)), std::nullopt, 0};
-        wire::encode_bind_complete(out);
-        break;
-      case Sent::DescribeStatement:
-      case Sent::DescribePortal: {
-        const auto columns = describe_local(statement_of(facts));
-        if (!columns) {
-          wire::encode_error(out, columns.error());
-          good = false;
-          break;
-        }
-        if (item.what == Sent::DescribeStatement) wire::encode_parameter_description(out, {});
-        if (columns->empty()) {
-          wire::encode_no_data(out);
-          break;
-        }
-        encode_columns(out, *columns, item.what == Sent::DescribePortal ? local_portals_[std::string(item.name)].formats : std::vector<std::int16_t>{});
+    case Sent::Parse:
+      names_.define(item.statement);
+      wire::encode_parse_complete(out);
+      break;
+    case Sent::Bind:
+      portals_.insert_or_assign(std::string(item.name), item.statement);
+      local_portals_[std::string(item.name)] = {
+          result_formats(bytes.subspan(item.offset + 5, item.size - 5)), std::nullopt, 0};
+      wire::encode_bind_complete(out);
+      break;
+    case Sent::DescribeStatement:
+    case Sent::DescribePortal: {
+      const auto columns = describe_local(statement_of(facts));
+      if (!columns) {
+        wire::encode_error(out, columns.error());
+        good = false;
         break;
       }
-      case Sent::Execute: {
-        const auto execute = wire::parse_execute(bytes.subspan(item.offset + 5, item.size - 5));
-        const std::size_t limit = execute && execute->max_rows > 0 ? static_cast<std::size_t>(execute->max_rows) : 0;
-        good = local_execute(out, facts, local_portals_[std::string(item.name)], limit);
+      if (item.what == Sent::DescribeStatement) wire::encode_parameter_description(out, {});
+      if (columns->empty()) {
+        wire::encode_no_data(out);
         break;
       }
-      case Sent::Close:
-        if (item.of_statement) names_.forget(item.name);
-        wire::encode_close_complete(out);
-        break;
-      default: break;
+      encode_columns(out, *columns,
+                     item.what == Sent::DescribePortal
+                         ? local_portals_[std::string(item.name)].formats
+                         : std::vector<std::int16_t>{});
+      break;
+    }
+    case Sent::Execute: {
+      const auto execute = wire::parse_execute(bytes.subspan(item.offset + 5, item.size - 5));
+      const std::size_t limit =
+          execute && execute->max_rows > 0 ? static_cast<std::size_t>(execute->max_rows) : 0;
+      good = local_execute(out, facts, local_portals_[std::string(item.name)], limit);
+      break;
+    }
+    case Sent::Close:
+      if (item.of_statement) names_.forget(item.name);
+      wire::encode_close_complete(out);
+      break;
+    default: break;
     }
   }
   local_failed_ = !good;
 }
 
-}  // namespace weir::child
+} // namespace weir::child

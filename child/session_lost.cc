@@ -19,26 +19,30 @@
 namespace weir::child {
 namespace {
 
-bool executes(Sent what) { return what == Sent::Execute || what == Sent::Query || what == Sent::FunctionCall; }
+bool executes(Sent what) {
+  return what == Sent::Execute || what == Sent::Query || what == Sent::FunctionCall;
+}
 
 // The answer to one statement that returns nothing.
 void encode_done(std::string& out, const std::vector<Sent>& asked, std::string_view tag) {
   for (const Sent what : asked) {
     switch (what) {
-      case Sent::Parse: wire::encode_parse_complete(out); break;
-      case Sent::Bind: wire::encode_bind_complete(out); break;
-      case Sent::DescribeStatement: wire::encode_parameter_description(out, {}); [[fallthrough]];
-      case Sent::DescribePortal: wire::encode_no_data(out); break;
-      case Sent::Close: wire::encode_close_complete(out); break;
-      default: wire::encode_command_complete(out, tag); break;
+    case Sent::Parse: wire::encode_parse_complete(out); break;
+    case Sent::Bind: wire::encode_bind_complete(out); break;
+    case Sent::DescribeStatement: wire::encode_parameter_description(out, {}); [[fallthrough]];
+    case Sent::DescribePortal: wire::encode_no_data(out); break;
+    case Sent::Close: wire::encode_close_complete(out); break;
+    default: wire::encode_command_complete(out, tag); break;
     }
   }
 }
 
 // Of what is told for exchanges that were lost.
 std::string_view lost_text(std::string_view sqlstate) {
-  if (sqlstate == sqlstate::kInFailedTransaction) return "current transaction is aborted, commands ignored until end of transaction block";
-  if (sqlstate == sqlstate::kStatementCompletionUnknown) return "the server was lost, and it is not known whether what it was asked was done";
+  if (sqlstate == sqlstate::kInFailedTransaction)
+    return "current transaction is aborted, commands ignored until end of transaction block";
+  if (sqlstate == sqlstate::kStatementCompletionUnknown)
+    return "the server was lost, and it is not known whether what it was asked was done";
   return "the server was lost, and nothing was done";
 }
 
@@ -47,11 +51,12 @@ Error lost_error(std::string_view sqlstate, int node, std::string_view said) {
   Error told = make_error(sqlstate, std::string(lost_text(sqlstate)));
   if (sqlstate == sqlstate::kInFailedTransaction) return told;
   told.detail = fmt::format("Node {}: {}.", node, said);
-  told.hint = sqlstate == sqlstate::kStatementCompletionUnknown ? "Look before you run it again." : "Run it again.";
+  told.hint = sqlstate == sqlstate::kStatementCompletionUnknown ? "Look before you run it again."
+                                                                : "Run it again.";
   return told;
 }
 
-}  // namespace
+} // namespace
 
 // The client has heard nothing of the batch that was retained, and it is dispatched once more.
 void ClientSession::take_back_exchange() {
@@ -78,21 +83,24 @@ void ClientSession::retry_elsewhere(Backend& backend) {
   if (block_on_standby()) hold_block_again();
   batch_.node = retry_on_primary_ ? worker_.nodes().primary : -1;
   if (retry_on_primary_) batch_.primary_only = true;
-  if (std::exchange(batch_.aside, false)) {  // into the block
+  if (std::exchange(batch_.aside, false)) { // into the block
     batch_.node = block_node_;
     batch_.primary_only = true;
   }
   take_back_exchange();
 }
 
-// The session can go on without BACKEND, though a transaction that is open there has failed then. A standby has nothing else of it.
+// The session can go on without BACKEND, though a transaction that is open there has failed then. A
+// standby has nothing else of it.
 bool ClientSession::nothing_is_lost_with(const Backend& backend) const {
   if (!primary_backend(backend)) return true;
-  return !(routing_.may_have_temp || routing_.opaque_state || hold_cursor_ || routing_.listening || session_locks_ || identity_.is_replication());
+  return !(routing_.may_have_temp || routing_.opaque_state || hold_cursor_ || routing_.listening ||
+           session_locks_ || identity_.is_replication());
 }
 
 void ClientSession::remove_backend(Backend& backend) {
-  const auto it = std::find_if(set_.begin(), set_.end(), [&](const auto& b) { return b.get() == &backend; });
+  const auto it =
+      std::find_if(set_.begin(), set_.end(), [&](const auto& b) { return b.get() == &backend; });
   if (it == set_.end()) return;
   std::unique_ptr<Backend> owned = std::move(*it);
   set_.erase(it);
@@ -113,25 +121,33 @@ void ClientSession::on_backend_lost(Backend& backend, const Error& error) {
   const bool under_way = &backend == active_ && (!tracker_.idle() || tracker_.unsynced());
   if (primary_backend(backend)) judge_lost_state(under_way || backend.node() == block_node_);
   if (under_way) return lose_exchange(backend, error);
-  if (told_fatal_ && &backend == active_) return end(backend.farewell.one_line());  // the client has it from the server itself
+  // the client has it from the server itself
+  if (told_fatal_ && &backend == active_) return end(backend.farewell.one_line());
   if (backend.node() == block_node_ && block_can_move()) {
-    // Nothing is lost with it: the block is opened anew where its next statement goes, if it has not failed.
+    // Nothing is lost with it: the block is opened anew where its next statement goes, if it has
+    // not failed.
     set_held(status_ == 'T' ? HeldBlock::Held : HeldBlock::Aborted);
     return remove_backend(backend);
   }
-  if (backend.node() == block_node_ && nothing_is_lost_with(backend) && error.sqlstate != sqlstate::kAdminShutdown) {
+  if (backend.node() == block_node_ && nothing_is_lost_with(backend) &&
+      error.sqlstate != sqlstate::kAdminShutdown) {
     // The client has asked for nothing: it is told when it goes on with its transaction.
-    log::print(log::Level::Log, log_context(), "a transaction on node {} is lost with its connection: {}", backend.node(), error.one_line());
-    lost_block_ = make_error(sqlstate::kSerializationFailure, "the transaction was lost with the connection to its server",
-                             fmt::format("Node {}: {}.", backend.node(), error.message), "Nothing of it was committed: run it again.");
+    log::print(log::Level::Log, log_context(),
+               "a transaction on node {} is lost with its connection: {}", backend.node(),
+               error.one_line());
+    lost_block_ = make_error(sqlstate::kSerializationFailure,
+                             "the transaction was lost with the connection to its server",
+                             fmt::format("Node {}: {}.", backend.node(), error.message),
+                             "Nothing of it was committed: run it again.");
     state_of_session_.on_ready('E', true);
     state_of_session_.forget_savepoints();
     set_held(HeldBlock::Aborted);
     return remove_backend(backend);
   }
   // A transaction that is open elsewhere is not lost with the primary's connection.
-  const bool held_state = backend.node() == block_node_ || (!nothing_is_lost_with(backend) && !identity_.is_replication());
-  if (held_state && error.sqlstate == sqlstate::kAdminShutdown) {  // pgweir's own doing
+  const bool held_state = backend.node() == block_node_ ||
+                          (!nothing_is_lost_with(backend) && !identity_.is_replication());
+  if (held_state && error.sqlstate == sqlstate::kAdminShutdown) { // pgweir's own doing
     Error told = error;
     told.severity = Severity::Fatal;
     return fail(std::move(told));
@@ -140,7 +156,8 @@ void ClientSession::on_backend_lost(Backend& backend, const Error& error) {
   remove_backend(backend);
 }
 
-// The server says so itself (PostgreSQL 14 and later). Of an older one: whatever is not known to be a standby beside a primary.
+// The server says so itself (PostgreSQL 14 and later). Of an older one: whatever is not known to be
+// a standby beside a primary.
 bool ClientSession::primary_backend(const Backend& backend) const {
   if (const auto standby = backend.parameters.standby()) return !*standby;
   return worker_.nodes().primary < 0 || backend.node() == worker_.nodes().primary;
@@ -148,18 +165,21 @@ bool ClientSession::primary_backend(const Backend& backend) const {
 
 // What cannot be set up again has died with BACKEND.
 void ClientSession::fail_without(const Backend& backend, const Error& error) {
-  block_node_ = -1;  // a transaction alone would not end the session
+  block_node_ = -1; // a transaction alone would not end the session
   const std::string dead = unreplayable();
-  fail(make_fatal(sqlstate::kAdminShutdown, "the connection to the server was lost",
-                  fmt::format("Node {}: {}. The session cannot go on: {}.", backend.node(), backend.farewell.message.empty() ? error.message : backend.farewell.message,
-                              dead.empty() ? "what it has there cannot be set up again" : dead)));
+  fail(make_fatal(
+      sqlstate::kAdminShutdown, "the connection to the server was lost",
+      fmt::format("Node {}: {}. The session cannot go on: {}.", backend.node(),
+                  backend.farewell.message.empty() ? error.message : backend.farewell.message,
+                  dead.empty() ? "what it has there cannot be set up again" : dead)));
 }
 
 // The server is gone in the middle of an exchange.
 void ClientSession::lose_exchange(Backend& backend, const Error& error) {
   worker_.suspect(backend.node());
   const bool standby = !primary_backend(backend);
-  if (standby && batch_.retained && !batch_.for_healing && (block_node_ < 0 || block_can_move() || batch_.aside) && server_left_ == 0) {
+  if (standby && batch_.retained && !batch_.for_healing &&
+      (block_node_ < 0 || block_can_move() || batch_.aside) && server_left_ == 0) {
     const bool again = !begun_ && retries_ < kMaxRetries;
     remove_backend(backend);
     server_left_ = 0;
@@ -170,28 +190,37 @@ void ClientSession::lose_exchange(Backend& backend, const Error& error) {
     }
     return answer_lost_read(backend, error);
   }
-  if (server_left_ > 0) return fail(make_fatal(sqlstate::kConnectionFailure, fmt::format("node {} was lost in the middle of a message", backend.node())));
-  if (batch_.retained && !begun_ && is_balanced_read() && nothing_is_lost_with(backend) && error.sqlstate == sqlstate::kConnectionFailure && retries_ == 0) {
+  if (server_left_ > 0)
+    return fail(
+        make_fatal(sqlstate::kConnectionFailure,
+                   fmt::format("node {} was lost in the middle of a message", backend.node())));
+  if (batch_.retained && !begun_ && is_balanced_read() && nothing_is_lost_with(backend) &&
+      error.sqlstate == sqlstate::kConnectionFailure && retries_ == 0) {
     remove_backend(backend);
     retry_on_primary_ = false;
     return retry_elsewhere(backend);
   }
-  if (told_fatal_) return end(backend.farewell.one_line());  // the client has it from the server itself
-  if (nothing_is_lost_with(backend) && error.sqlstate != sqlstate::kAdminShutdown) return answer_lost_exchanges(backend, error);
-  if (error.sqlstate == sqlstate::kAdminShutdown) {  // pgweir's own doing
+  // the client has it from the server itself
+  if (told_fatal_) return end(backend.farewell.one_line());
+  if (nothing_is_lost_with(backend) && error.sqlstate != sqlstate::kAdminShutdown)
+    return answer_lost_exchanges(backend, error);
+  if (error.sqlstate == sqlstate::kAdminShutdown) { // pgweir's own doing
     Error told = error;
     told.severity = Severity::Fatal;
     return fail(std::move(told));
   }
   if (!standby && !unreplayable().empty()) return fail_without(backend, error);
-  fail(make_fatal(sqlstate::kConnectionFailure, error.message, fmt::format("The connection to node {} was lost in the middle of an exchange.", backend.node())));
+  fail(make_fatal(sqlstate::kConnectionFailure, error.message,
+                  fmt::format("The connection to node {} was lost in the middle of an exchange.",
+                              backend.node())));
 }
 
 // What the client waits for, in order.
 std::vector<LostExchange> ClientSession::lost_exchanges() {
   using Did = LostExchange::Did;
   const std::vector<Sent> outstanding = tracker_.outstanding();
-  const auto executing = static_cast<std::size_t>(std::count_if(outstanding.begin(), outstanding.end(), executes));
+  const auto executing =
+      static_cast<std::size_t>(std::count_if(outstanding.begin(), outstanding.end(), executes));
   std::vector<LostExchange> all(1);
   std::size_t next = running_head_;
   const auto runs = [&] {
@@ -199,10 +228,15 @@ std::vector<LostExchange> ClientSession::lost_exchanges() {
     if (facts != nullptr && worker_.resolver().resolve(facts, context_).plain) return;
     add_what_was_done(facts != nullptr ? &facts->facts : nullptr, all.back().did);
   };
-  // What was answered of the first one is done only with its end. Its block may have ended there, too, or nobody saw it begin.
-  const bool query = !outstanding.empty() && (outstanding.front() == Sent::Query || outstanding.front() == Sent::FunctionCall);
-  if (completed_any_ && !query) all.back().did.push_back(status_ != 'I' && state_of_session_.block().empty() ? Did::Anything : Did::Write);
-  // With the server's last word all of its exchange counts as answered; but the client has not heard that word.
+  // What was answered of the first one is done only with its end. Its block may have ended there,
+  // too, or nobody saw it begin.
+  const bool query = !outstanding.empty() && (outstanding.front() == Sent::Query ||
+                                              outstanding.front() == Sent::FunctionCall);
+  if (completed_any_ && !query)
+    all.back().did.push_back(status_ != 'I' && state_of_session_.block().empty() ? Did::Anything
+                                                                                 : Did::Write);
+  // With the server's last word all of its exchange counts as answered; but the client has not
+  // heard that word.
   while (running_.size() - next > executing) runs();
   for (const Sent what : outstanding) {
     if (executes(what) && next < running_.size()) runs();
@@ -211,32 +245,40 @@ std::vector<LostExchange> ClientSession::lost_exchanges() {
     if (what != Sent::Sync && what != Sent::Query && what != Sent::FunctionCall) continue;
     all.emplace_back().asks = false;
   }
-  all.back().ended = false;  // behind the last Sync there may be more, or nothing
+  all.back().ended = false; // behind the last Sync there may be more, or nothing
   if (!tracker_.unsynced() && !tracker_.skipping()) all.pop_back();
-  if (!all.empty()) all.front().asks = !failed_;  // else it has its error
+  if (!all.empty()) all.front().asks = !failed_; // else it has its error
   return all;
 }
 
-// The session goes on without its server. Nothing that may write is ever run twice: the client decides.
+// The session goes on without its server. Nothing that may write is ever run twice: the client
+// decides.
 void ClientSession::answer_lost_exchanges(Backend& backend, const Error& error) {
   const std::vector<LostExchange> exchanges = lost_exchanges();
   if (exchanges.empty()) return remove_backend(backend);
-  // A BEGIN that was answered as a part of its batch has opened a block of which the client was not told.
+  // A BEGIN that was answered as a part of its batch has opened a block of which the client was not
+  // told.
   const char before = status_ == 'I' && !state_of_session_.block().empty() ? 'T' : status_;
   const LostAnswers lost = answer_lost(exchanges, before);
-  if (holds_lost_begin(exchanges, before)) return remove_backend(backend), hold_lost_begin(exchanges.front().unanswered);
+  if (holds_lost_begin(exchanges, before))
+    return remove_backend(backend), hold_lost_begin(exchanges.front().unanswered);
   const bool waits = !tracker_.idle() || tracker_.skipping();
-  const std::string said = backend.farewell.message.empty() ? error.message : backend.farewell.message;
-  log::print(log::Level::Log, log_context(), "node {} was lost in the middle of an exchange: {}", backend.node(), said);
-  if (exchanges.size() == 1 && exchanges.front().ended && lost.answers.front().sqlstate == sqlstate::kStatementCompletionUnknown && status_ != 'I' &&
-      await_outcome(backend.node(), lost_error(sqlstate::kStatementCompletionUnknown, backend.node(), said))) {
+  const std::string said =
+      backend.farewell.message.empty() ? error.message : backend.farewell.message;
+  log::print(log::Level::Log, log_context(), "node {} was lost in the middle of an exchange: {}",
+             backend.node(), said);
+  if (exchanges.size() == 1 && exchanges.front().ended &&
+      lost.answers.front().sqlstate == sqlstate::kStatementCompletionUnknown && status_ != 'I' &&
+      await_outcome(backend.node(),
+                    lost_error(sqlstate::kStatementCompletionUnknown, backend.node(), said))) {
     remove_backend(backend);
     return ask_outcome();
   }
   std::string out;
   for (std::size_t i = 0; i < exchanges.size(); ++i) {
     const auto& [sqlstate, rolls_back, status] = lost.answers[i];
-    if (rolls_back) encode_done(out, exchanges[i].unanswered, "ROLLBACK");  // which is what the client wanted
+    // which is what the client wanted
+    if (rolls_back) encode_done(out, exchanges[i].unanswered, "ROLLBACK");
     Error told = lost_error(sqlstate, backend.node(), said);
     skips_input_ = !exchanges[i].ended;
     if (skips_input_ && !waits && !sqlstate.empty()) {
@@ -251,14 +293,23 @@ void ClientSession::answer_lost_exchanges(Backend& backend, const Error& error) 
   end_lost_exchanges(lost.answers.back().status, lost.same_block, true, out);
 }
 
-// A BEGIN alone has done nothing: the block can be opened wherever its next statement goes. Drivers take one that fails for no transaction.
-bool ClientSession::holds_lost_begin(const std::vector<LostExchange>& exchanges, char before) const {
-  if (exchanges.size() != 1 || !exchanges.front().ended || before != 'I' || pool_mode_ == PoolMode::Statement || failed_) return false;
-  if (exchanges.front().did != std::vector{LostExchange::Did::Begin} || running_.size() != running_head_ + 1 || identity_.is_replication()) return false;
+// A BEGIN alone has done nothing: the block can be opened wherever its next statement goes. Drivers
+// take one that fails for no transaction.
+bool ClientSession::holds_lost_begin(const std::vector<LostExchange>& exchanges,
+                                     char before) const {
+  if (exchanges.size() != 1 || !exchanges.front().ended || before != 'I' ||
+      pool_mode_ == PoolMode::Statement || failed_)
+    return false;
+  if (exchanges.front().did != std::vector{LostExchange::Did::Begin} ||
+      running_.size() != running_head_ + 1 || identity_.is_replication())
+    return false;
   const std::vector<Sent>& asked = exchanges.front().unanswered;
-  if (asked.empty() || std::find(asked.begin(), asked.end(), Sent::Parse) != asked.end()) return false;  // a statement that is still to be known
+  // a statement that is still to be known
+  if (asked.empty() || std::find(asked.begin(), asked.end(), Sent::Parse) != asked.end())
+    return false;
   const auto& statements = running_[running_head_].facts->facts.statements;
-  return statements.size() == 1 && !statements.front().opaque_effects && statements.front().sets.empty();
+  return statements.size() == 1 && !statements.front().opaque_effects &&
+         statements.front().sets.empty();
 }
 
 void ClientSession::hold_lost_begin(const std::vector<Sent>& asked) {
@@ -281,9 +332,11 @@ void ClientSession::hold_lost_begin(const std::vector<Sent>& asked) {
   schedule_pump();
 }
 
-// What was under way is over without its server, and ANSWER tells the client. SAME_BLOCK: the transaction is still the one that was open
-// before. FAILED: nothing of it was done, as far as anybody knows.
-void ClientSession::end_lost_exchanges(char status, bool same_block, bool failed, std::string_view answer) {
+// What was under way is over without its server, and ANSWER tells the client. SAME_BLOCK: the
+// transaction is still the one that was open before. FAILED: nothing of it was done, as far as
+// anybody knows.
+void ClientSession::end_lost_exchanges(char status, bool same_block, bool failed,
+                                       std::string_view answer) {
   status_ = status;
   if (!same_block && status_ == 'E') state_of_session_.begin_refused();
   state_of_session_.on_ready(status_, failed);
@@ -296,7 +349,7 @@ void ClientSession::end_lost_exchanges(char status, bool same_block, bool failed
   query_ends();
   set_state(ClientState::Idle);
   finish_retained();
-  batch_.clear();  // what was being collected is looked at anew
+  batch_.clear(); // what was being collected is looked at anew
   schedule_pump();
 }
 
@@ -317,18 +370,22 @@ void ClientSession::forget_exchanges() {
   excluded_.reset();
   opening_left_ = 0;
   retries_ = 0;
-  begun_ = failed_ = discarding_ = healing_ = completed_any_ = begins_behind_injected_ = startup_in_doubt_ = names_under_way_ = false;
+  begun_ = failed_ = discarding_ = healing_ = completed_any_ = begins_behind_injected_ =
+      startup_in_doubt_ = names_under_way_ = false;
   lost_block_ = Error{};
   if (std::exchange(catalog_changed_, false)) worker_.resolver().catalog_changed();
 }
 
-// After an error in the middle of a batch the rest of it is thrown away, as a server does: up to the client's Sync.
+// After an error in the middle of a batch the rest of it is thrown away, as a server does: up to
+// the client's Sync.
 std::size_t ClientSession::skip_to_sync(Bytes bytes) {
   const wire::FrameHeader header = wire::peek_frame(wire::Direction::FromClient, bytes);
   if (header.status == wire::FrameStatus::NeedMore) return 0;
-  if (header.status == wire::FrameStatus::Violation || !header.known) return invalid_frame(header), 0;
+  if (header.status == wire::FrameStatus::Violation || !header.known)
+    return invalid_frame(header), 0;
   std::string out;
-  if (const Error owed = std::exchange(owed_error_, Error{}); !owed.message.empty()) wire::encode_error(out, owed);
+  if (const Error owed = std::exchange(owed_error_, Error{}); !owed.message.empty())
+    wire::encode_error(out, owed);
   if (header.tag == 'X') return end("the client said goodbye"), 0;
   if (header.tag == 'S') {
     skips_input_ = false;
@@ -341,13 +398,17 @@ std::size_t ClientSession::skip_to_sync(Bytes bytes) {
   return here;
 }
 
-// Rows have been sent: the answer cannot be taken back, but nothing was changed either. A block that it was in has failed.
+// Rows have been sent: the answer cannot be taken back, but nothing was changed either. A block
+// that it was in has failed.
 void ClientSession::answer_lost_read(const Backend& backend, const Error& error) {
-  log::print(log::Level::Log, log_context(), "node {} was lost while it answered a read: {}", backend.node(), error.one_line());
+  log::print(log::Level::Log, log_context(), "node {} was lost while it answered a read: {}",
+             backend.node(), error.one_line());
   std::string out;
-  if (!failed_) {  // else the client has its error
-    wire::encode_error(out, make_error(sqlstate::kSerializationFailure, "the server was lost while it answered a read",
-                                       fmt::format("Node {}: {}.", backend.node(), error.message), "Run the statement again."));
+  if (!failed_) { // else the client has its error
+    wire::encode_error(out, make_error(sqlstate::kSerializationFailure,
+                                       "the server was lost while it answered a read",
+                                       fmt::format("Node {}: {}.", backend.node(), error.message),
+                                       "Run the statement again."));
   }
   hold_.clear();
   if (batch_.aside) {
@@ -373,4 +434,4 @@ void ClientSession::answer_lost_read(const Backend& backend, const Error& error)
   schedule_pump();
 }
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -1,7 +1,8 @@
-// The short way of plain reads: see client_session.h. Most exchanges are one read that does nothing to its session, of a session
-// that has nothing of its own on any connection. Between two of those there is nothing to look at: each needs a connection that
-// is as the session is, and leaves it so. Whatever is not just that goes the usual way, also in the middle of an exchange: it is
-// sent with the same marks, and only an answer that is whole, at once and without a surprise is taken here.
+// The short way of plain reads: see client_session.h. Most exchanges are one read that does nothing
+// to its session, of a session that has nothing of its own on any connection. Between two of those
+// there is nothing to look at: each needs a connection that is as the session is, and leaves it so.
+// Whatever is not just that goes the usual way, also in the middle of an exchange: it is sent with
+// the same marks, and only an answer that is whole, at once and without a surprise is taken here.
 #include <string_view>
 #include <utility>
 
@@ -19,14 +20,17 @@ namespace {
 // "S", its length and the status: how an answer ends.
 constexpr std::size_t kReadySize = 6;
 
-// The answer to one read from its first message to the ReadyForQuery outside of any block, and nothing else: BEFORE the rows come
-// just these messages.
+// The answer to one read from its first message to the ReadyForQuery outside of any block, and
+// nothing else: BEFORE the rows come just these messages.
 bool is_whole_answer(Bytes bytes, std::string_view before) {
-  if (bytes.size() < kReadySize || static_cast<char>(bytes[bytes.size() - kReadySize]) != 'Z' || static_cast<char>(bytes.back()) != 'I') return false;
+  if (bytes.size() < kReadySize || static_cast<char>(bytes[bytes.size() - kReadySize]) != 'Z' ||
+      static_cast<char>(bytes.back()) != 'I')
+    return false;
   bool completed = false;
   std::size_t at = 0;
   while (at < bytes.size()) {
-    const wire::FrameHeader header = wire::peek_frame(wire::Direction::FromServer, bytes.subspan(at));
+    const wire::FrameHeader header =
+        wire::peek_frame(wire::Direction::FromServer, bytes.subspan(at));
     if (header.status != wire::FrameStatus::Ok || header.total() > bytes.size() - at) return false;
     at += header.total();
     if (!before.empty()) {
@@ -56,7 +60,8 @@ bool runs_unnamed_portal(std::span<const BatchItem> items, Bytes bytes) {
     return items[index].what == what && is_zero(bytes, items[index].offset + 5 + zeros_at, zeros);
   };
   const bool fits = items.size() == 3 || (items.size() == 4 && is(1, Sent::DescribePortal, 1, 1));
-  return fits && is(0, Sent::Bind, 0, 1) && is(items.size() - 2, Sent::Execute, 0, 5) && items.back().what == Sent::Sync;
+  return fits && is(0, Sent::Bind, 0, 1) && is(items.size() - 2, Sent::Execute, 0, 5) &&
+         items.back().what == Sent::Sync;
 }
 
 // False: something has to be prepared or closed there first, or found out about its columns.
@@ -65,28 +70,35 @@ bool use_shared(Backend& backend, const Batch& batch) {
   const auto there = backend.shared.find(statement.shared->number);
   if (there == backend.shared.end() || !backend.unusable.empty()) return false;
   const bool described = batch.items[1].what == Sent::DescribePortal;
-  if (statement.shape == 0 ? described : !described && statement.shape != there->second.shape) return false;
+  if (statement.shape == 0 ? described : !described && statement.shape != there->second.shape)
+    return false;
   there->second.used = ++backend.shared_uses;
   return true;
 }
 
-}  // namespace
+} // namespace
 
-// Asked when the last connection has been given back. Nothing of this can change but by an exchange of the usual way, which asks
-// again, or by what config_changed() tells.
+// Asked when the last connection has been given back. Nothing of this can change but by an exchange
+// of the usual way, which asks again, or by what config_changed() tells.
 bool ClientSession::is_ordinary() const {
   const lb::SessionRouting& r = routing_;
-  const bool usual_texts = !r.nonstandard_strings && !r.unsafe_encoding && !r.replication && !r.unusual_isolation && !r.serializable_default;
-  const bool nothing_kept = !r.may_have_temp && !r.opaque_state && !r.open_cursor && !r.listening && !r.shared_listening && !r.reads_kept && !r.pinned &&
+  const bool usual_texts = !r.nonstandard_strings && !r.unsafe_encoding && !r.replication &&
+                           !r.unusual_isolation && !r.serializable_default;
+  const bool nothing_kept = !r.may_have_temp && !r.opaque_state && !r.open_cursor && !r.listening &&
+                            !r.shared_listening && !r.reads_kept && !r.pinned &&
                             !r.unverified_effects && r.unverified_writes.empty() && written_.none();
-  const bool nothing_open = unverified_.empty() && unverified_now_.empty() && doubt_ == nullptr && !drawn_before_ && !asks_sequences_ && !names_in_doubt_ &&
-                            !catalog_changed_ && !catalog_suspect_ && !login_changed_ && !startup_in_doubt_ && !names_under_way_ &&
-                            !unread_settings_ && !state_of_session_.leaves_out() && portals_.empty();
-  const bool itself = listening_ == nullptr && console_ == nullptr && login_ == nullptr && settings_.config() == nullptr && counted_pin_ == admin::Pin::None;
+  const bool nothing_open = unverified_.empty() && unverified_now_.empty() && doubt_ == nullptr &&
+                            !drawn_before_ && !asks_sequences_ && !names_in_doubt_ &&
+                            !catalog_changed_ && !catalog_suspect_ && !login_changed_ &&
+                            !startup_in_doubt_ && !names_under_way_ && !unread_settings_ &&
+                            !state_of_session_.leaves_out() && portals_.empty();
+  const bool itself = listening_ == nullptr && console_ == nullptr && login_ == nullptr &&
+                      settings_.config() == nullptr && counted_pin_ == admin::Pin::None;
   return usual_texts && nothing_kept && nothing_open && itself && worker_.lets_reads_through();
 }
 
-// Of an extended batch that runs one statement to its end and no more: the unnamed one that it parses, or a shared one.
+// Of an extended batch that runs one statement to its end and no more: the unnamed one that it
+// parses, or a shared one.
 PreparedPtr ClientSession::plain_statement(Bytes bytes) {
   const std::span<BatchItem> all(batch_.items);
   const bool parses = all.front().what == Sent::Parse;
@@ -105,13 +117,17 @@ PreparedPtr ClientSession::plain_statement(Bytes bytes) {
 
 // What the batch reads, if it is one plain read and no more.
 const Resolution* ClientSession::plain_read(Bytes bytes) {
-  if (batch_.end != Batch::End::Complete || batch_.retried || batch_.healed || batch_.forced || batch_.pattern || batch_.state != 0) return nullptr;
+  if (batch_.end != Batch::End::Complete || batch_.retried || batch_.healed || batch_.forced ||
+      batch_.pattern || batch_.state != 0)
+    return nullptr;
   const FactsPtr* facts = &batch_.items.front().facts;
   if (batch_.kind == Batch::Kind::Extended) {
     PreparedPtr statement = plain_statement(bytes);
-    if (statement == nullptr || statement->primary_pattern || statement->parse_message.empty()) return nullptr;
+    if (statement == nullptr || statement->primary_pattern || statement->parse_message.empty())
+      return nullptr;
     facts = &statement->facts;
-    for (BatchItem& item : std::span(batch_.items).first(batch_.items.size() - 1)) item.statement = statement;
+    for (BatchItem& item : std::span(batch_.items).first(batch_.items.size() - 1))
+      item.statement = statement;
   }
   if (*facts == nullptr) return nullptr;
   worker_.resolver().refresh();
@@ -121,7 +137,9 @@ const Resolution* ClientSession::plain_read(Bytes bytes) {
 
 // Nothing: the batch goes the usual way. Who had to wait for a connection comes here again with it.
 std::optional<ClientSession::Dispatch> ClientSession::dispatch_plain(Bytes bytes) {
-  if (status_ != 'I' || held_ != HeldBlock::None || !tracker_.idle() || tracker_.unsynced() || tracker_.skipping() || acquiring_) return std::nullopt;
+  if (status_ != 'I' || held_ != HeldBlock::None || !tracker_.idle() || tracker_.unsynced() ||
+      tracker_.skipping() || acquiring_)
+    return std::nullopt;
   if (excluded_.any() || set_.empty() != (batch_.node < 0)) return std::nullopt;
   const Resolution* resolution = plain_read(bytes);
   if (resolution == nullptr) return std::nullopt;
@@ -173,7 +191,8 @@ void ClientSession::send_plain(Backend& backend, Bytes bytes) {
   set_state(ClientState::InExchange);
 }
 
-// Returns BYTES as they go to the server. The portal has no name and ends with the Sync: nobody will ask for it.
+// Returns BYTES as they go to the server. The portal has no name and ends with the Sync: nobody
+// will ask for it.
 Bytes ClientSession::note_plain_extended(Bytes bytes) {
   BatchItem& first = batch_.items.front();
   const bool described = batch_.items[batch_.items.size() - 3].what == Sent::DescribePortal;
@@ -191,7 +210,8 @@ Bytes ClientSession::note_plain_extended(Bytes bytes) {
   short_way_ = described ? "2T" : "2";
   first.naming = Naming::Shared;
   renamed_batch_ = true;
-  for (const BatchItem& item : batch_.items) tracker_.sent(item.what, false, &item == &first ? first.statement->shared->number : 0);
+  for (const BatchItem& item : batch_.items)
+    tracker_.sent(item.what, false, &item == &first ? first.statement->shared->number : 0);
   std::string& room = worker_.message_room();
   room.clear();
   append_renamed(room, bytes, {});
@@ -201,8 +221,10 @@ Bytes ClientSession::note_plain_extended(Bytes bytes) {
 // False: it goes the usual way, and so does what is left of it.
 bool ClientSession::take_plain_answer(Backend& backend, Bytes bytes) {
   const std::string_view before = std::exchange(short_way_, {});
-  const bool undisturbed = state_ == ClientState::InExchange && !begun_ && !failed_ && !discarding_ && server_left_ == 0 && hold_.empty() && !input_ended_ &&
-                           cancel_ == nullptr && tracker_.exchanges() == 1 && stream_.pending() == 0 && set_.size() == 1;
+  const bool undisturbed = state_ == ClientState::InExchange && !begun_ && !failed_ &&
+                           !discarding_ && server_left_ == 0 && hold_.empty() && !input_ended_ &&
+                           cancel_ == nullptr && tracker_.exchanges() == 1 &&
+                           stream_.pending() == 0 && set_.size() == 1;
   if (!undisturbed || !is_whole_answer(bytes, before)) return false;
   const Monotonic now = worker_.loop().now();
   stream_.write_soon(bytes);
@@ -229,4 +251,4 @@ bool ClientSession::take_plain_answer(Backend& backend, Bytes bytes) {
   return true;
 }
 
-}  // namespace weir::child
+} // namespace weir::child

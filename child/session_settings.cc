@@ -11,24 +11,27 @@ Status check_context(const config::Parameter& parameter) {
   if (parameter.context == config::Context::Session) return {};
   const bool restart = parameter.context == config::Context::Startup;
   return fail(make_error(sqlstate::kCantChangeRuntimeParam,
-                         "invalid Context, value for parameter \"" + std::string(parameter.name) + "\" cannot be changed",
+                         "invalid Context, value for parameter \"" + std::string(parameter.name) +
+                             "\" cannot be changed",
                          restart ? "It is set in the configuration file and needs a restart."
                                  : "It is set in the configuration file and needs a reload."));
 }
 
-}  // namespace
+} // namespace
 
-Status SessionSettings::set(const config::Config& base, const config::Parameter& parameter, std::string value) {
+Status SessionSettings::set(const config::Config& base, const config::Parameter& parameter,
+                            std::string value) {
   WEIR_TRY(check_context(parameter));
   config::Config changed = config_ != nullptr ? *config_ : base;
   if (const Status status = config::set_parameter(changed, parameter, value); !status) {
     constexpr std::size_t kLongestShown = 64;
     return fail(make_error(sqlstate::kInvalidParameterValue,
-                           "invalid value for parameter \"" + std::string(parameter.name) + "\": \"" +
-                               value.substr(0, kLongestShown) + "\"",
+                           "invalid value for parameter \"" + std::string(parameter.name) +
+                               "\": \"" + value.substr(0, kLongestShown) + "\"",
                            status.error().message));
   }
-  const auto known = std::find_if(values_.begin(), values_.end(), [&](const auto& each) { return each.first == &parameter; });
+  const auto known = std::find_if(values_.begin(), values_.end(),
+                                  [&](const auto& each) { return each.first == &parameter; });
   if (known != values_.end()) {
     known->second = std::move(value);
   } else {
@@ -59,4 +62,4 @@ void SessionSettings::rebase(const config::Config& base) {
   }
 }
 
-}  // namespace weir::child
+} // namespace weir::child

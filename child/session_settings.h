@@ -13,9 +13,9 @@
 namespace weir::child {
 
 class SessionSettings {
- public:
-  // Sets PARAMETER for the session; BASE is the configuration in effect. Fails (55P02) for one that a session may not
-  // set, (22023) for a value that is none.
+public:
+  // Sets PARAMETER for the session; BASE is the configuration in effect. Fails (55P02) for one that
+  // a session may not set, (22023) for a value that is none.
   Status set(const config::Config& base, const config::Parameter& parameter, std::string value);
   // Back to BASE's value. Fails (55P02) as set() does.
   Status reset(const config::Config& base, const config::Parameter& parameter);
@@ -26,9 +26,9 @@ class SessionSettings {
   // As the session has it; null: as the configuration is.
   const config::Config* config() const { return config_.get(); }
 
- private:
+private:
   std::vector<std::pair<const config::Parameter*, std::string>> values_;
   std::unique_ptr<config::Config> config_;
 };
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -22,32 +22,35 @@ using SecretFrom = SessionSnapshot::SecretFrom;
 
 std::string text_of(const auth::Secret& secret) {
   switch (secret.kind()) {
-    case auth::Secret::Kind::Md5: return secret.md5_hash();
-    case auth::Secret::Kind::Scram: return auth::format_scram_verifier(secret.scram());
-    case auth::Secret::Kind::Plain: break;
+  case auth::Secret::Kind::Md5: return secret.md5_hash();
+  case auth::Secret::Kind::Scram: return auth::format_scram_verifier(secret.scram());
+  case auth::Secret::Kind::Plain: break;
   }
   return secret.plain();
 }
 
-void save_secret(SessionSnapshot& snapshot, const auth::Secret& secret, const std::optional<auth::Secret>& of_file) {
+void save_secret(SessionSnapshot& snapshot, const auth::Secret& secret,
+                 const std::optional<auth::Secret>& of_file) {
   snapshot.client_key = secret.client_key();
   if (of_file && of_file->kind() == secret.kind() && text_of(*of_file) == text_of(secret)) {
     snapshot.secret_from = SecretFrom::File;
     return;
   }
-  snapshot.secret_from = secret.kind() == auth::Secret::Kind::Plain ? SecretFrom::Plain : SecretFrom::Stored;
+  snapshot.secret_from =
+      secret.kind() == auth::Secret::Kind::Plain ? SecretFrom::Plain : SecretFrom::Stored;
   snapshot.secret = text_of(secret);
 }
 
 std::optional<auth::Secret> restore_secret(SessionSnapshot& snapshot, const Worker& worker) {
   std::optional<auth::Secret> secret;
   switch (snapshot.secret_from) {
-    case SecretFrom::None: return std::nullopt;
-    case SecretFrom::File: secret = worker.secret_of(snapshot.user); break;
-    case SecretFrom::Plain: secret = auth::Secret::from_plain(snapshot.secret); break;
-    case SecretFrom::Stored: secret = auth::Secret::from_stored(snapshot.secret); break;
+  case SecretFrom::None: return std::nullopt;
+  case SecretFrom::File: secret = worker.secret_of(snapshot.user); break;
+  case SecretFrom::Plain: secret = auth::Secret::from_plain(snapshot.secret); break;
+  case SecretFrom::Stored: secret = auth::Secret::from_stored(snapshot.secret); break;
   }
-  if (secret && !snapshot.client_key.empty()) secret->set_client_key(std::move(snapshot.client_key));
+  if (secret && !snapshot.client_key.empty())
+    secret->set_client_key(std::move(snapshot.client_key));
   return secret;
 }
 
@@ -59,19 +62,35 @@ bool can_be_saved(const StatementNames& names) {
   return true;
 }
 
-}  // namespace
+} // namespace
 
-// Nothing is under way, no server connection is the session's, and nothing of it is known to this process alone.
+// Nothing is under way, no server connection is the session's, and nothing of it is known to this
+// process alone.
 bool ClientSession::can_sleep() const {
-  const bool idle = state_ == ClientState::Idle && status_ == 'I' && set_.empty() && abandoned_.empty() && held_ == HeldBlock::None;
-  if (!idle || identity_.is_replication() || info_ == nullptr || login_ != nullptr || console_ != nullptr) return false;
-  if (internal_ != nullptr || acquiring_ || cancel_ != nullptr || pump_scheduled_ || read_scheduled_ || pumping_) return false;
-  if (!tracker_.idle() || tracker_.unsynced() || tracker_.skipping() || server_left_ > 0 || !hold_.empty()) return false;
+  const bool idle = state_ == ClientState::Idle && status_ == 'I' && set_.empty() &&
+                    abandoned_.empty() && held_ == HeldBlock::None;
+  if (!idle || identity_.is_replication() || info_ == nullptr || login_ != nullptr ||
+      console_ != nullptr)
+    return false;
+  if (internal_ != nullptr || acquiring_ || cancel_ != nullptr || pump_scheduled_ ||
+      read_scheduled_ || pumping_)
+    return false;
+  if (!tracker_.idle() || tracker_.unsynced() || tracker_.skipping() || server_left_ > 0 ||
+      !hold_.empty())
+    return false;
   if (listening_ != nullptr) return false;
-  if (!in_.empty() || input_ended_ || stream_left_ > 0 || stream_.pending() > 0 || stream_.broken() || !stream_.reading()) return false;
-  if (batch_.retained || long_text_ != nullptr || !local_portals_.empty() || local_failed_ || block_answer_.skip || skips_input_) return false;
-  if (settings_.config() != nullptr || startup_in_doubt_ || sql_prepared_ || names_in_doubt_ || !unreplayable().empty()) return false;
-  if (routing_.open_cursor || !unverified_.empty() || !unverified_now_.empty() || routing_.pinned || !written_.none()) return false;
+  if (!in_.empty() || input_ended_ || stream_left_ > 0 || stream_.pending() > 0 ||
+      stream_.broken() || !stream_.reading())
+    return false;
+  if (batch_.retained || long_text_ != nullptr || !local_portals_.empty() || local_failed_ ||
+      block_answer_.skip || skips_input_)
+    return false;
+  if (settings_.config() != nullptr || startup_in_doubt_ || sql_prepared_ || names_in_doubt_ ||
+      !unreplayable().empty())
+    return false;
+  if (routing_.open_cursor || !unverified_.empty() || !unverified_now_.empty() || routing_.pinned ||
+      !written_.none())
+    return false;
   return can_be_saved(names_);
 }
 
@@ -96,7 +115,8 @@ std::optional<std::string> ClientSession::snapshot(For whom) const {
   if (secret_) save_secret(snapshot, *secret_, worker_.secret_of(identity_.user));
   snapshot.told = told_;
   for (const auto& [name, statement] : names_.known()) {
-    snapshot.statements.push_back({name, statement->parse_message, statement->under, statement->generation, statement->settings, statement->shape});
+    snapshot.statements.push_back({name, statement->parse_message, statement->under,
+                                   statement->generation, statement->settings, statement->shape});
   }
   snapshot.generation = generation_;
   snapshot.reader_node = reader_node_;
@@ -117,14 +137,11 @@ UniqueFd ClientSession::leave() {
   return stream_.release();
 }
 
-ClientSession::ClientSession(Worker& worker, int slot, UniqueFd fd, SessionSnapshot snapshot, Monotonic active_at)
-    : worker_(worker),
-      slot_(slot),
-      stream_(worker.loop(), std::move(fd), *this),
-      state_(ClientState::Idle),
-      cancel_key_{snapshot.cancel_pid, snapshot.cancel_secret},
-      connected_epoch_(snapshot.connected_epoch),
-      active_at_(active_at),
+ClientSession::ClientSession(Worker& worker, int slot, UniqueFd fd, SessionSnapshot snapshot,
+                             Monotonic active_at)
+    : worker_(worker), slot_(slot), stream_(worker.loop(), std::move(fd), *this),
+      state_(ClientState::Idle), cancel_key_{snapshot.cancel_pid, snapshot.cancel_secret},
+      connected_epoch_(snapshot.connected_epoch), active_at_(active_at),
       number_(snapshot.number != 0 ? snapshot.number : worker.next_session_number()),
       pool_mode_(snapshot.pool_mode) {
   secret_ = restore_secret(snapshot, worker);
@@ -138,12 +155,15 @@ ClientSession::ClientSession(Worker& worker, int slot, UniqueFd fd, SessionSnaps
   identity_.key.fixed = std::move(snapshot.fixed);
   LoginInfo& info = worker.login_info(identity_.database, identity_.user);
   info_ = &info;
-  traffic_.resume(worker.context().mapping->databases(worker.context().slot).row_of(identity_.database));
+  traffic_.resume(
+      worker.context().mapping->databases(worker.context().slot).row_of(identity_.database));
   state_of_session_.restore_saved(std::move(snapshot.state));
   told_ = std::move(snapshot.told);
-  if (snapshot.pair) follow_change(worker, identity_.key.database, identity_.key.user, info, *snapshot.pair);
+  if (snapshot.pair)
+    follow_change(worker, identity_.key.database, identity_.key.user, info, *snapshot.pair);
   if (snapshot.pair) learn_pair(info, std::move(*snapshot.pair), told_);
-  if (active_at >= worker.nodes_grown_at()) reader_node_ = snapshot.reader_node;  // else as nodes_changed() has it
+  // else as nodes_changed() has it
+  if (active_at >= worker.nodes_grown_at()) reader_node_ = snapshot.reader_node;
   reader_since_ = worker.loop().now();
   redirect_unit_ = snapshot.redirect_unit;
   routing_.database = identity_.database;
@@ -163,13 +183,17 @@ ClientSession::ClientSession(Worker& worker, int slot, UniqueFd fd, SessionSnaps
     statement->shape = kept.shape;
     statement->primary_pattern = worker.policy().matches_primary_pattern(statement->text());
     statement->settings = std::move(kept.settings);
-    if (!statement->name.empty() && renames()) statement->shared = share(as_bytes(statement->parse_message), statement->text(), statement->settings);
+    if (!statement->name.empty() && renames())
+      statement->shared =
+          share(as_bytes(statement->parse_message), statement->text(), statement->settings);
     names_.define(std::move(statement));
   }
   generation_ = snapshot.generation;
   expect_times();
 }
 
-void ClientSession::wake() { on_readable(); }
+void ClientSession::wake() {
+  on_readable();
+}
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -5,10 +5,9 @@
 namespace weir::child {
 namespace {
 
-using namespace record;  // NOLINT: they are this file's vocabulary
+using namespace record; // NOLINT: they are this file's vocabulary
 
-template <typename Codec, typename Entry>
-void entry_fields(Codec& codec, Entry& entry) {
+template <typename Codec, typename Entry> void entry_fields(Codec& codec, Entry& entry) {
   field(codec, entry.parameter);
   field(codec, entry.replay);
   field(codec, entry.literal);
@@ -28,10 +27,10 @@ void statement_fields(Codec& codec, Statement& statement) {
   field(codec, statement.shape);
 }
 
-template <typename Codec, typename Snapshot>
-void fields(Codec& codec, Snapshot& snapshot) {
-  for (auto* text : {&snapshot.user, &snapshot.database, &snapshot.application_name, &snapshot.peer, &snapshot.server_database, &snapshot.server_user,
-                     &snapshot.secret, &snapshot.client_key}) {
+template <typename Codec, typename Snapshot> void fields(Codec& codec, Snapshot& snapshot) {
+  for (auto* text :
+       {&snapshot.user, &snapshot.database, &snapshot.application_name, &snapshot.peer,
+        &snapshot.server_database, &snapshot.server_user, &snapshot.secret, &snapshot.client_key}) {
     field(codec, *text);
   }
   field(codec, snapshot.peer_port);
@@ -45,18 +44,22 @@ void fields(Codec& codec, Snapshot& snapshot) {
   list(codec, snapshot.state.startup, kPair);
   list(codec, snapshot.state.entries, [](auto& each, auto& entry) { entry_fields(each, entry); });
   field(codec, snapshot.state.in_packets);
-  for (auto* version : {&snapshot.state.version, &snapshot.state.startup_stamp, &snapshot.state.reset_stamp, &snapshot.state.discard_stamp}) field(codec, *version);
+  for (auto* version : {&snapshot.state.version, &snapshot.state.startup_stamp,
+                        &snapshot.state.reset_stamp, &snapshot.state.discard_stamp})
+    field(codec, *version);
   list(codec, snapshot.told, kPair);
-  list(codec, snapshot.statements, [](auto& each, auto& statement) { statement_fields(each, statement); });
+  list(codec, snapshot.statements,
+       [](auto& each, auto& statement) { statement_fields(each, statement); });
   field(codec, snapshot.generation);
   field(codec, snapshot.reader_node);
   field(codec, snapshot.redirect_unit);
-  for (auto* flag : {&snapshot.unusual_isolation, &snapshot.serializable_default, &snapshot.transactions_kept, &snapshot.reads_kept,
-                     &snapshot.asks_sequences}) field(codec, *flag);
+  for (auto* flag : {&snapshot.unusual_isolation, &snapshot.serializable_default,
+                     &snapshot.transactions_kept, &snapshot.reads_kept, &snapshot.asks_sequences})
+    field(codec, *flag);
   optional_pair(codec, snapshot.pair);
 }
 
-}  // namespace
+} // namespace
 
 void encode_snapshot(std::string& out, const SessionSnapshot& snapshot) {
   Writer writer(out);
@@ -71,4 +74,4 @@ std::optional<SessionSnapshot> decode_snapshot(Bytes bytes) {
   return snapshot;
 }
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -1,5 +1,6 @@
-// What one client's session is while nothing of it is under way and no server connection is its own: small enough to be kept for
-// thousands of idle clients, and to be sent to another process of pgweir together with the client's socket.
+// What one client's session is while nothing of it is under way and no server connection is its
+// own: small enough to be kept for thousands of idle clients, and to be sent to another process of
+// pgweir together with the client's socket.
 #pragma once
 
 #include <cstdint>
@@ -34,10 +35,10 @@ struct PairFacts {
 struct SessionSnapshot {
   struct Statement {
     std::string name;
-    std::string parse_message;  // whole
+    std::string parse_message; // whole
     PreparedUnder under;
     std::uint64_t generation = 0;
-    std::optional<std::string> settings = {};  // by which it was parsed
+    std::optional<std::string> settings = {}; // by which it was parsed
     ResultShape shape = 0;
     bool operator==(const Statement&) const = default;
   };
@@ -55,21 +56,22 @@ struct SessionSnapshot {
   std::string server_user;
   Parameters fixed;
 
-  std::int64_t connected_epoch = 0;  // seconds
+  std::int64_t connected_epoch = 0; // seconds
   std::uint32_t cancel_pid = 0;
   std::uint32_t cancel_secret = 0;
-  std::uint64_t number = 0;          // of the session in its process
+  std::uint64_t number = 0; // of the session in its process
   config::PoolMode pool_mode = config::PoolMode::Session;
-  // What servers are told at login: nothing, what the users' file has, a clear text password, or what a file would hold.
+  // What servers are told at login: nothing, what the users' file has, a clear text password, or
+  // what a file would hold.
   enum class SecretFrom : std::uint8_t { None, File, Plain, Stored };
   SecretFrom secret_from = SecretFrom::None;
-  std::string secret;                // of the last two
+  std::string secret; // of the last two
   std::string client_key;
 
   SessionState::Saved state;
-  Parameters told;                   // ParameterStatus beyond what every client of the pair is told
+  Parameters told; // ParameterStatus beyond what every client of the pair is told
   std::vector<Statement> statements;
-  std::uint64_t generation = 0;      // of the statement that was prepared last
+  std::uint64_t generation = 0; // of the statement that was prepared last
 
   std::int32_t reader_node = -1;
   double redirect_unit = -1;
@@ -77,7 +79,7 @@ struct SessionSnapshot {
   bool serializable_default = false;
   bool transactions_kept = false;
   bool reads_kept = false;
-  bool asks_sequences = false;       // it has called currval() or lastval()
+  bool asks_sequences = false; // it has called currval() or lastval()
   std::optional<Pair> pair;
 
   bool operator==(const SessionSnapshot&) const = default;
@@ -89,4 +91,4 @@ void encode_snapshot(std::string& out, const SessionSnapshot& snapshot);
 // The other way: none if BYTES are not the whole of one.
 std::optional<SessionSnapshot> decode_snapshot(Bytes bytes);
 
-}  // namespace weir::child
+} // namespace weir::child

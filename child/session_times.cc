@@ -15,13 +15,15 @@ namespace {
 
 constexpr Milliseconds kLookAgain{333};
 
-}  // namespace
+} // namespace
 
 TimeLimits ClientSession::time_limits() const {
   TimeLimits limits = info_->limits;
   const config::Config* own = settings_.config();
-  if (own != nullptr && own->client_idle_limit != worker_.config().client_idle_limit) limits.client_idle = std::chrono::seconds(own->client_idle_limit);
-  if (identity_.is_replication()) limits.query = limits.transaction = limits.idle_transaction = std::chrono::seconds(0);
+  if (own != nullptr && own->client_idle_limit != worker_.config().client_idle_limit)
+    limits.client_idle = std::chrono::seconds(own->client_idle_limit);
+  if (identity_.is_replication())
+    limits.query = limits.transaction = limits.idle_transaction = std::chrono::seconds(0);
   return limits;
 }
 
@@ -66,7 +68,9 @@ TimeState ClientSession::time_state() const {
 }
 
 Monotonic ClientSession::check_times(Monotonic now) {
-  if (login_ != nullptr || info_ == nullptr || state_ == ClientState::Startup || state_ == ClientState::Closing) return Monotonic::max();
+  if (login_ != nullptr || info_ == nullptr || state_ == ClientState::Startup ||
+      state_ == ClientState::Closing)
+    return Monotonic::max();
   if (input_ended_ && waits_for_server()) {
     if (now - input_ended_at_ < kStaysInLine) return input_ended_at_ + kStaysInLine;
     end("the client has left while it waited for a server");
@@ -77,11 +81,16 @@ Monotonic ClientSession::check_times(Monotonic now) {
   const TimeVerdict verdict = judge_time(state, limits, now);
   if (verdict.over != TimeOver::Nothing) time_is_over(verdict.over, limits);
   if (state_ == ClientState::Closing) return Monotonic::max();
-  if (!worker_.config().server_fast_close || pool_mode_ != PoolMode::Session) return std::min(verdict.next, earliest_end(limits, now));
-  const bool out_of_date = std::any_of(set_.begin(), set_.end(), [](const auto& backend) { return BackendCache::is_out_of_date(*backend); });
+  if (!worker_.config().server_fast_close || pool_mode_ != PoolMode::Session)
+    return std::min(verdict.next, earliest_end(limits, now));
+  const bool out_of_date = std::any_of(set_.begin(), set_.end(), [](const auto& backend) {
+    return BackendCache::is_out_of_date(*backend);
+  });
   if (!out_of_date) return std::min(verdict.next, earliest_end(limits, now));
-  if (state.phase != TimeState::Phase::Idle || state.in_transaction || !tracker_.idle()) return now + kLookAgain;
-  fail(make_fatal(sqlstate::kAdminShutdown, "database configuration changed", "The session's server connection was opened by settings that have changed since.",
+  if (state.phase != TimeState::Phase::Idle || state.in_transaction || !tracker_.idle())
+    return now + kLookAgain;
+  fail(make_fatal(sqlstate::kAdminShutdown, "database configuration changed",
+                  "The session's server connection was opened by settings that have changed since.",
                   "server_fast_close is on."));
   return Monotonic::max();
 }
@@ -90,17 +99,19 @@ void ClientSession::time_is_over(TimeOver over, const TimeLimits& limits) {
   Error error = time_error(over, limits, identity_.user);
   if (over == TimeOver::NotifyWaiting) {
     wait_notified_ = true;
-    if (server_left_ > 0) return;  // not into the middle of a message
+    if (server_left_ > 0) return; // not into the middle of a message
     std::string out;
     wire::encode_notice(out, error);
     stream_.write(out);
     return;
   }
-  // The server would go on with it for nobody. The connection is closed: it is no other client's that the cancel may hit.
+  // The server would go on with it for nobody. The connection is closed: it is no other client's
+  // that the cancel may hit.
   const Backend* at_work = internal_ != nullptr ? internal_backend_ : active_;
   const bool works = internal_ != nullptr || !tracker_.idle() || tracker_.unsynced();
-  if (works && at_work != nullptr) worker_.cancel_before_exit(at_work->node(), at_work->pid, at_work->cancel_key);
+  if (works && at_work != nullptr)
+    worker_.cancel_before_exit(at_work->node(), at_work->pid, at_work->cancel_key);
   fail(std::move(error));
 }
 
-}  // namespace weir::child
+} // namespace weir::child

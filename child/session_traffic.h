@@ -1,5 +1,5 @@
-// A session's part in the statistics of its database: counts where things happen, by the loop's own clock. Without a row in
-// the table (before the login, or if the table is full) nothing is counted.
+// A session's part in the statistics of its database: counts where things happen, by the loop's own
+// clock. Without a row in the table (before the login, or if the table is full) nothing is counted.
 #pragma once
 
 #include <cstdint>
@@ -10,7 +10,7 @@
 namespace weir::child {
 
 class SessionTraffic {
- public:
+public:
   void begin(shmem::DatabaseCounts* counts) {
     counts_ = counts;
     count(shmem::Traffic::Logins);
@@ -37,15 +37,16 @@ class SessionTraffic {
   // Zero if it does not wait.
   Monotonic wait_since() const { return wait_since_; }
 
-  // A server connection is the session's; and since when it has had one without a pause. NONE_YET: it had none before.
+  // A server connection is the session's; and since when it has had one without a pause. NONE_YET:
+  // it had none before.
   void holds(Monotonic now, bool none_yet) {
     count(shmem::Traffic::Assignments);
     if (none_yet) held_since_ = now;
   }
   Monotonic held_since() const { return held_since_; }
 
-  // Something is sent to a server while nothing is under way; IN_BLOCK: in a transaction that has begun before; AGAIN: the
-  // same as last time, on another server.
+  // Something is sent to a server while nothing is under way; IN_BLOCK: in a transaction that has
+  // begun before; AGAIN: the same as last time, on another server.
   void asks(Monotonic now, bool in_block, bool again) {
     if (again && query_since_ != Monotonic{}) return;
     query_since_ = now;
@@ -56,16 +57,19 @@ class SessionTraffic {
   }
   // Nothing is under way any more. OVER: nor is a transaction open.
   void answered(Monotonic now, bool over) {
-    if (query_since_ != Monotonic{}) count(shmem::Traffic::QueryTime, microseconds(query_since_, now));
+    if (query_since_ != Monotonic{})
+      count(shmem::Traffic::QueryTime, microseconds(query_since_, now));
     query_since_ = {};
     if (!over || transaction_since_ == Monotonic{}) return;
     count(shmem::Traffic::TransactionTime, microseconds(transaction_since_, now));
     transaction_since_ = {};
   }
 
- private:
+private:
   static std::uint64_t microseconds(Monotonic from, Monotonic to) {
-    return to > from ? static_cast<std::uint64_t>(monotonic_microseconds(to) - monotonic_microseconds(from)) : 0;
+    return to > from ? static_cast<std::uint64_t>(monotonic_microseconds(to) -
+                                                  monotonic_microseconds(from))
+                     : 0;
   }
 
   shmem::DatabaseCounts* counts_ = nullptr;
@@ -75,4 +79,4 @@ class SessionTraffic {
   Monotonic transaction_since_{};
 };
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -21,12 +21,13 @@ namespace {
 // What the catalogue has not told by then it will not.
 constexpr Milliseconds kLookUpTime{5000};
 
-}  // namespace
+} // namespace
 
 Monotonic ClientSession::wait_deadline() {
   if (!deadline_) {
     const std::chrono::seconds limit = info_->limits.query_wait;
-    deadline_ = worker_.loop().now() + (limit.count() > 0 ? limit : std::chrono::seconds(86400 * 365));
+    deadline_ =
+        worker_.loop().now() + (limit.count() > 0 ? limit : std::chrono::seconds(86400 * 365));
   }
   return *deadline_;
 }
@@ -64,7 +65,8 @@ ClientSession::Dispatch ClientSession::acquire(int node) {
     batch_.node = -1;
     pump_again_ = true;
   }
-  if (acquiring_ && state_ != ClientState::Closing) set_state(ClientState::AwaitBackend);  // it was not told yet
+  // it was not told yet
+  if (acquiring_ && state_ != ClientState::Closing) set_state(ClientState::AwaitBackend);
   return Dispatch::Waiting;
 }
 
@@ -79,15 +81,19 @@ void ClientSession::on_backend(std::unique_ptr<Backend> backend) {
 void ClientSession::on_backend_failed(int node, const AcquireFailure& failure) {
   acquiring_ = false;
   if (state_ == ClientState::Closing) return;
-  if (in_doubt_ != nullptr) {  // it is tried again while there is time
+  if (in_doubt_ != nullptr) { // it is tried again while there is time
     set_state(ClientState::AwaitPrimary);
     return worker_.park(*this);
   }
   set_state(ClientState::Idle);
   const bool primary = node == worker_.nodes().primary;
-  if (failure.kind == AcquireFailure::Kind::Timeout || (primary && failure.kind == AcquireFailure::Kind::Full)) {
+  if (failure.kind == AcquireFailure::Kind::Timeout ||
+      (primary && failure.kind == AcquireFailure::Kind::Full)) {
     const ledger::PoolName pool{identity_.key.database, identity_.key.user, node};
-    return refuse_batch(no_connection_in_time(failure.limit, pool, worker_.config(), worker_.leases().overrides_for(pool.database, pool.user), info_->limits.query_wait.count()));
+    return refuse_batch(
+        no_connection_in_time(failure.limit, pool, worker_.config(),
+                              worker_.leases().overrides_for(pool.database, pool.user),
+                              info_->limits.query_wait.count()));
   }
   if (failure.kind == AcquireFailure::Kind::NoRoom) return refuse_batch(no_room_in_ledger());
   const LoginFailure& login = failure.login;
@@ -100,15 +106,16 @@ void ClientSession::on_backend_failed(int node, const AcquireFailure& failure) {
     return pump();
   }
   switch (login.kind) {
-    case LoginFailure::Kind::Unreachable:
-    case LoginFailure::Kind::NotUsable:
-    case LoginFailure::Kind::Timeout:
-      batch_.node = -1;
-      if (failure.give_up || wait_deadline() <= worker_.loop().now()) return refuse_batch(login.error);
-      set_state(ClientState::AwaitPrimary);
-      worker_.park(*this);
-      return;
-    default: return refuse_batch(login.error);
+  case LoginFailure::Kind::Unreachable:
+  case LoginFailure::Kind::NotUsable:
+  case LoginFailure::Kind::Timeout:
+    batch_.node = -1;
+    if (failure.give_up || wait_deadline() <= worker_.loop().now())
+      return refuse_batch(login.error);
+    set_state(ClientState::AwaitPrimary);
+    worker_.park(*this);
+    return;
+  default: return refuse_batch(login.error);
   }
 }
 
@@ -122,9 +129,10 @@ ClientSession::Dispatch ClientSession::wait_for_primary() {
     return Dispatch::Ended;
   }
   if (wait_deadline() <= worker_.loop().now()) {
-    refuse_batch(make_error(sqlstate::kCannotConnectNow, "query_wait_timeout: no primary server was found in time",
-                            "No node is known to be the primary and reachable.",
-                            "See SHOW POOL_NODES for the state of each node and its reason, on the console (database pgweir) if no other can be reached."));
+    refuse_batch(make_error(
+        sqlstate::kCannotConnectNow, "query_wait_timeout: no primary server was found in time",
+        "No node is known to be the primary and reachable.",
+        "See SHOW POOL_NODES for the state of each node and its reason, on the console (database pgweir) if no other can be reached."));
     return Dispatch::Ended;
   }
   if (state_ != ClientState::AwaitPrimary) {
@@ -134,29 +142,37 @@ ClientSession::Dispatch ClientSession::wait_for_primary() {
   return Dispatch::Waiting;
 }
 
-// NODE is the primary and about to be another, and what is at hand would begin something there. Where other pgweirs may have replaced
-// it already, an open transaction does not go on either: what it commits would be lost.
+// NODE is the primary and about to be another, and what is at hand would begin something there.
+// Where other pgweirs may have replaced it already, an open transaction does not go on either: what
+// it commits would be lost.
 bool ClientSession::begins_on_held(int node) const {
   const shmem::NodeView& nodes = worker_.nodes();
   if (node < 0 || !tracker_.idle() || tracker_.unsynced()) return false;
-  if (node != block_node_) return node == nodes.primary && (nodes.held || worker_.is_out_of_touch());
+  if (node != block_node_)
+    return node == nodes.primary && (nodes.held || worker_.is_out_of_touch());
   if (status_ != 'T' || block_on_standby() || !worker_.config().use_watchdog) return false;
-  return worker_.is_out_of_touch() || nodes.nodes[static_cast<std::size_t>(node)].status == shmem::NodeStatus::Down;
+  return worker_.is_out_of_touch() ||
+         nodes.nodes[static_cast<std::size_t>(node)].status == shmem::NodeStatus::Down;
 }
 
-// The server calls itself a standby, though it is taken for the primary: one of the two is old news.
+// The server calls itself a standby, though it is taken for the primary: one of the two is old
+// news.
 bool ClientSession::doubts_role(const Backend& backend, const lb::Target& target) const {
   const bool reads = target.scope == lb::Scope::AnyReadable || target.scope == lb::Scope::Node;
   const shmem::NodeView& nodes = worker_.nodes();
-  if (reads || backend.node() != nodes.primary || block_node_ == backend.node() || !backend.parameters.standby().value_or(false)) return false;
-  return worker_.knows_roles() && !nodes.nodes[static_cast<std::size_t>(backend.node())].always_primary;
+  if (reads || backend.node() != nodes.primary || block_node_ == backend.node() ||
+      !backend.parameters.standby().value_or(false))
+    return false;
+  return worker_.knows_roles() &&
+         !nodes.nodes[static_cast<std::size_t>(backend.node())].always_primary;
 }
 
-// With any answer a server tells whether it is a standby still. What it would refuse waits for the one that is the primary now.
+// With any answer a server tells whether it is a standby still. What it would refuse waits for the
+// one that is the primary now.
 void ClientSession::ask_role(Backend& backend) {
   std::string nothing;
   wire::encode_query(nothing, "");
-  backend.prepared.erase(std::string());  // a Query ends it
+  backend.prepared.erase(std::string()); // a Query ends it
   start_internal(backend, std::move(nothing), 1, [this, raw = &backend](InternalResult& result) {
     batch_.node = -1;
     if (result.lost) {
@@ -171,7 +187,9 @@ void ClientSession::ask_role(Backend& backend) {
 
 void ClientSession::resume_parked() {
   if (state_ != ClientState::AwaitPrimary) {
-    if (unverified_.empty() || (pool_mode_ == PoolMode::Session && idle_for(worker_.loop().now(), kLookUpTime))) return worker_.unpark(*this);
+    if (unverified_.empty() ||
+        (pool_mode_ == PoolMode::Session && idle_for(worker_.loop().now(), kLookUpTime)))
+      return worker_.unpark(*this);
     if (state_ != ClientState::Idle) return;
     verify_writes();
     return give_back();
@@ -182,7 +200,8 @@ void ClientSession::resume_parked() {
   if (state_ != ClientState::AwaitPrimary) worker_.unpark(*this);
 }
 
-// The open transaction has waited in vain to go on: it ends with its connection, and the batch is answered as in any that was lost.
+// The open transaction has waited in vain to go on: it ends with its connection, and the batch is
+// answered as in any that was lost.
 void ClientSession::give_up_block(Error error) {
   set_state(ClientState::Idle);
   Backend* backend = backend_at(block_node_);
@@ -192,7 +211,8 @@ void ClientSession::give_up_block(Error error) {
   pump();
 }
 
-// The whole batch is answered with ERROR, and the session lives. What of it arrives later is thrown away.
+// The whole batch is answered with ERROR, and the session lives. What of it arrives later is thrown
+// away.
 void ClientSession::refuse_batch(Error error, bool in_block) {
   if (state_ == ClientState::Closing) return;
   deadline_.reset();
@@ -200,12 +220,15 @@ void ClientSession::refuse_batch(Error error, bool in_block) {
   retries_ = 0;
   wait_notified_ = false;
   cancel_next_ = false;
-  if (!in_block && !batch_.aside && begins_on_held(block_node_)) return give_up_block(std::move(error));
+  if (!in_block && !batch_.aside && begins_on_held(block_node_))
+    return give_up_block(std::move(error));
   const bool whole = batch_.end == Batch::End::Complete && (batch_.kind != Batch::Kind::None);
   const bool held = held_ == HeldBlock::Held && status_ == 'T';
-  // What it was to go on with cannot have its server: the block fails, and the standby that has it is left.
-  const bool leaves_standby = status_ == 'T' && block_on_standby() && tracker_.idle() && !batch_.aside;
-  if (batch_.aside && whole && !pumping_) {  // its block must be told
+  // What it was to go on with cannot have its server: the block fails, and the standby that has it
+  // is left.
+  const bool leaves_standby =
+      status_ == 'T' && block_on_standby() && tracker_.idle() && !batch_.aside;
+  if (batch_.aside && whole && !pumping_) { // its block must be told
     std::string out;
     error.severity = Severity::Error;
     wire::encode_error(out, error);
@@ -214,7 +237,8 @@ void ClientSession::refuse_batch(Error error, bool in_block) {
     return fail_block();
   }
   const bool more_comes = !whole && batch_.kind == Batch::Kind::Extended;
-  if ((!whole && !more_comes) || (status_ != 'I' && !held && !in_block && !leaves_standby)) return fail(std::move(error));
+  if ((!whole && !more_comes) || (status_ != 'I' && !held && !in_block && !leaves_standby))
+    return fail(std::move(error));
   if (held || leaves_standby) {
     set_held(HeldBlock::Aborted);
     status_ = 'E';
@@ -236,7 +260,7 @@ void ClientSession::refuse_batch(Error error, bool in_block) {
   log::print(log::Level::Error, log_context(), "{}", error.one_line());
   set_state(ClientState::Idle);
   query_ends();
-  if (pumping_) {  // the caller takes the batch off its input
+  if (pumping_) { // the caller takes the batch off its input
     refused_ = true;
     if (leaves_standby) roll_back_left_blocks();
     return;
@@ -248,4 +272,4 @@ void ClientSession::refuse_batch(Error error, bool in_block) {
   pump();
 }
 
-}  // namespace weir::child
+} // namespace weir::child

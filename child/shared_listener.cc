@@ -24,19 +24,20 @@ constexpr std::chrono::seconds kRetry{1};
 constexpr std::chrono::seconds kSilence{10};
 
 NotificationPtr gap_notice() {
-  Error notice = make_error(sqlstate::kWarning, "notifications may have been lost",
-                            "The connection on which pgweir listens for its clients was lost. It is there again, with all channels.",
-                            "Look for what the notifications would have told.");
+  Error notice = make_error(
+      sqlstate::kWarning, "notifications may have been lost",
+      "The connection on which pgweir listens for its clients was lost. It is there again, with all channels.",
+      "Look for what the notifications would have told.");
   notice.severity = Severity::Warning;
   auto told = std::make_shared<Notification>();
   wire::encode_notice(told->message, notice);
   return told;
 }
 
-}  // namespace
+} // namespace
 
 class SharedListener::Connection final : public BackendUser {
- public:
+public:
   Connection(Worker& worker, const Place& place) : worker_(worker), place_(place) {}
 
   Answer subscribe(std::string_view channel, Subscriber& who) {
@@ -72,8 +73,12 @@ class SharedListener::Connection final : public BackendUser {
   void look_at_nodes() {
     if (backend_ == nullptr) return;
     const int primary = worker_.nodes().primary;
-    if (worker_.node_accepts(backend_->node()) && !backend_->has_moved() && (primary < 0 || primary == backend_->node())) return;
-    lose(make_error(sqlstate::kConnectionFailure, fmt::format("node {} is not the primary any more, or cannot be used", backend_->node())));
+    if (worker_.node_accepts(backend_->node()) && !backend_->has_moved() &&
+        (primary < 0 || primary == backend_->node()))
+      return;
+    lose(make_error(
+        sqlstate::kConnectionFailure,
+        fmt::format("node {} is not the primary any more, or cannot be used", backend_->node())));
   }
 
   void sweep(Monotonic now) {
@@ -83,26 +88,29 @@ class SharedListener::Connection final : public BackendUser {
     }
     if (login_ != nullptr) return;
     if (!asked_.empty()) {
-      if (now - asked_.front().at > kSilence) lose(make_error(sqlstate::kConnectionFailure, fmt::format("node {} does not answer", backend_->node())));
+      if (now - asked_.front().at > kSilence)
+        lose(make_error(sqlstate::kConnectionFailure,
+                        fmt::format("node {} does not answer", backend_->node())));
     } else if (now - heard_at_ > (subscriptions_.empty() ? kIdle : kSilence)) {
       if (subscriptions_.empty()) return close();
       ask("", {});
     }
   }
 
- private:
+private:
   struct Asked {
     Monotonic at;
     Subscriptions::Changes changes;
-    std::function<void()> done;  // may be empty
+    std::function<void()> done; // may be empty
   };
 
   void open() {
     if (backend_ != nullptr || worker_.loop().now() < retry_at_) return;
     retry_at_ = worker_.loop().now() + kRetry;
     ServiceConnection opened;
-    const ServiceOpening opening = open_service_connection(worker_, worker_.nodes().primary, place_.first, {{"client_encoding", place_.second}}, opened,
-                                                           [this](const LoginFailure* failure) { logged_in(failure); });
+    const ServiceOpening opening = open_service_connection(
+        worker_, worker_.nodes().primary, place_.first, {{"client_encoding", place_.second}},
+        opened, [this](const LoginFailure* failure) { logged_in(failure); });
     if (opening == ServiceOpening::Begun) {
       backend_ = std::move(opened.backend);
       login_ = std::move(opened.login);
@@ -114,7 +122,9 @@ class SharedListener::Connection final : public BackendUser {
   // Those who ask for a channel while this holds listen on their own connections.
   void refuse(std::string_view why) {
     if (!std::exchange(refused_, true)) {
-      log::warning("there is no shared connection that listens in database \"{}\", clients in LISTEN keep theirs: {}", place_.first, why);
+      log::warning(
+          "there is no shared connection that listens in database \"{}\", clients in LISTEN keep theirs: {}",
+          place_.first, why);
     }
     worker_.wake_parked_soon();
   }
@@ -122,7 +132,9 @@ class SharedListener::Connection final : public BackendUser {
   void logged_in(const LoginFailure* failure) {
     worker_.loop().destroy_later(std::move(login_));
     if (failure != nullptr) {
-      const bool server_is_away = failure->kind == LoginFailure::Kind::Unreachable || failure->kind == LoginFailure::Kind::NotUsable || failure->kind == LoginFailure::Kind::Timeout;
+      const bool server_is_away = failure->kind == LoginFailure::Kind::Unreachable ||
+                                  failure->kind == LoginFailure::Kind::NotUsable ||
+                                  failure->kind == LoginFailure::Kind::Timeout;
       close();
       if (!server_is_away) refuse(failure->error.one_line());
       return;
@@ -133,7 +145,7 @@ class SharedListener::Connection final : public BackendUser {
     heard_at_ = worker_.loop().now();
     subscriptions_.start_again();
     tell();
-    if (asked_.empty()) gap_ = false;  // nobody is left who could miss anything
+    if (asked_.empty()) gap_ = false; // nobody is left who could miss anything
   }
 
   // Once for all who come or go in this turn.
@@ -185,18 +197,23 @@ class SharedListener::Connection final : public BackendUser {
     const Bytes body = message.subspan(5);
     if (tag == 'E') {
       const auto fields = wire::parse_error_fields(body);
-      return fields ? fields->to_error() : make_error(sqlstate::kProtocolViolation, "the server sent an invalid error");
+      return fields ? fields->to_error()
+                    : make_error(sqlstate::kProtocolViolation, "the server sent an invalid error");
     }
     if (tag == 'A') {
       const auto notification = wire::parse_notification(body);
-      if (!notification) return make_error(sqlstate::kProtocolViolation, "the server sent an invalid notification");
+      if (!notification)
+        return make_error(sqlstate::kProtocolViolation, "the server sent an invalid notification");
       const std::vector<Subscriber*>& subscribers = subscriptions_.of(notification->channel);
       if (subscribers.empty()) return std::nullopt;
-      const auto told = std::make_shared<const Notification>(Notification{std::string(notification->channel), std::string(as_text(message))});
+      const auto told = std::make_shared<const Notification>(
+          Notification{std::string(notification->channel), std::string(as_text(message))});
       for (Subscriber* subscriber : subscribers) subscriber->on_notification(told);
     }
     if (tag == 'Z') {
-      if (asked_.empty()) return make_error(sqlstate::kProtocolViolation, "the server answered what nothing had asked for");
+      if (asked_.empty())
+        return make_error(sqlstate::kProtocolViolation,
+                          "the server answered what nothing had asked for");
       const Asked answered = std::move(asked_.front());
       asked_.pop_front();
       worked_ = true;
@@ -220,7 +237,9 @@ class SharedListener::Connection final : public BackendUser {
   void lose(const Error& error) {
     const bool worked = worked_;
     if (worked && !subscriptions_.empty()) {
-      log::warning("the connection that listens in database \"{}\" for the clients of this process is lost: {}", place_.first, error.one_line());
+      log::warning(
+          "the connection that listens in database \"{}\" for the clients of this process is lost: {}",
+          place_.first, error.one_line());
       gap_ = true;
     }
     close();
@@ -250,30 +269,37 @@ class SharedListener::Connection final : public BackendUser {
   const Place place_;
   Subscriptions subscriptions_;
   std::unique_ptr<Backend> backend_;
-  std::unique_ptr<BackendLogin> login_;  // while it logs in
-  std::deque<Asked> asked_;              // what the server has not answered yet
+  std::unique_ptr<BackendLogin> login_; // while it logs in
+  std::deque<Asked> asked_;             // what the server has not answered yet
   Monotonic heard_at_{};
   Monotonic retry_at_{};
-  bool worked_ = false;     // the connection has answered a question
-  bool refused_ = false;    // the last login was, or could not be tried
-  bool gap_ = false;        // notifications may have been lost, and nobody was told yet
+  bool worked_ = false;  // the connection has answered a question
+  bool refused_ = false; // the last login was, or could not be tried
+  bool gap_ = false;     // notifications may have been lost, and nobody was told yet
   bool will_tell_ = false;
 };
 
 SharedListener::SharedListener(Worker& worker) : worker_(worker) {}
 SharedListener::~SharedListener() = default;
 
-SharedListener::Answer SharedListener::subscribe(const Place& place, std::string_view channel, Subscriber& who) {
+SharedListener::Answer SharedListener::subscribe(const Place& place, std::string_view channel,
+                                                 Subscriber& who) {
   auto& connection = connections_[place];
   if (connection == nullptr) connection = std::make_unique<Connection>(worker_, place);
   return connection->subscribe(channel, who);
 }
 
-void SharedListener::give_up(const Place& place, std::string_view channel, Subscriber& who) { connections_.at(place)->give_up(channel, who); }
+void SharedListener::give_up(const Place& place, std::string_view channel, Subscriber& who) {
+  connections_.at(place)->give_up(channel, who);
+}
 
-void SharedListener::look(const Place& place) { connections_.at(place)->look(); }
+void SharedListener::look(const Place& place) {
+  connections_.at(place)->look();
+}
 
-void SharedListener::catch_up(const Place& place, std::function<void()> done) { connections_.at(place)->catch_up(std::move(done)); }
+void SharedListener::catch_up(const Place& place, std::function<void()> done) {
+  connections_.at(place)->catch_up(std::move(done));
+}
 
 void SharedListener::nodes_changed() {
   for (auto& [place, connection] : connections_) connection->look_at_nodes();
@@ -283,4 +309,4 @@ void SharedListener::sweep(Monotonic now) {
   for (auto& [place, connection] : connections_) connection->sweep(now);
 }
 
-}  // namespace weir::child
+} // namespace weir::child

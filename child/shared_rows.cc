@@ -9,11 +9,14 @@
 namespace weir::child {
 namespace {
 
-std::int64_t wall_seconds() { return epoch_seconds(wall_now()); }
+std::int64_t wall_seconds() {
+  return epoch_seconds(wall_now());
+}
 
-}  // namespace
+} // namespace
 
-SharedRows::SharedRows(process::RoleContext& context) : context_(context), node_seen_(shmem::kMaxNodes, false) {}
+SharedRows::SharedRows(process::RoleContext& context)
+    : context_(context), node_seen_(shmem::kMaxNodes, false) {}
 
 void SharedRows::started() {
   shmem::ChildRow& row = context_.mapping->child_row(context_.slot);
@@ -22,25 +25,36 @@ void SharedRows::started() {
   row.state = shmem::ChildState::Running;
 }
 
-void SharedRows::draining() { context_.mapping->child_row(context_.slot).state = shmem::ChildState::Draining; }
-
-void SharedRows::set_clients(std::size_t clients) {
-  context_.mapping->child_row(context_.slot).clients.store(static_cast<std::uint32_t>(clients), std::memory_order_relaxed);
+void SharedRows::draining() {
+  context_.mapping->child_row(context_.slot).state = shmem::ChildState::Draining;
 }
 
-void SharedRows::count_served() { context_.mapping->child_row(context_.slot).served.fetch_add(1, std::memory_order_relaxed); }
+void SharedRows::set_clients(std::size_t clients) {
+  context_.mapping->child_row(context_.slot)
+      .clients.store(static_cast<std::uint32_t>(clients), std::memory_order_relaxed);
+}
+
+void SharedRows::count_served() {
+  context_.mapping->child_row(context_.slot).served.fetch_add(1, std::memory_order_relaxed);
+}
 
 void SharedRows::set_waiting(std::size_t waiting) {
-  context_.mapping->child_row(context_.slot).waiting.store(static_cast<std::uint32_t>(waiting), std::memory_order_relaxed);
+  context_.mapping->child_row(context_.slot)
+      .waiting.store(static_cast<std::uint32_t>(waiting), std::memory_order_relaxed);
 }
 
 void SharedRows::set_asleep(std::size_t asleep) {
-  context_.mapping->child_row(context_.slot).asleep.store(static_cast<std::uint32_t>(asleep), std::memory_order_relaxed);
+  context_.mapping->child_row(context_.slot)
+      .asleep.store(static_cast<std::uint32_t>(asleep), std::memory_order_relaxed);
 }
 
-void SharedRows::count_moved() { context_.mapping->child_row(context_.slot).moved_away.fetch_add(1, std::memory_order_relaxed); }
+void SharedRows::count_moved() {
+  context_.mapping->child_row(context_.slot).moved_away.fetch_add(1, std::memory_order_relaxed);
+}
 
-std::uint32_t SharedRows::total_clients() const { return context_.mapping->total_clients(); }
+std::uint32_t SharedRows::total_clients() const {
+  return context_.mapping->total_clients();
+}
 
 double SharedRows::siblings_mean(bool& sibling_has_room) const {
   double sum = 0;
@@ -61,7 +75,8 @@ void SharedRows::publish_session(const ClientSession& session) {
   if (session.slot() >= context_.mapping->plan().sessions_per_child) return;
   shmem::ChildRow& child = context_.mapping->child_row(context_.slot);
   const auto used = static_cast<std::uint32_t>(session.slot() + 1);
-  if (child.session_slots.load(std::memory_order_relaxed) < used) child.session_slots.store(used, std::memory_order_relaxed);
+  if (child.session_slots.load(std::memory_order_relaxed) < used)
+    child.session_slots.store(used, std::memory_order_relaxed);
   shmem::SessionRow row;
   row.in_use = session.state() != ClientState::Closing;
   row.status = session.status();
@@ -76,11 +91,13 @@ void SharedRows::publish_session(const ClientSession& session) {
 
 void SharedRows::publish_phase(const ClientSession& session) {
   if (session.slot() >= context_.mapping->plan().sessions_per_child) return;
-  context_.mapping->session_row(context_.slot, session.slot()).set_live(session.status(), static_cast<std::uint8_t>(session.state()));
+  context_.mapping->session_row(context_.slot, session.slot())
+      .set_live(session.status(), static_cast<std::uint8_t>(session.state()));
 }
 
 void SharedRows::forget_session(int slot) {
-  if (slot < context_.mapping->plan().sessions_per_child) context_.mapping->session_row(context_.slot, slot).publish(shmem::SessionRow{});
+  if (slot < context_.mapping->plan().sessions_per_child)
+    context_.mapping->session_row(context_.slot, slot).publish(shmem::SessionRow{});
 }
 
 void SharedRows::register_backend(Backend& backend) {
@@ -89,7 +106,8 @@ void SharedRows::register_backend(Backend& backend) {
     free_rows_.pop_back();
   } else if (next_row_ < context_.mapping->plan().backends_per_child) {
     backend.row = next_row_++;
-    context_.mapping->child_row(context_.slot).backend_slots.store(static_cast<std::uint32_t>(next_row_), std::memory_order_relaxed);
+    context_.mapping->child_row(context_.slot)
+        .backend_slots.store(static_cast<std::uint32_t>(next_row_), std::memory_order_relaxed);
   }
   if (backend.row < 0) return;
   backends_.resize(static_cast<std::size_t>(next_row_));
@@ -100,14 +118,17 @@ void SharedRows::register_backend(Backend& backend) {
 void SharedRows::count_connection(Backend& backend, bool in_use) {
   if (backend.counted == in_use) return;
   backend.counted = in_use;
-  auto& count = context_.mapping->child_row(context_.slot).connections.at(static_cast<std::size_t>(backend.node()));
+  auto& count = context_.mapping->child_row(context_.slot)
+                    .connections.at(static_cast<std::size_t>(backend.node()));
   const std::uint32_t before = count.load(std::memory_order_relaxed);
   count.store(in_use ? before + 1 : before - 1, std::memory_order_relaxed);
 }
 
 void SharedRows::note_latency(int node, std::int64_t sample) {
-  auto& latency = context_.mapping->child_row(context_.slot).latency.at(static_cast<std::size_t>(node));
-  latency.store(lb::smoothed_latency(latency.load(std::memory_order_relaxed), sample), std::memory_order_relaxed);
+  auto& latency =
+      context_.mapping->child_row(context_.slot).latency.at(static_cast<std::size_t>(node));
+  latency.store(lb::smoothed_latency(latency.load(std::memory_order_relaxed), sample),
+                std::memory_order_relaxed);
 }
 
 void SharedRows::read_loads(int nodes, lb::NodeLoads& loads) const {
@@ -129,7 +150,8 @@ void SharedRows::read_loads(int nodes, lb::NodeLoads& loads) const {
 
 void SharedRows::publish_backend(Backend& backend) {
   if (backend.row < 0) return;
-  count_connection(backend, backend.state() != BackendState::Idle && backend.state() != BackendState::Closing);
+  count_connection(backend, backend.state() != BackendState::Idle &&
+                                backend.state() != BackendState::Closing);
   auto& slot = context_.mapping->backend_row(context_.slot, backend.row);
   shmem::BackendRow row;
   slot.read(row);
@@ -170,7 +192,9 @@ void SharedRows::forget_backend(Backend& backend) {
   backend.row = -1;
 }
 
-shmem::NodeCounts& SharedRows::counts(int node) { return context_.mapping->counts(context_.slot, node); }
+shmem::NodeCounts& SharedRows::counts(int node) {
+  return context_.mapping->counts(context_.slot, node);
+}
 
 void SharedRows::use_node(int node) {
   const auto index = static_cast<std::size_t>(node);
@@ -182,4 +206,4 @@ void SharedRows::use_node(int node) {
   }
 }
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -1,5 +1,5 @@
-// This child's rows in shared memory: what SHOW tells of its clients and server connections, and its load. Nobody else
-// writes them.
+// This child's rows in shared memory: what SHOW tells of its clients and server connections, and
+// its load. Nobody else writes them.
 #pragma once
 
 #include <cstdint>
@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "common/process/role_context.h"
-#include "lb/choose.h"
 #include "common/shmem/statement_counts.h"
+#include "lb/choose.h"
 
 namespace weir::child {
 
@@ -16,7 +16,7 @@ class Backend;
 class ClientSession;
 
 class SharedRows {
- public:
+public:
   explicit SharedRows(process::RoleContext& context);
 
   void started();
@@ -37,7 +37,8 @@ class SharedRows {
   void forget_session(int slot);
   void register_backend(Backend& backend);
   void publish_backend(Backend& backend);
-  // It is lent to a session or back from it: its row follows with publish_old_rows(), once a second.
+  // It is lent to a session or back from it: its row follows with publish_old_rows(), once a
+  // second.
   void note_lent(Backend& backend);
   void publish_old_rows();
   void forget_backend(Backend& backend);
@@ -54,9 +55,9 @@ class SharedRows {
   void not_seen(int node) { node_seen_.at(static_cast<std::size_t>(node)) = false; }
   shmem::NodeCounts& counts(int node);
 
- private:
+private:
   void count_connection(Backend& backend, bool in_use);
-  std::vector<Backend*> old_rows_;  // of which the row does not show the state
+  std::vector<Backend*> old_rows_; // of which the row does not show the state
 
   process::RoleContext& context_;
   std::vector<Backend*> backends_;
@@ -65,4 +66,4 @@ class SharedRows {
   std::vector<bool> node_seen_;
 };
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -16,9 +16,9 @@ std::string name_line(const lb::NameFact& fact) {
   if (!fact.name.schema.empty()) (line += fact.name.schema) += '.';
   line += fact.name.name;
   switch (fact.verdict) {
-    case lb::Verdict::Plain: return line + ": known, harmless";
-    case lb::Verdict::Doubt: return ((line += ": known, ") += lb::reason_name(fact.reason));
-    case lb::Verdict::Unknown: break;
+  case lb::Verdict::Plain: return line + ": known, harmless";
+  case lb::Verdict::Doubt: return ((line += ": known, ") += lb::reason_name(fact.reason));
+  case lb::Verdict::Unknown: break;
   }
   return line + ": not known yet";
 }
@@ -27,8 +27,10 @@ std::string facts_text(const RouteAnswer& answer) {
   std::string text;
   for (const lb::NameFact& fact : answer.names) add_line(text, name_line(fact));
   if (answer.more_names) add_line(text, "more names than are told here");
-  for (const std::string_view word : answer.session) add_line(text, "session: " + std::string(word));
-  if (answer.dry_run) add_line(text, "routing_dry_run: it would be sent to the primary all the same");
+  for (const std::string_view word : answer.session)
+    add_line(text, "session: " + std::string(word));
+  if (answer.dry_run)
+    add_line(text, "routing_dry_run: it would be sent to the primary all the same");
   return text;
 }
 
@@ -38,25 +40,32 @@ std::string explanation(const lb::Target& target) {
   return text;
 }
 
-bool has_weight(const shmem::Node& node) { return std::isfinite(node.weight) && node.weight > 0; }
+bool has_weight(const shmem::Node& node) {
+  return std::isfinite(node.weight) && node.weight > 0;
+}
 
-}  // namespace
+} // namespace
 
-std::vector<int> route_nodes(const lb::Target& target, const shmem::NodeView& view, int held, int reader,
-                             const lb::NodeSet& excluded) {
-  const std::vector<int> primary = view.primary >= 0 ? std::vector<int>{view.primary} : std::vector<int>{};
+std::vector<int> route_nodes(const lb::Target& target, const shmem::NodeView& view, int held,
+                             int reader, const lb::NodeSet& excluded) {
+  const std::vector<int> primary =
+      view.primary >= 0 ? std::vector<int>{view.primary} : std::vector<int>{};
   switch (target.scope) {
-    case lb::Scope::Local: return {};
-    case lb::Scope::Primary: return primary;
-    case lb::Scope::SameNode: return held >= 0 ? std::vector<int>{held} : primary;
-    case lb::Scope::Node: {
-      const bool usable = lb::eligible_node(view, target.node) && !excluded.test(static_cast<std::size_t>(target.node));
-      return usable ? std::vector<int>{target.node} : primary;
-    }
-    case lb::Scope::AnyReadable: break;
+  case lb::Scope::Local: return {};
+  case lb::Scope::Primary: return primary;
+  case lb::Scope::SameNode: return held >= 0 ? std::vector<int>{held} : primary;
+  case lb::Scope::Node: {
+    const bool usable = lb::eligible_node(view, target.node) &&
+                        !excluded.test(static_cast<std::size_t>(target.node));
+    return usable ? std::vector<int>{target.node} : primary;
   }
-  const lb::Candidates candidates = target.prefer_standby ? lb::Candidates::Standbys : lb::Candidates::Readable;
-  if (reader >= 0 && lb::eligible_node(view, reader, candidates) && !excluded.test(static_cast<std::size_t>(reader))) return {reader};
+  case lb::Scope::AnyReadable: break;
+  }
+  const lb::Candidates candidates =
+      target.prefer_standby ? lb::Candidates::Standbys : lb::Candidates::Readable;
+  if (reader >= 0 && lb::eligible_node(view, reader, candidates) &&
+      !excluded.test(static_cast<std::size_t>(reader)))
+    return {reader};
   const lb::NodeSet allowed = lb::eligible(view, candidates) & ~excluded;
   std::vector<int> nodes;
   for (std::size_t id = 0; id < allowed.size(); ++id) {
@@ -66,16 +75,19 @@ std::vector<int> route_nodes(const lb::Target& target, const shmem::NodeView& vi
 }
 
 std::vector<admin::Column> route_columns() {
-  return {{"target"}, {"nodes"}, {"reason"}, {"explanation"}, {"cause"}, {"statements", admin::kInt4}, {"facts"}};
+  return {{"target"},      {"nodes"}, {"reason"},
+          {"explanation"}, {"cause"}, {"statements", admin::kInt4},
+          {"facts"}};
 }
 
 admin::Rowset show_route(const RouteAnswer& answer) {
   std::string nodes;
   for (const int id : answer.nodes) nodes += (nodes.empty() ? "" : ",") + std::to_string(id);
   return {route_columns(),
-          {admin::Row{std::string(lb::scope_text(answer.target)), std::move(nodes), lb::reason_name(answer.target.reason),
-                      explanation(answer.target), lb::reason_name(answer.target.cause),
-                      std::to_string(answer.statements), facts_text(answer)}}};
+          {admin::Row{std::string(lb::scope_text(answer.target)), std::move(nodes),
+                      lb::reason_name(answer.target.reason), explanation(answer.target),
+                      lb::reason_name(answer.target.cause), std::to_string(answer.statements),
+                      facts_text(answer)}}};
 }
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -39,7 +39,7 @@ UniqueFd descriptor_of(msghdr& message) {
   return last;
 }
 
-}  // namespace
+} // namespace
 
 void Siblings::start(EventLoop& loop) {
   fd_ = context_.parcels->at(static_cast<std::size_t>(context_.slot)).receive.get();
@@ -47,9 +47,12 @@ void Siblings::start(EventLoop& loop) {
 }
 
 bool Siblings::send(int child, Kind kind, std::string_view bytes, int fd) {
-  if (bytes.size() >= kMaxBytes || child < 0 || static_cast<std::size_t>(child) >= context_.parcels->size()) return false;
+  if (bytes.size() >= kMaxBytes || child < 0 ||
+      static_cast<std::size_t>(child) >= context_.parcels->size())
+    return false;
   auto tag = static_cast<char>(kind);
-  std::array<iovec, 2> parts{{{&tag, 1}, {const_cast<char*>(bytes.data()), bytes.size()}}};  // sendmsg does not write there
+  // sendmsg does not write there
+  std::array<iovec, 2> parts{{{&tag, 1}, {const_cast<char*>(bytes.data()), bytes.size()}}};
   Control control{};
   msghdr message{};
   message.msg_iov = parts.data();
@@ -63,7 +66,8 @@ bool Siblings::send(int child, Kind kind, std::string_view bytes, int fd) {
     header->cmsg_len = CMSG_LEN(sizeof fd);
     std::memcpy(CMSG_DATA(header), &fd, sizeof fd);
   }
-  return ::sendmsg(context_.parcels->at(static_cast<std::size_t>(child)).send.get(), &message, MSG_NOSIGNAL | MSG_DONTWAIT) >= 0;
+  return ::sendmsg(context_.parcels->at(static_cast<std::size_t>(child)).send.get(), &message,
+                   MSG_NOSIGNAL | MSG_DONTWAIT) >= 0;
 }
 
 void Siblings::receive() {
@@ -89,4 +93,4 @@ void Siblings::receive() {
   }
 }
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -1,5 +1,6 @@
-// Datagrams between the children of one parent: what one gives away, with a descriptor, and another goes on with; and questions. The
-// first byte tells the kind; the rest is the business of who takes it. A datagram for a child that has died waits for the one that follows it.
+// Datagrams between the children of one parent: what one gives away, with a descriptor, and another
+// goes on with; and questions. The first byte tells the kind; the rest is the business of who takes
+// it. A datagram for a child that has died waits for the one that follows it.
 #pragma once
 
 #include <cstdint>
@@ -15,8 +16,9 @@
 namespace weir::child {
 
 class Siblings {
- public:
-  // A client with its session; a server connection with its lease; what is known of a (database, user) (pair_questions.h).
+public:
+  // A client with its session; a server connection with its lease; what is known of a (database,
+  // user) (pair_questions.h).
   enum class Kind : std::uint8_t { Client = 'C', Connection = 'S', Question = 'Q', Answer = 'A' };
   // BYTES live during the call; the descriptor is not valid if not exactly one came.
   using OnArrival = std::function<void(Bytes bytes, UniqueFd fd)>;
@@ -30,13 +32,13 @@ class Siblings {
   // The descriptor, if there is one, stays the caller's. False: it was not sent, and nobody has it.
   bool send(int child, Kind kind, std::string_view bytes, int fd = -1);
 
- private:
+private:
   void receive();
 
   process::RoleContext& context_;
-  int fd_ = -1;  // the parent's
+  int fd_ = -1; // the parent's
   FdEvent event_;
   std::map<Kind, OnArrival> takers_;
 };
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -13,9 +13,10 @@ namespace {
 // At one turn of the loop; the others are told of at the next one.
 constexpr int kWokenAtOnce = 64;
 
-}  // namespace
+} // namespace
 
-Sleepers::Sleepers(EventLoop& loop, OnAwake on_awake) : on_awake_(std::move(on_awake)), epoll_(::epoll_create1(EPOLL_CLOEXEC)) {
+Sleepers::Sleepers(EventLoop& loop, OnAwake on_awake)
+    : on_awake_(std::move(on_awake)), epoll_(::epoll_create1(EPOLL_CLOEXEC)) {
   if (epoll_.valid()) event_.watch_read(loop, epoll_.get(), [this] { look(); });
 }
 
@@ -24,8 +25,10 @@ bool Sleepers::add(int slot, Asleep& asleep) {
   epoll_event event{};
   event.events = EPOLLIN | EPOLLRDHUP;
   event.data.u32 = static_cast<std::uint32_t>(slot);
-  if (!epoll_.valid() || ::epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, asleep.socket.get(), &event) != 0) return false;
-  if (slots_.size() <= static_cast<std::size_t>(slot)) slots_.resize(static_cast<std::size_t>(slot) + 1);
+  if (!epoll_.valid() || ::epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, asleep.socket.get(), &event) != 0)
+    return false;
+  if (slots_.size() <= static_cast<std::size_t>(slot))
+    slots_.resize(static_cast<std::size_t>(slot) + 1);
   slots_[static_cast<std::size_t>(slot)] = std::move(asleep);
   ++count_;
   return true;
@@ -42,7 +45,8 @@ Sleepers::Asleep Sleepers::take(int slot) {
 void Sleepers::look() {
   std::array<epoll_event, kWokenAtOnce> events;
   const int ready = ::epoll_wait(epoll_.get(), events.data(), kWokenAtOnce, 0);
-  for (int i = 0; i < ready; ++i) on_awake_(static_cast<int>(events[static_cast<std::size_t>(i)].data.u32));
+  for (int i = 0; i < ready; ++i)
+    on_awake_(static_cast<int>(events[static_cast<std::size_t>(i)].data.u32));
 }
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -10,12 +10,14 @@ namespace {
 
 const StateImage::Setting* find(const StateImage* image, std::string_view parameter) {
   if (image == nullptr) return nullptr;
-  const auto it = std::find_if(image->settings.begin(), image->settings.end(), [&](const auto& s) { return s.parameter == parameter; });
+  const auto it = std::find_if(image->settings.begin(), image->settings.end(),
+                               [&](const auto& s) { return s.parameter == parameter; });
   return it != image->settings.end() ? &*it : nullptr;
 }
 
 bool has_identity(const StateImage* image) {
-  return image != nullptr && std::any_of(image->settings.begin(), image->settings.end(), [](const auto& s) { return is_identity(s.parameter); });
+  return image != nullptr && std::any_of(image->settings.begin(), image->settings.end(),
+                                         [](const auto& s) { return is_identity(s.parameter); });
 }
 
 std::string key_of(const StateImage& image) {
@@ -30,7 +32,7 @@ std::string key_of(const StateImage& image) {
   return key;
 }
 
-}  // namespace
+} // namespace
 
 Replay difference(const StateImage* from, const StateImage* to) {
   Replay replay;
@@ -38,15 +40,19 @@ Replay difference(const StateImage* from, const StateImage* to) {
   replay.reset_identity = has_identity(from);
   if (from != nullptr) {
     for (const auto& setting : from->settings) {
-      if (!is_identity(setting.parameter) && find(to, setting.parameter) == nullptr) replay.statements.push_back(reset_text(setting.parameter));
+      if (!is_identity(setting.parameter) && find(to, setting.parameter) == nullptr)
+        replay.statements.push_back(reset_text(setting.parameter));
     }
   }
   if (to == nullptr) return replay;
   for (const auto& setting : to->settings) {
     const auto* had = find(from, setting.parameter);
-    if (!is_identity(setting.parameter) && had != nullptr && had->replay == setting.replay) continue;
-    // A value may name its style or its order alone: the other half would stay what somebody else has set.
-    if (had != nullptr && setting.parameter == "datestyle") replay.statements.push_back(reset_text(setting.parameter));
+    if (!is_identity(setting.parameter) && had != nullptr && had->replay == setting.replay)
+      continue;
+    // A value may name its style or its order alone: the other half would stay what somebody else
+    // has set.
+    if (had != nullptr && setting.parameter == "datestyle")
+      replay.statements.push_back(reset_text(setting.parameter));
     replay.statements.push_back(setting.replay);
   }
   return replay;
@@ -68,4 +74,4 @@ void StateImages::sweep() {
   swept_at_ = std::max<std::size_t>(64, 2 * images_.size());
 }
 
-}  // namespace weir::child
+} // namespace weir::child

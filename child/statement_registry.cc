@@ -6,27 +6,30 @@
 #include <functional>
 #include <utility>
 
+#include "common/base/ascii.h"
 #include "common/base/byte_reader.h"
 #include "common/base/check.h"
-#include "common/base/ascii.h"
 
 namespace weir::child {
 namespace {
 
-constexpr std::size_t kHeader = 5;  // tag and length
+constexpr std::size_t kHeader = 5; // tag and length
 constexpr std::size_t kKept = 512;
-constexpr std::size_t kKeptBytes = 4096;  // of one definition: longer ones are held by those alone who use them
+// of one definition: longer ones are held by those alone who use them
+constexpr std::size_t kKeptBytes = 4096;
 
 // Where the statement's name begins in MESSAGE.
 std::size_t name_offset(Bytes message) {
   switch (static_cast<char>(message[0])) {
-    case 'P': return kHeader;
-    case 'B': return kHeader + ByteReader(message.subspan(kHeader)).cstring().size() + 1;
-    default: return kHeader + 1;  // Describe and Close: 'S'
+  case 'P': return kHeader;
+  case 'B': return kHeader + ByteReader(message.subspan(kHeader)).cstring().size() + 1;
+  default: return kHeader + 1; // Describe and Close: 'S'
   }
 }
 
-std::size_t name_size(Bytes message, std::size_t offset) { return ByteReader(message.subspan(offset)).cstring().size(); }
+std::size_t name_size(Bytes message, std::size_t offset) {
+  return ByteReader(message.subspan(offset)).cstring().size();
+}
 
 std::string_view definition_of(Bytes parse) {
   const std::size_t offset = name_offset(parse);
@@ -34,7 +37,9 @@ std::string_view definition_of(Bytes parse) {
 }
 
 void append_length(std::string& out, std::size_t length) {
-  for (int shift = 24; shift >= 0; shift -= 8) out += static_cast<char>(static_cast<std::uint32_t>(length) >> static_cast<unsigned>(shift) & 0xffU);
+  for (int shift = 24; shift >= 0; shift -= 8)
+    out += static_cast<char>(static_cast<std::uint32_t>(length) >> static_cast<unsigned>(shift) &
+                             0xffU);
 }
 
 // Where OLD_NAME ends in a digit and another follows, a longer name begins like it.
@@ -54,9 +59,11 @@ std::string renamed(std::string_view text, std::string_view old_name, std::strin
   return out;
 }
 
-}  // namespace
+} // namespace
 
-std::string StatementRegistry::server_name(std::uint64_t number) const { return fmt::format("{}{:08x}_{}", kServerNamePrefix, tag_, number); }
+std::string StatementRegistry::server_name(std::uint64_t number) const {
+  return fmt::format("{}{:08x}_{}", kServerNamePrefix, tag_, number);
+}
 
 std::shared_ptr<SharedStatement> StatementRegistry::make(std::string definition) {
   auto made = std::make_shared<SharedStatement>();
@@ -66,7 +73,9 @@ std::shared_ptr<SharedStatement> StatementRegistry::make(std::string definition)
   return made;
 }
 
-SharedStatementPtr StatementRegistry::alone(Bytes parse) { return make(std::string(definition_of(parse))); }
+SharedStatementPtr StatementRegistry::alone(Bytes parse) {
+  return make(std::string(definition_of(parse)));
+}
 
 bool StatementRegistry::seen_before(Bytes parse) {
   constexpr std::size_t kPlaces = 8192;
@@ -78,7 +87,8 @@ bool StatementRegistry::seen_before(Bytes parse) {
 SharedStatementPtr StatementRegistry::intern(Bytes parse, std::string_view settings) {
   std::string definition(definition_of(parse));
   std::string key;
-  if (!settings.empty()) ((key = definition) += '\0') += settings;  // a definition ends in types, whose number it tells
+  // a definition ends in types, whose number it tells
+  if (!settings.empty()) ((key = definition) += '\0') += settings;
   std::weak_ptr<const SharedStatement>& slot = statements_[settings.empty() ? definition : key];
   if (SharedStatementPtr known = slot.lock()) return known;
   auto made = make(std::move(definition));
@@ -99,15 +109,19 @@ void StatementRegistry::keep(const SharedStatementPtr& statement) {
 
 bool names_a_moment(std::string_view text) {
   static constexpr std::string_view kWords[] = {"now", "today", "tomorrow", "yesterday"};
-  if (text.find('\'') == std::string_view::npos && text.find('$') == std::string_view::npos) return false;
+  if (text.find('\'') == std::string_view::npos && text.find('$') == std::string_view::npos)
+    return false;
   for (std::size_t i = 0; i < text.size(); ++i) {
     const char first = lower(text[i]);
-    if (first == '\\') return true;  // an escape may spell anything
+    if (first == '\\') return true; // an escape may spell anything
     if (first != 'n' && first != 't' && first != 'y') continue;
     for (const std::string_view word : kWords) {
       if (text.size() - i < word.size()) continue;
-      if (!std::equal(word.begin(), word.end(), text.begin() + static_cast<std::ptrdiff_t>(i), [](char a, char b) { return a == lower(b); })) continue;
-      const bool call = i + word.size() < text.size() && text[i + word.size()] == '(';  // now() is of each execution
+      if (!std::equal(word.begin(), word.end(), text.begin() + static_cast<std::ptrdiff_t>(i),
+                      [](char a, char b) { return a == lower(b); }))
+        continue;
+      // now() is of each execution
+      const bool call = i + word.size() < text.size() && text[i + word.size()] == '(';
       if (!call) return true;
     }
   }
@@ -157,4 +171,4 @@ std::string with_parameter_types(Bytes parse, Bytes told) {
   return out.append(as_text(texts)).append(as_text(told));
 }
 
-}  // namespace weir::child
+} // namespace weir::child

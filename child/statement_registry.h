@@ -1,5 +1,6 @@
-// Prepared statements as servers have them while connections are lent by the transaction: one for each text with its
-// parameter types, whoever uses it, under a name that no client gave. And the clients' messages with that name in them.
+// Prepared statements as servers have them while connections are lent by the transaction: one for
+// each text with its parameter types, whoever uses it, under a name that no client gave. And the
+// clients' messages with that name in them.
 #pragma once
 
 #include <cstdint>
@@ -20,34 +21,37 @@ struct SharedStatement {
 };
 using SharedStatementPtr = std::shared_ptr<const SharedStatement>;
 
-// A name that clients have of their own, and that could be one of ours, gets this in front where a server must not know it.
+// A name that clients have of their own, and that could be one of ours, gets this in front where a
+// server must not know it.
 inline constexpr std::string_view kServerNamePrefix = "pgweir_";
 
-// All of one process. TAG is in the names, so that those of two processes differ: there may be a pooler behind pgweir that
-// lets them meet on one server connection.
+// All of one process. TAG is in the names, so that those of two processes differ: there may be a
+// pooler behind pgweir that lets them meet on one server connection.
 class StatementRegistry {
- public:
+public:
   explicit StatementRegistry(std::uint32_t tag = 0) : tag_(tag) {}
   std::string server_name(std::uint64_t number) const;
-  // The one whose Parse message is PARSE but for the name: a whole message that was checked. SETTINGS: those of the
-  // session that what a server makes of the text hangs on, in any form that tells them apart.
+  // The one whose Parse message is PARSE but for the name: a whole message that was checked.
+  // SETTINGS: those of the session that what a server makes of the text hangs on, in any form that
+  // tells them apart.
   SharedStatementPtr intern(Bytes parse, std::string_view settings = {});
   // One for this Parse alone, whatever others have sent.
   SharedStatementPtr alone(Bytes parse);
-  // Was PARSE seen before, by anybody? Remembers some thousands; a wrong yes or no costs a little time, and nothing else.
+  // Was PARSE seen before, by anybody? Remembers some thousands; a wrong yes or no costs a little
+  // time, and nothing else.
   bool seen_before(Bytes parse);
   std::size_t size() const { return statements_.size(); }
 
- private:
+private:
   std::shared_ptr<SharedStatement> make(std::string definition);
   void keep(const SharedStatementPtr& statement);
 
   std::unordered_map<std::string, std::weak_ptr<const SharedStatement>> statements_;
-  // The last ones that were made, whether anybody has them or not: unnamed statements are nobody's between two uses, and a
-  // client that comes back sends the texts of its last visit.
+  // The last ones that were made, whether anybody has them or not: unnamed statements are nobody's
+  // between two uses, and a client that comes back sends the texts of its last visit.
   std::vector<SharedStatementPtr> kept_;
   std::size_t next_kept_ = 0;
-  std::vector<std::size_t> seen_;  // hashes, each in its place
+  std::vector<std::size_t> seen_; // hashes, each in its place
   std::uint32_t tag_;
   std::uint64_t numbers_ = 0;
   std::size_t swept_at_ = 256;
@@ -58,18 +62,20 @@ inline constexpr std::uint64_t kForeignStatement = ~std::uint64_t{0};
 // ... and a Bind that is made to fail, since its result has other columns than the client knows.
 inline constexpr std::uint64_t kOutdatedStatement = kForeignStatement - 1;
 
-// Such words in a text mean the moment at which it is parsed ('now', 'today', ...), or may: two who send it do not mean the
-// same. Sees more of them than there are.
+// Such words in a text mean the moment at which it is parsed ('now', 'today', ...), or may: two who
+// send it do not mean the same. Sees more of them than there are.
 bool names_a_moment(std::string_view text);
 
-// An ErrorResponse with NEW_NAME in the place of OLD_NAME in its primary message: what no client has named is not shown to
-// it. As it is if it is malformed or says nothing of that name.
+// An ErrorResponse with NEW_NAME in the place of OLD_NAME in its primary message: what no client
+// has named is not shown to it. As it is if it is malformed or says nothing of that name.
 std::string rename_in_error(Bytes message, std::string_view old_name, std::string_view new_name);
 
-// Appends MESSAGE, a whole Parse, Bind, Describe or Close of a statement that was checked, with NAME as that of the statement.
+// Appends MESSAGE, a whole Parse, Bind, Describe or Close of a statement that was checked, with
+// NAME as that of the statement.
 void encode_renamed(std::string& out, Bytes message, std::string_view name);
 
-// PARSE, a whole message that was checked, with the types in the body of a ParameterDescription; as it is if TOLD is malformed.
+// PARSE, a whole message that was checked, with the types in the body of a ParameterDescription; as
+// it is if TOLD is malformed.
 std::string with_parameter_types(Bytes parse, Bytes told);
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -12,7 +12,8 @@ void Subscriptions::add(std::string_view channel, Subscriber& who) {
     touched_.emplace_back(channel);
   }
   auto& subscribers = it->second.subscribers;
-  if (std::find(subscribers.begin(), subscribers.end(), &who) == subscribers.end()) subscribers.push_back(&who);
+  if (std::find(subscribers.begin(), subscribers.end(), &who) == subscribers.end())
+    subscribers.push_back(&who);
 }
 
 void Subscriptions::remove(std::string_view channel, Subscriber& who) {
@@ -45,7 +46,8 @@ Subscriptions::Changes Subscriptions::take_changes() {
 void Subscriptions::confirm(const Changes& changes) {
   for (const std::string& channel : changes.listen) {
     const auto it = channels_.find(channel);
-    // One that was given up and wanted again meanwhile has another number: an UNLISTEN is still on its way.
+    // One that was given up and wanted again meanwhile has another number: an UNLISTEN is still on
+    // its way.
     if (it != channels_.end() && it->second.told == changes.number) it->second.heard = true;
   }
 }
@@ -72,10 +74,11 @@ const std::vector<Subscriber*>& Subscriptions::of(std::string_view channel) cons
 
 std::vector<Subscriber*> Subscriptions::everybody() const {
   std::vector<Subscriber*> all;
-  for (const auto& [name, channel] : channels_) all.insert(all.end(), channel.subscribers.begin(), channel.subscribers.end());
+  for (const auto& [name, channel] : channels_)
+    all.insert(all.end(), channel.subscribers.begin(), channel.subscribers.end());
   std::sort(all.begin(), all.end());
   all.erase(std::unique(all.begin(), all.end()), all.end());
   return all;
 }
 
-}  // namespace weir::child
+} // namespace weir::child

@@ -1,5 +1,5 @@
-// Who listens to which channel of one database through the shared listening connection, and of which channels the server was
-// told. Pure.
+// Who listens to which channel of one database through the shared listening connection, and of
+// which channels the server was told. Pure.
 #pragma once
 
 #include <cstdint>
@@ -14,24 +14,24 @@ namespace weir::child {
 
 // A client that listens.
 class Subscriber {
- public:
-  // On a channel that it has subscribed to; or, with an empty channel, a notice to all that listen. Must not subscribe, or give
-  // anything up, before it returns.
+public:
+  // On a channel that it has subscribed to; or, with an empty channel, a notice to all that listen.
+  // Must not subscribe, or give anything up, before it returns.
   virtual void on_notification(const NotificationPtr& notification) = 0;
 
- protected:
+protected:
   ~Subscriber() = default;
 };
 
 class Subscriptions {
- public:
+public:
   // WHO is to be told of CHANNEL, once however often this is said.
   void add(std::string_view channel, Subscriber& who);
   void remove(std::string_view channel, Subscriber& who);
   bool empty() const { return channels_.empty(); }
 
-  // What the server is to be told since this was last asked: channels that somebody subscribed to, and those that nobody wants
-  // any more.
+  // What the server is to be told since this was last asked: channels that somebody subscribed to,
+  // and those that nobody wants any more.
   struct Changes {
     std::uint64_t number = 0;
     std::vector<std::string> listen;
@@ -51,10 +51,10 @@ class Subscriptions {
   // Everybody, once.
   std::vector<Subscriber*> everybody() const;
 
- private:
+private:
   struct Channel {
     std::vector<Subscriber*> subscribers;
-    std::uint64_t told = 0;  // the number of the changes with its LISTEN; 0: none
+    std::uint64_t told = 0; // the number of the changes with its LISTEN; 0: none
     bool heard = false;
   };
 
@@ -63,4 +63,4 @@ class Subscriptions {
   std::uint64_t number_ = 0;
 };
 
-}  // namespace weir::child
+} // namespace weir::child

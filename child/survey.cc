@@ -15,7 +15,7 @@ constexpr std::chrono::seconds kSurveyPatience{1};
 // In which children that have gone are noticed, and answers that were being written.
 constexpr Milliseconds kSurveyLook{20};
 
-}  // namespace
+} // namespace
 
 Survey::Survey(Worker& worker) : worker_(worker) {
   timer_.set(worker.loop(), [this] { collect(); });
@@ -50,7 +50,9 @@ void Survey::begin_round() {
     const shmem::ChildRow& row = mapping.child_row(slot);
     const std::int32_t pid = row.pid.load(std::memory_order_relaxed);
     const auto state = row.state.load(std::memory_order_relaxed);
-    if (slot == own || pid == 0 || (state != shmem::ChildState::Running && state != shmem::ChildState::Draining)) continue;
+    if (slot == own || pid == 0 ||
+        (state != shmem::ChildState::Running && state != shmem::ChildState::Draining))
+      continue;
     awaited_.push_back({slot, pid});
     worker_.wake_child(slot);
   }
@@ -78,7 +80,8 @@ void Survey::collect() {
 Survey::Heard Survey::hear(const Awaited& child) {
   shmem::Mapping& mapping = *worker_.context().mapping;
   // Its clients are gone with it.
-  if (mapping.child_row(child.slot).pid.load(std::memory_order_relaxed) != child.pid) return Heard::Yes;
+  if (mapping.child_row(child.slot).pid.load(std::memory_order_relaxed) != child.pid)
+    return Heard::Yes;
   const shmem::ReportDesk desk = mapping.report_desk(child.slot);
   if (desk.acknowledged(worker_.context().slot) != number_) return Heard::NotYet;
   std::string text;
@@ -86,7 +89,8 @@ Survey::Heard Survey::hear(const Awaited& child) {
   if (!desk.read(text, holds)) return Heard::NotYet;
   if ((holds & wanted_) != wanted_) return Heard::Never;
   if (const Status status = admin::decode_census(as_bytes(text), census_); !status) {
-    log::warning("child {} has reported something that is not understood: {}", child.pid, status.error().one_line());
+    log::warning("child {} has reported something that is not understood: {}", child.pid,
+                 status.error().one_line());
     return Heard::Never;
   }
   return Heard::Yes;
@@ -96,7 +100,9 @@ void Survey::finish_round() {
   timer_.disarm();
   worker_.context().mapping->report_desk(worker_.context().slot).wish_no_more();
   admin::merge_pools(census_.pools);
-  const auto by_age = [](const admin::SocketFacts& a, const admin::SocketFacts& b) { return a.connected_at < b.connected_at; };
+  const auto by_age = [](const admin::SocketFacts& a, const admin::SocketFacts& b) {
+    return a.connected_at < b.connected_at;
+  };
   std::stable_sort(census_.clients.begin(), census_.clients.end(), by_age);
   std::stable_sort(census_.servers.begin(), census_.servers.end(), by_age);
   // One that is told may ask again, or withdraw another.
@@ -127,8 +133,9 @@ void Survey::answer_others() {
     if (slot == own || mapping.child_row(slot).pid.load(std::memory_order_relaxed) == 0) continue;
     const shmem::ReportDesk::Wish wish = mapping.report_desk(slot).wish();
     if (wish.number == 0) continue;
-    wanted |= wish.wanted;  // also of those who have an answer and may not have read it yet
-    if (std::exchange(answered_[static_cast<std::size_t>(slot)], wish.number) != wish.number) askers.emplace_back(slot, wish.number);
+    wanted |= wish.wanted; // also of those who have an answer and may not have read it yet
+    if (std::exchange(answered_[static_cast<std::size_t>(slot)], wish.number) != wish.number)
+      askers.emplace_back(slot, wish.number);
   }
   if (askers.empty()) return;
   admin::Census own_census;
@@ -136,7 +143,8 @@ void Survey::answer_others() {
   std::string text;
   admin::encode_census(text, own_census);
   shmem::ReportDesk desk = mapping.report_desk(own);
-  if (!desk.publish(wanted, as_bytes(text))) log::warning("there is more to report to the console than fits: {} bytes", text.size());
+  if (!desk.publish(wanted, as_bytes(text)))
+    log::warning("there is more to report to the console than fits: {} bytes", text.size());
   published_ = true;
   for (const auto& [slot, number] : askers) {
     desk.acknowledge(slot, number);
@@ -148,11 +156,12 @@ void Survey::sweep() {
   if (!published_) return;
   shmem::Mapping& mapping = *worker_.context().mapping;
   for (int slot = 0; slot < mapping.children(); ++slot) {
-    const bool there = slot != worker_.context().slot && mapping.child_row(slot).pid.load(std::memory_order_relaxed) != 0;
+    const bool there = slot != worker_.context().slot &&
+                       mapping.child_row(slot).pid.load(std::memory_order_relaxed) != 0;
     if (there && mapping.report_desk(slot).wish().number != 0) return;
   }
   published_ = false;
   mapping.report_desk(worker_.context().slot).forget();
 }
 
-}  // namespace weir::child
+} // namespace weir::child

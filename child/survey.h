@@ -1,5 +1,5 @@
-// Asks all children what they have at hand (common/shmem/report_desk.h), for the console, and answers the others who ask.
-// Whoever does not answer within a second is left out and named.
+// Asks all children what they have at hand (common/shmem/report_desk.h), for the console, and
+// answers the others who ask. Whoever does not answer within a second is left out and named.
 #pragma once
 
 #include <cstdint>
@@ -16,7 +16,7 @@ namespace weir::child {
 class Worker;
 
 class Survey {
- public:
+public:
   using Done = std::function<void(admin::Census&)>;
 
   explicit Survey(Worker& worker);
@@ -25,15 +25,16 @@ class Survey {
   void ask(std::uint32_t wanted, const void* asker, Done done);
   void withdraw(const void* asker);
 
-  // Another process has woken this one: gives and takes answers. One load if there is nothing of that.
+  // Another process has woken this one: gives and takes answers. One load if there is nothing of
+  // that.
   void on_wake();
   // Once a second: an answer that nobody wants any more is forgotten.
   void sweep();
 
- private:
+private:
   struct Asker {
     std::uint32_t wanted = 0;
-    const void* who = nullptr;  // null: withdrawn
+    const void* who = nullptr; // null: withdrawn
     Done done;
   };
   struct Awaited {
@@ -49,7 +50,7 @@ class Survey {
   void answer_others();
 
   Worker& worker_;
-  std::vector<Asker> round_;  // of the round under way
+  std::vector<Asker> round_; // of the round under way
   std::vector<Asker> next_;
   std::vector<Awaited> awaited_;
   admin::Census census_;
@@ -57,9 +58,9 @@ class Survey {
   std::uint32_t wanted_ = 0;
   Monotonic deadline_{};
   Timer timer_;
-  std::uint64_t announced_ = 0;          // wishes of others as last looked at
-  std::vector<std::uint64_t> answered_;  // by slot: the last wish
+  std::uint64_t announced_ = 0;         // wishes of others as last looked at
+  std::vector<std::uint64_t> answered_; // by slot: the last wish
   bool published_ = false;
 };
 
-}  // namespace weir::child
+} // namespace weir::child

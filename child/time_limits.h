@@ -1,6 +1,7 @@
-// How long a client may be silent, and how long what it has asked for may take. Pure: moments in, a verdict out. The names
-// and their meaning are PgBouncer's (client_idle_timeout is client_idle_limit of Pgpool-II, and like that ends clients that
-// have a server connection of their own too).
+// How long a client may be silent, and how long what it has asked for may take. Pure: moments in, a
+// verdict out. The names and their meaning are PgBouncer's (client_idle_timeout is
+// client_idle_limit of Pgpool-II, and like that ends clients that have a server connection of their
+// own too).
 #pragma once
 
 #include <chrono>
@@ -14,7 +15,7 @@ namespace weir::child {
 
 // What binds a client of one database and user; 0 is no limit.
 struct TimeLimits {
-  std::chrono::seconds query_wait{0};   // for a server connection or a primary; kept by whoever waits
+  std::chrono::seconds query_wait{0}; // for a server connection or a primary; kept by whoever waits
   std::chrono::seconds query_notify{0}; // waiting, until the client is told that it waits
   std::chrono::seconds query{0};
   std::chrono::seconds transaction{0};
@@ -23,24 +24,36 @@ struct TimeLimits {
   bool operator==(const TimeLimits&) const = default;
 };
 
-TimeLimits time_limits(const config::Config& config, std::string_view database, std::string_view user);
+TimeLimits time_limits(const config::Config& config, std::string_view database,
+                       std::string_view user);
 
 // The client as it is at one moment.
 struct TimeState {
-  enum class Phase { Idle, Waiting, Running } phase = Phase::Idle;  // Waiting: for a server, nothing is sent yet
-  bool in_transaction = false;  // as the client was last told
-  bool notified = false;        // it knows that it waits
-  Monotonic query_since{};        // since it asked; with Waiting and Running
-  Monotonic transaction_since{};  // since the first query of the transaction; with in_transaction and Running
-  Monotonic active_at{};          // when the client was last heard or answered
-  bool awaits_sync = false;  // all of an unfinished batch is answered: to the server that is an idle transaction
+  // Waiting: for a server, nothing is sent yet
+  enum class Phase { Idle, Waiting, Running } phase = Phase::Idle;
+  bool in_transaction = false; // as the client was last told
+  bool notified = false;       // it knows that it waits
+  Monotonic query_since{};     // since it asked; with Waiting and Running
+  // since the first query of the transaction; with in_transaction and Running
+  Monotonic transaction_since{};
+  Monotonic active_at{}; // when the client was last heard or answered
+  // all of an unfinished batch is answered: to the server that is an idle transaction
+  bool awaits_sync = false;
 };
 
-enum class TimeOver { Nothing, NotifyWaiting, ClientIdle, IdleTransaction, Transaction, Query, QueryWaiting };
+enum class TimeOver {
+  Nothing,
+  NotifyWaiting,
+  ClientIdle,
+  IdleTransaction,
+  Transaction,
+  Query,
+  QueryWaiting
+};
 
 struct TimeVerdict {
   TimeOver over = TimeOver::Nothing;
-  Monotonic next = Monotonic::max();  // when to ask again, if nothing happens till then
+  Monotonic next = Monotonic::max(); // when to ask again, if nothing happens till then
 };
 
 TimeVerdict judge_time(const TimeState& state, const TimeLimits& limits, Monotonic now);
@@ -50,4 +63,4 @@ Monotonic earliest_end(const TimeLimits& limits, Monotonic now);
 // What the client is told, as FATAL (NotifyWaiting: as a notice). The message is PgBouncer's.
 Error time_error(TimeOver over, const TimeLimits& limits, std::string_view user);
 
-}  // namespace weir::child
+} // namespace weir::child

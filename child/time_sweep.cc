@@ -10,7 +10,7 @@ namespace {
 
 constexpr Milliseconds kPace{333};
 
-}  // namespace
+} // namespace
 
 TimeSweep::TimeSweep(Worker& worker) : worker_(worker) {
   timer_.set(worker.loop(), [this] { sweep(); });
@@ -33,4 +33,4 @@ void TimeSweep::sweep() {
   if (next != Monotonic::max()) expect(std::max(next, now + kPace));
 }
 
-}  // namespace weir::child
+} // namespace weir::child

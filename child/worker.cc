@@ -21,6 +21,7 @@
 #include "child/isolation.h"
 #include "child/leases.h"
 #include "child/listener.h"
+#include "child/node_asker.h"
 #include "child/pair_questions.h"
 #include "child/reached_code.h"
 #include "child/resolver.h"
@@ -29,7 +30,6 @@
 #include "child/shared_rows.h"
 #include "child/siblings.h"
 #include "child/sleepers.h"
-#include "child/node_asker.h"
 #include "child/survey.h"
 #include "child/time_sweep.h"
 #include "common/base/check.h"
@@ -49,20 +49,18 @@ constexpr std::chrono::seconds kTick{1};
 constexpr std::chrono::seconds kBetweenRecalls{1};
 constexpr std::chrono::seconds kEnding{2};
 constexpr Milliseconds kUnfinishedLook{5};
-constexpr int kMovedPrimary = -2;  // the last one has another address now, and may be another server
+constexpr int kMovedPrimary = -2; // the last one has another address now, and may be another server
 
-std::uint64_t place_of(const shmem::Node& node) { return std::hash<std::string>()(fmt::format("{}:{}", node.hostname.view(), node.port)); }
+std::uint64_t place_of(const shmem::Node& node) {
+  return std::hash<std::string>()(fmt::format("{}:{}", node.hostname.view(), node.port));
+}
 
-}  // namespace
+} // namespace
 
 Worker::Worker(process::RoleContext& context)
-    : context_(context),
-      config_(context.config),
-      random_(secure_random_u64()),
-      scratch_(std::make_unique<std::byte[]>(kScratchSize)),
-      keys_(context.salt_seed),
-      statements_(secure_random_u32()),
-      last_activity_(monotonic_now()) {
+    : context_(context), config_(context.config), random_(secure_random_u64()),
+      scratch_(std::make_unique<std::byte[]>(kScratchSize)), keys_(context.salt_seed),
+      statements_(secure_random_u32()), last_activity_(monotonic_now()) {
   rows_ = std::make_unique<SharedRows>(context_);
   resolver_ = std::make_unique<Resolver>(*this);
   leases_ = std::make_unique<Leases>(*this);
@@ -78,7 +76,8 @@ Worker::Worker(process::RoleContext& context)
   listener_ = std::make_unique<Listener>(*this);
   sleepers_ = std::make_unique<Sleepers>(loop_, [this](int slot) { wake_sleeper(slot); });
   siblings_ = std::make_unique<Siblings>(context_);
-  siblings_->take(Siblings::Kind::Client, [this](Bytes bytes, UniqueFd socket) { adopt_client(bytes, std::move(socket)); });
+  siblings_->take(Siblings::Kind::Client,
+                  [this](Bytes bytes, UniqueFd socket) { adopt_client(bytes, std::move(socket)); });
   pair_questions_ = std::make_unique<PairQuestions>(*this);
   balancer_ = std::make_unique<Balancer>(*this);
   sleep_timer_.set(loop_, [this] { put_to_sleep(); });
@@ -87,17 +86,26 @@ Worker::Worker(process::RoleContext& context)
   apply_config();
 }
 
-Worker::~Worker() { leases_->forget_groups(); }
+Worker::~Worker() {
+  leases_->forget_groups();
+}
 
 int Worker::run() {
   watch_signals();
-  if (const Status opened = config_->use_io_uring ? loop_.outbox().open() : Status(); !opened && context_.slot == 0) {
-    log::info("io_uring cannot be used, so each write takes a system call: {}", opened.error().message);
+  if (const Status opened = config_->use_io_uring ? loop_.outbox().open() : Status();
+      !opened && context_.slot == 0) {
+    log::info("io_uring cannot be used, so each write takes a system call: {}",
+              opened.error().message);
   }
   if (context_.mapping->status().config_generation.load() != context_.config_generation) reload();
   isolation_->look();
   refresh_nodes();
-  on_wake_.watch_read(loop_, context_.wakes->at(process::RoleContext::kFirstChildWake + static_cast<std::size_t>(context_.slot)).fd(), [this] { on_wake(); });
+  on_wake_.watch_read(
+      loop_,
+      context_.wakes
+          ->at(process::RoleContext::kFirstChildWake + static_cast<std::size_t>(context_.slot))
+          .fd(),
+      [this] { on_wake(); });
   tick_.set(loop_, [this] { tick(); });
   tick_.arm(kTick);
   park_timer_.set(loop_, [this] { wake_parked(); });
@@ -115,10 +123,11 @@ void Worker::watch_signals() {
   on_term_.watch(loop_, SIGTERM, [this] { stop(Stop::Smart); });
   on_int_.watch(loop_, SIGINT, [this] { stop(Stop::Fast); });
   on_hup_.watch(loop_, SIGHUP, [this] { reload(); });
-  on_usr1_.watch(loop_, SIGUSR1, [] {});  // logs go to descriptors that need no reopening
+  on_usr1_.watch(loop_, SIGUSR1, [] {}); // logs go to descriptors that need no reopening
 }
 
-// ------------------------------------------------------------------------------------------------------- configuration
+// -------------------------------------------------------------------------------------------------------
+// configuration
 
 void Worker::apply_config() {
   log::configure(config::log_settings(*config_));
@@ -128,8 +137,11 @@ void Worker::apply_config() {
     log::error("the routing settings are not used: {}", policy.error().one_line());
   }
   lends_ = config::lends_connections(*config_);
-  tells_statements_ = config_->log_statement || config_->log_per_node_statement || config_->notice_per_node_statement;
-  lets_reads_through_ = !config_->routing_dry_run && policy_.algorithm() != lb::Algorithm::LeastLatency && policy_.write_keeps() != lb::WriteKeeps::RecentTables;
+  tells_statements_ = config_->log_statement || config_->log_per_node_statement ||
+                      config_->notice_per_node_statement;
+  lets_reads_through_ = !config_->routing_dry_run &&
+                        policy_.algorithm() != lb::Algorithm::LeastLatency &&
+                        policy_.write_keeps() != lb::WriteKeeps::RecentTables;
   reset_queries_ = config_->reset_query_list;
   load_secrets();
   resolver_->forget();
@@ -142,7 +154,7 @@ void Worker::load_secrets() {
   const std::string path = config_->resolve_path(config_->pool_passwd);
   if (path.empty()) return;
   std::ifstream file(path);
-  if (!file) return;  // rule 28: only an error once something needs it
+  if (!file) return; // rule 28: only an error once something needs it
   std::ostringstream text;
   text << file.rdbuf();
   const config::UserList list = config::parse_userlist(text.str());
@@ -152,7 +164,8 @@ void Worker::load_secrets() {
       secrets_.insert_or_assign(user, std::move(*secret));
     } else {
       secrets_.erase(user);
-      log::warning("{}: the secret of user \"{}\" cannot be used: {}", path, user, secret.error().one_line());
+      log::warning("{}: the secret of user \"{}\" cannot be used: {}", path, user,
+                   secret.error().one_line());
     }
   }
 }
@@ -166,13 +179,15 @@ std::optional<auth::Secret> Worker::secret_of(const std::string& user) const {
 void Worker::reload() {
   const config::LoadOutcome outcome = config::reload(*config_);
   if (outcome.config == nullptr) {
-    log::error("reload: the configuration has errors, the old one stays in effect");  // the parent lists them
+    // the parent lists them
+    log::error("reload: the configuration has errors, the old one stays in effect");
     return;
   }
-  config_ = std::make_shared<const config::Config>(config::keep_startup_parameters(*config_, *outcome.config));
+  config_ = std::make_shared<const config::Config>(
+      config::keep_startup_parameters(*config_, *outcome.config));
   apply_config();
   backends_->config_changed();
-  wake_all_sleepers();  // their times may have changed
+  wake_all_sleepers(); // their times may have changed
   may_sleep_soon();
   for (auto& session : sessions_) {
     if (session != nullptr) session->config_changed();
@@ -181,10 +196,13 @@ void Worker::reload() {
   refresh_nodes();
 }
 
-// --------------------------------------------------------------------------------------------------------------- nodes
+// ---------------------------------------------------------------------------------------------------------------
+// nodes
 
 void Worker::on_wake() {
-  context_.wakes->at(process::RoleContext::kFirstChildWake + static_cast<std::size_t>(context_.slot)).drain();
+  context_.wakes
+      ->at(process::RoleContext::kFirstChildWake + static_cast<std::size_t>(context_.slot))
+      .drain();
   cancels_->look();
   obey_recalls();
   hand_over_->check();
@@ -202,7 +220,8 @@ void Worker::refresh_nodes() {
   }
   let_through(nodes_, isolation_->passage());
   bool grown = false;
-  for (int id = nodes_.count; id < old->count; ++id) backends_->drop_node(id);  // taken out of the configuration
+  // taken out of the configuration
+  for (int id = nodes_.count; id < old->count; ++id) backends_->drop_node(id);
   for (int id = 0; id < nodes_.count; ++id) {
     const auto index = static_cast<std::size_t>(id);
     const std::uint64_t place = place_of(nodes_.nodes[index]);
@@ -210,7 +229,7 @@ void Worker::refresh_nodes() {
     const bool was = !moved && id < old->count && old->nodes[index].usable();
     const bool kept = !moved && id < old->count && old->nodes[index].keeps_connections();
     if (!nodes_.nodes[index].seen_connected) rows_->not_seen(id);
-    if (moved) backends_->node_has_moved(id);  // it may be well again before this child looks
+    if (moved) backends_->node_has_moved(id); // it may be well again before this child looks
     if (moved && id == last_primary_) last_primary_ = kMovedPrimary;
     if (kept && !keeps_connections(id)) backends_->drop_node(id);
     if (was && keeps_connections(id) && !node_accepts(id)) backends_->give_up_logins(id);
@@ -220,16 +239,18 @@ void Worker::refresh_nodes() {
     backends_->node_is_back(id);
   }
   const auto nodes = std::span(nodes_.nodes).first(static_cast<std::size_t>(nodes_.count));
-  const bool any = std::any_of(nodes.begin(), nodes.end(), [](const shmem::Node& node) { return node.keeps_connections(); });
+  const bool any = std::any_of(nodes.begin(), nodes.end(),
+                               [](const shmem::Node& node) { return node.keeps_connections(); });
   if (any) no_node_since_.reset();
   if (!any && !no_node_since_) no_node_since_ = loop_.now();
   if (nodes_.primary != old_primary) {
-    // While it was in doubt clients went on asking for connections there. A frozen server completes them when it thaws, and is the
-    // primary no more then: nothing may be written there.
+    // While it was in doubt clients went on asking for connections there. A frozen server completes
+    // them when it thaws, and is the primary no more then: nothing may be written there.
     if (old_primary >= 0 && !node_accepts(old_primary)) backends_->drop_node(old_primary);
     catalog_lookup_->reconnect();
   }
-  // What the last one said may not have been replayed on another. While there is none, what is known still holds: reads go on.
+  // What the last one said may not have been replayed on another. While there is none, what is
+  // known still holds: reads go on.
   if (node_accepts(nodes_.primary) && nodes_.primary != last_primary_) {
     if (last_primary_ != -1) resolver_->catalog_changed();
     last_primary_ = nodes_.primary;
@@ -242,12 +263,15 @@ void Worker::refresh_nodes() {
   look_at_unfinished();
 }
 
-// While the primary is held, or another pgweir is changing it: the parent waits until nothing is under way there. What ends is looked for, so that nobody else has to
-// think of it at the end of each exchange.
+// While the primary is held, or another pgweir is changing it: the parent waits until nothing is
+// under way there. What ends is looked for, so that nobody else has to think of it at the end of
+// each exchange.
 void Worker::look_at_unfinished() {
   if (!nodes_.held && (nodes_.primary >= 0 || !config_->use_watchdog)) return;
   shmem::ChildRow& row = context_.mapping->child_row(context_.slot);
-  const auto count = std::count_if(sessions_.begin(), sessions_.end(), [](const auto& session) { return session != nullptr && session->works_on_primary(); });
+  const auto count = std::count_if(sessions_.begin(), sessions_.end(), [](const auto& session) {
+    return session != nullptr && session->works_on_primary();
+  });
   row.unfinished.store(static_cast<std::uint32_t>(count), std::memory_order_relaxed);
   if (count > 0) return unfinished_timer_.arm(kUnfinishedLook);
   row.quiet_epoch.store(nodes_.epoch, std::memory_order_release);
@@ -255,31 +279,39 @@ void Worker::look_at_unfinished() {
 }
 
 bool Worker::knows_roles() const {
-  return config_->backend_clustering_mode == "streaming_replication" && (!config_->sr_check_user.empty() || !config_->health_check_user.empty());
+  return config_->backend_clustering_mode == "streaming_replication" &&
+         (!config_->sr_check_user.empty() || !config_->health_check_user.empty());
 }
 
 bool Worker::nothing_reachable() const {
   // At the start health has not looked at any yet.
-  return no_node_since_ && loop_.now() - *no_node_since_ >= std::chrono::seconds(std::max<std::int64_t>(config_->server_login_retry, 1));
+  return no_node_since_ &&
+         loop_.now() - *no_node_since_ >=
+             std::chrono::seconds(std::max<std::int64_t>(config_->server_login_retry, 1));
 }
 
 bool Worker::is_out_of_touch() const {
-  return config_->use_watchdog && passage_at(context_.mapping->watchdog(), monotonic_milliseconds(loop_.now())) != shmem::Passage::All;
+  return config_->use_watchdog &&
+         passage_at(context_.mapping->watchdog(), monotonic_milliseconds(loop_.now())) !=
+             shmem::Passage::All;
 }
 
-void Worker::draw_readers_anew() { nodes_grown_at_ = loop_.now(); }
+void Worker::draw_readers_anew() {
+  nodes_grown_at_ = loop_.now();
+}
 
 std::span<const shmem::ReplicationDelay> Worker::delays() {
   const auto count = static_cast<std::size_t>(nodes_.count);
   if (policy_.delay_limit().set() || policy_.write_keeps() == lb::WriteKeeps::RecentTables) {
-    for (std::size_t id = 0; id < count; ++id) context_.mapping->observations().read_delay(static_cast<int>(id), delays_[id]);
+    for (std::size_t id = 0; id < count; ++id)
+      context_.mapping->observations().read_delay(static_cast<int>(id), delays_[id]);
   }
   return {delays_.data(), count};
 }
 
 const lb::NodeLoads* Worker::loads() {
   if (policy_.algorithm() == lb::Algorithm::Weighted) return nullptr;
-  if (loads_at_ != loop_.now()) {  // once a turn of the loop
+  if (loads_at_ != loop_.now()) { // once a turn of the loop
     loads_at_ = loop_.now();
     rows_->read_loads(nodes_.count, loads_);
   }
@@ -291,11 +323,13 @@ bool Worker::node_accepts(int node) const {
 }
 
 bool Worker::keeps_connections(int node) const {
-  return node >= 0 && node < nodes_.count && nodes_.nodes[static_cast<std::size_t>(node)].keeps_connections();
+  return node >= 0 && node < nodes_.count &&
+         nodes_.nodes[static_cast<std::size_t>(node)].keeps_connections();
 }
 
 std::int64_t Worker::connect_timeout(int node) const {
-  if (node >= 0 && static_cast<std::size_t>(node) < config_->backends.size()) return config_->backends[static_cast<std::size_t>(node)].connect_timeout;
+  if (node >= 0 && static_cast<std::size_t>(node) < config_->backends.size())
+    return config_->backends[static_cast<std::size_t>(node)].connect_timeout;
   return config_->connect_timeout;
 }
 
@@ -314,7 +348,10 @@ void Worker::recall_idle(int node) {
   }
 }
 
-void Worker::wake_child(int slot) { context_.wakes->at(process::RoleContext::kFirstChildWake + static_cast<std::size_t>(slot)).notify(); }
+void Worker::wake_child(int slot) {
+  context_.wakes->at(process::RoleContext::kFirstChildWake + static_cast<std::size_t>(slot))
+      .notify();
+}
 
 void Worker::limits_were_set() {
   leases_->sweep();
@@ -326,11 +363,13 @@ void Worker::limits_were_set() {
 void Worker::obey_recalls() {
   for (int node = 0; node < nodes_.count; ++node) {
     const std::uint64_t count = context_.mapping->idle_recalls().count(node);
-    if (std::exchange(recalls_seen_[static_cast<std::size_t>(node)], count) != count) backends_->drop_node(node);
+    if (std::exchange(recalls_seen_[static_cast<std::size_t>(node)], count) != count)
+      backends_->drop_node(node);
   }
 }
 
-// ------------------------------------------------------------------------------------------------------------- logins
+// -------------------------------------------------------------------------------------------------------------
+// logins
 
 LoginInfo& Worker::login_info(const std::string& database, const std::string& user) {
   auto& slot = logins_[{database, user}];
@@ -341,7 +380,8 @@ LoginInfo& Worker::login_info(const std::string& database, const std::string& us
   return *slot;
 }
 
-const LoginInfo* Worker::find_login_info(const std::string& database, const std::string& user) const {
+const LoginInfo* Worker::find_login_info(const std::string& database,
+                                         const std::string& user) const {
   const auto it = logins_.find({database, user});
   return it != logins_.end() ? it->second.get() : nullptr;
 }
@@ -350,7 +390,8 @@ void Worker::learn_login(Backend& backend, auth::AskedMethod method) {
   LoginInfo& info = login_info(backend.key().database, backend.key().user);
   const bool primary = backend.node() == nodes_.primary;
   if (info.from_primary && !primary) return;
-  if (!backend.key().replication.empty() || !backend.key().fixed.empty()) {  // its parameters are its client's own
+  // its parameters are its client's own
+  if (!backend.key().replication.empty() || !backend.key().fixed.empty()) {
     info.method = method;
     return;
   }
@@ -372,11 +413,16 @@ void Worker::learn_parameters(LoginInfo& info, ParameterList parameters) {
   info.parameters = std::move(parameters);
 }
 
-std::uint64_t Worker::login_changes() const { return context_.mapping->status().login_changes.load(std::memory_order_acquire); }
+std::uint64_t Worker::login_changes() const {
+  return context_.mapping->status().login_changes.load(std::memory_order_acquire);
+}
 
-void Worker::count_login_change() { context_.mapping->status().login_changes.fetch_add(1, std::memory_order_acq_rel); }
+void Worker::count_login_change() {
+  context_.mapping->status().login_changes.fetch_add(1, std::memory_order_acq_rel);
+}
 
-void Worker::login_has_changed(LoginInfo& info, const std::string& database, const std::string& user, std::uint64_t change) {
+void Worker::login_has_changed(LoginInfo& info, const std::string& database,
+                               const std::string& user, std::uint64_t change) {
   info.defaults_known = false;
   info.startup_sets.clear();
   info.oldest_change = std::max(info.oldest_change, change);
@@ -385,14 +431,18 @@ void Worker::login_has_changed(LoginInfo& info, const std::string& database, con
 
 void Worker::learn_from_sibling(Backend& backend, auth::AskedMethod method) {
   const LoginInfo& info = login_info(backend.key().database, backend.key().user);
-  if (!info.ready() && method != auth::AskedMethod::Unknown && backend.applied == 0) learn_login(backend, method);
+  if (!info.ready() && method != auth::AskedMethod::Unknown && backend.applied == 0)
+    learn_login(backend, method);
 }
 
-// ------------------------------------------------------------------------------------------------------------- cancels
+// -------------------------------------------------------------------------------------------------------------
+// cancels
 
 ClientSession* Worker::client_with(CancelKey key) {
-  if (config_->peer_id != 0) {  // such a key tells no place
-    const auto it = std::find_if(sessions_.begin(), sessions_.end(), [&](const auto& session) { return session != nullptr && is_same_client(session->cancel_key(), key); });
+  if (config_->peer_id != 0) { // such a key tells no place
+    const auto it = std::find_if(sessions_.begin(), sessions_.end(), [&](const auto& session) {
+      return session != nullptr && is_same_client(session->cancel_key(), key);
+    });
     return it != sessions_.end() ? it->get() : nullptr;
   }
   const auto in = [&](int slot) {
@@ -417,14 +467,24 @@ void Worker::cancel_before_exit(int node, std::int32_t pid, std::string_view key
   last_cancels_[index] = std::move(request);
 }
 
-// ---------------------------------------------------------------------------------------------------------------- rows
+// ----------------------------------------------------------------------------------------------------------------
+// rows
 
-void Worker::register_backend(Backend& backend) { rows_->register_backend(backend); }
-void Worker::publish_backend(Backend& backend) { rows_->publish_backend(backend); }
-void Worker::forget_backend(Backend& backend) { rows_->forget_backend(backend); }
-void Worker::publish_waiting(std::size_t waiting) { rows_->set_waiting(waiting); }
+void Worker::register_backend(Backend& backend) {
+  rows_->register_backend(backend);
+}
+void Worker::publish_backend(Backend& backend) {
+  rows_->publish_backend(backend);
+}
+void Worker::forget_backend(Backend& backend) {
+  rows_->forget_backend(backend);
+}
+void Worker::publish_waiting(std::size_t waiting) {
+  rows_->set_waiting(waiting);
+}
 
-// ----------------------------------------------------------------------------------------------------------------- end
+// -----------------------------------------------------------------------------------------------------------------
+// end
 
 void Worker::stop(Stop how) {
   if (how == Stop::Fast || stopping_ == Stop::None) stopping_ = how;
@@ -441,7 +501,8 @@ void Worker::stop(Stop how) {
 }
 
 void Worker::maybe_exit() {
-  const bool told = std::all_of(last_cancels_.begin(), last_cancels_.end(), [](const auto& request) { return request == nullptr; });
+  const bool told = std::all_of(last_cancels_.begin(), last_cancels_.end(),
+                                [](const auto& request) { return request == nullptr; });
   if (draining_ && session_count_ == 0 && told) {
     backends_->drop_idle();
     // What the servers have not ended when this process goes, health has to find out.
@@ -462,13 +523,15 @@ void Worker::tick() {
   leases_->sweep();
   survey_->sweep();
   cancels_->sweep(now);
-  context_.mapping->databases(context_.slot).turn(monotonic_milliseconds(now), config_->stats_period * 1000);
+  context_.mapping->databases(context_.slot)
+      .turn(monotonic_milliseconds(now), config_->stats_period * 1000);
   catalog_lookup_->sweep(now);
   shared_listener_->sweep(now);
   if (context_.mapping->node_table().epoch() != nodes_.epoch) refresh_nodes();
   // Who was busy on a node when that was detached leaves it now.
   const auto nodes = std::span(nodes_.nodes).first(static_cast<std::size_t>(nodes_.count));
-  if (std::any_of(nodes.begin(), nodes.end(), [](const shmem::Node& node) { return node.port != 0 && !node.usable(); })) {
+  if (std::any_of(nodes.begin(), nodes.end(),
+                  [](const shmem::Node& node) { return node.port != 0 && !node.usable(); })) {
     for (auto& session : sessions_) {
       if (session != nullptr) session->nodes_changed(false);
     }
@@ -479,8 +542,10 @@ void Worker::tick() {
     return maybe_exit();
   }
   // Both drain this child and never cut a client; the parent puts another in its place.
-  const bool many = config_->child_max_connections > 0 && served_ >= static_cast<std::uint64_t>(config_->child_max_connections);
-  const bool old = config_->child_life_time > 0 && served_ > 0 && session_count_ == 0 && now - last_activity_ >= std::chrono::seconds(config_->child_life_time);
+  const bool many = config_->child_max_connections > 0 &&
+                    served_ >= static_cast<std::uint64_t>(config_->child_max_connections);
+  const bool old = config_->child_life_time > 0 && served_ > 0 && session_count_ == 0 &&
+                   now - last_activity_ >= std::chrono::seconds(config_->child_life_time);
   if (many) log::info("child exiting, {} connections reached", served_);
   if (many || old) {
     draining_ = true;
@@ -491,4 +556,4 @@ void Worker::tick() {
   }
 }
 
-}  // namespace weir::child
+} // namespace weir::child

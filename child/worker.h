@@ -1,5 +1,5 @@
-// One child process at work: owns the loop, the listener, the sessions, the cache of backends and the caches of facts;
-// reacts to reload, drain and changes of the nodes.
+// One child process at work: owns the loop, the listener, the sessions, the cache of backends and
+// the caches of facts; reacts to reload, drain and changes of the nodes.
 #pragma once
 
 #include <array>
@@ -13,8 +13,8 @@
 #include <string_view>
 #include <vector>
 
-#include "child/cancel_key.h"
 #include "child/backend.h"
+#include "child/cancel_key.h"
 #include "child/login_info.h"
 #include "child/sleepers.h"
 #include "child/state_image.h"
@@ -56,8 +56,8 @@ class Survey;
 class TimeSweep;
 
 class Worker {
- public:
-  static constexpr std::size_t kReadSize = 64U << 10U;     // one read of a socket
+public:
+  static constexpr std::size_t kReadSize = 64U << 10U; // one read of a socket
   static constexpr std::size_t kScratchSize = 3 * kReadSize;
 
   explicit Worker(process::RoleContext& context);
@@ -99,10 +99,12 @@ class Worker {
   bool keeps_connections(int node) const;
   // Stands for the address that NODE is configured with, in all children alike.
   std::uint64_t place(int node) const { return places_.at(static_cast<std::size_t>(node)); }
-  // Health tells the roles of the nodes: a server that calls itself a standby is none that may be written to, whatever the table says.
+  // Health tells the roles of the nodes: a server that calls itself a standby is none that may be
+  // written to, whatever the table says.
   bool knows_roles() const;
-  std::int64_t connect_timeout(int node) const;  // ms
-  // A node can be read by somebody who could not before: who reads elsewhere since has another choice.
+  std::int64_t connect_timeout(int node) const; // ms
+  // A node can be read by somebody who could not before: who reads elsewhere since has another
+  // choice.
   void draw_readers_anew();
   // How far behind each node is as far as that matters: all unknown while no limit is set.
   std::span<const shmem::ReplicationDelay> delays();
@@ -110,8 +112,8 @@ class Worker {
   const lb::NodeLoads* loads();
   // A hint for health that something is wrong with the node; never a verdict.
   void suspect(int node);
-  // NODE has no slot left (53300) and somebody waits for one: all children close what they have idle there. At most once
-  // a second.
+  // NODE has no slot left (53300) and somebody waits for one: all children close what they have
+  // idle there. At most once a second.
   void recall_idle(int node);
   void wake_child(int slot);
   // Limits of the ledger were set at run time: all children make them true at once.
@@ -135,8 +137,9 @@ class Worker {
   void may_sleep_soon();
   // Ends those whose time is over; when the next one's will be.
   Monotonic check_sleepers(Monotonic now);
-  // Clients go to another child: this one, at the end of the turn; and of those that are active now, so many thousandths, each as soon as
-  // nothing of it is under way; all others stay. CHILD -1: all stay.
+  // Clients go to another child: this one, at the end of the turn; and of those that are active
+  // now, so many thousandths, each as soon as nothing of it is under way; all others stay. CHILD
+  // -1: all stay.
   void move_soon(const ClientSession& session);
   void give_clients(int child, int thousandths);
   // ... and come from one: BYTES are a snapshot.
@@ -155,7 +158,8 @@ class Worker {
   bool lends() const { return lends_; }
   // Nothing in the configuration wants to look at each read (session_plain.cc).
   bool lets_reads_through() const { return lets_reads_through_; }
-  // Each statement is to be told of, in the log or to its client, unless a session has its own settings.
+  // Each statement is to be told of, in the log or to its client, unless a session has its own
+  // settings.
   bool tells_statements() const { return tells_statements_; }
 
   // --- logins
@@ -165,13 +169,17 @@ class Worker {
   // The secret of pool_passwd for USER.
   std::optional<auth::Secret> secret_of(const std::string& user) const;
   void learn_login(Backend& backend, auth::AskedMethod method);
-  // (login_defaults.h) How many statements that may have changed logins were seen by all children; one more; and INFO tells what
-  // was before the last of them.
+  // (login_defaults.h) How many statements that may have changed logins were seen by all children;
+  // one more; and INFO tells what was before the last of them.
   std::uint64_t login_changes() const;
   void count_login_change();
-  bool is_stale(const LoginInfo& info) const { return info.check_again || info.checked_change < login_changes(); }
-  // A login of the pair gives other defaults since CHANGE than INFO tells, and is to be learnt anew.
-  void login_has_changed(LoginInfo& info, const std::string& database, const std::string& user, std::uint64_t change);
+  bool is_stale(const LoginInfo& info) const {
+    return info.check_again || info.checked_change < login_changes();
+  }
+  // A login of the pair gives other defaults since CHANGE than INFO tells, and is to be learnt
+  // anew.
+  void login_has_changed(LoginInfo& info, const std::string& database, const std::string& user,
+                         std::uint64_t change);
   // Sessions that were told other values keep what they know.
   void learn_parameters(LoginInfo& info, ParameterList parameters);
   // The same of a sibling's connection, if nothing is known yet.
@@ -181,8 +189,8 @@ class Worker {
   CancelDesk& cancels() { return *cancels_; }
   // The client that was told KEY, if it is here and awake.
   ClientSession* client_with(CancelKey key);
-  // What that backend runs, for nobody any more, is cancelled, and the process stays until the server has been told. The
-  // connection must be closed.
+  // What that backend runs, for nobody any more, is cancelled, and the process stays until the
+  // server has been told. The connection must be closed.
   void cancel_before_exit(int node, std::int32_t pid, std::string_view key);
 
   // --- shared rows
@@ -195,7 +203,7 @@ class Worker {
   // pgweir stops: whoever is not logged in yet comes too late.
   bool stopping() const { return stopping_ != Stop::None; }
 
- private:
+private:
   enum class Stop { None, Smart, Fast };
 
   void watch_signals();
@@ -232,12 +240,12 @@ class Worker {
   shmem::NodeView nodes_;
   Monotonic nodes_grown_at_{};
   std::optional<Monotonic> no_node_since_;
-  int last_primary_ = -1;  // the last node that was one
+  int last_primary_ = -1; // the last node that was one
   std::array<std::uint64_t, shmem::kMaxNodes> places_{};
   std::array<shmem::ReplicationDelay, shmem::kMaxNodes> delays_{};
   lb::NodeLoads loads_;
   Monotonic loads_at_{};
-  std::array<Monotonic, shmem::kMaxNodes> recalled_{};           // when this child last asked for that
+  std::array<Monotonic, shmem::kMaxNodes> recalled_{}; // when this child last asked for that
   std::array<std::uint64_t, shmem::kMaxNodes> recalls_seen_{};
   Random random_;
   std::unique_ptr<std::byte[]> scratch_;
@@ -264,11 +272,11 @@ class Worker {
   std::unique_ptr<PairQuestions> pair_questions_;
   std::unique_ptr<Balancer> balancer_;
   std::unique_ptr<Sleepers> sleepers_;
-  std::vector<std::unique_ptr<ClientSession>> sessions_;  // by slot; null: free, or it sleeps
-  std::array<int, 128> newcomers_{};  // slots of the clients that came last
+  std::vector<std::unique_ptr<ClientSession>> sessions_; // by slot; null: free, or it sleeps
+  std::array<int, 128> newcomers_{};                     // slots of the clients that came last
   std::vector<int> free_slots_;
-  // Slots of clients that began elsewhere, by what they know as their process: not unique, since a place that one leaves is
-  // taken by another.
+  // Slots of clients that began elsewhere, by what they know as their process: not unique, since a
+  // place that one leaves is taken by another.
   std::multimap<std::uint32_t, int> moved_here_;
   std::vector<ClientSession*> parked_;
   std::vector<std::unique_ptr<CancelRequest>> last_cancels_;
@@ -285,14 +293,15 @@ class Worker {
   Timer tick_;
   Timer park_timer_;
   Timer sleep_timer_;
-  Timer unfinished_timer_;  // while the primary is held
+  Timer unfinished_timer_; // while the primary is held
   bool sleep_armed_ = false;
   bool draining_ = false;
   Stop stopping_ = Stop::None;
-  Monotonic may_exit_at_{};  // what is being closed is waited for till then
+  Monotonic may_exit_at_{}; // what is being closed is waited for till then
 };
 
-// A connecting socket to a numeric address or a socket directory; invalid with errno set if that fails at once.
+// A connecting socket to a numeric address or a socket directory; invalid with errno set if that
+// fails at once.
 UniqueFd connect_socket(std::string_view host, int port);
 
-}  // namespace weir::child
+} // namespace weir::child

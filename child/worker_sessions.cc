@@ -29,7 +29,7 @@ constexpr std::chrono::seconds kActive{1};
 // A session of which the snapshot has more bytes stays as it is.
 constexpr std::size_t kLargest = 16U << 10U;
 
-}  // namespace
+} // namespace
 
 int Worker::take_slot() {
   int slot = static_cast<int>(sessions_.size());
@@ -59,7 +59,8 @@ void Worker::accepted(UniqueFd fd, bool, std::string peer, int peer_port) {
   make_room_for_newcomer(slot);
   ++served_;
   rows_->count_served();
-  sessions_[static_cast<std::size_t>(slot)] = std::make_unique<ClientSession>(*this, slot, std::move(fd), std::move(peer), peer_port);
+  sessions_[static_cast<std::size_t>(slot)] =
+      std::make_unique<ClientSession>(*this, slot, std::move(fd), std::move(peer), peer_port);
 }
 
 void Worker::session_ended(ClientSession& session) {
@@ -81,8 +82,12 @@ void Worker::put_to_sleep() {
   sleep_armed_ = false;
   const Monotonic now = loop_.now();
   balancer_->look(now);
-  const auto may = [&](const std::unique_ptr<ClientSession>& session) { return session != nullptr && !session->is_too_large() && session->idle_for(now, kSleepSoon) && session->can_sleep(); };
-  const auto idle = static_cast<std::size_t>(std::count_if(sessions_.begin(), sessions_.end(), may));
+  const auto may = [&](const std::unique_ptr<ClientSession>& session) {
+    return session != nullptr && !session->is_too_large() && session->idle_for(now, kSleepSoon) &&
+           session->can_sleep();
+  };
+  const auto idle =
+      static_cast<std::size_t>(std::count_if(sessions_.begin(), sessions_.end(), may));
   const Milliseconds after = idle > kAwake ? kSleepSoon : kSleepAfter;
   for (auto& session : sessions_) {
     if (session == nullptr) continue;
@@ -98,7 +103,8 @@ void Worker::put_to_sleep(std::unique_ptr<ClientSession>& session) {
     session->note_too_large();
     return;
   }
-  Sleepers::Asleep asleep{session->leave(), std::make_unique<char[]>(snapshot->size()), snapshot->size(), session->active_at(), session->idle_until()};
+  Sleepers::Asleep asleep{session->leave(), std::make_unique<char[]>(snapshot->size()),
+                          snapshot->size(), session->active_at(), session->idle_until()};
   std::copy(snapshot->begin(), snapshot->end(), asleep.snapshot.get());
   unpark(*session);
   const int slot = session->slot();
@@ -110,8 +116,11 @@ void Worker::put_to_sleep(std::unique_ptr<ClientSession>& session) {
 void Worker::make_room_for_newcomer(int slot) {
   const int earlier = std::exchange(newcomers_[served_ % newcomers_.size()], slot);
   const ClientSession* session = session_at(earlier);
-  if (session == nullptr || session_count_ <= kAwake || !session->idle_for(loop_.now(), Milliseconds(1))) return;
-  if (!session->is_too_large() && session->can_sleep()) put_to_sleep(sessions_[static_cast<std::size_t>(earlier)]);
+  if (session == nullptr || session_count_ <= kAwake ||
+      !session->idle_for(loop_.now(), Milliseconds(1)))
+    return;
+  if (!session->is_too_large() && session->can_sleep())
+    put_to_sleep(sessions_[static_cast<std::size_t>(earlier)]);
 }
 
 void Worker::wake_sleeper(int slot) {
@@ -124,15 +133,17 @@ void Worker::wake_sleeper(int slot) {
 
 void Worker::wake_all_sleepers() {
   for (std::size_t slot = 0; sleepers_->count() > 0 && slot < sessions_.size(); ++slot) {
-    if (Sleepers::Asleep asleep = sleepers_->take(static_cast<int>(slot)); asleep.valid()) restore(static_cast<int>(slot), std::move(asleep));
+    if (Sleepers::Asleep asleep = sleepers_->take(static_cast<int>(slot)); asleep.valid())
+      restore(static_cast<int>(slot), std::move(asleep));
   }
 }
 
 ClientSession& Worker::restore(int slot, Sleepers::Asleep asleep) {
   std::optional<SessionSnapshot> snapshot = decode_snapshot(as_bytes(asleep.bytes()));
-  WEIR_CHECK(snapshot.has_value());  // as this process has made it
+  WEIR_CHECK(snapshot.has_value()); // as this process has made it
   auto& session = sessions_[static_cast<std::size_t>(slot)];
-  session = std::make_unique<ClientSession>(*this, slot, std::move(asleep.socket), std::move(*snapshot), asleep.active_at);
+  session = std::make_unique<ClientSession>(*this, slot, std::move(asleep.socket),
+                                            std::move(*snapshot), asleep.active_at);
   return *session;
 }
 
@@ -147,13 +158,15 @@ Monotonic Worker::check_sleepers(Monotonic now) {
   return next;
 }
 
-// -------------------------------------------------------------------------------------- from one child to another
+// -------------------------------------------------------------------------------------- from one
+// child to another
 
 void Worker::move_soon(const ClientSession& session) {
   // Not here: the session is in the middle of its work.
   loop_.defer([this, slot = session.slot(), key = session.cancel_key()] {
     ClientSession* still = session_at(slot);
-    if (still != nullptr && still->cancel_key() == key && still->move_to() >= 0) move(*still, still->move_to());
+    if (still != nullptr && still->cancel_key() == key && still->move_to() >= 0)
+      move(*still, still->move_to());
   });
 }
 
@@ -162,7 +175,8 @@ void Worker::give_clients(int child, int thousandths) {
   for (auto& session : sessions_) {
     if (session == nullptr) continue;
     session->should_move(-1);
-    if (session->may_move() && loop_.now() - session->active_at() < kActive) active.push_back(session.get());
+    if (session->may_move() && loop_.now() - session->active_at() < kActive)
+      active.push_back(session.get());
   }
   if (child < 0) return;
   const std::size_t count = (active.size() * static_cast<std::size_t>(thousandths) + 999) / 1000;
@@ -173,7 +187,7 @@ void Worker::give_clients(int child, int thousandths) {
 }
 
 bool Worker::move(ClientSession& session, int child) {
-  loop_.outbox().send();  // its last answer, before another process can give the next
+  loop_.outbox().send(); // its last answer, before another process can give the next
   if (stopping_ != Stop::None || !session.can_sleep()) return false;
   const std::optional<std::string> snapshot = session.snapshot(ClientSession::For::Another);
   if (!snapshot) return false;
@@ -188,12 +202,14 @@ bool Worker::move(ClientSession& session, int child) {
   return true;
 }
 
-// This child ends, and its clients go on: those that are idle with the others, in turn. The rest follows when it is.
+// This child ends, and its clients go on: those that are idle with the others, in turn. The rest
+// follows when it is.
 void Worker::move_idle_clients() {
   if (stopping_ != Stop::None) return;
   std::vector<int> others;
   for (int slot = 0; slot < context_.mapping->children(); ++slot) {
-    if (slot != context_.slot && context_.mapping->child_row(slot).running()) others.push_back(slot);
+    if (slot != context_.slot && context_.mapping->child_row(slot).running())
+      others.push_back(slot);
   }
   if (others.empty()) return;
   wake_all_sleepers();
@@ -224,7 +240,8 @@ void Worker::adopt_client(Bytes bytes, UniqueFd socket) {
   const int slot = take_slot();
   const std::uint32_t pid = snapshot->cancel_pid;
   auto& session = sessions_[static_cast<std::size_t>(slot)];
-  session = std::make_unique<ClientSession>(*this, slot, std::move(socket), std::move(*snapshot), loop_.now());
+  session = std::make_unique<ClientSession>(*this, slot, std::move(socket), std::move(*snapshot),
+                                            loop_.now());
   moved_here_.emplace(pid, slot);
   rows_->publish_session(*session);
   if (stopping_ == Stop::Fast) return session->shut_down();
@@ -232,15 +249,20 @@ void Worker::adopt_client(Bytes bytes, UniqueFd socket) {
 }
 
 ClientSession* Worker::session_at(int slot) {
-  return slot >= 0 && static_cast<std::size_t>(slot) < sessions_.size() ? sessions_[static_cast<std::size_t>(slot)].get() : nullptr;
+  return slot >= 0 && static_cast<std::size_t>(slot) < sessions_.size()
+             ? sessions_[static_cast<std::size_t>(slot)].get()
+             : nullptr;
 }
 
 void Worker::park(ClientSession& session) {
-  if (std::find(parked_.begin(), parked_.end(), &session) == parked_.end()) parked_.push_back(&session);
+  if (std::find(parked_.begin(), parked_.end(), &session) == parked_.end())
+    parked_.push_back(&session);
   if (!park_timer_.armed()) park_timer_.arm(kParkTick);
 }
 
-void Worker::unpark(ClientSession& session) { std::erase(parked_, &session); }
+void Worker::unpark(ClientSession& session) {
+  std::erase(parked_, &session);
+}
 
 void Worker::wake_parked_soon() {
   if (parked_.empty()) return;
@@ -250,9 +272,10 @@ void Worker::wake_parked_soon() {
 void Worker::wake_parked() {
   const std::vector<ClientSession*> waiting = parked_;
   for (ClientSession* session : waiting) {
-    if (std::find(parked_.begin(), parked_.end(), session) != parked_.end()) session->resume_parked();
+    if (std::find(parked_.begin(), parked_.end(), session) != parked_.end())
+      session->resume_parked();
   }
   if (!parked_.empty() && !park_timer_.armed()) park_timer_.arm(kParkTick);
 }
 
-}  // namespace weir::child
+} // namespace weir::child

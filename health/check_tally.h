@@ -1,4 +1,5 @@
-// Counts the checks of a node: from the first question through its repetitions to a good answer or a failure. Pure.
+// Counts the checks of a node: from the first question through its repetitions to a good answer or
+// a failure. Pure.
 #pragma once
 
 #include <algorithm>
@@ -9,7 +10,7 @@
 namespace weir::health {
 
 class CheckTally {
- public:
+public:
   CheckTally() = default;
   // Goes on where another has ended.
   explicit CheckTally(const shmem::CheckCounts& counts) : counts_(counts) {}
@@ -28,7 +29,8 @@ class CheckTally {
       counts_.most_retries = std::max(counts_.most_retries, retries_);
       return;
     }
-    const std::int64_t took = running_ ? std::clamp<std::int64_t>(now_ms - begun_ms_, 0, UINT32_MAX) : 0;
+    const std::int64_t took =
+        running_ ? std::clamp<std::int64_t>(now_ms - begun_ms_, 0, UINT32_MAX) : 0;
     const auto ms = static_cast<std::uint32_t>(took);
     counts_.least_ms = counts_.total == 0 ? ms : std::min(counts_.least_ms, ms);
     counts_.most_ms = std::max(counts_.most_ms, ms);
@@ -41,11 +43,11 @@ class CheckTally {
     retries_ = 0;
   }
 
- private:
+private:
   shmem::CheckCounts counts_;
   std::int64_t begun_ms_ = 0;
   std::uint32_t retries_ = 0;
   bool running_ = false;
 };
 
-}  // namespace weir::health
+} // namespace weir::health

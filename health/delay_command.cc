@@ -11,24 +11,28 @@
 namespace weir::health {
 namespace {
 
-constexpr double kMostMilliseconds = 1e12;  // some thirty years
+constexpr double kMostMilliseconds = 1e12; // some thirty years
 
-bool is_blank(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
+bool is_blank(char c) {
+  return c == ' ' || (c >= '\t' && c <= '\r');
+}
 
 std::int64_t microseconds_of(std::string_view word) {
   double value = -1;
   const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), value);
-  const bool number = error == std::errc() && end == word.data() + word.size() && std::isfinite(value);
+  const bool number =
+      error == std::errc() && end == word.data() + word.size() && std::isfinite(value);
   if (!number || value < 0 || value > kMostMilliseconds) return -1;
   return static_cast<std::int64_t>(std::llround(value * 1000));
 }
 
-}  // namespace
+} // namespace
 
 std::vector<int> delay_command_nodes(const config::Config& config, int primary) {
   std::vector<int> nodes;
   for (std::size_t id = 0; id < config.backends.size(); ++id) {
-    if (config.backends[id].port != 0 && static_cast<int>(id) != primary) nodes.push_back(static_cast<int>(id));
+    if (config.backends[id].port != 0 && static_cast<int>(id) != primary)
+      nodes.push_back(static_cast<int>(id));
   }
   return nodes;
 }
@@ -59,4 +63,4 @@ std::optional<std::vector<std::int64_t>> parse_delays(std::string_view output, s
   return delays.size() == count ? std::optional(std::move(delays)) : std::nullopt;
 }
 
-}  // namespace weir::health
+} // namespace weir::health

@@ -25,11 +25,14 @@ void PositionHistory::thin_out() {
   samples_.resize(kept);
 }
 
-PositionHistory::Bounds PositionHistory::lag(std::uint64_t replayed, std::int64_t asked, std::int64_t answered) const {
-  const auto beyond = std::upper_bound(samples_.begin(), samples_.end(), replayed,
-                                       [](std::uint64_t lsn, const Sample& sample) { return lsn < sample.lsn; });
+PositionHistory::Bounds PositionHistory::lag(std::uint64_t replayed, std::int64_t asked,
+                                             std::int64_t answered) const {
+  const auto beyond =
+      std::upper_bound(samples_.begin(), samples_.end(), replayed,
+                       [](std::uint64_t lsn, const Sample& sample) { return lsn < sample.lsn; });
   Bounds bounds;
-  if (beyond != samples_.begin()) bounds.most = std::max<std::int64_t>(0, answered - std::prev(beyond)->asked);
+  if (beyond != samples_.begin())
+    bounds.most = std::max<std::int64_t>(0, answered - std::prev(beyond)->asked);
   if (beyond != samples_.end()) bounds.least = std::max<std::int64_t>(0, asked - beyond->answered);
   return bounds;
 }
@@ -39,8 +42,10 @@ void DelayMeter::clear() {
   waiting_.clear();
 }
 
-std::vector<DelayMeter::Measured> DelayMeter::primary_answered(std::uint64_t lsn, std::int64_t asked,
-                                                               std::int64_t answered, const ReplayLag& replay_lag) {
+std::vector<DelayMeter::Measured> DelayMeter::primary_answered(std::uint64_t lsn,
+                                                               std::int64_t asked,
+                                                               std::int64_t answered,
+                                                               const ReplayLag& replay_lag) {
   history_.add(lsn, asked, answered);
   std::vector<Measured> measured;
   for (auto it = waiting_.begin(); it != waiting_.end();) {
@@ -64,9 +69,10 @@ shmem::ReplicationDelay DelayMeter::measure(const StandbySample& sample, std::ui
     delay.microseconds = 0;
     return delay;
   }
-  const PositionHistory::Bounds bounds = history_.lag(sample.replayed, sample.asked, sample.answered);
-  // The primary's own measure first: it is the finest. But it stands still while nothing is replayed, and the age of
-  // the last commit counts the time in which nothing was written.
+  const PositionHistory::Bounds bounds =
+      history_.lag(sample.replayed, sample.asked, sample.answered);
+  // The primary's own measure first: it is the finest. But it stands still while nothing is
+  // replayed, and the age of the last commit counts the time in which nothing was written.
   std::int64_t lag = replay_lag >= 0 ? replay_lag : sample.commit_age;
   if (lag < 0) lag = bounds.most;
   if (lag < 0) return delay;
@@ -75,4 +81,4 @@ shmem::ReplicationDelay DelayMeter::measure(const StandbySample& sample, std::ui
   return delay;
 }
 
-}  // namespace weir::health
+} // namespace weir::health

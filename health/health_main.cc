@@ -21,12 +21,14 @@ namespace weir::health {
 namespace {
 
 constexpr std::chrono::seconds kPeriod{1};
-constexpr Milliseconds kWithoutPrimary{200};  // somebody may promote another server at any moment, and clients wait for it
+// somebody may promote another server at any moment, and clients wait for it
+constexpr Milliseconds kWithoutPrimary{200};
 
 class Health {
- public:
+public:
   explicit Health(process::RoleContext& context)
-      : context_(context), config_(context.config), resolver_(loop_), replication_(loop_, context.mapping->observations()), orphans_(context) {}
+      : context_(context), config_(context.config), resolver_(loop_),
+        replication_(loop_, context.mapping->observations()), orphans_(context) {}
 
   int run() {
     log::configure(config::log_settings(*config_));
@@ -47,9 +49,9 @@ class Health {
     return 0;
   }
 
- private:
+private:
   struct Watched {
-    std::unique_ptr<NodeWatch> watch;  // null: no such node
+    std::unique_ptr<NodeWatch> watch; // null: no such node
     std::uint64_t suspicions = 0;
     std::uint64_t looks = 0;
     Others others;
@@ -58,7 +60,8 @@ class Health {
   void reload() {
     const config::LoadOutcome outcome = config::reload(*config_);
     if (outcome.config == nullptr) return;
-    config_ = std::make_shared<const config::Config>(config::keep_startup_parameters(*config_, *outcome.config));
+    config_ = std::make_shared<const config::Config>(
+        config::keep_startup_parameters(*config_, *outcome.config));
     log::configure(config::log_settings(*config_));
     tick();
     for (Watched& node : nodes_) {
@@ -68,7 +71,8 @@ class Health {
 
   void tick() {
     context_.mapping->status().health_beat.fetch_add(1, std::memory_order_relaxed);
-    if (context_.mapping->node_table().epoch() != nodes_seen_.epoch) context_.mapping->node_table().read(nodes_seen_);
+    if (context_.mapping->node_table().epoch() != nodes_seen_.epoch)
+      context_.mapping->node_table().read(nodes_seen_);
     arm_tick();
     replication_.tick(*config_, nodes_seen_.primary, monotonic_now());
     if (nodes_.size() < config_->backends.size()) nodes_.resize(config_->backends.size());
@@ -84,15 +88,21 @@ class Health {
 
   void arm_tick() {
     hurried_ = false;
-    const bool well = nodes_seen_.primary >= 0 && nodes_seen_.nodes[static_cast<std::size_t>(nodes_seen_.primary)].status == shmem::NodeStatus::Up;
+    const bool well = nodes_seen_.primary >= 0 &&
+                      nodes_seen_.nodes[static_cast<std::size_t>(nodes_seen_.primary)].status ==
+                          shmem::NodeStatus::Up;
     well ? tick_.arm(kPeriod) : tick_.arm(kWithoutPrimary);
   }
 
   std::unique_ptr<NodeWatch> watch(int id) {
-    return std::make_unique<NodeWatch>(loop_, context_.mapping->observations(), id,
-                                       NodeWatch::Owner{[this, id] { return targets(id); }, [this, id] { return policy(id); },
-                                                        [this, id](const ProbeAnswer& answer, shmem::Observation& seen) { told(id, answer, seen); },
-                                                        [this] { context_.wakes->at(process::RoleContext::kParentWake).notify(); }});
+    return std::make_unique<NodeWatch>(
+        loop_, context_.mapping->observations(), id,
+        NodeWatch::Owner{
+            [this, id] { return targets(id); }, [this, id] { return policy(id); },
+            [this, id](const ProbeAnswer& answer, shmem::Observation& seen) {
+              told(id, answer, seen);
+            },
+            [this] { context_.wakes->at(process::RoleContext::kParentWake).notify(); }});
   }
 
   void look_after_orphans() {
@@ -106,7 +116,8 @@ class Health {
   void hints() {
     for (std::size_t id = 0; id < nodes_.size(); ++id) {
       const std::uint64_t count = context_.mapping->suspicions().count(static_cast<int>(id));
-      if (count == std::exchange(nodes_[id].suspicions, count) || nodes_[id].watch == nullptr) continue;
+      if (count == std::exchange(nodes_[id].suspicions, count) || nodes_[id].watch == nullptr)
+        continue;
       if (config_->failover_on_backend_error) nodes_[id].watch->hint();
       if (static_cast<int>(id) != nodes_seen_.primary) continue;
       // It may be that another is the primary now.
@@ -125,7 +136,8 @@ class Health {
 
   void look_at(int id) {
     const auto index = static_cast<std::size_t>(id);
-    if (id >= 0 && index < nodes_.size() && nodes_[index].watch != nullptr) nodes_[index].watch->look();
+    if (id >= 0 && index < nodes_.size() && nodes_[index].watch != nullptr)
+      nodes_[index].watch->look();
   }
 
   NodeWatch::Targets targets(int id) {
@@ -136,21 +148,26 @@ class Health {
     kept.address = backend.hostname.empty() ? "/tmp" : resolver_.address(backend.hostname);
     kept.port = static_cast<int>(backend.port);
     if (backend.connect_timeout > 0) kept.connect_timeout = Milliseconds(backend.connect_timeout);
-    if (backend.health_check_timeout > 0) kept.query_timeout = std::chrono::seconds(backend.health_check_timeout);
-    kept.connect_timeout = std::min(kept.connect_timeout, kept.query_timeout);  // a frozen server takes connections, and is silent
+    if (backend.health_check_timeout > 0)
+      kept.query_timeout = std::chrono::seconds(backend.health_check_timeout);
+    // a frozen server takes connections, and is silent
+    kept.connect_timeout = std::min(kept.connect_timeout, kept.query_timeout);
     targets.fresh = kept;
     const bool sr = !config_->sr_check_user.empty();
     const bool own = !backend.health_check_user.empty();
-    use(kept, sr ? config_->sr_check_user : backend.health_check_user, sr ? config_->sr_check_password : backend.health_check_password,
+    use(kept, sr ? config_->sr_check_user : backend.health_check_user,
+        sr ? config_->sr_check_password : backend.health_check_password,
         sr ? config_->sr_check_database : backend.health_check_database);
-    use(targets.fresh, own ? backend.health_check_user : config_->sr_check_user, own ? backend.health_check_password : config_->sr_check_password,
+    use(targets.fresh, own ? backend.health_check_user : config_->sr_check_user,
+        own ? backend.health_check_password : config_->sr_check_password,
         own ? backend.health_check_database : config_->sr_check_database);
     targets.fresh.login_only = true;
     kept.replication = replication_.wants_rows(id);
     kept.pids = orphans_.pids(id);
     kept.end = orphans_.overdue(id);
     if (kept.user.empty() && !std::exchange(warned_, true)) {
-      log::warning("neither sr_check_user nor health_check_user is set: roles of the nodes cannot be found out");
+      log::warning(
+          "neither sr_check_user nor health_check_user is set: roles of the nodes cannot be found out");
     }
     return targets;
   }
@@ -167,7 +184,8 @@ class Health {
     return policy;
   }
 
-  void use(ProbeTarget& target, const std::string& user, const std::string& secret, const std::string& database) const {
+  void use(ProbeTarget& target, const std::string& user, const std::string& secret,
+           const std::string& database) const {
     target.user = user;
     target.password = user.empty() ? std::string() : password(user, secret);
     target.database = database;
@@ -176,7 +194,8 @@ class Health {
   std::string password(const std::string& user, const std::string& own) const {
     auto secret = auth::service_password(*config_, user, own, context_.password_key);
     if (secret) return *std::move(secret);
-    if (!std::exchange(warned_secret_, true)) log::warning("the password of the checks cannot be used: {}", secret.error().one_line());
+    if (!std::exchange(warned_secret_, true))
+      log::warning("the password of the checks cannot be used: {}", secret.error().one_line());
     return {};
   }
 
@@ -204,14 +223,14 @@ class Health {
   std::vector<Watched> nodes_;
   SignalEvent on_term_, on_int_, on_hup_;
   FdEvent on_wake_;
-  bool hurried_ = false;  // the next tick was brought forward: more hints must not put it off
+  bool hurried_ = false; // the next tick was brought forward: more hints must not put it off
   Timer tick_;
   Timer orphans_timer_;
   bool warned_ = false;
   mutable bool warned_secret_ = false;
 };
 
-}  // namespace
+} // namespace
 
 int health_main(process::RoleContext& context) {
   log::set_process_name("health");
@@ -219,4 +238,4 @@ int health_main(process::RoleContext& context) {
   return Health(context).run();
 }
 
-}  // namespace weir::health
+} // namespace weir::health

@@ -7,4 +7,4 @@ namespace weir::health {
 
 int health_main(process::RoleContext& context);
 
-}  // namespace weir::health
+} // namespace weir::health

@@ -13,7 +13,9 @@ using shmem::Answer;
 using shmem::Belief;
 
 // Without any answer, or with one that makes no sense, once is never enough.
-int forgiven(Finding finding, const Rules& rules) { return finding == Finding::Refused ? rules.retries : std::max(rules.retries, 1); }
+int forgiven(Finding finding, const Rules& rules) {
+  return finding == Finding::Refused ? rules.retries : std::max(rules.retries, 1);
+}
 
 NodeHealth good(NodeHealth health, Finding finding, const Rules& rules) {
   health.finding = finding;
@@ -23,33 +25,35 @@ NodeHealth good(NodeHealth health, Finding finding, const Rules& rules) {
   return {Belief::Up, finding, 0, 0, 0};
 }
 
-}  // namespace
+} // namespace
 
 Finding find(Kept kept, Answer fresh) {
   const bool answers = kept == Kept::Answers;
   switch (fresh) {
-    case Answer::Ok:
-    case Answer::WrongRole:
-    case Answer::BadCredentials: return Finding::Good;  // a live postmaster, whatever it thinks of our password
-    case Answer::Saturated: return Finding::Full;
-    case Answer::Starting:
-    case Answer::Stopping: return Finding::Starting;
-    case Answer::Refused: return answers ? Finding::Closed : Finding::Refused;
-    case Answer::Garbled: return answers ? Finding::Closed : Finding::Garbled;
-    case Answer::Silent: return answers ? Finding::Closed : Finding::Silent;
-    case Answer::Unresolved:  // a name server's trouble is no node's
-    case Answer::None: break;
+  case Answer::Ok:
+  case Answer::WrongRole:
+  // a live postmaster, whatever it thinks of our password
+  case Answer::BadCredentials: return Finding::Good;
+  case Answer::Saturated: return Finding::Full;
+  case Answer::Starting:
+  case Answer::Stopping: return Finding::Starting;
+  case Answer::Refused: return answers ? Finding::Closed : Finding::Refused;
+  case Answer::Garbled: return answers ? Finding::Closed : Finding::Garbled;
+  case Answer::Silent: return answers ? Finding::Closed : Finding::Silent;
+  case Answer::Unresolved: // a name server's trouble is no node's
+  case Answer::None: break;
   }
   switch (kept) {
-    case Kept::None: return Finding::Nothing;
-    case Kept::Answers: return Finding::Good;
-    case Kept::Late: return Finding::Late;
-    case Kept::Silent: return Finding::Silent;
+  case Kept::None: return Finding::Nothing;
+  case Kept::Answers: return Finding::Good;
+  case Kept::Late: return Finding::Late;
+  case Kept::Silent: return Finding::Silent;
   }
   return Finding::Nothing;
 }
 
-NodeHealth judge(const NodeHealth& before, Finding finding, const Rules& rules, std::int64_t now_ms, std::int64_t asked_ms) {
+NodeHealth judge(const NodeHealth& before, Finding finding, const Rules& rules, std::int64_t now_ms,
+                 std::int64_t asked_ms) {
   if (finding == Finding::Nothing) return before;
   if (finding == Finding::Good || finding == Finding::Full) return good(before, finding, rules);
   NodeHealth health = before;
@@ -58,60 +62,69 @@ NodeHealth judge(const NodeHealth& before, Finding finding, const Rules& rules, 
   if (health.trouble_since_ms == 0) health.trouble_since_ms = asked_ms;
   bool down = before.belief == Belief::Down;
   switch (finding) {
-    case Finding::Late:
-    case Finding::Closed: break;
-    case Finding::Starting:
-      health.failures = 0;
-      down = down || rules.shutdown_is_failure || (rules.startup_ms > 0 && now_ms - health.trouble_since_ms >= rules.startup_ms);
-      break;
-    default:
-      ++health.failures;
-      down = down || (finding == Finding::Refused && rules.shutdown_is_failure) || health.failures > forgiven(finding, rules);
+  case Finding::Late:
+  case Finding::Closed: break;
+  case Finding::Starting:
+    health.failures = 0;
+    down = down || rules.shutdown_is_failure ||
+           (rules.startup_ms > 0 && now_ms - health.trouble_since_ms >= rules.startup_ms);
+    break;
+  default:
+    ++health.failures;
+    down = down || (finding == Finding::Refused && rules.shutdown_is_failure) ||
+           health.failures > forgiven(finding, rules);
   }
   health.belief = down ? Belief::Down : Belief::Doubtful;
   return health;
 }
 
 bool has_room(int taken, int maximum, int reserved) {
-  constexpr int kUnseen = 5;  // those that are just coming or going are in no list
+  constexpr int kUnseen = 5; // those that are just coming or going are in no list
   return taken >= 0 && taken + reserved + kUnseen <= maximum;
 }
 
 std::string evidence(const NodeHealth& health, const Rules& rules, std::int64_t now_ms) {
-  const double seconds = static_cast<double>(health.trouble_since_ms == 0 ? 0 : now_ms - health.trouble_since_ms) / 1000;
+  const double seconds =
+      static_cast<double>(health.trouble_since_ms == 0 ? 0 : now_ms - health.trouble_since_ms) /
+      1000;
   const auto counted = [&](const char* what) {
     const int needed = std::max(health.failures, forgiven(health.finding, rules) + 1);
-    return fmt::format("{} of {} check{} {} in {:.1f} s", health.failures, needed, needed == 1 ? "" : "s", what, seconds);
+    return fmt::format("{} of {} check{} {} in {:.1f} s", health.failures, needed,
+                       needed == 1 ? "" : "s", what, seconds);
   };
   switch (health.finding) {
-    case Finding::Nothing: return {};
-    case Finding::Good:
-      return health.belief == Belief::Down ? fmt::format("it answers again: {} of {} good checks", health.good, rules.rise) : std::string();
-    case Finding::Full: return answer_text(Answer::Saturated);
-    case Finding::Late: return "it does not answer as fast as ever";
-    case Finding::Closed: return "it takes no new connections, but answers on one that it has";
-    case Finding::Starting:
-      return health.belief == Belief::Down && seconds > 0 ? fmt::format("starting up or shutting down for {:.1f} s", seconds) : std::string(answer_text(Answer::Starting));
-    case Finding::Refused: return counted("refused");
-    case Finding::Garbled: return counted("not answered as PostgreSQL does");
-    case Finding::Silent: return counted("not answered");
+  case Finding::Nothing: return {};
+  case Finding::Good:
+    return health.belief == Belief::Down
+               ? fmt::format("it answers again: {} of {} good checks", health.good, rules.rise)
+               : std::string();
+  case Finding::Full: return answer_text(Answer::Saturated);
+  case Finding::Late: return "it does not answer as fast as ever";
+  case Finding::Closed: return "it takes no new connections, but answers on one that it has";
+  case Finding::Starting:
+    return health.belief == Belief::Down && seconds > 0
+               ? fmt::format("starting up or shutting down for {:.1f} s", seconds)
+               : std::string(answer_text(Answer::Starting));
+  case Finding::Refused: return counted("refused");
+  case Finding::Garbled: return counted("not answered as PostgreSQL does");
+  case Finding::Silent: return counted("not answered");
   }
   return {};
 }
 
 const char* answer_text(shmem::Answer answer) {
   switch (answer) {
-    case shmem::Answer::None: return "not checked yet";
-    case shmem::Answer::Ok: return "";
-    case shmem::Answer::Saturated: return "all its connection slots are taken";
-    case shmem::Answer::Starting: return "it is starting up, recovering or shutting down";
-    case shmem::Answer::Stopping: return "it is shutting down";
-    case shmem::Answer::Refused: return "it refuses connections";
-    case shmem::Answer::Silent: return "it does not answer";
-    case shmem::Answer::WrongRole: return "it is not what it should be";
-    case shmem::Answer::BadCredentials: return "it does not let the check user in";
-    case shmem::Answer::Unresolved: return "its host name cannot be resolved";
-    case shmem::Answer::Garbled: return "it does not answer as PostgreSQL does";
+  case shmem::Answer::None: return "not checked yet";
+  case shmem::Answer::Ok: return "";
+  case shmem::Answer::Saturated: return "all its connection slots are taken";
+  case shmem::Answer::Starting: return "it is starting up, recovering or shutting down";
+  case shmem::Answer::Stopping: return "it is shutting down";
+  case shmem::Answer::Refused: return "it refuses connections";
+  case shmem::Answer::Silent: return "it does not answer";
+  case shmem::Answer::WrongRole: return "it is not what it should be";
+  case shmem::Answer::BadCredentials: return "it does not let the check user in";
+  case shmem::Answer::Unresolved: return "its host name cannot be resolved";
+  case shmem::Answer::Garbled: return "it does not answer as PostgreSQL does";
   }
   return "";
 }
@@ -121,8 +134,9 @@ shmem::Answer answer_of_sqlstate(const char* sqlstate) {
   if (state == "53300") return shmem::Answer::Saturated;
   if (state == "57P03") return shmem::Answer::Starting;
   if (state.starts_with("57P")) return shmem::Answer::Stopping;
-  if (state.starts_with("28") || state.starts_with("3D") || state.starts_with("42")) return shmem::Answer::BadCredentials;
+  if (state.starts_with("28") || state.starts_with("3D") || state.starts_with("42"))
+    return shmem::Answer::BadCredentials;
   return shmem::Answer::Starting;
 }
 
-}  // namespace weir::health
+} // namespace weir::health

@@ -11,23 +11,26 @@ namespace {
 // An answer over an open connection takes a millisecond. After this a new one is tried beside it.
 constexpr Milliseconds kLate{2000};
 
-bool is_good(Finding finding) { return finding == Finding::Good || finding == Finding::Full; }
+bool is_good(Finding finding) {
+  return finding == Finding::Good || finding == Finding::Full;
+}
 
-bool ended_all(Finding finding) { return finding == Finding::Refused || finding == Finding::Garbled || finding == Finding::Starting; }
+bool ended_all(Finding finding) {
+  return finding == Finding::Refused || finding == Finding::Garbled || finding == Finding::Starting;
+}
 
 // Something that the parent makes the node table of. Positions move all the time.
 bool is_news(const shmem::Observation& a, const shmem::Observation& b) {
-  return a.belief != b.belief || a.saturated != b.saturated || a.gone != b.gone || a.in_recovery != b.in_recovery || a.streams != b.streams || a.timeline != b.timeline || a.system != b.system || a.port != b.port ||
-         a.hostname.view() != b.hostname.view() || a.address.view() != b.address.view() || a.text.view() != b.text.view();
+  return a.belief != b.belief || a.saturated != b.saturated || a.gone != b.gone ||
+         a.in_recovery != b.in_recovery || a.streams != b.streams || a.timeline != b.timeline ||
+         a.system != b.system || a.port != b.port || a.hostname.view() != b.hostname.view() ||
+         a.address.view() != b.address.view() || a.text.view() != b.text.view();
 }
 
-}  // namespace
+} // namespace
 
 NodeWatch::NodeWatch(EventLoop& loop, shmem::Observations& observations, int node, Owner owner)
-    : loop_(loop),
-      observations_(observations),
-      node_(node),
-      owner_(std::move(owner)),
+    : loop_(loop), observations_(observations), node_(node), owner_(std::move(owner)),
       kept_(loop, [this](const ProbeAnswer& answer) { kept_answered(answer); }),
       fresh_(loop, [this](const ProbeAnswer& answer) { fresh_answered(answer); }) {
   next_.set(loop, [this] { check(); });
@@ -63,8 +66,9 @@ void NodeWatch::begin_anew(const ProbeTarget& target) {
   seen_ = {};
   const bool first = published_.port == 0;
   shmem::Observation last;
-  const bool known = first && observations_.read(node_, last) && last.port == target.port && last.hostname.view() == target.host;
-  if (known) {  // by a health process before this one
+  const bool known = first && observations_.read(node_, last) && last.port == target.port &&
+                     last.hostname.view() == target.host;
+  if (known) { // by a health process before this one
     seen_ = last;
     health_.belief = last.belief;
   }
@@ -81,7 +85,9 @@ void NodeWatch::look() {
 }
 
 void NodeWatch::hint() {
-  if (health_.belief == shmem::Belief::Up && health_.finding == Finding::Good && loop_.now() - fresh_at_ >= kAtOnce) check_soon();
+  if (health_.belief == shmem::Belief::Up && health_.finding == Finding::Good &&
+      loop_.now() - fresh_at_ >= kAtOnce)
+    check_soon();
 }
 
 void NodeWatch::check_soon() {
@@ -92,12 +98,14 @@ void NodeWatch::check() {
   const Targets targets = owner_.targets();
   if (targets.kept.address.empty()) return unresolved();
   seen_.address.assign(targets.kept.address);
-  if (kept_.connecting() || fresh_.connecting()) return;  // that is the check, and says when the next one is due
+  // that is the check, and says when the next one is due
+  if (kept_.connecting() || fresh_.connecting()) return;
   const bool there = kept_.idle() || kept_.unanswered_since();
   there ? fresh_.ask(targets.fresh) : kept_.ask(targets.kept);
 }
 
-// A name server that does not answer is no verdict: the address that was known last goes on being used, if there was one.
+// A name server that does not answer is no verdict: the address that was known last goes on being
+// used, if there was one.
 void NodeWatch::unresolved() {
   seen_.answer = shmem::Answer::Unresolved;
   seen_.text.assign(answer_text(seen_.answer));
@@ -109,7 +117,8 @@ void NodeWatch::kept_answered(const ProbeAnswer& answer) {
   const bool good = answer.answer == shmem::Answer::Ok;
   late_ = false;
   if (good) {
-    if (answer.timeline != 0) seen_.timeline = answer.timeline;  // a standby whose primary is gone tells none, but has what it had
+    // a standby whose primary is gone tells none, but has what it had
+    if (answer.timeline != 0) seen_.timeline = answer.timeline;
     if (seen_.timeline == 0) seen_.timeline = answer.least_timeline;
     if (answer.fresh) seen_.system = answer.system;
     seen_.asked_at_ms = monotonic_milliseconds(answer.asked);
@@ -153,7 +162,8 @@ void NodeWatch::learn(Kept kept, const ProbeAnswer* fresh, std::optional<Monoton
   }
   const Finding finding = find(kept, last_fresh_);
   Policy policy = owner_.policy();
-  if (seen_.in_recovery == 0) policy.rules.rise = 1;  // nobody else can take its place: waiting would help no one
+  // nobody else can take its place: waiting would help no one
+  if (seen_.in_recovery == 0) policy.rules.rise = 1;
   const NodeHealth before = health_;
   // While it is down only new connections count, which come at their pace.
   if (fresh != nullptr || !is_good(finding) || health_.belief != shmem::Belief::Down) {
@@ -162,12 +172,15 @@ void NodeWatch::learn(Kept kept, const ProbeAnswer* fresh, std::optional<Monoton
   }
   if (fresh != nullptr) {
     tally_.asked(monotonic_milliseconds(fresh->begun));
-    tally_.answered(is_good(finding), health_.belief == shmem::Belief::Down, now_ms(), epoch_seconds(wall_now()));
+    tally_.answered(is_good(finding), health_.belief == shmem::Belief::Down, now_ms(),
+                    epoch_seconds(wall_now()));
     observations_.publish_checks(node_, tally_.counts());
   }
 
   seen_.belief = health_.belief;
-  seen_.saturated = health_.finding == Finding::Full || (health_.belief == shmem::Belief::Doubtful && health_.finding == Finding::Closed);
+  seen_.saturated =
+      health_.finding == Finding::Full ||
+      (health_.belief == shmem::Belief::Doubtful && health_.finding == Finding::Closed);
   seen_.gone = health_.belief != shmem::Belief::Up && ended_all(health_.finding);
   if (fresh != nullptr) {
     seen_.answer = fresh->answer;
@@ -176,16 +189,19 @@ void NodeWatch::learn(Kept kept, const ProbeAnswer* fresh, std::optional<Monoton
   } else if (finding == Finding::Good && last_fresh_ == shmem::Answer::None) {
     seen_.answer = shmem::Answer::Ok;
   }
-  if (before.belief != health_.belief || before.finding != health_.finding) seen_.text.assign(evidence(health_, policy.rules, now_ms()));
+  if (before.belief != health_.belief || before.finding != health_.finding)
+    seen_.text.assign(evidence(health_, policy.rules, now_ms()));
   if (health_.finding == Finding::Good && health_.belief == shmem::Belief::Up) {
     const bool shut_out = last_fresh_ == shmem::Answer::BadCredentials;
-    seen_.text.assign(shut_out ? fmt::format("{}: {}", answer_text(last_fresh_), last_text_) : std::string());
+    seen_.text.assign(shut_out ? fmt::format("{}: {}", answer_text(last_fresh_), last_text_)
+                               : std::string());
   }
   publish();
 
   // A server that shuts down in its "smart" way waits for its last client to leave.
   if (finding == Finding::Starting && kept_.idle()) kept_.close();
-  if (fresh != nullptr) next_.arm(until_next_check(health_, kept_.idle() || kept_.unanswered_since(), policy.times));
+  if (fresh != nullptr)
+    next_.arm(until_next_check(health_, kept_.idle() || kept_.unanswered_since(), policy.times));
 }
 
 void NodeWatch::publish() {
@@ -195,4 +211,4 @@ void NodeWatch::publish() {
   if (news) owner_.changed();
 }
 
-}  // namespace weir::health
+} // namespace weir::health

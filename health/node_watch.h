@@ -1,8 +1,9 @@
-// One node under watch: a check connection that is kept open and asked every second, fresh ones beside it, and what is
-// believed of the node after each answer (judge.h).
+// One node under watch: a check connection that is kept open and asked every second, fresh ones
+// beside it, and what is believed of the node after each answer (judge.h).
 //
-// Only new connections tell whether the postmaster lives, and a full server has none for the checker; the one that is open
-// goes on telling role and position. When that one ends, the next connect takes its place and is the check.
+// Only new connections tell whether the postmaster lives, and a full server has none for the
+// checker; the one that is open goes on telling role and position. When that one ends, the next
+// connect takes its place and is the check.
 #pragma once
 
 #include <cstdint>
@@ -19,10 +20,10 @@
 namespace weir::health {
 
 class NodeWatch {
- public:
+public:
   struct Targets {
-    ProbeTarget kept;   // user, and what is asked
-    ProbeTarget fresh;  // of those that only log in
+    ProbeTarget kept;  // user, and what is asked
+    ProbeTarget fresh; // of those that only log in
   };
   struct Policy {
     Rules rules;
@@ -32,7 +33,8 @@ class NodeWatch {
     // As the configuration has it now.
     std::function<Targets()> targets;
     std::function<Policy()> policy;
-    // An answer of the connection that is kept. May add to the observation, which is published then.
+    // An answer of the connection that is kept. May add to the observation, which is published
+    // then.
     std::function<void(const ProbeAnswer&, shmem::Observation&)> told;
     // The parent has something new to read.
     std::function<void()> changed;
@@ -45,12 +47,13 @@ class NodeWatch {
   void stop();
   // Asks the open connection now, if there is one.
   void look();
-  // Somebody had trouble with the node: the next check is due now. A node that is in doubt is not checked more often for it.
+  // Somebody had trouble with the node: the next check is due now. A node that is in doubt is not
+  // checked more often for it.
   void hint();
   // Its settings have changed.
   void check_soon();
 
- private:
+private:
   void check();
   void kept_answered(const ProbeAnswer& answer);
   void fresh_answered(const ProbeAnswer& answer);
@@ -73,10 +76,11 @@ class NodeWatch {
   shmem::Observation seen_;
   shmem::Observation published_;
   shmem::Answer last_fresh_ = shmem::Answer::None;
-  std::string last_text_;  // that came with it
+  std::string last_text_; // that came with it
   Monotonic fresh_at_{};
-  std::optional<ProbeAnswer> full_;  // a new connection got 53300: what that means the open one is being asked
-  bool late_ = false;  // the open connection owes an answer for longer than usual
+  // a new connection got 53300: what that means the open one is being asked
+  std::optional<ProbeAnswer> full_;
+  bool late_ = false; // the open connection owes an answer for longer than usual
 };
 
-}  // namespace weir::health
+} // namespace weir::health

@@ -29,13 +29,15 @@ constexpr const char* kQuestion =
     "ELSE ('x' || pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 8))::pg_catalog.bit(32)::pg_catalog.int4 END, "
     "pg_catalog.current_setting('synchronous_standby_names') <> '', pg_catalog.txid_snapshot_xmax(pg_catalog.txid_current_snapshot())";
 
-// With the one above in a string of two statements. A walsender is a connection: there are not many.
+// With the one above in a string of two statements. A walsender is a connection: there are not
+// many.
 constexpr const char* kReplicationQuestion =
     "; SELECT application_name, state, sync_state, (EXTRACT(EPOCH FROM replay_lag) * 1000000)::pg_catalog.int8 "
     "FROM pg_catalog.pg_stat_replication";
 
 // Likewise. The column's name tells its rows apart from the others.
-constexpr const char* kPidsQuestion = "; SELECT pid AS living FROM pg_catalog.pg_stat_activity WHERE pid IN (";
+constexpr const char* kPidsQuestion =
+    "; SELECT pid AS living FROM pg_catalog.pg_stat_activity WHERE pid IN (";
 constexpr const char* kLiving = "living";
 
 // Likewise. Who may not see the application's name of others counts their services as clients.
@@ -44,15 +46,16 @@ constexpr const char* kClientsQuestion =
     "FROM pg_catalog.pg_stat_activity WHERE datid IS NOT NULL AND usesysid IS NOT NULL AND backend_type IS DISTINCT FROM 'parallel worker'";
 constexpr const char* kClients = "clients";
 
-// Ends a server process, if the check user may: else the whole string would fail. Its column's name is nobody's.
+// Ends a server process, if the check user may: else the whole string would fail. Its column's name
+// is nobody's.
 constexpr const char* kEndQuestion =
     "; SELECT pg_catalog.pg_terminate_backend(a.pid) AS ended FROM pg_catalog.pg_stat_activity a JOIN pg_catalog.pg_roles r ON r.oid = a.usesysid "
     "WHERE a.pid = {} AND a.backend_start < pg_catalog.clock_timestamp() - pg_catalog.make_interval(secs => {}) "
     "AND ((SELECT rolsuper FROM pg_catalog.pg_roles WHERE rolname = current_user) "
     "OR (NOT r.rolsuper AND (pg_catalog.pg_has_role(a.usesysid, 'USAGE') OR pg_catalog.pg_has_role('pg_signal_backend', 'USAGE'))))";
 
-// Once a connection, and last, since some providers forbid it. The timeline is for a standby that receives nothing, and only for a
-// user who will be told the next one.
+// Once a connection, and last, since some providers forbid it. The timeline is for a standby that
+// receives nothing, and only for a user who will be told the next one.
 constexpr const char* kControlQuestion =
     "; SELECT s.system_identifier, CASE WHEN pg_catalog.pg_has_role('pg_read_all_stats', 'USAGE') THEN r.min_recovery_end_timeline END "
     "FROM pg_catalog.pg_control_system() s, pg_catalog.pg_control_recovery() r";
@@ -68,10 +71,12 @@ std::int64_t microseconds_in(const PGresult* result, int row, int column) {
   return value < 0 ? 0 : value;
 }
 
-// The SQLSTATE at the end of a message of verbosity PQERRORS_SQLSTATE ("FATAL:  53300"); empty if there is none.
+// The SQLSTATE at the end of a message of verbosity PQERRORS_SQLSTATE ("FATAL:  53300"); empty if
+// there is none.
 std::string sqlstate_in(const char* message) {
   std::string text = message != nullptr ? message : "";
-  while (!text.empty() && std::isspace(static_cast<unsigned char>(text.back())) != 0) text.pop_back();
+  while (!text.empty() && std::isspace(static_cast<unsigned char>(text.back())) != 0)
+    text.pop_back();
   if (text.size() < 7) return {};
   const std::string last = text.substr(text.size() - 5);
   for (char c : last) {
@@ -80,7 +85,8 @@ std::string sqlstate_in(const char* message) {
   return text[text.size() - 6] == ' ' ? last : std::string();
 }
 
-// Where a connect fails like this nobody is there to refuse it, and connections that exist never end by themselves.
+// Where a connect fails like this nobody is there to refuse it, and connections that exist never
+// end by themselves.
 bool is_unreachable(const std::string& message) {
   for (const int error : {EHOSTUNREACH, ENETUNREACH, EHOSTDOWN, ETIMEDOUT}) {
     if (message.find(std::strerror(error)) != std::string::npos) return true;
@@ -95,7 +101,7 @@ std::string one_line(const char* message) {
   return text;
 }
 
-}  // namespace
+} // namespace
 
 Probe::Probe(EventLoop& loop, Done done) : loop_(loop), done_(std::move(done)) {
   deadline_.set(loop, [this] {
@@ -108,7 +114,9 @@ Probe::Probe(EventLoop& loop, Done done) : loop_(loop), done_(std::move(done)) {
   });
 }
 
-Probe::~Probe() { close(); }
+Probe::~Probe() {
+  close();
+}
 
 void Probe::close() {
   read_.release();
@@ -121,7 +129,8 @@ void Probe::close() {
 
 void Probe::ask(const ProbeTarget& target) {
   if (state_ == State::Connecting || state_ == State::Asking || state_ == State::Bare) return;
-  const bool same = target.address == target_.address && target.port == target_.port && target.user == target_.user && target.database == target_.database;
+  const bool same = target.address == target_.address && target.port == target_.port &&
+                    target.user == target_.user && target.database == target_.database;
   target_ = target;
   if (state_ == State::Idle && same) {
     reused_ = true;
@@ -138,13 +147,24 @@ void Probe::connect() {
   if (target_.user.empty()) return connect_bare();
   const bool local = target_.address.empty() || target_.address.front() == '/';
   const std::string port = std::to_string(target_.port);
-  const char* keys[] = {local ? "host" : "hostaddr", "port", "user", "password", "dbname", "application_name", "sslmode", "gssencmode", "client_encoding", nullptr};
-  const char* values[] = {target_.address.c_str(), port.c_str(), target_.user.c_str(), target_.password.empty() ? nullptr : target_.password.c_str(),
-                          target_.database.c_str(), "pgweir service", "disable", "disable", "UTF8", nullptr};
+  const char* keys[] = {
+      local ? "host" : "hostaddr", "port",    "user",       "password",        "dbname",
+      "application_name",          "sslmode", "gssencmode", "client_encoding", nullptr};
+  const char* values[] = {target_.address.c_str(),
+                          port.c_str(),
+                          target_.user.c_str(),
+                          target_.password.empty() ? nullptr : target_.password.c_str(),
+                          target_.database.c_str(),
+                          "pgweir service",
+                          "disable",
+                          "disable",
+                          "UTF8",
+                          nullptr};
   state_ = State::Connecting;
   deadline_.arm(target_.connect_timeout);
   connection_.reset(PQconnectStartParams(keys, values, 0));
-  if (connection_ == nullptr || PQstatus(connection_.get()) == CONNECTION_BAD) return connect_failed();
+  if (connection_ == nullptr || PQstatus(connection_.get()) == CONNECTION_BAD)
+    return connect_failed();
   PQsetErrorVerbosity(connection_.get(), PQERRORS_SQLSTATE);
   watch(true);
 }
@@ -164,37 +184,44 @@ void Probe::watch(bool write) {
 
 void Probe::poll() {
   switch (PQconnectPoll(connection_.get())) {
-    case PGRES_POLLING_READING: reached_ = true; return watch(false);  // it waits for the server's first word
-    case PGRES_POLLING_WRITING: return watch(true);
-    case PGRES_POLLING_OK:
-      if (target_.login_only) {
-        ProbeAnswer answer;
-        answer.answer = shmem::Answer::Ok;
-        answer.fresh = true;
-        close();
-        return finish(std::move(answer));
-      }
-      PQsetnonblocking(connection_.get(), 1);
-      PQsetNoticeProcessor(connection_.get(), [](void*, const char*) {}, nullptr);
-      return query();
-    default: return connect_failed();
+  // it waits for the server's first word
+  case PGRES_POLLING_READING: reached_ = true; return watch(false);
+  case PGRES_POLLING_WRITING: return watch(true);
+  case PGRES_POLLING_OK:
+    if (target_.login_only) {
+      ProbeAnswer answer;
+      answer.answer = shmem::Answer::Ok;
+      answer.fresh = true;
+      close();
+      return finish(std::move(answer));
+    }
+    PQsetnonblocking(connection_.get(), 1);
+    PQsetNoticeProcessor(
+        connection_.get(), [](void*, const char*) {}, nullptr);
+    return query();
+  default: return connect_failed();
   }
 }
 
 void Probe::connect_failed() {
   ProbeAnswer answer;
-  const char* message = connection_ != nullptr ? PQerrorMessage(connection_.get()) : "out of memory";
+  const char* message =
+      connection_ != nullptr ? PQerrorMessage(connection_.get()) : "out of memory";
   const std::string sqlstate = sqlstate_in(message);
   answer.text = one_line(message);
   answer.fresh = true;
-  const bool wants_password = connection_ != nullptr && PQconnectionNeedsPassword(connection_.get()) != 0;
+  const bool wants_password =
+      connection_ != nullptr && PQconnectionNeedsPassword(connection_.get()) != 0;
   if (wants_password) {
     answer.answer = shmem::Answer::BadCredentials;
   } else if (!sqlstate.empty()) {
     answer.answer = answer_of_sqlstate(sqlstate.c_str());
-    if (answer.answer == shmem::Answer::BadCredentials) answer.text = "the server answers with SQLSTATE " + sqlstate;
+    if (answer.answer == shmem::Answer::BadCredentials)
+      answer.text = "the server answers with SQLSTATE " + sqlstate;
   } else {
-    answer.answer = is_unreachable(answer.text) ? shmem::Answer::Silent : reached_ ? shmem::Answer::Garbled : shmem::Answer::Refused;
+    answer.answer = is_unreachable(answer.text) ? shmem::Answer::Silent
+                    : reached_                  ? shmem::Answer::Garbled
+                                                : shmem::Answer::Refused;
   }
   close();
   finish(std::move(answer));
@@ -207,10 +234,14 @@ void Probe::query() {
   if (reused_) begun_ = asked_;
   std::string question = kQuestion;
   if (target_.replication) question += kReplicationQuestion;
-  for (std::size_t i = 0; i < target_.pids.size(); ++i) fmt::format_to(std::back_inserter(question), "{}{}", i == 0 ? kPidsQuestion : ", ", target_.pids[i]);
+  for (std::size_t i = 0; i < target_.pids.size(); ++i)
+    fmt::format_to(std::back_inserter(question), "{}{}", i == 0 ? kPidsQuestion : ", ",
+                   target_.pids[i]);
   if (!target_.pids.empty()) question += ')';
   question += kClientsQuestion;
-  for (const auto& [pid, ago] : target_.end) fmt::format_to(std::back_inserter(question), fmt::runtime(kEndQuestion), pid, static_cast<double>(ago) / 1000);
+  for (const auto& [pid, ago] : target_.end)
+    fmt::format_to(std::back_inserter(question), fmt::runtime(kEndQuestion), pid,
+                   static_cast<double>(ago) / 1000);
   if (!reused_) question += kControlQuestion;
   if (PQsendQuery(connection_.get(), question.c_str()) == 0) return on_ready();
   watch(false);
@@ -230,41 +261,48 @@ void Probe::read_answer(const PGresult* result, ProbeAnswer& answer) const {
     answer.replayed = std::strtoull(PQgetvalue(result, 0, 4), nullptr, 10);
     answer.commit_age = microseconds_in(result, 0, 5);
     answer.streams = PQgetvalue(result, 0, 6)[0] == 't';
-    answer.timeline = static_cast<std::uint32_t>(std::strtoul(PQgetvalue(result, 0, 7), nullptr, 10));
+    answer.timeline =
+        static_cast<std::uint32_t>(std::strtoul(PQgetvalue(result, 0, 7), nullptr, 10));
     answer.synchronous = PQgetvalue(result, 0, 8)[0] == 't';
     answer.next_xid = std::strtoull(PQgetvalue(result, 0, 9), nullptr, 10);
     return;
   }
   if (PQnfields(result) == 1 && std::strcmp(PQfname(result, 0), kLiving) == 0) {
     answer.pids_told = true;
-    for (int row = 0; row < PQntuples(result); ++row) answer.living.push_back(std::atoi(PQgetvalue(result, row, 0)));
+    for (int row = 0; row < PQntuples(result); ++row)
+      answer.living.push_back(std::atoi(PQgetvalue(result, row, 0)));
     return;
   }
-  if (PQntuples(result) == 1 && PQnfields(result) == 2 && std::strcmp(PQfname(result, 0), kClients) == 0) {
+  if (PQntuples(result) == 1 && PQnfields(result) == 2 &&
+      std::strcmp(PQfname(result, 0), kClients) == 0) {
     answer.clients = std::atoi(PQgetvalue(result, 0, 0));
     answer.taken = std::atoi(PQgetvalue(result, 0, 1));
     return;
   }
-  if (PQntuples(result) == 1 && PQnfields(result) == 2 && std::strcmp(PQfname(result, 0), kSystem) == 0) {
+  if (PQntuples(result) == 1 && PQnfields(result) == 2 &&
+      std::strcmp(PQfname(result, 0), kSystem) == 0) {
     answer.system = std::strtoull(PQgetvalue(result, 0, 0), nullptr, 10);
-    answer.least_timeline = static_cast<std::uint32_t>(std::strtoul(PQgetvalue(result, 0, 1), nullptr, 10));
+    answer.least_timeline =
+        static_cast<std::uint32_t>(std::strtoul(PQgetvalue(result, 0, 1), nullptr, 10));
     return;
   }
   if (PQnfields(result) != kReplicationFields) return;
   answer.replication_told = true;
   for (int row = 0; row < PQntuples(result); ++row) {
-    answer.replication.push_back({PQgetvalue(result, row, 0), PQgetvalue(result, row, 1), PQgetvalue(result, row, 2),
-                                  microseconds_in(result, row, 3)});
+    answer.replication.push_back({PQgetvalue(result, row, 0), PQgetvalue(result, row, 1),
+                                  PQgetvalue(result, row, 2), microseconds_in(result, row, 3)});
   }
 }
 
 void Probe::on_ready() {
-  if (state_ == State::Idle) {  // something unasked: the end of the connection, most likely
-    if (PQconsumeInput(connection_.get()) != 0 && PQstatus(connection_.get()) == CONNECTION_OK) return;
+  if (state_ == State::Idle) { // something unasked: the end of the connection, most likely
+    if (PQconsumeInput(connection_.get()) != 0 && PQstatus(connection_.get()) == CONNECTION_OK)
+      return;
     close();
     return connect();
   }
-  const bool alive = PQconsumeInput(connection_.get()) != 0 && PQstatus(connection_.get()) == CONNECTION_OK;
+  const bool alive =
+      PQconsumeInput(connection_.get()) != 0 && PQstatus(connection_.get()) == CONNECTION_OK;
   if (alive && PQisBusy(connection_.get()) != 0) return;
   ProbeAnswer answer;
   answer.fresh = !reused_;
@@ -301,11 +339,13 @@ void Probe::connect_bare() {
   socklen_t size = 0;
   if (target_.address.empty() || target_.address.front() == '/') {
     auto& local = reinterpret_cast<sockaddr_un&>(address);
-    const std::string path = fmt::format("{}/.s.PGSQL.{}", target_.address.empty() ? "/tmp" : target_.address, target_.port);
+    const std::string path = fmt::format(
+        "{}/.s.PGSQL.{}", target_.address.empty() ? "/tmp" : target_.address, target_.port);
     local.sun_family = AF_UNIX;
     std::strncpy(local.sun_path, path.c_str(), sizeof local.sun_path - 1);
     size = sizeof local;
-  } else if (auto& v4 = reinterpret_cast<sockaddr_in&>(address); inet_pton(AF_INET, target_.address.c_str(), &v4.sin_addr) == 1) {
+  } else if (auto& v4 = reinterpret_cast<sockaddr_in&>(address);
+             inet_pton(AF_INET, target_.address.c_str(), &v4.sin_addr) == 1) {
     v4.sin_family = AF_INET;
     v4.sin_port = htons(static_cast<std::uint16_t>(target_.port));
     size = sizeof v4;
@@ -323,7 +363,10 @@ void Probe::connect_bare() {
   const auto judge_socket = [this](int error) {
     ProbeAnswer answer;
     answer.fresh = true;
-    answer.answer = error == 0 ? shmem::Answer::Ok : error == EHOSTUNREACH || error == ENETUNREACH || error == ETIMEDOUT ? shmem::Answer::Silent : shmem::Answer::Refused;
+    answer.answer = error == 0 ? shmem::Answer::Ok
+                    : error == EHOSTUNREACH || error == ENETUNREACH || error == ETIMEDOUT
+                        ? shmem::Answer::Silent
+                        : shmem::Answer::Refused;
     if (error != 0) answer.text = std::strerror(error);
     close();
     finish(std::move(answer));
@@ -333,7 +376,7 @@ void Probe::connect_bare() {
     int error = 0;
     socklen_t length = sizeof error;
     getsockopt(bare_.get(), SOL_SOCKET, SO_ERROR, &error, &length);
-    const auto judge_now = judge_socket;  // close() below frees the event that holds this closure
+    const auto judge_now = judge_socket; // close() below frees the event that holds this closure
     loop_.defer([this, judge_now, error] {
       if (state_ == State::Bare) judge_now(error);
     });
@@ -347,4 +390,4 @@ void Probe::finish(ProbeAnswer answer) {
   done_(answer);
 }
 
-}  // namespace weir::health
+} // namespace weir::health

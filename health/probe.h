@@ -1,5 +1,5 @@
-// A libpq connection to one node on the loop. It is kept open and asked again and again; as soon as it ends a new one is
-// tried. Or it only logs in, and closes.
+// A libpq connection to one node on the loop. It is kept open and asked again and again; as soon as
+// it ends a new one is tried. Or it only logs in, and closes.
 #pragma once
 
 #include <libpq-fe.h>
@@ -18,18 +18,19 @@
 namespace weir::health {
 
 struct ProbeTarget {
-  std::string host;      // as configured
-  std::string address;   // numeric, or the socket directory
+  std::string host;    // as configured
+  std::string address; // numeric, or the socket directory
   int port = 0;
-  std::string user;      // empty: only the TCP or Unix connect is tried
+  std::string user; // empty: only the TCP or Unix connect is tried
   std::string password;
   std::string database;
   Milliseconds connect_timeout{10000};
   Milliseconds query_timeout{20000};
-  bool login_only = false;   // nothing is asked, and the connection is closed
-  bool replication = false;  // ask for pg_stat_replication too
-  std::vector<std::int32_t> pids;  // which of these server processes live
-  // Those that are to be ended, and since when (ms ago) they should be gone: one that began later is another with that number.
+  bool login_only = false;        // nothing is asked, and the connection is closed
+  bool replication = false;       // ask for pg_stat_replication too
+  std::vector<std::int32_t> pids; // which of these server processes live
+  // Those that are to be ended, and since when (ms ago) they should be gone: one that began later
+  // is another with that number.
   std::vector<std::pair<std::int32_t, std::int64_t>> end;
 };
 
@@ -38,39 +39,41 @@ struct ReplicationRow {
   std::string application_name;
   std::string state;
   std::string sync_state;
-  std::int64_t replay_lag = -1;  // microseconds, -1: not told
+  std::int64_t replay_lag = -1; // microseconds, -1: not told
 };
 
 struct ProbeAnswer {
   shmem::Answer answer = shmem::Answer::None;
-  std::string text;               // the server's or libpq's words
-  bool fresh = false;             // of a new connection: only that proves the postmaster
+  std::string text;   // the server's or libpq's words
+  bool fresh = false; // of a new connection: only that proves the postmaster
   int in_recovery = -1;
-  std::uint64_t lsn = 0;          // writable: current position; standby: greatest of received and replayed
-  std::uint64_t replayed = 0;     // of a standby
-  std::uint64_t next_xid = 0;     // no transaction has begun that has this number or a higher one
-  bool streams = false;           // a standby that receives WAL
-  std::uint32_t timeline = 0;     // that it writes, or has received last; 0: a standby tells it only while it has a receiver
-  std::uint32_t least_timeline = 0;  // of a standby, by its control file; 0: not told
-  std::uint64_t system = 0;       // its system identifier; 0: not told
-  bool synchronous = false;       // it is told to wait for standbys at each commit
-  std::int64_t commit_age = -1;   // microseconds since the last commit that a standby has replayed, -1: not told
+  std::uint64_t lsn = 0; // writable: current position; standby: greatest of received and replayed
+  std::uint64_t replayed = 0; // of a standby
+  std::uint64_t next_xid = 0; // no transaction has begun that has this number or a higher one
+  bool streams = false;       // a standby that receives WAL
+  // that it writes, or has received last; 0: a standby tells it only while it has a receiver
+  std::uint32_t timeline = 0;
+  std::uint32_t least_timeline = 0; // of a standby, by its control file; 0: not told
+  std::uint64_t system = 0;         // its system identifier; 0: not told
+  bool synchronous = false;         // it is told to wait for standbys at each commit
+  // microseconds since the last commit that a standby has replayed, -1: not told
+  std::int64_t commit_age = -1;
   int max_connections = 0;
   int reserved_connections = 0;
-  bool replication_told = false;  // the rows are an answer, and not none because nobody asked
+  bool replication_told = false; // the rows are an answer, and not none because nobody asked
   std::vector<ReplicationRow> replication;
-  int clients = -1;  // connections but those of pgweir's own checks and look-ups; -1: not told
-  int taken = -1;    // all of them; -1: not told
+  int clients = -1; // connections but those of pgweir's own checks and look-ups; -1: not told
+  int taken = -1;   // all of them; -1: not told
   bool pids_told = false;
-  std::vector<std::int32_t> pids;          // those that were asked for,
-  std::vector<std::int32_t> living;        // and those of them that live
-  Monotonic begun;                // when the connect began, or the question over an older connection
-  Monotonic asked;                // when the question was sent, and when its answer had come
+  std::vector<std::int32_t> pids;   // those that were asked for,
+  std::vector<std::int32_t> living; // and those of them that live
+  Monotonic begun; // when the connect began, or the question over an older connection
+  Monotonic asked; // when the question was sent, and when its answer had come
   Monotonic answered;
 };
 
 class Probe {
- public:
+public:
   using Done = std::function<void(const ProbeAnswer&)>;
   Probe(EventLoop& loop, Done done);
   ~Probe();
@@ -83,11 +86,16 @@ class Probe {
   // The connection is there, and waits for the next question.
   bool idle() const { return state_ == State::Idle; }
   // Since when a question over a connection that was there before has had no answer.
-  std::optional<Monotonic> unanswered_since() const { return state_ == State::Asking && reused_ ? std::optional(asked_) : std::nullopt; }
+  std::optional<Monotonic> unanswered_since() const {
+    return state_ == State::Asking && reused_ ? std::optional(asked_) : std::nullopt;
+  }
   // A new connection is being tried.
-  bool connecting() const { return state_ == State::Connecting || state_ == State::Bare || (state_ == State::Asking && !reused_); }
+  bool connecting() const {
+    return state_ == State::Connecting || state_ == State::Bare ||
+           (state_ == State::Asking && !reused_);
+  }
 
- private:
+private:
   enum class State { Closed, Connecting, Bare, Idle, Asking };
   struct Finish {
     void operator()(PGconn* connection) const { PQfinish(connection); }
@@ -114,8 +122,8 @@ class Probe {
   Timer deadline_;
   Monotonic begun_;
   Monotonic asked_;
-  bool reached_ = false;  // somebody took the connection
+  bool reached_ = false; // somebody took the connection
   bool reused_ = false;  // the question goes over the kept connection: its failure proves nothing
 };
 
-}  // namespace weir::health
+} // namespace weir::health

@@ -14,20 +14,24 @@ namespace weir::health {
 
 namespace {
 
-constexpr Milliseconds kEarly{100};  // a tick that comes a little before its second counts for it
+constexpr Milliseconds kEarly{100}; // a tick that comes a little before its second counts for it
 
-}  // namespace
+} // namespace
 
-std::string delay_message(const config::Config& config, int node, int primary, const shmem::ReplicationDelay& delay) {
+std::string delay_message(const config::Config& config, int node, int primary,
+                          const shmem::ReplicationDelay& delay) {
   const bool by_time = config.delay_threshold_by_time > 0;
   const std::int64_t measure = by_time ? delay.microseconds : delay.bytes;
   const std::int64_t limit = by_time ? config.delay_threshold_by_time : config.delay_threshold;
   if (measure <= 0 || config.log_standby_delay == "none") return {};
   const bool over = limit > 0 && (by_time ? (measure + 999) / 1000 > limit : measure > limit);
   if (!over && config.log_standby_delay != "always") return {};
-  const std::string behind = by_time ? fmt::format("{}.{:06} second{}", measure / 1'000'000, measure % 1'000'000, measure >= 2'000'000 ? "s" : "")
-                                     : fmt::format("{} bytes", measure);
-  return fmt::format("Replication of node: {} is behind {} from the primary server (node: {})", node, behind, primary);
+  const std::string behind = by_time
+                                 ? fmt::format("{}.{:06} second{}", measure / 1'000'000,
+                                               measure % 1'000'000, measure >= 2'000'000 ? "s" : "")
+                                 : fmt::format("{} bytes", measure);
+  return fmt::format("Replication of node: {} is behind {} from the primary server (node: {})",
+                     node, behind, primary);
 }
 
 void Replication::tick(const config::Config& config, int primary, Monotonic now) {
@@ -35,13 +39,15 @@ void Replication::tick(const config::Config& config, int primary, Monotonic now)
     primary_ = primary;
     meter_.clear();
     rows_.fill({});
-    for (std::size_t id = 0; id < config.backends.size() && id < shmem::kMaxNodes; ++id) observations_.publish_delay(static_cast<int>(id), {});
+    for (std::size_t id = 0; id < config.backends.size() && id < shmem::kMaxNodes; ++id)
+      observations_.publish_delay(static_cast<int>(id), {});
     next_ = now;
   }
-  const bool measures = config.sr_check_period > 0 && config.backend_clustering_mode == "streaming_replication";
+  const bool measures =
+      config.sr_check_period > 0 && config.backend_clustering_mode == "streaming_replication";
   if (!measures) return;
   const auto period = std::chrono::seconds(config.sr_check_period);
-  next_ = std::min(next_, now + period);  // a reload may have made it shorter
+  next_ = std::min(next_, now + period); // a reload may have made it shorter
   if (now + kEarly < next_) return;
   next_ = now + period;
   if (!config.replication_delay_source_cmd.empty()) return run_command(config);
@@ -58,18 +64,22 @@ void Replication::run_command(const config::Config& config) {
   order.purpose = command::Purpose::Answer;
   order.limit = std::chrono::seconds(config.replication_delay_source_timeout);
   // The configuration may be another one by then.
-  command_.run(std::move(order), [this, nodes, primary = primary_, then = config](const command::Outcome& outcome) {
+  command_.run(std::move(order), [this, nodes, primary = primary_,
+                                  then = config](const command::Outcome& outcome) {
     if (primary != primary_) return;
     const auto delays = outcome.ok() ? parse_delays(outcome.output, nodes.size()) : std::nullopt;
     if (!delays && !std::exchange(command_failed_, true)) {
-      log::warning("replication_delay_source_cmd has not told the delays: {}", outcome.ok() ? fmt::format("{} numbers were expected", nodes.size()) : "it " + outcome.problem);
+      log::warning("replication_delay_source_cmd has not told the delays: {}",
+                   outcome.ok() ? fmt::format("{} numbers were expected", nodes.size())
+                                : "it " + outcome.problem);
     }
     command_failed_ = !delays;
     command_told(then, nodes, delays ? *delays : std::vector<std::int64_t>(nodes.size(), -1));
   });
 }
 
-void Replication::command_told(const config::Config& config, const std::vector<int>& nodes, const std::vector<std::int64_t>& delays) {
+void Replication::command_told(const config::Config& config, const std::vector<int>& nodes,
+                               const std::vector<std::int64_t>& delays) {
   const std::int64_t now = monotonic_milliseconds(monotonic_now());
   for (std::size_t i = 0; i < nodes.size(); ++i) publish(config, {nodes[i], {-1, delays[i], now}});
 }
@@ -82,7 +92,9 @@ bool Replication::answered(const config::Config& config, int node, const ProbeAn
   if (node == primary_ && answer.in_recovery == 0) {
     if (answer.replication_told) learn_rows(config, answer.replication);
     const auto replay_lag = [this](int id) { return row(id).replay_lag; };
-    for (const DelayMeter::Measured& measured : meter_.primary_answered(answer.lsn, asked, came, replay_lag)) publish(config, measured);
+    for (const DelayMeter::Measured& measured :
+         meter_.primary_answered(answer.lsn, asked, came, replay_lag))
+      publish(config, measured);
     return meter_.waiting();
   }
   if (node == primary_ || answer.in_recovery != 1 || !due_.at(index)) return false;
@@ -92,10 +104,13 @@ bool Replication::answered(const config::Config& config, int node, const ProbeAn
 }
 
 // A row belongs to the node whose backend_application_nameN it bears.
-void Replication::learn_rows(const config::Config& config, const std::vector<ReplicationRow>& rows) {
+void Replication::learn_rows(const config::Config& config,
+                             const std::vector<ReplicationRow>& rows) {
   for (std::size_t id = 0; id < config.backends.size() && id < rows_.size(); ++id) {
     const std::string& name = config.backends[id].application_name;
-    const auto it = std::find_if(rows.begin(), rows.end(), [&](const ReplicationRow& row) { return row.application_name == name; });
+    const auto it = std::find_if(rows.begin(), rows.end(), [&](const ReplicationRow& row) {
+      return row.application_name == name;
+    });
     rows_[id] = !name.empty() && it != rows.end() ? *it : ReplicationRow{};
   }
 }
@@ -104,8 +119,10 @@ void Replication::publish(const config::Config& config, const DelayMeter::Measur
   observations_.publish_delay(measured.node, measured.delay);
   const std::string message = delay_message(config, measured.node, primary_, measured.delay);
   if (!message.empty()) {
-    log::print(log::Level::Log, {.client = {}, .database = {}, .user = {}, .application = {}, .node = measured.node}, "{}", message);
+    log::print(log::Level::Log,
+               {.client = {}, .database = {}, .user = {}, .application = {}, .node = measured.node},
+               "{}", message);
   }
 }
 
-}  // namespace weir::health
+} // namespace weir::health

@@ -7,4 +7,4 @@ namespace weir::lb {
 
 enum class Algorithm : std::uint8_t { Weighted, LeastConnections, LeastLatency };
 
-}  // namespace weir::lb
+} // namespace weir::lb

@@ -1,6 +1,7 @@
-// The parts of the catalogue question, in the order in which catalog_query puts them together. For PostgreSQL 11 and
-// later; all names are pg_catalog's, since the question runs with search_path = pg_catalog. Strings with a backslash are
-// E'' ones, so that they read the same whatever standard_conforming_strings is.
+// The parts of the catalogue question, in the order in which catalog_query puts them together. For
+// PostgreSQL 11 and later; all names are pg_catalog's, since the question runs with search_path =
+// pg_catalog. Strings with a backslash are E'' ones, so that they read the same whatever
+// standard_conforming_strings is.
 //
 // Everything user-defined has an oid of at least 16384 (FirstNormalObjectId).
 #pragma once
@@ -37,10 +38,11 @@ inline constexpr std::string_view kRoots = R"(, rel (relid, name, schema, relkin
 
 // What a write to the wanted relations may run:
 //   reaches  steps from a table to its children and to tables with a cascading foreign key to it
-//   touched  each with what a write to it may write to as well: what it reaches by any number of steps
-//   keyed    those, and the tables of which they are partitions: a partition's rows are held against all keys
-//   formula  every expression that is worked out there: defaults, checks, indexes, conditions of triggers, partition keys
-//   written  the functions, operators and types that these use, PostgreSQL's own among them; the columns' types; the functions
+//   touched  each with what a write to it may write to as well: what it reaches by any number of
+//   steps keyed    those, and the tables of which they are partitions: a partition's rows are held
+//   against all keys formula  every expression that is worked out there: defaults, checks, indexes,
+//   conditions of triggers, partition keys written  the functions, operators and types that these
+//   use, PostgreSQL's own among them; the columns' types; the functions
 //     by which indexes and partitions compare
 inline constexpr std::string_view kWritten = R"(, reaches (source, target) AS (
   SELECT i.inhparent, i.inhrelid FROM pg_inherits i
@@ -79,20 +81,25 @@ inline constexpr std::string_view kNothingWritten = R"(, written (root, kind, ob
   SELECT 0::oid, ''::text, 0::oid WHERE false
 ))";
 
-// What using a root may run or read, by any number of steps, PostgreSQL's own functions and relations as leaves:
-//   a relation: its children; a view's rule; the policies for reading; for a root functions that take its row, since
+// What using a root may run or read, by any number of steps, PostgreSQL's own functions and
+// relations as leaves:
+//   a relation: its children; a view's rule; the policies for reading; for a root functions that
+//   take its row, since
 //     "t.f" may be a call of f(t)
-//   a function: its aggregate's parts, the default arguments and the SQL body as trees; in a body that is text every
-//     function, relation, type and operator that has the name of one of its words, unless the function's name is
-//     nothing but PostgreSQL's (what stands between quotation marks is a word too). Whether such a word means an object of another schema hangs on the search path of the
-//     session, and that schema is noted in PATH ('' always; '*' always, also for what is reached through it, since the
-//     function has a search path of its own)
+//   a function: its aggregate's parts, the default arguments and the SQL body as trees; in a body
+//   that is text every
+//     function, relation, type and operator that has the name of one of its words, unless the
+//     function's name is nothing but PostgreSQL's (what stands between quotation marks is a word
+//     too). Whether such a word means an object of another schema hangs on the search path of the
+//     session, and that schema is noted in PATH ('' always; '*' always, also for what is reached
+//     through it, since the function has a search path of its own)
 //   a type: what its checks, its own functions, its columns, elements or base type run
 //   an operator: its function
 //   what a write to a relation may run (root of kind 'w'); a domain's default is run by that alone
 //   user-defined casts (kind 'c'), whoever uses them, unless C code that says it is not volatile
 //   what tells the time of the transaction, or who runs it, is reached as kind 'n'
-// pg_depend knows of user-defined objects only; PostgreSQL's own are found in the text of the trees.
+// pg_depend knows of user-defined objects only; PostgreSQL's own are found in the text of the
+// trees.
 inline constexpr std::string_view kReach = R"(, reach (rkind, robj, kind, obj, path) AS (
   SELECT r.kind, r.obj, r.kind, r.obj, ''::text FROM root r WHERE r.obj >= 16384
   UNION ALL SELECT 'r', l.root, 'f', p.oid, '' FROM lineage l JOIN pg_class c ON c.oid = l.relid
@@ -163,19 +170,25 @@ inline constexpr std::string_view kReach = R"(, reach (rkind, robj, kind, obj, p
 ))";
 
 // What is wrong with it:
-//   found      everything reached: WRONG is no thing for a standby, NOISY may change the session's state, LATE looks
-//              up names of relations or types when it runs (a body that has no word behind or before which one
-//              could stand does not, nor one that names its relations with their schemas; what its literals hold does not
-//              count where it is plain where they end), USED is PostgreSQL's own
-//   cast_type  user-defined types that a wrong cast is from or to (PostgreSQL's own if both are), and those built upon
+//   found      everything reached: WRONG is no thing for a standby, NOISY may change the session's
+//   state, LATE looks
+//              up names of relations or types when it runs (a body that has no word behind or
+//              before which one could stand does not, nor one that names its relations with their
+//              schemas; what its literals hold does not count where it is plain where they end),
+//              USED is PostgreSQL's own
+//   cast_type  user-defined types that a wrong cast is from or to (PostgreSQL's own if both are),
+//   and those built upon
 //              them: which of a type's casts a text means is not looked into
-//   flags      of each root, all together; a line of USES is "f:function" or "r:schema.relation", and ends with
-//              "@schema" if it counts only with that schema on the search path; "n:@schema" is noisy then, "q:@schema"
-//              wrong and no more; "c:" is what tells the time
-// A body that runs a text of its own making, a procedural language other than plpgsql, and C functions that are known
-// to run a text given to them are wrong whatever they say of themselves. Otherwise IMMUTABLE and STABLE are believed:
-// the server refuses commands that write in such functions, and what they call has been looked at too.
-inline constexpr std::string_view kFlags = R"(, found (rkind, robj, path, wrong, noisy, late, used) AS (
+//   flags      of each root, all together; a line of USES is "f:function" or "r:schema.relation",
+//   and ends with
+//              "@schema" if it counts only with that schema on the search path; "n:@schema" is
+//              noisy then, "q:@schema" wrong and no more; "c:" is what tells the time
+// A body that runs a text of its own making, a procedural language other than plpgsql, and C
+// functions that are known to run a text given to them are wrong whatever they say of themselves.
+// Otherwise IMMUTABLE and STABLE are believed: the server refuses commands that write in such
+// functions, and what they call has been looked at too.
+inline constexpr std::string_view kFlags =
+    R"(, found (rkind, robj, path, wrong, noisy, late, used) AS (
   SELECT r.rkind, r.robj, r.path, c.oid >= 16384 AND (c.relpersistence <> 'p' OR c.relkind NOT IN ('r', 'p', 'm', 'v')
       OR (SELECT COALESCE(bool_or(w.ev_action::text ~ ':rowMarks [(]|:hasForUpdate true'), false)
         FROM pg_rewrite w WHERE w.ev_class = c.oid AND c.relkind = 'v')),
@@ -224,7 +237,8 @@ inline constexpr std::string_view kFlags = R"(, found (rkind, robj, path, wrong,
 //   coded    what depends on a user-defined function or operator
 //   bad_type domains whose checks or default do, and the types that are built upon them
 //   emptied  each with what TRUNCATE ... CASCADE may empty as well
-//   runs_code relations whose triggers, defaults, checks, indexes, partition keys or column types do
+//   runs_code relations whose triggers, defaults, checks, indexes, partition keys or column types
+//   do
 inline constexpr std::string_view kWrites = R"(, coded (classid, objid) AS (
   SELECT d.classid, d.objid FROM pg_depend d WHERE d.refobjid >= 16384
     AND d.refclassid IN ('pg_proc'::regclass, 'pg_operator'::regclass)
@@ -254,8 +268,9 @@ inline constexpr std::string_view kWrites = R"(, coded (classid, objid) AS (
   UNION SELECT a.attrelid FROM bad_type b JOIN pg_attribute a ON a.atttypid = b.typ
 ))";
 
-// USES has what a write runs with a 'w' in front. The last three columns: reading reaches no other object, a write touches no other relation, and no default there is
-// nextval(), or asks what was drawn.
+// USES has what a write runs with a 'w' in front. The last three columns: reading reaches no other
+// object, a write touches no other relation, and no default there is nextval(), or asks what was
+// drawn.
 inline constexpr std::string_view kRelations = R"(
 SELECT 'r', r.name, r.schema::text, NOT r.system AND COALESCE(f.plain, false),
   r.relkind IN ('r', 'p') AND COALESCE(f.quiet, true) AND COALESCE(w.quiet, true) AND NOT EXISTS (
@@ -290,7 +305,8 @@ FROM pg_event_trigger e JOIN pg_proc p ON p.oid = e.evtfoid JOIN pg_namespace n 
 WHERE e.evtenabled <> 'D' AND EXISTS (SELECT FROM want w WHERE w.kind = 'f' AND w.name = ''))";
 
 // Which rows there are, and by which transaction each was written.
-inline constexpr std::string_view kFingerprint = R"(SET search_path = pg_catalog; SET jit = off; SET statement_timeout = '10s';
+inline constexpr std::string_view kFingerprint =
+    R"(SET search_path = pg_catalog; SET jit = off; SET statement_timeout = '10s';
 WITH temp (relid) AS (SELECT oid FROM pg_class WHERE relpersistence = 't'),
 lines (kind, id, written) AS (
   SELECT 1, oid, xmin FROM pg_class WHERE relkind IN ('r', 'p', 'v', 'm', 'f', 'S') AND relpersistence <> 't' AND oid >= 16384
@@ -309,4 +325,4 @@ lines (kind, id, written) AS (
 )
 SELECT concat(count(*), '/', sum(hashtext(concat(kind, ':', id, ':', written))::bigint)) FROM lines)";
 
-}  // namespace weir::lb::sql
+} // namespace weir::lb::sql

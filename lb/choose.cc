@@ -18,7 +18,8 @@ constexpr std::uint32_t kMostLatency = 1U << 30U;
 
 NodeSet with_weight(const shmem::NodeView& view, const NodeSet& allowed) {
   NodeSet nodes;
-  for (std::size_t id = 0; id < allowed.size(); ++id) nodes[id] = allowed.test(id) && weight_of(view, id) > 0;
+  for (std::size_t id = 0; id < allowed.size(); ++id)
+    nodes[id] = allowed.test(id) && weight_of(view, id) > 0;
   return nodes;
 }
 
@@ -30,42 +31,50 @@ NodeSet least(const NodeSet& nodes, Score score, Slack slack) {
     if (nodes.test(id) && (best < 0 || score(id) < best)) best = score(id);
   }
   NodeSet chosen;
-  for (std::size_t id = 0; id < nodes.size(); ++id) chosen[id] = nodes.test(id) && score(id) <= slack(best);
+  for (std::size_t id = 0; id < nodes.size(); ++id)
+    chosen[id] = nodes.test(id) && score(id) <= slack(best);
   return chosen;
 }
 
-NodeSet least_connections(const shmem::NodeView& view, const NodeSet& nodes, const NodeLoads& loads) {
-  return least(nodes, [&](std::size_t id) { return loads.connections[id] / weight_of(view, id); },
-               [](double best) { return best * (1 + 1e-9); });
+NodeSet least_connections(const shmem::NodeView& view, const NodeSet& nodes,
+                          const NodeLoads& loads) {
+  return least(
+      nodes, [&](std::size_t id) { return loads.connections[id] / weight_of(view, id); },
+      [](double best) { return best * (1 + 1e-9); });
 }
 
 NodeSet least_latency(const NodeSet& nodes, const NodeLoads& loads) {
   NodeSet unmeasured;
-  for (std::size_t id = 0; id < nodes.size(); ++id) unmeasured[id] = nodes.test(id) && loads.latency[id] == 0;
+  for (std::size_t id = 0; id < nodes.size(); ++id)
+    unmeasured[id] = nodes.test(id) && loads.latency[id] == 0;
   if (unmeasured.any()) return unmeasured;
-  return least(nodes, [&](std::size_t id) { return static_cast<double>(loads.latency[id]); },
-               [](double best) { return best * 1.25 + 100; });
+  return least(
+      nodes, [&](std::size_t id) { return static_cast<double>(loads.latency[id]); },
+      [](double best) { return best * 1.25 + 100; });
 }
 
-}  // namespace
+} // namespace
 
-int choose_by(Algorithm algorithm, const shmem::NodeView& view, const NodeSet& allowed, const NodeLoads& loads,
-              double random_unit) {
+int choose_by(Algorithm algorithm, const shmem::NodeView& view, const NodeSet& allowed,
+              const NodeLoads& loads, double random_unit) {
   const NodeSet nodes = with_weight(view, allowed);
   switch (algorithm) {
-    case Algorithm::Weighted: break;
-    case Algorithm::LeastConnections: return choose(view, least_connections(view, nodes, loads), random_unit);
-    case Algorithm::LeastLatency:
-      if (random_unit < kExplore) return choose(view, nodes, random_unit / kExplore);
-      return choose(view, least_latency(nodes, loads), (random_unit - kExplore) / (1 - kExplore));
+  case Algorithm::Weighted: break;
+  case Algorithm::LeastConnections:
+    return choose(view, least_connections(view, nodes, loads), random_unit);
+  case Algorithm::LeastLatency:
+    if (random_unit < kExplore) return choose(view, nodes, random_unit / kExplore);
+    return choose(view, least_latency(nodes, loads), (random_unit - kExplore) / (1 - kExplore));
   }
   return choose(view, nodes, random_unit);
 }
 
 std::uint32_t smoothed_latency(std::uint32_t smoothed, std::int64_t sample) {
-  const auto bounded = static_cast<std::uint32_t>(std::clamp<std::int64_t>(sample, 1, kMostLatency));
+  const auto bounded =
+      static_cast<std::uint32_t>(std::clamp<std::int64_t>(sample, 1, kMostLatency));
   if (smoothed == 0) return bounded;
-  const std::int64_t next = std::int64_t{smoothed} + (std::int64_t{bounded} - std::int64_t{smoothed}) / 8;
+  const std::int64_t next =
+      std::int64_t{smoothed} + (std::int64_t{bounded} - std::int64_t{smoothed}) / 8;
   return static_cast<std::uint32_t>(std::max<std::int64_t>(next, 1));
 }
 
@@ -76,7 +85,7 @@ int choose(const shmem::NodeView& view, const NodeSet& allowed, double random_un
   }
   if (!(total > 0)) return -1;
   double mark = random_unit * total;
-  int last = -1;  // rounding may carry the mark past the end: then the last one with weight
+  int last = -1; // rounding may carry the mark past the end: then the last one with weight
   for (std::size_t id = 0; id < allowed.size(); ++id) {
     if (!allowed.test(id)) continue;
     const double weight = weight_of(view, id);
@@ -88,4 +97,4 @@ int choose(const shmem::NodeView& view, const NodeSet& allowed, double random_un
   return last;
 }
 
-}  // namespace weir::lb
+} // namespace weir::lb

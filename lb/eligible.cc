@@ -14,7 +14,9 @@ bool is_well(const shmem::NodeView& view, int id, Candidates candidates) {
   return has_role(view, id, candidates) && view.nodes[static_cast<std::size_t>(id)].usable();
 }
 
-int count_of(const shmem::NodeView& view) { return view.count < shmem::kMaxNodes ? view.count : shmem::kMaxNodes; }
+int count_of(const shmem::NodeView& view) {
+  return view.count < shmem::kMaxNodes ? view.count : shmem::kMaxNodes;
+}
 
 bool any_is_well(const shmem::NodeView& view) {
   for (int id = 0; id < count_of(view); ++id) {
@@ -23,12 +25,13 @@ bool any_is_well(const shmem::NodeView& view) {
   return false;
 }
 
-}  // namespace
+} // namespace
 
 bool eligible_node(const shmem::NodeView& view, int id, Candidates candidates) {
   if (id < 0 || id >= count_of(view)) return false;
   if (is_well(view, id, candidates)) return true;
-  return has_role(view, id, candidates) && view.nodes[static_cast<std::size_t>(id)].keeps_connections() && !any_is_well(view);
+  return has_role(view, id, candidates) &&
+         view.nodes[static_cast<std::size_t>(id)].keeps_connections() && !any_is_well(view);
 }
 
 NodeSet eligible(const shmem::NodeView& view, Candidates candidates) {
@@ -43,4 +46,4 @@ NodeSet eligible(const shmem::NodeView& view, Candidates candidates) {
   return set;
 }
 
-}  // namespace weir::lb
+} // namespace weir::lb

@@ -12,14 +12,15 @@ using parser::Name;
 using parser::Statement;
 
 class Names {
- public:
+public:
   Names(const Judge& judge, std::size_t limit) : judge_(judge), limit_(limit) {}
 
   void add(NameUse use, const std::vector<Name>& names) {
     for (const Name& name : names) {
       if (facts_.size() == limit_) return;
-      const bool told = std::any_of(facts_.begin(), facts_.end(),
-                                    [&](const NameFact& fact) { return fact.use == use && fact.name == name; });
+      const bool told = std::any_of(facts_.begin(), facts_.end(), [&](const NameFact& fact) {
+        return fact.use == use && fact.name == name;
+      });
       if (told) continue;
       const Judgement judgement = judge_.judge(use, name);
       facts_.push_back({use, name, judgement.verdict, judgement.reason});
@@ -27,16 +28,17 @@ class Names {
   }
   std::vector<NameFact> take() { return std::move(facts_); }
 
- private:
+private:
   const Judge& judge_;
   const std::size_t limit_;
   std::vector<NameFact> facts_;
 };
 
-}  // namespace
+} // namespace
 
-std::vector<NameFact> explain_names(const parser::StatementFacts& facts, const ResolveInput& input, const Policy& policy,
-                                    const shmem::CatalogView& catalog, std::size_t limit) {
+std::vector<NameFact> explain_names(const parser::StatementFacts& facts, const ResolveInput& input,
+                                    const Policy& policy, const shmem::CatalogView& catalog,
+                                    std::size_t limit) {
   const Judge judge(input, policy, catalog);
   Names names(judge, limit);
   for (const Statement& statement : facts.statements) {
@@ -51,12 +53,12 @@ std::vector<NameFact> explain_names(const parser::StatementFacts& facts, const R
 
 std::string_view use_text(NameUse use) {
   switch (use) {
-    case NameUse::Read: return "relation";
-    case NameUse::Written: return "written relation";
-    case NameUse::Function: return "function";
-    case NameUse::Operator: return "operator";
-    case NameUse::Type: return "type";
-    case NameUse::EventTriggers: return "event triggers";
+  case NameUse::Read: return "relation";
+  case NameUse::Written: return "written relation";
+  case NameUse::Function: return "function";
+  case NameUse::Operator: return "operator";
+  case NameUse::Type: return "type";
+  case NameUse::EventTriggers: return "event triggers";
   }
   return "name";
 }
@@ -66,8 +68,10 @@ std::vector<std::string_view> explain_session(const SessionRouting& session) {
   const auto add = [&](bool is, std::string_view text) {
     if (is) words.push_back(text);
   };
-  add(session.transaction_status == 'T' && !session.block_on_standby, "a transaction is open on the primary");
-  add(session.transaction_status == 'T' && session.block_on_standby, "a transaction is open on a standby");
+  add(session.transaction_status == 'T' && !session.block_on_standby,
+      "a transaction is open on the primary");
+  add(session.transaction_status == 'T' && session.block_on_standby,
+      "a transaction is open on a standby");
   add(session.transaction_status == 'E', "the open transaction has failed");
   add(session.replication, "it is a replication connection");
   add(session.unsafe_encoding, "its client_encoding is one in which a text cannot be read safely");
@@ -76,9 +80,11 @@ std::vector<std::string_view> explain_session(const SessionRouting& session) {
   add(session.opaque_state, "it ran something whose effects on its state are not known");
   add(session.open_cursor, "it has an open cursor");
   add(session.listening || session.shared_listening, "it listens for notifications");
-  add(session.unusual_isolation, "its transactions may not be READ COMMITTED READ WRITE by default");
+  add(session.unusual_isolation,
+      "its transactions may not be READ COMMITTED READ WRITE by default");
   add(session.serializable_default, "its transactions may be SERIALIZABLE by default");
-  add(!session.unverified_writes.empty(), "it wrote to a table whose triggers and defaults are not known yet");
+  add(!session.unverified_writes.empty(),
+      "it wrote to a table whose triggers and defaults are not known yet");
   add(session.unverified_effects, "it used names whose effects are not known yet");
   add(session.pinned, "it is bound to its primary connection");
   return words;
@@ -86,13 +92,13 @@ std::vector<std::string_view> explain_session(const SessionRouting& session) {
 
 std::string_view scope_text(const Target& target) {
   switch (target.scope) {
-    case Scope::Primary: return "primary";
-    case Scope::AnyReadable: return target.prefer_standby ? "standby" : "any";
-    case Scope::SameNode: return "same node";
-    case Scope::Node: return "node";
-    case Scope::Local: return "local";
+  case Scope::Primary: return "primary";
+  case Scope::AnyReadable: return target.prefer_standby ? "standby" : "any";
+  case Scope::SameNode: return "same node";
+  case Scope::Node: return "node";
+  case Scope::Local: return "local";
   }
   return "primary";
 }
 
-}  // namespace weir::lb
+} // namespace weir::lb

@@ -1,5 +1,5 @@
-// What a routing decision was made of, for SHOW ROUTE: each name of the text with what the catalogue says of it, and
-// what the session has that counts. Pure; never on a query's path.
+// What a routing decision was made of, for SHOW ROUTE: each name of the text with what the
+// catalogue says of it, and what the session has that counts. Pure; never on a query's path.
 #pragma once
 
 #include <string_view>
@@ -23,8 +23,9 @@ struct NameFact {
 };
 
 // Every name that FACTS use, each use once, in the order of the statements; at most LIMIT of them.
-std::vector<NameFact> explain_names(const parser::StatementFacts& facts, const ResolveInput& input, const Policy& policy,
-                                    const shmem::CatalogView& catalog, std::size_t limit);
+std::vector<NameFact> explain_names(const parser::StatementFacts& facts, const ResolveInput& input,
+                                    const Policy& policy, const shmem::CatalogView& catalog,
+                                    std::size_t limit);
 
 // "relation", "written relation", "function", "operator", "type".
 std::string_view use_text(NameUse use);
@@ -35,4 +36,4 @@ std::vector<std::string_view> explain_session(const SessionRouting& session);
 // Where a decision sends an exchange, in a word: primary, any, standby, node, same node, local.
 std::string_view scope_text(const Target& target);
 
-}  // namespace weir::lb
+} // namespace weir::lb

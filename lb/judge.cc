@@ -12,7 +12,7 @@ namespace {
 using parser::Name;
 using shmem::FactKind;
 
-constexpr std::size_t kMaxNameBytes = 63;  // the server cuts longer ones
+constexpr std::size_t kMaxNameBytes = 63; // the server cuts longer ones
 
 Judgement doubt(Reason reason, Verification effect) {
   Judgement result;
@@ -30,7 +30,8 @@ Judgement ask() {
   return result;
 }
 
-// Of two meanings of a name the worse counts, each in its own respect. The first doubt names the reason.
+// Of two meanings of a name the worse counts, each in its own respect. The first doubt names the
+// reason.
 void add(Judgement& sum, const Judgement& one) {
   if (one.verdict == Verdict::Doubt && sum.verdict == Verdict::Plain) {
     sum.verdict = one.verdict;
@@ -45,8 +46,8 @@ void add(Judgement& sum, const Judgement& one) {
   sum.shows = sum.shows || one.shows;
 }
 
-// A value of regclass and its kin is a name, looked up when the text runs: on every node the same, but for temporary
-// objects.
+// A value of regclass and its kin is a name, looked up when the text runs: on every node the same,
+// but for temporary objects.
 Judgement names_objects() {
   Judgement result;
   result.late = true;
@@ -57,30 +58,30 @@ Judgement system_relation(std::string_view schema, std::string_view name, bool w
   Judgement result;
   // An UPDATE of pg_settings is a SET, by a rule.
   if (written && name == "pg_settings") return doubt(Reason::SystemCatalog, Verification::Opaque);
-  if (!system_relation_is_plain(schema, name)) result = doubt(Reason::SystemCatalog, Verification::Harmless);
+  if (!system_relation_is_plain(schema, name))
+    result = doubt(Reason::SystemCatalog, Verification::Harmless);
   result.late = true;
   result.beyond = true;
-  result.draws = result.shows = false;  // what they do tell they are named for
+  result.draws = result.shows = false; // what they do tell they are named for
   return result;
 }
 
 Judgement own_function(std::string_view name) {
   Judgement result;
   switch (builtin_function(name)) {
-    case BuiltinFunction::Harmless:
-      break;
-    case BuiltinFunction::NeedsPrimary:
-      result = doubt(Reason::VolatileFunction, Verification::Harmless);
-      break;
-    case BuiltinFunction::SessionLock:
-      result = doubt(Reason::VolatileFunction, Verification::Harmless);
-      result.session_lock = true;
-      break;
-    case BuiltinFunction::OpaqueEffect:
-      result = doubt(Reason::VolatileFunction, Verification::Opaque);
-      break;
+  case BuiltinFunction::Harmless: break;
+  case BuiltinFunction::NeedsPrimary:
+    result = doubt(Reason::VolatileFunction, Verification::Harmless);
+    break;
+  case BuiltinFunction::SessionLock:
+    result = doubt(Reason::VolatileFunction, Verification::Harmless);
+    result.session_lock = true;
+    break;
+  case BuiltinFunction::OpaqueEffect:
+    result = doubt(Reason::VolatileFunction, Verification::Opaque);
+    break;
   }
-  result.draws = false;  // nextval() and its kin are told by their names
+  result.draws = false; // nextval() and its kin are told by their names
   result.late = looks_names_up(name);
   result.shows = builtin_function(name) == BuiltinFunction::OpaqueEffect;
   result.beyond = result.late || result.shows;
@@ -88,7 +89,8 @@ Judgement own_function(std::string_view name) {
 }
 
 bool is_ascii(std::string_view text) {
-  return std::all_of(text.begin(), text.end(), [](char c) { return static_cast<unsigned char>(c) < 0x80; });
+  return std::all_of(text.begin(), text.end(),
+                     [](char c) { return static_cast<unsigned char>(c) < 0x80; });
 }
 
 // Bytes of the character that begins with LEAD; 0: none does.
@@ -124,40 +126,39 @@ bool in_system_schema(std::string_view schema) {
   return schema == "pg_catalog" || schema == "information_schema" || schema.starts_with("pg_toast");
 }
 
-}  // namespace
+} // namespace
 
 Judgement Judge::judge(NameUse use, const Name& name) const {
   switch (use) {
-    case NameUse::Read:
-    case NameUse::Written:
-      return relation(name, use == NameUse::Written);
-    case NameUse::Function:
-      return function(name);
-    case NameUse::Operator:
-      return operator_(name);
-    case NameUse::Type:
-      return type(name);
-    case NameUse::EventTriggers:
-      return event_triggers();
+  case NameUse::Read:
+  case NameUse::Written: return relation(name, use == NameUse::Written);
+  case NameUse::Function: return function(name);
+  case NameUse::Operator: return operator_(name);
+  case NameUse::Type: return type(name);
+  case NameUse::EventTriggers: return event_triggers();
   }
   return doubt(Reason::UnknownRelation, Verification::Opaque);
 }
 
 // The server would look for another name than the catalogue is asked for.
 bool Judge::cannot_ask(const Name& name) const {
-  if (name.name.empty() || name.name.size() > kMaxNameBytes || name.schema.size() > kMaxNameBytes) return true;
+  if (name.name.empty() || name.name.size() > kMaxNameBytes || name.schema.size() > kMaxNameBytes)
+    return true;
   if (is_ascii(name.name) && is_ascii(name.schema)) return false;
-  // One name that the server cannot read would make the question fail for all the others asked with it.
+  // One name that the server cannot read would make the question fail for all the others asked with
+  // it.
   return input_.foreign_encoding || !is_utf8(name.name) || !is_utf8(name.schema);
 }
 
-// True if an object of SCHEMA may be what NAME means. Every schema of the path counts, not only the first that has
-// the name: the server skips those that the user may not use. An empty SCHEMA stands for any.
+// True if an object of SCHEMA may be what NAME means. Every schema of the path counts, not only the
+// first that has the name: the server skips those that the user may not use. An empty SCHEMA stands
+// for any.
 bool Judge::may_mean(const Name& name, std::string_view schema) const {
   if (schema.empty()) return true;
   if (!name.schema.empty()) return schema == name.schema;
   if (!input_.search_path_known || schema == "pg_catalog") return true;
-  return std::find(input_.search_path.begin(), input_.search_path.end(), schema) != input_.search_path.end();
+  return std::find(input_.search_path.begin(), input_.search_path.end(), schema) !=
+         input_.search_path.end();
 }
 
 bool Judge::on_path(std::string_view schema) const {
@@ -315,9 +316,10 @@ Judgement Judge::type(const Name& written_name) const {
 }
 
 Judgement Judge::event_triggers() const {
-  const shmem::CatalogAnswer answer = catalog_.find(input_.database, FactKind::Function, kEventTriggers);
+  const shmem::CatalogAnswer answer =
+      catalog_.find(input_.database, FactKind::Function, kEventTriggers);
   if (answer.known == shmem::Known::Unknown) return ask();
   return answer.schemas.empty() ? Judgement{} : doubt(Reason::UserFunction, Verification::Opaque);
 }
 
-}  // namespace weir::lb
+} // namespace weir::lb

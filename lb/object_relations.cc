@@ -15,7 +15,7 @@ std::string name_of(std::string_view side) {
   return side.empty() ? std::string() : adaptive_name(side, function);
 }
 
-}  // namespace
+} // namespace
 
 std::string adaptive_name(std::string_view name, bool function) {
   std::string out(name);
@@ -43,7 +43,8 @@ Result<ObjectRelations> ObjectRelations::compile(const std::vector<std::string>&
     relations.dependents_[std::move(object)].push_back(std::move(dependent));
   }
   if (problems.empty()) return relations;
-  return fail(make_error(sqlstate::kInvalidParameterValue, "invalid dml_adaptive_object_relationship_list", std::move(problems)));
+  return fail(make_error(sqlstate::kInvalidParameterValue,
+                         "invalid dml_adaptive_object_relationship_list", std::move(problems)));
 }
 
 const std::vector<std::string>* ObjectRelations::dependents(std::string_view name) const {
@@ -51,4 +52,4 @@ const std::vector<std::string>* ObjectRelations::dependents(std::string_view nam
   return it != dependents_.end() ? &it->second : nullptr;
 }
 
-}  // namespace weir::lb
+} // namespace weir::lb

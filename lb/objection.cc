@@ -10,70 +10,56 @@ using parser::Statement;
 using parser::StatementKind;
 
 constexpr std::array<std::string_view, 14> kSameEverywhere = {
-    "block_size",          "integer_datetimes",  "lc_collate",       "lc_ctype",
-    "max_function_args",   "max_identifier_length", "max_index_keys", "segment_size",
-    "server_encoding",     "server_version",     "server_version_num", "wal_block_size",
-    "data_checksums",      "wal_segment_size",
+    "block_size",        "integer_datetimes",     "lc_collate",         "lc_ctype",
+    "max_function_args", "max_identifier_length", "max_index_keys",     "segment_size",
+    "server_encoding",   "server_version",        "server_version_num", "wal_block_size",
+    "data_checksums",    "wal_segment_size",
 };
 
-}  // namespace
+} // namespace
 
 // Every kind is named, so that a new one must be.
 std::optional<Reason> objection_of_kind(StatementKind kind) {
   switch (kind) {
-    case StatementKind::Empty:
-    case StatementKind::Select:
-    case StatementKind::CopyOut:
-    case StatementKind::Show:
-      return std::nullopt;
-    case StatementKind::Unknown:
-      return Reason::Unparsable;
-    case StatementKind::CopyOther:
-      return Reason::CopyOther;
-    case StatementKind::Set:
-    case StatementKind::Reset:
-    case StatementKind::Discard:
-      return Reason::SessionChange;
-    case StatementKind::SetTransaction:
-    case StatementKind::Commit:
-    case StatementKind::Rollback:
-    case StatementKind::Savepoint:
-    case StatementKind::Release:
-    case StatementKind::RollbackTo:
-    case StatementKind::TwoPhase:
-      return Reason::TransactionControl;
-    case StatementKind::Begin:
-      return Reason::BeginReadWrite;
-    case StatementKind::Insert:
-    case StatementKind::Update:
-    case StatementKind::Delete:
-    case StatementKind::Merge:
-    case StatementKind::OtherWrite:
-      return Reason::Write;
-    case StatementKind::Prepare:
-    case StatementKind::Execute:
-    case StatementKind::Deallocate:
-      return Reason::SqlPrepare;
-    case StatementKind::DeclareCursor:
-    case StatementKind::Fetch:
-    case StatementKind::CloseCursor:
-      return Reason::Cursor;
-    case StatementKind::Listen:
-    case StatementKind::Unlisten:
-    case StatementKind::Notify:
-      return Reason::Notifications;
-    case StatementKind::Lock:
-    case StatementKind::Explain:
-    case StatementKind::Vacuum:
-      return Reason::Utility;
-    case StatementKind::Call:
-    case StatementKind::Do:
-    case StatementKind::Load:
-      return Reason::OpaqueStatement;
-    case StatementKind::Ddl:
-      return Reason::Ddl;
-    case StatementKind::PoolShow:
-      return Reason::LocalCommand;
+  case StatementKind::Empty:
+  case StatementKind::Select:
+  case StatementKind::CopyOut:
+  case StatementKind::Show: return std::nullopt;
+  case StatementKind::Unknown: return Reason::Unparsable;
+  case StatementKind::CopyOther: return Reason::CopyOther;
+  case StatementKind::Set:
+  case StatementKind::Reset:
+  case StatementKind::Discard: return Reason::SessionChange;
+  case StatementKind::SetTransaction:
+  case StatementKind::Commit:
+  case StatementKind::Rollback:
+  case StatementKind::Savepoint:
+  case StatementKind::Release:
+  case StatementKind::RollbackTo:
+  case StatementKind::TwoPhase: return Reason::TransactionControl;
+  case StatementKind::Begin: return Reason::BeginReadWrite;
+  case StatementKind::Insert:
+  case StatementKind::Update:
+  case StatementKind::Delete:
+  case StatementKind::Merge:
+  case StatementKind::OtherWrite: return Reason::Write;
+  case StatementKind::Prepare:
+  case StatementKind::Execute:
+  case StatementKind::Deallocate: return Reason::SqlPrepare;
+  case StatementKind::DeclareCursor:
+  case StatementKind::Fetch:
+  case StatementKind::CloseCursor: return Reason::Cursor;
+  case StatementKind::Listen:
+  case StatementKind::Unlisten:
+  case StatementKind::Notify: return Reason::Notifications;
+  case StatementKind::Lock:
+  case StatementKind::Explain:
+  case StatementKind::Vacuum: return Reason::Utility;
+  case StatementKind::Call:
+  case StatementKind::Do:
+  case StatementKind::Load: return Reason::OpaqueStatement;
+  case StatementKind::Ddl: return Reason::Ddl;
+  case StatementKind::PoolShow: return Reason::LocalCommand;
   }
   return Reason::Unparsable;
 }
@@ -109,13 +95,17 @@ std::optional<Reason> objection_of_features(const Statement& statement) {
   return std::nullopt;
 }
 
-// An unqualified name may mean a temporary relation before any other, and so may the name of a type: a relation's row
-// type and the array of it ("_name" or "name[]"). Functions and operators are never looked for among temporary objects.
+// An unqualified name may mean a temporary relation before any other, and so may the name of a
+// type: a relation's row type and the array of it ("_name" or "name[]"). Functions and operators
+// are never looked for among temporary objects.
 bool may_name_temp(const Statement& statement, const SessionRouting& session) {
   const auto is_temp = [&](std::string_view name) {
-    return std::find(session.temp_names.begin(), session.temp_names.end(), name) != session.temp_names.end();
+    return std::find(session.temp_names.begin(), session.temp_names.end(), name) !=
+           session.temp_names.end();
   };
-  const auto relation = [&](const parser::Name& name) { return name.schema.empty() && is_temp(name.name); };
+  const auto relation = [&](const parser::Name& name) {
+    return name.schema.empty() && is_temp(name.name);
+  };
   const auto type = [&](const parser::Name& name) {
     if (!name.schema.empty()) return false;
     std::string_view base = name.name;
@@ -127,7 +117,8 @@ bool may_name_temp(const Statement& statement, const SessionRouting& session) {
 }
 
 bool same_everywhere(std::string_view parameter) {
-  return std::find(kSameEverywhere.begin(), kSameEverywhere.end(), parameter) != kSameEverywhere.end();
+  return std::find(kSameEverywhere.begin(), kSameEverywhere.end(), parameter) !=
+         kSameEverywhere.end();
 }
 
-}  // namespace weir::lb
+} // namespace weir::lb

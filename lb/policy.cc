@@ -30,9 +30,10 @@ bool any_matches(const Patterns& patterns, std::string_view text) {
                      [&](const config::Pattern& pattern) { return pattern.matches(text); });
 }
 
-// How long a measurement counts: a few periods, since one may be missed and its answer takes its time.
+// How long a measurement counts: a few periods, since one may be missed and its answer takes its
+// time.
 constexpr std::int64_t kStalePeriods = 3;
-constexpr std::int64_t kLeastStale = 5000;  // ms
+constexpr std::int64_t kLeastStale = 5000; // ms
 
 // Only where servers stream from each other a delay can be measured.
 DelayLimit delay_limit_of(const config::Config& config) {
@@ -47,7 +48,8 @@ DelayLimit delay_limit_of(const config::Config& config) {
 
 Algorithm algorithm_of(const config::Config& config) {
   if (config.load_balance_algorithm == "least_connections") return Algorithm::LeastConnections;
-  return config.load_balance_algorithm == "least_latency" ? Algorithm::LeastLatency : Algorithm::Weighted;
+  return config.load_balance_algorithm == "least_latency" ? Algorithm::LeastLatency
+                                                          : Algorithm::Weighted;
 }
 
 WriteKeeps write_keeps_of(std::string_view mode) {
@@ -58,9 +60,11 @@ WriteKeeps write_keeps_of(std::string_view mode) {
   return mode == "dml_adaptive_global" ? WriteKeeps::RecentTables : WriteKeeps::Transaction;
 }
 
-bool is_blank(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
+bool is_blank(char c) {
+  return c == ' ' || (c >= '\t' && c <= '\r');
+}
 
-}  // namespace
+} // namespace
 
 struct Policy::Lists {
   Patterns read_only_functions;
@@ -81,16 +85,19 @@ bool Policy::matches_primary_pattern_slow(std::string_view text) const {
   }
   if (any_matches(lists_->primary_queries, text)) return true;
   std::string_view trimmed = text;
-  while (!trimmed.empty() && (is_blank(trimmed.back()) || trimmed.back() == ';')) trimmed.remove_suffix(1);
+  while (!trimmed.empty() && (is_blank(trimmed.back()) || trimmed.back() == ';'))
+    trimmed.remove_suffix(1);
   return trimmed.size() != text.size() && any_matches(lists_->primary_queries, trimmed);
 }
 
-FunctionListing Policy::function_listing_slow(std::string_view schema, std::string_view name) const {
+FunctionListing Policy::function_listing_slow(std::string_view schema,
+                                              std::string_view name) const {
   std::string qualified;
   if (!schema.empty()) qualified = std::string(schema) + "." + std::string(name);
   const auto listed = [&](const Patterns& listed_patterns, bool bare_too) {
     if (schema.empty()) return any_matches(listed_patterns, name);
-    return any_matches(listed_patterns, qualified) || (bare_too && any_matches(listed_patterns, name));
+    return any_matches(listed_patterns, qualified) ||
+           (bare_too && any_matches(listed_patterns, name));
   };
   if (!lists_->read_only_functions.empty()) {
     const bool read_only = listed(lists_->read_only_functions, schema == "pg_catalog");
@@ -99,7 +106,8 @@ FunctionListing Policy::function_listing_slow(std::string_view schema, std::stri
   return listed(lists_->write_functions, true) ? FunctionListing::Write : FunctionListing::Unlisted;
 }
 
-Redirect Policy::redirect_slow(std::string_view app_name, std::string_view database, std::string_view user) const {
+Redirect Policy::redirect_slow(std::string_view app_name, std::string_view database,
+                               std::string_view user) const {
   return lists_->redirects.find(app_name, database, user);
 }
 
@@ -113,12 +121,15 @@ Result<Policy> compile_policy(const PolicySettings& settings) {
   policy.lists_ = std::make_unique<Policy::Lists>();
   Policy::Lists& lists = *policy.lists_;
   std::string problems;
-  compile_into(lists.read_only_functions, settings.read_only_function_list, "read_only_function_list", problems);
-  compile_into(lists.write_functions, settings.write_function_list, "write_function_list", problems);
+  compile_into(lists.read_only_functions, settings.read_only_function_list,
+               "read_only_function_list", problems);
+  compile_into(lists.write_functions, settings.write_function_list, "write_function_list",
+               problems);
   compile_into(lists.primary_queries, settings.primary_routing_query_pattern_list,
                "primary_routing_query_pattern_list", problems);
   if (!problems.empty()) {
-    return fail(make_error(sqlstate::kInvalidParameterValue, "invalid regular expression", std::move(problems)));
+    return fail(make_error(sqlstate::kInvalidParameterValue, "invalid regular expression",
+                           std::move(problems)));
   }
   auto redirects = RedirectLists::compile(settings.redirects);
   if (!redirects) return fail(redirects.error());
@@ -151,4 +162,4 @@ Result<Policy> compile_policy(const config::Config& config) {
   return compile_policy(settings);
 }
 
-}  // namespace weir::lb
+} // namespace weir::lb

@@ -10,33 +10,38 @@ using parser::Statement;
 using parser::StatementKind;
 
 bool names_view(const Statement& statement) {
-  return std::any_of(statement.relations.begin(), statement.relations.end(), [](const Name& relation) { return relation.name == "pg_prepared_statements"; }) ||
-         std::any_of(statement.functions.begin(), statement.functions.end(), [](const Name& function) { return function.name == "pg_prepared_statement"; });
+  return std::any_of(
+             statement.relations.begin(), statement.relations.end(),
+             [](const Name& relation) { return relation.name == "pg_prepared_statements"; }) ||
+         std::any_of(statement.functions.begin(), statement.functions.end(),
+                     [](const Name& function) { return function.name == "pg_prepared_statement"; });
 }
 
 // Runs nothing but what its names tell.
 bool tells_what_it_runs(StatementKind kind) {
   switch (kind) {
-    case StatementKind::Unknown:
-    case StatementKind::Execute:
-    case StatementKind::Call:
-    case StatementKind::Do:
-    case StatementKind::Load:
-    case StatementKind::Vacuum:
-    case StatementKind::Ddl:  // a view that is filled, a default that is written to rows
-    case StatementKind::OtherWrite: return false;
-    default: return true;
+  case StatementKind::Unknown:
+  case StatementKind::Execute:
+  case StatementKind::Call:
+  case StatementKind::Do:
+  case StatementKind::Load:
+  case StatementKind::Vacuum:
+  case StatementKind::Ddl: // a view that is filled, a default that is written to rows
+  case StatementKind::OtherWrite: return false;
+  default: return true;
   }
 }
 
-}  // namespace
+} // namespace
 
 PreparedUse prepared_use(const parser::StatementFacts& facts, const Resolved& resolved) {
-  if (std::any_of(facts.statements.begin(), facts.statements.end(), names_view)) return PreparedUse::Shown;
-  const bool told = std::all_of(facts.statements.begin(), facts.statements.end(), [](const Statement& statement) {
-    return tells_what_it_runs(statement.kind) && !statement.opaque_effects;
-  });
+  if (std::any_of(facts.statements.begin(), facts.statements.end(), names_view))
+    return PreparedUse::Shown;
+  const bool told =
+      std::all_of(facts.statements.begin(), facts.statements.end(), [](const Statement& statement) {
+        return tells_what_it_runs(statement.kind) && !statement.opaque_effects;
+      });
   return told && !resolved.shows_session ? PreparedUse::None : PreparedUse::Code;
 }
 
-}  // namespace weir::lb
+} // namespace weir::lb

@@ -14,7 +14,8 @@ int drawn_node(const ReaderInputs& in) {
                     eligible_node(in.view, in.kept, in.candidates);
   if (keep) return in.kept;
   const NodeSet allowed = eligible(in.view, in.candidates) & ~in.excluded;
-  const RedirectChoice choice = apply_redirect(in.redirect, in.redirect_unit, in.view.primary, allowed);
+  const RedirectChoice choice =
+      apply_redirect(in.redirect, in.redirect_unit, in.view.primary, allowed);
   if (choice.node >= 0) return choice.node;
   if (in.loads == nullptr) return choose(in.view, choice.nodes, in.random_unit);
   return choose_by(in.policy.algorithm(), in.view, choice.nodes, *in.loads, in.random_unit);
@@ -24,7 +25,8 @@ int drawn_node(const ReaderInputs& in) {
 bool within_delay(const ReaderInputs& in, int id) {
   const DelayLimit& limit = in.policy.delay_limit();
   if (!limit.set() || id < 0 || id == in.view.primary) return true;
-  return judge_delay(delay_of(in, static_cast<std::size_t>(id)), limit, in.now) == DelayVerdict::Within;
+  return judge_delay(delay_of(in, static_cast<std::size_t>(id)), limit, in.now) ==
+         DelayVerdict::Within;
 }
 
 // The standby with weight that is least behind, within the limit; -1: none.
@@ -44,18 +46,20 @@ int least_behind(const ReaderInputs& in) {
   return best;
 }
 
-}  // namespace
+} // namespace
 
 bool may_read(const ReaderInputs& in, int id) {
-  return eligible_node(in.view, id, in.candidates) && !in.excluded.test(static_cast<std::size_t>(id)) && within_delay(in, id);
+  return eligible_node(in.view, id, in.candidates) &&
+         !in.excluded.test(static_cast<std::size_t>(id)) && within_delay(in, id);
 }
 
 Reader choose_reader(const ReaderInputs& in) {
   const int drawn = drawn_node(in);
   if (within_delay(in, drawn)) return {drawn, drawn};
-  const bool look_around = in.policy.delay_limit().prefer_lower || in.view.primary < 0 || in.candidates == Candidates::Standbys;
+  const bool look_around = in.policy.delay_limit().prefer_lower || in.view.primary < 0 ||
+                           in.candidates == Candidates::Standbys;
   const int instead = look_around ? least_behind(in) : -1;
   return {drawn, instead >= 0 ? instead : in.view.primary};
 }
 
-}  // namespace weir::lb
+} // namespace weir::lb

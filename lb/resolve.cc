@@ -1,5 +1,5 @@
-#include "lb/builtin.h"
 #include "lb/resolve.h"
+#include "lb/builtin.h"
 
 #include <algorithm>
 #include <utility>
@@ -15,33 +15,31 @@ using parser::Statement;
 using parser::StatementKind;
 using shmem::FactKind;
 
-constexpr std::size_t kMaxNames = 400;  // of one text
+constexpr std::size_t kMaxNames = 400; // of one text
 
 FactKind fact_kind(NameUse use) {
   switch (use) {
-    case NameUse::Read:
-    case NameUse::Written:
-      return FactKind::Relation;
-    case NameUse::Function:
-    case NameUse::EventTriggers:
-      return FactKind::Function;
-    case NameUse::Operator:
-      return FactKind::Operator;
-    case NameUse::Type:
-      return FactKind::Type;
+  case NameUse::Read:
+  case NameUse::Written: return FactKind::Relation;
+  case NameUse::Function:
+  case NameUse::EventTriggers: return FactKind::Function;
+  case NameUse::Operator: return FactKind::Operator;
+  case NameUse::Type: return FactKind::Type;
   }
   return FactKind::Relation;
 }
 
 void add_missing(std::vector<Missing>& missing, FactKind kind, std::string_view name) {
   Missing entry{kind, std::string(name)};
-  if (std::find(missing.begin(), missing.end(), entry) == missing.end()) missing.push_back(std::move(entry));
+  if (std::find(missing.begin(), missing.end(), entry) == missing.end())
+    missing.push_back(std::move(entry));
 }
 
 // The names of which the catalogue must be asked to judge USE of NAME.
 void add_missing_of(std::vector<Missing>& missing, NameUse use, const Name& name) {
   if (use == NameUse::Operator && name.name.find("BETWEEN") != std::string::npos) {
-    for (const char* symbol : {"<", "<=", ">=", ">"}) add_missing(missing, FactKind::Operator, symbol);
+    for (const char* symbol : {"<", "<=", ">=", ">"})
+      add_missing(missing, FactKind::Operator, symbol);
     return;
   }
   std::string_view base = name.name;
@@ -49,39 +47,32 @@ void add_missing_of(std::vector<Missing>& missing, NameUse use, const Name& name
   add_missing(missing, fact_kind(use), base);
 }
 
-// Does the statement run what stands behind the relations that it names as read: views, policies? DDL names them, and
-// ones that do not exist yet, without reading them, unless it is CREATE TABLE AS; other utility commands switch user
-// code off or name other things.
+// Does the statement run what stands behind the relations that it names as read: views, policies?
+// DDL names them, and ones that do not exist yet, without reading them, unless it is CREATE TABLE
+// AS; other utility commands switch user code off or name other things.
 bool runs_read_code(const Statement& statement) {
   switch (statement.kind) {
-    case StatementKind::Ddl:
-      return statement.select_into;
-    case StatementKind::OtherWrite:
-    case StatementKind::Lock:
-    case StatementKind::Vacuum:
-      return false;
-    default:
-      return true;
+  case StatementKind::Ddl: return statement.select_into;
+  case StatementKind::OtherWrite:
+  case StatementKind::Lock:
+  case StatementKind::Vacuum: return false;
+  default: return true;
   }
 }
 
 // Does the statement run triggers and defaults of the relations that it names as written?
 bool runs_write_code(const Statement& statement) {
   switch (statement.kind) {
-    case StatementKind::Ddl:
-      return statement.body == StatementKind::Update;
-    case StatementKind::Lock:
-    case StatementKind::Vacuum:
-      return false;
-    case StatementKind::Select:
-      return !statement.select_into || statement.modifying_cte;
-    default:
-      return true;
+  case StatementKind::Ddl: return statement.body == StatementKind::Update;
+  case StatementKind::Lock:
+  case StatementKind::Vacuum: return false;
+  case StatementKind::Select: return !statement.select_into || statement.modifying_cte;
+  default: return true;
   }
 }
 
 class Resolver {
- public:
+public:
   Resolver(const ResolveInput& input, const Policy& policy, const shmem::CatalogView& catalog)
       : judge_(input, policy, catalog), relations_(policy.relations()) {
     out_.verdict = Verdict::Plain;
@@ -89,9 +80,12 @@ class Resolver {
   }
 
   void add(const Statement& statement) {
-    if (statement.kind == StatementKind::Load || (statement.kind == StatementKind::Set && statement.identifier == "seed")) out_.outlives_reset = true;
+    if (statement.kind == StatementKind::Load ||
+        (statement.kind == StatementKind::Set && statement.identifier == "seed"))
+      out_.outlives_reset = true;
     const bool ddl = statement.kind == StatementKind::Ddl;
-    // What will run with a temporary relation, a view's query say, is looked at when it is made: nothing tells later.
+    // What will run with a temporary relation, a view's query say, is looked at when it is made:
+    // nothing tells later.
     const bool temp = statement.creates_temp && statement.temp_use == parser::TempUse::Names;
     if (temp || runs_read_code(statement)) {
       for (const Name& name : statement.relations) use(NameUse::Read, name);
@@ -110,7 +104,7 @@ class Resolver {
 
   Resolved take() { return std::move(out_); }
 
- private:
+private:
   void use(NameUse use, const Name& name) {
     if (++names_ > kMaxNames) {
       note_doubt(Reason::TooManyNames);
@@ -128,14 +122,17 @@ class Resolver {
     }
     if (judgement.must_ask) add_missing_of(out_.missing, use, name);
     // By its name alone: when the catalogue has told what it means, the lock has been taken.
-    if (judgement.session_lock || (use == NameUse::Function && builtin_function(name.name) == BuiltinFunction::SessionLock)) out_.session_locks = true;
+    if (judgement.session_lock ||
+        (use == NameUse::Function && builtin_function(name.name) == BuiltinFunction::SessionLock))
+      out_.session_locks = true;
     if (use == NameUse::Function && outlives_reset(name.name)) out_.outlives_reset = true;
     if (judgement.late) out_.late_names = true;
     if (judgement.shows) out_.shows_session = true;
     if (judgement.clock) out_.tells_time = true;
     if (judgement.draws && judgement.effect != Verification::Unknown) out_.draws = true;
     note_reach(use, name, judgement);
-    if (judgement.effect != Verification::Harmless && use == NameUse::Written) out_.writes_verified = false;
+    if (judgement.effect != Verification::Harmless && use == NameUse::Written)
+      out_.writes_verified = false;
     if (judgement.effect == Verification::Opaque) out_.user_functions = true;
     if (judgement.effect == Verification::Unknown) note_unverified(Unverified{use, name});
   }
@@ -145,8 +142,10 @@ class Resolver {
     const bool function = use == NameUse::Function;
     const bool listed = !relations_.empty() && (function || use == NameUse::Read);
     const std::string told = listed ? adaptive_name(name.name, function) : std::string();
-    if (judgement.beyond && use != NameUse::Written && !(listed && relations_.is_dependent(told))) out_.reads_beyond = true;
-    const bool plain = judgement.verdict == Verdict::Plain || judgement.reason == Reason::SystemCatalog;
+    if (judgement.beyond && use != NameUse::Written && !(listed && relations_.is_dependent(told)))
+      out_.reads_beyond = true;
+    const bool plain =
+        judgement.verdict == Verdict::Plain || judgement.reason == Reason::SystemCatalog;
     const bool runs_code = judgement.effect != Verification::Harmless;
     const bool writes = runs_code || (judgement.beyond && (use == NameUse::Written || !plain));
     if (writes && !(function && listed && relations_.is_object(told))) out_.writes_beyond = true;
@@ -169,10 +168,10 @@ class Resolver {
   std::size_t names_ = 0;
 };
 
-}  // namespace
+} // namespace
 
-Resolved resolve(const parser::StatementFacts& facts, const ResolveInput& input, const Policy& policy,
-                 const shmem::CatalogView& catalog) {
+Resolved resolve(const parser::StatementFacts& facts, const ResolveInput& input,
+                 const Policy& policy, const shmem::CatalogView& catalog) {
   Resolver resolver(input, policy, catalog);
   for (const Statement& statement : facts.statements) resolver.add(statement);
   return resolver.take();
@@ -182,7 +181,8 @@ Verified verify(const Unverified& use, const ResolveInput& input, const Policy& 
                 const shmem::CatalogView& catalog, std::vector<Missing>* missing) {
   const Judgement judgement = Judge(input, policy, catalog).judge(use.use, use.name);
   if (judgement.must_ask && missing != nullptr) add_missing_of(*missing, use.use, use.name);
-  return {judgement.effect, judgement.draws, judgement.effect == Verification::Unknown && !judgement.must_ask};
+  return {judgement.effect, judgement.draws,
+          judgement.effect == Verification::Unknown && !judgement.must_ask};
 }
 
-}  // namespace weir::lb
+} // namespace weir::lb

@@ -23,27 +23,30 @@ bool of_the_block(std::string_view parameter) {
          parameter == "transaction_deferrable";
 }
 
-// A SET that a standby takes as the primary would, and that has no part in what a transaction may do.
+// A SET that a standby takes as the primary would, and that has no part in what a transaction may
+// do.
 bool plain_set(const SetChange& change) {
   if (change.action == SetAction::ResetAll) return true;
   const std::string_view name = change.parameter;
-  return !name.empty() && name != "role" && name != "session_authorization" && name != "session_characteristics" &&
-         !name.starts_with("transaction_") && !name.starts_with("default_transaction_");
+  return !name.empty() && name != "role" && name != "session_authorization" &&
+         name != "session_characteristics" && !name.starts_with("transaction_") &&
+         !name.starts_with("default_transaction_");
 }
 
 bool is_read(const Statement& statement, const RouteItem& item) {
   switch (statement.kind) {
-    case StatementKind::Select:
-    case StatementKind::CopyOut:
-    case StatementKind::Show: return true;
-    case StatementKind::Explain: return statement.body == StatementKind::Select;
-    case StatementKind::Execute: return item.executed != nullptr;
-    default: return false;
+  case StatementKind::Select:
+  case StatementKind::CopyOut:
+  case StatementKind::Show: return true;
+  case StatementKind::Explain: return statement.body == StatementKind::Select;
+  case StatementKind::Execute: return item.executed != nullptr;
+  default: return false;
   }
 }
 
 bool read_committed(TransactionModes::Isolation isolation) {
-  return isolation == TransactionModes::Isolation::Unset || isolation == TransactionModes::Isolation::ReadCommitted ||
+  return isolation == TransactionModes::Isolation::Unset ||
+         isolation == TransactionModes::Isolation::ReadCommitted ||
          isolation == TransactionModes::Isolation::ReadUncommitted;
 }
 
@@ -53,14 +56,15 @@ std::optional<Reason> objection_of_hint(const Hint& hint) {
   return std::nullopt;
 }
 
-// Follows an exchange through the blocks that it opens and ends, and stops at the first statement that may not run on a
-// standby.
+// Follows an exchange through the blocks that it opens and ends, and stops at the first statement
+// that may not run on a standby.
 class Walk {
- public:
+public:
   enum class Block { None, Opening, Open };
 
   // BLOCK is what is open or held when the exchange begins, with these modes.
-  Walk(const SessionRouting& session, Block block, const TransactionModes& modes) : session_(session), block_(block), modes_(modes) {}
+  Walk(const SessionRouting& session, Block block, const TransactionModes& modes)
+      : session_(session), block_(block), modes_(modes) {}
   Walk(const SessionRouting& session, Block block) : Walk(session, block, session.block_modes) {}
 
   // A read from now on may mean something else than its facts were resolved for.
@@ -71,29 +75,25 @@ class Walk {
     if (block_ == Block::Opening && statement.kind != StatementKind::SetTransaction &&
         statement.kind != StatementKind::Empty) {
       // One that may write and does not begin with a read is likely to write next.
-      if (modes_.read_only != Tristate::Yes && !session_.block_held && !is_read(statement, item)) return Reason::BeginReadWrite;
+      if (modes_.read_only != Tristate::Yes && !session_.block_held && !is_read(statement, item))
+        return Reason::BeginReadWrite;
       if (const auto objection = open()) return objection;
     }
     if (item.primary_pattern) return Reason::PrimaryPattern;
-    if (item.kept_by_write && statement.kind != StatementKind::Show && is_read(statement, item)) return item.kept_by_write;
+    if (item.kept_by_write && statement.kind != StatementKind::Show && is_read(statement, item))
+      return item.kept_by_write;
     switch (statement.kind) {
-      case StatementKind::Empty:
-        return std::nullopt;
-      case StatementKind::Select:
-      case StatementKind::CopyOut:
-        return read(statement, item.resolved);
-      case StatementKind::Explain:
-        return statement.body == StatementKind::Select ? read(statement, item.resolved) : objection_of_kind(statement.kind);
-      case StatementKind::Execute:
-        return execute(statement, item);
-      case StatementKind::Show:
-        return show(statement);
-      case StatementKind::Begin:
-        return begin(statement);
-      case StatementKind::SetTransaction:
-        return set_transaction(statement);
-      default:
-        return block_ == Block::None ? objection_of_kind(statement.kind) : in_block(statement);
+    case StatementKind::Empty: return std::nullopt;
+    case StatementKind::Select:
+    case StatementKind::CopyOut: return read(statement, item.resolved);
+    case StatementKind::Explain:
+      return statement.body == StatementKind::Select ? read(statement, item.resolved)
+                                                     : objection_of_kind(statement.kind);
+    case StatementKind::Execute: return execute(statement, item);
+    case StatementKind::Show: return show(statement);
+    case StatementKind::Begin: return begin(statement);
+    case StatementKind::SetTransaction: return set_transaction(statement);
+    default: return block_ == Block::None ? objection_of_kind(statement.kind) : in_block(statement);
     }
   }
 
@@ -106,11 +106,14 @@ class Walk {
 
   // The modes of the BEGIN are all known: may its block be on a standby?
   std::optional<Reason> open() {
-    const bool explicit_level = modes_.isolation != TransactionModes::Isolation::Unset && read_committed(modes_.isolation);
-    const bool usual = explicit_level || (read_committed(modes_.isolation) && !session_.unusual_isolation);
+    const bool explicit_level =
+        modes_.isolation != TransactionModes::Isolation::Unset && read_committed(modes_.isolation);
+    const bool usual =
+        explicit_level || (read_committed(modes_.isolation) && !session_.unusual_isolation);
     // A standby refuses to be told READ WRITE.
     if (modes_.read_only == Tristate::No || !usual) return Reason::BeginReadWrite;
-    if (modes_.read_only == Tristate::Unset && session_.transactions_kept) return Reason::TransactionsKept;
+    if (modes_.read_only == Tristate::Unset && session_.transactions_kept)
+      return Reason::TransactionsKept;
     if (const auto objection = objection_of_session(session_)) return objection;
     if (session_.may_have_temp) return Reason::TempObjects;
     block_ = Block::Open;
@@ -121,9 +124,10 @@ class Walk {
   bool opened() const { return opened_; }
   bool only_empty() const { return only_empty_; }
 
- private:
+private:
   std::optional<Reason> begin(const Statement& statement) {
-    if (block_ != Block::None) return Reason::TransactionControl;  // the server's warning is the primary's to give
+    // the server's warning is the primary's to give
+    if (block_ != Block::None) return Reason::TransactionControl;
     if (statement.opaque_effects || !statement.sets.empty()) return Reason::BeginReadWrite;
     modes_ = statement.transaction;
     block_ = Block::Opening;
@@ -133,7 +137,8 @@ class Walk {
   std::optional<Reason> set_transaction(const Statement& statement) {
     if (block_ == Block::None) return Reason::TransactionControl;
     const TransactionModes& modes = statement.transaction;
-    const bool says_nothing = modes.read_only == Tristate::Unset && modes.deferrable == Tristate::Unset &&
+    const bool says_nothing = modes.read_only == Tristate::Unset &&
+                              modes.deferrable == Tristate::Unset &&
                               modes.isolation == TransactionModes::Isolation::Unset;
     // SET TRANSACTION SNAPSHOT, or a mode given as a setting: SET transaction_read_only = ...
     if (says_nothing) return Reason::TransactionControl;
@@ -169,7 +174,8 @@ class Walk {
     if (resolved == nullptr) return Reason::CatalogPending;
     if (resolved->verdict != Verdict::Plain) return resolved->reason;
     if (session_.may_have_temp && resolved->late_names) return Reason::TempObjects;
-    if (block_ != Block::None && (statement.now_like || resolved->tells_time)) return Reason::NowInBlock;
+    if (block_ != Block::None && (statement.now_like || resolved->tells_time))
+      return Reason::NowInBlock;
     if (state_changed_) return Reason::StateThenRead;
     return std::nullopt;
   }
@@ -188,29 +194,25 @@ class Walk {
 
   std::optional<Reason> in_block(const Statement& statement) {
     switch (statement.kind) {
-      case StatementKind::Commit:
-      case StatementKind::Rollback:
-        if (!statement.transaction.chain) block_ = Block::None;
-        state_changed_ = true;  // SET LOCAL ends; a rollback also undoes SETs
-        return std::nullopt;
-      case StatementKind::Savepoint:
-      case StatementKind::Release:
-        return std::nullopt;
-      case StatementKind::RollbackTo:
-        state_changed_ = true;
-        return std::nullopt;
-      case StatementKind::Set:
-      case StatementKind::Reset:
-        return set(statement);
-      default:
-        return objection_of_kind(statement.kind);
+    case StatementKind::Commit:
+    case StatementKind::Rollback:
+      if (!statement.transaction.chain) block_ = Block::None;
+      state_changed_ = true; // SET LOCAL ends; a rollback also undoes SETs
+      return std::nullopt;
+    case StatementKind::Savepoint:
+    case StatementKind::Release: return std::nullopt;
+    case StatementKind::RollbackTo: state_changed_ = true; return std::nullopt;
+    case StatementKind::Set:
+    case StatementKind::Reset: return set(statement);
+    default: return objection_of_kind(statement.kind);
     }
   }
 
   std::optional<Reason> set(const Statement& statement) {
     if (statement.mentions_temp) return Reason::TempObjects;
     if (statement.opaque_effects || statement.sets.empty()) return Reason::SessionChange;
-    if (!std::all_of(statement.sets.begin(), statement.sets.end(), plain_set)) return Reason::SessionChange;
+    if (!std::all_of(statement.sets.begin(), statement.sets.end(), plain_set))
+      return Reason::SessionChange;
     state_changed_ = true;
     return std::nullopt;
   }
@@ -224,11 +226,12 @@ class Walk {
 };
 
 struct Objection {
-  Reason reason;  // MultiStatement where one string holds several statements
+  Reason reason; // MultiStatement where one string holds several statements
   Reason cause;
 };
 
-std::optional<Objection> walk_all(std::span<const RouteItem> items, Walk& walk, std::size_t skip = 0) {
+std::optional<Objection> walk_all(std::span<const RouteItem> items, Walk& walk,
+                                  std::size_t skip = 0) {
   for (const RouteItem& item : items) {
     const auto& statements = item.facts->statements;
     if (statements.empty()) return Objection{Reason::Unparsable, Reason::Unparsable};
@@ -268,21 +271,26 @@ Target make_target(Scope scope, Reason reason, Reason cause) {
   return target;
 }
 
-Target make_target(Scope scope, Reason reason) { return make_target(scope, reason, reason); }
+Target make_target(Scope scope, Reason reason) {
+  return make_target(scope, reason, reason);
+}
 
-Target block_moves(Reason cause) { return make_target(Scope::Primary, Reason::BlockMoves, cause); }
+Target block_moves(Reason cause) {
+  return make_target(Scope::Primary, Reason::BlockMoves, cause);
+}
 
 bool all_pool_show(std::span<const RouteItem> items) {
   return std::all_of(items.begin(), items.end(), [](const RouteItem& item) {
     const auto& statements = item.facts->statements;
-    return !statements.empty() && std::all_of(statements.begin(), statements.end(), [](const Statement& statement) {
-      return statement.kind == StatementKind::PoolShow;
-    });
+    return !statements.empty() &&
+           std::all_of(statements.begin(), statements.end(), [](const Statement& statement) {
+             return statement.kind == StatementKind::PoolShow;
+           });
   });
 }
 
-// A failed block on a standby stays there; only where the exchange itself ends the failure and goes on with something
-// that is not for a standby must it move first.
+// A failed block on a standby stays there; only where the exchange itself ends the failure and goes
+// on with something that is not for a standby must it move first.
 Target route_aborted(std::span<const RouteItem> items, const SessionRouting& session) {
   const Target stays = make_target(Scope::SameNode, Reason::AbortedBlock);
   const auto& statements = items.front().facts->statements;
@@ -305,13 +313,17 @@ Target route_in_standby_block(std::span<const RouteItem> items, const SessionRou
   if (const auto objection = objection_of_hint(find_hint(items))) return block_moves(*objection);
   Walk walk(session, Walk::Block::Open);
   const auto objection = walk_all(items, walk);
-  return objection ? block_moves(objection->cause) : make_target(Scope::SameNode, Reason::BlockOnStandby);
+  return objection ? block_moves(objection->cause)
+                   : make_target(Scope::SameNode, Reason::BlockOnStandby);
 }
 
-Target route_idle(std::span<const RouteItem> items, const SessionRouting& session, const Policy& policy) {
-  if (const auto objection = objection_of_text(session)) return make_target(Scope::Primary, *objection);
+Target route_idle(std::span<const RouteItem> items, const SessionRouting& session,
+                  const Policy& policy) {
+  if (const auto objection = objection_of_text(session))
+    return make_target(Scope::Primary, *objection);
   const Hint hint = find_hint(items);
-  if (const auto objection = objection_of_hint(hint)) return make_target(Scope::Primary, *objection);
+  if (const auto objection = objection_of_hint(hint))
+    return make_target(Scope::Primary, *objection);
   Walk walk(session, session.block_held ? Walk::Block::Opening : Walk::Block::None);
   if (const auto objection = walk_all(items, walk)) {
     return make_target(Scope::Primary, objection->reason, objection->cause);
@@ -334,16 +346,22 @@ bool only_reads(std::span<const RouteItem> items) {
   return std::all_of(items.begin(), items.end(), [](const RouteItem& item) {
     const auto& statements = item.facts->statements;
     return std::all_of(statements.begin(), statements.end(), [](const Statement& statement) {
-      return statement.kind == StatementKind::Select || statement.kind == StatementKind::CopyOut || statement.kind == StatementKind::Empty;
+      return statement.kind == StatementKind::Select || statement.kind == StatementKind::CopyOut ||
+             statement.kind == StatementKind::Empty;
     });
   });
 }
 
-// A block is open on the primary. What may run beside it must mean there what it means in the block.
-Target route_in_primary_block(std::span<const RouteItem> items, const SessionRouting& session, const Policy& policy) {
+// A block is open on the primary. What may run beside it must mean there what it means in the
+// block.
+Target route_in_primary_block(std::span<const RouteItem> items, const SessionRouting& session,
+                              const Policy& policy) {
   const Target stays = make_target(Scope::SameNode, Reason::InTransaction);
-  if (!session.reads_aside || items.empty() || !policy.load_balance() || !only_reads(items)) return stays;
-  const auto stays_for = [](Reason cause) { return make_target(Scope::SameNode, Reason::InTransaction, cause); };
+  if (!session.reads_aside || items.empty() || !policy.load_balance() || !only_reads(items))
+    return stays;
+  const auto stays_for = [](Reason cause) {
+    return make_target(Scope::SameNode, Reason::InTransaction, cause);
+  };
   if (const auto objection = objection_of_text(session)) return stays_for(*objection);
   const Hint hint = find_hint(items);
   if (const auto objection = objection_of_hint(hint)) return stays_for(*objection);
@@ -358,24 +376,31 @@ Target route_in_primary_block(std::span<const RouteItem> items, const SessionRou
   return target;
 }
 
-}  // namespace
+} // namespace
 
-Target route(std::span<const RouteItem> items, const SessionRouting& session, const Policy& policy) {
+Target route(std::span<const RouteItem> items, const SessionRouting& session,
+             const Policy& policy) {
   const bool in_block = session.transaction_status != 'I';
   const bool aborted = session.transaction_status == 'E';
-  if (!items.empty() && !aborted && all_pool_show(items)) return make_target(Scope::Local, Reason::LocalCommand);
+  if (!items.empty() && !aborted && all_pool_show(items))
+    return make_target(Scope::Local, Reason::LocalCommand);
   if (in_block && !session.block_on_standby && !session.block_held) {
-    return aborted ? make_target(Scope::SameNode, Reason::AbortedBlock) : route_in_primary_block(items, session, policy);
+    return aborted ? make_target(Scope::SameNode, Reason::AbortedBlock)
+                   : route_in_primary_block(items, session, policy);
   }
-  if (items.empty()) return make_target(in_block ? Scope::SameNode : Scope::Primary, Reason::NothingToRun);
+  if (items.empty())
+    return make_target(in_block ? Scope::SameNode : Scope::Primary, Reason::NothingToRun);
   if (aborted) return route_aborted(items, session);
-  return in_block && !session.block_held ? route_in_standby_block(items, session) : route_idle(items, session, policy);
+  return in_block && !session.block_held ? route_in_standby_block(items, session)
+                                         : route_idle(items, session, policy);
 }
 
 bool may_hold(const Statement& begin, const SessionRouting& session, const Policy& policy) {
-  if (begin.kind != StatementKind::Begin || begin.opaque_effects || !begin.sets.empty()) return false;
-  if (!policy.load_balance() || session.transaction_status != 'I' || objection_of_text(session)) return false;
+  if (begin.kind != StatementKind::Begin || begin.opaque_effects || !begin.sets.empty())
+    return false;
+  if (!policy.load_balance() || session.transaction_status != 'I' || objection_of_text(session))
+    return false;
   return !Walk(session, Walk::Block::Opening, begin.transaction).open();
 }
 
-}  // namespace weir::lb
+} // namespace weir::lb

@@ -10,18 +10,19 @@ constexpr SequenceUse kBoth{true, true, false, true};
 
 SequenceUse use_of_kind(const Statement& statement, bool told) {
   switch (statement.kind) {
-    case StatementKind::Unknown:
-    case StatementKind::Call:
-    case StatementKind::Do:
-    case StatementKind::Load: return kBoth;
-    case StatementKind::Execute: return told ? SequenceUse{} : kBoth;
-    case StatementKind::Ddl:  // a column that is added to rows
-    case StatementKind::OtherWrite: return {true, false, false, true};
-    default: return statement.opaque_effects ? kBoth : SequenceUse{};
+  case StatementKind::Unknown:
+  case StatementKind::Call:
+  case StatementKind::Do:
+  case StatementKind::Load: return kBoth;
+  case StatementKind::Execute: return told ? SequenceUse{} : kBoth;
+  case StatementKind::Ddl: // a column that is added to rows
+  case StatementKind::OtherWrite: return {true, false, false, true};
+  default: return statement.opaque_effects ? kBoth : SequenceUse{};
   }
 }
 
-// By name alone: a function of that name in another schema is treated alike. A default that a table gets is not CALLED yet.
+// By name alone: a function of that name in another schema is treated alike. A default that a table
+// gets is not CALLED yet.
 void add_function(const parser::Name& function, bool called, SequenceUse& use) {
   if (function.name == "nextval" || function.name == "setval") use.draws = use.certain = true;
   if (function.name != "currval" && function.name != "lastval") return;
@@ -29,7 +30,7 @@ void add_function(const parser::Name& function, bool called, SequenceUse& use) {
   use.named = use.named || called;
 }
 
-}  // namespace
+} // namespace
 
 SequenceUse sequence_use(const parser::StatementFacts& facts, const Resolved& resolved, bool told) {
   SequenceUse use;
@@ -40,11 +41,12 @@ SequenceUse sequence_use(const parser::StatementFacts& facts, const Resolved& re
     use.draws = use.draws || one.draws;
     use.asks = use.asks || one.asks;
     use.certain = use.certain || one.certain;
-    for (const parser::Name& function : statement.functions) add_function(function, statement.kind != StatementKind::Ddl, use);
+    for (const parser::Name& function : statement.functions)
+      add_function(function, statement.kind != StatementKind::Ddl, use);
   }
   // A view, say, that is no plain read: its query may ask.
   if (resolved.shows_session) use.asks = true;
   return use;
 }
 
-}  // namespace weir::lb
+} // namespace weir::lb

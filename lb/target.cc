@@ -17,7 +17,7 @@ constexpr std::array kReasons = {
 #undef REASON
 };
 
-}  // namespace
+} // namespace
 
 const char* reason_text(Reason reason) {
   const auto index = static_cast<std::size_t>(reason);
@@ -29,4 +29,4 @@ const char* reason_name(Reason reason) {
   return index < kReasons.size() ? kReasons[index].name : "?";
 }
 
-}  // namespace weir::lb
+} // namespace weir::lb

@@ -8,9 +8,9 @@
 
 namespace weir::lb {
 
-// Primary: the primary and nothing else. AnyReadable: may be balanced over the readable nodes by weight (the primary
-// with its own weight included). SameNode: where the open transaction block already is. Node: the one a hint names.
-// Local: answered by pgweir (SHOW POOL_NODES).
+// Primary: the primary and nothing else. AnyReadable: may be balanced over the readable nodes by
+// weight (the primary with its own weight included). SameNode: where the open transaction block
+// already is. Node: the one a hint names. Local: answered by pgweir (SHOW POOL_NODES).
 enum class Scope : std::uint8_t { Primary, AnyReadable, SameNode, Node, Local };
 BOOST_DESCRIBE_ENUM(Scope, Primary, AnyReadable, SameNode, Node, Local)
 
@@ -30,14 +30,15 @@ const char* reason_name(Reason reason);
 struct Target {
   Scope scope = Scope::Primary;
   Reason reason = Reason::Unparsable;
-  int node = -1;  // with Scope::Node
+  int node = -1; // with Scope::Node
   // With AnyReadable: standbys alone are drawn from; without any the primary serves (hint standby).
   bool prefer_standby = false;
-  // With AnyReadable and Node: on a standby it runs outside of any block, while one is open on the primary. If no standby
-  // serves it is the block's own statement.
+  // With AnyReadable and Node: on a standby it runs outside of any block, while one is open on the
+  // primary. If no standby serves it is the block's own statement.
   bool aside = false;
-  // With a general reason (MultiStatement, BlockMoves) the particular one behind it; else equal to `reason`.
+  // With a general reason (MultiStatement, BlockMoves) the particular one behind it; else equal to
+  // `reason`.
   Reason cause = Reason::Unparsable;
 };
 
-}  // namespace weir::lb
+} // namespace weir::lb

@@ -15,56 +15,54 @@ enum class Writes { Nothing, Named, Everything };
 // By its kind alone.
 Writes writes_of(const Statement& statement, bool executed) {
   // What is made is not known to the catalogue facts yet, nor what it hides.
-  if (statement.opaque_effects || statement.creates_temp || statement.select_into) return Writes::Everything;
+  if (statement.opaque_effects || statement.creates_temp || statement.select_into)
+    return Writes::Everything;
   switch (executed && statement.kind == StatementKind::Prepare ? statement.body : statement.kind) {
-    case StatementKind::Empty:
-    case StatementKind::Show:
-    case StatementKind::Set:
-    case StatementKind::Reset:
-    case StatementKind::SetTransaction:
-    case StatementKind::Begin:
-    case StatementKind::Commit:
-    case StatementKind::Rollback:
-    case StatementKind::Savepoint:
-    case StatementKind::Release:
-    case StatementKind::RollbackTo:
-    case StatementKind::Prepare:
-    case StatementKind::Deallocate:
-    case StatementKind::Fetch:  // what it runs was told when the cursor was made
-    case StatementKind::CloseCursor:
-    case StatementKind::Listen:
-    case StatementKind::Unlisten:
-    case StatementKind::Notify:
-    case StatementKind::Lock:
-    case StatementKind::PoolShow:
-      return Writes::Nothing;
-    case StatementKind::Select:
-    case StatementKind::CopyOut:
-    case StatementKind::CopyOther:
-    case StatementKind::DeclareCursor:
-    case StatementKind::Insert:
-    case StatementKind::Update:
-    case StatementKind::Delete:
-    case StatementKind::Merge:
-      return Writes::Named;
-    case StatementKind::Explain:  // with ANALYZE it runs what it explains
-      return statement.body == StatementKind::Select ? Writes::Named : Writes::Everything;
-    case StatementKind::Unknown:
-    case StatementKind::TwoPhase:
-    case StatementKind::Execute:
-    case StatementKind::Discard:
-    case StatementKind::Call:
-    case StatementKind::Do:
-    case StatementKind::Load:
-    case StatementKind::Vacuum:
-    case StatementKind::Ddl:
-    case StatementKind::OtherWrite:
-      return Writes::Everything;
+  case StatementKind::Empty:
+  case StatementKind::Show:
+  case StatementKind::Set:
+  case StatementKind::Reset:
+  case StatementKind::SetTransaction:
+  case StatementKind::Begin:
+  case StatementKind::Commit:
+  case StatementKind::Rollback:
+  case StatementKind::Savepoint:
+  case StatementKind::Release:
+  case StatementKind::RollbackTo:
+  case StatementKind::Prepare:
+  case StatementKind::Deallocate:
+  case StatementKind::Fetch: // what it runs was told when the cursor was made
+  case StatementKind::CloseCursor:
+  case StatementKind::Listen:
+  case StatementKind::Unlisten:
+  case StatementKind::Notify:
+  case StatementKind::Lock:
+  case StatementKind::PoolShow: return Writes::Nothing;
+  case StatementKind::Select:
+  case StatementKind::CopyOut:
+  case StatementKind::CopyOther:
+  case StatementKind::DeclareCursor:
+  case StatementKind::Insert:
+  case StatementKind::Update:
+  case StatementKind::Delete:
+  case StatementKind::Merge: return Writes::Named;
+  case StatementKind::Explain: // with ANALYZE it runs what it explains
+    return statement.body == StatementKind::Select ? Writes::Named : Writes::Everything;
+  case StatementKind::Unknown:
+  case StatementKind::TwoPhase:
+  case StatementKind::Execute:
+  case StatementKind::Discard:
+  case StatementKind::Call:
+  case StatementKind::Do:
+  case StatementKind::Load:
+  case StatementKind::Vacuum:
+  case StatementKind::Ddl:
+  case StatementKind::OtherWrite: return Writes::Everything;
   }
   return Writes::Everything;
 }
 
-}  // namespace
+} // namespace
 
 void WrittenTables::add(std::string name, const ObjectRelations& relations) {
   if (has(name)) return;
@@ -90,7 +88,8 @@ void note_written(const parser::StatementFacts& facts, const Resolved& resolved,
     const Writes writes = writes_of(statement, executed);
     if (writes == Writes::Nothing) continue;
     if (writes == Writes::Everything || resolved.writes_beyond) return written.add_everything();
-    for (const Name& name : statement.written_relations) written.add(adaptive_name(name.name, false), relations);
+    for (const Name& name : statement.written_relations)
+      written.add(adaptive_name(name.name, false), relations);
     if (relations.empty()) continue;
     for (const Name& name : statement.functions) {
       std::string function = adaptive_name(name.name, true);
@@ -99,15 +98,19 @@ void note_written(const parser::StatementFacts& facts, const Resolved& resolved,
   }
 }
 
-bool reads_written(const parser::StatementFacts& facts, const Resolved& resolved, const WrittenTables& written) {
+bool reads_written(const parser::StatementFacts& facts, const Resolved& resolved,
+                   const WrittenTables& written) {
   if (written.none()) return false;
   if (written.everything() || resolved.reads_beyond) return true;
-  return std::any_of(facts.statements.begin(), facts.statements.end(), [&](const Statement& statement) {
-    const auto has = [&](const std::vector<Name>& names, bool function) {
-      return std::any_of(names.begin(), names.end(), [&](const Name& name) { return written.has(adaptive_name(name.name, function)); });
-    };
-    return has(statement.relations, false) || has(statement.functions, true);
-  });
+  return std::any_of(facts.statements.begin(), facts.statements.end(),
+                     [&](const Statement& statement) {
+                       const auto has = [&](const std::vector<Name>& names, bool function) {
+                         return std::any_of(names.begin(), names.end(), [&](const Name& name) {
+                           return written.has(adaptive_name(name.name, function));
+                         });
+                       };
+                       return has(statement.relations, false) || has(statement.functions, true);
+                     });
 }
 
-}  // namespace weir::lb
+} // namespace weir::lb

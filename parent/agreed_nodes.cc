@@ -13,9 +13,11 @@ using shmem::NodeRole;
 using shmem::NodeStatus;
 using shmem::NodeWish;
 
-bool detached(const Node& node) { return node.admin == NodeAdmin::Detached && !node.fenced; }
+bool detached(const Node& node) {
+  return node.admin == NodeAdmin::Detached && !node.fenced;
+}
 
-}  // namespace
+} // namespace
 
 shmem::Observation as_agreed(shmem::Observation seen, bool agreed_down) {
   if (agreed_down && (seen.belief == Belief::Up || seen.belief == Belief::Doubtful)) {
@@ -27,13 +29,17 @@ shmem::Observation as_agreed(shmem::Observation seen, bool agreed_down) {
   return seen;
 }
 
-std::vector<NodeOrder> orders(const shmem::NodeView& view, const AgreedNodes* before, const AgreedNodes& now) {
+std::vector<NodeOrder> orders(const shmem::NodeView& view, const AgreedNodes* before,
+                              const AgreedNodes& now) {
   std::vector<NodeOrder> made;
   for (int id = 0; id < view.count; ++id) {
     const auto index = static_cast<std::size_t>(id);
     const AgreedNodeState is = now[index];
     const Node& node = view.nodes[index];
-    if (node.status == NodeStatus::Unused || (before != nullptr && (*before)[index].fenced == is.fenced && (*before)[index].detached == is.detached)) continue;
+    if (node.status == NodeStatus::Unused ||
+        (before != nullptr && (*before)[index].fenced == is.fenced &&
+         (*before)[index].detached == is.detached))
+      continue;
     if (is.detached && !detached(node)) made.push_back({NodeOrder::Kind::Detach, id});
     if (is.fenced && !is.detached && !node.fenced) made.push_back({NodeOrder::Kind::Fence, id});
     if (!is.fenced && !is.detached && node.fenced) made.push_back({NodeOrder::Kind::Release, id});
@@ -42,9 +48,11 @@ std::vector<NodeOrder> orders(const shmem::NodeView& view, const AgreedNodes* be
   return made;
 }
 
-std::optional<NodeProposal> proposal(const shmem::NodeView& view, const AgreedNodes& agreed, int candidate, bool leads) {
+std::optional<NodeProposal> proposal(const shmem::NodeView& view, const AgreedNodes& agreed,
+                                     int candidate, bool leads) {
   const int primary = view.primary;
-  if (leads && primary >= 0 && (candidate >= 0 || agreed[static_cast<std::size_t>(primary)].fenced)) return NodeProposal{NodeWish::Settle, primary, -1};
+  if (leads && primary >= 0 && (candidate >= 0 || agreed[static_cast<std::size_t>(primary)].fenced))
+    return NodeProposal{NodeWish::Settle, primary, -1};
   for (int id = 0; id < view.count; ++id) {
     const Node& node = view.nodes[static_cast<std::size_t>(id)];
     const AgreedNodeState is = agreed[static_cast<std::size_t>(id)];
@@ -53,9 +61,11 @@ std::optional<NodeProposal> proposal(const shmem::NodeView& view, const AgreedNo
     if (!detached(node) && is.detached) return NodeProposal{NodeWish::Attach, id, -1};
     if (!leads || primary < 0) continue;
     if (node.fenced && !is.fenced) return NodeProposal{NodeWish::Fence, id, -1};
-    if (!node.fenced && is.fenced && node.status == NodeStatus::Up && node.role == NodeRole::Standby) return NodeProposal{NodeWish::Release, id, -1};
+    if (!node.fenced && is.fenced && node.status == NodeStatus::Up &&
+        node.role == NodeRole::Standby)
+      return NodeProposal{NodeWish::Release, id, -1};
   }
   return std::nullopt;
 }
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -1,7 +1,8 @@
 // One of several pgweirs (use_watchdog): how the node table and what is agreed come together. Pure.
 //
-// Up and down are agreed before they count: a failure that this pgweir sees alone leaves the node in doubt here, and nobody takes its
-// place. What operators do takes effect here and is spread. Who leads says who the primary is, and who was replaced.
+// Up and down are agreed before they count: a failure that this pgweir sees alone leaves the node
+// in doubt here, and nobody takes its place. What operators do takes effect here and is spread. Who
+// leads says who the primary is, and who was replaced.
 #pragma once
 
 #include <array>
@@ -25,8 +26,10 @@ struct NodeOrder {
   int node = -1;
   bool operator==(const NodeOrder&) const = default;
 };
-// What brings the node table from the state that was agreed BEFORE to NOW. Without a BEFORE: whatever it takes.
-std::vector<NodeOrder> orders(const shmem::NodeView& view, const AgreedNodes* before, const AgreedNodes& now);
+// What brings the node table from the state that was agreed BEFORE to NOW. Without a BEFORE:
+// whatever it takes.
+std::vector<NodeOrder> orders(const shmem::NodeView& view, const AgreedNodes* before,
+                              const AgreedNodes& now);
 
 struct NodeProposal {
   shmem::NodeWish wish = shmem::NodeWish::None;
@@ -34,7 +37,9 @@ struct NodeProposal {
   int other = -1;
   bool operator==(const NodeProposal&) const = default;
 };
-// What the others should agree to since it is so in VIEW. LEADS: this pgweir does. CANDIDATE: who is promoted, as agreed; -1: nobody.
-std::optional<NodeProposal> proposal(const shmem::NodeView& view, const AgreedNodes& agreed, int candidate, bool leads);
+// What the others should agree to since it is so in VIEW. LEADS: this pgweir does. CANDIDATE: who
+// is promoted, as agreed; -1: nobody.
+std::optional<NodeProposal> proposal(const shmem::NodeView& view, const AgreedNodes& agreed,
+                                     int candidate, bool leads);
 
-}  // namespace weir::parent
+} // namespace weir::parent

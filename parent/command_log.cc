@@ -9,14 +9,15 @@ namespace {
 
 constexpr int kMostLines = 200;
 
-}  // namespace
+} // namespace
 
 std::function<void(std::string_view)> into_log(std::string name) {
   return [name = std::move(name), lines = 0](std::string_view line) mutable {
     if (++lines > kMostLines) return;
     log::info("{}: {}", name, line);
-    if (lines == kMostLines) log::info("{}: prints more than {} lines, the rest is not shown", name, kMostLines);
+    if (lines == kMostLines)
+      log::info("{}: prints more than {} lines, the rest is not shown", name, kMostLines);
   };
 }
 
-}  // namespace weir::parent
+} // namespace weir::parent

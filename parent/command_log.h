@@ -10,4 +10,4 @@ namespace weir::parent {
 // For command::Order::on_line. NAME stands before each line.
 std::function<void(std::string_view)> into_log(std::string name);
 
-}  // namespace weir::parent
+} // namespace weir::parent

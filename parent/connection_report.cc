@@ -9,20 +9,27 @@
 
 namespace weir::parent {
 
-ConnectionReport connection_report(const config::Config& config, const shmem::Node& node, int id, bool primary, const shmem::Observation& seen) {
+ConnectionReport connection_report(const config::Config& config, const shmem::Node& node, int id,
+                                   bool primary, const shmem::Observation& seen) {
   if (seen.max_connections <= 0) return {};
   const std::int32_t service = ledger::service_connections(config, primary);
-  const std::int32_t left = ledger::node_ceiling(seen.max_connections, seen.reserved_connections, 0, service);
+  const std::int32_t left =
+      ledger::node_ceiling(seen.max_connections, seen.reserved_connections, 0, service);
   ConnectionReport report;
-  report.text = fmt::format("node {} ({}:{}) offers {} connections: {} are reserved or in use by others, {} are for pgweir's own checks and look-ups, {} for clients", id,
-                            node.hostname.view(), node.port, seen.max_connections, seen.reserved_connections, service, left);
+  report.text = fmt::format(
+      "node {} ({}:{}) offers {} connections: {} are reserved or in use by others, {} are for pgweir's own checks and look-ups, {} for clients",
+      id, node.hostname.view(), node.port, seen.max_connections, seen.reserved_connections, service,
+      left);
   const std::int64_t wanted = config.num_init_children * config.max_pool;
   if (config.max_pool > 0 && wanted > left) {
     report.short_of = true;
-    report.text += fmt::format("; num_init_children ({}) times max_pool ({}) is {} for each database and user: some will have to wait", config.num_init_children, config.max_pool, wanted);
+    report.text += fmt::format(
+        "; num_init_children ({}) times max_pool ({}) is {} for each database and user: some will have to wait",
+        config.num_init_children, config.max_pool, wanted);
   } else if (config.default_pool_size > left) {
     report.short_of = true;
-    report.text += fmt::format("; default_pool_size is {}: some will have to wait", config.default_pool_size);
+    report.text +=
+        fmt::format("; default_pool_size is {}: some will have to wait", config.default_pool_size);
   }
   return report;
 }
@@ -31,16 +38,22 @@ void ConnectionReporter::look(const config::Config& config, const shmem::NodeVie
   for (int id = 0; id < view.count; ++id) {
     const shmem::Node& node = view.nodes[static_cast<std::size_t>(id)];
     shmem::Observation seen;
-    if (node.status != shmem::NodeStatus::Up || !mapping_.observations().read(id, seen) || seen.max_connections <= 0) continue;
+    if (node.status != shmem::NodeStatus::Up || !mapping_.observations().read(id, seen) ||
+        seen.max_connections <= 0)
+      continue;
     const bool primary = id == view.primary;
     // Others come and go all the time: that alone is no reason to say it again.
-    std::string of = fmt::format("{}:{} {} {} {} {} {}", node.hostname.view(), node.port, seen.max_connections, primary, config.num_init_children, config.max_pool, config.default_pool_size);
+    std::string of =
+        fmt::format("{}:{} {} {} {} {} {}", node.hostname.view(), node.port, seen.max_connections,
+                    primary, config.num_init_children, config.max_pool, config.default_pool_size);
     std::string& said = said_[static_cast<std::size_t>(id)];
     if (said == of) continue;
     said = std::move(of);
     const ConnectionReport report = connection_report(config, node, id, primary, seen);
-    log::print(report.short_of ? log::Level::Warning : log::Level::Log, {.client = {}, .database = {}, .user = {}, .application = {}, .node = id}, "{}", report.text);
+    log::print(report.short_of ? log::Level::Warning : log::Level::Log,
+               {.client = {}, .database = {}, .user = {}, .application = {}, .node = id}, "{}",
+               report.text);
   }
 }
 
-}  // namespace weir::parent
+} // namespace weir::parent

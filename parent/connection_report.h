@@ -1,5 +1,5 @@
-// Says aloud, once a node is known and whenever it changes, how many connections the server offers and how many of them
-// clients can have through pgweir.
+// Says aloud, once a node is known and whenever it changes, how many connections the server offers
+// and how many of them clients can have through pgweir.
 #pragma once
 
 #include <array>
@@ -13,20 +13,21 @@ namespace weir::parent {
 
 struct ConnectionReport {
   std::string text;      // empty: the server has not told yet
-  bool short_of = false;  // of what the configuration asks for
+  bool short_of = false; // of what the configuration asks for
 };
 // Pure.
-ConnectionReport connection_report(const config::Config& config, const shmem::Node& node, int id, bool primary, const shmem::Observation& seen);
+ConnectionReport connection_report(const config::Config& config, const shmem::Node& node, int id,
+                                   bool primary, const shmem::Observation& seen);
 
 class ConnectionReporter {
- public:
+public:
   explicit ConnectionReporter(shmem::Mapping& mapping) : mapping_(mapping) {}
   // Once a second.
   void look(const config::Config& config, const shmem::NodeView& view);
 
- private:
+private:
   shmem::Mapping& mapping_;
-  std::array<std::string, shmem::kMaxNodes> said_;  // of what it was said, by node
+  std::array<std::string, shmem::kMaxNodes> said_; // of what it was said, by node
 };
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -16,20 +16,23 @@ constexpr std::chrono::seconds kLeaving{5};
 constexpr std::chrono::seconds kAfterRefusal{5};
 constexpr const char* kByOthers = "the other pgweirs";
 
-}  // namespace
+} // namespace
 
-Consent::Consent(EventLoop& loop, shmem::Mapping& mapping, const Wake& watchdog, NodeTableWriter& nodes, bool used)
+Consent::Consent(EventLoop& loop, shmem::Mapping& mapping, const Wake& watchdog,
+                 NodeTableWriter& nodes, bool used)
     : loop_(loop), mapping_(mapping), watchdog_(watchdog), nodes_(nodes), used_(used) {
   limit_.set(loop_, [this] {
     if (auto left = std::exchange(left_, nullptr)) left();
   });
   if (!used_) return;
-  nodes_.agree_on(AgreedNodes{});  // until something is known, nobody is down for good
+  nodes_.agree_on(AgreedNodes{}); // until something is known, nobody is down for good
   mapping_.watchdog().passage = shmem::Passage::Held;
-  mapping_.watchdog().in_touch_until_ms = 1;  // and nobody writes
+  mapping_.watchdog().in_touch_until_ms = 1; // and nobody writes
 }
 
-bool Consent::may_lead() const { return !used_ || word_.leads_until_ms > monotonic_milliseconds(monotonic_now()); }
+bool Consent::may_lead() const {
+  return !used_ || word_.leads_until_ms > monotonic_milliseconds(monotonic_now());
+}
 
 void Consent::look() {
   if (!used_) return;
@@ -48,7 +51,9 @@ void Consent::look() {
 void Consent::take() {
   // What it has done as the leader alone was never agreed.
   if (std::exchange(led_, may_lead()) && !led_ && taken_) {
-    for (int id = 0; id < nodes_.view().count; ++id) taken_->at(static_cast<std::size_t>(id)).fenced = nodes_.view().nodes.at(static_cast<std::size_t>(id)).fenced;
+    for (int id = 0; id < nodes_.view().count; ++id)
+      taken_->at(static_cast<std::size_t>(id)).fenced =
+          nodes_.view().nodes.at(static_cast<std::size_t>(id)).fenced;
     taken_serial_ = -1;
   }
   if (taken_ && taken_serial_ == word_.serial) return;
@@ -57,10 +62,12 @@ void Consent::take() {
   for (const NodeOrder& order : orders(nodes_.view(), taken_ ? &*taken_ : nullptr, word_.nodes)) {
     if (order.node == spared_) continue;
     switch (order.kind) {
-      case NodeOrder::Kind::Detach: nodes_.set_admin(order.node, NodeAdmin::Detached, kByOthers); break;
-      case NodeOrder::Kind::Attach: nodes_.set_admin(order.node, NodeAdmin::Ready, kByOthers); break;
-      case NodeOrder::Kind::Fence: nodes_.fence(order.node, kByOthers); break;
-      case NodeOrder::Kind::Release: nodes_.release(order.node); break;
+    case NodeOrder::Kind::Detach:
+      nodes_.set_admin(order.node, NodeAdmin::Detached, kByOthers);
+      break;
+    case NodeOrder::Kind::Attach: nodes_.set_admin(order.node, NodeAdmin::Ready, kByOthers); break;
+    case NodeOrder::Kind::Fence: nodes_.fence(order.node, kByOthers); break;
+    case NodeOrder::Kind::Release: nodes_.release(order.node); break;
     }
   }
   nodes_.agree_on(word_.nodes);
@@ -68,10 +75,13 @@ void Consent::take() {
   taken_serial_ = word_.serial;
 }
 
-// The leader changes a primary that is well, and would end the transactions that clients of this pgweir still have there.
+// The leader changes a primary that is well, and would end the transactions that clients of this
+// pgweir still have there.
 bool Consent::is_draining() const {
   const shmem::NodeView& view = nodes_.view();
-  if (word_.lost < 0 || word_.lost >= view.count || view.primary >= 0 || word_.nodes.at(static_cast<std::size_t>(word_.lost)).down) return false;
+  if (word_.lost < 0 || word_.lost >= view.count || view.primary >= 0 ||
+      word_.nodes.at(static_cast<std::size_t>(word_.lost)).down)
+    return false;
   for (int slot = 0; slot < mapping_.children(); ++slot) {
     const shmem::ChildRow& row = mapping_.child_row(slot);
     if (row.pid != 0 && row.quiet_epoch.load(std::memory_order_acquire) < view.epoch) return true;
@@ -94,7 +104,8 @@ void Consent::propose() {
     propose_at_ = monotonic_now() + kAfterRefusal;
   }
   if (spared_ >= 0 || asked_ || monotonic_now() < propose_at_) return;
-  if (const auto next = proposal(nodes_.view(), word_.nodes, word_.candidate, may_lead())) ask(*next);
+  if (const auto next = proposal(nodes_.view(), word_.nodes, word_.candidate, may_lead()))
+    ask(*next);
 }
 
 void Consent::ask(const NodeProposal& proposal) {
@@ -102,9 +113,13 @@ void Consent::ask(const NodeProposal& proposal) {
   own_.wish = proposal.wish;
   own_.node = proposal.node;
   own_.other = proposal.other;
-  const shmem::FixedText<64> by = proposal.node >= 0 ? nodes_.view().nodes[static_cast<std::size_t>(proposal.node)].detached_by : shmem::FixedText<64>{};
+  const shmem::FixedText<64> by =
+      proposal.node >= 0 ? nodes_.view().nodes[static_cast<std::size_t>(proposal.node)].detached_by
+                         : shmem::FixedText<64>{};
   own_.who = by;
-  if (asked_ && asked_->serial == 0 && (proposal.wish == NodeWish::Promote || proposal.wish == NodeWish::Switch)) asked_->serial = -static_cast<std::int64_t>(own_.wish_number);
+  if (asked_ && asked_->serial == 0 &&
+      (proposal.wish == NodeWish::Promote || proposal.wish == NodeWish::Switch))
+    asked_->serial = -static_cast<std::int64_t>(own_.wish_number);
   say();
 }
 
@@ -124,15 +139,20 @@ void Consent::begin_switch(int candidate, int primary, std::chrono::seconds limi
 // The promotion that was asked for: is it decided, and does everybody know?
 void Consent::settle() {
   if (!asked_) return;
-  const auto refused = [this](std::string why) { finish(fail(make_error(sqlstate::kObjectNotInPrerequisiteState, std::move(why)))); };
+  const auto refused = [this](std::string why) {
+    finish(fail(make_error(sqlstate::kObjectNotInPrerequisiteState, std::move(why))));
+  };
   if (!may_lead()) return refused("this pgweir does not lead any more");
   if (asked_->serial < 0 && word_.wish_answered >= static_cast<std::uint64_t>(-asked_->serial)) {
-    if (!word_.wish_accepted) return refused("the pgweirs have not agreed: " + std::string(word_.wish_reason.view()));
+    if (!word_.wish_accepted)
+      return refused("the pgweirs have not agreed: " + std::string(word_.wish_reason.view()));
     asked_->serial = word_.serial;
   }
   if (asked_->serial > 0 && word_.known_by_all >= asked_->serial) return finish({});
   if (monotonic_now() < asked_->until) return;
-  refused(spared_ >= 0 && asked_->serial > 0 ? "a client of another pgweir had a transaction open for too long: nothing is changed" : "the pgweirs have not agreed in time");
+  refused(spared_ >= 0 && asked_->serial > 0
+              ? "a client of another pgweir had a transaction open for too long: nothing is changed"
+              : "the pgweirs have not agreed in time");
 }
 
 void Consent::finish(Status status) {
@@ -162,4 +182,4 @@ void Consent::say() {
   watchdog_.notify();
 }
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -1,5 +1,6 @@
-// The parent's side of the watchdog: brings what is agreed into the node table, tells the others what has changed here, and asks them
-// before a standby is promoted. Without use_watchdog it does nothing, and everything is allowed.
+// The parent's side of the watchdog: brings what is agreed into the node table, tells the others
+// what has changed here, and asks them before a standby is promoted. Without use_watchdog it does
+// nothing, and everything is allowed.
 #pragma once
 
 #include <cstdint>
@@ -17,9 +18,10 @@
 namespace weir::parent {
 
 class Consent {
- public:
+public:
   using Done = std::function<void(Status)>;
-  Consent(EventLoop& loop, shmem::Mapping& mapping, const Wake& watchdog, NodeTableWriter& nodes, bool used);
+  Consent(EventLoop& loop, shmem::Mapping& mapping, const Wake& watchdog, NodeTableWriter& nodes,
+          bool used);
 
   bool used() const { return used_; }
   // May this pgweir promote, and run commands for it?
@@ -32,9 +34,11 @@ class Consent {
   void look();
   // It is: whatever look() has brought is in effect.
   void published();
-  // CANDIDATE shall take the place of LOST. DONE: everybody has agreed and has stopped to use LOST, or why not.
+  // CANDIDATE shall take the place of LOST. DONE: everybody has agreed and has stopped to use LOST,
+  // or why not.
   void promote(int candidate, int lost, Done done);
-  // The same of a PRIMARY that is well: transactions of the others have LIMIT to end. This pgweir looks after its own until end_switch().
+  // The same of a PRIMARY that is well: transactions of the others have LIMIT to end. This pgweir
+  // looks after its own until end_switch().
   void begin_switch(int candidate, int primary, std::chrono::seconds limit, Done done);
   bool switches() const { return spared_ >= 0; }
   void end_switch() { spared_ = -1; }
@@ -44,10 +48,10 @@ class Consent {
   // Nobody uses it any more. DONE: the others know, or it takes too long.
   void leave(std::function<void()> done);
 
- private:
+private:
   struct Asked {
     Done done;
-    std::int64_t serial = 0;  // decisions that all must know; 0: not decided yet
+    std::int64_t serial = 0; // decisions that all must know; 0: not decided yet
     Monotonic until{};
   };
   bool is_draining() const;
@@ -65,16 +69,16 @@ class Consent {
   const bool used_;
   shmem::WatchdogWord word_;
   shmem::ParentWord own_;
-  std::optional<AgreedNodes> taken_;  // the agreed state as it was last brought into the node table
+  std::optional<AgreedNodes> taken_; // the agreed state as it was last brought into the node table
   std::int64_t taken_serial_ = 0;
   std::optional<Asked> asked_;        // a promotion
   std::optional<NodeProposal> waits_; // it waits until another wish is answered
   bool led_ = false;
-  int spared_ = -1;                   // a switchover looks after that node
-  std::uint64_t refused_ = 0;         // the last wish that was
-  Monotonic propose_at_{};            // not before, after that
+  int spared_ = -1;           // a switchover looks after that node
+  std::uint64_t refused_ = 0; // the last wish that was
+  Monotonic propose_at_{};    // not before, after that
   std::function<void()> left_;
   Timer limit_;
 };
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -21,13 +21,18 @@ int control(const config::Config& config, const Options& options) {
     return 1;
   }
   const bool reload = options.action == Options::Action::Reload;
-  const int signal = reload ? SIGHUP : options.stop_mode == 's' ? SIGTERM : options.stop_mode == 'f' ? SIGINT : SIGQUIT;
+  const int signal = reload                     ? SIGHUP
+                     : options.stop_mode == 's' ? SIGTERM
+                     : options.stop_mode == 'f' ? SIGINT
+                                                : SIGQUIT;
   if (::kill(pid, signal) != 0) {
-    std::fprintf(stderr, "pgweir: cannot signal process %d: %s\n", static_cast<int>(pid), std::strerror(errno));
+    std::fprintf(stderr, "pgweir: cannot signal process %d: %s\n", static_cast<int>(pid),
+                 std::strerror(errno));
     return 1;
   }
   if (reload) return 0;
-  std::printf("stop request sent to pgweir (pid: %d). waiting for termination...", static_cast<int>(pid));
+  std::printf("stop request sent to pgweir (pid: %d). waiting for termination...",
+              static_cast<int>(pid));
   std::fflush(stdout);
   for (int ticks = 0; is_alive(pid); ++ticks) {
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
@@ -39,4 +44,4 @@ int control(const config::Config& config, const Options& options) {
   return 0;
 }
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -9,4 +9,4 @@ namespace weir::parent {
 // The exit code.
 int control(const config::Config& config, const Options& options);
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -51,4 +51,4 @@ void release_standard_error() {
   ::close(null);
 }
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -17,20 +17,25 @@ using shmem::NodeAdmin;
 
 constexpr Milliseconds kSoon{50};
 constexpr Milliseconds kRepointLimit{30000};
-constexpr Milliseconds kComeAlong{5000};    // a standby is given so long to follow the new primary by itself
+// a standby is given so long to follow the new primary by itself
+constexpr Milliseconds kComeAlong{5000};
 constexpr Milliseconds kHelpAgain{300000};
-constexpr Milliseconds kStandsStill{10000};  // ... and after that nothing is read there until it does
-constexpr std::int64_t kNewsMs = 2000;      // so soon after the delay the positions of all standbys are known
+// ... and after that nothing is read there until it does
+constexpr Milliseconds kStandsStill{10000};
+// so soon after the delay the positions of all standbys are known
+constexpr std::int64_t kNewsMs = 2000;
 constexpr std::int64_t kReopeningMs = 500;
 constexpr const char* kBy = "failover";
 
 bool streaming(const config::Config& config) {
-  return config.backend_clustering_mode == "streaming_replication" && (!config.sr_check_user.empty() || !config.health_check_user.empty());
+  return config.backend_clustering_mode == "streaming_replication" &&
+         (!config.sr_check_user.empty() || !config.health_check_user.empty());
 }
 
-}  // namespace
+} // namespace
 
-NodeAddress node_address(const config::Config& config, const shmem::NodeView& view, int id, std::string_view password_key) {
+NodeAddress node_address(const config::Config& config, const shmem::NodeView& view, int id,
+                         std::string_view password_key) {
   const shmem::Node& node = view.nodes.at(static_cast<std::size_t>(id));
   const config::BackendConfig& backend = config.backends.at(static_cast<std::size_t>(id));
   NodeAddress made;
@@ -54,12 +59,15 @@ NodeAddress node_address(const config::Config& config, const shmem::NodeView& vi
     own = backend.health_check_password;
   }
   // One that cannot be used is none: the server's refusal is told then.
-  made.login.password = auth::service_password(config, made.login.user, own, password_key).value_or("");
+  made.login.password =
+      auth::service_password(config, made.login.user, own, password_key).value_or("");
   return made;
 }
 
-Failover::Failover(EventLoop& loop, shmem::Mapping& mapping, const Wake& health, NodeTableWriter& nodes, std::function<void()> publish, std::string password_key)
-    : loop_(loop), mapping_(mapping), health_(health), nodes_(nodes), publish_(std::move(publish)), password_key_(std::move(password_key)), rights_(loop) {
+Failover::Failover(EventLoop& loop, shmem::Mapping& mapping, const Wake& health,
+                   NodeTableWriter& nodes, std::function<void()> publish, std::string password_key)
+    : loop_(loop), mapping_(mapping), health_(health), nodes_(nodes), publish_(std::move(publish)),
+      password_key_(std::move(password_key)), rights_(loop) {
   next_.set(loop_, [this] { look(config_); });
 }
 
@@ -68,14 +76,19 @@ std::vector<shmem::Observation> Failover::observations() const {
   for (std::size_t id = 0; id < seen.size(); ++id) {
     mapping_.observations().read(static_cast<int>(id), seen[id]);
     const shmem::Node& node = nodes_.view().nodes.at(id);
-    if (seen[id].hostname.view() != node.hostname.view() || seen[id].port != node.port) seen[id] = {};  // of another server, before a reload
+    // of another server, before a reload
+    if (seen[id].hostname.view() != node.hostname.view() || seen[id].port != node.port)
+      seen[id] = {};
   }
   return seen;
 }
 
 FailoverWorld Failover::world(const std::vector<shmem::Observation>& seen) const {
   const shmem::NodeView& view = nodes_.view();
-  const auto is_down = [&view](int id) { return id >= 0 && id < view.count && view.nodes.at(static_cast<std::size_t>(id)).status == shmem::NodeStatus::Down; };
+  const auto is_down = [&view](int id) {
+    return id >= 0 && id < view.count &&
+           view.nodes.at(static_cast<std::size_t>(id)).status == shmem::NodeStatus::Down;
+  };
   FailoverWorld world;
   world.now_ms = monotonic_milliseconds(monotonic_now());
   world.primary = view.primary;
@@ -85,17 +98,23 @@ FailoverWorld Failover::world(const std::vector<shmem::Observation>& seen) const
   world.attempt = attempt_;
   world.by_command = hooks_.has_promote && hooks_.has_promote(*config_);
   world.others_act = hooks_.may_lead && !hooks_.may_lead();
-  world.may_act = !still_ && !world.others_act && (world.by_command || (config_->auto_promote && !rights_.managed()));
+  world.may_act = !still_ && !world.others_act &&
+                  (world.by_command || (config_->auto_promote && !rights_.managed()));
   world.repointing = repointing_ != nullptr || following_;
-  const std::int64_t fresh_since = memory_.state == FailoverState::Idle ? memory_.down_since_ms : memory_.since_ms;
-  world.plan = plan_failover(view, seen, {memory_.lost, fresh_since, memory_.floor, memory_.excluded, told_before()}, policy());
-  if (world.plan.candidate >= 0) world.candidate_lsn = seen[static_cast<std::size_t>(world.plan.candidate)].lsn;
+  const std::int64_t fresh_since =
+      memory_.state == FailoverState::Idle ? memory_.down_since_ms : memory_.since_ms;
+  world.plan = plan_failover(
+      view, seen, {memory_.lost, fresh_since, memory_.floor, memory_.excluded, told_before()},
+      policy());
+  if (world.plan.candidate >= 0)
+    world.candidate_lsn = seen[static_cast<std::size_t>(world.plan.candidate)].lsn;
   return world;
 }
 
 FailoverPolicy Failover::policy() const {
   FailoverPolicy policy{static_cast<std::uint64_t>(config_->promote_max_lag), {}};
-  for (const config::BackendConfig& backend : config_->backends) policy.priorities.push_back(backend.promote_priority);
+  for (const config::BackendConfig& backend : config_->backends)
+    policy.priorities.push_back(backend.promote_priority);
   return policy;
 }
 
@@ -109,7 +128,7 @@ std::vector<int> Failover::told_before() const {
 }
 
 void Failover::look(std::shared_ptr<const config::Config> config) {
-  if (looking_ || !streaming(*config)) return;  // what publish_ sets off comes back here
+  if (looking_ || !streaming(*config)) return; // what publish_ sets off comes back here
   looking_ = true;
   config_ = std::move(config);
   look_after_overtaken();
@@ -117,41 +136,51 @@ void Failover::look(std::shared_ptr<const config::Config> config) {
   }
   looking_ = false;
   const std::int64_t down_ms = monotonic_milliseconds(monotonic_now()) - memory_.down_since_ms;
-  if (memory_.state != FailoverState::Idle || (memory_.down_since_ms != 0 && down_ms < config_->promote_delay + kNewsMs)) next_.arm(kSoon);
+  if (memory_.state != FailoverState::Idle ||
+      (memory_.down_since_ms != 0 && down_ms < config_->promote_delay + kNewsMs))
+    next_.arm(kSoon);
 }
 
 // True: something has changed, so there may be more to do at once.
 bool Failover::turn() {
-  const FailoverTimes times{config_->promote_delay, (memory_.commanded ? config_->search_primary_node_timeout : config_->promote_timeout) * 1000};
+  const FailoverTimes times{
+      config_->promote_delay,
+      (memory_.commanded ? config_->search_primary_node_timeout : config_->promote_timeout) * 1000};
   const FailoverState before = memory_.state;
   FailoverStep next = step(memory_, world(observations()), times);
   memory_ = std::move(next.next);
   say(next.say);
-  const bool changes_nodes = std::any_of(next.actions.begin(), next.actions.end(), [](const FailoverAction& action) {
-    return action.kind == FailoverAction::Kind::Fence || action.kind == FailoverAction::Kind::Release;
-  });
+  const bool changes_nodes =
+      std::any_of(next.actions.begin(), next.actions.end(), [](const FailoverAction& action) {
+        return action.kind == FailoverAction::Kind::Fence ||
+               action.kind == FailoverAction::Kind::Release;
+      });
   for (const FailoverAction& action : next.actions) {
-    if (action.kind == FailoverAction::Kind::Fence || action.kind == FailoverAction::Kind::Release) act(action);
+    if (action.kind == FailoverAction::Kind::Fence || action.kind == FailoverAction::Kind::Release)
+      act(action);
   }
-  // Before anything else happens nobody uses the old primary, and a parent that starts anew knows it too.
+  // Before anything else happens nobody uses the old primary, and a parent that starts anew knows
+  // it too.
   if (changes_nodes) publish_();
   for (const FailoverAction& action : next.actions) {
-    if (action.kind != FailoverAction::Kind::Fence && action.kind != FailoverAction::Kind::Release) act(action);
+    if (action.kind != FailoverAction::Kind::Fence && action.kind != FailoverAction::Kind::Release)
+      act(action);
   }
-  if (before != memory_.state) log::debug("failover: {} -> {}", enum_name(before), enum_name(memory_.state));
+  if (before != memory_.state)
+    log::debug("failover: {} -> {}", enum_name(before), enum_name(memory_.state));
   return before != memory_.state;
 }
 
 void Failover::act(const FailoverAction& action) {
   switch (action.kind) {
-    case FailoverAction::Kind::Look:
-      for (int id = 0; id < nodes_.view().count; ++id) mapping_.looks().add(id);
-      health_.notify();
-      break;
-    case FailoverAction::Kind::Fence: nodes_.fence(action.node, kBy); break;
-    case FailoverAction::Kind::Release: nodes_.release(action.node); break;
-    case FailoverAction::Kind::Promote: promote(action.node); break;
-    case FailoverAction::Kind::Repoint: repoint(action.node); break;
+  case FailoverAction::Kind::Look:
+    for (int id = 0; id < nodes_.view().count; ++id) mapping_.looks().add(id);
+    health_.notify();
+    break;
+  case FailoverAction::Kind::Fence: nodes_.fence(action.node, kBy); break;
+  case FailoverAction::Kind::Release: nodes_.release(action.node); break;
+  case FailoverAction::Kind::Promote: promote(action.node); break;
+  case FailoverAction::Kind::Repoint: repoint(action.node); break;
   }
 }
 
@@ -171,26 +200,37 @@ void Failover::run_promotion(int candidate) {
   if (memory_.commanded) {
     hooks_.run_promote(memory_.lost, candidate, [this, run = ++runs_](const Status& ended) {
       if (run != runs_) return;
-      if (!ended) log::warning("the command for the loss of the primary has failed: {}", ended.error().one_line());
+      if (!ended)
+        log::warning("the command for the loss of the primary has failed: {}",
+                     ended.error().one_line());
       attempt_ = ended ? Attempt::Done : Attempt::Failed;
       next_.arm(Milliseconds::zero());
     });
     return;
   }
   const ServerLogin login = node_address(*config_, nodes_.view(), candidate, password_key_).login;
-  promotion_ = std::make_unique<Promotion>(loop_, login, std::chrono::seconds(config_->promote_timeout), [this, candidate](const Status& ended) {
-    attempt_ = ended ? Attempt::Done : promotion_->begun() ? Attempt::Failed : Attempt::Refused;
-    if (!ended) log::warning("node {} could not be promoted: {}", candidate, ended.error().one_line());
-    next_.arm(Milliseconds::zero());
-  });
+  promotion_ = std::make_unique<Promotion>(
+      loop_, login, std::chrono::seconds(config_->promote_timeout),
+      [this, candidate](const Status& ended) {
+        attempt_ = ended ? Attempt::Done : promotion_->begun() ? Attempt::Failed : Attempt::Refused;
+        if (!ended)
+          log::warning("node {} could not be promoted: {}", candidate, ended.error().one_line());
+        next_.arm(Milliseconds::zero());
+      });
 }
 
 Result<int> Failover::successor() const {
-  const auto refused = [](const char* why) { return fail(make_error(sqlstate::kObjectNotInPrerequisiteState, why)); };
-  if (config_ == nullptr || !config_->auto_promote) return refused("it is the primary, and auto_promote is off: name the node that shall take its place (pcp_promote_node -s, SWITCHOVER TO)");
-  if (rights_.managed()) return refused("it is the primary, and another program decides who is: change it there");
+  const auto refused = [](const char* why) {
+    return fail(make_error(sqlstate::kObjectNotInPrerequisiteState, why));
+  };
+  if (config_ == nullptr || !config_->auto_promote)
+    return refused(
+        "it is the primary, and auto_promote is off: name the node that shall take its place (pcp_promote_node -s, SWITCHOVER TO)");
+  if (rights_.managed())
+    return refused("it is the primary, and another program decides who is: change it there");
   const int found = parent::successor(nodes_.view(), observations(), policy());
-  if (found < 0) return refused("it is the primary, and no standby is well that could take its place");
+  if (found < 0)
+    return refused("it is the primary, and no standby is well that could take its place");
   return found;
 }
 
@@ -210,7 +250,9 @@ void Failover::repoint(int primary) {
   std::vector<int> standbys;
   for (int id = 0; id < view.count; ++id) {
     const shmem::Node& node = view.nodes.at(static_cast<std::size_t>(id));
-    if (id != primary && node.role == shmem::NodeRole::Standby && node.status == shmem::NodeStatus::Up) standbys.push_back(id);
+    if (id != primary && node.role == shmem::NodeRole::Standby &&
+        node.status == shmem::NodeStatus::Up)
+      standbys.push_back(id);
   }
   if (hooks_.has_follow && hooks_.has_follow(*config_)) {
     following_ = true;
@@ -225,9 +267,12 @@ void Failover::repoint(int primary) {
 void Failover::run_repointing(int primary, const std::vector<int>& standbys) {
   const shmem::NodeView& view = nodes_.view();
   std::vector<NodeAddress> addresses;
-  for (const int id : standbys) addresses.push_back(node_address(*config_, view, id, password_key_));
-  repointing_ = std::make_unique<Repointing>(loop_, mapping_, health_, node_address(*config_, view, primary, password_key_), std::move(addresses), kRepointLimit,
-                                             [this](const std::vector<Repointing::Outcome>& outcomes) { repointed(outcomes); });
+  for (const int id : standbys)
+    addresses.push_back(node_address(*config_, view, id, password_key_));
+  repointing_ = std::make_unique<Repointing>(
+      loop_, mapping_, health_, node_address(*config_, view, primary, password_key_),
+      std::move(addresses), kRepointLimit,
+      [this](const std::vector<Repointing::Outcome>& outcomes) { repointed(outcomes); });
 }
 
 void Failover::repointed(const std::vector<Repointing::Outcome>& outcomes) {
@@ -235,7 +280,8 @@ void Failover::repointed(const std::vector<Repointing::Outcome>& outcomes) {
     if (outcome.status) {
       log::info("node {} follows node {} now", outcome.node, memory_.lost);
     } else {
-      log::warning("node {} does not follow node {}: {}", outcome.node, memory_.lost, outcome.status.error().one_line());
+      log::warning("node {} does not follow node {}: {}", outcome.node, memory_.lost,
+                   outcome.status.error().one_line());
     }
   }
   loop_.destroy_later(std::move(repointing_));
@@ -259,8 +305,10 @@ void Failover::look_after_overtaken() {
       changed = true;
     }
     const shmem::Node& node = view.nodes.at(static_cast<std::size_t>(id));
-    const bool wanted = config_->auto_promote && !(hooks_.has_promote && hooks_.has_promote(*config_));
-    if (node.status == shmem::NodeStatus::Up) rights_.look(id, node_address(*config_, view, id, password_key_).login, wanted);
+    const bool wanted =
+        config_->auto_promote && !(hooks_.has_promote && hooks_.has_promote(*config_));
+    if (node.status == shmem::NodeStatus::Up)
+      rights_.look(id, node_address(*config_, view, id, password_key_).login, wanted);
   }
   changed = undo_abandoned_change(seen) || changed;
   changed = mark_standing_still(seen) || changed;
@@ -268,7 +316,8 @@ void Failover::look_after_overtaken() {
   look_after_left_behind(seen);
 }
 
-// The leader before this one is gone in the middle of a change of the primary, and no server has changed its role.
+// The leader before this one is gone in the middle of a change of the primary, and no server has
+// changed its role.
 bool Failover::undo_abandoned_change(const std::vector<shmem::Observation>& seen) {
   const shmem::NodeView& view = nodes_.view();
   const bool nobodys = hooks_.begun && hooks_.may_lead() && !still_ && idle();
@@ -280,10 +329,14 @@ bool Failover::undo_abandoned_change(const std::vector<shmem::Observation>& seen
   }
   if (abandoned_since_ms_ == 0) {
     abandoned_since_ms_ = now;
-    rights_.look_again(lost, node_address(*config_, view, lost, password_key_).login);  // it may have been made read-only
+    // it may have been made read-only
+    rights_.look_again(lost, node_address(*config_, view, lost, password_key_).login);
   }
-  if (seen[static_cast<std::size_t>(candidate)].asked_at_ms < abandoned_since_ms_ + kReopeningMs) return false;
-  say(fmt::format("node {} was to take the place of node {}, and who had begun that is gone: node {} stays the primary", candidate, lost, lost));
+  if (seen[static_cast<std::size_t>(candidate)].asked_at_ms < abandoned_since_ms_ + kReopeningMs)
+    return false;
+  say(fmt::format(
+      "node {} was to take the place of node {}, and who had begun that is gone: node {} stays the primary",
+      candidate, lost, lost));
   nodes_.release(lost);
   return true;
 }
@@ -299,8 +352,9 @@ bool Failover::mark_standing_still(const std::vector<shmem::Observation>& seen) 
     const shmem::Node& node = view.nodes.at(static_cast<std::size_t>(id));
     Monotonic& since = behind_since_.at(static_cast<std::size_t>(id));
     const bool is_behind = std::find(behind.begin(), behind.end(), id) != behind.end();
-    const bool known = node.status == shmem::NodeStatus::Up && seen.at(static_cast<std::size_t>(id)).timeline != 0;
-    if (!known) continue;  // what is not seen now has not moved
+    const bool known =
+        node.status == shmem::NodeStatus::Up && seen.at(static_cast<std::size_t>(id)).timeline != 0;
+    if (!known) continue; // what is not seen now has not moved
     if (!is_behind) since = {};
     if (is_behind && since == Monotonic{}) since = now;
     const bool still = is_behind && now - since >= kStandsStill;
@@ -314,8 +368,11 @@ bool Failover::mark_standing_still(const std::vector<shmem::Observation>& seen) 
 // Who was away during the failover still follows the old primary.
 void Failover::look_after_left_behind(const std::vector<shmem::Observation>& seen) {
   const bool leads = !hooks_.may_lead || hooks_.may_lead();
-  const bool wanted = leads && config_->auto_promote && !rights_.managed() && !still_ && !(hooks_.has_follow && hooks_.has_follow(*config_));
-  const std::vector<int> behind = wanted && memory_.state == FailoverState::Idle ? left_behind(nodes_.view(), seen) : std::vector<int>{};
+  const bool wanted = leads && config_->auto_promote && !rights_.managed() && !still_ &&
+                      !(hooks_.has_follow && hooks_.has_follow(*config_));
+  const std::vector<int> behind = wanted && memory_.state == FailoverState::Idle
+                                      ? left_behind(nodes_.view(), seen)
+                                      : std::vector<int>{};
   const Monotonic now = monotonic_now();
   std::vector<int> due;
   for (std::size_t id = 0; id < repoint_at_.size(); ++id) {
@@ -325,8 +382,10 @@ void Failover::look_after_left_behind(const std::vector<shmem::Observation>& see
     } else if (at == Monotonic{}) {
       at = now + kComeAlong;
     } else if (now >= at && repointing_ == nullptr) {
-      const Monotonic since = behind_since_[id] != Monotonic{} ? behind_since_[id] : now - kHelpAgain;
-      at = now + std::clamp(std::chrono::duration_cast<Milliseconds>(now - since) / 4, kComeAlong, kHelpAgain);
+      const Monotonic since =
+          behind_since_[id] != Monotonic{} ? behind_since_[id] : now - kHelpAgain;
+      at = now + std::clamp(std::chrono::duration_cast<Milliseconds>(now - since) / 4, kComeAlong,
+                            kHelpAgain);
       due.push_back(static_cast<int>(id));
     }
   }
@@ -339,4 +398,4 @@ void Failover::say(const std::string& text) {
   log::warning("{}", text);
 }
 
-}  // namespace weir::parent
+} // namespace weir::parent

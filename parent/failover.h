@@ -1,5 +1,6 @@
-// Acts when the primary is lost, and looks after servers that were overtaken. What is to be done is failover_step.h's and
-// failover_plan.h's; here are the hands: node table, promotion, re-pointing, and the log.
+// Acts when the primary is lost, and looks after servers that were overtaken. What is to be done is
+// failover_step.h's and failover_plan.h's; here are the hands: node table, promotion, re-pointing,
+// and the log.
 #pragma once
 
 #include <array>
@@ -21,9 +22,11 @@
 
 namespace weir::parent {
 
-// How pgweir logs in to NODE to promote it or to have it follow another: recovery_user, else sr_check_user, else health_check_user.
-// An empty user: there is none. Also for a planned change of the primary.
-NodeAddress node_address(const config::Config& config, const shmem::NodeView& view, int node, std::string_view password_key);
+// How pgweir logs in to NODE to promote it or to have it follow another: recovery_user, else
+// sr_check_user, else health_check_user. An empty user: there is none. Also for a planned change of
+// the primary.
+NodeAddress node_address(const config::Config& config, const shmem::NodeView& view, int node,
+                         std::string_view password_key);
 
 // An operator's commands, in place of pgweir's own way.
 struct FailoverHooks {
@@ -31,35 +34,41 @@ struct FailoverHooks {
   std::function<bool()> may_lead;
   // A promotion that was begun by another: who takes whose place; -1: there is none.
   std::function<std::pair<int, int>()> begun;
-  // CANDIDATE shall take the place of LOST: calls back when all others know, or with the reason why not.
+  // CANDIDATE shall take the place of LOST: calls back when all others know, or with the reason why
+  // not.
   std::function<void(int candidate, int lost, std::function<void(Status)> agreed)> agree;
-  // Whether one is configured for the loss of the primary; then RUN_PROMOTE is called in place of a promotion. ENDED: once, when it
-  // has ended; an error if it failed or was killed. What it says is never trusted: only a server that is seen writable counts.
+  // Whether one is configured for the loss of the primary; then RUN_PROMOTE is called in place of a
+  // promotion. ENDED: once, when it has ended; an error if it failed or was killed. What it says is
+  // never trusted: only a server that is seen writable counts.
   std::function<bool(const config::Config&)> has_promote;
   std::function<void(int lost, int candidate, std::function<void(Status)> ended)> run_promote;
   // Likewise for letting STANDBYS follow the new primary.
   std::function<bool(const config::Config&)> has_follow;
-  std::function<void(int primary, int lost, std::vector<int> standbys, std::function<void()> ended)> run_follow;
+  std::function<void(int primary, int lost, std::vector<int> standbys, std::function<void()> ended)>
+      run_follow;
 };
 
 class Failover {
- public:
+public:
   // PUBLISH: makes what was changed in NODES known to everybody, at once.
-  Failover(EventLoop& loop, shmem::Mapping& mapping, const Wake& health, NodeTableWriter& nodes, std::function<void()> publish, std::string password_key);
+  Failover(EventLoop& loop, shmem::Mapping& mapping, const Wake& health, NodeTableWriter& nodes,
+           std::function<void()> publish, std::string password_key);
 
   void set_hooks(FailoverHooks hooks) { hooks_ = std::move(hooks); }
   // Whenever the node table has changed, and once a second.
   void look(std::shared_ptr<const config::Config> config);
-  // A planned change of the primary is under way, and looks after everything itself; false: from now on this does again.
+  // A planned change of the primary is under way, and looks after everything itself; false: from
+  // now on this does again.
   void stand_still(bool still) { still_ = still; }
-  // PRIMARY has become it by a planned change: the other standbys shall follow it, whatever auto_promote says.
+  // PRIMARY has become it by a planned change: the other standbys shall follow it, whatever
+  // auto_promote says.
   void let_follow(int primary);
   // Who would take the primary's place if that were detached; an error says why nobody may.
   Result<int> successor() const;
   bool idle() const { return memory_.state == FailoverState::Idle; }
   FailoverState state() const { return memory_.state; }
 
- private:
+private:
   std::vector<shmem::Observation> observations() const;
   FailoverPolicy policy() const;
   FailoverWorld world(const std::vector<shmem::Observation>& seen) const;
@@ -89,17 +98,18 @@ class Failover {
   Attempt attempt_ = Attempt::None;
   std::unique_ptr<Promotion> promotion_;
   std::unique_ptr<Repointing> repointing_;
-  std::uint64_t runs_ = 0;        // of commands: to know an answer that comes too late
-  bool following_ = false;        // a command lets the standbys follow
+  std::uint64_t runs_ = 0; // of commands: to know an answer that comes too late
+  bool following_ = false; // a command lets the standbys follow
   RightsReporter rights_;
-  std::array<Monotonic, shmem::kMaxNodes> repoint_at_{};  // when a standby that follows nobody is helped; {}: none such
-  std::array<Monotonic, shmem::kMaxNodes> behind_since_{};  // {}: it follows the primary
-  std::int64_t abandoned_since_ms_ = 0;  // a change that nobody looks after; 0: there is none
+  // when a standby that follows nobody is helped; {}: none such
+  std::array<Monotonic, shmem::kMaxNodes> repoint_at_{};
+  std::array<Monotonic, shmem::kMaxNodes> behind_since_{}; // {}: it follows the primary
+  std::int64_t abandoned_since_ms_ = 0; // a change that nobody looks after; 0: there is none
   Timer next_;
   std::string said_;
   bool still_ = false;
-  bool planned_ = false;          // the new primary is an operator's wish
-  bool looking_ = false;          // look() is on the stack
+  bool planned_ = false; // the new primary is an operator's wish
+  bool looking_ = false; // look() is on the stack
 };
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -17,10 +17,16 @@ using shmem::NodeStatus;
 using shmem::Observation;
 using Verdict = FailoverPlan::Verdict;
 
-std::string lsn_text(std::uint64_t lsn) { return fmt::format("{:X}/{:X}", lsn >> 32U, lsn & 0xFFFFFFFFU); }
+std::string lsn_text(std::uint64_t lsn) {
+  return fmt::format("{:X}/{:X}", lsn >> 32U, lsn & 0xFFFFFFFFU);
+}
 
-FailoverPlan nothing(std::string reason) { return {Verdict::Nothing, -1, std::move(reason)}; }
-FailoverPlan wait(std::string reason) { return {Verdict::Wait, -1, std::move(reason)}; }
+FailoverPlan nothing(std::string reason) {
+  return {Verdict::Nothing, -1, std::move(reason)};
+}
+FailoverPlan wait(std::string reason) {
+  return {Verdict::Wait, -1, std::move(reason)};
+}
 
 struct Standby {
   int id;
@@ -29,109 +35,161 @@ struct Standby {
   std::int64_t priority;
 };
 
-bool better(const Standby& a, const Standby& b) { return std::tuple(b.timeline, b.lsn, b.priority, a.id) < std::tuple(a.timeline, a.lsn, a.priority, b.id); }
+bool better(const Standby& a, const Standby& b) {
+  return std::tuple(b.timeline, b.lsn, b.priority, a.id) <
+         std::tuple(a.timeline, a.lsn, a.priority, b.id);
+}
 
-bool lacks(const Standby& a, const Standby& b) { return std::tuple(a.timeline, a.lsn) < std::tuple(b.timeline, b.lsn); }
+bool lacks(const Standby& a, const Standby& b) {
+  return std::tuple(a.timeline, a.lsn) < std::tuple(b.timeline, b.lsn);
+}
 
 std::int64_t priority_of(const FailoverPolicy& policy, int id) {
   const auto index = static_cast<std::size_t>(id);
   return index < policy.priorities.size() ? policy.priorities[index] : 1;
 }
 
-bool contains(const std::vector<int>& list, int id) { return std::find(list.begin(), list.end(), id) != list.end(); }
+bool contains(const std::vector<int>& list, int id) {
+  return std::find(list.begin(), list.end(), id) != list.end();
+}
 
 // Who was told to become the primary, and may still do so.
 std::optional<FailoverPlan> go_on(const shmem::NodeView& view, const FailoverFacts& facts) {
   for (const int id : facts.told) {
     if (id < 0 || id >= view.count || id == facts.lost || contains(facts.excluded, id)) continue;
     const Node& node = view.nodes.at(static_cast<std::size_t>(id));
-    if (node.admin != NodeAdmin::Ready || node.status == NodeStatus::Down || node.status == NodeStatus::Unused) continue;
-    if (node.status != NodeStatus::Up) return wait(fmt::format("node {} was told to take its place, and is in doubt", id));
+    if (node.admin != NodeAdmin::Ready || node.status == NodeStatus::Down ||
+        node.status == NodeStatus::Unused)
+      continue;
+    if (node.status != NodeStatus::Up)
+      return wait(fmt::format("node {} was told to take its place, and is in doubt", id));
     return FailoverPlan{Verdict::Promote, id, "it was told to before"};
   }
   return std::nullopt;
 }
 
-// A standby that is down, and of which it is not known that it was so before the primary wrote its last; -1: none.
-int may_have_confirmed(const shmem::NodeView& view, const std::vector<Observation>& observations, const FailoverFacts& facts) {
+// A standby that is down, and of which it is not known that it was so before the primary wrote its
+// last; -1: none.
+int may_have_confirmed(const shmem::NodeView& view, const std::vector<Observation>& observations,
+                       const FailoverFacts& facts) {
   constexpr std::int64_t kBetweenLooksMs = 2000;
   const std::int64_t last = observations.at(static_cast<std::size_t>(facts.lost)).asked_at_ms;
   for (int id = 0; id < view.count; ++id) {
     const Node& node = view.nodes.at(static_cast<std::size_t>(id));
     const std::int64_t asked = observations.at(static_cast<std::size_t>(id)).asked_at_ms;
-    if (node.status != NodeStatus::Down || node.admin != NodeAdmin::Ready || node.role == NodeRole::Primary || contains(facts.told, id)) continue;
+    if (node.status != NodeStatus::Down || node.admin != NodeAdmin::Ready ||
+        node.role == NodeRole::Primary || contains(facts.told, id))
+      continue;
     if (asked == 0 || asked + kBetweenLooksMs > last) return id;
   }
   return -1;
 }
 
-}  // namespace
+} // namespace
 
-FailoverPlan plan_failover(const shmem::NodeView& view, const std::vector<Observation>& observations, const FailoverFacts& facts, const FailoverPolicy& policy) {
-  const auto node = [&](int id) -> const Node& { return view.nodes.at(static_cast<std::size_t>(id)); };
-  const auto seen = [&](int id) -> const Observation& { return observations.at(static_cast<std::size_t>(id)); };
+FailoverPlan plan_failover(const shmem::NodeView& view,
+                           const std::vector<Observation>& observations, const FailoverFacts& facts,
+                           const FailoverPolicy& policy) {
+  const auto node = [&](int id) -> const Node& {
+    return view.nodes.at(static_cast<std::size_t>(id));
+  };
+  const auto seen = [&](int id) -> const Observation& {
+    return observations.at(static_cast<std::size_t>(id));
+  };
   if (view.primary >= 0) return nothing({});
   if (facts.lost < 0 || facts.lost >= view.count || node(facts.lost).status == NodeStatus::Unused) {
-    return nothing("no primary has been seen since pgweir was started, so nobody can tell which server is the last to be promoted");
+    return nothing(
+        "no primary has been seen since pgweir was started, so nobody can tell which server is the last to be promoted");
   }
   const Node& lost = node(facts.lost);
-  if (lost.status != NodeStatus::Down) return wait(fmt::format("node {} is not known to be down", facts.lost));
-  if (!lost.allow_to_failover) return nothing(fmt::format("node {} has the flag DISALLOW_TO_FAILOVER", facts.lost));
+  if (lost.status != NodeStatus::Down)
+    return wait(fmt::format("node {} is not known to be down", facts.lost));
+  if (!lost.allow_to_failover)
+    return nothing(fmt::format("node {} has the flag DISALLOW_TO_FAILOVER", facts.lost));
 
   if (auto begun = go_on(view, facts)) return *begun;
 
   const Observation& before = seen(facts.lost);
-  if (before.asked_at_ms == 0) return nothing(fmt::format("node {} has never answered at the address that it has now", facts.lost));
+  if (before.asked_at_ms == 0)
+    return nothing(
+        fmt::format("node {} has never answered at the address that it has now", facts.lost));
   std::vector<Standby> healthy;
-  std::vector<Standby> others;  // known, but out of reach
-  bool barred = false;          // one is well, but never promoted
+  std::vector<Standby> others; // known, but out of reach
+  bool barred = false;         // one is well, but never promoted
   for (int id = 0; id < view.count; ++id) {
-    if (id == facts.lost || node(id).role != NodeRole::Standby || node(id).status == NodeStatus::Unused) continue;
+    if (id == facts.lost || node(id).role != NodeRole::Standby ||
+        node(id).status == NodeStatus::Unused)
+      continue;
     const Standby standby{id, seen(id).timeline, seen(id).lsn, priority_of(policy, id)};
-    const bool excluded = contains(facts.excluded, id) || standby.priority == 0 || node(id).stands_still;
+    const bool excluded =
+        contains(facts.excluded, id) || standby.priority == 0 || node(id).stands_still;
     barred = barred || (standby.priority == 0 && node(id).usable());
     if (excluded || node(id).admin != NodeAdmin::Ready || node(id).status != NodeStatus::Up) {
       // Who is in doubt may be the best, and a verdict comes soon.
-      if (!excluded && node(id).admin == NodeAdmin::Ready && node(id).status == NodeStatus::Suspect && before.synchronous) {
-        return wait(fmt::format("node {} does not answer, and commits may have waited for it alone", id));
+      if (!excluded && node(id).admin == NodeAdmin::Ready &&
+          node(id).status == NodeStatus::Suspect && before.synchronous) {
+        return wait(
+            fmt::format("node {} does not answer, and commits may have waited for it alone", id));
       }
       if (standby.lsn != 0) others.push_back(standby);
       continue;
     }
-    if (seen(id).asked_at_ms < facts.fresh_since_ms) return wait(fmt::format("the position of node {} is not known yet", id));
+    if (seen(id).asked_at_ms < facts.fresh_since_ms)
+      return wait(fmt::format("the position of node {} is not known yet", id));
     healthy.push_back(standby);
   }
-  if (healthy.empty() && barred) return nothing("the only standbys that are well have backend_promote_priorityN = 0: promote one yourself, or start the old primary");
-  if (healthy.empty()) return nothing(facts.excluded.empty() ? "there is no healthy standby" : "no standby is left that could be promoted");
+  if (healthy.empty() && barred)
+    return nothing(
+        "the only standbys that are well have backend_promote_priorityN = 0: promote one yourself, or start the old primary");
+  if (healthy.empty())
+    return nothing(facts.excluded.empty() ? "there is no healthy standby"
+                                          : "no standby is left that could be promoted");
 
   const Standby best = *std::min_element(healthy.begin(), healthy.end(), better);
-  const auto ahead = std::find_if(others.begin(), others.end(), [&](const Standby& other) { return lacks(best, other); });
+  const auto ahead = std::find_if(others.begin(), others.end(),
+                                  [&](const Standby& other) { return lacks(best, other); });
   if (before.synchronous && ahead != others.end()) {
-    return nothing(fmt::format("node {} has WAL up to {}, but node {} had it up to {}: rows that clients were told of may be there alone", best.id, lsn_text(best.lsn), ahead->id,
-                               lsn_text(ahead->lsn)));
+    return nothing(fmt::format(
+        "node {} has WAL up to {}, but node {} had it up to {}: rows that clients were told of may be there alone",
+        best.id, lsn_text(best.lsn), ahead->id, lsn_text(ahead->lsn)));
   }
   if (before.synchronous && best.lsn < facts.floor) {
-    return nothing(fmt::format("node {} has WAL up to {}, but the one that was promoted before it had it up to {}: rows that clients were told of may be there alone", best.id,
-                               lsn_text(best.lsn), lsn_text(facts.floor)));
+    return nothing(fmt::format(
+        "node {} has WAL up to {}, but the one that was promoted before it had it up to {}: rows that clients were told of may be there alone",
+        best.id, lsn_text(best.lsn), lsn_text(facts.floor)));
   }
   const std::uint64_t lag = before.lsn > best.lsn ? before.lsn - best.lsn : 0;
-  if (const int away = before.synchronous && lag > 0 ? may_have_confirmed(view, observations, facts) : -1; away >= 0) {
-    return nothing(fmt::format("node {} lacks {} bytes, and node {}, which is away, may have them: rows that clients were told of may be there alone", best.id, lag, away));
+  if (const int away =
+          before.synchronous && lag > 0 ? may_have_confirmed(view, observations, facts) : -1;
+      away >= 0) {
+    return nothing(fmt::format(
+        "node {} lacks {} bytes, and node {}, which is away, may have them: rows that clients were told of may be there alone",
+        best.id, lag, away));
   }
   if (policy.max_lag > 0 && lag > policy.max_lag) {
-    return nothing(fmt::format("the best standby, node {}, lacks {} bytes of what the primary had written, and promote_max_lag is {}", best.id, lag, policy.max_lag));
+    return nothing(fmt::format(
+        "the best standby, node {}, lacks {} bytes of what the primary had written, and promote_max_lag is {}",
+        best.id, lag, policy.max_lag));
   }
   return {Verdict::Promote, best.id,
-          fmt::format("it has WAL up to {} of timeline {}{}{}", lsn_text(best.lsn), best.timeline,
-                      lag > 0 ? fmt::format("; the primary was seen {} bytes further", lag) : std::string(),
-                      ahead != others.end() ? fmt::format("; node {} has more, but cannot be promoted, and will have to be rebuilt", ahead->id) : std::string())};
+          fmt::format(
+              "it has WAL up to {} of timeline {}{}{}", lsn_text(best.lsn), best.timeline,
+              lag > 0 ? fmt::format("; the primary was seen {} bytes further", lag) : std::string(),
+              ahead != others.end()
+                  ? fmt::format(
+                        "; node {} has more, but cannot be promoted, and will have to be rebuilt",
+                        ahead->id)
+                  : std::string())};
 }
 
-int successor(const shmem::NodeView& view, const std::vector<Observation>& observations, const FailoverPolicy& policy) {
+int successor(const shmem::NodeView& view, const std::vector<Observation>& observations,
+              const FailoverPolicy& policy) {
   std::optional<Standby> best;
   for (int id = 0; id < view.count; ++id) {
     const Node& node = view.nodes.at(static_cast<std::size_t>(id));
-    if (!node.usable() || node.role != NodeRole::Standby || !node.allow_to_failover || node.stands_still) continue;
+    if (!node.usable() || node.role != NodeRole::Standby || !node.allow_to_failover ||
+        node.stands_still)
+      continue;
     const Observation& seen = observations.at(static_cast<std::size_t>(id));
     const Standby standby{id, seen.timeline, seen.lsn, priority_of(policy, id)};
     if (standby.priority == 0) continue;
@@ -140,27 +198,35 @@ int successor(const shmem::NodeView& view, const std::vector<Observation>& obser
   return best ? best->id : -1;
 }
 
-std::vector<int> false_primaries(const shmem::NodeView& view, const std::vector<Observation>& observations) {
+std::vector<int> false_primaries(const shmem::NodeView& view,
+                                 const std::vector<Observation>& observations) {
   std::vector<int> found;
   if (view.primary < 0) return found;
   const std::uint32_t timeline = observations.at(static_cast<std::size_t>(view.primary)).timeline;
   for (int id = 0; id < view.count; ++id) {
     const Node& node = view.nodes.at(static_cast<std::size_t>(id));
     const Observation& seen = observations.at(static_cast<std::size_t>(id));
-    const bool writable = id != view.primary && node.admin == NodeAdmin::Ready && node.role == NodeRole::Primary && !node.always_primary;
-    if (writable && seen.belief == shmem::Belief::Up && seen.timeline != 0 && seen.timeline < timeline) found.push_back(id);
+    const bool writable = id != view.primary && node.admin == NodeAdmin::Ready &&
+                          node.role == NodeRole::Primary && !node.always_primary;
+    if (writable && seen.belief == shmem::Belief::Up && seen.timeline != 0 &&
+        seen.timeline < timeline)
+      found.push_back(id);
   }
   return found;
 }
 
-std::vector<int> left_behind(const shmem::NodeView& view, const std::vector<Observation>& observations) {
+std::vector<int> left_behind(const shmem::NodeView& view,
+                             const std::vector<Observation>& observations) {
   std::vector<int> found;
-  const std::uint32_t timeline = view.primary >= 0 ? observations.at(static_cast<std::size_t>(view.primary)).timeline : 0;
+  const std::uint32_t timeline =
+      view.primary >= 0 ? observations.at(static_cast<std::size_t>(view.primary)).timeline : 0;
   for (int id = 0; id < view.count; ++id) {
     const Node& node = view.nodes.at(static_cast<std::size_t>(id));
     const bool ours = node.admin == NodeAdmin::Ready || node.fenced;
     const Observation& seen = observations.at(static_cast<std::size_t>(id));
-    if (ours && node.status == NodeStatus::Up && node.role == NodeRole::Standby && seen.timeline < timeline) found.push_back(id);
+    if (ours && node.status == NodeStatus::Up && node.role == NodeRole::Standby &&
+        seen.timeline < timeline)
+      found.push_back(id);
   }
   return found;
 }
@@ -170,16 +236,20 @@ bool may_rejoin(const shmem::NodeView& view, int id, const std::vector<Observati
   const Node& node = view.nodes.at(static_cast<std::size_t>(id));
   const Observation& seen = observations.at(static_cast<std::size_t>(id));
   const std::uint32_t timeline = observations.at(static_cast<std::size_t>(view.primary)).timeline;
-  return node.fenced && node.admin == NodeAdmin::Detached && node.status == NodeStatus::Up && node.role == NodeRole::Standby && seen.streams && timeline != 0 &&
+  return node.fenced && node.admin == NodeAdmin::Detached && node.status == NodeStatus::Up &&
+         node.role == NodeRole::Standby && seen.streams && timeline != 0 &&
          seen.timeline == timeline;
 }
 
-bool is_unchanged(const shmem::NodeView& view, const std::vector<Observation>& observations, int candidate, int lost) {
-  if (view.primary >= 0 || std::min(candidate, lost) < 0 || std::max(candidate, lost) >= view.count) return false;
+bool is_unchanged(const shmem::NodeView& view, const std::vector<Observation>& observations,
+                  int candidate, int lost) {
+  if (view.primary >= 0 || std::min(candidate, lost) < 0 || std::max(candidate, lost) >= view.count)
+    return false;
   const Observation& from = observations.at(static_cast<std::size_t>(lost));
   const Observation& to = observations.at(static_cast<std::size_t>(candidate));
   const bool well = from.belief == shmem::Belief::Up && to.belief == shmem::Belief::Up;
-  return well && view.nodes.at(static_cast<std::size_t>(lost)).fenced && from.in_recovery == 0 && to.streams && to.timeline == from.timeline;
+  return well && view.nodes.at(static_cast<std::size_t>(lost)).fenced && from.in_recovery == 0 &&
+         to.streams && to.timeline == from.timeline;
 }
 
-}  // namespace weir::parent
+} // namespace weir::parent

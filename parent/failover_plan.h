@@ -11,50 +11,68 @@
 namespace weir::parent {
 
 struct FailoverPolicy {
-  std::uint64_t max_lag = 0;                  // promote_max_lag, bytes; 0: no limit
-  std::vector<std::int64_t> priorities = {};  // backend_promote_priorityN by node; who is not in it has 1. 0: never
+  std::uint64_t max_lag = 0; // promote_max_lag, bytes; 0: no limit
+  // backend_promote_priorityN by node; who is not in it has 1. 0: never
+  std::vector<std::int64_t> priorities = {};
 };
 
 // What the one who decides remembers beside what is seen now.
 struct FailoverFacts {
-  int lost = -1;                    // who was the primary last; -1: none has been seen
-  std::int64_t fresh_since_ms = 0;  // positions that were asked for before this moment (monotonic) count for nothing
-  std::uint64_t floor = 0;          // what the one who was to be promoted before had: commits may hang on that
-  std::vector<int> excluded;        // could not be promoted
-  std::vector<int> told = {};       // to become the primary, before, and may still do so; the last one first
+  int lost = -1; // who was the primary last; -1: none has been seen
+  // positions that were asked for before this moment (monotonic) count for nothing
+  std::int64_t fresh_since_ms = 0;
+  // what the one who was to be promoted before had: commits may hang on that
+  std::uint64_t floor = 0;
+  std::vector<int> excluded; // could not be promoted
+  // to become the primary, before, and may still do so; the last one first
+  std::vector<int> told = {};
 };
 
 struct FailoverPlan {
   enum class Verdict {
-    Nothing,  // there is nothing to do, or nothing may be done: REASON
-    Wait,     // it is not known enough yet: REASON
+    Nothing, // there is nothing to do, or nothing may be done: REASON
+    Wait,    // it is not known enough yet: REASON
     Promote
   };
   Verdict verdict = Verdict::Nothing;
   int candidate = -1;
-  std::string reason;  // in words for the log; with Promote why this one, and what may be lost
+  std::string reason; // in words for the log; with Promote why this one, and what may be lost
 };
 
 // OBSERVATIONS: one for each node of VIEW.
 //
-// Who was told before is told again, as long as it is there: two that were promoted one after the other would both take writes.
-// Else the best is the healthy standby with the highest timeline, then the most WAL, then the highest priority, then the lowest id. If commits waited for standbys
-// (synchronous_standby_names) one that lacks what another had is never taken: rows that a client was told of may be only there.
-FailoverPlan plan_failover(const shmem::NodeView& view, const std::vector<shmem::Observation>& observations, const FailoverFacts& facts, const FailoverPolicy& policy);
+// Who was told before is told again, as long as it is there: two that were promoted one after the
+// other would both take writes. Else the best is the healthy standby with the highest timeline,
+// then the most WAL, then the highest priority, then the lowest id. If commits waited for standbys
+// (synchronous_standby_names) one that lacks what another had is never taken: rows that a client
+// was told of may be only there.
+FailoverPlan plan_failover(const shmem::NodeView& view,
+                           const std::vector<shmem::Observation>& observations,
+                           const FailoverFacts& facts, const FailoverPolicy& policy);
 
-// Of the standbys that are well the one that a planned change makes the primary if nobody names one; -1: there is none. Pure.
-int successor(const shmem::NodeView& view, const std::vector<shmem::Observation>& observations, const FailoverPolicy& policy);
+// Of the standbys that are well the one that a planned change makes the primary if nobody names
+// one; -1: there is none. Pure.
+int successor(const shmem::NodeView& view, const std::vector<shmem::Observation>& observations,
+              const FailoverPolicy& policy);
 
-// Writable servers that are not the primary, and have an older timeline than it: they were overtaken. Pure.
-std::vector<int> false_primaries(const shmem::NodeView& view, const std::vector<shmem::Observation>& observations);
+// Writable servers that are not the primary, and have an older timeline than it: they were
+// overtaken. Pure.
+std::vector<int> false_primaries(const shmem::NodeView& view,
+                                 const std::vector<shmem::Observation>& observations);
 
-// Standbys that are there and have not come to the primary's timeline: they follow nobody, or the old one. Pure.
-std::vector<int> left_behind(const shmem::NodeView& view, const std::vector<shmem::Observation>& observations);
+// Standbys that are there and have not come to the primary's timeline: they follow nobody, or the
+// old one. Pure.
+std::vector<int> left_behind(const shmem::NodeView& view,
+                             const std::vector<shmem::Observation>& observations);
 
-// A node that was detached since another took its place follows that one now: it may be used again. Pure.
-bool may_rejoin(const shmem::NodeView& view, int node, const std::vector<shmem::Observation>& observations);
+// A node that was detached since another took its place follows that one now: it may be used again.
+// Pure.
+bool may_rejoin(const shmem::NodeView& view, int node,
+                const std::vector<shmem::Observation>& observations);
 
-// CANDIDATE was to take the place of LOST, which is fenced for that; but LOST is well, and CANDIDATE still receives its WAL. Pure.
-bool is_unchanged(const shmem::NodeView& view, const std::vector<shmem::Observation>& observations, int candidate, int lost);
+// CANDIDATE was to take the place of LOST, which is fenced for that; but LOST is well, and
+// CANDIDATE still receives its WAL. Pure.
+bool is_unchanged(const shmem::NodeView& view, const std::vector<shmem::Observation>& observations,
+                  int candidate, int lost);
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -35,7 +35,8 @@ void crowned(FailoverStep& step, const FailoverWorld& world) {
   next.failures = 0;
 }
 
-// Nobody can be promoted now. Whoever comes back first may go on: nothing was written anywhere since.
+// Nobody can be promoted now. Whoever comes back first may go on: nothing was written anywhere
+// since.
 void give_up(FailoverStep& step, const FailoverWorld& world, const std::string& reason) {
   FailoverMemory& next = step.next;
   add(next.contenders, next.lost);
@@ -52,7 +53,8 @@ void idle(FailoverStep& step, const FailoverWorld& world, const FailoverTimes& t
   if (world.primary >= 0) return crowned(step, world);
   if (!world.may_act) return;
   if (next.lost < 0) {
-    if (world.all_checked && !world.plan.reason.empty()) step.say = "nothing is promoted: " + world.plan.reason;
+    if (world.all_checked && !world.plan.reason.empty())
+      step.say = "nothing is promoted: " + world.plan.reason;
     return;
   }
   if (!world.lost_is_down) {
@@ -64,10 +66,15 @@ void idle(FailoverStep& step, const FailoverWorld& world, const FailoverTimes& t
     step.actions.push_back({Kind::Look});
   }
   if (world.now_ms - next.down_since_ms < times.delay_ms) return;
-  if (next.commanded || (next.given_up_ms != 0 && world.now_ms - next.given_up_ms < kFailoverRetryMs << std::clamp(next.failures - 1, 0, 5))) return;
+  if (next.commanded ||
+      (next.given_up_ms != 0 &&
+       world.now_ms - next.given_up_ms < kFailoverRetryMs << std::clamp(next.failures - 1, 0, 5)))
+    return;
   next.excluded.clear();
   if (world.plan.verdict != Verdict::Promote) {
-    if (!world.plan.reason.empty()) step.say = fmt::format("nothing is promoted in place of node {}: {}", next.lost, world.plan.reason);
+    if (!world.plan.reason.empty())
+      step.say =
+          fmt::format("nothing is promoted in place of node {}: {}", next.lost, world.plan.reason);
     return;
   }
   enter(step, FailoverState::Fencing, world);
@@ -79,16 +86,17 @@ void fencing(FailoverStep& step, const FailoverWorld& world) {
   FailoverMemory& next = step.next;
   if (!world.lost_is_down) return give_up(step, world, "it is back");
   switch (world.plan.verdict) {
-    case Verdict::Wait: step.actions.push_back({Kind::Look}); return;
-    case Verdict::Nothing: return give_up(step, world, world.plan.reason);
-    case Verdict::Promote: break;
+  case Verdict::Wait: step.actions.push_back({Kind::Look}); return;
+  case Verdict::Nothing: return give_up(step, world, world.plan.reason);
+  case Verdict::Promote: break;
   }
   next.candidate = world.plan.candidate;
   next.floor = std::max(next.floor, world.candidate_lsn);
   next.commanded = world.by_command;
   enter(step, FailoverState::Promoting, world);
   step.actions.push_back({Kind::Promote, next.candidate});
-  step.say = fmt::format("node {} is promoted in place of node {}: {}", next.candidate, next.lost, world.plan.reason);
+  step.say = fmt::format("node {} is promoted in place of node {}: {}", next.candidate, next.lost,
+                         world.plan.reason);
 }
 
 // The candidate was told, and is not the primary yet.
@@ -99,7 +107,9 @@ void waiting(FailoverStep& step, const FailoverWorld& world, const FailoverTimes
   if (next.commanded) {
     const bool failed = world.attempt == Attempt::Refused || world.attempt == Attempt::Failed;
     if (late || (failed && world.now_ms - next.since_ms >= kFailoverRetryMs)) {
-      return give_up(step, world, "the command for that was run, and no server has become writable. It is not run again: promote one yourself (SELECT pg_promote()), or start the old primary");
+      return give_up(
+          step, world,
+          "the command for that was run, and no server has become writable. It is not run again: promote one yourself (SELECT pg_promote()), or start the old primary");
     }
     step.actions.push_back({Kind::Look});
     return;
@@ -119,22 +129,28 @@ void waiting(FailoverStep& step, const FailoverWorld& world, const FailoverTimes
   step.actions.push_back({Kind::Fence, candidate});
   step.actions.push_back({Kind::Look});
   enter(step, FailoverState::Fencing, world);
-  step.say = fmt::format("node {} was to be promoted, and {}", candidate, world.candidate_is_down ? "is down now" : "has not become writable in time");
+  step.say =
+      fmt::format("node {} was to be promoted, and {}", candidate,
+                  world.candidate_is_down ? "is down now" : "has not become writable in time");
 }
 
-}  // namespace
+} // namespace
 
-FailoverStep step(const FailoverMemory& now, const FailoverWorld& world, const FailoverTimes& times) {
+FailoverStep step(const FailoverMemory& now, const FailoverWorld& world,
+                  const FailoverTimes& times) {
   FailoverStep step{now, {}, {}};
-  if (now.state != FailoverState::Idle && now.state != FailoverState::Repointing && world.primary >= 0) {
+  if (now.state != FailoverState::Idle && now.state != FailoverState::Repointing &&
+      world.primary >= 0) {
     const int lost = now.lost;
     crowned(step, world);
     enter(step, FailoverState::Repointing, world);
     step.actions.push_back({Kind::Repoint, world.primary});
-    step.say = fmt::format("node {} has taken the place of node {} as the primary", world.primary, lost);
+    step.say =
+        fmt::format("node {} has taken the place of node {} as the primary", world.primary, lost);
     return step;
   }
-  if (now.state != FailoverState::Idle && now.state != FailoverState::Repointing && world.others_act) {
+  if (now.state != FailoverState::Idle && now.state != FailoverState::Repointing &&
+      world.others_act) {
     step.next.candidate = -1;
     step.next.excluded.clear();
     step.next.contenders.clear();
@@ -144,23 +160,24 @@ FailoverStep step(const FailoverMemory& now, const FailoverWorld& world, const F
     return step;
   }
   switch (now.state) {
-    case FailoverState::Idle: idle(step, world, times); break;
-    case FailoverState::Fencing: fencing(step, world); break;
-    case FailoverState::Promoting:
-      if (world.attempt == Attempt::Done || world.attempt == Attempt::Failed) {  // neither is believed
-        step.next.state = FailoverState::Verifying;  // the time runs on
-        step.actions.push_back({Kind::Look});
-        break;
-      }
-      waiting(step, world, times);
+  case FailoverState::Idle: idle(step, world, times); break;
+  case FailoverState::Fencing: fencing(step, world); break;
+  case FailoverState::Promoting:
+    // neither is believed
+    if (world.attempt == Attempt::Done || world.attempt == Attempt::Failed) {
+      step.next.state = FailoverState::Verifying; // the time runs on
+      step.actions.push_back({Kind::Look});
       break;
-    case FailoverState::Verifying: waiting(step, world, times); break;
-    case FailoverState::Repointing:
-      // The new primary may be lost at once: that is the next failover.
-      if (!world.repointing || world.primary != now.lost) enter(step, FailoverState::Idle, world);
-      break;
+    }
+    waiting(step, world, times);
+    break;
+  case FailoverState::Verifying: waiting(step, world, times); break;
+  case FailoverState::Repointing:
+    // The new primary may be lost at once: that is the next failover.
+    if (!world.repointing || world.primary != now.lost) enter(step, FailoverState::Idle, world);
+    break;
   }
   return step;
 }
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -12,7 +12,7 @@
 namespace weir::parent {
 
 class ListenSockets {
- public:
+public:
   // Those for clients: all of them or an error that names the one.
   Status open(const config::Config& config);
   // Those for operators, who speak PCP.
@@ -22,12 +22,13 @@ class ListenSockets {
   // Takes the socket files away; the parent only.
   void unlink_files();
 
- private:
+private:
   Status open_tcp(const std::string& host, int port, int backlog);
-  Status open_unix(const std::string& directory, std::int64_t port, const config::Config& config, int backlog);
+  Status open_unix(const std::string& directory, std::int64_t port, const config::Config& config,
+                   int backlog);
 
   std::vector<process::ListenSocket> sockets_;
   std::vector<std::string> files_;
 };
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -25,7 +25,8 @@ using weir::parent::Options;
 int show_config(const weir::config::Config& config) {
   for (const auto& parameter : weir::config::parameters()) {
     const auto source = config.sources.find(std::string(parameter.name));
-    std::printf("%s = '%s'  # %s\n", std::string(parameter.name).c_str(), weir::config::show_parameter(config, parameter).c_str(),
+    std::printf("%s = '%s'  # %s\n", std::string(parameter.name).c_str(),
+                weir::config::show_parameter(config, parameter).c_str(),
                 source == config.sources.end() ? "default" : source->second.c_str());
   }
   return 0;
@@ -33,16 +34,21 @@ int show_config(const weir::config::Config& config) {
 
 void print_errors(const weir::config::LoadOutcome& outcome) {
   for (const auto& error : outcome.errors) {
-    const std::string where = error.line > 0 ? fmt::format("{}:{}", error.file, error.line) : error.file;
+    const std::string where =
+        error.line > 0 ? fmt::format("{}:{}", error.file, error.line) : error.file;
     std::fprintf(stderr, "%s: %s\n", where.c_str(), error.message.c_str());
   }
 }
 
-bool is_witness(const weir::config::Config& config) { return config.use_watchdog && config.wd_role == "witness"; }
+bool is_witness(const weir::config::Config& config) {
+  return config.use_watchdog && config.wd_role == "witness";
+}
 
 int check_config(weir::config::LoadOutcome outcome) {
-  for (const std::string& notice : outcome.notices) std::fprintf(stderr, "%s: notice: %s\n", outcome.config->file.c_str(), notice.c_str());
-  if (const auto error = weir::config::nothing_to_serve(*outcome.config); error && !is_witness(*outcome.config)) {
+  for (const std::string& notice : outcome.notices)
+    std::fprintf(stderr, "%s: notice: %s\n", outcome.config->file.c_str(), notice.c_str());
+  if (const auto error = weir::config::nothing_to_serve(*outcome.config);
+      error && !is_witness(*outcome.config)) {
     outcome.errors.push_back(*error);
     print_errors(outcome);
     return 1;
@@ -50,14 +56,18 @@ int check_config(weir::config::LoadOutcome outcome) {
   return 0;
 }
 
-int run(std::shared_ptr<const weir::config::Config> config, const weir::config::LoadOutcome& outcome, const Options& options) {
+int run(std::shared_ptr<const weir::config::Config> config,
+        const weir::config::LoadOutcome& outcome, const Options& options) {
   const int ready_pipe = options.foreground ? -1 : weir::parent::daemonize();
-  weir::parent::Server server(std::move(config), ready_pipe, weir::parent::read_password_key(options.key_file), options.discard_status);
+  weir::parent::Server server(std::move(config), ready_pipe,
+                              weir::parent::read_password_key(options.key_file),
+                              options.discard_status);
   if (const weir::Status prepared = server.prepare(); !prepared) {
     std::fprintf(stderr, "pgweir: %s\n", prepared.error().one_line().c_str());
     return 1;
   }
-  // From here on nobody may be left to read what a detached process writes: its log goes to syslog, or use -n.
+  // From here on nobody may be left to read what a detached process writes: its log goes to syslog,
+  // or use -n.
   if (!options.foreground) weir::parent::release_standard_error();
   for (const std::string& notice : outcome.notices) weir::log::info("{}", notice);
   return server.run();
@@ -68,7 +78,9 @@ int run_witness(const weir::config::Config& config, const Options& options) {
   const auto self = weir::watchdog::read_own_id(config);
   const std::string file = config.resolve_path(config.pid_file_name);
   weir::Status possible = self ? weir::parent::pid_file_possible(file) : weir::fail(self.error());
-  if (possible && weir::parent::running_pid(file, true) != 0) possible = weir::fail(weir::make_fatal("XX000", fmt::format("pid file \"{}\" found, is another pgweir running?", file)));
+  if (possible && weir::parent::running_pid(file, true) != 0)
+    possible = weir::fail(weir::make_fatal(
+        "XX000", fmt::format("pid file \"{}\" found, is another pgweir running?", file)));
   if (!possible) {
     std::fprintf(stderr, "pgweir: %s\n", possible.error().one_line().c_str());
     return 1;
@@ -79,14 +91,15 @@ int run_witness(const weir::config::Config& config, const Options& options) {
     if (!begun) std::fprintf(stderr, "pgweir: %s\n", begun.error().one_line().c_str());
     if (!options.foreground) weir::parent::release_standard_error();
     if (ready_pipe < 0) return;
-    if (begun) [[maybe_unused]] const auto written = ::write(ready_pipe, "", 1);
+    if (begun) [[maybe_unused]]
+      const auto written = ::write(ready_pipe, "", 1);
     ::close(ready_pipe);
   });
   ::unlink(file.c_str());
   return code;
 }
 
-}  // namespace
+} // namespace
 
 int main(int argc, char** argv, char** envp) {
   setproctitle_init(argc, argv, envp);
@@ -103,16 +116,20 @@ int main(int argc, char** argv, char** envp) {
   // Whoever is detached leaves the folder that a relative name is meant in.
   std::error_code ignored;
   const auto whole = std::filesystem::absolute(options.config_file, ignored);
-  const auto outcome = weir::config::load({ignored ? options.config_file : whole.string(), weir::config::pgweir_environment(), weir::parent::overrides_of(options)});
+  const auto outcome =
+      weir::config::load({ignored ? options.config_file : whole.string(),
+                          weir::config::pgweir_environment(), weir::parent::overrides_of(options)});
   if (outcome.config == nullptr) {
     print_errors(outcome);
     return 1;
   }
   switch (options.action) {
-    case Options::Action::CheckConfig: return check_config(outcome);
-    case Options::Action::ShowConfig: return show_config(*outcome.config);
-    case Options::Action::Stop:
-    case Options::Action::Reload: return weir::parent::control(*outcome.config, options);
-    default: return is_witness(*outcome.config) ? run_witness(*outcome.config, options) : run(outcome.config, outcome, options);
+  case Options::Action::CheckConfig: return check_config(outcome);
+  case Options::Action::ShowConfig: return show_config(*outcome.config);
+  case Options::Action::Stop:
+  case Options::Action::Reload: return weir::parent::control(*outcome.config, options);
+  default:
+    return is_witness(*outcome.config) ? run_witness(*outcome.config, options)
+                                       : run(outcome.config, outcome, options);
   }
 }

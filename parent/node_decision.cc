@@ -10,10 +10,14 @@ namespace {
 using shmem::NodeAction;
 using shmem::NodeAdmin;
 
-constexpr int kStatusDown = 3;  // as PCP has it
+constexpr int kStatusDown = 3; // as PCP has it
 
-NodeDecision refuse(std::string reason) { return {false, std::move(reason), false}; }
-NodeDecision accept() { return {true, {}, false}; }
+NodeDecision refuse(std::string reason) {
+  return {false, std::move(reason), false};
+}
+NodeDecision accept() {
+  return {true, {}, false};
+}
 
 bool another_is_usable(const shmem::NodeView& view, int node) {
   for (int id = 0; id < view.count; ++id) {
@@ -25,53 +29,81 @@ bool another_is_usable(const shmem::NodeView& view, int node) {
 NodeDecision may_detach(const shmem::NodeView& view, int id, bool streaming, int pid) {
   const shmem::Node& node = view.nodes[static_cast<std::size_t>(id)];
   if (node.admin == NodeAdmin::Detached) {
-    return refuse(fmt::format("invalid degenerate backend request, node id : {} status: [{}] is not valid for failover: it is detached already", id, kStatusDown));
+    return refuse(fmt::format(
+        "invalid degenerate backend request, node id : {} status: [{}] is not valid for failover: it is detached already",
+        id, kStatusDown));
   }
   if (!node.allow_to_failover) {
-    return refuse(fmt::format("degenerate backend request for node_id: {} from pid [{}] is canceled because failover is disallowed on the node", id, pid));
+    return refuse(fmt::format(
+        "degenerate backend request for node_id: {} from pid [{}] is canceled because failover is disallowed on the node",
+        id, pid));
   }
-  if (node.usable() && !another_is_usable(view, id)) return refuse(fmt::format("node {} is the only one that can be used", id));
+  if (node.usable() && !another_is_usable(view, id))
+    return refuse(fmt::format("node {} is the only one that can be used", id));
   if (!streaming || (id != view.primary && !node.holds_place)) return accept();
-  if (!node.usable()) return refuse(fmt::format("node {}, the primary, is in doubt: who takes its place is a matter of failover", id));
+  if (!node.usable())
+    return refuse(fmt::format(
+        "node {}, the primary, is in doubt: who takes its place is a matter of failover", id));
   return {true, {}, true};
 }
 
-// SWITCHOVER: the servers change their roles. Else pgweir is only told which of several servers that can be written to is the right one.
+// SWITCHOVER: the servers change their roles. Else pgweir is only told which of several servers
+// that can be written to is the right one.
 NodeDecision may_promote(const shmem::NodeView& view, int id, bool switchover, bool streaming) {
   if (!streaming) return refuse("only a standby of streaming replication can become the primary");
-  if (id == view.primary) return refuse(fmt::format("specified node is already primary node, can't promote node id {}", id));
+  if (id == view.primary)
+    return refuse(
+        fmt::format("specified node is already primary node, can't promote node id {}", id));
   const shmem::Node& node = view.nodes[static_cast<std::size_t>(id)];
   if (node.admin != NodeAdmin::Ready) return refuse(fmt::format("node {} is detached", id));
   if (!switchover) {
-    if (node.role == shmem::NodeRole::Primary && node.status != shmem::NodeStatus::Down) return accept();
-    if (view.primary < 0) return refuse(fmt::format("node {} is a standby, and this command changes no server. Run SELECT pg_promote() there: it is followed", id));
-    return refuse(fmt::format("node {} is a standby: nobody could write if it were taken for the primary. With -s (--switchover) it becomes the primary", id));
+    if (node.role == shmem::NodeRole::Primary && node.status != shmem::NodeStatus::Down)
+      return accept();
+    if (view.primary < 0)
+      return refuse(fmt::format(
+          "node {} is a standby, and this command changes no server. Run SELECT pg_promote() there: it is followed",
+          id));
+    return refuse(fmt::format(
+        "node {} is a standby: nobody could write if it were taken for the primary. With -s (--switchover) it becomes the primary",
+        id));
   }
-  if (view.primary < 0) return refuse(fmt::format("there is no primary now whose place it could take. If failover does not find one (the log says why), run SELECT pg_promote() on node {}: it is followed", id));
+  if (view.primary < 0)
+    return refuse(fmt::format(
+        "there is no primary now whose place it could take. If failover does not find one (the log says why), run SELECT pg_promote() on node {}: it is followed",
+        id));
   const shmem::Node& primary = view.nodes[static_cast<std::size_t>(view.primary)];
-  if (!node.usable() || node.role != shmem::NodeRole::Standby) return refuse(fmt::format("node {} is no standby that is well", id));
-  if (node.stands_still) return refuse(fmt::format("node {} does not follow the primary: it has to be rebuilt first", id));
-  if (!primary.usable()) return refuse(fmt::format("node {}, the primary, is not well: {}", view.primary, primary.reason.view()));
+  if (!node.usable() || node.role != shmem::NodeRole::Standby)
+    return refuse(fmt::format("node {} is no standby that is well", id));
+  if (node.stands_still)
+    return refuse(
+        fmt::format("node {} does not follow the primary: it has to be rebuilt first", id));
+  if (!primary.usable())
+    return refuse(
+        fmt::format("node {}, the primary, is not well: {}", view.primary, primary.reason.view()));
   if (!node.allow_to_failover || !primary.allow_to_failover || primary.always_primary) {
-    return refuse(fmt::format("the flags of node {} or {} forbid it (backend_flagN)", id, view.primary));
+    return refuse(
+        fmt::format("the flags of node {} or {} forbid it (backend_flagN)", id, view.primary));
   }
   return accept();
 }
 
-}  // namespace
+} // namespace
 
-NodeDecision decide(const shmem::NodeView& view, const shmem::NodeRequest& request, bool streaming, int pid) {
+NodeDecision decide(const shmem::NodeView& view, const shmem::NodeRequest& request, bool streaming,
+                    int pid) {
   const int id = request.node;
-  if (id < 0 || id >= view.count || view.nodes[static_cast<std::size_t>(id)].status == shmem::NodeStatus::Unused) {
+  if (id < 0 || id >= view.count ||
+      view.nodes[static_cast<std::size_t>(id)].status == shmem::NodeStatus::Unused) {
     return refuse(fmt::format("there is no node {}", id));
   }
   switch (request.action) {
-    case NodeAction::Attach: return accept();
-    case NodeAction::Detach:
-    case NodeAction::DetachGracefully: return may_detach(view, id, streaming, pid);
-    case NodeAction::Promote:
-    case NodeAction::PromoteAndSwitchover: return may_promote(view, id, request.action == NodeAction::PromoteAndSwitchover, streaming);
-    case NodeAction::Recover: return accept();  // recovery_plan.h knows
+  case NodeAction::Attach: return accept();
+  case NodeAction::Detach:
+  case NodeAction::DetachGracefully: return may_detach(view, id, streaming, pid);
+  case NodeAction::Promote:
+  case NodeAction::PromoteAndSwitchover:
+    return may_promote(view, id, request.action == NodeAction::PromoteAndSwitchover, streaming);
+  case NodeAction::Recover: return accept(); // recovery_plan.h knows
   }
   return refuse("unknown request");
 }
@@ -79,7 +111,8 @@ NodeDecision decide(const shmem::NodeView& view, const shmem::NodeRequest& reque
 bool may_fail_back(const shmem::NodeView& view, int node, bool streams) {
   if (node < 0 || node >= view.count || !streams || view.primary < 0) return false;
   const shmem::Node& it = view.nodes[static_cast<std::size_t>(node)];
-  return it.admin == NodeAdmin::Detached && it.was_away && it.status == shmem::NodeStatus::Up && it.role == shmem::NodeRole::Standby;
+  return it.admin == NodeAdmin::Detached && it.was_away && it.status == shmem::NodeStatus::Up &&
+         it.role == shmem::NodeRole::Standby;
 }
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -1,4 +1,5 @@
-// May a node be attached or detached, as somebody asks? Pure. The words of refusals that Pgpool-II has too are its own.
+// May a node be attached or detached, as somebody asks? Pure. The words of refusals that Pgpool-II
+// has too are its own.
 #pragma once
 
 #include <string>
@@ -10,14 +11,16 @@ namespace weir::parent {
 
 struct NodeDecision {
   bool accepted = false;
-  std::string reason;  // why not
-  bool hands_over = false;  // it is the primary: another takes its place first, as by a switchover
+  std::string reason;      // why not
+  bool hands_over = false; // it is the primary: another takes its place first, as by a switchover
 };
 
 // STREAMING: the primary cannot simply be another one. PID: of the parent.
-NodeDecision decide(const shmem::NodeView& view, const shmem::NodeRequest& request, bool streaming, int pid);
+NodeDecision decide(const shmem::NodeView& view, const shmem::NodeRequest& request, bool streaming,
+                    int pid);
 
-// A detached standby that was away, works again and streams: auto_failback. STREAMS: as health sees it.
+// A detached standby that was away, works again and streams: auto_failback. STREAMS: as health sees
+// it.
 bool may_fail_back(const shmem::NodeView& view, int node, bool streams);
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -17,24 +17,34 @@ std::vector<NodeEvents::Seen> NodeEvents::look(const shmem::NodeView& view) {
   std::vector<Seen> seen;
   for (std::size_t id = 0; id < service_.size(); ++id) {
     const shmem::Node& node = view.nodes[id];
-    const bool exists = static_cast<int>(id) < view.count && node.status != shmem::NodeStatus::Unused && node.status != shmem::NodeStatus::Unknown;
+    const bool exists = static_cast<int>(id) < view.count &&
+                        node.status != shmem::NodeStatus::Unused &&
+                        node.status != shmem::NodeStatus::Unknown;
     Service now = service_[id];
-    if (!exists) now = Service::Unknown;
-    else if (node.quarantined) continue;
-    else if (node.admin == shmem::NodeAdmin::Detached || node.status == shmem::NodeStatus::Down) now = Service::Out;
-    else if (node.status == shmem::NodeStatus::Up) now = Service::In;
+    if (!exists)
+      now = Service::Unknown;
+    else if (node.quarantined)
+      continue;
+    else if (node.admin == shmem::NodeAdmin::Detached || node.status == shmem::NodeStatus::Down)
+      now = Service::Out;
+    else if (node.status == shmem::NodeStatus::Up)
+      now = Service::In;
     const Service before = std::exchange(service_[id], now);
     if (before == Service::Unknown || now == Service::Unknown || before == now) continue;
-    const NodeEvent event = now == Service::In ? NodeEvent::Attached : static_cast<int>(id) == old_primary ? NodeEvent::PrimaryLost : NodeEvent::StandbyLost;
+    const NodeEvent event = now == Service::In                    ? NodeEvent::Attached
+                            : static_cast<int>(id) == old_primary ? NodeEvent::PrimaryLost
+                                                                  : NodeEvent::StandbyLost;
     seen.push_back({event, {static_cast<int>(id), -1, old_main, old_primary}});
   }
   if (view.primary >= 0) primary_ = view.primary;
   for (Seen& one : seen) one.change.new_main = lowest();
   for (int id = 0; id < view.count && old_primary >= 0 && primary_ != old_primary; ++id) {
-    const bool exists = view.nodes[static_cast<std::size_t>(id)].status != shmem::NodeStatus::Unused;
-    if (exists && id != primary_) seen.push_back({NodeEvent::Follow, {id, primary_, old_main, old_primary}});
+    const bool exists =
+        view.nodes[static_cast<std::size_t>(id)].status != shmem::NodeStatus::Unused;
+    if (exists && id != primary_)
+      seen.push_back({NodeEvent::Follow, {id, primary_, old_main, old_primary}});
   }
   return seen;
 }
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -1,4 +1,5 @@
-// What operators have commands for: a node is lost or detached, or is there again. Pure, but for what it remembers.
+// What operators have commands for: a node is lost or detached, or is there again. Pure, but for
+// what it remembers.
 #pragma once
 
 #include <array>
@@ -14,7 +15,8 @@ namespace weir::parent {
 enum class NodeEvent : std::uint8_t { PrimaryLost, StandbyLost, Attached, Follow };
 BOOST_DESCRIBE_ENUM(NodeEvent, PrimaryLost, StandbyLost, Attached, Follow)
 
-// Node ids, -1: none. The main node is the lowest that is in service; of PrimaryLost, the one that shall be promoted; of Follow, the new primary.
+// Node ids, -1: none. The main node is the lowest that is in service; of PrimaryLost, the one that
+// shall be promoted; of Follow, the new primary.
 struct NodeChange {
   int node = -1;
   int new_main = -1;
@@ -24,21 +26,22 @@ struct NodeChange {
 };
 
 class NodeEvents {
- public:
+public:
   struct Seen {
     NodeEvent event;
     NodeChange change;
     bool operator==(const Seen&) const = default;
   };
-  // What has happened since the last look. A node that is in doubt is where it was; the first verdict about a node is no event.
+  // What has happened since the last look. A node that is in doubt is where it was; the first
+  // verdict about a node is no event.
   std::vector<Seen> look(const shmem::NodeView& view);
 
- private:
+private:
   enum class Service : std::uint8_t { Unknown, In, Out };
   int lowest() const;
 
   std::array<Service, shmem::kMaxNodes> service_{};
-  int primary_ = -1;  // the last one that was known
+  int primary_ = -1; // the last one that was known
 };
 
-}  // namespace weir::parent
+} // namespace weir::parent

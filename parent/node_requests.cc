@@ -13,14 +13,24 @@ namespace weir::parent {
 using shmem::NodeAction;
 using shmem::NodeAdmin;
 
-void NodeRequests::handle(shmem::NodeRequestDesk& desk, const Wake& asker, const config::Config& config) {
+void NodeRequests::handle(shmem::NodeRequestDesk& desk, const Wake& asker,
+                          const config::Config& config) {
   const bool streaming = config.backend_clustering_mode == "streaming_replication";
   while (const auto asked = desk.take()) {
     const shmem::NodeRequest& request = asked->request;
-    const bool takes_away = request.action == NodeAction::Detach || request.action == NodeAction::DetachGracefully || request.action == NodeAction::Promote;
-    const NodeDecision decision = takes_away && doers_.changing() ? NodeDecision{false, "another node is becoming the primary: ask again when that is over", false}
-                                                                  : decide(nodes_.view(), request, streaming, getpid());
-    const auto answer_later = [this, to = Asked{&desk, &asker, asked->ticket}](const shmem::NodeOutcome& outcome) { decided_.push_back({to, outcome}); };
+    const bool takes_away = request.action == NodeAction::Detach ||
+                            request.action == NodeAction::DetachGracefully ||
+                            request.action == NodeAction::Promote;
+    const NodeDecision decision =
+        takes_away && doers_.changing()
+            ? NodeDecision{false,
+                           "another node is becoming the primary: ask again when that is over",
+                           false}
+            : decide(nodes_.view(), request, streaming, getpid());
+    const auto answer_later =
+        [this, to = Asked{&desk, &asker, asked->ticket}](const shmem::NodeOutcome& outcome) {
+          decided_.push_back({to, outcome});
+        };
     if (decision.hands_over) {
       doers_.replace_primary(request, answer_later);
       continue;
@@ -42,12 +52,19 @@ void NodeRequests::handle(shmem::NodeRequestDesk& desk, const Wake& asker, const
     if (decision.accepted && request.action == NodeAction::Promote) {
       // The others that can be written to are not.
       for (int id = 0; id < nodes_.view().count; ++id) {
-        if (id != request.node && nodes_.view().nodes[static_cast<std::size_t>(id)].role == shmem::NodeRole::Primary) nodes_.fence(id, request.asked_by.view());
+        if (id != request.node &&
+            nodes_.view().nodes[static_cast<std::size_t>(id)].role == shmem::NodeRole::Primary)
+          nodes_.fence(id, request.asked_by.view());
       }
     } else if (decision.accepted) {
-      nodes_.set_admin(request.node, request.action == NodeAction::Attach ? NodeAdmin::Ready : NodeAdmin::Detached, request.asked_by.view());
+      nodes_.set_admin(request.node,
+                       request.action == NodeAction::Attach ? NodeAdmin::Ready
+                                                            : NodeAdmin::Detached,
+                       request.asked_by.view());
     }
-    if (!decision.accepted) log::info("node {}: {} was refused: {}", request.node, enum_name(request.action), decision.reason);
+    if (!decision.accepted)
+      log::info("node {}: {} was refused: {}", request.node, enum_name(request.action),
+                decision.reason);
     shmem::NodeOutcome outcome;
     outcome.accepted = decision.accepted;
     outcome.reason.assign(decision.reason);
@@ -58,14 +75,17 @@ void NodeRequests::handle(shmem::NodeRequestDesk& desk, const Wake& asker, const
 void NodeRequests::finish(Monotonic now) {
   std::erase_if(draining_, [&](const Draining& one) {
     const bool exists = one.node < nodes_.view().count;
-    const NodeAdmin admin = exists ? nodes_.view().nodes[static_cast<std::size_t>(one.node)].admin : NodeAdmin::Ready;
+    const NodeAdmin admin =
+        exists ? nodes_.view().nodes[static_cast<std::size_t>(one.node)].admin : NodeAdmin::Ready;
     shmem::NodeOutcome outcome;
     outcome.accepted = admin != NodeAdmin::Ready;
     if (admin == NodeAdmin::Ready) outcome.reason.assign("the node was attached again meanwhile");
     if (admin == NodeAdmin::Draining) {
       const int left = doers_.left(one.node);
       if (left > 0 && now < one.until) return false;
-      if (left > 0) log::info("node {}: {} connections are still in use there, and recovery_timeout is over", one.node, left);
+      if (left > 0)
+        log::info("node {}: {} connections are still in use there, and recovery_timeout is over",
+                  one.node, left);
       nodes_.set_admin(one.node, NodeAdmin::Detached, {});
     }
     decided_.push_back({one.asked, outcome});
@@ -80,4 +100,4 @@ void NodeRequests::answer() {
   decided_.clear();
 }
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -1,5 +1,5 @@
-// What operators ask to be done with nodes: takes each request off its desk, decides, has it done, answers. PCP has a desk,
-// and so has each child, for its console.
+// What operators ask to be done with nodes: takes each request off its desk, decides, has it done,
+// answers. PCP has a desk, and so has each child, for its console.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +15,7 @@
 namespace weir::parent {
 
 class NodeRequests {
- public:
+public:
   using Answer = std::function<void(const shmem::NodeOutcome&)>;
   struct Doers {
     // How many connections pgweir has to a node.
@@ -24,7 +24,8 @@ class NodeRequests {
     std::function<void(const shmem::NodeRequest&, Answer)> recover;
     // Begins a planned change of the primary, and answers when it is over.
     std::function<void(const shmem::NodeRequest&, Answer)> switch_over;
-    // The primary shall be detached: begins such a change to a standby of its own choice, and answers when it is over.
+    // The primary shall be detached: begins such a change to a standby of its own choice, and
+    // answers when it is over.
     std::function<void(const shmem::NodeRequest&, Answer)> replace_primary;
     // Such a change is under way: until it is over nobody may take a node away from it.
     std::function<bool()> changing;
@@ -39,7 +40,7 @@ class NodeRequests {
   void answer();
   bool waiting() const { return !draining_.empty(); }
 
- private:
+private:
   struct Asked {
     shmem::NodeRequestDesk* desk;
     const Wake* asker;
@@ -60,4 +61,4 @@ class NodeRequests {
   std::vector<Decided> decided_;
 };
 
-}  // namespace weir::parent
+} // namespace weir::parent

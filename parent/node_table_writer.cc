@@ -17,32 +17,44 @@ namespace {
 
 // Two rows say the same but for the time of their change.
 bool same(const shmem::Node& a, const shmem::Node& b) {
-  return a.hostname.view() == b.hostname.view() && a.address.view() == b.address.view() && a.reason.view() == b.reason.view() &&
-         a.application_name.view() == b.application_name.view() && a.port == b.port && a.weight == b.weight && a.status == b.status &&
-         a.admin == b.admin && a.role == b.role && a.always_primary == b.always_primary && a.allow_to_failover == b.allow_to_failover &&
-         a.seen_connected == b.seen_connected && a.frozen == b.frozen && a.saturated == b.saturated && a.quarantined == b.quarantined &&
-         a.was_away == b.was_away && a.holds_place == b.holds_place && a.fenced == b.fenced && a.overtaken == b.overtaken && a.stands_still == b.stands_still && a.first_xid == b.first_xid && a.detached_by.view() == b.detached_by.view();
+  return a.hostname.view() == b.hostname.view() && a.address.view() == b.address.view() &&
+         a.reason.view() == b.reason.view() &&
+         a.application_name.view() == b.application_name.view() && a.port == b.port &&
+         a.weight == b.weight && a.status == b.status && a.admin == b.admin && a.role == b.role &&
+         a.always_primary == b.always_primary && a.allow_to_failover == b.allow_to_failover &&
+         a.seen_connected == b.seen_connected && a.frozen == b.frozen &&
+         a.saturated == b.saturated && a.quarantined == b.quarantined && a.was_away == b.was_away &&
+         a.holds_place == b.holds_place && a.fenced == b.fenced && a.overtaken == b.overtaken &&
+         a.stands_still == b.stands_still && a.first_xid == b.first_xid &&
+         a.detached_by.view() == b.detached_by.view();
 }
 
 shmem::NodeStatus status_of(shmem::Belief belief) {
   switch (belief) {
-    case shmem::Belief::Unknown: return shmem::NodeStatus::Unknown;
-    case shmem::Belief::Up: return shmem::NodeStatus::Up;
-    case shmem::Belief::Doubtful: return shmem::NodeStatus::Suspect;
-    case shmem::Belief::Down: return shmem::NodeStatus::Down;
+  case shmem::Belief::Unknown: return shmem::NodeStatus::Unknown;
+  case shmem::Belief::Up: return shmem::NodeStatus::Up;
+  case shmem::Belief::Doubtful: return shmem::NodeStatus::Suspect;
+  case shmem::Belief::Down: return shmem::NodeStatus::Down;
   }
   return shmem::NodeStatus::Unknown;
 }
 
 // SEEN, if it is about the server that is configured now.
 shmem::Observation of_this(const config::BackendConfig& backend, const shmem::Observation& seen) {
-  return seen.hostname.view() == backend.hostname && seen.port == backend.port ? seen : shmem::Observation{};
+  return seen.hostname.view() == backend.hostname && seen.port == backend.port
+             ? seen
+             : shmem::Observation{};
 }
 
-// What was known of the server that has the number ID now: it may have had another one. Of a new one nothing is.
+// What was known of the server that has the number ID now: it may have had another one. Of a new
+// one nothing is.
 shmem::Node known_as(const shmem::NodeView& old, int id, const config::BackendConfig& backend) {
-  const auto is_it = [&backend](const shmem::Node& node) { return node.status != shmem::NodeStatus::Unused && node.hostname.view() == backend.hostname && node.port == backend.port; };
-  if (id < old.count && is_it(old.nodes[static_cast<std::size_t>(id)])) return old.nodes[static_cast<std::size_t>(id)];
+  const auto is_it = [&backend](const shmem::Node& node) {
+    return node.status != shmem::NodeStatus::Unused && node.hostname.view() == backend.hostname &&
+           node.port == backend.port;
+  };
+  if (id < old.count && is_it(old.nodes[static_cast<std::size_t>(id)]))
+    return old.nodes[static_cast<std::size_t>(id)];
   const auto* const end = old.nodes.begin() + old.count;
   const auto* const it = std::find_if(old.nodes.begin(), end, is_it);
   return it != end ? *it : shmem::Node{};
@@ -52,95 +64,132 @@ shmem::Node known_as(const shmem::NodeView& old, int id, const config::BackendCo
 int doubtful_holder(const shmem::NodeView& old, const shmem::NodeView& view, bool by_place) {
   for (int id = 0; id < std::min(view.count, old.count); ++id) {
     const shmem::Node& node = view.nodes[static_cast<std::size_t>(id)];
-    const bool in_doubt = node.status == shmem::NodeStatus::Suspect && node.admin == shmem::NodeAdmin::Ready;
+    const bool in_doubt =
+        node.status == shmem::NodeStatus::Suspect && node.admin == shmem::NodeAdmin::Ready;
     const bool may_write = by_place || node.always_primary || node.role == shmem::NodeRole::Primary;
     if (in_doubt && may_write && old.nodes[static_cast<std::size_t>(id)].holds_place) return id;
   }
   return -1;
 }
 
-// Of several WRITABLE servers the one that was promoted last, which has the highest timeline. Two that have it cannot both be
-// right, and nothing is written. Where timelines are not known, the KNOWN one stays.
-int newest(const std::vector<int>& writable, const std::vector<shmem::Observation>& observations, const std::function<bool(int)>& known) {
+// Of several WRITABLE servers the one that was promoted last, which has the highest timeline. Two
+// that have it cannot both be right, and nothing is written. Where timelines are not known, the
+// KNOWN one stays.
+int newest(const std::vector<int>& writable, const std::vector<shmem::Observation>& observations,
+           const std::function<bool(int)>& known) {
   if (writable.size() == 1) return writable[0];
   const auto timeline = [&](int id) { return observations[static_cast<std::size_t>(id)].timeline; };
   if (std::any_of(writable.begin(), writable.end(), [&](int id) { return timeline(id) == 0; })) {
     const auto it = std::find_if(writable.begin(), writable.end(), known);
     return it != writable.end() ? *it : -1;
   }
-  const auto best = std::max_element(writable.begin(), writable.end(), [&](int a, int b) { return timeline(a) < timeline(b); });
+  const auto best = std::max_element(writable.begin(), writable.end(),
+                                     [&](int a, int b) { return timeline(a) < timeline(b); });
   if (best == writable.end()) return -1;
-  return std::count_if(writable.begin(), writable.end(), [&](int id) { return timeline(id) == timeline(*best); }) == 1 ? *best : -1;
+  return std::count_if(writable.begin(), writable.end(),
+                       [&](int id) { return timeline(id) == timeline(*best); }) == 1
+             ? *best
+             : -1;
 }
 
 std::vector<int> writable_in(const shmem::NodeView& view) {
   std::vector<int> writable;
   for (int id = 0; id < view.count; ++id) {
     const shmem::Node& node = view.nodes[static_cast<std::size_t>(id)];
-    if (node.usable() && node.role == shmem::NodeRole::Primary && !node.overtaken) writable.push_back(id);
+    if (node.usable() && node.role == shmem::NodeRole::Primary && !node.overtaken)
+      writable.push_back(id);
   }
   return writable;
 }
 
-int find_primary(const shmem::NodeView& old, const shmem::NodeView& view, bool by_place, const std::vector<shmem::Observation>& observations) {
-  const auto node = [&](int id) -> const shmem::Node& { return view.nodes[static_cast<std::size_t>(id)]; };
-  const auto seen = [&](int id) -> const shmem::Observation& { return observations[static_cast<std::size_t>(id)]; };
+int find_primary(const shmem::NodeView& old, const shmem::NodeView& view, bool by_place,
+                 const std::vector<shmem::Observation>& observations) {
+  const auto node = [&](int id) -> const shmem::Node& {
+    return view.nodes[static_cast<std::size_t>(id)];
+  };
+  const auto seen = [&](int id) -> const shmem::Observation& {
+    return observations[static_cast<std::size_t>(id)];
+  };
   for (int id = 0; id < view.count; ++id) {
     if (node(id).always_primary && node(id).usable()) return id;
   }
   const std::vector<int> writable = by_place ? std::vector<int>{} : writable_in(view);
   if (const int holder = doubtful_holder(old, view, by_place); holder >= 0) {
-    const auto overtakes = [&](int id) { return seen(holder).timeline != 0 && seen(id).timeline > seen(holder).timeline; };
-    if (std::none_of(writable.begin(), writable.end(), overtakes)) return seen(holder).gone ? -1 : holder;  // what is gone is waited for, and not talked to
+    const auto overtakes = [&](int id) {
+      return seen(holder).timeline != 0 && seen(id).timeline > seen(holder).timeline;
+    };
+    // what is gone is waited for, and not talked to
+    if (std::none_of(writable.begin(), writable.end(), overtakes))
+      return seen(holder).gone ? -1 : holder;
   }
   for (int id = 0; by_place && id < view.count; ++id) {
     if (node(id).usable()) return id;
   }
-  return newest(writable, observations, [&](int id) { return id < old.count && old.nodes[static_cast<std::size_t>(id)].holds_place; });
+  return newest(writable, observations, [&](int id) {
+    return id < old.count && old.nodes[static_cast<std::size_t>(id)].holds_place;
+  });
 }
 
-// Servers of another cluster have no role in this one. Which one is meant: a primary counts for more than two standbys, and the known
-// one for more than another.
-void shut_out_strangers(const shmem::NodeView& old, shmem::NodeView& view, const std::vector<shmem::Observation>& observations) {
+// Servers of another cluster have no role in this one. Which one is meant: a primary counts for
+// more than two standbys, and the known one for more than another.
+void shut_out_strangers(const shmem::NodeView& old, shmem::NodeView& view,
+                        const std::vector<shmem::Observation>& observations) {
   const auto count = static_cast<std::size_t>(view.count);
   std::map<std::uint64_t, int> weights;
   int most = 0;
   for (std::size_t id = 0; id < count; ++id) {
     const shmem::Node& node = view.nodes[id];
-    if (observations[id].system == 0 || (node.admin != shmem::NodeAdmin::Ready && !node.fenced)) continue;
+    if (observations[id].system == 0 || (node.admin != shmem::NodeAdmin::Ready && !node.fenced))
+      continue;
     const int as_primary = old.nodes[id].role == shmem::NodeRole::Primary ? 6 : 5;
-    most = std::max(most, weights[observations[id].system] += node.role == shmem::NodeRole::Primary ? as_primary : node.usable() ? 2 : 0);
+    most = std::max(most, weights[observations[id].system] += node.role == shmem::NodeRole::Primary
+                                                                  ? as_primary
+                                                              : node.usable() ? 2
+                                                                              : 0);
   }
   for (std::size_t id = 0; id < count; ++id) {
     shmem::Node& node = view.nodes[id];
-    if (observations[id].system == 0 || weights[observations[id].system] == most || node.always_primary) continue;
+    if (observations[id].system == 0 || weights[observations[id].system] == most ||
+        node.always_primary)
+      continue;
     node.role = shmem::NodeRole::Unknown;
     node.saturated = node.overtaken = false;
     if (node.status == shmem::NodeStatus::Up) node.status = shmem::NodeStatus::Suspect;
-    node.reason.assign("it belongs to another cluster than the other nodes (its system identifier differs)");
+    node.reason.assign(
+        "it belongs to another cluster than the other nodes (its system identifier differs)");
   }
 }
 
 // What is said of a node that is not used, or not as others are.
 std::string_view reason_of(const shmem::Node& node, const shmem::Observation& seen) {
-  if (node.fenced) return "another node has taken its place as the primary: it is used again when it follows that one";
+  if (node.fenced)
+    return "another node has taken its place as the primary: it is used again when it follows that one";
   if (node.admin == shmem::NodeAdmin::Detached) return "it is detached";
-  if (node.admin == shmem::NodeAdmin::Draining) return "it will be detached when nobody uses it any more";
-  if (node.status == shmem::NodeStatus::Unknown && seen.text.view().empty()) return "not checked yet";
-  if (node.stands_still && seen.text.view().empty()) return "it does not follow the new primary: what it has is old, and nothing is read there";
+  if (node.admin == shmem::NodeAdmin::Draining)
+    return "it will be detached when nobody uses it any more";
+  if (node.status == shmem::NodeStatus::Unknown && seen.text.view().empty())
+    return "not checked yet";
+  if (node.stands_still && seen.text.view().empty())
+    return "it does not follow the new primary: what it has is old, and nothing is read there";
   return seen.text.view();
 }
 
-}  // namespace
+} // namespace
 
 bool all_checked(const shmem::NodeView& view) {
-  return view.count > 0 && std::none_of(view.nodes.begin(), view.nodes.begin() + view.count, [](const shmem::Node& node) { return node.status == shmem::NodeStatus::Unknown; });
+  return view.count > 0 && std::none_of(view.nodes.begin(), view.nodes.begin() + view.count,
+                                        [](const shmem::Node& node) {
+                                          return node.status == shmem::NodeStatus::Unknown;
+                                        });
 }
 
-shmem::NodeView next_view(const shmem::NodeView& old, const std::vector<config::BackendConfig>& backends, Clustering clustering, bool roles_known,
-                          const std::vector<shmem::Observation>& seen_by_health, std::int64_t now) {
+shmem::NodeView next_view(const shmem::NodeView& old,
+                          const std::vector<config::BackendConfig>& backends, Clustering clustering,
+                          bool roles_known, const std::vector<shmem::Observation>& seen_by_health,
+                          std::int64_t now) {
   std::vector<shmem::Observation> observations(backends.size());
-  for (std::size_t id = 0; id < std::min(observations.size(), seen_by_health.size()); ++id) observations[id] = of_this(backends[id], seen_by_health[id]);
+  for (std::size_t id = 0; id < std::min(observations.size(), seen_by_health.size()); ++id)
+    observations[id] = of_this(backends[id], seen_by_health[id]);
   shmem::NodeView view;
   view.count = static_cast<std::int32_t>(std::min<std::size_t>(backends.size(), shmem::kMaxNodes));
   view.held = old.held;
@@ -148,7 +197,7 @@ shmem::NodeView next_view(const shmem::NodeView& old, const std::vector<config::
     const auto index = static_cast<std::size_t>(id);
     const config::BackendConfig& backend = backends[index];
     shmem::Node& node = view.nodes[index];
-    if (backend.port == 0) continue;  // stays Unused
+    if (backend.port == 0) continue; // stays Unused
     const shmem::Node before = known_as(old, id, backend);
     const shmem::Observation& seen = observations[index];
     node.hostname.assign(backend.hostname);
@@ -162,7 +211,8 @@ shmem::NodeView next_view(const shmem::NodeView& old, const std::vector<config::
     node.admin = before.admin;
     node.detached_by = before.detached_by;
     node.fenced = before.fenced && node.admin == shmem::NodeAdmin::Detached;
-    node.stands_still = before.stands_still && before.hostname.view() == backend.hostname && before.port == node.port;
+    node.stands_still = before.stands_still && before.hostname.view() == backend.hostname &&
+                        before.port == node.port;
     node.status = status_of(seen.belief);
     node.saturated = seen.saturated;
     const bool down = node.status == shmem::NodeStatus::Down;
@@ -171,7 +221,9 @@ shmem::NodeView next_view(const shmem::NodeView& old, const std::vector<config::
     node.was_away = node.admin == shmem::NodeAdmin::Detached && (before.was_away || down);
     node.reason.assign(reason_of(node, seen));
     const bool known = clustering == Clustering::Streaming && roles_known && seen.in_recovery >= 0;
-    node.role = known ? (seen.in_recovery == 1 ? shmem::NodeRole::Standby : shmem::NodeRole::Primary) : before.role;
+    node.role = known
+                    ? (seen.in_recovery == 1 ? shmem::NodeRole::Standby : shmem::NodeRole::Primary)
+                    : before.role;
     node.overtaken = before.overtaken && seen.in_recovery != 1;
     node.changed_at = before.changed_at;
   }
@@ -184,25 +236,43 @@ shmem::NodeView next_view(const shmem::NodeView& old, const std::vector<config::
     shmem::Node& node = view.nodes[index];
     if (node.status == shmem::NodeStatus::Unused) continue;
     const shmem::Node before = id < old.count ? old.nodes[index] : shmem::Node{};
-    const bool waited_for = view.primary < 0 && before.holds_place && node.status == shmem::NodeStatus::Suspect;
+    const bool waited_for =
+        view.primary < 0 && before.holds_place && node.status == shmem::NodeStatus::Suspect;
     node.holds_place = id == view.primary || waited_for;
-    if (node.holds_place) node.first_xid = before.holds_place ? before.first_xid : observations[index].next_xid;
-    if (by_place) node.role = id == view.primary ? shmem::NodeRole::Primary : (clustering == Clustering::Logical ? shmem::NodeRole::Standby : shmem::NodeRole::Unknown);
+    if (node.holds_place)
+      node.first_xid = before.holds_place ? before.first_xid : observations[index].next_xid;
+    if (by_place)
+      node.role = id == view.primary
+                      ? shmem::NodeRole::Primary
+                      : (clustering == Clustering::Logical ? shmem::NodeRole::Standby
+                                                           : shmem::NodeRole::Unknown);
     if (node.always_primary) node.role = shmem::NodeRole::Primary;
-    if (node.fenced && view.primary < 0) node.reason.assign("another node was to take its place as the primary, and none has yet");
+    if (node.fenced && view.primary < 0)
+      node.reason.assign("another node was to take its place as the primary, and none has yet");
     // A second writable server is no standby and gets no reads.
-    if (!by_place && node.role == shmem::NodeRole::Primary && id != view.primary && node.status == shmem::NodeStatus::Up) {
-      const std::uint32_t newest = view.primary >= 0 ? observations[static_cast<std::size_t>(view.primary)].timeline : 0;
-      node.overtaken = node.overtaken || (observations[index].timeline != 0 && newest != 0 && observations[index].system == observations[static_cast<std::size_t>(view.primary)].system && observations[index].timeline < newest);
+    if (!by_place && node.role == shmem::NodeRole::Primary && id != view.primary &&
+        node.status == shmem::NodeStatus::Up) {
+      const std::uint32_t newest =
+          view.primary >= 0 ? observations[static_cast<std::size_t>(view.primary)].timeline : 0;
+      node.overtaken =
+          node.overtaken || (observations[index].timeline != 0 && newest != 0 &&
+                             observations[index].system ==
+                                 observations[static_cast<std::size_t>(view.primary)].system &&
+                             observations[index].timeline < newest);
       node.status = shmem::NodeStatus::Suspect;
-      node.saturated = false;  // nobody is served there
-      node.reason.assign(torn ? "it is writable, and so is another that is as new: nothing is written until one of them is detached"
-                         : view.primary >= 0 ? "it is writable, but another node is the primary"
-                         : node.overtaken    ? "a newer primary was seen, and what was written there is missing here: attach it if it shall be the primary all the same"
-                         : node.fenced       ? "another node was to take its place as the primary, and none has yet: attach it if it shall go on"
-                                             : "it is detached, and no other node is the primary");
+      node.saturated = false; // nobody is served there
+      node.reason.assign(
+          torn
+              ? "it is writable, and so is another that is as new: nothing is written until one of them is detached"
+          : view.primary >= 0 ? "it is writable, but another node is the primary"
+          : node.overtaken
+              ? "a newer primary was seen, and what was written there is missing here: attach it if it shall be the primary all the same"
+          : node.fenced
+              ? "another node was to take its place as the primary, and none has yet: attach it if it shall go on"
+              : "it is detached, and no other node is the primary");
     }
-    if (before.status != node.status || before.role != node.role || before.admin != node.admin) node.changed_at = now;
+    if (before.status != node.status || before.role != node.role || before.admin != node.admin)
+      node.changed_at = now;
   }
   return view;
 }
@@ -213,16 +283,22 @@ bool NodeTableWriter::update(const config::Config& config) {
     mapping_.observations().read(static_cast<int>(id), observations[id]);
     if (agreed_) observations[id] = as_agreed(observations[id], (*agreed_)[id].down);
   }
-  const Clustering clustering = config.backend_clustering_mode == "raw" ? Clustering::Raw : config.backend_clustering_mode == "logical_replication" ? Clustering::Logical : Clustering::Streaming;
+  const Clustering clustering = config.backend_clustering_mode == "raw" ? Clustering::Raw
+                                : config.backend_clustering_mode == "logical_replication"
+                                    ? Clustering::Logical
+                                    : Clustering::Streaming;
   const bool roles_known = !config.sr_check_user.empty() || !config.health_check_user.empty();
-  auto next = std::make_unique<shmem::NodeView>(next_view(view_, config.backends, clustering, roles_known, observations, epoch_seconds(wall_now())));
+  auto next = std::make_unique<shmem::NodeView>(next_view(
+      view_, config.backends, clustering, roles_known, observations, epoch_seconds(wall_now())));
   for (const auto& [id, note] : notes_) {
     shmem::Node& node = next->nodes.at(static_cast<std::size_t>(id));
     if (id < next->count && node.admin == shmem::NodeAdmin::Detached) node.reason.assign(note);
   }
-  bool changed = std::exchange(admin_changed_, false) || next->count != view_.count || next->primary != view_.primary;
+  bool changed = std::exchange(admin_changed_, false) || next->count != view_.count ||
+                 next->primary != view_.primary;
   for (int id = 0; id < next->count && !changed; ++id) {
-    changed = !same(next->nodes[static_cast<std::size_t>(id)], view_.nodes[static_cast<std::size_t>(id)]);
+    changed =
+        !same(next->nodes[static_cast<std::size_t>(id)], view_.nodes[static_cast<std::size_t>(id)]);
   }
   if (!changed) return false;
   const auto old = std::make_unique<shmem::NodeView>(view_);
@@ -233,7 +309,8 @@ bool NodeTableWriter::update(const config::Config& config) {
 }
 
 void NodeTableWriter::log_changes(const shmem::NodeView& old) const {
-  if (view_.primary < 0 && old.primary < 0 && all_checked(view_) && !all_checked(old)) log::warning("there is no primary");
+  if (view_.primary < 0 && old.primary < 0 && all_checked(view_) && !all_checked(old))
+    log::warning("there is no primary");
   if (view_.primary != old.primary) {
     if (view_.primary >= 0) {
       log::info("node {} is the primary", view_.primary);
@@ -243,13 +320,22 @@ void NodeTableWriter::log_changes(const shmem::NodeView& old) const {
   }
   for (int id = 0; id < view_.count; ++id) {
     const shmem::Node& now = view_.nodes[static_cast<std::size_t>(id)];
-    const shmem::Node before = id < old.count ? old.nodes[static_cast<std::size_t>(id)] : shmem::Node{};
-    if (now.status == shmem::NodeStatus::Unused || now.status == shmem::NodeStatus::Unknown) continue;
-    // One line for each change of what is believed. While it stays in doubt or down, new evidence is no news.
-    const bool stays_up = before.status == shmem::NodeStatus::Up && now.status == shmem::NodeStatus::Up;
-    if (before.status == now.status && !(stays_up && now.admin == shmem::NodeAdmin::Ready && before.reason.view() != now.reason.view())) continue;
-    const log::Level level = now.status == shmem::NodeStatus::Up && now.reason.view().empty() ? log::Level::Log : log::Level::Warning;
-    log::print(level, {.client = {}, .database = {}, .user = {}, .application = {}, .node = id}, "node {} ({}:{}) is {} now{}{}", id, now.hostname.view(), now.port,
+    const shmem::Node before =
+        id < old.count ? old.nodes[static_cast<std::size_t>(id)] : shmem::Node{};
+    if (now.status == shmem::NodeStatus::Unused || now.status == shmem::NodeStatus::Unknown)
+      continue;
+    // One line for each change of what is believed. While it stays in doubt or down, new evidence
+    // is no news.
+    const bool stays_up =
+        before.status == shmem::NodeStatus::Up && now.status == shmem::NodeStatus::Up;
+    if (before.status == now.status && !(stays_up && now.admin == shmem::NodeAdmin::Ready &&
+                                         before.reason.view() != now.reason.view()))
+      continue;
+    const log::Level level = now.status == shmem::NodeStatus::Up && now.reason.view().empty()
+                                 ? log::Level::Log
+                                 : log::Level::Warning;
+    log::print(level, {.client = {}, .database = {}, .user = {}, .application = {}, .node = id},
+               "node {} ({}:{}) is {} now{}{}", id, now.hostname.view(), now.port,
                enum_name(now.status), now.reason.view().empty() ? "" : ": ", now.reason.view());
   }
 }
@@ -258,17 +344,23 @@ void NodeTableWriter::set_admin(int node, shmem::NodeAdmin admin, std::string_vi
   if (node < 0 || node >= view_.count) return;
   shmem::Node& it = view_.nodes[static_cast<std::size_t>(node)];
   const bool readmits = it.overtaken && admin == shmem::NodeAdmin::Ready && !by.empty();
-  if (it.admin == admin && !it.fenced && !readmits) return;  // what was overtaken can be detached by an operator too: then it stays so
+  // what was overtaken can be detached by an operator too: then it stays so
+  if (it.admin == admin && !it.fenced && !readmits) return;
   it.admin = admin;
   it.fenced = false;
   it.overtaken = it.overtaken && !readmits;
   if (admin == shmem::NodeAdmin::Ready) notes_.erase(node);
-  if (admin == shmem::NodeAdmin::Ready) it.detached_by.assign({});
-  else if (!by.empty()) it.detached_by.assign(by);
+  if (admin == shmem::NodeAdmin::Ready)
+    it.detached_by.assign({});
+  else if (!by.empty())
+    it.detached_by.assign(by);
   it.changed_at = epoch_seconds(wall_now());
   admin_changed_ = true;
-  const char* what = admin == shmem::NodeAdmin::Ready ? "attached" : admin == shmem::NodeAdmin::Draining ? "draining: it gets nothing new" : "detached";
-  log::info("node {} ({}:{}) is {} now{}{}", node, it.hostname.view(), it.port, what, by.empty() ? "" : ", as asked by ", by);
+  const char* what = admin == shmem::NodeAdmin::Ready      ? "attached"
+                     : admin == shmem::NodeAdmin::Draining ? "draining: it gets nothing new"
+                                                           : "detached";
+  log::info("node {} ({}:{}) is {} now{}{}", node, it.hostname.view(), it.port, what,
+            by.empty() ? "" : ", as asked by ", by);
 }
 
 void NodeTableWriter::hold(bool held) {
@@ -277,7 +369,9 @@ void NodeTableWriter::hold(bool held) {
 }
 
 void NodeTableWriter::fence(int node, std::string_view by) {
-  if (node < 0 || node >= view_.count || view_.nodes[static_cast<std::size_t>(node)].admin == shmem::NodeAdmin::Detached) return;
+  if (node < 0 || node >= view_.count ||
+      view_.nodes[static_cast<std::size_t>(node)].admin == shmem::NodeAdmin::Detached)
+    return;
   set_admin(node, shmem::NodeAdmin::Detached, by);
   view_.nodes[static_cast<std::size_t>(node)].fenced = true;
 }
@@ -288,7 +382,8 @@ void NodeTableWriter::overtaken(int node) {
 }
 
 void NodeTableWriter::release(int node) {
-  if (node >= 0 && node < view_.count && view_.nodes[static_cast<std::size_t>(node)].fenced) set_admin(node, shmem::NodeAdmin::Ready, {});
+  if (node >= 0 && node < view_.count && view_.nodes[static_cast<std::size_t>(node)].fenced)
+    set_admin(node, shmem::NodeAdmin::Ready, {});
 }
 
 void NodeTableWriter::set_standing_still(int node, bool still) {
@@ -304,13 +399,15 @@ void NodeTableWriter::set_note(int node, std::string note) {
 }
 
 bool NodeTableWriter::any_serves() const {
-  return std::any_of(view_.nodes.begin(), view_.nodes.begin() + view_.count, [](const shmem::Node& node) { return node.keeps_connections(); });
+  return std::any_of(view_.nodes.begin(), view_.nodes.begin() + view_.count,
+                     [](const shmem::Node& node) { return node.keeps_connections(); });
 }
 
 void NodeTableWriter::seen(int node) {
-  if (node < 0 || node >= view_.count || view_.nodes[static_cast<std::size_t>(node)].seen_connected) return;
+  if (node < 0 || node >= view_.count || view_.nodes[static_cast<std::size_t>(node)].seen_connected)
+    return;
   view_.nodes[static_cast<std::size_t>(node)].seen_connected = true;
   mapping_.node_table().publish(view_);
 }
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -20,21 +20,25 @@ enum class Clustering { Streaming, Logical, Raw };
 bool all_checked(const shmem::NodeView& view);
 
 // What the table shall be. Pure. SEEN: nodes that have served a client.
-shmem::NodeView next_view(const shmem::NodeView& old, const std::vector<config::BackendConfig>& backends, Clustering clustering, bool roles_known,
-                          const std::vector<shmem::Observation>& observations, std::int64_t now);
+shmem::NodeView next_view(const shmem::NodeView& old,
+                          const std::vector<config::BackendConfig>& backends, Clustering clustering,
+                          bool roles_known, const std::vector<shmem::Observation>& observations,
+                          std::int64_t now);
 
 class NodeTableWriter {
- public:
+public:
   explicit NodeTableWriter(shmem::Mapping& mapping) : mapping_(mapping) {}
 
   // Merges configuration and observations; publishes if anything changed. True: it did.
   bool update(const config::Config& config);
   void seen(int node);
-  // What an operator wants of NODE from now on; everybody learns it with the next update(). BY: who; empty: as before.
+  // What an operator wants of NODE from now on; everybody learns it with the next update(). BY:
+  // who; empty: as before.
   void set_admin(int node, shmem::NodeAdmin admin, std::string_view by);
   // Clients wait for the primary as if there were none: it is about to be another.
   void hold(bool held);
-  // Another takes the place of NODE as the primary: it is detached, and marked. As an operator's word it outlives a restart.
+  // Another takes the place of NODE as the primary: it is detached, and marked. As an operator's
+  // word it outlives a restart.
   void fence(int node, std::string_view by);
   // It may be used again, unless an operator has detached it.
   void release(int node);
@@ -44,20 +48,21 @@ class NodeTableWriter {
   void set_note(int node, std::string note);
   // A standby has not come along to the new primary, or has by now.
   void set_standing_still(int node, bool still);
-  // Of several pgweirs: what health sees counts only as far as the others agree. See agreed_nodes.h.
+  // Of several pgweirs: what health sees counts only as far as the others agree. See
+  // agreed_nodes.h.
   void agree_on(const AgreedNodes& agreed) { agreed_ = agreed; }
   const shmem::NodeView& view() const { return view_; }
   // Clients are served, if only those that have a connection.
   bool any_serves() const;
 
- private:
+private:
   void log_changes(const shmem::NodeView& old) const;
 
   shmem::Mapping& mapping_;
   shmem::NodeView view_;
   bool admin_changed_ = false;
   std::optional<AgreedNodes> agreed_;
-  std::map<int, std::string> notes_;  // by node
+  std::map<int, std::string> notes_; // by node
 };
 
-}  // namespace weir::parent
+} // namespace weir::parent

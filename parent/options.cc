@@ -29,27 +29,42 @@ struct Words {
 void declare(CLI::App& app, Options& options, Words& words) {
   options.config_file = kDefaultFile;
   app.set_help_flag("-h,--help", "print this help");
-  app.add_option("-f,--config-file", options.config_file, "configuration file")->type_name("FILE")->capture_default_str();
-  app.add_option("-a,--hba-file", options.hba_file, "pool_hba.conf (comes later)")->type_name("FILE");
+  app.add_option("-f,--config-file", options.config_file, "configuration file")
+      ->type_name("FILE")
+      ->capture_default_str();
+  app.add_option("-a,--hba-file", options.hba_file, "pool_hba.conf (comes later)")
+      ->type_name("FILE");
   app.add_option("-F,--pcp-file", options.pcp_file, "users of PCP")->type_name("FILE");
-  app.add_option("-k,--key-file", options.key_file, "key file that decrypts AES secrets; or a file of users instead of pool_passwd")->type_name("FILE");
-  app.add_flag("-n,--dont-detach", options.foreground, "stay in the foreground and log to standard error");
-  app.add_flag("-D,--discard-status", options.discard_status, "forget the state of the nodes of the last run");
+  app.add_option("-k,--key-file", options.key_file,
+                 "key file that decrypts AES secrets; or a file of users instead of pool_passwd")
+      ->type_name("FILE");
+  app.add_flag("-n,--dont-detach", options.foreground,
+               "stay in the foreground and log to standard error");
+  app.add_flag("-D,--discard-status", options.discard_status,
+               "forget the state of the nodes of the last run");
   app.add_flag("-C,--clear-oidmaps", words.clear_oidmaps, "accepted; there is no query cache yet");
   app.add_flag("-d,--debug", options.debug, "log debugging messages");
   app.add_flag("-x,--debug-assertions", words.debug_assertions, "accepted");
   app.add_option("-m,--mode", words.mode, "how to stop: smart (wait for clients), fast, immediate")
       ->check(CLI::IsMember({"s", "smart", "f", "fast", "i", "immediate"}))
       ->type_name("MODE");
-  app.add_option("--check-config", words.check, "say what is wrong with FILE and exit")->type_name("FILE");
-  app.add_option("--show-config", words.show, "print every parameter with value and source")->type_name("FILE")->expected(0, 1);
-  app.add_option("--dialect", words.dialect, "pgpool or pgbouncer")->check(CLI::IsMember({"pgpool", "pgbouncer"}))->type_name("NAME");
+  app.add_option("--check-config", words.check, "say what is wrong with FILE and exit")
+      ->type_name("FILE");
+  app.add_option("--show-config", words.show, "print every parameter with value and source")
+      ->type_name("FILE")
+      ->expected(0, 1);
+  app.add_option("--dialect", words.dialect, "pgpool or pgbouncer")
+      ->check(CLI::IsMember({"pgpool", "pgbouncer"}))
+      ->type_name("NAME");
   app.add_flag("-v,--version", words.version, "print the version");
   app.add_flag("--manual", words.manual, "print the manual page")->group("");
   app.add_option("command", words.commands, "stop or reload")->type_name("");
 }
 
-CLI::App new_app() { return CLI::App("pgweir: a proxy in front of a PostgreSQL streaming-replication cluster", "pgweir"); }
+CLI::App new_app() {
+  return CLI::App("pgweir: a proxy in front of a PostgreSQL streaming-replication cluster",
+                  "pgweir");
+}
 
 std::string roff(const std::string& text) {
   std::string out;
@@ -60,7 +75,7 @@ std::string roff(const std::string& text) {
   return out;
 }
 
-}  // namespace
+} // namespace
 
 std::string options_manual() {
   Options options;
@@ -77,7 +92,8 @@ std::string options_manual() {
       "A start that fails exits with 1 and one line that says why.\n.SH OPTIONS\n";
   for (const CLI::Option* option : app.get_options()) {
     if (option->get_group().empty() || option->get_positional()) continue;
-    out += ".TP\n.B " + roff(option->get_name(false, true)) + (option->get_type_name().empty() ? "" : " " + option->get_type_name()) + "\n" +
+    out += ".TP\n.B " + roff(option->get_name(false, true)) +
+           (option->get_type_name().empty() ? "" : " " + option->get_type_name()) + "\n" +
            roff(option->get_description()) + "\n";
   }
   out +=
@@ -119,7 +135,8 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments) {
   } else if (app.get_option("--show-config")->count() > 0) {
     options.action = Options::Action::ShowConfig;
     if (!given.show.empty()) options.config_file = given.show;
-  } else if (given.dialect == "pgbouncer" || (!given.commands.empty() && given.commands[0].ends_with(".ini"))) {
+  } else if (given.dialect == "pgbouncer" ||
+             (!given.commands.empty() && given.commands[0].ends_with(".ini"))) {
     parsed.error = "PgBouncer's command line and file form come later; use: pgweir -f FILE";
   } else if (given.commands.size() > 1) {
     parsed.error = "one command only: stop or reload";
@@ -137,10 +154,12 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments) {
 
 std::map<std::string, std::string> overrides_of(const Options& options) {
   std::map<std::string, std::string> overrides;
-  if (!options.key_file.empty() && is_list_of_users(options.key_file)) overrides.emplace("pool_passwd", options.key_file);
-  if (!options.pcp_file.empty()) overrides.emplace("pcp_conf_file", std::filesystem::absolute(options.pcp_file).string());
+  if (!options.key_file.empty() && is_list_of_users(options.key_file))
+    overrides.emplace("pool_passwd", options.key_file);
+  if (!options.pcp_file.empty())
+    overrides.emplace("pcp_conf_file", std::filesystem::absolute(options.pcp_file).string());
   if (options.debug) overrides.emplace("log_min_messages", "debug1");
   return overrides;
 }
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -23,7 +23,7 @@ std::string variable(const char* name) {
   return value != nullptr ? value : "";
 }
 
-}  // namespace
+} // namespace
 
 bool is_list_of_users(const std::string& file) {
   std::ifstream in(file);
@@ -41,4 +41,4 @@ std::string read_password_key(const std::string& file) {
   return path.empty() ? std::string() : first_line(path);
 }
 
-}  // namespace weir::parent
+} // namespace weir::parent

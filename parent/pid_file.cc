@@ -19,7 +19,7 @@ bool is_alive(pid_t pid) {
   std::ifstream in(fmt::format("/proc/{}/stat", pid));
   std::string stat;
   std::getline(in, stat);
-  const std::size_t name = stat.rfind(')');  // its name may hold anything
+  const std::size_t name = stat.rfind(')'); // its name may hold anything
   if (name == std::string::npos || name + 2 >= stat.size()) return true;
   return stat[name + 2] != 'Z' && stat[name + 2] != 'X';
 }
@@ -34,7 +34,9 @@ pid_t running_pid(const std::string& file, bool remove_stale) {
     std::ifstream comm(fmt::format("/proc/{}/cmdline", pid));
     std::string command;
     std::getline(comm, command);
-    if (command.empty() || command.find("pgweir") != std::string::npos || command.find("pgpool") != std::string::npos) return static_cast<pid_t>(pid);
+    if (command.empty() || command.find("pgweir") != std::string::npos ||
+        command.find("pgpool") != std::string::npos)
+      return static_cast<pid_t>(pid);
   }
   if (remove_stale) ::unlink(file.c_str());
   return 0;
@@ -44,8 +46,10 @@ Status pid_file_possible(const std::string& file) {
   const std::string scratch = file + ".new";
   const UniqueFd fd(::open(scratch.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0644));
   if (!fd.valid()) {
-    return fail(make_fatal(sqlstate::kInternalError, fmt::format("cannot write the pid file \"{}\": {}", file, std::strerror(errno)), {},
-                           "Set pid_file_name to a place where pgweir may write."));
+    return fail(
+        make_fatal(sqlstate::kInternalError,
+                   fmt::format("cannot write the pid file \"{}\": {}", file, std::strerror(errno)),
+                   {}, "Set pid_file_name to a place where pgweir may write."));
   }
   ::unlink(scratch.c_str());
   return {};
@@ -55,12 +59,15 @@ Status write_pid_file(const std::string& file, pid_t pid) {
   const std::string scratch = file + ".new";
   UniqueFd fd(::open(scratch.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
   const std::string text = fmt::format("{}\n", pid);
-  const bool written = fd.valid() && ::write(fd.get(), text.data(), text.size()) == static_cast<ssize_t>(text.size());
+  const bool written = fd.valid() && ::write(fd.get(), text.data(), text.size()) ==
+                                         static_cast<ssize_t>(text.size());
   if (!written || ::rename(scratch.c_str(), file.c_str()) != 0) {
-    return fail(make_fatal(sqlstate::kInternalError, fmt::format("cannot write the pid file \"{}\": {}", file, std::strerror(errno)), {},
-                           "Set pid_file_name to a place where pgweir may write."));
+    return fail(
+        make_fatal(sqlstate::kInternalError,
+                   fmt::format("cannot write the pid file \"{}\": {}", file, std::strerror(errno)),
+                   {}, "Set pid_file_name to a place where pgweir may write."));
   }
   return {};
 }
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -1,5 +1,6 @@
-// Makes a standby the primary, by SQL: asks it to leave recovery, and sees over the same connection that it has done so.
-// It knows nothing of other nodes: who shall be promoted, and that the old primary is out of the way, is the caller's.
+// Makes a standby the primary, by SQL: asks it to leave recovery, and sees over the same connection
+// that it has done so. It knows nothing of other nodes: who shall be promoted, and that the old
+// primary is out of the way, is the caller's.
 #pragma once
 
 #include <functional>
@@ -12,8 +13,9 @@
 namespace weir::parent {
 
 class Promotion {
- public:
-  // Called once, from the loop; may destroy the Promotion. Good: the server takes writes. An error: see begun().
+public:
+  // Called once, from the loop; may destroy the Promotion. Good: the server takes writes. An error:
+  // see begun().
   using Done = std::function<void(Status)>;
 
   // Begins at once. LIMIT: for all of it.
@@ -21,10 +23,11 @@ class Promotion {
   Promotion(const Promotion&) = delete;
   Promotion& operator=(const Promotion&) = delete;
 
-  // The server was told to: after an error too it may become writable at any time. False: nothing has changed there.
+  // The server was told to: after an error too it may become writable at any time. False: nothing
+  // has changed there.
   bool begun() const { return begun_; }
 
- private:
+private:
   void promote();
   void look();
   void finish(Status status);
@@ -38,4 +41,4 @@ class Promotion {
   bool begun_ = false;
 };
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -1,6 +1,7 @@
-// Rebuilds a standby from the primary while everybody works on: pcp_recovery_node, RECOVER NODE. One at a time. The node is detached
-// until it streams; then it is attached. If anything fails it stays detached, and its reason tells what: it can be recovered again, or
-// attached when somebody has repaired it. Attaching it meanwhile gives the recovery up.
+// Rebuilds a standby from the primary while everybody works on: pcp_recovery_node, RECOVER NODE.
+// One at a time. The node is detached until it streams; then it is attached. If anything fails it
+// stays detached, and its reason tells what: it can be recovered again, or attached when somebody
+// has repaired it. Attaching it meanwhile gives the recovery up.
 #pragma once
 
 #include <cstdint>
@@ -20,21 +21,23 @@
 namespace weir::parent {
 
 class Recovery {
- public:
+public:
   using Answer = std::function<void(const shmem::NodeOutcome&)>;
   // How to log in to a node for this.
   using Login = std::function<ServerLogin(int node)>;
   // CHANGED: the node table is to be published, and answers given, soon.
-  Recovery(EventLoop& loop, shmem::Mapping& mapping, NodeTableWriter& nodes, Login login, std::function<void()> changed);
+  Recovery(EventLoop& loop, shmem::Mapping& mapping, NodeTableWriter& nodes, Login login,
+           std::function<void()> changed);
 
   // ANSWER is called when it is over, or at once if it cannot begin.
-  void begin(const shmem::NodeRequest& request, std::shared_ptr<const config::Config> config, Answer answer);
+  void begin(const shmem::NodeRequest& request, std::shared_ptr<const config::Config> config,
+             Answer answer);
   // Whenever something may have changed, and once a second.
   void look();
   // The node that is being recovered; -1: none.
   int node() const { return state_ == RecoveryState::Idle ? -1 : order_.target.id; }
 
- private:
+private:
   void enter(RecoveryState state);
   void ask();
   void asked(const Result<SqlRows>& rows);
@@ -56,11 +59,11 @@ class Recovery {
   RecoveryExtension extension_;
   std::string asked_by_;
   Answer answer_;
-  std::int64_t since_ms_ = 0;  // in this state
+  std::int64_t since_ms_ = 0; // in this state
   bool asked_template_ = false;
-  std::uint64_t commands_ = 0;  // begun: the end of one that was given up is no news
+  std::uint64_t commands_ = 0; // begun: the end of one that was given up is no news
   std::unique_ptr<ServerQuery> query_;
   std::unique_ptr<command::Command> command_;
 };
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -12,8 +12,8 @@ namespace {
 
 constexpr Milliseconds kLimit{10000};
 
-// Before release 15 only superusers may say ALTER SYSTEM, and there is no has_parameter_privilege(): query_to_xml() looks at its
-// text when it runs.
+// Before release 15 only superusers may say ALTER SYSTEM, and there is no
+// has_parameter_privilege(): query_to_xml() looks at its text when it runs.
 constexpr const char* kQuestion =
     "SELECT current_user, "
     "pg_catalog.has_function_privilege('pg_catalog.pg_promote(boolean, integer)', 'EXECUTE'), "
@@ -32,18 +32,24 @@ std::string identifier(const std::string& name) {
   return out + '"';
 }
 
-}  // namespace
+} // namespace
 
 std::string missing_rights(const Rights& rights) {
   const std::string to = identifier(rights.user);
   std::string grants;
-  if (!rights.promote) grants += fmt::format(" GRANT EXECUTE ON FUNCTION pg_promote(boolean, integer) TO {};", to);
-  if (!rights.reload) grants += fmt::format(" GRANT EXECUTE ON FUNCTION pg_reload_conf() TO {};", to);
+  if (!rights.promote)
+    grants += fmt::format(" GRANT EXECUTE ON FUNCTION pg_promote(boolean, integer) TO {};", to);
+  if (!rights.reload)
+    grants += fmt::format(" GRANT EXECUTE ON FUNCTION pg_reload_conf() TO {};", to);
   if (!rights.read_settings) grants += fmt::format(" GRANT pg_read_all_settings TO {};", to);
-  if (!rights.alter_system) grants += fmt::format(" GRANT ALTER SYSTEM ON PARAMETER primary_conninfo TO {};", to);
+  if (!rights.alter_system)
+    grants += fmt::format(" GRANT ALTER SYSTEM ON PARAMETER primary_conninfo TO {};", to);
   if (!rights.slots) grants += fmt::format(" ALTER ROLE {} REPLICATION;", to);
   if (grants.empty()) return {};
-  return fmt::format("if the primary is lost, pgweir cannot {} as {}: it needs{}", rights.promote ? "let the other standbys follow the new one" : "promote a standby", to, grants);
+  return fmt::format("if the primary is lost, pgweir cannot {} as {}: it needs{}",
+                     rights.promote ? "let the other standbys follow the new one"
+                                    : "promote a standby",
+                     to, grants);
 }
 
 void RightsReporter::look(int node, const ServerLogin& login, bool promotes) {
@@ -53,7 +59,8 @@ void RightsReporter::look(int node, const ServerLogin& login, bool promotes) {
   asked.whom = std::move(whom);
   asked.promotes = promotes;
   asked.query = std::make_unique<ServerQuery>(loop_, login);
-  asked.query->ask(kQuestion, kLimit, [this, node](const Result<SqlRows>& rows) { learn(node, rows); });
+  asked.query->ask(kQuestion, kLimit,
+                   [this, node](const Result<SqlRows>& rows) { learn(node, rows); });
 }
 
 void RightsReporter::look_again(int node, const ServerLogin& login) {
@@ -64,17 +71,23 @@ void RightsReporter::look_again(int node, const ServerLogin& login) {
 
 void RightsReporter::learn(int node, const Result<SqlRows>& rows) {
   Asked& asked = asked_.at(static_cast<std::size_t>(node));
-  if (rows && rows->size() == 1 && rows->front().size() == 8 && rows->front()[7] == "t") reopen(node);
-  else asked.query->close();
+  if (rows && rows->size() == 1 && rows->front().size() == 8 && rows->front()[7] == "t")
+    reopen(node);
+  else
+    asked.query->close();
   if (!asked.promotes) return;
   std::string text;
   if (!rows) {
-    text = fmt::format("if the primary is lost, pgweir cannot promote node {}: {}", node, rows.error().one_line());
+    text = fmt::format("if the primary is lost, pgweir cannot promote node {}: {}", node,
+                       rows.error().one_line());
   } else if (rows->size() == 1 && rows->front().size() == 8) {
     const SqlRow& row = rows->front();
     const auto is = [&row](std::size_t column) { return row[column] == "t"; };
     text = missing_rights({row[0].value_or(""), is(1), is(2), is(3), is(4), is(5), is(6)});
-    if (is(6) && !std::exchange(managed_, true)) log::info("node {} is managed by Patroni: pgweir follows what that promotes, and promotes nothing itself", node);
+    if (is(6) && !std::exchange(managed_, true))
+      log::info(
+          "node {} is managed by Patroni: pgweir follows what that promotes, and promotes nothing itself",
+          node);
   }
   // Roles are the same on all nodes: once is enough.
   if (!text.empty() && !managed_ && text != said_) log::warning("{}", text);
@@ -84,11 +97,16 @@ void RightsReporter::learn(int node, const Result<SqlRows>& rows) {
 // The setting is in effect and may not be in its file any more; where it is, nothing changes.
 void RightsReporter::reopen(int node) {
   ServerQuery& query = *asked_.at(static_cast<std::size_t>(node)).query;
-  log::info("node {} has default_transaction_read_only = on, as a planned change of the primary leaves it that was cut short: it reads its configuration anew", node);
-  query.ask("SELECT pg_catalog.pg_reload_conf()", kLimit, [this, node](const Result<SqlRows>& rows) {
-    asked_.at(static_cast<std::size_t>(node)).query->close();
-    if (!rows) log::warning("node {} may take no writes until you run SELECT pg_reload_conf() there: {}", node, rows.error().one_line());
-  });
+  log::info(
+      "node {} has default_transaction_read_only = on, as a planned change of the primary leaves it that was cut short: it reads its configuration anew",
+      node);
+  query.ask(
+      "SELECT pg_catalog.pg_reload_conf()", kLimit, [this, node](const Result<SqlRows>& rows) {
+        asked_.at(static_cast<std::size_t>(node)).query->close();
+        if (!rows)
+          log::warning("node {} may take no writes until you run SELECT pg_reload_conf() there: {}",
+                       node, rows.error().one_line());
+      });
 }
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -5,4 +5,4 @@ namespace weir::parent {
 
 void sd_notify(const char* state);
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -25,25 +25,34 @@ namespace {
 constexpr std::chrono::seconds kTick{1};
 constexpr std::chrono::milliseconds kDrainingLook{50};
 constexpr int kMaxSessions = 65536;
-constexpr int kMaxBackends = 4096;  // of a child
+constexpr int kMaxBackends = 4096; // of a child
 
-}  // namespace
+} // namespace
 
-Server::Server(std::shared_ptr<const config::Config> config, int ready_pipe, std::string password_key, bool discard_status)
+Server::Server(std::shared_ptr<const config::Config> config, int ready_pipe,
+               std::string password_key, bool discard_status)
     : config_(std::move(config)), ready_pipe_(ready_pipe), discard_status_(discard_status) {
   context_.password_key = std::move(password_key);
   context_.salt_seed = std::to_string(secure_random_u64()) + std::to_string(secure_random_u64());
 }
 
-std::string Server::pid_file() const { return config_->resolve_path(config_->pid_file_name); }
+std::string Server::pid_file() const {
+  return config_->resolve_path(config_->pid_file_name);
+}
 
 Status Server::prepare() {
   log::configure(config::log_settings(*config_));
   bool any = false;
   for (const config::BackendConfig& backend : config_->backends) any = any || backend.port != 0;
-  if (!any) return fail(make_fatal(sqlstate::kInvalidParameterValue, fmt::format("{}: there is no backend node: set backend_hostname0 and backend_port0", config_->file)));
+  if (!any)
+    return fail(make_fatal(
+        sqlstate::kInvalidParameterValue,
+        fmt::format("{}: there is no backend node: set backend_hostname0 and backend_port0",
+                    config_->file)));
   if (const pid_t pid = running_pid(pid_file(), true); pid != 0) {
-    return fail(make_fatal(sqlstate::kInternalError, fmt::format("pid file \"{}\" found, is another pgweir ({}) running?", pid_file(), pid)));
+    return fail(make_fatal(
+        sqlstate::kInternalError,
+        fmt::format("pid file \"{}\" found, is another pgweir ({}) running?", pid_file(), pid)));
   }
   WEIR_TRY(pid_file_possible(pid_file()));
   WEIR_TRY(sockets_.open(*config_));
@@ -54,8 +63,10 @@ Status Server::prepare() {
     context_.pgweir_id = *id;
   }
   shmem::MappingPlan plan;
-  plan.children = 2 * static_cast<int>(config_->num_init_children);  // a child that drains has its successor beside it
-  plan.sessions_per_child = static_cast<int>(std::min<std::int64_t>(config_->max_client_conn > 0 ? config_->max_client_conn + 64 : kMaxSessions, kMaxSessions));
+  // a child that drains has its successor beside it
+  plan.children = 2 * static_cast<int>(config_->num_init_children);
+  plan.sessions_per_child = static_cast<int>(std::min<std::int64_t>(
+      config_->max_client_conn > 0 ? config_->max_client_conn + 64 : kMaxSessions, kMaxSessions));
   plan.backends_per_child = kMaxBackends;
   const ledger::LedgerPlan leases{plan.children, kMaxBackends};
   plan.ledger_bytes = ledger::Ledger::bytes(leases);
@@ -63,14 +74,18 @@ Status Server::prepare() {
   auto mapping = shmem::Mapping::create(plan);
   if (!mapping) return fail(mapping.error());
   mapping_ = std::move(*mapping);
-  ledger_ = std::make_unique<ledger::Ledger>(ledger::Ledger::create(mapping_->ledger_region(), leases));
+  ledger_ =
+      std::make_unique<ledger::Ledger>(ledger::Ledger::create(mapping_->ledger_region(), leases));
   mapping_->status().started_at = epoch_seconds(wall_now());
   mapping_->status().parent_pid = getpid();
-  wakes_ = std::vector<Wake>(process::RoleContext::kFirstChildWake + static_cast<std::size_t>(plan.children));
+  wakes_ = std::vector<Wake>(process::RoleContext::kFirstChildWake +
+                             static_cast<std::size_t>(plan.children));
   for (int slot = 0; slot < plan.children; ++slot) {
     int pair[2] = {-1, -1};
     if (::socketpair(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair) != 0) {
-      return fail(make_fatal(sqlstate::kInternalError, fmt::format("could not create a socket for child processes: {}", std::strerror(errno))));
+      return fail(make_fatal(
+          sqlstate::kInternalError,
+          fmt::format("could not create a socket for child processes: {}", std::strerror(errno))));
     }
     parcels_.push_back({UniqueFd(pair[0]), UniqueFd(pair[1])});
   }
@@ -82,30 +97,52 @@ Status Server::prepare() {
   context_.wakes = &wakes_;
   context_.parcels = &parcels_;
   nodes_ = std::make_unique<NodeTableWriter>(*mapping_);
-  consent_ = std::make_unique<Consent>(loop_, *mapping_, wakes_[process::RoleContext::kWatchdogWake], *nodes_, config_->use_watchdog);
+  consent_ =
+      std::make_unique<Consent>(loop_, *mapping_, wakes_[process::RoleContext::kWatchdogWake],
+                                *nodes_, config_->use_watchdog);
   node_requests_ = std::make_unique<NodeRequests>(
-      *nodes_, NodeRequests::Doers{[this](int node) { return ledger_->leased_on(node); },
-                                   [this](const shmem::NodeRequest& request, NodeRequests::Answer answer) { recovery_->begin(request, config_, std::move(answer)); },
-                                   [this](const shmem::NodeRequest& request, NodeRequests::Answer answer) { switch_over(request, std::move(answer)); },
-                                   [this](const shmem::NodeRequest& request, NodeRequests::Answer answer) { replace_primary(request, std::move(answer)); },
-                                   [this] { return switchover_->active() || consent_->switches(); }});
+      *nodes_,
+      NodeRequests::Doers{[this](int node) { return ledger_->leased_on(node); },
+                          [this](const shmem::NodeRequest& request, NodeRequests::Answer answer) {
+                            recovery_->begin(request, config_, std::move(answer));
+                          },
+                          [this](const shmem::NodeRequest& request, NodeRequests::Answer answer) {
+                            switch_over(request, std::move(answer));
+                          },
+                          [this](const shmem::NodeRequest& request, NodeRequests::Answer answer) {
+                            replace_primary(request, std::move(answer));
+                          },
+                          [this] { return switchover_->active() || consent_->switches(); }});
   recovery_ = std::make_unique<Recovery>(
-      loop_, *mapping_, *nodes_, [this](int node) { return node_address(*config_, nodes_->view(), node, context_.password_key).login; }, [this] { draining_.arm(Milliseconds::zero()); });
+      loop_, *mapping_, *nodes_,
+      [this](int node) {
+        return node_address(*config_, nodes_->view(), node, context_.password_key).login;
+      },
+      [this] { draining_.arm(Milliseconds::zero()); });
   node_commands_ = std::make_unique<NodeCommands>(loop_);
-  switchover_ = std::make_unique<Switchover>(loop_, *mapping_, *nodes_,
-                                             Switchover::Owner{[this](int node) { return node_address(*config_, nodes_->view(), node, context_.password_key).login; },
-                                                               [this] { publish_nodes(); },
-                                                               [this](int node) {
-                                                                 mapping_->looks().add(node);
-                                                                 wakes_[process::RoleContext::kHealthWake].notify();
-                                                               },
-                                                               [this](int primary) { switched_over(primary); }});
-  status_file_ = std::make_unique<StatusFile>(config_->resolve_path(config_->work_dir) + "/pgpool_status");
+  switchover_ = std::make_unique<Switchover>(
+      loop_, *mapping_, *nodes_,
+      Switchover::Owner{
+          [this](int node) {
+            return node_address(*config_, nodes_->view(), node, context_.password_key).login;
+          },
+          [this] { publish_nodes(); },
+          [this](int node) {
+            mapping_->looks().add(node);
+            wakes_[process::RoleContext::kHealthWake].notify();
+          },
+          [this](int primary) { switched_over(primary); }});
+  status_file_ =
+      std::make_unique<StatusFile>(config_->resolve_path(config_->work_dir) + "/pgpool_status");
   connection_reporter_ = std::make_unique<ConnectionReporter>(*mapping_);
-  failover_ = std::make_unique<Failover>(loop_, *mapping_, wakes_[process::RoleContext::kHealthWake], *nodes_, [this] { publish_nodes(); }, context_.password_key);
+  failover_ = std::make_unique<Failover>(
+      loop_, *mapping_, wakes_[process::RoleContext::kHealthWake], *nodes_,
+      [this] { publish_nodes(); }, context_.password_key);
   failover_->set_hooks(failover_hooks());
   supervisor_ = std::make_unique<Supervisor>(loop_, context_);
-  if (consent_->used()) supervisor_->set_last_act([this](std::function<void()> done) { consent_->leave(std::move(done)); });
+  if (consent_->used())
+    supervisor_->set_last_act(
+        [this](std::function<void()> done) { consent_->leave(std::move(done)); });
   return {};
 }
 
@@ -121,7 +158,7 @@ int Server::run() {
   draining_.set(loop_, [this] { handle_requests(); });
   loop_.run();
   sockets_.unlink_files();
-  pcp_sockets_.unlink_files();  // until now, so that a smart stop can be made a fast one
+  pcp_sockets_.unlink_files(); // until now, so that a smart stop can be made a fast one
   if (ready_) ::unlink(pid_file().c_str());
   log::info("pgweir has stopped");
   return exit_code_;
@@ -135,7 +172,8 @@ void Server::watch_signals() {
   on_quit_.watch(loop_, SIGQUIT, [this] { stop(StopMode::Immediate); });
   on_hup_.watch(loop_, SIGHUP, [this] { reload(); });
   on_usr1_.watch(loop_, SIGUSR1, [this] { supervisor_->signal_all(SIGUSR1); });
-  on_usr2_.watch(loop_, SIGUSR2, [] { log::warning("SIGUSR2: an upgrade without a stop comes later"); });
+  on_usr2_.watch(loop_, SIGUSR2,
+                 [] { log::warning("SIGUSR2: an upgrade without a stop comes later"); });
 }
 
 void Server::on_wake() {
@@ -144,11 +182,15 @@ void Server::on_wake() {
     while (const auto request = mapping_->requests(slot).pop()) {
       if (request->kind == shmem::Request::Kind::NodeSeen) nodes_->seen(request->node);
       if (request->kind == shmem::Request::Kind::NodeAsked) {
-        node_requests_->handle(mapping_->node_requests(slot), wakes_[process::RoleContext::kFirstChildWake + static_cast<std::size_t>(slot)], *config_);
+        node_requests_->handle(
+            mapping_->node_requests(slot),
+            wakes_[process::RoleContext::kFirstChildWake + static_cast<std::size_t>(slot)],
+            *config_);
       }
     }
   }
-  node_requests_->handle(mapping_->node_requests(), wakes_[process::RoleContext::kPcpWake], *config_);
+  node_requests_->handle(mapping_->node_requests(), wakes_[process::RoleContext::kPcpWake],
+                         *config_);
   handle_requests();
   supervisor_->replace_draining();
   announce_ready();
@@ -159,7 +201,7 @@ void Server::handle_requests() {
   consent_->look();
   node_requests_->finish(monotonic_now());
   if (node_requests_->waiting()) draining_.arm(kDrainingLook);
-  recovery_->look();  // who is told that a node is used again shall find it so
+  recovery_->look(); // who is told that a node is used again shall find it so
   publish_nodes();
   switchover_->look();
   failover_->look(config_);
@@ -172,12 +214,16 @@ void Server::publish_nodes() {
   consent_->published();
   if (!changed) return;
   status_file_->write(status_text(nodes_->view()));
-  // The primary is a matter of failover, which runs the commands for it when their time has come; but it needs to see roles.
-  const bool sees_roles = config_->backend_clustering_mode == "streaming_replication" && !(config_->sr_check_user.empty() && config_->health_check_user.empty());
+  // The primary is a matter of failover, which runs the commands for it when their time has come;
+  // but it needs to see roles.
+  const bool sees_roles = config_->backend_clustering_mode == "streaming_replication" &&
+                          !(config_->sr_check_user.empty() && config_->health_check_user.empty());
   for (const NodeEvents::Seen& seen : node_events_.look(nodes_->view())) {
     if (seen.event == NodeEvent::PrimaryLost) primary_lost_ = seen.change;
-    const bool of_failover = sees_roles && (seen.event == NodeEvent::PrimaryLost || seen.event == NodeEvent::Follow);
-    if (!of_failover && consent_->may_lead()) node_commands_->run(seen.event, seen.change, *config_);
+    const bool of_failover =
+        sees_roles && (seen.event == NodeEvent::PrimaryLost || seen.event == NodeEvent::Follow);
+    if (!of_failover && consent_->may_lead())
+      node_commands_->run(seen.event, seen.change, *config_);
   }
 }
 
@@ -186,17 +232,26 @@ FailoverHooks Server::failover_hooks() {
   if (consent_->used()) {
     hooks.may_lead = [this] { return consent_->may_lead(); };
     hooks.begun = [this] { return std::pair(consent_->candidate(), consent_->lost()); };
-    hooks.agree = [this](int candidate, int lost, std::function<void(Status)> agreed) { consent_->promote(candidate, lost, std::move(agreed)); };
+    hooks.agree = [this](int candidate, int lost, std::function<void(Status)> agreed) {
+      consent_->promote(candidate, lost, std::move(agreed));
+    };
   }
-  hooks.has_promote = [](const config::Config& config) { return NodeCommands::has(config, NodeEvent::PrimaryLost); };
+  hooks.has_promote = [](const config::Config& config) {
+    return NodeCommands::has(config, NodeEvent::PrimaryLost);
+  };
   hooks.run_promote = [this](int lost, int candidate, std::function<void(Status)> ended) {
     const int old_main = primary_lost_.node == lost ? primary_lost_.old_main : lost;
-    node_commands_->run(NodeEvent::PrimaryLost, {lost, candidate, old_main, lost}, *config_, std::move(ended));
+    node_commands_->run(NodeEvent::PrimaryLost, {lost, candidate, old_main, lost}, *config_,
+                        std::move(ended));
   };
-  hooks.has_follow = [](const config::Config& config) { return NodeCommands::has(config, NodeEvent::Follow); };
+  hooks.has_follow = [](const config::Config& config) {
+    return NodeCommands::has(config, NodeEvent::Follow);
+  };
   // By then nobody is lost any more: the last one that was is meant.
-  hooks.run_follow = [this](int primary, int lost, const std::vector<int>& standbys, std::function<void()> ended) {
-    node_commands_->follow(primary, lost != primary ? lost : primary_lost_.node, standbys, *config_, std::move(ended));
+  hooks.run_follow = [this](int primary, int lost, const std::vector<int>& standbys,
+                            std::function<void()> ended) {
+    node_commands_->follow(primary, lost != primary ? lost : primary_lost_.node, standbys, *config_,
+                           std::move(ended));
   };
   return hooks;
 }
@@ -207,9 +262,11 @@ void Server::replace_primary(const shmem::NodeRequest& request, NodeRequests::An
   shmem::NodeRequest planned = request;
   planned.action = shmem::NodeAction::PromoteAndSwitchover;
   planned.node = successor.value_or(-1);
-  const NodeDecision decision = successor ? decide(nodes_->view(), planned, true, getpid()) : NodeDecision{false, successor.error().message, false};
+  const NodeDecision decision = successor ? decide(nodes_->view(), planned, true, getpid())
+                                          : NodeDecision{false, successor.error().message, false};
   if (decision.accepted) return switch_over(planned, std::move(answer));
-  log::info("node {}: {} was refused: {}", request.node, enum_name(request.action), decision.reason);
+  log::info("node {}: {} was refused: {}", request.node, enum_name(request.action),
+            decision.reason);
   shmem::NodeOutcome outcome;
   outcome.reason.assign(decision.reason);
   answer(outcome);
@@ -228,15 +285,17 @@ void Server::switch_over(const shmem::NodeRequest& request, NodeRequests::Answer
   failover_->stand_still(true);
   if (!consent_->used()) return switchover_->begin(request, *config_, std::move(answer));
   // By then nobody writes to the old primary through another pgweir.
-  const std::chrono::seconds limit(request.timeout > 0 ? request.timeout : config_->switchover_timeout);
-  consent_->begin_switch(request.node, nodes_->view().primary, limit, [this, request, answer = std::move(answer)](const Status& agreed) {
-    if (agreed) return switchover_->begin(request, *config_, answer);
-    failover_->stand_still(false);
-    shmem::NodeOutcome refused;
-    refused.reason.assign(agreed.error().message);
-    answer(refused);
-    node_requests_->answer();
-  });
+  const std::chrono::seconds limit(request.timeout > 0 ? request.timeout
+                                                       : config_->switchover_timeout);
+  consent_->begin_switch(request.node, nodes_->view().primary, limit,
+                         [this, request, answer = std::move(answer)](const Status& agreed) {
+                           if (agreed) return switchover_->begin(request, *config_, answer);
+                           failover_->stand_still(false);
+                           shmem::NodeOutcome refused;
+                           refused.reason.assign(agreed.error().message);
+                           answer(refused);
+                           node_requests_->answer();
+                         });
 }
 
 void Server::switched_over(int primary) {
@@ -252,7 +311,8 @@ void Server::remember_detached() {
   if (discard_status_) return status_file_->write(status_text(nodes_->view()));
   const std::vector<int> detached = detached_in(text, config_->backends);
   for (const int id : fenced_in(text, config_->backends)) nodes_->fence(id, status_file_->path());
-  for (const int id : detached) nodes_->set_admin(id, shmem::NodeAdmin::Detached, status_file_->path());
+  for (const int id : detached)
+    nodes_->set_admin(id, shmem::NodeAdmin::Detached, status_file_->path());
   const std::vector<int> outdated = outdated_in(text, config_->backends);
   for (const int id : outdated) nodes_->overtaken(id);
   if (!detached.empty() || !outdated.empty()) nodes_->update(*config_);
@@ -264,9 +324,11 @@ void Server::fail_back() {
   for (int id = 0; id < nodes_->view().count; ++id) {
     Monotonic& last = failed_back_[static_cast<std::size_t>(id)];
     shmem::Observation seen;
-    const bool streams = mapping_->observations().read(id, seen) && (seen.streams || seen.replication_state.view() == "streaming");
+    const bool streams = mapping_->observations().read(id, seen) &&
+                         (seen.streams || seen.replication_state.view() == "streaming");
     if (id == recovery_->node()) continue;
-    const bool due = last == Monotonic{} || now - last >= std::chrono::seconds(config_->auto_failback_interval);
+    const bool due =
+        last == Monotonic{} || now - last >= std::chrono::seconds(config_->auto_failback_interval);
     if (!due || !may_fail_back(nodes_->view(), id, streams)) continue;
     last = now;
     nodes_->set_admin(id, shmem::NodeAdmin::Ready, "auto_failback");
@@ -282,12 +344,14 @@ void Server::tick() {
   supervisor_->watch_health();
   supervisor_->watch_ledger();
   announce_ready();
-  if (ready_ && !nodes_->any_serves() && ++waits_ == 3) log::warning("no node can be used: clients wait for the first one");
+  if (ready_ && !nodes_->any_serves() && ++waits_ == 3)
+    log::warning("no node can be used: clients wait for the first one");
   if (nodes_->any_serves()) waits_ = 0;
 }
 
 void Server::nodes_changed() {
-  for (std::size_t i = process::RoleContext::kFirstChildWake; i < wakes_.size(); ++i) wakes_[i].notify();
+  for (std::size_t i = process::RoleContext::kFirstChildWake; i < wakes_.size(); ++i)
+    wakes_[i].notify();
 }
 
 void Server::announce_ready() {
@@ -314,7 +378,9 @@ void Server::announce_ready() {
 
 void Server::stop(StopMode mode) {
   sd_notify("STOPPING=1");
-  log::info("stopping ({})", mode == StopMode::Smart ? "smart: waiting for clients to leave" : mode == StopMode::Fast ? "fast" : "immediate");
+  log::info("stopping ({})", mode == StopMode::Smart  ? "smart: waiting for clients to leave"
+                             : mode == StopMode::Fast ? "fast"
+                                                      : "immediate");
   sockets_.unlink_files();
   for (auto& socket : sockets_.sockets()) socket.fd.reset();
   consent_->hand_over();
@@ -324,7 +390,8 @@ void Server::stop(StopMode mode) {
 void Server::reload() {
   const config::LoadOutcome outcome = config::reload(*config_);
   if (outcome.config == nullptr) {
-    for (const config::ConfError& error : outcome.errors) log::error("{}:{}: {}", error.file, error.line, error.message);
+    for (const config::ConfError& error : outcome.errors)
+      log::error("{}:{}: {}", error.file, error.line, error.message);
     log::error("reload: the configuration has errors, nothing is changed");
     return;
   }
@@ -334,18 +401,22 @@ void Server::reload() {
     return;
   }
   if (context_.pgweir_id >= 0 && !watchdog::is_listed(context_.pgweir_id, *outcome.config)) {
-    log::error("reload: nothing is changed: this pgweir is number {}, and the list has none of that number any more; stop it before you take it off", context_.pgweir_id);
+    log::error(
+        "reload: nothing is changed: this pgweir is number {}, and the list has none of that number any more; stop it before you take it off",
+        context_.pgweir_id);
     return;
   }
   for (const config::Change& change : config::diff(*config_, *outcome.config)) {
     if (change.needs_restart) {
-      log::warning("reload: {} stays \"{}\": a change to \"{}\" needs a restart", change.name, change.before, change.after);
+      log::warning("reload: {} stays \"{}\": a change to \"{}\" needs a restart", change.name,
+                   change.before, change.after);
     } else {
       log::info("reload: {} is \"{}\" now, was \"{}\"", change.name, change.after, change.before);
     }
   }
   for (const std::string& notice : outcome.notices) log::info("{}", notice);
-  config_ = std::make_shared<const config::Config>(config::keep_startup_parameters(*config_, *outcome.config));
+  config_ = std::make_shared<const config::Config>(
+      config::keep_startup_parameters(*config_, *outcome.config));
   context_.config = config_;
   log::configure(config::log_settings(*config_));
   context_.config_generation = mapping_->status().config_generation.fetch_add(1) + 1;
@@ -354,4 +425,4 @@ void Server::reload() {
   log::info("reload: done");
 }
 
-}  // namespace weir::parent
+} // namespace weir::parent

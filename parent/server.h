@@ -1,4 +1,5 @@
-// The running parent: owns configuration, shared memory, listening sockets, node table and all processes.
+// The running parent: owns configuration, shared memory, listening sockets, node table and all
+// processes.
 #pragma once
 
 #include <array>
@@ -26,16 +27,17 @@
 namespace weir::parent {
 
 class Server {
- public:
+public:
   // PASSWORD_KEY decrypts AES secrets; empty: there is none.
   // DISCARD_STATUS: what was detached before the last stop is not.
-  Server(std::shared_ptr<const config::Config> config, int ready_pipe, std::string password_key, bool discard_status);
+  Server(std::shared_ptr<const config::Config> config, int ready_pipe, std::string password_key,
+         bool discard_status);
   // Everything that can go wrong at a start.
   Status prepare();
   // Until it is stopped; the exit code.
   int run();
 
- private:
+private:
   void watch_signals();
   void on_wake();
   void tick();
@@ -69,12 +71,12 @@ class Server {
   std::unique_ptr<Recovery> recovery_;
   std::unique_ptr<NodeCommands> node_commands_;
   NodeEvents node_events_;
-  NodeChange primary_lost_;  // the last time
+  NodeChange primary_lost_; // the last time
   std::unique_ptr<Switchover> switchover_;
   std::unique_ptr<StatusFile> status_file_;
   std::unique_ptr<ConnectionReporter> connection_reporter_;
   std::unique_ptr<Failover> failover_;
-  std::array<Monotonic, shmem::kMaxNodes> failed_back_{};  // when that was last done, by node
+  std::array<Monotonic, shmem::kMaxNodes> failed_back_{}; // when that was last done, by node
   bool discard_status_;
   std::unique_ptr<Supervisor> supervisor_;
   SignalEvent on_chld_, on_term_, on_int_, on_quit_, on_hup_, on_usr1_, on_usr2_;
@@ -83,7 +85,7 @@ class Server {
   Timer draining_;
   bool ready_ = false;
   int exit_code_ = 0;
-  int waits_ = 0;  // seconds without a usable node
+  int waits_ = 0; // seconds without a usable node
 };
 
-}  // namespace weir::parent
+} // namespace weir::parent

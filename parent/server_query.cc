@@ -22,7 +22,8 @@ SqlRows rows_of(const PGresult* result) {
   for (int row = 0; row < PQntuples(result); ++row) {
     for (int column = 0; column < PQnfields(result); ++column) {
       const bool null = PQgetisnull(result, row, column) != 0;
-      rows[static_cast<std::size_t>(row)].push_back(null ? std::nullopt : std::optional<std::string>(PQgetvalue(result, row, column)));
+      rows[static_cast<std::size_t>(row)].push_back(
+          null ? std::nullopt : std::optional<std::string>(PQgetvalue(result, row, column)));
     }
   }
   return rows;
@@ -31,12 +32,14 @@ SqlRows rows_of(const PGresult* result) {
 Error error_of(const PGresult* result) {
   const char* state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
   const char* message = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
-  return make_error(state != nullptr ? state : sqlstate::kConnectionFailure, message != nullptr ? message : one_line(PQresultErrorMessage(result)));
+  return make_error(state != nullptr ? state : sqlstate::kConnectionFailure,
+                    message != nullptr ? message : one_line(PQresultErrorMessage(result)));
 }
 
-}  // namespace
+} // namespace
 
-ServerQuery::ServerQuery(EventLoop& loop, ServerLogin login) : loop_(loop), login_(std::move(login)) {
+ServerQuery::ServerQuery(EventLoop& loop, ServerLogin login)
+    : loop_(loop), login_(std::move(login)) {
   deadline_.set(loop_, [this] { failed("it has not answered in time"); });
   start_.set(loop_, [this] { established_ ? send() : connect(); });
 }
@@ -65,12 +68,24 @@ void ServerQuery::connect() {
   const bool local = login_.address.empty() || login_.address.front() == '/';
   const std::string port = std::to_string(login_.port);
   // No TLS: the parent forks, and a session of that kind must not be in two processes.
-  const char* keys[] = {local ? "host" : "hostaddr", "port", "user", "password", "dbname", "application_name", "sslmode", "gssencmode", "client_encoding", nullptr};
-  const char* values[] = {login_.address.c_str(), port.c_str(), login_.user.c_str(), login_.password.empty() ? nullptr : login_.password.c_str(),
-                          login_.database.c_str(), "pgweir service", "disable", "disable", "UTF8", nullptr};
+  const char* keys[] = {
+      local ? "host" : "hostaddr", "port",    "user",       "password",        "dbname",
+      "application_name",          "sslmode", "gssencmode", "client_encoding", nullptr};
+  const char* values[] = {login_.address.c_str(),
+                          port.c_str(),
+                          login_.user.c_str(),
+                          login_.password.empty() ? nullptr : login_.password.c_str(),
+                          login_.database.c_str(),
+                          "pgweir service",
+                          "disable",
+                          "disable",
+                          "UTF8",
+                          nullptr};
   connection_.reset(PQconnectStartParams(keys, values, 0));
-  if (connection_ == nullptr || PQstatus(connection_.get()) == CONNECTION_BAD) return failed("it cannot be reached");
-  PQsetNoticeProcessor(connection_.get(), [](void*, const char*) {}, nullptr);
+  if (connection_ == nullptr || PQstatus(connection_.get()) == CONNECTION_BAD)
+    return failed("it cannot be reached");
+  PQsetNoticeProcessor(
+      connection_.get(), [](void*, const char*) {}, nullptr);
   write_.watch_write(loop_, PQsocket(connection_.get()), [this] { connecting(); });
   write_.arm();
 }
@@ -81,10 +96,12 @@ void ServerQuery::connecting() {
   write_.release();
   const int fd = PQsocket(connection_.get());
   switch (state) {
-    case PGRES_POLLING_READING: return read_.watch_read(loop_, fd, [this] { connecting(); });
-    case PGRES_POLLING_WRITING: write_.watch_write(loop_, fd, [this] { connecting(); }); return write_.arm();
-    case PGRES_POLLING_OK: break;
-    default: return failed("it cannot be reached");
+  case PGRES_POLLING_READING: return read_.watch_read(loop_, fd, [this] { connecting(); });
+  case PGRES_POLLING_WRITING:
+    write_.watch_write(loop_, fd, [this] { connecting(); });
+    return write_.arm();
+  case PGRES_POLLING_OK: break;
+  default: return failed("it cannot be reached");
   }
   established_ = true;
   PQsetnonblocking(connection_.get(), 1);
@@ -93,7 +110,8 @@ void ServerQuery::connecting() {
 }
 
 void ServerQuery::send() {
-  if (PQsendQuery(connection_.get(), sql_.c_str()) == 0 || PQflush(connection_.get()) != 0) failed("the connection to it has ended");
+  if (PQsendQuery(connection_.get(), sql_.c_str()) == 0 || PQflush(connection_.get()) != 0)
+    failed("the connection to it has ended");
 }
 
 void ServerQuery::reading() {
@@ -116,10 +134,13 @@ void ServerQuery::reading() {
 }
 
 void ServerQuery::failed(const char* what) {
-  const std::string words = connection_ != nullptr ? one_line(PQerrorMessage(connection_.get())) : std::string();
+  const std::string words =
+      connection_ != nullptr ? one_line(PQerrorMessage(connection_.get())) : std::string();
   const Done done = std::exchange(done_, nullptr);
   close();
-  if (done) done(fail(make_error(sqlstate::kConnectionFailure, words.empty() ? what : fmt::format("{}: {}", what, words))));
+  if (done)
+    done(fail(make_error(sqlstate::kConnectionFailure,
+                         words.empty() ? what : fmt::format("{}: {}", what, words))));
 }
 
 void ServerQuery::finish(Result<SqlRows> result) {
@@ -128,4 +149,4 @@ void ServerQuery::finish(Result<SqlRows> result) {
   if (done) done(std::move(result));
 }
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -1,5 +1,5 @@
-// Statements of the parent itself to a server, over a libpq connection on its loop: nothing here ever blocks. For what is
-// asked rarely and one after the other; checks are health's.
+// Statements of the parent itself to a server, over a libpq connection on its loop: nothing here
+// ever blocks. For what is asked rarely and one after the other; checks are health's.
 #pragma once
 
 #include <libpq-fe.h>
@@ -17,20 +17,21 @@ namespace weir::parent {
 
 // Where and as whom.
 struct ServerLogin {
-  std::string address;  // numeric, or the directory of the Unix socket
+  std::string address; // numeric, or the directory of the Unix socket
   int port = 0;
   std::string user;
-  std::string password;  // clear text; empty: none is sent
+  std::string password; // clear text; empty: none is sent
   std::string database;
 };
 
-using SqlRow = std::vector<std::optional<std::string>>;  // nothing: NULL
+using SqlRow = std::vector<std::optional<std::string>>; // nothing: NULL
 using SqlRows = std::vector<SqlRow>;
 
 class ServerQuery {
- public:
-  // The rows of the last statement, or the server's error, its SQLSTATE kept; 08006 if there was no answer (in time).
-  // Called from the loop, never from within ask(), and once for each ask(). It may destroy the ServerQuery.
+public:
+  // The rows of the last statement, or the server's error, its SQLSTATE kept; 08006 if there was no
+  // answer (in time). Called from the loop, never from within ask(), and once for each ask(). It
+  // may destroy the ServerQuery.
   using Done = std::function<void(Result<SqlRows>)>;
 
   ServerQuery(EventLoop& loop, ServerLogin login);
@@ -38,13 +39,14 @@ class ServerQuery {
   ServerQuery(const ServerQuery&) = delete;
   ServerQuery& operator=(const ServerQuery&) = delete;
 
-  // SQL: what a simple Query may be. Logs in first if there is no connection; LIMIT is for all of it. One at a time.
+  // SQL: what a simple Query may be. Logs in first if there is no connection; LIMIT is for all of
+  // it. One at a time.
   void ask(std::string sql, Milliseconds limit, Done done);
   bool busy() const { return done_ != nullptr; }
   // Ends the connection; what was asked gets no answer.
   void close();
 
- private:
+private:
   struct Finish {
     void operator()(PGconn* connection) const { PQfinish(connection); }
   };
@@ -67,4 +69,4 @@ class ServerQuery {
   bool established_ = false;
 };
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -22,7 +22,9 @@ constexpr std::string_view kFenced = "# overtaken:";
 constexpr std::string_view kOutdated = "# outdated:";
 constexpr std::size_t kMostBytes = 65536;
 
-std::string server_of(std::string_view hostname, std::int64_t port) { return fmt::format("{}:{}", hostname, port); }
+std::string server_of(std::string_view hostname, std::int64_t port) {
+  return fmt::format("{}:{}", hostname, port);
+}
 
 std::vector<std::string_view> split(std::string_view text, char separator) {
   std::vector<std::string_view> parts;
@@ -45,18 +47,22 @@ std::vector<std::string_view> numbers_behind(std::string_view name, std::string_
 std::vector<std::string_view> servers_in(std::string_view text) {
   std::vector<std::string_view> servers;
   for (const std::string_view line : split(text, '\n')) {
-    if (line.starts_with(kServers)) servers = split(line.substr(std::min(kServers.size() + 1, line.size())), ' ');
+    if (line.starts_with(kServers))
+      servers = split(line.substr(std::min(kServers.size() + 1, line.size())), ' ');
   }
   return servers;
 }
 
-// Where the file tells of the server that has the number ID now, which may have had another one. Behind all lines: nowhere.
-std::size_t line_of(const std::vector<std::string_view>& servers, const std::vector<config::BackendConfig>& backends, std::size_t id) {
+// Where the file tells of the server that has the number ID now, which may have had another one.
+// Behind all lines: nowhere.
+std::size_t line_of(const std::vector<std::string_view>& servers,
+                    const std::vector<config::BackendConfig>& backends, std::size_t id) {
   if (servers.empty()) return id;
   const std::string server = server_of(backends[id].hostname, backends[id].port);
   if (id < servers.size() && servers[id] == server) return id;
   const auto it = std::find(servers.begin(), servers.end(), server);
-  return it != servers.end() ? static_cast<std::size_t>(it - servers.begin()) : std::string_view::npos;
+  return it != servers.end() ? static_cast<std::size_t>(it - servers.begin())
+                             : std::string_view::npos;
 }
 
 bool write_whole(int fd, std::string_view text) {
@@ -69,13 +75,19 @@ bool write_whole(int fd, std::string_view text) {
   return ::fsync(fd) == 0;
 }
 
-}  // namespace
+} // namespace
 
 std::string status_text(const shmem::NodeView& view) {
-  const auto used = [](const shmem::Node& node) { return node.status != shmem::NodeStatus::Unused; };
-  const auto detached = [](const shmem::Node& node) { return node.admin == shmem::NodeAdmin::Detached; };
+  const auto used = [](const shmem::Node& node) {
+    return node.status != shmem::NodeStatus::Unused;
+  };
+  const auto detached = [](const shmem::Node& node) {
+    return node.admin == shmem::NodeAdmin::Detached;
+  };
   const auto* const end = view.nodes.begin() + std::clamp<int>(view.count, 0, shmem::kMaxNodes);
-  const bool any_left = std::any_of(view.nodes.begin(), end, [&](const shmem::Node& node) { return used(node) && !detached(node); });
+  const bool any_left = std::any_of(view.nodes.begin(), end, [&](const shmem::Node& node) {
+    return used(node) && !detached(node);
+  });
   std::string lines;
   std::string servers(kServers);
   std::string fenced;
@@ -84,32 +96,42 @@ std::string status_text(const shmem::NodeView& view) {
     lines += !used(*node) ? "unused\n" : detached(*node) && any_left ? "down\n" : "up\n";
     if (detached(*node) && node->fenced) fenced += fmt::format(" {}", node - view.nodes.begin());
     if (node->overtaken) outdated += fmt::format(" {}", node - view.nodes.begin());
-    servers += ' ' + (used(*node) ? server_of(node->hostname.view(), node->port) : std::string("-"));
+    servers +=
+        ' ' + (used(*node) ? server_of(node->hostname.view(), node->port) : std::string("-"));
   }
-  return lines + servers + '\n' + (fenced.empty() ? std::string() : std::string(kFenced) + fenced + '\n') +
+  return lines + servers + '\n' +
+         (fenced.empty() ? std::string() : std::string(kFenced) + fenced + '\n') +
          (outdated.empty() ? std::string() : std::string(kOutdated) + outdated + '\n');
 }
 
-std::vector<int> outdated_in(std::string_view text, const std::vector<config::BackendConfig>& backends) {
+std::vector<int> outdated_in(std::string_view text,
+                             const std::vector<config::BackendConfig>& backends) {
   const std::vector<std::string_view> named = numbers_behind(kOutdated, text);
   const std::vector<std::string_view> servers = servers_in(text);
   std::vector<int> outdated;
   for (std::size_t id = 0; id < backends.size(); ++id) {
     const std::string line = std::to_string(line_of(servers, backends, id));
-    if (backends[id].port != 0 && std::find(named.begin(), named.end(), line) != named.end()) outdated.push_back(static_cast<int>(id));
+    if (backends[id].port != 0 && std::find(named.begin(), named.end(), line) != named.end())
+      outdated.push_back(static_cast<int>(id));
   }
   return outdated;
 }
 
-std::vector<int> fenced_in(std::string_view text, const std::vector<config::BackendConfig>& backends) {
+std::vector<int> fenced_in(std::string_view text,
+                           const std::vector<config::BackendConfig>& backends) {
   std::vector<int> fenced = detached_in(text, backends);
   const std::vector<std::string_view> named = numbers_behind(kFenced, text);
   const std::vector<std::string_view> servers = servers_in(text);
-  std::erase_if(fenced, [&](int id) { return std::find(named.begin(), named.end(), std::to_string(line_of(servers, backends, static_cast<std::size_t>(id)))) == named.end(); });
+  std::erase_if(fenced, [&](int id) {
+    return std::find(named.begin(), named.end(),
+                     std::to_string(line_of(servers, backends, static_cast<std::size_t>(id)))) ==
+           named.end();
+  });
   return fenced;
 }
 
-std::vector<int> detached_in(std::string_view text, const std::vector<config::BackendConfig>& backends) {
+std::vector<int> detached_in(std::string_view text,
+                             const std::vector<config::BackendConfig>& backends) {
   std::vector<std::string_view> states;
   const std::vector<std::string_view> servers = servers_in(text);
   for (const std::string_view line : split(text, '\n')) {
@@ -137,11 +159,14 @@ std::string StatusFile::read() {
 }
 
 void StatusFile::write(const std::string& text) {
-  if (text == last_ || (last_.empty() && text.find("down\n") == std::string::npos && text.find(kOutdated) == std::string::npos)) return;
+  if (text == last_ || (last_.empty() && text.find("down\n") == std::string::npos &&
+                        text.find(kOutdated) == std::string::npos))
+    return;
   const std::string draft = path_ + ".new";
   bool written = false;
   {
-    const UniqueFd fd(::open(draft.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644));
+    const UniqueFd fd(
+        ::open(draft.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644));
     written = fd.get() >= 0 && write_whole(fd.get(), text);
   }
   if (written && std::rename(draft.c_str(), path_.c_str()) == 0) {
@@ -149,8 +174,11 @@ void StatusFile::write(const std::string& text) {
     failed_ = false;
     return;
   }
-  if (!failed_) log::warning("{} cannot be written: {}; which nodes are detached is forgotten at the next start", path_, std::strerror(errno));
+  if (!failed_)
+    log::warning(
+        "{} cannot be written: {}; which nodes are detached is forgotten at the next start", path_,
+        std::strerror(errno));
   failed_ = true;
 }
 
-}  // namespace weir::parent
+} // namespace weir::parent

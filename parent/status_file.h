@@ -1,6 +1,8 @@
-// pgpool_status in work_dir: which nodes an operator has detached, for the next start. One line a node, as Pgpool-II has it
-// ("up", "down", "unused"), then a comment that says which servers these were: a line about another one counts for nothing.
-// What health finds out by itself is not remembered, and never that no node can be used.
+// pgpool_status in work_dir: which nodes an operator has detached, for the next start. One line a
+// node, as Pgpool-II has it
+// ("up", "down", "unused"), then a comment that says which servers these were: a line about another
+// one counts for nothing. What health finds out by itself is not remembered, and never that no node
+// can be used.
 #pragma once
 
 #include <string>
@@ -15,26 +17,30 @@ namespace weir::parent {
 // Pure.
 std::string status_text(const shmem::NodeView& view);
 // The nodes that are to stay detached. Pure; any bytes.
-std::vector<int> detached_in(std::string_view text, const std::vector<config::BackendConfig>& backends);
+std::vector<int> detached_in(std::string_view text,
+                             const std::vector<config::BackendConfig>& backends);
 // Those of them that are detached since another took their place as the primary.
-std::vector<int> fenced_in(std::string_view text, const std::vector<config::BackendConfig>& backends);
+std::vector<int> fenced_in(std::string_view text,
+                           const std::vector<config::BackendConfig>& backends);
 
 // Writable servers that were seen beside a newer primary.
-std::vector<int> outdated_in(std::string_view text, const std::vector<config::BackendConfig>& backends);
+std::vector<int> outdated_in(std::string_view text,
+                             const std::vector<config::BackendConfig>& backends);
 
 class StatusFile {
- public:
+public:
   explicit StatusFile(std::string path) : path_(std::move(path)) {}
   const std::string& path() const { return path_; }
   // Empty if there is none.
   std::string read();
-  // Replaces it if its text is another; as long as no node was ever detached there need be none. A failure is logged once.
+  // Replaces it if its text is another; as long as no node was ever detached there need be none. A
+  // failure is logged once.
   void write(const std::string& text);
 
- private:
+private:
   std::string path_;
-  std::string last_;  // what it holds; empty: there is none
+  std::string last_; // what it holds; empty: there is none
   bool failed_ = false;
 };
 
-}  // namespace weir::parent
+} // namespace weir::parent

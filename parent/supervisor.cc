@@ -31,9 +31,10 @@ void close_all(std::vector<process::ListenSocket>& sockets) {
   for (auto& socket : sockets) socket.fd.reset();
 }
 
-}  // namespace
+} // namespace
 
-Supervisor::Supervisor(EventLoop& loop, process::RoleContext& context) : loop_(loop), context_(context) {}
+Supervisor::Supervisor(EventLoop& loop, process::RoleContext& context)
+    : loop_(loop), context_(context) {}
 
 void Supervisor::start() {
   const process::RoleContext& context = context_;
@@ -72,7 +73,7 @@ void Supervisor::replace_draining() {
     if (slot->child < 0 || slot->pid == 0 || slot->replaced) continue;
     if (context_.mapping->child_row(slot->child).state != shmem::ChildState::Draining) continue;
     Slot* next = spare();
-    if (next == nullptr) return;  // when one of those that drain has ended
+    if (next == nullptr) return; // when one of those that drain has ended
     slot->replaced = true;
     spawn(*next);
   }
@@ -107,16 +108,17 @@ void Supervisor::run(const Slot& slot, pid_t parent) {
     close_all(*context.sockets);
     code = run_role(slot.role, context);
   }
-  // No destructors of the parent's objects in a child: they would act on what the parent still uses.
+  // No destructors of the parent's objects in a child: they would act on what the parent still
+  // uses.
   _exit(code);
 }
 
 int Supervisor::run_role(Role role, process::RoleContext& context) {
   enum class Sockets { None, Pcp };
   switch (role) {
-#define ROLE(name, title, main, wanted, sockets)                       \
-  case Role::name:                                                      \
-    if (Sockets::sockets != Sockets::Pcp) close_all(*context.pcp_sockets); \
+#define ROLE(name, title, main, wanted, sockets)                                                   \
+  case Role::name:                                                                                 \
+    if (Sockets::sockets != Sockets::Pcp) close_all(*context.pcp_sockets);                         \
     return main(context);
 #include "parent/roles.def"
 #undef ROLE
@@ -148,12 +150,15 @@ void Supervisor::ended(Slot& slot, int status) {
   }
   if (std::exchange(slot.replaced, false) || stopping_ != StopMode::None) return;
   const bool asked = WIFEXITED(status) && WEXITSTATUS(status) == 0;
-  const auto lived = std::chrono::duration_cast<std::chrono::milliseconds>(monotonic_now() - slot.started);
+  const auto lived =
+      std::chrono::duration_cast<std::chrono::milliseconds>(monotonic_now() - slot.started);
   if (!asked) {
     if (WIFSIGNALED(status)) {
-      log::warning("{} (pid {}) was ended by signal {} ({}), replacing it", slot.title, pid, WTERMSIG(status), strsignal(WTERMSIG(status)));
+      log::warning("{} (pid {}) was ended by signal {} ({}), replacing it", slot.title, pid,
+                   WTERMSIG(status), strsignal(WTERMSIG(status)));
     } else {
-      log::warning("{} (pid {}) ended with exit code {}, replacing it", slot.title, pid, WEXITSTATUS(status));
+      log::warning("{} (pid {}) ended with exit code {}, replacing it", slot.title, pid,
+                   WEXITSTATUS(status));
     }
   }
   const auto delay = respawn_delay(slot.history, lived);
@@ -168,13 +173,19 @@ void Supervisor::spawn_later(Slot& slot, std::chrono::milliseconds delay) {
   slot.timer->arm(delay);
 }
 
-// What the last process of SLOT held belongs to nobody: health finds out when the servers have ended it.
+// What the last process of SLOT held belongs to nobody: health finds out when the servers have
+// ended it.
 bool Supervisor::reclaim(Slot& slot) {
   if (!slot.has_leases) return true;
   ledger::Wakes wakes;
-  if (context_.ledger->reclaim(slot.child, monotonic_milliseconds(monotonic_now()), wakes) != ledger::Outcome::Done) return false;
+  if (context_.ledger->reclaim(slot.child, monotonic_milliseconds(monotonic_now()), wakes) !=
+      ledger::Outcome::Done)
+    return false;
   slot.has_leases = false;
-  for (int i = 0; i < wakes.count; ++i) context_.wakes->at(process::RoleContext::kFirstChildWake + static_cast<std::size_t>(wakes.children[i])).notify();
+  for (int i = 0; i < wakes.count; ++i)
+    context_.wakes
+        ->at(process::RoleContext::kFirstChildWake + static_cast<std::size_t>(wakes.children[i]))
+        .notify();
   context_.wakes->at(process::RoleContext::kHealthWake).notify();
   return true;
 }
@@ -183,11 +194,14 @@ void Supervisor::watch_ledger() {
   for (auto& slot : slots_) {
     if (slot->pid == 0) reclaim(*slot);
   }
-  const pid_t holder = context_.ledger->stuck_holder(monotonic_milliseconds(monotonic_now()), kLedgerHeldMs);
+  const pid_t holder =
+      context_.ledger->stuck_holder(monotonic_milliseconds(monotonic_now()), kLedgerHeldMs);
   if (holder == 0) return;
   for (auto& slot : slots_) {
     if (slot->pid != holder) continue;
-    log::warning("{} (pid {}) stands still while all others need the account of connections: it is killed and replaced", slot->title, holder);
+    log::warning(
+        "{} (pid {}) stands still while all others need the account of connections: it is killed and replaced",
+        slot->title, holder);
     ::kill(holder, SIGKILL);
   }
 }
@@ -196,13 +210,15 @@ void Supervisor::watch_health() {
   const std::uint64_t beat = context_.mapping->status().health_beat.load(std::memory_order_relaxed);
   const Monotonic now = monotonic_now();
   Slot& health = *slots_.front();
-  if (beat != health_beat_ || health.pid == 0 || stopping_ != StopMode::None || health_beat_at_ == Monotonic{}) {
+  if (beat != health_beat_ || health.pid == 0 || stopping_ != StopMode::None ||
+      health_beat_at_ == Monotonic{}) {
     health_beat_ = beat;
     health_beat_at_ = now;
     return;
   }
   if (now - health_beat_at_ < kHealthSilence) return;
-  log::warning("health (pid {}) has shown no sign of life for {} s: it is killed and replaced", health.pid, kHealthSilence.count());
+  log::warning("health (pid {}) has shown no sign of life for {} s: it is killed and replaced",
+               health.pid, kHealthSilence.count());
   health_beat_at_ = now;
   ::kill(health.pid, SIGKILL);
 }
@@ -220,7 +236,8 @@ void Supervisor::stop(StopMode mode) {
   for (auto& slot : slots_) {
     if (slot->timer != nullptr) slot->timer->disarm();
     // Health goes on while clients do; it ends with the last child.
-    if (slot->pid > 0 && (slot->child >= 0 || mode == StopMode::Immediate)) ::kill(slot->pid, signal);
+    if (slot->pid > 0 && (slot->child >= 0 || mode == StopMode::Immediate))
+      ::kill(slot->pid, signal);
   }
   if (mode == StopMode::Fast) {
     grace_.set(loop_, [this] {
@@ -233,7 +250,8 @@ void Supervisor::stop(StopMode mode) {
 }
 
 bool Supervisor::no_children() const {
-  return std::none_of(slots_.begin(), slots_.end(), [](const auto& slot) { return slot->child >= 0 && slot->pid > 0; });
+  return std::none_of(slots_.begin(), slots_.end(),
+                      [](const auto& slot) { return slot->child >= 0 && slot->pid > 0; });
 }
 
 void Supervisor::look_at_end() {
@@ -252,9 +270,11 @@ void Supervisor::end() {
 bool Supervisor::ready() const {
   int running = 0;
   for (const auto& slot : slots_) {
-    if (slot->child >= 0 && context_.mapping->child_row(slot->child).state == shmem::ChildState::Running) ++running;
+    if (slot->child >= 0 &&
+        context_.mapping->child_row(slot->child).state == shmem::ChildState::Running)
+      ++running;
   }
   return running >= wanted_children_;
 }
 
-}  // namespace weir::parent
+} // namespace weir::parent

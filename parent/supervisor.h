@@ -1,7 +1,8 @@
 // Forks and watches all processes of pgweir: starts them, replaces what dies, stops them.
 //
-// A forked child, first or respawned: leaves the inherited event loop alone (event_reinit), resets signals, arms its own
-// end with the parent's, closes what is not for it, and runs its role with a RoleContext; no globals are handed over.
+// A forked child, first or respawned: leaves the inherited event loop alone (event_reinit), resets
+// signals, arms its own end with the parent's, closes what is not for it, and runs its role with a
+// RoleContext; no globals are handed over.
 #pragma once
 
 #include <sys/types.h>
@@ -20,28 +21,30 @@ namespace weir::parent {
 enum class StopMode { None, Smart, Fast, Immediate };
 
 class Supervisor {
- public:
+public:
   Supervisor(EventLoop& loop, process::RoleContext& context);
   // All processes of the configuration.
   void start();
   // Takes in who has ended; call it on SIGCHLD.
   void reap();
   void stop(StopMode mode);
-  // What is done when no client is left, before the other processes end; not at an immediate stop. It is given what to call then.
+  // What is done when no client is left, before the other processes end; not at an immediate stop.
+  // It is given what to call then.
   void set_last_act(std::function<void(std::function<void()>)> act) { last_act_ = std::move(act); }
   void signal_all(int signal);
   bool no_children() const;
-  // A child that drains keeps its place until its last client has left: another starts beside it, in a spare row.
+  // A child that drains keeps its place until its last client has left: another starts beside it,
+  // in a spare row.
   void replace_draining();
   // Once a second: health that shows no sign of life is killed, and so replaced.
   void watch_health();
-  // Once a second: leases of children that are gone, which could not be taken in at once, and whoever stands still with
-  // the ledger in its hands.
+  // Once a second: leases of children that are gone, which could not be taken in at once, and
+  // whoever stands still with the ledger in its hands.
   void watch_ledger();
   // As many children accept as there shall be.
   bool ready() const;
 
- private:
+private:
   // Of the processes that are no children.
   enum class Role {
 #define ROLE(name, ...) name,
@@ -50,14 +53,14 @@ class Supervisor {
   };
   struct Slot {
     std::string title;
-    int child = -1;  // row of a child; -1: none, it has a role
+    int child = -1; // row of a child; -1: none, it has a role
     Role role = Role::Health;
     pid_t pid = 0;
     Monotonic started{};
     RespawnHistory history;
     std::unique_ptr<Timer> timer;
-    bool replaced = false;  // it drains, and another child works in its place
-    bool has_leases = false;  // its last process is gone, and what that held is not an orphan yet
+    bool replaced = false;   // it drains, and another child works in its place
+    bool has_leases = false; // its last process is gone, and what that held is not an orphan yet
   };
 
   void spawn(Slot& slot);
@@ -72,14 +75,15 @@ class Supervisor {
 
   EventLoop& loop_;
   process::RoleContext& context_;
-  std::vector<std::unique_ptr<Slot>> slots_;  // health, other roles, then a slot for each row of a child
+  // health, other roles, then a slot for each row of a child
+  std::vector<std::unique_ptr<Slot>> slots_;
   int wanted_children_ = 0;
   std::uint64_t health_beat_ = 0;
   Monotonic health_beat_at_{};
-  Timer grace_;  // of a fast stop
+  Timer grace_; // of a fast stop
   StopMode stopping_ = StopMode::None;
   std::function<void(std::function<void()>)> last_act_;
   bool acted_ = false;
 };
 
-}  // namespace weir::parent
+} // namespace weir::parent

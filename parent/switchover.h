@@ -1,5 +1,6 @@
-// Carries out a planned change of the primary: asks switchover_step.h what comes next, and the children, health and the two servers to
-// do it. Meanwhile clients wait for the primary as if there were none; reads go on.
+// Carries out a planned change of the primary: asks switchover_step.h what comes next, and the
+// children, health and the two servers to do it. Meanwhile clients wait for the primary as if there
+// were none; reads go on.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +21,7 @@
 namespace weir::parent {
 
 class Switchover {
- public:
+public:
   struct Owner {
     // How to log in to a node for this.
     std::function<ServerLogin(int node)> login;
@@ -28,7 +29,8 @@ class Switchover {
     std::function<void()> publish;
     // Health shall look at NODE now.
     std::function<void(int node)> look_at;
-    // It is over. PRIMARY is the new one, which the other standbys shall follow; -1: all is as before, or a failover's business.
+    // It is over. PRIMARY is the new one, which the other standbys shall follow; -1: all is as
+    // before, or a failover's business.
     std::function<void(int primary)> over;
   };
   using Answer = std::function<void(const shmem::NodeOutcome&)>;
@@ -42,20 +44,20 @@ class Switchover {
   // Something may have happened.
   void look();
 
- private:
+private:
   struct Running {
     SwitchoverStep step;
     int from = -1;
     int to = -1;
     TaskState task = TaskState::Running;
-    std::string why;             // the task has failed
-    std::uint64_t held_epoch = 0;  // of the first node table that said so
-    std::int64_t limit = 0;      // seconds
+    std::string why;              // the task has failed
+    std::uint64_t held_epoch = 0; // of the first node table that said so
+    std::int64_t limit = 0;       // seconds
     std::int64_t promote_limit = 0;
     Monotonic begun{};
     Monotonic held{};
     Monotonic promoting{};
-    std::uint32_t unfinished = 0;  // clients, when they were last counted
+    std::uint32_t unfinished = 0; // clients, when they were last counted
     std::unique_ptr<SwitchoverServers> servers;
     Answer answer;
   };
@@ -73,7 +75,7 @@ class Switchover {
   Owner owner_;
   Timer tick_;
   std::unique_ptr<Running> running_;
-  std::unique_ptr<SwitchoverServers> last_;  // has something to say to the old primary still
+  std::unique_ptr<SwitchoverServers> last_; // has something to say to the old primary still
 };
 
-}  // namespace weir::parent
+} // namespace weir::parent

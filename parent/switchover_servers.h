@@ -1,7 +1,8 @@
 // What a planned change of the primary asks of the two servers, by SQL: see switchover.h.
 //
-// SQL can neither stop a primary nor make a standby of it. So its sessions get default_transaction_read_only, and those of others are
-// ended. The setting is taken out of the server's file again as soon as it is in effect: if everybody died then, a restart or a reload
+// SQL can neither stop a primary nor make a standby of it. So its sessions get
+// default_transaction_read_only, and those of others are ended. The setting is taken out of the
+// server's file again as soon as it is in effect: if everybody died then, a restart or a reload
 // would bring back what was before. It is put there for good once another server is the primary.
 #pragma once
 
@@ -18,11 +19,13 @@
 namespace weir::parent {
 
 class SwitchoverServers {
- public:
-  // WHY: why it could not be done; empty: it was. Called once for each task, unless the object is destroyed.
+public:
+  // WHY: why it could not be done; empty: it was. Called once for each task, unless the object is
+  // destroyed.
   using Done = std::function<void(const std::string& why)>;
   // OWN: server processes that pgweir's children have at the source at the moment.
-  SwitchoverServers(EventLoop& loop, ServerLogin source, ServerLogin target, std::function<std::vector<std::int32_t>()> own);
+  SwitchoverServers(EventLoop& loop, ServerLogin source, ServerLogin target,
+                    std::function<std::vector<std::int32_t>()> own);
 
   // One task at a time; the next one may be begun before the last is done, which is not told then.
   // Both are there, and the target can become the primary.
@@ -38,7 +41,7 @@ class SwitchoverServers {
   // For good: also after its restart.
   void keep_source_closed(Done done);
 
- private:
+private:
   // With the first row; without columns if there is none.
   using Next = std::function<void(const SqlRow&)>;
   void begin(Done done);
@@ -60,7 +63,7 @@ class SwitchoverServers {
   std::function<void()> later_;
   Done done_;
   std::uint64_t task_ = 0;
-  std::string last_lsn_;  // of the source, in bytes
+  std::string last_lsn_; // of the source, in bytes
 };
 
-}  // namespace weir::parent
+} // namespace weir::parent

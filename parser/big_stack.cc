@@ -18,8 +18,7 @@ public:
                                   MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0)),
         guarded_(base_ != MAP_FAILED && ::mprotect(base_, kGuard, PROT_NONE) == 0) {}
   ~Stack() {
-    if (base_ != MAP_FAILED)
-      ::munmap(base_, size_);
+    if (base_ != MAP_FAILED) ::munmap(base_, size_);
   }
   Stack(const Stack&) = delete;
   Stack& operator=(const Stack&) = delete;
@@ -38,8 +37,7 @@ class Attributes {
 public:
   Attributes() : valid_(pthread_attr_init(&attributes_) == 0) {}
   ~Attributes() {
-    if (valid_)
-      pthread_attr_destroy(&attributes_);
+    if (valid_) pthread_attr_destroy(&attributes_);
   }
   Attributes(const Attributes&) = delete;
   Attributes& operator=(const Attributes&) = delete;
@@ -64,8 +62,7 @@ void* entry(void* work) {
 bool run_on_stack(std::size_t size, const std::function<void()>& work) {
   const Stack stack(size);
   Attributes attributes;
-  if (!stack.valid() || !attributes.set_stack(stack))
-    return false;
+  if (!stack.valid() || !attributes.set_stack(stack)) return false;
   // Signals are for the thread that runs the event loop: the new one inherits a mask that lets none
   // through.
   sigset_t all;
@@ -76,8 +73,7 @@ bool run_on_stack(std::size_t size, const std::function<void()>& work) {
   const bool started = pthread_create(&thread, attributes.get(), entry,
                                       const_cast<std::function<void()>*>(&work)) == 0;
   pthread_sigmask(SIG_SETMASK, &before, nullptr);
-  if (started)
-    pthread_join(thread, nullptr);
+  if (started) pthread_join(thread, nullptr);
   return started;
 }
 

@@ -24,16 +24,14 @@ void unknown(StatementFacts& facts) {
 
 // The part of TEXT that is this statement, without what stands before it.
 std::string_view slice(std::string_view text, int location, int length) {
-  if (location < 0 || static_cast<std::size_t>(location) > text.size())
-    return text;
+  if (location < 0 || static_cast<std::size_t>(location) > text.size()) return text;
   text.remove_prefix(static_cast<std::size_t>(location));
-  if (length > 0)
-    text = text.substr(0, static_cast<std::size_t>(length));
+  if (length > 0) text = text.substr(0, static_cast<std::size_t>(length));
   return text.substr(read_lead(text).length);
 }
 
-// A hint before a later statement of a string counts if it asks for the primary: the string runs whole on one node.
-// TEXT begins with the semicolon, or several, behind the statement before.
+// A hint before a later statement of a string counts if it asks for the primary: the string runs
+// whole on one node. TEXT begins with the semicolon, or several, behind the statement before.
 void add_later_hint(std::string_view text, StatementFacts& facts) {
   while (text.starts_with(';')) {
     text.remove_prefix(1);
@@ -49,18 +47,15 @@ void parse(std::string_view text, StatementFacts& facts) {
   if (tree.get() == nullptr) {
     facts.exact_text_only = begins_own_command(text);
     auto own = read_own_command(text);
-    if (!own)
-      return unknown(facts); // whatever its literals are, but for those
+    if (!own) return unknown(facts); // whatever its literals are, but for those
     facts.statements.assign(1, std::move(*own));
     return;
   }
   std::size_t end = 0; // of the statement before
   for (std::size_t i = 0; i < tree.get()->n_stmts; ++i) {
     const PgQuery__RawStmt* raw = tree.get()->stmts[i];
-    if (raw == nullptr || raw->stmt == nullptr)
-      continue;
-    if (i > 0 && end < text.size())
-      add_later_hint(text.substr(end), facts);
+    if (raw == nullptr || raw->stmt == nullptr) continue;
+    if (i > 0 && end < text.size()) add_later_hint(text.substr(end), facts);
     end = static_cast<std::size_t>(std::max(raw->stmt_location, 0) + std::max(raw->stmt_len, 0));
     Statement statement;
     FactWalker walker(slice(text, raw->stmt_location, raw->stmt_len), statement);

@@ -14,16 +14,13 @@ namespace {
 
 Name qualified(std::size_t count, PgQuery__Node* const* parts) {
   Name name;
-  if (count > 0)
-    name.name = string_of(parts[count - 1]);
-  if (count > 1)
-    name.schema = string_of(parts[count - 2]);
+  if (count > 0) name.name = string_of(parts[count - 1]);
+  if (count > 1) name.schema = string_of(parts[count - 2]);
   return name;
 }
 
 void add_once(std::vector<Name>& list, Name name) {
-  if (std::find(list.begin(), list.end(), name) == list.end())
-    list.push_back(std::move(name));
+  if (std::find(list.begin(), list.end(), name) == list.end()) list.push_back(std::move(name));
 }
 
 bool is_clock(PgQuery__SQLValueFunctionOp op) {
@@ -36,10 +33,8 @@ bool is_clock(PgQuery__SQLValueFunctionOp op) {
   case PG_QUERY__SQLVALUE_FUNCTION_OP__SVFOP_LOCALTIME:
   case PG_QUERY__SQLVALUE_FUNCTION_OP__SVFOP_LOCALTIME_N:
   case PG_QUERY__SQLVALUE_FUNCTION_OP__SVFOP_LOCALTIMESTAMP:
-  case PG_QUERY__SQLVALUE_FUNCTION_OP__SVFOP_LOCALTIMESTAMP_N:
-    return true;
-  default:
-    return false;
+  case PG_QUERY__SQLVALUE_FUNCTION_OP__SVFOP_LOCALTIMESTAMP_N: return true;
+  default: return false;
   }
 }
 
@@ -52,12 +47,9 @@ bool literals_are_data(const Statement& statement) {
   case StatementKind::Update:
   case StatementKind::Delete:
   case StatementKind::Merge:
-  case StatementKind::Execute:
-    return true;
-  case StatementKind::Explain:
-    return statement.body == StatementKind::Select;
-  default:
-    return false;
+  case StatementKind::Execute: return true;
+  case StatementKind::Explain: return statement.body == StatementKind::Select;
+  default: return false;
   }
 }
 
@@ -98,8 +90,7 @@ void FactWalker::statement(const Message& message) {
 }
 
 void FactWalker::visit(const Message& message, bool target) {
-  if (too_deep_)
-    return;
+  if (too_deep_) return;
   if (depth_ >= kMaxDepth) {
     too_deep_ = true;
     return;
@@ -107,8 +98,7 @@ void FactWalker::visit(const Message& message, bool target) {
   ++depth_;
   collect(message, target);
   // What FOR UPDATE OF names are aliases.
-  if (!is<PgQuery__LockingClause>(message))
-    visit_children(message, target);
+  if (!is<PgQuery__LockingClause>(message)) visit_children(message, target);
   --depth_;
 }
 
@@ -116,13 +106,11 @@ void FactWalker::visit_children(const Message& message, bool target) {
   // A WITH clause names what the rest of its statement may refer to.
   const PgQuery__WithClause* with = with_clause(message);
   const std::size_t scope = ctes_.size();
-  if (with != nullptr)
-    visit_with(*with);
+  if (with != nullptr) visit_with(*with);
   for_each_child(
       message,
       [&](const Message& child) {
-        if (with == nullptr || &child != &with->base)
-          visit(child, writes(message, child, target));
+        if (with == nullptr || &child != &with->base) visit(child, writes(message, child, target));
       },
       [&](std::string_view text) { on_text(text); });
   ctes_.resize(scope);
@@ -130,35 +118,27 @@ void FactWalker::visit_children(const Message& message, bool target) {
 
 void FactWalker::visit_with(const PgQuery__WithClause& with) {
   const auto add_name = [&](const PgQuery__Node* node) {
-    if (node == nullptr || node->node_case != PG_QUERY__NODE__NODE_COMMON_TABLE_EXPR)
-      return;
+    if (node == nullptr || node->node_case != PG_QUERY__NODE__NODE_COMMON_TABLE_EXPR) return;
     ctes_.push_back(text_of(node->common_table_expr->ctename));
   };
   const bool recursive = with.recursive != 0;
-  if (recursive)
-    std::for_each(with.ctes, with.ctes + with.n_ctes, add_name);
+  if (recursive) std::for_each(with.ctes, with.ctes + with.n_ctes, add_name);
   ++cte_depth_;
   for (std::size_t i = 0; i < with.n_ctes; ++i) {
-    if (with.ctes[i] != nullptr)
-      visit(with.ctes[i]->base, false);
-    if (!recursive)
-      add_name(with.ctes[i]);
+    if (with.ctes[i] != nullptr) visit(with.ctes[i]->base, false);
+    if (!recursive) add_name(with.ctes[i]);
   }
   --cte_depth_;
 }
 
 bool FactWalker::writes(const Message& parent, const Message& child, bool parent_is_target) const {
-  if (is<PgQuery__Node>(parent))
-    return parent_is_target;
+  if (is<PgQuery__Node>(parent)) return parent_is_target;
   // REINDEX, CLUSTER, REFRESH: no trigger runs, and what they name may be an index.
-  if (statement_.kind == StatementKind::OtherWrite)
-    return false;
+  if (statement_.kind == StatementKind::OtherWrite) return false;
   if (is<PgQuery__TruncateStmt>(parent) || is<PgQuery__LockStmt>(parent))
     return true; // lists of nodes
-  if (!is<PgQuery__RangeVar>(child))
-    return false;
-  if (const auto* copy = as<PgQuery__CopyStmt>(parent))
-    return copy->is_from != 0;
+  if (!is<PgQuery__RangeVar>(child)) return false;
+  if (const auto* copy = as<PgQuery__CopyStmt>(parent)) return copy->is_from != 0;
   // What FROM names is wrapped in nodes: a relation that is a field of a statement itself is what
   // that works on.
   return is<PgQuery__IntoClause>(parent) || is<PgQuery__VacuumRelation>(parent) ||
@@ -166,10 +146,8 @@ bool FactWalker::writes(const Message& parent, const Message& child, bool parent
 }
 
 void FactWalker::collect(const Message& message, bool target) {
-  if (is<PgQuery__Node>(message))
-    return;
-  if (!collect_name(message, target) && !collect_operator(message))
-    collect_feature(message);
+  if (is<PgQuery__Node>(message)) return;
+  if (!collect_name(message, target) && !collect_operator(message)) collect_feature(message);
 }
 
 bool FactWalker::collect_name(const Message& message, bool target) {
@@ -201,14 +179,11 @@ bool FactWalker::collect_operator(const Message& message) {
       add_operator("="); // IN
     }
   } else if (const auto* sort = as<PgQuery__SortBy>(message)) {
-    if (sort->n_use_op > 0)
-      add_once(statement_.operators, qualified(sort->n_use_op, sort->use_op));
+    if (sort->n_use_op > 0) add_once(statement_.operators, qualified(sort->n_use_op, sort->use_op));
   } else if (const auto* choice = as<PgQuery__CaseExpr>(message)) {
-    if (choice->arg != nullptr)
-      add_operator("=");
+    if (choice->arg != nullptr) add_operator("=");
   } else if (const auto* join = as<PgQuery__JoinExpr>(message)) {
-    if (join->n_using_clause > 0 || join->is_natural != 0)
-      add_operator("=");
+    if (join->n_using_clause > 0 || join->is_natural != 0) add_operator("=");
   } else {
     return false;
   }
@@ -221,11 +196,9 @@ void FactWalker::collect_feature(const Message& message) {
   } else if (is<PgQuery__IntoClause>(message)) {
     statement_.select_into = true;
   } else if (const auto* value = as<PgQuery__SQLValueFunction>(message)) {
-    if (is_clock(value->op))
-      statement_.now_like = true;
+    if (is_clock(value->op)) statement_.now_like = true;
   } else if (is_modification(message)) {
-    if (cte_depth_ > 0)
-      statement_.modifying_cte = true;
+    if (cte_depth_ > 0) statement_.modifying_cte = true;
   } else if (const auto* execute = as<PgQuery__ExecuteStmt>(message)) {
     // EXPLAIN EXECUTE, CREATE TABLE AS EXECUTE: what is run the text does not tell.
     if (statement_.kind != StatementKind::Execute) {
@@ -249,10 +222,8 @@ void FactWalker::on_range_var(const PgQuery__RangeVar& relation, bool target) {
 void FactWalker::on_function(const PgQuery__FuncCall& call) {
   Name name = qualified(call.n_funcname, call.funcname);
   const bool two_times = name.name == "age" && call.n_args == 2; // no clock is asked
-  if (is_now_like(name.name) && !two_times)
-    statement_.now_like = true;
-  if (literal_matters(name.name))
-    exact_ = true;
+  if (is_now_like(name.name) && !two_times) statement_.now_like = true;
+  if (literal_matters(name.name)) exact_ = true;
   if (name.name == "set_config" && std::find(plain_set_configs_.begin(), plain_set_configs_.end(),
                                              &call) == plain_set_configs_.end()) {
     statement_.opaque_effects = true;
@@ -264,8 +235,7 @@ void FactWalker::on_function(const PgQuery__FuncCall& call) {
 void FactWalker::on_fields(const PgQuery__AIndirection& fields) {
   for (std::size_t i = 0; i < fields.n_indirection; ++i) {
     const std::string_view name = string_of(fields.indirection[i]);
-    if (!literal_matters(name))
-      continue;
+    if (!literal_matters(name)) continue;
     exact_ = true;
     add_once(statement_.functions, Name{{}, std::string(name)});
   }
@@ -287,39 +257,32 @@ void FactWalker::on_expression(const PgQuery__AExpr& expression) {
     add_operator("<");
     add_operator(">");
     return;
-  default:
-    add_once(statement_.operators, qualified(expression.n_name, expression.name));
+  default: add_once(statement_.operators, qualified(expression.n_name, expression.name));
   }
 }
 
 void FactWalker::on_type(const PgQuery__TypeName& type) {
   Name name = qualified(type.n_names, type.names);
-  if (name.name.empty())
-    return;
-  if (is_reg_type(name.name))
-    exact_ = true;
+  if (name.name.empty()) return;
+  if (is_reg_type(name.name)) exact_ = true;
   add_once(statement_.types, std::move(name));
 }
 
 void FactWalker::on_constant(const PgQuery__AConst& constant) {
-  if (constant.val_case != PG_QUERY__A__CONST__VAL_SVAL)
-    return;
+  if (constant.val_case != PG_QUERY__A__CONST__VAL_SVAL) return;
   if (has_date_word(text_of(constant.sval->sval))) {
     statement_.now_like = true;
     exact_ = true;
-    if (statement_.kind == StatementKind::Prepare)
-      statement_.body = StatementKind::Unknown;
+    if (statement_.kind == StatementKind::Prepare) statement_.body = StatementKind::Unknown;
   }
 }
 
 // Names, literals, bodies of functions: where pg_temp is named does not matter.
 void FactWalker::on_text(std::string_view text) {
-  if (!contains_temp(text))
-    return;
+  if (!contains_temp(text)) return;
   statement_.mentions_temp = true;
   exact_ = true;
-  if (statement_.kind == StatementKind::Ddl)
-    statement_.creates_temp = true;
+  if (statement_.kind == StatementKind::Ddl) statement_.creates_temp = true;
 }
 
 } // namespace weir::parser

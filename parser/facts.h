@@ -92,7 +92,7 @@ struct TransactionModes {
   Tristate deferrable = Tristate::Unset;
   enum class Isolation : std::uint8_t {
     Unset,
-    ReadUncommitted,  // is READ COMMITTED by another name
+    ReadUncommitted, // is READ COMMITTED by another name
     ReadCommitted,
     RepeatableRead,
     Serializable
@@ -130,11 +130,11 @@ struct Statement {
       types; // named in casts, typed literals, column definition lists; "int4", "text", ...
 
   // What makes even a SELECT no plain read:
-  bool row_locks = false;     // FOR UPDATE / NO KEY UPDATE / SHARE / KEY SHARE anywhere
-  bool modifying_cte = false; // INSERT/UPDATE/DELETE/MERGE in a WITH anywhere
-  bool select_into = false;   // SELECT INTO, CREATE TABLE AS, CREATE MATERIALIZED VIEW
-  bool creates_temp = false;  // CREATE TEMP ..., SELECT INTO TEMP, or a name in pg_temp
-  bool mentions_temp = false; // pg_temp named anywhere (schema, search_path value, ...)
+  bool row_locks = false;              // FOR UPDATE / NO KEY UPDATE / SHARE / KEY SHARE anywhere
+  bool modifying_cte = false;          // INSERT/UPDATE/DELETE/MERGE in a WITH anywhere
+  bool select_into = false;            // SELECT INTO, CREATE TABLE AS, CREATE MATERIALIZED VIEW
+  bool creates_temp = false;           // CREATE TEMP ..., SELECT INTO TEMP, or a name in pg_temp
+  bool mentions_temp = false;          // pg_temp named anywhere (schema, search_path value, ...)
   TempUse temp_use = TempUse::Unclear; // of DDL and SELECT INTO
   bool now_like =
       false; // now(), CURRENT_TIMESTAMP, transaction ids, pids: fixes a transaction to its node
@@ -143,16 +143,17 @@ struct Statement {
              // block; also what may be (CALL and DO that end transactions, REINDEX, CLUSTER)
   bool opaque_effects = false; // DO, CALL, LOAD, set_config with non-literals, ...: session state
                                // may change in ways the text does not tell
-  bool with_hold = false; // DECLARE ... WITH HOLD
-  bool all = false;       // DEALLOCATE ALL, CLOSE ALL, DISCARD ALL, UNLISTEN *
+  bool with_hold = false;      // DECLARE ... WITH HOLD
+  bool all = false;            // DEALLOCATE ALL, CLOSE ALL, DISCARD ALL, UNLISTEN *
 
   TransactionModes transaction; // Begin, SetTransaction, Commit/Rollback (chain)
-  std::string
-      identifier; // savepoint, gid, prepared statement, cursor or channel as the grammar folds it;
-                  // setting of SHOW, SET, RESET in lower case; what DISCARD discards; "start
-                  // transaction" of a Begin that was written so; "route" and "pgpool" of kind PoolShow
-  std::string argument; // PoolShow: what SHOW ROUTE asks about; the words behind PGPOOL. Prepare: the
-                        // text of this statement alone, empty if it was too long to be kept
+  std::string identifier; // savepoint, gid, prepared statement, cursor or channel as the grammar
+                          // folds it; setting of SHOW, SET, RESET in lower case; what DISCARD
+                          // discards; "start transaction" of a Begin that was written so; "route"
+                          // and "pgpool" of kind PoolShow
+  // PoolShow: what SHOW ROUTE asks about; the words behind PGPOOL. Prepare: the text of this
+  // statement alone, empty if it was too long to be kept
+  std::string argument;
   std::vector<SetChange> sets; // Set, Reset, and literal set_config(…) calls of a Select
   bool operator==(const Statement&) const = default;
 };
@@ -176,8 +177,8 @@ struct Hint {
 struct StatementFacts {
   std::vector<Statement>
       statements; // in order; one of kind Empty if there is none; one Unknown if unparsable
-  // Of a text too long to be parsed as a whole statements that are alike share one entry: in which order
-  // they complete. Empty: each of `statements` is one.
+  // Of a text too long to be parsed as a whole statements that are alike share one entry: in which
+  // order they complete. Empty: each of `statements` is one.
   std::vector<StatementRun> runs;
   Hint hint;
   // Facts that hang on a literal (regclass casts, set_config, nextval, ...): valid for the exact
@@ -192,8 +193,7 @@ public:
   const Statement* next(const StatementFacts& facts) {
     if (facts.runs.empty())
       return run_ < facts.statements.size() ? &facts.statements[run_++] : nullptr;
-    if (run_ >= facts.runs.size())
-      return nullptr;
+    if (run_ >= facts.runs.size()) return nullptr;
     const StatementRun& run = facts.runs[run_];
     if (++done_ >= run.count) {
       ++run_;

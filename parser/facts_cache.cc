@@ -27,8 +27,7 @@ constexpr std::uint64_t kOdd2 = 0xd6e8feb86659fd93ULL;
 
 std::size_t bytes_of(const std::vector<Name>& names) {
   std::size_t bytes = names.capacity() * sizeof(Name);
-  for (const Name& name : names)
-    bytes += name.name.capacity() + name.schema.capacity();
+  for (const Name& name : names) bytes += name.name.capacity() + name.schema.capacity();
   return bytes;
 }
 
@@ -76,14 +75,14 @@ std::size_t FactsCache::Hash::operator()(std::string_view text) const {
     }
     hash ^= second;
   }
-  for (; left >= 16; at += 16, left -= 16)
-    hash = fold(load<8>(at) ^ hash, load<8>(at + 8) ^ other);
+  for (; left >= 16; at += 16, left -= 16) hash = fold(load<8>(at) ^ hash, load<8>(at + 8) ^ other);
   if (left >= 8) {
     hash = fold(load<8>(at) ^ hash, load<8>(at + left - 8) ^ other);
   } else if (left >= 4) {
     hash = fold((load<4>(at) << 32U | load<4>(at + left - 4)) ^ hash, other);
   } else if (left > 0) {
-    const std::uint64_t bytes = load<1>(at) << 16U | load<1>(at + left / 2) << 8U | load<1>(at + left - 1);
+    const std::uint64_t bytes =
+        load<1>(at) << 16U | load<1>(at + left / 2) << 8U | load<1>(at + left - 1);
     hash = fold(bytes ^ hash, other);
   }
   return static_cast<std::size_t>(fold(hash ^ kOdd2, kOdd1));
@@ -94,10 +93,8 @@ FactsCache::Table::Table(std::size_t max_entries, std::size_t max_bytes, const H
 
 const std::shared_ptr<const Entry>* FactsCache::Table::find(std::string_view text) {
   const auto it = index_.find(text);
-  if (it == index_.end())
-    return nullptr;
-  if (it->second != lines_.begin())
-    lines_.splice(lines_.begin(), lines_, it->second);
+  if (it == index_.end()) return nullptr;
+  if (it->second != lines_.begin()) lines_.splice(lines_.begin(), lines_, it->second);
   return &it->second->entry;
 }
 
@@ -110,13 +107,11 @@ void FactsCache::Table::insert(std::string_view text, std::shared_ptr<const Entr
   }
   constexpr std::size_t kOverhead = 96; // of the list's node and the index
   const std::size_t bytes = sizeof(Line) + kOverhead + text.size() + bytes_of(*entry);
-  if (bytes > max_bytes_ || max_entries_ == 0)
-    return;
+  if (bytes > max_bytes_ || max_entries_ == 0) return;
   lines_.push_front({std::string(text), std::move(entry), bytes});
   bytes_ += bytes;
   index_.emplace(std::string_view(lines_.front().text), lines_.begin());
-  while (lines_.size() > max_entries_ || bytes_ > max_bytes_)
-    drop_last();
+  while (lines_.size() > max_entries_ || bytes_ > max_bytes_) drop_last();
 }
 
 void FactsCache::Table::drop_last() {
@@ -127,14 +122,12 @@ void FactsCache::Table::drop_last() {
 
 FactsCache::FactsCache(std::size_t max_entries, std::size_t max_bytes)
     : hash_{secure_random_u64()}, exact_(max_entries, max_bytes, hash_),
-      skeletons_(max_entries, max_bytes, hash_),
-      hangs_on_literals_(std::make_shared<Entry>()) {}
+      skeletons_(max_entries, max_bytes, hash_), hangs_on_literals_(std::make_shared<Entry>()) {}
 
 bool FactsCache::seen_before(std::string_view text) {
   const std::uint64_t hash = hash_(text);
   std::uint64_t& slot = sighted_[hash % sighted_.size()];
-  if (slot == hash)
-    return true;
+  if (slot == hash) return true;
   slot = hash;
   return false;
 }
@@ -159,14 +152,12 @@ std::shared_ptr<const Entry> FactsCache::get(std::string_view text) {
   ++counters_.misses;
   auto entry = std::make_shared<Entry>();
   entry->facts = classify(text);
-  if (!kept)
-    return entry;
+  if (!kept) return entry;
   if (!key.empty() && !entry->facts.exact_text_only) {
     skeletons_.insert(key, entry);
     return entry;
   }
-  if (!key.empty() && !marked)
-    skeletons_.insert(key, hangs_on_literals_);
+  if (!key.empty() && !marked) skeletons_.insert(key, hangs_on_literals_);
   // A text with literals that can't be taken out may never come again.
   if (entry->facts.exact_text_only || !has_literal(text) || seen_before(text))
     exact_.insert(text, entry);

@@ -4,10 +4,10 @@
 #include <cstdint>
 #include <cstring>
 
+#include "common/base/ascii.h"
 #include "parser/hints.h"
 #include "parser/lexical.h"
 #include "parser/names.h"
-#include "common/base/ascii.h"
 
 namespace weir::parser {
 namespace {
@@ -66,8 +66,7 @@ constexpr char kInteger = '0';
 constexpr char kNumber = '9';
 
 bool fits_int(const char* from, const char* to) {
-  while (from != to && *from == '0')
-    ++from;
+  while (from != to && *from == '0') ++from;
   constexpr char kLargest[] = "2147483647";
   constexpr std::ptrdiff_t kDigits = sizeof kLargest - 1;
   return to - from < kDigits || (to - from == kDigits && std::memcmp(from, kLargest, kDigits) <= 0);
@@ -82,13 +81,11 @@ public:
 
   // A comment before the statement may be a hint, and that is all it can be.
   void lead() {
-    if (at_ == end_ || (!is_blank(*at_) && *at_ != '/' && *at_ != '-'))
-      return;
+    if (at_ == end_ || (!is_blank(*at_) && *at_ != '/' && *at_ != '-')) return;
     const Lead lead = read_lead({at_, static_cast<std::size_t>(end_ - at_)});
     at_ += lead.length;
     begin_ = at_;
-    if (lead.hint.kind == Hint::Kind::None)
-      return;
+    if (lead.hint.kind == Hint::Kind::None) return;
     *out_++ = static_cast<char>(kMark);
     *out_++ = static_cast<char>('a' + static_cast<int>(lead.hint.kind));
     *out_++ = static_cast<char>(' ' + (lead.hint.node + 1) / 64);
@@ -98,40 +95,30 @@ public:
   bool run() {
     while (at_ != end_) {
       switch (class_of(*at_)) {
-      case kOther:
-        *out_++ = *at_++;
-        break;
+      case kOther: *out_++ = *at_++; break;
       case kWord:
-        if (!word())
-          return false;
+        if (!word()) return false;
         break;
       case kDigit:
-        if (!number(false))
-          return false;
+        if (!number(false)) return false;
         break;
       case kPoint:
         *out_++ = *at_++;
-        if (at_ != end_ && class_of(*at_) == kDigit && !number(true))
-          return false;
+        if (at_ != end_ && class_of(*at_) == kDigit && !number(true)) return false;
         break;
-      case kOdd:
-        return false;
+      case kOdd: return false;
       case kQuote:
-        if (!string())
-          return false;
+        if (!string()) return false;
         break;
       case kName:
-        if (!name())
-          return false;
+        if (!name()) return false;
         break;
       case kDollar:
-        if (!parameter())
-          return false;
+        if (!parameter()) return false;
         break;
       case kDash:
       case kSlash:
-        if (!operator_or_comment())
-          return false;
+        if (!operator_or_comment()) return false;
         break;
       }
     }
@@ -151,8 +138,7 @@ private:
     at_ = at;
     out_ = out;
     // E'', B'', X'', N'' or a typed literal glued on.
-    if (at_ != end_ && *at_ == '\'')
-      return false;
+    if (at_ != end_ && *at_ == '\'') return false;
     // FLOAT(24) and FLOAT(25) are different types.
     constexpr std::string_view kFloat = "float";
     return static_cast<std::size_t>(at_ - start) != kFloat.size() ||
@@ -167,21 +153,17 @@ private:
     const char* digits_end = at_;
     if (!after_point && at_ != end_ && *at_ == '.') {
       integer = false;
-      if (++at_ != end_ && *at_ == '.')
-        return false;
+      if (++at_ != end_ && *at_ == '.') return false;
       digits();
     }
     if (at_ != end_ && (*at_ == 'e' || *at_ == 'E')) {
       integer = false;
       ++at_;
-      if (at_ != end_ && (*at_ == '+' || *at_ == '-'))
-        ++at_;
-      if (at_ == end_ || class_of(*at_) != kDigit)
-        return false;
+      if (at_ != end_ && (*at_ == '+' || *at_ == '-')) ++at_;
+      if (at_ == end_ || class_of(*at_) != kDigit) return false;
       digits();
     }
-    if (at_ != end_ && (class_of(*at_) == kWord || *at_ == '$'))
-      return false;
+    if (at_ != end_ && (class_of(*at_) == kWord || *at_ == '$')) return false;
     *out_++ = integer && fits_int(start, digits_end) ? kInteger : kNumber;
     found_ = true;
     return true;
@@ -191,27 +173,21 @@ private:
     // A string behind a string continues it (across lines); U& in front gives backslashes a
     // meaning.
     const char* before = out_;
-    while (before != out_begin_ && is_blank(before[-1]))
-      --before;
-    if (before != out_begin_ && before[-1] == '\'')
-      return false;
-    if (unicode_prefix())
-      return false;
+    while (before != out_begin_ && is_blank(before[-1])) --before;
+    if (before != out_begin_ && before[-1] == '\'') return false;
+    if (unicode_prefix()) return false;
     const char* start = ++at_;
     std::size_t doubled = 0;
     while (true) {
       at_ = static_cast<const char*>(std::memchr(at_, '\'', static_cast<std::size_t>(end_ - at_)));
-      if (at_ == nullptr)
-        return false;
+      if (at_ == nullptr) return false;
       ++at_;
-      if (at_ == end_ || *at_ != '\'')
-        break;
+      if (at_ == end_ || *at_ != '\'') break;
       ++at_;
       ++doubled;
     }
     const std::string_view literal(start, static_cast<std::size_t>(at_ - 1 - start));
-    if (has_date_word(literal, doubled) || contains_temp(literal))
-      return false;
+    if (has_date_word(literal, doubled) || contains_temp(literal)) return false;
     *out_++ = '\'';
     *out_++ = '\'';
     found_ = true;
@@ -219,14 +195,12 @@ private:
   }
 
   bool name() {
-    if (unicode_prefix())
-      return false;
+    if (unicode_prefix()) return false;
     const auto* end =
         at_ + 1 == end_ ? nullptr
                         : static_cast<const char*>(
                               std::memchr(at_ + 1, '"', static_cast<std::size_t>(end_ - at_ - 1)));
-    if (end == nullptr)
-      return false;
+    if (end == nullptr) return false;
     const auto length = static_cast<std::size_t>(end + 1 - at_);
     std::memcpy(out_, at_, length);
     out_ += length;
@@ -237,10 +211,8 @@ private:
   // $1; everything else with a dollar is a dollar quote.
   bool parameter() {
     *out_++ = *at_++;
-    if (at_ == end_ || class_of(*at_) != kDigit)
-      return false;
-    while (at_ != end_ && class_of(*at_) == kDigit)
-      *out_++ = *at_++;
+    if (at_ == end_ || class_of(*at_) != kDigit) return false;
+    while (at_ != end_ && class_of(*at_) == kDigit) *out_++ = *at_++;
     return true;
   }
 
@@ -259,8 +231,7 @@ private:
   }
 
   void digits() {
-    while (at_ != end_ && class_of(*at_) == kDigit)
-      ++at_;
+    while (at_ != end_ && class_of(*at_) == kDigit) ++at_;
   }
   bool unicode_prefix() const {
     return at_ - begin_ >= 2 && at_[-1] == '&' && (at_[-2] == 'U' || at_[-2] == 'u');
@@ -279,12 +250,10 @@ private:
 std::string_view skeleton(std::string_view text, std::string& buffer) {
   if (text.find('\0') != std::string_view::npos)
     return {}; // no text of the protocol; what looks at it with C strings sees its beginning only
-  if (buffer.size() < text.size() + kMarkLength)
-    buffer.resize(text.size() + kMarkLength);
+  if (buffer.size() < text.size() + kMarkLength) buffer.resize(text.size() + kMarkLength);
   Copier copier(text, buffer.data());
   copier.lead();
-  if (!copier.run())
-    return {};
+  if (!copier.run()) return {};
   return {buffer.data(), static_cast<std::size_t>(copier.out() - buffer.data())};
 }
 

@@ -3,17 +3,15 @@
 #include <algorithm>
 #include <charconv>
 
-#include "parser/lexical.h"
 #include "common/base/ascii.h"
+#include "parser/lexical.h"
 
 namespace weir::parser {
 namespace {
 
 std::string_view trim(std::string_view text) {
-  while (!text.empty() && is_blank(text.front()))
-    text.remove_prefix(1);
-  while (!text.empty() && is_blank(text.back()))
-    text.remove_suffix(1);
+  while (!text.empty() && is_blank(text.front())) text.remove_prefix(1);
+  while (!text.empty() && is_blank(text.back())) text.remove_suffix(1);
   return text;
 }
 
@@ -23,15 +21,11 @@ Hint read_hint(std::string_view comment) {
   constexpr std::string_view kNode = "node=";
   Hint hint;
   comment = trim(comment);
-  if (is_same_word(comment, "no load balance"))
-    hint.kind = Hint::Kind::NoLoadBalance;
-  if (!is_same_word(comment.substr(0, kPrefix.size()), kPrefix))
-    return hint;
+  if (is_same_word(comment, "no load balance")) hint.kind = Hint::Kind::NoLoadBalance;
+  if (!is_same_word(comment.substr(0, kPrefix.size()), kPrefix)) return hint;
   const std::string_view what = trim(comment.substr(kPrefix.size()));
-  if (is_same_word(what, "primary"))
-    hint.kind = Hint::Kind::Primary;
-  if (is_same_word(what, "standby"))
-    hint.kind = Hint::Kind::Standby;
+  if (is_same_word(what, "primary")) hint.kind = Hint::Kind::Primary;
+  if (is_same_word(what, "standby")) hint.kind = Hint::Kind::Standby;
   if (is_same_word(what.substr(0, kNode.size()), kNode)) {
     const std::string_view digits = what.substr(kNode.size());
     int node = -1;
@@ -57,8 +51,7 @@ Lead read_lead(std::string_view text) {
     const std::string_view rest = text.substr(lead.length);
     bool closed = false;
     const std::size_t length = comment_length(rest, closed);
-    if (length == 0)
-      break;
+    if (length == 0) break;
     if (lead.hint.kind == Hint::Kind::None && closed && rest[0] == '/')
       lead.hint = read_hint(rest.substr(2, length - 4));
     lead.length += length;

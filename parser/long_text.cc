@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/ascii.h"
 #include "parser/classify.h"
 #include "parser/names.h"
-#include "common/base/ascii.h"
 
 namespace weir::parser {
 namespace {
@@ -18,8 +18,7 @@ constexpr std::size_t kMaxNamesOfText = 300;
 
 void join(std::vector<Name>& to, std::vector<Name>& from, std::size_t& names) {
   for (Name& name : from) {
-    if (std::find(to.begin(), to.end(), name) != to.end())
-      continue;
+    if (std::find(to.begin(), to.end(), name) != to.end()) continue;
     to.push_back(std::move(name));
     ++names;
   }
@@ -28,18 +27,14 @@ void join(std::vector<Name>& to, std::vector<Name>& from, std::size_t& names) {
 } // namespace
 
 void LongText::feed(std::string_view bytes) {
-  if (!unknown_)
-    lexer_.feed(bytes);
+  if (!unknown_) lexer_.feed(bytes);
 }
 
 void LongText::on_token(StreamToken token, std::string_view text) {
-  if (unknown_)
-    return;
+  if (unknown_) return;
   if (token == StreamToken::Symbol) {
-    if (text == ";" && depth_ == 0)
-      return end_statement(false);
-    if (text == "(")
-      ++depth_;
+    if (text == ";" && depth_ == 0) return end_statement(false);
+    if (text == "(") ++depth_;
     if (text == ")" && depth_-- == 0) {
       unknown_ = true;
       return;
@@ -49,8 +44,7 @@ void LongText::on_token(StreamToken token, std::string_view text) {
     const std::string word = lower(text);
     creates_ = creates_ || word == "create";
     // BEGIN ATOMIC: semicolons are part of the statement.
-    if (word == "atomic")
-      unknown_ = true;
+    if (word == "atomic") unknown_ = true;
   }
   begun_ = true;
   words_.take(token, text);
@@ -61,10 +55,8 @@ void LongText::end_statement(bool last) {
   if (begun_) {
     // The parser tells more, the words cost less.
     Statement statement = alone ? parsed() : Statement{};
-    if (statement.kind == StatementKind::Unknown)
-      statement = words_.finish();
-    if (statement.kind == StatementKind::Unknown && !alone)
-      statement = parsed();
+    if (statement.kind == StatementKind::Unknown) statement = words_.finish();
+    if (statement.kind == StatementKind::Unknown && !alone) statement = parsed();
     add(std::move(statement));
   }
   begun_ = creates_ = false;
@@ -75,11 +67,9 @@ void LongText::end_statement(bool last) {
 // Without its comments it may not be long. Kind Unknown: it is, or is not understood.
 Statement LongText::parsed() {
   std::string_view text = lexer_.kept();
-  if (!lexer_.kept_whole() || parsed_ + text.size() > kMaxParsed)
-    return {};
+  if (!lexer_.kept_whole() || parsed_ + text.size() > kMaxParsed) return {};
   parsed_ += text.size();
-  if (text.ends_with(';'))
-    text.remove_suffix(1);
+  if (text.ends_with(';')) text.remove_suffix(1);
   StatementFacts facts = classify(text);
   // What pgweir would have answered itself went to a server.
   if (facts.statements.size() != 1 || facts.statements.front().kind == StatementKind::PoolShow)
@@ -116,23 +106,19 @@ void LongText::add(Statement statement) {
     same->row_locks = same->row_locks || statement.row_locks;
   }
   const auto index = static_cast<std::uint32_t>(same - list.begin());
-  if (facts_.runs.empty() || facts_.runs.back().index != index)
-    facts_.runs.push_back({index, 0});
+  if (facts_.runs.empty() || facts_.runs.back().index != index) facts_.runs.push_back({index, 0});
   ++facts_.runs.back().count;
   unknown_ = same->kind == StatementKind::Unknown || list.size() > kMaxStatements ||
              facts_.runs.size() > kMaxRuns || names_ > kMaxNamesOfText;
 }
 
 StatementFacts LongText::finish() {
-  if (!unknown_)
-    unknown_ = !lexer_.finish() || depth_ != 0;
-  if (!unknown_)
-    end_statement(true);
+  if (!unknown_) unknown_ = !lexer_.finish() || depth_ != 0;
+  if (!unknown_) end_statement(true);
   if (unknown_ || facts_.statements.empty()) {
     facts_ = StatementFacts{};
     facts_.statements.emplace_back();
-    if (!unknown_)
-      facts_.statements.back().kind = StatementKind::Empty;
+    if (!unknown_) facts_.statements.back().kind = StatementKind::Empty;
   }
   if (facts_.runs.size() == facts_.statements.size() && facts_.runs.size() == 1 &&
       facts_.runs.front().count == 1)

@@ -128,16 +128,13 @@ bool is_operator_word(std::string_view word) {
 }
 
 std::string_view grammar_type(std::string_view word, std::string_view earlier) {
-  if (word == "precision")
-    return earlier == "double" ? "float8" : "";
-  if (word == "zone")
-    return earlier == "time" ? "timestamptz" : "";
+  if (word == "precision") return earlier == "double" ? "float8" : "";
+  if (word == "zone") return earlier == "time" ? "timestamptz" : "";
   if (word == "varying")
     return earlier == "bit"                                                    ? "varbit"
            : earlier == "character" || earlier == "char" || earlier == "nchar" ? "varchar"
                                                                                : "";
-  if (word == "double")
-    return "float8"; // unless it is a name: then PRECISION does not follow
+  if (word == "double") return "float8"; // unless it is a name: then PRECISION does not follow
   const auto* it = std::find_if(kTypes.begin(), kTypes.end(),
                                 [&](const auto& row) { return row.first == word; });
   return it != kTypes.end() ? it->second : std::string_view();

@@ -22,14 +22,10 @@ bool in(const std::array<std::string_view, N>& table, std::string_view name) {
 
 bool is_date_word(std::string_view word) {
   switch (lower(word.front())) {
-  case 'n':
-    return is_same_word(word, "now");
-  case 't':
-    return is_same_word(word, "today") || is_same_word(word, "tomorrow");
-  case 'y':
-    return is_same_word(word, "yesterday");
-  default:
-    return false;
+  case 'n': return is_same_word(word, "now");
+  case 't': return is_same_word(word, "today") || is_same_word(word, "tomorrow");
+  case 'y': return is_same_word(word, "yesterday");
+  default: return false;
   }
 }
 
@@ -99,8 +95,7 @@ bool is_reg_type(std::string_view type) {
 }
 
 bool has_date_word(std::string_view literal, std::size_t doubled) {
-  if (literal.size() - doubled > kMaxDateText)
-    return false;
+  if (literal.size() - doubled > kMaxDateText) return false;
   std::size_t i = 0;
   while (i < literal.size()) {
     if (!is_letter(literal[i])) {
@@ -108,19 +103,23 @@ bool has_date_word(std::string_view literal, std::size_t doubled) {
       continue;
     }
     const std::size_t start = i;
-    while (i < literal.size() && is_letter(literal[i]))
-      ++i;
-    if (is_date_word(literal.substr(start, i - start)))
-      return true;
+    while (i < literal.size() && is_letter(literal[i])) ++i;
+    if (is_date_word(literal.substr(start, i - start))) return true;
   }
   return false;
 }
 
 bool is_pool_show(std::string_view name) {
-  static constexpr std::array<std::string_view, 10> kNames = {
-      "pool_nodes", "pool_processes",          "pool_pools",         "pool_status",     "pool_version",
-      "pool_cache", "pool_health_check_stats", "pool_backend_stats", "pool_route_stats",
-      "pool_watchdog"};
+  static constexpr std::array<std::string_view, 10> kNames = {"pool_nodes",
+                                                              "pool_processes",
+                                                              "pool_pools",
+                                                              "pool_status",
+                                                              "pool_version",
+                                                              "pool_cache",
+                                                              "pool_health_check_stats",
+                                                              "pool_backend_stats",
+                                                              "pool_route_stats",
+                                                              "pool_watchdog"};
   return in(kNames, name);
 }
 
@@ -135,8 +134,7 @@ bool contains_temp(std::string_view text) {
   std::size_t from = kBefore.size();
   while (true) {
     const std::size_t at = text.find('_', from);
-    if (at == std::string_view::npos)
-      return false;
+    if (at == std::string_view::npos) return false;
     if (is_same_word(text.substr(at + 1, kAfter.size()), kAfter) &&
         is_same_word(text.substr(at - kBefore.size(), kBefore.size()), kBefore)) {
       return true;

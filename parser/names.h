@@ -1,8 +1,8 @@
 // Names and words with a meaning of their own.
 #pragma once
 
-#include <string>
 #include <cstddef>
+#include <string>
 #include <string_view>
 
 namespace weir::parser {

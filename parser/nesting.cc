@@ -34,8 +34,7 @@ constexpr std::array kKeywords = {
 
 Meaning meaning_of_word(std::string_view word) {
   std::array<char, 9> lower{};
-  if (word.size() > lower.size())
-    return Meaning::Plain;
+  if (word.size() > lower.size()) return Meaning::Plain;
   std::transform(word.begin(), word.end(), lower.begin(),
                  [](char c) { return static_cast<char>(c | 0x20); });
   const std::string_view key(lower.data(), word.size());
@@ -45,22 +44,16 @@ Meaning meaning_of_word(std::string_view word) {
 }
 
 Meaning meaning_of(const Token& token) {
-  if (token.kind == TokenKind::Word)
-    return meaning_of_word(token.text);
-  if (token.kind != TokenKind::Symbol)
-    return Meaning::Plain;
+  if (token.kind == TokenKind::Word) return meaning_of_word(token.text);
+  if (token.kind != TokenKind::Symbol) return Meaning::Plain;
   switch (token.text[0]) {
   case ',':
-  case ';':
-    return Meaning::Separator;
+  case ';': return Meaning::Separator;
   case '(':
-  case '[':
-    return Meaning::Opens;
+  case '[': return Meaning::Opens;
   case ')':
-  case ']':
-    return Meaning::Closes;
-  default:
-    return Meaning::Plain;
+  case ']': return Meaning::Closes;
+  default: return Meaning::Plain;
   }
 }
 
@@ -78,12 +71,8 @@ public:
   void add(Meaning meaning) {
     Level& level = levels_.back();
     switch (meaning) {
-    case Meaning::Between:
-      ++level.betweens;
-      [[fallthrough]];
-    case Meaning::Plain:
-      count(level.chain);
-      break;
+    case Meaning::Between: ++level.betweens; [[fallthrough]];
+    case Meaning::Plain: count(level.chain); break;
     case Meaning::And:
       if (level.betweens > 0) {
         --level.betweens;
@@ -92,9 +81,7 @@ public:
         separate(level);
       }
       break;
-    case Meaning::Separator:
-      separate(level);
-      break;
+    case Meaning::Separator: separate(level); break;
     case Meaning::Joiner:
       separate(level);
       count(level.joiners);
@@ -104,8 +91,7 @@ public:
       levels_.emplace_back();
       break;
     case Meaning::Closes:
-      if (levels_.size() == 1)
-        break; // an error, or COMMIT by another name
+      if (levels_.size() == 1) break; // an error, or COMMIT by another name
       total_ -= level.chain + level.joiners;
       levels_.pop_back();
       break;
@@ -149,8 +135,7 @@ public:
     }
     for (const char c : token.text) {
       length_ = is_operator_part(c) ? length_ + 1 : 0;
-      if (length_ > kMaxOperatorRun)
-        return false;
+      if (length_ > kMaxOperatorRun) return false;
     }
     return true;
   }
@@ -162,21 +147,16 @@ private:
 } // namespace
 
 bool nests_too_deep(std::string_view text) {
-  if (text.size() <= kMaxNesting)
-    return false; // a token has a byte at least
+  if (text.size() <= kMaxNesting) return false; // a token has a byte at least
   Estimate estimate;
   OperatorRun run;
   Lexer lexer(text);
   for (Token token = lexer.next(); token.kind != TokenKind::End; token = lexer.next()) {
-    if (!run.add(token))
-      return true;
-    if (token.kind == TokenKind::Blank || token.kind == TokenKind::Comment)
-      continue;
+    if (!run.add(token)) return true;
+    if (token.kind == TokenKind::Blank || token.kind == TokenKind::Comment) continue;
     estimate.add(meaning_of(token));
-    if (token.text == ";")
-      estimate.end_statement();
-    if (estimate.total() > kMaxNesting)
-      return true;
+    if (token.text == ";") estimate.end_statement();
+    if (estimate.total() > kMaxNesting) return true;
   }
   return false;
 }

@@ -19,7 +19,7 @@ std::string lower_word(std::string_view word) {
 
 // The tokens that count. A text is most often no command at all, so nothing is read ahead.
 class Reader {
- public:
+public:
   explicit Reader(std::string_view text) : lexer_(text) { next(); }
 
   const Token& token() const { return token_; }
@@ -40,7 +40,7 @@ class Reader {
     return token_.kind == TokenKind::End;
   }
 
- private:
+private:
   Lexer lexer_;
   Token token_;
 };
@@ -56,7 +56,8 @@ int digit_of(char c) {
 std::optional<char> byte_of(std::string_view& text, int base, std::size_t most) {
   int value = 0;
   std::size_t count = 0;
-  while (count < most && count < text.size() && digit_of(text[count]) < base) value = value * base + digit_of(text[count++]);
+  while (count < most && count < text.size() && digit_of(text[count]) < base)
+    value = value * base + digit_of(text[count++]);
   text.remove_prefix(count);
   value &= 0xff;
   if (count == 0 || value == 0) return std::nullopt;
@@ -70,15 +71,15 @@ std::optional<char> escaped(std::string_view& text) {
   if (c >= '0' && c <= '7') return byte_of(text, 8, 3);
   text.remove_prefix(1);
   switch (c) {
-    case 'n': return '\n';
-    case 't': return '\t';
-    case 'r': return '\r';
-    case 'b': return '\b';
-    case 'f': return '\f';
-    case 'x': return byte_of(text, 16, 2);
-    case 'u':
-    case 'U': return std::nullopt;
-    default: return c;
+  case 'n': return '\n';
+  case 't': return '\t';
+  case 'r': return '\r';
+  case 'b': return '\b';
+  case 'f': return '\f';
+  case 'x': return byte_of(text, 16, 2);
+  case 'u':
+  case 'U': return std::nullopt;
+  default: return c;
   }
 }
 
@@ -126,7 +127,8 @@ Statement own(std::string identifier, std::string argument) {
 std::optional<Statement> read_own_show(Reader& reader) {
   std::string name = reader.word();
   reader.next();
-  if (is_pool_show(name)) return reader.at_end() ? std::optional(own(std::move(name), {})) : std::nullopt;
+  if (is_pool_show(name))
+    return reader.at_end() ? std::optional(own(std::move(name), {})) : std::nullopt;
   if (name != "route" || reader.token().kind != TokenKind::String) return std::nullopt;
   auto text = value_of(reader.token().text);
   reader.next();
@@ -153,10 +155,11 @@ std::optional<Statement> read_pgpool(Reader& reader) {
 }
 
 bool is_plain(std::string_view text) {
-  return std::all_of(text.begin(), text.end(), [](char c) { return c != '\\' && static_cast<unsigned char>(c) < 0x80; });
+  return std::all_of(text.begin(), text.end(),
+                     [](char c) { return c != '\\' && static_cast<unsigned char>(c) < 0x80; });
 }
 
-}  // namespace
+} // namespace
 
 bool begins_own_command(std::string_view text) {
   const std::string first = Reader(text).word();
@@ -172,4 +175,4 @@ std::optional<Statement> read_own_command(std::string_view text, bool plain_only
   return first == "show" ? read_own_show(reader) : read_pgpool(reader);
 }
 
-}  // namespace weir::parser
+} // namespace weir::parser

@@ -17,15 +17,13 @@ using MessageType = ProtobufCMessageDescriptor;
 class PgTree {
 public:
   explicit PgTree(const std::string& text) : result_(pg_query_parse_protobuf(text.c_str())) {
-    if (result_.error != nullptr)
-      return;
+    if (result_.error != nullptr) return;
     tree_ = pg_query__parse_result__unpack(
         nullptr, result_.parse_tree.len,
         reinterpret_cast<const std::uint8_t*>(result_.parse_tree.data));
   }
   ~PgTree() {
-    if (tree_ != nullptr)
-      pg_query__parse_result__free_unpacked(tree_, nullptr);
+    if (tree_ != nullptr) pg_query__parse_result__free_unpacked(tree_, nullptr);
     pg_query_free_protobuf_parse_result(result_);
   }
   PgTree(const PgTree&) = delete;
@@ -136,8 +134,7 @@ inline std::string_view text_of(const char* text) {
 
 // The text of a String node (names are lists of them); empty if NODE is something else.
 inline std::string_view string_of(const PgQuery__Node* node) {
-  if (node == nullptr || node->node_case != PG_QUERY__NODE__NODE_STRING)
-    return {};
+  if (node == nullptr || node->node_case != PG_QUERY__NODE__NODE_STRING) return {};
   return text_of(node->string->sval);
 }
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <string>
 
+#include "common/base/ascii.h"
 #include "parser/lexical.h"
 #include "parser/names.h"
-#include "common/base/ascii.h"
 
 namespace weir::parser {
 namespace {
@@ -19,44 +19,30 @@ std::string parameter_named(std::string_view written) {
 }
 
 Isolation isolation_of(std::string_view level) {
-  if (level == "serializable")
-    return Isolation::Serializable;
-  if (level == "repeatable read")
-    return Isolation::RepeatableRead;
-  if (level == "read committed")
-    return Isolation::ReadCommitted;
-  if (level == "read uncommitted")
-    return Isolation::ReadUncommitted;
+  if (level == "serializable") return Isolation::Serializable;
+  if (level == "repeatable read") return Isolation::RepeatableRead;
+  if (level == "read committed") return Isolation::ReadCommitted;
+  if (level == "read uncommitted") return Isolation::ReadUncommitted;
   return Isolation::Unset;
 }
 
 // The text of a constant as SET would take it; false: NULL, a bit string or none.
 bool literal_text(const PgQuery__AConst* constant, std::string& out) {
-  if (constant == nullptr || constant->isnull != 0)
-    return false;
+  if (constant == nullptr || constant->isnull != 0) return false;
   switch (constant->val_case) {
-  case PG_QUERY__A__CONST__VAL_SVAL:
-    out = text_of(constant->sval->sval);
-    return true;
-  case PG_QUERY__A__CONST__VAL_IVAL:
-    out = std::to_string(constant->ival->ival);
-    return true;
-  case PG_QUERY__A__CONST__VAL_FVAL:
-    out = text_of(constant->fval->fval);
-    return true;
+  case PG_QUERY__A__CONST__VAL_SVAL: out = text_of(constant->sval->sval); return true;
+  case PG_QUERY__A__CONST__VAL_IVAL: out = std::to_string(constant->ival->ival); return true;
+  case PG_QUERY__A__CONST__VAL_FVAL: out = text_of(constant->fval->fval); return true;
   case PG_QUERY__A__CONST__VAL_BOOLVAL:
     out = constant->boolval->boolval != 0 ? "true" : "false";
     return true;
-  default:
-    return false;
+  default: return false;
   }
 }
 
 Tristate tristate_of(std::string_view value) {
-  if (value == "on" || value == "true" || value == "yes" || value == "1")
-    return Tristate::Yes;
-  if (value == "off" || value == "false" || value == "no" || value == "0")
-    return Tristate::No;
+  if (value == "on" || value == "true" || value == "yes" || value == "1") return Tristate::Yes;
+  if (value == "off" || value == "false" || value == "no" || value == "0") return Tristate::No;
   return Tristate::Unset;
 }
 
@@ -67,10 +53,8 @@ bool set_mode(std::string_view parameter, std::string_view value, TransactionMod
     return modes.isolation != Isolation::Unset;
   }
   const Tristate state = tristate_of(value);
-  if (parameter == "transaction_read_only")
-    modes.read_only = state;
-  if (parameter == "transaction_deferrable")
-    modes.deferrable = state;
+  if (parameter == "transaction_read_only") modes.read_only = state;
+  if (parameter == "transaction_deferrable") modes.deferrable = state;
   return state != Tristate::Unset;
 }
 
@@ -85,13 +69,11 @@ void read_set_transaction(const PgQuery__VariableSetStmt& set, std::string_view 
     return;
   }
   out.identifier = name == "transaction snapshot" ? std::string_view("transaction_snapshot") : name;
-  if (name == "transaction snapshot")
-    return;
+  if (name == "transaction snapshot") return;
   std::string value;
   const bool plain = set.kind == PG_QUERY__VARIABLE_SET_KIND__VAR_SET_VALUE && set.n_args == 1 &&
                      literal_text(constant_of(set.args[0]), value);
-  if (!plain || !set_mode(name, lower(value), out.transaction))
-    out.opaque_effects = true;
+  if (!plain || !set_mode(name, lower(value), out.transaction)) out.opaque_effects = true;
 }
 
 // A literal of the server: quotes doubled, backslashes only in the E'' form, which means the same
@@ -100,8 +82,7 @@ std::string quoted(std::string_view text) {
   const bool escapes = text.find('\\') != std::string_view::npos;
   std::string out = escapes ? "E'" : "'";
   for (char c : text) {
-    if (c == '\'' || c == '\\')
-      out += c;
+    if (c == '\'' || c == '\\') out += c;
     out += c;
   }
   out += '\'';
@@ -109,8 +90,7 @@ std::string quoted(std::string_view text) {
 }
 
 const PgQuery__FuncCall* call_of(const PgQuery__Node* target) {
-  if (target == nullptr || target->node_case != PG_QUERY__NODE__NODE_RES_TARGET)
-    return nullptr;
+  if (target == nullptr || target->node_case != PG_QUERY__NODE__NODE_RES_TARGET) return nullptr;
   const PgQuery__Node* value = target->res_target->val;
   return value != nullptr && value->node_case == PG_QUERY__NODE__NODE_FUNC_CALL ? value->func_call
                                                                                 : nullptr;
@@ -122,8 +102,7 @@ bool is_set_config(const PgQuery__FuncCall& call) {
       call.func_variadic != 0) {
     return false;
   }
-  if (string_of(call.funcname[call.n_funcname - 1]) != "set_config")
-    return false;
+  if (string_of(call.funcname[call.n_funcname - 1]) != "set_config") return false;
   return call.n_funcname == 1 ||
          (call.n_funcname == 2 && string_of(call.funcname[0]) == "pg_catalog");
 }
@@ -137,15 +116,12 @@ bool read_call(const PgQuery__FuncCall& call, SetChange& change) {
     return false;
   }
   const bool null = value->isnull != 0;
-  if (!null && value->val_case != PG_QUERY__A__CONST__VAL_SVAL)
-    return false;
+  if (!null && value->val_case != PG_QUERY__A__CONST__VAL_SVAL) return false;
   const std::string_view written = text_of(name->sval->sval);
   change.parameter = parameter_named(written);
-  if (is_transaction_setting(change.parameter) || change.parameter == "seed")
-    return false;
+  if (is_transaction_setting(change.parameter) || change.parameter == "seed") return false;
   if (null) {
-    if (local->boolval->boolval != 0)
-      return false;
+    if (local->boolval->boolval != 0) return false;
     change.action = SetAction::Reset;
     change.replay = "SELECT pg_catalog.set_config(" + quoted(written) + ", NULL, false)";
     return true;
@@ -161,22 +137,20 @@ bool read_call(const PgQuery__FuncCall& call, SetChange& change) {
 
 std::string quoted_name(std::string_view name) {
   std::string out = "\"";
-  for (const char c : name)
-    out.append(c == '"' ? 2 : 1, c);
+  for (const char c : name) out.append(c == '"' ? 2 : 1, c);
   return out + '"';
 }
 
-// The schemas of SET search_path as set_config would take them; false if one of them cannot be said there.
+// The schemas of SET search_path as set_config would take them; false if one of them cannot be said
+// there.
 bool path_text(const PgQuery__VariableSetStmt& set, std::string& out) {
   for (std::size_t i = 0; i < set.n_args; ++i) {
     std::string schema;
-    if (!literal_text(constant_of(set.args[i]), schema))
-      return false;
+    if (!literal_text(constant_of(set.args[i]), schema)) return false;
     const bool simple = std::all_of(schema.begin(), schema.end(), [](char c) {
       return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_' || c == '$';
     });
-    if (schema.empty() && set.n_args > 1)
-      return false;
+    if (schema.empty() && set.n_args > 1) return false;
     out += (i == 0 ? "" : ", ") + (simple ? schema : quoted_name(schema));
   }
   return set.n_args > 0;
@@ -188,8 +162,7 @@ void read_modes(std::size_t count, PgQuery__Node* const* options, TransactionMod
   for (std::size_t i = 0; i < count; ++i) {
     const PgQuery__DefElem* option = option_of(options[i]);
     std::string value;
-    if (option == nullptr || !literal_text(constant_of(option->arg), value))
-      continue;
+    if (option == nullptr || !literal_text(constant_of(option->arg), value)) continue;
     set_mode(text_of(option->defname), lower(value), modes);
   }
 }
@@ -210,16 +183,14 @@ void read_set(const PgQuery__VariableSetStmt& set, std::string_view text, Statem
   change.parameter = name == "session characteristics" ? "session_characteristics" : name;
   switch (set.kind) {
   case PG_QUERY__VARIABLE_SET_KIND__VAR_SET_VALUE:
-    change.has_literal = name == "search_path"
-                             ? path_text(set, change.literal)
-                             : set.n_args == 1 && literal_text(constant_of(set.args[0]), change.literal);
+    change.has_literal =
+        name == "search_path"
+            ? path_text(set, change.literal)
+            : set.n_args == 1 && literal_text(constant_of(set.args[0]), change.literal);
     break;
-  case PG_QUERY__VARIABLE_SET_KIND__VAR_SET_DEFAULT:
-    change.to_default = true;
-    break;
+  case PG_QUERY__VARIABLE_SET_KIND__VAR_SET_DEFAULT: change.to_default = true; break;
   case PG_QUERY__VARIABLE_SET_KIND__VAR_SET_MULTI:
-    if (change.parameter != "session_characteristics")
-      out.opaque_effects = true;
+    if (change.parameter != "session_characteristics") out.opaque_effects = true;
     read_modes(set.n_args, set.args, out.transaction);
     break;
   case PG_QUERY__VARIABLE_SET_KIND__VAR_RESET:
@@ -258,8 +229,7 @@ std::vector<const PgQuery__FuncCall*> read_set_config(const PgQuery__SelectStmt&
   for (std::size_t i = 0; i < select.n_target_list; ++i) {
     const PgQuery__FuncCall* call = call_of(select.target_list[i]);
     SetChange change;
-    if (call == nullptr || !is_set_config(*call) || !read_call(*call, change))
-      return {};
+    if (call == nullptr || !is_set_config(*call) || !read_call(*call, change)) return {};
     calls.push_back(call);
     changes.push_back(std::move(change));
   }

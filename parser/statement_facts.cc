@@ -2,12 +2,12 @@
 
 #include <algorithm>
 
+#include "common/base/ascii.h"
 #include "parser/names.h"
 #include "parser/pg_version.h"
 #include "parser/set_facts.h"
 #include "parser/statement_kind.h"
 #include "parser/walk.h"
-#include "common/base/ascii.h"
 
 namespace weir::parser {
 namespace {
@@ -20,12 +20,8 @@ void read_transaction(const PgQuery__TransactionStmt& transaction, Statement& ou
   case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_START:
     out.identifier = "start transaction"; // its tag is another one
     [[fallthrough]];
-  case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_BEGIN:
-    out.kind = StatementKind::Begin;
-    break;
-  case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_COMMIT:
-    out.kind = StatementKind::Commit;
-    break;
+  case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_BEGIN: out.kind = StatementKind::Begin; break;
+  case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_COMMIT: out.kind = StatementKind::Commit; break;
   case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_ROLLBACK:
     out.kind = StatementKind::Rollback;
     break;
@@ -46,15 +42,13 @@ void read_transaction(const PgQuery__TransactionStmt& transaction, Statement& ou
     out.kind = StatementKind::TwoPhase;
     out.identifier = text_of(transaction.gid);
     break;
-  default:
-    out.kind = StatementKind::Unknown;
+  default: out.kind = StatementKind::Unknown;
   }
 }
 
 bool detaches_concurrently(const PgQuery__AlterTableStmt& alter) {
   return std::any_of(alter.cmds, alter.cmds + alter.n_cmds, [](const PgQuery__Node* node) {
-    if (node == nullptr || node->node_case != PG_QUERY__NODE__NODE_ALTER_TABLE_CMD)
-      return false;
+    if (node == nullptr || node->node_case != PG_QUERY__NODE__NODE_ALTER_TABLE_CMD) return false;
     const PgQuery__Node* definition = node->alter_table_cmd->def;
     return definition != nullptr && definition->node_case == PG_QUERY__NODE__NODE_PARTITION_CMD &&
            definition->partition_cmd->concurrent != 0;
@@ -71,12 +65,9 @@ bool moves_tablespace(const PgQuery__AlterDatabaseStmt& alter) {
 // Where it hangs on what the text does not tell, it is taken to be refused: REINDEX and CLUSTER of
 // a partitioned table, a subscription with a slot, procedures that end transactions.
 bool refuses_block(const Message& statement) {
-  if (const auto* vacuum = as<PgQuery__VacuumStmt>(statement))
-    return vacuum->is_vacuumcmd != 0;
-  if (const auto* index = as<PgQuery__IndexStmt>(statement))
-    return index->concurrent != 0;
-  if (const auto* drop = as<PgQuery__DropStmt>(statement))
-    return drop->concurrent != 0;
+  if (const auto* vacuum = as<PgQuery__VacuumStmt>(statement)) return vacuum->is_vacuumcmd != 0;
+  if (const auto* index = as<PgQuery__IndexStmt>(statement)) return index->concurrent != 0;
+  if (const auto* drop = as<PgQuery__DropStmt>(statement)) return drop->concurrent != 0;
   if (const auto* alter = as<PgQuery__AlterTableStmt>(statement))
     return detaches_concurrently(*alter);
   if (const auto* database = as<PgQuery__AlterDatabaseStmt>(statement))
@@ -96,15 +87,9 @@ bool refuses_block(const Message& statement) {
 
 void read_discard(const PgQuery__DiscardStmt& discard, Statement& out) {
   switch (discard.target) {
-  case PG_QUERY__DISCARD_MODE__DISCARD_PLANS:
-    out.identifier = "plans";
-    break;
-  case PG_QUERY__DISCARD_MODE__DISCARD_SEQUENCES:
-    out.identifier = "sequences";
-    break;
-  case PG_QUERY__DISCARD_MODE__DISCARD_TEMP:
-    out.identifier = "temp";
-    break;
+  case PG_QUERY__DISCARD_MODE__DISCARD_PLANS: out.identifier = "plans"; break;
+  case PG_QUERY__DISCARD_MODE__DISCARD_SEQUENCES: out.identifier = "sequences"; break;
+  case PG_QUERY__DISCARD_MODE__DISCARD_TEMP: out.identifier = "temp"; break;
   default: // what is not known discards all
     out.identifier = "all";
     out.all = true;
@@ -118,12 +103,11 @@ void read_name_or_all(const char* name, Statement& out) {
 }
 
 void read_copy(const PgQuery__CopyStmt& copy, Statement& out) {
-  const bool reads = copy.query == nullptr ||
-                     copy.query->node_case == PG_QUERY__NODE__NODE_SELECT_STMT;
+  const bool reads =
+      copy.query == nullptr || copy.query->node_case == PG_QUERY__NODE__NODE_SELECT_STMT;
   const bool to_client =
       copy.is_from == 0 && copy.is_program == 0 && text_of(copy.filename).empty();
-  if (reads && to_client)
-    out.kind = StatementKind::CopyOut;
+  if (reads && to_client) out.kind = StatementKind::CopyOut;
 }
 
 StatementKind kind_of(const PgQuery__Node* node) {
@@ -152,8 +136,7 @@ void read_prepare(const PgQuery__PrepareStmt& prepare, std::string_view text, St
 
 void read_show(const PgQuery__VariableShowStmt& show, Statement& out) {
   out.identifier = lower(text_of(show.name));
-  if (is_pool_show(out.identifier))
-    out.kind = StatementKind::PoolShow;
+  if (is_pool_show(out.identifier)) out.kind = StatementKind::PoolShow;
 }
 
 void read_names(const Message& statement, Statement& out) {
@@ -208,11 +191,8 @@ void read_statement(const Message& statement, std::string_view text, Statement& 
   case StatementKind::Do:
   case StatementKind::Call:
   case StatementKind::Load:
-  case StatementKind::Unknown:
-    out.opaque_effects = true;
-    break;
-  default:
-    break;
+  case StatementKind::Unknown: out.opaque_effects = true; break;
+  default: break;
   }
 }
 

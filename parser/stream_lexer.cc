@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "parser/lexical.h"
 #include "common/base/ascii.h"
+#include "parser/lexical.h"
 
 namespace weir::parser {
 namespace {
@@ -29,26 +29,22 @@ void StreamLexer::restart_kept() {
 }
 
 void StreamLexer::keep(std::string_view bytes) {
-  if (blank_ != 0 && !kept_.empty() && kept_.size() < kMaxKept)
-    kept_ += blank_;
+  if (blank_ != 0 && !kept_.empty() && kept_.size() < kMaxKept) kept_ += blank_;
   blank_ = 0;
   const std::size_t room = kMaxKept - std::min(kMaxKept, kept_.size());
   kept_.append(bytes.substr(0, room));
-  if (bytes.size() > room)
-    kept_whole_ = false;
+  if (bytes.size() > room) kept_whole_ = false;
 }
 
 void StreamLexer::grow(char c) {
-  if (token_.size() < kMaxToken)
-    token_ += c;
+  if (token_.size() < kMaxToken) token_ += c;
   keep(c);
 }
 
 void StreamLexer::feed(std::string_view bytes) {
   for (std::size_t i = 0; i < bytes.size() && !broken_; ++i) {
     i += skip(bytes.substr(i));
-    if (i < bytes.size())
-      step(bytes[i]);
+    if (i < bytes.size()) step(bytes[i]);
   }
 }
 
@@ -56,26 +52,18 @@ void StreamLexer::feed(std::string_view bytes) {
 std::size_t StreamLexer::skip(std::string_view bytes) {
   std::size_t length = 0;
   switch (state_) {
-  case State::String:
-    length = escapes_ ? bytes.find_first_of("'\\") : bytes.find('\'');
-    break;
-  case State::Dollar:
-    length = matched_ == 0 ? bytes.find('$') : 0;
-    break;
-  case State::LineComment:
-    return std::min(bytes.size(), bytes.find_first_of("\r\n"));
-  default:
-    return 0;
+  case State::String: length = escapes_ ? bytes.find_first_of("'\\") : bytes.find('\''); break;
+  case State::Dollar: length = matched_ == 0 ? bytes.find('$') : 0; break;
+  case State::LineComment: return std::min(bytes.size(), bytes.find_first_of("\r\n"));
+  default: return 0;
   }
   length = std::min(bytes.size(), length);
-  if (length > 0)
-    keep(bytes.substr(0, length));
+  if (length > 0) keep(bytes.substr(0, length));
   return length;
 }
 
 void StreamLexer::step(char c) {
-  if (in_literal(c) || in_token(c) || broken_)
-    return;
+  if (in_literal(c) || in_token(c) || broken_) return;
   normal(c);
 }
 
@@ -101,32 +89,26 @@ bool StreamLexer::in_literal(char c) {
       grow(c);
     }
     return true;
-  case State::Dollar:
-    return on_dollar(c), true;
+  case State::Dollar: return on_dollar(c), true;
   case State::LineComment:
-    if (!is_line_end(c))
-      return true;
+    if (!is_line_end(c)) return true;
     state_ = State::Normal;
     return false; // a blank
-  case State::BlockComment:
-    return on_block_comment(c), true;
-  default:
-    return false;
+  case State::BlockComment: return on_block_comment(c), true;
+  default: return false;
   }
 }
 
 // True: C belongs to the token that has begun.
 bool StreamLexer::in_token(char c) {
   switch (state_) {
-  case State::Word:
-    return on_word(c);
+  case State::Word: return on_word(c);
   case State::UnicodePrefix:
     if (c == '\'' || c == '"') {
       keep('&');
       keep(c);
       token_.clear();
-      if (c == '\'')
-        return begin_string(false), true;
+      if (c == '\'') return begin_string(false), true;
       escaped_name_ = true;
       state_ = State::Name;
       return true;
@@ -135,8 +117,7 @@ bool StreamLexer::in_token(char c) {
     token_.assign(1, '&');
     state_ = State::Operator;
     return on_operator(c);
-  case State::Number:
-    return on_number(c);
+  case State::Number: return on_number(c);
   case State::StringQuote:
     if (c == '\'') {
       keep(c);
@@ -154,18 +135,14 @@ bool StreamLexer::in_token(char c) {
     }
     end_token(std::exchange(escaped_name_, false) ? StreamToken::EscapedName : StreamToken::Name);
     return false;
-  case State::Tag:
-    return on_tag(c), true;
-  case State::Operator:
-    return on_operator(c);
-  default:
-    return false;
+  case State::Tag: return on_tag(c), true;
+  case State::Operator: return on_operator(c);
+  default: return false;
   }
 }
 
 bool StreamLexer::on_word(char c) {
-  if (is_word_part(c))
-    return grow(c), true;
+  if (is_word_part(c)) return grow(c), true;
   const bool one = token_.size() == 1;
   constexpr std::string_view kPrefixes = "eEbBxXnN";
   if (one && c == '\'' && kPrefixes.find(token_[0]) != std::string_view::npos) {
@@ -184,8 +161,7 @@ bool StreamLexer::on_word(char c) {
 // Old servers end a number before a letter; what follows it then is not looked at twice.
 bool StreamLexer::on_number(char c) {
   const bool letter = is_word_start(previous_);
-  if (c == '$' || (letter && (c == '\'' || c == '"' || c == '&')))
-    return broken_ = true;
+  if (c == '$' || (letter && (c == '\'' || c == '"' || c == '&'))) return broken_ = true;
   if (is_word_part(c) || c == '.') {
     previous_ = c;
     keep(c);
@@ -268,8 +244,7 @@ void StreamLexer::on_dollar(char c) {
     ++matched_;
   else
     matched_ = c == '$' ? 1 : 0;
-  if (matched_ < token_.size())
-    return;
+  if (matched_ < token_.size()) return;
   token_.clear();
   state_ = State::Normal;
 }
@@ -280,8 +255,7 @@ void StreamLexer::on_block_comment(char c) {
     previous_ = 0;
   } else if (previous_ == '*' && c == '/') {
     previous_ = 0;
-    if (--comment_depth_ == 0)
-      state_ = State::Normal;
+    if (--comment_depth_ == 0) state_ = State::Normal;
   } else {
     previous_ = c;
   }
@@ -289,8 +263,7 @@ void StreamLexer::on_block_comment(char c) {
 
 void StreamLexer::normal(char c) {
   if (is_blank(c)) {
-    if (is_line_end(c) || blank_ == 0)
-      blank_ = is_line_end(c) ? '\n' : ' ';
+    if (is_line_end(c) || blank_ == 0) blank_ = is_line_end(c) ? '\n' : ' ';
     return;
   }
   if (is_operator(c)) { // it may turn out to begin a comment
@@ -324,8 +297,7 @@ void StreamLexer::normal(char c) {
 }
 
 bool StreamLexer::finish() {
-  if (!broken_)
-    step('\n');
+  if (!broken_) step('\n');
   return !broken_ && state_ == State::Normal;
 }
 

@@ -17,14 +17,10 @@ const PgQuery__RangeVar* relation_made(const Message& statement) {
   if (const auto* table = as<PgQuery__CreateStmt>(statement))
     // A child or a partition makes its parent's rows temporary in part.
     return table->n_inh_relations == 0 ? table->relation : nullptr;
-  if (const auto* view = as<PgQuery__ViewStmt>(statement))
-    return view->view;
-  if (const auto* sequence = as<PgQuery__CreateSeqStmt>(statement))
-    return sequence->sequence;
-  if (const auto* table = as<PgQuery__CreateTableAsStmt>(statement))
-    into = table->into;
-  if (const auto* select = as<PgQuery__SelectStmt>(statement))
-    into = select->into_clause;
+  if (const auto* view = as<PgQuery__ViewStmt>(statement)) return view->view;
+  if (const auto* sequence = as<PgQuery__CreateSeqStmt>(statement)) return sequence->sequence;
+  if (const auto* table = as<PgQuery__CreateTableAsStmt>(statement)) into = table->into;
+  if (const auto* select = as<PgQuery__SelectStmt>(statement)) into = select->into_clause;
   return into != nullptr ? into->rel : nullptr;
 }
 
@@ -42,8 +38,7 @@ bool cannot_touch_temp(const Message& statement) {
 TempUse temp_use(const Message& statement, const Statement& facts) {
   if (is_temp(relation_made(statement)))
     return facts.written_relations.size() == 1 ? TempUse::Names : TempUse::Unclear;
-  if (facts.creates_temp && !is<PgQuery__DropStmt>(statement))
-    return TempUse::Unclear;
+  if (facts.creates_temp && !is<PgQuery__DropStmt>(statement)) return TempUse::Unclear;
   return cannot_touch_temp(statement) ? TempUse::None : TempUse::Unclear;
 }
 

@@ -19,8 +19,7 @@ void for_each_child(const ProtobufCMessage& message, Visit&& visit, Text&& text)
   for (unsigned i = 0; i < type.n_fields; ++i) {
     const ProtobufCFieldDescriptor& field = type.fields[i];
     const bool is_message = field.type == PROTOBUF_C_TYPE_MESSAGE;
-    if (!is_message && field.type != PROTOBUF_C_TYPE_STRING)
-      continue;
+    if (!is_message && field.type != PROTOBUF_C_TYPE_STRING) continue;
     const void* const* values = reinterpret_cast<const void* const*>(base + field.offset);
     std::size_t count = 1;
     if (field.label == PROTOBUF_C_LABEL_REPEATED) {
@@ -32,8 +31,7 @@ void for_each_child(const ProtobufCMessage& message, Visit&& visit, Text&& text)
       continue;
     }
     for (std::size_t k = 0; k < count; ++k) {
-      if (values[k] == nullptr)
-        continue;
+      if (values[k] == nullptr) continue;
       if (is_message) {
         visit(*static_cast<const ProtobufCMessage*>(values[k]));
       } else {

@@ -15,14 +15,18 @@ namespace weir::pcp {
 namespace {
 
 constexpr std::string_view kComplete = "CommandComplete";
-constexpr double kWholeWeight = 2147483647;  // Pgpool-II's weights are shares of its RAND_MAX
+constexpr double kWholeWeight = 2147483647; // Pgpool-II's weights are shares of its RAND_MAX
 
 // Places in a row of SHOW POOL_NODES.
 enum NodeColumn : std::size_t { kStatus = 3, kPgStatus = 4, kRole = 6, kPgRole = 7 };
 
-std::string_view at(const admin::Row& row, std::size_t column) { return column < row.size() && row[column] ? std::string_view(*row[column]) : std::string_view(); }
+std::string_view at(const admin::Row& row, std::size_t column) {
+  return column < row.size() && row[column] ? std::string_view(*row[column]) : std::string_view();
+}
 
-void add_array_size(std::string& out, Command command, std::size_t size) { add_packet(out, answer_letter(command), {"ArraySize", std::to_string(size)}); }
+void add_array_size(std::string& out, Command command, std::size_t size) {
+  add_packet(out, answer_letter(command), {"ArraySize", std::to_string(size)});
+}
 
 std::string_view status_number(std::string_view word) {
   if (word == "unused") return "0";
@@ -38,8 +42,27 @@ std::string_view role_number(std::string_view word) {
 
 // A child's row as Pgpool-II has it for an unused place in its pool.
 admin::Row idle_row(const admin::ProcessFacts& process) {
-  return {std::to_string(process.pid), admin::time_text(process.started_at), std::to_string(process.served), "0", "0", "", "", "", "", "", "0", "0", "0", "0", "0", "0",
-          "Wait for connection", "0", "", "", ""};
+  return {std::to_string(process.pid),
+          admin::time_text(process.started_at),
+          std::to_string(process.served),
+          "0",
+          "0",
+          "",
+          "",
+          "",
+          "",
+          "",
+          "0",
+          "0",
+          "0",
+          "0",
+          "0",
+          "0",
+          "Wait for connection",
+          "0",
+          "",
+          "",
+          ""};
 }
 
 // Old clients keep so much of a description and drop the rest: it ends with a whole word.
@@ -48,12 +71,16 @@ std::string_view short_description(std::string_view text) {
   return text.size() <= kLongest ? text : text.substr(0, text.rfind(' ', kLongest));
 }
 
-tl::unexpected<Error> refused(std::string_view what, std::string detail) { return fail(make_error(sqlstate::kInternalError, std::string(what), std::move(detail))); }
+tl::unexpected<Error> refused(std::string_view what, std::string detail) {
+  return fail(make_error(sqlstate::kInternalError, std::string(what), std::move(detail)));
+}
 
-}  // namespace
+} // namespace
 
 AnswerForm answer_form(std::string_view release) {
-  return {release >= "4.4", release >= "4.7" ? std::size_t{21} : release >= "4.5" ? std::size_t{18} : std::size_t{17}};
+  return {release >= "4.4", release >= "4.7"   ? std::size_t{21}
+                            : release >= "4.5" ? std::size_t{18}
+                                               : std::size_t{17}};
 }
 
 void add_done(std::string& out, Command command, const std::vector<std::string_view>& more) {
@@ -62,11 +89,15 @@ void add_done(std::string& out, Command command, const std::vector<std::string_v
   add_packet(out, answer_letter(command), texts);
 }
 
-Status add_node_info(std::string& out, const shmem::NodeView& nodes, std::span<const admin::NodeFacts> facts, const NodeQuestion& question, const AnswerForm& form) {
-  if (question.id < -1 || question.id >= nodes.count) return refused("informing node info failed", fmt::format("invalid node ID : {}", question.id));
+Status add_node_info(std::string& out, const shmem::NodeView& nodes,
+                     std::span<const admin::NodeFacts> facts, const NodeQuestion& question,
+                     const AnswerForm& form) {
+  if (question.id < -1 || question.id >= nodes.count)
+    return refused("informing node info failed", fmt::format("invalid node ID : {}", question.id));
   const admin::Rowset shown = admin::show_nodes(nodes, facts, -1, question.streaming);
   double total = 0;
-  for (int id = 0; id < nodes.count; ++id) total += nodes.nodes[static_cast<std::size_t>(id)].weight;
+  for (int id = 0; id < nodes.count; ++id)
+    total += nodes.nodes[static_cast<std::size_t>(id)].weight;
   const std::size_t first = question.id < 0 ? 0 : static_cast<std::size_t>(question.id);
   const std::size_t last = question.id < 0 ? shown.rows.size() : first + 1;
   add_array_size(out, Command::NodeInfo, last - first);
@@ -76,15 +107,26 @@ Status add_node_info(std::string& out, const shmem::NodeView& nodes, std::span<c
     const admin::NodeFacts known = id < facts.size() ? facts[id] : admin::NodeFacts{};
     const bool by_time = form.tells_delay_unit && question.delay_by_time;
     const bool behind = static_cast<int>(id) != nodes.primary && known.observation.in_recovery == 1;
-    const std::int64_t delay = behind ? std::max<std::int64_t>(by_time ? known.delay.microseconds : known.delay.bytes, 0) : 0;
+    const std::int64_t delay =
+        behind ? std::max<std::int64_t>(by_time ? known.delay.microseconds : known.delay.bytes, 0)
+               : 0;
     const std::string port = std::to_string(node.port);
-    const std::string weight = fmt::format("{:.6f}", total > 0 ? kWholeWeight * node.weight / total : 0.0);
+    const std::string weight =
+        fmt::format("{:.6f}", total > 0 ? kWholeWeight * node.weight / total : 0.0);
     const std::string delay_text = std::to_string(delay);
     const std::string changed = std::to_string(node.changed_at);
-    std::vector<std::string_view> texts{"NodeInfo", node.hostname.view(), port, status_number(at(row, kStatus)), at(row, kStatus) == "quarantine" ? "1" : "0", at(row, kPgStatus), weight,
-                                        role_number(at(row, kRole)), at(row, kPgRole)};
+    std::vector<std::string_view> texts{"NodeInfo",
+                                        node.hostname.view(),
+                                        port,
+                                        status_number(at(row, kStatus)),
+                                        at(row, kStatus) == "quarantine" ? "1" : "0",
+                                        at(row, kPgStatus),
+                                        weight,
+                                        role_number(at(row, kRole)),
+                                        at(row, kPgRole)};
     if (form.tells_delay_unit) texts.push_back(by_time ? "1" : "0");
-    texts.insert(texts.end(), {delay_text, known.observation.replication_state.view(), known.observation.sync_state.view(), changed});
+    texts.insert(texts.end(), {delay_text, known.observation.replication_state.view(),
+                               known.observation.sync_state.view(), changed});
     add_packet(out, answer_letter(Command::NodeInfo), texts);
   }
   add_done(out, Command::NodeInfo);
@@ -92,7 +134,9 @@ Status add_node_info(std::string& out, const shmem::NodeView& nodes, std::span<c
 }
 
 Status add_health_checks(std::string& out, const admin::Rowset& rows, std::int32_t id) {
-  if (id < 0 || static_cast<std::size_t>(id) >= rows.rows.size()) return refused("informing health check stats info failed", fmt::format("invalid node ID {}", id));
+  if (id < 0 || static_cast<std::size_t>(id) >= rows.rows.size())
+    return refused("informing health check stats info failed",
+                   fmt::format("invalid node ID {}", id));
   const admin::Row& row = rows.rows[static_cast<std::size_t>(id)];
   std::vector<std::string_view> texts;
   for (std::size_t column = 0; column < row.size(); ++column) texts.push_back(at(row, column));
@@ -102,11 +146,13 @@ Status add_health_checks(std::string& out, const admin::Rowset& rows, std::int32
 
 void add_process_count(std::string& out, std::span<const admin::ProcessFacts> processes) {
   std::vector<std::string> numbers{std::to_string(processes.size())};
-  for (const admin::ProcessFacts& process : processes) numbers.push_back(std::to_string(process.pid));
+  for (const admin::ProcessFacts& process : processes)
+    numbers.push_back(std::to_string(process.pid));
   add_done(out, Command::ProcessCount, {numbers.begin(), numbers.end()});
 }
 
-Status add_process_info(std::string& out, std::span<const admin::ProcessFacts> processes, std::int32_t pid, std::int64_t now, const AnswerForm& form) {
+Status add_process_info(std::string& out, std::span<const admin::ProcessFacts> processes,
+                        std::int32_t pid, std::int64_t now, const AnswerForm& form) {
   std::vector<admin::Row> rows;
   bool found = pid == 0;
   for (const admin::ProcessFacts& process : processes) {
@@ -116,11 +162,13 @@ Status add_process_info(std::string& out, std::span<const admin::ProcessFacts> p
     if (pools.rows.empty()) pools.rows.push_back(idle_row(process));
     std::move(pools.rows.begin(), pools.rows.end(), std::back_inserter(rows));
   }
-  if (!found) return refused("informing process info failed", fmt::format("invalid process ID : {}", pid));
+  if (!found)
+    return refused("informing process info failed", fmt::format("invalid process ID : {}", pid));
   add_array_size(out, Command::ProcessInfo, rows.size());
   for (const admin::Row& row : rows) {
     std::vector<std::string_view> texts{"ProcessInfo"};
-    for (std::size_t column = 0; column < form.process_columns; ++column) texts.push_back(at(row, column));
+    for (std::size_t column = 0; column < form.process_columns; ++column)
+      texts.push_back(at(row, column));
     add_packet(out, answer_letter(Command::ProcessInfo), texts);
   }
   add_done(out, Command::ProcessInfo);
@@ -128,12 +176,14 @@ Status add_process_info(std::string& out, std::span<const admin::ProcessFacts> p
 }
 
 void add_pool_status(std::string& out, std::span<const admin::StatusItem> items) {
-  std::string head("ArraySize\0", 10);  // here the number is no text
+  std::string head("ArraySize\0", 10); // here the number is no text
   ByteWriter(head).u32(static_cast<std::uint32_t>(items.size()));
   out.push_back(answer_letter(Command::PoolStatus));
   ByteWriter(out).u32(static_cast<std::uint32_t>(head.size() + kShortest)).raw(head);
-  for (const admin::StatusItem& item : items) add_packet(out, answer_letter(Command::PoolStatus), {"ProcessConfig", item.item, item.value, short_description(item.description)});
+  for (const admin::StatusItem& item : items)
+    add_packet(out, answer_letter(Command::PoolStatus),
+               {"ProcessConfig", item.item, item.value, short_description(item.description)});
   add_done(out, Command::PoolStatus);
 }
 
-}  // namespace weir::pcp
+} // namespace weir::pcp

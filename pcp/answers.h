@@ -20,8 +20,8 @@ namespace weir::pcp {
 
 // How Pgpool-II's releases differ in their answers.
 struct AnswerForm {
-  bool tells_delay_unit = false;      // of NodeInfo, from 4.4 on
-  std::size_t process_columns = 17;  // of ProcessInfo: 17, from 4.5 on 18, from 4.7 on 21
+  bool tells_delay_unit = false;    // of NodeInfo, from 4.4 on
+  std::size_t process_columns = 17; // of ProcessInfo: 17, from 4.5 on 18, from 4.7 on 21
 };
 // RELEASE: "4.3" to "4.7", as pcp_compat_version has it.
 AnswerForm answer_form(std::string_view release);
@@ -30,17 +30,21 @@ AnswerForm answer_form(std::string_view release);
 void add_done(std::string& out, Command command, const std::vector<std::string_view>& more = {});
 
 struct NodeQuestion {
-  std::int32_t id = -1;  // -1: all
+  std::int32_t id = -1; // -1: all
   bool streaming = true;
   bool delay_by_time = false;
 };
 // FACTS by node id. A delay that is not known is 0: the clients know no other word.
-Status add_node_info(std::string& out, const shmem::NodeView& nodes, std::span<const admin::NodeFacts> facts, const NodeQuestion& question, const AnswerForm& form);
+Status add_node_info(std::string& out, const shmem::NodeView& nodes,
+                     std::span<const admin::NodeFacts> facts, const NodeQuestion& question,
+                     const AnswerForm& form);
 // ROWS: of SHOW POOL_HEALTH_CHECK_STATS, by node id.
 Status add_health_checks(std::string& out, const admin::Rowset& rows, std::int32_t id);
 void add_process_count(std::string& out, std::span<const admin::ProcessFacts> processes);
-// The server connections of the child with PID, 0: of all. A child that has none is one row without a database.
-Status add_process_info(std::string& out, std::span<const admin::ProcessFacts> processes, std::int32_t pid, std::int64_t now, const AnswerForm& form);
+// The server connections of the child with PID, 0: of all. A child that has none is one row without
+// a database.
+Status add_process_info(std::string& out, std::span<const admin::ProcessFacts> processes,
+                        std::int32_t pid, std::int64_t now, const AnswerForm& form);
 void add_pool_status(std::string& out, std::span<const admin::StatusItem> items);
 
-}  // namespace weir::pcp
+} // namespace weir::pcp

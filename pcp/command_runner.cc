@@ -20,7 +20,9 @@
 namespace weir::pcp {
 namespace {
 
-tl::unexpected<Error> command_refused(std::string message, std::string detail) { return fail(make_error(sqlstate::kInternalError, std::move(message), std::move(detail))); }
+tl::unexpected<Error> command_refused(std::string message, std::string detail) {
+  return fail(make_error(sqlstate::kInternalError, std::move(message), std::move(detail)));
+}
 
 struct NodeCommand {
   shmem::NodeAction action;
@@ -30,40 +32,53 @@ struct NodeCommand {
 std::optional<NodeCommand> node_command(const Request& request) {
   const bool switchover = request.letter == 's';
   switch (request.command) {
-    case Command::AttachNode: return NodeCommand{shmem::NodeAction::Attach, "process attach node request failed"};
-    case Command::DetachNode: return NodeCommand{shmem::NodeAction::Detach, "process detach node request failed"};
-    case Command::DetachGracefully: return NodeCommand{shmem::NodeAction::DetachGracefully, "process detach node request failed"};
-    case Command::PromoteNode:
-    case Command::PromoteGracefully: return NodeCommand{switchover ? shmem::NodeAction::PromoteAndSwitchover : shmem::NodeAction::Promote, "invalid promote request"};
-    case Command::RecoverNode: return NodeCommand{shmem::NodeAction::Recover, "process recovery request failed"};
-    default: return std::nullopt;
+  case Command::AttachNode:
+    return NodeCommand{shmem::NodeAction::Attach, "process attach node request failed"};
+  case Command::DetachNode:
+    return NodeCommand{shmem::NodeAction::Detach, "process detach node request failed"};
+  case Command::DetachGracefully:
+    return NodeCommand{shmem::NodeAction::DetachGracefully, "process detach node request failed"};
+  case Command::PromoteNode:
+  case Command::PromoteGracefully:
+    return NodeCommand{switchover ? shmem::NodeAction::PromoteAndSwitchover
+                                  : shmem::NodeAction::Promote,
+                       "invalid promote request"};
+  case Command::RecoverNode:
+    return NodeCommand{shmem::NodeAction::Recover, "process recovery request failed"};
+  default: return std::nullopt;
   }
 }
 
-int stop_signal(char mode) { return mode == 's' ? SIGTERM : mode == 'f' ? SIGINT : mode == 'i' ? SIGQUIT : 0; }
+int stop_signal(char mode) {
+  return mode == 's' ? SIGTERM : mode == 'f' ? SIGINT : mode == 'i' ? SIGQUIT : 0;
+}
 
-}  // namespace
+} // namespace
 
 void CommandRunner::reload() {
   const config::LoadOutcome outcome = config::reload(*config_);
   if (outcome.config == nullptr || config::nothing_to_serve(*outcome.config)) return;
-  config_ = std::make_shared<const config::Config>(config::keep_startup_parameters(*config_, *outcome.config));
+  config_ = std::make_shared<const config::Config>(
+      config::keep_startup_parameters(*config_, *outcome.config));
   log::configure(config::log_settings(*config_));
 }
 
 const shmem::NodeView& CommandRunner::nodes() {
-  if (context_.mapping->node_table().epoch() != nodes_.epoch) context_.mapping->node_table().read(nodes_);
+  if (context_.mapping->node_table().epoch() != nodes_.epoch)
+    context_.mapping->node_table().read(nodes_);
   return nodes_;
 }
 
 CommandRunner::Outcome CommandRunner::run(const Request& request, const std::string& user) {
   Outcome outcome;
-  const Status done = node_command(request) ? ask_parent(request, user, outcome) : answer(request, outcome);
+  const Status done =
+      node_command(request) ? ask_parent(request, user, outcome) : answer(request, outcome);
   if (!done) {
     outcome = {};
     add_error(outcome.answer, done.error());
   } else if (outcome.signal != 0) {
-    log::info("{} by PCP, asked by user \"{}\"", outcome.signal == SIGHUP ? "reload" : "stop", user);
+    log::info("{} by PCP, asked by user \"{}\"", outcome.signal == SIGHUP ? "reload" : "stop",
+              user);
   }
   return outcome;
 }
@@ -72,41 +87,60 @@ Status CommandRunner::answer(const Request& request, Outcome& outcome) {
   std::string& out = outcome.answer;
   const AnswerForm form = answer_form(config_->pcp_compat_version);
   switch (request.command) {
-    case Command::NodeCount: add_done(out, request.command, {std::to_string(nodes().count)}); return {};
-    case Command::NodeInfo: return node_info(request, out);
-    case Command::HealthCheckStats: return add_health_checks(out, health_checks_of(*context_.mapping, nodes(), streaming()), request.id);
-    case Command::ProcessCount: add_process_count(out, admin::process_facts(*context_.mapping)); return {};
-    case Command::ProcessInfo: return add_process_info(out, admin::process_facts(*context_.mapping), request.id, epoch_seconds(wall_now()), form);
-    case Command::PoolStatus: {
-      std::vector<shmem::ReplicationDelay> delays(static_cast<std::size_t>(nodes().count));
-      for (std::size_t id = 0; id < delays.size(); ++id) context_.mapping->observations().read_delay(static_cast<int>(id), delays[id]);
-      add_pool_status(out, admin::status_items(*config_, nodes(), delays));
-      return {};
-    }
-    case Command::Stop:
-    case Command::StopCluster:
-      outcome.signal = stop_signal(request.letter);
-      if (outcome.signal == 0) return command_refused("process stop request failed", "the mode must be s (smart), f (fast) or i (immediate)");
-      add_done(out, request.command);
-      return {};
-    case Command::ReloadConfig:
-      if (const Status sound = check_configuration(); !sound) return sound;
-      outcome.signal = SIGHUP;
-      add_done(out, request.command);
-      return {};
-    case Command::SetParameter: add_done(out, request.command); return {};
-    case Command::RotateLog: return command_refused("process log rotation request failed", "logging_collector is not offered: the log goes to standard error or syslog, and those who keep it rotate it");
-    case Command::InvalidateCache: return command_refused("process query cache invalidation request failed", "query cache is not enabled: it is not built yet");
-    case Command::WatchdogInfo: {
-      if (!config_->use_watchdog) return command_refused("PCP: informing watchdog info failed", "watchdog is not enabled");
-      shmem::WatchdogWord word;
-      context_.mapping->watchdog().watchdog.read(word);
-      const std::string text = watchdog_json(*config_, word, request.id);
-      if (text.empty()) return command_refused("PCP: informing watchdog info failed", fmt::format("invalid watchdog node ID: {}", request.id));
-      add_done(out, request.command, {text});
-      return {};
-    }
-    default: return command_refused("invalid PCP packet", "it has no place here");
+  case Command::NodeCount:
+    add_done(out, request.command, {std::to_string(nodes().count)});
+    return {};
+  case Command::NodeInfo: return node_info(request, out);
+  case Command::HealthCheckStats:
+    return add_health_checks(out, health_checks_of(*context_.mapping, nodes(), streaming()),
+                             request.id);
+  case Command::ProcessCount:
+    add_process_count(out, admin::process_facts(*context_.mapping));
+    return {};
+  case Command::ProcessInfo:
+    return add_process_info(out, admin::process_facts(*context_.mapping), request.id,
+                            epoch_seconds(wall_now()), form);
+  case Command::PoolStatus: {
+    std::vector<shmem::ReplicationDelay> delays(static_cast<std::size_t>(nodes().count));
+    for (std::size_t id = 0; id < delays.size(); ++id)
+      context_.mapping->observations().read_delay(static_cast<int>(id), delays[id]);
+    add_pool_status(out, admin::status_items(*config_, nodes(), delays));
+    return {};
+  }
+  case Command::Stop:
+  case Command::StopCluster:
+    outcome.signal = stop_signal(request.letter);
+    if (outcome.signal == 0)
+      return command_refused("process stop request failed",
+                             "the mode must be s (smart), f (fast) or i (immediate)");
+    add_done(out, request.command);
+    return {};
+  case Command::ReloadConfig:
+    if (const Status sound = check_configuration(); !sound) return sound;
+    outcome.signal = SIGHUP;
+    add_done(out, request.command);
+    return {};
+  case Command::SetParameter: add_done(out, request.command); return {};
+  case Command::RotateLog:
+    return command_refused(
+        "process log rotation request failed",
+        "logging_collector is not offered: the log goes to standard error or syslog, and those who keep it rotate it");
+  case Command::InvalidateCache:
+    return command_refused("process query cache invalidation request failed",
+                           "query cache is not enabled: it is not built yet");
+  case Command::WatchdogInfo: {
+    if (!config_->use_watchdog)
+      return command_refused("PCP: informing watchdog info failed", "watchdog is not enabled");
+    shmem::WatchdogWord word;
+    context_.mapping->watchdog().watchdog.read(word);
+    const std::string text = watchdog_json(*config_, word, request.id);
+    if (text.empty())
+      return command_refused("PCP: informing watchdog info failed",
+                             fmt::format("invalid watchdog node ID: {}", request.id));
+    add_done(out, request.command, {text});
+    return {};
+  }
+  default: return command_refused("invalid PCP packet", "it has no place here");
   }
 }
 
@@ -117,7 +151,9 @@ Status CommandRunner::node_info(const Request& request, std::string& out) {
     context_.mapping->observations().read(static_cast<int>(id), facts[id].observation);
     context_.mapping->observations().read_delay(static_cast<int>(id), facts[id].delay);
   }
-  return add_node_info(out, view, facts, {request.id, streaming(), config_->delay_threshold_by_time > 0}, answer_form(config_->pcp_compat_version));
+  return add_node_info(out, view, facts,
+                       {request.id, streaming(), config_->delay_threshold_by_time > 0},
+                       answer_form(config_->pcp_compat_version));
 }
 
 // The parent will read it again; the operator is told now what is wrong with it.
@@ -130,33 +166,42 @@ Status CommandRunner::check_configuration() const {
     error = config::nothing_to_serve(*outcome.config);
   }
   if (!error) return {};
-  return command_refused("process reload config request failed", fmt::format("{}:{}: {}; nothing is changed", error->file, error->line, error->message));
+  return command_refused(
+      "process reload config request failed",
+      fmt::format("{}:{}: {}; nothing is changed", error->file, error->line, error->message));
 }
 
-Status CommandRunner::ask_parent(const Request& request, const std::string& user, Outcome& outcome) {
+Status CommandRunner::ask_parent(const Request& request, const std::string& user,
+                                 Outcome& outcome) {
   const NodeCommand command = *node_command(request);
   shmem::NodeRequest asked;
   asked.action = command.action;
   asked.node = request.id;
   asked.asked_by.assign(user);
   outcome.awaits = context_.mapping->node_requests().ask(asked);
-  if (!outcome.awaits) return command_refused(std::string(command.refusal), "too many others wait for an answer: try again");
+  if (!outcome.awaits)
+    return command_refused(std::string(command.refusal),
+                           "too many others wait for an answer: try again");
   context_.wakes->at(process::RoleContext::kParentWake).notify();
   return {};
 }
 
-std::optional<std::string> CommandRunner::answer_of(const Request& request, shmem::NodeRequestDesk::Ticket ticket) {
+std::optional<std::string> CommandRunner::answer_of(const Request& request,
+                                                    shmem::NodeRequestDesk::Ticket ticket) {
   const auto outcome = context_.mapping->node_requests().outcome(ticket);
   if (!outcome) return std::nullopt;
   std::string out;
   if (outcome->accepted) {
     add_done(out, request.command);
   } else {
-    add_error(out, make_error(sqlstate::kInternalError, std::string(node_command(request)->refusal), std::string(outcome->reason.view())));
+    add_error(out, make_error(sqlstate::kInternalError, std::string(node_command(request)->refusal),
+                              std::string(outcome->reason.view())));
   }
   return out;
 }
 
-void CommandRunner::signal_parent(int signal) const { ::kill(context_.mapping->status().parent_pid, signal); }
+void CommandRunner::signal_parent(int signal) const {
+  ::kill(context_.mapping->status().parent_pid, signal);
+}
 
-}  // namespace weir::pcp
+} // namespace weir::pcp

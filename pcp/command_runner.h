@@ -1,4 +1,5 @@
-// Does what operators ask for: reads shared memory, signals the parent, or puts a request on its desk.
+// Does what operators ask for: reads shared memory, signals the parent, or puts a request on its
+// desk.
 #pragma once
 
 #include <memory>
@@ -15,25 +16,28 @@
 namespace weir::pcp {
 
 class CommandRunner {
- public:
-  explicit CommandRunner(process::RoleContext& context) : context_(context), config_(context.config) {}
+public:
+  explicit CommandRunner(process::RoleContext& context)
+      : context_(context), config_(context.config) {}
 
   const config::Config& config() const { return *config_; }
   // Takes the configuration anew, if it is without errors.
   void reload();
 
   struct Outcome {
-    std::string answer;  // packets
-    std::optional<shmem::NodeRequestDesk::Ticket> awaits;  // the parent's answer instead: ask answer_of()
-    int signal = 0;  // for the parent, when the answer is on its way
+    std::string answer; // packets
+    // the parent's answer instead: ask answer_of()
+    std::optional<shmem::NodeRequestDesk::Ticket> awaits;
+    int signal = 0; // for the parent, when the answer is on its way
   };
   // USER: who asks, for the log. A request that is about logging in is not for here.
   Outcome run(const Request& request, const std::string& user);
   // What the parent has decided about REQUEST, as packets; nothing: it has not yet.
-  std::optional<std::string> answer_of(const Request& request, shmem::NodeRequestDesk::Ticket ticket);
+  std::optional<std::string> answer_of(const Request& request,
+                                       shmem::NodeRequestDesk::Ticket ticket);
   void signal_parent(int signal) const;
 
- private:
+private:
   Status answer(const Request& request, Outcome& outcome);
   Status ask_parent(const Request& request, const std::string& user, Outcome& outcome);
   Status node_info(const Request& request, std::string& out);
@@ -46,4 +50,4 @@ class CommandRunner {
   shmem::NodeView nodes_;
 };
 
-}  // namespace weir::pcp
+} // namespace weir::pcp

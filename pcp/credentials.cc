@@ -9,7 +9,7 @@ namespace weir::pcp {
 namespace {
 
 constexpr std::size_t kHashLength = 32;
-constexpr std::size_t kPrefix = 3;  // "md5", which PCP leaves out
+constexpr std::size_t kPrefix = 3; // "md5", which PCP leaves out
 
 std::optional<std::string> lower_hash(std::string_view text) {
   if (text.size() != kHashLength) return std::nullopt;
@@ -25,24 +25,29 @@ std::optional<std::string> without_prefix(const std::optional<std::string>& hash
   return hash ? std::optional(hash->substr(kPrefix)) : std::nullopt;
 }
 
-}  // namespace
+} // namespace
 
 std::optional<std::string> stored_hash(std::string_view text, std::string_view user) {
   while (!text.empty()) {
     const std::size_t end = std::min(text.find('\n'), text.size());
     std::string_view line = text.substr(0, end);
     text.remove_prefix(std::min(end + 1, text.size()));
-    while (!line.empty() && (line.back() == '\r' || line.back() == ' ' || line.back() == '\t')) line.remove_suffix(1);
+    while (!line.empty() && (line.back() == '\r' || line.back() == ' ' || line.back() == '\t'))
+      line.remove_suffix(1);
     const std::size_t colon = line.rfind(':');
-    if (line.starts_with('#') || colon == std::string_view::npos || line.substr(0, colon) != user) continue;
+    if (line.starts_with('#') || colon == std::string_view::npos || line.substr(0, colon) != user)
+      continue;
     return lower_hash(line.substr(colon + 1));
   }
   return std::nullopt;
 }
 
-std::optional<std::string> password_hash(std::string_view password) { return without_prefix(auth::md5_hash(password, {})); }
+std::optional<std::string> password_hash(std::string_view password) {
+  return without_prefix(auth::md5_hash(password, {}));
+}
 
-std::optional<std::string> login_digest(std::string_view password_hash, std::string_view user, std::string_view salt) {
+std::optional<std::string> login_digest(std::string_view password_hash, std::string_view user,
+                                        std::string_view salt) {
   const auto hash = auth::md5_hash(password_hash, user);
   return hash ? without_prefix(auth::md5_response(*hash, salt)) : std::nullopt;
 }
@@ -50,8 +55,9 @@ std::optional<std::string> login_digest(std::string_view password_hash, std::str
 bool same_digest(std::string_view a, std::string_view b) {
   if (a.size() != b.size()) return false;
   unsigned difference = 0;
-  for (std::size_t i = 0; i < a.size(); ++i) difference |= static_cast<unsigned char>(a[i]) ^ static_cast<unsigned char>(b[i]);
+  for (std::size_t i = 0; i < a.size(); ++i)
+    difference |= static_cast<unsigned char>(a[i]) ^ static_cast<unsigned char>(b[i]);
   return difference == 0;
 }
 
-}  // namespace weir::pcp
+} // namespace weir::pcp

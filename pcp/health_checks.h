@@ -7,6 +7,7 @@
 
 namespace weir::pcp {
 
-admin::Rowset health_checks_of(shmem::Mapping& mapping, const shmem::NodeView& nodes, bool streaming);
+admin::Rowset health_checks_of(shmem::Mapping& mapping, const shmem::NodeView& nodes,
+                               bool streaming);
 
-}  // namespace weir::pcp
+} // namespace weir::pcp

@@ -25,19 +25,21 @@
 namespace weir::pcp {
 namespace {
 
-constexpr std::ptrdiff_t kMostSessions = 64;  // by TCP, and as many by Unix sockets: who can crowd one has not the other
+// by TCP, and as many by Unix sockets: who can crowd one has not the other
+constexpr std::ptrdiff_t kMostSessions = 64;
 constexpr std::ptrdiff_t kMostOfAddress = 32;
 constexpr std::chrono::milliseconds kExhaustedPause{200};
 constexpr std::chrono::seconds kReportPause{1};
 
 std::string address_text(const sockaddr_storage& address, socklen_t size) {
   char text[NI_MAXHOST] = {};
-  const bool known = getnameinfo(reinterpret_cast<const sockaddr*>(&address), size, text, sizeof text, nullptr, 0, NI_NUMERICHOST) == 0;
+  const bool known = getnameinfo(reinterpret_cast<const sockaddr*>(&address), size, text,
+                                 sizeof text, nullptr, 0, NI_NUMERICHOST) == 0;
   return known ? text : "?";
 }
 
 class PcpServer {
- public:
+public:
   explicit PcpServer(process::RoleContext& context) : context_(context), commands_(context) {}
 
   int run() {
@@ -48,37 +50,45 @@ class PcpServer {
     const Wake& wake = context_.wakes->at(process::RoleContext::kPcpWake);
     on_wake_.watch_read(loop_, wake.fd(), [this, &wake] {
       wake.drain();
-      std::vector<PcpSession*> now;  // one that ends in here leaves sessions_, and is destroyed after this turn
+      // one that ends in here leaves sessions_, and is destroyed after this turn
+      std::vector<PcpSession*> now;
       for (const auto& session : sessions_) now.push_back(session.get());
       for (PcpSession* session : now) session->look_for_outcome();
     });
     for (process::ListenSocket& socket : *context_.pcp_sockets) {
       listeners_.push_back(std::make_unique<FdEvent>());
-      listeners_.back()->watch_read(loop_, socket.fd.get(), [this, &socket] { accept_from(socket); });
+      listeners_.back()->watch_read(loop_, socket.fd.get(),
+                                    [this, &socket] { accept_from(socket); });
     }
     pause_.set(loop_, [this] {
       for (auto& listener : listeners_) listener->arm();
     });
-    if (context_.mapping->status().config_generation.load() != context_.config_generation) commands_.reload();
+    if (context_.mapping->status().config_generation.load() != context_.config_generation)
+      commands_.reload();
     loop_.run();
     return 0;
   }
 
- private:
+private:
   void accept_from(const process::ListenSocket& socket) {
     sockaddr_storage address{};
     socklen_t size = sizeof address;
-    UniqueFd fd(::accept4(socket.fd.get(), reinterpret_cast<sockaddr*>(&address), &size, SOCK_NONBLOCK | SOCK_CLOEXEC));
+    UniqueFd fd(::accept4(socket.fd.get(), reinterpret_cast<sockaddr*>(&address), &size,
+                          SOCK_NONBLOCK | SOCK_CLOEXEC));
     if (!fd.valid()) return refused(errno);
     if (!socket.is_unix) set_tcp_options(fd.get());
-    std::string peer = socket.is_unix ? std::string(PcpSession::kLocal) : address_text(address, size);
+    std::string peer =
+        socket.is_unix ? std::string(PcpSession::kLocal) : address_text(address, size);
     if (!make_room(peer)) return refuse(fd.get());
-    sessions_.push_back(std::make_unique<PcpSession>(loop_, std::move(fd), std::move(peer), commands_, [this](PcpSession& session) { forget(session); }));
+    sessions_.push_back(
+        std::make_unique<PcpSession>(loop_, std::move(fd), std::move(peer), commands_,
+                                     [this](PcpSession& session) { forget(session); }));
   }
 
   void refused(int error) {
     if (error != EMFILE && error != ENFILE && error != ENOMEM && error != ENOBUFS) return;
-    if (reports_.happened(loop_.now())) log::warning("PCP: cannot accept a connection: {}", std::strerror(error));
+    if (reports_.happened(loop_.now()))
+      log::warning("PCP: cannot accept a connection: {}", std::strerror(error));
     for (auto& listener : listeners_) listener->disarm();
     pause_.arm(kExhaustedPause);
   }
@@ -86,30 +96,41 @@ class PcpServer {
   // As much as goes out at once: nobody is waited for.
   static void refuse(int fd) {
     std::string out;
-    add_error(out, make_fatal(sqlstate::kTooManyConnections, "too many PCP connections", "all of them are at work"));
+    add_error(out, make_fatal(sqlstate::kTooManyConnections, "too many PCP connections",
+                              "all of them are at work"));
     static_cast<void>(::send(fd, out.data(), out.size(), MSG_NOSIGNAL | MSG_DONTWAIT));
   }
 
   bool make_room(const std::string& peer) {
     const bool local = peer == PcpSession::kLocal;
-    return (local || keep_below(kMostOfAddress, [&](const PcpSession& session) { return session.peer() == peer; })) &&
-           keep_below(kMostSessions, [&](const PcpSession& session) { return session.local() == local; });
+    return (local ||
+            keep_below(kMostOfAddress,
+                       [&](const PcpSession& session) { return session.peer() == peer; })) &&
+           keep_below(kMostSessions,
+                      [&](const PcpSession& session) { return session.local() == local; });
   }
 
-  // Of MOST sessions that are ALIKE the oldest that has not logged in goes, or the one that was idle for longest. False: all are at work,
-  // or are being refused.
-  template <typename Alike>
-  bool keep_below(std::ptrdiff_t most, const Alike& alike) {
-    if (std::count_if(sessions_.begin(), sessions_.end(), [&](const auto& session) { return alike(*session); }) < most) return true;
-    const auto stranger = std::find_if(sessions_.begin(), sessions_.end(), [&](const auto& session) { return alike(*session) && session->logging_in(); });
+  // Of MOST sessions that are ALIKE the oldest that has not logged in goes, or the one that was
+  // idle for longest. False: all are at work, or are being refused.
+  template <typename Alike> bool keep_below(std::ptrdiff_t most, const Alike& alike) {
+    if (std::count_if(sessions_.begin(), sessions_.end(),
+                      [&](const auto& session) { return alike(*session); }) < most)
+      return true;
+    const auto stranger =
+        std::find_if(sessions_.begin(), sessions_.end(),
+                     [&](const auto& session) { return alike(*session) && session->logging_in(); });
     PcpSession* idle = nullptr;
     for (const auto& session : sessions_) {
-      if (alike(*session) && session->idle() && (idle == nullptr || session->active_at() < idle->active_at())) idle = session.get();
+      if (alike(*session) && session->idle() &&
+          (idle == nullptr || session->active_at() < idle->active_at()))
+        idle = session.get();
     }
     const bool any_stranger = stranger != sessions_.end();
     if (reports_.happened(loop_.now())) {
       log::warning("PCP: there are {} connections: {}", most,
-                   any_stranger ? "the oldest that has not logged in is closed" : idle != nullptr ? "the one that was idle for longest is closed" : "no more are taken");
+                   any_stranger      ? "the oldest that has not logged in is closed"
+                   : idle != nullptr ? "the one that was idle for longest is closed"
+                                     : "no more are taken");
     }
     if (any_stranger) {
       (*stranger)->end();
@@ -120,7 +141,8 @@ class PcpServer {
   }
 
   void forget(const PcpSession& session) {
-    const auto it = std::find_if(sessions_.begin(), sessions_.end(), [&](const auto& each) { return each.get() == &session; });
+    const auto it = std::find_if(sessions_.begin(), sessions_.end(),
+                                 [&](const auto& each) { return each.get() == &session; });
     if (it == sessions_.end()) return;
     loop_.destroy_later(std::move(*it));
     sessions_.erase(it);
@@ -129,7 +151,7 @@ class PcpServer {
   process::RoleContext& context_;
   EventLoop loop_;
   CommandRunner commands_;
-  std::vector<std::unique_ptr<PcpSession>> sessions_;  // the oldest first
+  std::vector<std::unique_ptr<PcpSession>> sessions_; // the oldest first
   std::vector<std::unique_ptr<FdEvent>> listeners_;
   SpacedReports reports_{kReportPause};
   SignalEvent on_term_, on_int_, on_hup_;
@@ -137,7 +159,7 @@ class PcpServer {
   Timer pause_;
 };
 
-}  // namespace
+} // namespace
 
 int pcp_main(process::RoleContext& context) {
   log::set_process_name("pcp");
@@ -145,4 +167,4 @@ int pcp_main(process::RoleContext& context) {
   return PcpServer(context).run();
 }
 
-}  // namespace weir::pcp
+} // namespace weir::pcp

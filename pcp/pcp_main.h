@@ -8,4 +8,4 @@ namespace weir::pcp {
 // After the fork, until the process is to end; the exit code.
 int pcp_main(process::RoleContext& context);
 
-}  // namespace weir::pcp
+} // namespace weir::pcp

@@ -21,12 +21,15 @@ struct Row {
 };
 
 constexpr Row kRows[] = {
-#define COMMAND(name, letter, arguments, answer) {Command::name, letter, Arguments::arguments, answer},
+#define COMMAND(name, letter, arguments, answer)                                                   \
+  {Command::name, letter, Arguments::arguments, answer},
 #include "pcp/commands.def"
 #undef COMMAND
 };
 
-const Row& row_of(Command command) { return kRows[static_cast<std::size_t>(command)]; }
+const Row& row_of(Command command) {
+  return kRows[static_cast<std::size_t>(command)];
+}
 
 std::optional<std::int32_t> number(std::string_view text) {
   std::int32_t value = 0;
@@ -43,19 +46,19 @@ bool read_id(std::string_view text, std::int32_t& into) {
 
 bool read_arguments(Arguments arguments, ByteReader& reader, Request& into) {
   switch (arguments) {
-    case Arguments::None: break;
-    case Arguments::Id: return read_id(reader.cstring(), into.id);
-    case Arguments::Letter: into.letter = static_cast<char>(reader.u8()); break;
-    case Arguments::Promotion: {
-      std::string_view text = reader.cstring();
-      while (text.ends_with(' ')) text.remove_suffix(1);
-      into.letter = static_cast<char>(reader.u8());
-      return read_id(text, into.id);
-    }
-    case Arguments::Pair:
-      into.first = reader.cstring();
-      into.second = reader.cstring();
-      break;
+  case Arguments::None: break;
+  case Arguments::Id: return read_id(reader.cstring(), into.id);
+  case Arguments::Letter: into.letter = static_cast<char>(reader.u8()); break;
+  case Arguments::Promotion: {
+    std::string_view text = reader.cstring();
+    while (text.ends_with(' ')) text.remove_suffix(1);
+    into.letter = static_cast<char>(reader.u8());
+    return read_id(text, into.id);
+  }
+  case Arguments::Pair:
+    into.first = reader.cstring();
+    into.second = reader.cstring();
+    break;
   }
   return true;
 }
@@ -67,14 +70,17 @@ std::size_t begin_packet(std::string& out, char letter) {
   return out.size() - 4;
 }
 
-void end_packet(std::string& out, std::size_t begin) { ByteWriter(out).patch_u32(begin, static_cast<std::uint32_t>(out.size() - begin)); }
+void end_packet(std::string& out, std::size_t begin) {
+  ByteWriter(out).patch_u32(begin, static_cast<std::uint32_t>(out.size() - begin));
+}
 
 std::string sendable(std::string text) {
-  if (!text.empty() && (text[0] == 'S' || text[0] == 'D' || text[0] == 'M')) text[0] = static_cast<char>(text[0] - 'A' + 'a');
+  if (!text.empty() && (text[0] == 'S' || text[0] == 'D' || text[0] == 'M'))
+    text[0] = static_cast<char>(text[0] - 'A' + 'a');
   return text;
 }
 
-}  // namespace
+} // namespace
 
 NextPacket next_packet(Bytes bytes, std::uint32_t longest) {
   NextPacket next;
@@ -95,12 +101,14 @@ NextPacket next_packet(Bytes bytes, std::uint32_t longest) {
 }
 
 std::optional<Request> parse_request(const Packet& packet) {
-  const auto* row = std::find_if(std::begin(kRows), std::end(kRows), [&](const Row& each) { return each.letter == packet.letter; });
+  const auto* row = std::find_if(std::begin(kRows), std::end(kRows),
+                                 [&](const Row& each) { return each.letter == packet.letter; });
   if (row == std::end(kRows)) return std::nullopt;
   Request request;
   request.command = row->command;
   ByteReader reader(packet.body);
-  if (!read_arguments(row->arguments, reader, request) || !reader.ok() || !reader.at_end()) return std::nullopt;
+  if (!read_arguments(row->arguments, reader, request) || !reader.ok() || !reader.at_end())
+    return std::nullopt;
   return request;
 }
 
@@ -109,16 +117,20 @@ void add_request(std::string& out, const Request& request) {
   const std::size_t begin = begin_packet(out, row.letter);
   ByteWriter writer(out);
   switch (row.arguments) {
-    case Arguments::None: break;
-    case Arguments::Id: writer.cstring(std::to_string(request.id)); break;
-    case Arguments::Letter: writer.u8(static_cast<std::uint8_t>(request.letter)); break;
-    case Arguments::Promotion: writer.cstring(std::to_string(request.id) + " ").u8(static_cast<std::uint8_t>(request.letter)); break;
-    case Arguments::Pair: writer.cstring(request.first).cstring(request.second); break;
+  case Arguments::None: break;
+  case Arguments::Id: writer.cstring(std::to_string(request.id)); break;
+  case Arguments::Letter: writer.u8(static_cast<std::uint8_t>(request.letter)); break;
+  case Arguments::Promotion:
+    writer.cstring(std::to_string(request.id) + " ").u8(static_cast<std::uint8_t>(request.letter));
+    break;
+  case Arguments::Pair: writer.cstring(request.first).cstring(request.second); break;
   }
   end_packet(out, begin);
 }
 
-char answer_letter(Command command) { return row_of(command).answer; }
+char answer_letter(Command command) {
+  return row_of(command).answer;
+}
 
 void add_packet(std::string& out, char letter, const std::vector<std::string_view>& texts) {
   const std::size_t begin = begin_packet(out, letter);
@@ -154,15 +166,21 @@ Error parse_error(Bytes body) {
     if (text.empty()) break;
     const std::string_view value = text.substr(1);
     switch (text[0]) {
-      case 'S': error.severity = value == "FATAL" ? Severity::Fatal : value == "PANIC" ? Severity::Panic : value == "WARNING" ? Severity::Warning : value == "NOTICE" ? Severity::Notice : Severity::Error; break;
-      case 'C': error.sqlstate = value; break;
-      case 'M': error.message = value; break;
-      case 'D': error.detail = value; break;
-      case 'H': error.hint = value; break;
-      default: break;
+    case 'S':
+      error.severity = value == "FATAL"     ? Severity::Fatal
+                       : value == "PANIC"   ? Severity::Panic
+                       : value == "WARNING" ? Severity::Warning
+                       : value == "NOTICE"  ? Severity::Notice
+                                            : Severity::Error;
+      break;
+    case 'C': error.sqlstate = value; break;
+    case 'M': error.message = value; break;
+    case 'D': error.detail = value; break;
+    case 'H': error.hint = value; break;
+    default: break;
     }
   }
   return error;
 }
 
-}  // namespace weir::pcp
+} // namespace weir::pcp

@@ -1,8 +1,10 @@
-// The packets of PCP, Pgpool-II's protocol for operators, and what they say. Pure; every byte may come from anybody.
+// The packets of PCP, Pgpool-II's protocol for operators, and what they say. Pure; every byte may
+// come from anybody.
 //
 //   packet = letter, length (four bytes, big-endian, counts itself), body
 //   body   = texts with a NUL behind each, but for what commands.def says
-//   error  = 'E' { field letter, text, NUL } NUL        S severity, C SQLSTATE, M message, D detail, H hint
+//   error  = 'E' { field letter, text, NUL } NUL        S severity, C SQLSTATE, M message, D
+//   detail, H hint
 #pragma once
 
 #include <cstddef>
@@ -37,18 +39,18 @@ inline constexpr std::uint32_t kLongestAnswer = 1U << 24U;
 
 struct NextPacket {
   enum class Kind { Whole, More, Violation } kind = Kind::More;
-  Packet packet;           // its body lies in the bytes given
-  std::size_t size = 0;    // Whole: of the packet in them
-  std::uint32_t length = 0;  // Violation: as the packet claims
+  Packet packet;            // its body lies in the bytes given
+  std::size_t size = 0;     // Whole: of the packet in them
+  std::uint32_t length = 0; // Violation: as the packet claims
 };
 // The packet at the start of BYTES, whose length may be at most LONGEST.
 NextPacket next_packet(Bytes bytes, std::uint32_t longest);
 
 struct Request {
   Command command = Command::Nothing;
-  std::int32_t id = 0;   // Id, Promotion
-  char letter = '\0';    // Letter, Promotion: 'n' or 's', switchover
-  std::string first;     // Pair
+  std::int32_t id = 0; // Id, Promotion
+  char letter = '\0';  // Letter, Promotion: 'n' or 's', switchover
+  std::string first;   // Pair
   std::string second;
 };
 // Nothing: no such command, or its body is malformed.
@@ -65,4 +67,4 @@ void add_error(std::string& out, const Error& error);
 std::vector<std::string_view> texts_of(Bytes body);
 Error parse_error(Bytes body);
 
-}  // namespace weir::pcp
+} // namespace weir::pcp

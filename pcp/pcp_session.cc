@@ -18,8 +18,8 @@
 namespace weir::pcp {
 namespace {
 
-constexpr std::chrono::seconds kRefusalDelay{1};    // for those who try passwords
-constexpr std::chrono::seconds kDrainPatience{60};  // with who does not read its answer
+constexpr std::chrono::seconds kRefusalDelay{1};   // for those who try passwords
+constexpr std::chrono::seconds kDrainPatience{60}; // with who does not read its answer
 constexpr std::uint32_t kSaltLength = 4;
 constexpr std::size_t kLongestUsersFile = 1U << 20U;
 
@@ -42,12 +42,15 @@ std::optional<std::string> text_of_file(const std::string& path) {
   return text;
 }
 
-}  // namespace
+} // namespace
 
-PcpSession::PcpSession(EventLoop& loop, UniqueFd fd, std::string peer, CommandRunner& commands, std::function<void(PcpSession&)> gone)
-    : commands_(commands), gone_(std::move(gone)), peer_(std::move(peer)), stream_(loop, std::move(fd), *this) {
+PcpSession::PcpSession(EventLoop& loop, UniqueFd fd, std::string peer, CommandRunner& commands,
+                       std::function<void(PcpSession&)> gone)
+    : commands_(commands), gone_(std::move(gone)), peer_(std::move(peer)),
+      stream_(loop, std::move(fd), *this) {
   timer_.set(loop, [this] { on_time(); });
-  if (commands.config().authentication_timeout > 0) timer_.arm(std::chrono::seconds(commands.config().authentication_timeout));
+  if (commands.config().authentication_timeout > 0)
+    timer_.arm(std::chrono::seconds(commands.config().authentication_timeout));
 }
 
 void PcpSession::end() {
@@ -59,7 +62,10 @@ void PcpSession::end() {
   gone_(*this);
 }
 
-void PcpSession::make_room() { dismiss("the connection is closed to make room for others", "it was idle for longer than any other"); }
+void PcpSession::make_room() {
+  dismiss("the connection is closed to make room for others",
+          "it was idle for longer than any other");
+}
 
 void PcpSession::on_readable() {
   const auto read = stream_.read(std::span(input_).subspan(filled_));
@@ -79,7 +85,9 @@ void PcpSession::on_drained() {
 void PcpSession::process() {
   while (takes_packets()) {
     const NextPacket next = next_packet(std::span(input_).first(filled_), kLongestRequest);
-    if (next.kind == NextPacket::Kind::Violation) return dismiss("invalid PCP packet", fmt::format("incorrect packet length ({})", static_cast<std::int32_t>(next.length)));
+    if (next.kind == NextPacket::Kind::Violation)
+      return dismiss("invalid PCP packet", fmt::format("incorrect packet length ({})",
+                                                       static_cast<std::int32_t>(next.length)));
     if (next.kind == NextPacket::Kind::More) break;
     handle(next.packet);
     if (state_ == State::Ended) return;
@@ -97,19 +105,25 @@ void PcpSession::handle(const Packet& packet) {
   const auto request = parse_request(packet);
   if (!request) {
     const bool printable = packet.letter > ' ' && packet.letter < '\x7f';
-    return dismiss("invalid PCP packet", printable ? fmt::format("type \"{}\" is not known, or malformed", packet.letter) : "its type is not known");
+    return dismiss("invalid PCP packet",
+                   printable ? fmt::format("type \"{}\" is not known, or malformed", packet.letter)
+                             : "its type is not known");
   }
   if (request->command == Command::Disconnect) return end();
   if (request->command == Command::AskSalt) return send_salt();
   if (request->command == Command::Login) return handle_login(*request);
-  if (state_ != State::Ready) return dismiss("authentication failed for new PCP connection", "connection not authorized");
+  if (state_ != State::Ready)
+    return dismiss("authentication failed for new PCP connection", "connection not authorized");
   if (request->command != Command::Nothing) run(*request);
 }
 
 void PcpSession::send_salt() {
   salt_ = new_salt();
   std::string out;
-  ByteWriter(out).u8(static_cast<std::uint8_t>(answer_letter(Command::AskSalt))).u32(kShortest + kSaltLength).raw(salt_);
+  ByteWriter(out)
+      .u8(static_cast<std::uint8_t>(answer_letter(Command::AskSalt)))
+      .u32(kShortest + kSaltLength)
+      .raw(salt_);
   send(out);
 }
 
@@ -126,7 +140,8 @@ void PcpSession::handle_login(const Request& request) {
   timer_.disarm();
   state_ = State::Ready;
   user_ = request.first;
-  if (commands_.config().log_pcp_processes) log::info("PCP: user \"{}\" has logged in from {}", user_, peer_);
+  if (commands_.config().log_pcp_processes)
+    log::info("PCP: user \"{}\" has logged in from {}", user_, peer_);
   std::string out;
   add_packet(out, answer_letter(Command::Login), {"AuthenticationOK"});
   send(out);
@@ -180,8 +195,10 @@ void PcpSession::dismiss(std::string message, std::string detail) {
 }
 
 void PcpSession::on_time() {
-  if (state_ == State::Refusing) return dismiss(fmt::format("authentication failed for user \"{}\"", user_), "username and/or password does not match");
+  if (state_ == State::Refusing)
+    return dismiss(fmt::format("authentication failed for user \"{}\"", user_),
+                   "username and/or password does not match");
   end();
 }
 
-}  // namespace weir::pcp
+} // namespace weir::pcp

@@ -1,5 +1,5 @@
-// One connection of an operator: logs in, then one command after the other. Nothing that it sends, or does not send or
-// take, holds up anybody else.
+// One connection of an operator: logs in, then one command after the other. Nothing that it sends,
+// or does not send or take, holds up anybody else.
 #pragma once
 
 #include <array>
@@ -18,10 +18,12 @@
 namespace weir::pcp {
 
 class PcpSession final : public StreamHandler {
- public:
+public:
   static constexpr std::string_view kLocal = "[local]";
-  // PEER: its address, or kLocal by a Unix socket. GONE is called once, when the connection has ended; the session may be destroyed after that turn.
-  PcpSession(EventLoop& loop, UniqueFd fd, std::string peer, CommandRunner& commands, std::function<void(PcpSession&)> gone);
+  // PEER: its address, or kLocal by a Unix socket. GONE is called once, when the connection has
+  // ended; the session may be destroyed after that turn.
+  PcpSession(EventLoop& loop, UniqueFd fd, std::string peer, CommandRunner& commands,
+             std::function<void(PcpSession&)> gone);
   PcpSession(const PcpSession&) = delete;
   PcpSession& operator=(const PcpSession&) = delete;
 
@@ -41,9 +43,9 @@ class PcpSession final : public StreamHandler {
   void on_readable() override;
   void on_drained() override;
 
- private:
-  // Refusing: a wrong password is answered after a while. Awaiting: the parent's answer. Closing: the last words are on
-  // their way.
+private:
+  // Refusing: a wrong password is answered after a while. Awaiting: the parent's answer. Closing:
+  // the last words are on their way.
   enum class State { LoggingIn, Refusing, Ready, Awaiting, Closing, Ended };
 
   void process();
@@ -56,7 +58,9 @@ class PcpSession final : public StreamHandler {
   // Last words, then the end.
   void dismiss(std::string message, std::string detail);
   void on_time();
-  bool takes_packets() const { return (state_ == State::LoggingIn || state_ == State::Ready) && stream_.pending() == 0; }
+  bool takes_packets() const {
+    return (state_ == State::LoggingIn || state_ == State::Ready) && stream_.pending() == 0;
+  }
 
   CommandRunner& commands_;
   std::function<void(PcpSession&)> gone_;
@@ -67,10 +71,10 @@ class PcpSession final : public StreamHandler {
   Monotonic active_at_ = monotonic_now();
   std::array<std::byte, kLongestRequest + 1> input_{};
   std::size_t filled_ = 0;
-  std::string salt_;  // empty: none was asked for, or it was used
+  std::string salt_; // empty: none was asked for, or it was used
   std::string user_;
-  Request request_;   // Awaiting: whose outcome
+  Request request_; // Awaiting: whose outcome
   shmem::NodeRequestDesk::Ticket ticket_;
 };
 
-}  // namespace weir::pcp
+} // namespace weir::pcp

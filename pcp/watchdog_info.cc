@@ -23,15 +23,19 @@ std::string quoted(std::string_view text) {
   return out + '"';
 }
 
-std::string name_of(const config::PgweirConfig& pgweir) { return fmt::format("{}:{}", pgweir.hostname, pgweir.pgpool_port); }
+std::string name_of(const config::PgweirConfig& pgweir) {
+  return fmt::format("{}:{}", pgweir.hostname, pgweir.pgpool_port);
+}
 
 std::string node_json(const config::Config& config, const shmem::WatchdogWord& word, int id) {
   const config::PgweirConfig& pgweir = config.pgweirs.at(static_cast<std::size_t>(id));
   const shmem::PgweirView& view = word.pgweirs.at(static_cast<std::size_t>(id));
   const admin::PgweirState state = admin::pgweir_state(word, id);
   return fmt::format(
-      R"({{"ID":{},"NodeName":{},"HostName":{},"DelegateIP":{},"WdPort":{},"PgpoolPort":{},"State":{},"StateName":"{}","Priority":{},"Membership":{},"MembershipString":"{}","LifecheckStarted":1}})", id,
-      quoted(name_of(pgweir)), quoted(pgweir.hostname), quoted(config.delegate_ip), pgweir.wd_port, pgweir.pgpool_port, state.number, state.name, view.priority, view.revoked, admin::membership_text(view.revoked));
+      R"({{"ID":{},"NodeName":{},"HostName":{},"DelegateIP":{},"WdPort":{},"PgpoolPort":{},"State":{},"StateName":"{}","Priority":{},"Membership":{},"MembershipString":"{}","LifecheckStarted":1}})",
+      id, quoted(name_of(pgweir)), quoted(pgweir.hostname), quoted(config.delegate_ip),
+      pgweir.wd_port, pgweir.pgpool_port, state.number, state.name, view.priority, view.revoked,
+      admin::membership_text(view.revoked));
 }
 
 // 1: there is one; -1: there is not; -2: nobody leads.
@@ -40,31 +44,41 @@ int quorum_status(const shmem::WatchdogWord& word) {
   return word.leader >= 0 ? 1 : -2;
 }
 
-}  // namespace
+} // namespace
 
 std::string watchdog_json(const config::Config& config, const shmem::WatchdogWord& word, int id) {
   std::vector<int> listed;
   int members = 0;
   int alive = 0;
-  for (int each = 0; each < static_cast<int>(config.pgweirs.size()) && each < shmem::kMaxNodes; ++each) {
+  for (int each = 0; each < static_cast<int>(config.pgweirs.size()) && each < shmem::kMaxNodes;
+       ++each) {
     const auto index = static_cast<std::size_t>(each);
     if (config.pgweirs[index].hostname.empty()) continue;
-    if (each == word.self) listed.insert(listed.begin(), each);
-    else listed.push_back(each);
+    if (each == word.self)
+      listed.insert(listed.begin(), each);
+    else
+      listed.push_back(each);
     if (each == word.self) continue;
     members += word.pgweirs[index].revoked == 0 ? 1 : 0;
-    alive += word.pgweirs[index].presence == Presence::There || word.pgweirs[index].presence == Presence::Witness ? 1 : 0;
+    alive += word.pgweirs[index].presence == Presence::There ||
+                     word.pgweirs[index].presence == Presence::Witness
+                 ? 1
+                 : 0;
   }
   const int total = static_cast<int>(listed.size());
   if (id >= total) return {};
   if (id >= 0) listed = {listed[static_cast<std::size_t>(id)]};
   std::string nodes;
   for (const int each : listed) nodes += (nodes.empty() ? "" : ",") + node_json(config, word, each);
-  const bool led = word.leader >= 0 && static_cast<std::size_t>(word.leader) < config.pgweirs.size();
-  const config::PgweirConfig leader = led ? config.pgweirs[static_cast<std::size_t>(word.leader)] : config::PgweirConfig{};
+  const bool led =
+      word.leader >= 0 && static_cast<std::size_t>(word.leader) < config.pgweirs.size();
+  const config::PgweirConfig leader =
+      led ? config.pgweirs[static_cast<std::size_t>(word.leader)] : config::PgweirConfig{};
   return fmt::format(
       R"({{"RemoteNodeCount":{},"MemberRemoteNodeCount":{},"NodesRequireForQuorum":{},"QuorumStatus":{},"AliveNodeCount":{},"Escalated":{},"LeaderNodeName":{},"LeaderHostName":{},"NodeCount":{},"WatchdogNodes":[{}]}})",
-      total - 1, members, (members + 1) / 2 + 1, quorum_status(word), alive, word.has_address ? 1 : 0, quoted(led ? name_of(leader) : "Not Set"), quoted(led ? leader.hostname : "Not Set"), listed.size(), nodes);
+      total - 1, members, (members + 1) / 2 + 1, quorum_status(word), alive,
+      word.has_address ? 1 : 0, quoted(led ? name_of(leader) : "Not Set"),
+      quoted(led ? leader.hostname : "Not Set"), listed.size(), nodes);
 }
 
-}  // namespace weir::pcp
+} // namespace weir::pcp

@@ -8,7 +8,8 @@
 
 namespace weir::pcp {
 
-// ID: of one pgweir; 0 is always this one, as in Pgpool-II; -1: all. Empty: there is none of that number.
+// ID: of one pgweir; 0 is always this one, as in Pgpool-II; -1: all. Empty: there is none of that
+// number.
 std::string watchdog_json(const config::Config& config, const shmem::WatchdogWord& word, int id);
 
-}  // namespace weir::pcp
+} // namespace weir::pcp

@@ -1,8 +1,10 @@
-// What is decided about the backend nodes. The leader alone decides, in a transaction that holds only if it still leads, nothing
-// was decided meanwhile, and every pgweir sees what it saw when the votes were counted. Pure.
+// What is decided about the backend nodes. The leader alone decides, in a transaction that holds
+// only if it still leads, nothing was decided meanwhile, and every pgweir sees what it saw when the
+// votes were counted. Pure.
 //
-// Who sees a failure says so in its record; so do the others, whose health looks at once. There is no other proposal, and none
-// can be forgotten: what the records say together is either enough or it is not.
+// Who sees a failure says so in its record; so do the others, whose health looks at once. There is
+// no other proposal, and none can be forgotten: what the records say together is either enough or
+// it is not.
 #pragma once
 
 #include <optional>
@@ -16,14 +18,17 @@
 namespace weir::watchdog {
 
 struct AgreementRules {
-  bool quorum = true;            // failover_when_quorum_exists: off, one pgweir's word is enough (the store has its quorum all the same)
-  bool consensus = true;         // failover_require_consensus: off, likewise
-  bool many_reports = false;     // allow_multiple_failover_requests_from_node: a pgweir has as many votes as it has reported
+  // failover_when_quorum_exists: off, one pgweir's word is enough (the store has its quorum all the
+  // same)
+  bool quorum = true;
+  bool consensus = true; // failover_require_consensus: off, likewise
+  // allow_multiple_failover_requests_from_node: a pgweir has as many votes as it has reported
+  bool many_reports = false;
   bool operator==(const AgreementRules&) const = default;
 };
 
 struct Votes {
-  int voters = 0;  // pgweirs that are there
+  int voters = 0; // pgweirs that are there
   int down = 0;
   int up = 0;
   bool operator==(const Votes&) const = default;
@@ -36,23 +41,27 @@ int votes_needed(int voters, const AgreementRules& rules);
 std::optional<What> judge_node(const Votes& votes, bool is_down, const AgreementRules& rules);
 
 // What the leader SELF has to decide next. An operator's wish comes before what is seen.
-std::optional<Decision> next_decision(const ClusterState& state, int self, const AgreementRules& rules);
+std::optional<Decision> next_decision(const ClusterState& state, int self,
+                                      const AgreementRules& rules);
 
 // The state behind DECISION, which gets its serial here.
 Agreed after(const Agreed& agreed, Decision decision);
 
-// Makes NEXT the agreed state if the leader of TERM leads, and nothing has changed that STATE says of the pgweirs.
+// Makes NEXT the agreed state if the leader of TERM leads, and nothing has changed that STATE says
+// of the pgweirs.
 Transaction decide(const Keys& keys, const ClusterState& state, Revision term, const Agreed& next);
 
-// Every pgweir that is there has put the decisions up to SERIAL into effect. One that is not there has lost its lease, and knows it.
-// Before that nobody is promoted: clients could still write to the old primary elsewhere.
+// Every pgweir that is there has put the decisions up to SERIAL into effect. One that is not there
+// has lost its lease, and knows it. Before that nobody is promoted: clients could still write to
+// the old primary elsewhere.
 bool all_know(const ClusterState& state, std::int64_t serial);
 
-// SELF takes the primary for down, and most of the others do not: its network is broken, and it should not lead.
-// So is one that was started after the primary was lost: others know which server that was, and how far it had come.
+// SELF takes the primary for down, and most of the others do not: its network is broken, and it
+// should not lead. So is one that was started after the primary was lost: others know which server
+// that was, and how far it had come.
 bool is_blind(const ClusterState& state, int self);
 
 // Nodes that others see otherwise than SELF: health should look at them now.
 std::vector<int> disputed(const ClusterState& state, int self);
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

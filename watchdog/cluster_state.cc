@@ -13,13 +13,15 @@ std::optional<int> number_behind(std::string_view key, std::string_view prefix) 
   key.remove_prefix(prefix.size());
   int id = -1;
   const auto [end, error] = std::from_chars(key.data(), key.data() + key.size(), id);
-  const bool plain = error == std::errc{} && end == key.data() + key.size() && std::to_string(id) == key;
+  const bool plain =
+      error == std::errc{} && end == key.data() + key.size() && std::to_string(id) == key;
   return plain && id >= 0 && id < kMaxMembers ? std::optional(id) : std::nullopt;
 }
 
 class Reader {
- public:
-  Reader(const Keys& keys, const ClusterState& old) : keys_(keys), old_(old), members_(keys.prefix + "members/"), left_(keys.prefix + "left/") {}
+public:
+  Reader(const Keys& keys, const ClusterState& old)
+      : keys_(keys), old_(old), members_(keys.prefix + "members/"), left_(keys.prefix + "left/") {}
 
   ClusterState read(const RangeAnswer& answer) {
     state_.revision = answer.revision;
@@ -27,7 +29,7 @@ class Reader {
     return std::move(state_);
   }
 
- private:
+private:
   void take(const KeyValue& one) {
     if (one.key == keys_.leader()) {
       take_leader(one);
@@ -46,7 +48,8 @@ class Reader {
   void take_leader(const KeyValue& one) {
     const std::optional<LeaderRecord> record = leader_in(one.value);
     if (!record) state_.damaged.push_back(one.key);
-    state_.leader = Leader{record ? record->member : -1, one.created, one.lease, record && record->clean};
+    state_.leader =
+        Leader{record ? record->member : -1, one.created, one.lease, record && record->clean};
   }
 
   void take_agreed(const KeyValue& one) {
@@ -69,7 +72,7 @@ class Reader {
       state_.members.emplace(id, *before);
     } else if (auto record = member_in(one.value)) {
       state_.members.emplace(id, Member{std::move(*record), one.value, one.lease, one.modified});
-    } else {  // it is there, and sees nothing
+    } else { // it is there, and sees nothing
       state_.members.emplace(id, Member{MemberRecord{}, one.value, one.lease, one.modified});
       state_.damaged.push_back(one.key);
     }
@@ -82,17 +85,20 @@ class Reader {
   ClusterState state_;
 };
 
-}  // namespace
+} // namespace
 
-ClusterState read_cluster(const Keys& keys, const RangeAnswer& answer, const ClusterState& old) { return Reader(keys, old).read(answer); }
+ClusterState read_cluster(const Keys& keys, const RangeAnswer& answer, const ClusterState& old) {
+  return Reader(keys, old).read(answer);
+}
 
 std::optional<std::vector<Decision>> decisions_after(const Agreed& agreed, const Agreed& known) {
   if (known.serial > agreed.serial) return std::nullopt;
   const auto missed = static_cast<std::uint64_t>(agreed.serial - known.serial);
   if (missed > agreed.log.size()) return std::nullopt;
   const auto first = agreed.log.end() - static_cast<std::ptrdiff_t>(missed);
-  if (first != agreed.log.begin() && !known.log.empty() && *(first - 1) != known.log.back()) return std::nullopt;
+  if (first != agreed.log.begin() && !known.log.empty() && *(first - 1) != known.log.back())
+    return std::nullopt;
   return std::vector<Decision>(first, agreed.log.end());
 }
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

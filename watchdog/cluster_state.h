@@ -22,17 +22,17 @@ struct Leader {
 
 struct Member {
   MemberRecord record;
-  std::string text;  // of the record, as it was written
+  std::string text; // of the record, as it was written
   LeaseId lease = 0;
   Revision modified = 0;
 };
 
 struct ClusterState {
-  Revision revision = 0;            // 0: nothing was read yet
+  Revision revision = 0; // 0: nothing was read yet
   std::optional<Leader> leader;
-  Revision released = 0;            // when the last leader has gone on purpose; 0: it has not
-  std::map<int, Member> members;    // those that are there, by id
-  std::set<int> left;               // those that were stopped on purpose
+  Revision released = 0;         // when the last leader has gone on purpose; 0: it has not
+  std::map<int, Member> members; // those that are there, by id
+  std::set<int> left;            // those that were stopped on purpose
   Agreed agreed;
   Revision agreed_modified = 0;     // 0: nothing was ever decided
   bool agreed_is_damaged = false;   // then nobody decides anything
@@ -44,11 +44,12 @@ struct ClusterState {
   }
 };
 
-// ANSWER: of all keys under the prefix. OLD: what was read before; values that have not changed are not parsed again.
+// ANSWER: of all keys under the prefix. OLD: what was read before; values that have not changed are
+// not parsed again.
 ClusterState read_cluster(const Keys& keys, const RangeAnswer& answer, const ClusterState& old);
 
-// The decisions that who has KNOWN that state has missed. Nothing: they are not all there any more, or that was another history: then
-// AGREED counts as a whole.
+// The decisions that who has KNOWN that state has missed. Nothing: they are not all there any more,
+// or that was another history: then AGREED counts as a whole.
 std::optional<std::vector<Decision>> decisions_after(const Agreed& agreed, const Agreed& known);
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

@@ -16,10 +16,12 @@ void Escalation::run() {
   if (line.empty()) return;
   command::Order order;
   order.line = line;
-  command_.run(std::move(order), [this, name = done_ ? "wd_escalation_command" : "wd_de_escalation_command"](const command::Outcome& outcome) {
-    if (!outcome.ok()) log::warning("{} {}", name, outcome.problem);
-    run();
-  });
+  command_.run(std::move(order),
+               [this, name = done_ ? "wd_escalation_command"
+                                   : "wd_de_escalation_command"](const command::Outcome& outcome) {
+                 if (!outcome.ok()) log::warning("{} {}", name, outcome.problem);
+                 run();
+               });
 }
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

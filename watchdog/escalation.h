@@ -1,4 +1,5 @@
-// wd_escalation_command and wd_de_escalation_command: one after the other, each once for each time that the address comes or goes.
+// wd_escalation_command and wd_de_escalation_command: one after the other, each once for each time
+// that the address comes or goes.
 #pragma once
 
 #include <string>
@@ -8,12 +9,13 @@
 namespace weir::watchdog {
 
 class Escalation {
- public:
-  Escalation(EventLoop& loop, std::string up, std::string down) : up_(std::move(up)), down_(std::move(down)), command_(loop) {}
+public:
+  Escalation(EventLoop& loop, std::string up, std::string down)
+      : up_(std::move(up)), down_(std::move(down)), command_(loop) {}
   // HELD: this pgweir has the address now, or leads if there is none.
   void follow(bool held);
 
- private:
+private:
   void run();
 
   const std::string up_;
@@ -23,4 +25,4 @@ class Escalation {
   bool done_ = false;
 };
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

@@ -17,10 +17,12 @@ namespace json = boost::json;
 constexpr std::size_t kDeepest = 16;
 constexpr std::size_t kLongestMessage = 300;
 constexpr std::size_t kMostMembers = 100;
-constexpr std::string_view kBase64 = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+constexpr std::string_view kBase64 =
+    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 tl::unexpected<EtcdError> malformed(std::string_view what) {
-  return tl::unexpected(EtcdError{KvStatus::Unknown, fmt::format("the answer cannot be understood ({})", what)});
+  return tl::unexpected(
+      EtcdError{KvStatus::Unknown, fmt::format("the answer cannot be understood ({})", what)});
 }
 
 // Printable and short: it goes into the log.
@@ -39,9 +41,10 @@ EtcdResult<json::value> parse(std::string_view text) {
   return value;
 }
 
-// The fields of one object. A missing one is empty; once one had the wrong type the reader stays failed.
+// The fields of one object. A missing one is empty; once one had the wrong type the reader stays
+// failed.
 class Fields {
- public:
+public:
   Fields(const json::value* value, const char*& problem) : problem_(&problem) {
     if (value == nullptr) return;
     object_ = value->if_object();
@@ -70,8 +73,7 @@ class Fields {
     if (!value->is_bool()) return refuse(name.data()), false;
     return value->get_bool();
   }
-  template <typename Number>
-  Number number(std::string_view name) const {
+  template <typename Number> Number number(std::string_view name) const {
     const json::value* value = get(name);
     if (value == nullptr || value->is_null()) return 0;
     std::uint64_t found = 0;
@@ -86,11 +88,11 @@ class Fields {
     } else {
       return refuse(name.data()), 0;
     }
-    if (found > static_cast<std::uint64_t>(std::numeric_limits<Number>::max())) return refuse(name.data()), 0;
+    if (found > static_cast<std::uint64_t>(std::numeric_limits<Number>::max()))
+      return refuse(name.data()), 0;
     return static_cast<Number>(found);
   }
-  template <typename Each>
-  void each(std::string_view name, Each call) const {
+  template <typename Each> void each(std::string_view name, Each call) const {
     const json::value* value = get(name);
     if (value == nullptr || value->is_null()) return;
     const json::array* array = value->if_array();
@@ -107,7 +109,7 @@ class Fields {
     return all;
   }
 
- private:
+private:
   void refuse(const char* name) const {
     if (*problem_ == nullptr) *problem_ = name;
   }
@@ -116,17 +118,21 @@ class Fields {
 };
 
 KeyValue read_key(const Fields& fields) {
-  return {fields.bytes("key"), fields.bytes("value"), fields.number<std::int64_t>("create_revision"), fields.number<std::int64_t>("mod_revision"),
-          fields.number<std::int64_t>("lease")};
+  return {fields.bytes("key"), fields.bytes("value"),
+          fields.number<std::int64_t>("create_revision"),
+          fields.number<std::int64_t>("mod_revision"), fields.number<std::int64_t>("lease")};
 }
 
 // NAME of the id differs between the two lists.
 ListedMember read_member(const Fields& fields, std::string_view id) {
-  return {fields.number<std::uint64_t>(id), std::string(fields.text("name")), fields.texts("peerURLs"), fields.texts("clientURLs")};
+  return {fields.number<std::uint64_t>(id), std::string(fields.text("name")),
+          fields.texts("peerURLs"), fields.texts("clientURLs")};
 }
 
 void read_range(const Fields& fields, const char*& problem, EtcdAnswer& answer) {
-  fields.each("kvs", [&](const json::value& item) { answer.keys.push_back(read_key({&item, problem})); });
+  fields.each("kvs", [&](const json::value& item) {
+    answer.keys.push_back(read_key({&item, problem}));
+  });
   answer.more = answer.more || fields.flag("more");
 }
 
@@ -136,7 +142,9 @@ EtcdAnswer read_fields(const Fields& fields, const char*& problem) {
   answer.cluster = header.number<std::uint64_t>("cluster_id");
   answer.revision = header.number<std::int64_t>("revision");
   read_range(fields, problem, answer);
-  fields.each("responses", [&](const json::value& item) { read_range(Fields(&item, problem).object("response_range"), problem, answer); });
+  fields.each("responses", [&](const json::value& item) {
+    read_range(Fields(&item, problem).object("response_range"), problem, answer);
+  });
   answer.succeeded = fields.flag("succeeded");
   answer.lease = fields.number<std::int64_t>("ID");
   answer.ttl = fields.number<std::int64_t>("TTL");
@@ -150,7 +158,9 @@ EtcdAnswer read_fields(const Fields& fields, const char*& problem) {
     answer.changes.push_back({read_key(event.object("kv")), type == "DELETE"});
   });
   answer.leader = fields.number<std::uint64_t>("leader");
-  fields.each("members", [&](const json::value& item) { answer.members.push_back(read_member({&item, problem}, "ID")); });
+  fields.each("members", [&](const json::value& item) {
+    answer.members.push_back(read_member({&item, problem}, "ID"));
+  });
   if (answer.members.size() > kMostMembers) problem = "members";
   answer.token = fields.text("token");
   return answer;
@@ -189,7 +199,8 @@ std::optional<EtcdError> read_error(const json::value& value) {
   const Fields fields(&value, problem);
   const json::value* error = fields.get("error");
   if (error == nullptr) return std::nullopt;
-  const std::string text = tame(error->is_object() ? Fields(error, problem).text("message") : fields.text("error"));
+  const std::string text =
+      tame(error->is_object() ? Fields(error, problem).text("message") : fields.text("error"));
   for (const auto& [words, status, login] : kMeanings) {
     if (text.find(words) != std::string::npos) return EtcdError{status, text, login};
   }
@@ -202,8 +213,9 @@ EtcdResult<json::value> parse_good(int status, std::string_view text) {
     if (auto error = read_error(*value)) return tl::unexpected(*std::move(error));
   }
   if (status == 200) return value;
-  const bool not_there = status == 404 || status == 501;  // another version, or no etcd at all
-  return tl::unexpected(EtcdError{not_there ? KvStatus::Refused : KvStatus::Unknown, fmt::format("HTTP status {}: {}", status, tame(text))});
+  const bool not_there = status == 404 || status == 501; // another version, or no etcd at all
+  return tl::unexpected(EtcdError{not_there ? KvStatus::Refused : KvStatus::Unknown,
+                                  fmt::format("HTTP status {}: {}", status, tame(text))});
 }
 
 EtcdResult<EtcdAnswer> read_object(const json::value* value) {
@@ -214,7 +226,7 @@ EtcdResult<EtcdAnswer> read_object(const json::value* value) {
   return answer;
 }
 
-}  // namespace
+} // namespace
 
 EtcdResult<EtcdAnswer> read_answer(int status, std::string_view body) {
   const auto value = parse_good(status, body);
@@ -243,7 +255,9 @@ EtcdResult<std::vector<ListedMember>> read_peer_list(std::string_view body) {
 
 std::string to_base64(std::string_view bytes) {
   std::string out((bytes.size() + 2) / 3 * 4 + 1, '\0');
-  const int size = EVP_EncodeBlock(reinterpret_cast<unsigned char*>(out.data()), reinterpret_cast<const unsigned char*>(bytes.data()), static_cast<int>(bytes.size()));
+  const int size = EVP_EncodeBlock(reinterpret_cast<unsigned char*>(out.data()),
+                                   reinterpret_cast<const unsigned char*>(bytes.data()),
+                                   static_cast<int>(bytes.size()));
   out.resize(static_cast<std::size_t>(size));
   return out;
 }
@@ -251,11 +265,14 @@ std::string to_base64(std::string_view bytes) {
 std::optional<std::string> from_base64(std::string_view text) {
   const std::size_t padding = text.ends_with("==") ? 2 : text.ends_with('=') ? 1 : 0;
   const std::string_view digits = text.substr(0, text.size() - padding);
-  if (text.size() % 4 != 0 || digits.find_first_not_of(kBase64) != std::string_view::npos || text.size() > std::numeric_limits<int>::max()) {
+  if (text.size() % 4 != 0 || digits.find_first_not_of(kBase64) != std::string_view::npos ||
+      text.size() > std::numeric_limits<int>::max()) {
     return std::nullopt;
   }
   std::string out(text.size() / 4 * 3, '\0');
-  if (EVP_DecodeBlock(reinterpret_cast<unsigned char*>(out.data()), reinterpret_cast<const unsigned char*>(text.data()), static_cast<int>(text.size())) < 0) {
+  if (EVP_DecodeBlock(reinterpret_cast<unsigned char*>(out.data()),
+                      reinterpret_cast<const unsigned char*>(text.data()),
+                      static_cast<int>(text.size())) < 0) {
     return std::nullopt;
   }
   if (out.size() < padding) return std::nullopt;
@@ -263,4 +280,4 @@ std::optional<std::string> from_base64(std::string_view text) {
   return out;
 }
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

@@ -13,32 +13,43 @@ namespace {
 
 constexpr Milliseconds kReturn{10000};
 constexpr Milliseconds kProbe{1000};
-constexpr int kPatience = 3;  // that part of a request's time the first endpoint has alone
+constexpr int kPatience = 3; // that part of a request's time the first endpoint has alone
 constexpr std::size_t kLongestLine = 4U << 20U;
 
-Milliseconds left_of(Monotonic until) { return std::max(std::chrono::ceil<Milliseconds>(until - monotonic_now()), Milliseconds{1}); }
+Milliseconds left_of(Monotonic until) {
+  return std::max(std::chrono::ceil<Milliseconds>(until - monotonic_now()), Milliseconds{1});
+}
 
-std::string quoted(std::string_view bytes) { return fmt::format("\"{}\"", to_base64(bytes)); }
+std::string quoted(std::string_view bytes) {
+  return fmt::format("\"{}\"", to_base64(bytes));
+}
 
 std::string range_fields(const KeyRange& range) {
-  return range.to.empty() ? fmt::format(R"("key":{})", quoted(range.from)) : fmt::format(R"("key":{},"range_end":{})", quoted(range.from), quoted(range.to));
+  return range.to.empty()
+             ? fmt::format(R"("key":{})", quoted(range.from))
+             : fmt::format(R"("key":{},"range_end":{})", quoted(range.from), quoted(range.to));
 }
 
 std::string compare_text(const Compare& compare) {
   const bool created = compare.what == Compare::What::Created;
-  return fmt::format(R"({{"key":{},"result":"EQUAL","target":"{}","{}":"{}"}})", quoted(compare.key), created ? "CREATE" : "MOD",
+  return fmt::format(R"({{"key":{},"result":"EQUAL","target":"{}","{}":"{}"}})",
+                     quoted(compare.key), created ? "CREATE" : "MOD",
                      created ? "create_revision" : "mod_revision", compare.is);
 }
 
 std::string transaction_text(const Transaction& transaction) {
   std::string compares;
   std::string changes;
-  const auto add = [](std::string& list, const std::string& item) { list += (list.empty() ? "" : ",") + item; };
+  const auto add = [](std::string& list, const std::string& item) {
+    list += (list.empty() ? "" : ",") + item;
+  };
   for (const Compare& compare : transaction.compares) add(compares, compare_text(compare));
   for (const Put& put : transaction.puts) {
-    add(changes, fmt::format(R"({{"request_put":{{"key":{},"value":{},"lease":"{}"}}}})", quoted(put.key), quoted(put.value), put.lease));
+    add(changes, fmt::format(R"({{"request_put":{{"key":{},"value":{},"lease":"{}"}}}})",
+                             quoted(put.key), quoted(put.value), put.lease));
   }
-  for (const KeyRange& range : transaction.deletes) add(changes, fmt::format(R"({{"request_delete_range":{{{}}}}})", range_fields(range)));
+  for (const KeyRange& range : transaction.deletes)
+    add(changes, fmt::format(R"({{"request_delete_range":{{{}}}}})", range_fields(range)));
   return fmt::format(R"({{"compare":[{}],"success":[{}]}})", compares, changes);
 }
 
@@ -47,14 +58,15 @@ std::string json_text(std::string_view text) {
   std::string out = "\"";
   for (const char c : text) {
     if (c == '"' || c == '\\') out += '\\';
-    if (static_cast<unsigned char>(c) < 0x20) out += fmt::format("\\u{:04x}", static_cast<unsigned>(c));
-    else out += c;
+    if (static_cast<unsigned char>(c) < 0x20)
+      out += fmt::format("\\u{:04x}", static_cast<unsigned>(c));
+    else
+      out += c;
   }
   return out + "\"";
 }
 
-template <typename Answer>
-Answer basics(const EtcdResult<EtcdAnswer>& got) {
+template <typename Answer> Answer basics(const EtcdResult<EtcdAnswer>& got) {
   Answer answer;
   answer.status = got ? KvStatus::Ok : got.error().status;
   if (got) answer.revision = got->revision;
@@ -73,11 +85,11 @@ LeaseAnswer lease_answer(const EtcdResult<EtcdAnswer>& got) {
   return answer;
 }
 
-}  // namespace
+} // namespace
 
 // What a watch and the connection that serves it know of each other; either may be gone first.
 struct EtcdClient::Stream {
-  EtcdClient* client = nullptr;  // null: it is over
+  EtcdClient* client = nullptr; // null: it is over
   HttpClient::Id call = 0;
   std::size_t endpoint = 0;
   std::string body;
@@ -105,16 +117,17 @@ struct EtcdClient::Stream {
 };
 
 class EtcdClient::EtcdWatch final : public Watch {
- public:
+public:
   explicit EtcdWatch(std::shared_ptr<Stream> stream) : stream_(std::move(stream)) {}
   ~EtcdWatch() override { stream_->close(); }
 
- private:
+private:
   std::shared_ptr<Stream> stream_;
 };
 
 Result<std::unique_ptr<EtcdClient>> EtcdClient::make(EventLoop& loop, EtcdClientSettings settings) {
-  if (settings.endpoints.empty()) return fail(make_error(sqlstate::kInvalidParameterValue, "no address of an etcd is known"));
+  if (settings.endpoints.empty())
+    return fail(make_error(sqlstate::kInvalidParameterValue, "no address of an etcd is known"));
   std::unique_ptr<EtcdClient> client(new EtcdClient(loop, std::move(settings)));
   if (std::ranges::none_of(client->settings_.endpoints, &Endpoint::tls)) return client;
   auto context = client_context(client->settings_.credentials);
@@ -123,7 +136,8 @@ Result<std::unique_ptr<EtcdClient>> EtcdClient::make(EventLoop& loop, EtcdClient
   return client;
 }
 
-EtcdClient::EtcdClient(EventLoop& loop, EtcdClientSettings settings) : loop_(loop), settings_(std::move(settings)), http_(loop) {
+EtcdClient::EtcdClient(EventLoop& loop, EtcdClientSettings settings)
+    : loop_(loop), settings_(std::move(settings)), http_(loop) {
   return_.set(loop_, [this] { prefer_first(); });
 }
 
@@ -136,41 +150,58 @@ EtcdClient::~EtcdClient() {
 // --- requests
 
 void EtcdClient::get(KeyRange range, Milliseconds within, Callback<RangeAnswer> answer) {
-  ask_twice("/v3/kv/range", fmt::format("{{{}}}", range_fields(range)), within, false, [answer = std::move(answer)](const EtcdResult<EtcdAnswer>& got) {
-    auto told = basics<RangeAnswer>(got);
-    if (got) told.found = got->keys;
-    answer(told);
-  });
+  ask_twice("/v3/kv/range", fmt::format("{{{}}}", range_fields(range)), within, false,
+            [answer = std::move(answer)](const EtcdResult<EtcdAnswer>& got) {
+              auto told = basics<RangeAnswer>(got);
+              if (got) told.found = got->keys;
+              answer(told);
+            });
 }
 
 void EtcdClient::commit(Transaction transaction, Milliseconds within, Callback<KvAnswer> answer) {
-  ask("/v3/kv/txn", transaction_text(transaction), within, [answer = std::move(answer)](const EtcdResult<EtcdAnswer>& got) {
-    auto told = basics<KvAnswer>(got);
-    if (got && !got->succeeded) told.status = KvStatus::CompareFailed;
-    answer(told);
-  });
+  ask("/v3/kv/txn", transaction_text(transaction), within,
+      [answer = std::move(answer)](const EtcdResult<EtcdAnswer>& got) {
+        auto told = basics<KvAnswer>(got);
+        if (got && !got->succeeded) told.status = KvStatus::CompareFailed;
+        answer(told);
+      });
 }
 
 void EtcdClient::grant(Milliseconds ttl, Milliseconds within, Callback<LeaseAnswer> answer) {
   const auto seconds = std::chrono::ceil<std::chrono::seconds>(ttl).count();
-  ask("/v3/lease/grant", fmt::format(R"({{"TTL":"{}"}})", seconds), within, [answer = std::move(answer)](const EtcdResult<EtcdAnswer>& got) { answer(lease_answer(got)); });
+  ask("/v3/lease/grant", fmt::format(R"({{"TTL":"{}"}})", seconds), within,
+      [answer = std::move(answer)](const EtcdResult<EtcdAnswer>& got) {
+        answer(lease_answer(got));
+      });
 }
 
 void EtcdClient::keep_alive(LeaseId lease, Milliseconds within, Callback<LeaseAnswer> answer) {
-  ask_twice("/v3/lease/keepalive", fmt::format(R"({{"ID":"{}"}})", lease), within, true, [answer = std::move(answer)](const EtcdResult<EtcdAnswer>& got) { answer(lease_answer(got)); });
+  ask_twice("/v3/lease/keepalive", fmt::format(R"({{"ID":"{}"}})", lease), within, true,
+            [answer = std::move(answer)](const EtcdResult<EtcdAnswer>& got) {
+              answer(lease_answer(got));
+            });
 }
 
 void EtcdClient::revoke(LeaseId lease, Milliseconds within, Callback<KvAnswer> answer) {
-  ask("/v3/lease/revoke", fmt::format(R"({{"ID":"{}"}})", lease), within, [answer = std::move(answer)](const EtcdResult<EtcdAnswer>& got) { answer(basics<KvAnswer>(got)); });
+  ask("/v3/lease/revoke", fmt::format(R"({{"ID":"{}"}})", lease), within,
+      [answer = std::move(answer)](const EtcdResult<EtcdAnswer>& got) {
+        answer(basics<KvAnswer>(got));
+      });
 }
 
 void EtcdClient::ask(std::string path, std::string body, Milliseconds within, Take take) {
-  send({std::move(path), std::move(body), false, monotonic_now() + within, current_, 0, false, std::move(take)});
+  send({std::move(path), std::move(body), false, monotonic_now() + within, current_, 0, false,
+        std::move(take)});
 }
 
-void EtcdClient::ask_twice(std::string path, std::string body, Milliseconds within, bool streamed, Take take) {
+void EtcdClient::ask_twice(std::string path, std::string body, Milliseconds within, bool streamed,
+                           Take take) {
   const std::uint64_t id = ++last_race_;
-  Request first{std::move(path), std::move(body), streamed, monotonic_now() + within, current_, 0, false, [this, id](const EtcdResult<EtcdAnswer>& answer) { raced(id, answer); }};
+  Request first{
+      std::move(path), std::move(body),
+      streamed,        monotonic_now() + within,
+      current_,        0,
+      false,           [this, id](const EtcdResult<EtcdAnswer>& answer) { raced(id, answer); }};
   auto race = std::make_unique<Race>();
   race->take = std::move(take);
   race->second = first;
@@ -186,7 +217,7 @@ void EtcdClient::ask_twice(std::string path, std::string body, Milliseconds with
 
 void EtcdClient::raced(std::uint64_t id, const EtcdResult<EtcdAnswer>& answer) {
   const auto found = races_.find(id);
-  if (found == races_.end()) return;  // the other was first
+  if (found == races_.end()) return; // the other was first
   Race& race = *found->second;
   --race.open;
   const bool useful = answer || answer.error().status != KvStatus::Unknown;
@@ -198,57 +229,74 @@ void EtcdClient::raced(std::uint64_t id, const EtcdResult<EtcdAnswer>& answer) {
 }
 
 void EtcdClient::send(Request request) {
-  if (!settings_.user.empty() && token_.empty() && !request.logged_in) return log_in(std::move(request));
+  if (!settings_.user.empty() && token_.empty() && !request.logged_in)
+    return log_in(std::move(request));
   HttpRequest http{request.path, request.body, token_};
   http.limit = left_of(request.until);
   const Endpoint& endpoint = settings_.endpoints[request.endpoint];
-  http_.call(endpoint, std::move(http), [this, request = std::move(request)](const HttpAnswer& answer) mutable { answered(std::move(request), answer); });
+  http_.call(endpoint, std::move(http),
+             [this, request = std::move(request)](const HttpAnswer& answer) mutable {
+               answered(std::move(request), answer);
+             });
 }
 
 void EtcdClient::answered(Request request, const HttpAnswer& answer) {
   const auto where = [&] { return settings_.endpoints[request.endpoint].url(); };
   if (answer.end != HttpAnswer::End::Answered) {
     leave(request.endpoint);
-    if (answer.end == HttpAnswer::End::NotSent && ++request.tries < static_cast<int>(settings_.endpoints.size())) {
+    if (answer.end == HttpAnswer::End::NotSent &&
+        ++request.tries < static_cast<int>(settings_.endpoints.size())) {
       request.endpoint = (request.endpoint + 1) % settings_.endpoints.size();
       return send(std::move(request));
     }
-    return request.take(tl::unexpected(EtcdError{KvStatus::Unknown, fmt::format("{} {}", where(), answer.problem)}));
+    return request.take(tl::unexpected(
+        EtcdError{KvStatus::Unknown, fmt::format("{} {}", where(), answer.problem)}));
   }
-  auto told = request.streamed ? read_streamed(answer.status, answer.body) : read_answer(answer.status, answer.body);
+  auto told = request.streamed ? read_streamed(answer.status, answer.body)
+                               : read_answer(answer.status, answer.body);
   if (!told && told.error().login && !settings_.user.empty() && !request.logged_in) {
-    token_.clear();  // nothing was done
+    token_.clear(); // nothing was done
     return log_in(std::move(request));
   }
   check_cluster(told);
-  if (!told && (told.error().status == KvStatus::Unknown || told.error().status == KvStatus::OtherCluster)) leave(request.endpoint);
+  if (!told &&
+      (told.error().status == KvStatus::Unknown || told.error().status == KvStatus::OtherCluster))
+    leave(request.endpoint);
   if (!told) told.error().message = fmt::format("{}: {}", where(), told.error().message);
   request.take(told);
 }
 
 void EtcdClient::log_in(Request request) {
   request.logged_in = true;
-  HttpRequest http{"/v3/auth/authenticate", fmt::format(R"({{"name":{},"password":{}}})", json_text(settings_.user), json_text(settings_.password))};
+  HttpRequest http{"/v3/auth/authenticate",
+                   fmt::format(R"({{"name":{},"password":{}}})", json_text(settings_.user),
+                               json_text(settings_.password))};
   http.limit = left_of(request.until);
   const Endpoint& endpoint = settings_.endpoints[request.endpoint];
-  http_.call(endpoint, std::move(http), [this, request = std::move(request)](const HttpAnswer& answer) mutable {
-    if (answer.end != HttpAnswer::End::Answered) {
-      request.logged_in = false;
-      return answered(std::move(request), answer);
-    }
-    const auto told = read_answer(answer.status, answer.body);
-    const bool unneeded = !told && told.error().message.find("not enabled") != std::string::npos;
-    if (!told && !unneeded) return request.take(told);
-    token_ = told ? told->token : "";
-    send(std::move(request));
-  });
+  http_.call(endpoint, std::move(http),
+             [this, request = std::move(request)](const HttpAnswer& answer) mutable {
+               if (answer.end != HttpAnswer::End::Answered) {
+                 request.logged_in = false;
+                 return answered(std::move(request), answer);
+               }
+               const auto told = read_answer(answer.status, answer.body);
+               const bool unneeded =
+                   !told && told.error().message.find("not enabled") != std::string::npos;
+               if (!told && !unneeded) return request.take(told);
+               token_ = told ? told->token : "";
+               send(std::move(request));
+             });
 }
 
 void EtcdClient::check_cluster(EtcdResult<EtcdAnswer>& answer) {
   if (!answer || answer->cluster == 0 || settings_.any_cluster) return;
   if (cluster_ == 0) cluster_ = answer->cluster;
   if (answer->cluster == cluster_) return;
-  answer = tl::unexpected(EtcdError{KvStatus::OtherCluster, fmt::format("it belongs to another cluster ({:x}) than before ({:x}); if that is meant, restart pgweir", answer->cluster, cluster_)});
+  answer = tl::unexpected(EtcdError{
+      KvStatus::OtherCluster,
+      fmt::format(
+          "it belongs to another cluster ({:x}) than before ({:x}); if that is meant, restart pgweir",
+          answer->cluster, cluster_)});
 }
 
 // --- endpoints
@@ -262,7 +310,8 @@ void EtcdClient::leave(std::size_t endpoint) {
   loop_.defer([streams = streams_, endpoint] {
     for (const auto& each : streams) {
       const auto stream = each.lock();
-      if (stream != nullptr && stream->endpoint == endpoint) stream->end(KvStatus::Unknown, "its endpoint does not answer");
+      if (stream != nullptr && stream->endpoint == endpoint)
+        stream->end(KvStatus::Unknown, "its endpoint does not answer");
     }
   });
 }
@@ -280,13 +329,17 @@ void EtcdClient::prefer_first() {
 
 // --- watches
 
-std::unique_ptr<Watch> EtcdClient::watch(KeyRange range, Revision from, Milliseconds within, Callback<WatchNews> news) {
+std::unique_ptr<Watch> EtcdClient::watch(KeyRange range, Revision from, Milliseconds within,
+                                         Callback<WatchNews> news) {
   std::erase_if(streams_, [](const std::weak_ptr<Stream>& stream) { return stream.expired(); });
   auto stream = std::make_shared<Stream>();
   stream->client = this;
   stream->news = std::move(news);
-  stream->body = fmt::format(R"({{"create_request":{{{},"start_revision":"{}"}}}})", range_fields(range), from);
-  stream->limit.set(loop_, [it = stream.get()] { it->end(KvStatus::Unknown, "the watch was not taken on in time"); });
+  stream->body = fmt::format(R"({{"create_request":{{{},"start_revision":"{}"}}}})",
+                             range_fields(range), from);
+  stream->limit.set(loop_, [it = stream.get()] {
+    it->end(KvStatus::Unknown, "the watch was not taken on in time");
+  });
   stream->limit.arm(within);
   streams_.push_back(stream);
   open(stream);
@@ -306,15 +359,19 @@ void EtcdClient::open(const std::shared_ptr<Stream>& stream) {
     });
   };
   stream->endpoint = current_;
-  stream->call = http_.call(settings_.endpoints[current_], std::move(request), [weak = std::weak_ptr(stream)](const HttpAnswer& answer) {
-    const auto it = weak.lock();
-    if (it == nullptr) return;
-    it->drain();  // its last words
-    it->end(KvStatus::Unknown, answer.end == HttpAnswer::End::Answered ? "the stream has ended" : answer.problem);
-  });
+  stream->call = http_.call(settings_.endpoints[current_], std::move(request),
+                            [weak = std::weak_ptr(stream)](const HttpAnswer& answer) {
+                              const auto it = weak.lock();
+                              if (it == nullptr) return;
+                              it->drain(); // its last words
+                              it->end(KvStatus::Unknown, answer.end == HttpAnswer::End::Answered
+                                                             ? "the stream has ended"
+                                                             : answer.problem);
+                            });
 }
 
-// A callback may end the watch, and with it this stream but for whoever holds it meanwhile: the caller.
+// A callback may end the watch, and with it this stream but for whoever holds it meanwhile: the
+// caller.
 void EtcdClient::Stream::drain() {
   draining = false;
   std::size_t begin = 0;
@@ -334,13 +391,15 @@ void EtcdClient::Stream::drain() {
 
 void EtcdClient::Stream::take(const EtcdAnswer& answer) {
   limit.disarm();
-  if (answer.cancelled) return end(answer.compacted > 0 ? KvStatus::Compacted : KvStatus::Unknown, answer.compacted > 0 ? "that revision is compacted" : "etcd has ended the watch");
+  if (answer.cancelled)
+    return end(answer.compacted > 0 ? KvStatus::Compacted : KvStatus::Unknown,
+               answer.compacted > 0 ? "that revision is compacted" : "etcd has ended the watch");
   WatchNews told;
   told.status = KvStatus::Ok;
   told.revision = answer.revision;
   told.changes = answer.changes;
-  const auto tell = news;  // it may be gone before the call returns
+  const auto tell = news; // it may be gone before the call returns
   tell(told);
 }
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

@@ -1,8 +1,9 @@
 // The store of the watchdog over etcd's v3 JSON API.
 //
-// One endpoint serves at a time. A request that has not reached it goes to the next one. One whose fate is not known is answered so, and
-// the next request goes elsewhere. What does no harm twice, a question or the prolonging of a lease, is asked of the next one as well
-// if the first takes long: that a member dies must not cost a leader its lease.
+// One endpoint serves at a time. A request that has not reached it goes to the next one. One whose
+// fate is not known is answered so, and the next request goes elsewhere. What does no harm twice, a
+// question or the prolonging of a lease, is asked of the next one as well if the first takes long:
+// that a member dies must not cost a leader its lease.
 #pragma once
 
 #include <cstdint>
@@ -22,16 +23,17 @@
 namespace weir::watchdog {
 
 struct EtcdClientSettings {
-  std::vector<Endpoint> endpoints;  // the preferred one first
-  Credentials credentials{};        // for TLS; without a certificate none is shown
-  bool check_names = false;         // certificates must be those of the endpoints' hosts
-  std::string user{};               // of etcd; empty: it asks for none
+  std::vector<Endpoint> endpoints; // the preferred one first
+  Credentials credentials{};       // for TLS; without a certificate none is shown
+  bool check_names = false;        // certificates must be those of the endpoints' hosts
+  std::string user{};              // of etcd; empty: it asks for none
   std::string password{};
-  bool any_cluster = false;  // of the members that pgweirs run only one cluster can work, and it may be a new one
+  // of the members that pgweirs run only one cluster can work, and it may be a new one
+  bool any_cluster = false;
 };
 
 class EtcdClient final : public Kv {
- public:
+public:
   // Fails if the certificates cannot be used, or there is no endpoint.
   static Result<std::unique_ptr<EtcdClient>> make(EventLoop& loop, EtcdClientSettings settings);
   ~EtcdClient() override;
@@ -41,20 +43,21 @@ class EtcdClient final : public Kv {
   void grant(Milliseconds ttl, Milliseconds within, Callback<LeaseAnswer> answer) override;
   void keep_alive(LeaseId lease, Milliseconds within, Callback<LeaseAnswer> answer) override;
   void revoke(LeaseId lease, Milliseconds within, Callback<KvAnswer> answer) override;
-  [[nodiscard]] std::unique_ptr<Watch> watch(KeyRange range, Revision from, Milliseconds within, Callback<WatchNews> news) override;
+  [[nodiscard]] std::unique_ptr<Watch> watch(KeyRange range, Revision from, Milliseconds within,
+                                             Callback<WatchNews> news) override;
 
   const Endpoint& endpoint() const { return settings_.endpoints[current_]; }
 
- private:
+private:
   using Take = std::function<void(const EtcdResult<EtcdAnswer>&)>;
   struct Request {
     std::string path;
     std::string body;
-    bool streamed = false;  // the answer comes as a stream of one line
+    bool streamed = false; // the answer comes as a stream of one line
     Monotonic until{};
     std::size_t endpoint = 0;
     int tries = 0;
-    bool logged_in = false;  // for this request already
+    bool logged_in = false; // for this request already
     Take take{};
   };
   // A request that may be made twice: the first useful answer counts.
@@ -84,11 +87,11 @@ class EtcdClient final : public Kv {
   HttpClient http_;
   std::size_t current_ = 0;
   std::string token_;
-  std::uint64_t cluster_ = 0;  // of the first answer
-  Timer return_;               // to the preferred endpoint
+  std::uint64_t cluster_ = 0; // of the first answer
+  Timer return_;              // to the preferred endpoint
   std::vector<std::weak_ptr<Stream>> streams_;
   std::map<std::uint64_t, std::unique_ptr<Race>> races_;
   std::uint64_t last_race_ = 0;
 };
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

@@ -25,11 +25,11 @@ namespace fs = std::filesystem;
 using Kind = MemberStep::Kind;
 
 constexpr Milliseconds kQuestion{1000};
-constexpr Milliseconds kChange{5000};     // of the list of members: it needs the others' agreement
+constexpr Milliseconds kChange{5000}; // of the list of members: it needs the others' agreement
 constexpr Milliseconds kCheck{1000};
 constexpr Milliseconds kLookAgain{500};
-constexpr Milliseconds kAlone{3000};      // an election takes no longer
-constexpr Milliseconds kSilent{15000};    // then it is frozen
+constexpr Milliseconds kAlone{3000};   // an election takes no longer
+constexpr Milliseconds kSilent{15000}; // then it is frozen
 constexpr Milliseconds kFirstPause{500};
 constexpr Milliseconds kLongestPause{30000};
 constexpr Milliseconds kPauseWhenFull{5000};
@@ -39,18 +39,24 @@ Status write_private(const std::string& path, const std::string& text) {
   const std::string fresh = path + ".new";
   ::unlink(fresh.c_str());
   const UniqueFd file(::open(fresh.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
-  if (!file.valid() || ::write(file.get(), text.data(), text.size()) != static_cast<ssize_t>(text.size()) || ::rename(fresh.c_str(), path.c_str()) != 0) {
-    return fail(make_error(sqlstate::kInternalError, fmt::format("cannot write {}", path), std::strerror(errno)));
+  if (!file.valid() ||
+      ::write(file.get(), text.data(), text.size()) != static_cast<ssize_t>(text.size()) ||
+      ::rename(fresh.c_str(), path.c_str()) != 0) {
+    return fail(make_error(sqlstate::kInternalError, fmt::format("cannot write {}", path),
+                           std::strerror(errno)));
   }
   return {};
 }
 
-std::string why(const HttpAnswer& answer, const EtcdError& error) { return answer.end == HttpAnswer::End::Answered ? error.message : answer.problem; }
+std::string why(const HttpAnswer& answer, const EtcdError& error) {
+  return answer.end == HttpAnswer::End::Answered ? error.message : answer.problem;
+}
 
 // As etcd decides whether it was there before.
 bool has_log(const std::string& folder) {
   std::error_code error;
-  for (fs::directory_iterator file(folder, error), end; !error && file != end; file.increment(error)) {
+  for (fs::directory_iterator file(folder, error), end; !error && file != end;
+       file.increment(error)) {
     if (file->path().extension() == ".wal") return true;
   }
   return false;
@@ -63,9 +69,10 @@ std::string read_line(const std::string& path) {
   return line;
 }
 
-}  // namespace
+} // namespace
 
-EtcdMember::EtcdMember(EventLoop& loop, MemberSettings settings) : loop_(loop), settings_(std::move(settings)), http_(loop), process_(loop) {
+EtcdMember::EtcdMember(EventLoop& loop, MemberSettings settings)
+    : loop_(loop), settings_(std::move(settings)), http_(loop), process_(loop) {
   tick_.set(loop_, [this] {
     if (phase_ == Phase::Running) return check();
     if (phase_ == Phase::Stopping) return process_.stop();
@@ -84,7 +91,9 @@ Endpoint EtcdMember::client(int machine) const {
   ++endpoint.port;
   return endpoint;
 }
-std::string EtcdMember::peer_url(int machine) const { return peer(machine).url(); }
+std::string EtcdMember::peer_url(int machine) const {
+  return peer(machine).url();
+}
 
 std::vector<Endpoint> EtcdMember::endpoints() const {
   std::vector<Endpoint> all{client(settings_.machine)};
@@ -95,16 +104,23 @@ std::vector<Endpoint> EtcdMember::endpoints() const {
 }
 
 Status EtcdMember::start() {
-  if (settings_.machine < 0 || static_cast<std::size_t>(settings_.machine) >= settings_.machines.size()) {
-    return fail(make_error(sqlstate::kInvalidParameterValue, fmt::format("pgpool_node_id is {}, and there is no hostname{}", settings_.machine, settings_.machine)));
+  if (settings_.machine < 0 ||
+      static_cast<std::size_t>(settings_.machine) >= settings_.machines.size()) {
+    return fail(make_error(sqlstate::kInvalidParameterValue,
+                           fmt::format("pgpool_node_id is {}, and there is no hostname{}",
+                                       settings_.machine, settings_.machine)));
   }
   for (const MemberMachine& machine : settings_.machines) {
     if (machine.host.empty() || machine.port < 1 || machine.port > 65534) {
-      return fail(make_error(sqlstate::kInvalidParameterValue, "each hostnameN needs a wd_portN from 1 to 65534", "", "The port above it is used as well."));
+      return fail(make_error(sqlstate::kInvalidParameterValue,
+                             "each hostnameN needs a wd_portN from 1 to 65534", "",
+                             "The port above it is used as well."));
     }
     if (!secure() && !is_loopback(machine.host)) {
-      return fail(make_error(sqlstate::kInvalidParameterValue, fmt::format("without wd_authkey the watchdog does not speak to \"{}\"", machine.host), "",
-                             "Set wd_authkey to the same secret on all machines."));
+      return fail(make_error(
+          sqlstate::kInvalidParameterValue,
+          fmt::format("without wd_authkey the watchdog does not speak to \"{}\"", machine.host), "",
+          "Set wd_authkey to the same secret on all machines."));
     }
   }
   WEIR_TRY(prepare_folder());
@@ -120,18 +136,22 @@ Status EtcdMember::prepare_folder() const {
   fs::create_directories(fs::path(settings_.folder).parent_path(), ignored);
   struct stat found {};
   // It may lie in /tmp, where others can be quicker.
-  if ((::mkdir(settings_.folder.c_str(), 0700) == 0 || errno == EEXIST) && ::lstat(settings_.folder.c_str(), &found) == 0 && S_ISDIR(found.st_mode) &&
+  if ((::mkdir(settings_.folder.c_str(), 0700) == 0 || errno == EEXIST) &&
+      ::lstat(settings_.folder.c_str(), &found) == 0 && S_ISDIR(found.st_mode) &&
       found.st_uid == ::geteuid() && ::chmod(settings_.folder.c_str(), 0700) == 0) {
     return {};
   }
-  return fail(make_error(sqlstate::kInvalidParameterValue, fmt::format("{} cannot be the folder of etcd", settings_.folder), std::strerror(errno),
-                         "It must be a folder of the user that pgweir runs as, or one that can be made."));
+  return fail(make_error(
+      sqlstate::kInvalidParameterValue,
+      fmt::format("{} cannot be the folder of etcd", settings_.folder), std::strerror(errno),
+      "It must be a folder of the user that pgweir runs as, or one that can be made."));
 }
 
 Status EtcdMember::make_certificates() {
   auto authority = Authority::derive(settings_.authkey);
   if (!authority) return fail(std::move(authority).error());
-  std::vector<std::string> names{settings_.machines[static_cast<std::size_t>(settings_.machine)].host};
+  std::vector<std::string> names{
+      settings_.machines[static_cast<std::size_t>(settings_.machine)].host};
   for (const char* own : {"localhost", "127.0.0.1", "::1"}) {
     if (names.front() != own) names.emplace_back(own);
   }
@@ -161,12 +181,14 @@ Status EtcdMember::write_files(const MemberName& name) const {
 
 // --- looking at the others
 
-void EtcdMember::ask(const Endpoint& endpoint, std::string path, std::string body, Milliseconds limit, HttpClient::Done take) {
+void EtcdMember::ask(const Endpoint& endpoint, std::string path, std::string body,
+                     Milliseconds limit, HttpClient::Done take) {
   HttpRequest request{std::move(path), std::move(body)};
   request.limit = limit;
-  http_.call(endpoint, std::move(request), [this, round = round_, take = std::move(take)](HttpAnswer answer) {
-    if (round == round_) take(std::move(answer));
-  });
+  http_.call(endpoint, std::move(request),
+             [this, round = round_, take = std::move(take)](HttpAnswer answer) {
+               if (round == round_) take(std::move(answer));
+             });
 }
 
 void EtcdMember::look() {
@@ -177,7 +199,8 @@ void EtcdMember::look() {
   for (int machine = 0; machine < static_cast<int>(settings_.machines.size()); ++machine) {
     if (machine == settings_.machine && phase_ != Phase::Running) continue;
     ++answers_due_;
-    ask(peer(machine), "/members", {}, kQuestion, [this, machine](const HttpAnswer& answer) { see(machine, answer); });
+    ask(peer(machine), "/members", {}, kQuestion,
+        [this, machine](const HttpAnswer& answer) { see(machine, answer); });
   }
   if (answers_due_ == 0) decide();
 }
@@ -185,23 +208,27 @@ void EtcdMember::look() {
 void EtcdMember::see(int machine, const HttpAnswer& answer) {
   Sight sight{machine, answer.cluster, {}, false};
   if (answer.problem.find("TLS") != std::string::npos && !std::exchange(told_of_key_, true)) {
-    log::warning("watchdog: {} {}: is wd_authkey the same there?", peer_url(machine), answer.problem);
+    log::warning("watchdog: {} {}: is wd_authkey the same there?", peer_url(machine),
+                 answer.problem);
   }
   auto members = read_peer_list(answer.body);
   if (answer.status != 200 || !members || answer.cluster.empty()) return saw({});
   sight.members = *std::move(members);
   if (machine == settings_.machine || !sight.has_worked()) return saw(std::move(sight));
-  ask(client(machine), "/v3/maintenance/status", "{}", kQuestion, [this, sight = std::move(sight)](const HttpAnswer& status) mutable {
-    const auto told = read_answer(status.status, status.body);
-    sight.works = told && told->leader != 0;
-    saw(std::move(sight));
-  });
+  ask(client(machine), "/v3/maintenance/status", "{}", kQuestion,
+      [this, sight = std::move(sight)](const HttpAnswer& status) mutable {
+        const auto told = read_answer(status.status, status.body);
+        sight.works = told && told->leader != 0;
+        saw(std::move(sight));
+      });
 }
 
 void EtcdMember::saw(Sight sight) {
   if (!sight.cluster.empty()) {
-    if (sight.machine == settings_.machine) own_ = std::move(sight);
-    else sights_.push_back(std::move(sight));
+    if (sight.machine == settings_.machine)
+      own_ = std::move(sight);
+    else
+      sights_.push_back(std::move(sight));
   }
   if (--answers_due_ == 0) decide();
 }
@@ -218,44 +245,51 @@ void EtcdMember::decide() {
   }
   MemberSituation situation;
   situation.machine = settings_.machine;
-  for (int i = 0; i < static_cast<int>(settings_.machines.size()); ++i) situation.peer_urls.push_back(peer_url(i));
+  for (int i = 0; i < static_cast<int>(settings_.machines.size()); ++i)
+    situation.peer_urls.push_back(peer_url(i));
   situation.has_data = has_log(settings_.folder + "/data/member/wal");
   situation.own = std::move(own_);
   situation.others = std::move(sights_);
   situation.looked = std::chrono::duration_cast<Milliseconds>(now - looking_since_);
   MemberStep step = plan_member(situation);
   switch (step.kind) {
-    case Kind::Wait: return tick_.arm(phase_ == Phase::Running ? kCheck : kLookAgain);
-    case Kind::Start: {
-      if (const std::string was = read_line(settings_.folder + "/url"); !was.empty() && was != peer_url(settings_.machine)) {
-        say(fmt::format("the others know this machine's etcd as {}: it joins them anew", was), false);
-        return move_aside();
-      }
-      // The list is not heeded where there are data. Should etcd not find them after all, it must not found a cluster of one.
-      const auto name = parse_member_name(read_line(settings_.folder + "/name")).value_or(MemberName{settings_.machine, {settings_.machine, "0"}});
-      return launch(name, all_machines(name.token), true);
-    }
-    case Kind::Found: {
-      const ClusterToken token{settings_.machine, fmt::format("{:08x}", secure_random_u32())};
-      say("founds a cluster of etcd with the other machines", false);
-      return found(token, all_machines(token), false);
-    }
-    case Kind::Follow: return found(step.token, std::move(step.members), false);
-    case Kind::Rejoin: return rejoin(std::move(step));
-    case Kind::MoveAside:
-      say("etcd's data on this machine are of a cluster that the others have left; they are moved aside");
+  case Kind::Wait: return tick_.arm(phase_ == Phase::Running ? kCheck : kLookAgain);
+  case Kind::Start: {
+    if (const std::string was = read_line(settings_.folder + "/url");
+        !was.empty() && was != peer_url(settings_.machine)) {
+      say(fmt::format("the others know this machine's etcd as {}: it joins them anew", was), false);
       return move_aside();
+    }
+    // The list is not heeded where there are data. Should etcd not find them after all, it must not
+    // found a cluster of one.
+    const auto name = parse_member_name(read_line(settings_.folder + "/name"))
+                          .value_or(MemberName{settings_.machine, {settings_.machine, "0"}});
+    return launch(name, all_machines(name.token), true);
+  }
+  case Kind::Found: {
+    const ClusterToken token{settings_.machine, fmt::format("{:08x}", secure_random_u32())};
+    say("founds a cluster of etcd with the other machines", false);
+    return found(token, all_machines(token), false);
+  }
+  case Kind::Follow: return found(step.token, std::move(step.members), false);
+  case Kind::Rejoin: return rejoin(std::move(step));
+  case Kind::MoveAside:
+    say("etcd's data on this machine are of a cluster that the others have left; they are moved aside");
+    return move_aside();
   }
 }
 
 std::vector<ListedMember> EtcdMember::all_machines(const ClusterToken& token) const {
   std::vector<ListedMember> all;
-  for (int i = 0; i < static_cast<int>(settings_.machines.size()); ++i) all.push_back({0, MemberName{i, token}.text(), {peer_url(i)}, {}});
+  for (int i = 0; i < static_cast<int>(settings_.machines.size()); ++i)
+    all.push_back({0, MemberName{i, token}.text(), {peer_url(i)}, {}});
   return all;
 }
 
-// A member without data begins in an empty folder: there may be what was left of one that hardly began.
-void EtcdMember::found(const ClusterToken& token, std::vector<ListedMember> cluster, bool existing) {
+// A member without data begins in an empty folder: there may be what was left of one that hardly
+// began.
+void EtcdMember::found(const ClusterToken& token, std::vector<ListedMember> cluster,
+                       bool existing) {
   if (const std::string problem = clear_folder(); !problem.empty()) return pause(problem);
   launch({settings_.machine, token}, std::move(cluster), existing);
 }
@@ -267,52 +301,69 @@ void EtcdMember::rejoin(MemberStep step) {
   const std::uint64_t id = step.stale.back();
   step.stale.pop_back();
   const Endpoint through = client(step.through);
-  ask(through, "/v3/cluster/member/remove", fmt::format(R"({{"ID":"{}"}})", id), kChange, [this, step = std::move(step)](const HttpAnswer& answer) mutable {
-    const auto told = read_answer(answer.status, answer.body);
-    if (!told) return pause("etcd's member of this machine cannot be taken off the list yet: " + why(answer, told.error()));
-    rejoin(std::move(step));
-  });
+  ask(through, "/v3/cluster/member/remove", fmt::format(R"({{"ID":"{}"}})", id), kChange,
+      [this, step = std::move(step)](const HttpAnswer& answer) mutable {
+        const auto told = read_answer(answer.status, answer.body);
+        if (!told)
+          return pause("etcd's member of this machine cannot be taken off the list yet: " +
+                       why(answer, told.error()));
+        rejoin(std::move(step));
+      });
 }
 
 void EtcdMember::add(const MemberStep& step) {
   const std::string body = fmt::format(R"({{"peerURLs":["{}"]}})", peer_url(settings_.machine));
-  ask(client(step.through), "/v3/cluster/member/add", body, kChange, [this, token = step.token](const HttpAnswer& answer) {
-    auto told = read_answer(answer.status, answer.body);
-    if (!told) return pause("etcd's member of this machine cannot be added to the list yet: " + why(answer, told.error()));
-    say("this machine's etcd joins the others anew", false);
-    found(token, std::move(told->members), true);
-  });
+  ask(client(step.through), "/v3/cluster/member/add", body, kChange,
+      [this, token = step.token](const HttpAnswer& answer) {
+        auto told = read_answer(answer.status, answer.body);
+        if (!told)
+          return pause("etcd's member of this machine cannot be added to the list yet: " +
+                       why(answer, told.error()));
+        say("this machine's etcd joins the others anew", false);
+        found(token, std::move(told->members), true);
+      });
 }
 
 void EtcdMember::drop_unlisted() {
   if (!works_) return;
-  http_.call(client(settings_.machine), {"/v3/cluster/member/list", "{}"}, [this](const HttpAnswer& answer) {
-    const auto told = read_answer(answer.status, answer.body);
-    if (!told) return;
-    for (const ListedMember& member : told->members) {
-      if (!member.peer_urls.empty() && !is_configured(member)) drop_if_silent(member.id, member.peer_urls.front());
-    }
-  });
+  http_.call(client(settings_.machine), {"/v3/cluster/member/list", "{}"},
+             [this](const HttpAnswer& answer) {
+               const auto told = read_answer(answer.status, answer.body);
+               if (!told) return;
+               for (const ListedMember& member : told->members) {
+                 if (!member.peer_urls.empty() && !is_configured(member))
+                   drop_if_silent(member.id, member.peer_urls.front());
+               }
+             });
 }
 
 void EtcdMember::leave_lead_to_another() {
   if (!works_) return;
-  http_.call(client(settings_.machine), {"/v3/cluster/member/list", "{}"}, [this](const HttpAnswer& answer) {
-    auto told = read_answer(answer.status, answer.body);
-    if (!told) return;
-    const auto leads_here = [this](const ListedMember& member) { return member.id == leader_ && member.peer_urls == std::vector{peer_url(settings_.machine)}; };
-    if (std::erase_if(told->members, leads_here) == 0 || told->members.empty()) return;
-    const ListedMember& other = told->members[secure_random_u32() % told->members.size()];
-    if (other.client_urls.empty()) return;
-    const auto there = parse_endpoint(other.client_urls.front());
-    if (!there) return;
-    // While etcd waits for one that is away it takes no writes.
-    http_.call(*there, {"/v3/maintenance/status", "{}"}, [this, id = other.id](const HttpAnswer& status) {
-      const auto its = read_answer(status.status, status.body);
-      if (!its || its->leader != leader_) return;
-      http_.call(client(settings_.machine), {"/v3/maintenance/transfer-leadership", fmt::format(R"({{"targetID":"{}"}})", id)}, [](const HttpAnswer&) {});
-    });
-  });
+  http_.call(client(settings_.machine), {"/v3/cluster/member/list", "{}"},
+             [this](const HttpAnswer& answer) {
+               auto told = read_answer(answer.status, answer.body);
+               if (!told) return;
+               const auto leads_here = [this](const ListedMember& member) {
+                 return member.id == leader_ &&
+                        member.peer_urls == std::vector{peer_url(settings_.machine)};
+               };
+               if (std::erase_if(told->members, leads_here) == 0 || told->members.empty()) return;
+               const ListedMember& other =
+                   told->members[secure_random_u32() % told->members.size()];
+               if (other.client_urls.empty()) return;
+               const auto there = parse_endpoint(other.client_urls.front());
+               if (!there) return;
+               // While etcd waits for one that is away it takes no writes.
+               http_.call(*there, {"/v3/maintenance/status", "{}"},
+                          [this, id = other.id](const HttpAnswer& status) {
+                            const auto its = read_answer(status.status, status.body);
+                            if (!its || its->leader != leader_) return;
+                            http_.call(client(settings_.machine),
+                                       {"/v3/maintenance/transfer-leadership",
+                                        fmt::format(R"({{"targetID":"{}"}})", id)},
+                                       [](const HttpAnswer&) {});
+                          });
+             });
 }
 
 bool EtcdMember::is_configured(const ListedMember& member) const {
@@ -327,8 +378,12 @@ void EtcdMember::drop_if_silent(std::uint64_t id, const std::string& url) {
   if (!endpoint) return;
   http_.call(*endpoint, {"/members"}, [this, id, url](const HttpAnswer& answer) {
     if (answer.end == HttpAnswer::End::Answered || !works_) return;
-    log::info("watchdog: the etcd member at {} is neither configured nor there, and is taken off the list", url);
-    http_.call(client(settings_.machine), {"/v3/cluster/member/remove", fmt::format(R"({{"ID":"{}"}})", id)}, [](const HttpAnswer&) {});
+    log::info(
+        "watchdog: the etcd member at {} is neither configured nor there, and is taken off the list",
+        url);
+    http_.call(client(settings_.machine),
+               {"/v3/cluster/member/remove", fmt::format(R"({{"ID":"{}"}})", id)},
+               [](const HttpAnswer&) {});
   });
 }
 
@@ -342,7 +397,10 @@ void EtcdMember::launch(const MemberName& name, std::vector<ListedMember> cluste
   launch.name = name.text();
   launch.data_folder = settings_.folder + "/data";
   launch.tls_folder = secure() ? settings_.folder + "/tls" : "";
-  launch.listen_address = !settings_.listen_address.empty() ? settings_.listen_address : secure() ? "0.0.0.0" : own.host == "localhost" ? "127.0.0.1" : own.host;
+  launch.listen_address = !settings_.listen_address.empty() ? settings_.listen_address
+                          : secure()                        ? "0.0.0.0"
+                          : own.host == "localhost"         ? "127.0.0.1"
+                                                            : own.host;
   launch.peer_url = peer_url(settings_.machine);
   launch.client_url = client(settings_.machine).url();
   launch.peer_port = own.port;
@@ -366,14 +424,16 @@ void EtcdMember::launch(const MemberName& name, std::vector<ListedMember> cluste
 }
 
 void EtcdMember::check() {
-  ask(client(settings_.machine), "/v3/maintenance/status", "{}", kQuestion, [this](const HttpAnswer& answer) { checked(answer); });
+  ask(client(settings_.machine), "/v3/maintenance/status", "{}", kQuestion,
+      [this](const HttpAnswer& answer) { checked(answer); });
 }
 
 void EtcdMember::checked(const HttpAnswer& answer) {
   const auto told = read_answer(answer.status, answer.body);
   const bool works = told && told->leader != 0;
   const Monotonic now = monotonic_now();
-  if (std::exchange(works_, works) != works) say(works ? "works" : "etcd on this machine has lost the others", !works);
+  if (std::exchange(works_, works) != works)
+    say(works ? "works" : "etcd on this machine has lost the others", !works);
   if (works) {
     leader_ = told->leader;
     has_worked_ = true;
@@ -396,7 +456,9 @@ void EtcdMember::ended(const command::Outcome& outcome) {
   }
   looking_since_ = monotonic_now();
   if (phase_ == Phase::MovingAside) return begin_anew();
-  const MemberEnd end = judge_member_end(outcome.end == command::Outcome::End::Exited ? outcome.code : -1, {lines_.begin(), lines_.end()}, has_worked_);
+  const MemberEnd end =
+      judge_member_end(outcome.end == command::Outcome::End::Exited ? outcome.code : -1,
+                       {lines_.begin(), lines_.end()}, has_worked_);
   if (end.cause == MemberEnd::Cause::Removed || end.cause == MemberEnd::Cause::Damaged) {
     say(end.text + "; they are moved aside, and it joins the others anew");
     return begin_anew();
@@ -411,7 +473,9 @@ void EtcdMember::move_aside() {
   begin_anew();
 }
 
-void EtcdMember::begin_anew() { pause(clear_folder()); }
+void EtcdMember::begin_anew() {
+  pause(clear_folder());
+}
 
 std::string EtcdMember::clear_folder() const {
   const fs::path folder = settings_.folder;
@@ -449,4 +513,4 @@ void EtcdMember::say(std::string state, bool warn) {
   warn ? log::warning("watchdog: {}", state_) : log::info("watchdog: {}", state_);
 }
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

@@ -1,8 +1,9 @@
-// The etcd member that pgweir runs on this machine (wd_etcd = managed): its certificates, its place in the cluster, its process. What
-// it does next is decided by member_plan.
+// The etcd member that pgweir runs on this machine (wd_etcd = managed): its certificates, its place
+// in the cluster, its process. What it does next is decided by member_plan.
 //
-// FOLDER/data is etcd's, FOLDER/name the name that goes with it, FOLDER/data.old what was moved aside last. An etcd that somebody else
-// runs on this machine, such as Debian's service on port 2379, is another one and is left alone.
+// FOLDER/data is etcd's, FOLDER/name the name that goes with it, FOLDER/data.old what was moved
+// aside last. An etcd that somebody else runs on this machine, such as Debian's service on port
+// 2379, is another one and is left alone.
 #pragma once
 
 #include <cstdint>
@@ -25,21 +26,21 @@
 namespace weir::watchdog {
 
 struct MemberMachine {
-  std::string host;  // hostnameN
-  int port = 0;      // wd_portN, for etcd's peers; its clients have the one above
+  std::string host; // hostnameN
+  int port = 0;     // wd_portN, for etcd's peers; its clients have the one above
 };
 
 struct MemberSettings {
-  int machine = 0;  // this one's place in the list
+  int machine = 0; // this one's place in the list
   std::vector<MemberMachine> machines;
-  std::string folder;            // made if it is not there; nobody else may read it
-  std::string authkey{};         // empty: all machines must be this one
-  std::string listen_address{};  // numeric; empty: all addresses, or with no key loopback
+  std::string folder;           // made if it is not there; nobody else may read it
+  std::string authkey{};        // empty: all machines must be this one
+  std::string listen_address{}; // numeric; empty: all addresses, or with no key loopback
   std::string program = "etcd";
 };
 
 class EtcdMember {
- public:
+public:
   EtcdMember(EventLoop& loop, MemberSettings settings);
   // Kills it: it loses nothing by that.
   ~EtcdMember();
@@ -48,10 +49,12 @@ class EtcdMember {
 
   // Makes certificates, which takes a moment, and begins. An error is one of the configuration.
   Status start();
-  // Ends it, so that another leads before it is gone. DONE is called once, never before this returns.
+  // Ends it, so that another leads before it is gone. DONE is called once, never before this
+  // returns.
   void stop(std::function<void()> done);
 
-  // Where clients of the cluster are served, this machine first, and what they show there. Known after start().
+  // Where clients of the cluster are served, this machine first, and what they show there. Known
+  // after start().
   std::vector<Endpoint> endpoints() const;
   const Credentials& credentials() const { return credentials_; }
   bool secure() const { return !settings_.authkey.empty(); }
@@ -60,13 +63,15 @@ class EtcdMember {
   bool works() const { return works_; }
   // In words, for people: why it does not, or that it does.
   const std::string& state() const { return state_; }
-  // Takes members off the cluster's list whose machines are neither configured here nor answer: while they count, so does their
-  // absence. One that answers may be new, and only this machine's list old. For one machine at a time: the leader.
+  // Takes members off the cluster's list whose machines are neither configured here nor answer:
+  // while they count, so does their absence. One that answers may be new, and only this machine's
+  // list old. For one machine at a time: the leader.
   void drop_unlisted();
-  // For the leading pgweir: if etcd's own leader died with it, the election would begin all leases anew and delay the successor.
+  // For the leading pgweir: if etcd's own leader died with it, the election would begin all leases
+  // anew and delay the successor.
   void leave_lead_to_another();
 
- private:
+private:
   enum class Phase : std::uint8_t { Off, Looking, Running, Pausing, MovingAside, Stopping };
   static constexpr std::size_t kLinesKept = 40;
 
@@ -85,7 +90,8 @@ class EtcdMember {
   void found(const ClusterToken& token, std::vector<ListedMember> cluster, bool existing);
   void rejoin(MemberStep step);
   void add(const MemberStep& step);
-  void ask(const Endpoint& endpoint, std::string path, std::string body, Milliseconds limit, HttpClient::Done take);
+  void ask(const Endpoint& endpoint, std::string path, std::string body, Milliseconds limit,
+           HttpClient::Done take);
   bool is_configured(const ListedMember& member) const;
   void drop_if_silent(std::uint64_t id, const std::string& url);
   void launch(const MemberName& name, std::vector<ListedMember> cluster, bool existing);
@@ -94,15 +100,15 @@ class EtcdMember {
   void checked(const HttpAnswer& answer);
   void move_aside();
   void begin_anew();
-  std::string clear_folder() const;  // why not
+  std::string clear_folder() const; // why not
   void pause(const std::string& why);
   void say(std::string state, bool warn = true);
 
   EventLoop& loop_;
   const MemberSettings settings_;
   Credentials credentials_;
-  Credentials of_machine_;  // what its etcd shows
-  std::uint64_t leader_ = 0;  // of etcd, as last told
+  Credentials of_machine_;   // what its etcd shows
+  std::uint64_t leader_ = 0; // of etcd, as last told
   bool told_of_key_ = false;
   HttpClient http_;
   command::Command process_;
@@ -110,8 +116,8 @@ class EtcdMember {
   Phase phase_ = Phase::Off;
   std::string state_ = "not started";
   bool works_ = false;
-  bool has_worked_ = false;    // since it was started
-  Monotonic alone_since_{};    // without a leader
+  bool has_worked_ = false; // since it was started
+  Monotonic alone_since_{}; // without a leader
   Monotonic silent_since_{};
   Monotonic looking_since_{};
   Milliseconds backoff_{0};
@@ -124,4 +130,4 @@ class EtcdMember {
   std::function<void()> stopped_;
 };
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

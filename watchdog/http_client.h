@@ -1,4 +1,5 @@
-// HTTP/1.1 requests to etcd, plain or over TLS, each with a deadline of its own. Connections are kept and used again.
+// HTTP/1.1 requests to etcd, plain or over TLS, each with a deadline of its own. Connections are
+// kept and used again.
 #pragma once
 
 #include <cstddef>
@@ -24,16 +25,17 @@ struct Endpoint {
   bool tls = false;
 
   auto operator<=>(const Endpoint&) const = default;
-  std::string url() const;  // "https://host:port"
+  std::string url() const; // "https://host:port"
 };
-// "http://host:port", "https://host:port" or "host:port" (then TLS is as given); an IPv6 address stands in brackets.
+// "http://host:port", "https://host:port" or "host:port" (then TLS is as given); an IPv6 address
+// stands in brackets.
 Result<Endpoint> parse_endpoint(std::string_view text, bool tls = false);
 
 struct HttpRequest {
   std::string path;
-  std::string body{};  // empty: GET, else POST of JSON
+  std::string body{}; // empty: GET, else POST of JSON
   std::string authorization{};
-  Milliseconds limit{1000};  // from now to the last byte of the answer; 0: none
+  Milliseconds limit{1000}; // from now to the last byte of the answer; 0: none
   // Pieces of the answer as they come, which are then no part of it. Must not destroy the client.
   std::function<void(std::string_view)> on_piece{};
 };
@@ -41,18 +43,18 @@ struct HttpRequest {
 struct HttpAnswer {
   enum class End : std::uint8_t {
     Answered,
-    NotSent,  // the server has not seen the request
-    Unknown,  // it may have, and may have done what was asked
+    NotSent, // the server has not seen the request
+    Unknown, // it may have, and may have done what was asked
   };
   End end = End::Answered;
   int status = 0;
   std::string body;
-  std::string cluster;  // X-Etcd-Cluster-Id
-  std::string problem;  // in words, if it was not answered
+  std::string cluster; // X-Etcd-Cluster-Id
+  std::string problem; // in words, if it was not answered
 };
 
 class HttpClient {
- public:
+public:
   using Done = std::function<void(HttpAnswer)>;
   using Id = std::uint64_t;
 
@@ -62,7 +64,8 @@ class HttpClient {
   HttpClient(const HttpClient&) = delete;
   HttpClient& operator=(const HttpClient&) = delete;
 
-  // For new connections. With CHECK_NAMES a certificate must also be that of the host; one of the watchdog's own authority proves enough.
+  // For new connections. With CHECK_NAMES a certificate must also be that of the host; one of the
+  // watchdog's own authority proves enough.
   void use_tls(TlsContext context, bool check_names);
   // DONE is called once and never before this returns. It may destroy the client.
   Id call(const Endpoint& endpoint, HttpRequest request, Done done);
@@ -71,10 +74,10 @@ class HttpClient {
   // Closes what is idle: that server may be another one by now.
   void forget(const Endpoint& endpoint);
 
- private:
+private:
   struct Connection;
   struct Call;
-  static constexpr std::size_t kMostIdle = 4;  // connections to one endpoint
+  static constexpr std::size_t kMostIdle = 4; // connections to one endpoint
 
   std::unique_ptr<Connection> connect(const Endpoint& endpoint, std::string& problem);
   void start(Call& call);
@@ -91,4 +94,4 @@ class HttpClient {
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

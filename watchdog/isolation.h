@@ -1,5 +1,5 @@
-// What a pgweir lets through that has lost touch with the others: they may have given the primary's place to another server, and it
-// would not know. Pure.
+// What a pgweir lets through that has lost touch with the others: they may have given the primary's
+// place to another server, and it would not know. Pure.
 #pragma once
 
 #include <cstdint>
@@ -19,24 +19,25 @@ using shmem::Passage;
 
 // How a member of the store answers when it is connected to.
 enum class StoreMember : std::uint8_t {
-  Silent,  // cut off, or not asked yet: it may be deciding with others
-  Gone,    // its machine says that nobody listens there: it decides nothing
-  There    // it listens
+  Silent, // cut off, or not asked yet: it may be deciding with others
+  Gone,   // its machine says that nobody listens there: it decides nothing
+  There   // it listens
 };
 BOOST_DESCRIBE_ENUM(StoreMember, Silent, Gone, There)
 
 // What a pgweir sees without the store.
 struct Outlook {
   std::vector<StoreMember> members;
-  int nodes = 0;     // that were in service when it last heard of the others
-  int nodes_up = 0;  // of those, by its own checks
+  int nodes = 0;    // that were in service when it last heard of the others
+  int nodes_up = 0; // of those, by its own checks
 };
 
-// The store is down as a whole, and nothing can have changed. A firewall that rejects looks like a member that is gone, so no member
-// may be there, and this pgweir must be on the side of most nodes.
+// The store is down as a whole, and nothing can have changed. A firewall that rejects looks like a
+// member that is gone, so no member may be there, and this pgweir must be on the side of most
+// nodes.
 bool nobody_decides(const Outlook& outlook);
 
 // LOST: for how long this pgweir has been out of touch; negative: it is not.
 Passage passage(IsolationMode mode, Milliseconds lost, const Outlook& outlook);
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

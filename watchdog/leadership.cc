@@ -11,31 +11,39 @@ namespace {
 // Clocks that run differently by so much have been allowed for.
 constexpr Milliseconds kSlack{100};
 
-}  // namespace
+} // namespace
 
-Monotonic lease_end(Monotonic sent, Milliseconds ttl, const LeaseTimes& times) { return sent + ttl - times.margin; }
+Monotonic lease_end(Monotonic sent, Milliseconds ttl, const LeaseTimes& times) {
+  return sent + ttl - times.margin;
+}
 
 Milliseconds address_wait(bool clean, const LeaseTimes& times) {
-  return clean ? Milliseconds::zero() : std::max(Milliseconds::zero(), times.address_life - times.margin + kSlack);
+  return clean ? Milliseconds::zero()
+               : std::max(Milliseconds::zero(), times.address_life - times.margin + kSlack);
 }
 
 int rank(const ClusterState& state, int self) {
   const auto place = [&](int id) {
     const Member* member = state.member(id);
     if (member == nullptr) return std::tuple(true, true, true, std::int64_t{0}, id);
-    return std::tuple(!member->record.stands, !member->record.reached, is_blind(state, id), -std::int64_t{member->record.priority}, id);
+    return std::tuple(!member->record.stands, !member->record.reached, is_blind(state, id),
+                      -std::int64_t{member->record.priority}, id);
   };
   const auto mine = place(self);
-  return static_cast<int>(std::count_if(state.members.begin(), state.members.end(), [&](const auto& one) { return one.first != self && place(one.first) < mine; }));
+  return static_cast<int>(
+      std::count_if(state.members.begin(), state.members.end(),
+                    [&](const auto& one) { return one.first != self && place(one.first) < mine; }));
 }
 
-LeadershipStep step(const ClusterState& state, int self, const LeadershipFacts& facts, const LeaseTimes& times) {
+LeadershipStep step(const ClusterState& state, int self, const LeadershipFacts& facts,
+                    const LeaseTimes& times) {
   LeadershipStep step;
   const Member* const me = state.member(self);
   const bool cut_off = is_blind(state, self) || (me != nullptr && !me->record.reached);
   const bool ours = state.leader && facts.lease != 0 && state.leader->lease == facts.lease;
   const bool holds = facts.now < facts.lease_until;
-  if (ours && (facts.leaving || state.leader->term == facts.given_up || (holds && cut_off && rank(state, self) > 0))) {
+  if (ours && (facts.leaving || state.leader->term == facts.given_up ||
+               (holds && cut_off && rank(state, self) > 0))) {
     step.resign = true;
     if (facts.address_is_free) step.act = LeadershipAct::Release;
   }
@@ -46,10 +54,13 @@ LeadershipStep step(const ClusterState& state, int self, const LeadershipFacts& 
   } else if (ours && holds && !step.resign) {
     step.state = WatchdogState::Leader;
   } else {
-    step.state = facts.now - facts.heard > times.ttl ? WatchdogState::NoQuorum : WatchdogState::Follower;
+    step.state =
+        facts.now - facts.heard > times.ttl ? WatchdogState::NoQuorum : WatchdogState::Follower;
   }
-  const bool may_stand = step.state == WatchdogState::Follower && holds && !state.leader && state.member(self) != nullptr && facts.free_since;
-  if (may_stand && facts.now - *facts.free_since >= rank(state, self) * times.turn) step.act = LeadershipAct::Campaign;
+  const bool may_stand = step.state == WatchdogState::Follower && holds && !state.leader &&
+                         state.member(self) != nullptr && facts.free_since;
+  if (may_stand && facts.now - *facts.free_since >= rank(state, self) * times.turn)
+    step.act = LeadershipAct::Campaign;
   return step;
 }
 
@@ -57,7 +68,8 @@ Transaction campaign(const Keys& keys, const ClusterState& state, int self, Leas
   Transaction transaction;
   transaction.compares.push_back({keys.leader(), Compare::What::Created, 0});
   transaction.compares.push_back({keys.released(), Compare::What::Modified, state.released});
-  transaction.puts.push_back({keys.leader(), to_text(LeaderRecord{self, state.released != 0}), lease});
+  transaction.puts.push_back(
+      {keys.leader(), to_text(LeaderRecord{self, state.released != 0}), lease});
   if (state.released != 0) transaction.deletes.push_back({keys.released(), {}});
   return transaction;
 }
@@ -70,4 +82,4 @@ Transaction release(const Keys& keys, Revision term, int self, bool clean) {
   return transaction;
 }
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

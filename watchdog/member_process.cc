@@ -26,7 +26,7 @@ constexpr std::array kSymptoms{
     Symptom{"permission denied", Cause::Denied},
     Symptom{"operation not permitted", Cause::Denied},
     Symptom{"has been permanently removed", Cause::Removed},
-    Symptom{"has already been bootstrapped", Cause::Damaged},  // its log is gone
+    Symptom{"has already been bootstrapped", Cause::Damaged}, // its log is gone
     Symptom{"invalid database", Cause::Damaged},
     Symptom{"version mismatch", Cause::Damaged},
     Symptom{"checksum", Cause::Damaged},
@@ -41,13 +41,13 @@ constexpr std::array kSymptoms{
 
 std::string_view words(Cause cause) {
   switch (cause) {
-    case Cause::NoProgram: return "etcd is not installed (Debian package etcd-server)";
-    case Cause::DiskFull: return "the disk of etcd's folder is full";
-    case Cause::AddressTaken: return "etcd cannot listen on its address and ports";
-    case Cause::Denied: return "etcd may not use its folder or ports";
-    case Cause::Removed: return "the other machines have taken this one's etcd off their list";
-    case Cause::Damaged: return "etcd's data on this machine are damaged";
-    case Cause::Other: return "etcd has ended";
+  case Cause::NoProgram: return "etcd is not installed (Debian package etcd-server)";
+  case Cause::DiskFull: return "the disk of etcd's folder is full";
+  case Cause::AddressTaken: return "etcd cannot listen on its address and ports";
+  case Cause::Denied: return "etcd may not use its folder or ports";
+  case Cause::Removed: return "the other machines have taken this one's etcd off their list";
+  case Cause::Damaged: return "etcd's data on this machine are damaged";
+  case Cause::Other: return "etcd has ended";
   }
   return "";
 }
@@ -64,22 +64,28 @@ std::string_view reason_in(std::string_view line) {
 }
 
 bool matters(std::string_view line) {
-  for (const std::string_view word : {"\"level\":\"fatal\"", "\"level\":\"panic\"", "panic: ", "\"level\":\"error\""}) {
+  for (const std::string_view word :
+       {"\"level\":\"fatal\"", "\"level\":\"panic\"", "panic: ", "\"level\":\"error\""}) {
     if (line.find(word) != std::string_view::npos) return true;
   }
   return false;
 }
 
-}  // namespace
+} // namespace
 
 std::string member_command(const MemberLaunch& launch) {
   const std::string_view scheme = launch.tls_folder.empty() ? "http" : "https";
   const bool six = launch.listen_address.find(':') != std::string::npos;
-  const std::string address = six ? fmt::format("[{}]", launch.listen_address) : launch.listen_address;
+  const std::string address =
+      six ? fmt::format("[{}]", launch.listen_address) : launch.listen_address;
   const auto listen = [&](int port) { return fmt::format("{}://{}:{}", scheme, address, port); };
   // Nothing of the environment: etcd takes any of its options from there.
-  std::string line = fmt::format("command -v {0} >/dev/null || exit 127\nexec env -i PATH=\"$PATH\" {0}", command::quoted(launch.program));
-  const auto add = [&line](std::string_view name, std::string_view value) { line += fmt::format(" --{} {}", name, command::quoted(value)); };
+  std::string line =
+      fmt::format("command -v {0} >/dev/null || exit 127\nexec env -i PATH=\"$PATH\" {0}",
+                  command::quoted(launch.program));
+  const auto add = [&line](std::string_view name, std::string_view value) {
+    line += fmt::format(" --{} {}", name, command::quoted(value));
+  };
   add("name", launch.name);
   add("data-dir", launch.data_folder);
   add("listen-peer-urls", listen(launch.peer_port));
@@ -90,9 +96,11 @@ std::string member_command(const MemberLaunch& launch) {
     std::string all;
     for (const ListedMember& member : launch.cluster) {
       for (const std::string& url : member.peer_urls) {
-        // One that was just added has no name yet, and one that never started keeps its place by its address.
+        // One that was just added has no name yet, and one that never started keeps its place by
+        // its address.
         const std::string& name = url == launch.peer_url ? launch.name : member.name;
-        all += fmt::format("{}{}={}", all.empty() ? "" : ",", name.empty() ? fmt::format("{:x}", member.id) : name, url);
+        all += fmt::format("{}{}={}", all.empty() ? "" : ",",
+                           name.empty() ? fmt::format("{:x}", member.id) : name, url);
       }
     }
     add("initial-cluster", all);
@@ -106,11 +114,14 @@ std::string member_command(const MemberLaunch& launch) {
       add(fmt::format("{}trusted-ca-file", kind), launch.tls_folder + "/authority.pem");
       line += fmt::format(" --{}client-cert-auth", kind);
     }
-    line += " --experimental-peer-skip-client-san-verification";  // machines may have more addresses than names
+    // machines may have more addresses than names
+    line += " --experimental-peer-skip-client-san-verification";
   }
-  // An election within a second, and a store that stays small: it holds a few keys that change often.
-  line += " --heartbeat-interval 100 --election-timeout 500 --pre-vote --snapshot-count 10000 --max-wals 2 --max-snapshots 2"
-          " --auto-compaction-mode revision --auto-compaction-retention 1000 --logger zap --log-outputs stderr --log-level error";
+  // An election within a second, and a store that stays small: it holds a few keys that change
+  // often.
+  line +=
+      " --heartbeat-interval 100 --election-timeout 500 --pre-vote --snapshot-count 10000 --max-wals 2 --max-snapshots 2"
+      " --auto-compaction-mode revision --auto-compaction-retention 1000 --logger zap --log-outputs stderr --log-level error";
   return line;
 }
 
@@ -122,14 +133,16 @@ MemberEnd judge_member_end(int code, const std::vector<std::string>& lines, bool
     if (reason.empty()) reason = reason_in(line);
     for (const auto& [symptom, cause] : kSymptoms) {
       if (line.find(symptom) == std::string::npos) continue;
-      // What has just worked is not damaged: it ended for another reason, and shows at its next start if it is.
+      // What has just worked is not damaged: it ended for another reason, and shows at its next
+      // start if it is.
       if (cause == Cause::Damaged && worked) break;
       return {cause, fmt::format("{}: {}", words(cause), reason_in(line))};
     }
   }
   // It says goodbye politely, and says why only at a level of its log that is full of other things.
   if (code == 0) return {Cause::Removed, std::string(words(Cause::Removed))};
-  return {Cause::Other, fmt::format("{}{}{}", words(Cause::Other), reason.empty() ? "" : ": ", reason)};
+  return {Cause::Other,
+          fmt::format("{}{}{}", words(Cause::Other), reason.empty() ? "" : ": ", reason)};
 }
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

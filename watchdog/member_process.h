@@ -14,16 +14,16 @@ struct MemberLaunch {
   std::string program = "etcd";
   std::string name;
   std::string data_folder;
-  std::string tls_folder;      // empty: plain text
-  std::string listen_address;  // numeric
-  std::string peer_url;        // under which others reach it
+  std::string tls_folder;     // empty: plain text
+  std::string listen_address; // numeric
+  std::string peer_url;       // under which others reach it
   std::string client_url;
   int peer_port = 0;
   int client_port = 0;
   // Only for a member without data.
   std::vector<ListedMember> cluster{};
   std::string token{};
-  bool existing = false;  // it was added to a cluster that works
+  bool existing = false; // it was added to a cluster that works
 };
 
 // A line for the shell.
@@ -31,18 +31,18 @@ std::string member_command(const MemberLaunch& launch);
 
 struct MemberEnd {
   enum class Cause : std::uint8_t {
-    Other,       // try again
+    Other, // try again
     NoProgram,
     DiskFull,
     AddressTaken,
-    Denied,      // files or ports that this user may not have
-    Removed,     // from the cluster's list, by others
-    Damaged,     // its data
+    Denied,  // files or ports that this user may not have
+    Removed, // from the cluster's list, by others
+    Damaged, // its data
   };
   Cause cause = Cause::Other;
-  std::string text;  // one sentence for the log
+  std::string text; // one sentence for the log
 };
 // LINES are the last that it wrote. WORKED: it has been of use since it was started.
 MemberEnd judge_member_end(int code, const std::vector<std::string>& lines, bool worked);
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

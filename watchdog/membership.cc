@@ -9,16 +9,23 @@ Membership membership_of(const Absence& absence, const MembershipRules& rules) {
   return absence.seen ? Membership::RevokedLost : Membership::RevokedNoShow;
 }
 
-std::optional<Decision> Roster::look(const ClusterState& state, int configured, const MembershipRules& rules, Monotonic now) {
+std::optional<Decision> Roster::look(const ClusterState& state, int configured,
+                                     const MembershipRules& rules, Monotonic now) {
   std::optional<Decision> found;
   for (int id = 0; id < configured; ++id) {
     Known& known = known_[id];
     const bool is_there = state.member(id) != nullptr;
     const bool is_revoked = state.agreed.revoked.contains(id);
-    if (is_there) known = {std::nullopt, true};
-    else if (!known.away_since) known.away_since = now;
-    const Milliseconds length = is_there ? Milliseconds::zero() : std::chrono::duration_cast<Milliseconds>(now - *known.away_since);
-    const Membership is = is_there ? Membership::Member : membership_of({length, known.seen, state.left.contains(id)}, rules);
+    if (is_there)
+      known = {std::nullopt, true};
+    else if (!known.away_since)
+      known.away_since = now;
+    const Milliseconds length =
+        is_there ? Milliseconds::zero()
+                 : std::chrono::duration_cast<Milliseconds>(now - *known.away_since);
+    const Membership is = is_there
+                              ? Membership::Member
+                              : membership_of({length, known.seen, state.left.contains(id)}, rules);
     if (found || is_revoked == (is != Membership::Member) || (is_revoked && !is_there)) continue;
     found.emplace();
     found->what = is_there ? What::Readmit : What::Revoke;
@@ -28,4 +35,4 @@ std::optional<Decision> Roster::look(const ClusterState& state, int configured, 
   return found;
 }
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

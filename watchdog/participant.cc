@@ -6,18 +6,19 @@
 namespace weir::watchdog {
 namespace {
 
-constexpr Milliseconds kWithin{1000};       // for each answer of the store
+constexpr Milliseconds kWithin{1000}; // for each answer of the store
 constexpr Milliseconds kLookEvery{1000};
-constexpr Milliseconds kReadAgain{250};     // after one in vain
-constexpr Milliseconds kLongestTurn{200};          // more than that does not pass between two ticks
-constexpr Milliseconds kWriteAgain{20};     // when somebody else was quicker
-constexpr Milliseconds kWriteLater{500};    // when the store does not take it
+constexpr Milliseconds kReadAgain{250};   // after one in vain
+constexpr Milliseconds kLongestTurn{200}; // more than that does not pass between two ticks
+constexpr Milliseconds kWriteAgain{20};   // when somebody else was quicker
+constexpr Milliseconds kWriteLater{500};  // when the store does not take it
 constexpr Milliseconds kLongDissent{5000};
 constexpr Milliseconds kDissentCounts{60000};
 
-}  // namespace
+} // namespace
 
-Participant::Participant(Kv& kv, ParticipantSettings settings, Owner owner) : kv_(kv), settings_(std::move(settings)), owner_(std::move(owner)) {}
+Participant::Participant(Kv& kv, ParticipantSettings settings, Owner owner)
+    : kv_(kv), settings_(std::move(settings)), owner_(std::move(owner)) {}
 
 void Participant::tick() {
   if (left_) return;
@@ -31,7 +32,8 @@ void Participant::tick() {
 }
 
 void Participant::keep_lease(Monotonic now) {
-  if (granting_ || went_back_ || (kept_ != Monotonic{} && now - kept_ < settings_.times.keep)) return;
+  if (granting_ || went_back_ || (kept_ != Monotonic{} && now - kept_ < settings_.times.keep))
+    return;
   kept_ = now;
   if (lease_ == 0) {
     granting_ = true;
@@ -47,7 +49,8 @@ void Participant::keep_lease(Monotonic now) {
   }
   kv_.keep_alive(lease_, kWithin, [this, sent = now, lease = lease_](const LeaseAnswer& answer) {
     if (lease != lease_) return;
-    if (answer.ok()) lease_until_ = std::max(lease_until_, lease_end(sent, answer.ttl, settings_.times));
+    if (answer.ok())
+      lease_until_ = std::max(lease_until_, lease_end(sent, answer.ttl, settings_.times));
     if (answer.status == KvStatus::LeaseGone) {
       lease_ = 0;
       lease_until_ = kept_ = {};
@@ -62,11 +65,12 @@ void Participant::look(Monotonic now) {
   if (reading_ || (now < read_at_ && !(stale_ && answered_))) return;
   reading_ = true;
   stale_ = false;
-  kv_.get(keys_under(settings_.keys.prefix), kWithin, [this, sent = now](const RangeAnswer& answer) {
-    reading_ = false;
-    take_picture(answer, sent);
-    tick();
-  });
+  kv_.get(keys_under(settings_.keys.prefix), kWithin,
+          [this, sent = now](const RangeAnswer& answer) {
+            reading_ = false;
+            take_picture(answer, sent);
+            tick();
+          });
 }
 
 void Participant::take_picture(const RangeAnswer& answer, Monotonic sent) {
@@ -77,15 +81,21 @@ void Participant::take_picture(const RangeAnswer& answer, Monotonic sent) {
   if (!answered_) {
     stale_ = true;
     read_at_ = now + kReadAgain;
-    say(answer.status == KvStatus::Unknown ? "the store of the watchdog does not answer: " + answer.message : "the store of the watchdog is of no use: " + answer.message);
+    say(answer.status == KvStatus::Unknown
+            ? "the store of the watchdog does not answer: " + answer.message
+            : "the store of the watchdog is of no use: " + answer.message);
     return;
   }
   read_at_ = now + kLookEvery;
   heard_ = sent;
   cluster_ = read_cluster(settings_.keys, answer, cluster_);
-  say(cluster_.damaged.empty() ? std::string() : "the store has a value that cannot be read: " + cluster_.damaged.front());
-  if (cluster_.leader) free_since_.reset();
-  else if (!free_since_) free_since_ = now;
+  say(cluster_.damaged.empty()
+          ? std::string()
+          : "the store has a value that cannot be read: " + cluster_.damaged.front());
+  if (cluster_.leader)
+    free_since_.reset();
+  else if (!free_since_)
+    free_since_ = now;
   const bool ours = cluster_.leader && lease_ != 0 && cluster_.leader->lease == lease_;
   if (ours && cluster_.leader->term != term_) {
     term_ = cluster_.leader->term;
@@ -99,7 +109,8 @@ void Participant::take_picture(const RangeAnswer& answer, Monotonic sent) {
   deliver();
 }
 
-// It was wiped, or restored from a snapshot. It is taken as it is once nobody can lead or hold the address by the old one.
+// It was wiped, or restored from a snapshot. It is taken as it is once nobody can lead or hold the
+// address by the old one.
 void Participant::outlive_store(Monotonic now) {
   say("the store of the watchdog has lost what it knew: the pgweirs begin anew with it");
   answered_ = false;
@@ -128,22 +139,26 @@ void Participant::note_dissent(Monotonic now) {
 // Who was outvoted for long is not right just because the others are being restarted.
 bool Participant::was_outvoted(const Decision& decision, Monotonic now) const {
   const auto node = static_cast<std::size_t>(decision.node);
-  if (decision.what != What::Down || cluster_.members.size() > 1 || node >= dissent_.size()) return false;
-  return dissent_[node].until - dissent_[node].since >= kLongDissent && now - dissent_[node].until < kDissentCounts;
+  if (decision.what != What::Down || cluster_.members.size() > 1 || node >= dissent_.size())
+    return false;
+  return dissent_[node].until - dissent_[node].since >= kLongDissent &&
+         now - dissent_[node].until < kDissentCounts;
 }
 
 // News are only a reason to look: what is lost on the way is found by the next look all the same.
 void Participant::watch() {
   if (watch_ != nullptr) return;
-  watch_ = kv_.watch(keys_under(settings_.keys.prefix), cluster_.revision + 1, kWithin, [this](const WatchNews& news) {
-    stale_ = true;
-    if (!news.ok()) watch_.reset();
-    tick();
-  });
+  watch_ = kv_.watch(keys_under(settings_.keys.prefix), cluster_.revision + 1, kWithin,
+                     [this](const WatchNews& news) {
+                       stale_ = true;
+                       if (!news.ok()) watch_.reset();
+                       tick();
+                     });
 }
 
 void Participant::deliver() {
-  if (cluster_.agreed_is_damaged || (cluster_.agreed_modified == 0 && delivered_)) return;  // what was decided counts until there is another
+  // what was decided counts until there is another
+  if (cluster_.agreed_is_damaged || (cluster_.agreed_modified == 0 && delivered_)) return;
   const auto missed = delivered_ ? decisions_after(cluster_.agreed, agreed_) : std::nullopt;
   delivered_ = true;
   agreed_ = cluster_.agreed;
@@ -152,10 +167,13 @@ void Participant::deliver() {
 }
 
 void Participant::look_at_leadership(Monotonic now) {
-  const LeadershipFacts facts{now, lease_until_, lease_, heard_, free_since_, leaving_, !address_is_used_, given_up_};
+  const LeadershipFacts facts{now,      lease_until_,      lease_,   heard_, free_since_,
+                              leaving_, !address_is_used_, given_up_};
   const LeadershipStep next = step(cluster_, settings_.self, facts, settings_.times);
   if (next.resign && term_ != 0) given_up_ = term_;
-  if (next.state != step_.state) owner_.say("watchdog: " + std::string(enum_name(step_.state)) + " -> " + std::string(enum_name(next.state)));
+  if (next.state != step_.state)
+    owner_.say("watchdog: " + std::string(enum_name(step_.state)) + " -> " +
+               std::string(enum_name(next.state)));
   step_ = next;
 }
 
@@ -169,7 +187,9 @@ void Participant::wait_for_address(Monotonic now) {
 
 void Participant::settle_wishes(Monotonic now) {
   const auto served = cluster_.agreed.served.find(settings_.self);
-  while (!wishes_.empty() && (now >= wishes_.front().until || (served != cluster_.agreed.served.end() && served->second == wishes_.front().wish.token))) {
+  while (!wishes_.empty() &&
+         (now >= wishes_.front().until || (served != cluster_.agreed.served.end() &&
+                                           served->second == wishes_.front().wish.token))) {
     wishes_.pop_front();
   }
 }
@@ -182,23 +202,30 @@ void Participant::write(Monotonic now) {
   kv_.commit(*next, kWithin, [this](const KvAnswer& answer) {
     writing_ = false;
     stale_ = true;
-    if (!answer.ok()) write_at_ = owner_.now() + (answer.status == KvStatus::CompareFailed ? kWriteAgain : kWriteLater);
+    if (!answer.ok())
+      write_at_ =
+          owner_.now() + (answer.status == KvStatus::CompareFailed ? kWriteAgain : kWriteLater);
     tick();
   });
 }
 
 std::optional<Transaction> Participant::next_write(Monotonic now) {
-  if (step_.act == LeadershipAct::Campaign) return campaign(settings_.keys, cluster_, settings_.self, lease_);
+  if (step_.act == LeadershipAct::Campaign)
+    return campaign(settings_.keys, cluster_, settings_.self, lease_);
   if (!farewell_) {
-    if (auto own = own_record()) return own;  // also tells that this one does not stand any more, before the key is free
+    // also tells that this one does not stand any more, before the key is free
+    if (auto own = own_record()) return own;
   }
-  if (step_.act == LeadershipAct::Release) return release(settings_.keys, cluster_.leader->term, settings_.self, address_wait_ == Milliseconds::zero());
+  if (step_.act == LeadershipAct::Release)
+    return release(settings_.keys, cluster_.leader->term, settings_.self,
+                   address_wait_ == Milliseconds::zero());
   if (farewell_) return farewell();
   return decision(now);
 }
 
 std::optional<Transaction> Participant::farewell() {
-  if (address_is_used_ || (cluster_.leader && cluster_.leader->lease == lease_)) return std::nullopt;
+  if (address_is_used_ || (cluster_.leader && cluster_.leader->lease == lease_))
+    return std::nullopt;
   const Member* mine = cluster_.member(settings_.self);
   if (mine == nullptr || mine->lease != lease_) {
     left_ = true;
@@ -206,7 +233,9 @@ std::optional<Transaction> Participant::farewell() {
     return std::nullopt;
   }
   const std::string key = settings_.keys.member(settings_.self);
-  return Transaction{{{key, Compare::What::Modified, mine->modified}}, {{settings_.keys.left(settings_.self), "", 0}}, {{key, {}}}};
+  return Transaction{{{key, Compare::What::Modified, mine->modified}},
+                     {{settings_.keys.left(settings_.self), "", 0}},
+                     {{key, {}}}};
 }
 
 MemberRecord Participant::record() const {
@@ -224,7 +253,8 @@ std::optional<Transaction> Participant::own_record() {
   if (lease_ == 0) return std::nullopt;
   const Member* mine = cluster_.member(settings_.self);
   if (mine != nullptr && mine->lease != lease_) {
-    say("another pgweir with the id " + std::to_string(settings_.self) + " is there, or this one was a moment ago: waiting for its end");
+    say("another pgweir with the id " + std::to_string(settings_.self) +
+        " is there, or this one was a moment ago: waiting for its end");
     return std::nullopt;
   }
   if (MemberRecord now = record(); record_text_.empty() || now != record_) {
@@ -233,16 +263,22 @@ std::optional<Transaction> Participant::own_record() {
   }
   if (mine != nullptr && mine->text == record_text_) return std::nullopt;
   const std::string key = settings_.keys.member(settings_.self);
-  Transaction transaction{{{key, Compare::What::Modified, mine != nullptr ? mine->modified : 0}}, {{key, record_text_, lease_}}, {}};
-  if (cluster_.left.contains(settings_.self)) transaction.deletes.push_back({settings_.keys.left(settings_.self), {}});
+  Transaction transaction{{{key, Compare::What::Modified, mine != nullptr ? mine->modified : 0}},
+                          {{key, record_text_, lease_}},
+                          {}};
+  if (cluster_.left.contains(settings_.self))
+    transaction.deletes.push_back({settings_.keys.left(settings_.self), {}});
   return transaction;
 }
 
 std::optional<Transaction> Participant::decision(Monotonic now) {
   if (!leads() || cluster_.agreed_is_damaged) return std::nullopt;
-  if (cluster_.agreed_modified == 0 && agreed_.serial > 0) return decide(settings_.keys, cluster_, term_, agreed_);  // the store was emptied
+  // the store was emptied
+  if (cluster_.agreed_modified == 0 && agreed_.serial > 0)
+    return decide(settings_.keys, cluster_, term_, agreed_);
   std::optional<Decision> next = next_decision(cluster_, settings_.self, settings_.agreement);
-  if (!next || was_outvoted(*next, now)) next = roster_.look(cluster_, settings_.keys.members, settings_.membership, now);
+  if (!next || was_outvoted(*next, now))
+    next = roster_.look(cluster_, settings_.keys.members, settings_.membership, now);
   if (!next) return std::nullopt;
   next->term = term_;
   return decide(settings_.keys, cluster_, term_, after(cluster_.agreed, std::move(*next)));
@@ -260,24 +296,33 @@ std::string Participant::ask(Wish wish, Milliseconds within) {
 }
 
 bool Participant::asks(const std::string& token) const {
-  return std::any_of(wishes_.begin(), wishes_.end(), [&](const Asked& asked) { return asked.wish.token == token; });
+  return std::any_of(wishes_.begin(), wishes_.end(),
+                     [&](const Asked& asked) { return asked.wish.token == token; });
 }
 
 bool Participant::leads() const {
-  return step_.state == WatchdogState::Leader && term_ != 0 && term_ != given_up_ && !leaving_ && owner_.now() < lease_until_;
+  return step_.state == WatchdogState::Leader && term_ != 0 && term_ != given_up_ && !leaving_ &&
+         owner_.now() < lease_until_;
 }
 
-bool Participant::may_hold_address() const { return leads() && address_wait_ == Milliseconds::zero(); }
+bool Participant::may_hold_address() const {
+  return leads() && address_wait_ == Milliseconds::zero();
+}
 
-Monotonic Participant::leads_until() const { return leads() ? lease_until_ : Monotonic{}; }
+Monotonic Participant::leads_until() const {
+  return leads() ? lease_until_ : Monotonic{};
+}
 
 Monotonic Participant::in_touch_until() const {
   const Member* mine = cluster_.member(settings_.self);
-  const bool registered = delivered_ && mine != nullptr && mine->lease == lease_ && lease_ != 0 && !farewell_;
+  const bool registered =
+      delivered_ && mine != nullptr && mine->lease == lease_ && lease_ != 0 && !farewell_;
   return registered ? lease_until_ : Monotonic{};
 }
 
-bool Participant::has_quorum() const { return heard_ != Monotonic{} && owner_.now() - heard_ <= settings_.times.ttl; }
+bool Participant::has_quorum() const {
+  return heard_ != Monotonic{} && owner_.now() - heard_ <= settings_.times.ttl;
+}
 
 void Participant::say(const std::string& text) {
   if (text == said_) return;
@@ -292,4 +337,4 @@ void Participant::come_back() {
   stale_ = true;
 }
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

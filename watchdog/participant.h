@@ -1,9 +1,10 @@
-// One pgweir among those that act as one: keeps its lease, its record and its picture of the others, stands for leader, decides
-// when it leads, and hands every decision to its owner once and in order. It does what the pure parts say; the store is all that
-// it talks to, and the clock is handed in, so that the simulation runs this very code.
+// One pgweir among those that act as one: keeps its lease, its record and its picture of the
+// others, stands for leader, decides when it leads, and hands every decision to its owner once and
+// in order. It does what the pure parts say; the store is all that it talks to, and the clock is
+// handed in, so that the simulation runs this very code.
 //
-// Its requests are a constant load: a lease is prolonged every half second and all keys are read every second, however much
-// traffic there is. Only a change costs more.
+// Its requests are a constant load: a lease is prolonged every half second and all keys are read
+// every second, however much traffic there is. Only a change costs more.
 #pragma once
 
 #include <cstdint>
@@ -24,23 +25,25 @@
 namespace weir::watchdog {
 
 struct ParticipantSettings {
-  int self = 0;               // of pgpool_node_id
+  int self = 0; // of pgpool_node_id
   Keys keys;
-  MemberRecord record;        // what does not change: name, host, ports, priority
-  std::string instance;       // different at each start, for the names of wishes
+  MemberRecord record;  // what does not change: name, host, ports, priority
+  std::string instance; // different at each start, for the names of wishes
   AgreementRules agreement;
   MembershipRules membership;
   LeaseTimes times;
 };
 
 class Participant {
- public:
+public:
   struct Owner {
-    // A clock that also runs while the machine is suspended. Asked anew whenever it matters: a moment ago may be long past.
+    // A clock that also runs while the machine is suspended. Asked anew whenever it matters: a
+    // moment ago may be long past.
     std::function<Monotonic()> now;
     // Each decision once, by serial.
     std::function<void(const Decision&)> decided;
-    // The first picture, or more was missed than is still told: this is the state, whatever was before.
+    // The first picture, or more was missed than is still told: this is the state, whatever was
+    // before.
     std::function<void(const Agreed&)> replaced;
     // For the log.
     std::function<void(const std::string&)> say;
@@ -57,20 +60,22 @@ class Participant {
   void reached(bool reached) { reached_ = reached; }
   // All decisions up to SERIAL are in effect in this pgweir.
   void applied(std::int64_t serial) { applied_ = serial; }
-  // Asks the leader, whoever that is, to decide. The decision has the token that is returned; one that nobody has made
-  // WITHIN is not asked for any more, but may have been made all the same.
+  // Asks the leader, whoever that is, to decide. The decision has the token that is returned; one
+  // that nobody has made WITHIN is not asked for any more, but may have been made all the same.
   std::string ask(Wish wish, Milliseconds within);
   // That wish is still waited for.
   bool asks(const std::string& token) const;
 
-  // A planned stop begins: leadership is handed over once the address is gone. Clients may go on here.
+  // A planned stop begins: leadership is handed over once the address is gone. Clients may go on
+  // here.
   void hand_over() { leaving_ = true; }
   // It ends: nobody uses this pgweir any more, and the others are told. left(): they were.
   void leave() { leaving_ = farewell_ = true; }
   bool left() const { return left_; }
   // Behind left(): it takes part again.
   void come_back();
-  // Whether the address is, or may be, in use here. As long as it is nobody else gets the key by our doing.
+  // Whether the address is, or may be, in use here. As long as it is nobody else gets the key by
+  // our doing.
   void use_address(bool used) { address_is_used_ = used; }
 
   // To be asked right before anything is done that only the leader may do.
@@ -78,8 +83,8 @@ class Participant {
   bool may_hold_address() const;
   // Until when that is true if nothing is heard any more; {}: it is not.
   Monotonic leads_until() const;
-  // Until when this pgweir would be told, or waited for, before another server takes the primary's place. Behind that moment it must
-  // not let anybody write. {}: it is not.
+  // Until when this pgweir would be told, or waited for, before another server takes the primary's
+  // place. Behind that moment it must not let anybody write. {}: it is not.
   Monotonic in_touch_until() const;
   Revision term() const { return term_; }
   WatchdogState state() const { return step_.state; }
@@ -87,7 +92,7 @@ class Participant {
   const ClusterState& cluster() const { return cluster_; }
   const ParticipantSettings& settings() const { return settings_; }
 
- private:
+private:
   struct Asked {
     Wish wish;
     Monotonic until;
@@ -124,44 +129,45 @@ class Participant {
 
   LeaseId lease_ = 0;
   Monotonic lease_until_{};
-  Monotonic kept_{};            // when that was last asked for
+  Monotonic kept_{}; // when that was last asked for
   bool granting_ = false;
 
   ClusterState cluster_;
-  Monotonic heard_{};           // when the picture was asked for
-  Monotonic read_at_{};         // not before, one is asked for again
-  std::optional<Monotonic> went_back_;  // since when the store is older than the picture
+  Monotonic heard_{};                  // when the picture was asked for
+  Monotonic read_at_{};                // not before, one is asked for again
+  std::optional<Monotonic> went_back_; // since when the store is older than the picture
   bool reading_ = false;
-  bool answered_ = true;        // the last time
-  bool stale_ = true;           // something has changed since the picture was asked for
+  bool answered_ = true; // the last time
+  bool stale_ = true;    // something has changed since the picture was asked for
   std::unique_ptr<Watch> watch_;
 
-  Monotonic write_at_{};        // not before, something is written again
-  bool writing_ = false;        // one at a time, and then a new picture: what came of it is told by that alone
+  Monotonic write_at_{}; // not before, something is written again
+  // one at a time, and then a new picture: what came of it is told by that alone
+  bool writing_ = false;
   LeadershipStep step_;
   std::optional<Monotonic> free_since_;
-  Revision term_ = 0;           // 0: the key is not ours
+  Revision term_ = 0; // 0: the key is not ours
   Revision given_up_ = 0;
-  Milliseconds address_wait_{0};  // left of it
-  Monotonic waited_{};            // up to then
+  Milliseconds address_wait_{0}; // left of it
+  Monotonic waited_{};           // up to then
   bool address_is_used_ = false;
   bool leaving_ = false;
   bool farewell_ = false;
   bool left_ = false;
 
   std::vector<NodeSight> nodes_;
-  std::vector<Dissent> dissent_;  // by node
+  std::vector<Dissent> dissent_; // by node
   int primary_ = -1;
   bool reached_ = true;
   std::int64_t applied_ = 0;
   std::deque<Asked> wishes_;
   std::uint64_t wish_count_ = 0;
-  Agreed agreed_;               // as it was delivered
+  Agreed agreed_; // as it was delivered
   bool delivered_ = false;
   Roster roster_;
-  MemberRecord record_;         // as it was last made a text
+  MemberRecord record_; // as it was last made a text
   std::string record_text_;
   std::string said_;
 };
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

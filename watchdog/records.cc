@@ -9,8 +9,8 @@ namespace {
 
 namespace json = boost::json;
 
-constexpr std::size_t kMaxText = std::size_t{1} << 20U;  // of one value
-constexpr std::size_t kMaxWord = 256;                    // of a name or a reason in it
+constexpr std::size_t kMaxText = std::size_t{1} << 20U; // of one value
+constexpr std::size_t kMaxWord = 256;                   // of a name or a reason in it
 constexpr std::int64_t kMaxReports = 1000000;
 
 // What others take as a text in JSON: names come from anywhere.
@@ -22,8 +22,7 @@ std::string short_text(std::string_view text) {
   return made;
 }
 
-template <typename E>
-std::optional<E> enum_value(std::string_view name) {
+template <typename E> std::optional<E> enum_value(std::string_view name) {
   std::optional<E> found;
   boost::mp11::mp_for_each<boost::describe::describe_enumerators<E>>([&](auto d) {
     if (name == d.name) found = d.value;
@@ -31,15 +30,19 @@ std::optional<E> enum_value(std::string_view name) {
   return found;
 }
 
-// Takes fields out of an object. One that is missing leaves the value as it is; one of the wrong kind or range spoils the whole.
+// Takes fields out of an object. One that is missing leaves the value as it is; one of the wrong
+// kind or range spoils the whole.
 class RecordFields {
- public:
-  explicit RecordFields(const json::value& value) : object_(value.if_object()), good_(object_ != nullptr) {}
+public:
+  explicit RecordFields(const json::value& value)
+      : object_(value.if_object()), good_(object_ != nullptr) {}
 
   bool good() const { return good_; }
   void spoil() { good_ = false; }
 
-  const json::value* find(std::string_view name) const { return object_ != nullptr ? object_->if_contains(name) : nullptr; }
+  const json::value* find(std::string_view name) const {
+    return object_ != nullptr ? object_->if_contains(name) : nullptr;
+  }
 
   template <typename Number>
   void number(std::string_view name, Number& into, std::int64_t low, std::int64_t high) {
@@ -63,8 +66,7 @@ class RecordFields {
     if (value == nullptr) return spoil();
     into = *value;
   }
-  template <typename E>
-  void word(std::string_view name, E& into) {
+  template <typename E> void word(std::string_view name, E& into) {
     std::string text_of_it;
     text(name, text_of_it);
     if (text_of_it.empty()) return;
@@ -73,8 +75,7 @@ class RecordFields {
     into = *value;
   }
   // Calls TAKE for each element of the array NAME, which has at most MOST.
-  template <typename Take>
-  void each(std::string_view name, std::size_t most, Take take) {
+  template <typename Take> void each(std::string_view name, std::size_t most, Take take) {
     const json::value* found = find(name);
     if (found == nullptr) return;
     const json::array* array = found->if_array();
@@ -86,7 +87,7 @@ class RecordFields {
     }
   }
 
- private:
+private:
   const json::object* object_;
   bool good_;
 };
@@ -102,7 +103,10 @@ std::optional<json::value> parse_record(std::string_view text) {
 constexpr std::int64_t kMost = std::numeric_limits<std::int64_t>::max();
 
 json::value to_json(const Decision& decision) {
-  json::object made{{"serial", decision.serial}, {"what", enum_name(decision.what)}, {"node", decision.node}, {"term", decision.term}};
+  json::object made{{"serial", decision.serial},
+                    {"what", enum_name(decision.what)},
+                    {"node", decision.node},
+                    {"term", decision.term}};
   if (decision.other >= 0) made["other"] = decision.other;
   if (decision.by >= 0) made["by"] = decision.by;
   if (!decision.token.empty()) made["token"] = short_text(decision.token);
@@ -123,15 +127,19 @@ Decision decision_in(RecordFields& fields) {
   return decision;
 }
 
-}  // namespace
+} // namespace
 
 std::string to_text(const Agreed& agreed) {
   json::array nodes;
-  for (const AgreedNode& node : agreed.nodes) nodes.push_back(json::object{{"down", node.down}, {"detached", node.detached}, {"fenced", node.fenced}});
+  for (const AgreedNode& node : agreed.nodes)
+    nodes.push_back(
+        json::object{{"down", node.down}, {"detached", node.detached}, {"fenced", node.fenced}});
   json::array served;
-  for (const auto& [member, token] : agreed.served) served.push_back(json::object{{"member", member}, {"token", short_text(token)}});
+  for (const auto& [member, token] : agreed.served)
+    served.push_back(json::object{{"member", member}, {"token", short_text(token)}});
   json::array revoked;
-  for (const auto& [member, why] : agreed.revoked) revoked.push_back(json::object{{"member", member}, {"why", enum_name(why)}});
+  for (const auto& [member, why] : agreed.revoked)
+    revoked.push_back(json::object{{"member", member}, {"why", enum_name(why)}});
   json::array log;
   for (const Decision& decision : agreed.log) log.push_back(to_json(decision));
   return json::serialize(json::object{{"serial", agreed.serial},
@@ -173,9 +181,12 @@ std::optional<Agreed> agreed_in(std::string_view text) {
     if (why != Membership::Member) agreed.revoked[member] = why;
   });
   // Without a gap up to the last one: else nobody could tell what he has missed.
-  fields.each("log", kLogLength, [&](RecordFields& one) { agreed.log.push_back(decision_in(one)); });
+  fields.each("log", kLogLength,
+              [&](RecordFields& one) { agreed.log.push_back(decision_in(one)); });
   for (std::size_t i = 0; i < agreed.log.size(); ++i) {
-    if (agreed.log[i].serial != agreed.serial - static_cast<std::int64_t>(agreed.log.size() - 1 - i)) fields.spoil();
+    if (agreed.log[i].serial !=
+        agreed.serial - static_cast<std::int64_t>(agreed.log.size() - 1 - i))
+      fields.spoil();
   }
   if (!fields.good()) return std::nullopt;
   return agreed;
@@ -188,8 +199,13 @@ std::string to_text(const MemberRecord& member) {
     if (node.reports != 1) made["reports"] = node.reports;
     nodes.push_back(std::move(made));
   }
-  json::object made{{"name", short_text(member.name)}, {"host", short_text(member.host)}, {"port", member.port},       {"wd_port", member.wd_port},
-                    {"priority", member.priority},     {"primary", member.primary},       {"knows", member.knows},
+  json::object made{{"name", short_text(member.name)},
+                    {"host", short_text(member.host)},
+                    {"port", member.port},
+                    {"wd_port", member.wd_port},
+                    {"priority", member.priority},
+                    {"primary", member.primary},
+                    {"knows", member.knows},
                     {"nodes", std::move(nodes)}};
   if (!member.stands) made["stands"] = false;
   if (!member.reached) made["reached"] = false;
@@ -236,7 +252,9 @@ std::optional<MemberRecord> member_in(std::string_view text) {
   return member;
 }
 
-std::string to_text(const LeaderRecord& leader) { return json::serialize(json::object{{"member", leader.member}, {"clean", leader.clean}}); }
+std::string to_text(const LeaderRecord& leader) {
+  return json::serialize(json::object{{"member", leader.member}, {"clean", leader.clean}});
+}
 
 std::optional<LeaderRecord> leader_in(std::string_view text) {
   const std::optional<json::value> value = parse_record(text);
@@ -249,4 +267,4 @@ std::optional<LeaderRecord> leader_in(std::string_view text) {
   return leader;
 }
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

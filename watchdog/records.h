@@ -1,11 +1,11 @@
-// What lies in the store, as values and as the text of their keys (JSON). Whoever reaches the store may have written it, so every byte
-// is checked. Pure.
+// What lies in the store, as values and as the text of their keys (JSON). Whoever reaches the store
+// may have written it, so every byte is checked. Pure.
 //
-//   PREFIX leader      who leads, under the leader's lease; the revision of its creation is the term
-//   PREFIX released    the last leader has gone on purpose, and its address with it
-//   PREFIX agreed      what was decided: the state of all nodes, and the last decisions
-//   PREFIX members/N   what pgweir N is, sees and asks for, under its lease
-//   PREFIX left/N      pgweir N was stopped on purpose
+//   PREFIX leader      who leads, under the leader's lease; the revision of its creation is the
+//   term PREFIX released    the last leader has gone on purpose, and its address with it PREFIX
+//   agreed      what was decided: the state of all nodes, and the last decisions PREFIX members/N
+//   what pgweir N is, sees and asks for, under its lease PREFIX left/N      pgweir N was stopped on
+//   purpose
 #pragma once
 
 #include <cstddef>
@@ -21,9 +21,10 @@
 
 namespace weir::watchdog {
 
-inline constexpr int kMaxMembers = 128;        // pgweirs, as Pgpool-II has it
-inline constexpr int kMaxNodes = 128;          // backend nodes
-inline constexpr std::size_t kLogLength = 64;  // decisions that are kept: who missed more takes the state as a whole
+inline constexpr int kMaxMembers = 128; // pgweirs, as Pgpool-II has it
+inline constexpr int kMaxNodes = 128;   // backend nodes
+// decisions that are kept: who missed more takes the state as a whole
+inline constexpr std::size_t kLogLength = 64;
 
 // What one pgweir's checks say of a backend node. Unknown: no verdict.
 enum class Seen : std::uint8_t { Unknown, Up, Down };
@@ -31,40 +32,55 @@ BOOST_DESCRIBE_ENUM(Seen, Unknown, Up, Down)
 
 struct NodeSight {
   Seen seen = Seen::Unknown;
-  int reports = 1;  // how often that pgweir has reported the failure: allow_multiple_failover_requests_from_node
+  // how often that pgweir has reported the failure: allow_multiple_failover_requests_from_node
+  int reports = 1;
   bool operator==(const NodeSight&) const = default;
 };
 
 // What can be decided.
 //   Down, Up          enough pgweirs see it so
 //   Detach, Attach    an operator wants it so
-//   Promote           `node` takes the place of `other`, which is down; Switch: the same as an operator's wish, and it is not
-//   Settle            `node` is the primary now, whoever was to be it
-//   Fence             `node` may be writable and is not the primary
-//   Release           `node` was replaced as the primary and may be used again, since it follows the new one
-//   Revoke, Readmit   pgweir `node` does not count any more (`other`: its Membership), or does again
-//   Refuse            what was asked for is not done
-enum class What : std::uint8_t { Down, Up, Detach, Attach, Fence, Promote, Switch, Settle, Release, Revoke, Readmit, Refuse };
-BOOST_DESCRIBE_ENUM(What, Down, Up, Detach, Attach, Fence, Promote, Switch, Settle, Release, Revoke, Readmit, Refuse)
+//   Promote           `node` takes the place of `other`, which is down; Switch: the same as an
+//   operator's wish, and it is not Settle            `node` is the primary now, whoever was to be
+//   it Fence             `node` may be writable and is not the primary Release           `node` was
+//   replaced as the primary and may be used again, since it follows the new one Revoke, Readmit
+//   pgweir `node` does not count any more (`other`: its Membership), or does again Refuse what was
+//   asked for is not done
+enum class What : std::uint8_t {
+  Down,
+  Up,
+  Detach,
+  Attach,
+  Fence,
+  Promote,
+  Switch,
+  Settle,
+  Release,
+  Revoke,
+  Readmit,
+  Refuse
+};
+BOOST_DESCRIBE_ENUM(What, Down, Up, Detach, Attach, Fence, Promote, Switch, Settle, Release, Revoke,
+                    Readmit, Refuse)
 
 struct Wish {
-  std::string token;  // names this wish among all that were ever made; empty: there is none
+  std::string token; // names this wish among all that were ever made; empty: there is none
   What what = What::Refuse;
   int node = -1;
   int other = -1;
-  std::string who;    // for the log
+  std::string who; // for the log
   bool operator==(const Wish&) const = default;
 };
 
 struct Decision {
-  std::int64_t serial = 0;  // one more than the one before
+  std::int64_t serial = 0; // one more than the one before
   What what = What::Refuse;
   int node = -1;
   int other = -1;
-  int by = -1;              // the pgweir that has asked for it; -1: what the pgweirs see
-  std::string token;        // of its wish
-  std::string why;          // who has asked, or why it was refused
-  Revision term = 0;        // of the leader that decided
+  int by = -1;       // the pgweir that has asked for it; -1: what the pgweirs see
+  std::string token; // of its wish
+  std::string why;   // who has asked, or why it was refused
+  Revision term = 0; // of the leader that decided
   bool operator==(const Decision&) const = default;
 };
 
@@ -73,8 +89,8 @@ BOOST_DESCRIBE_ENUM(Membership, Member, RevokedShutdown, RevokedNoShow, RevokedL
 
 struct AgreedNode {
   bool down = false;
-  bool detached = false;  // by an operator
-  bool fenced = false;    // another was to take its place as the primary
+  bool detached = false; // by an operator
+  bool fenced = false;   // another was to take its place as the primary
   bool operator==(const AgreedNode&) const = default;
 };
 
@@ -83,32 +99,41 @@ struct Agreed {
   std::vector<AgreedNode> nodes;     // those behind its end are as they come
   int lost = -1;                     // a promotion in its place was decided, and is not over
   int candidate = -1;                // who is promoted
-  std::map<int, std::string> served;      // by pgweir: the token of its last wish that was decided
-  std::map<int, Membership> revoked;      // pgweirs that do not count
-  std::vector<Decision> log;              // the last ones, by serial
-  AgreedNode node(int id) const { return id >= 0 && static_cast<std::size_t>(id) < nodes.size() ? nodes[static_cast<std::size_t>(id)] : AgreedNode{}; }
+  std::map<int, std::string> served; // by pgweir: the token of its last wish that was decided
+  std::map<int, Membership> revoked; // pgweirs that do not count
+  std::vector<Decision> log;         // the last ones, by serial
+  AgreedNode node(int id) const {
+    return id >= 0 && static_cast<std::size_t>(id) < nodes.size()
+               ? nodes[static_cast<std::size_t>(id)]
+               : AgreedNode{};
+  }
   bool operator==(const Agreed&) const = default;
 };
 
 struct MemberRecord {
-  std::string name;          // for people
-  std::string host;          // hostnameN
-  int port = 0;              // pgpool_portN
-  int wd_port = 0;           // wd_portN
-  int priority = 1;          // wd_priority
-  bool stands = true;        // it would lead; not so while it is being stopped
-  bool reached = true;       // its machine has a network beside the store's: surroundings.h
-  int primary = -1;          // the node that it takes for the primary
-  std::int64_t knows = 0;    // serial of the last decision that is in effect there
+  std::string name;       // for people
+  std::string host;       // hostnameN
+  int port = 0;           // pgpool_portN
+  int wd_port = 0;        // wd_portN
+  int priority = 1;       // wd_priority
+  bool stands = true;     // it would lead; not so while it is being stopped
+  bool reached = true;    // its machine has a network beside the store's: surroundings.h
+  int primary = -1;       // the node that it takes for the primary
+  std::int64_t knows = 0; // serial of the last decision that is in effect there
   std::vector<NodeSight> nodes;
   Wish wish;
-  Seen sees(int node) const { return node >= 0 && static_cast<std::size_t>(node) < nodes.size() ? nodes[static_cast<std::size_t>(node)].seen : Seen::Unknown; }
+  Seen sees(int node) const {
+    return node >= 0 && static_cast<std::size_t>(node) < nodes.size()
+               ? nodes[static_cast<std::size_t>(node)].seen
+               : Seen::Unknown;
+  }
   bool operator==(const MemberRecord&) const = default;
 };
 
 struct LeaderRecord {
   int member = -1;
-  bool clean = false;  // the leader before had given up its address: nobody needs to wait for its end
+  // the leader before had given up its address: nobody needs to wait for its end
+  bool clean = false;
   bool operator==(const LeaderRecord&) const = default;
 };
 
@@ -122,7 +147,7 @@ std::optional<LeaderRecord> leader_in(std::string_view text);
 
 struct Keys {
   std::string prefix;
-  int members = 0;  // pgweirs that there may be: ids from 0. Others do not count
+  int members = 0; // pgweirs that there may be: ids from 0. Others do not count
   std::string leader() const { return prefix + "leader"; }
   std::string released() const { return prefix + "released"; }
   std::string agreed() const { return prefix + "agreed"; }
@@ -130,4 +155,4 @@ struct Keys {
   std::string left(int id) const { return prefix + "left/" + std::to_string(id); }
 };
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

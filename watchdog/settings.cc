@@ -11,9 +11,11 @@
 namespace weir::watchdog {
 namespace {
 
-Milliseconds seconds(std::int64_t value) { return std::chrono::seconds(value); }
+Milliseconds seconds(std::int64_t value) {
+  return std::chrono::seconds(value);
+}
 
-}  // namespace
+} // namespace
 
 Result<int> own_id(std::string_view text, const config::Config& config) {
   const std::size_t begin = std::min(text.find_first_not_of(" \t\r\n"), text.size());
@@ -21,17 +23,25 @@ Result<int> own_id(std::string_view text, const config::Config& config) {
   int id = -1;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), id);
   const bool whole = error == std::errc{} && end == text.data() + text.size();
-  if (!whole) return fail(make_fatal(sqlstate::kInvalidParameterValue, "pgpool_node_id does not hold the number of a pgweir"));
-  const bool exists = id >= 0 && static_cast<std::size_t>(id) < config.pgweirs.size() && !config.pgweirs[static_cast<std::size_t>(id)].hostname.empty();
-  if (!exists) return fail(make_fatal(sqlstate::kInvalidParameterValue, fmt::format("pgpool_node_id says {}, and hostname{} is not set", id, id)));
+  if (!whole)
+    return fail(make_fatal(sqlstate::kInvalidParameterValue,
+                           "pgpool_node_id does not hold the number of a pgweir"));
+  const bool exists = id >= 0 && static_cast<std::size_t>(id) < config.pgweirs.size() &&
+                      !config.pgweirs[static_cast<std::size_t>(id)].hostname.empty();
+  if (!exists)
+    return fail(
+        make_fatal(sqlstate::kInvalidParameterValue,
+                   fmt::format("pgpool_node_id says {}, and hostname{} is not set", id, id)));
   return id;
 }
 
-ParticipantSettings participant_settings(const config::Config& config, int self, std::string instance) {
+ParticipantSettings participant_settings(const config::Config& config, int self,
+                                         std::string instance) {
   const config::PgweirConfig& own = config.pgweirs.at(static_cast<std::size_t>(self));
   ParticipantSettings made;
   made.self = self;
-  made.keys.prefix = config.wd_etcd_prefix.ends_with('/') ? config.wd_etcd_prefix : config.wd_etcd_prefix + "/";
+  made.keys.prefix =
+      config.wd_etcd_prefix.ends_with('/') ? config.wd_etcd_prefix : config.wd_etcd_prefix + "/";
   made.keys.members = static_cast<int>(config.pgweirs.size());
   made.record.name = fmt::format("{}:{}", own.hostname, own.pgpool_port);
   made.record.host = own.hostname;
@@ -39,16 +49,21 @@ ParticipantSettings participant_settings(const config::Config& config, int self,
   made.record.wd_port = static_cast<int>(own.wd_port);
   made.record.priority = static_cast<int>(config.wd_priority);
   made.instance = std::move(instance);
-  made.agreement = {config.failover_when_quorum_exists, config.failover_require_consensus, config.allow_multiple_failover_requests_from_node};
-  made.membership = {config.wd_remove_shutdown_nodes, seconds(config.wd_lost_node_removal_timeout), seconds(config.wd_no_show_node_removal_timeout)};
+  made.agreement = {config.failover_when_quorum_exists, config.failover_require_consensus,
+                    config.allow_multiple_failover_requests_from_node};
+  made.membership = {config.wd_remove_shutdown_nodes, seconds(config.wd_lost_node_removal_timeout),
+                     seconds(config.wd_no_show_node_removal_timeout)};
   return made;
 }
 
 MemberSettings member_settings(const config::Config& config, int self) {
   MemberSettings made;
   made.machine = self;
-  for (const config::PgweirConfig& pgweir : config.pgweirs) made.machines.push_back({pgweir.hostname, static_cast<int>(pgweir.wd_port)});
-  made.folder = config.wd_etcd_directory.starts_with('/') ? config.wd_etcd_directory : config.resolve_path(config.work_dir) + "/" + config.wd_etcd_directory;
+  for (const config::PgweirConfig& pgweir : config.pgweirs)
+    made.machines.push_back({pgweir.hostname, static_cast<int>(pgweir.wd_port)});
+  made.folder = config.wd_etcd_directory.starts_with('/')
+                    ? config.wd_etcd_directory
+                    : config.resolve_path(config.work_dir) + "/" + config.wd_etcd_directory;
   made.authkey = config.wd_authkey;
   made.listen_address = config.wd_listen_address;
   return made;
@@ -57,8 +72,11 @@ MemberSettings member_settings(const config::Config& config, int self) {
 VipSettings vip_settings(const config::Config& config) {
   VipSettings made;
   made.delegate_ip = config.delegate_ip;
-  // The defaults are Pgpool-II's, and of a machine with sudo and eth0: where nobody has set a command pgweir knows better.
-  const auto own = [&config](const char* name, const std::string& value) { return config.sources.contains(name) ? value : std::string(); };
+  // The defaults are Pgpool-II's, and of a machine with sudo and eth0: where nobody has set a
+  // command pgweir knows better.
+  const auto own = [&config](const char* name, const std::string& value) {
+    return config.sources.contains(name) ? value : std::string();
+  };
   made.if_cmd_path = config.if_cmd_path;
   made.if_up_cmd = own("if_up_cmd", config.if_up_cmd);
   made.if_down_cmd = own("if_down_cmd", config.if_down_cmd);
@@ -69,7 +87,8 @@ VipSettings vip_settings(const config::Config& config) {
 }
 
 SurroundingsSettings surroundings_settings(const config::Config& config) {
-  return {config.trusted_servers, config.trusted_server_command, config.ping_path, config.wd_monitoring_interfaces_list};
+  return {config.trusted_servers, config.trusted_server_command, config.ping_path,
+          config.wd_monitoring_interfaces_list};
 }
 
 Result<EtcdClientSettings> external_store(const config::Config& config, Credentials texts) {
@@ -91,4 +110,4 @@ IsolationMode isolation_mode(const config::Config& config) {
   return config.isolation_mode == "serve" ? IsolationMode::Serve : IsolationMode::ReadOnly;
 }
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

@@ -15,11 +15,13 @@
 
 namespace weir::watchdog {
 
-// The number in the file pgpool_node_id, of which TEXT is the content. An error if there is no such pgweir in CONFIG.
+// The number in the file pgpool_node_id, of which TEXT is the content. An error if there is no such
+// pgweir in CONFIG.
 Result<int> own_id(std::string_view text, const config::Config& config);
 
 // INSTANCE: different at each start.
-ParticipantSettings participant_settings(const config::Config& config, int self, std::string instance);
+ParticipantSettings participant_settings(const config::Config& config, int self,
+                                         std::string instance);
 MemberSettings member_settings(const config::Config& config, int self);
 VipSettings vip_settings(const config::Config& config);
 SurroundingsSettings surroundings_settings(const config::Config& config);
@@ -27,4 +29,4 @@ SurroundingsSettings surroundings_settings(const config::Config& config);
 Result<EtcdClientSettings> external_store(const config::Config& config, Credentials texts);
 IsolationMode isolation_mode(const config::Config& config);
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

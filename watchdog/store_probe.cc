@@ -15,10 +15,11 @@ StoreMember meaning(int error) {
   return error == ECONNREFUSED ? StoreMember::Gone : StoreMember::Silent;
 }
 
-}  // namespace
+} // namespace
 
 StoreProbe::StoreProbe(EventLoop& loop, std::vector<StorePlace> members, Milliseconds every)
-    : loop_(loop), places_(std::move(members)), every_(every), resolver_(loop), members_(places_.size(), StoreMember::Silent), attempts_(places_.size()) {}
+    : loop_(loop), places_(std::move(members)), every_(every), resolver_(loop),
+      members_(places_.size(), StoreMember::Silent), attempts_(places_.size()) {}
 
 void StoreProbe::look() {
   const Monotonic now = monotonic_now();
@@ -42,12 +43,16 @@ void StoreProbe::connect(std::size_t member) {
   hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;
-  if (::getaddrinfo(address.c_str(), std::to_string(places_[member].port).c_str(), &hints, &found) != 0) return;
+  if (::getaddrinfo(address.c_str(), std::to_string(places_[member].port).c_str(), &hints,
+                    &found) != 0)
+    return;
   const std::unique_ptr<addrinfo, decltype(&freeaddrinfo)> owned(found, &freeaddrinfo);
   auto attempt = std::make_unique<Attempt>();
-  attempt->socket = UniqueFd(::socket(found->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  attempt->socket =
+      UniqueFd(::socket(found->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (attempt->socket.get() < 0) return;
-  const int error = ::connect(attempt->socket.get(), found->ai_addr, found->ai_addrlen) == 0 ? 0 : errno;
+  const int error =
+      ::connect(attempt->socket.get(), found->ai_addr, found->ai_addrlen) == 0 ? 0 : errno;
   if (error != EINPROGRESS) {
     members_[member] = meaning(error);
     return;
@@ -60,9 +65,10 @@ void StoreProbe::connect(std::size_t member) {
 void StoreProbe::took(std::size_t member) {
   int error = 0;
   socklen_t size = sizeof error;
-  if (::getsockopt(attempts_[member]->socket.get(), SOL_SOCKET, SO_ERROR, &error, &size) == 0) members_[member] = meaning(error);
+  if (::getsockopt(attempts_[member]->socket.get(), SOL_SOCKET, SO_ERROR, &error, &size) == 0)
+    members_[member] = meaning(error);
   attempts_[member]->answered.disarm();
   loop_.destroy_later(std::move(attempts_[member]));
 }
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

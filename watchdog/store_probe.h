@@ -1,4 +1,5 @@
-// Which members of the store run, found out by connecting to them: only while nothing is heard of the store.
+// Which members of the store run, found out by connecting to them: only while nothing is heard of
+// the store.
 #pragma once
 
 #include <memory>
@@ -18,15 +19,16 @@ struct StorePlace {
 };
 
 class StoreProbe {
- public:
-  StoreProbe(EventLoop& loop, std::vector<StorePlace> members, Milliseconds every = Milliseconds(500));
+public:
+  StoreProbe(EventLoop& loop, std::vector<StorePlace> members,
+             Milliseconds every = Milliseconds(500));
   // Asks each once more, unless that was done a moment ago.
   void look();
   // Who has said nothing since forget() is silent.
   const std::vector<StoreMember>& members() const { return members_; }
   void forget();
 
- private:
+private:
   struct Attempt {
     UniqueFd socket;
     FdEvent answered;
@@ -43,4 +45,4 @@ class StoreProbe {
   Monotonic looked_{};
 };
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

@@ -20,8 +20,11 @@ constexpr std::chrono::seconds kLinks{1};
 
 std::string order_for(const SurroundingsSettings& settings, const std::string& host) {
   std::string line = settings.command;
-  for (std::size_t at = line.find("%h"); at != std::string::npos; at = line.find("%h", at + host.size())) line.replace(at, 2, host);
-  return fmt::format("PATH={}:$PATH:/usr/sbin:/usr/bin:/sbin:/bin\n{}", command::quoted(settings.folder), line);
+  for (std::size_t at = line.find("%h"); at != std::string::npos;
+       at = line.find("%h", at + host.size()))
+    line.replace(at, 2, host);
+  return fmt::format("PATH={}:$PATH:/usr/sbin:/usr/bin:/sbin:/bin\n{}",
+                     command::quoted(settings.folder), line);
 }
 
 bool is_up(const std::filesystem::path& device) {
@@ -30,25 +33,31 @@ bool is_up(const std::filesystem::path& device) {
   return file >> state && state != "down" && state != "lowerlayerdown" && state != "notpresent";
 }
 
-}  // namespace
+} // namespace
 
 bool is_host(std::string_view name) {
-  return !name.empty() && name.front() != '-' && std::all_of(name.begin(), name.end(), [](char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0 || std::string_view(".:-_%").find(c) != std::string_view::npos; });
+  return !name.empty() && name.front() != '-' && std::all_of(name.begin(), name.end(), [](char c) {
+    return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
+           std::string_view(".:-_%").find(c) != std::string_view::npos;
+  });
 }
 
 bool has_link(const std::string& devices, const std::vector<std::string>& interfaces) {
   if (interfaces.empty()) return true;
   if (std::find(interfaces.begin(), interfaces.end(), "any") == interfaces.end()) {
-    return std::any_of(interfaces.begin(), interfaces.end(), [&](const std::string& name) { return is_host(name) && is_up(std::filesystem::path(devices) / name); });
+    return std::any_of(interfaces.begin(), interfaces.end(), [&](const std::string& name) {
+      return is_host(name) && is_up(std::filesystem::path(devices) / name);
+    });
   }
   std::error_code problem;
   for (const auto& device : std::filesystem::directory_iterator(devices, problem)) {
     if (device.path().filename() != "lo" && is_up(device.path())) return true;
   }
-  return static_cast<bool>(problem);  // nobody can tell
+  return static_cast<bool>(problem); // nobody can tell
 }
 
-Surroundings::Surroundings(EventLoop& loop, SurroundingsSettings settings, std::function<void()> changed)
+Surroundings::Surroundings(EventLoop& loop, SurroundingsSettings settings,
+                           std::function<void()> changed)
     : settings_(std::move(settings)), changed_(std::move(changed)), loop_(loop), command_(loop) {}
 
 void Surroundings::start() {
@@ -68,7 +77,8 @@ void Surroundings::ask() {
   order.line = order_for(settings_, host);
   order.purpose = command::Purpose::Answer;
   order.limit = kPingPatience;
-  command_.run(std::move(order), [this](const command::Outcome& outcome) { answered(outcome.ok()); });
+  command_.run(std::move(order),
+               [this](const command::Outcome& outcome) { answered(outcome.ok()); });
 }
 
 void Surroundings::answered(bool well) {
@@ -93,9 +103,15 @@ void Surroundings::look_at_links() {
 
 void Surroundings::tell(bool before) {
   if (reached() == before) return;
-  if (reached()) log::info("watchdog: the network beside this machine answers again");
-  else log::warning("watchdog: {}", linked_ ? "none of trusted_servers answers: this pgweir does not lead while another reaches one" : "no interface of wd_monitoring_interfaces_list has a link: this pgweir does not lead while another has one");
+  if (reached())
+    log::info("watchdog: the network beside this machine answers again");
+  else
+    log::warning(
+        "watchdog: {}",
+        linked_
+            ? "none of trusted_servers answers: this pgweir does not lead while another reaches one"
+            : "no interface of wd_monitoring_interfaces_list has a link: this pgweir does not lead while another has one");
   changed_();
 }
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

@@ -1,5 +1,6 @@
-// Who may speak to the watchdog's etcd: whoever knows wd_authkey. Each machine derives the same certificate authority from it, and
-// signs for itself a certificate that all others take. Nothing is copied from machine to machine.
+// Who may speak to the watchdog's etcd: whoever knows wd_authkey. Each machine derives the same
+// certificate authority from it, and signs for itself a certificate that all others take. Nothing
+// is copied from machine to machine.
 #pragma once
 
 #include <memory>
@@ -16,21 +17,24 @@ namespace weir::watchdog {
 
 // Texts in PEM.
 struct Credentials {
-  std::string authority;    // whose certificates are taken
-  std::string certificate;  // one's own
+  std::string authority;   // whose certificates are taken
+  std::string certificate; // one's own
   std::string key;
 };
 
-// The authority that a key stands for. The same key gives the same authority everywhere, and in every release.
+// The authority that a key stands for. The same key gives the same authority everywhere, and in
+// every release.
 class Authority {
- public:
-  // Takes some 0.1 s: a certificate can be tried against guesses of the key, so each guess shall cost that too.
+public:
+  // Takes some 0.1 s: a certificate can be tried against guesses of the key, so each guess shall
+  // cost that too.
   static Result<Authority> derive(std::string_view authkey);
 
-  // For a server: NAMES are the host names and addresses under which others reach it. Without any it is for a client, from wherever.
+  // For a server: NAMES are the host names and addresses under which others reach it. Without any
+  // it is for a client, from wherever.
   Result<Credentials> sign(const std::vector<std::string>& names) const;
 
- private:
+private:
   struct FreeKey {
     void operator()(evp_pkey_st* key) const;
   };
@@ -48,4 +52,4 @@ Result<TlsContext> client_context(const Credentials& credentials);
 // Whether HOST is this machine alone: localhost, 127.x.x.x or ::1. Names are not looked up.
 bool is_loopback(std::string_view host);
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

@@ -32,7 +32,8 @@ constexpr int kMostUnread = 3;
 constexpr int kMostFailures = 3;
 constexpr std::chrono::minutes kUnable{10};
 // After it was taken: neighbours and switches may miss one.
-constexpr std::array kAnnouncements{Milliseconds{0}, Milliseconds{500}, Milliseconds{2000}, Milliseconds{5000}};
+constexpr std::array kAnnouncements{Milliseconds{0}, Milliseconds{500}, Milliseconds{2000},
+                                    Milliseconds{5000}};
 
 using Address = std::array<unsigned char, 16>;
 struct Parsed {
@@ -44,20 +45,22 @@ struct Parsed {
 Parsed parse_address(const std::string& text) {
   Parsed parsed;
   if (inet_pton(AF_INET, text.c_str(), parsed.bytes.data()) == 1) return {AF_INET, 4, parsed.bytes};
-  if (inet_pton(AF_INET6, text.c_str(), parsed.bytes.data()) == 1) return {AF_INET6, 16, parsed.bytes};
+  if (inet_pton(AF_INET6, text.c_str(), parsed.bytes.data()) == 1)
+    return {AF_INET6, 16, parsed.bytes};
   return {};
 }
 
 std::optional<Address> bytes_of(const sockaddr* address, int family) {
   if (address == nullptr || address->sa_family != family) return std::nullopt;
   Address bytes{};
-  if (family == AF_INET) std::memcpy(bytes.data(), &reinterpret_cast<const sockaddr_in*>(address)->sin_addr, 4);
-  if (family == AF_INET6) std::memcpy(bytes.data(), &reinterpret_cast<const sockaddr_in6*>(address)->sin6_addr, 16);
+  if (family == AF_INET)
+    std::memcpy(bytes.data(), &reinterpret_cast<const sockaddr_in*>(address)->sin_addr, 4);
+  if (family == AF_INET6)
+    std::memcpy(bytes.data(), &reinterpret_cast<const sockaddr_in6*>(address)->sin6_addr, 16);
   return bytes;
 }
 
-template <typename Look>
-void each_address(Look look) {
+template <typename Look> void each_address(Look look) {
   ifaddrs* list = nullptr;
   if (getifaddrs(&list) != 0) return;
   const std::unique_ptr<ifaddrs, decltype(&freeifaddrs)> owned(list, &freeifaddrs);
@@ -67,15 +70,16 @@ void each_address(Look look) {
 // Addresses may be set by this process and by what it starts.
 bool is_privileged() {
   if (geteuid() == 0) return true;
-  constexpr unsigned kNetAdmin = 12;  // CAP_NET_ADMIN
+  constexpr unsigned kNetAdmin = 12; // CAP_NET_ADMIN
   std::ifstream status("/proc/self/status");
   for (std::string line; std::getline(status, line);) {
-    if (line.starts_with("CapAmb:")) return (std::strtoull(line.c_str() + 7, nullptr, 16) >> kNetAdmin & 1U) != 0;
+    if (line.starts_with("CapAmb:"))
+      return (std::strtoull(line.c_str() + 7, nullptr, 16) >> kNetAdmin & 1U) != 0;
   }
   return false;
 }
 
-}  // namespace
+} // namespace
 
 std::string interface_for(const std::string& address) {
   const Parsed wanted = parse_address(address);
@@ -100,12 +104,15 @@ std::string interface_for(const std::string& address) {
 bool has_address(const std::string& address) {
   const Parsed wanted = parse_address(address);
   bool found = false;
-  each_address([&](const ifaddrs& each) { found = found || bytes_of(each.ifa_addr, wanted.family) == wanted.bytes; });
+  each_address([&](const ifaddrs& each) {
+    found = found || bytes_of(each.ifa_addr, wanted.family) == wanted.bytes;
+  });
   return found;
 }
 
 Vip::Vip(EventLoop& loop, VipSettings settings, std::function<void()> changed)
-    : loop_(loop), settings_(std::move(settings)), changed_(std::move(changed)), holder_(loop), announcer_(loop) {
+    : loop_(loop), settings_(std::move(settings)), changed_(std::move(changed)), holder_(loop),
+      announcer_(loop) {
   renewal_.set(loop_, [this] { state_ == State::Free ? begin() : renew(); });
   look_.set(loop_, [this] { look(); });
   announcement_.set(loop_, [this] { announce(); });
@@ -114,9 +121,11 @@ Vip::Vip(EventLoop& loop, VipSettings settings, std::function<void()> changed)
 }
 
 void Vip::remove_stale() {
-  const auto commands = vip_commands(settings_, {interface_for(settings_.delegate_ip), is_privileged()});
+  const auto commands =
+      vip_commands(settings_, {interface_for(settings_.delegate_ip), is_privileged()});
   if (!commands || commands->removal.empty()) return;
-  log::warning("this machine has the virtual IP {} from before: if_down_cmd is run", settings_.delegate_ip);
+  log::warning("this machine has the virtual IP {} from before: if_down_cmd is run",
+               settings_.delegate_ip);
   command::Order order;
   order.line = commands->removal;
   order.limit = kLeavingByCommand;
@@ -138,7 +147,7 @@ void Vip::hold(Monotonic until) {
 
 void Vip::begin() {
   if (monotonic_now() >= until_) return;
-  if (holder_.running()) return renewal_.arm(kAgain);  // what was left is being removed
+  if (holder_.running()) return renewal_.arm(kAgain); // what was left is being removed
   auto commands = vip_commands(settings_, {interface_for(settings_.delegate_ip), is_privileged()});
   std::array<int, 2> ends{};
   if (!commands || ::pipe2(ends.data(), O_CLOEXEC) != 0) {
@@ -160,7 +169,7 @@ void Vip::begin() {
     if (commands_.leased && state_ == State::Holding) complain(said_);
   };
   holder_.run(std::move(order), [this](const command::Outcome& outcome) { ended(outcome); });
-  if (state_ != State::Holding) return;  // it was not even started
+  if (state_ != State::Holding) return; // it was not even started
   renew();
   look();
 }
@@ -172,13 +181,15 @@ void Vip::renew() {
   const bool unread = ::ioctl(pipe_.get(), FIONREAD, &waiting) == 0 && waiting > 0;
   unread_ = unread ? unread_ + 1 : 0;
   const bool gone = held_ && !has_address(settings_.delegate_ip);
-  // Asked just before the write, which is what keeps the address: this process may have been frozen.
+  // Asked just before the write, which is what keeps the address: this process may have been
+  // frozen.
   if (monotonic_now() >= until_) return leave();
   // What the holder reads late would set the address when it is somebody else's.
   if (!unread) write(commands_.renewal);
   if (unread_ > kMostUnread && commands_.leased) return holder_.stop();
   if (!gone) return;
-  log::warning("the virtual IP {} was gone from this machine and is set again", settings_.delegate_ip);
+  log::warning("the virtual IP {} was gone from this machine and is set again",
+               settings_.delegate_ip);
   set_held(false);
   look();
 }
@@ -188,7 +199,9 @@ void Vip::look() {
   if (state_ != State::Holding || held_) return;
   if (!has_address(settings_.delegate_ip)) return look_.arm(kLook);
   log::info("this machine has the virtual IP {} now", settings_.delegate_ip);
-  if (!commands_.leased) log::info("if_up_cmd is no \"ip addr add\": if this whole machine is frozen it keeps the virtual IP");
+  if (!commands_.leased)
+    log::info(
+        "if_up_cmd is no \"ip addr add\": if this whole machine is frozen it keeps the virtual IP");
   announced_ = 0;
   announce();
   set_held(true);
@@ -201,9 +214,11 @@ void Vip::announce() {
   order.limit = kAnnouncing;
   announcer_.run(std::move(order), [this](const command::Outcome& outcome) {
     const std::string last = outcome.output.substr(0, outcome.output.find('\n'));
-    if (!outcome.ok() && !last.empty() && state_ == State::Holding) log::warning("the virtual IP could not be announced: {}", last);
+    if (!outcome.ok() && !last.empty() && state_ == State::Holding)
+      log::warning("the virtual IP could not be announced: {}", last);
     const auto next = static_cast<std::size_t>(++announced_);
-    if (state_ == State::Holding && next < kAnnouncements.size()) announcement_.arm(kAnnouncements[next] - kAnnouncements[next - 1]);
+    if (state_ == State::Holding && next < kAnnouncements.size())
+      announcement_.arm(kAnnouncements[next] - kAnnouncements[next - 1]);
   });
 }
 
@@ -246,19 +261,25 @@ void Vip::gone() {
   const bool still = has_address(settings_.delegate_ip);
   if (still && monotonic_now() - left_ < kOutlives) return look_.arm(kLook);
   state_ = State::Free;
-  if (still) log::warning("this machine still has the virtual IP {}, though it was to be given up: {}", settings_.delegate_ip, said_);
-  if (!still && held_) log::info("this machine has given up the virtual IP {}", settings_.delegate_ip);
+  if (still)
+    log::warning("this machine still has the virtual IP {}, though it was to be given up: {}",
+                 settings_.delegate_ip, said_);
+  if (!still && held_)
+    log::info("this machine has given up the virtual IP {}", settings_.delegate_ip);
   set_held(false);
   if (until_ > monotonic_now()) renewal_.arm(Milliseconds{0});
   if (const auto then = std::exchange(released_, nullptr)) then();
 }
 
-bool Vip::is_unable() const { return !held_ && failures_ > kMostFailures && monotonic_now() - failed_at_ < kUnable; }
+bool Vip::is_unable() const {
+  return !held_ && failures_ > kMostFailures && monotonic_now() - failed_at_ < kUnable;
+}
 
 void Vip::complain(const std::string& problem) {
   if (!held_) ++failures_;
   failed_at_ = monotonic_now();
-  if (complaints_.happened(monotonic_now())) log::warning("the virtual IP {} cannot be set: {}", settings_.delegate_ip, problem);
+  if (complaints_.happened(monotonic_now()))
+    log::warning("the virtual IP {} cannot be set: {}", settings_.delegate_ip, problem);
 }
 
 bool Vip::write(const std::string& line) {
@@ -270,4 +291,4 @@ void Vip::set_held(bool held) {
   if (std::exchange(held_, held) != held && changed_ != nullptr) changed_();
 }
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

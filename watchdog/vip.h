@@ -1,7 +1,8 @@
-// Holds the virtual address on this machine for as long as the leader's lease lasts (parameters delegate_ip and following).
+// Holds the virtual address on this machine for as long as the leader's lease lasts (parameters
+// delegate_ip and following).
 //
-// Whoever takes it over waits kOutlives after that lease has ended: so long may the kernel of a holder keep it that was frozen or
-// killed. Nothing here waits for a command.
+// Whoever takes it over waits kOutlives after that lease has ended: so long may the kernel of a
+// holder keep it that was frozen or killed. Nothing here waits for a command.
 #pragma once
 
 #include <cstdint>
@@ -18,7 +19,7 @@
 namespace weir::watchdog {
 
 class Vip {
- public:
+public:
   static constexpr Milliseconds kOutlives{2500};
 
   // CHANGED, if given, is called when the address has come or gone.
@@ -30,14 +31,15 @@ class Vip {
 
   // It may be held until then. To be called again whenever the leader's lease was renewed.
   void hold(Monotonic until);
-  // DONE is called once it is given up, never before this returns. May not be called while DONE of another release is due.
+  // DONE is called once it is given up, never before this returns. May not be called while DONE of
+  // another release is due.
   void release(std::function<void()> done = {});
   // This machine has the address.
   bool held() const { return held_; }
   // It has tried in vain several times in a row, and not long ago: better if another leads.
   bool is_unable() const;
 
- private:
+private:
   enum class State : std::uint8_t { Free, Holding, Leaving };
 
   void remove_stale();
@@ -60,12 +62,12 @@ class Vip {
   Monotonic until_{};
   Monotonic left_{};
   VipCommands commands_;
-  UniqueFd pipe_;  // to the holder
-  int unread_ = 0; // renewals in a row for which it had not read the one before
-  int failures_ = 0;  // since it was last held
+  UniqueFd pipe_;    // to the holder
+  int unread_ = 0;   // renewals in a row for which it had not read the one before
+  int failures_ = 0; // since it was last held
   Monotonic failed_at_{};
   int announced_ = 0;
-  std::string said_;  // by a command: the last line
+  std::string said_; // by a command: the last line
   command::Command holder_;
   command::Command announcer_;
   Timer renewal_;
@@ -80,4 +82,4 @@ class Vip {
 std::string interface_for(const std::string& address);
 bool has_address(const std::string& address);
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

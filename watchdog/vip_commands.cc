@@ -19,20 +19,24 @@ constexpr std::string_view kLease = "valid_lft 2 preferred_lft 2";
 constexpr std::string_view kBlank = " \t";
 
 std::string put_address(std::string command, const std::string& address) {
-  for (std::size_t at = command.find(kPlace); at != std::string::npos; at = command.find(kPlace, at + address.size())) {
+  for (std::size_t at = command.find(kPlace); at != std::string::npos;
+       at = command.find(kPlace, at + address.size())) {
     command.replace(at, kPlace.size(), address);
   }
   return command;
 }
 
-// Programs are looked for in FOLDER first, which is where Pgpool-II has them, and then where systems differ.
+// Programs are looked for in FOLDER first, which is where Pgpool-II has them, and then where
+// systems differ.
 std::string with_path(const std::string& folder, const std::string& command) {
-  return fmt::format("PATH={}:$PATH:/usr/sbin:/usr/bin:/sbin:/bin\n{}", command::quoted(folder), command);
+  return fmt::format("PATH={}:$PATH:/usr/sbin:/usr/bin:/sbin:/bin\n{}", command::quoted(folder),
+                     command);
 }
 
 std::vector<std::string> words_of(std::string_view text) {
   std::vector<std::string> words;
-  for (std::size_t begin = text.find_first_not_of(kBlank); begin != std::string_view::npos; begin = text.find_first_not_of(kBlank, begin)) {
+  for (std::size_t begin = text.find_first_not_of(kBlank); begin != std::string_view::npos;
+       begin = text.find_first_not_of(kBlank, begin)) {
     const std::size_t end = std::min(text.find_first_of(kBlank, begin), text.size());
     words.emplace_back(text.substr(begin, end - begin));
     begin = end;
@@ -40,16 +44,20 @@ std::vector<std::string> words_of(std::string_view text) {
   return words;
 }
 
-bool is_program(const std::string& word, std::string_view name) { return word == name || word.ends_with(fmt::format("/{}", name)); }
+bool is_program(const std::string& word, std::string_view name) {
+  return word == name || word.ends_with(fmt::format("/{}", name));
+}
 
-// "[sudo] ip addr add ADDRESS[/N] dev DEVICE ...", with nothing in it that only a shell understands.
+// "[sudo] ip addr add ADDRESS[/N] dev DEVICE ...", with nothing in it that only a shell
+// understands.
 struct IpAddress {
-  std::string program;  // with sudo, if that was there
-  std::string target;   // ADDRESS/N dev DEVICE
-  std::string more;     // label and the like
+  std::string program; // with sudo, if that was there
+  std::string target;  // ADDRESS/N dev DEVICE
+  std::string more;    // label and the like
 };
 
-std::optional<IpAddress> read_ip(const std::string& command, const std::string& address, bool adding) {
+std::optional<IpAddress> read_ip(const std::string& command, const std::string& address,
+                                 bool adding) {
   if (command.find_first_of("|&;<>()$`\\\"'*?[]#~%!{}\n") != std::string::npos) return std::nullopt;
   const std::vector<std::string> words = words_of(command);
   std::size_t at = 0;
@@ -59,13 +67,14 @@ std::optional<IpAddress> read_ip(const std::string& command, const std::string& 
   read.program += words[at++];
   if (words[at] != "addr" && words[at] != "address" && words[at] != "a") return std::nullopt;
   const std::string& deed = words[++at];
-  if (adding ? deed != "add" && deed != "replace" : deed != "del" && deed != "delete") return std::nullopt;
+  if (adding ? deed != "add" && deed != "replace" : deed != "del" && deed != "delete")
+    return std::nullopt;
   const std::string& target = words[++at];
   if (target != address && !target.starts_with(address + "/")) return std::nullopt;
   if (words[++at] != "dev") return std::nullopt;
   read.target = target + " dev " + words[++at];
   for (++at; at < words.size(); ++at) {
-    if (words[at].ends_with("_lft")) return std::nullopt;  // they have thought of it themselves
+    if (words[at].ends_with("_lft")) return std::nullopt; // they have thought of it themselves
     read.more += " " + words[at];
   }
   return read;
@@ -83,31 +92,37 @@ VipCommands lease(const IpAddress& address, const std::string& folder) {
 // The guard outlives this process: the signal that tells of its end does not stop it.
 VipCommands guard(const std::string& up, const std::string& down, const std::string& folder) {
   VipCommands commands;
-  const std::string line = fmt::format(
-      "trap : TERM\n{}\ncode=$?\n"
-      "while [ $code = 0 ] && [ \"$(timeout 2 head -n 1)\" = held ]; do :; done\n"
-      "{{ {}\n}} >/dev/null 2>&1\nexit $code",
-      up, down.empty() ? ":" : down);
+  const std::string line =
+      fmt::format("trap : TERM\n{}\ncode=$?\n"
+                  "while [ $code = 0 ] && [ \"$(timeout 2 head -n 1)\" = held ]; do :; done\n"
+                  "{{ {}\n}} >/dev/null 2>&1\nexit $code",
+                  up, down.empty() ? ":" : down);
   commands.holder = with_path(folder, line);
   if (!down.empty()) commands.removal = with_path(folder, down);
   commands.renewal = "held\n";
   return commands;
 }
 
-std::string announcement(const VipSettings& settings, const std::string& device, std::string_view sudo) {
-  if (!settings.arping_cmd.empty()) return with_path(settings.arping_path, put_address(settings.arping_cmd, settings.delegate_ip));
+std::string announcement(const VipSettings& settings, const std::string& device,
+                         std::string_view sudo) {
+  if (!settings.arping_cmd.empty())
+    return with_path(settings.arping_path, put_address(settings.arping_cmd, settings.delegate_ip));
   if (device.empty() || settings.delegate_ip.find(':') != std::string::npos) return {};
   // Some heed only requests, some only replies.
-  return with_path(settings.arping_path, fmt::format("{0}arping -q -c 1 -w 1 -U -I {1} {2} && {0}arping -q -c 1 -w 1 -A -I {1} {2}", sudo, device, settings.delegate_ip));
+  return with_path(
+      settings.arping_path,
+      fmt::format("{0}arping -q -c 1 -w 1 -U -I {1} {2} && {0}arping -q -c 1 -w 1 -A -I {1} {2}",
+                  sudo, device, settings.delegate_ip));
 }
 
-}  // namespace
+} // namespace
 
 Result<VipCommands> vip_commands(const VipSettings& settings, const VipPlace& place) {
   std::array<unsigned char, 16> ignored{};
   const bool four = inet_pton(AF_INET, settings.delegate_ip.c_str(), ignored.data()) == 1;
   if (!four && inet_pton(AF_INET6, settings.delegate_ip.c_str(), ignored.data()) != 1) {
-    return fail(make_error(sqlstate::kInvalidParameterValue, fmt::format("delegate_ip is no address: \"{}\"", settings.delegate_ip)));
+    return fail(make_error(sqlstate::kInvalidParameterValue,
+                           fmt::format("delegate_ip is no address: \"{}\"", settings.delegate_ip)));
   }
   const std::string up = put_address(settings.if_up_cmd, settings.delegate_ip);
   const std::string down = put_address(settings.if_down_cmd, settings.delegate_ip);
@@ -116,12 +131,20 @@ Result<VipCommands> vip_commands(const VipSettings& settings, const VipPlace& pl
   VipCommands commands;
   if (settings.if_up_cmd.empty()) {
     if (device.empty()) {
-      return fail(make_error(sqlstate::kInvalidParameterValue, fmt::format("no interface of this machine has {} in its network", settings.delegate_ip), "",
-                             "Set if_up_cmd and if_down_cmd to commands that name the interface."));
+      return fail(make_error(
+          sqlstate::kInvalidParameterValue,
+          fmt::format("no interface of this machine has {} in its network", settings.delegate_ip),
+          "", "Set if_up_cmd and if_down_cmd to commands that name the interface."));
     }
-    commands = lease({fmt::format("{}ip", sudo), fmt::format("{}/{} dev {}", settings.delegate_ip, four ? 32 : 128, device), four ? "" : " nodad"}, settings.if_cmd_path);
-  } else if (auto added = read_ip(up, settings.delegate_ip, true); added && (settings.if_down_cmd.empty() || read_ip(down, settings.delegate_ip, false))) {
-    if (place.privileged && added->program.find(' ') != std::string::npos) added->program = added->program.substr(added->program.find(' ') + 1);
+    commands = lease({fmt::format("{}ip", sudo),
+                      fmt::format("{}/{} dev {}", settings.delegate_ip, four ? 32 : 128, device),
+                      four ? "" : " nodad"},
+                     settings.if_cmd_path);
+  } else if (auto added = read_ip(up, settings.delegate_ip, true);
+             added &&
+             (settings.if_down_cmd.empty() || read_ip(down, settings.delegate_ip, false))) {
+    if (place.privileged && added->program.find(' ') != std::string::npos)
+      added->program = added->program.substr(added->program.find(' ') + 1);
     device = added->target.substr(added->target.rfind(' ') + 1);
     commands = lease(*added, settings.if_cmd_path);
   } else {
@@ -131,4 +154,4 @@ Result<VipCommands> vip_commands(const VipSettings& settings, const VipPlace& pl
   return commands;
 }
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

@@ -16,7 +16,7 @@ int run_witness(const config::Config& config, int self, const std::function<void
   log::configure(config::log_settings(config));
   log::set_process_name("witness");
   std::signal(SIGPIPE, SIG_IGN);
-  std::signal(SIGHUP, SIG_IGN);  // nothing here changes without a restart
+  std::signal(SIGHUP, SIG_IGN); // nothing here changes without a restart
   EventLoop loop;
   EtcdMember member(loop, member_settings(config, self));
   const Status started = member.start();
@@ -28,7 +28,7 @@ int run_witness(const config::Config& config, int self, const std::function<void
   SignalEvent child;
   bool stopping = false;
   const auto stop = [&] {
-    if (std::exchange(stopping, true)) return loop.stop();  // who asks twice does not want to wait
+    if (std::exchange(stopping, true)) return loop.stop(); // who asks twice does not want to wait
     member.stop([&loop] { loop.stop(); });
   };
   term.watch(loop, SIGTERM, stop);
@@ -40,4 +40,4 @@ int run_witness(const config::Config& config, int self, const std::function<void
   return 0;
 }
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

@@ -1,5 +1,5 @@
-// A machine that only votes (wd_role = witness): its member of etcd alone, without clients and nodes. It gives a pair of pgweirs the
-// third vote that a majority needs.
+// A machine that only votes (wd_role = witness): its member of etcd alone, without clients and
+// nodes. It gives a pair of pgweirs the third vote that a majority needs.
 #pragma once
 
 #include <functional>
@@ -15,4 +15,4 @@ namespace weir::watchdog {
 // Until SIGTERM, SIGINT or SIGQUIT; the exit code. SELF: of pgpool_node_id. BEGUN: once it runs.
 int run_witness(const config::Config& config, int self, const std::function<void(Status)>& begun);
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

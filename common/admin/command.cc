@@ -15,7 +15,7 @@ constexpr Known kKnown[] = {
 #undef LATER
 };
 
-}  // namespace
+} // namespace
 
 std::optional<ShowCommand> show_command(std::string_view name) {
   for (const Known& known : kKnown) {
@@ -24,4 +24,4 @@ std::optional<ShowCommand> show_command(std::string_view name) {
   return std::nullopt;
 }
 
-}  // namespace weir::admin
+} // namespace weir::admin

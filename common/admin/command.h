@@ -1,5 +1,6 @@
-// The names of the SHOW commands that pgweir answers itself. What of a text is one of them, and what is SHOW ROUTE or a
-// PGPOOL command, the parser says; the words of those are read by pgpool_command.h.
+// The names of the SHOW commands that pgweir answers itself. What of a text is one of them, and
+// what is SHOW ROUTE or a PGPOOL command, the parser says; the words of those are read by
+// pgpool_command.h.
 #pragma once
 
 #include <cstdint>
@@ -9,9 +10,21 @@
 namespace weir::admin {
 
 // NotYet: a command of Pgpool-II that pgweir knows but does not have yet.
-enum class ShowCommand : std::uint8_t { Nodes, Processes, Pools, Status, BackendStats, HealthCheckStats, RouteStats, Version, Watchdog, NotYet };
+enum class ShowCommand : std::uint8_t {
+  Nodes,
+  Processes,
+  Pools,
+  Status,
+  BackendStats,
+  HealthCheckStats,
+  RouteStats,
+  Version,
+  Watchdog,
+  NotYet
+};
 
-// "pool_nodes", in lower case, and so on -> command; nothing for another name, which is the server's to answer.
+// "pool_nodes", in lower case, and so on -> command; nothing for another name, which is the
+// server's to answer.
 std::optional<ShowCommand> show_command(std::string_view name);
 
-}  // namespace weir::admin
+} // namespace weir::admin

@@ -11,15 +11,16 @@
 
 #include "common/admin/command.h"
 #include "common/admin/console_view.h"
-#include "common/base/sqlstate.h"
 #include "common/base/ascii.h"
+#include "common/base/sqlstate.h"
 
 namespace weir::admin {
 namespace {
 
-constexpr std::size_t kLongestShown = 64;  // of a client's text in an error of ours
-constexpr std::size_t kLongestName = 63;   // of a database or user, as servers have it
-constexpr char kSetForm[] = "SET USER name = 'key=value ...', SET DATABASE name = '...' or SET POOL user.database = '...'; a name with other characters than letters, digits, _ and - in double quotes.";
+constexpr std::size_t kLongestShown = 64; // of a client's text in an error of ours
+constexpr std::size_t kLongestName = 63;  // of a database or user, as servers have it
+constexpr char kSetForm[] =
+    "SET USER name = 'key=value ...', SET DATABASE name = '...' or SET POOL user.database = '...'; a name with other characters than letters, digits, _ and - in double quotes.";
 
 struct Show {
   std::string_view name;
@@ -61,46 +62,62 @@ struct SessionParameter {
   std::string_view value;
 };
 constexpr SessionParameter kSessionParameters[] = {
-    {"client_encoding", "UTF8"},          {"default_transaction_isolation", "read committed"},
-    {"transaction_isolation", "read committed"}, {"standard_conforming_strings", "on"},
-    {"datestyle", "ISO"},                 {"timezone", "GMT"},
-    {"extra_float_digits", "1"},          {"application_name", ""},
-    {"default_transaction_read_only", "off"}, {"client_min_messages", "notice"},
-    {"statement_timeout", "0"},           {"search_path", ""},
+    {"client_encoding", "UTF8"},
+    {"default_transaction_isolation", "read committed"},
+    {"transaction_isolation", "read committed"},
+    {"standard_conforming_strings", "on"},
+    {"datestyle", "ISO"},
+    {"timezone", "GMT"},
+    {"extra_float_digits", "1"},
+    {"application_name", ""},
+    {"default_transaction_read_only", "off"},
+    {"client_min_messages", "notice"},
+    {"statement_timeout", "0"},
+    {"search_path", ""},
 };
 
-template <std::size_t N>
-bool is_one_of(const std::string_view (&names)[N], std::string_view name) {
+template <std::size_t N> bool is_one_of(const std::string_view (&names)[N], std::string_view name) {
   return std::find(std::begin(names), std::end(names), name) != std::end(names);
 }
 
 const SessionParameter* session_parameter(std::string_view name) {
-  const auto* it = std::find_if(std::begin(kSessionParameters), std::end(kSessionParameters), [&](const auto& p) { return p.name == name; });
+  const auto* it = std::find_if(std::begin(kSessionParameters), std::end(kSessionParameters),
+                                [&](const auto& p) { return p.name == name; });
   return it == std::end(kSessionParameters) ? nullptr : it;
 }
 
-bool is_word(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_'; }
-bool ends_name(char c) { return is_space(c) || c == '"' || c == '\'' || c == '.' || c == '=' || c == ';'; }
+bool is_word(char c) {
+  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_';
+}
+bool ends_name(char c) {
+  return is_space(c) || c == '"' || c == '\'' || c == '.' || c == '=' || c == ';';
+}
 
 // Not cut within a character of UTF-8.
 std::string_view shown(std::string_view text) {
   if (text.size() <= kLongestShown) return text;
   text = text.substr(0, kLongestShown);
-  while (!text.empty() && (static_cast<unsigned char>(text.back()) & 0xc0U) == 0x80U) text.remove_suffix(1);
-  if (!text.empty() && (static_cast<unsigned char>(text.back()) & 0x80U) != 0) text.remove_suffix(1);
+  while (!text.empty() && (static_cast<unsigned char>(text.back()) & 0xc0U) == 0x80U)
+    text.remove_suffix(1);
+  if (!text.empty() && (static_cast<unsigned char>(text.back()) & 0x80U) != 0)
+    text.remove_suffix(1);
   return text;
 }
 
 tl::unexpected<Error> invalid(std::string_view text, std::string hint = {}) {
-  return fail(make_error(sqlstate::kSyntaxError, fmt::format("invalid command '{}', use SHOW HELP;", shown(text)), {}, std::move(hint)));
+  return fail(make_error(sqlstate::kSyntaxError,
+                         fmt::format("invalid command '{}', use SHOW HELP;", shown(text)), {},
+                         std::move(hint)));
 }
 
 tl::unexpected<Error> later(std::string_view what) {
-  return fail(make_error(sqlstate::kFeatureNotSupported, fmt::format("{} is not available yet", what), {}, "SHOW HELP lists what there is."));
+  return fail(make_error(sqlstate::kFeatureNotSupported,
+                         fmt::format("{} is not available yet", what), {},
+                         "SHOW HELP lists what there is."));
 }
 
 class Words {
- public:
+public:
   explicit Words(std::string_view text) : text_(text) { skip_blanks(); }
   bool at_end() const { return text_.empty(); }
   bool at(char c) const { return !text_.empty() && text_.front() == c; }
@@ -112,7 +129,9 @@ class Words {
     return true;
   }
   // In lower case; empty if there is none.
-  std::string word() { return lower(take_while([](char c) { return is_word(c); })); }
+  std::string word() {
+    return lower(take_while([](char c) { return is_word(c); }));
+  }
   // WORD and nothing that goes on with it.
   bool take_word(std::string_view wanted) {
     Words ahead = *this;
@@ -143,9 +162,8 @@ class Words {
     return std::nullopt;
   }
 
- private:
-  template <typename Belongs>
-  std::string_view take_while(Belongs belongs) {
+private:
+  template <typename Belongs> std::string_view take_while(Belongs belongs) {
     std::size_t size = 0;
     while (size < text_.size() && belongs(text_[size])) ++size;
     const std::string_view found = text_.substr(0, size);
@@ -170,12 +188,14 @@ std::string_view without_end(std::string_view text) {
 
 Result<ConsoleCommand> parse_show(Words words, std::string_view text, bool select) {
   std::string name = words.at('"') ? lower(words.quoted('"').value_or("")) : words.word();
-  if (!select && name == "transaction" && words.take_word("isolation") && words.take_word("level")) name = "transaction_isolation";
+  if (!select && name == "transaction" && words.take_word("isolation") && words.take_word("level"))
+    name = "transaction_isolation";
   if (!select && name == "time" && words.take_word("zone")) name = "timezone";
   if (name.empty() || !words.at_end()) return invalid(text);
   ConsoleCommand command;
   command.name = name;
-  const auto* known = std::find_if(std::begin(kShows), std::end(kShows), [&](const Show& show) { return show.name == name; });
+  const auto* known = std::find_if(std::begin(kShows), std::end(kShows),
+                                   [&](const Show& show) { return show.name == name; });
   if (known != std::end(kShows)) {
     command.kind = ConsoleCommand::Kind::Show;
     command.show = known->show;
@@ -197,9 +217,14 @@ Result<ConsoleCommand> parse_show(Words words, std::string_view text, bool selec
 }
 
 Status check_name(std::string_view what, std::string_view name) {
-  if (name.empty()) return fail(make_error(sqlstate::kSyntaxError, fmt::format("the name of the {} is empty", what), {}, kSetForm));
+  if (name.empty())
+    return fail(make_error(sqlstate::kSyntaxError, fmt::format("the name of the {} is empty", what),
+                           {}, kSetForm));
   if (name.size() > kLongestName) {
-    return fail(make_error(sqlstate::kNameTooLong, fmt::format("the name of the {} is longer than {} bytes", what, kLongestName), {}, "No server has such a name."));
+    return fail(
+        make_error(sqlstate::kNameTooLong,
+                   fmt::format("the name of the {} is longer than {} bytes", what, kLongestName),
+                   {}, "No server has such a name."));
   }
   return {};
 }
@@ -223,9 +248,13 @@ Result<ConsoleCommand> parse_limits(Words words, std::string_view text, config::
   if (!limits || !words.at_end()) return invalid(text, kSetForm);
   if (section != config::Section::Databases) WEIR_TRY(check_name("user", command.user));
   if (section != config::Section::Users) WEIR_TRY(check_name("database", command.database));
-  if (section != config::Section::Users && (command.database == "*" || is_console(command.database))) {
-    return fail(make_error(sqlstate::kInvalidParameterValue, fmt::format("database \"{}\" has no server connections to be limited", command.database), {},
-                           "Name one database of the servers; what holds for all stands in the configuration file."));
+  if (section != config::Section::Users &&
+      (command.database == "*" || is_console(command.database))) {
+    return fail(make_error(
+        sqlstate::kInvalidParameterValue,
+        fmt::format("database \"{}\" has no server connections to be limited", command.database),
+        {},
+        "Name one database of the servers; what holds for all stands in the configuration file."));
   }
   config::RuntimeLimits checked;
   WEIR_TRY(config::parse_runtime_limits(section, *limits, checked));
@@ -238,16 +267,18 @@ Result<ConsoleCommand> parse_set(Words words, std::string_view text) {
   words.take_word("local");
   const Words behind_set = words;
   const std::string word = words.word();
-  const bool is_parameter = words.at('=');  // user is also the name of a parameter
+  const bool is_parameter = words.at('='); // user is also the name of a parameter
   if (!is_parameter && word == "user") return parse_limits(words, text, config::Section::Users);
-  if (!is_parameter && word == "database") return parse_limits(words, text, config::Section::Databases);
+  if (!is_parameter && word == "database")
+    return parse_limits(words, text, config::Section::Databases);
   if (!is_parameter && word == "pool") return parse_limits(words, text, config::Section::Pools);
   Words parameter = behind_set;
   std::optional<std::string> name = parameter.name();
   if (name) *name = lower(*name);
   if (name && *name == "time" && parameter.take_word("zone")) name = "timezone";
   const bool zone = name && *name == "timezone";
-  if (!name || !(parameter.take('=') || parameter.take_word("to") || zone) || parameter.at_end()) return invalid(text, kSetForm);
+  if (!name || !(parameter.take('=') || parameter.take_word("to") || zone) || parameter.at_end())
+    return invalid(text, kSetForm);
   if (session_parameter(*name) == nullptr) return later("SET of a parameter");
   ConsoleCommand command;
   command.kind = ConsoleCommand::Kind::Ignored;
@@ -275,7 +306,10 @@ Result<ConsoleCommand> parse_switchover(Words words, std::string_view text) {
     good = read_number(limit, command.timeout) && command.timeout > 0;
     words.take_word("s");
   }
-  if (!good || !words.at_end()) return invalid(text, "SWITCHOVER TO id [TIMEOUT seconds]; SHOW POOL_NODES on any other database lists the nodes.");
+  if (!good || !words.at_end())
+    return invalid(
+        text,
+        "SWITCHOVER TO id [TIMEOUT seconds]; SHOW POOL_NODES on any other database lists the nodes.");
   return command;
 }
 
@@ -283,20 +317,30 @@ Result<ConsoleCommand> parse_switchover(Words words, std::string_view text) {
 Result<ConsoleCommand> parse_node(Words words, std::string_view text, shmem::NodeAction action) {
   ConsoleCommand command;
   command.kind = ConsoleCommand::Kind::Node;
-  command.name = action == shmem::NodeAction::Attach ? "ATTACH" : action == shmem::NodeAction::Detach ? "DETACH" : "RECOVER";
+  command.name = action == shmem::NodeAction::Attach   ? "ATTACH"
+                 : action == shmem::NodeAction::Detach ? "DETACH"
+                                                       : "RECOVER";
   command.action = action;
   const bool node = words.take_word("node");
   const bool number = read_number(words.word(), command.node);
-  if (action == shmem::NodeAction::Detach && words.take_word("gracefully")) command.action = shmem::NodeAction::DetachGracefully;
-  if (!node || !number || !words.at_end()) return invalid(text, "ATTACH NODE id, DETACH NODE id [GRACEFULLY], or RECOVER NODE id; SHOW POOL_NODES on any other database lists them.");
+  if (action == shmem::NodeAction::Detach && words.take_word("gracefully"))
+    command.action = shmem::NodeAction::DetachGracefully;
+  if (!node || !number || !words.at_end())
+    return invalid(
+        text,
+        "ATTACH NODE id, DETACH NODE id [GRACEFULLY], or RECOVER NODE id; SHOW POOL_NODES on any other database lists them.");
   return command;
 }
 
-}  // namespace
+} // namespace
 
-Asked asked_by(ConsoleShow show) { return kShows[static_cast<std::size_t>(show)].asked; }
+Asked asked_by(ConsoleShow show) {
+  return kShows[static_cast<std::size_t>(show)].asked;
+}
 
-std::string_view show_name(ConsoleShow show) { return kShows[static_cast<std::size_t>(show)].name; }
+std::string_view show_name(ConsoleShow show) {
+  return kShows[static_cast<std::size_t>(show)].name;
+}
 
 std::string console_help() {
   std::string text = "\n";
@@ -345,4 +389,4 @@ Result<ConsoleCommand> parse_console(std::string_view whole) {
   return invalid(text);
 }
 
-}  // namespace weir::admin
+} // namespace weir::admin

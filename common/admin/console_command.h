@@ -1,11 +1,15 @@
 // The commands of the admin console, from their text to what they ask for. Pure.
 //
-//   command  = "SHOW" words | "SELECT" word | "SET" setting | word anything        one, with or without ";" behind it
-//            | "ATTACH" "NODE" id | "RECOVER" "NODE" id | "DETACH" "NODE" id ["GRACEFULLY"] | "SWITCHOVER" "TO" ["NODE"] id ["TIMEOUT" seconds ["S"]]
-//   setting  = "USER" name ["="|"TO"] limits | "DATABASE" name ["="|"TO"] limits | "POOL" name "." name ["="|"TO"] limits
+//   command  = "SHOW" words | "SELECT" word | "SET" setting | word anything        one, with or
+//   without ";" behind it
+//            | "ATTACH" "NODE" id | "RECOVER" "NODE" id | "DETACH" "NODE" id ["GRACEFULLY"] |
+//            "SWITCHOVER" "TO" ["NODE"] id ["TIMEOUT" seconds ["S"]]
+//   setting  = "USER" name ["="|"TO"] limits | "DATABASE" name ["="|"TO"] limits | "POOL" name "."
+//   name ["="|"TO"] limits
 //            | word ("="|"TO") anything
 //   limits   = "'" key=value ... "'", a quote in it doubled
-//   name     = characters other than blanks and  " ' . = ;  | '"' anything, a quote in it doubled '"'
+//   name     = characters other than blanks and  " ' . = ;  | '"' anything, a quote in it doubled
+//   '"'
 //
 // Words are taken in any case; names as they are written. There are no comments.
 #pragma once
@@ -39,27 +43,38 @@ std::string_view show_name(ConsoleShow show);
 std::string console_help();
 
 struct ConsoleCommand {
-  // Empty: nothing but blanks and a semicolon. ShowParameter: one that clients ask for on their own; VALUE is the answer.
-  // ShowPool: NAME is what clients ask for on any database, "pool_nodes" and so on (command.h). Ignored: SET of a parameter of sessions, which a console has no use for. Block: BEGIN, COMMIT, ROLLBACK; NAME is the tag.
-  enum class Kind : std::uint8_t { Empty, Show, ShowPool, ShowParameter, SetLimits, Ignored, Block, Node };
+  // Empty: nothing but blanks and a semicolon. ShowParameter: one that clients ask for on their
+  // own; VALUE is the answer. ShowPool: NAME is what clients ask for on any database, "pool_nodes"
+  // and so on (command.h). Ignored: SET of a parameter of sessions, which a console has no use for.
+  // Block: BEGIN, COMMIT, ROLLBACK; NAME is the tag.
+  enum class Kind : std::uint8_t {
+    Empty,
+    Show,
+    ShowPool,
+    ShowParameter,
+    SetLimits,
+    Ignored,
+    Block,
+    Node
+  };
   Kind kind = Kind::Empty;
   ConsoleShow show = ConsoleShow::Help;
-  std::string name;      // of the parameter, or the tag
+  std::string name; // of the parameter, or the tag
   std::string value;
-  config::Section section = config::Section::Pools;  // SetLimits: Databases, Users or Pools
-  std::string database;  // of Databases and Pools
-  std::string user;      // of Users and Pools
-  std::string limits;    // "key=value ...", known to be well-formed for that section
+  config::Section section = config::Section::Pools; // SetLimits: Databases, Users or Pools
+  std::string database;                             // of Databases and Pools
+  std::string user;                                 // of Users and Pools
+  std::string limits; // "key=value ...", known to be well-formed for that section
 
-  shmem::NodeAction action = shmem::NodeAction::Attach;  // Node
+  shmem::NodeAction action = shmem::NodeAction::Attach; // Node
   std::int32_t node = -1;
-  std::int32_t timeout = 0;  // seconds, of a switchover; 0: as configured
+  std::int32_t timeout = 0; // seconds, of a switchover; 0: as configured
 
   bool needs_admin() const { return kind == Kind::SetLimits || kind == Kind::Node; }
 };
 
-// Any bytes. Fails (42601) for what is no command, (0A000) for one that comes later, (22023) for limits out of range or with a
-// key that there is not, (42622) for a name that no server has.
+// Any bytes. Fails (42601) for what is no command, (0A000) for one that comes later, (22023) for
+// limits out of range or with a key that there is not, (42622) for a name that no server has.
 Result<ConsoleCommand> parse_console(std::string_view text);
 
-}  // namespace weir::admin
+} // namespace weir::admin

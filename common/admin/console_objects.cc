@@ -14,7 +14,9 @@ struct Sums {
   std::int32_t servers = 0;
 };
 
-std::int32_t clients_of(const PoolFacts& pool) { return pool.of(PoolCount::ClActive) + pool.of(PoolCount::ClWaiting); }
+std::int32_t clients_of(const PoolFacts& pool) {
+  return pool.of(PoolCount::ClActive) + pool.of(PoolCount::ClWaiting);
+}
 
 // Of all pools, by the name that NAME_OF takes of them; also of those that have nothing but leases.
 template <typename NameOf>
@@ -25,17 +27,24 @@ std::map<std::string, Sums, std::less<>> sums_by(const ConsoleView& view, NameOf
   return sums;
 }
 
-std::string limit_text(std::int32_t limit) { return std::to_string(shown_limit(limit)); }
+std::string limit_text(std::int32_t limit) {
+  return std::to_string(shown_limit(limit));
+}
 
 const shmem::Node* shown_node(const shmem::NodeView& nodes) {
-  if (nodes.primary >= 0 && nodes.primary < nodes.count) return &nodes.nodes[static_cast<std::size_t>(nodes.primary)];
+  if (nodes.primary >= 0 && nodes.primary < nodes.count)
+    return &nodes.nodes[static_cast<std::size_t>(nodes.primary)];
   return nodes.count > 0 ? &nodes.nodes[0] : nullptr;
 }
 
 // The console itself among the databases.
 Row console_row(const ConsoleView& view, const std::string& name, const Sums& sums) {
-  Row row{name, std::nullopt, std::to_string(view.config->port), name, name, "2", "0", std::nullopt, "0", "statement", std::nullopt, "0", "0", "0",
-          std::to_string(sums.clients), "0", "0", "0"};
+  Row row{name,        std::nullopt, std::to_string(view.config->port),
+          name,        name,         "2",
+          "0",         std::nullopt, "0",
+          "statement", std::nullopt, "0",
+          "0",         "0",          std::to_string(sums.clients),
+          "0",         "0",          "0"};
   return row;
 }
 
@@ -43,10 +52,12 @@ Row database_row(const ConsoleView& view, const std::string& name, const Sums& s
   const config::SectionSettings* line = config::database_settings(*view.config, name);
   const config::RuntimeOverrides overrides = view.overrides_for(name, "");
   const config::EffectivePool pool = config::effective_pool(*view.config, name, "", overrides);
-  const config::EffectiveClient client = config::effective_client(*view.config, name, "", overrides);
+  const config::EffectiveClient client =
+      config::effective_client(*view.config, name, "", overrides);
   const shmem::Node* node = shown_node(*view.nodes);
   const bool said = line != nullptr && line->pool_mode.has_value();
-  const bool blocked = pool.pool_size == 0 || pool.max_db_connections == 0 || client.max_db_client_connections == 0;
+  const bool blocked =
+      pool.pool_size == 0 || pool.max_db_connections == 0 || client.max_db_client_connections == 0;
   Row row{name};
   row.emplace_back(node != nullptr ? std::string(node->hostname.view()) : "");
   row.emplace_back(node != nullptr ? std::to_string(node->port) : "0");
@@ -56,8 +67,13 @@ Row database_row(const ConsoleView& view, const std::string& name, const Sums& s
   row.emplace_back(std::to_string(pool.min_pool_size));
   row.emplace_back(limit_text(pool.reserve_pool_size));
   row.emplace_back(std::to_string(pool.server_lifetime));
-  row.push_back(said ? std::optional(std::string(config::pool_mode_text(*line->pool_mode))) : std::nullopt);
-  row.push_back(line != nullptr && line->load_balance_hosts ? std::optional<std::string>(*line->load_balance_hosts == config::HostOrder::Disable ? "disable" : "round-robin") : std::nullopt);
+  row.push_back(said ? std::optional(std::string(config::pool_mode_text(*line->pool_mode)))
+                     : std::nullopt);
+  row.push_back(
+      line != nullptr && line->load_balance_hosts
+          ? std::optional<std::string>(
+                *line->load_balance_hosts == config::HostOrder::Disable ? "disable" : "round-robin")
+          : std::nullopt);
   row.emplace_back(limit_text(pool.max_db_connections));
   row.emplace_back(std::to_string(sums.servers));
   row.emplace_back(limit_text(client.max_db_client_connections));
@@ -68,7 +84,8 @@ Row database_row(const ConsoleView& view, const std::string& name, const Sums& s
   return row;
 }
 
-std::set<std::string> database_names(const ConsoleView& view, const std::map<std::string, Sums, std::less<>>& sums) {
+std::set<std::string> database_names(const ConsoleView& view,
+                                     const std::map<std::string, Sums, std::less<>>& sums) {
   std::set<std::string> names;
   for (const auto& [name, line] : view.config->settings.databases) names.insert(name);
   for (const auto& [name, sum] : sums) names.insert(name);
@@ -81,7 +98,8 @@ std::set<std::string> database_names(const ConsoleView& view, const std::map<std
   return names;
 }
 
-std::set<std::string> user_names(const ConsoleView& view, const std::map<std::string, Sums, std::less<>>& sums) {
+std::set<std::string> user_names(const ConsoleView& view,
+                                 const std::map<std::string, Sums, std::less<>>& sums) {
   std::set<std::string> names;
   for (const auto& [name, line] : view.config->settings.users) names.insert(name);
   for (const auto& [name, sum] : sums) names.insert(name);
@@ -104,7 +122,7 @@ std::string own_size(std::int32_t runtime, const std::optional<std::int64_t>& in
   return in_file ? fmt::format("{:9}", *in_file) : std::string();
 }
 
-}  // namespace
+} // namespace
 
 std::vector<Column> databases_columns() {
   return {{"name"},
@@ -133,7 +151,8 @@ Rowset show_databases(const ConsoleView& view) {
   for (const std::string& name : database_names(view, sums)) {
     const auto it = sums.find(name);
     const Sums sum = it != sums.end() ? it->second : Sums{};
-    out.rows.push_back(is_console(name) ? console_row(view, name, sum) : database_row(view, name, sum));
+    out.rows.push_back(is_console(name) ? console_row(view, name, sum)
+                                        : database_row(view, name, sum));
   }
   return out;
 }
@@ -157,20 +176,30 @@ Rowset show_users(const ConsoleView& view) {
   for (const std::string& name : user_names(view, sums)) {
     const auto sum = sums.find(name);
     const auto line = view.config->settings.users.find(name);
-    const config::SectionSettings& said = line != view.config->settings.users.end() ? line->second : nothing;
+    const config::SectionSettings& said =
+        line != view.config->settings.users.end() ? line->second : nothing;
     const config::RuntimeOverrides overrides = view.overrides_for("", name);
     const config::EffectivePool pool = config::effective_pool(*view.config, "", name, overrides);
-    const config::EffectiveClient client = config::effective_client(*view.config, "", name, overrides);
-    const bool blocked = overrides.user.pool_size == 0 || pool.max_user_connections == 0 || client.max_user_client_connections == 0;
-    out.rows.push_back(Row{name, own_size(overrides.user.pool_size, said.pool_size), own_size(overrides.user.reserve_pool_size, said.reserve_pool_size),
-                           said.pool_mode ? std::optional(std::string(config::pool_mode_text(*said.pool_mode))) : std::nullopt, limit_text(pool.max_user_connections),
-                           std::to_string(sum != sums.end() ? sum->second.servers : 0), limit_text(client.max_user_client_connections),
-                           std::to_string(sum != sums.end() ? sum->second.clients : 0), blocked ? "1" : "0"});
+    const config::EffectiveClient client =
+        config::effective_client(*view.config, "", name, overrides);
+    const bool blocked = overrides.user.pool_size == 0 || pool.max_user_connections == 0 ||
+                         client.max_user_client_connections == 0;
+    out.rows.push_back(
+        Row{name, own_size(overrides.user.pool_size, said.pool_size),
+            own_size(overrides.user.reserve_pool_size, said.reserve_pool_size),
+            said.pool_mode ? std::optional(std::string(config::pool_mode_text(*said.pool_mode)))
+                           : std::nullopt,
+            limit_text(pool.max_user_connections),
+            std::to_string(sum != sums.end() ? sum->second.servers : 0),
+            limit_text(client.max_user_client_connections),
+            std::to_string(sum != sums.end() ? sum->second.clients : 0), blocked ? "1" : "0"});
   }
   return out;
 }
 
-std::vector<Column> lists_columns() { return {{"list"}, {"items", kInt4}}; }
+std::vector<Column> lists_columns() {
+  return {{"list"}, {"items", kInt4}};
+}
 
 Rowset show_lists(const ConsoleView& view) {
   std::int32_t clients = 0;
@@ -179,10 +208,13 @@ Rowset show_lists(const ConsoleView& view) {
   for (const PoolFacts& pool : view.census.pools) {
     clients += clients_of(pool);
     free_servers += pool.of(PoolCount::SvIdle) + pool.of(PoolCount::SvUsed);
-    used_servers += pool.of(PoolCount::SvActive) + pool.of(PoolCount::SvTested) + pool.of(PoolCount::SvLogin) + pool.of(PoolCount::SvBeingCanceled);
+    used_servers += pool.of(PoolCount::SvActive) + pool.of(PoolCount::SvTested) +
+                    pool.of(PoolCount::SvLogin) + pool.of(PoolCount::SvBeingCanceled);
   }
   Rowset out{lists_columns(), {}};
-  const auto add = [&](const char* name, std::size_t items) { out.rows.push_back(Row{name, std::to_string(items)}); };
+  const auto add = [&](const char* name, std::size_t items) {
+    out.rows.push_back(Row{name, std::to_string(items)});
+  };
   add("databases", database_names(view, by_database(view)).size());
   add("users", user_names(view, by_user(view)).size());
   add("peers", view.config->settings.peers.size());
@@ -199,4 +231,4 @@ Rowset show_lists(const ConsoleView& view) {
   return out;
 }
 
-}  // namespace weir::admin
+} // namespace weir::admin

@@ -8,7 +8,9 @@
 
 namespace weir::admin {
 
-std::vector<Column> pins_columns() { return {{"database"}, {"reason"}, {"clients", kInt4}, {"total", kNumeric}, {"meaning"}}; }
+std::vector<Column> pins_columns() {
+  return {{"database"}, {"reason"}, {"clients", kInt4}, {"total", kNumeric}, {"meaning"}};
+}
 
 Rowset show_pins(const ConsoleView& view) {
   Rowset out{pins_columns(), {}};
@@ -18,10 +20,11 @@ Rowset show_pins(const ConsoleView& view) {
     for (std::size_t i = 1; i < std::size(kPins); ++i) {
       const auto clients = now.find({traffic.database, kPins[i].text});
       const int count = clients != now.end() ? clients->second : 0;
-      out.rows.push_back(Row{traffic.database, std::string(kPins[i].name), std::to_string(count), std::to_string(traffic.pins[i]), std::string(kPins[i].text)});
+      out.rows.push_back(Row{traffic.database, std::string(kPins[i].name), std::to_string(count),
+                             std::to_string(traffic.pins[i]), std::string(kPins[i].text)});
     }
   }
   return out;
 }
 
-}  // namespace weir::admin
+} // namespace weir::admin

@@ -1,4 +1,5 @@
-// The console's SHOW commands: PgBouncer's columns, names, types and order, then ours after them. Pure: values in, rows out.
+// The console's SHOW commands: PgBouncer's columns, names, types and order, then ours after them.
+// Pure: values in, rows out.
 #pragma once
 
 #include <vector>
@@ -13,4 +14,4 @@ namespace weir::admin {
 std::vector<Column> console_columns(ConsoleShow show);
 Rowset console_rows(ConsoleShow show, const ConsoleView& view);
 
-}  // namespace weir::admin
+} // namespace weir::admin

@@ -7,14 +7,16 @@
 namespace weir::admin {
 namespace {
 
-std::string pointer(std::uint64_t number) { return number == 0 ? std::string() : fmt::format("{:#x}", number); }
+std::string pointer(std::uint64_t number) {
+  return number == 0 ? std::string() : fmt::format("{:#x}", number);
+}
 
 std::optional<std::string> number_or_null(std::int64_t value) {
   if (value < 0) return std::nullopt;
   return std::to_string(value);
 }
 
-}  // namespace
+} // namespace
 
 std::vector<Column> sockets_columns() {
   return {{"type"},
@@ -77,4 +79,4 @@ Rowset show_sockets(const std::vector<SocketFacts>& sockets, bool clients) {
   return out;
 }
 
-}  // namespace weir::admin
+} // namespace weir::admin

@@ -18,7 +18,8 @@ struct Names {
   std::string_view overall;
 };
 constexpr Names kNames[] = {
-    {"total_server_assignment_count", "avg_server_assignment_count", "server_assignment_count", "server_assignment_count", "server_assignment_count"},
+    {"total_server_assignment_count", "avg_server_assignment_count", "server_assignment_count",
+     "server_assignment_count", "server_assignment_count"},
     {"total_xact_count", "avg_xact_count", "xact_count", "xact_count", "xact_count"},
     {"total_query_count", "avg_query_count", "query_count", "query_count", "query_count"},
     {"total_received", "avg_recv", "bytes_received", "bytes_received", "client_bytes"},
@@ -26,14 +27,19 @@ constexpr Names kNames[] = {
     {"total_xact_time", "avg_xact_time", "xact_time", "xact_time", "xact_time"},
     {"total_query_time", "avg_query_time", "query_time", "query_time", "query_time"},
     {"total_wait_time", "avg_wait_time", "wait_time", "wait_time", "wait_time"},
-    {"total_client_parse_count", "avg_client_parse_count", "client_parse_count", "avg_client_parse_count", "ps_client_parse_count"},
-    {"total_server_parse_count", "avg_server_parse_count", "server_parse_count", "avg_server_parse_count", "ps_server_parse_count"},
+    {"total_client_parse_count", "avg_client_parse_count", "client_parse_count",
+     "avg_client_parse_count", "ps_client_parse_count"},
+    {"total_server_parse_count", "avg_server_parse_count", "server_parse_count",
+     "avg_server_parse_count", "ps_server_parse_count"},
     {"total_bind_count", "avg_bind_count", "bind_count", "avg_bind_count", "ps_bind_count"},
-    {"total_client_login_count", "avg_client_login_count", "client_login_count", "avg_client_login_count", "client_login_count"},
+    {"total_client_login_count", "avg_client_login_count", "client_login_count",
+     "avg_client_login_count", "client_login_count"},
 };
 static_assert(std::size(kNames) == shmem::kTrafficKinds);
 
-std::uint64_t of(const shmem::TrafficSums& sums, Traffic kind) { return sums[static_cast<std::size_t>(kind)]; }
+std::uint64_t of(const shmem::TrafficSums& sums, Traffic kind) {
+  return sums[static_cast<std::size_t>(kind)];
+}
 
 // Counts and bytes a second; times for each of what they are the times of.
 std::uint64_t average(const DatabaseTraffic& traffic, std::size_t kind) {
@@ -42,14 +48,14 @@ std::uint64_t average(const DatabaseTraffic& traffic, std::size_t kind) {
     return count > 0 ? traffic.recent[kind] / count : 0;
   };
   switch (static_cast<Traffic>(kind)) {
-    case Traffic::TransactionTime: return each(Traffic::Transactions);
-    case Traffic::QueryTime: return each(Traffic::Queries);
-    case Traffic::WaitTime: return each(Traffic::Assignments);
-    default: return static_cast<std::uint64_t>(traffic.rates[kind]);
+  case Traffic::TransactionTime: return each(Traffic::Transactions);
+  case Traffic::QueryTime: return each(Traffic::Queries);
+  case Traffic::WaitTime: return each(Traffic::Assignments);
+  default: return static_cast<std::uint64_t>(traffic.rates[kind]);
   }
 }
 
-}  // namespace
+} // namespace
 
 std::vector<Column> stats_columns(StatsPart part) {
   std::vector<Column> columns{{"database"}};
@@ -71,14 +77,17 @@ Rowset show_stats(const ConsoleView& view, StatsPart part) {
       for (const std::uint64_t total : traffic.totals) row.emplace_back(std::to_string(total));
     }
     if (part != StatsPart::Totals) {
-      for (std::size_t kind = 0; kind < shmem::kTrafficKinds; ++kind) row.emplace_back(std::to_string(average(traffic, kind)));
+      for (std::size_t kind = 0; kind < shmem::kTrafficKinds; ++kind)
+        row.emplace_back(std::to_string(average(traffic, kind)));
     }
     out.rows.push_back(std::move(row));
   }
   return out;
 }
 
-std::vector<Column> totals_columns() { return {{"name"}, {"value", kNumeric}}; }
+std::vector<Column> totals_columns() {
+  return {{"name"}, {"value", kNumeric}};
+}
 
 Rowset show_totals(const ConsoleView& view) {
   DatabaseTraffic all;
@@ -90,9 +99,13 @@ Rowset show_totals(const ConsoleView& view) {
     }
   }
   Rowset out{totals_columns(), {}};
-  for (std::size_t kind = 0; kind < shmem::kTrafficKinds; ++kind) out.rows.push_back(Row{"total_" + std::string(kNames[kind].overall), std::to_string(all.totals[kind])});
-  for (std::size_t kind = 0; kind < shmem::kTrafficKinds; ++kind) out.rows.push_back(Row{"avg_" + std::string(kNames[kind].overall), std::to_string(average(all, kind))});
+  for (std::size_t kind = 0; kind < shmem::kTrafficKinds; ++kind)
+    out.rows.push_back(
+        Row{"total_" + std::string(kNames[kind].overall), std::to_string(all.totals[kind])});
+  for (std::size_t kind = 0; kind < shmem::kTrafficKinds; ++kind)
+    out.rows.push_back(
+        Row{"avg_" + std::string(kNames[kind].overall), std::to_string(average(all, kind))});
   return out;
 }
 
-}  // namespace weir::admin
+} // namespace weir::admin

@@ -1,5 +1,5 @@
-// The tables that console_show.h hands out, one pair of functions each. A size that has no limit is shown as 0, as
-// PgBouncer does; "blocked" is 1 where a limit set at run time lets nobody in.
+// The tables that console_show.h hands out, one pair of functions each. A size that has no limit is
+// shown as 0, as PgBouncer does; "blocked" is 1 where a limit set at run time lets nobody in.
 #pragma once
 
 #include <vector>
@@ -41,10 +41,12 @@ std::vector<Column> pins_columns();
 Rowset show_pins(const ConsoleView& view);
 
 // A limit as PgBouncer shows it.
-inline std::int32_t shown_limit(std::int32_t limit) { return limit == config::kNoLimit ? 0 : limit; }
+inline std::int32_t shown_limit(std::int32_t limit) {
+  return limit == config::kNoLimit ? 0 : limit;
+}
 // Server connections of USER in DATABASE: as the ledger counts them, over all nodes.
 std::int32_t leased(const ConsoleView& view, std::string_view database, std::string_view user);
 
 inline constexpr std::int64_t kMicroseconds = 1'000'000;
 
-}  // namespace weir::admin
+} // namespace weir::admin

@@ -6,16 +6,22 @@
 namespace weir::admin {
 
 bool is_console(std::string_view database) {
-  return std::find(std::begin(kConsoleNames), std::end(kConsoleNames), database) != std::end(kConsoleNames);
+  return std::find(std::begin(kConsoleNames), std::end(kConsoleNames), database) !=
+         std::end(kConsoleNames);
 }
 
-void add_traffic(std::vector<DatabaseTraffic>& into, const shmem::DatabaseTable& table, std::int64_t now_ms) {
+void add_traffic(std::vector<DatabaseTraffic>& into, const shmem::DatabaseTable& table,
+                 std::int64_t now_ms) {
   const std::int64_t since = table.recent_since_ms();
-  const double seconds = since > 0 && now_ms > since ? static_cast<double>(now_ms - since) / 1000 : 0;
+  const double seconds =
+      since > 0 && now_ms > since ? static_cast<double>(now_ms - since) / 1000 : 0;
   for (std::uint32_t i = 0; i < table.used(); ++i) {
     const shmem::DatabaseCounts& row = table.row(i);
-    auto place = std::lower_bound(into.begin(), into.end(), row.database(), [](const DatabaseTraffic& t, std::string_view name) { return t.database < name; });
-    if (place == into.end() || place->database != row.database()) place = into.insert(place, DatabaseTraffic{std::string(row.database()), {}, {}, {}, {}});
+    auto place = std::lower_bound(
+        into.begin(), into.end(), row.database(),
+        [](const DatabaseTraffic& t, std::string_view name) { return t.database < name; });
+    if (place == into.end() || place->database != row.database())
+      place = into.insert(place, DatabaseTraffic{std::string(row.database()), {}, {}, {}, {}});
     row.add_to(place->totals);
     row.add_pins_to(place->pins);
     shmem::TrafficSums recent{};
@@ -27,7 +33,8 @@ void add_traffic(std::vector<DatabaseTraffic>& into, const shmem::DatabaseTable&
   }
 }
 
-config::RuntimeOverrides select_overrides(const std::vector<ledger::Override>& overrides, std::string_view database, std::string_view user) {
+config::RuntimeOverrides select_overrides(const std::vector<ledger::Override>& overrides,
+                                          std::string_view database, std::string_view user) {
   config::RuntimeOverrides said;
   for (const ledger::Override& one : overrides) {
     const bool of_database = one.database == database;
@@ -39,6 +46,9 @@ config::RuntimeOverrides select_overrides(const std::vector<ledger::Override>& o
   return said;
 }
 
-config::RuntimeOverrides ConsoleView::overrides_for(std::string_view database, std::string_view user) const { return select_overrides(overrides, database, user); }
+config::RuntimeOverrides ConsoleView::overrides_for(std::string_view database,
+                                                    std::string_view user) const {
+  return select_overrides(overrides, database, user);
+}
 
-}  // namespace weir::admin
+} // namespace weir::admin

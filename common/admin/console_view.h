@@ -23,18 +23,19 @@ bool is_console(std::string_view database);
 struct DatabaseTraffic {
   std::string database;
   shmem::TrafficSums totals{};
-  shmem::TrafficSums recent{};                         // since the last full period began
-  std::array<double, shmem::kTrafficKinds> rates{};    // the same, per second
-  shmem::PinSums pins{};                               // by admin::Pin
+  shmem::TrafficSums recent{};                      // since the last full period began
+  std::array<double, shmem::kTrafficKinds> rates{}; // the same, per second
+  shmem::PinSums pins{};                            // by admin::Pin
 };
 // Adds what TABLE, of one child's slot, has counted up to NOW_MS; sorted by database.
-void add_traffic(std::vector<DatabaseTraffic>& into, const shmem::DatabaseTable& table, std::int64_t now_ms);
+void add_traffic(std::vector<DatabaseTraffic>& into, const shmem::DatabaseTable& table,
+                 std::int64_t now_ms);
 
 struct ConsoleView {
   const config::Config* config = nullptr;
   const shmem::NodeView* nodes = nullptr;
-  std::int32_t children = 0;  // processes that run
-  Census census;              // pools merged
+  std::int32_t children = 0; // processes that run
+  Census census;             // pools merged
   std::vector<ledger::PoolRow> leases;
   std::vector<ledger::Override> overrides;
   std::vector<DatabaseTraffic> traffic;
@@ -44,6 +45,7 @@ struct ConsoleView {
 };
 
 // The limits that OVERRIDES have for USER in DATABASE.
-config::RuntimeOverrides select_overrides(const std::vector<ledger::Override>& overrides, std::string_view database, std::string_view user);
+config::RuntimeOverrides select_overrides(const std::vector<ledger::Override>& overrides,
+                                          std::string_view database, std::string_view user);
 
-}  // namespace weir::admin
+} // namespace weir::admin

@@ -3,19 +3,21 @@
 #include <optional>
 #include <utility>
 
-#include "common/base/sqlstate.h"
 #include "common/base/ascii.h"
+#include "common/base/sqlstate.h"
 
 namespace weir::admin {
 namespace {
 
-constexpr std::size_t kLongestQuoted = 64;  // of a client's text in an error of ours
+constexpr std::size_t kLongestQuoted = 64; // of a client's text in an error of ours
 
-bool ends_word(char c) { return is_space(c) || c == '\'' || c == '"' || c == '=' || c == ',' || c == ';'; }
+bool ends_word(char c) {
+  return is_space(c) || c == '\'' || c == '"' || c == '=' || c == ',' || c == ';';
+}
 
 // The words one by one.
 class PgpoolWords {
- public:
+public:
   explicit PgpoolWords(std::string_view text) : text_(text) { skip_blanks(); }
 
   bool at_end() const { return text_.empty(); }
@@ -54,7 +56,7 @@ class PgpoolWords {
     return std::nullopt;
   }
 
- private:
+private:
   void skip_blanks() {
     while (!text_.empty() && is_space(text_.front())) text_.remove_prefix(1);
   }
@@ -75,7 +77,8 @@ std::optional<std::string> take_name(PgpoolWords& words) {
   return name.empty() ? std::nullopt : std::optional(std::move(name));
 }
 
-Result<PgpoolCommand> parse_one_name(PgpoolWords& words, PgpoolCommand::Kind kind, std::string_view verb, const char* form) {
+Result<PgpoolCommand> parse_one_name(PgpoolWords& words, PgpoolCommand::Kind kind,
+                                     std::string_view verb, const char* form) {
   PgpoolCommand command;
   command.kind = kind;
   const std::string_view at = words.rest();
@@ -84,7 +87,8 @@ Result<PgpoolCommand> parse_one_name(PgpoolWords& words, PgpoolCommand::Kind kin
   if (!words.at_end()) return syntax_error(verb, words.rest(), form);
   command.name = std::move(*name);
   const bool quoted = at.front() == '"';
-  if (kind == PgpoolCommand::Kind::Reset && command.name == "all" && !quoted) command.kind = PgpoolCommand::Kind::ResetAll;
+  if (kind == PgpoolCommand::Kind::Reset && command.name == "all" && !quoted)
+    command.kind = PgpoolCommand::Kind::ResetAll;
   return command;
 }
 
@@ -96,7 +100,8 @@ Result<PgpoolCommand> parse_pgpool_set(PgpoolWords& words) {
   auto name = take_name(words);
   if (!name) return syntax_error("SET", at, kForm);
   if (*name == "cache" && lower(words.rest()).starts_with("delete")) {
-    return fail(make_error(sqlstate::kFeatureNotSupported, "PGPOOL SET CACHE DELETE is not available yet"));
+    return fail(
+        make_error(sqlstate::kFeatureNotSupported, "PGPOOL SET CACHE DELETE is not available yet"));
   }
   command.name = std::move(*name);
   const std::string_view sign = words.rest();
@@ -121,16 +126,17 @@ Result<PgpoolCommand> parse_pgpool_set(PgpoolWords& words) {
   return command;
 }
 
-}  // namespace
+} // namespace
 
 Result<PgpoolCommand> parse_pgpool(std::string_view text) {
   PgpoolWords words(text);
   const std::string verb = lower(words.word().substr(0, kLongestQuoted));
   using Kind = PgpoolCommand::Kind;
   if (verb == "show") return parse_one_name(words, Kind::Show, "SHOW", "PGPOOL SHOW name, or ALL");
-  if (verb == "reset") return parse_one_name(words, Kind::Reset, "RESET", "PGPOOL RESET name, or ALL");
+  if (verb == "reset")
+    return parse_one_name(words, Kind::Reset, "RESET", "PGPOOL RESET name, or ALL");
   if (verb == "set") return parse_pgpool_set(words);
   return syntax_error("command", verb, "PGPOOL SHOW, PGPOOL SET or PGPOOL RESET");
 }
 
-}  // namespace weir::admin
+} // namespace weir::admin

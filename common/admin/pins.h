@@ -16,8 +16,8 @@ enum class Pin : std::uint8_t {
 };
 
 struct PinWords {
-  std::string_view name;  // as SHOW PINS has it
-  std::string_view text;  // as held_for of SHOW CLIENTS has it
+  std::string_view name; // as SHOW PINS has it
+  std::string_view text; // as held_for of SHOW CLIENTS has it
 };
 inline constexpr PinWords kPins[] = {
 #define PIN(enumerator, name, text) {name, text},
@@ -26,6 +26,8 @@ inline constexpr PinWords kPins[] = {
 };
 static_assert(std::size(kPins) <= shmem::kMaxPins);
 
-constexpr std::string_view pin_text(Pin pin) { return kPins[static_cast<std::size_t>(pin)].text; }
+constexpr std::string_view pin_text(Pin pin) {
+  return kPins[static_cast<std::size_t>(pin)].text;
+}
 
-}  // namespace weir::admin
+} // namespace weir::admin

@@ -32,4 +32,4 @@ std::vector<ProcessFacts> process_facts(shmem::Mapping& mapping) {
   return processes;
 }
 
-}  // namespace weir::admin
+} // namespace weir::admin

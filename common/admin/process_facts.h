@@ -1,4 +1,5 @@
-// What shared memory tells of the children now, for SHOW POOL_PROCESSES, SHOW POOL_POOLS and their like.
+// What shared memory tells of the children now, for SHOW POOL_PROCESSES, SHOW POOL_POOLS and their
+// like.
 #pragma once
 
 #include <vector>
@@ -11,4 +12,4 @@ namespace weir::admin {
 // One a child that there is.
 std::vector<ProcessFacts> process_facts(shmem::Mapping& mapping);
 
-}  // namespace weir::admin
+} // namespace weir::admin

@@ -1,5 +1,5 @@
-// Columns and rows of an answer of pgweir's own, before any encoding. Values are text as a server would print them; a
-// number's text is what its type allows.
+// Columns and rows of an answer of pgweir's own, before any encoding. Values are text as a server
+// would print them; a number's text is what its type allows.
 #pragma once
 
 #include <cstdint>
@@ -14,18 +14,18 @@ namespace weir::admin {
 inline constexpr std::uint32_t kText = 25;
 inline constexpr std::uint32_t kInt4 = 23;
 inline constexpr std::uint32_t kInt8 = 20;
-inline constexpr std::uint32_t kNumeric = 1700;  // whole numbers only
+inline constexpr std::uint32_t kNumeric = 1700; // whole numbers only
 
 struct Column {
   std::string name;
   std::uint32_t type = kText;
 };
 
-using Row = std::vector<std::optional<std::string>>;  // as many values as the rowset has columns
+using Row = std::vector<std::optional<std::string>>; // as many values as the rowset has columns
 
 struct Rowset {
   std::vector<Column> columns;
   std::vector<Row> rows;
 };
 
-}  // namespace weir::admin
+} // namespace weir::admin

@@ -1,4 +1,5 @@
-// The SHOW POOL_* commands of Pgpool-II: its columns, names and order, then ours after them. Pure: values in, rows out.
+// The SHOW POOL_* commands of Pgpool-II: its columns, names and order, then ours after them. Pure:
+// values in, rows out.
 #pragma once
 
 #include <vector>
@@ -20,4 +21,4 @@ namespace weir::admin {
 // The columns alone, for Describe. None with NotYet.
 std::vector<Column> show_columns(ShowCommand command);
 
-}  // namespace weir::admin
+} // namespace weir::admin

@@ -19,23 +19,37 @@ shmem::NodeTotals totals_of(std::span<const shmem::NodeTotals> totals, std::size
   return id < totals.size() ? totals[id] : shmem::NodeTotals{};
 }
 
-}  // namespace
+} // namespace
 
 std::vector<Column> backend_stats_columns() {
-  return {{"node_id", kInt4},    {"hostname"},          {"port", kInt4},       {"status"},          {"role"},
-          {"select_cnt", kInt8}, {"insert_cnt", kInt8}, {"update_cnt", kInt8}, {"delete_cnt", kInt8}, {"ddl_cnt", kInt8},
-          {"other_cnt", kInt8},  {"panic_cnt", kInt8},  {"fatal_cnt", kInt8},  {"error_cnt", kInt8}};
+  return {{"node_id", kInt4},
+          {"hostname"},
+          {"port", kInt4},
+          {"status"},
+          {"role"},
+          {"select_cnt", kInt8},
+          {"insert_cnt", kInt8},
+          {"update_cnt", kInt8},
+          {"delete_cnt", kInt8},
+          {"ddl_cnt", kInt8},
+          {"other_cnt", kInt8},
+          {"panic_cnt", kInt8},
+          {"fatal_cnt", kInt8},
+          {"error_cnt", kInt8}};
 }
 
-Rowset show_backend_stats(const shmem::NodeView& nodes, std::span<const shmem::NodeTotals> totals, bool streaming) {
+Rowset show_backend_stats(const shmem::NodeView& nodes, std::span<const shmem::NodeTotals> totals,
+                          bool streaming) {
   Rowset out{backend_stats_columns(), {}};
   for (std::size_t id = 0; id < node_count(nodes); ++id) {
     const shmem::Node& node = nodes.nodes[id];
     const shmem::NodeTotals total = totals_of(totals, id);
     Row row{std::to_string(id), std::string(node.hostname.view()), std::to_string(node.port),
-            std::string(status_text(node)), std::string(role_text(nodes, static_cast<int>(id), streaming))};
-    for (const StatementClass kind : {StatementClass::Select, StatementClass::Insert, StatementClass::Update,
-                                      StatementClass::Delete, StatementClass::Ddl, StatementClass::Other}) {
+            std::string(status_text(node)),
+            std::string(role_text(nodes, static_cast<int>(id), streaming))};
+    for (const StatementClass kind :
+         {StatementClass::Select, StatementClass::Insert, StatementClass::Update,
+          StatementClass::Delete, StatementClass::Ddl, StatementClass::Other}) {
       row.emplace_back(std::to_string(total.of(kind)));
     }
     for (const ErrorClass kind : {ErrorClass::Panic, ErrorClass::Fatal, ErrorClass::Error}) {
@@ -59,7 +73,8 @@ Rowset show_route_stats(const shmem::NodeView& nodes, std::span<const shmem::Nod
     const shmem::NodeTotals total = totals_of(totals, id);
     for (std::size_t i = 0; i < std::min(reasons.size(), shmem::kMaxReasons); ++i) {
       if (total.decisions[i] == 0 && total.dry_runs[i] == 0) continue;
-      out.rows.push_back(Row{std::to_string(id), std::string(node.hostname.view()), std::to_string(node.port),
+      out.rows.push_back(Row{std::to_string(id), std::string(node.hostname.view()),
+                             std::to_string(node.port),
                              std::string(role_text(nodes, static_cast<int>(id), streaming)),
                              std::string(reasons[i].name), std::to_string(total.decisions[i]),
                              std::to_string(total.dry_runs[i]), std::string(reasons[i].text)});
@@ -68,4 +83,4 @@ Rowset show_route_stats(const shmem::NodeView& nodes, std::span<const shmem::Nod
   return out;
 }
 
-}  // namespace weir::admin
+} // namespace weir::admin

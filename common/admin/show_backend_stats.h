@@ -1,4 +1,5 @@
-// SHOW POOL_BACKEND_STATS and SHOW POOL_ROUTE_STATS: what was sent where, and why. Pure: values in, rows out.
+// SHOW POOL_BACKEND_STATS and SHOW POOL_ROUTE_STATS: what was sent where, and why. Pure: values in,
+// rows out.
 #pragma once
 
 #include <span>
@@ -11,11 +12,12 @@
 
 namespace weir::admin {
 
-// Pgpool-II's columns. Counts are since pgweir started, over all children; a statement counts where it is sent, also if it
-// fails, and again if it is run again elsewhere.
+// Pgpool-II's columns. Counts are since pgweir started, over all children; a statement counts where
+// it is sent, also if it fails, and again if it is run again elsewhere.
 std::vector<Column> backend_stats_columns();
 // One row a node id. TOTALS by node id; STREAMING as in show_nodes().
-Rowset show_backend_stats(const shmem::NodeView& nodes, std::span<const shmem::NodeTotals> totals, bool streaming);
+Rowset show_backend_stats(const shmem::NodeView& nodes, std::span<const shmem::NodeTotals> totals,
+                          bool streaming);
 
 // A reason as lb names it; its place in the list is its number.
 struct ReasonText {
@@ -29,4 +31,4 @@ std::vector<Column> route_stats_columns();
 Rowset show_route_stats(const shmem::NodeView& nodes, std::span<const shmem::NodeTotals> totals,
                         std::span<const ReasonText> reasons, bool streaming);
 
-}  // namespace weir::admin
+} // namespace weir::admin

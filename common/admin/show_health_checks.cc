@@ -11,10 +11,11 @@ namespace weir::admin {
 namespace {
 
 std::string average_text(std::uint64_t sum, std::uint64_t count) {
-  return fmt::format("{:.6f}", count > 0 ? static_cast<double>(sum) / static_cast<double>(count) : 0.0);
+  return fmt::format("{:.6f}",
+                     count > 0 ? static_cast<double>(sum) / static_cast<double>(count) : 0.0);
 }
 
-}  // namespace
+} // namespace
 
 std::vector<Column> health_check_columns() {
   return {{"node_id", kInt4},
@@ -39,7 +40,8 @@ std::vector<Column> health_check_columns() {
           {"last_failed_health_check"}};
 }
 
-Rowset show_health_checks(const shmem::NodeView& nodes, std::span<const shmem::CheckCounts> counts, bool streaming) {
+Rowset show_health_checks(const shmem::NodeView& nodes, std::span<const shmem::CheckCounts> counts,
+                          bool streaming) {
   Rowset out{health_check_columns(), {}};
   const auto count = static_cast<std::size_t>(std::clamp<int>(nodes.count, 0, shmem::kMaxNodes));
   for (std::size_t id = 0; id < count; ++id) {
@@ -69,4 +71,4 @@ Rowset show_health_checks(const shmem::NodeView& nodes, std::span<const shmem::C
   return out;
 }
 
-}  // namespace weir::admin
+} // namespace weir::admin

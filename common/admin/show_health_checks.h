@@ -10,9 +10,11 @@
 
 namespace weir::admin {
 
-// Pgpool-II's columns. Durations are in ms, those of checks with their repetitions. No check is ever skipped.
+// Pgpool-II's columns. Durations are in ms, those of checks with their repetitions. No check is
+// ever skipped.
 std::vector<Column> health_check_columns();
 // One row a node id. COUNTS by node id; STREAMING as in show_nodes().
-Rowset show_health_checks(const shmem::NodeView& nodes, std::span<const shmem::CheckCounts> counts, bool streaming);
+Rowset show_health_checks(const shmem::NodeView& nodes, std::span<const shmem::CheckCounts> counts,
+                          bool streaming);
 
-}  // namespace weir::admin
+} // namespace weir::admin

@@ -12,11 +12,11 @@ namespace {
 // Whether its last answer came from a server that is there for clients.
 bool answers(shmem::Answer answer) {
   switch (answer) {
-    case shmem::Answer::Ok:
-    case shmem::Answer::Saturated:
-    case shmem::Answer::WrongRole:
-    case shmem::Answer::BadCredentials: return true;
-    default: return false;
+  case shmem::Answer::Ok:
+  case shmem::Answer::Saturated:
+  case shmem::Answer::WrongRole:
+  case shmem::Answer::BadCredentials: return true;
+  default: return false;
   }
 }
 
@@ -36,7 +36,7 @@ std::string delay_of(const NodeFacts& facts, bool primary, DelayUnit unit) {
   return standby ? delay_text(facts.delay, unit) : delay_text({0, 0, 1}, unit);
 }
 
-}  // namespace
+} // namespace
 
 std::vector<Column> nodes_columns() {
   return {{"node_id", kInt4},
@@ -58,8 +58,8 @@ std::vector<Column> nodes_columns() {
           {"connection_limit", kInt4}};
 }
 
-Rowset show_nodes(const shmem::NodeView& nodes, std::span<const NodeFacts> facts, int load_balance_node,
-                  bool streaming, DelayUnit unit) {
+Rowset show_nodes(const shmem::NodeView& nodes, std::span<const NodeFacts> facts,
+                  int load_balance_node, bool streaming, DelayUnit unit) {
   Rowset out{nodes_columns(), {}};
   const int count = std::clamp<int>(nodes.count, 0, shmem::kMaxNodes);
   const auto facts_of = [&](int id) {
@@ -73,25 +73,19 @@ Rowset show_nodes(const shmem::NodeView& nodes, std::span<const NodeFacts> facts
     const NodeFacts known = facts_of(id);
     const shmem::Observation& seen = known.observation;
     const std::string_view reason = node.reason.view();
-    out.rows.push_back(Row{std::to_string(id),
-                           std::string(node.hostname.view()),
-                           std::to_string(node.port),
-                           std::string(status_text(node)),
-                           std::string(pg_status_text(seen)),
-                           weight_text(node.weight, total),
-                           std::string(role_text(nodes, id, streaming)),
-                           std::string(pg_role_text(seen)),
-                           std::to_string(known.selects),
-                           id == load_balance_node ? "true" : "false",
-                           delay_of(known, id == nodes.primary, unit),
-                           std::string(seen.replication_state.view()),
-                           std::string(seen.sync_state.view()),
-                           time_text(node.changed_at),
-                           std::string(reason.empty() ? known.hindrance : reason),
-                           std::to_string(known.connections),
-                           known.connection_limit < 0 ? std::nullopt : std::optional(std::to_string(known.connection_limit))});
+    out.rows.push_back(
+        Row{std::to_string(id), std::string(node.hostname.view()), std::to_string(node.port),
+            std::string(status_text(node)), std::string(pg_status_text(seen)),
+            weight_text(node.weight, total), std::string(role_text(nodes, id, streaming)),
+            std::string(pg_role_text(seen)), std::to_string(known.selects),
+            id == load_balance_node ? "true" : "false", delay_of(known, id == nodes.primary, unit),
+            std::string(seen.replication_state.view()), std::string(seen.sync_state.view()),
+            time_text(node.changed_at), std::string(reason.empty() ? known.hindrance : reason),
+            std::to_string(known.connections),
+            known.connection_limit < 0 ? std::nullopt
+                                       : std::optional(std::to_string(known.connection_limit))});
   }
   return out;
 }
 
-}  // namespace weir::admin
+} // namespace weir::admin

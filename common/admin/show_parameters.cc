@@ -24,7 +24,9 @@ std::string shown_value(const Description& item) {
   return number ? config::in_largest_unit(*number, item.unit) : item.value;
 }
 
-bool has_number(std::string_view name) { return !name.empty() && std::isdigit(static_cast<unsigned char>(name.back())) != 0; }
+bool has_number(std::string_view name) {
+  return !name.empty() && std::isdigit(static_cast<unsigned char>(name.back())) != 0;
+}
 
 // NAME without the number at its end.
 std::string_view base_of(std::string_view name) {
@@ -34,7 +36,8 @@ std::string_view base_of(std::string_view name) {
 
 bool is_numbered(std::string_view name) {
   const auto numbered = config::numbered_parameters();
-  return std::any_of(numbered.begin(), numbered.end(), [&](const auto& parameter) { return parameter.name == name; });
+  return std::any_of(numbered.begin(), numbered.end(),
+                     [&](const auto& parameter) { return parameter.name == name; });
 }
 
 std::string_view group_of(const Description& item) {
@@ -54,8 +57,8 @@ bool listed(const Description& item, std::string_view name) {
 }
 
 bool is_group(std::string_view name) {
-  return name == "all" || name == "backend" || name == "watchdog" || name == "heartbeat" || name == "health_check" ||
-         is_numbered(name);
+  return name == "all" || name == "backend" || name == "watchdog" || name == "heartbeat" ||
+         name == "health_check" || is_numbered(name);
 }
 
 Rowset list(const std::vector<Description>& items, std::string_view name) {
@@ -66,14 +69,15 @@ Rowset list(const std::vector<Description>& items, std::string_view name) {
   return out;
 }
 
-}  // namespace
+} // namespace
 
 Error no_such_parameter(std::string_view name) {
   constexpr std::size_t kLongestShown = 64;
   const std::string shown(name.substr(0, kLongestShown));
   const std::string near = config::nearest_parameter(name);
   return make_error(sqlstate::kUndefinedObject, "config variable \"" + shown + "\" not found", {},
-                    near.empty() ? "PGPOOL SHOW ALL lists what there is." : "Perhaps you meant \"" + near + "\".");
+                    near.empty() ? "PGPOOL SHOW ALL lists what there is."
+                                 : "Perhaps you meant \"" + near + "\".");
 }
 
 Result<Rowset> show_parameters(const config::Config& config, std::string_view name) {
@@ -81,9 +85,10 @@ Result<Rowset> show_parameters(const config::Config& config, std::string_view na
   const config::Parameter* parameter = config::find_parameter(name);
   if (parameter == nullptr && is_group(name)) return list(items, name);
   const std::string_view wanted = parameter != nullptr ? parameter->name : name;
-  const auto item = std::find_if(items.begin(), items.end(), [&](const Description& each) { return each.name == wanted; });
+  const auto item = std::find_if(items.begin(), items.end(),
+                                 [&](const Description& each) { return each.name == wanted; });
   if (item == items.end()) return fail(no_such_parameter(name));
   return Rowset{{{item->name}}, {Row{shown_value(*item)}}};
 }
 
-}  // namespace weir::admin
+} // namespace weir::admin

@@ -16,17 +16,18 @@ using shmem::SessionRow;
 
 // Numbers the connections of one child.
 class PoolIds {
- public:
+public:
   int id_of(const BackendRow& backend) {
     const std::pair owner{backend.database.view(), backend.user.view()};
     const int nth = on_node_[{owner.first, owner.second, backend.node}]++;
-    return ids_.try_emplace({owner.first, owner.second, nth}, static_cast<int>(ids_.size())).first->second;
+    return ids_.try_emplace({owner.first, owner.second, nth}, static_cast<int>(ids_.size()))
+        .first->second;
   }
 
- private:
+private:
   using Key = std::tuple<std::string_view, std::string_view, int>;
-  std::map<Key, int> on_node_;  // connections seen so far, by node
-  std::map<Key, int> ids_;      // by their number on that node
+  std::map<Key, int> on_node_; // connections seen so far, by node
+  std::map<Key, int> ids_;     // by their number on that node
 };
 
 const SessionRow* client_of(const ProcessFacts& process, const BackendRow& backend) {
@@ -43,11 +44,12 @@ std::string_view status_of(const BackendRow& backend, const SessionRow* client) 
 }
 
 std::int64_t idle_seconds(const SessionRow* client, std::int64_t now) {
-  if (client == nullptr || client->phase() != shmem::ClientPhase::Idle || client->state_since == 0) return 0;
+  if (client == nullptr || client->phase() != shmem::ClientPhase::Idle || client->state_since == 0)
+    return 0;
   return now > client->state_since ? now - client->state_since : 0;
 }
 
-}  // namespace
+} // namespace
 
 std::vector<Column> pools_columns() {
   return {{"pool_pid", kInt4},
@@ -79,30 +81,31 @@ Rowset show_pools(std::span<const ProcessFacts> processes, std::int64_t now) {
     PoolIds ids;
     for (const BackendRow& backend : process.backends) {
       const SessionRow* client = client_of(process, backend);
-      out.rows.push_back(Row{std::to_string(process.pid),
-                             time_text(process.started_at),
-                             std::to_string(process.served),
-                             std::to_string(ids.id_of(backend)),
-                             std::to_string(backend.node),
-                             std::string(backend.database.view()),
-                             std::string(backend.user.view()),
-                             time_text(backend.created_at),
-                             time_text(backend.client_since),
-                             time_text(backend.client_until),
-                             std::to_string(idle_seconds(client, now)),
-                             "3",
-                             "0",
-                             std::to_string(backend.uses),
-                             std::to_string(backend.pid),
-                             backend.client_connected ? "1" : "0",
-                             std::string(status_of(backend, client)),
-                             backend.load_balance_node ? "1" : "0",
-                             client != nullptr ? std::string(client->peer.view()) : "",
-                             client != nullptr && client->peer_port != 0 ? std::to_string(client->peer_port) : "",
-                             ""});
+      out.rows.push_back(
+          Row{std::to_string(process.pid),
+              time_text(process.started_at),
+              std::to_string(process.served),
+              std::to_string(ids.id_of(backend)),
+              std::to_string(backend.node),
+              std::string(backend.database.view()),
+              std::string(backend.user.view()),
+              time_text(backend.created_at),
+              time_text(backend.client_since),
+              time_text(backend.client_until),
+              std::to_string(idle_seconds(client, now)),
+              "3",
+              "0",
+              std::to_string(backend.uses),
+              std::to_string(backend.pid),
+              backend.client_connected ? "1" : "0",
+              std::string(status_of(backend, client)),
+              backend.load_balance_node ? "1" : "0",
+              client != nullptr ? std::string(client->peer.view()) : "",
+              client != nullptr && client->peer_port != 0 ? std::to_string(client->peer_port) : "",
+              ""});
     }
   }
   return out;
 }
 
-}  // namespace weir::admin
+} // namespace weir::admin

@@ -25,16 +25,17 @@ struct ProcessFacts {
   std::vector<shmem::BackendRow> backends;
 };
 
-// What a client does, in Pgpool-II's words: Wait for connection, Connecting, Idle, Idle in transaction, Execute
-// command.
+// What a client does, in Pgpool-II's words: Wait for connection, Connecting, Idle, Idle in
+// transaction, Execute command.
 std::string_view client_status_text(const shmem::SessionRow& session);
 
 // Pgpool-II's columns, then `clients` and `waiting` (now) and `draining`.
 std::vector<Column> processes_columns();
 
-// One row a child. A child serves many clients: client_connection_count is those served since it started; database and
-// username are those of the client that came last; status is that of its busiest client; backend_connection_time is
-// that of its oldest server connection and pool_counter the uses of all of them.
+// One row a child. A child serves many clients: client_connection_count is those served since it
+// started; database and username are those of the client that came last; status is that of its
+// busiest client; backend_connection_time is that of its oldest server connection and pool_counter
+// the uses of all of them.
 Rowset show_processes(std::span<const ProcessFacts> processes);
 
-}  // namespace weir::admin
+} // namespace weir::admin

@@ -15,7 +15,8 @@ constexpr std::string_view kOrder[] = {
 };
 
 StatusItem item_of(const config::Config& config, const config::Parameter& parameter) {
-  return {std::string(parameter.name), config::raw_parameter(config, parameter), parameter.documentation};
+  return {std::string(parameter.name), config::raw_parameter(config, parameter),
+          parameter.documentation};
 }
 
 void add_node(std::vector<StatusItem>& items, const config::BackendConfig& backend, std::size_t id,
@@ -30,19 +31,21 @@ void add_node(std::vector<StatusItem>& items, const config::BackendConfig& backe
   add("backend_weight", weight_text(backend.weight, total), "share of the reads");
   add("backend_data_directory", backend.data_directory, "data directory of the node");
   add("backend_status", std::string(status_text(node)), "status of the node");
-  add("standby_delay", delay_text(delay, DelayUnit::Bytes), "bytes that the node is behind the primary");
+  add("standby_delay", delay_text(delay, DelayUnit::Bytes),
+      "bytes that the node is behind the primary");
   add("backend_flag", std::move(flags), "flags of the node");
   add("backend_application_name", backend.application_name, "application_name of the standby");
 }
 
-}  // namespace
+} // namespace
 
 std::vector<StatusItem> status_items(const config::Config& config, const shmem::NodeView& nodes,
                                      std::span<const shmem::ReplicationDelay> delays) {
   std::vector<StatusItem> items;
   for (const std::string_view name : kOrder) {
     const config::Parameter* parameter = config::find_parameter(name);
-    if (parameter != nullptr && parameter->name == name) items.push_back(item_of(config, *parameter));
+    if (parameter != nullptr && parameter->name == name)
+      items.push_back(item_of(config, *parameter));
   }
   double total = 0;
   for (const config::BackendConfig& backend : config.backends) total += backend.weight;
@@ -50,25 +53,33 @@ std::vector<StatusItem> status_items(const config::Config& config, const shmem::
   for (std::size_t id = 0; id < config.backends.size(); ++id) {
     if (config.backends[id].port == 0) continue;
     const bool primary = static_cast<int>(id) == nodes.primary;
-    const auto delay = primary ? shmem::ReplicationDelay{0, 0, 1} : id < delays.size() ? delays[id] : shmem::ReplicationDelay{};
-    add_node(items, config.backends[id], id, id < count ? nodes.nodes[id] : shmem::Node{}, delay, total);
+    const auto delay = primary              ? shmem::ReplicationDelay{0, 0, 1}
+                       : id < delays.size() ? delays[id]
+                                            : shmem::ReplicationDelay{};
+    add_node(items, config.backends[id], id, id < count ? nodes.nodes[id] : shmem::Node{}, delay,
+             total);
   }
   for (const config::Parameter& parameter : config::parameters()) {
-    const bool shown = std::find(std::begin(kOrder), std::end(kOrder), parameter.name) != std::end(kOrder);
-    if (!shown && parameter.kind != config::Kind::SECRET) items.push_back(item_of(config, parameter));
+    const bool shown =
+        std::find(std::begin(kOrder), std::end(kOrder), parameter.name) != std::end(kOrder);
+    if (!shown && parameter.kind != config::Kind::SECRET)
+      items.push_back(item_of(config, parameter));
   }
   return items;
 }
 
-std::vector<Column> status_columns() { return {{"item"}, {"value"}, {"description"}}; }
+std::vector<Column> status_columns() {
+  return {{"item"}, {"value"}, {"description"}};
+}
 
 Rowset show_status(std::vector<StatusItem> items) {
   Rowset out{status_columns(), {}};
   out.rows.reserve(items.size());
   for (StatusItem& item : items) {
-    out.rows.push_back(Row{std::move(item.item), std::move(item.value), std::string(item.description)});
+    out.rows.push_back(
+        Row{std::move(item.item), std::move(item.value), std::string(item.description)});
   }
   return out;
 }
 
-}  // namespace weir::admin
+} // namespace weir::admin

@@ -16,12 +16,12 @@ namespace weir::admin {
 struct StatusItem {
   std::string item;
   std::string value;
-  std::string_view description;  // of static storage
+  std::string_view description; // of static storage
 };
 
-// The items of the configuration in effect, in Pgpool-II's order: its parameters, those of each node, then pgweir's
-// own. Values are raw: booleans 0 and 1, choices as numbers where Pgpool-II has such. Secrets are left out. DELAYS by node
-// id.
+// The items of the configuration in effect, in Pgpool-II's order: its parameters, those of each
+// node, then pgweir's own. Values are raw: booleans 0 and 1, choices as numbers where Pgpool-II has
+// such. Secrets are left out. DELAYS by node id.
 std::vector<StatusItem> status_items(const config::Config& config, const shmem::NodeView& nodes,
                                      std::span<const shmem::ReplicationDelay> delays = {});
 
@@ -32,4 +32,4 @@ inline Rowset show_status(const config::Config& config, const shmem::NodeView& n
   return show_status(status_items(config, nodes, delays));
 }
 
-}  // namespace weir::admin
+} // namespace weir::admin

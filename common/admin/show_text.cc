@@ -17,11 +17,15 @@ std::string formatted(std::int64_t epoch_seconds, const char* format) {
   return {text, std::strftime(text, sizeof text, format, &local)};
 }
 
-}  // namespace
+} // namespace
 
-std::string time_text(std::int64_t epoch_seconds) { return formatted(epoch_seconds, "%Y-%m-%d %H:%M:%S"); }
+std::string time_text(std::int64_t epoch_seconds) {
+  return formatted(epoch_seconds, "%Y-%m-%d %H:%M:%S");
+}
 
-std::string zoned_time_text(std::int64_t epoch_seconds) { return formatted(epoch_seconds, "%Y-%m-%d %H:%M:%S %Z"); }
+std::string zoned_time_text(std::int64_t epoch_seconds) {
+  return formatted(epoch_seconds, "%Y-%m-%d %H:%M:%S %Z");
+}
 
 std::string_view status_text(const shmem::Node& node) {
   if (node.status == shmem::NodeStatus::Unused) return "unused";
@@ -34,7 +38,8 @@ std::string delay_text(const shmem::ReplicationDelay& delay, DelayUnit unit) {
   const std::int64_t value = unit == DelayUnit::Time ? delay.microseconds : delay.bytes;
   if (delay.measured_at == 0 || value < 0) return "unknown";
   if (unit == DelayUnit::Bytes) return std::to_string(value);
-  return fmt::format("{}.{:06} {}", value / 1'000'000, value % 1'000'000, value >= 2'000'000 ? "seconds" : "second");
+  return fmt::format("{}.{:06} {}", value / 1'000'000, value % 1'000'000,
+                     value >= 2'000'000 ? "seconds" : "second");
 }
 
 std::string_view role_text(const shmem::NodeView& nodes, int id, bool streaming) {
@@ -44,6 +49,8 @@ std::string_view role_text(const shmem::NodeView& nodes, int id, bool streaming)
   return first ? "main" : "replica";
 }
 
-std::string weight_text(double weight, double total) { return fmt::format("{:.6f}", total > 0 ? weight / total : 0.0); }
+std::string weight_text(double weight, double total) {
+  return fmt::format("{:.6f}", total > 0 ? weight / total : 0.0);
+}
 
-}  // namespace weir::admin
+} // namespace weir::admin

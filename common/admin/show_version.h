@@ -13,7 +13,8 @@ inline constexpr std::string_view kConsoleVersion = "0.1.0/pgweir";
 
 std::vector<Column> version_columns();
 
-// The release of Pgpool-II whose SHOW commands are the model, as programs read "N.N" at its start, then pgweir's own.
+// The release of Pgpool-II whose SHOW commands are the model, as programs read "N.N" at its start,
+// then pgweir's own.
 Rowset show_version();
 
-}  // namespace weir::admin
+} // namespace weir::admin

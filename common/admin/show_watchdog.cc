@@ -10,29 +10,36 @@ namespace {
 using Presence = shmem::PgweirView::Presence;
 using shmem::WatchdogState;
 
-constexpr std::string_view kMemberships[] = {"MEMBER", "REVOKED-SHUTDOWN", "REVOKED-NO-SHOW", "REVOKED-LOST"};
+constexpr std::string_view kMemberships[] = {"MEMBER", "REVOKED-SHUTDOWN", "REVOKED-NO-SHOW",
+                                             "REVOKED-LOST"};
 
-}  // namespace
+} // namespace
 
 PgweirState pgweir_state(const shmem::WatchdogWord& word, int id) {
   if (id == word.self && word.state == WatchdogState::Joining) return {2, "JOINING"};
   if (id == word.self && word.state == WatchdogState::NoQuorum) return {12, "NETWORK ISOLATION"};
-  if (word.state == WatchdogState::NoQuorum && word.pgweirs.at(static_cast<std::size_t>(id)).presence == Presence::There) return {8, "LOST"};
+  if (word.state == WatchdogState::NoQuorum &&
+      word.pgweirs.at(static_cast<std::size_t>(id)).presence == Presence::There)
+    return {8, "LOST"};
   if (id == word.leader) return {4, "LEADER"};
   switch (word.pgweirs.at(static_cast<std::size_t>(id)).presence) {
-    case Presence::There: return {7, "STANDBY"};
-    case Presence::Witness: return {7, "WITNESS"};
-    case Presence::Left: return {10, "SHUTDOWN"};
-    case Presence::Lost: return {8, "LOST"};
-    case Presence::Unknown: break;
+  case Presence::There: return {7, "STANDBY"};
+  case Presence::Witness: return {7, "WITNESS"};
+  case Presence::Left: return {10, "SHUTDOWN"};
+  case Presence::Lost: return {8, "LOST"};
+  case Presence::Unknown: break;
   }
   return {0, "DEAD"};
 }
 
-std::string_view membership_text(std::uint8_t revoked) { return kMemberships[revoked < std::size(kMemberships) ? revoked : 0]; }
+std::string_view membership_text(std::uint8_t revoked) {
+  return kMemberships[revoked < std::size(kMemberships) ? revoked : 0];
+}
 
 std::vector<Column> watchdog_columns() {
-  return {{"pgweir_id", kInt4}, {"hostname"}, {"pgpool_port", kInt4}, {"wd_port", kInt4}, {"state"}, {"membership"}, {"priority", kInt4}, {"is_local"}, {"has_delegate_ip"}};
+  return {{"pgweir_id", kInt4}, {"hostname"}, {"pgpool_port", kInt4},
+          {"wd_port", kInt4},   {"state"},    {"membership"},
+          {"priority", kInt4},  {"is_local"}, {"has_delegate_ip"}};
 }
 
 Rowset show_watchdog(const config::Config& config, const shmem::WatchdogWord& word) {
@@ -44,11 +51,16 @@ Rowset show_watchdog(const config::Config& config, const shmem::WatchdogWord& wo
     const int id = static_cast<int>(at);
     const bool local = id == word.self;
     // Whether another holds the address is known by that alone.
-    const std::string holds = config.delegate_ip.empty() ? "" : local ? (word.has_address ? "yes" : "no") : id == word.leader ? "" : "no";
-    out.rows.push_back(Row{std::to_string(id), pgweir.hostname, std::to_string(pgweir.pgpool_port), std::to_string(pgweir.wd_port), std::string(pgweir_state(word, id).name),
-                           std::string(membership_text(word.pgweirs[at].revoked)), std::to_string(word.pgweirs[at].priority), local ? "yes" : "no", holds});
+    const std::string holds = config.delegate_ip.empty() ? ""
+                              : local                    ? (word.has_address ? "yes" : "no")
+                              : id == word.leader        ? ""
+                                                         : "no";
+    out.rows.push_back(Row{std::to_string(id), pgweir.hostname, std::to_string(pgweir.pgpool_port),
+                           std::to_string(pgweir.wd_port), std::string(pgweir_state(word, id).name),
+                           std::string(membership_text(word.pgweirs[at].revoked)),
+                           std::to_string(word.pgweirs[at].priority), local ? "yes" : "no", holds});
   }
   return out;
 }
 
-}  // namespace weir::admin
+} // namespace weir::admin

@@ -1,4 +1,5 @@
-// The pgweirs that act as one, in Pgpool-II's words: for SHOW POOL_WATCHDOG and pcp_watchdog_info. Pure: values in, rows out.
+// The pgweirs that act as one, in Pgpool-II's words: for SHOW POOL_WATCHDOG and pcp_watchdog_info.
+// Pure: values in, rows out.
 #pragma once
 
 #include <cstdint>
@@ -12,7 +13,7 @@
 namespace weir::admin {
 
 struct PgweirState {
-  int number;  // as Pgpool-II counts them
+  int number; // as Pgpool-II counts them
   std::string_view name;
 };
 
@@ -25,4 +26,4 @@ std::vector<Column> watchdog_columns();
 // One row for each that is configured; none without use_watchdog.
 Rowset show_watchdog(const config::Config& config, const shmem::WatchdogWord& word);
 
-}  // namespace weir::admin
+} // namespace weir::admin

@@ -19,16 +19,18 @@ namespace weir::auth {
 enum class AskedMethod : std::uint8_t { Unknown, Trust, Cleartext, Md5, Scram };
 
 class BackendAuth {
- public:
+public:
   // CACHE outlives it.
   BackendAuth(std::string user, std::optional<Secret> secret, KeyCache& cache);
-  // The bytes to send, perhaps none. An error is FATAL and names the user, what was asked, and what is missing; asked()
-  // is set then, too. A server that asks twice, or says Ok in the middle of SCRAM, is an error.
+  // The bytes to send, perhaps none. An error is FATAL and names the user, what was asked, and what
+  // is missing; asked() is set then, too. A server that asks twice, or says Ok in the middle of
+  // SCRAM, is an error.
   Result<std::string> step(const wire::Authentication& request);
-  bool done() const { return phase_ == Phase::Done; }  // AuthenticationOk came, and the server proved itself if asked
+  // AuthenticationOk came, and the server proved itself if asked
+  bool done() const { return phase_ == Phase::Done; }
   AskedMethod asked() const { return asked_; }
 
- private:
+private:
   enum class Phase : std::uint8_t { Start, Answered, Proving, Done, Failed };
 
   Result<std::string> next(const wire::Authentication& request);
@@ -46,4 +48,4 @@ class BackendAuth {
   Phase phase_ = Phase::Start;
 };
 
-}  // namespace weir::auth
+} // namespace weir::auth

@@ -40,51 +40,54 @@ ClientAuthStep challenge(std::string_view data) {
   return step;
 }
 
-}  // namespace
+} // namespace
 
 Method method_for(AskedMethod asked, const std::optional<Secret>& secret) {
   if (!secret || asked == AskedMethod::Cleartext) return Method::Cleartext;
   switch (secret->kind()) {
-    case Secret::Kind::Md5: return Method::Md5;
-    case Secret::Kind::Scram: return Method::ScramSha256;
-    case Secret::Kind::Plain: break;
+  case Secret::Kind::Md5: return Method::Md5;
+  case Secret::Kind::Scram: return Method::ScramSha256;
+  case Secret::Kind::Plain: break;
   }
   return asked == AskedMethod::Md5 ? Method::Md5 : Method::ScramSha256;
 }
 
-ClientAuth::ClientAuth(Method method, std::string user, std::optional<Secret> secret, KeyCache& cache)
+ClientAuth::ClientAuth(Method method, std::string user, std::optional<Secret> secret,
+                       KeyCache& cache)
     : method_(method), user_(std::move(user)), secret_(std::move(secret)), cache_(cache) {}
 
 std::string ClientAuth::begin() {
   state_ = State::Asked;
   std::string out;
   switch (method_) {
-    case Method::Cleartext: wire::encode_authentication_cleartext(out); break;
-    case Method::Md5:
-      secure_random(salt_);
-      wire::encode_authentication_md5(out, salt_);
-      break;
-    case Method::ScramSha256: {
-      const std::string_view mechanisms[] = {kScramMechanism};
-      wire::encode_authentication_sasl(out, mechanisms);
-      break;
-    }
+  case Method::Cleartext: wire::encode_authentication_cleartext(out); break;
+  case Method::Md5:
+    secure_random(salt_);
+    wire::encode_authentication_md5(out, salt_);
+    break;
+  case Method::ScramSha256: {
+    const std::string_view mechanisms[] = {kScramMechanism};
+    wire::encode_authentication_sasl(out, mechanisms);
+    break;
+  }
   }
   return out;
 }
 
 ClientAuthStep ClientAuth::wrong_password() const {
-  return refuse(make_fatal(sqlstate::kInvalidPassword, "password authentication failed for user \"" + user_ + "\""));
+  return refuse(make_fatal(sqlstate::kInvalidPassword,
+                           "password authentication failed for user \"" + user_ + "\""));
 }
 
 ClientAuthStep ClientAuth::step(Bytes body) {
   const State state = std::exchange(state_, State::Over);
-  if (state == State::Challenged) return scram_ == nullptr ? scram_first(as_text(body)) : scram_final(as_text(body));
+  if (state == State::Challenged)
+    return scram_ == nullptr ? scram_first(as_text(body)) : scram_final(as_text(body));
   if (state == State::Asked) {
     switch (method_) {
-      case Method::Cleartext: return cleartext(body);
-      case Method::Md5: return md5(body);
-      case Method::ScramSha256: return scram_initial(body);
+    case Method::Cleartext: return cleartext(body);
+    case Method::Md5: return md5(body);
+    case Method::ScramSha256: return scram_initial(body);
     }
   }
   return violation("unexpected password response");
@@ -93,12 +96,12 @@ ClientAuthStep ClientAuth::step(Bytes body) {
 // Whether PASSWORD is the one of the secret, which there is.
 bool ClientAuth::takes(const std::string& password) {
   switch (secret_->kind()) {
-    case Secret::Kind::Plain: return same_secret(sha256(secret_->plain()), sha256(password));
-    case Secret::Kind::Md5: {
-      const auto hash = md5_hash(password, user_);
-      return hash && same_secret(secret_->md5_hash(), *hash);
-    }
-    case Secret::Kind::Scram: return cache_.matches(password, secret_->scram());
+  case Secret::Kind::Plain: return same_secret(sha256(secret_->plain()), sha256(password));
+  case Secret::Kind::Md5: {
+    const auto hash = md5_hash(password, user_);
+    return hash && same_secret(secret_->md5_hash(), *hash);
+  }
+  case Secret::Kind::Scram: return cache_.matches(password, secret_->scram());
   }
   return false;
 }
@@ -106,10 +109,12 @@ bool ClientAuth::takes(const std::string& password) {
 ClientAuthStep ClientAuth::cleartext(Bytes body) {
   const auto password = wire::parse_password(body);
   if (!password) return violation("invalid password packet size");
-  if (password->empty()) return refuse(make_fatal(sqlstate::kInvalidPassword, "empty password returned by client"));
+  if (password->empty())
+    return refuse(make_fatal(sqlstate::kInvalidPassword, "empty password returned by client"));
   const std::string text(*password);
   if (secret_ && !takes(text)) return wrong_password();
-  // Without a secret of its own pgweir lets a server judge the password; AuthenticationOk comes after that.
+  // Without a secret of its own pgweir lets a server judge the password; AuthenticationOk comes
+  // after that.
   ClientAuthStep step;
   if (secret_) step = accept();
   step.outcome = Outcome::Accept;
@@ -120,7 +125,8 @@ ClientAuthStep ClientAuth::cleartext(Bytes body) {
 ClientAuthStep ClientAuth::md5(Bytes body) {
   const auto response = wire::parse_password(body);
   if (!response) return violation("invalid password packet size");
-  if (response->empty()) return refuse(make_fatal(sqlstate::kInvalidPassword, "empty password returned by client"));
+  if (response->empty())
+    return refuse(make_fatal(sqlstate::kInvalidPassword, "empty password returned by client"));
   std::optional<std::string> hash;
   if (secret_ && secret_->kind() == Secret::Kind::Md5) hash = secret_->md5_hash();
   if (secret_ && secret_->kind() == Secret::Kind::Plain) hash = md5_hash(secret_->plain(), user_);
@@ -136,7 +142,7 @@ ClientAuthStep ClientAuth::scram_initial(Bytes body) {
   }
   if (initial->data) return scram_first(*initial->data);
   state_ = State::Challenged;
-  return challenge({});  // the client sends the same data as an answer to an empty challenge
+  return challenge({}); // the client sends the same data as an answer to an empty challenge
 }
 
 ClientAuthStep ClientAuth::scram_first(std::string_view message) {
@@ -155,7 +161,9 @@ ClientAuthStep ClientAuth::scram_first(std::string_view message) {
 
 ClientAuthStep ClientAuth::scram_final(std::string_view message) {
   const Result<std::string> answer = scram_->final(message);
-  if (!answer) return answer.error().sqlstate == sqlstate::kInvalidPassword ? wrong_password() : refuse(answer.error());
+  if (!answer)
+    return answer.error().sqlstate == sqlstate::kInvalidPassword ? wrong_password()
+                                                                 : refuse(answer.error());
   std::string out;
   wire::encode_authentication_sasl_final(out, *answer);
   ClientAuthStep step = accept(std::move(out));
@@ -163,4 +171,4 @@ ClientAuthStep ClientAuth::scram_final(std::string_view message) {
   return step;
 }
 
-}  // namespace weir::auth
+} // namespace weir::auth

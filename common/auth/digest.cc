@@ -17,4 +17,4 @@ bool same_password(const std::string& salt, const std::string& digest, std::stri
   return !digest.empty() && same_secret(digest, hmac_sha256(salt, password));
 }
 
-}  // namespace weir::auth
+} // namespace weir::auth

@@ -1,4 +1,5 @@
-// Remembers a password that a server accepted without keeping it: a salted digest, for users that pool_passwd lacks.
+// Remembers a password that a server accepted without keeping it: a salted digest, for users that
+// pool_passwd lacks.
 #pragma once
 
 #include <string>
@@ -11,4 +12,4 @@ void remember_password(std::string& salt, std::string& digest, std::string_view 
 // Whether PASSWORD is the one remembered; false with an empty DIGEST.
 bool same_password(const std::string& salt, const std::string& digest, std::string_view password);
 
-}  // namespace weir::auth
+} // namespace weir::auth

@@ -21,11 +21,13 @@ std::string KeyCache::salt_for(std::string_view user) const {
 }
 
 const KeyCache::Keys& KeyCache::remember(std::string id, Keys keys) {
-  if (keys_.size() >= kLimit) keys_.erase(keys_.begin());  // ids begin with a hash: any entry, hardly the newest
+  // ids begin with a hash: any entry, hardly the newest
+  if (keys_.size() >= kLimit) keys_.erase(keys_.begin());
   return keys_.insert_or_assign(std::move(id), std::move(keys)).first->second;
 }
 
-const KeyCache::Keys& KeyCache::keys(const std::string& password, const std::string& salt, int iterations) {
+const KeyCache::Keys& KeyCache::keys(const std::string& password, const std::string& salt,
+                                     int iterations) {
   std::string key = id(password, salt, iterations);
   if (const auto it = keys_.find(key); it != keys_.end()) return it->second;
   return remember(std::move(key), derive_scram_keys(password, salt, iterations));
@@ -54,4 +56,4 @@ ScramVerifier KeyCache::mock(std::string_view user) const {
   return {kScramIterations, salt_for(user), nothing, nothing};
 }
 
-}  // namespace weir::auth
+} // namespace weir::auth

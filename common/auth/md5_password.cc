@@ -13,7 +13,8 @@ std::optional<std::string> hashed(std::string_view a, std::string_view b) {
   data.append(b);
   unsigned char digest[EVP_MAX_MD_SIZE];
   unsigned int size = 0;
-  if (EVP_Digest(data.data(), data.size(), digest, &size, EVP_md5(), nullptr) != 1) return std::nullopt;
+  if (EVP_Digest(data.data(), data.size(), digest, &size, EVP_md5(), nullptr) != 1)
+    return std::nullopt;
   std::string text(kPrefix);
   for (unsigned int i = 0; i < size; ++i) {
     text += kDigits[digest[i] >> 4U];
@@ -22,7 +23,7 @@ std::optional<std::string> hashed(std::string_view a, std::string_view b) {
   return text;
 }
 
-}  // namespace
+} // namespace
 
 bool is_md5_hash(std::string_view text) {
   return text.size() == 35 && text.starts_with(kPrefix) &&
@@ -38,4 +39,4 @@ std::optional<std::string> md5_response(std::string_view hash, std::string_view 
   return hashed(hash.substr(kPrefix.size()), salt);
 }
 
-}  // namespace weir::auth
+} // namespace weir::auth

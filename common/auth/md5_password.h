@@ -1,5 +1,5 @@
-// PostgreSQL's md5 password hashes (protocol "AuthenticationMD5Password"). Nothing where OpenSSL was set up to refuse
-// MD5.
+// PostgreSQL's md5 password hashes (protocol "AuthenticationMD5Password"). Nothing where OpenSSL
+// was set up to refuse MD5.
 #pragma once
 
 #include <optional>
@@ -15,4 +15,4 @@ std::optional<std::string> md5_hash(std::string_view password, std::string_view 
 // What is sent for a stored HASH and the SALT of four bytes.
 std::optional<std::string> md5_response(std::string_view hash, std::string_view salt);
 
-}  // namespace weir::auth
+} // namespace weir::auth

@@ -6,8 +6,8 @@
 
 namespace weir::auth {
 
-// PASSWORD by the rules for stored strings; as it is where those do not admit it (not UTF-8, a forbidden or unassigned
-// character, nothing left), as PostgreSQL does. PASSWORD has no NUL.
+// PASSWORD by the rules for stored strings; as it is where those do not admit it (not UTF-8, a
+// forbidden or unassigned character, nothing left), as PostgreSQL does. PASSWORD has no NUL.
 std::string saslprep(std::string_view password);
 
-}  // namespace weir::auth
+} // namespace weir::auth

@@ -15,36 +15,44 @@
 namespace weir::auth {
 namespace {
 
-const unsigned char* octets(std::string_view text) { return reinterpret_cast<const unsigned char*>(text.data()); }
-unsigned char* octets(std::string& text) { return reinterpret_cast<unsigned char*>(text.data()); }
+const unsigned char* octets(std::string_view text) {
+  return reinterpret_cast<const unsigned char*>(text.data());
+}
+unsigned char* octets(std::string& text) {
+  return reinterpret_cast<unsigned char*>(text.data());
+}
 
 struct FreeContext {
   void operator()(EVP_MD_CTX* context) const { EVP_MD_CTX_free(context); }
 };
 
-// SHA-256 of both, one behind the other. The algorithm and the room for it are kept: OpenSSL takes several times as long to find
-// them as to hash a few bytes, and a login hashes a dozen times.
+// SHA-256 of both, one behind the other. The algorithm and the room for it are kept: OpenSSL takes
+// several times as long to find them as to hash a few bytes, and a login hashes a dozen times.
 std::string hash(std::string_view first, std::string_view second) {
   static const EVP_MD* const algorithm = EVP_MD_fetch(nullptr, "SHA256", nullptr);
   thread_local const std::unique_ptr<EVP_MD_CTX, FreeContext> context(EVP_MD_CTX_new());
   std::string out(kScramKeySize, '\0');
-  WEIR_CHECK(algorithm != nullptr && context != nullptr && EVP_DigestInit_ex2(context.get(), algorithm, nullptr) == 1 &&
-             EVP_DigestUpdate(context.get(), first.data(), first.size()) == 1 && EVP_DigestUpdate(context.get(), second.data(), second.size()) == 1 &&
+  WEIR_CHECK(algorithm != nullptr && context != nullptr &&
+             EVP_DigestInit_ex2(context.get(), algorithm, nullptr) == 1 &&
+             EVP_DigestUpdate(context.get(), first.data(), first.size()) == 1 &&
+             EVP_DigestUpdate(context.get(), second.data(), second.size()) == 1 &&
              EVP_DigestFinal_ex(context.get(), octets(out), nullptr) == 1);
   return out;
 }
 
-}  // namespace
+} // namespace
 
-// The inner hash is that of the key with one pad and the data, the outer one that of the key with the other pad and the inner hash
-// (RFC 2104).
+// The inner hash is that of the key with one pad and the data, the outer one that of the key with
+// the other pad and the inner hash (RFC 2104).
 std::string hmac_sha256(std::string_view key, std::string_view data) {
   constexpr std::size_t kBlock = 64;
   const std::string short_key = key.size() > kBlock ? sha256(key) : std::string();
   if (key.size() > kBlock) key = short_key;
   std::array<char, kBlock> padded{};
   const auto pad = [&](unsigned char with) {
-    for (std::size_t i = 0; i < kBlock; ++i) padded[i] = static_cast<char>((i < key.size() ? static_cast<unsigned char>(key[i]) : 0U) ^ with);
+    for (std::size_t i = 0; i < kBlock; ++i)
+      padded[i] =
+          static_cast<char>((i < key.size() ? static_cast<unsigned char>(key[i]) : 0U) ^ with);
     return std::string_view(padded.data(), padded.size());
   };
   const std::string inner = hash(pad(0x36), data);
@@ -53,13 +61,15 @@ std::string hmac_sha256(std::string_view key, std::string_view data) {
   return out;
 }
 
-std::string sha256(std::string_view data) { return hash(data, {}); }
+std::string sha256(std::string_view data) {
+  return hash(data, {});
+}
 
 std::string salted_password(std::string_view password, std::string_view salt, int iterations) {
   std::string out(kScramKeySize, '\0');
   WEIR_CHECK(PKCS5_PBKDF2_HMAC(password.data(), static_cast<int>(password.size()), octets(salt),
-                               static_cast<int>(salt.size()), iterations, EVP_sha256(), static_cast<int>(out.size()),
-                               octets(out)) == 1);
+                               static_cast<int>(salt.size()), iterations, EVP_sha256(),
+                               static_cast<int>(out.size()), octets(out)) == 1);
   return out;
 }
 
@@ -74,7 +84,8 @@ ScramKeys derive_scram_keys(std::string_view password, std::string_view salt, in
 
 std::string xor_texts(std::string_view a, std::string_view b) {
   std::string out(a);
-  for (std::size_t i = 0; i < out.size() && i < b.size(); ++i) out[i] = static_cast<char>(out[i] ^ b[i]);
+  for (std::size_t i = 0; i < out.size() && i < b.size(); ++i)
+    out[i] = static_cast<char>(out[i] ^ b[i]);
   return out;
 }
 
@@ -90,8 +101,8 @@ std::optional<std::string> base64_decode(std::string_view text) {
   // OpenSSL skips blanks and takes '=' anywhere: the alphabet is checked here.
   std::size_t padding = 0;
   for (const char c : text) {
-    const bool digit =
-        (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '+' || c == '/';
+    const bool digit = (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') ||
+                       c == '+' || c == '/';
     if (c == '=') {
       ++padding;
     } else if (!digit || padding > 0) {
@@ -101,7 +112,8 @@ std::optional<std::string> base64_decode(std::string_view text) {
   if (padding > 2) return std::nullopt;
   std::string out(text.size() / 4 * 3, '\0');
   if (text.empty()) return out;
-  if (EVP_DecodeBlock(octets(out), octets(text), static_cast<int>(text.size())) < 0) return std::nullopt;
+  if (EVP_DecodeBlock(octets(out), octets(text), static_cast<int>(text.size())) < 0)
+    return std::nullopt;
   out.resize(out.size() - padding);
   return out;
 }
@@ -124,7 +136,8 @@ bool valid_nonce(std::string_view nonce) {
 }
 
 tl::unexpected<Error> malformed_scram(std::string_view detail) {
-  return fail(make_fatal(sqlstate::kProtocolViolation, "malformed SCRAM message", std::string(detail)));
+  return fail(
+      make_fatal(sqlstate::kProtocolViolation, "malformed SCRAM message", std::string(detail)));
 }
 
 std::optional<ScramAttributes::Attribute> ScramAttributes::next() {
@@ -132,7 +145,8 @@ std::optional<ScramAttributes::Attribute> ScramAttributes::next() {
   const char name = rest_[0];
   if (!((name >= 'a' && name <= 'z') || (name >= 'A' && name <= 'Z'))) return std::nullopt;
   const std::size_t comma = rest_.find(',');
-  const std::string_view value = rest_.substr(2, comma == std::string_view::npos ? comma : comma - 2);
+  const std::string_view value =
+      rest_.substr(2, comma == std::string_view::npos ? comma : comma - 2);
   if (value.find('\0') != std::string_view::npos) return std::nullopt;
   at_end_ = comma == std::string_view::npos;
   rest_.remove_prefix(at_end_ ? rest_.size() : comma + 1);
@@ -146,4 +160,4 @@ std::optional<std::string_view> ScramAttributes::take(char name) {
   return attribute->value;
 }
 
-}  // namespace weir::auth
+} // namespace weir::auth

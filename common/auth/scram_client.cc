@@ -10,25 +10,28 @@
 namespace weir::auth {
 namespace {
 
-constexpr int kMaxIterations = 1000000;  // a hostile server must not make pgweir compute for minutes
+constexpr int kMaxIterations = 1000000; // a hostile server must not make pgweir compute for minutes
 constexpr std::size_t kMaxSalt = 1024;
 constexpr std::string_view kOutOfTurn = "The server's message is out of turn.";
 
 std::optional<int> iterations_of(std::string_view text) {
   int value = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size() || value < 1 || value > kMaxIterations) {
+  if (error != std::errc() || end != text.data() + text.size() || value < 1 ||
+      value > kMaxIterations) {
     return std::nullopt;
   }
   return value;
 }
 
-}  // namespace
+} // namespace
 
 ScramClient::ScramClient(Secret secret, KeyCache& cache)
     : secret_(std::move(secret)), cache_(cache), nonce_(scram_nonce()) {}
 
-std::string ScramClient::first() const { return "n,,n=,r=" + nonce_; }
+std::string ScramClient::first() const {
+  return "n,,n=,r=" + nonce_;
+}
 
 Result<std::string> ScramClient::keys_for(const std::string& salt, int iterations) {
   if (secret_.kind() == Secret::Kind::Plain) {
@@ -40,9 +43,10 @@ Result<std::string> ScramClient::keys_for(const std::string& salt, int iteration
     return fail(make_fatal(sqlstate::kInvalidPassword, "there is no password for SCRAM-SHA-256"));
   }
   if (secret_.scram().salt != salt || secret_.scram().iterations != iterations) {
-    return fail(make_fatal(sqlstate::kInvalidPassword, "the stored SCRAM verifier is not the one that the server has",
-                           "Salt or iteration count differ.",
-                           "Copy the verifier from pg_authid of the server, or store the password itself."));
+    return fail(make_fatal(
+        sqlstate::kInvalidPassword, "the stored SCRAM verifier is not the one that the server has",
+        "Salt or iteration count differ.",
+        "Copy the verifier from pg_authid of the server, or store the password itself."));
   }
   server_key_ = secret_.scram().server_key;
   return secret_.client_key();
@@ -50,12 +54,14 @@ Result<std::string> ScramClient::keys_for(const std::string& salt, int iteration
 
 Result<std::string> ScramClient::final(std::string_view message) {
   if (std::exchange(state_, State::Over) != State::Start) return malformed_scram(kOutOfTurn);
-  if (message.size() > kMaxScramMessage) return malformed_scram("The server's message is too long.");
+  if (message.size() > kMaxScramMessage)
+    return malformed_scram("The server's message is too long.");
   ScramAttributes attributes(message);
   const auto nonce = attributes.take('r');
   const auto salt_text = attributes.take('s');
   const auto iterations_text = attributes.take('i');
-  if (!nonce || !salt_text || !iterations_text) return malformed_scram("A field of the server's message is missing.");
+  if (!nonce || !salt_text || !iterations_text)
+    return malformed_scram("A field of the server's message is missing.");
   if (!valid_nonce(*nonce) || !nonce->starts_with(nonce_) || nonce->size() == nonce_.size()) {
     return malformed_scram("The server's nonce is not an answer to ours.");
   }
@@ -75,13 +81,16 @@ Result<std::string> ScramClient::final(std::string_view message) {
 
 Status ScramClient::verify(std::string_view message) {
   if (std::exchange(state_, State::Over) != State::Proved) return malformed_scram(kOutOfTurn);
-  if (message.size() > kMaxScramMessage) return malformed_scram("The server's message is too long.");
+  if (message.size() > kMaxScramMessage)
+    return malformed_scram("The server's message is too long.");
   ScramAttributes attributes(message);
   const auto attribute = attributes.next();
   if (attribute && attribute->name == 'e') {
-    return fail(make_fatal(sqlstate::kInvalidPassword, "the server ended the SCRAM exchange with an error"));
+    return fail(make_fatal(sqlstate::kInvalidPassword,
+                           "the server ended the SCRAM exchange with an error"));
   }
-  if (!attribute || attribute->name != 'v') return malformed_scram("The server's last message has no signature.");
+  if (!attribute || attribute->name != 'v')
+    return malformed_scram("The server's last message has no signature.");
   const auto signature = base64_decode(attribute->value);
   if (!signature || !same_secret(*signature, hmac_sha256(server_key_, auth_message_))) {
     return fail(make_fatal(sqlstate::kInvalidPassword, "the server's SCRAM signature is wrong",
@@ -90,4 +99,4 @@ Status ScramClient::verify(std::string_view message) {
   return {};
 }
 
-}  // namespace weir::auth
+} // namespace weir::auth

@@ -1,4 +1,5 @@
-// The client's side of a SCRAM-SHA-256 exchange as step functions: text in, text out; no sockets, no channel binding.
+// The client's side of a SCRAM-SHA-256 exchange as step functions: text in, text out; no sockets,
+// no channel binding.
 #pragma once
 
 #include <cstdint>
@@ -11,10 +12,10 @@
 
 namespace weir::auth {
 
-// Logs in with a clear-text password, or with a verifier whose client key is known, to a server that has the same
-// verifier. Every error ends the exchange. CACHE outlives it.
+// Logs in with a clear-text password, or with a verifier whose client key is known, to a server
+// that has the same verifier. Every error ends the exchange. CACHE outlives it.
 class ScramClient {
- public:
+public:
   ScramClient(Secret secret, KeyCache& cache);
   // client-first-message, the same each time.
   std::string first() const;
@@ -23,7 +24,7 @@ class ScramClient {
   // server-final-message: does the server know the password, too?
   Status verify(std::string_view message);
 
- private:
+private:
   enum class State : std::uint8_t { Start, Proved, Over };
 
   // Sets server_key_; the client's key.
@@ -37,4 +38,4 @@ class ScramClient {
   std::string server_key_;
 };
 
-}  // namespace weir::auth
+} // namespace weir::auth

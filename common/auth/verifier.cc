@@ -26,13 +26,14 @@ std::optional<std::string_view> up_to(std::string_view& text, char end) {
 std::optional<int> count_of(std::string_view text) {
   int value = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size() || value < 1 || value > kMaxStoredIterations) {
+  if (error != std::errc() || end != text.data() + text.size() || value < 1 ||
+      value > kMaxStoredIterations) {
     return std::nullopt;
   }
   return value;
 }
 
-}  // namespace
+} // namespace
 
 std::optional<ScramVerifier> parse_scram_verifier(std::string_view text) {
   if (!text.starts_with(kScramPrefix)) return std::nullopt;
@@ -51,8 +52,9 @@ std::optional<ScramVerifier> parse_scram_verifier(std::string_view text) {
 }
 
 std::string format_scram_verifier(const ScramVerifier& verifier) {
-  return std::string(kScramPrefix) + std::to_string(verifier.iterations) + ":" + base64_encode(verifier.salt) + "$" +
-         base64_encode(verifier.stored_key) + ":" + base64_encode(verifier.server_key);
+  return std::string(kScramPrefix) + std::to_string(verifier.iterations) + ":" +
+         base64_encode(verifier.salt) + "$" + base64_encode(verifier.stored_key) + ":" +
+         base64_encode(verifier.server_key);
 }
 
 Secret Secret::from_plain(std::string_view password) {
@@ -74,7 +76,8 @@ Secret Secret::from_stored(std::string_view text) {
     secret.scram_ = std::move(*verifier);
     return secret;
   }
-  if (text.starts_with(kTextPrefix) && text.size() > kTextPrefix.size()) text.remove_prefix(kTextPrefix.size());
+  if (text.starts_with(kTextPrefix) && text.size() > kTextPrefix.size())
+    text.remove_prefix(kTextPrefix.size());
   return from_plain(text);
 }
 
@@ -85,4 +88,4 @@ Result<Secret> Secret::parse(std::string_view text, std::string_view key) {
   return from_plain(*password);
 }
 
-}  // namespace weir::auth
+} // namespace weir::auth

@@ -1,5 +1,6 @@
-// Bounds-checked reading of big-endian fields. A reader that ran short stays failed and yields zeros and empty views, so
-// a caller may read a whole message and ask ok() once. Views live as long as the bytes given.
+// Bounds-checked reading of big-endian fields. A reader that ran short stays failed and yields
+// zeros and empty views, so a caller may read a whole message and ask ok() once. Views live as long
+// as the bytes given.
 #pragma once
 
 #include <cstring>
@@ -11,7 +12,7 @@
 namespace weir {
 
 class ByteReader {
- public:
+public:
   explicit ByteReader(Bytes bytes) : rest_(bytes) {}
 
   bool ok() const { return ok_; }
@@ -53,7 +54,7 @@ class ByteReader {
     return text;
   }
 
- private:
+private:
   std::uint32_t unsigned_field(std::size_t width) {
     std::uint32_t value = 0;
     for (std::byte b : take(width)) value = (value << 8U) | std::to_integer<std::uint32_t>(b);
@@ -64,10 +65,9 @@ class ByteReader {
   bool ok_ = true;
 };
 
-template <typename T>
-std::optional<T> if_all_read(const ByteReader& reader, T value) {
+template <typename T> std::optional<T> if_all_read(const ByteReader& reader, T value) {
   if (!reader.ok() || !reader.at_end()) return std::nullopt;
   return value;
 }
 
-}  // namespace weir
+} // namespace weir

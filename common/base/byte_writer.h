@@ -10,7 +10,7 @@
 namespace weir {
 
 class ByteWriter {
- public:
+public:
   explicit ByteWriter(std::string& out) : out_(out) {}
 
   ByteWriter& u8(std::uint8_t value) {
@@ -23,8 +23,8 @@ class ByteWriter {
     return *this;
   }
   ByteWriter& u32(std::uint32_t value) {
-    const char bytes[] = {static_cast<char>(value >> 24U), static_cast<char>(value >> 16U & 0xffU), static_cast<char>(value >> 8U & 0xffU),
-                          static_cast<char>(value & 0xffU)};
+    const char bytes[] = {static_cast<char>(value >> 24U), static_cast<char>(value >> 16U & 0xffU),
+                          static_cast<char>(value >> 8U & 0xffU), static_cast<char>(value & 0xffU)};
     out_.append(bytes, sizeof bytes);
     return *this;
   }
@@ -43,13 +43,14 @@ class ByteWriter {
   }
   // Overwrites four bytes at POSITION, e.g. a length known only at the end.
   ByteWriter& patch_u32(std::size_t position, std::uint32_t value) {
-    for (std::size_t i = 0; i < 4; ++i) out_[position + i] = static_cast<char>((value >> (24U - 8U * i)) & 0xffU);
+    for (std::size_t i = 0; i < 4; ++i)
+      out_[position + i] = static_cast<char>((value >> (24U - 8U * i)) & 0xffU);
     return *this;
   }
   std::size_t size() const { return out_.size(); }
 
- private:
+private:
   std::string& out_;
 };
 
-}  // namespace weir
+} // namespace weir

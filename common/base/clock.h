@@ -1,4 +1,5 @@
-// Monotonic and wall-clock time as the two values that decisions are given; only the edge of the program reads a clock.
+// Monotonic and wall-clock time as the two values that decisions are given; only the edge of the
+// program reads a clock.
 #pragma once
 
 #include <chrono>
@@ -10,11 +11,15 @@ using Monotonic = std::chrono::steady_clock::time_point;
 using Wall = std::chrono::system_clock::time_point;
 using Milliseconds = std::chrono::milliseconds;
 
-inline Monotonic monotonic_now() { return std::chrono::steady_clock::now(); }
-inline Wall wall_now() { return std::chrono::system_clock::now(); }
+inline Monotonic monotonic_now() {
+  return std::chrono::steady_clock::now();
+}
+inline Wall wall_now() {
+  return std::chrono::system_clock::now();
+}
 
-// Milliseconds and microseconds of the monotonic clock, which all processes of a machine share: as shared memory carries
-// moments. Never 0.
+// Milliseconds and microseconds of the monotonic clock, which all processes of a machine share: as
+// shared memory carries moments. Never 0.
 inline std::int64_t monotonic_milliseconds(Monotonic time) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(time.time_since_epoch()).count();
 }
@@ -27,4 +32,4 @@ inline std::int64_t epoch_seconds(Wall time) {
   return std::chrono::duration_cast<std::chrono::seconds>(time.time_since_epoch()).count();
 }
 
-}  // namespace weir
+} // namespace weir

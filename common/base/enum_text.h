@@ -1,4 +1,5 @@
-// Enum <-> text from one declaration: BOOST_DESCRIBE_ENUM(Enum, A, B, C) next to the enum, then enum_name(value).
+// Enum <-> text from one declaration: BOOST_DESCRIBE_ENUM(Enum, A, B, C) next to the enum, then
+// enum_name(value).
 #pragma once
 
 #include <boost/describe.hpp>
@@ -8,8 +9,7 @@
 namespace weir {
 
 // The enumerator's name as written, or "?" for a value that has none.
-template <typename E>
-constexpr std::string_view enum_name(E value) {
+template <typename E> constexpr std::string_view enum_name(E value) {
   std::string_view name = "?";
   boost::mp11::mp_for_each<boost::describe::describe_enumerators<E>>([&](auto d) {
     if (d.value == value) name = d.name;
@@ -17,4 +17,4 @@ constexpr std::string_view enum_name(E value) {
   return name;
 }
 
-}  // namespace weir
+} // namespace weir

@@ -4,11 +4,11 @@ namespace weir {
 
 std::string_view severity_text(Severity severity) {
   switch (severity) {
-    case Severity::Notice: return "NOTICE";
-    case Severity::Warning: return "WARNING";
-    case Severity::Error: return "ERROR";
-    case Severity::Fatal: return "FATAL";
-    case Severity::Panic: return "PANIC";
+  case Severity::Notice: return "NOTICE";
+  case Severity::Warning: return "WARNING";
+  case Severity::Error: return "ERROR";
+  case Severity::Fatal: return "FATAL";
+  case Severity::Panic: return "PANIC";
   }
   return "ERROR";
 }
@@ -28,4 +28,4 @@ std::string Error::one_line() const {
   return text;
 }
 
-}  // namespace weir
+} // namespace weir

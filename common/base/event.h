@@ -1,5 +1,5 @@
-// RAII events on an EventLoop: descriptor, timer and signal. Callbacks must not throw; what escapes ends the process,
-// which the parent then replaces.
+// RAII events on an EventLoop: descriptor, timer and signal. Callbacks must not throw; what escapes
+// ends the process, which the parent then replaces.
 #pragma once
 
 #include <event2/event.h>
@@ -16,7 +16,7 @@ namespace weir {
 
 // Base of the three kinds: owns one struct event.
 class Event {
- public:
+public:
   Event() = default;
   Event(const Event&) = delete;
   Event& operator=(const Event&) = delete;
@@ -29,13 +29,16 @@ class Event {
   void disarm() {
     if (event_ != nullptr) event_del(event_);
   }
-  bool armed() const { return event_ != nullptr && event_pending(event_, EV_READ | EV_WRITE | EV_TIMEOUT | EV_SIGNAL, nullptr) != 0; }
+  bool armed() const {
+    return event_ != nullptr &&
+           event_pending(event_, EV_READ | EV_WRITE | EV_TIMEOUT | EV_SIGNAL, nullptr) != 0;
+  }
   void release() {
     if (event_ != nullptr) event_free(event_);
     event_ = nullptr;
   }
 
- protected:
+protected:
   void assign(EventLoop& loop, int fd, short what, std::function<void(short)> callback) {
     release();
     // A callback may assign its own event anew: the closure that runs must outlive that.
@@ -46,7 +49,7 @@ class Event {
   }
   void add(const timeval* timeout) { WEIR_CHECK(event_add(event_, timeout) == 0); }
 
- private:
+private:
   static void trampoline(int, short what, void* self) noexcept {
     auto* event = static_cast<Event*>(self);
     bool destroyed = false;
@@ -60,12 +63,12 @@ class Event {
   event* event_ = nullptr;
   std::function<void(short)> callback_;
   std::vector<std::function<void(short)>> retired_;
-  bool* destroyed_ = nullptr;  // set while the callback runs
+  bool* destroyed_ = nullptr; // set while the callback runs
 };
 
 // Calls back whenever the descriptor is ready, until disarmed.
 class FdEvent : public Event {
- public:
+public:
   void watch_read(EventLoop& loop, int fd, std::function<void()> callback) {
     assign(loop, fd, EV_READ | EV_PERSIST, [cb = std::move(callback)](short) { cb(); });
     add(nullptr);
@@ -77,9 +80,10 @@ class FdEvent : public Event {
   void arm() { add(nullptr); }
 };
 
-// As FdEvent for reading, without a closure: for connections, of which each query wakes two. CALL must not throw.
+// As FdEvent for reading, without a closure: for connections, of which each query wakes two. CALL
+// must not throw.
 class ReadEvent {
- public:
+public:
   ReadEvent() = default;
   ReadEvent(const ReadEvent&) = delete;
   ReadEvent& operator=(const ReadEvent&) = delete;
@@ -100,18 +104,17 @@ class ReadEvent {
     event_ = nullptr;
   }
 
- private:
+private:
   event* event_ = nullptr;
 };
 
 // One shot; arm again from the callback for a period.
 class Timer : public Event {
- public:
+public:
   void set(EventLoop& loop, std::function<void()> callback) {
     assign(loop, -1, 0, [cb = std::move(callback)](short) { cb(); });
   }
-  template <typename Duration>
-  void arm(Duration delay) {
+  template <typename Duration> void arm(Duration delay) {
     auto us = std::chrono::duration_cast<std::chrono::microseconds>(delay).count();
     if (us < 0) us = 0;
     timeval tv{};
@@ -122,11 +125,11 @@ class Timer : public Event {
 };
 
 class SignalEvent : public Event {
- public:
+public:
   void watch(EventLoop& loop, int signal, std::function<void()> callback) {
     assign(loop, signal, EV_SIGNAL | EV_PERSIST, [cb = std::move(callback)](short) { cb(); });
     add(nullptr);
   }
 };
 
-}  // namespace weir
+} // namespace weir

@@ -8,9 +8,11 @@ namespace {
 // Events of others than streams that may come in one turn.
 constexpr int kOtherEvents = 16;
 
-}  // namespace
+} // namespace
 
-EventLoop::EventLoop() : base_(event_base_new()) { WEIR_CHECK(base_ != nullptr); }
+EventLoop::EventLoop() : base_(event_base_new()) {
+  WEIR_CHECK(base_ != nullptr);
+}
 
 EventLoop::~EventLoop() {
   run_deferred();
@@ -37,12 +39,13 @@ bool EventLoop::turn() {
 }
 
 bool EventLoop::has_heard_all() const {
-  return events_are_done_ && streams_heard_ + kOtherEvents <= room_ && is_young_ && monotonic_now() - now() < kMoment;
+  return events_are_done_ && streams_heard_ + kOtherEvents <= room_ && is_young_ &&
+         monotonic_now() - now() < kMoment;
 }
 
 void EventLoop::run_deferred() {
   for (int round = 0; round < 64 && (!deferred_.empty() || !doomed_.empty()); ++round) {
-    running_.swap(deferred_);  // both keep their room
+    running_.swap(deferred_); // both keep their room
     for (auto& item : running_) item();
     running_.clear();
     auto doomed = std::move(doomed_);
@@ -53,8 +56,9 @@ void EventLoop::run_deferred() {
 
 void EventLoop::abandon_inherited(EventLoop& inherited) {
   WEIR_CHECK(event_reinit(inherited.base_) == 0);
-  event_base_free(inherited.base_);  // its signals would otherwise stand in the way of the new loop's
+  // its signals would otherwise stand in the way of the new loop's
+  event_base_free(inherited.base_);
   inherited.base_ = nullptr;
 }
 
-}  // namespace weir
+} // namespace weir

@@ -1,5 +1,5 @@
-// Host names -> numeric addresses without blocking the loop: the look-up runs in a thread that owns nothing and posts
-// its answer.
+// Host names -> numeric addresses without blocking the loop: the look-up runs in a thread that owns
+// nothing and posts its answer.
 #pragma once
 
 #include <memory>
@@ -11,18 +11,18 @@
 namespace weir {
 
 class HostResolver {
- public:
+public:
   explicit HostResolver(EventLoop& loop);
   ~HostResolver();
 
-  // The address of HOST: itself if it is numeric or a directory; the last one found; empty while there is none. Starts a
-  // new look-up if the last is older than 10 s.
+  // The address of HOST: itself if it is numeric or a directory; the last one found; empty while
+  // there is none. Starts a new look-up if the last is older than 10 s.
   std::string address(const std::string& host);
 
- private:
+private:
   struct Shared;
   EventLoop& loop_;
   std::shared_ptr<Shared> shared_;
 };
 
-}  // namespace weir
+} // namespace weir

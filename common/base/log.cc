@@ -18,14 +18,16 @@ struct State {
   std::uint64_t lines = 0;
 };
 
-// One process, one thread, one sink: the only global of the program, reached through these functions alone.
+// One process, one thread, one sink: the only global of the program, reached through these
+// functions alone.
 State& state() {
   static State instance;
   return instance;
 }
 
-constexpr std::array<std::string_view, 12> kLevelNames = {"DEBUG", "DEBUG", "DEBUG",   "DEBUG", "DEBUG", "INFO",
-                                                          "NOTICE", "WARNING", "ERROR", "LOG",   "FATAL", "PANIC"};
+constexpr std::array<std::string_view, 12> kLevelNames = {"DEBUG", "DEBUG", "DEBUG",  "DEBUG",
+                                                          "DEBUG", "INFO",  "NOTICE", "WARNING",
+                                                          "ERROR", "LOG",   "FATAL",  "PANIC"};
 
 std::string time_text(bool milliseconds) {
   timeval now{};
@@ -39,20 +41,23 @@ std::string time_text(bool milliseconds) {
 
 void append_escape(std::string& line, char escape, const Context& context) {
   switch (escape) {
-    case 'a': line += context.application.empty() ? std::string_view(state().process_name) : context.application; break;
-    case 'p': line += std::to_string(getpid()); break;
-    case 'P': line += state().process_name; break;
-    case 'u': line += context.user; break;
-    case 'd': line += context.database; break;
-    case 'r': line += context.client; break;
-    case 'n':
-      if (context.node >= 0) line += std::to_string(context.node);
-      break;
-    case 'l': line += std::to_string(state().lines); break;
-    case 't': line += time_text(false); break;
-    case 'm': line += time_text(true); break;
-    case '%': line += '%'; break;
-    default: break;
+  case 'a':
+    line +=
+        context.application.empty() ? std::string_view(state().process_name) : context.application;
+    break;
+  case 'p': line += std::to_string(getpid()); break;
+  case 'P': line += state().process_name; break;
+  case 'u': line += context.user; break;
+  case 'd': line += context.database; break;
+  case 'r': line += context.client; break;
+  case 'n':
+    if (context.node >= 0) line += std::to_string(context.node);
+    break;
+  case 'l': line += std::to_string(state().lines); break;
+  case 't': line += time_text(false); break;
+  case 'm': line += time_text(true); break;
+  case '%': line += '%'; break;
+  default: break;
   }
 }
 
@@ -65,23 +70,27 @@ int syslog_priority(Level level) {
   return level == Level::Info ? LOG_INFO : LOG_DEBUG;
 }
 
-}  // namespace
+} // namespace
 
 void configure(const Settings& settings) {
   State& s = state();
   s.settings = settings;
   closelog();
-  if (settings.to_syslog) openlog(s.settings.syslog_ident.c_str(), LOG_PID | LOG_NDELAY, settings.syslog_facility);
+  if (settings.to_syslog)
+    openlog(s.settings.syslog_ident.c_str(), LOG_PID | LOG_NDELAY, settings.syslog_facility);
 }
 
-void set_process_name(std::string name) { state().process_name = std::move(name); }
+void set_process_name(std::string name) {
+  state().process_name = std::move(name);
+}
 
 bool enabled(Level level, const Context& context) {
   // As PostgreSQL: LOG ranks between ERROR and FATAL, so it is shown at every setting up to log.
   return level >= context.min_level.value_or(state().settings.min_level);
 }
 
-std::string format_line(const Settings& settings, Level level, const Context& context, std::string_view message) {
+std::string format_line(const Settings& settings, Level level, const Context& context,
+                        std::string_view message) {
   std::string line;
   line.reserve(settings.line_prefix.size() + message.size() + 64);
   for (std::size_t i = 0; i < settings.line_prefix.size(); ++i) {
@@ -102,7 +111,8 @@ std::string format_line(const Settings& settings, Level level, const Context& co
     if (!context.client.empty()) line += fmt::format("client={}", context.client);
     if (!context.user.empty()) line += fmt::format(" user={}", context.user);
     if (!context.database.empty()) line += fmt::format(" database={}", context.database);
-    if (context.node >= 0) line += fmt::format("{}node={}", line.back() == '[' ? "" : " ", context.node);
+    if (context.node >= 0)
+      line += fmt::format("{}node={}", line.back() == '[' ? "" : " ", context.node);
     line += ']';
   }
   return line;
@@ -124,4 +134,4 @@ void write(Level level, const Context& context, std::string_view message) {
   }
 }
 
-}  // namespace weir::log
+} // namespace weir::log

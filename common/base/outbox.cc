@@ -20,7 +20,8 @@ void Outbox::CloseRing::operator()(io_uring* ring) const {
 
 Status Outbox::open() {
   auto ring = std::make_unique<io_uring>();
-  if (const int result = io_uring_queue_init(kMost, ring.get(), 0); result < 0) return fail(make_error(sqlstate::kFeatureNotSupported, std::strerror(-result)));
+  if (const int result = io_uring_queue_init(kMost, ring.get(), 0); result < 0)
+    return fail(make_error(sqlstate::kFeatureNotSupported, std::strerror(-result)));
   ring_.reset(ring.release());
   if ((ring_->features & IORING_FEAT_NATIVE_WORKERS) != 0) return {};
   ring_.reset();
@@ -34,7 +35,8 @@ void Outbox::add(Stream& stream, Bytes bytes) {
 }
 
 void Outbox::send() {
-  for (std::size_t i = items_.size() > 1 ? send_together() : 0; i < items_.size(); ++i) items_[i].stream->send(bytes_of(items_[i]));
+  for (std::size_t i = items_.size() > 1 ? send_together() : 0; i < items_.size(); ++i)
+    items_[i].stream->send(bytes_of(items_[i]));
   items_.clear();
   bytes_.clear();
 }
@@ -44,7 +46,8 @@ void Outbox::send() {
 std::size_t Outbox::send_together() {
   for (Item& item : items_) {
     io_uring_sqe* entry = io_uring_get_sqe(ring_.get());
-    io_uring_prep_send(entry, item.stream->fd(), bytes_of(item).data(), item.size, MSG_NOSIGNAL | MSG_DONTWAIT);
+    io_uring_prep_send(entry, item.stream->fd(), bytes_of(item).data(), item.size,
+                       MSG_NOSIGNAL | MSG_DONTWAIT);
     io_uring_sqe_set_data(entry, &item);
   }
   const auto submitted = static_cast<std::size_t>(std::max(io_uring_submit(ring_.get()), 0));
@@ -63,4 +66,4 @@ std::size_t Outbox::send_together() {
   return submitted;
 }
 
-}  // namespace weir
+} // namespace weir

@@ -1,6 +1,6 @@
-// What streams want written by the end of this turn of the loop (Stream::write_soon), so that all of
-// it takes one system call (io_uring(7)). A write wakes its reader, who may take the processor and
-// leave the caches cold for the next: that costs more than the calls themselves.
+// What streams want written by the end of this turn of the loop (Stream::write_soon), so that all
+// of it takes one system call (io_uring(7)). A write wakes its reader, who may take the processor
+// and leave the caches cold for the next: that costs more than the calls themselves.
 #pragma once
 
 #include <cstddef>
@@ -18,7 +18,7 @@ namespace weir {
 class Stream;
 
 class Outbox {
- public:
+public:
   // Until this has succeeded it takes nothing, and streams write at once. Fails before Linux 5.12,
   // and where io_uring is forbidden, as in most containers. Not for a process that will fork.
   Status open();
@@ -28,9 +28,9 @@ class Outbox {
   // Does not wait, and calls no handler: what a socket does not take is its stream's again.
   void send();
 
- private:
-  static constexpr std::size_t kLongest = 4096;  // more is not worth the copy
-  static constexpr unsigned kMost = 32;          // a server could be at work on the first meanwhile
+private:
+  static constexpr std::size_t kLongest = 4096; // more is not worth the copy
+  static constexpr unsigned kMost = 32;         // a server could be at work on the first meanwhile
 
   struct Item {
     Stream* stream;
@@ -41,7 +41,9 @@ class Outbox {
     void operator()(io_uring* ring) const;
   };
 
-  Bytes bytes_of(const Item& item) const { return as_bytes(bytes_).subspan(item.offset, item.size); }
+  Bytes bytes_of(const Item& item) const {
+    return as_bytes(bytes_).subspan(item.offset, item.size);
+  }
   std::size_t send_together();
 
   std::unique_ptr<io_uring, CloseRing> ring_;
@@ -49,4 +51,4 @@ class Outbox {
   std::string bytes_;
 };
 
-}  // namespace weir
+} // namespace weir

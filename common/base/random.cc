@@ -10,7 +10,8 @@
 namespace weir {
 
 void secure_random(std::span<std::byte> bytes) {
-  WEIR_CHECK(RAND_bytes(reinterpret_cast<unsigned char*>(bytes.data()), static_cast<int>(bytes.size())) == 1);
+  WEIR_CHECK(RAND_bytes(reinterpret_cast<unsigned char*>(bytes.data()),
+                        static_cast<int>(bytes.size())) == 1);
 }
 
 std::uint32_t secure_random_u32() {
@@ -33,4 +34,4 @@ std::uint64_t SecretStock::next() {
   return std::exchange(secrets_[--left_], 0);
 }
 
-}  // namespace weir
+} // namespace weir

@@ -8,18 +8,19 @@
 
 namespace weir {
 
-template <typename T>
-using Result = tl::expected<T, Error>;
+template <typename T> using Result = tl::expected<T, Error>;
 
 using Status = Result<void>;
 
-inline tl::unexpected<Error> fail(Error error) { return tl::unexpected<Error>(std::move(error)); }
+inline tl::unexpected<Error> fail(Error error) {
+  return tl::unexpected<Error>(std::move(error));
+}
 
-}  // namespace weir
+} // namespace weir
 
 // Returns the error of EXPRESSION from the calling function, if it has one.
-#define WEIR_TRY(expression)                                                 \
-  do {                                                                       \
-    auto weir_try_result = (expression);                                     \
-    if (!weir_try_result) return ::weir::fail(std::move(weir_try_result).error()); \
+#define WEIR_TRY(expression)                                                                       \
+  do {                                                                                             \
+    auto weir_try_result = (expression);                                                           \
+    if (!weir_try_result) return ::weir::fail(std::move(weir_try_result).error());                 \
   } while (false)

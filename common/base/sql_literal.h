@@ -1,5 +1,5 @@
-// A text as an SQL literal that reads the same whatever standard_conforming_strings is: E'...'. What stands behind a NUL
-// would be cut off by the server, so the literal ends there too.
+// A text as an SQL literal that reads the same whatever standard_conforming_strings is: E'...'.
+// What stands behind a NUL would be cut off by the server, so the literal ends there too.
 #pragma once
 
 #include <string>
@@ -16,4 +16,4 @@ inline std::string sql_literal(std::string_view text) {
   return out + "'";
 }
 
-}  // namespace weir
+} // namespace weir

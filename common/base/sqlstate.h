@@ -1,4 +1,5 @@
-// The SQLSTATEs that pgweir originates or recognises (PostgreSQL manual, appendix "PostgreSQL Error Codes").
+// The SQLSTATEs that pgweir originates or recognises (PostgreSQL manual, appendix "PostgreSQL Error
+// Codes").
 #pragma once
 
 #include <string_view>
@@ -46,4 +47,4 @@ inline constexpr std::string_view kDatabaseDropped = "57P04";
 inline constexpr std::string_view kIdleSessionTimeout = "57P05";
 inline constexpr std::string_view kInternalError = "XX000";
 
-}  // namespace weir::sqlstate
+} // namespace weir::sqlstate

@@ -45,7 +45,8 @@ Stream::ReadResult Stream::read(std::span<std::byte> into) {
 }
 
 void Stream::write_soon(Bytes bytes) {
-  if (queued_ || broken_ || corked_ || pending() > 0 || !fd_.valid() || !loop_->outbox().takes(bytes)) {
+  if (queued_ || broken_ || corked_ || pending() > 0 || !fd_.valid() ||
+      !loop_->outbox().takes(bytes)) {
     write(bytes);
     return;
   }
@@ -95,11 +96,13 @@ void Stream::uncork() {
   write_soon(as_bytes(gathered).subspan(from));
   if (out_.empty() && gathered.capacity() <= 4096) {
     gathered.clear();
-    out_ = std::move(gathered);  // the small buffer is kept for the next exchange
+    out_ = std::move(gathered); // the small buffer is kept for the next exchange
   }
 }
 
-void Stream::keep(Bytes bytes) { out_.append(as_text(bytes)); }
+void Stream::keep(Bytes bytes) {
+  out_.append(as_text(bytes));
+}
 
 void Stream::flush() {
   if (corked_) return;
@@ -167,4 +170,4 @@ void set_tcp_options(int fd) {
   setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
 }
 
-}  // namespace weir
+} // namespace weir

@@ -1,6 +1,6 @@
-// One non-blocking stream socket: a persistent read event, writes at once, and asks for writability only after a short
-// write. What could not be written is kept and sent when the peer takes it; the owner looks at pending() and stops
-// reading the other side when it grows (back-pressure).
+// One non-blocking stream socket: a persistent read event, writes at once, and asks for writability
+// only after a short write. What could not be written is kept and sent when the peer takes it; the
+// owner looks at pending() and stops reading the other side when it grows (back-pressure).
 #pragma once
 
 #include <sys/types.h>
@@ -15,19 +15,20 @@
 
 namespace weir {
 
-// Who is told of a stream's events. A handler may destroy the stream only through EventLoop::destroy_later.
+// Who is told of a stream's events. A handler may destroy the stream only through
+// EventLoop::destroy_later.
 class StreamHandler {
- public:
+public:
   virtual void on_readable() = 0;
   // All that was kept has been written, or a connect has finished (ask connect_error()).
   virtual void on_drained() = 0;
 
- protected:
+protected:
   ~StreamHandler() = default;
 };
 
 class Stream {
- public:
+public:
   enum class Outcome { Data, WouldBlock, Closed, Failed };
   struct ReadResult {
     Outcome outcome = Outcome::WouldBlock;
@@ -50,9 +51,11 @@ class Stream {
   // False if the connection is gone; later writes are then swallowed and a read will say so.
   bool write(Bytes bytes);
   bool write(std::string_view text) { return write(as_bytes(text)); }
-  // Leaves before the loop waits again, and before this stream is written to again or closed (outbox.h).
+  // Leaves before the loop waits again, and before this stream is written to again or closed
+  // (outbox.h).
   void write_soon(Bytes bytes);
-  // ... or now: for who goes past the stream to its socket, or takes pending() for all that is unsent.
+  // ... or now: for who goes past the stream to its socket, or takes pending() for all that is
+  // unsent.
   void send_queued() {
     if (queued_) loop_->outbox().send();
   }
@@ -68,14 +71,15 @@ class Stream {
   void resume_reading();
   bool reading() const { return reading_; }
   int fd() const { return fd_.get(); }
-  // Reads and forgets what has arrived (bounded): closing a socket with unread input resets the connection.
+  // Reads and forgets what has arrived (bounded): closing a socket with unread input resets the
+  // connection.
   void discard_input();
   // Stops all events and closes the socket.
   void close();
   // ... and leaves it open: it is the caller's. Nothing may be pending.
   UniqueFd release();
 
- private:
+private:
   friend class Outbox;
 
   bool send(Bytes bytes);
@@ -89,10 +93,10 @@ class Stream {
   UniqueFd fd_;
   ReadEvent read_event_;
   FdEvent write_event_;
-  std::string out_;  // not yet written: [out_sent_, size)
+  std::string out_; // not yet written: [out_sent_, size)
   std::size_t out_sent_ = 0;
   bool reading_ = false;
-  bool queued_ = false;  // the outbox has something of it
+  bool queued_ = false; // the outbox has something of it
   bool corked_ = false;
   bool write_armed_ = false;
   bool broken_ = false;
@@ -101,4 +105,4 @@ class Stream {
 // Sets the options that every TCP connection of pgweir has: no delay, keepalive.
 void set_tcp_options(int fd);
 
-}  // namespace weir
+} // namespace weir

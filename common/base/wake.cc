@@ -8,11 +8,14 @@
 
 namespace weir {
 
-Wake::Wake() : fd_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) { WEIR_CHECK(fd_.valid()); }
+Wake::Wake() : fd_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
+  WEIR_CHECK(fd_.valid());
+}
 
 void Wake::notify() const {
   const std::uint64_t one = 1;
-  [[maybe_unused]] auto written = ::write(fd_.get(), &one, sizeof one);  // EAGAIN: already full of wakes
+  // EAGAIN: already full of wakes
+  [[maybe_unused]] auto written = ::write(fd_.get(), &one, sizeof one);
 }
 
 void Wake::drain() const {
@@ -20,4 +23,4 @@ void Wake::drain() const {
   [[maybe_unused]] auto got = ::read(fd_.get(), &count, sizeof count);
 }
 
-}  // namespace weir
+} // namespace weir

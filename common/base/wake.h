@@ -1,4 +1,5 @@
-// An eventfd by which one process wakes another. Made before fork; both ends are the same descriptor.
+// An eventfd by which one process wakes another. Made before fork; both ends are the same
+// descriptor.
 #pragma once
 
 #include "common/base/unique_fd.h"
@@ -6,16 +7,16 @@
 namespace weir {
 
 class Wake {
- public:
-  Wake();  // aborts if the system has no descriptor left
+public:
+  Wake(); // aborts if the system has no descriptor left
   // Never blocks; many wakes before the other side looks are one.
   void notify() const;
   // Clears the pending wakes: call it first in the read callback.
   void drain() const;
   int fd() const { return fd_.get(); }
 
- private:
+private:
   UniqueFd fd_;
 };
 
-}  // namespace weir
+} // namespace weir

@@ -17,11 +17,12 @@
 namespace weir::command {
 namespace {
 
-constexpr Milliseconds kLook{20};      // where the kernel does not tell of a process's end
-constexpr std::chrono::seconds kDying{5};  // who has not ended then sits in the kernel: nobody waits for that
-constexpr int kReads = 64;             // at a time: others want their turn
+constexpr Milliseconds kLook{20}; // where the kernel does not tell of a process's end
+// who has not ended then sits in the kernel: nobody waits for that
+constexpr std::chrono::seconds kDying{5};
+constexpr int kReads = 64; // at a time: others want their turn
 
-}  // namespace
+} // namespace
 
 Command::~Command() {
   if (pid_ <= 0) return;
@@ -30,20 +31,24 @@ Command::~Command() {
 }
 
 void Command::run(Order order, Done done) {
-  if (running()) return done({Outcome::End::NotStarted, 0, {}, "was not started: the one before it cannot be ended"});
+  if (running())
+    return done(
+        {Outcome::End::NotStarted, 0, {}, "was not started: the one before it cannot be ended"});
   order_ = std::move(order);
   done_ = std::move(done);
   outcome_ = {};
   line_.clear();
   std::array<int, 2> ends{};
   if (::pipe2(ends.data(), O_CLOEXEC) != 0) {
-    outcome_ = {Outcome::End::NotStarted, 0, {}, fmt::format("was not started: {}", std::strerror(errno))};
+    outcome_ = {
+        Outcome::End::NotStarted, 0, {}, fmt::format("was not started: {}", std::strerror(errno))};
     return finish();
   }
   out_ = UniqueFd(ends[0]);
   const UniqueFd theirs(ends[1]);
   ::fcntl(out_.get(), F_SETFL, O_NONBLOCK);
-  Launched launched = launch(order_.line, {order_.input, theirs.get(), order_.purpose == Purpose::Deed});
+  Launched launched =
+      launch(order_.line, {order_.input, theirs.get(), order_.purpose == Purpose::Deed});
   if (launched.pid <= 0) {
     out_.reset();
     outcome_ = {Outcome::End::NotStarted, 0, {}, "was not started: " + launched.problem};
@@ -59,8 +64,10 @@ void Command::run(Order order, Done done) {
     look_.arm(kLook);
   }
   limit_.set(loop_, [this] {
-    if (!outcome_.problem.empty()) return finish();  // it was killed before
-    kill(Outcome::End::TookTooLong, fmt::format("took longer than {:g} s and was killed", std::chrono::duration<double>(order_.limit).count()));
+    if (!outcome_.problem.empty()) return finish(); // it was killed before
+    kill(Outcome::End::TookTooLong,
+         fmt::format("took longer than {:g} s and was killed",
+                     std::chrono::duration<double>(order_.limit).count()));
   });
   if (order_.limit.count() > 0) limit_.arm(order_.limit);
 }
@@ -92,7 +99,7 @@ void Command::read_output() {
       take({buffer.data(), static_cast<std::size_t>(count)});
       continue;
     }
-    on_output_.release();  // nobody has it open any more
+    on_output_.release(); // nobody has it open any more
     out_.reset();
   }
 }
@@ -100,7 +107,8 @@ void Command::read_output() {
 void Command::take(std::string_view piece) {
   outcome_.output += piece.substr(0, kMostOutput - outcome_.output.size());
   const bool too_much = order_.purpose == Purpose::Answer && outcome_.output.size() == kMostOutput;
-  if (too_much && outcome_.problem.empty()) return kill(Outcome::End::PrintedTooMuch, "printed too much and was killed");
+  if (too_much && outcome_.problem.empty())
+    return kill(Outcome::End::PrintedTooMuch, "printed too much and was killed");
   if (order_.on_line == nullptr) return;
   for (const char c : piece) {
     if (c != '\n' && line_.size() < kLongestLine) line_ += c;
@@ -109,7 +117,8 @@ void Command::take(std::string_view piece) {
 }
 
 void Command::kill(Outcome::End why, std::string problem) {
-  if (running()) ::kill(-pid_, SIGKILL);  // else it has ended, and what it left to be read was too much
+  // else it has ended, and what it left to be read was too much
+  if (running()) ::kill(-pid_, SIGKILL);
   if (outcome_.problem.empty()) {
     outcome_.end = why;
     outcome_.problem = std::move(problem);
@@ -120,7 +129,8 @@ void Command::kill(Outcome::End why, std::string problem) {
 void Command::look() {
   // While the shell is not reaped nobody else can have the number of its group.
   siginfo_t info{};
-  if (::waitid(P_PID, static_cast<id_t>(pid_), &info, WEXITED | WNOHANG | WNOWAIT) == 0 && info.si_pid == 0) {
+  if (::waitid(P_PID, static_cast<id_t>(pid_), &info, WEXITED | WNOHANG | WNOWAIT) == 0 &&
+      info.si_pid == 0) {
     if (!process_.valid()) look_.arm(kLook);
     return;
   }
@@ -138,11 +148,12 @@ void Command::ended(int status) {
   read_output();
   if (order_.on_line != nullptr && !line_.empty()) order_.on_line(std::exchange(line_, {}));
   if (outcome_.problem.empty() && status == -1) {
-    outcome_.problem = "has ended, nobody knows how";  // somebody else has reaped it
+    outcome_.problem = "has ended, nobody knows how"; // somebody else has reaped it
   } else if (outcome_.problem.empty() && WIFSIGNALED(status)) {
     outcome_.end = Outcome::End::Signalled;
     outcome_.code = WTERMSIG(status);
-    outcome_.problem = fmt::format("was ended by signal {} ({})", outcome_.code, strsignal(outcome_.code));
+    outcome_.problem =
+        fmt::format("was ended by signal {} ({})", outcome_.code, strsignal(outcome_.code));
   } else if (outcome_.problem.empty() && WEXITSTATUS(status) != 0) {
     outcome_.code = WEXITSTATUS(status);
     outcome_.problem = fmt::format("ended with exit code {}", outcome_.code);
@@ -157,4 +168,4 @@ void Command::finish() {
   if (const Done done = std::exchange(done_, nullptr)) done(std::exchange(outcome_, {}));
 }
 
-}  // namespace weir::command
+} // namespace weir::command

@@ -1,7 +1,8 @@
 // An external command, run by /bin/sh in a process group of its own, without ever waiting for it.
 //
-// It is over when the shell has ended, whoever else holds its output open. A process that reaps children by waitpid(-1) would take its
-// exit code away: reap those of the own process group, waitpid(0), instead.
+// It is over when the shell has ended, whoever else holds its output open. A process that reaps
+// children by waitpid(-1) would take its exit code away: reap those of the own process group,
+// waitpid(0), instead.
 #pragma once
 
 #include <sys/types.h>
@@ -18,20 +19,30 @@
 
 namespace weir::command {
 
-// Answer: what it prints is wanted. Errors are not part of it, too much of it ends the command, and so is whoever it leaves behind.
-// Deed: what it does is wanted. Both outputs are told, their length is no matter, and what it leaves in the background goes on.
+// Answer: what it prints is wanted. Errors are not part of it, too much of it ends the command, and
+// so is whoever it leaves behind. Deed: what it does is wanted. Both outputs are told, their length
+// is no matter, and what it leaves in the background goes on.
 enum class Purpose : std::uint8_t { Answer, Deed };
 
 struct Order {
   std::string line;
   Purpose purpose = Purpose::Deed;
-  Milliseconds limit{0};  // then it is killed with its process group; 0: it may take as long as it likes
-  std::function<void(std::string_view)> on_line{};  // each line as soon as it is whole, without its end
-  int input = -1;  // what it reads, the caller's; -1: nothing
+  // then it is killed with its process group; 0: it may take as long as it likes
+  Milliseconds limit{0};
+  // each line as soon as it is whole, without its end
+  std::function<void(std::string_view)> on_line{};
+  int input = -1; // what it reads, the caller's; -1: nothing
 };
 
 struct Outcome {
-  enum class End : std::uint8_t { Exited, Signalled, TookTooLong, PrintedTooMuch, Stopped, NotStarted };
+  enum class End : std::uint8_t {
+    Exited,
+    Signalled,
+    TookTooLong,
+    PrintedTooMuch,
+    Stopped,
+    NotStarted
+  };
   End end = End::Exited;
   int code = 0;        // exit code or signal
   std::string output;  // its first 64 KiB
@@ -40,7 +51,7 @@ struct Outcome {
 };
 
 class Command {
- public:
+public:
   using Done = std::function<void(Outcome)>;
   explicit Command(EventLoop& loop) : loop_(loop) {}
   // Kills it.
@@ -49,7 +60,8 @@ class Command {
   Command& operator=(const Command&) = delete;
 
   bool running() const { return pid_ > 0; }
-  // DONE is called once, perhaps at once. It may run the next command, unless this one could not even be killed.
+  // DONE is called once, perhaps at once. It may run the next command, unless this one could not
+  // even be killed.
   void run(Order order, Done done);
   // Kills it; DONE will be told that.
   void stop();
@@ -58,19 +70,19 @@ class Command {
   // It goes on by itself, and nobody is told how it ends.
   void leave();
 
- private:
+private:
   static constexpr std::size_t kMostOutput = 64U << 10U;
   static constexpr std::size_t kLongestLine = 1024;
   void read_output();
   void take(std::string_view piece);
-  void look();  // has it ended?
+  void look(); // has it ended?
   void ended(int status);
   void kill(Outcome::End why, std::string problem);
   void finish();
 
   EventLoop& loop_;
   pid_t pid_ = -1;
-  UniqueFd process_;  // readable when it has ended; none on old kernels
+  UniqueFd process_; // readable when it has ended; none on old kernels
   UniqueFd out_;
   FdEvent on_end_;
   FdEvent on_output_;
@@ -78,8 +90,8 @@ class Command {
   Timer look_;
   Order order_;
   Outcome outcome_;
-  std::string line_;  // that is not whole yet
+  std::string line_; // that is not whole yet
   Done done_;
 };
 
-}  // namespace weir::command
+} // namespace weir::command

@@ -17,13 +17,14 @@ namespace {
 namespace v2 = boost::process::v2;
 using Arguments = const char* const*;
 
-// What happens in the child before it becomes the shell. (The library's own initialiser for descriptors returns nothing where it
-// should return success.)
+// What happens in the child before it becomes the shell. (The library's own initialiser for
+// descriptors returns nothing where it should return success.)
 struct InChild {
   Descriptors to;
 
   template <typename Launcher>
-  v2::error_code on_exec_setup(Launcher& /*launcher*/, const v2::filesystem::path& /*program*/, Arguments& /*arguments*/) const {
+  v2::error_code on_exec_setup(Launcher& /*launcher*/, const v2::filesystem::path& /*program*/,
+                               Arguments& /*arguments*/) const {
     ::setpgid(0, 0);
     ::prctl(PR_SET_PDEATHSIG, SIGTERM);
     for (int signal = 1; signal < NSIG; ++signal) std::signal(signal, SIG_DFL);
@@ -31,25 +32,28 @@ struct InChild {
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, nullptr);
     const int in = to.in >= 0 ? to.in : ::open("/dev/null", O_RDONLY);
-    if (in < 0 || ::dup2(in, STDIN_FILENO) < 0 || ::dup2(to.out, STDOUT_FILENO) < 0 || (to.errors_too && ::dup2(to.out, STDERR_FILENO) < 0)) {
+    if (in < 0 || ::dup2(in, STDIN_FILENO) < 0 || ::dup2(to.out, STDOUT_FILENO) < 0 ||
+        (to.errors_too && ::dup2(to.out, STDERR_FILENO) < 0)) {
       return {errno, boost::system::system_category()};
     }
     return {};
   }
-  // The launcher would call exit(), and so write this process's buffers and run its destructors a second time. It looks for the
-  // function with five arguments, and calls the one with four.
+  // The launcher would call exit(), and so write this process's buffers and run its destructors a
+  // second time. It looks for the function with five arguments, and calls the one with four.
   template <typename Launcher>
-  void on_exec_error(Launcher& /*launcher*/, const v2::filesystem::path& /*program*/, Arguments& /*arguments*/, const v2::error_code& /*why*/) const {
+  void on_exec_error(Launcher& /*launcher*/, const v2::filesystem::path& /*program*/,
+                     Arguments& /*arguments*/, const v2::error_code& /*why*/) const {
     ::_exit(127);
   }
   template <typename Launcher>
-  void on_exec_error(Launcher& /*launcher*/, const v2::error_code& /*why*/, const v2::filesystem::path& /*program*/, Arguments& /*arguments*/,
+  void on_exec_error(Launcher& /*launcher*/, const v2::error_code& /*why*/,
+                     const v2::filesystem::path& /*program*/, Arguments& /*arguments*/,
                      const v2::error_code& /*again*/) const {
     ::_exit(127);
   }
 };
 
-}  // namespace
+} // namespace
 
 Launched launch(const std::string& line, Descriptors descriptors) {
   // No signal may run a handler of ours in the child: it would speak to our event loop.
@@ -59,15 +63,16 @@ Launched launch(const std::string& line, Descriptors descriptors) {
   sigprocmask(SIG_SETMASK, &all, &before);
   Launched launched;
   try {
-    boost::asio::io_context context;  // the library wants one; nothing runs on it
+    boost::asio::io_context context; // the library wants one; nothing runs on it
     v2::error_code error;
     v2::posix::default_launcher launcher;
-    auto process = launcher(context.get_executor(), error, "/bin/sh", std::vector<std::string>{"-c", line}, InChild{descriptors});
+    auto process = launcher(context.get_executor(), error, "/bin/sh",
+                            std::vector<std::string>{"-c", line}, InChild{descriptors});
     if (error) {
       launched.problem = error.message();
     } else {
       launched.pid = process.id();
-      process.detach();  // else its destructor would end it
+      process.detach(); // else its destructor would end it
     }
   } catch (const std::exception& error) {
     launched.problem = error.what();
@@ -76,4 +81,4 @@ Launched launch(const std::string& line, Descriptors descriptors) {
   return launched;
 }
 
-}  // namespace weir::command
+} // namespace weir::command

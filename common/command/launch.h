@@ -8,17 +8,18 @@
 namespace weir::command {
 
 struct Launched {
-  pid_t pid = -1;       // also its process group
-  std::string problem;  // why there is none
+  pid_t pid = -1;      // also its process group
+  std::string problem; // why there is none
 };
 
 struct Descriptors {
-  int in = -1;  // -1: it reads nothing
+  int in = -1; // -1: it reads nothing
   int out = -1;
-  bool errors_too = false;  // its errors go to OUT as well, else where ours go
+  bool errors_too = false; // its errors go to OUT as well, else where ours go
 };
 
-// LINE for sh -c. It has no other descriptor of ours, and gets a SIGTERM when this process dies. The caller reaps it.
+// LINE for sh -c. It has no other descriptor of ours, and gets a SIGTERM when this process dies.
+// The caller reaps it.
 Launched launch(const std::string& line, Descriptors descriptors);
 
-}  // namespace weir::command
+} // namespace weir::command

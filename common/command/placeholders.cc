@@ -10,39 +10,42 @@
 namespace weir::command {
 namespace {
 
-// What the shell makes of the text behind a place in a command. Lost: there may be quotes within quotes.
+// What the shell makes of the text behind a place in a command. Lost: there may be quotes within
+// quotes.
 enum class Place { Bare, Single, Double, Comment, Lost };
 
 bool is_plain(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || std::string_view("_-./:,@+=%^").find(c) != std::string_view::npos;
+  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+         std::string_view("_-./:,@+=%^").find(c) != std::string_view::npos;
 }
 
 class Shell {
- public:
+public:
   Place place() const { return place_; }
 
   void read(char c) {
     const char before = std::exchange(last_, c);
     if (place_ == Place::Lost) return;
     if (std::exchange(escaped_, false)) {
-      last_ = 'x';  // it has lost its meaning
+      last_ = 'x'; // it has lost its meaning
       return;
     }
-    const bool expansion = before == '$' && (c == '(' || c == '{' || (c == '\'' && place_ == Place::Bare));
+    const bool expansion =
+        before == '$' && (c == '(' || c == '{' || (c == '\'' && place_ == Place::Bare));
     const bool document = place_ == Place::Bare && before == '<' && c == '<';
     if ((place_ == Place::Bare || place_ == Place::Double) && (c == '`' || expansion || document)) {
       place_ = Place::Lost;
       return;
     }
     switch (place_) {
-      case Place::Bare: read_bare(c, before); break;
-      case Place::Single: place_ = c == '\'' ? Place::Bare : place_; break;
-      case Place::Double:
-        place_ = c == '"' ? Place::Bare : place_;
-        escaped_ = c == '\\';
-        break;
-      case Place::Comment: place_ = c == '\n' ? Place::Bare : place_; break;
-      case Place::Lost: break;
+    case Place::Bare: read_bare(c, before); break;
+    case Place::Single: place_ = c == '\'' ? Place::Bare : place_; break;
+    case Place::Double:
+      place_ = c == '"' ? Place::Bare : place_;
+      escaped_ = c == '\\';
+      break;
+    case Place::Comment: place_ = c == '\n' ? Place::Bare : place_; break;
+    case Place::Lost: break;
     }
   }
   // A value stands here: a # behind it begins no comment, and a brace no expansion.
@@ -52,9 +55,10 @@ class Shell {
   }
   bool escaped() const { return escaped_; }
 
- private:
+private:
   void read_bare(char c, char before) {
-    const bool begins_word = std::string_view(" \t\n;&|()<>").find(before) != std::string_view::npos;
+    const bool begins_word =
+        std::string_view(" \t\n;&|()<>").find(before) != std::string_view::npos;
     if (c == '\'') place_ = Place::Single;
     if (c == '"') place_ = Place::Double;
     if (c == '#' && begins_word) place_ = Place::Comment;
@@ -63,7 +67,7 @@ class Shell {
 
   Place place_ = Place::Bare;
   char last_ = ' ';
-  bool escaped_ = false;  // the next character is
+  bool escaped_ = false; // the next character is
 };
 
 // VALUE for a place within quotes, which stay open.
@@ -74,19 +78,24 @@ std::string within(std::string_view value, Place place) {
       out += "'\\''";
       continue;
     }
-    if (place == Place::Double && std::string_view("$`\"\\").find(c) != std::string_view::npos) out += '\\';
+    if (place == Place::Double && std::string_view("$`\"\\").find(c) != std::string_view::npos)
+      out += '\\';
     out += c;
   }
   return out;
 }
 
 tl::unexpected<Error> refuse(char letter, std::string_view why) {
-  return fail(make_error(sqlstate::kInvalidParameterValue, fmt::format("the value of %{} cannot be put into the command: {}", letter, why)));
+  return fail(
+      make_error(sqlstate::kInvalidParameterValue,
+                 fmt::format("the value of %{} cannot be put into the command: {}", letter, why)));
 }
 
-}  // namespace
+} // namespace
 
-std::string quoted(std::string_view text) { return "'" + within(text, Place::Single) + "'"; }
+std::string quoted(std::string_view text) {
+  return "'" + within(text, Place::Single) + "'";
+}
 
 Result<std::string> expand(std::string_view command, const std::vector<Placeholder>& values) {
   std::string out;
@@ -105,19 +114,26 @@ Result<std::string> expand(std::string_view command, const std::vector<Placehold
       copy('%');
       continue;
     }
-    const auto found = std::find_if(values.begin(), values.end(), [&](const Placeholder& one) { return one.letter == letter; });
+    const auto found = std::find_if(values.begin(), values.end(),
+                                    [&](const Placeholder& one) { return one.letter == letter; });
     if (found == values.end()) continue;
     const std::string& value = found->value;
     const bool plain = std::all_of(value.begin(), value.end(), is_plain);
     if (value.find('\0') != std::string::npos) return refuse(letter, "it has a zero byte");
     if (!plain && shell.escaped()) return refuse(letter, "a backslash stands before it");
-    if (!plain && shell.place() == Place::Lost) return refuse(letter, "it needs quotes, and stands behind `, $(, ${, $' or <<. Put the command into a script, and give it the value as an argument");
-    if (!plain && shell.place() == Place::Comment) continue;  // a line break would end it
+    if (!plain && shell.place() == Place::Lost)
+      return refuse(
+          letter,
+          "it needs quotes, and stands behind `, $(, ${, $' or <<. Put the command into a script, and give it the value as an argument");
+    if (!plain && shell.place() == Place::Comment) continue; // a line break would end it
     const bool bare = shell.place() == Place::Bare;
-    out += value.empty() && bare ? "\"\"" : plain ? value : bare ? quoted(value) : within(value, shell.place());
+    out += value.empty() && bare ? "\"\""
+           : plain               ? value
+           : bare                ? quoted(value)
+                                 : within(value, shell.place());
     shell.read_value();
   }
   return out;
 }
 
-}  // namespace weir::command
+} // namespace weir::command

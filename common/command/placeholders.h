@@ -1,7 +1,7 @@
 // %-placeholders in commands that the configuration names. Pure.
 //
-// Values are put in so that the shell takes each as it is, as one word or a part of one, whatever quotes stand around its place in
-// the command. A value that needs no quotes gets none.
+// Values are put in so that the shell takes each as it is, as one word or a part of one, whatever
+// quotes stand around its place in the command. A value that needs no quotes gets none.
 #pragma once
 
 #include <string>
@@ -17,11 +17,12 @@ struct Placeholder {
   std::string value;
 };
 
-// COMMAND with %LETTER replaced. %% is a percent sign; a letter that VALUES does not have vanishes, as in Pgpool-II. An empty value is
-// an empty word. Fails where a value needs quotes and its place has none that can be told: behind a backquote, $(, ${, $' or <<.
+// COMMAND with %LETTER replaced. %% is a percent sign; a letter that VALUES does not have vanishes,
+// as in Pgpool-II. An empty value is an empty word. Fails where a value needs quotes and its place
+// has none that can be told: behind a backquote, $(, ${, $' or <<.
 Result<std::string> expand(std::string_view command, const std::vector<Placeholder>& values);
 
 // TEXT as one word of the shell.
 std::string quoted(std::string_view text);
 
-}  // namespace weir::command
+} // namespace weir::command

@@ -6,9 +6,12 @@
 namespace weir::config {
 namespace {
 
-bool blank(char c) { return c == ' ' || c == '\t' || c == '\r' || c == '\f' || c == '\v'; }
+bool blank(char c) {
+  return c == ' ' || c == '\t' || c == '\r' || c == '\f' || c == '\v';
+}
 bool name_char(char c) {
-  return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_' || c == '.' || c == '-' || c == '*';
+  return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_' || c == '.' || c == '-' ||
+         c == '*';
 }
 
 std::string_view skip_blanks(std::string_view line) {
@@ -27,7 +30,8 @@ bool quoted(std::string_view& line, ConfEntry& entry) {
       }
       ++i;
     } else if (c == '\\' && i + 1 < line.size()) {
-      // Pgpool-II takes a backslash away only before a quote; patterns of functions are full of others.
+      // Pgpool-II takes a backslash away only before a quote; patterns of functions are full of
+      // others.
       c = line[++i];
       if (c != '\'') entry.value += '\\';
       entry.list_value += '\\';
@@ -38,8 +42,12 @@ bool quoted(std::string_view& line, ConfEntry& entry) {
   return false;
 }
 
-bool digit(char c) { return std::isdigit(static_cast<unsigned char>(c)) != 0; }
-bool letter(char c) { return std::isalpha(static_cast<unsigned char>(c)) != 0; }
+bool digit(char c) {
+  return std::isdigit(static_cast<unsigned char>(c)) != 0;
+}
+bool letter(char c) {
+  return std::isalpha(static_cast<unsigned char>(c)) != 0;
+}
 
 // A bare word, taken off LINE. A number and its unit may be apart.
 std::string bare(std::string_view& line) {
@@ -69,16 +77,20 @@ void parameter_line(std::string_view line, int number, ConfText& out) {
   entry.name = line.substr(0, end);
   line = skip_blanks(line.substr(end));
   if (!line.empty() && line.front() == '=') line = skip_blanks(line.substr(1));
-  const auto error = [&](std::string message) { out.errors.push_back({{}, number, std::move(message)}); };
+  const auto error = [&](std::string message) {
+    out.errors.push_back({{}, number, std::move(message)});
+  };
   if (!line.empty() && line.front() == '\'') {
     if (!quoted(line, entry)) return error("a quoted value does not end on its line");
   } else {
     entry.value = entry.list_value = bare(line);
-    if (entry.value.empty()) return error("parameter \"" + entry.name + "\" has no value (write '' for an empty one)");
+    if (entry.value.empty())
+      return error("parameter \"" + entry.name + "\" has no value (write '' for an empty one)");
   }
   line = skip_blanks(line);
   if (!line.empty() && line.front() != '#') {
-    return error("there is more behind the value of \"" + entry.name + "\" (a value with blanks needs single quotes)");
+    return error("there is more behind the value of \"" + entry.name +
+                 "\" (a value with blanks needs single quotes)");
   }
   out.entries.push_back(std::move(entry));
 }
@@ -113,7 +125,7 @@ void section_line(std::string_view line, int number, const std::string& section,
   out.entries.push_back(std::move(entry));
 }
 
-}  // namespace
+} // namespace
 
 ConfText lex_conf(std::string_view text) {
   ConfText out;
@@ -133,8 +145,10 @@ ConfText lex_conf(std::string_view text) {
     if (line.empty() || line.front() == '#' || (!section.empty() && line.front() == ';')) continue;
     if (line.front() == '[') {
       const std::size_t close = line.find(']');
-      const std::string_view behind = close == std::string_view::npos ? line : skip_blanks(line.substr(close + 1));
-      if (close == std::string_view::npos || close == 1 || (!behind.empty() && behind.front() != '#')) {
+      const std::string_view behind =
+          close == std::string_view::npos ? line : skip_blanks(line.substr(close + 1));
+      if (close == std::string_view::npos || close == 1 ||
+          (!behind.empty() && behind.front() != '#')) {
         out.errors.push_back({{}, number, "a section is a name in square brackets"});
         continue;
       }
@@ -151,4 +165,4 @@ ConfText lex_conf(std::string_view text) {
   return out;
 }
 
-}  // namespace weir::config
+} // namespace weir::config

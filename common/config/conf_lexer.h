@@ -1,5 +1,6 @@
-// Text of a configuration file -> entries with their lines: name = value, name value, single quotes, # comments,
-// include, and sections in PgBouncer's syntax behind it. Never throws; all errors are reported.
+// Text of a configuration file -> entries with their lines: name = value, name value, single
+// quotes, # comments, include, and sections in PgBouncer's syntax behind it. Never throws; all
+// errors are reported.
 #pragma once
 
 #include <string>
@@ -9,10 +10,11 @@
 namespace weir::config {
 
 struct ConfEntry {
-  std::string section;  // empty: a parameter
+  std::string section; // empty: a parameter
   std::string name;
   std::string value;
-  std::string list_value;  // the same with the backslash kept before , ; and ': what a list is split from
+  // the same with the backslash kept before , ; and ': what a list is split from
+  std::string list_value;
   int line = 0;
 };
 
@@ -30,11 +32,11 @@ struct ConfSection {
 };
 
 struct ConfText {
-  std::vector<ConfEntry> entries;  // `include` is an entry of that name
+  std::vector<ConfEntry> entries; // `include` is an entry of that name
   std::vector<ConfSection> sections;
-  std::vector<ConfError> errors;   // without file
+  std::vector<ConfError> errors; // without file
 };
 
 ConfText lex_conf(std::string_view text);
 
-}  // namespace weir::config
+} // namespace weir::config

@@ -1,5 +1,6 @@
-// One immutable configuration, expanded from parameters.def. Handed on as shared_ptr<const Config>; a reload makes a
-// new one beside it. Times and sizes are in the parameter's own unit (doc/parameters.md).
+// One immutable configuration, expanded from parameters.def. Handed on as shared_ptr<const Config>;
+// a reload makes a new one beside it. Times and sizes are in the parameter's own unit
+// (doc/parameters.md).
 #pragma once
 
 #include <cstdint>
@@ -15,19 +16,19 @@
 namespace weir::config {
 
 struct BackendConfig {
-  std::string hostname;   // name, address or socket directory
-  std::int64_t port = 0;  // 0: this node id is not used
+  std::string hostname;  // name, address or socket directory
+  std::int64_t port = 0; // 0: this node id is not used
   double weight = 0;
   std::string data_directory;
   std::string application_name;
-  std::int64_t promote_priority = 1;  // 0: it is never promoted without being named
+  std::int64_t promote_priority = 1; // 0: it is never promoted without being named
   bool allow_to_failover = true;
   bool always_primary = false;
-  std::int64_t connect_timeout = 10000;    // ms
-  std::int64_t health_check_period = 0;    // s
-  std::int64_t health_check_timeout = 20;  // s
+  std::int64_t connect_timeout = 10000;   // ms
+  std::int64_t health_check_period = 0;   // s
+  std::int64_t health_check_timeout = 20; // s
   std::int64_t health_check_max_retries = 0;
-  std::int64_t health_check_retry_delay = 1;  // s
+  std::int64_t health_check_retry_delay = 1; // s
   std::string health_check_user;
   std::string health_check_password;
   std::string health_check_database;
@@ -35,7 +36,7 @@ struct BackendConfig {
 
 // One pgweir of several, as the watchdog knows them.
 struct PgweirConfig {
-  std::string hostname;             // empty: this number is not used
+  std::string hostname; // empty: this number is not used
   std::int64_t wd_port = 9000;
   std::int64_t pgpool_port = 9999;
   bool operator==(const PgweirConfig&) const = default;
@@ -51,28 +52,30 @@ using REAL = double;
 using TEXT = std::string;
 using SECRET = std::string;
 using OCTAL = std::int64_t;
-using ENUM = std::string;  // one of the choices in the table, in lower case
+using ENUM = std::string; // one of the choices in the table, in lower case
 using LIST = std::vector<std::string>;
 using QUERIES = std::vector<std::string>;
-}  // namespace detail
+} // namespace detail
 
 struct Config {
 #define PARAM(kind, name, ...) detail::kind name{};
 #include "common/config/parameters.def"
 #undef PARAM
 
-  std::vector<BackendConfig> backends;             // by node id
-  std::vector<PgweirConfig> pgweirs;               // by the number in their pgpool_node_id
-  std::map<std::string, SectionEntries> sections;  // "databases", "users", "pools", "tenants", "peers", as written
-  SectionTables settings;                          // the same, checked and typed
+  std::vector<BackendConfig> backends; // by node id
+  std::vector<PgweirConfig> pgweirs;   // by the number in their pgpool_node_id
+  // "databases", "users", "pools", "tenants", "peers", as written
+  std::map<std::string, SectionEntries> sections;
+  SectionTables settings; // the same, checked and typed
 
-  std::string file;                              // as given
-  std::string directory;                         // where relative names are looked for
-  std::map<std::string, std::string> sources;    // parameter -> "file:line", "environment", "command line"
-  std::map<std::string, std::string> overrides;  // of the command line: a reload keeps them
+  std::string file;      // as given
+  std::string directory; // where relative names are looked for
+  // parameter -> "file:line", "environment", "command line"
+  std::map<std::string, std::string> sources;
+  std::map<std::string, std::string> overrides; // of the command line: a reload keeps them
 
   // NAME relative to the configuration's directory; empty stays empty.
   std::string resolve_path(std::string_view name) const;
 };
 
-}  // namespace weir::config
+} // namespace weir::config

@@ -169,11 +169,14 @@ std::string source_of(const Config& config, const std::string& name) {
 
 void describe_node(const Config& config, std::size_t id, std::vector<Description>& rows) {
   const BackendConfig& node = config.backends[id];
-  const auto add = [&](std::string_view base, std::string value, std::string_view unit, std::string_view text) {
+  const auto add = [&](std::string_view base, std::string value, std::string_view unit,
+                       std::string_view text) {
     std::string name = fmt::format("{}{}", base, id);
     // A node without a value of its own has that of the parameter without a number.
-    std::string source = source_of(config, config.sources.contains(name) ? name : std::string(base));
-    rows.push_back({std::move(name), std::move(value), std::string(unit), std::move(source), std::string(text)});
+    std::string source =
+        source_of(config, config.sources.contains(name) ? name : std::string(base));
+    rows.push_back({std::move(name), std::move(value), std::string(unit), std::move(source),
+                    std::string(text)});
   };
   add("backend_hostname", node.hostname, "", "Host of the node.");
   add("backend_port", std::to_string(node.port), "", "Port of the node.");
@@ -184,20 +187,25 @@ void describe_node(const Config& config, std::size_t id, std::vector<Description
                   node.always_primary ? "|ALWAYS_PRIMARY" : ""),
       "", "Flags of the node.");
   add("backend_application_name", node.application_name, "", "application_name of the standby.");
-  add("backend_promote_priority", std::to_string(node.promote_priority), "", "Of equal standbys the highest is promoted; 0: never.");
-  add("connect_timeout", fmt::format("{}ms", node.connect_timeout), "ms", "connect_timeout of the node.");
-  add("health_check_period", fmt::format("{}s", node.health_check_period), "s", "health_check_period of the node.");
-  add("health_check_timeout", fmt::format("{}s", node.health_check_timeout), "s", "health_check_timeout of the node.");
+  add("backend_promote_priority", std::to_string(node.promote_priority), "",
+      "Of equal standbys the highest is promoted; 0: never.");
+  add("connect_timeout", fmt::format("{}ms", node.connect_timeout), "ms",
+      "connect_timeout of the node.");
+  add("health_check_period", fmt::format("{}s", node.health_check_period), "s",
+      "health_check_period of the node.");
+  add("health_check_timeout", fmt::format("{}s", node.health_check_timeout), "s",
+      "health_check_timeout of the node.");
   add("health_check_max_retries", std::to_string(node.health_check_max_retries), "",
       "health_check_max_retries of the node.");
   add("health_check_retry_delay", fmt::format("{}s", node.health_check_retry_delay), "s",
       "health_check_retry_delay of the node.");
   add("health_check_user", node.health_check_user, "", "health_check_user of the node.");
   add("health_check_password", "*****", "", "health_check_password of the node.");
-  add("health_check_database", node.health_check_database, "", "health_check_database of the node.");
+  add("health_check_database", node.health_check_database, "",
+      "health_check_database of the node.");
 }
 
-}  // namespace
+} // namespace
 
 std::vector<Description> describe(const Config& config) {
   std::vector<Description> rows;
@@ -205,8 +213,8 @@ std::vector<Description> describe(const Config& config) {
     std::string name(parameter.name);
     std::string source = source_of(config, name);
     const std::string_view unit = parameter.kind == Kind::INT ? parameter.unit : std::string_view();
-    rows.push_back({std::move(name), show_parameter(config, parameter), std::string(unit), std::move(source),
-                    std::string(parameter.documentation)});
+    rows.push_back({std::move(name), show_parameter(config, parameter), std::string(unit),
+                    std::move(source), std::string(parameter.documentation)});
   }
   for (std::size_t id = 0; id < config.backends.size(); ++id) {
     if (config.backends[id].port != 0) describe_node(config, id, rows);
@@ -218,20 +226,23 @@ std::vector<Item> pool_status_items(const Config& config) {
   std::vector<Item> items;
   std::vector<const Parameter*> listed;
   const auto add = [&](std::string_view name, const Parameter& parameter) {
-    items.push_back({std::string(name), raw_parameter(config, parameter), std::string(parameter.documentation)});
+    items.push_back({std::string(name), raw_parameter(config, parameter),
+                     std::string(parameter.documentation)});
   };
   for (std::string_view entry : kPoolStatusOrder) {
     const std::size_t equals = entry.find('=');
-    const Parameter* parameter = find_parameter(equals == std::string_view::npos ? entry : entry.substr(equals + 1));
+    const Parameter* parameter =
+        find_parameter(equals == std::string_view::npos ? entry : entry.substr(equals + 1));
     WEIR_CHECK(parameter != nullptr);
     add(entry.substr(0, equals), *parameter);
     listed.push_back(parameter);
   }
   for (const Parameter& parameter : parameters()) {
     if (parameter.kind == Kind::SECRET || parameter.effect == Effect::Retired) continue;
-    if (std::find(listed.begin(), listed.end(), &parameter) == listed.end()) add(parameter.name, parameter);
+    if (std::find(listed.begin(), listed.end(), &parameter) == listed.end())
+      add(parameter.name, parameter);
   }
   return items;
 }
 
-}  // namespace weir::config
+} // namespace weir::config

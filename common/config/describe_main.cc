@@ -1,5 +1,5 @@
-// weir_describe [DIRECTORY]: writes the files that are made from the parameter table into the tree at DIRECTORY
-// (default: the current one).
+// weir_describe [DIRECTORY]: writes the files that are made from the parameter table into the tree
+// at DIRECTORY (default: the current one).
 #include <cstdio>
 #include <filesystem>
 #include <fstream>
@@ -11,10 +11,11 @@
 int main(int argc, char** argv) {
   namespace config = weir::config;
   const std::filesystem::path tree(argc > 1 ? argv[1] : ".");
-  const std::pair<const char*, std::string> files[] = {{"etc/pgweir.conf.sample", config::sample_conf()},
-                                                       {"etc/pgweir-minimal.conf", config::minimal_conf()},
-                                                       {"doc/parameters.md", config::parameters_page()},
-                                                       {"doc/man/pgweir.conf.5", config::manual_page()}};
+  const std::pair<const char*, std::string> files[] = {
+      {"etc/pgweir.conf.sample", config::sample_conf()},
+      {"etc/pgweir-minimal.conf", config::minimal_conf()},
+      {"doc/parameters.md", config::parameters_page()},
+      {"doc/man/pgweir.conf.5", config::manual_page()}};
   for (const auto& [name, text] : files) {
     const std::filesystem::path path = tree / name;
     std::error_code error;

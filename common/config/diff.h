@@ -20,4 +20,4 @@ std::vector<Change> diff(const Config& before, const Config& after);
 // AFTER with every parameter that needs a restart as it was in BEFORE.
 Config keep_startup_parameters(const Config& before, Config after);
 
-}  // namespace weir::config
+} // namespace weir::config

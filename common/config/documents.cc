@@ -17,7 +17,8 @@
 namespace weir::config {
 namespace {
 
-constexpr std::string_view kMadeFrom = "Made by weir_describe from common/config/parameters.def: change it there.";
+constexpr std::string_view kMadeFrom =
+    "Made by weir_describe from common/config/parameters.def: change it there.";
 
 // All defaults, from an empty file.
 const Config& defaults() {
@@ -30,7 +31,8 @@ const Config& defaults() {
 std::vector<std::string_view> groups() {
   std::vector<std::string_view> names;
   for (const Parameter& parameter : parameters()) {
-    if (std::find(names.begin(), names.end(), parameter.group) == names.end()) names.push_back(parameter.group);
+    if (std::find(names.begin(), names.end(), parameter.group) == names.end())
+      names.push_back(parameter.group);
   }
   return names;
 }
@@ -48,55 +50,59 @@ std::string quote(std::string_view value) {
 std::string default_in_file(const Parameter& parameter) {
   const std::string value = show_parameter(defaults(), parameter);
   switch (parameter.kind) {
-    case Kind::BOOL:
-    case Kind::INT:
-    case Kind::REAL:
-    case Kind::OCTAL: return value;
-    default: return quote(value);
+  case Kind::BOOL:
+  case Kind::INT:
+  case Kind::REAL:
+  case Kind::OCTAL: return value;
+  default: return quote(value);
   }
 }
 
 // "on or off", "0 to 65535", "a, b, c": what a value may be.
 std::string values_of(const Parameter& parameter) {
-  const auto number = [](double value) { return fmt::format("{}", static_cast<std::int64_t>(value)); };
+  const auto number = [](double value) {
+    return fmt::format("{}", static_cast<std::int64_t>(value));
+  };
   switch (parameter.kind) {
-    case Kind::BOOL: return "on or off";
-    case Kind::INT:
-    case Kind::REAL: {
-      std::string range = parameter.maximum >= 2147483647.0
-                              ? fmt::format("{} or more", number(parameter.minimum))
-                              : fmt::format("{} to {}", number(parameter.minimum), number(parameter.maximum));
-      return parameter.unit.empty() ? range : fmt::format("{}, in {}", range, parameter.unit);
-    }
-    case Kind::OCTAL: return "a mode in octal";
-    case Kind::ENUM:
-    case Kind::LIST: {
-      std::string words;
-      for (const Choice& choice : choices_of(parameter)) words += (words.empty() ? "" : ", ") + choice.word;
-      if (parameter.kind == Kind::ENUM) return words;
-      return words.empty() ? "a list by commas" : "a list by commas of " + words;
-    }
-    case Kind::QUERIES: return "a list by semicolons";
-    case Kind::TEXT: return "a text";
-    case Kind::SECRET: return "a secret";
+  case Kind::BOOL: return "on or off";
+  case Kind::INT:
+  case Kind::REAL: {
+    std::string range =
+        parameter.maximum >= 2147483647.0
+            ? fmt::format("{} or more", number(parameter.minimum))
+            : fmt::format("{} to {}", number(parameter.minimum), number(parameter.maximum));
+    return parameter.unit.empty() ? range : fmt::format("{}, in {}", range, parameter.unit);
+  }
+  case Kind::OCTAL: return "a mode in octal";
+  case Kind::ENUM:
+  case Kind::LIST: {
+    std::string words;
+    for (const Choice& choice : choices_of(parameter))
+      words += (words.empty() ? "" : ", ") + choice.word;
+    if (parameter.kind == Kind::ENUM) return words;
+    return words.empty() ? "a list by commas" : "a list by commas of " + words;
+  }
+  case Kind::QUERIES: return "a list by semicolons";
+  case Kind::TEXT: return "a text";
+  case Kind::SECRET: return "a secret";
   }
   return {};
 }
 
 std::string_view change_of(const Parameter& parameter) {
   switch (parameter.context) {
-    case Context::Startup: return "restart";
-    case Context::Reload: return "reload";
-    case Context::Session: return "reload";  // a session cannot set parameters of pgweir's yet
+  case Context::Startup: return "restart";
+  case Context::Reload: return "reload";
+  case Context::Session: return "reload"; // a session cannot set parameters of pgweir's yet
   }
   return {};
 }
 
 std::string_view effect_of(const Parameter& parameter) {
   switch (parameter.effect) {
-    case Effect::Now: return "";
-    case Effect::Later: return "Not yet in effect. ";
-    case Effect::Retired: return "Accepted and without effect: ";
+  case Effect::Now: return "";
+  case Effect::Later: return "Not yet in effect. ";
+  case Effect::Retired: return "Accepted and without effect: ";
   }
   return {};
 }
@@ -127,13 +133,14 @@ std::string comment(std::string_view text) {
 }
 
 std::string default_of(const NumberedParameter& numbered) {
-  if (numbered.part == NumberedParameter::Part::PerNode || numbered.name.starts_with("health_check")) {
+  if (numbered.part == NumberedParameter::Part::PerNode ||
+      numbered.name.starts_with("health_check")) {
     return show_parameter(defaults(), *find_parameter(numbered.name));
   }
   return std::string(numbered.default_text);
 }
 
-}  // namespace
+} // namespace
 
 std::string sample_conf() {
   std::string out = comment(
@@ -149,7 +156,8 @@ std::string sample_conf() {
       if (parameter.group != group) continue;
       out += "\n" + comment(fmt::format("{}{}", effect_of(parameter), parameter.documentation));
       if (parameter.effect != Effect::Retired) {
-        out += comment(fmt::format("({}; a change takes a {})", values_of(parameter), change_of(parameter)));
+        out += comment(
+            fmt::format("({}; a change takes a {})", values_of(parameter), change_of(parameter)));
       }
       out += fmt::format("#{} = {}\n", parameter.name, default_in_file(parameter));
     }
@@ -157,7 +165,8 @@ std::string sample_conf() {
   out += "\n# ---- Nodes: the number at the end is the node's, from 0 to 127 ----\n";
   for (const NumberedParameter& numbered : numbered_parameters()) {
     const bool retired = numbered.part == NumberedParameter::Part::Retired;
-    out += "\n" + comment(fmt::format("{}{}", retired ? "Accepted and without effect: " : "", numbered.documentation));
+    out += "\n" + comment(fmt::format("{}{}", retired ? "Accepted and without effect: " : "",
+                                      numbered.documentation));
     out += fmt::format("#{}0 = {}\n", numbered.name, quote(default_of(numbered)));
   }
   return out;
@@ -205,9 +214,9 @@ std::string cell(std::string_view text) {
 std::string row(const Parameter& parameter) {
   const std::string aliases = aliases_of(parameter);
   return fmt::format("| `{}`{} | `{}` | {} | {} | {}{} |\n", parameter.name,
-                     aliases.empty() ? "" : fmt::format(" (also `{}`)", aliases), cell(default_in_file(parameter)),
-                     cell(values_of(parameter)), change_of(parameter), effect_of(parameter),
-                     cell(parameter.documentation));
+                     aliases.empty() ? "" : fmt::format(" (also `{}`)", aliases),
+                     cell(default_in_file(parameter)), cell(values_of(parameter)),
+                     change_of(parameter), effect_of(parameter), cell(parameter.documentation));
 }
 
 constexpr std::string_view kPageHead = R"(
@@ -245,27 +254,34 @@ pool as `user.database`, a peer's number.
 )";
 
 std::string sections_part() {
-  static constexpr std::pair<Section, const char*> kNames[] = {
-      {Section::Databases, "databases"}, {Section::Users, "users"}, {Section::Pools, "pools"}, {Section::Peers, "peers"}};
+  static constexpr std::pair<Section, const char*> kNames[] = {{Section::Databases, "databases"},
+                                                               {Section::Users, "users"},
+                                                               {Section::Pools, "pools"},
+                                                               {Section::Peers, "peers"}};
   std::string out(kSectionsHead);
   for (const SectionKey& key : section_keys()) {
     std::string where;
     for (const auto& [section, name] : kNames) {
-      if ((key.sections & static_cast<unsigned>(section)) != 0) where += fmt::format("{}{}", where.empty() ? "" : ", ", name);
+      if ((key.sections & static_cast<unsigned>(section)) != 0)
+        where += fmt::format("{}{}", where.empty() ? "" : ", ", name);
     }
-    out += fmt::format("| `{}`{}{} | {} | {}{} |\n", key.name, key.aliases.empty() ? "" : fmt::format(" (also `{}`)", key.aliases),
-                       key.unit.empty() ? "" : fmt::format(", {}", key.unit), where, key.in_effect ? "" : "Not yet in effect. ", cell(key.documentation));
+    out += fmt::format("| `{}`{}{} | {} | {}{} |\n", key.name,
+                       key.aliases.empty() ? "" : fmt::format(" (also `{}`)", key.aliases),
+                       key.unit.empty() ? "" : fmt::format(", {}", key.unit), where,
+                       key.in_effect ? "" : "Not yet in effect. ", cell(key.documentation));
   }
   return out;
 }
 
-}  // namespace
+} // namespace
 
 std::string parameters_page() {
   std::string out = fmt::format("<!-- {} -->", kMadeFrom);
   out += kPageHead;
   for (std::string_view group : groups()) {
-    out += fmt::format("\n## {}\n\n| name | default | values | change | meaning |\n|---|---|---|---|---|\n", group);
+    out += fmt::format(
+        "\n## {}\n\n| name | default | values | change | meaning |\n|---|---|---|---|---|\n",
+        group);
     for (const Parameter& parameter : parameters()) {
       if (parameter.group == group) out += row(parameter);
     }
@@ -276,8 +292,9 @@ std::string parameters_page() {
       "port is not 0.\n\n| name | default | meaning |\n|---|---|---|\n";
   for (const NumberedParameter& numbered : numbered_parameters()) {
     const bool retired = numbered.part == NumberedParameter::Part::Retired;
-    out += fmt::format("| `{}N` | `{}` | {}{} |\n", numbered.name, quote(default_of(numbered)),
-                       retired ? "Accepted and without effect: " : "", cell(numbered.documentation));
+    out +=
+        fmt::format("| `{}N` | `{}` | {}{} |\n", numbered.name, quote(default_of(numbered)),
+                    retired ? "Accepted and without effect: " : "", cell(numbered.documentation));
   }
   return out + sections_part();
 }
@@ -314,7 +331,7 @@ An unknown name is an error.
 A change takes a reload unless "restart" is said below.
 )";
 
-}  // namespace
+} // namespace
 
 std::string manual_page() {
   std::string out = fmt::format(".\\\" {}\n", kMadeFrom);
@@ -326,12 +343,14 @@ std::string manual_page() {
     out += fmt::format(".SH {}\n", title);
     for (const Parameter& parameter : parameters()) {
       if (parameter.group != group) continue;
-      out += fmt::format(".TP\n.BR {} \" = {}\"\n", parameter.name, roff(default_in_file(parameter)));
+      out +=
+          fmt::format(".TP\n.BR {} \" = {}\"\n", parameter.name, roff(default_in_file(parameter)));
       out += roff(fmt::format("{}{}", effect_of(parameter), parameter.documentation)) + "\n";
       if (parameter.effect == Effect::Retired) continue;
       const std::string aliases = aliases_of(parameter);
       out += roff(fmt::format("Values: {}.{}{}", values_of(parameter),
-                              parameter.context == Context::Startup ? " A change takes a restart." : "",
+                              parameter.context == Context::Startup ? " A change takes a restart."
+                                                                    : "",
                               aliases.empty() ? "" : fmt::format(" Also called {}.", aliases))) +
              "\n";
     }
@@ -339,10 +358,11 @@ std::string manual_page() {
   out += ".SH NODES\nThe number of the node, 0 to 127, stands behind the name.\n";
   for (const NumberedParameter& numbered : numbered_parameters()) {
     const bool retired = numbered.part == NumberedParameter::Part::Retired;
-    out += fmt::format(".TP\n.BI {} N\n{}{}\n", numbered.name, retired ? "Accepted and without effect: " : "",
-                       roff(numbered.documentation));
+    out +=
+        fmt::format(".TP\n.BI {} N\n{}{}\n", numbered.name,
+                    retired ? "Accepted and without effect: " : "", roff(numbered.documentation));
   }
   return out + ".SH SEE ALSO\n.BR pgweir (1)\n";
 }
 
-}  // namespace weir::config
+} // namespace weir::config

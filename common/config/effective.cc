@@ -13,10 +13,14 @@ namespace {
 
 const SectionSettings kNothingSaid;
 
-std::int32_t narrow(std::int64_t value) { return static_cast<std::int32_t>(std::clamp<std::int64_t>(value, 0, kNoLimit)); }
+std::int32_t narrow(std::int64_t value) {
+  return static_cast<std::int32_t>(std::clamp<std::int64_t>(value, 0, kNoLimit));
+}
 
 // A size as files have it: 0 is no limit.
-std::int32_t limit_of(std::int64_t size) { return size == 0 ? kNoLimit : narrow(size); }
+std::int32_t limit_of(std::int64_t size) {
+  return size == 0 ? kNoLimit : narrow(size);
+}
 
 struct Levels {
   const SectionSettings& pool;
@@ -33,7 +37,8 @@ const SectionSettings& line_of(const Table& table, std::string_view name) {
 Levels levels(const Config& config, std::string_view database, std::string_view user) {
   const SectionSettings* line = database_settings(config, database);
   const auto& pools = config.settings.pools;
-  const SectionSettings& pool = pools.empty() ? kNothingSaid : line_of(pools, fmt::format("{}.{}", user, database));
+  const SectionSettings& pool =
+      pools.empty() ? kNothingSaid : line_of(pools, fmt::format("{}.{}", user, database));
   return {pool, line_of(config.settings.users, user), line != nullptr ? *line : kNothingSaid};
 }
 
@@ -51,17 +56,20 @@ struct Size {
   }
 };
 
-// A limit of all of a database's or user's connections or clients: there a 0 in the file is as if nothing was said.
-std::int32_t total(std::int32_t runtime, std::optional<std::int64_t> in_file, std::int64_t general) {
+// A limit of all of a database's or user's connections or clients: there a 0 in the file is as if
+// nothing was said.
+std::int32_t total(std::int32_t runtime, std::optional<std::int64_t> in_file,
+                   std::int64_t general) {
   if (runtime >= 0) return runtime;
   return limit_of(in_file && *in_file > 0 ? *in_file : general);
 }
 
-std::int64_t first(std::optional<std::int64_t> a, std::optional<std::int64_t> b, std::int64_t general) {
+std::int64_t first(std::optional<std::int64_t> a, std::optional<std::int64_t> b,
+                   std::int64_t general) {
   return a ? *a : b ? *b : general;
 }
 
-}  // namespace
+} // namespace
 
 const SectionSettings* database_settings(const Config& config, std::string_view database) {
   const auto& databases = config.settings.databases;
@@ -70,23 +78,30 @@ const SectionSettings* database_settings(const Config& config, std::string_view 
   return it == databases.end() ? nullptr : &it->second;
 }
 
-std::string_view pool_user(const Config& config, std::string_view database, std::string_view login_user) {
+std::string_view pool_user(const Config& config, std::string_view database,
+                           std::string_view login_user) {
   const SectionSettings* line = database_settings(config, database);
   return line != nullptr && line->user ? std::string_view(*line->user) : login_user;
 }
 
 bool lends_connections(const Config& config) {
   const auto lends = [](const auto& table) {
-    return std::any_of(table.begin(), table.end(), [](const auto& entry) { return entry.second.pool_mode.value_or(PoolMode::Session) != PoolMode::Session; });
+    return std::any_of(table.begin(), table.end(), [](const auto& entry) {
+      return entry.second.pool_mode.value_or(PoolMode::Session) != PoolMode::Session;
+    });
   };
   const SectionTables& lines = config.settings;
-  return parse_pool_mode(config.pool_mode).value_or(PoolMode::Session) != PoolMode::Session || lends(lines.databases) || lends(lines.users) || lends(lines.pools);
+  return parse_pool_mode(config.pool_mode).value_or(PoolMode::Session) != PoolMode::Session ||
+         lends(lines.databases) || lends(lines.users) || lends(lines.pools);
 }
 
-EffectivePool effective_pool(const Config& config, std::string_view database, std::string_view user, const RuntimeOverrides& runtime) {
+EffectivePool effective_pool(const Config& config, std::string_view database, std::string_view user,
+                             const RuntimeOverrides& runtime) {
   const Levels said = levels(config, database, user);
   EffectivePool pool;
-  const std::optional<PoolMode> mode = said.pool.pool_mode ? said.pool.pool_mode : said.user.pool_mode ? said.user.pool_mode : said.database.pool_mode;
+  const std::optional<PoolMode> mode = said.pool.pool_mode   ? said.pool.pool_mode
+                                       : said.user.pool_mode ? said.user.pool_mode
+                                                             : said.database.pool_mode;
   pool.pool_mode = mode ? *mode : parse_pool_mode(config.pool_mode).value_or(PoolMode::Session);
   pool.pool_size = Size{}
                        .at(runtime.pool.pool_size, said.pool.pool_size, true)
@@ -94,12 +109,13 @@ EffectivePool effective_pool(const Config& config, std::string_view database, st
                        .at(runtime.database.pool_size, said.database.pool_size, true)
                        .at(-1, config.default_pool_size, true)
                        .value;
-  pool.reserve_pool_size = Size{}
-                               .at(runtime.pool.reserve_pool_size, said.pool.reserve_pool_size, false)
-                               .at(runtime.user.reserve_pool_size, said.user.reserve_pool_size, false)
-                               .at(runtime.database.reserve_pool_size, said.database.reserve_pool_size, false)
-                               .at(-1, config.reserve_pool_size, false)
-                               .value;
+  pool.reserve_pool_size =
+      Size{}
+          .at(runtime.pool.reserve_pool_size, said.pool.reserve_pool_size, false)
+          .at(runtime.user.reserve_pool_size, said.user.reserve_pool_size, false)
+          .at(runtime.database.reserve_pool_size, said.database.reserve_pool_size, false)
+          .at(-1, config.reserve_pool_size, false)
+          .value;
   pool.min_pool_size = Size{}
                            .at(runtime.pool.min_pool_size, said.pool.min_pool_size, false)
                            .at(runtime.database.min_pool_size, said.database.min_pool_size, false)
@@ -107,23 +123,32 @@ EffectivePool effective_pool(const Config& config, std::string_view database, st
                            .value;
   pool.min_pool_size = std::min(pool.min_pool_size, pool.pool_size);
   pool.reserve_pool_timeout = config.reserve_pool_timeout;
-  pool.max_db_connections = total(runtime.database.max_connections, said.database.max_db_connections, config.max_db_connections);
-  pool.max_user_connections = total(runtime.user.max_connections, said.user.max_user_connections, config.max_user_connections);
+  pool.max_db_connections = total(runtime.database.max_connections,
+                                  said.database.max_db_connections, config.max_db_connections);
+  pool.max_user_connections = total(runtime.user.max_connections, said.user.max_user_connections,
+                                    config.max_user_connections);
   pool.query_timeout = said.user.query_timeout.value_or(config.query_timeout);
-  pool.idle_transaction_timeout = said.user.idle_transaction_timeout.value_or(config.idle_transaction_timeout);
+  pool.idle_transaction_timeout =
+      said.user.idle_transaction_timeout.value_or(config.idle_transaction_timeout);
   pool.transaction_timeout = said.user.transaction_timeout.value_or(config.transaction_timeout);
   const std::int64_t lifetime = said.database.server_lifetime.value_or(0);
   pool.server_lifetime = lifetime > 0 ? lifetime : config.connection_max_age;
   return pool;
 }
 
-EffectiveClient effective_client(const Config& config, std::string_view database, std::string_view user, const RuntimeOverrides& runtime) {
+EffectiveClient effective_client(const Config& config, std::string_view database,
+                                 std::string_view user, const RuntimeOverrides& runtime) {
   const Levels said = levels(config, database, user);
   EffectiveClient client;
-  client.query_wait_timeout = first(said.user.query_wait_timeout, said.database.query_wait_timeout, config.query_wait_timeout);
+  client.query_wait_timeout = first(said.user.query_wait_timeout, said.database.query_wait_timeout,
+                                    config.query_wait_timeout);
   client.client_idle_timeout = said.user.client_idle_timeout.value_or(config.client_idle_limit);
-  client.max_db_client_connections = total(runtime.database.max_client_connections, said.database.max_db_client_connections, config.max_db_client_connections);
-  client.max_user_client_connections = total(runtime.user.max_client_connections, said.user.max_user_client_connections, config.max_user_client_connections);
+  client.max_db_client_connections =
+      total(runtime.database.max_client_connections, said.database.max_db_client_connections,
+            config.max_db_client_connections);
+  client.max_user_client_connections =
+      total(runtime.user.max_client_connections, said.user.max_user_client_connections,
+            config.max_user_client_connections);
   return client;
 }
 
@@ -150,29 +175,38 @@ constexpr RuntimeKey kRuntimeKeys[] = {
 std::string keys_for(unsigned section) {
   std::string text;
   for (const RuntimeKey& key : kRuntimeKeys) {
-    if ((key.sections & section) != 0) text += fmt::format("{}{}", text.empty() ? "" : ", ", key.name);
+    if ((key.sections & section) != 0)
+      text += fmt::format("{}{}", text.empty() ? "" : ", ", key.name);
   }
   return text;
 }
 
 tl::unexpected<Error> bad_limit(std::string message, std::string hint) {
-  return fail(make_error(sqlstate::kInvalidParameterValue, std::move(message), {}, std::move(hint)));
+  return fail(
+      make_error(sqlstate::kInvalidParameterValue, std::move(message), {}, std::move(hint)));
 }
 
 Status set_runtime(unsigned section, std::string_view word, RuntimeLimits& limits) {
   const std::size_t equals = word.find('=');
   const std::string_view name = word.substr(0, equals);
-  const auto* key = std::find_if(std::begin(kRuntimeKeys), std::end(kRuntimeKeys), [&](const RuntimeKey& k) { return k.name == name && (k.sections & section) != 0; });
-  if (key == std::end(kRuntimeKeys)) return bad_limit(fmt::format("unknown limit \"{}\"", name.substr(0, 63)), fmt::format("There are {}.", keys_for(section)));
-  const auto value = equals == std::string_view::npos ? std::nullopt : parse_integer(word.substr(equals + 1), "");
+  const auto* key =
+      std::find_if(std::begin(kRuntimeKeys), std::end(kRuntimeKeys), [&](const RuntimeKey& k) {
+        return k.name == name && (k.sections & section) != 0;
+      });
+  if (key == std::end(kRuntimeKeys))
+    return bad_limit(fmt::format("unknown limit \"{}\"", name.substr(0, 63)),
+                     fmt::format("There are {}.", keys_for(section)));
+  const auto value =
+      equals == std::string_view::npos ? std::nullopt : parse_integer(word.substr(equals + 1), "");
   if (!value || *value < -1 || *value > kNoLimit) {
-    return bad_limit(fmt::format("{} must be a number from -1 to {}", key->name, kNoLimit), "-1 is the configured value again, 0 lets nobody in.");
+    return bad_limit(fmt::format("{} must be a number from -1 to {}", key->name, kNoLimit),
+                     "-1 is the configured value again, 0 lets nobody in.");
   }
   limits.*key->field = static_cast<std::int32_t>(*value);
   return {};
 }
 
-}  // namespace
+} // namespace
 
 Status parse_runtime_limits(Section section, std::string_view text, RuntimeLimits& limits) {
   RuntimeLimits parsed = limits;
@@ -186,9 +220,11 @@ Status parse_runtime_limits(Section section, std::string_view text, RuntimeLimit
     text.remove_prefix(end);
     any = true;
   }
-  if (!any) return bad_limit("no limit is named", fmt::format("Write name=value; there are {}.", keys_for(static_cast<unsigned>(section))));
+  if (!any)
+    return bad_limit("no limit is named", fmt::format("Write name=value; there are {}.",
+                                                      keys_for(static_cast<unsigned>(section))));
   limits = parsed;
   return {};
 }
 
-}  // namespace weir::config
+} // namespace weir::config

@@ -18,10 +18,13 @@ namespace {
 constexpr int kMaxNode = 127;
 using Part = NumberedParameter::Part;
 constexpr NumberedParameter kNumbered[] = {
-    {"backend_hostname", Part::Backend, "", "Host name or address of the server, or the directory of its Unix socket."},
+    {"backend_hostname", Part::Backend, "",
+     "Host name or address of the server, or the directory of its Unix socket."},
     {"backend_port", Part::Backend, "0", "Port of the server; 0: there is no such node."},
-    {"backend_weight", Part::Backend, "0", "Share of the reads, in relation to the other nodes' weights."},
-    {"backend_data_directory", Part::Backend, "", "Data directory of the server, for commands and online recovery."},
+    {"backend_weight", Part::Backend, "0",
+     "Share of the reads, in relation to the other nodes' weights."},
+    {"backend_data_directory", Part::Backend, "",
+     "Data directory of the server, for commands and online recovery."},
     {"backend_flag", Part::Backend, "ALLOW_TO_FAILOVER",
      "ALLOW_TO_FAILOVER or DISALLOW_TO_FAILOVER, and ALWAYS_PRIMARY for a node that is always taken as the primary; "
      "with "
@@ -38,16 +41,19 @@ constexpr NumberedParameter kNumbered[] = {
     {"health_check_user", Part::PerNode, "", "health_check_user of this node."},
     {"health_check_password", Part::PerNode, "", "health_check_password of this node."},
     {"health_check_database", Part::PerNode, "", "health_check_database of this node."},
-    {"hostname", Part::Pgweir, "", "Host of a pgweir of the watchdog, the same list on all machines. Which one this is stands in the file pgpool_node_id."},
-    {"wd_port", Part::Pgweir, "9000", "Port there between members of etcd; they serve pgweirs on the one above."},
+    {"hostname", Part::Pgweir, "",
+     "Host of a pgweir of the watchdog, the same list on all machines. Which one this is stands in the file pgpool_node_id."},
+    {"wd_port", Part::Pgweir, "9000",
+     "Port there between members of etcd; they serve pgweirs on the one above."},
     {"pgpool_port", Part::Pgweir, "9999", "Its port for clients."},
     {"heartbeat_hostname", Part::Retired, "", "Leases in etcd tell who is there."},
     {"heartbeat_port", Part::Retired, "9694", "Leases in etcd tell who is there."},
     {"heartbeat_device", Part::Retired, "", "Leases in etcd tell who is there."}};
 
 const NumberedParameter* find_numbered(std::string_view base) {
-  const auto* it = std::find_if(std::begin(kNumbered), std::end(kNumbered),
-                                [&](const NumberedParameter& numbered) { return numbered.name == base; });
+  const auto* it =
+      std::find_if(std::begin(kNumbered), std::end(kNumbered),
+                   [&](const NumberedParameter& numbered) { return numbered.name == base; });
   return it == std::end(kNumbered) ? nullptr : it;
 }
 
@@ -56,15 +62,18 @@ std::pair<std::string, int> split(std::string_view name) {
   std::size_t end = name.size();
   while (end > 0 && std::isdigit(static_cast<unsigned char>(name[end - 1])) != 0) --end;
   int id = -1;
-  if (end < name.size() && name.size() - end <= 4) std::from_chars(name.data() + end, name.data() + name.size(), id);
+  if (end < name.size() && name.size() - end <= 4)
+    std::from_chars(name.data() + end, name.data() + name.size(), id);
   std::string base(name.substr(0, end));
   for (char& c : base) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
   return {std::move(base), id};
 }
 
-}  // namespace
+} // namespace
 
-std::span<const NumberedParameter> numbered_parameters() { return kNumbered; }
+std::span<const NumberedParameter> numbered_parameters() {
+  return kNumbered;
+}
 
 bool Indexed::is_indexed(std::string_view name) {
   const auto [base, id] = split(name);
@@ -91,7 +100,8 @@ std::string Indexed::nearest(std::string_view name) {
   return best.empty() ? best : fmt::format("{}{}", best, id);
 }
 
-Indexed::Outcome Indexed::set(const std::string& name, const std::string& value, std::string& message) {
+Indexed::Outcome Indexed::set(const std::string& name, const std::string& value,
+                              std::string& message) {
   const auto [base, id] = split(name);
   const NumberedParameter* numbered = find_numbered(base);
   if (numbered == nullptr) return Outcome::Unknown;
@@ -104,22 +114,24 @@ Indexed::Outcome Indexed::set(const std::string& name, const std::string& value,
     return Outcome::Bad;
   }
   switch (numbered->part) {
-    case Part::Backend: return set_backend(base, id, value, message);
-    case Part::PerNode: return set_override(base, id, value, message);
-    case Part::Pgweir: return set_pgweir(base, id, value, message);
-    case Part::Retired: break;
+  case Part::Backend: return set_backend(base, id, value, message);
+  case Part::PerNode: return set_override(base, id, value, message);
+  case Part::Pgweir: return set_pgweir(base, id, value, message);
+  case Part::Retired: break;
   }
-  return value.empty() ? Outcome::Set : Outcome::Retired;  // an empty one asks for nothing that is missing
+  // an empty one asks for nothing that is missing
+  return value.empty() ? Outcome::Set : Outcome::Retired;
 }
 
-Indexed::Outcome Indexed::set_pgweir(const std::string& base, int id, const std::string& value, std::string& message) {
+Indexed::Outcome Indexed::set_pgweir(const std::string& base, int id, const std::string& value,
+                                     std::string& message) {
   PgweirConfig& pgweir = pgweirs_[id];
   if (base == "hostname") {
     pgweir.hostname = value;
     return Outcome::Set;
   }
   const auto port = parse_integer(value, "");
-  if (!port || *port < 1 || *port > 65534) {  // etcd needs the next one too
+  if (!port || *port < 1 || *port > 65534) { // etcd needs the next one too
     message = fmt::format("\"{}\" is no port", value);
     return Outcome::Bad;
   }
@@ -144,7 +156,8 @@ Indexed::Outcome Indexed::set_override(const std::string& base, int id, const st
   return Outcome::Set;
 }
 
-Indexed::Outcome Indexed::set_flags(BackendConfig& node, const std::string& value, std::string& message) {
+Indexed::Outcome Indexed::set_flags(BackendConfig& node, const std::string& value,
+                                    std::string& message) {
   node.allow_to_failover = true;
   node.always_primary = false;
   for (const std::string& flag : split_list(value, '|')) {
@@ -155,14 +168,16 @@ Indexed::Outcome Indexed::set_flags(BackendConfig& node, const std::string& valu
     } else if (flag == "ALWAYS_PRIMARY" || flag == "ALWAYS_MASTER") {
       node.always_primary = true;
     } else {
-      message = fmt::format("\"{}\" is none of ALLOW_TO_FAILOVER, DISALLOW_TO_FAILOVER, ALWAYS_PRIMARY", flag);
+      message = fmt::format(
+          "\"{}\" is none of ALLOW_TO_FAILOVER, DISALLOW_TO_FAILOVER, ALWAYS_PRIMARY", flag);
       return Outcome::Bad;
     }
   }
   return Outcome::Set;
 }
 
-Indexed::Outcome Indexed::set_backend(const std::string& base, int id, const std::string& value, std::string& message) {
+Indexed::Outcome Indexed::set_backend(const std::string& base, int id, const std::string& value,
+                                      std::string& message) {
   BackendConfig& node = nodes_[id];
   if (base == "backend_hostname") {
     node.hostname = value;
@@ -199,7 +214,8 @@ Indexed::Outcome Indexed::set_backend(const std::string& base, int id, const std
 }
 
 void Indexed::apply(Config& config) const {
-  if (!pgweirs_.empty()) config.pgweirs.resize(static_cast<std::size_t>(pgweirs_.rbegin()->first) + 1);
+  if (!pgweirs_.empty())
+    config.pgweirs.resize(static_cast<std::size_t>(pgweirs_.rbegin()->first) + 1);
   for (const auto& [id, pgweir] : pgweirs_) config.pgweirs[static_cast<std::size_t>(id)] = pgweir;
   if (!nodes_.empty()) config.backends.resize(static_cast<std::size_t>(nodes_.rbegin()->first) + 1);
   for (const auto& [id, node] : nodes_) config.backends[static_cast<std::size_t>(id)] = node;
@@ -215,12 +231,14 @@ void Indexed::apply(Config& config) const {
     take("connect_timeout", node.connect_timeout, config.connect_timeout);
     take("health_check_period", node.health_check_period, config.health_check_period);
     take("health_check_timeout", node.health_check_timeout, config.health_check_timeout);
-    take("health_check_max_retries", node.health_check_max_retries, config.health_check_max_retries);
-    take("health_check_retry_delay", node.health_check_retry_delay, config.health_check_retry_delay);
+    take("health_check_max_retries", node.health_check_max_retries,
+         config.health_check_max_retries);
+    take("health_check_retry_delay", node.health_check_retry_delay,
+         config.health_check_retry_delay);
     take("health_check_user", node.health_check_user, config.health_check_user);
     take("health_check_password", node.health_check_password, config.health_check_password);
     take("health_check_database", node.health_check_database, config.health_check_database);
   }
 }
 
-}  // namespace weir::config
+} // namespace weir::config

@@ -14,20 +14,21 @@ namespace weir::config {
 
 struct NumberedParameter {
   enum class Part { Backend, PerNode, Pgweir, Retired };
-  std::string_view name;  // without the number
+  std::string_view name; // without the number
   Part part;
-  std::string_view default_text;  // PerNode: that of the parameter without a number
+  std::string_view default_text; // PerNode: that of the parameter without a number
   std::string_view documentation;
 };
 std::span<const NumberedParameter> numbered_parameters();
 
 class Indexed {
- public:
+public:
   enum class Outcome { Set, Retired, Bad, Unknown };
 
   // Remembers NAME = VALUE. Bad: MESSAGE says why.
   Outcome set(const std::string& name, const std::string& value, std::string& message);
-  // Puts the nodes into CONFIG; those without a value of their own take the parameter without a number.
+  // Puts the nodes into CONFIG; those without a value of their own take the parameter without a
+  // number.
   void apply(Config& config) const;
 
   // Was the host of this node said, be it as an empty one?
@@ -36,14 +37,18 @@ class Indexed {
   static bool is_indexed(std::string_view name);
   // What the reference says of NAME.
   static std::string_view documentation(std::string_view name);
-  // "backend_hostnam0" -> "backend_hostname0"; empty if nothing is near or NAME does not end in a number.
+  // "backend_hostnam0" -> "backend_hostname0"; empty if nothing is near or NAME does not end in a
+  // number.
   static std::string nearest(std::string_view name);
 
- private:
+private:
   static Outcome set_flags(BackendConfig& node, const std::string& value, std::string& message);
-  Outcome set_backend(const std::string& base, int id, const std::string& value, std::string& message);
-  Outcome set_pgweir(const std::string& base, int id, const std::string& value, std::string& message);
-  Outcome set_override(const std::string& base, int id, const std::string& value, std::string& message);
+  Outcome set_backend(const std::string& base, int id, const std::string& value,
+                      std::string& message);
+  Outcome set_pgweir(const std::string& base, int id, const std::string& value,
+                     std::string& message);
+  Outcome set_override(const std::string& base, int id, const std::string& value,
+                       std::string& message);
 
   std::map<int, BackendConfig> nodes_;
   std::set<int> hosts_;
@@ -51,4 +56,4 @@ class Indexed {
   std::map<int, std::map<std::string, std::variant<std::int64_t, std::string>>> overrides_;
 };
 
-}  // namespace weir::config
+} // namespace weir::config

@@ -43,13 +43,13 @@ Config default_config() {
   Config config;
   for (const Parameter& parameter : parameters()) {
     const Status status = set_parameter(config, parameter, parameter.default_text);
-    WEIR_CHECK(status.has_value());  // the table is wrong
+    WEIR_CHECK(status.has_value()); // the table is wrong
   }
   return config;
 }
 
 class Load {
- public:
+public:
   Load(const LoadRequest& request, const ReadFile& read)
       : request_(request), read_(read), defaults_(default_config()), config_(defaults_) {}
 
@@ -59,20 +59,22 @@ class Load {
     config_.overrides = request_.overrides;
     file(request_.path, "", 0);
     for (const auto& [name, value] : request_.environment) environment(name, value);
-    for (const auto& [name, value] : request_.overrides) set(name, value, value, {"command line", 0, "command line"});
+    for (const auto& [name, value] : request_.overrides)
+      set(name, value, value, {"command line", 0, "command line"});
     indexed_.apply(config_);
     check_whole();
     add_notices();
     if (errors_ > kMaxErrors) {
-      outcome_.errors.push_back({request_.path, 0, fmt::format("and {} more errors", errors_ - kMaxErrors)});
+      outcome_.errors.push_back(
+          {request_.path, 0, fmt::format("and {} more errors", errors_ - kMaxErrors)});
     }
     if (errors_ == 0) outcome_.config = std::make_shared<const Config>(std::move(config_));
     return std::move(outcome_);
   }
 
- private:
+private:
   struct Place {
-    std::string file;  // or what stands for it in an error
+    std::string file; // or what stands for it in an error
     int line;
     std::string source;
   };
@@ -85,7 +87,8 @@ class Load {
   void file(const std::string& path, const std::string& from, int from_line) {
     const std::string& blamed = from.empty() ? path : from;
     if (open_files_.size() > kMaxIncludes) {
-      return error(blamed, from_line, fmt::format("include is nested more than {} deep", kMaxIncludes));
+      return error(blamed, from_line,
+                   fmt::format("include is nested more than {} deep", kMaxIncludes));
     }
     std::string whole = std::filesystem::path(path).lexically_normal().string();
     if (std::find(open_files_.begin(), open_files_.end(), whole) != open_files_.end()) {
@@ -95,8 +98,9 @@ class Load {
       return error(blamed, from_line, fmt::format("more than {} files are included", kMaxFiles));
     const Result<std::string> text = read_(path);
     if (!text) {
-      return error(blamed, from_line,
-                   fmt::format("cannot read the configuration file \"{}\": {}", path, text.error().message));
+      return error(
+          blamed, from_line,
+          fmt::format("cannot read the configuration file \"{}\": {}", path, text.error().message));
     }
     open_files_.push_back(std::move(whole));
     ConfText lexed = lex_conf(*text);
@@ -112,23 +116,27 @@ class Load {
   void file_entry(const std::string& path, const ConfEntry& entry) {
     if (!entry.section.empty()) {
       std::string message;
-      if (!is_section(entry.section, message)) return;  // told once, at its first line
-      if (!add_section_entry(config_.sections, entry, message)) return error(path, entry.line, std::move(message));
+      if (!is_section(entry.section, message)) return; // told once, at its first line
+      if (!add_section_entry(config_.sections, entry, message))
+        return error(path, entry.line, std::move(message));
       section_entry(path, entry);
     } else if (entry.name == "include") {
       if (entry.value.empty() || entry.value.find('\0') != std::string::npos) {
         return error(path, entry.line, "include needs the name of a file");
       }
       const std::filesystem::path beside = std::filesystem::path(path).parent_path();
-      file((beside / entry.value).string(), path, entry.line);  // an absolute name replaces the folder
+      // an absolute name replaces the folder
+      file((beside / entry.value).string(), path, entry.line);
     } else {
-      set(entry.name, entry.value, entry.list_value, {path, entry.line, fmt::format("{}:{}", path, entry.line)});
+      set(entry.name, entry.value, entry.list_value,
+          {path, entry.line, fmt::format("{}:{}", path, entry.line)});
     }
   }
 
   void section_entry(const std::string& path, const ConfEntry& entry) {
     const SettingPairs& line = config_.sections.at(entry.section).at(entry.name);
-    for (std::string& wrong : add_settings(config_.settings, entry.section, entry.name, line)) error(path, entry.line, std::move(wrong));
+    for (std::string& wrong : add_settings(config_.settings, entry.section, entry.name, line))
+      error(path, entry.line, std::move(wrong));
     auto& said = keys_said_[entry.section];
     for (const auto& [key, value] : line) said.insert(key);
   }
@@ -147,15 +155,21 @@ class Load {
 
   // Names of pgweir's own that its scripts and tests read.
   static bool of_a_script(std::string_view name) {
-    static constexpr std::string_view kNames[] = {"PGWEIR_PORT", "PGWEIR_PCP_PORT", "PGWEIR_HTTP_PORT", "PGWEIR_DEMO_DIR", "PGWEIR_DEMO_PG_PORT"};
-    return name.starts_with("PGWEIR_TEST_") || std::find(std::begin(kNames), std::end(kNames), name) != std::end(kNames);
+    static constexpr std::string_view kNames[] = {"PGWEIR_PORT", "PGWEIR_PCP_PORT",
+                                                  "PGWEIR_HTTP_PORT", "PGWEIR_DEMO_DIR",
+                                                  "PGWEIR_DEMO_PG_PORT"};
+    return name.starts_with("PGWEIR_TEST_") ||
+           std::find(std::begin(kNames), std::end(kNames), name) != std::end(kNames);
   }
 
-  void set(const std::string& name, const std::string& value, const std::string& list_value, const Place& place) {
+  void set(const std::string& name, const std::string& value, const std::string& list_value,
+           const Place& place) {
     const Parameter* parameter = find_parameter(name);
     if (parameter == nullptr) return set_indexed(name, value, place);
     const bool list = parameter->kind == Kind::LIST || parameter->kind == Kind::QUERIES;
-    if (const Status status = set_parameter(config_, *parameter, with_unit_of_name(*parameter, name, list ? list_value : value)); !status) {
+    if (const Status status = set_parameter(
+            config_, *parameter, with_unit_of_name(*parameter, name, list ? list_value : value));
+        !status) {
       return error(place.file, place.line, fmt::format("{}: {}", name, status.error().message));
     }
     config_.sources.insert_or_assign(std::string(parameter->name), place.source);
@@ -165,7 +179,8 @@ class Load {
   void set_indexed(std::string name, const std::string& value, const Place& place) {
     std::string message;
     const Indexed::Outcome outcome = indexed_.set(name, value, message);
-    if (outcome == Indexed::Outcome::Bad) return error(place.file, place.line, fmt::format("{}: {}", name, message));
+    if (outcome == Indexed::Outcome::Bad)
+      return error(place.file, place.line, fmt::format("{}: {}", name, message));
     if (outcome == Indexed::Outcome::Unknown) return unknown(name, place);
     for (char& c : name) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
     if (outcome == Indexed::Outcome::Retired) retired_names_.insert(name);
@@ -174,7 +189,8 @@ class Load {
   }
 
   void unknown(const std::string& name, const Place& place) {
-    if (errors_ >= kMaxErrors) return error(place.file, place.line, {});  // looking for a near name takes its time
+    // looking for a near name takes its time
+    if (errors_ >= kMaxErrors) return error(place.file, place.line, {});
     std::string nearest = Indexed::nearest(name);
     if (nearest.empty()) nearest = nearest_parameter(name);
     const std::string hint = nearest.empty() ? "" : fmt::format(" (did you mean \"{}\"?)", nearest);
@@ -183,7 +199,8 @@ class Load {
 
   void check_whole() {
     if (config_.listen_addresses.empty() && config_.unix_socket_directories.empty()) {
-      error(request_.path, 0, "listen_addresses and unix_socket_directories are both empty: nobody could connect");
+      error(request_.path, 0,
+            "listen_addresses and unix_socket_directories are both empty: nobody could connect");
     }
     check_pairs();
     check_patterns();
@@ -197,10 +214,14 @@ class Load {
     for (std::size_t id = 0; id < config_.pgweirs.size(); ++id) {
       const PgweirConfig& pgweir = config_.pgweirs[id];
       if (pgweir.hostname.empty()) continue;
-      if (!places.emplace(pgweir.hostname, pgweir.wd_port).second) error_in(fmt::format("hostname{}", id), "another pgweir has the same host and wd_port");
+      if (!places.emplace(pgweir.hostname, pgweir.wd_port).second)
+        error_in(fmt::format("hostname{}", id), "another pgweir has the same host and wd_port");
     }
-    if (places.empty()) error_in("use_watchdog", "hostname0, wd_port0 and pgpool_port0 tell where the pgweirs are, and are not set");
-    if (config_.wd_etcd == "external" && config_.wd_etcd_endpoints.empty()) error_in("wd_etcd", "wd_etcd_endpoints tells where that etcd is, and is empty");
+    if (places.empty())
+      error_in("use_watchdog",
+               "hostname0, wd_port0 and pgpool_port0 tell where the pgweirs are, and are not set");
+    if (config_.wd_etcd == "external" && config_.wd_etcd_endpoints.empty())
+      error_in("wd_etcd", "wd_etcd_endpoints tells where that etcd is, and is empty");
   }
 
   // Entries that cannot be read, with the place that gave the whole list.
@@ -217,7 +238,9 @@ class Load {
     for (const auto& [name, list] : kPatterns) {
       for (const std::string& text : config_.*list) {
         const auto pattern = Pattern::compile(text);
-        if (!pattern) error_in(name, fmt::format("\"{}\" is no regular expression: {}", text, pattern.error().message));
+        if (!pattern)
+          error_in(name, fmt::format("\"{}\" is no regular expression: {}", text,
+                                     pattern.error().message));
       }
     }
     for (const std::string& text : config_.dml_adaptive_object_relationship_list) {
@@ -249,26 +272,35 @@ class Load {
     const std::size_t colon = place.rfind(':');
     int line = 0;
     const char* end = place.data() + place.size();
-    const bool in_file = colon != std::string::npos && std::from_chars(place.data() + colon + 1, end, line).ptr == end;
-    error(in_file ? place.substr(0, colon) : place, in_file ? line : 0, fmt::format("{}: {}", name, message));
+    const bool in_file = colon != std::string::npos &&
+                         std::from_chars(place.data() + colon + 1, end, line).ptr == end;
+    error(in_file ? place.substr(0, colon) : place, in_file ? line : 0,
+          fmt::format("{}: {}", name, message));
   }
 
-  // An empty host name is a socket directory as Pgpool-II has it; one that is not there was forgotten.
+  // An empty host name is a socket directory as Pgpool-II has it; one that is not there was
+  // forgotten.
   void check_nodes() {
     for (std::size_t id = 0; id < config_.backends.size(); ++id) {
       if (config_.backends[id].port == 0 || indexed_.has_host(static_cast<int>(id))) continue;
       const auto port = places_.find(fmt::format("backend_port{}", id));
       const Place place = port != places_.end() ? port->second : Place{request_.path, 0, ""};
-      error(place.file, place.line, fmt::format("backend_port{0} is set, backend_hostname{0} is not (write '' for the socket in /tmp)", id));
+      error(
+          place.file, place.line,
+          fmt::format(
+              "backend_port{0} is set, backend_hostname{0} is not (write '' for the socket in /tmp)",
+              id));
     }
   }
 
   // What is wrong only because of two parameters together.
   void check_pairs() {
     if (config_.max_client_conn > 0 && config_.reserved_connections >= config_.max_client_conn) {
-      error(request_.path, 0,
-            fmt::format("reserved_connections ({}) is not less than max_client_conn ({}): nobody could connect",
-                        config_.reserved_connections, config_.max_client_conn));
+      error(
+          request_.path, 0,
+          fmt::format(
+              "reserved_connections ({}) is not less than max_client_conn ({}): nobody could connect",
+              config_.reserved_connections, config_.max_client_conn));
     }
   }
 
@@ -279,25 +311,31 @@ class Load {
       if (!set_.contains(&parameter)) continue;
       // Saying again what is the default asks for nothing that is missing.
       if (raw_value(config_, parameter) == raw_value(defaults_, parameter)) continue;
-      if (parameter.effect == Effect::Later) notice(fmt::format("parameter {} is not yet in effect", parameter.name));
+      if (parameter.effect == Effect::Later)
+        notice(fmt::format("parameter {} is not yet in effect", parameter.name));
       if (parameter.effect == Effect::Retired) {
-        notice(fmt::format("parameter {} has no effect: {}", parameter.name, parameter.documentation));
+        notice(
+            fmt::format("parameter {} has no effect: {}", parameter.name, parameter.documentation));
       }
     }
-    for (const std::string& name : retired_names_) notice(fmt::format("parameter {} has no effect: {}", name, Indexed::documentation(name)));
+    for (const std::string& name : retired_names_)
+      notice(fmt::format("parameter {} has no effect: {}", name, Indexed::documentation(name)));
     for (std::string& text : section_notices(keys_said_)) notice(std::move(text));
     const bool limited = config_.delay_threshold > 0 || config_.delay_threshold_by_time > 0;
     if (limited && config_.sr_check_period == 0) {
-      notice("sr_check_period is 0, so delays are not known, and the delay threshold keeps all reads on the primary");
+      notice(
+          "sr_check_period is 0, so delays are not known, and the delay threshold keeps all reads on the primary");
     }
     for (const std::string& name : ignored_variables_) {
-      notice(fmt::format("environment variable {} is ignored: there is no parameter of that name", name));
+      notice(fmt::format("environment variable {} is ignored: there is no parameter of that name",
+                         name));
     }
   }
 
   // Secrets differ although both are shown as *****.
   static std::string raw_value(const Config& config, const Parameter& parameter) {
-    if (parameter.kind == Kind::SECRET) return config.*std::get<std::string Config::*>(parameter.field);
+    if (parameter.kind == Kind::SECRET)
+      return config.*std::get<std::string Config::*>(parameter.field);
     return raw_parameter(config, parameter);
   }
 
@@ -309,15 +347,17 @@ class Load {
   LoadOutcome outcome_;
   std::size_t errors_ = 0;
   int files_ = 0;
-  std::vector<std::string> open_files_;  // from the main file to the one that is read
+  std::vector<std::string> open_files_; // from the main file to the one that is read
   std::set<const Parameter*> set_;
-  std::map<std::string, Place> places_;  // of numbered parameters
+  std::map<std::string, Place> places_; // of numbered parameters
   std::vector<std::string> ignored_variables_;
   std::set<std::string> retired_names_;
-  std::map<std::string, std::set<std::string>> keys_said_;  // of the sections that have lines
+  std::map<std::string, std::set<std::string>> keys_said_; // of the sections that have lines
 };
 
-tl::unexpected<Error> unreadable(std::string why) { return fail(make_error("F0000", std::move(why))); }
+tl::unexpected<Error> unreadable(std::string why) {
+  return fail(make_error("F0000", std::move(why)));
+}
 
 Result<std::string> read_file(const std::string& path) {
   std::error_code error;
@@ -331,12 +371,13 @@ Result<std::string> read_file(const std::string& path) {
   std::array<char, 65536> chunk{};
   while (file.read(chunk.data(), chunk.size()) || file.gcount() > 0) {
     text.append(chunk.data(), static_cast<std::size_t>(file.gcount()));
-    if (text.size() > kMaxFileBytes) return unreadable("it is larger than 16 MB");  // it may be a device
+    // it may be a device
+    if (text.size() > kMaxFileBytes) return unreadable("it is larger than 16 MB");
   }
   return text;
 }
 
-}  // namespace
+} // namespace
 
 std::string Config::resolve_path(std::string_view name) const {
   if (name.empty() || name.front() == '/') return std::string(name);
@@ -344,21 +385,32 @@ std::string Config::resolve_path(std::string_view name) const {
 }
 
 std::optional<ConfError> nothing_to_serve(const Config& config) {
-  const bool node = std::any_of(config.backends.begin(), config.backends.end(), [](const BackendConfig& backend) { return backend.port != 0; });
+  const bool node = std::any_of(config.backends.begin(), config.backends.end(),
+                                [](const BackendConfig& backend) { return backend.port != 0; });
   if (node) return std::nullopt;
-  if (const auto databases = config.sections.find("databases"); databases != config.sections.end()) {
+  if (const auto databases = config.sections.find("databases");
+      databases != config.sections.end()) {
     for (const auto& [name, settings] : databases->second) {
-      if (std::any_of(settings.begin(), settings.end(), [](const auto& setting) { return setting.first == "host"; })) return std::nullopt;
+      if (std::any_of(settings.begin(), settings.end(),
+                      [](const auto& setting) { return setting.first == "host"; }))
+        return std::nullopt;
     }
   }
-  return ConfError{config.file, 0, "there is no backend node: backend_hostname0 and backend_port0 are not set"};
+  return ConfError{config.file, 0,
+                   "there is no backend node: backend_hostname0 and backend_port0 are not set"};
 }
 
-LoadOutcome load_with(const LoadRequest& request, const ReadFile& read) { return Load(request, read).run(); }
+LoadOutcome load_with(const LoadRequest& request, const ReadFile& read) {
+  return Load(request, read).run();
+}
 
-LoadOutcome load(const LoadRequest& request) { return load_with(request, read_file); }
+LoadOutcome load(const LoadRequest& request) {
+  return load_with(request, read_file);
+}
 
-LoadOutcome reload(const Config& config) { return load({config.file, pgweir_environment(), config.overrides}); }
+LoadOutcome reload(const Config& config) {
+  return load({config.file, pgweir_environment(), config.overrides});
+}
 
 std::map<std::string, std::string> pgweir_environment() {
   std::map<std::string, std::string> variables;
@@ -371,4 +423,4 @@ std::map<std::string, std::string> pgweir_environment() {
   return variables;
 }
 
-}  // namespace weir::config
+} // namespace weir::config

@@ -13,15 +13,17 @@ namespace {
 constexpr std::string_view kLevels[] = {"debug5", "debug4",  "debug3", "debug2", "debug1", "info",
                                         "notice", "warning", "error",  "log",    "fatal",  "panic"};
 constexpr std::pair<std::string_view, int> kFacilities[] = {
-    {"LOCAL0", LOG_LOCAL0}, {"LOCAL1", LOG_LOCAL1}, {"LOCAL2", LOG_LOCAL2}, {"LOCAL3", LOG_LOCAL3},
-    {"LOCAL4", LOG_LOCAL4}, {"LOCAL5", LOG_LOCAL5}, {"LOCAL6", LOG_LOCAL6}, {"LOCAL7", LOG_LOCAL7},
-    {"DAEMON", LOG_DAEMON}, {"USER", LOG_USER},     {"AUTH", LOG_AUTH},     {"AUTHPRIV", LOG_AUTHPRIV}};
+    {"LOCAL0", LOG_LOCAL0}, {"LOCAL1", LOG_LOCAL1}, {"LOCAL2", LOG_LOCAL2},
+    {"LOCAL3", LOG_LOCAL3}, {"LOCAL4", LOG_LOCAL4}, {"LOCAL5", LOG_LOCAL5},
+    {"LOCAL6", LOG_LOCAL6}, {"LOCAL7", LOG_LOCAL7}, {"DAEMON", LOG_DAEMON},
+    {"USER", LOG_USER},     {"AUTH", LOG_AUTH},     {"AUTHPRIV", LOG_AUTHPRIV}};
 
-}  // namespace
+} // namespace
 
 log::Level log_level(const Config& config) {
   const auto* level = std::find(std::begin(kLevels), std::end(kLevels), config.log_min_messages);
-  return level != std::end(kLevels) ? static_cast<log::Level>(level - std::begin(kLevels)) : log::Settings().min_level;
+  return level != std::end(kLevels) ? static_cast<log::Level>(level - std::begin(kLevels))
+                                    : log::Settings().min_level;
 }
 
 log::Settings log_settings(const Config& config) {
@@ -41,4 +43,4 @@ log::Settings log_settings(const Config& config) {
   return settings;
 }
 
-}  // namespace weir::config
+} // namespace weir::config

@@ -10,4 +10,4 @@ log::Settings log_settings(const Config& config);
 // log_min_messages as a level.
 log::Level log_level(const Config& config);
 
-}  // namespace weir::config
+} // namespace weir::config

@@ -9,32 +9,34 @@
 #include <unordered_map>
 #include <utility>
 
+#include "common/base/ascii.h"
 #include "common/base/sqlstate.h"
 #include "common/config/units.h"
-#include "common/base/ascii.h"
 
 namespace weir::config {
 namespace {
 
 const Parameter kParameters[] = {
-#define PARAM(kind, name, fallback, unit, low, high, context, effect, group, aliases, doc) \
-  {#name,                                                                                  \
-   Kind::kind,                                                                             \
-   fallback,                                                                               \
-   unit,                                                                                   \
-   static_cast<double>(low),                                                               \
-   static_cast<double>(high),                                                              \
-   Context::context,                                                                       \
-   Effect::effect,                                                                         \
-   group,                                                                                  \
-   aliases,                                                                                \
-   doc,                                                                                    \
+#define PARAM(kind, name, fallback, unit, low, high, context, effect, group, aliases, doc)         \
+  {#name,                                                                                          \
+   Kind::kind,                                                                                     \
+   fallback,                                                                                       \
+   unit,                                                                                           \
+   static_cast<double>(low),                                                                       \
+   static_cast<double>(high),                                                                      \
+   Context::context,                                                                               \
+   Effect::effect,                                                                                 \
+   group,                                                                                          \
+   aliases,                                                                                        \
+   doc,                                                                                            \
    &Config::name},
 #include "common/config/parameters.def"
 #undef PARAM
 };
 
-Status bad(std::string message) { return fail(make_error(sqlstate::kInvalidParameterValue, std::move(message))); }
+Status bad(std::string message) {
+  return fail(make_error(sqlstate::kInvalidParameterValue, std::move(message)));
+}
 
 std::unordered_map<std::string, const Parameter*> index_of_names() {
   std::unordered_map<std::string, const Parameter*> index;
@@ -47,11 +49,13 @@ std::unordered_map<std::string, const Parameter*> index_of_names() {
   return index;
 }
 
-// The unit that a bare number has under the name NAME, where that is another one than the parameter's own.
+// The unit that a bare number has under the name NAME, where that is another one than the
+// parameter's own.
 std::string alias_unit(const Parameter& parameter, std::string_view name) {
   for (const std::string& alias : split_list(parameter.aliases, ',')) {
     const std::size_t colon = alias.find(':');
-    if (colon != std::string::npos && lower(name) == lower(alias.substr(0, colon))) return alias.substr(colon + 1);
+    if (colon != std::string::npos && lower(name) == lower(alias.substr(0, colon)))
+      return alias.substr(colon + 1);
   }
   return {};
 }
@@ -65,8 +69,8 @@ std::string words_of(const std::vector<Choice>& choices) {
 // CHOICE as the table writes it, whatever the case of TEXT; null if there is none.
 const Choice* find_choice(const std::vector<Choice>& choices, std::string_view text) {
   const std::string wanted = lower(text);
-  const auto it =
-      std::find_if(choices.begin(), choices.end(), [&](const Choice& choice) { return lower(choice.word) == wanted; });
+  const auto it = std::find_if(choices.begin(), choices.end(),
+                               [&](const Choice& choice) { return lower(choice.word) == wanted; });
   return it == choices.end() ? nullptr : &*it;
 }
 
@@ -88,7 +92,8 @@ Status set_number(Config& config, const Parameter& parameter, std::string_view t
   const bool octal = parameter.kind == Kind::OCTAL;
   const auto value = octal ? parse_octal(text) : parse_integer(text, parameter.unit);
   if (!value) {
-    const std::string unit = parameter.unit.empty() ? "" : fmt::format(" (unit {})", parameter.unit);
+    const std::string unit =
+        parameter.unit.empty() ? "" : fmt::format(" (unit {})", parameter.unit);
     return bad(fmt::format("\"{}\" is no {}number{}", text, octal ? "octal " : "", unit));
   }
   const auto low = static_cast<std::int64_t>(parameter.minimum);
@@ -105,7 +110,8 @@ Status set_real(Config& config, const Parameter& parameter, std::string_view tex
   const auto value = parse_real(text);
   if (!value) return bad(fmt::format("\"{}\" is no number", text));
   if (*value < parameter.minimum || *value > parameter.maximum) {
-    return bad(fmt::format("{} is outside of {} .. {}", *value, parameter.minimum, parameter.maximum));
+    return bad(
+        fmt::format("{} is outside of {} .. {}", *value, parameter.minimum, parameter.maximum));
   }
   config.*std::get<double Config::*>(parameter.field) = *value;
   return {};
@@ -121,10 +127,12 @@ Status set_secret(Config& config, const Parameter& parameter, std::string_view t
 constexpr std::string_view kPatternLists[] = {"read_only_function_list", "write_function_list",
                                               "primary_routing_query_pattern_list"};
 
-Status check_item(const Parameter& parameter, const std::vector<Choice>& choices, std::string& item) {
+Status check_item(const Parameter& parameter, const std::vector<Choice>& choices,
+                  std::string& item) {
   if (!choices.empty()) {
     const Choice* choice = find_choice(choices, item);
-    if (choice == nullptr) return bad(fmt::format("\"{}\" is none of: {}", item, words_of(choices)));
+    if (choice == nullptr)
+      return bad(fmt::format("\"{}\" is none of: {}", item, words_of(choices)));
     item = choice->word;
   }
   const auto* list = std::find(std::begin(kPatternLists), std::end(kPatternLists), parameter.name);
@@ -133,7 +141,8 @@ Status check_item(const Parameter& parameter, const std::vector<Choice>& choices
   options.set_encoding(RE2::Options::EncodingLatin1);
   options.set_log_errors(false);
   const RE2 pattern(item, options);
-  if (!pattern.ok()) return bad(fmt::format("\"{}\" is no regular expression: {}", item, pattern.error()));
+  if (!pattern.ok())
+    return bad(fmt::format("\"{}\" is no regular expression: {}", item, pattern.error()));
   return {};
 }
 
@@ -145,13 +154,18 @@ Status set_list(Config& config, const Parameter& parameter, std::string_view tex
   return {};
 }
 
-}  // namespace
+} // namespace
 
-std::span<const Parameter> parameters() { return kParameters; }
+std::span<const Parameter> parameters() {
+  return kParameters;
+}
 
-std::string with_unit_of_name(const Parameter& parameter, std::string_view name, std::string_view text) {
+std::string with_unit_of_name(const Parameter& parameter, std::string_view name,
+                              std::string_view text) {
   const std::string unit = alias_unit(parameter, name);
-  const bool number = !text.empty() && std::all_of(text.begin(), text.end(), [](char c) { return (c >= '0' && c <= '9') || c == '.'; });
+  const bool number = !text.empty() && std::all_of(text.begin(), text.end(), [](char c) {
+    return (c >= '0' && c <= '9') || c == '.';
+  });
   return std::string(text) + (number ? unit : "");
 }
 
@@ -203,64 +217,68 @@ std::vector<Choice> choices_of(const Parameter& parameter) {
 Status set_parameter(Config& config, const Parameter& parameter, std::string_view text) {
   if (text.find('\0') != std::string_view::npos) return bad("the value has a NUL in it");
   switch (parameter.kind) {
-    case Kind::BOOL: {
-      const auto value = parse_bool(text);
-      if (!value) return bad(fmt::format("\"{}\" is neither on nor off", text));
-      config.*std::get<bool Config::*>(parameter.field) = *value;
-      return {};
-    }
-    case Kind::OCTAL:
-    case Kind::INT: return set_number(config, parameter, text);
-    case Kind::REAL: return set_real(config, parameter, text);
-    case Kind::TEXT: config.*std::get<std::string Config::*>(parameter.field) = text; return {};
-    case Kind::SECRET: return set_secret(config, parameter, text);
-    case Kind::ENUM: return set_enum(config, parameter, text);
-    case Kind::LIST:
-    case Kind::QUERIES: return set_list(config, parameter, text);
+  case Kind::BOOL: {
+    const auto value = parse_bool(text);
+    if (!value) return bad(fmt::format("\"{}\" is neither on nor off", text));
+    config.*std::get<bool Config::*>(parameter.field) = *value;
+    return {};
+  }
+  case Kind::OCTAL:
+  case Kind::INT: return set_number(config, parameter, text);
+  case Kind::REAL: return set_real(config, parameter, text);
+  case Kind::TEXT: config.*std::get<std::string Config::*>(parameter.field) = text; return {};
+  case Kind::SECRET: return set_secret(config, parameter, text);
+  case Kind::ENUM: return set_enum(config, parameter, text);
+  case Kind::LIST:
+  case Kind::QUERIES: return set_list(config, parameter, text);
   }
   return {};
 }
 
 std::string show_parameter(const Config& config, const Parameter& parameter) {
   switch (parameter.kind) {
-    case Kind::BOOL: return config.*std::get<bool Config::*>(parameter.field) ? "on" : "off";
-    case Kind::INT: {
-      return fmt::format("{}{}", config.*std::get<std::int64_t Config::*>(parameter.field), parameter.unit);
-    }
-    case Kind::OCTAL: return fmt::format("{:04o}", config.*std::get<std::int64_t Config::*>(parameter.field));
-    case Kind::REAL: return fmt::format("{}", config.*std::get<double Config::*>(parameter.field));
-    case Kind::SECRET: return (config.*std::get<std::string Config::*>(parameter.field)).empty() ? "" : "*****";
-    case Kind::TEXT:
-    case Kind::ENUM: return config.*std::get<std::string Config::*>(parameter.field);
-    case Kind::LIST:
-    case Kind::QUERIES: {
-      const char separator = parameter.kind == Kind::LIST ? ',' : ';';
-      std::string text;
-      for (const std::string& item : config.*std::get<std::vector<std::string> Config::*>(parameter.field)) {
-        if (!text.empty()) text += separator;
-        for (char c : item) {
-          if (c == separator) text += '\\';
-          text += c;
-        }
+  case Kind::BOOL: return config.*std::get<bool Config::*>(parameter.field) ? "on" : "off";
+  case Kind::INT: {
+    return fmt::format("{}{}", config.*std::get<std::int64_t Config::*>(parameter.field),
+                       parameter.unit);
+  }
+  case Kind::OCTAL:
+    return fmt::format("{:04o}", config.*std::get<std::int64_t Config::*>(parameter.field));
+  case Kind::REAL: return fmt::format("{}", config.*std::get<double Config::*>(parameter.field));
+  case Kind::SECRET:
+    return (config.*std::get<std::string Config::*>(parameter.field)).empty() ? "" : "*****";
+  case Kind::TEXT:
+  case Kind::ENUM: return config.*std::get<std::string Config::*>(parameter.field);
+  case Kind::LIST:
+  case Kind::QUERIES: {
+    const char separator = parameter.kind == Kind::LIST ? ',' : ';';
+    std::string text;
+    for (const std::string& item :
+         config.*std::get<std::vector<std::string> Config::*>(parameter.field)) {
+      if (!text.empty()) text += separator;
+      for (char c : item) {
+        if (c == separator) text += '\\';
+        text += c;
       }
-      return text;
     }
+    return text;
+  }
   }
   return {};
 }
 
 std::string raw_parameter(const Config& config, const Parameter& parameter) {
   switch (parameter.kind) {
-    case Kind::BOOL: return config.*std::get<bool Config::*>(parameter.field) ? "1" : "0";
-    case Kind::INT: return std::to_string(config.*std::get<std::int64_t Config::*>(parameter.field));
-    case Kind::ENUM: {
-      const std::vector<Choice> choices = choices_of(parameter);
-      const std::string& word = config.*std::get<std::string Config::*>(parameter.field);
-      const Choice* choice = find_choice(choices, word);
-      return choice != nullptr && !choice->number.empty() ? choice->number : word;
-    }
-    default: return show_parameter(config, parameter);
+  case Kind::BOOL: return config.*std::get<bool Config::*>(parameter.field) ? "1" : "0";
+  case Kind::INT: return std::to_string(config.*std::get<std::int64_t Config::*>(parameter.field));
+  case Kind::ENUM: {
+    const std::vector<Choice> choices = choices_of(parameter);
+    const std::string& word = config.*std::get<std::string Config::*>(parameter.field);
+    const Choice* choice = find_choice(choices, word);
+    return choice != nullptr && !choice->number.empty() ? choice->number : word;
+  }
+  default: return show_parameter(config, parameter);
   }
 }
 
-}  // namespace weir::config
+} // namespace weir::config

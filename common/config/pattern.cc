@@ -10,7 +10,8 @@
 namespace weir::config {
 namespace {
 
-// Bytes, not characters: a subject in any encoding must still match the patterns that it matches as ASCII.
+// Bytes, not characters: a subject in any encoding must still match the patterns that it matches as
+// ASCII.
 RE2::Options options() {
   RE2::Options result;
   result.set_encoding(RE2::Options::EncodingLatin1);
@@ -21,7 +22,7 @@ RE2::Options options() {
   return result;
 }
 
-}  // namespace
+} // namespace
 
 Pattern::Pattern(std::unique_ptr<re2::RE2> regex) : regex_(std::move(regex)) {}
 Pattern::~Pattern() = default;
@@ -41,4 +42,4 @@ bool Pattern::matches(std::string_view text) const {
   return RE2::PartialMatch(re2::StringPiece(text.data(), text.size()), *regex_);
 }
 
-}  // namespace weir::config
+} // namespace weir::config

@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
 #include <cctype>
+#include <charconv>
 #include <utility>
 
 #include "common/base/sqlstate.h"
@@ -31,7 +31,8 @@ bool is_word(std::string_view text, std::string_view word) {
 
 template <typename... Args>
 tl::unexpected<Error> bad_redirect(fmt::format_string<Args...> format, Args&&... args) {
-  return fail(make_error(sqlstate::kInvalidParameterValue, fmt::format(format, std::forward<Args>(args)...)));
+  return fail(make_error(sqlstate::kInvalidParameterValue,
+                         fmt::format(format, std::forward<Args>(args)...)));
 }
 
 // "primary", "standby" or a number into ENTRY.
@@ -46,10 +47,11 @@ bool set_node(RedirectEntry& entry, std::string_view text) {
   }
   entry.to = RedirectEntry::To::Node;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), entry.node);
-  return error == std::errc() && end == text.data() + text.size() && entry.node >= 0 && entry.node <= kLastNode;
+  return error == std::errc() && end == text.data() + text.size() && entry.node >= 0 &&
+         entry.node <= kLastNode;
 }
 
-}  // namespace
+} // namespace
 
 Result<RedirectEntry> parse_redirect(std::string_view text) {
   const std::size_t colon = text.rfind(':');
@@ -62,9 +64,11 @@ Result<RedirectEntry> parse_redirect(std::string_view text) {
   if (entry.pattern.empty()) return bad_redirect("\"{}\" names nobody before the colon", text);
   if (node.ends_with(')')) {
     const std::size_t open = node.find('(');
-    if (open == std::string_view::npos) return bad_redirect("\"{}\" has no parenthesis to close", text);
+    if (open == std::string_view::npos)
+      return bad_redirect("\"{}\" has no parenthesis to close", text);
     const std::string_view ratio = trimmed(node.substr(open + 1, node.size() - open - 2));
-    const auto [end, error] = std::from_chars(ratio.data(), ratio.data() + ratio.size(), entry.ratio);
+    const auto [end, error] =
+        std::from_chars(ratio.data(), ratio.data() + ratio.size(), entry.ratio);
     const bool number = error == std::errc() && end == ratio.data() + ratio.size();
     if (!number || !(entry.ratio >= 0 && entry.ratio <= 1)) {
       return bad_redirect("\"{}\" in \"{}\" is no ratio (a number from 0 to 1)", ratio, text);
@@ -72,12 +76,14 @@ Result<RedirectEntry> parse_redirect(std::string_view text) {
     node = trimmed(node.substr(0, open));
   }
   if (!set_node(entry, node)) {
-    return bad_redirect("\"{}\" in \"{}\" is no node (primary, standby or a number from 0 to {})", node, text, kLastNode);
+    return bad_redirect("\"{}\" in \"{}\" is no node (primary, standby or a number from 0 to {})",
+                        node, text, kLastNode);
   }
   if (const auto pattern = Pattern::compile(entry.pattern); !pattern) {
-    return bad_redirect("\"{}\" in \"{}\" is no regular expression: {}", entry.pattern, text, pattern.error().message);
+    return bad_redirect("\"{}\" in \"{}\" is no regular expression: {}", entry.pattern, text,
+                        pattern.error().message);
   }
   return entry;
 }
 
-}  // namespace weir::config
+} // namespace weir::config

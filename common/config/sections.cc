@@ -43,29 +43,33 @@ bool pairs(std::string_view text, std::vector<std::pair<std::string, std::string
   return true;
 }
 
-}  // namespace
+} // namespace
 
 bool is_section(std::string_view name, std::string& message) {
   if (name == "pgbouncer") {
-    message = "files in PgBouncer's own form come later; write the parameters above the sections, without [pgbouncer]";
+    message =
+        "files in PgBouncer's own form come later; write the parameters above the sections, without [pgbouncer]";
     return false;
   }
   if (std::find(std::begin(kSections), std::end(kSections), name) == std::end(kSections)) {
-    message = "unknown section [" + std::string(name) + "]: there are [databases], [users], [pools], [tenants] and [peers]";
+    message = "unknown section [" + std::string(name) +
+              "]: there are [databases], [users], [pools], [tenants] and [peers]";
     return false;
   }
   return true;
 }
 
-bool add_section_entry(std::map<std::string, SectionEntries>& sections, const ConfEntry& entry, std::string& message) {
+bool add_section_entry(std::map<std::string, SectionEntries>& sections, const ConfEntry& entry,
+                       std::string& message) {
   if (!is_section(entry.section, message)) return false;
   std::vector<std::pair<std::string, std::string>> settings;
   if (!pairs(entry.value, settings)) {
-    message = "syntax error in the settings of \"" + entry.name + "\": they are key=value pairs with blanks between";
+    message = "syntax error in the settings of \"" + entry.name +
+              "\": they are key=value pairs with blanks between";
     return false;
   }
   sections[entry.section].insert_or_assign(entry.name, std::move(settings));
   return true;
 }
 
-}  // namespace weir::config
+} // namespace weir::config

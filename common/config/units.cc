@@ -14,14 +14,14 @@ namespace {
 
 struct Unit {
   std::string_view name;
-  std::int64_t in_least;  // microseconds or bytes
+  std::int64_t in_least; // microseconds or bytes
 };
 constexpr Unit kTimes[] = {{"us", 1},         {"ms", 1000},        {"s", 1000000},
                            {"min", 60000000}, {"h", 3600000000LL}, {"d", 86400000000LL}};
-constexpr Unit kSizes[] = {{"B", 1}, {"kB", 1024}, {"MB", 1LL << 20}, {"GB", 1LL << 30}, {"TB", 1LL << 40}};
+constexpr Unit kSizes[] = {
+    {"B", 1}, {"kB", 1024}, {"MB", 1LL << 20}, {"GB", 1LL << 30}, {"TB", 1LL << 40}};
 
-template <std::size_t N>
-const Unit* find_unit(const Unit (&units)[N], std::string_view name) {
+template <std::size_t N> const Unit* find_unit(const Unit (&units)[N], std::string_view name) {
   for (const Unit& unit : units) {
     if (unit.name == name) return &unit;
   }
@@ -34,7 +34,7 @@ std::string_view trim(std::string_view text) {
   return text;
 }
 
-}  // namespace
+} // namespace
 
 std::optional<bool> parse_bool(std::string_view text) {
   std::string word;
@@ -58,7 +58,8 @@ std::optional<std::int64_t> parse_integer(std::string_view text, std::string_vie
   const bool hex = text.starts_with("0x") || text.starts_with("0X");
   if (hex) text.remove_prefix(2);
   std::int64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, hex ? 16 : 10);
+  const auto [end, error] =
+      std::from_chars(text.data(), text.data() + text.size(), number, hex ? 16 : 10);
   if (error != std::errc() || number < 0) return std::nullopt;
   const std::string_view unit_name = trim(text.substr(static_cast<std::size_t>(end - text.data())));
   if (negative) number = -number;
@@ -71,8 +72,8 @@ std::optional<std::int64_t> parse_integer(std::string_view text, std::string_vie
     to = find_unit(kSizes, base);
   }
   if (from == nullptr || to == nullptr) return std::nullopt;
-  const double value =
-      static_cast<double>(number) * static_cast<double>(from->in_least) / static_cast<double>(to->in_least);
+  const double value = static_cast<double>(number) * static_cast<double>(from->in_least) /
+                       static_cast<double>(to->in_least);
   if (std::abs(value) > 9e15) return std::nullopt;
   // 100 ms as seconds must not become 0, which often means "no limit".
   if (value > 0 && value < 1) return 1;
@@ -100,7 +101,8 @@ std::optional<double> parse_real(std::string_view text) {
   text = trim(text);
   double value = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size() || !std::isfinite(value)) return std::nullopt;
+  if (error != std::errc() || end != text.data() + text.size() || !std::isfinite(value))
+    return std::nullopt;
   return value;
 }
 
@@ -121,7 +123,8 @@ std::vector<std::string> split_list(std::string_view text, char separator) {
     item.clear();
   };
   for (std::size_t i = 0; i < text.size(); ++i) {
-    if (text[i] == '\\' && i + 1 < text.size() && (text[i + 1] == separator || text[i + 1] == '\'')) {
+    if (text[i] == '\\' && i + 1 < text.size() &&
+        (text[i + 1] == separator || text[i + 1] == '\'')) {
       item += text[++i];
     } else if (text[i] == separator) {
       finish();
@@ -133,4 +136,4 @@ std::vector<std::string> split_list(std::string_view text, char separator) {
   return items;
 }
 
-}  // namespace weir::config
+} // namespace weir::config

@@ -19,7 +19,7 @@ bool read_quoted(std::string_view& line, std::string& out) {
   return false;
 }
 
-}  // namespace
+} // namespace
 
 UserList parse_userlist(std::string_view text) {
   UserList list;
@@ -32,7 +32,8 @@ UserList parse_userlist(std::string_view text) {
     if (!line.empty() && line.back() == '\r') line.remove_suffix(1);
     const std::size_t first = line.find_first_not_of(" \t");
     if (first == std::string_view::npos) continue;
-    if (line[first] == '"') line.remove_prefix(first);  // blanks belong to the name in the form user:secret
+    // blanks belong to the name in the form user:secret
+    if (line[first] == '"') line.remove_prefix(first);
     if (line.front() == '#' || line.front() == ';') continue;
     if (line.find('\0') != std::string_view::npos || line.size() > 65536) {
       list.errors.push_back({number, "the line is too long or has a NUL in it"});
@@ -48,7 +49,8 @@ UserList parse_userlist(std::string_view text) {
         list.errors.push_back({number, "a line is: \"user\" \"secret\""});
         continue;
       }
-      // Prefixes are Pgpool-II's; PgBouncer's form has none, and such a secret is a password that begins so.
+      // Prefixes are Pgpool-II's; PgBouncer's form has none, and such a secret is a password that
+      // begins so.
       if (secret.starts_with("AES") || secret.starts_with("TEXT")) secret.insert(0, "TEXT");
     } else {
       const std::size_t colon = line.find(':');
@@ -59,10 +61,10 @@ UserList parse_userlist(std::string_view text) {
       user = line.substr(0, colon);
       secret = line.substr(colon + 1);
     }
-    if (secret.empty()) continue;  // such a user cannot log in by password
+    if (secret.empty()) continue; // such a user cannot log in by password
     list.users.emplace_back(std::move(user), std::move(secret));
   }
   return list;
 }
 
-}  // namespace weir::config
+} // namespace weir::config

@@ -1,4 +1,5 @@
-// Users and their secrets: lines user:secret (pool_passwd) or "user" "secret" (userlist.txt). Never throws.
+// Users and their secrets: lines user:secret (pool_passwd) or "user" "secret" (userlist.txt). Never
+// throws.
 #pragma once
 
 #include <string>
@@ -13,10 +14,11 @@ struct UserListError {
   std::string message;
 };
 struct UserList {
-  std::vector<std::pair<std::string, std::string>> users;  // in the order of the file; a later line replaces an earlier
+  // in the order of the file; a later line replaces an earlier
+  std::vector<std::pair<std::string, std::string>> users;
   std::vector<UserListError> errors;
 };
 
 UserList parse_userlist(std::string_view text);
 
-}  // namespace weir::config
+} // namespace weir::config

@@ -12,40 +12,43 @@ constexpr Limit kTested[] = {Limit::Pool, Limit::Database, Limit::User, Limit::N
 
 std::int32_t count_of(const Counts& counts, Limit limit) {
   switch (limit) {
-    case Limit::Database: return counts.database;
-    case Limit::User: return counts.user;
-    case Limit::Node: return counts.node;
-    default: return counts.pool;
+  case Limit::Database: return counts.database;
+  case Limit::User: return counts.user;
+  case Limit::Node: return counts.node;
+  default: return counts.pool;
   }
 }
 
 std::int32_t& count_of(Counts& counts, Limit limit) {
   switch (limit) {
-    case Limit::Database: return counts.database;
-    case Limit::User: return counts.user;
-    case Limit::Node: return counts.node;
-    default: return counts.pool;
+  case Limit::Database: return counts.database;
+  case Limit::User: return counts.user;
+  case Limit::Node: return counts.node;
+  default: return counts.pool;
   }
 }
 
 std::int32_t limit_value(const Limits& limits, Limit limit) {
   switch (limit) {
-    case Limit::Database: return limits.database;
-    case Limit::User: return limits.user;
-    case Limit::Node: return limits.node;
-    default: {
-      const std::int64_t all = std::int64_t{limits.pool_size} + limits.reserve_pool_size;
-      return static_cast<std::int32_t>(std::min<std::int64_t>(all, kNoLimit));
-    }
+  case Limit::Database: return limits.database;
+  case Limit::User: return limits.user;
+  case Limit::Node: return limits.node;
+  default: {
+    const std::int64_t all = std::int64_t{limits.pool_size} + limits.reserve_pool_size;
+    return static_cast<std::int32_t>(std::min<std::int64_t>(all, kNoLimit));
+  }
   }
 }
 
 // Keeps what LIMIT binds apart from what it does not.
 std::tuple<int, int, int> scope(Limit limit, PoolKey pool) {
-  return {limit == Limit::User || limit == Limit::Node ? -1 : pool.database, limit == Limit::Database || limit == Limit::Node ? -1 : pool.user, pool.node};
+  return {limit == Limit::User || limit == Limit::Node ? -1 : pool.database,
+          limit == Limit::Database || limit == Limit::Node ? -1 : pool.user, pool.node};
 }
 
-bool would_be_granted(const Waiter& waiter, std::int64_t now_ms) { return judge(waiter.counts, waiter.limits, now_ms - waiter.since_ms).granted(); }
+bool would_be_granted(const Waiter& waiter, std::int64_t now_ms) {
+  return judge(waiter.counts, waiter.limits, now_ms - waiter.since_ms).granted();
+}
 
 bool claims(const Waiter& waiter, std::int64_t now_ms) {
   const std::int64_t waited = now_ms - waiter.since_ms;
@@ -58,15 +61,15 @@ bool goes_before(const Held& a, const Held& b) {
   return a.since_ms < b.since_ms;
 }
 
-}  // namespace
+} // namespace
 
 bool share(Limit limit, PoolKey a, PoolKey b) {
   switch (limit) {
-    case Limit::Pool:
-    case Limit::Database:
-    case Limit::User:
-    case Limit::Node: return scope(limit, a) == scope(limit, b);
-    default: return false;
+  case Limit::Pool:
+  case Limit::Database:
+  case Limit::User:
+  case Limit::Node: return scope(limit, a) == scope(limit, b);
+  default: return false;
   }
 }
 
@@ -74,16 +77,19 @@ Limits limits_of(const config::EffectivePool& pool, std::int32_t node_ceiling) {
   Limits limits;
   limits.pool_size = pool.pool_size;
   limits.reserve_pool_size = pool.reserve_pool_size;
-  limits.reserve_after_ms = static_cast<std::int32_t>(std::clamp<std::int64_t>(pool.reserve_pool_timeout, 0, kNoLimit / 1000) * 1000);
+  limits.reserve_after_ms = static_cast<std::int32_t>(
+      std::clamp<std::int64_t>(pool.reserve_pool_timeout, 0, kNoLimit / 1000) * 1000);
   limits.database = pool.max_db_connections;
   limits.user = pool.max_user_connections;
   limits.node = node_ceiling;
   return limits;
 }
 
-std::int32_t node_ceiling(std::int32_t max_connections, std::int32_t reserved, std::int32_t seen_others, std::int32_t service) {
+std::int32_t node_ceiling(std::int32_t max_connections, std::int32_t reserved,
+                          std::int32_t seen_others, std::int32_t service) {
   if (max_connections <= 0) return kNoLimit;
-  const std::int64_t left = std::int64_t{max_connections} - std::max(reserved, 0) - std::max(seen_others, 0) - std::max(service, 0);
+  const std::int64_t left = std::int64_t{max_connections} - std::max(reserved, 0) -
+                            std::max(seen_others, 0) - std::max(service, 0);
   return static_cast<std::int32_t>(std::max<std::int64_t>(left, 1));
 }
 
@@ -98,7 +104,8 @@ Verdict judge(const Counts& counts, const Limits& limits, std::int64_t waited_ms
     const std::int64_t with_reserve = std::int64_t{limits.pool_size} + limits.reserve_pool_size;
     const bool waited = limits.reserve_after_ms > 0 && waited_ms >= limits.reserve_after_ms;
     // A pool that is blocked has no reserve either.
-    if (limits.pool_size == 0 || !waited || counts.pool >= with_reserve) return {Limit::Pool, false};
+    if (limits.pool_size == 0 || !waited || counts.pool >= with_reserve)
+      return {Limit::Pool, false};
     verdict.from_reserve = true;
   }
   if (counts.database >= limits.database) return {Limit::Database, false};
@@ -107,11 +114,16 @@ Verdict judge(const Counts& counts, const Limits& limits, std::int64_t waited_ms
   return verdict;
 }
 
-bool passed_over(const Waiter& waiter, std::int64_t now_ms) { return waiter.offered_ms != 0 && now_ms - waiter.offered_ms > kOfferPatienceMs; }
+bool passed_over(const Waiter& waiter, std::int64_t now_ms) {
+  return waiter.offered_ms != 0 && now_ms - waiter.offered_ms > kOfferPatienceMs;
+}
 
 bool precedes(const Waiter& a, const Waiter& b) {
   if (!(a.pool == b.pool)) {
-    const auto rank = [](const Waiter& one) { return std::tuple(one.counts.pool, one.pool_gained_ms, one.pool.database, one.pool.user, one.pool.node); };
+    const auto rank = [](const Waiter& one) {
+      return std::tuple(one.counts.pool, one.pool_gained_ms, one.pool.database, one.pool.user,
+                        one.pool.node);
+    };
     return rank(a) < rank(b);
   }
   const bool a_has = a.demand.held > 0;
@@ -124,7 +136,9 @@ bool precedes(const Waiter& a, const Waiter& b) {
     if (a_share != b_share) return a_share < b_share;
   }
   // Reads that do not wait ask anew each time: by age each child would leave it to the other.
-  const auto rank = [](const Waiter& one) { return std::tuple(one.demand.gained_ms, one.demand.clients == 0 ? 0 : one.since_ms, one.child); };
+  const auto rank = [](const Waiter& one) {
+    return std::tuple(one.demand.gained_ms, one.demand.clients == 0 ? 0 : one.since_ms, one.child);
+  };
   return rank(a) < rank(b);
 }
 
@@ -151,7 +165,8 @@ TurnVerdict judge_in_turn(const Waiter& me, std::span<const Waiter> others, std:
 std::optional<std::size_t> next_in_line(std::span<const Waiter> waiters, std::int64_t now_ms) {
   std::optional<std::size_t> best;
   for (std::size_t i = 0; i < waiters.size(); ++i) {
-    if (passed_over(waiters[i], now_ms) || (best && !precedes(waiters[i], waiters[*best]))) continue;
+    if (passed_over(waiters[i], now_ms) || (best && !precedes(waiters[i], waiters[*best])))
+      continue;
     if (would_be_granted(waiters[i], now_ms)) best = i;
   }
   return best;
@@ -161,13 +176,15 @@ namespace {
 
 // What one party to a limit has: a pool, or a child of one pool.
 struct Party {
-  std::int32_t held = 0;     // without what somebody has asked for
-  std::int32_t clients = 0;  // that are served or wait
-  std::int64_t gained_ms = 0;  // the youngest of its leases
-  std::optional<std::size_t> lease;  // which it would give: the longest idle, else the one longest in use
+  std::int32_t held = 0;      // without what somebody has asked for
+  std::int32_t clients = 0;   // that are served or wait
+  std::int64_t gained_ms = 0; // the youngest of its leases
+  // which it would give: the longest idle, else the one longest in use
+  std::optional<std::size_t> lease;
 };
 
-void count(Party& party, std::span<const Held> held, std::size_t index, std::int64_t gained_ms, std::int64_t now_ms) {
+void count(Party& party, std::span<const Held> held, std::size_t index, std::int64_t gained_ms,
+           std::int64_t now_ms) {
   const Held& one = held[index];
   if (!one.idle || now_ms - one.since_ms < kUnusedMs) ++party.clients;
   if (one.called) return;
@@ -183,15 +200,20 @@ void later(Victim& victim, std::int64_t moment) {
 
 using PartyKey = std::tuple<int, int, int>;
 
-PartyKey party_key(PoolKey pool) { return {pool.database, pool.user, pool.node}; }
+PartyKey party_key(PoolKey pool) {
+  return {pool.database, pool.user, pool.node};
+}
 
 // The longest idle that is not in use.
-std::optional<std::size_t> unused(std::span<const Held> held, const Waiter& me, Limit limit, std::map<PartyKey, Party>& pools, std::int64_t now_ms, Victim& victim) {
+std::optional<std::size_t> unused(std::span<const Held> held, const Waiter& me, Limit limit,
+                                  std::map<PartyKey, Party>& pools, std::int64_t now_ms,
+                                  Victim& victim) {
   std::optional<std::size_t> longest;
   for (std::size_t i = 0; i < held.size(); ++i) {
     if (!held[i].idle || held[i].called || !share(limit, held[i].pool, me.pool)) continue;
     const std::int32_t more = pools[party_key(held[i].pool)].held - me.counts.pool;
-    const bool spares_it = held[i].pool == me.pool || more > 1 || (more == 1 && me.counts.pool == 0);
+    const bool spares_it =
+        held[i].pool == me.pool || more > 1 || (more == 1 && me.counts.pool == 0);
     const std::int64_t free_at = held[i].since_ms + (spares_it ? kUnusedMs : kForgottenMs);
     if (now_ms < free_at) {
       later(victim, free_at);
@@ -203,7 +225,8 @@ std::optional<std::size_t> unused(std::span<const Held> held, const Waiter& me, 
 }
 
 // Does the party that has most give one to MINE, now or later?
-void from_other_pool(const Party& mine, std::int64_t my_gain_ms, const Party& most, std::int64_t now_ms, Victim& victim) {
+void from_other_pool(const Party& mine, std::int64_t my_gain_ms, const Party& most,
+                     std::int64_t now_ms, Victim& victim) {
   if (!most.lease || most.held <= mine.held) return;
   if (most.held == mine.held + 1) {
     const std::int64_t slice = mine.held == 0 ? kSliceMs : kEvenOutMs;
@@ -224,17 +247,19 @@ void from_other_child(const Party& mine, const Party& most, std::int64_t now_ms,
     const std::int64_t from = std::max(mine.gained_ms, most.gained_ms) + kSettleMs;
     if (now_ms < from) return later(victim, from);
   } else if (!much_more) {
-    const std::int64_t slice = std::clamp<std::int64_t>(2 * kChildSliceMs * its_clients / (my_clients + its_clients), 2, 2 * kChildSliceMs);
+    const std::int64_t slice = std::clamp<std::int64_t>(
+        2 * kChildSliceMs * its_clients / (my_clients + its_clients), 2, 2 * kChildSliceMs);
     if (now_ms < most.gained_ms + slice) return later(victim, most.gained_ms + slice);
   }
   victim.lease = most.lease;
 }
 
-}  // namespace
+} // namespace
 
-Victim choose_victim(const Waiter& me, Limit limit, std::span<const Held> held, std::span<const Waiter> others, std::int64_t now_ms) {
+Victim choose_victim(const Waiter& me, Limit limit, std::span<const Held> held,
+                     std::span<const Waiter> others, std::int64_t now_ms) {
   std::map<PartyKey, Party> pools;
-  std::map<int, Party> children;  // of my pool
+  std::map<int, Party> children; // of my pool
   for (std::size_t i = 0; i < held.size(); ++i) {
     if (!share(limit, held[i].pool, me.pool)) continue;
     if (held[i].pool == me.pool) count(children[held[i].child], held, i, held[i].gained_ms, now_ms);
@@ -246,17 +271,21 @@ Victim choose_victim(const Waiter& me, Limit limit, std::span<const Held> held, 
   const PartyKey my_key = party_key(me.pool);
   const Party my_pool = pools[my_key];
   Party wanting = my_pool;
-  wanting.held = me.counts.pool;  // with what is on its way from child to child
+  wanting.held = me.counts.pool; // with what is on its way from child to child
   const Party* most = nullptr;
   for (const auto& [key, party] : pools) {
     if (key == my_key) continue;
-    if (most == nullptr || party.held > most->held || (party.held == most->held && party.gained_ms < most->gained_ms)) most = &party;
+    if (most == nullptr || party.held > most->held ||
+        (party.held == most->held && party.gained_ms < most->gained_ms))
+      most = &party;
   }
   if (most != nullptr) from_other_pool(wanting, me.pool_gained_ms, *most, now_ms, victim);
-  // Nobody waits: reads that are served elsewhere meanwhile. Their pool has its share, in whatever child.
+  // Nobody waits: reads that are served elsewhere meanwhile. Their pool has its share, in whatever
+  // child.
   if (victim.lease || me.demand.clients == 0) return victim;
   for (const Waiter& other : others) {
-    if (other.pool == me.pool || !share(limit, other.pool, me.pool) || passed_over(other, now_ms)) continue;
+    if (other.pool == me.pool || !share(limit, other.pool, me.pool) || passed_over(other, now_ms))
+      continue;
     // One of another pool is about to get it: it does not go from child to child instead.
     Victim theirs;
     Party they;
@@ -268,18 +297,23 @@ Victim choose_victim(const Waiter& me, Limit limit, std::span<const Held> held, 
   }
   for (const Waiter& other : others) {
     const auto child = children.find(other.child);
-    if (other.pool == me.pool && child != children.end()) child->second.clients = std::max(child->second.clients, other.demand.clients);
+    if (other.pool == me.pool && child != children.end())
+      child->second.clients = std::max(child->second.clients, other.demand.clients);
   }
   Party mine = children[me.child];
   mine.clients = std::max(mine.clients, me.demand.clients);
   most = nullptr;
   for (const auto& [child, party] : children) {
     if (child == me.child || !party.lease) continue;
-    if (most == nullptr || std::int64_t{party.held} * std::max(most->clients, 1) > std::int64_t{most->held} * std::max(party.clients, 1)) most = &party;
+    if (most == nullptr || std::int64_t{party.held} * std::max(most->clients, 1) >
+                               std::int64_t{most->held} * std::max(party.clients, 1))
+      most = &party;
   }
   if (most != nullptr) from_other_child(mine, *most, now_ms, victim);
   // What is on its way to somebody, or being closed, will be held again.
-  const auto settled = std::count_if(held.begin(), held.end(), [&](const Held& one) { return !one.called && share(limit, one.pool, me.pool); });
+  const auto settled = std::count_if(held.begin(), held.end(), [&](const Held& one) {
+    return !one.called && share(limit, one.pool, me.pool);
+  });
   if (!victim.lease && settled < count_of(me.counts, limit)) later(victim, now_ms + kChildSliceMs);
   return victim;
 }
@@ -289,7 +323,8 @@ std::vector<std::size_t> surplus(std::span<const Held> held, std::span<const Lim
   for (std::size_t i = 0; i < held.size() && i < limits_at.size(); ++i) {
     if (!held[i].called) order.push_back(i);
   }
-  std::sort(order.begin(), order.end(), [&](std::size_t a, std::size_t b) { return goes_before(held[a], held[b]); });
+  std::sort(order.begin(), order.end(),
+            [&](std::size_t a, std::size_t b) { return goes_before(held[a], held[b]); });
   std::vector<std::size_t> go;
   for (const Limit limit : kTested) {
     std::map<std::tuple<int, int, int>, std::int64_t> counts;
@@ -307,4 +342,4 @@ std::vector<std::size_t> surplus(std::span<const Held> held, std::span<const Lim
   return go;
 }
 
-}  // namespace weir::ledger
+} // namespace weir::ledger

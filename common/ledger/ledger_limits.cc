@@ -22,7 +22,8 @@ using detail::WaitRow;
 using detail::WaitState;
 
 bool is_for(const OverrideEntry& entry, OverrideKind kind, const Name& database, const Name& user) {
-  return entry.kind.load(kRelaxed) == kind && entry.database.chars == database.chars && entry.user.chars == user.chars;
+  return entry.kind.load(kRelaxed) == kind && entry.database.chars == database.chars &&
+         entry.user.chars == user.chars;
 }
 
 // A pool in use, with the limits that its caller gives it outside of the mutex.
@@ -33,9 +34,11 @@ struct Counted {
   Limits limits;
 };
 
-}  // namespace
+} // namespace
 
-std::uint64_t Ledger::overrides_epoch() const { return header_->overrides_epoch.load(std::memory_order_acquire); }
+std::uint64_t Ledger::overrides_epoch() const {
+  return header_->overrides_epoch.load(std::memory_order_acquire);
+}
 
 bool Ledger::read_overrides(std::vector<Override>& into, std::uint64_t& epoch) {
   into.clear();
@@ -44,7 +47,8 @@ bool Ledger::read_overrides(std::vector<Override>& into, std::uint64_t& epoch) {
   for (const OverrideEntry& entry : header_->overrides) {
     const OverrideKind kind = entry.kind.load(kRelaxed);
     if (kind == OverrideKind::None) continue;
-    into.push_back({kind, std::string(entry.database.view()), std::string(entry.user.view()), entry.limits});
+    into.push_back(
+        {kind, std::string(entry.database.view()), std::string(entry.user.view()), entry.limits});
   }
   epoch = header_->overrides_epoch.load(kRelaxed);
   return true;
@@ -90,16 +94,21 @@ Ledger::SurplusResult Ledger::mark_surplus(const LimitsOf& limits_of, std::int64
   {
     Books books(*header_, hook_);
     if (!books.held()) return {Outcome::Busy, {}};
-    const std::uint32_t used = std::min<std::uint32_t>(header_->pools_used.load(kRelaxed), kMaxPools);
+    const std::uint32_t used =
+        std::min<std::uint32_t>(header_->pools_used.load(kRelaxed), kMaxPools);
     pools.resize(used);
     for (std::uint32_t i = 0; i < used; ++i) {
       if (header_->pools[i].leased.load(kRelaxed) == 0) continue;
       const PoolKey key = books.key_of(i);
-      pools[i] = {header_->pools[i].key.load(kRelaxed), std::string(books.database_name(key)), std::string(books.user_name(key)), {}};
+      pools[i] = {header_->pools[i].key.load(kRelaxed),
+                  std::string(books.database_name(key)),
+                  std::string(books.user_name(key)),
+                  {}};
     }
   }
   for (Counted& pool : pools) {
-    if (pool.key != 0) pool.limits = limits_of({pool.database, pool.user, detail::pool_key(pool.key).node});
+    if (pool.key != 0)
+      pool.limits = limits_of({pool.database, pool.user, detail::pool_key(pool.key).node});
   }
   Books books(*header_, hook_);
   if (!books.held()) return {Outcome::Busy, {}};
@@ -114,8 +123,10 @@ Ledger::SurplusResult Ledger::mark_surplus(const LimitsOf& limits_of, std::int64
       if (state != LeaseState::Held) continue;
       const std::uint32_t pool = row.pool.load(kRelaxed) % kMaxPools;
       // One that came meanwhile is judged the next time.
-      const bool known = pool < pools.size() && pools[pool].key == header_->pools[pool].key.load(kRelaxed);
-      held.push_back({child, books.key_of(pool), row.idle.load(kRelaxed) != 0, false, row.since_ms.load(kRelaxed), 0, 0});
+      const bool known =
+          pool < pools.size() && pools[pool].key == header_->pools[pool].key.load(kRelaxed);
+      held.push_back({child, books.key_of(pool), row.idle.load(kRelaxed) != 0, false,
+                      row.since_ms.load(kRelaxed), 0, 0});
       limits.push_back(known ? pools[pool].limits : Limits{});
       rows.push_back(&row);
     }
@@ -128,7 +139,9 @@ Ledger::SurplusResult Ledger::mark_surplus(const LimitsOf& limits_of, std::int64
     } else if (rows[i]->evict_ms.load(kRelaxed) == 0) {
       rows[i]->evict_ms.store(now_ms, kRelaxed);
     }
-    if (!goes[i] || std::find(result.wake.begin(), result.wake.end(), held[i].child) != result.wake.end()) continue;
+    if (!goes[i] ||
+        std::find(result.wake.begin(), result.wake.end(), held[i].child) != result.wake.end())
+      continue;
     Region::head(*header_, held[i].child).calls.fetch_add(1, std::memory_order_release);
     result.wake.push_back(held[i].child);
   }
@@ -143,7 +156,8 @@ Outcome Ledger::reclaim(int slot, std::int64_t now_ms, Wakes& wakes) {
     const LeaseState state = row.state.load(std::memory_order_acquire);
     if (state == LeaseState::Returned) books.free_lease(slot, row);
     if (state == LeaseState::Adopted) row.state.store(LeaseState::Free, std::memory_order_release);
-    if (state != LeaseState::Held && state != LeaseState::Closing && state != LeaseState::Handed) continue;
+    if (state != LeaseState::Held && state != LeaseState::Closing && state != LeaseState::Handed)
+      continue;
     row.since_ms.store(now_ms, kRelaxed);
     row.state.store(LeaseState::Orphan, std::memory_order_release);
     head.orphans.fetch_add(1, kRelaxed);
@@ -162,8 +176,10 @@ std::vector<Orphan> Ledger::orphans() {
     const auto rows = Region::used_leases(*header_, slot);
     for (std::size_t i = 0; i < rows.size(); ++i) {
       if (rows[i].state.load(std::memory_order_acquire) != LeaseState::Orphan) continue;
-      const PoolKey key = detail::pool_key(header_->pools[rows[i].pool.load(kRelaxed) % kMaxPools].key.load(kRelaxed));
-      all.push_back({slot, static_cast<LeaseId>(i), key.node, rows[i].backend_pid.load(kRelaxed), rows[i].since_ms.load(kRelaxed)});
+      const PoolKey key = detail::pool_key(
+          header_->pools[rows[i].pool.load(kRelaxed) % kMaxPools].key.load(kRelaxed));
+      all.push_back({slot, static_cast<LeaseId>(i), key.node, rows[i].backend_pid.load(kRelaxed),
+                     rows[i].since_ms.load(kRelaxed)});
     }
   }
   return all;
@@ -171,7 +187,9 @@ std::vector<Orphan> Ledger::orphans() {
 
 Wakes Ledger::free_orphan(int slot, LeaseId lease, std::int64_t now_ms) {
   WEIR_CHECK(lease >= 0 && lease < header_->leases_per_child);
-  if (Region::leases(*header_, slot)[static_cast<std::size_t>(lease)].state.load(kRelaxed) != LeaseState::Orphan) return {};
+  if (Region::leases(*header_, slot)[static_cast<std::size_t>(lease)].state.load(kRelaxed) !=
+      LeaseState::Orphan)
+    return {};
   Region::head(*header_, slot).orphans.fetch_sub(1, kRelaxed);
   return give_back(slot, lease, now_ms);
 }
@@ -192,16 +210,19 @@ std::vector<PoolRow> Ledger::pools() {
     const auto& entry = header_->pools[i];
     if (entry.key.load(kRelaxed) == 0) continue;
     const PoolKey key = books.key_of(i);
-    all.push_back({std::string(books.database_name(key)), std::string(books.user_name(key)), key.node, entry.leased.load(kRelaxed), entry.waits.load(kRelaxed)});
+    all.push_back({std::string(books.database_name(key)), std::string(books.user_name(key)),
+                   key.node, entry.leased.load(kRelaxed), entry.waits.load(kRelaxed)});
   }
   return all;
 }
 
-std::int32_t Ledger::leased_on(int node) const { return header_->leased.at(static_cast<std::size_t>(node)).load(kRelaxed); }
+std::int32_t Ledger::leased_on(int node) const {
+  return header_->leased.at(static_cast<std::size_t>(node)).load(kRelaxed);
+}
 
 std::string Ledger::audit() {
   Books books(*header_, hook_);
   return books.held() ? books.differences() : "busy";
 }
 
-}  // namespace weir::ledger
+} // namespace weir::ledger

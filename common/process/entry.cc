@@ -10,7 +10,8 @@ namespace weir::process {
 bool enter_child(EventLoop* inherited, pid_t parent) {
   if (inherited != nullptr) EventLoop::abandon_inherited(*inherited);
   for (int signal : {SIGINT, SIGQUIT, SIGTERM, SIGCHLD, SIGPIPE}) std::signal(signal, SIG_DFL);
-  // What people send to the parent, or to the whole process group, ends no role that has no use for it.
+  // What people send to the parent, or to the whole process group, ends no role that has no use for
+  // it.
   for (int signal : {SIGHUP, SIGUSR1, SIGUSR2}) std::signal(signal, SIG_IGN);
   sigset_t none;
   sigemptyset(&none);
@@ -19,4 +20,4 @@ bool enter_child(EventLoop* inherited, pid_t parent) {
   return getppid() == parent;
 }
 
-}  // namespace weir::process
+} // namespace weir::process

@@ -29,25 +29,30 @@ struct ListenSocket {
 
 // A socket for datagrams to one child, which siblings hand server connections over.
 struct ParcelChannel {
-  UniqueFd receive;  // that child's
-  UniqueFd send;     // all others'
+  UniqueFd receive; // that child's
+  UniqueFd send;    // all others'
 };
 
 struct RoleContext {
   std::shared_ptr<const config::Config> config;
-  std::uint64_t config_generation = 0;  // of `config`: a role that was forked behind a newer one has missed its SIGHUP
-  shmem::Mapping* mapping = nullptr;   // the one shared segment; write only the parts that your role owns
-  ledger::Ledger* ledger = nullptr;    // of server connections; each process has its own object for the one region
-  int slot = -1;                       // row in the child table (role child), else -1
-  std::vector<ListenSocket>* sockets = nullptr;      // for clients
-  std::vector<ListenSocket>* pcp_sockets = nullptr;  // for operators
-  // One eventfd a process: [0] parent, [1] health, [2] pcp, [3] watchdog, [4 + slot] children. Wake others through it, watch your own.
+  // of `config`: a role that was forked behind a newer one has missed its SIGHUP
+  std::uint64_t config_generation = 0;
+  // the one shared segment; write only the parts that your role owns
+  shmem::Mapping* mapping = nullptr;
+  // of server connections; each process has its own object for the one region
+  ledger::Ledger* ledger = nullptr;
+  int slot = -1;                                    // row in the child table (role child), else -1
+  std::vector<ListenSocket>* sockets = nullptr;     // for clients
+  std::vector<ListenSocket>* pcp_sockets = nullptr; // for operators
+  // One eventfd a process: [0] parent, [1] health, [2] pcp, [3] watchdog, [4 + slot] children. Wake
+  // others through it, watch your own.
   std::vector<Wake>* wakes = nullptr;
-  std::vector<ParcelChannel>* parcels = nullptr;  // by child slot
+  std::vector<ParcelChannel>* parcels = nullptr; // by child slot
 
-  int pgweir_id = -1;        // of the file pgpool_node_id, with use_watchdog
-  std::string password_key;  // decrypts AES secrets; empty: there is none
-  std::string salt_seed;     // random: what clients are told of a user's salt is the same in every child
+  int pgweir_id = -1;       // of the file pgpool_node_id, with use_watchdog
+  std::string password_key; // decrypts AES secrets; empty: there is none
+  // random: what clients are told of a user's salt is the same in every child
+  std::string salt_seed;
 
   static constexpr std::size_t kParentWake = 0;
   static constexpr std::size_t kHealthWake = 1;
@@ -56,4 +61,4 @@ struct RoleContext {
   static constexpr std::size_t kFirstChildWake = 4;
 };
 
-}  // namespace weir::process
+} // namespace weir::process

@@ -17,13 +17,14 @@ bool CancelMailbox::post(CancelNote note) {
 std::vector<CancelNote> CancelMailbox::drain() {
   std::vector<CancelNote> taken;
   if (count_.load(std::memory_order_acquire) == 0) return taken;
-  taken.reserve(kCapacity);  // not under the lock
+  taken.reserve(kCapacity); // not under the lock
   const RobustLock lock(mutex_);
   if (!lock.held()) return taken;
-  const std::size_t count = std::min<std::size_t>(count_.load(std::memory_order_relaxed), kCapacity);
+  const std::size_t count =
+      std::min<std::size_t>(count_.load(std::memory_order_relaxed), kCapacity);
   taken.assign(notes_.begin(), notes_.begin() + static_cast<std::ptrdiff_t>(count));
   count_.store(0, std::memory_order_relaxed);
   return taken;
 }
 
-}  // namespace weir::shmem
+} // namespace weir::shmem

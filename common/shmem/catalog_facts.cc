@@ -4,8 +4,9 @@
 //   2 generation (upper half), seconds when learnt (lower half)
 //   3 hash of the key
 //   4 epoch
-//   5 key: kind, length of database, length of name (a byte each), database, name; padded with zeros to whole words
-//   . number of schemas, then for each two bytes of flags, a byte of length and the name, a byte of length and the schemas
+//   5 key: kind, length of database, length of name (a byte each), database, name; padded with
+//   zeros to whole words . number of schemas, then for each two bytes of flags, a byte of length
+//   and the name, a byte of length and the schemas
 //     that would make it doubtful; padded likewise
 // Words 3 to the end of the key are compared as they are.
 #include "common/shmem/catalog_facts.h"
@@ -24,17 +25,17 @@ struct CatalogFacts::Header {
   std::uint64_t magic;
   std::uint64_t bytes;
   std::uint64_t epoch;
-  std::uint64_t state;  // generation (upper half), bytes of its arena in use (lower half)
+  std::uint64_t state; // generation (upper half), bytes of its arena in use (lower half)
   std::uint32_t buckets;
-  std::uint32_t arena_bytes;  // of each half
+  std::uint32_t arena_bytes; // of each half
 };
 
 namespace {
 
 constexpr std::uint64_t kMagic = 0x7065677769666163;
 constexpr std::size_t kHeaderBytes = 64;
-constexpr std::uint32_t kFirstOffset = 8;  // 0 means none
-constexpr int kMaxSteps = 64;              // along one bucket
+constexpr std::uint32_t kFirstOffset = 8; // 0 means none
+constexpr int kMaxSteps = 64;             // along one bucket
 constexpr std::size_t kPrefixWords = 5;
 constexpr std::size_t kMaxBytes = std::size_t{1} << 31;
 
@@ -43,9 +44,11 @@ struct Flag {
   bool SchemaFact::*field;
 };
 constexpr Flag kFlags[] = {
-    {1, &SchemaFact::plain},         {2, &SchemaFact::plain_to_write}, {4, &SchemaFact::builtin},
-    {8, &SchemaFact::quiet},         {16, &SchemaFact::late},          {32, &SchemaFact::reads_itself},
-    {64, &SchemaFact::writes_itself}, {128, &SchemaFact::draws_nothing}, {256, &SchemaFact::tells_time},
+    {1, &SchemaFact::plain},          {2, &SchemaFact::plain_to_write},
+    {4, &SchemaFact::builtin},        {8, &SchemaFact::quiet},
+    {16, &SchemaFact::late},          {32, &SchemaFact::reads_itself},
+    {64, &SchemaFact::writes_itself}, {128, &SchemaFact::draws_nothing},
+    {256, &SchemaFact::tells_time},
 };
 
 std::uint64_t load(std::uint64_t& word, std::memory_order order = std::memory_order_relaxed) {
@@ -57,13 +60,19 @@ void store(std::uint64_t& word, std::uint64_t value) {
 }
 
 bool exchange(std::uint64_t& word, std::uint64_t& expected, std::uint64_t desired) {
-  return std::atomic_ref<std::uint64_t>(word).compare_exchange_weak(expected, desired, std::memory_order_acq_rel,
-                                                                    std::memory_order_acquire);
+  return std::atomic_ref<std::uint64_t>(word).compare_exchange_weak(
+      expected, desired, std::memory_order_acq_rel, std::memory_order_acquire);
 }
 
-std::uint64_t pair_of(std::uint32_t upper, std::uint32_t lower) { return std::uint64_t{upper} << 32 | lower; }
-std::uint32_t upper_of(std::uint64_t word) { return static_cast<std::uint32_t>(word >> 32); }
-std::uint32_t lower_of(std::uint64_t word) { return static_cast<std::uint32_t>(word); }
+std::uint64_t pair_of(std::uint32_t upper, std::uint32_t lower) {
+  return std::uint64_t{upper} << 32 | lower;
+}
+std::uint32_t upper_of(std::uint64_t word) {
+  return static_cast<std::uint32_t>(word >> 32);
+}
+std::uint32_t lower_of(std::uint64_t word) {
+  return static_cast<std::uint32_t>(word);
+}
 
 std::uint64_t hash_words(std::span<const std::uint64_t> words, std::uint64_t seed) {
   std::uint64_t hash = seed ^ (words.size() * 0x9E3779B97F4A7C15);
@@ -82,7 +91,7 @@ std::uint64_t checksum(std::span<const std::uint64_t> image) {
 
 // Appends bytes to a vector of words and pads at the end.
 class WordWriter {
- public:
+public:
   explicit WordWriter(std::vector<std::uint64_t>& words) : words_(words) {}
   void byte(std::size_t value) {
     const char c = static_cast<char>(static_cast<unsigned char>(value));
@@ -97,7 +106,7 @@ class WordWriter {
   }
   void pad() { used_ = 0; }
 
- private:
+private:
   std::vector<std::uint64_t>& words_;
   unsigned used_ = 0;
 };
@@ -136,7 +145,8 @@ void append_schemas(std::vector<std::uint64_t>& image, std::span<const SchemaFac
 std::optional<std::vector<SchemaFact>> read_schemas(std::span<const std::uint64_t> words) {
   if (words.empty()) return std::nullopt;
   const std::uint64_t count = words[0];
-  const std::string_view bytes(reinterpret_cast<const char*>(words.data() + 1), (words.size() - 1) * 8);
+  const std::string_view bytes(reinterpret_cast<const char*>(words.data() + 1),
+                               (words.size() - 1) * 8);
   if (count > bytes.size() / 4) return std::nullopt;
   std::vector<SchemaFact> schemas;
   schemas.reserve(count);
@@ -151,7 +161,8 @@ std::optional<std::vector<SchemaFact>> read_schemas(std::span<const std::uint64_
   };
   for (std::uint64_t i = 0; i < count; ++i) {
     if (bytes.size() - at < 2) return std::nullopt;
-    const unsigned flags = static_cast<unsigned char>(bytes[at]) | static_cast<unsigned>(static_cast<unsigned char>(bytes[at + 1])) << 8;
+    const unsigned flags = static_cast<unsigned char>(bytes[at]) |
+                           static_cast<unsigned>(static_cast<unsigned char>(bytes[at + 1])) << 8;
     at += 2;
     SchemaFact fact;
     if (!next(fact.schema) || !next(fact.path_doubts)) return std::nullopt;
@@ -169,13 +180,14 @@ bool fits(std::span<const SchemaFact> schemas) {
          });
 }
 
-}  // namespace
+} // namespace
 
 // Schema names are copied byte by byte into words and read back as text.
 static_assert(std::endian::native == std::endian::little);
 
 CatalogFacts CatalogFacts::create(std::span<std::byte> memory) {
-  const bool aligned = reinterpret_cast<std::uintptr_t>(memory.data()) % alignof(std::uint64_t) == 0;
+  const bool aligned =
+      reinterpret_cast<std::uintptr_t>(memory.data()) % alignof(std::uint64_t) == 0;
   if (!aligned || memory.size() < kMinBytes) return {};
   static_assert(sizeof(Header) <= kHeaderBytes);
   const std::size_t bytes = std::min(memory.size(), kMaxBytes) / 16 * 16;
@@ -188,16 +200,19 @@ CatalogFacts CatalogFacts::create(std::span<std::byte> memory) {
   header->arena_bytes = static_cast<std::uint32_t>(half - buckets * 8);
   header->state = pair_of(1, kFirstOffset);
   CatalogFacts facts(header);
-  for (const std::uint32_t generation : {0U, 1U}) std::memset(facts.head_of(generation, 0), 0, buckets * 8);
+  for (const std::uint32_t generation : {0U, 1U})
+    std::memset(facts.head_of(generation, 0), 0, buckets * 8);
   header->magic = kMagic;
   return facts;
 }
 
 CatalogFacts CatalogFacts::attach(std::span<std::byte> memory) {
-  const bool aligned = reinterpret_cast<std::uintptr_t>(memory.data()) % alignof(std::uint64_t) == 0;
+  const bool aligned =
+      reinterpret_cast<std::uintptr_t>(memory.data()) % alignof(std::uint64_t) == 0;
   if (!aligned || memory.size() < kMinBytes) return {};
   auto* header = reinterpret_cast<Header*>(memory.data());
-  return header->magic == kMagic && header->bytes <= memory.size() ? CatalogFacts(header) : CatalogFacts();
+  return header->magic == kMagic && header->bytes <= memory.size() ? CatalogFacts(header)
+                                                                   : CatalogFacts();
 }
 
 std::uint64_t CatalogFacts::epoch() const {
@@ -205,7 +220,8 @@ std::uint64_t CatalogFacts::epoch() const {
 }
 
 void CatalogFacts::bump_epoch() const {
-  if (valid()) std::atomic_ref<std::uint64_t>(header_->epoch).fetch_add(1, std::memory_order_acq_rel);
+  if (valid())
+    std::atomic_ref<std::uint64_t>(header_->epoch).fetch_add(1, std::memory_order_acq_rel);
 }
 
 std::uint32_t CatalogFacts::generation() const {
@@ -255,8 +271,9 @@ bool CatalogFacts::publish(Claim claim, std::span<std::uint64_t> image) const {
   }
 }
 
-bool CatalogFacts::insert(std::uint64_t epoch, std::string_view database, FactKind kind, std::string_view name,
-                          std::span<const SchemaFact> schemas, std::uint32_t now) const {
+bool CatalogFacts::insert(std::uint64_t epoch, std::string_view database, FactKind kind,
+                          std::string_view name, std::span<const SchemaFact> schemas,
+                          std::uint32_t now) const {
   if (!valid() || epoch != this->epoch()) return false;
   if (database.size() > kMaxNameBytes || name.size() > kMaxNameBytes) return false;
   static constexpr SchemaFact kAnySchema{};
@@ -280,7 +297,8 @@ bool CatalogFacts::copy_slot(std::uint32_t generation, std::uint32_t offset,
   if (words <= kPrefixWords || words > (header_->arena_bytes - offset) / 8) return false;
   buffer.resize(words);
   for (std::size_t i = 0; i < words; ++i) buffer[i] = load(slot[i]);
-  return upper_of(buffer[1]) == words && upper_of(buffer[2]) == generation && checksum(buffer) == buffer[0];
+  return upper_of(buffer[1]) == words && upper_of(buffer[2]) == generation &&
+         checksum(buffer) == buffer[0];
 }
 
 bool CatalogFacts::find_in(std::uint32_t generation, std::span<const std::uint64_t> key,
@@ -289,11 +307,12 @@ bool CatalogFacts::find_in(std::uint32_t generation, std::span<const std::uint64
   if (upper_of(head) != generation) return false;
   std::uint32_t offset = lower_of(head);
   for (int step = 0; step < kMaxSteps; ++step) {
-    const bool inside = offset >= kFirstOffset && offset % 8 == 0 && offset <= header_->arena_bytes - kPrefixWords * 8;
+    const bool inside = offset >= kFirstOffset && offset % 8 == 0 &&
+                        offset <= header_->arena_bytes - kPrefixWords * 8;
     if (!inside) return false;
     std::uint64_t* slot = slot_at(generation, offset);
-    if (load(slot[3]) == key[0] && copy_slot(generation, offset, buffer) && buffer.size() > 3 + key.size() &&
-        std::equal(key.begin(), key.end(), buffer.begin() + 3)) {
+    if (load(slot[3]) == key[0] && copy_slot(generation, offset, buffer) &&
+        buffer.size() > 3 + key.size() && std::equal(key.begin(), key.end(), buffer.begin() + 3)) {
       return true;
     }
     offset = lower_of(load(slot[1]));
@@ -301,13 +320,15 @@ bool CatalogFacts::find_in(std::uint32_t generation, std::span<const std::uint64
   return false;
 }
 
-CatalogAnswer CatalogFacts::find(std::string_view database, FactKind kind, std::string_view name, std::uint32_t now,
-                                 std::uint32_t max_age, std::vector<std::uint64_t>& buffer) const {
+CatalogAnswer CatalogFacts::find(std::string_view database, FactKind kind, std::string_view name,
+                                 std::uint32_t now, std::uint32_t max_age,
+                                 std::vector<std::uint64_t>& buffer) const {
   if (!valid() || database.size() > kMaxNameBytes || name.size() > kMaxNameBytes) return {};
   const std::vector<std::uint64_t> key = make_key(epoch(), database, kind, name);
   const std::uint32_t current = generation();
   const std::uint32_t previous = current - 1;
-  if (!find_in(current, key, buffer) && !(previous != 0 && find_in(previous, key, buffer))) return {};
+  if (!find_in(current, key, buffer) && !(previous != 0 && find_in(previous, key, buffer)))
+    return {};
   const std::uint32_t learnt = lower_of(buffer[2]);
   const std::uint32_t age = now > learnt ? now - learnt : 0;
   if (max_age != 0 && age > max_age) return {};
@@ -316,8 +337,9 @@ CatalogAnswer CatalogFacts::find(std::string_view database, FactKind kind, std::
   return {Known::Yes, std::move(*schemas)};
 }
 
-CatalogAnswer SharedCatalog::find(std::string_view database, FactKind kind, std::string_view name) const {
+CatalogAnswer SharedCatalog::find(std::string_view database, FactKind kind,
+                                  std::string_view name) const {
   return facts_.find(database, kind, name, now_, max_age_, buffer_);
 }
 
-}  // namespace weir::shmem
+} // namespace weir::shmem

@@ -1,6 +1,6 @@
-// What clients have done in one database, as one child's slot has seen it: PgBouncer's statistics. Only that child adds (a
-// relaxed load and a store); anybody sums them up. The counts are of the slot, since pgweir started: they outlive its
-// children.
+// What clients have done in one database, as one child's slot has seen it: PgBouncer's statistics.
+// Only that child adds (a relaxed load and a store); anybody sums them up. The counts are of the
+// slot, since pgweir started: they outlive its children.
 #pragma once
 
 #include <algorithm>
@@ -14,31 +14,32 @@
 
 namespace weir::shmem {
 
-// In the order of PgBouncer's columns. Received is bytes from clients, Sent bytes to them from servers; times are
-// microseconds.
+// In the order of PgBouncer's columns. Received is bytes from clients, Sent bytes to them from
+// servers; times are microseconds.
 enum class Traffic : std::uint8_t {
-  Assignments,      // server connections handed to clients
+  Assignments, // server connections handed to clients
   Transactions,
-  Queries,          // groups of requests, up to the answer of the last one
+  Queries, // groups of requests, up to the answer of the last one
   Received,
   Sent,
   TransactionTime,
   QueryTime,
-  WaitTime,         // of clients for server connections
-  ClientParses,     // Parse messages of clients
-  ServerParses,     // ... and to servers
+  WaitTime,     // of clients for server connections
+  ClientParses, // Parse messages of clients
+  ServerParses, // ... and to servers
   Binds,
   Logins
 };
 inline constexpr std::size_t kTrafficKinds = 12;
 using TrafficSums = std::array<std::uint64_t, kTrafficKinds>;
 
-// How often clients kept a connection between two transactions, by the number of the reason, which shared memory does not know.
+// How often clients kept a connection between two transactions, by the number of the reason, which
+// shared memory does not know.
 inline constexpr std::size_t kMaxPins = 16;
 using PinSums = std::array<std::uint64_t, kMaxPins>;
 
 class DatabaseCounts {
- public:
+public:
   std::string_view database() const { return database_.view(); }
   // The slot's child only.
   void add(Traffic kind, std::uint64_t amount = 1) {
@@ -53,9 +54,12 @@ class DatabaseCounts {
   void add_pins_to(PinSums& sums) const {
     for (std::size_t i = 0; i < kMaxPins; ++i) sums[i] += pins_[i].load(std::memory_order_relaxed);
   }
-  std::uint64_t of(Traffic kind) const { return now_[static_cast<std::size_t>(kind)].load(std::memory_order_relaxed); }
+  std::uint64_t of(Traffic kind) const {
+    return now_[static_cast<std::size_t>(kind)].load(std::memory_order_relaxed);
+  }
   void add_to(TrafficSums& totals) const {
-    for (std::size_t i = 0; i < kTrafficKinds; ++i) totals[i] += now_[i].load(std::memory_order_relaxed);
+    for (std::size_t i = 0; i < kTrafficKinds; ++i)
+      totals[i] += now_[i].load(std::memory_order_relaxed);
   }
   // What was counted since the last full period began.
   void add_recent_to(TrafficSums& sums) const {
@@ -65,27 +69,29 @@ class DatabaseCounts {
     }
   }
 
- private:
+private:
   friend class DatabaseTable;
   using Counts = std::array<std::atomic<std::uint64_t>, kTrafficKinds>;
   static void copy(Counts& into, const Counts& from) {
-    for (std::size_t i = 0; i < kTrafficKinds; ++i) into[i].store(from[i].load(std::memory_order_relaxed), std::memory_order_relaxed);
+    for (std::size_t i = 0; i < kTrafficKinds; ++i)
+      into[i].store(from[i].load(std::memory_order_relaxed), std::memory_order_relaxed);
   }
 
   FixedText<64> database_;
   Counts now_{};
-  Counts before_{};   // at the start of the last full period
-  Counts current_{};  // at the start of the one under way
+  Counts before_{};  // at the start of the last full period
+  Counts current_{}; // at the start of the one under way
   std::array<std::atomic<std::uint64_t>, kMaxPins> pins_{};
 };
 
-// The databases of one slot. All zeros is an empty table. A row is whole before `used_` says that it is there.
+// The databases of one slot. All zeros is an empty table. A row is whole before `used_` says that
+// it is there.
 class DatabaseTable {
- public:
+public:
   static constexpr std::uint32_t kMaxDatabases = 1024;
 
-  // The slot's child only: the row of DATABASE, a new one if need be; null if there is no room, then it is not counted.
-  // A name longer than 63 bytes is cut, as servers do.
+  // The slot's child only: the row of DATABASE, a new one if need be; null if there is no room,
+  // then it is not counted. A name longer than 63 bytes is cut, as servers do.
   DatabaseCounts* row_of(std::string_view database) {
     const std::uint32_t used = used_.load(std::memory_order_relaxed) % (kMaxDatabases + 1);
     FixedText<64> name;
@@ -98,7 +104,8 @@ class DatabaseTable {
     used_.store(used + 1, std::memory_order_release);
     return &rows_[used];
   }
-  // The slot's child only, at least once a second: a period ends when PERIOD_MS have passed since it began.
+  // The slot's child only, at least once a second: a period ends when PERIOD_MS have passed since
+  // it began.
   void turn(std::int64_t now_ms, std::int64_t period_ms) {
     const std::int64_t began = current_ms_.load(std::memory_order_relaxed);
     if (began == 0) {
@@ -116,12 +123,14 @@ class DatabaseTable {
   }
 
   // Anybody.
-  std::uint32_t used() const { return std::min(used_.load(std::memory_order_acquire), kMaxDatabases); }
+  std::uint32_t used() const {
+    return std::min(used_.load(std::memory_order_acquire), kMaxDatabases);
+  }
   const DatabaseCounts& row(std::uint32_t index) const { return rows_.at(index); }
   // When the last full period began, by the monotonic clock; 0: the slot had no child yet.
   std::int64_t recent_since_ms() const { return before_ms_.load(std::memory_order_relaxed); }
 
- private:
+private:
   std::atomic<std::uint32_t> used_{0};
   std::atomic<std::int64_t> before_ms_{0};
   std::atomic<std::int64_t> current_ms_{0};
@@ -130,4 +139,4 @@ class DatabaseTable {
 
 static_assert(static_cast<std::size_t>(Traffic::Logins) + 1 == kTrafficKinds);
 
-}  // namespace weir::shmem
+} // namespace weir::shmem

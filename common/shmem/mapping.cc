@@ -23,42 +23,48 @@ constexpr int kMaxRows = 1 << 20;
 constexpr std::size_t kMaxCatalogBytes = std::size_t{1} << 31U;
 constexpr std::size_t kMaxLedgerBytes = std::size_t{1} << 40U;
 
-std::size_t whole_pages(std::size_t value) { return (value + kPage - 1) / kPage * kPage; }
+std::size_t whole_pages(std::size_t value) {
+  return (value + kPage - 1) / kPage * kPage;
+}
 
 // Room for a line about each client and each server connection.
 std::size_t report_bytes(const MappingPlan& plan) {
   constexpr std::size_t kLine = 448;
-  return whole_pages(kLine * static_cast<std::size_t>(plan.sessions_per_child + plan.backends_per_child));
+  return whole_pages(kLine *
+                     static_cast<std::size_t>(plan.sessions_per_child + plan.backends_per_child));
 }
 
 bool sensible(const MappingPlan& plan) {
   return plan.children >= 1 && plan.children <= kMaxChildren && plan.sessions_per_child >= 1 &&
-         plan.sessions_per_child <= kMaxRows && plan.backends_per_child >= 1 && plan.backends_per_child <= kMaxRows &&
-         plan.catalog_bytes <= kMaxCatalogBytes && plan.ledger_bytes <= kMaxLedgerBytes && plan.recent_writes <= kMaxRows;
+         plan.sessions_per_child <= kMaxRows && plan.backends_per_child >= 1 &&
+         plan.backends_per_child <= kMaxRows && plan.catalog_bytes <= kMaxCatalogBytes &&
+         plan.ledger_bytes <= kMaxLedgerBytes && plan.recent_writes <= kMaxRows;
 }
 
 // Empties each row of a dead child that is in use.
-template <typename Row, typename Slot>
-void clear_rows(std::span<Slot> rows) {
+template <typename Row, typename Slot> void clear_rows(std::span<Slot> rows) {
   for (Slot& slot : rows) {
     Row row;
     if (!slot.read(row) || row.in_use) slot.publish(Row{});
   }
 }
 
-}  // namespace
+} // namespace
 
 Mapping::Offsets Mapping::offsets_of(const MappingPlan& plan) {
   Offsets offsets;
   offsets.sessions = whole_pages(sizeof(ChildPart));
   offsets.backends =
-      offsets.sessions + whole_pages(sizeof(SessionSlot) * static_cast<std::size_t>(plan.sessions_per_child));
-  offsets.desk =
-      offsets.backends + whole_pages(sizeof(BackendSlot) * static_cast<std::size_t>(plan.backends_per_child));
-  offsets.desk_text = offsets.desk + whole_pages(sizeof(ReportDesk::Word) * static_cast<std::size_t>(plan.children));
+      offsets.sessions +
+      whole_pages(sizeof(SessionSlot) * static_cast<std::size_t>(plan.sessions_per_child));
+  offsets.desk = offsets.backends + whole_pages(sizeof(BackendSlot) *
+                                                static_cast<std::size_t>(plan.backends_per_child));
+  offsets.desk_text = offsets.desk + whole_pages(sizeof(ReportDesk::Word) *
+                                                 static_cast<std::size_t>(plan.children));
   offsets.child_size = offsets.desk_text + report_bytes(plan);
   offsets.first_child = whole_pages(sizeof(Head));
-  offsets.catalog = offsets.first_child + offsets.child_size * static_cast<std::size_t>(plan.children);
+  offsets.catalog =
+      offsets.first_child + offsets.child_size * static_cast<std::size_t>(plan.children);
   offsets.ledger = offsets.catalog + whole_pages(plan.catalog_bytes);
   offsets.recent_writes = offsets.ledger + whole_pages(plan.ledger_bytes);
   offsets.total = offsets.recent_writes + whole_pages(RecentWrites::bytes_for(plan.recent_writes));
@@ -67,14 +73,16 @@ Mapping::Offsets Mapping::offsets_of(const MappingPlan& plan) {
 
 Result<std::unique_ptr<Mapping>> Mapping::create(const MappingPlan& plan) {
   if (!sensible(plan)) {
-    return fail(make_fatal(sqlstate::kInvalidParameterValue, "shared memory of an impossible size was asked for", {},
+    return fail(make_fatal(sqlstate::kInvalidParameterValue,
+                           "shared memory of an impossible size was asked for", {},
                            "Look at num_init_children and max_client_conn."));
   }
   const Offsets offsets = offsets_of(plan);
-  void* base =
-      ::mmap(nullptr, offsets.total, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+  void* base = ::mmap(nullptr, offsets.total, PROT_READ | PROT_WRITE,
+                      MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
   if (base == MAP_FAILED) {
-    return fail(make_fatal(sqlstate::kOutOfMemory, std::string("cannot map shared memory: ") + std::strerror(errno),
+    return fail(make_fatal(sqlstate::kOutOfMemory,
+                           std::string("cannot map shared memory: ") + std::strerror(errno),
                            std::to_string(offsets.total) + " bytes were asked for.",
                            "Lower num_init_children or max_client_conn."));
   }
@@ -89,35 +97,44 @@ Mapping::Mapping(const MappingPlan& plan, const Offsets& offsets, std::byte* bas
   RecentWrites::create(recent_writes_region(), monotonic_milliseconds(monotonic_now()));
 }
 
-Mapping::~Mapping() { ::munmap(base_, size_); }
+Mapping::~Mapping() {
+  ::munmap(base_, size_);
+}
 
-Head& Mapping::head() { return *std::launder(reinterpret_cast<Head*>(base_)); }
+Head& Mapping::head() {
+  return *std::launder(reinterpret_cast<Head*>(base_));
+}
 
 ChildPart& Mapping::child(int slot) {
   WEIR_CHECK(slot >= 0 && slot < plan_.children);
-  std::byte* part = base_ + offsets_.first_child + offsets_.child_size * static_cast<std::size_t>(slot);
+  std::byte* part =
+      base_ + offsets_.first_child + offsets_.child_size * static_cast<std::size_t>(slot);
   return *std::launder(reinterpret_cast<ChildPart*>(part));
 }
 
 std::span<SessionSlot> Mapping::session_rows(int slot) {
   auto* rows = reinterpret_cast<std::byte*>(&child(slot)) + offsets_.sessions;
-  return {std::launder(reinterpret_cast<SessionSlot*>(rows)), static_cast<std::size_t>(plan_.sessions_per_child)};
+  return {std::launder(reinterpret_cast<SessionSlot*>(rows)),
+          static_cast<std::size_t>(plan_.sessions_per_child)};
 }
 
 std::span<BackendSlot> Mapping::backend_rows(int slot) {
   auto* rows = reinterpret_cast<std::byte*>(&child(slot)) + offsets_.backends;
-  return {std::launder(reinterpret_cast<BackendSlot*>(rows)), static_cast<std::size_t>(plan_.backends_per_child)};
+  return {std::launder(reinterpret_cast<BackendSlot*>(rows)),
+          static_cast<std::size_t>(plan_.backends_per_child)};
 }
 
 // The counts are a child's word, which may have gone wrong with it.
 std::span<SessionSlot> Mapping::used_session_rows(int slot) {
   const auto rows = session_rows(slot);
-  return rows.first(std::min<std::size_t>(rows.size(), child_row(slot).session_slots.load(std::memory_order_acquire)));
+  return rows.first(std::min<std::size_t>(
+      rows.size(), child_row(slot).session_slots.load(std::memory_order_acquire)));
 }
 
 std::span<BackendSlot> Mapping::used_backend_rows(int slot) {
   const auto rows = backend_rows(slot);
-  return rows.first(std::min<std::size_t>(rows.size(), child_row(slot).backend_slots.load(std::memory_order_acquire)));
+  return rows.first(std::min<std::size_t>(
+      rows.size(), child_row(slot).backend_slots.load(std::memory_order_acquire)));
 }
 
 ReportDesk Mapping::report_desk(int slot) {
@@ -125,7 +142,9 @@ ReportDesk Mapping::report_desk(int slot) {
   auto* base = reinterpret_cast<std::byte*>(&part);
   auto* acknowledged = std::launder(reinterpret_cast<ReportDesk::Word*>(base + offsets_.desk));
   auto* words = std::launder(reinterpret_cast<ReportDesk::Word*>(base + offsets_.desk_text));
-  return {part.report, {acknowledged, static_cast<std::size_t>(plan_.children)}, {words, report_bytes(plan_) / sizeof(ReportDesk::Word)}};
+  return {part.report,
+          {acknowledged, static_cast<std::size_t>(plan_.children)},
+          {words, report_bytes(plan_) / sizeof(ReportDesk::Word)}};
 }
 
 SessionSlot& Mapping::session_row(int slot, int index) {
@@ -138,9 +157,13 @@ BackendSlot& Mapping::backend_row(int slot, int index) {
   return backend_rows(slot)[static_cast<std::size_t>(index)];
 }
 
-std::span<std::byte> Mapping::catalog_region() { return {base_ + offsets_.catalog, plan_.catalog_bytes}; }
+std::span<std::byte> Mapping::catalog_region() {
+  return {base_ + offsets_.catalog, plan_.catalog_bytes};
+}
 
-std::span<std::byte> Mapping::ledger_region() { return {base_ + offsets_.ledger, plan_.ledger_bytes}; }
+std::span<std::byte> Mapping::ledger_region() {
+  return {base_ + offsets_.ledger, plan_.ledger_bytes};
+}
 
 std::span<std::byte> Mapping::recent_writes_region() {
   return {base_ + offsets_.recent_writes, RecentWrites::bytes_for(plan_.recent_writes)};
@@ -148,7 +171,8 @@ std::span<std::byte> Mapping::recent_writes_region() {
 
 std::uint32_t Mapping::total_clients() {
   std::uint32_t sum = 0;
-  for (int slot = 0; slot < plan_.children; ++slot) sum += child_row(slot).clients.load(std::memory_order_relaxed);
+  for (int slot = 0; slot < plan_.children; ++slot)
+    sum += child_row(slot).clients.load(std::memory_order_relaxed);
   return sum;
 }
 
@@ -194,10 +218,12 @@ void Mapping::reset_health() {
     Observation seen;
     if (observations().read(node, seen) && seen.answer != Answer::None) observations().repair(node);
     ReplicationDelay delay;
-    if (observations().read_delay(node, delay) && delay.measured_at != 0) observations().repair_delay(node);
+    if (observations().read_delay(node, delay) && delay.measured_at != 0)
+      observations().repair_delay(node);
     CheckCounts checks;
-    if (observations().read_checks(node, checks) && checks.total != 0) observations().repair_checks(node);
+    if (observations().read_checks(node, checks) && checks.total != 0)
+      observations().repair_checks(node);
   }
 }
 
-}  // namespace weir::shmem
+} // namespace weir::shmem

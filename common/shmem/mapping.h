@@ -16,13 +16,14 @@ struct MappingPlan {
   int sessions_per_child = 1000;
   int backends_per_child = 1024;
   std::size_t catalog_bytes = 8U << 20U;
-  std::size_t ledger_bytes = 0;  // Ledger::bytes(), which this folder cannot see
-  std::size_t recent_writes = 2048;  // entries
+  std::size_t ledger_bytes = 0;     // Ledger::bytes(), which this folder cannot see
+  std::size_t recent_writes = 2048; // entries
 };
 
 class Mapping {
- public:
-  // The parent, before its first fork. Fails (22023) for a plan that makes no sense, (53200) if the kernel refuses.
+public:
+  // The parent, before its first fork. Fails (22023) for a plan that makes no sense, (53200) if the
+  // kernel refuses.
   static Result<std::unique_ptr<Mapping>> create(const MappingPlan& plan);
   // Ends the mapping of this process alone.
   ~Mapping();
@@ -59,10 +60,13 @@ class Mapping {
   // One lies on a desk now: before its children are woken.
   void announce_wish() { head().announced.fetch_add(1, std::memory_order_acq_rel); }
   std::uint64_t announced_wishes() { return head().announced.load(std::memory_order_acquire); }
-  NodeCounts& counts(int slot, int node) { return child(slot).counts.at(static_cast<std::size_t>(node)); }
+  NodeCounts& counts(int slot, int node) {
+    return child(slot).counts.at(static_cast<std::size_t>(node));
+  }
   std::span<SessionSlot> session_rows(int slot);
   std::span<BackendSlot> backend_rows(int slot);
-  // The first rows only: those that the child has ever used. Looking at the others would make them cost memory.
+  // The first rows only: those that the child has ever used. Looking at the others would make them
+  // cost memory.
   std::span<SessionSlot> used_session_rows(int slot);
   std::span<BackendSlot> used_backend_rows(int slot);
   SessionSlot& session_row(int slot, int index);
@@ -70,7 +74,8 @@ class Mapping {
 
   // For the colleague of catalog_facts.h, already made a table.
   std::span<std::byte> catalog_region();
-  // Zeros, for the colleague of common/ledger/ledger.h, who makes a ledger of it before the first fork.
+  // Zeros, for the colleague of common/ledger/ledger.h, who makes a ledger of it before the first
+  // fork.
   std::span<std::byte> ledger_region();
   // For recent_writes.h, already made a table.
   std::span<std::byte> recent_writes_region();
@@ -80,24 +85,24 @@ class Mapping {
   // What the child of SLOT needs to know of the others.
   Siblings siblings(int slot);
 
-  // The parent: hands every request of every process to TAKE, at most one ring's length of each in one turn.
-  template <typename Take>
-  void drain_requests(Take&& take) {
+  // The parent: hands every request of every process to TAKE, at most one ring's length of each in
+  // one turn.
+  template <typename Take> void drain_requests(Take&& take) {
     drain(head().health_requests, take);
     for (int slot = 0; slot < plan_.children; ++slot) drain(requests(slot), take);
   }
 
-  // The parent, when the child of SLOT is gone: its rows are empty again, its cancels are dropped, a restart is
-  // counted. What it had asked of the parent stays in its ring.
+  // The parent, when the child of SLOT is gone: its rows are empty again, its cancels are dropped,
+  // a restart is counted. What it had asked of the parent stays in its ring.
   void reset_child(int slot);
   // The parent, when health is gone: its rows keep what it published last.
   void reset_health();
 
- private:
+private:
   struct Offsets {
-    std::size_t sessions = 0;  // in a child's part
+    std::size_t sessions = 0; // in a child's part
     std::size_t backends = 0;
-    std::size_t desk = 0;        // acknowledgements, then on a page of its own the text
+    std::size_t desk = 0; // acknowledgements, then on a page of its own the text
     std::size_t desk_text = 0;
     std::size_t child_size = 0;
     std::size_t first_child = 0;
@@ -112,8 +117,7 @@ class Mapping {
   Head& head();
   ChildPart& child(int slot);
 
-  template <typename Take>
-  static void drain(RequestRing& ring, Take& take) {
+  template <typename Take> static void drain(RequestRing& ring, Take& take) {
     for (std::size_t i = 0; i < RequestRing::kCapacity; ++i) {
       const auto request = ring.pop();
       if (!request) return;
@@ -127,4 +131,4 @@ class Mapping {
   std::size_t size_;
 };
 
-}  // namespace weir::shmem
+} // namespace weir::shmem

@@ -1,10 +1,13 @@
-// What an operator asks the parent to do with a node, and how the one who asks learns what came of it.
+// What an operator asks the parent to do with a node, and how the one who asks learns what came of
+// it.
 //
-// There is one desk, with a few slots. One process asks (pcp, which speaks for its clients), the parent answers. A slot has
-// one owner at any time, and its state says who: the asker while it is Free or Answered, the parent while it is Asked or
-// Taken. So nobody waits for anybody, and a value is never read while it is written. Each side wakes the other after its
-// step. The parent answers every request, at once or later (a graceful detach waits for clients); the asker never takes
-// one back. Tickets name the use of a slot, so an answer that comes when its asker has died is nobody's.
+// There is one desk, with a few slots. One process asks (pcp, which speaks for its clients), the
+// parent answers. A slot has one owner at any time, and its state says who: the asker while it is
+// Free or Answered, the parent while it is Asked or Taken. So nobody waits for anybody, and a value
+// is never read while it is written. Each side wakes the other after its step. The parent answers
+// every request, at once or later (a graceful detach waits for clients); the asker never takes one
+// back. Tickets name the use of a slot, so an answer that comes when its asker has died is
+// nobody's.
 #pragma once
 
 #include <array>
@@ -18,24 +21,35 @@
 
 namespace weir::shmem {
 
-// Promote: only what pgweir takes for the primary changes. PromoteAndSwitchover: the servers change their roles too.
-enum class NodeAction : std::uint32_t { Attach, Detach, DetachGracefully, Promote, PromoteAndSwitchover, Recover };
-BOOST_DESCRIBE_ENUM(NodeAction, Attach, Detach, DetachGracefully, Promote, PromoteAndSwitchover, Recover)
+// Promote: only what pgweir takes for the primary changes. PromoteAndSwitchover: the servers change
+// their roles too.
+enum class NodeAction : std::uint32_t {
+  Attach,
+  Detach,
+  DetachGracefully,
+  Promote,
+  PromoteAndSwitchover,
+  Recover
+};
+BOOST_DESCRIBE_ENUM(NodeAction, Attach, Detach, DetachGracefully, Promote, PromoteAndSwitchover,
+                    Recover)
 
 struct NodeRequest {
   NodeAction action = NodeAction::Attach;
   std::int32_t node = -1;   // as the client said it: the parent checks the range
-  std::int32_t timeout = 0;  // seconds, of PromoteAndSwitchover; 0: switchover_timeout
+  std::int32_t timeout = 0; // seconds, of PromoteAndSwitchover; 0: switchover_timeout
   FixedText<64> asked_by;   // who, for the log: a user of PCP
 };
 
 struct NodeOutcome {
   bool accepted = false;
-  FixedText<256> reason;  // why not, in words that the operator is shown; no capital letter at its start. Accepted: what there is to say
+  // why not, in words that the operator is shown; no capital letter at its start. Accepted: what
+  // there is to say
+  FixedText<256> reason;
 };
 
 class NodeRequestDesk {
- public:
+public:
   static constexpr std::size_t kSlots = 16;
 
   struct Ticket {
@@ -89,17 +103,20 @@ class NodeRequestDesk {
   // It then wakes the asker. False: nobody waits for it any more.
   bool answer(Ticket ticket, const NodeOutcome& outcome) {
     Slot& slot = slots_[ticket.slot % kSlots];
-    if (slot.state.load(std::memory_order_acquire) != State::Taken || slot.use.load(std::memory_order_relaxed) != ticket.use) return false;
+    if (slot.state.load(std::memory_order_acquire) != State::Taken ||
+        slot.use.load(std::memory_order_relaxed) != ticket.use)
+      return false;
     slot.outcome = outcome;
     slot.state.store(State::Answered, std::memory_order_release);
     return true;
   }
-  // When the asker is dead: what it asked and nobody took is dropped, and all slots are free for its successor.
+  // When the asker is dead: what it asked and nobody took is dropped, and all slots are free for
+  // its successor.
   void reset() {
     for (Slot& slot : slots_) slot.state.store(State::Free, std::memory_order_release);
   }
 
- private:
+private:
   enum class State : std::uint32_t { Free, Asked, Taken, Answered };
   struct Slot {
     std::atomic<State> state{State::Free};
@@ -111,4 +128,4 @@ class NodeRequestDesk {
   std::array<Slot, kSlots> slots_{};
 };
 
-}  // namespace weir::shmem
+} // namespace weir::shmem

@@ -13,7 +13,7 @@ std::size_t clamp_count(std::int64_t count) {
   return static_cast<std::size_t>(std::clamp<std::int64_t>(count, 0, kMaxNodes));
 }
 
-}  // namespace
+} // namespace
 
 void NodeTable::publish(NodeView& view, const std::function<void()>& midway) {
   const std::uint64_t next = epoch_.load(std::memory_order_relaxed) + 1;
@@ -40,7 +40,8 @@ bool NodeTable::read(NodeView& view, const std::function<void()>& midway) const 
   for (int i = 0; i < kTries; ++i) {
     const std::uint64_t epoch = epoch_.load(std::memory_order_acquire);
     const Copy& copy = copies_[epoch & 1U];
-    const std::size_t count = clamp_count(static_cast<std::int64_t>(copy.count.load(std::memory_order_relaxed)));
+    const std::size_t count =
+        clamp_count(static_cast<std::int64_t>(copy.count.load(std::memory_order_relaxed)));
     const auto primary = static_cast<std::int32_t>(copy.primary.load(std::memory_order_relaxed));
     const bool held = copy.held.load(std::memory_order_relaxed);
     words.resize(count * kNodeWords);
@@ -52,7 +53,8 @@ bool NodeTable::read(NodeView& view, const std::function<void()>& midway) const 
     // This copy is written again two steps on, not one.
     if (writing_.load(std::memory_order_relaxed) > epoch + 1) continue;
     for (std::size_t id = count; id < clamp_count(view.count); ++id) view.nodes[id] = Node{};
-    if (count > 0) std::memcpy(static_cast<void*>(view.nodes.data()), words.data(), count * sizeof(Node));
+    if (count > 0)
+      std::memcpy(static_cast<void*>(view.nodes.data()), words.data(), count * sizeof(Node));
     view.epoch = epoch;
     view.count = static_cast<std::int32_t>(count);
     view.primary = epoch == 0 ? -1 : primary;
@@ -62,4 +64,4 @@ bool NodeTable::read(NodeView& view, const std::function<void()>& midway) const 
   return false;
 }
 
-}  // namespace weir::shmem
+} // namespace weir::shmem

@@ -1,5 +1,5 @@
-// The value copy of one backend node that every decision is made on. Written by the parent alone (node table),
-// published as a whole; see layout.h.
+// The value copy of one backend node that every decision is made on. Written by the parent alone
+// (node table), published as a whole; see layout.h.
 #pragma once
 
 #include <array>
@@ -10,11 +10,12 @@
 
 namespace weir::shmem {
 
-inline constexpr int kMaxNodes = 128;  // as Pgpool-II
+inline constexpr int kMaxNodes = 128; // as Pgpool-II
 
 // Operational status. Unknown: not checked yet. Suspect: checks fail, no verdict yet.
 enum class NodeStatus : std::uint8_t { Unused, Unknown, Up, Suspect, Down };
-// What an operator wants of the node. Draining: nothing new is sent there, and it is detached once nobody uses it.
+// What an operator wants of the node. Draining: nothing new is sent there, and it is detached once
+// nobody uses it.
 enum class NodeAdmin : std::uint8_t { Ready, Draining, Detached };
 enum class NodeRole : std::uint8_t { Unknown, Primary, Standby };
 BOOST_DESCRIBE_ENUM(NodeStatus, Unused, Unknown, Up, Suspect, Down)
@@ -22,8 +23,7 @@ BOOST_DESCRIBE_ENUM(NodeAdmin, Ready, Draining, Detached)
 BOOST_DESCRIBE_ENUM(NodeRole, Unknown, Primary, Standby)
 
 // Text of fixed size, NUL-padded, as shared memory needs it.
-template <std::size_t N>
-struct FixedText {
+template <std::size_t N> struct FixedText {
   std::array<char, N> chars{};
   void assign(std::string_view text) {
     chars.fill('\0');
@@ -38,42 +38,57 @@ struct FixedText {
 };
 
 struct Node {
-  FixedText<256> hostname;  // as configured: a name, an address or a socket directory
-  FixedText<256> address;   // resolved by health: what children connect to (numeric address or socket directory)
-  FixedText<160> reason;    // why it is not usable, in words; empty if it is
-  FixedText<64> application_name;  // backend_application_nameN
-  FixedText<64> detached_by;       // who has asked for it; empty if nobody has
-  std::int32_t port = 0;    // 0: slot unused
-  double weight = 0;        // as configured, not normalised
+  FixedText<256> hostname; // as configured: a name, an address or a socket directory
+  // resolved by health: what children connect to (numeric address or socket directory)
+  FixedText<256> address;
+  FixedText<160> reason;          // why it is not usable, in words; empty if it is
+  FixedText<64> application_name; // backend_application_nameN
+  FixedText<64> detached_by;      // who has asked for it; empty if nobody has
+  std::int32_t port = 0;          // 0: slot unused
+  double weight = 0;              // as configured, not normalised
   NodeStatus status = NodeStatus::Unused;
   NodeAdmin admin = NodeAdmin::Ready;
   NodeRole role = NodeRole::Unknown;
-  bool always_primary = false;     // backend_flagN ALWAYS_PRIMARY
-  bool allow_to_failover = true;   // backend_flagN
-  bool holds_place = false;        // it is the primary, or was when it came into doubt: no other takes its place before a verdict
-  bool saturated = false;          // it serves who is connected, and has no place for another: Up, or Suspect if nobody knows why
-  bool quarantined = false;        // Down, but DISALLOW_TO_FAILOVER: nothing may be done about it but to leave it out here
-  bool was_away = false;           // it was down while it was detached: somebody has worked on it
-  bool frozen = false;             // Down since it is silent: connections to it never end by themselves
-  bool fenced = false;             // detached since another one was to take its place as the primary; used again once it follows that one
-  bool overtaken = false;          // writable, and seen beside a newer primary: it lacks what was written there, and takes its place only by an operator's word
-  bool stands_still = false;       // a standby that has not come along to the new primary: what it shows is old, and nothing new is read there
-  bool seen_connected = false;     // a client was served there: Pgpool's "up" as opposed to "waiting"
-  std::int64_t changed_at = 0;     // epoch seconds of the last change of status or role
-  std::uint64_t first_xid = 0;     // of the primary: the next transaction's number before anybody could write there; 0: not known
+  bool always_primary = false;   // backend_flagN ALWAYS_PRIMARY
+  bool allow_to_failover = true; // backend_flagN
+  // it is the primary, or was when it came into doubt: no other takes its place before a verdict
+  bool holds_place = false;
+  // it serves who is connected, and has no place for another: Up, or Suspect if nobody knows why
+  bool saturated = false;
+  // Down, but DISALLOW_TO_FAILOVER: nothing may be done about it but to leave it out here
+  bool quarantined = false;
+  bool was_away = false; // it was down while it was detached: somebody has worked on it
+  bool frozen = false;   // Down since it is silent: connections to it never end by themselves
+  // detached since another one was to take its place as the primary; used again once it follows
+  // that one
+  bool fenced = false;
+  // writable, and seen beside a newer primary: it lacks what was written there, and takes its place
+  // only by an operator's word
+  bool overtaken = false;
+  // a standby that has not come along to the new primary: what it shows is old, and nothing new is
+  // read there
+  bool stands_still = false;
+  bool seen_connected = false; // a client was served there: Pgpool's "up" as opposed to "waiting"
+  std::int64_t changed_at = 0; // epoch seconds of the last change of status or role
+  // of the primary: the next transaction's number before anybody could write there; 0: not known
+  std::uint64_t first_xid = 0;
 
   bool usable() const { return status == NodeStatus::Up && admin == NodeAdmin::Ready; }
   // What is connected to it stays so.
-  bool keeps_connections() const { return usable() || (status == NodeStatus::Suspect && saturated && admin == NodeAdmin::Ready); }
+  bool keeps_connections() const {
+    return usable() || (status == NodeStatus::Suspect && saturated && admin == NodeAdmin::Ready);
+  }
 };
 
 // All nodes at one moment.
 struct NodeView {
-  std::uint64_t epoch = 0;  // grows with each change
-  std::int32_t count = 0;   // slots in use: 0 … count-1 (some may be Unused)
-  std::int32_t primary = -1;  // node id of the one writable server, -1 = none known
-  bool held = false;          // the primary is about to be another: nothing new begins there, and clients wait as if there were none
+  std::uint64_t epoch = 0;   // grows with each change
+  std::int32_t count = 0;    // slots in use: 0 … count-1 (some may be Unused)
+  std::int32_t primary = -1; // node id of the one writable server, -1 = none known
+  // the primary is about to be another: nothing new begins there, and clients wait as if there were
+  // none
+  bool held = false;
   std::array<Node, kMaxNodes> nodes{};
 };
 
-}  // namespace weir::shmem
+} // namespace weir::shmem

@@ -13,9 +13,9 @@
 
 namespace weir::shmem {
 
-// The answer of a node to the last attempt to talk to it, which tells the states of its postmaster apart: Saturated,
-// Starting, Stopping, WrongRole and BadCredentials are answers of a live one. Garbled: something is there that does not
-// speak as PostgreSQL does, or breaks off.
+// The answer of a node to the last attempt to talk to it, which tells the states of its postmaster
+// apart: Saturated, Starting, Stopping, WrongRole and BadCredentials are answers of a live one.
+// Garbled: something is there that does not speak as PostgreSQL does, or breaks off.
 enum class Answer : std::uint8_t {
   None,
   Ok,
@@ -29,54 +29,71 @@ enum class Answer : std::uint8_t {
   Unresolved,
   Garbled
 };
-BOOST_DESCRIBE_ENUM(Answer, None, Ok, Saturated, Starting, Stopping, Refused, Silent, WrongRole, BadCredentials,
-                    Unresolved, Garbled)
+BOOST_DESCRIBE_ENUM(Answer, None, Ok, Saturated, Starting, Stopping, Refused, Silent, WrongRole,
+                    BadCredentials, Unresolved, Garbled)
 
-// What health makes of the answers. Unknown: there was none yet. Doubtful: something is wrong, and no verdict yet, or none
-// possible. Only Down is a verdict.
+// What health makes of the answers. Unknown: there was none yet. Doubtful: something is wrong, and
+// no verdict yet, or none possible. Only Down is a verdict.
 enum class Belief : std::uint8_t { Unknown, Up, Doubtful, Down };
 BOOST_DESCRIBE_ENUM(Belief, Unknown, Up, Doubtful, Down)
 
 struct Observation {
   Answer answer = Answer::None;
   Belief belief = Belief::Unknown;
-  bool saturated = false;             // it serves who is connected, and takes no new connections: no slot is free, or (Doubtful) nobody knows why
-  bool gone = false;                  // not up, and nothing is left of the connections that clients had there
-  bool streams = false;               // of a standby: it receives WAL now
-  bool synchronous = false;           // of a writable server: a commit waits for standbys
-  std::int8_t in_recovery = -1;       // 1 standby, 0 writable, -1 not known
-  std::int32_t port = 0;              // whom this is about, as the configuration of health had it
+  // it serves who is connected, and takes no new connections: no slot is free, or (Doubtful) nobody
+  // knows why
+  bool saturated = false;
+  bool gone = false;        // not up, and nothing is left of the connections that clients had there
+  bool streams = false;     // of a standby: it receives WAL now
+  bool synchronous = false; // of a writable server: a commit waits for standbys
+  std::int8_t in_recovery = -1; // 1 standby, 0 writable, -1 not known
+  std::int32_t port = 0;        // whom this is about, as the configuration of health had it
   FixedText<256> hostname;
-  FixedText<160> text;                // what is wrong and how that was found out, in words; empty if nothing is
-  FixedText<256> address;             // resolved host, numeric or a directory
-  std::uint64_t lsn = 0;              // writable: current position; standby: greatest of received and replayed
-  FixedText<16> replication_state;    // of the standby, from the primary's pg_stat_replication; empty: not told
+  FixedText<160> text;    // what is wrong and how that was found out, in words; empty if nothing is
+  FixedText<256> address; // resolved host, numeric or a directory
+  std::uint64_t lsn = 0;  // writable: current position; standby: greatest of received and replayed
+  // of the standby, from the primary's pg_stat_replication; empty: not told
+  FixedText<16> replication_state;
   FixedText<16> sync_state;
-  std::int64_t observed_at = 0;       // epoch seconds of the last answer
-  std::int64_t asked_at_ms = 0;       // by the monotonic clock, when the question was sent whose answer told role, position and timeline
-  std::uint32_t timeline = 0;         // the newest that it writes or has received, 0: not known
-  std::uint64_t system = 0;           // the identifier that all servers of one cluster have, 0: not known
-  std::uint64_t next_xid = 0;         // of a writable server: the number of its next transaction, at the time of the last answer
-  std::int32_t max_connections = 0;   // as the server offers, 0: not known
-  std::int32_t reserved_connections = 0;  // for superusers, and what other programs have: not for pgweir
+  std::int64_t observed_at = 0; // epoch seconds of the last answer
+  // by the monotonic clock, when the question was sent whose answer told role, position and
+  // timeline
+  std::int64_t asked_at_ms = 0;
+  std::uint32_t timeline = 0; // the newest that it writes or has received, 0: not known
+  std::uint64_t system = 0;   // the identifier that all servers of one cluster have, 0: not known
+  // of a writable server: the number of its next transaction, at the time of the last answer
+  std::uint64_t next_xid = 0;
+  std::int32_t max_connections = 0; // as the server offers, 0: not known
+  // for superusers, and what other programs have: not for pgweir
+  std::int32_t reserved_connections = 0;
 };
 
 class Observations {
- public:
+public:
   // Health only; it then wakes the parent.
   void publish(int node, const Observation& observation) {
     rows_.at(static_cast<std::size_t>(node)).publish(observation);
     changes_.fetch_add(1, std::memory_order_release);
   }
   // False: INTO is untouched, see Published.
-  bool read(int node, Observation& into) const { return rows_.at(static_cast<std::size_t>(node)).read(into); }
+  bool read(int node, Observation& into) const {
+    return rows_.at(static_cast<std::size_t>(node)).read(into);
+  }
   // Apart from the rest, since children read it for each read while there is a limit. Health only.
-  void publish_delay(int node, const ReplicationDelay& delay) { delays_.at(static_cast<std::size_t>(node)).publish(delay); }
+  void publish_delay(int node, const ReplicationDelay& delay) {
+    delays_.at(static_cast<std::size_t>(node)).publish(delay);
+  }
   // False: INTO is untouched. A node that was never measured has measured_at 0.
-  bool read_delay(int node, ReplicationDelay& into) const { return delays_.at(static_cast<std::size_t>(node)).read(into); }
+  bool read_delay(int node, ReplicationDelay& into) const {
+    return delays_.at(static_cast<std::size_t>(node)).read(into);
+  }
   // Health only.
-  void publish_checks(int node, const CheckCounts& counts) { checks_.at(static_cast<std::size_t>(node)).publish(counts); }
-  bool read_checks(int node, CheckCounts& into) const { return checks_.at(static_cast<std::size_t>(node)).read(into); }
+  void publish_checks(int node, const CheckCounts& counts) {
+    checks_.at(static_cast<std::size_t>(node)).publish(counts);
+  }
+  bool read_checks(int node, CheckCounts& into) const {
+    return checks_.at(static_cast<std::size_t>(node)).read(into);
+  }
   // Moves with each publish.
   std::uint64_t changes() const { return changes_.load(std::memory_order_acquire); }
   // The parent, when health is gone.
@@ -84,11 +101,11 @@ class Observations {
   void repair_delay(int node) { delays_.at(static_cast<std::size_t>(node)).repair(); }
   void repair_checks(int node) { checks_.at(static_cast<std::size_t>(node)).repair(); }
 
- private:
+private:
   std::atomic<std::uint64_t> changes_{0};
   std::array<Published<Observation>, kMaxNodes> rows_;
   std::array<Published<ReplicationDelay>, kMaxNodes> delays_;
   std::array<Published<CheckCounts>, kMaxNodes> checks_;
 };
 
-}  // namespace weir::shmem
+} // namespace weir::shmem

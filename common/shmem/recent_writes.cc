@@ -7,47 +7,60 @@
 namespace weir::shmem {
 namespace {
 
-constexpr std::uint64_t kRecentWritesMagic = 0x77656972'72637432;  // "weirrct2"
+constexpr std::uint64_t kRecentWritesMagic = 0x77656972'72637432; // "weirrct2"
 constexpr std::size_t kProbes = 16;
 constexpr std::size_t kMaxEntries = 1U << 20U;
 
-std::uint64_t word_of(std::uint32_t tag, std::uint32_t time) { return (std::uint64_t{tag} << 32U) | time; }
-std::uint32_t tag_of(std::uint64_t word) { return static_cast<std::uint32_t>(word >> 32U); }
-std::uint32_t time_of(std::uint64_t word) { return static_cast<std::uint32_t>(word); }
+std::uint64_t word_of(std::uint32_t tag, std::uint32_t time) {
+  return (std::uint64_t{tag} << 32U) | time;
+}
+std::uint32_t tag_of(std::uint64_t word) {
+  return static_cast<std::uint32_t>(word >> 32U);
+}
+std::uint32_t time_of(std::uint64_t word) {
+  return static_cast<std::uint32_t>(word);
+}
 
 // 0 marks a slot that was never used.
-std::uint32_t tag_of_key(std::uint64_t key) { return std::max(static_cast<std::uint32_t>(key >> 32U), 1U); }
+std::uint32_t tag_of_key(std::uint64_t key) {
+  return std::max(static_cast<std::uint32_t>(key >> 32U), 1U);
+}
 
-// Milliseconds between two readings of a clock that wraps after seven weeks. Two children read it a moment apart: what
-// seems to lie ahead is now.
-std::int64_t age_of(std::uint32_t then, std::uint32_t now) { return std::max(static_cast<std::int32_t>(now - then), 0); }
+// Milliseconds between two readings of a clock that wraps after seven weeks. Two children read it a
+// moment apart: what seems to lie ahead is now.
+std::int64_t age_of(std::uint32_t then, std::uint32_t now) {
+  return std::max(static_cast<std::int32_t>(now - then), 0);
+}
 
-}  // namespace
+} // namespace
 
 struct RecentWrites::Slot {
-  std::atomic<std::uint64_t> last;   // tag and time
-  std::atomic<std::uint64_t> first;  // counts with the same tag only
+  std::atomic<std::uint64_t> last;  // tag and time
+  std::atomic<std::uint64_t> first; // counts with the same tag only
 };
 
 struct RecentWrites::Header {
   std::uint64_t magic;
   std::uint64_t entries;
   std::int64_t created_at;
-  std::atomic<std::int64_t> lost_at;  // an entry found no room; 0: never
+  std::atomic<std::int64_t> lost_at; // an entry found no room; 0: never
 };
 
 std::size_t RecentWrites::bytes_for(std::size_t entries) {
-  return sizeof(Header) + std::min(std::max<std::size_t>(entries, kProbes), kMaxEntries) * sizeof(Slot);
+  return sizeof(Header) +
+         std::min(std::max<std::size_t>(entries, kProbes), kMaxEntries) * sizeof(Slot);
 }
 
 RecentWrites RecentWrites::create(std::span<std::byte> memory, std::int64_t now) {
-  static_assert(std::atomic<std::uint64_t>::is_always_lock_free && alignof(Header) == 8 && sizeof(Header) % 8 == 0);
+  static_assert(std::atomic<std::uint64_t>::is_always_lock_free && alignof(Header) == 8 &&
+                sizeof(Header) % 8 == 0);
   const bool aligned = reinterpret_cast<std::uintptr_t>(memory.data()) % 8 == 0;
   if (!aligned || memory.size() < bytes_for(0)) return {};
   auto* header = reinterpret_cast<Header*>(memory.data());
   header->entries = std::min((memory.size() - sizeof(Header)) / sizeof(Slot), kMaxEntries);
   header->created_at = now;
-  header->magic = kRecentWritesMagic;  // the slots are valid as zeros: not touching them costs no memory
+  // the slots are valid as zeros: not touching them costs no memory
+  header->magic = kRecentWritesMagic;
   return RecentWrites(header);
 }
 
@@ -59,13 +72,18 @@ RecentWrites RecentWrites::attach(std::span<std::byte> memory) {
   return whole ? RecentWrites(header) : RecentWrites();
 }
 
-std::int64_t RecentWrites::created_at() const { return header_ != nullptr ? header_->created_at : 0; }
-
-std::span<RecentWrites::Slot> RecentWrites::slots() const {
-  return {std::launder(reinterpret_cast<Slot*>(header_ + 1)), static_cast<std::size_t>(header_->entries)};
+std::int64_t RecentWrites::created_at() const {
+  return header_ != nullptr ? header_->created_at : 0;
 }
 
-std::uint32_t RecentWrites::clock(std::int64_t now) const { return static_cast<std::uint32_t>(now - header_->created_at); }
+std::span<RecentWrites::Slot> RecentWrites::slots() const {
+  return {std::launder(reinterpret_cast<Slot*>(header_ + 1)),
+          static_cast<std::size_t>(header_->entries)};
+}
+
+std::uint32_t RecentWrites::clock(std::int64_t now) const {
+  return static_cast<std::uint32_t>(now - header_->created_at);
+}
 
 void RecentWrites::note(std::uint64_t key, std::int64_t now, std::int64_t keep) const {
   if (header_ == nullptr) return;
@@ -81,8 +99,9 @@ void RecentWrites::note(std::uint64_t key, std::int64_t now, std::int64_t keep) 
       std::uint64_t seen = slot.last.load(std::memory_order_acquire);
       while (tag_of(seen) == tag) {
         const std::int64_t age = age_of(time_of(seen), time);
-        if (age > keep) slot.first.store(word, std::memory_order_release);  // a new run
-        if (age == 0 || slot.last.compare_exchange_weak(seen, word, std::memory_order_acq_rel)) return;
+        if (age > keep) slot.first.store(word, std::memory_order_release); // a new run
+        if (age == 0 || slot.last.compare_exchange_weak(seen, word, std::memory_order_acq_rel))
+          return;
       }
       const bool free = tag_of(seen) == 0 || age_of(time_of(seen), time) > keep;
       if (free && room == nullptr) {
@@ -98,7 +117,8 @@ void RecentWrites::note(std::uint64_t key, std::int64_t now, std::int64_t keep) 
   header_->lost_at.store(now, std::memory_order_release);
 }
 
-bool RecentWrites::find(std::uint64_t key, std::int64_t now, std::int64_t keep, Written& written) const {
+bool RecentWrites::find(std::uint64_t key, std::int64_t now, std::int64_t keep,
+                        Written& written) const {
   if (header_ == nullptr) {
     written = {now, now};
     return true;
@@ -140,4 +160,4 @@ std::uint64_t written_key(std::string_view database, std::string_view name) {
   return hash ^ (hash >> 33U);
 }
 
-}  // namespace weir::shmem
+} // namespace weir::shmem

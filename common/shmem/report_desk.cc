@@ -11,7 +11,9 @@ namespace {
 constexpr int kReportTries = 20;
 constexpr auto kRelaxed = std::memory_order_relaxed;
 
-std::size_t words_for(std::size_t bytes) { return (bytes + sizeof(std::uint64_t) - 1) / sizeof(std::uint64_t); }
+std::size_t words_for(std::size_t bytes) {
+  return (bytes + sizeof(std::uint64_t) - 1) / sizeof(std::uint64_t);
+}
 
 // The next odd number: also behind a writer that died while it was writing.
 std::uint64_t begin_version(std::atomic<std::uint64_t>& version) {
@@ -21,7 +23,7 @@ std::uint64_t begin_version(std::atomic<std::uint64_t>& version) {
   return writing;
 }
 
-}  // namespace
+} // namespace
 
 void ReportDesk::wish(std::uint64_t number, std::uint32_t wanted) {
   head_.wanted.store(wanted, kRelaxed);
@@ -41,7 +43,8 @@ bool ReportDesk::publish(std::uint32_t holds, Bytes text) {
   const std::size_t size = fits ? text.size() : 0;
   for (std::size_t i = 0; i < words_for(size); ++i) {
     std::uint64_t word = 0;
-    std::memcpy(&word, text.data() + i * sizeof word, std::min(sizeof word, size - i * sizeof word));
+    std::memcpy(&word, text.data() + i * sizeof word,
+                std::min(sizeof word, size - i * sizeof word));
     words_[i].store(word, kRelaxed);
   }
   head_.size.store(size, kRelaxed);
@@ -78,4 +81,4 @@ bool ReportDesk::read(std::string& text, std::uint32_t& holds) const {
   return false;
 }
 
-}  // namespace weir::shmem
+} // namespace weir::shmem

@@ -1,5 +1,6 @@
-// Requests of one process to the parent: a bounded ring with a single producer and a single consumer. The producer
-// wakes the parent. A producer that dies between its steps leaves a sound ring: a request counts once it is whole.
+// Requests of one process to the parent: a bounded ring with a single producer and a single
+// consumer. The producer wakes the parent. A producer that dies between its steps leaves a sound
+// ring: a request counts once it is whole.
 #pragma once
 
 #include <array>
@@ -13,13 +14,13 @@ namespace weir::shmem {
 struct Request {
   enum class Kind : std::uint32_t {
     NodeSeen,  // a client was served by `node` for the first time
-    NodeAsked,  // something lies on the desk of that child's console
+    NodeAsked, // something lies on the desk of that child's console
   } kind = Kind::NodeSeen;
   std::int32_t node = -1;
 };
 
 class RequestRing {
- public:
+public:
   static constexpr std::size_t kCapacity = 64;
 
   // The producer. False: full, nothing was added; try again when the parent had its turn.
@@ -36,7 +37,8 @@ class RequestRing {
     const std::uint64_t head = head_.load(std::memory_order_relaxed);
     const std::uint64_t tail = tail_.load(std::memory_order_acquire);
     if (head == tail) return std::nullopt;
-    if (tail - head > kCapacity) {  // no producer of ours does that: its memory went wrong before it died
+    // no producer of ours does that: its memory went wrong before it died
+    if (tail - head > kCapacity) {
       head_.store(tail, std::memory_order_release);
       return std::nullopt;
     }
@@ -45,7 +47,7 @@ class RequestRing {
     return request;
   }
 
- private:
+private:
   friend struct RequestRingTest;
 
   // Apart, as each side writes its own and looks at the other's.
@@ -54,4 +56,4 @@ class RequestRing {
   std::array<Request, kCapacity> slots_{};
 };
 
-}  // namespace weir::shmem
+} // namespace weir::shmem

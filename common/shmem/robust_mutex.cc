@@ -29,6 +29,8 @@ RobustLock::RobustLock(RobustMutex& mutex, int tries) : mutex_(mutex) {
   for (int i = 0; i < tries && !held(); ++i) outcome_ = mutex_.try_lock();
 }
 
-void RobustMutex::unlock() { WEIR_CHECK(pthread_mutex_unlock(&mutex_) == 0); }
+void RobustMutex::unlock() {
+  WEIR_CHECK(pthread_mutex_unlock(&mutex_) == 0);
+}
 
-}  // namespace weir::shmem
+} // namespace weir::shmem

@@ -1,5 +1,5 @@
-// A process-shared robust mutex that nobody waits for: its owner's death is reported to the next one, who repairs what
-// it guards.
+// A process-shared robust mutex that nobody waits for: its owner's death is reported to the next
+// one, who repairs what it guards.
 #pragma once
 
 #include <pthread.h>
@@ -7,9 +7,9 @@
 namespace weir::shmem {
 
 class RobustMutex {
- public:
-  // OwnerDied: locked, and what it guards may be half changed. Should the new owner die as well before it unlocks, the
-  // next one is told the same.
+public:
+  // OwnerDied: locked, and what it guards may be half changed. Should the new owner die as well
+  // before it unlocks, the next one is told the same.
   enum class Outcome { Locked, OwnerDied, Busy };
 
   RobustMutex();
@@ -21,13 +21,14 @@ class RobustMutex {
   // The owner only.
   void unlock();
 
- private:
+private:
   pthread_mutex_t mutex_;
 };
 
-// Locks for the length of a scope, with a bounded number of tries: what such a mutex guards takes some instructions.
+// Locks for the length of a scope, with a bounded number of tries: what such a mutex guards takes
+// some instructions.
 class RobustLock {
- public:
+public:
   explicit RobustLock(RobustMutex& mutex, int tries = 1000);
   ~RobustLock() {
     if (held()) mutex_.unlock();
@@ -38,9 +39,9 @@ class RobustLock {
   bool held() const { return outcome_ != RobustMutex::Outcome::Busy; }
   bool owner_died() const { return outcome_ == RobustMutex::Outcome::OwnerDied; }
 
- private:
+private:
   RobustMutex& mutex_;
   RobustMutex::Outcome outcome_ = RobustMutex::Outcome::Busy;
 };
 
-}  // namespace weir::shmem
+} // namespace weir::shmem

@@ -1,5 +1,6 @@
-// What the watchdog process and the others tell each other (use_watchdog): the parent says what it wants decided, the watchdog what is
-// agreed, who leads, and what may be let through. Each row has one writer; who has written wakes the other.
+// What the watchdog process and the others tell each other (use_watchdog): the parent says what it
+// wants decided, the watchdog what is agreed, who leads, and what may be let through. Each row has
+// one writer; who has written wakes the other.
 #pragma once
 
 #include <array>
@@ -16,7 +17,8 @@ namespace weir::shmem {
 enum class WatchdogState : std::uint8_t { Joining, Follower, Leader, NoQuorum, Leaving };
 BOOST_DESCRIBE_ENUM(WatchdogState, Joining, Follower, Leader, NoQuorum, Leaving)
 
-// Held: writes wait for a moment, as while a primary is lost. Reads: writes get an error at once. None: everybody does.
+// Held: writes wait for a moment, as while a primary is lost. Reads: writes get an error at once.
+// None: everybody does.
 enum class Passage : std::uint8_t { All, Held, Reads, None };
 BOOST_DESCRIBE_ENUM(Passage, All, Held, Reads, None)
 
@@ -24,19 +26,28 @@ BOOST_DESCRIBE_ENUM(Passage, All, Held, Reads, None)
 //   Fence     the node may be writable and must not be used
 //   Promote   `node` takes the place of `other`, which is down; Switch: of one that is well
 //   Settle    `node` is the primary; Release: who was replaced follows the new one
-enum class NodeWish : std::uint8_t { None, Detach, Attach, Fence, Promote, Switch, Settle, Release };
+enum class NodeWish : std::uint8_t {
+  None,
+  Detach,
+  Attach,
+  Fence,
+  Promote,
+  Switch,
+  Settle,
+  Release
+};
 BOOST_DESCRIBE_ENUM(NodeWish, None, Detach, Attach, Fence, Promote, Switch, Settle, Release)
 
 // Writer: the parent.
 struct ParentWord {
-  enum class Stage : std::uint8_t { Run, HandOver, Leave };  // of this pgweir's life
-  std::uint64_t wish_number = 0;  // the next wish has the next one
+  enum class Stage : std::uint8_t { Run, HandOver, Leave }; // of this pgweir's life
+  std::uint64_t wish_number = 0;                            // the next wish has the next one
   NodeWish wish = NodeWish::None;
   Stage stage = Stage::Run;
   std::int32_t node = -1;
   std::int32_t other = -1;
   FixedText<64> who;
-  std::int64_t applied = 0;       // all decisions up to that serial are in effect here
+  std::int64_t applied = 0; // all decisions up to that serial are in effect here
 };
 
 struct AgreedNodeState {
@@ -48,28 +59,30 @@ struct AgreedNodeState {
 
 // One of the pgweirs, as the others know it.
 struct PgweirView {
-  enum class Presence : std::uint8_t { Unknown, There, Left, Lost, Witness };  // Left: stopped on purpose. Witness: only its etcd is there
+  // Left: stopped on purpose. Witness: only its etcd is there
+  enum class Presence : std::uint8_t { Unknown, There, Left, Lost, Witness };
   Presence presence = Presence::Unknown;
-  std::uint8_t revoked = 0;  // 0: it is a member; else not any more since it was stopped (1), never came (2) or was lost (3)
+  // 0: it is a member; else not any more since it was stopped (1), never came (2) or was lost (3)
+  std::uint8_t revoked = 0;
   std::int32_t priority = 0;
 };
 
 // Writer: the watchdog.
 struct WatchdogWord {
   WatchdogState state = WatchdogState::Joining;
-  bool known = false;               // the agreed state is known
-  bool left = false;                // the others were told that this pgweir stops
+  bool known = false; // the agreed state is known
+  bool left = false;  // the others were told that this pgweir stops
   bool wish_accepted = false;
-  bool has_address = false;         // or leads, if there is none
-  std::int32_t self = -1;           // of pgpool_node_id
+  bool has_address = false; // or leads, if there is none
+  std::int32_t self = -1;   // of pgpool_node_id
   std::int32_t leader = -1;
-  std::int64_t leads_until_ms = 0;  // by the monotonic clock; 0: it does not
-  std::int64_t serial = 0;          // of the last decision
-  std::int64_t known_by_all = 0;    // decisions that are in effect in every pgweir that is there
-  std::int32_t lost = -1;           // a promotion in its place was decided, and is not over
+  std::int64_t leads_until_ms = 0; // by the monotonic clock; 0: it does not
+  std::int64_t serial = 0;         // of the last decision
+  std::int64_t known_by_all = 0;   // decisions that are in effect in every pgweir that is there
+  std::int32_t lost = -1;          // a promotion in its place was decided, and is not over
   std::int32_t candidate = -1;
-  std::uint64_t wish_answered = 0;  // number of the last wish that was decided
-  FixedText<160> wish_reason;       // why it was refused
+  std::uint64_t wish_answered = 0; // number of the last wish that was decided
+  FixedText<160> wish_reason;      // why it was refused
   std::array<AgreedNodeState, kMaxNodes> nodes{};
   std::array<PgweirView, kMaxNodes> pgweirs{};
 };
@@ -79,10 +92,11 @@ struct WatchdogBoard {
   Published<WatchdogWord> watchdog;
   // Writer: the parent, at least once a second. By the monotonic clock; 0: never yet.
   std::atomic<std::int64_t> parent_beat_ms{0};
-  // For the children, writer: the watchdog. Milliseconds of the monotonic clock behind which `passage` counts and not All; 0: no
-  // watchdog is used. So a watchdog that is frozen lets nobody write to a primary that was replaced meanwhile.
+  // For the children, writer: the watchdog. Milliseconds of the monotonic clock behind which
+  // `passage` counts and not All; 0: no watchdog is used. So a watchdog that is frozen lets nobody
+  // write to a primary that was replaced meanwhile.
   std::atomic<std::int64_t> in_touch_until_ms{0};
   std::atomic<Passage> passage{Passage::All};
 };
 
-}  // namespace weir::shmem
+} // namespace weir::shmem

@@ -8,14 +8,15 @@
 namespace weir::wire {
 namespace {
 
-// A count that says how many parts of at least SMALLEST bytes follow: nothing if there is no room for so many, so that
-// nobody makes us reserve more than was sent.
+// A count that says how many parts of at least SMALLEST bytes follow: nothing if there is no room
+// for so many, so that nobody makes us reserve more than was sent.
 std::optional<std::size_t> count_of(ByteReader& reader, std::int64_t count, std::size_t smallest) {
-  if (!reader.ok() || count < 0 || static_cast<std::size_t>(count) > reader.remaining() / smallest) return std::nullopt;
+  if (!reader.ok() || count < 0 || static_cast<std::size_t>(count) > reader.remaining() / smallest)
+    return std::nullopt;
   return static_cast<std::size_t>(count);
 }
 
-}  // namespace
+} // namespace
 
 Error ErrorFields::to_error() const {
   const std::string_view state = sqlstate.size() == 5 ? sqlstate : sqlstate::kInternalError;
@@ -32,17 +33,17 @@ std::optional<Authentication> parse_authentication(Bytes body) {
   message.code = reader.i32();
   if (!reader.ok()) return std::nullopt;
   switch (message.code) {
-    case 0:
-    case 3: return if_all_read(reader, std::move(message));
-    case 5: message.data = reader.take(4); return if_all_read(reader, std::move(message));
-    case 10:
-      while (true) {
-        const std::string_view mechanism = reader.cstring();
-        if (mechanism.empty()) break;  // also when there is no NUL any more
-        message.mechanisms.push_back(mechanism);
-      }
-      return if_all_read(reader, std::move(message));
-    default: message.data = reader.rest(); return message;
+  case 0:
+  case 3: return if_all_read(reader, std::move(message));
+  case 5: message.data = reader.take(4); return if_all_read(reader, std::move(message));
+  case 10:
+    while (true) {
+      const std::string_view mechanism = reader.cstring();
+      if (mechanism.empty()) break; // also when there is no NUL any more
+      message.mechanisms.push_back(mechanism);
+    }
+    return if_all_read(reader, std::move(message));
+  default: message.data = reader.rest(); return message;
   }
 }
 
@@ -88,14 +89,14 @@ std::optional<ErrorFields> parse_error_fields(Bytes body) {
     const std::string_view value = reader.cstring();
     if (!reader.ok()) return std::nullopt;
     switch (field) {
-      case 'V': fields.severity = value; break;
-      case 'S': localized = value; break;
-      case 'C': fields.sqlstate = value; break;
-      case 'M': fields.message = value; break;
-      case 'D': fields.detail = value; break;
-      case 'H': fields.hint = value; break;
-      case 'W': fields.where = value; break;
-      default: break;
+    case 'V': fields.severity = value; break;
+    case 'S': localized = value; break;
+    case 'C': fields.sqlstate = value; break;
+    case 'M': fields.message = value; break;
+    case 'D': fields.detail = value; break;
+    case 'H': fields.hint = value; break;
+    case 'W': fields.where = value; break;
+    default: break;
     }
   }
   if (!reader.at_end()) return std::nullopt;
@@ -161,8 +162,9 @@ std::optional<NegotiateProtocolVersion> parse_negotiate_protocol_version(Bytes b
   message.minor = reader.i32() & 0xffff;
   const auto count = count_of(reader, reader.i32(), 1);
   if (!count) return std::nullopt;
-  for (std::size_t i = 0; i < *count && reader.ok(); ++i) message.options.push_back(reader.cstring());
+  for (std::size_t i = 0; i < *count && reader.ok(); ++i)
+    message.options.push_back(reader.cstring());
   return if_all_read(reader, std::move(message));
 }
 
-}  // namespace weir::wire
+} // namespace weir::wire

@@ -6,8 +6,7 @@ namespace weir::wire {
 namespace {
 
 // Writes tag and length around what FILL appends.
-template <typename Fill>
-void message(std::string& out, char tag, Fill fill) {
+template <typename Fill> void message(std::string& out, char tag, Fill fill) {
   ByteWriter writer(out);
   writer.u8(static_cast<std::uint8_t>(tag));
   const std::size_t start = out.size();
@@ -46,9 +45,10 @@ void fields(std::string& out, char tag, const Error& error) {
   });
 }
 
-}  // namespace
+} // namespace
 
-void encode_startup(std::string& out, std::span<const std::pair<std::string, std::string>> parameters) {
+void encode_startup(std::string& out,
+                    std::span<const std::pair<std::string, std::string>> parameters) {
   ByteWriter writer(out);
   const std::size_t start = out.size();
   writer.u32(0).u32(3U << 16U);
@@ -57,7 +57,9 @@ void encode_startup(std::string& out, std::span<const std::pair<std::string, std
   writer.patch_u32(start, static_cast<std::uint32_t>(out.size() - start));
 }
 
-void encode_ssl_request(std::string& out) { ByteWriter(out).u32(8).u32(80877103); }
+void encode_ssl_request(std::string& out) {
+  ByteWriter(out).u32(8).u32(80877103);
+}
 
 void encode_cancel_request(std::string& out, std::int32_t pid, Bytes key) {
   ByteWriter(out).u32(static_cast<std::uint32_t>(12 + key.size())).u32(80877102).i32(pid).raw(key);
@@ -81,20 +83,28 @@ void encode_bind(std::string& out, std::string_view portal, std::string_view sta
 }
 
 void encode_describe(std::string& out, char kind, std::string_view name) {
-  message(out, 'D', [&](ByteWriter& writer) { writer.u8(static_cast<std::uint8_t>(kind)).cstring(name); });
+  message(out, 'D',
+          [&](ByteWriter& writer) { writer.u8(static_cast<std::uint8_t>(kind)).cstring(name); });
 }
 
 void encode_close(std::string& out, char kind, std::string_view name) {
-  message(out, 'C', [&](ByteWriter& writer) { writer.u8(static_cast<std::uint8_t>(kind)).cstring(name); });
+  message(out, 'C',
+          [&](ByteWriter& writer) { writer.u8(static_cast<std::uint8_t>(kind)).cstring(name); });
 }
 
 void encode_execute(std::string& out, std::string_view portal, std::int32_t max_rows) {
   message(out, 'E', [&](ByteWriter& writer) { writer.cstring(portal).i32(max_rows); });
 }
 
-void encode_sync(std::string& out) { empty(out, 'S'); }
-void encode_flush(std::string& out) { empty(out, 'H'); }
-void encode_terminate(std::string& out) { empty(out, 'X'); }
+void encode_sync(std::string& out) {
+  empty(out, 'S');
+}
+void encode_flush(std::string& out) {
+  empty(out, 'H');
+}
+void encode_terminate(std::string& out) {
+  empty(out, 'X');
+}
 
 void encode_password(std::string& out, std::string_view password) {
   message(out, 'p', [&](ByteWriter& writer) { writer.cstring(password); });
@@ -110,8 +120,12 @@ void encode_sasl_response(std::string& out, std::string_view data) {
   message(out, 'p', [&](ByteWriter& writer) { writer.raw(data); });
 }
 
-void encode_authentication_ok(std::string& out) { authentication(out, 0); }
-void encode_authentication_cleartext(std::string& out) { authentication(out, 3); }
+void encode_authentication_ok(std::string& out) {
+  authentication(out, 0);
+}
+void encode_authentication_cleartext(std::string& out) {
+  authentication(out, 3);
+}
 void encode_authentication_md5(std::string& out, std::span<const std::byte, 4> salt) {
   authentication(out, 5, as_text(salt));
 }
@@ -122,8 +136,12 @@ void encode_authentication_sasl(std::string& out, std::span<const std::string_vi
     writer.u8(0);
   });
 }
-void encode_authentication_sasl_continue(std::string& out, std::string_view data) { authentication(out, 11, data); }
-void encode_authentication_sasl_final(std::string& out, std::string_view data) { authentication(out, 12, data); }
+void encode_authentication_sasl_continue(std::string& out, std::string_view data) {
+  authentication(out, 11, data);
+}
+void encode_authentication_sasl_final(std::string& out, std::string_view data) {
+  authentication(out, 12, data);
+}
 
 void encode_parameter_status(std::string& out, std::string_view name, std::string_view value) {
   message(out, 'S', [&](ByteWriter& writer) { writer.cstring(name).cstring(value); });
@@ -137,14 +155,25 @@ void encode_ready_for_query(std::string& out, char status) {
   message(out, 'Z', [&](ByteWriter& writer) { writer.u8(static_cast<std::uint8_t>(status)); });
 }
 
-void encode_error(std::string& out, const Error& error) { fields(out, 'E', error); }
-void encode_notice(std::string& out, const Error& notice) { fields(out, 'N', notice); }
+void encode_error(std::string& out, const Error& error) {
+  fields(out, 'E', error);
+}
+void encode_notice(std::string& out, const Error& notice) {
+  fields(out, 'N', notice);
+}
 
-void encode_row_description(std::string& out, std::span<const ColumnDescription> columns, std::int16_t format) {
+void encode_row_description(std::string& out, std::span<const ColumnDescription> columns,
+                            std::int16_t format) {
   message(out, 'T', [&](ByteWriter& writer) {
     writer.i16(static_cast<std::int16_t>(columns.size()));
     for (const ColumnDescription& column : columns) {
-      writer.cstring(column.name).u32(0).i16(0).u32(column.type_oid).i16(column.type_size).i32(-1).i16(format);
+      writer.cstring(column.name)
+          .u32(0)
+          .i16(0)
+          .u32(column.type_oid)
+          .i16(column.type_size)
+          .i32(-1)
+          .i16(format);
     }
   });
 }
@@ -157,12 +186,24 @@ void encode_command_complete(std::string& out, std::string_view tag) {
   message(out, 'C', [&](ByteWriter& writer) { writer.cstring(tag); });
 }
 
-void encode_empty_query_response(std::string& out) { empty(out, 'I'); }
-void encode_parse_complete(std::string& out) { empty(out, '1'); }
-void encode_bind_complete(std::string& out) { empty(out, '2'); }
-void encode_close_complete(std::string& out) { empty(out, '3'); }
-void encode_no_data(std::string& out) { empty(out, 'n'); }
-void encode_portal_suspended(std::string& out) { empty(out, 's'); }
+void encode_empty_query_response(std::string& out) {
+  empty(out, 'I');
+}
+void encode_parse_complete(std::string& out) {
+  empty(out, '1');
+}
+void encode_bind_complete(std::string& out) {
+  empty(out, '2');
+}
+void encode_close_complete(std::string& out) {
+  empty(out, '3');
+}
+void encode_no_data(std::string& out) {
+  empty(out, 'n');
+}
+void encode_portal_suspended(std::string& out) {
+  empty(out, 's');
+}
 
 void encode_parameter_description(std::string& out, std::span<const std::uint32_t> oids) {
   message(out, 't', [&](ByteWriter& writer) {
@@ -179,10 +220,11 @@ void encode_negotiate_protocol_version(std::string& out, std::int32_t minor,
   });
 }
 
-void encode_run(std::string& out, std::string_view sql, const std::vector<std::optional<std::string_view>>& values) {
+void encode_run(std::string& out, std::string_view sql,
+                const std::vector<std::optional<std::string_view>>& values) {
   encode_parse(out, "", sql);
   encode_bind(out, "", "", values);
   encode_execute(out, "", 0);
 }
 
-}  // namespace weir::wire
+} // namespace weir::wire

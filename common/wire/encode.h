@@ -1,5 +1,6 @@
-// Builds each message that pgweir originates, appended to OUT. Texts must not contain NUL where the message ends them
-// by one; lists have at most 32767 members. Towards servers first, then towards clients.
+// Builds each message that pgweir originates, appended to OUT. Texts must not contain NUL where the
+// message ends them by one; lists have at most 32767 members. Towards servers first, then towards
+// clients.
 #pragma once
 
 #include <cstdint>
@@ -18,7 +19,8 @@ namespace weir::wire {
 using TextValue = std::optional<std::string_view>;
 
 // StartupMessage of protocol 3.0.
-void encode_startup(std::string& out, std::span<const std::pair<std::string, std::string>> parameters);
+void encode_startup(std::string& out,
+                    std::span<const std::pair<std::string, std::string>> parameters);
 void encode_ssl_request(std::string& out);
 void encode_cancel_request(std::string& out, std::int32_t pid, Bytes key);
 void encode_query(std::string& out, std::string_view sql);
@@ -53,7 +55,8 @@ struct ColumnDescription {
   std::uint32_t type_oid = 25;
   std::int16_t type_size = -1;
 };
-void encode_row_description(std::string& out, std::span<const ColumnDescription> columns, std::int16_t format = 0);
+void encode_row_description(std::string& out, std::span<const ColumnDescription> columns,
+                            std::int16_t format = 0);
 void encode_data_row(std::string& out, std::span<const TextValue> values);
 void encode_command_complete(std::string& out, std::string_view tag);
 void encode_empty_query_response(std::string& out);
@@ -64,9 +67,11 @@ void encode_no_data(std::string& out);
 void encode_portal_suspended(std::string& out);
 void encode_parameter_description(std::string& out, std::span<const std::uint32_t> oids);
 // The newest minor version of protocol 3 that is spoken, and the options that are not known.
-void encode_negotiate_protocol_version(std::string& out, std::int32_t minor, std::span<const std::string_view> options);
+void encode_negotiate_protocol_version(std::string& out, std::int32_t minor,
+                                       std::span<const std::string_view> options);
 
 // Parse, Bind and Execute of SQL, all without a name.
-void encode_run(std::string& out, std::string_view sql, const std::vector<std::optional<std::string_view>>& values = {});
+void encode_run(std::string& out, std::string_view sql,
+                const std::vector<std::optional<std::string_view>>& values = {});
 
-}  // namespace weir::wire
+} // namespace weir::wire

@@ -37,7 +37,7 @@ std::optional<DescribeMessage> kind_and_name(Bytes body) {
   return if_all_read(reader, message);
 }
 
-}  // namespace
+} // namespace
 
 std::optional<QueryMessage> parse_query(Bytes body) {
   const auto text = only_text(body);
@@ -69,8 +69,12 @@ std::optional<BindMessage> parse_bind(Bytes body) {
   return if_all_read(reader, message);
 }
 
-std::optional<DescribeMessage> parse_describe(Bytes body) { return kind_and_name(body); }
-std::optional<CloseMessage> parse_close(Bytes body) { return kind_and_name(body); }
+std::optional<DescribeMessage> parse_describe(Bytes body) {
+  return kind_and_name(body);
+}
+std::optional<CloseMessage> parse_close(Bytes body) {
+  return kind_and_name(body);
+}
 
 std::optional<ExecuteMessage> parse_execute(Bytes body) {
   ByteReader reader(body);
@@ -86,12 +90,16 @@ std::optional<FunctionCallMessage> parse_function_call(Bytes body) {
   message.function = reader.u32();
   skip_formats(reader);
   if (!skip_values(reader, message.argument_count)) return std::nullopt;
-  reader.u16();  // the format of the result
+  reader.u16(); // the format of the result
   return if_all_read(reader, message);
 }
 
-std::optional<std::string_view> parse_copy_fail(Bytes body) { return only_text(body); }
-std::optional<std::string_view> parse_password(Bytes body) { return only_text(body); }
+std::optional<std::string_view> parse_copy_fail(Bytes body) {
+  return only_text(body);
+}
+std::optional<std::string_view> parse_password(Bytes body) {
+  return only_text(body);
+}
 
 std::optional<SaslInitialResponse> parse_sasl_initial(Bytes body) {
   ByteReader reader(body);
@@ -103,4 +111,4 @@ std::optional<SaslInitialResponse> parse_sasl_initial(Bytes body) {
   return if_all_read(reader, message);
 }
 
-}  // namespace weir::wire
+} // namespace weir::wire

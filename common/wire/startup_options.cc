@@ -7,7 +7,9 @@
 namespace weir::wire {
 namespace {
 
-bool is_blank(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
+bool is_blank(char c) {
+  return c == ' ' || (c >= '\t' && c <= '\r');
+}
 
 std::vector<std::string> split(std::string_view text) {
   std::vector<std::string> words;
@@ -17,7 +19,7 @@ std::vector<std::string> split(std::string_view text) {
     if (i == text.size()) return words;
     std::string word;
     while (i < text.size() && !is_blank(text[i])) {
-      if (text[i] == '\\' && ++i == text.size()) break;  // a backslash at the end is dropped
+      if (text[i] == '\\' && ++i == text.size()) break; // a backslash at the end is dropped
       word += text[i++];
     }
     words.push_back(std::move(word));
@@ -30,11 +32,12 @@ tl::unexpected<Error> refuse(const std::string& word) {
                            "unsupported switch in startup parameter \"options\": " + word, {},
                            "Only -c name=value and --name=value are supported."));
   }
-  return fail(make_fatal(sqlstate::kSyntaxError, "invalid command-line argument for server process: " + word, {},
+  return fail(make_fatal(sqlstate::kSyntaxError,
+                         "invalid command-line argument for server process: " + word, {},
                          "Use -c name=value or --name=value."));
 }
 
-}  // namespace
+} // namespace
 
 Result<std::vector<std::pair<std::string, std::string>>> parse_options(std::string_view text) {
   const std::vector<std::string> words = split(text);
@@ -52,7 +55,8 @@ Result<std::vector<std::pair<std::string, std::string>>> parse_options(std::stri
     }
     const std::size_t equals = setting.find('=');
     if (equals == std::string::npos || equals == 0) {
-      return fail(make_fatal(sqlstate::kSyntaxError, (dashes ? "--" : "-c ") + setting + " requires a value"));
+      return fail(make_fatal(sqlstate::kSyntaxError,
+                             (dashes ? "--" : "-c ") + setting + " requires a value"));
     }
     std::string name = setting.substr(0, equals);
     std::replace(name.begin(), name.end(), '-', '_');
@@ -61,4 +65,4 @@ Result<std::vector<std::pair<std::string, std::string>>> parse_options(std::stri
   return options;
 }
 
-}  // namespace weir::wire
+} // namespace weir::wire

@@ -10,9 +10,10 @@
 
 namespace weir::wire {
 
-// -c name=value, -cname=value and --name=value, blanks apart, a backslash takes the next character as it is; a name has
-// '_' for '-', as the server does it. In the order of the text; the same name may come more than once. Other switches
-// of a server are refused with 0A000, what is no switch with 42601.
+// -c name=value, -cname=value and --name=value, blanks apart, a backslash takes the next character
+// as it is; a name has
+// '_' for '-', as the server does it. In the order of the text; the same name may come more than
+// once. Other switches of a server are refused with 0A000, what is no switch with 42601.
 Result<std::vector<std::pair<std::string, std::string>>> parse_options(std::string_view text);
 
-}  // namespace weir::wire
+} // namespace weir::wire

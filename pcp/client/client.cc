@@ -20,13 +20,18 @@
 namespace weir::pcp {
 namespace {
 
-constexpr std::array<const char*, 3> kSocketDirectories = {"/tmp", "/var/run/postgresql", "/var/run/pgweir"};
+constexpr std::array<const char*, 3> kSocketDirectories = {"/tmp", "/var/run/postgresql",
+                                                           "/var/run/pgweir"};
 
-tl::unexpected<Error> broken(std::string message) { return fail(make_error(sqlstate::kConnectionFailure, std::move(message))); }
+tl::unexpected<Error> broken(std::string message) {
+  return fail(make_error(sqlstate::kConnectionFailure, std::move(message)));
+}
 
-std::string socket_path(std::string_view directory, int port) { return fmt::format("{}/.s.PGSQL.{}", directory, port); }
+std::string socket_path(std::string_view directory, int port) {
+  return fmt::format("{}/.s.PGSQL.{}", directory, port);
+}
 
-}  // namespace
+} // namespace
 
 Status Client::connect(const std::string& host, int port) {
   if (host.starts_with('/')) return connect_unix(socket_path(host, port));
@@ -41,11 +46,15 @@ Status Client::connect(const std::string& host, int port) {
 Status Client::connect_unix(const std::string& path) {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
-  if (path.size() >= sizeof address.sun_path) return broken(fmt::format("the name of socket \"{}\" is too long", path));
+  if (path.size() >= sizeof address.sun_path)
+    return broken(fmt::format("the name of socket \"{}\" is too long", path));
   std::memcpy(address.sun_path, path.c_str(), path.size() + 1);
   fd_ = UniqueFd(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  if (fd_.valid() && ::connect(fd_.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0) return {};
-  return broken(fmt::format("connection to socket \"{}\" failed with error \"{}\"", path, std::strerror(errno)));
+  if (fd_.valid() &&
+      ::connect(fd_.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0)
+    return {};
+  return broken(fmt::format("connection to socket \"{}\" failed with error \"{}\"", path,
+                            std::strerror(errno)));
 }
 
 Status Client::connect_tcp(const std::string& host, int port) {
@@ -53,7 +62,9 @@ Status Client::connect_tcp(const std::string& host, int port) {
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;
   const int result = getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found);
-  if (result != 0) return broken(fmt::format("could not retrieve address of host \"{}\": {}", host, gai_strerror(result)));
+  if (result != 0)
+    return broken(
+        fmt::format("could not retrieve address of host \"{}\": {}", host, gai_strerror(result)));
   const std::unique_ptr<addrinfo, decltype(&freeaddrinfo)> owned(found, &freeaddrinfo);
   int error = 0;
   for (const addrinfo* each = found; each != nullptr; each = each->ai_next) {
@@ -61,7 +72,8 @@ Status Client::connect_tcp(const std::string& host, int port) {
     if (fd_.valid() && ::connect(fd_.get(), each->ai_addr, each->ai_addrlen) == 0) return {};
     error = errno;
   }
-  return broken(fmt::format("connection to host \"{}\" failed with error \"{}\"", host, std::strerror(error)));
+  return broken(fmt::format("connection to host \"{}\" failed with error \"{}\"", host,
+                            std::strerror(error)));
 }
 
 Status Client::login(const std::string& user, std::string_view password) {
@@ -85,7 +97,7 @@ Result<Reply> Client::ask(const Request& request) {
     if (!packet) return fail(packet.error());
     const std::vector<std::string_view> texts = texts_of(packet->body);
     if (texts.empty()) return broken("the server sent an answer without words");
-    if (texts[0] == "ArraySize") continue;  // of the rows that follow
+    if (texts[0] == "ArraySize") continue; // of the rows that follow
     std::vector<std::string> rest(texts.begin() + 1, texts.end());
     if (texts[0] == "CommandComplete") {
       reply.last = std::move(rest);
@@ -96,7 +108,8 @@ Result<Reply> Client::ask(const Request& request) {
 }
 
 void Client::leave() {
-  [[maybe_unused]] const Status sent = send({.command = Command::Disconnect, .first = {}, .second = {}});
+  [[maybe_unused]] const Status sent =
+      send({.command = Command::Disconnect, .first = {}, .second = {}});
   fd_.reset();
 }
 
@@ -107,7 +120,8 @@ Status Client::send(const Request& request) {
   for (std::size_t done = 0; done < out.size();) {
     const ssize_t sent = ::send(fd_.get(), out.data() + done, out.size() - done, MSG_NOSIGNAL);
     if (sent < 0 && errno == EINTR) continue;
-    if (sent < 0) return broken(fmt::format("could not send to the server: {}", std::strerror(errno)));
+    if (sent < 0)
+      return broken(fmt::format("could not send to the server: {}", std::strerror(errno)));
     done += static_cast<std::size_t>(sent);
   }
   return {};
@@ -117,14 +131,20 @@ Result<Packet> Client::receive() {
   buffer_.erase(0, std::exchange(used_, 0));
   while (true) {
     const NextPacket next = next_packet(as_bytes(buffer_), kLongestAnswer);
-    if (next.kind == NextPacket::Kind::Violation) return broken(fmt::format("the server sent a packet of an impossible length ({}): is it a PCP server?", next.length));
+    if (next.kind == NextPacket::Kind::Violation)
+      return broken(
+          fmt::format("the server sent a packet of an impossible length ({}): is it a PCP server?",
+                      next.length));
     if (next.kind == NextPacket::Kind::Whole) {
-      if (debug_) std::fprintf(stderr, "DEBUG: recv: tos=\"%c\", len=%zu\n", next.packet.letter, next.size - 1);
+      if (debug_)
+        std::fprintf(stderr, "DEBUG: recv: tos=\"%c\", len=%zu\n", next.packet.letter,
+                     next.size - 1);
       used_ = next.packet.letter == 'N' ? 0 : next.size;
       if (next.packet.letter == 'E') return fail(parse_error(next.packet.body));
       if (next.packet.letter != 'N') return next.packet;
       const Error notice = parse_error(next.packet.body);
-      std::fprintf(stderr, "%s:  %s\n", std::string(severity_text(notice.severity)).c_str(), notice.message.c_str());
+      std::fprintf(stderr, "%s:  %s\n", std::string(severity_text(notice.severity)).c_str(),
+                   notice.message.c_str());
       buffer_.erase(0, next.size);
       continue;
     }
@@ -132,9 +152,10 @@ Result<Packet> Client::receive() {
     const ssize_t got = ::recv(fd_.get(), bytes.data(), bytes.size(), 0);
     if (got < 0 && errno == EINTR) continue;
     if (got == 0) return broken("the server closed the connection");
-    if (got < 0) return broken(fmt::format("could not read from the server: {}", std::strerror(errno)));
+    if (got < 0)
+      return broken(fmt::format("could not read from the server: {}", std::strerror(errno)));
     buffer_.append(bytes.data(), static_cast<std::size_t>(got));
   }
 }
 
-}  // namespace weir::pcp
+} // namespace weir::pcp

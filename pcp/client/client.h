@@ -13,12 +13,12 @@ namespace weir::pcp {
 
 // What a server says to a command.
 struct Reply {
-  std::vector<std::vector<std::string>> rows;  // without the word at their start
-  std::vector<std::string> last;               // behind CommandComplete
+  std::vector<std::vector<std::string>> rows; // without the word at their start
+  std::vector<std::string> last;              // behind CommandComplete
 };
 
 class Client {
- public:
+public:
   // DEBUG: tells standard error what is sent and received.
   explicit Client(bool debug) : debug_(debug) {}
 
@@ -29,17 +29,18 @@ class Client {
   // Says good-bye.
   void leave();
 
- private:
+private:
   Status connect_unix(const std::string& path);
   Status connect_tcp(const std::string& host, int port);
   Status send(const Request& request);
-  // The next packet that is no notice, nor an error, which is the result then; it lies in buffer_ until the next call.
+  // The next packet that is no notice, nor an error, which is the result then; it lies in buffer_
+  // until the next call.
   Result<Packet> receive();
 
   bool debug_;
   UniqueFd fd_;
   std::string buffer_;
-  std::size_t used_ = 0;  // of the last packet
+  std::size_t used_ = 0; // of the last packet
 };
 
-}  // namespace weir::pcp
+} // namespace weir::pcp

@@ -27,18 +27,23 @@ std::string own_name() {
 std::optional<std::string> stored_password(const pcp::ClientOptions& options) {
   const char* set = std::getenv("PCPPASSFILE");
   const char* home = std::getenv("HOME");
-  const std::string path = set != nullptr ? set : std::string(home != nullptr ? home : "") + "/.pcppass";
+  const std::string path =
+      set != nullptr ? set : std::string(home != nullptr ? home : "") + "/.pcppass";
   struct stat status {};
   if (::stat(path.c_str(), &status) != 0 || !S_ISREG(status.st_mode)) return std::nullopt;
   if ((status.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
-    std::fprintf(stderr, "WARNING: password file \"%s\" has group or world access; permissions should be u=rw (0600) or less\n", path.c_str());
+    std::fprintf(
+        stderr,
+        "WARNING: password file \"%s\" has group or world access; permissions should be u=rw (0600) or less\n",
+        path.c_str());
     return std::nullopt;
   }
   std::ifstream file(path);
   std::ostringstream text;
   text << file.rdbuf();
   const bool local = options.host.empty() || options.host[0] == '/';
-  return pcp::password_in(text.str(), local ? "localhost" : options.host, options.port, options.user);
+  return pcp::password_in(text.str(), local ? "localhost" : options.host, options.port,
+                          options.user);
 }
 
 std::string password_for(const pcp::ClientOptions& options) {
@@ -60,12 +65,13 @@ Result<std::string> run(pcp::ClientOptions options) {
   return reply ? pcp::print_reply(options, *reply) : fail(reply.error());
 }
 
-}  // namespace
+} // namespace
 
 int main(int argc, char** argv) {
   const pcp::ParsedLine line = pcp::parse_line({argv, argv + argc});
   std::fputs(line.text.c_str(), line.kind == pcp::ParsedLine::Kind::Print ? stdout : stderr);
-  if (line.kind != pcp::ParsedLine::Kind::Run) return line.kind == pcp::ParsedLine::Kind::Print ? 0 : 1;
+  if (line.kind != pcp::ParsedLine::Kind::Run)
+    return line.kind == pcp::ParsedLine::Kind::Print ? 0 : 1;
   const auto printed = run(line.options);
   if (!printed) {
     std::fputs(pcp::print_error(printed.error()).c_str(), stderr);

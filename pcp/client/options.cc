@@ -12,7 +12,7 @@ namespace weir::pcp {
 namespace {
 
 constexpr int kMostNodes = 128;
-constexpr int kHelp = 1;  // what getopt returns for these
+constexpr int kHelp = 1; // what getopt returns for these
 constexpr int kManual = 2;
 
 struct Tool {
@@ -43,12 +43,16 @@ constexpr Option kOptions[] = {
 std::vector<Option> options_of(const Tool& tool) {
   std::vector<Option> options;
   std::copy_if(std::begin(kOptions), std::end(kOptions), std::back_inserter(options),
-               [&](const Option& option) { return option.key == 'C' || tool.options.find(option.key) != std::string_view::npos; });
+               [&](const Option& option) {
+                 return option.key == 'C' ||
+                        tool.options.find(option.key) != std::string_view::npos;
+               });
   return options;
 }
 
 std::string option_text(const Option& option) {
-  return fmt::format("-{}, --{}{}{}", option.letter, option.name, option.value.empty() ? "" : "=", option.value);
+  return fmt::format("-{}, --{}{}{}", option.letter, option.name, option.value.empty() ? "" : "=",
+                     option.value);
 }
 
 std::string plain_argument(const Tool& tool) {
@@ -61,48 +65,62 @@ std::string plain_argument(const Tool& tool) {
 }
 
 std::string help_of(const Tool& tool) {
-  std::string text = fmt::format("{} - {}\nUsage:\n{} [OPTION...]{}\nOptions:\n", tool.name, tool.title, tool.name, plain_argument(tool));
-  for (const Option& option : options_of(tool)) text += fmt::format("  {:<24} {}\n", option_text(option), option.help);
+  std::string text = fmt::format("{} - {}\nUsage:\n{} [OPTION...]{}\nOptions:\n", tool.name,
+                                 tool.title, tool.name, plain_argument(tool));
+  for (const Option& option : options_of(tool))
+    text += fmt::format("  {:<24} {}\n", option_text(option), option.help);
   return text + "\n";
 }
 
 std::optional<int> whole_number(std::string_view text, int least, int most) {
   int value = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (text.empty() || error != std::errc() || end != text.data() + text.size() || value < least || value > most) return std::nullopt;
+  if (text.empty() || error != std::errc() || end != text.data() + text.size() || value < least ||
+      value > most)
+    return std::nullopt;
   return value;
 }
 
 // What the options of one line say, and what is wrong with them.
 class Reader {
- public:
+public:
   Reader(const Tool& tool, ClientOptions& options) : tool_(tool), options_(options) {}
 
   void take(char key, char letter, std::string_view value) {
     Request& request = options_.request;
     switch (key) {
-      case 'n':
-      case 'i':
-      case 'P': take_id(key, value); break;
-      case 'a': options_.all = true; break;
-      case 'g': request.command = request.command == Command::PromoteNode ? Command::PromoteGracefully : Command::DetachGracefully; break;
-      case 'S': request.letter = 's'; break;
-      case 'm':
-        if (!one_of(value, {"smart", "fast", "immediate"})) return wrong(fmt::format("Invalid shutdown mode \"{}\", must be either \"smart\" \"immediate\" or \"fast\"", value));
-        request.letter = value[0];
-        break;
-      case 's':
-        if (!one_of(value, {"cluster", "local"})) return wrong(fmt::format("Invalid command scope \"{}\", must be either \"cluster\" or \"local\"", value));
-        scope_ = value[0];
-        break;
-      default: take_common(letter, value);
+    case 'n':
+    case 'i':
+    case 'P': take_id(key, value); break;
+    case 'a': options_.all = true; break;
+    case 'g':
+      request.command = request.command == Command::PromoteNode ? Command::PromoteGracefully
+                                                                : Command::DetachGracefully;
+      break;
+    case 'S': request.letter = 's'; break;
+    case 'm':
+      if (!one_of(value, {"smart", "fast", "immediate"}))
+        return wrong(fmt::format(
+            "Invalid shutdown mode \"{}\", must be either \"smart\" \"immediate\" or \"fast\"",
+            value));
+      request.letter = value[0];
+      break;
+    case 's':
+      if (!one_of(value, {"cluster", "local"}))
+        return wrong(fmt::format(
+            "Invalid command scope \"{}\", must be either \"cluster\" or \"local\"", value));
+      scope_ = value[0];
+      break;
+    default: take_common(letter, value);
     }
   }
 
   void take_id(char key, std::string_view value) {
     const auto id = whole_number(value, 0, key == 'P' ? 2147483647 : kMostNodes - 1);
     if (!id && key == 'P') return wrong(fmt::format("Invalid process-id \"{}\"", value));
-    if (!id) return wrong(fmt::format("Invalid {} \"{}\", must be between 0 and {}", key == 'n' ? "node-id" : "watchdog-id", value, kMostNodes - 1));
+    if (!id)
+      return wrong(fmt::format("Invalid {} \"{}\", must be between 0 and {}",
+                               key == 'n' ? "node-id" : "watchdog-id", value, kMostNodes - 1));
     options_.request.id = *id;
     has_id_ = true;
   }
@@ -111,40 +129,47 @@ class Reader {
   void take_word(std::string_view word) {
     const std::size_t id = tool_.options.find_first_of("niP");
     if (id != std::string_view::npos && !has_id_) return take_id(tool_.options[id], word);
-    warnings += fmt::format("{}: Warning: extra command-line argument \"{}\" ignored\n", tool_.name, word);
+    warnings +=
+        fmt::format("{}: Warning: extra command-line argument \"{}\" ignored\n", tool_.name, word);
   }
 
   void finish() {
     Request& request = options_.request;
-    const bool one_node = tool_.options.find('n') != std::string_view::npos && request.command != Command::NodeInfo;
+    const bool one_node =
+        tool_.options.find('n') != std::string_view::npos && request.command != Command::NodeInfo;
     if (one_node && !has_id_ && errors.empty()) wrong("missing node-id");
-    const bool all = request.command == Command::NodeInfo || request.command == Command::WatchdogInfo;
+    const bool all =
+        request.command == Command::NodeInfo || request.command == Command::WatchdogInfo;
     if (all && (!has_id_ || options_.all)) request.id = -1;
     if (request.command == Command::Stop && scope_ == 'c') request.command = Command::StopCluster;
-    if (request.command == Command::ReloadConfig || request.command == Command::RotateLog) request.letter = scope_;
+    if (request.command == Command::ReloadConfig || request.command == Command::RotateLog)
+      request.letter = scope_;
   }
 
   std::string errors;
   std::string warnings;
 
- private:
+private:
   static bool one_of(std::string_view value, std::initializer_list<std::string_view> words) {
-    return std::any_of(words.begin(), words.end(), [&](std::string_view word) { return value == word || value == word.substr(0, 1); });
+    return std::any_of(words.begin(), words.end(), [&](std::string_view word) {
+      return value == word || value == word.substr(0, 1);
+    });
   }
   void wrong(const std::string& text) { errors += fmt::format("{}: {}\n", tool_.name, text); }
   void take_common(char letter, std::string_view value) {
     switch (letter) {
-      case 'U': options_.user = value; break;
-      case 'h': options_.host = value; break;
-      case 'p':
-        options_.port = whole_number(value, 1, 65535).value_or(0);
-        if (options_.port == 0) wrong(fmt::format("Invalid port number \"{}\", must be between 1 and 65535", value));
-        break;
-      case 'w': options_.never_ask = true; break;
-      case 'W': options_.always_ask = true; break;
-      case 'd': options_.debug = true; break;
-      case 'v': options_.verbose = true; break;
-      default: break;
+    case 'U': options_.user = value; break;
+    case 'h': options_.host = value; break;
+    case 'p':
+      options_.port = whole_number(value, 1, 65535).value_or(0);
+      if (options_.port == 0)
+        wrong(fmt::format("Invalid port number \"{}\", must be between 1 and 65535", value));
+      break;
+    case 'w': options_.never_ask = true; break;
+    case 'W': options_.always_ask = true; break;
+    case 'd': options_.debug = true; break;
+    case 'v': options_.verbose = true; break;
+    default: break;
     }
   }
 
@@ -154,7 +179,9 @@ class Reader {
   bool has_id_ = false;
 };
 
-std::string try_help(const Tool& tool) { return fmt::format("Try \"{} --help\" for more information.\n\n", tool.name); }
+std::string try_help(const Tool& tool) {
+  return fmt::format("Try \"{} --help\" for more information.\n\n", tool.name);
+}
 
 // For a manual page: hyphens as themselves.
 std::string roff(std::string_view text) {
@@ -163,7 +190,7 @@ std::string roff(std::string_view text) {
   return out;
 }
 
-}  // namespace
+} // namespace
 
 std::vector<std::string_view> tool_names() {
   std::vector<std::string_view> names;
@@ -174,25 +201,30 @@ std::vector<std::string_view> tool_names() {
 ParsedLine parse_line(const std::vector<std::string>& arguments) {
   ParsedLine line;
   std::string_view name = arguments.empty() ? std::string_view() : std::string_view(arguments[0]);
-  name.remove_prefix(name.rfind('/') + 1);  // npos + 1 is 0
-  const auto* tool = std::find_if(std::begin(kTools), std::end(kTools), [&](const Tool& each) { return each.name == name; });
+  name.remove_prefix(name.rfind('/') + 1); // npos + 1 is 0
+  const auto* tool = std::find_if(std::begin(kTools), std::end(kTools),
+                                  [&](const Tool& each) { return each.name == name; });
   if (tool == std::end(kTools)) {
-    line.text = fmt::format("{}: this program does what its name says, and must be called by one of these:\n", name);
-    for (const Tool& each : kTools) line.text += fmt::format("  {:<28} {}\n", each.name, each.title);
+    line.text = fmt::format(
+        "{}: this program does what its name says, and must be called by one of these:\n", name);
+    for (const Tool& each : kTools)
+      line.text += fmt::format("  {:<28} {}\n", each.name, each.title);
     return line;
   }
   line.options.tool = tool->name;
   line.options.request.command = tool->command;
-  line.options.request.letter = tool->command == Command::PromoteNode ? 'n' : 's';  // a stop is smart
+  // a stop is smart
+  line.options.request.letter = tool->command == Command::PromoteNode ? 'n' : 's';
 
   const std::vector<Option> known = options_of(*tool);
-  std::string letters = ":";  // errors are told here, by the name of the tool
+  std::string letters = ":"; // errors are told here, by the name of the tool
   std::vector<option> names;
   for (const Option& each : known) {
-    const bool help = each.letter == '?';  // what getopt returns for anything unknown as well
+    const bool help = each.letter == '?'; // what getopt returns for anything unknown as well
     if (!help) letters += each.letter;
     if (!each.value.empty()) letters += ':';
-    names.push_back({each.name, each.value.empty() ? no_argument : required_argument, nullptr, help ? kHelp : each.letter});
+    names.push_back({each.name, each.value.empty() ? no_argument : required_argument, nullptr,
+                     help ? kHelp : each.letter});
   }
   names.push_back({"manual", no_argument, nullptr, kManual});
   names.push_back({nullptr, 0, nullptr, 0});
@@ -202,22 +234,31 @@ ParsedLine parse_line(const std::vector<std::string>& arguments) {
   for (std::string& copy : copies) argv.push_back(copy.data());
   argv.push_back(nullptr);
   Reader reader(*tool, line.options);
-  optind = 0;  // glibc: begin anew
+  optind = 0; // glibc: begin anew
   opterr = 0;
   const auto count = static_cast<int>(copies.size());
-  for (int found = 0; (found = getopt_long(count, argv.data(), letters.c_str(), names.data(), nullptr)) != -1;) {
+  for (int found = 0;
+       (found = getopt_long(count, argv.data(), letters.c_str(), names.data(), nullptr)) != -1;) {
     const bool help = found == kHelp || (found == '?' && optopt == '?');
     if (help || found == kManual || found == 'V') {
       line.kind = ParsedLine::Kind::Print;
-      line.text = help ? help_of(*tool) : found == kManual ? client_manual() : fmt::format("{} (pgweir) 0.1.0\n", tool->name);
+      line.text = help               ? help_of(*tool)
+                  : found == kManual ? client_manual()
+                                     : fmt::format("{} (pgweir) 0.1.0\n", tool->name);
       return line;
     }
     if (found == '?' || found == ':') {
-      const std::string what = optopt > ' ' ? fmt::format("-- '{}'", static_cast<char>(optopt)) : fmt::format("\"{}\"", copies[static_cast<std::size_t>(optind - 1)]);
-      line.text = fmt::format("{}: {} {}\n", tool->name, found == ':' ? "option requires an argument" : "invalid option", what) + try_help(*tool);
+      const std::string what =
+          optopt > ' ' ? fmt::format("-- '{}'", static_cast<char>(optopt))
+                       : fmt::format("\"{}\"", copies[static_cast<std::size_t>(optind - 1)]);
+      line.text =
+          fmt::format("{}: {} {}\n", tool->name,
+                      found == ':' ? "option requires an argument" : "invalid option", what) +
+          try_help(*tool);
       return line;
     }
-    const auto row = std::find_if(known.begin(), known.end(), [&](const Option& each) { return each.letter == found; });
+    const auto row = std::find_if(known.begin(), known.end(),
+                                  [&](const Option& each) { return each.letter == found; });
     reader.take(row->key, row->letter, optarg != nullptr ? optarg : "");
   }
   for (int i = optind; i < count; ++i) reader.take_word(argv[static_cast<std::size_t>(i)]);
@@ -235,16 +276,20 @@ std::string client_manual() {
   std::string out =
       ".\\\" Made from pcp/client/tools.def and options.def\n.TH PCP 1\n.SH NAME\npcp \\- commands for those who operate pgweir or Pgpool\\-II\n"
       ".SH SYNOPSIS\n";
-  for (const Tool& tool : kTools) out += fmt::format(".B {}\n[OPTION...]{}\n.br\n", tool.name, roff(plain_argument(tool)));
+  for (const Tool& tool : kTools)
+    out += fmt::format(".B {}\n[OPTION...]{}\n.br\n", tool.name, roff(plain_argument(tool)));
   out += ".SH COMMANDS\n";
-  for (const Tool& tool : kTools) out += fmt::format(".TP\n.B {}\n{}\n", tool.name, roff(tool.title));
+  for (const Tool& tool : kTools)
+    out += fmt::format(".TP\n.B {}\n{}\n", tool.name, roff(tool.title));
   out += ".SH OPTIONS\n";
   for (const Option& option : kOptions) {
     std::string only;
     for (const Tool& tool : kTools) {
-      if (option.key != 'C' && tool.options.find(option.key) != std::string_view::npos) only += (only.empty() ? "Of " : ", ") + std::string(tool.name);
+      if (option.key != 'C' && tool.options.find(option.key) != std::string_view::npos)
+        only += (only.empty() ? "Of " : ", ") + std::string(tool.name);
     }
-    out += fmt::format(".TP\n.B {}\n{}{}\n", roff(option_text(option)), roff(option.help), only.empty() ? "." : ". " + only + ".");
+    out += fmt::format(".TP\n.B {}\n{}{}\n", roff(option_text(option)), roff(option.help),
+                       only.empty() ? "." : ". " + only + ".");
   }
   out +=
       ".SH FILES\n.TP\n.B ~/.pcppass\nLines host:port:user:password; * stands for anything, a backslash before : and \\e for the character itself; a Unix socket is localhost. "
@@ -254,4 +299,4 @@ std::string client_manual() {
   return out;
 }
 
-}  // namespace weir::pcp
+} // namespace weir::pcp

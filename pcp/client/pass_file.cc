@@ -28,11 +28,14 @@ std::string unescaped(std::string_view text) {
   return plain;
 }
 
-bool fits(const std::optional<std::string>& field, std::string_view value) { return field && (*field == "*" || *field == value); }
+bool fits(const std::optional<std::string>& field, std::string_view value) {
+  return field && (*field == "*" || *field == value);
+}
 
-}  // namespace
+} // namespace
 
-std::optional<std::string> password_in(std::string_view text, std::string_view host, int port, std::string_view user) {
+std::optional<std::string> password_in(std::string_view text, std::string_view host, int port,
+                                       std::string_view user) {
   const std::string port_text = std::to_string(port);
   while (!text.empty()) {
     const std::size_t end = std::min(text.find('\n'), text.size());
@@ -48,4 +51,4 @@ std::optional<std::string> password_in(std::string_view text, std::string_view h
   return std::nullopt;
 }
 
-}  // namespace weir::pcp
+} // namespace weir::pcp

@@ -11,6 +11,7 @@
 namespace weir::pcp {
 
 // Of the first line that fits. HOST: "localhost" by a Unix socket.
-std::optional<std::string> password_in(std::string_view text, std::string_view host, int port, std::string_view user);
+std::optional<std::string> password_in(std::string_view text, std::string_view host, int port,
+                                       std::string_view user);
 
-}  // namespace weir::pcp
+} // namespace weir::pcp

@@ -24,8 +24,18 @@ using Texts = std::vector<std::string>;
 constexpr double kWholeWeight = 2147483647;
 constexpr std::size_t kOldNodeFields = 12;
 
-constexpr std::array<std::string_view, 12> kNodeTitles = {"Hostname",  "Port",         "Status",            "Weight",            "Status Name",            "Backend Status Name",
-                                                          "Role",      "Backend Role", "Replication Delay", "Replication State", "Replication Sync State", "Last Status Change"};
+constexpr std::array<std::string_view, 12> kNodeTitles = {"Hostname",
+                                                          "Port",
+                                                          "Status",
+                                                          "Weight",
+                                                          "Status Name",
+                                                          "Backend Status Name",
+                                                          "Role",
+                                                          "Backend Role",
+                                                          "Replication Delay",
+                                                          "Replication State",
+                                                          "Replication Sync State",
+                                                          "Last Status Change"};
 constexpr std::array<std::string_view, 20> kCheckTitles = {"Node Id",
                                                            "Host Name",
                                                            "Port",
@@ -74,15 +84,21 @@ constexpr ProcessColumn kProcessColumns[] = {{kDatabase, "Database"},
                                              {19, "client_port"},
                                              {20, "statement"}};
 
-tl::unexpected<Error> senseless(std::string_view what) { return fail(make_error(sqlstate::kProtocolViolation, fmt::format("the server's answer has no {}", what))); }
+tl::unexpected<Error> senseless(std::string_view what) {
+  return fail(
+      make_error(sqlstate::kProtocolViolation, fmt::format("the server's answer has no {}", what)));
+}
 
-std::string one_line(std::span<const std::string> texts) { return fmt::format("{}\n", fmt::join(texts, " ")); }
+std::string one_line(std::span<const std::string> texts) {
+  return fmt::format("{}\n", fmt::join(texts, " "));
+}
 
 std::string titled(std::span<const std::string_view> titles, std::span<const std::string> texts) {
   std::size_t width = 0;
   for (const std::string_view title : titles) width = std::max(width, title.size());
   std::string out;
-  for (std::size_t i = 0; i < texts.size() && i < titles.size(); ++i) out += fmt::format("{:<{}} : {}\n", titles[i], width, texts[i]);
+  for (std::size_t i = 0; i < texts.size() && i < titles.size(); ++i)
+    out += fmt::format("{:<{}} : {}\n", titles[i], width, texts[i]);
   return out + "\n";
 }
 
@@ -94,7 +110,9 @@ std::string local_time(const std::string& epoch) {
 }
 
 std::string word(std::string_view number, std::span<const std::string_view> words) {
-  const std::size_t index = number.size() == 1 && number[0] >= '0' ? static_cast<std::size_t>(number[0] - '0') : words.size();
+  const std::size_t index = number.size() == 1 && number[0] >= '0'
+                                ? static_cast<std::size_t>(number[0] - '0')
+                                : words.size();
   return index < words.size() ? std::string(words[index]) : "unknown";
 }
 
@@ -105,16 +123,19 @@ std::string seconds(const std::string& microseconds) {
 
 Result<Texts> node_texts(Texts fields) {
   static constexpr std::array<std::string_view, 4> kStatus = {"unused", "waiting", "up", "down"};
-  static constexpr std::array<std::string_view, 4> kRole = {"main", "replica", "primary", "standby"};
+  static constexpr std::array<std::string_view, 4> kRole = {"main", "replica", "primary",
+                                                            "standby"};
   if (fields.size() < kOldNodeFields) return senseless("whole node in it");
   std::string delay;
-  if (fields.size() > kOldNodeFields) {  // from 4.4 on, with the unit before the delay
+  if (fields.size() > kOldNodeFields) { // from 4.4 on, with the unit before the delay
     delay = fields[8] == "1" ? seconds(fields[9]) : fields[9];
     fields.erase(fields.begin() + 8);
   } else {
     delay = fields[8];
   }
-  const auto or_none = [](const std::string& text) { return text.empty() ? std::string("none") : text; };
+  const auto or_none = [](const std::string& text) {
+    return text.empty() ? std::string("none") : text;
+  };
   return Texts{fields[0],
                fields[1],
                fields[2],
@@ -158,9 +179,11 @@ std::string print_processes(const Reply& reply, const ClientOptions& options) {
 
 std::string print_process_ids(const Texts& last, bool verbose) {
   std::string out = verbose ? "No \t | \t PID\n_____________________\n" : "";
-  for (std::size_t i = 1; i < last.size(); ++i) out += verbose ? fmt::format("{} \t | \t {}\n", i - 1, last[i]) : last[i] + " ";
+  for (std::size_t i = 1; i < last.size(); ++i)
+    out += verbose ? fmt::format("{} \t | \t {}\n", i - 1, last[i]) : last[i] + " ";
   out += "\n";
-  return verbose ? out + fmt::format("Total Processes:{}\n", last.empty() ? 0 : last.size() - 1) : out;
+  return verbose ? out + fmt::format("Total Processes:{}\n", last.empty() ? 0 : last.size() - 1)
+                 : out;
 }
 
 std::string print_status(const Reply& reply, bool verbose) {
@@ -168,37 +191,42 @@ std::string print_status(const Reply& reply, bool verbose) {
   for (std::size_t i = 0; i < reply.rows.size(); ++i) {
     Texts row = reply.rows[i];
     row.resize(3);
-    out += verbose ? fmt::format("Name [{:3}]:\t{}\nValue:      \t{}\nDescription:\t{}\n\n", i, row[0], row[1], row[2])
+    out += verbose ? fmt::format("Name [{:3}]:\t{}\nValue:      \t{}\nDescription:\t{}\n\n", i,
+                                 row[0], row[1], row[2])
                    : fmt::format("name : {}\nvalue: {}\ndesc : {}\n\n", row[0], row[1], row[2]);
   }
   return out;
 }
 
-}  // namespace
+} // namespace
 
 Result<std::string> print_reply(const ClientOptions& options, const Reply& reply) {
   const bool verbose = options.verbose;
   switch (options.request.command) {
-    case Command::NodeCount:
-      if (reply.last.empty()) return senseless("number of nodes");
-      return verbose ? "Node Count\n____________\n " + reply.last[0] + "\n" : reply.last[0] + "\n";
-    case Command::NodeInfo: return print_nodes(reply, verbose);
-    case Command::HealthCheckStats: return verbose ? titled(kCheckTitles, reply.last) : one_line(reply.last);
-    case Command::ProcessCount: return print_process_ids(reply.last, verbose);
-    case Command::ProcessInfo: return print_processes(reply, options);
-    case Command::PoolStatus: return print_status(reply, verbose);
-    case Command::WatchdogInfo: return reply.last.empty() ? Result<std::string>(senseless("members")) : print_watchdog(reply.last[0], verbose);
-    default: return options.tool + " -- Command Successful\n";
+  case Command::NodeCount:
+    if (reply.last.empty()) return senseless("number of nodes");
+    return verbose ? "Node Count\n____________\n " + reply.last[0] + "\n" : reply.last[0] + "\n";
+  case Command::NodeInfo: return print_nodes(reply, verbose);
+  case Command::HealthCheckStats:
+    return verbose ? titled(kCheckTitles, reply.last) : one_line(reply.last);
+  case Command::ProcessCount: return print_process_ids(reply.last, verbose);
+  case Command::ProcessInfo: return print_processes(reply, options);
+  case Command::PoolStatus: return print_status(reply, verbose);
+  case Command::WatchdogInfo:
+    return reply.last.empty() ? Result<std::string>(senseless("members"))
+                              : print_watchdog(reply.last[0], verbose);
+  default: return options.tool + " -- Command Successful\n";
   }
 }
 
 std::string print_error(const Error& error) {
   // Found out here and not told by a server.
-  if (error.sqlstate == sqlstate::kConnectionFailure) return fmt::format("ERROR: {}\n", error.message);
+  if (error.sqlstate == sqlstate::kConnectionFailure)
+    return fmt::format("ERROR: {}\n", error.message);
   std::string out = fmt::format("{}:  {}\n", severity_text(error.severity), error.message);
   if (!error.detail.empty()) out += fmt::format("DETAIL:  {}\n", error.detail);
   if (!error.hint.empty()) out += fmt::format("HINT:  {}\n", error.hint);
   return out + "\n";
 }
 
-}  // namespace weir::pcp
+} // namespace weir::pcp

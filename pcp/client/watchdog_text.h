@@ -10,4 +10,4 @@ namespace weir::pcp {
 
 Result<std::string> print_watchdog(std::string_view json, bool verbose);
 
-}  // namespace weir::pcp
+} // namespace weir::pcp

@@ -41,8 +41,7 @@ void repeated(benchmark::State& state) {
   // A parameter is no literal: kept by its exact text from the first time.
   if (cache.get(kWithParameter); cache.counters().exact == 0)
     return state.SkipWithError("not found by its exact text");
-  for (auto _ : state)
-    benchmark::DoNotOptimize(cache.get(kWithParameter));
+  for (auto _ : state) benchmark::DoNotOptimize(cache.get(kWithParameter));
 }
 BENCHMARK(repeated);
 
@@ -55,8 +54,7 @@ void look_alike(benchmark::State& state) {
     benchmark::DoNotOptimize(cache.get(texts[i]));
     i = (i + 1) % texts.size();
   }
-  if (cache.counters().misses != 1)
-    state.SkipWithError("parsed more than once");
+  if (cache.counters().misses != 1) state.SkipWithError("parsed more than once");
 }
 BENCHMARK(look_alike);
 
@@ -88,8 +86,7 @@ void cold(benchmark::State& state, bool parse_only) {
     else
       benchmark::DoNotOptimize(cache.get(text));
   }
-  if (!parse_only && cache.counters().misses != number)
-    state.SkipWithError("not parsed each time");
+  if (!parse_only && cache.counters().misses != number) state.SkipWithError("not parsed each time");
 }
 BENCHMARK_CAPTURE(cold, all, false);
 BENCHMARK_CAPTURE(cold, classify, true);

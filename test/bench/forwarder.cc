@@ -81,11 +81,9 @@ public:
     std::array<epoll_event, 128> events{};
     for (;;) {
       const int count = epoll_wait(epoll_, events.data(), static_cast<int>(events.size()), -1);
-      for (int i = 0; i < count; ++i)
-        handle(events[static_cast<std::size_t>(i)]);
+      for (int i = 0; i < count; ++i) handle(events[static_cast<std::size_t>(i)]);
       // Only now: a later event of the same batch may have named the link's other side.
-      for (Link* link : ended_)
-        links_.erase(link);
+      for (Link* link : ended_) links_.erase(link);
       ended_.clear();
     }
   }
@@ -106,10 +104,8 @@ private:
 
   void handle(const epoll_event& event) {
     auto* side = static_cast<Side*>(event.data.ptr);
-    if (side == nullptr)
-      return accept_one();
-    if (side->link->open && (event.events & EPOLLOUT) != 0 && !side->unsent.empty())
-      flush(*side);
+    if (side == nullptr) return accept_one();
+    if (side->link->open && (event.events & EPOLLOUT) != 0 && !side->unsent.empty()) flush(*side);
     if (side->link->open && side->other->unsent.empty() &&
         (event.events & (EPOLLIN | EPOLLHUP | EPOLLERR)) != 0)
       forward(*side);
@@ -119,8 +115,7 @@ private:
 
   void accept_one() {
     const int client = accept4(listener_, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
-    if (client < 0)
-      return;
+    if (client < 0) return;
     auto link = std::make_unique<Link>();
     link->client.fd = client;
     link->server.fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -131,8 +126,7 @@ private:
     const int on = 1;
     for (Side* side : {&link->client, &link->server}) {
       setsockopt(side->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-      if (!watch(EPOLL_CTL_ADD, side->fd, EPOLLIN, side))
-        return;
+      if (!watch(EPOLL_CTL_ADD, side->fd, EPOLLIN, side)) return;
     }
     Link* key = link.get();
     links_.emplace(key, std::move(link));
@@ -140,17 +134,13 @@ private:
 
   void forward(Side& from) {
     const ssize_t got = recv(from.fd, buffer_.data(), buffer_.size(), MSG_DONTWAIT);
-    if (got < 0 && would_block())
-      return;
-    if (got <= 0)
-      return end(*from.link);
+    if (got < 0 && would_block()) return;
+    if (got <= 0) return end(*from.link);
     const std::span<const char> bytes(buffer_.data(), static_cast<std::size_t>(got));
     Side& to = *from.other;
     const std::optional<std::size_t> sent = send_some(to, bytes);
-    if (!sent)
-      return end(*from.link);
-    if (*sent == bytes.size())
-      return;
+    if (!sent) return end(*from.link);
+    if (*sent == bytes.size()) return;
     to.unsent.assign(bytes.begin() + static_cast<std::ptrdiff_t>(*sent), bytes.end());
     to.sent = 0;
     rewatch(from);
@@ -159,11 +149,9 @@ private:
 
   void flush(Side& to) {
     const std::optional<std::size_t> sent = send_some(to, std::span(to.unsent).subspan(to.sent));
-    if (!sent)
-      return end(*to.link);
+    if (!sent) return end(*to.link);
     to.sent += *sent;
-    if (to.sent < to.unsent.size())
-      return;
+    if (to.sent < to.unsent.size()) return;
     to.unsent.clear();
     rewatch(to);
     rewatch(*to.other);
@@ -172,10 +160,8 @@ private:
   // Bytes sent, 0 if there is no room; nothing if the connection is gone.
   static std::optional<std::size_t> send_some(const Side& to, std::span<const char> bytes) {
     const ssize_t sent = send(to.fd, bytes.data(), bytes.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
-    if (sent >= 0)
-      return static_cast<std::size_t>(sent);
-    if (would_block())
-      return 0;
+    if (sent >= 0) return static_cast<std::size_t>(sent);
+    if (would_block()) return 0;
     return std::nullopt;
   }
 
@@ -198,8 +184,7 @@ private:
 std::optional<std::uint16_t> port_of(std::string_view text) {
   std::uint16_t port = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), port);
-  if (error != std::errc{} || end != text.data() + text.size() || port == 0)
-    return std::nullopt;
+  if (error != std::errc{} || end != text.data() + text.size() || port == 0) return std::nullopt;
   return port;
 }
 

@@ -37,8 +37,7 @@ bool parse(int argc, char** argv, Options& options) {
       options.verbose = true;
       continue;
     }
-    if (i + 1 == argc)
-      return false;
+    if (i + 1 == argc) return false;
     const char* value = argv[++i];
     if (name == "--seed") {
       options.seed = std::strtoull(value, nullptr, 10);
@@ -65,8 +64,7 @@ struct Exchange {
 
 std::string show_route(const std::string& sql) {
   std::string out = "SHOW ROUTE '";
-  for (const char c : sql)
-    out += c == '\'' ? "''" : std::string(1, c);
+  for (const char c : sql) out += c == '\'' ? "''" : std::string(1, c);
   return out + "'";
 }
 
@@ -95,10 +93,8 @@ public:
     if (found.empty() && !left.empty() && !loose)
       found = "the databases differ afterwards:\n" + left;
     const auto lines = placed();
-    if (!found.empty() || options_.verbose)
-      tell(index, user, found, done, lines);
-    if (!found.empty())
-      ++faults_;
+    if (!found.empty() || options_.verbose) tell(index, user, found, done, lines);
+    if (!found.empty()) ++faults_;
   }
 
   // Ends with the sessions closed; the answer is "" or what differed.
@@ -106,8 +102,7 @@ public:
                    std::vector<Exchange>& done, bool& loose) {
     Speaker through = world_.through(user);
     Speaker directly = world_.directly(user);
-    if (!through.ok() || !directly.ok())
-      return through.error() + directly.error();
+    if (!through.ok() || !directly.ok()) return through.error() + directly.error();
     char state = 'I';
     std::string found;
     while (found.empty() && static_cast<int>(done.size()) < steps) {
@@ -122,8 +117,7 @@ public:
       world_.neutral(exchange.one);
       world_.neutral(exchange.other);
       found = difference(exchange.one, exchange.other, exchange.step.shape_only || loose);
-      if (exchange.other.stuck)
-        return ""; // it takes too long for anybody
+      if (exchange.other.stuck) return ""; // it takes too long for anybody
       if (!found.empty() && lacks_temp_schema(exchange.other))
         return ""; // known of every pool; what follows may differ for the same reason
       loose = loose || (exchange.step.shape_only && keeps(exchange.step));
@@ -139,8 +133,7 @@ public:
 
   void summary() const {
     std::printf("%ld statements in %ld exchanges; executed on nodes:", statements_, exchanges_);
-    for (const auto& [node, count] : nodes_)
-      std::printf(" %d: %ld", node, count);
+    for (const auto& [node, count] : nodes_) std::printf(" %d: %ld", node, count);
     std::printf("\n%.1f s through pgweir, %.1f s directly\nreasons:\n", through_time_.count(),
                 direct_time_.count());
     for (const auto& [reason, count] : reasons_)
@@ -152,8 +145,7 @@ private:
   static bool keeps(const Step& step) {
     const std::string text = step.text();
     for (const char* word : {"PREPARE", "DECLARE", "INTO", "CREATE", "set_config"}) {
-      if (text.find(word) != std::string::npos)
-        return true;
+      if (text.find(word) != std::string::npos) return true;
     }
     return false;
   }
@@ -172,13 +164,11 @@ private:
         heard = speaker.say({Style::Simple, {{sql, {}}}, false});
         known = !heard.answers.empty() &&
                 heard.answers[0].text().find("not known yet") == std::string::npos;
-        if (!known)
-          ::usleep(10000);
+        if (!known) ::usleep(10000);
       }
       if ((!known || heard.answers[0].value() != "any") && cold_ == 0 && !heard.answers.empty())
         std::printf("not known: %s\n", heard.answers[0].text().c_str());
-      if (heard.answers.empty() || heard.answers[0].value() != "any")
-        ++cold_;
+      if (heard.answers.empty() || heard.answers[0].value() != "any") ++cold_;
     }
   }
 
@@ -189,8 +179,7 @@ private:
     for (std::string& line : world_.log().lines()) {
       const std::size_t at = line.find(kNode);
       if (at == std::string::npos) {
-        if (line.find("WARNING") != std::string::npos)
-          found.push_back(std::move(line));
+        if (line.find("WARNING") != std::string::npos) found.push_back(std::move(line));
         continue;
       }
       if (line.find(" statement: Parse: ") == std::string::npos)
@@ -218,8 +207,7 @@ private:
         std::printf("    primary: %s\n", done[i].other.text().c_str());
       }
     }
-    for (const std::string& line : lines)
-      std::printf("  > %s\n", line.substr(0, 250).c_str());
+    for (const std::string& line : lines) std::printf("  > %s\n", line.substr(0, 250).c_str());
     std::fflush(stdout);
   }
 

@@ -144,8 +144,7 @@ const std::map<std::string, std::string>& polymorphic() {
 
 std::string array_literal(Random& random, const std::string& element) {
   const auto found = values_of_types().find(element);
-  if (found == values_of_types().end())
-    return "";
+  if (found == values_of_types().end()) return "";
   std::string out = "ARRAY[";
   for (int i = random.below(3); i >= 0; --i)
     out += "'" + random.pick(found->second) + (i > 0 ? "'," : "'");
@@ -156,8 +155,7 @@ std::string arguments(Random& random, const BuiltIn& function) {
   std::string out;
   for (const std::string& type : function.types) {
     const std::string value = literal(random, type);
-    if (value.empty())
-      return "";
+    if (value.empty()) return "";
     out += (out.empty() ? "" : ", ") + value;
   }
   return out;
@@ -166,8 +164,7 @@ std::string arguments(Random& random, const BuiltIn& function) {
 } // namespace
 
 bool differs_by_nature(const std::string& name) {
-  if (name.rfind("pg_stat_", 0) == 0)
-    return true;
+  if (name.rfind("pg_stat_", 0) == 0) return true;
   return std::string_view(kNature).find(" " + name + " ") != std::string_view::npos ||
          name == "now";
 }
@@ -210,8 +207,7 @@ std::vector<BuiltIn> built_ins(test::Connection& connection) {
     const bool possible =
         std::all_of(one.types.begin(), one.types.end(),
                     [&](const std::string& type) { return !literal(any, type).empty(); });
-    if (possible)
-      found.push_back(std::move(one));
+    if (possible) found.push_back(std::move(one));
   }
   return found;
 }
@@ -224,12 +220,9 @@ std::string bare_literal(Random& random, const std::string& type) {
 std::string literal(Random& random, const std::string& type) {
   const auto stands = polymorphic().find(type);
   const std::string& real = stands == polymorphic().end() ? type : stands->second;
-  if (random.chance(4) && real != "record")
-    return "NULL::" + real;
-  if (real == "record")
-    return "ROW(" + std::to_string(random.below(5)) + ", 'r')";
-  if (real == "mood")
-    return "'ok'::public.mood";
+  if (random.chance(4) && real != "record") return "NULL::" + real;
+  if (real == "record") return "ROW(" + std::to_string(random.below(5)) + ", 'r')";
+  if (real == "mood") return "'ok'::public.mood";
   if (real.size() > 2 && real.compare(real.size() - 2, 2, "[]") == 0)
     return array_literal(random, real.substr(0, real.size() - 2));
   const auto found = values_of_types().find(real);
@@ -239,10 +232,8 @@ std::string literal(Random& random, const std::string& type) {
 std::string call(Random& random, const BuiltIn& function) {
   const std::string schema = random.chance(20) ? "pg_catalog." : "";
   std::string text = schema + "\"" + function.name + "\"(";
-  if (function.kind == 'w')
-    return text + arguments(random, function) + ") OVER (ORDER BY id)";
-  if (function.kind == 'a' && function.types.empty())
-    text += "*";
+  if (function.kind == 'w') return text + arguments(random, function) + ") OVER (ORDER BY id)";
+  if (function.kind == 'a' && function.types.empty()) text += "*";
   return text + arguments(random, function) + ")";
 }
 

@@ -133,8 +133,7 @@ std::string Grammar::constant() {
     parameters_->push_back(random_.chance(6) ? std::nullopt : std::optional<std::string>(value));
     return "$" + std::to_string(parameters_->size()) + "::" + type;
   }
-  if (type == "integer" && random_.chance(80))
-    return std::to_string(random_.between(-2, 20));
+  if (type == "integer" && random_.chance(80)) return std::to_string(random_.between(-2, 20));
   if (random_.chance(calm_ ? 2 : 10))
     return pick({"$$dollar ' quoted$$",
                  "$q$x$q$",
@@ -202,8 +201,7 @@ std::string Grammar::plain_call(int depth) {
 }
 
 std::string Grammar::user_call(int depth) {
-  if (random_.chance(calm_ ? 98 : 30))
-    return plain_call(depth);
+  if (random_.chance(calm_ ? 98 : 30)) return plain_call(depth);
   static const Names taking_int = {"f_imm",        "f_imm",
                                    "f_stb",        "f_stb",
                                    "f_plr",        "f_vol",
@@ -251,24 +249,18 @@ std::string Grammar::user_call(int depth) {
                               "agg_good(1)",
                               "agg_bad(1)"};
   switch (random_.below(3)) {
-  case 0:
-    return pick(taking_int) + "(" + expression(depth - 1) + ")";
-  case 1:
-    return pick(taking_text) + "((" + expression(depth - 1) + ")::text)";
-  default:
-    return pick(whole);
+  case 0: return pick(taking_int) + "(" + expression(depth - 1) + ")";
+  case 1: return pick(taking_text) + "((" + expression(depth - 1) + ")::text)";
+  default: return pick(whole);
   }
 }
 
 std::string Grammar::expression(int depth) {
-  if (depth <= 0)
-    return random_.chance(50) ? column() : constant();
+  if (depth <= 0) return random_.chance(50) ? column() : constant();
   switch (random_.below(16)) {
   case 0:
-  case 1:
-    return column();
-  case 2:
-    return constant();
+  case 1: return column();
+  case 2: return constant();
   case 3: {
     static const Names operators = {"+",
                                     "-",
@@ -316,28 +308,23 @@ std::string Grammar::expression(int depth) {
                  "percentile_cont(0.5) WITHIN GROUP (ORDER BY id)", "GROUPING(id)"});
   case 9:
   case 10:
-  case 11:
-    return user_call(depth);
+  case 11: return user_call(depth);
   case 12:
-    if (random_.chance(calm_ ? 93 : 10))
-      return plain_call(depth);
+    if (random_.chance(calm_ ? 93 : 10)) return plain_call(depth);
     if (random_.chance(25)) {
       differs_ = true;
       return pick(kNature);
     }
     return pick(kSpecial);
-  case 13:
-    return "EXISTS (SELECT FROM " + relation() + " z WHERE " + condition(depth - 1) + ")";
+  case 13: return "EXISTS (SELECT FROM " + relation() + " z WHERE " + condition(depth - 1) + ")";
   case 14: {
-    if (random_.chance(calm_ ? 80 : 30))
-      return column();
+    if (random_.chance(calm_ ? 80 : 30)) return column();
     const BuiltIn& function =
         built_ins_.at(static_cast<std::size_t>(random_.below(static_cast<int>(built_ins_.size()))));
     differs_ = differs_ || function.differs;
     return call(random_, function);
   }
-  default:
-    return "ARRAY(SELECT " + expression(depth - 1) + ")";
+  default: return "ARRAY(SELECT " + expression(depth - 1) + ")";
   }
 }
 
@@ -345,22 +332,15 @@ std::string Grammar::condition(int depth) {
   switch (random_.below(9)) {
   case 0:
     return random_.chance(80) ? "id = " + std::to_string(random_.below(9)) : "id = " + constant();
-  case 1:
-    return "id < " + std::to_string(random_.below(12));
-  case 2:
-    return "v LIKE 'r%'";
-  case 3:
-    return "id IN (SELECT id FROM " + relation() + ")";
-  case 4:
-    return depth > 0 ? "(" + expression(depth - 1) + ") IS NOT NULL" : "true";
+  case 1: return "id < " + std::to_string(random_.below(12));
+  case 2: return "v LIKE 'r%'";
+  case 3: return "id IN (SELECT id FROM " + relation() + ")";
+  case 4: return depth > 0 ? "(" + expression(depth - 1) + ") IS NOT NULL" : "true";
   case 5:
     return depth > 0 ? "(" + condition(depth - 1) + " AND " + condition(depth - 1) + ")" : "id > 1";
-  case 6:
-    return "id %%= 1";
-  case 7:
-    return depth > 0 ? "NOT " + condition(depth - 1) : "false";
-  default:
-    return "id BETWEEN 2 AND 7";
+  case 6: return "id %%= 1";
+  case 7: return depth > 0 ? "NOT " + condition(depth - 1) : "false";
+  default: return "id BETWEEN 2 AND 7";
   }
 }
 
@@ -373,27 +353,19 @@ std::string Grammar::from() {
   case 0:
     return "(SELECT id, v FROM " + relation() +
            pick({"", " FOR UPDATE", " WHERE id > 2", " ORDER BY 1, 2 LIMIT 3"}) + ") x";
-  case 1:
-    return relation() + " x JOIN " + relation() + " y USING (id)";
-  case 2:
-    return relation() + " x LEFT JOIN LATERAL (SELECT " + expression(1) + " AS l) q ON true";
+  case 1: return relation() + " x JOIN " + relation() + " y USING (id)";
+  case 2: return relation() + " x LEFT JOIN LATERAL (SELECT " + expression(1) + " AS l) q ON true";
   case 3:
     return pick({"f_set_of(5)", "f_table(4)", "generate_series(1, 4)",
                  "generate_series(1, f_plw(2))", "f_out(3)", "unnest(ARRAY[1,2])", "f_default(2)",
                  "ROWS FROM (f_table(3), generate_series(1, 2))", "jsonb_each('{\"a\":1}')"}) +
            " x" + pick({"", "(id)", "(id, v)"});
-  case 4:
-    return "(VALUES (1, 'a'), (2, 'b')) x(id, v)";
-  case 5:
-    return relation() + " x TABLESAMPLE SYSTEM (100)";
-  case 6:
-    return relation() + " x, " + relation() + " w";
-  case 7:
-    return relation() + " AS x (id, v)";
-  case 8:
-    return calm_ ? "(SELECT id, v FROM " + relation() + ") x" : relation() + " x";
-  default:
-    return relation() + " x";
+  case 4: return "(VALUES (1, 'a'), (2, 'b')) x(id, v)";
+  case 5: return relation() + " x TABLESAMPLE SYSTEM (100)";
+  case 6: return relation() + " x, " + relation() + " w";
+  case 7: return relation() + " AS x (id, v)";
+  case 8: return calm_ ? "(SELECT id, v FROM " + relation() + ") x" : relation() + " x";
+  default: return relation() + " x";
   }
 }
 
@@ -407,17 +379,14 @@ std::string Grammar::core() {
            (random_.chance(30) ? " GROUP BY id" : "");
   }
   std::string sql = "SELECT " + std::string(random_.chance(8) ? "DISTINCT " : "");
-  if (random_.chance(8))
-    return sql + expression(2);
+  if (random_.chance(8)) return sql + expression(2);
   for (int i = random_.below(3); i >= 0; --i)
     sql += expression(random_.below(3)) + (i > 0 ? ", " : "");
   sql += " FROM " + from();
-  if (random_.chance(50))
-    sql += " WHERE " + condition(2);
+  if (random_.chance(50)) sql += " WHERE " + condition(2);
   if (random_.chance(calm_ ? 3 : 10))
     sql += " GROUP BY " + pick({"id", "id, v", "1", "ROLLUP (id)", "x.id, x.v"});
-  if (random_.chance(calm_ ? 1 : 4))
-    sql += " HAVING count(*) > 0";
+  if (random_.chance(calm_ ? 1 : 4)) sql += " HAVING count(*) > 0";
   return sql;
 }
 
@@ -435,8 +404,7 @@ std::string Grammar::with_read() {
             "UPDATE wr SET v = 'cte' WHERE id = 3 RETURNING id, v",
             "DELETE FROM wr WHERE id = 4 RETURNING id, v"});
   switch (random_.below(5)) {
-  case 0:
-    return "WITH c AS (" + core() + ") SELECT count(*) FROM c";
+  case 0: return "WITH c AS (" + core() + ") SELECT count(*) FROM c";
   case 1:
     return "WITH t1 AS (SELECT 1 AS id, 'cte'::text AS v) SELECT " + expression(1) + " FROM t1 x";
   case 2:
@@ -456,13 +424,11 @@ std::string Grammar::read() {
   // From 8 on: what is left; 6 and 7 lock or make tables.
   const int kind = random_.below(20);
   switch (calm_ && (kind == 7 || (kind == 6 && random_.chance(85))) ? 19 : kind) {
-  case 0:
-    return "TABLE " + relation();
+  case 0: return "TABLE " + relation();
   case 1:
     return "VALUES (" + constant() + "), (" + (random_.chance(50) ? "NULL" : constant()) + ")";
   case 2:
-  case 3:
-    return with_read();
+  case 3: return with_read();
   case 4:
   case 5:
     return ordered("SELECT id, v FROM " + relation() + " " +
@@ -476,10 +442,8 @@ std::string Grammar::read() {
     return "SELECT id, v INTO " +
            pick({"TEMP tmp", "scratch.s2", "TEMPORARY TABLE tmp2", "pg_temp.t1"}) + " FROM " +
            relation();
-  case 8:
-    return "SELECT " + (calm_ ? plain_call(2) + " FROM t1 x" : expression(3));
-  default:
-    return ordered(core());
+  case 8: return "SELECT " + (calm_ ? plain_call(2) + " FROM t1 x" : expression(3));
+  default: return ordered(core());
   }
 }
 
@@ -488,8 +452,7 @@ std::string Grammar::function_read() {
       built_ins_.at(static_cast<std::size_t>(random_.below(static_cast<int>(built_ins_.size()))));
   differs_ = differs_ || function.differs;
   const std::string text = call(random_, function);
-  if (function.kind != 'f')
-    return "SELECT " + text + " FROM t1";
+  if (function.kind != 'f') return "SELECT " + text + " FROM t1";
   if (function.set && random_.chance(50))
     return "SELECT * FROM " + text + pick({"", " AS x", " WITH ORDINALITY"});
   return "SELECT " + text + (random_.chance(30) ? " FROM t2 WHERE id < 3" : "");
@@ -506,27 +469,19 @@ std::string Grammar::write() {
   case 2:
     return "UPDATE wr SET v = 'upd' || id, x = " + id + " WHERE id < 4" +
            pick({"", " RETURNING id, v"});
-  case 3:
-    return "DELETE FROM wr WHERE id = " + std::to_string(random_.between(1, 9));
+  case 3: return "DELETE FROM wr WHERE id = " + std::to_string(random_.between(1, 9));
   case 4:
     return "INSERT INTO ser(v) SELECT v FROM " + relation() + " ORDER BY 1 LIMIT 2 RETURNING v";
-  case 5:
-    return "INSERT INTO triggered VALUES (" + id + ", 'trg')";
-  case 6:
-    return "INSERT INTO ruled VALUES (" + id + ", 'rul')";
-  case 7:
-    return "INSERT INTO gen(v) VALUES ('g') RETURNING id, w";
+  case 5: return "INSERT INTO triggered VALUES (" + id + ", 'trg')";
+  case 6: return "INSERT INTO ruled VALUES (" + id + ", 'rul')";
+  case 7: return "INSERT INTO gen(v) VALUES ('g') RETURNING id, w";
   case 8:
     return "MERGE INTO wr USING t1 s ON wr.id = s.id WHEN MATCHED THEN UPDATE SET v = 'm' WHEN NOT "
            "MATCHED THEN INSERT VALUES (s.id, 'mi', 0)";
-  case 9:
-    return "UPDATE v_updatable SET v = 'view' WHERE id = 2";
-  case 10:
-    return "INSERT INTO tmp VALUES (" + id + ", 'tmp')";
-  case 11:
-    return "UPDATE tmp SET v = 'tmp u'";
-  case 12:
-    return "TRUNCATE " + pick({"ser", "audit", "tmp", "scratch.s1"});
+  case 9: return "UPDATE v_updatable SET v = 'view' WHERE id = 2";
+  case 10: return "INSERT INTO tmp VALUES (" + id + ", 'tmp')";
+  case 11: return "UPDATE tmp SET v = 'tmp u'";
+  case 12: return "TRUNCATE " + pick({"ser", "audit", "tmp", "scratch.s1"});
   default:
     return "WITH c AS (DELETE FROM wr WHERE id > 6 RETURNING *) INSERT INTO audit SELECT id, v "
            "FROM c RETURNING *";
@@ -574,21 +529,14 @@ std::string Grammar::ddl() {
 
 std::string Grammar::decorated(const std::string& sql) {
   switch (random_.below(24)) {
-  case 0:
-    return "/* a /* nested */ comment */ " + sql;
-  case 1:
-    return sql + " -- behind";
-  case 2:
-    return "-- in front\n" + sql;
+  case 0: return "/* a /* nested */ comment */ " + sql;
+  case 1: return sql + " -- behind";
+  case 2: return "-- in front\n" + sql;
   // Hints for a standby are left out: what they ask for may rightly differ.
-  case 4:
-    return "/*NO LOAD BALANCE*/ " + sql;
-  case 5:
-    return "  \n\t" + sql + " ; ";
-  case 6:
-    return sql + ";;";
-  default:
-    return sql;
+  case 4: return "/*NO LOAD BALANCE*/ " + sql;
+  case 5: return "  \n\t" + sql + " ; ";
+  case 6: return sql + ";;";
+  default: return sql;
   }
 }
 

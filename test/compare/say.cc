@@ -40,8 +40,7 @@ std::string shorten(const std::string& text) {
 
 std::vector<const char*> pointers(const Row& parameters) {
   std::vector<const char*> result;
-  for (const auto& each : parameters)
-    result.push_back(each ? each->c_str() : nullptr);
+  for (const auto& each : parameters) result.push_back(each ? each->c_str() : nullptr);
   return result;
 }
 
@@ -64,19 +63,14 @@ std::string rows_text(const Answer& answer) {
 }
 
 std::string difference(const Answer& one, const Answer& other, bool shape_only) {
-  if (one.status != other.status || one.sqlstate != other.sqlstate)
-    return "answers differ";
+  if (one.status != other.status || one.sqlstate != other.sqlstate) return "answers differ";
   if (!shape_only &&
       (one.message != other.message || one.detail != other.detail || one.hint != other.hint))
     return "texts of errors differ";
-  if (one.columns != other.columns)
-    return "columns differ";
-  if (shape_only)
-    return "";
-  if (one.tag != other.tag)
-    return "tags differ";
-  if (one.rows.size() != other.rows.size())
-    return "numbers of rows differ";
+  if (one.columns != other.columns) return "columns differ";
+  if (shape_only) return "";
+  if (one.tag != other.tag) return "tags differ";
+  if (one.rows.size() != other.rows.size()) return "numbers of rows differ";
   auto first = one.rows;
   auto second = other.rows;
   std::sort(first.begin(), first.end());
@@ -88,14 +82,10 @@ std::string difference(const Answer& one, const Answer& other, bool shape_only) 
 
 const char* to_text(Style style) {
   switch (style) {
-  case Style::Simple:
-    return "simple";
-  case Style::Unnamed:
-    return "unnamed";
-  case Style::Named:
-    return "named";
-  case Style::Pipeline:
-    break;
+  case Style::Simple: return "simple";
+  case Style::Unnamed: return "unnamed";
+  case Style::Named: return "named";
+  case Style::Pipeline: break;
   }
   return "pipeline";
 }
@@ -104,8 +94,7 @@ std::string Step::text() const {
   std::string out = std::string("[") + to_text(style) + "]";
   for (const Statement& each : statements) {
     out += " " + each.sql + " ;";
-    for (const auto& value : each.parameters)
-      out += " $" + (value ? *value : "NULL");
+    for (const auto& value : each.parameters) out += " $" + (value ? *value : "NULL");
   }
   return out;
 }
@@ -114,16 +103,12 @@ std::string Heard::text() const {
   std::string out = std::string(1, state) + (stuck ? " STUCK" : "") + (lost ? " LOST" : "");
   for (const Answer& each : answers) {
     out += " | " + shorten(each.text()) + " [";
-    for (const std::string& column : each.columns)
-      out += column + ",";
+    for (const std::string& column : each.columns) out += column + ",";
     out += "]";
-    if (!each.detail.empty() || !each.hint.empty())
-      out += " D:" + each.detail + " H:" + each.hint;
+    if (!each.detail.empty() || !each.hint.empty()) out += " D:" + each.detail + " H:" + each.hint;
   }
-  for (const std::string& each : notices)
-    out += " | notice " + each;
-  for (const std::string& each : notifications)
-    out += " | notify " + each;
+  for (const std::string& each : notices) out += " | notice " + each;
+  for (const std::string& each : notifications) out += " | notify " + each;
   return out + " | " + parameters;
 }
 
@@ -150,8 +135,7 @@ bool Speaker::send(const Step& step) {
   const Statement& first = step.statements.front();
   const auto values = pointers(first.parameters);
   switch (step.style) {
-  case Style::Simple:
-    return PQsendQuery(raw, first.sql.c_str()) != 0;
+  case Style::Simple: return PQsendQuery(raw, first.sql.c_str()) != 0;
   case Style::Unnamed:
     return PQsendQueryParams(raw, first.sql.c_str(), static_cast<int>(values.size()), nullptr,
                              values.data(), nullptr, nullptr, 0) != 0;
@@ -159,14 +143,11 @@ bool Speaker::send(const Step& step) {
     // In two exchanges, as drivers do that prepare on their own: libpq sends a Sync behind each.
     return PQsendPrepare(raw, ("c" + std::to_string(++names_)).c_str(), first.sql.c_str(), 0,
                          nullptr) != 0;
-  case Style::Pipeline:
-    break;
+  case Style::Pipeline: break;
   }
-  if (PQenterPipelineMode(raw) == 0)
-    return false;
+  if (PQenterPipelineMode(raw) == 0) return false;
   for (const Statement& each : step.statements) {
-    if (!send_named(each))
-      return false;
+    if (!send_named(each)) return false;
   }
   return PQpipelineSync(raw) != 0;
 }
@@ -196,8 +177,7 @@ void Speaker::copy_out(Heard& heard, Clock::time_point deadline) {
   for (;;) {
     char* buffer = nullptr;
     const int bytes = PQgetCopyData(raw, &buffer, 1);
-    if (bytes < 0)
-      return;
+    if (bytes < 0) return;
     if (bytes > 0) {
       heard.answers.back().rows.push_back({std::string(buffer, static_cast<std::size_t>(bytes))});
       PQfreemem(buffer);
@@ -210,8 +190,7 @@ void Speaker::copy_out(Heard& heard, Clock::time_point deadline) {
       heard.stuck = true;
       return;
     }
-    if (PQconsumeInput(raw) == 0)
-      return;
+    if (PQconsumeInput(raw) == 0) return;
   }
 }
 
@@ -233,16 +212,14 @@ bool Speaker::collect(Heard& heard, Clock::time_point deadline, int statements) 
   PGconn* raw = connection_.raw();
   if (PQpipelineStatus(raw) == PQ_PIPELINE_OFF) {
     while (PGresult* result = next(deadline, heard)) {
-      if (!keep(result, heard, deadline))
-        return false;
+      if (!keep(result, heard, deadline)) return false;
     }
     return !heard.stuck && !heard.lost;
   }
   // A nullptr ends each command's results; the sync's result ends all.
   for (int ends = 0; ends <= 2 * statements + 2;) {
     PGresult* result = next(deadline, heard);
-    if (heard.stuck || (heard.lost && result == nullptr))
-      return false;
+    if (heard.stuck || (heard.lost && result == nullptr)) return false;
     if (result == nullptr) {
       ++ends;
     } else if (PQresultStatus(result) == PGRES_PIPELINE_SYNC) {
@@ -291,22 +268,17 @@ Heard Speaker::say(const Step& step, std::chrono::seconds patience) {
 }
 
 std::string difference(const Heard& one, const Heard& other, bool shape_only) {
-  if (one.stuck || one.lost)
-    return one.stuck ? "stuck" : "connection lost";
-  if (one.answers.size() != other.answers.size())
-    return "numbers of answers differ";
+  if (one.stuck || one.lost) return one.stuck ? "stuck" : "connection lost";
+  if (one.answers.size() != other.answers.size()) return "numbers of answers differ";
   for (std::size_t i = 0; i < one.answers.size(); ++i) {
     const std::string found = difference(one.answers[i], other.answers[i], shape_only);
     if (!found.empty())
       return found + "\n      " + shorten(rows_text(one.answers[i])) + "\n      " +
              shorten(rows_text(other.answers[i]));
   }
-  if (!shape_only && one.notices != other.notices)
-    return "notices differ";
-  if (one.notifications != other.notifications)
-    return "notifications differ";
-  if (one.state != other.state)
-    return "transaction states differ";
+  if (!shape_only && one.notices != other.notices) return "notices differ";
+  if (one.notifications != other.notifications) return "notifications differ";
+  if (one.state != other.state) return "transaction states differ";
   return one.parameters == other.parameters ? "" : "ParameterStatus differs";
 }
 

@@ -33,13 +33,10 @@ std::string ScriptMaker::transaction() {
   }
   switch (random_.below(12)) {
   case 0:
-  case 1:
-    return "SAVEPOINT " + pick({"s1", "s2"});
+  case 1: return "SAVEPOINT " + pick({"s1", "s2"});
   case 2:
-  case 3:
-    return "ROLLBACK TO " + pick({"s1", "SAVEPOINT s2"});
-  case 4:
-    return "RELEASE " + pick({"s1", "s2"});
+  case 3: return "ROLLBACK TO " + pick({"s1", "SAVEPOINT s2"});
+  case 4: return "RELEASE " + pick({"s1", "s2"});
   case 5:
     return "SET TRANSACTION" + pick({" READ ONLY", " ISOLATION LEVEL REPEATABLE READ",
                                      " ISOLATION LEVEL SERIALIZABLE", " READ WRITE"});
@@ -48,8 +45,7 @@ std::string ScriptMaker::transaction() {
                                 "transaction_read_only = on", "cmp.x = 'local'", "ROLE cmp_other"});
   case 7:
     return pick({"COMMIT AND CHAIN", "ROLLBACK AND CHAIN", "BEGIN", "PREPARE TRANSACTION 'never'"});
-  default:
-    return pick({"COMMIT", "COMMIT", "END", "ROLLBACK", "ABORT"});
+  default: return pick({"COMMIT", "COMMIT", "END", "ROLLBACK", "ABORT"});
   }
 }
 
@@ -187,14 +183,10 @@ std::string ScriptMaker::cursor() {
   case 4:
     return "FETCH " +
            pick({"2 FROM ", "ALL FROM ", "BACKWARD 1 FROM ", "ABSOLUTE 3 FROM ", "0 FROM "}) + name;
-  case 5:
-    return "MOVE 1 IN " + name;
-  case 6:
-    return "UPDATE wr SET v = 'at' WHERE CURRENT OF " + name;
-  case 7:
-    return "SELECT name, statement, is_holdable FROM pg_cursors WHERE name <> ''";
-  default:
-    return pick({"CLOSE c1", "CLOSE c2", "CLOSE ALL"});
+  case 5: return "MOVE 1 IN " + name;
+  case 6: return "UPDATE wr SET v = 'at' WHERE CURRENT OF " + name;
+  case 7: return "SELECT name, statement, is_holdable FROM pg_cursors WHERE name <> ''";
+  default: return pick({"CLOSE c1", "CLOSE c2", "CLOSE ALL"});
   }
 }
 
@@ -216,8 +208,7 @@ std::string ScriptMaker::prepared() {
     return "EXECUTE " + name +
            pick({"", "(1, 'a')", "(2, 'row 3')", "(f_plw(3), 'x')", "(1 + 1, lower('X'))",
                  "(nextval('seq')::int, '')"});
-  case 6:
-    return "EXPLAIN (COSTS OFF) EXECUTE " + name + pick({"", "(1, 'a')"});
+  case 6: return "EXPLAIN (COSTS OFF) EXECUTE " + name + pick({"", "(1, 'a')"});
   default:
     return pick(
         {"DEALLOCATE p1", "DEALLOCATE PREPARE p2", "DEALLOCATE ALL",
@@ -275,8 +266,7 @@ std::string ScriptMaker::copy() {
     return "COPY " + grammar_.relation() + pick({"", " (id, v)", " (id)"}) + " TO STDOUT" +
            pick({"", " WITH (FORMAT csv, HEADER)", " (FORMAT binary)", " CSV"});
   case 2:
-  case 3:
-    return "COPY (" + grammar_.read() + ") TO STDOUT" + pick({"", " CSV"});
+  case 3: return "COPY (" + grammar_.read() + ") TO STDOUT" + pick({"", " CSV"});
   case 4:
     return "COPY " + pick({"wr (id, v)", "tmp", "triggered", "audit", "ruled"}) + " FROM STDIN";
   default:
@@ -291,20 +281,11 @@ std::string ScriptMaker::several() {
   const int count = random_.between(2, 4);
   for (int i = 0; i < count; ++i) {
     switch (random_.below(7)) {
-    case 0:
-      sql += blocks_ > 0 ? transaction() : grammar_.read();
-      break;
-    case 1:
-      sql += session();
-      break;
-    case 2:
-      sql += writes_ > 0 ? grammar_.write() : grammar_.read();
-      break;
-    case 3:
-      sql += prepared();
-      break;
-    default:
-      sql += grammar_.read();
+    case 0: sql += blocks_ > 0 ? transaction() : grammar_.read(); break;
+    case 1: sql += session(); break;
+    case 2: sql += writes_ > 0 ? grammar_.write() : grammar_.read(); break;
+    case 3: sql += prepared(); break;
+    default: sql += grammar_.read();
     }
     sql += i + 1 < count ? "; " : "";
   }
@@ -322,18 +303,14 @@ std::string ScriptMaker::statement() {
        {5, &ScriptMaker::explain},
        {5, &ScriptMaker::copy}}};
   int total = reads_ + functions_ + writes_ + odd_ / 2;
-  for (const auto& each : own)
-    total += each.first;
+  for (const auto& each : own) total += each.first;
   int drawn = random_.below(total);
   for (const auto& [weight, make] : own) {
-    if (drawn < weight)
-      return (this->*make)();
+    if (drawn < weight) return (this->*make)();
     drawn -= weight;
   }
-  if (drawn < reads_)
-    return grammar_.decorated(grammar_.read());
-  if (drawn < reads_ + functions_)
-    return grammar_.function_read();
+  if (drawn < reads_) return grammar_.decorated(grammar_.read());
+  if (drawn < reads_ + functions_) return grammar_.function_read();
   return drawn < reads_ + functions_ + writes_ ? grammar_.write() : grammar_.ddl();
 }
 

@@ -63,8 +63,7 @@ std::vector<Row> rows() {
   std::vector<Row> found;
   std::istringstream lines(test::read_file(test::source_dir() + "/test/tables/statements.tsv"));
   for (std::string line; std::getline(lines, line);) {
-    if (line.empty() || line[0] == '#')
-      continue;
+    if (line.empty() || line[0] == '#') continue;
     const std::size_t first = line.find('\t');
     const std::size_t second = line.find('\t', first + 1);
     Row row;
@@ -105,14 +104,12 @@ public:
     const std::string what = std::string(to_text(style)) + ", " + context.name + ": " + row.sql;
     std::vector<Step> first = steps(row, context, style, "a");
     const std::vector<Step> second = steps(row, context, style, "b");
-    for (LogTail& log : logs_)
-      log.skip();
+    for (LogTail& log : logs_) log.skip();
     {
       Speaker through = world_.through();
       Speaker directly = world_.directly();
       for (std::size_t i = 0; i < first.size(); ++i) {
-        if (row.any && i == at_)
-          wait_known(through, row.sql);
+        if (row.any && i == at_) wait_known(through, row.sql);
         Heard one = through.say(first[i]);
         Heard other = directly.say(second[i]);
         world_.neutral(one, mark_ + "a");
@@ -129,8 +126,7 @@ public:
     place(row, context, what);
     if (!row.any) {
       const std::string left = world_.restore();
-      if (!left.empty() && !differs(row.sql))
-        answers_.push_back(what + " leaves\n" + left);
+      if (!left.empty() && !differs(row.sql)) answers_.push_back(what + " leaves\n" + left);
     }
     ++count_;
   }
@@ -138,8 +134,7 @@ public:
   void report() const {
     const auto list = [](const char* title, const std::vector<std::string>& lines) {
       std::printf("%s: %zu\n", title, lines.size());
-      for (const std::string& line : lines)
-        std::printf("  %s\n", line.c_str());
+      for (const std::string& line : lines) std::printf("  %s\n", line.c_str());
     };
     std::printf("%d runs, %d of reads that a standby could do\n", count_, reads_);
     list("wrong place", wrong_);
@@ -147,8 +142,7 @@ public:
     list("stuck", stuck_);
     list("refused by a standby first", again_);
     std::printf("missed: %d of %d\n", missed_count_, reads_);
-    for (const auto& [reason, lines] : missed_)
-      list(("  " + reason).c_str(), lines);
+    for (const auto& [reason, lines] : missed_) list(("  " + reason).c_str(), lines);
     std::fflush(stdout);
   }
 
@@ -160,10 +154,10 @@ public:
 
 private:
   static bool differs(const std::string& sql) {
-    for (const char* word : {"pid", "xact_id", "txid", "lsn", "start_time", "snapshot",
-                             "temp_schema", "current_schemas(true)", "lo_creat", "SHOW ALL", "pg_stat"}) {
-      if (sql.find(word) != std::string::npos)
-        return true;
+    for (const char* word :
+         {"pid", "xact_id", "txid", "lsn", "start_time", "snapshot", "temp_schema",
+          "current_schemas(true)", "lo_creat", "SHOW ALL", "pg_stat"}) {
+      if (sql.find(word) != std::string::npos) return true;
     }
     return false;
   }
@@ -171,8 +165,7 @@ private:
   std::vector<Step> steps(const Row& row, const Context& context, Style style, const char* side) {
     mark_ = "cmp" + std::to_string(::getpid()) + "m" + std::to_string(count_);
     std::vector<Step> made;
-    if (!row.before.empty())
-      made.push_back({Style::Simple, {{row.before, {}}}, false});
+    if (!row.before.empty()) made.push_back({Style::Simple, {{row.before, {}}}, false});
     for (const std::string& each : context.before)
       made.push_back({Style::Simple, {{each, {}}}, false});
     at_ = made.size();
@@ -184,16 +177,14 @@ private:
     } else {
       made.push_back({Style::Pipeline, {{"SELECT 'first'", {}}, {sql, {}}}, false});
     }
-    if (*context.after != '\0')
-      made.push_back({Style::Simple, {{context.after, {}}}, false});
+    if (*context.after != '\0') made.push_back({Style::Simple, {{context.after, {}}}, false});
     return made;
   }
 
   // Facts of names are looked up when they are first seen: that is not what is measured here.
   static void wait_known(Speaker& speaker, const std::string& sql) {
     std::string quoted;
-    for (const char c : sql)
-      quoted += c == '\'' ? "''" : std::string(1, c);
+    for (const char c : sql) quoted += c == '\'' ? "''" : std::string(1, c);
     const Step ask{Style::Simple, {{"SHOW ROUTE '" + quoted + "'", {}}}, false};
     test::wait_until(
         [&] { return speaker.say(ask).text().find("not known yet") == std::string::npos; },
@@ -204,18 +195,16 @@ private:
     std::set<int> nodes;
     for (int node = 0; node < test::kNodes; ++node) {
       for (const std::string& line : logs_.at(static_cast<std::size_t>(node)).lines()) {
-        if (line.find(mark_ + "a*/") != std::string::npos)
-          nodes.insert(node);
+        if (line.find(mark_ + "a*/") != std::string::npos) nodes.insert(node);
       }
     }
     const bool standby = nodes.count(1) + nodes.count(2) > 0;
     // What a READ ONLY block shows of itself is the same wherever it is.
-    const bool of_the_block = row.sql == "SHOW transaction_read_only" && std::string_view(context.name) == "READ ONLY block";
+    const bool of_the_block = row.sql == "SHOW transaction_read_only" &&
+                              std::string_view(context.name) == "READ ONLY block";
     const bool must_primary = (!row.any && !of_the_block) || context.primary_only;
-    if (must_primary && standby)
-      (nodes.count(0) > 0 ? again_ : wrong_).push_back(what);
-    if (must_primary && nodes.empty())
-      wrong_.push_back(what + " (nowhere)");
+    if (must_primary && standby) (nodes.count(0) > 0 ? again_ : wrong_).push_back(what);
+    if (must_primary && nodes.empty()) wrong_.push_back(what + " (nowhere)");
     if (row.any && !context.primary_only) {
       ++reads_;
       if (!standby) {
@@ -249,7 +238,8 @@ private:
 TEST(StatementsTest, AllRunWhereTheyMayAndAnswerAsThePrimaryDoes) {
   // What ctest runs is a sample: each statement meets another context and style.
   constexpr int kSample = 67;
-  // Reads of a table beside temporary ones, where a function takes its rows, are most of the misses that are left.
+  // Reads of a table beside temporary ones, where a function takes its rows, are most of the misses
+  // that are left.
   constexpr int kMissedPercent = 12;
   const int every = setting("WEIR_STATEMENTS_EVERY", kSample);
   const char* only = std::getenv("WEIR_STATEMENTS_ONLY");

@@ -120,8 +120,7 @@ std::string World::restore() {
   static const std::string sql = source("restore.sql");
   const std::string a = digest(*owners_[0]);
   const std::string b = digest(*owners_[1]);
-  if (a == clean_ && b == clean_)
-    return "";
+  if (a == clean_ && b == clean_) return "";
   must(*owners_[0], sql);
   must(*owners_[1], sql);
   // DDL goes through pgweir, which learns of it by its text.
@@ -147,8 +146,7 @@ void World::load(const std::string& sql) {
 void World::neutral(Heard& heard, const std::string& mark) const {
   const auto change = [&](std::string& text) {
     replace_all(text, databases_[1], databases_[0]);
-    if (!mark.empty())
-      replace_all(text, mark, "");
+    if (!mark.empty()) replace_all(text, mark, "");
   };
   for (test::Answer& answer : heard.answers) {
     change(answer.message);
@@ -156,13 +154,11 @@ void World::neutral(Heard& heard, const std::string& mark) const {
     change(answer.hint);
     for (test::Row& row : answer.rows) {
       for (auto& value : row) {
-        if (value)
-          change(*value);
+        if (value) change(*value);
       }
     }
   }
-  for (std::string& each : heard.notices)
-    change(each);
+  for (std::string& each : heard.notices) change(each);
 }
 
 } // namespace weir::compare

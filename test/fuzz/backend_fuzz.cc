@@ -12,8 +12,12 @@ namespace {
 
 using namespace weir;
 
-Bytes body(const std::string& message) { return as_bytes(message).subspan(wire::kHeaderSize); }
-void same(const std::string& encoded, Bytes bytes) { WEIR_CHECK(as_text(body(encoded)) == as_text(bytes)); }
+Bytes body(const std::string& message) {
+  return as_bytes(message).subspan(wire::kHeaderSize);
+}
+void same(const std::string& encoded, Bytes bytes) {
+  WEIR_CHECK(as_text(body(encoded)) == as_text(bytes));
+}
 
 void authentication(Bytes bytes) {
   const auto message = wire::parse_authentication(bytes);
@@ -51,7 +55,7 @@ void rows(char tag, Bytes bytes) {
   same(out, bytes);
 }
 
-}  // namespace
+} // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   if (size == 0) return 0;
@@ -59,38 +63,40 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const char tag = static_cast<char>(data[0]);
   std::string out;
   switch (tag) {
-    case 'R': authentication(bytes); break;
-    case 'S':
-      if (const auto message = wire::parse_parameter_status(bytes)) {
-        wire::encode_parameter_status(out, message->name, message->value);
-        same(out, bytes);
-      }
-      break;
-    case 'K':
-      if (const auto key = wire::parse_backend_key_data(bytes)) WEIR_CHECK(key->key.size() + 4 == bytes.size());
-      break;
-    case 'Z': wire::parse_ready_for_query(bytes); break;
-    case 'C':
-      if (const auto text = wire::parse_command_complete(bytes)) WEIR_CHECK(text->size() + 1 == bytes.size());
-      break;
-    case 'E':
-    case 'N': error_fields(bytes); break;
-    case 'T':
-    case 'D': rows(tag, bytes); break;
-    case 'A': wire::parse_notification(bytes); break;
-    case 'G':
-    case 'H':
-    case 'W':
-      if (const auto copy = wire::parse_copy_response(bytes)) {
-        WEIR_CHECK(copy->column_formats.size() + 3 == bytes.size());
-      }
-      break;
-    case 'v':
-      if (const auto negotiate = wire::parse_negotiate_protocol_version(bytes)) {
-        WEIR_CHECK(negotiate->options.size() + 8 <= bytes.size());
-      }
-      break;
-    default: break;
+  case 'R': authentication(bytes); break;
+  case 'S':
+    if (const auto message = wire::parse_parameter_status(bytes)) {
+      wire::encode_parameter_status(out, message->name, message->value);
+      same(out, bytes);
+    }
+    break;
+  case 'K':
+    if (const auto key = wire::parse_backend_key_data(bytes))
+      WEIR_CHECK(key->key.size() + 4 == bytes.size());
+    break;
+  case 'Z': wire::parse_ready_for_query(bytes); break;
+  case 'C':
+    if (const auto text = wire::parse_command_complete(bytes))
+      WEIR_CHECK(text->size() + 1 == bytes.size());
+    break;
+  case 'E':
+  case 'N': error_fields(bytes); break;
+  case 'T':
+  case 'D': rows(tag, bytes); break;
+  case 'A': wire::parse_notification(bytes); break;
+  case 'G':
+  case 'H':
+  case 'W':
+    if (const auto copy = wire::parse_copy_response(bytes)) {
+      WEIR_CHECK(copy->column_formats.size() + 3 == bytes.size());
+    }
+    break;
+  case 'v':
+    if (const auto negotiate = wire::parse_negotiate_protocol_version(bytes)) {
+      WEIR_CHECK(negotiate->options.size() + 8 <= bytes.size());
+    }
+    break;
+  default: break;
   }
   return 0;
 }

@@ -1,5 +1,6 @@
 // Names of clients into the catalogue question, and rows of a server out of its answer.
-// Input: fields separated by 0x1F, rows by 0x1E; the first row holds the names, each with its kind's letter in front.
+// Input: fields separated by 0x1F, rows by 0x1E; the first row holds the names, each with its
+// kind's letter in front.
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -21,7 +22,7 @@ std::vector<std::string> split(const std::string& text, char separator) {
   return parts;
 }
 
-}  // namespace
+} // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace weir;

@@ -11,8 +11,7 @@
 namespace {
 
 void require(bool holds, const char* what) {
-  if (holds)
-    return;
+  if (holds) return;
   std::fprintf(stderr, "%s\n", what);
   std::abort();
 }

@@ -13,7 +13,7 @@ void require(bool condition) {
   if (!condition) std::abort();
 }
 
-}  // namespace
+} // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using weir::admin::PgpoolCommand;
@@ -27,7 +27,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   require(command->value.size() < size);
   require(command->value.empty() || command->kind == PgpoolCommand::Kind::Set);
   const auto again = weir::admin::parse_pgpool(" \n" + std::string(words) + " ");
-  require(again && again->kind == command->kind && again->name == command->name && again->value == command->value);
+  require(again && again->kind == command->kind && again->name == command->name &&
+          again->value == command->value);
   if (command->kind != PgpoolCommand::Kind::Show) return 0;
   const auto rows = weir::admin::show_parameters(weir::config::Config(), command->name);
   require(rows ? !rows->columns.empty() : rows.error().message.size() < 200);

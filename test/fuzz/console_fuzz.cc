@@ -12,7 +12,7 @@ void require(bool condition) {
   if (!condition) std::abort();
 }
 
-}  // namespace
+} // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using weir::admin::ConsoleCommand;
@@ -20,19 +20,24 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string_view text(reinterpret_cast<const char*>(data), size);
   const auto command = weir::admin::parse_console(text);
   if (!command) {
-    require(!command.error().message.empty() && command.error().message.size() < 200 && command.error().sqlstate.size() == 5);
+    require(!command.error().message.empty() && command.error().message.size() < 200 &&
+            command.error().sqlstate.size() == 5);
     return 0;
   }
   const auto again = weir::admin::parse_console(" \n" + std::string(text) + " \t");
-  require(again && again->kind == command->kind && again->user == command->user && again->database == command->database && again->limits == command->limits);
+  require(again && again->kind == command->kind && again->user == command->user &&
+          again->database == command->database && again->limits == command->limits);
   if (command->kind != Kind::SetLimits) {
-    require(command->user.empty() && command->database.empty() && command->limits.empty() && !command->needs_admin());
+    require(command->user.empty() && command->database.empty() && command->limits.empty() &&
+            !command->needs_admin());
     return 0;
   }
   using weir::config::Section;
-  require(command->user.empty() == (command->section == Section::Databases) && command->database.empty() == (command->section == Section::Users));
+  require(command->user.empty() == (command->section == Section::Databases) &&
+          command->database.empty() == (command->section == Section::Users));
   require(command->user.size() <= 63 && command->database.size() <= 63);
   weir::config::RuntimeLimits limits;
-  require(weir::config::parse_runtime_limits(command->section, command->limits, limits).has_value());
+  require(
+      weir::config::parse_runtime_limits(command->section, command->limits, limits).has_value());
   return 0;
 }

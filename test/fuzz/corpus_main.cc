@@ -20,5 +20,5 @@ int main(int argc, char** argv) {
     }
   }
   std::printf("%d corpus files\n", files);
-  return files >= 10 ? 0 : 1;  // a corpus that vanished must not pass
+  return files >= 10 ? 0 : 1; // a corpus that vanished must not pass
 }

@@ -25,7 +25,7 @@ std::vector<std::string> split(const std::string& text, char separator) {
   return parts;
 }
 
-}  // namespace
+} // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace weir;
@@ -33,7 +33,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   std::vector<std::vector<std::optional<std::string>>> rows;
   for (const std::string& line : split(text, '\x1E')) {
     auto& row = rows.emplace_back();
-    for (std::string& value : split(line, '\x1F')) row.push_back(value == "\\N" ? std::nullopt : std::optional<std::string>(std::move(value)));
+    for (std::string& value : split(line, '\x1F'))
+      row.push_back(value == "\\N" ? std::nullopt : std::optional<std::string>(std::move(value)));
   }
   if (const auto found = child::parse_findings(rows)) {
     child::SessionState state;
@@ -48,6 +49,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   child::CodeTraces traces;
   child::add_traces(text, traces);
   for (const std::string& name : traces.parameters) WEIR_CHECK(name.find('.') != std::string::npos);
-  WEIR_CHECK(!traces.quiet || (!traces.unseen && !traces.unclear_names && traces.parameters.empty()));
+  WEIR_CHECK(!traces.quiet ||
+             (!traces.unseen && !traces.unclear_names && traces.parameters.empty()));
   return 0;
 }

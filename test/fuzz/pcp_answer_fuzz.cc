@@ -1,4 +1,5 @@
-// What a server, or something else that listens there, may tell a PCP client; and the client's file of passwords.
+// What a server, or something else that listens there, may tell a PCP client; and the client's file
+// of passwords.
 #include <cstdint>
 #include <cstdlib>
 #include <string>
@@ -16,7 +17,7 @@ void require(bool condition) {
   if (!condition) std::abort();
 }
 
-}  // namespace
+} // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string_view text(reinterpret_cast<const char*>(data), size);
@@ -27,7 +28,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     if (next.kind != pcp::NextPacket::Kind::Whole) break;
     require(!pcp::print_error(pcp::parse_error(next.packet.body)).empty());
     const auto texts = pcp::texts_of(next.packet.body);
-    if (!texts.empty()) (texts[0] == "CommandComplete" ? reply.last : reply.rows.emplace_back()).assign(texts.begin() + 1, texts.end());
+    if (!texts.empty())
+      (texts[0] == "CommandComplete" ? reply.last : reply.rows.emplace_back())
+          .assign(texts.begin() + 1, texts.end());
     rest = rest.subspan(next.size);
   }
   for (const std::string_view tool : pcp::tool_names()) {

@@ -24,11 +24,12 @@ void one_packet(const pcp::Packet& packet) {
   const auto next = pcp::next_packet(as_bytes(again), pcp::kLongestRequest + 2);
   require(next.kind == pcp::NextPacket::Kind::Whole && next.size == again.size());
   const auto parsed = pcp::parse_request(next.packet);
-  require(parsed && parsed->command == request->command && parsed->id == request->id && parsed->letter == request->letter);
+  require(parsed && parsed->command == request->command && parsed->id == request->id &&
+          parsed->letter == request->letter);
   require(parsed->first == request->first && parsed->second == request->second);
 }
 
-}  // namespace
+} // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string_view text(reinterpret_cast<const char*>(data), size);
@@ -38,7 +39,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     if (next.kind != pcp::NextPacket::Kind::Whole) break;
     require(next.size >= 5 && next.size <= pcp::kLongestRequest + 1 && next.size <= rest.size());
     // A packet that is not all there is no packet yet, and never a violation.
-    for (std::size_t cut = 0; cut < next.size; ++cut) require(pcp::next_packet(rest.first(cut), pcp::kLongestRequest).kind == pcp::NextPacket::Kind::More);
+    for (std::size_t cut = 0; cut < next.size; ++cut)
+      require(pcp::next_packet(rest.first(cut), pcp::kLongestRequest).kind ==
+              pcp::NextPacket::Kind::More);
     one_packet(next.packet);
     rest = rest.subspan(next.size);
   }

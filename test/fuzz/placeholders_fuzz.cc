@@ -1,4 +1,5 @@
-// A command and, behind a line break, a value for %v -> a command that holds it, or an error that can be shown.
+// A command and, behind a line break, a value for %v -> a command that holds it, or an error that
+// can be shown.
 #include <cstdint>
 #include <cstdlib>
 #include <string>
@@ -12,14 +13,15 @@ void require(bool condition) {
   if (!condition) std::abort();
 }
 
-}  // namespace
+} // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using weir::command::expand;
   const std::string_view text(reinterpret_cast<const char*>(data), size);
   const std::size_t end = text.find('\n');
   const std::string_view command = text.substr(0, end);
-  const std::string value(end == std::string_view::npos ? std::string_view() : text.substr(end + 1));
+  const std::string value(end == std::string_view::npos ? std::string_view()
+                                                        : text.substr(end + 1));
   const auto plain = expand(command, {{'v', "value"}});
   require(plain.has_value());
   const auto expanded = expand(command, {{'v', value}});

@@ -1,4 +1,5 @@
-// Values of the watchdog's store, whatever the bytes: understood, and then they mean the same again, or refused.
+// Values of the watchdog's store, whatever the bytes: understood, and then they mean the same
+// again, or refused.
 #include <cstddef>
 #include <cstdint>
 #include <string_view>

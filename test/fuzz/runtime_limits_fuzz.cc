@@ -1,4 +1,5 @@
-// What SET POOL, SET USER and SET DATABASE are given: limits within range, or an error that leaves all as it was. First byte: which.
+// What SET POOL, SET USER and SET DATABASE are given: limits within range, or an error that leaves
+// all as it was. First byte: which.
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
@@ -16,10 +17,12 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const RuntimeLimits before = limits;
   const auto status = parse_runtime_limits(kSections[data[0] % 3], text, limits);
   if (!status) {
-    WEIR_CHECK(limits == before && !status.error().message.empty() && status.error().message.size() < 200);
+    WEIR_CHECK(limits == before && !status.error().message.empty() &&
+               status.error().message.size() < 200);
     return 0;
   }
-  for (const std::int32_t value : {limits.pool_size, limits.min_pool_size, limits.reserve_pool_size, limits.max_connections, limits.max_client_connections}) {
+  for (const std::int32_t value : {limits.pool_size, limits.min_pool_size, limits.reserve_pool_size,
+                                   limits.max_connections, limits.max_client_connections}) {
     WEIR_CHECK(value >= -1);
   }
   return 0;

@@ -1,6 +1,7 @@
-// Hostile peers in a SCRAM exchange. Input: a letter, then the messages with 0x1E between them. 's': a client's, to
-// ScramServer; 'c': a server's, to ScramClient; 'a': bodies of 'p', to ClientAuth; 'b': bodies of 'R', to BackendAuth.
-// NONCE in a message stands for what the other side made up.
+// Hostile peers in a SCRAM exchange. Input: a letter, then the messages with 0x1E between them.
+// 's': a client's, to ScramServer; 'c': a server's, to ScramClient; 'a': bodies of 'p', to
+// ClientAuth; 'b': bodies of 'R', to BackendAuth. NONCE in a message stands for what the other side
+// made up.
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -42,7 +43,9 @@ std::string nonce_in(const std::string& message) {
 }
 
 // A verifier that no proof opens, with cheap iterations.
-auth::ScramVerifier verifier() { return {1, "salt", std::string(32, 'k'), std::string(32, 's')}; }
+auth::ScramVerifier verifier() {
+  return {1, "salt", std::string(32, 'k'), std::string(32, 's')};
+}
 
 void server(const std::vector<std::string>& messages) {
   auth::ScramServer side(verifier(), false);
@@ -66,14 +69,17 @@ void client(const std::vector<std::string>& messages) {
 }
 
 void client_auth(const std::vector<std::string>& messages) {
-  for (const auth::Method method : {auth::Method::Cleartext, auth::Method::Md5, auth::Method::ScramSha256}) {
+  for (const auth::Method method :
+       {auth::Method::Cleartext, auth::Method::Md5, auth::Method::ScramSha256}) {
     auth::KeyCache cache;
-    auth::ClientAuth side(method, "user", auth::Secret::from_stored(auth::format_scram_verifier(verifier())), cache);
+    auth::ClientAuth side(
+        method, "user", auth::Secret::from_stored(auth::format_scram_verifier(verifier())), cache);
     side.begin();
     for (const std::string& message : messages) {
       const auth::ClientAuthStep step = side.step(as_bytes(message));
       WEIR_CHECK(step.outcome != auth::ClientAuthStep::Outcome::Accept);
-      WEIR_CHECK((step.outcome == auth::ClientAuthStep::Outcome::More) == step.error.message.empty());
+      WEIR_CHECK((step.outcome == auth::ClientAuthStep::Outcome::More) ==
+                 step.error.message.empty());
     }
   }
 }
@@ -90,17 +96,17 @@ void backend_auth(const std::vector<std::string>& messages) {
   WEIR_CHECK(!side.done() || side.asked() == auth::AskedMethod::Trust);
 }
 
-}  // namespace
+} // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   if (size == 0) return 0;
   const auto messages = split({reinterpret_cast<const char*>(data) + 1, size - 1});
   switch (static_cast<char>(data[0])) {
-    case 's': server(messages); break;
-    case 'c': client(messages); break;
-    case 'a': client_auth(messages); break;
-    case 'b': backend_auth(messages); break;
-    default: break;
+  case 's': server(messages); break;
+  case 'c': client(messages); break;
+  case 'a': client_auth(messages); break;
+  case 'b': backend_auth(messages); break;
+  default: break;
   }
   return 0;
 }

@@ -8,7 +8,8 @@
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace weir;
-  const auto snapshot = child::decode_snapshot(Bytes(reinterpret_cast<const std::byte*>(data), size));
+  const auto snapshot =
+      child::decode_snapshot(Bytes(reinterpret_cast<const std::byte*>(data), size));
   if (!snapshot) return 0;
   std::string out;
   child::encode_snapshot(out, *snapshot);

@@ -1,5 +1,6 @@
-// One value of any bytes as each kind of number, as a switch, as a list, and for every parameter of the table. What a
-// parameter takes is taken again in the form in which it is shown, and is shown the same.
+// One value of any bytes as each kind of number, as a switch, as a list, and for every parameter of
+// the table. What a parameter takes is taken again in the form in which it is shown, and is shown
+// the same.
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -14,7 +15,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   static_cast<void>(parse_bool(text));
   static_cast<void>(parse_real(text));
   static_cast<void>(parse_octal(text));
-  for (const char* unit : {"", "ms", "s", "min", "B", "kB"}) static_cast<void>(parse_integer(text, unit));
+  for (const char* unit : {"", "ms", "s", "min", "B", "kB"})
+    static_cast<void>(parse_integer(text, unit));
   for (const Parameter& parameter : parameters()) {
     Config config;
     if (!set_parameter(config, parameter, text)) continue;

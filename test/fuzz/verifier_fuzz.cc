@@ -1,5 +1,5 @@
-// Stored secrets as they stand in a file, and the texts within them. Input: the secret; up to the first line feed it is
-// also taken as a password, as base64 and as an encrypted one.
+// Stored secrets as they stand in a file, and the texts within them. Input: the secret; up to the
+// first line feed it is also taken as a password, as base64 and as an encrypted one.
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -21,9 +21,11 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   }
   const auth::Secret secret = auth::Secret::from_stored(text);
   switch (secret.kind()) {
-    case auth::Secret::Kind::Plain: WEIR_CHECK(text.ends_with(secret.plain())); break;
-    case auth::Secret::Kind::Md5: WEIR_CHECK(auth::is_md5_hash(secret.md5_hash())); break;
-    case auth::Secret::Kind::Scram: WEIR_CHECK(secret.scram().stored_key.size() == auth::kScramKeySize); break;
+  case auth::Secret::Kind::Plain: WEIR_CHECK(text.ends_with(secret.plain())); break;
+  case auth::Secret::Kind::Md5: WEIR_CHECK(auth::is_md5_hash(secret.md5_hash())); break;
+  case auth::Secret::Kind::Scram:
+    WEIR_CHECK(secret.scram().stored_key.size() == auth::kScramKeySize);
+    break;
   }
   const auto parsed = auth::Secret::parse(text, "key");
   WEIR_CHECK(parsed || text.starts_with("AES"));

@@ -1,5 +1,5 @@
-// disable_load_balance_on_write = off, dml_adaptive and dml_adaptive_global: reads beside a block that has written, which of
-// them meet what was written, and that a client cannot tell.
+// disable_load_balance_on_write = off, dml_adaptive and dml_adaptive_global: reads beside a block
+// that has written, which of them meet what was written, and that a client cannot tell.
 #include <gtest/gtest.h>
 
 #include <sys/stat.h>
@@ -41,7 +41,8 @@ protected:
       const auto wanted = direct.exec_all(text);
       const auto got = through.exec_all(text);
       ASSERT_EQ(got.size(), wanted.size()) << text;
-      for (std::size_t i = 0; i < got.size(); ++i) EXPECT_EQ(got[i].text(), wanted[i].text()) << text;
+      for (std::size_t i = 0; i < got.size(); ++i)
+        EXPECT_EQ(got[i].text(), wanted[i].text()) << text;
       EXPECT_EQ(through.transaction(), direct.transaction()) << text;
     }
   }
@@ -57,10 +58,12 @@ protected:
   Connection client_{weir_.conninfo()};
 };
 
-INSTANTIATE_TEST_SUITE_P(Modes, AdaptiveTest, testing::Values("off", "dml_adaptive"), [](const auto& mode) { return std::string(mode.param); });
+INSTANTIATE_TEST_SUITE_P(Modes, AdaptiveTest, testing::Values("off", "dml_adaptive"),
+                         [](const auto& mode) { return std::string(mode.param); });
 
 TEST_P(AdaptiveTest, reads_run_beside_the_block) {
-  for (const char* begin : {"BEGIN", "START TRANSACTION", "BEGIN ISOLATION LEVEL READ COMMITTED", "BEGIN READ WRITE"}) {
+  for (const char* begin :
+       {"BEGIN", "START TRANSACTION", "BEGIN ISOLATION LEVEL READ COMMITTED", "BEGIN READ WRITE"}) {
     SCOPED_TRACE(begin);
     client_.must(begin);
     client_.must(kWrite);
@@ -82,12 +85,24 @@ TEST_P(AdaptiveTest, reads_run_beside_the_block) {
 
 TEST_P(AdaptiveTest, what_stays_in_the_block) {
   const std::vector<std::pair<std::string, std::string>> rows = {
-      {"BEGIN ISOLATION LEVEL REPEATABLE READ", kRead}, {"BEGIN ISOLATION LEVEL SERIALIZABLE", kRead},
-      {"BEGIN; SET LOCAL work_mem = '3MB'", kRead}, {"BEGIN; SET application_name = 'x'", kRead}, {"BEGIN; SELECT set_config('work_mem', '3MB', true)", kRead},
-      {"BEGIN; SET LOCAL ROLE app", kRead}, {"BEGIN; CREATE TABLE adaptive_made (x int)", kRead}, {"BEGIN; SAVEPOINT s; SET LOCAL work_mem = '3MB'; ROLLBACK TO s", kRead},
-      {"BEGIN; CREATE TEMP TABLE adaptive_temp (x int)", "SELECT count(*) FROM adaptive_temp"}, {"BEGIN; DECLARE c CURSOR FOR SELECT 1", kRead},
-      {"BEGIN", "SELECT now() > '2000-01-01'"}, {"BEGIN", "SELECT current_timestamp IS NULL"}, {"BEGIN", "SELECT txid_current() > 0"}, {"BEGIN", kRead + " FOR SHARE"},
-      {"BEGIN", "SHOW transaction_isolation"}, {"BEGIN", "/*NO LOAD BALANCE*/ " + kRead}, {"BEGIN", "SELECT 1; SAVEPOINT s"}, {"BEGIN", "SELECT count(*) FROM pg_stat_activity"},
+      {"BEGIN ISOLATION LEVEL REPEATABLE READ", kRead},
+      {"BEGIN ISOLATION LEVEL SERIALIZABLE", kRead},
+      {"BEGIN; SET LOCAL work_mem = '3MB'", kRead},
+      {"BEGIN; SET application_name = 'x'", kRead},
+      {"BEGIN; SELECT set_config('work_mem', '3MB', true)", kRead},
+      {"BEGIN; SET LOCAL ROLE app", kRead},
+      {"BEGIN; CREATE TABLE adaptive_made (x int)", kRead},
+      {"BEGIN; SAVEPOINT s; SET LOCAL work_mem = '3MB'; ROLLBACK TO s", kRead},
+      {"BEGIN; CREATE TEMP TABLE adaptive_temp (x int)", "SELECT count(*) FROM adaptive_temp"},
+      {"BEGIN; DECLARE c CURSOR FOR SELECT 1", kRead},
+      {"BEGIN", "SELECT now() > '2000-01-01'"},
+      {"BEGIN", "SELECT current_timestamp IS NULL"},
+      {"BEGIN", "SELECT txid_current() > 0"},
+      {"BEGIN", kRead + " FOR SHARE"},
+      {"BEGIN", "SHOW transaction_isolation"},
+      {"BEGIN", "/*NO LOAD BALANCE*/ " + kRead},
+      {"BEGIN", "SELECT 1; SAVEPOINT s"},
+      {"BEGIN", "SELECT count(*) FROM pg_stat_activity"},
       {"BEGIN; SET TRANSACTION ISOLATION LEVEL SERIALIZABLE", kRead},
   };
   for (const auto& [begin, read] : rows) {
@@ -105,14 +120,19 @@ TEST_P(AdaptiveTest, a_client_cannot_tell) {
   same({"BEGIN", kWrite, kRead, marked + "; " + kRead, "", "COMMIT", kRead});
   same({"BEGIN", kWrite, "SELECT 1/0", kRead, "COMMIT", kRead});
   same({"BEGIN", kWrite, "SELECT 1/(id - 1) FROM plain WHERE id = 1", "SELECT 1", "ROLLBACK"});
-  same({"BEGIN", kWrite, "SELECT 10/(5 - id) FROM plain WHERE id <= 8 ORDER BY id", kRead, "ROLLBACK", kRead});
-  same({"BEGIN", kWrite, "SELECT repeat('x', 1000), 1/(100 - id) FROM plain ORDER BY id", kRead, "ROLLBACK", kRead});
-  same({"BEGIN", kWrite, "SAVEPOINT s", kRead, "SELECT v, 1/(100 - id) FROM plain ORDER BY id", "ROLLBACK TO s", kRead, "SELECT count(*) FROM written WHERE v = 'adaptive'", "ROLLBACK"});
+  same({"BEGIN", kWrite, "SELECT 10/(5 - id) FROM plain WHERE id <= 8 ORDER BY id", kRead,
+        "ROLLBACK", kRead});
+  same({"BEGIN", kWrite, "SELECT repeat('x', 1000), 1/(100 - id) FROM plain ORDER BY id", kRead,
+        "ROLLBACK", kRead});
+  same({"BEGIN", kWrite, "SAVEPOINT s", kRead, "SELECT v, 1/(100 - id) FROM plain ORDER BY id",
+        "ROLLBACK TO s", kRead, "SELECT count(*) FROM written WHERE v = 'adaptive'", "ROLLBACK"});
   same({"BEGIN", kWrite, "SELECT 1; SELECT 1/0", "ROLLBACK"});
-  same({"BEGIN", kWrite, kRead, "SELECT v, 1/(100 - id) FROM plain ORDER BY id", "COMMIT", "SELECT count(*) FROM written WHERE v = 'adaptive'"});
+  same({"BEGIN", kWrite, kRead, "SELECT v, 1/(100 - id) FROM plain ORDER BY id", "COMMIT",
+        "SELECT count(*) FROM written WHERE v = 'adaptive'"});
   same({"BEGIN", kWrite, "SELECT nosuch FROM plain", "ROLLBACK"});
   same({"BEGIN", kWrite, kRead, "COMMIT AND CHAIN", kRead, "ROLLBACK"});
-  same({"BEGIN READ ONLY", "SELECT pg_is_in_recovery()", kRead, "SHOW transaction_read_only", "DELETE FROM written", "ROLLBACK"});
+  same({"BEGIN READ ONLY", "SELECT pg_is_in_recovery()", kRead, "SHOW transaction_read_only",
+        "DELETE FROM written", "ROLLBACK"});
   same({"BEGIN", kWrite, kRead, "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE", "ROLLBACK"});
 }
 
@@ -120,19 +140,56 @@ TEST_P(AdaptiveTest, extended_protocol) {
   const auto run = [](std::string_view name) { return msg::bind("", name) + execute(""); };
   const std::string write = parse("", kWrite) + run("") + sync();
   const std::string read = parse("", kRead) + run("") + sync();
-  // Sorted first and divided afterwards, whatever the planner knows of the table: the error comes behind rows.
-  const std::string broken = "SELECT repeat('x', 1000), 1/(100 - id) FROM (SELECT id FROM plain ORDER BY id OFFSET 0) p";
+  // Sorted first and divided afterwards, whatever the planner knows of the table: the error comes
+  // behind rows.
+  const std::string broken =
+      "SELECT repeat('x', 1000), 1/(100 - id) FROM (SELECT id FROM plain ORDER BY id OFFSET 0) p";
   const std::vector<std::string> batches = {
-      query("BEGIN"), write, read, parse("", kRead) + msg::bind("", "") + describe('P', "") + execute("") + run("") + sync(), parse("s", kRead) + describe('S', "s") + sync(),
-      run("s") + sync(), run("s") + run("s") + sync(), parse("", kRead) + flush() + sync(), parse("", kRead) + msg::bind("", "") + execute("") + flush() + sync(),
-      parse("", "SELECT v FROM plain ORDER BY id") + msg::bind("", "") + execute("", 2) + sync(), execute("", 2) + sync(),
-      parse("", "SELECT v FROM plain ORDER BY id") + msg::bind("p", "") + execute("p", 2) + sync(), read, execute("p", 2) + sync(),
-      parse("s", "SELECT 1") + sync(), read, query("ROLLBACK"),
-      query("BEGIN"), write, close('S', "s") + parse("s", kRead) + run("s") + sync(), run("s") + sync(), query("COMMIT"), run("s") + sync(),
-      query("BEGIN"), write, parse("", "SELECT 1/0") + run("") + sync(), read, query("ROLLBACK"), read,
-      query("BEGIN"), write, parse("t", broken) + run("t") + run("s") + sync(), read, query("ROLLBACK"), run("s") + sync(),
-      query("BEGIN"), write, parse("", broken) + run("") + sync(), query("COMMIT"),
-      query("BEGIN"), write, parse("u", "SELECT nosuch FROM plain") + sync(), run("u") + sync(), query("ROLLBACK"), parse("u", "SELECT 5") + run("u") + sync(),
+      query("BEGIN"),
+      write,
+      read,
+      parse("", kRead) + msg::bind("", "") + describe('P', "") + execute("") + run("") + sync(),
+      parse("s", kRead) + describe('S', "s") + sync(),
+      run("s") + sync(),
+      run("s") + run("s") + sync(),
+      parse("", kRead) + flush() + sync(),
+      parse("", kRead) + msg::bind("", "") + execute("") + flush() + sync(),
+      parse("", "SELECT v FROM plain ORDER BY id") + msg::bind("", "") + execute("", 2) + sync(),
+      execute("", 2) + sync(),
+      parse("", "SELECT v FROM plain ORDER BY id") + msg::bind("p", "") + execute("p", 2) + sync(),
+      read,
+      execute("p", 2) + sync(),
+      parse("s", "SELECT 1") + sync(),
+      read,
+      query("ROLLBACK"),
+      query("BEGIN"),
+      write,
+      close('S', "s") + parse("s", kRead) + run("s") + sync(),
+      run("s") + sync(),
+      query("COMMIT"),
+      run("s") + sync(),
+      query("BEGIN"),
+      write,
+      parse("", "SELECT 1/0") + run("") + sync(),
+      read,
+      query("ROLLBACK"),
+      read,
+      query("BEGIN"),
+      write,
+      parse("t", broken) + run("t") + run("s") + sync(),
+      read,
+      query("ROLLBACK"),
+      run("s") + sync(),
+      query("BEGIN"),
+      write,
+      parse("", broken) + run("") + sync(),
+      query("COMMIT"),
+      query("BEGIN"),
+      write,
+      parse("u", "SELECT nosuch FROM plain") + sync(),
+      run("u") + sync(),
+      query("ROLLBACK"),
+      parse("u", "SELECT 5") + run("u") + sync(),
   };
   RawClient direct(cluster_.port(0));
   RawClient through(weir_.port());
@@ -168,13 +225,19 @@ TEST_P(AdaptiveTest, extended_reads_run_beside_the_block) {
   EXPECT_EQ(named[1], 0);
 }
 
-// An error behind the first row: the client has it already, and the block on the primary must have failed too.
+// An error behind the first row: the client has it already, and the block on the primary must have
+// failed too.
 TEST_P(AdaptiveTest, an_error_in_the_middle_fails_the_block) {
   client_.must("BEGIN");
   client_.must("INSERT INTO written(v) VALUES ('must not stay')");
-  // Sorted first and divided afterwards, whatever the planner knows of the table: the error comes behind rows.
-  const std::string broken = "SELECT repeat('x', 1000), 1/(100 - id) FROM (SELECT id FROM plain ORDER BY id OFFSET 0) p";
-  ASSERT_TRUE(wait_until([&] { return client_.exec("SHOW ROUTE $route$" + broken + "$route$").text().find("ReadAside") != std::string::npos; }));
+  // Sorted first and divided afterwards, whatever the planner knows of the table: the error comes
+  // behind rows.
+  const std::string broken =
+      "SELECT repeat('x', 1000), 1/(100 - id) FROM (SELECT id FROM plain ORDER BY id OFFSET 0) p";
+  ASSERT_TRUE(wait_until([&] {
+    return client_.exec("SHOW ROUTE $route$" + broken + "$route$").text().find("ReadAside") !=
+           std::string::npos;
+  }));
   EXPECT_GT(node_of(broken), 0);
   EXPECT_EQ(client_.transaction(), 'E');
   EXPECT_EQ(client_.exec("INSERT INTO written(v) VALUES ('must not stay')").sqlstate, "25P02");
@@ -185,8 +248,15 @@ TEST_P(AdaptiveTest, an_error_in_the_middle_fails_the_block) {
 TEST_P(AdaptiveTest, a_cancel_fails_the_block) {
   client_.must("BEGIN");
   client_.must(kWrite);
-  ASSERT_TRUE(wait_until([&] { return client_.exec("SHOW ROUTE 'SELECT count(*) FROM wide a WHERE a.v > a.v'").text().find("ReadAside") != std::string::npos; }));
-  ASSERT_EQ(PQsendQuery(client_.raw(), "SELECT count(*) FROM wide a, wide b, wide c WHERE a.v > b.v /* long aside */"), 1);
+  ASSERT_TRUE(wait_until([&] {
+    return client_.exec("SHOW ROUTE 'SELECT count(*) FROM wide a WHERE a.v > a.v'")
+               .text()
+               .find("ReadAside") != std::string::npos;
+  }));
+  ASSERT_EQ(
+      PQsendQuery(client_.raw(),
+                  "SELECT count(*) FROM wide a, wide b, wide c WHERE a.v > b.v /* long aside */"),
+      1);
   ASSERT_TRUE(wait_until([&] { return !weir_.nodes_of("long aside").empty(); }));
   EXPECT_GT(weir_.nodes_of("long aside").front(), 0);
   PGcancel* cancel = PQgetCancel(client_.raw());
@@ -195,7 +265,8 @@ TEST_P(AdaptiveTest, a_cancel_fails_the_block) {
   PQfreeCancel(cancel);
   const ResultPtr result(PQgetResult(client_.raw()));
   EXPECT_EQ(to_answer(result.get()).sqlstate, "57014");
-  while (ResultPtr rest{PQgetResult(client_.raw())}) {}
+  while (ResultPtr rest{PQgetResult(client_.raw())}) {
+  }
   EXPECT_EQ(client_.transaction(), 'E');
   EXPECT_EQ(weir_.nodes_of("long aside").size(), 1U);
   client_.must("ROLLBACK");
@@ -205,7 +276,7 @@ TEST(AdaptiveNodes, a_standby_that_dies_under_a_read) {
   Cluster cluster;
   Pgweir weir(cluster, {{"disable_load_balance_on_write", "'off'"}, {"backend_weight2", "0"}});
   Connection client(weir.conninfo());
-  client.must("SET synchronous_commit = local");  // nobody waits for the dead one
+  client.must("SET synchronous_commit = local"); // nobody waits for the dead one
   ASSERT_TRUE(ready(weir, client));
   client.must("BEGIN");
   client.must("INSERT INTO written(v) VALUES ('survives')");
@@ -225,7 +296,13 @@ protected:
     Connection known(weir_.conninfo());
     for (const std::string& sql : {write, read}) {
       // Of some kinds of statements the names are never asked for.
-      wait_until([&] { return known.exec("SHOW ROUTE $route$" + sql + "$route$").text().find("not known yet") == std::string::npos; }, std::chrono::seconds(5));
+      wait_until(
+          [&] {
+            return known.exec("SHOW ROUTE $route$" + sql + "$route$")
+                       .text()
+                       .find("not known yet") == std::string::npos;
+          },
+          std::chrono::seconds(5));
     }
     Connection client(weir_.conninfo());
     client.must("BEGIN");
@@ -236,18 +313,22 @@ protected:
     return node > 0;
   }
   const Cluster& cluster_ = Cluster::shared();
-  Pgweir weir_{cluster_, {{"disable_load_balance_on_write", "'dml_adaptive'"}, {"dml_adaptive_object_relationship_list", "'written:vw,wide:matv'"}}};
+  Pgweir weir_{cluster_,
+               {{"disable_load_balance_on_write", "'dml_adaptive'"},
+                {"dml_adaptive_object_relationship_list", "'written:vw,wide:matv'"}}};
   Connection client_{weir_.conninfo()};
 };
 
 TEST_F(DmlAdaptiveTest, only_readers_of_what_was_written_stay) {
   EXPECT_TRUE(aside_after(kWrite, kRead));
   EXPECT_TRUE(aside_after("UPDATE written SET v = v WHERE id = -1", "SELECT count(*) FROM wide"));
-  EXPECT_TRUE(aside_after("WITH w AS (DELETE FROM written WHERE id = -1 RETURNING id) SELECT * FROM w", kRead));
+  EXPECT_TRUE(aside_after(
+      "WITH w AS (DELETE FROM written WHERE id = -1 RETURNING id) SELECT * FROM w", kRead));
   EXPECT_FALSE(aside_after(kWrite, "SELECT count(*) FROM written"));
   EXPECT_FALSE(aside_after(kWrite, "SELECT count(*) FROM plain, written"));
   EXPECT_FALSE(aside_after("UPDATE plain SET v = v WHERE id = -1", kRead));
-  EXPECT_FALSE(aside_after("UPDATE plain SET v = v WHERE id = -1", "SELECT v FROM other.plain WHERE id = 1"));
+  EXPECT_FALSE(aside_after("UPDATE plain SET v = v WHERE id = -1",
+                           "SELECT v FROM other.plain WHERE id = 1"));
   EXPECT_FALSE(aside_after("SELECT f_writes('x')", kRead));
   EXPECT_FALSE(aside_after(kWrite, "SELECT f_stable(1)"));
   EXPECT_FALSE(aside_after(kWrite, "SELECT count(*) FROM parted"));
@@ -259,7 +340,8 @@ TEST_F(DmlAdaptiveTest, only_readers_of_what_was_written_stay) {
 TEST_F(DmlAdaptiveTest, the_list_of_dependent_objects) {
   EXPECT_FALSE(aside_after(kWrite, "SELECT v FROM vw WHERE id = 1"));
   EXPECT_FALSE(aside_after("UPDATE wide SET v = v WHERE id = -1", "SELECT count(*) FROM matv"));
-  // A view that is listed reads nothing but what it is listed with; another one might read anything.
+  // A view that is listed reads nothing but what it is listed with; another one might read
+  // anything.
   EXPECT_TRUE(aside_after("UPDATE wide SET v = v WHERE id = -1", "SELECT v FROM vw WHERE id = 1"));
 }
 
@@ -282,26 +364,30 @@ TEST_F(DmlAdaptiveTest, show_route_tells_why) {
   client_.must("BEGIN");
   client_.must(kWrite);
   EXPECT_NE(client_.exec("SHOW ROUTE '" + kRead + "'").text().find("ReadAside"), std::string::npos);
-  EXPECT_NE(client_.exec("SHOW ROUTE 'SELECT * FROM written'").text().find("WrittenTable"), std::string::npos);
+  EXPECT_NE(client_.exec("SHOW ROUTE 'SELECT * FROM written'").text().find("WrittenTable"),
+            std::string::npos);
   client_.must("ROLLBACK");
 }
 
 class GlobalTest : public testing::Test {
 protected:
-  // Without measurements of the delay only track_table_mutation_max_staleness ends it, also that a statement whose names were
-  // not known yet counts as a write of everything.
+  // Without measurements of the delay only track_table_mutation_max_staleness ends it, also that a
+  // statement whose names were not known yet counts as a write of everything.
   static bool settled(Pgweir& weir, Connection& client, const std::string& read) {
     return wait_until([&] { return weir.node_of(client, read) > 0; }, std::chrono::seconds(60));
   }
   static Settings settings(Settings more = {}) {
-    Settings all = {{"disable_load_balance_on_write", "'dml_adaptive_global'"}, {"track_table_mutation_cold_start_duration", "0"}, {"sr_check_period", "1"}};
+    Settings all = {{"disable_load_balance_on_write", "'dml_adaptive_global'"},
+                    {"track_table_mutation_cold_start_duration", "0"},
+                    {"sr_check_period", "1"}};
     for (auto& [name, value] : more) all[name] = value;
     return all;
   }
   const Cluster& cluster_ = Cluster::shared();
 };
 
-// The delay of a quiet standby is 0: a table is free again after 100 ms. Only what stays is told by the test's order.
+// The delay of a quiet standby is 0: a table is free again after 100 ms. Only what stays is told by
+// the test's order.
 TEST_F(GlobalTest, readers_of_what_anybody_wrote_stay_for_a_while) {
   Pgweir weir(cluster_, settings({{"track_table_mutation_ttl_factor", "100"}}));
   Connection writer(weir.conninfo());
@@ -315,17 +401,22 @@ TEST_F(GlobalTest, readers_of_what_anybody_wrote_stay_for_a_while) {
     writer.must(kWrite);
     if (weir.node_of(reader, count) == 0) ++kept;
   }
-  EXPECT_GE(kept, 5);  // on a busy machine more time may pass between two statements
+  EXPECT_GE(kept, 5); // on a busy machine more time may pass between two statements
   EXPECT_TRUE(weir.logged("RecentlyWritten"));
   EXPECT_TRUE(weir.reaches_standby(reader, count));
   EXPECT_TRUE(weir.reaches_standby(writer, count));
 }
 
 TEST_F(GlobalTest, other_tables_are_read_on_standbys_at_once) {
-  Pgweir weir(cluster_, settings({{"sr_check_period", "0"}, {"track_table_mutation_max_staleness", "12000"}}));
+  Pgweir weir(cluster_, settings({{"sr_check_period", "0"},
+                                  {"track_table_mutation_max_staleness", "12000"}}));
   Connection writer(weir.conninfo());
   Connection reader(weir.conninfo());
-  ASSERT_TRUE(wait_until([&] { return writer.exec("SHOW ROUTE 'INSERT INTO audit(what) VALUES (1)'").text().find("audit: known, harmless") != std::string::npos; }));
+  ASSERT_TRUE(wait_until([&] {
+    return writer.exec("SHOW ROUTE 'INSERT INTO audit(what) VALUES (1)'")
+               .text()
+               .find("audit: known, harmless") != std::string::npos;
+  }));
   ASSERT_TRUE(settled(weir, reader, kRead));
   ASSERT_TRUE(settled(weir, writer, kRead));
   ASSERT_TRUE(settled(weir, reader, "SELECT count(*) FROM vw"));
@@ -344,10 +435,15 @@ TEST_F(GlobalTest, other_tables_are_read_on_standbys_at_once) {
 }
 
 TEST_F(GlobalTest, a_block_counts_from_its_writes_on) {
-  Pgweir weir(cluster_, settings({{"sr_check_period", "0"}, {"track_table_mutation_max_staleness", "12000"}}));
+  Pgweir weir(cluster_, settings({{"sr_check_period", "0"},
+                                  {"track_table_mutation_max_staleness", "12000"}}));
   Connection writer(weir.conninfo());
   Connection reader(weir.conninfo());
-  ASSERT_TRUE(wait_until([&] { return writer.exec("SHOW ROUTE 'INSERT INTO audit(what) VALUES (1)'").text().find("audit: known, harmless") != std::string::npos; }));
+  ASSERT_TRUE(wait_until([&] {
+    return writer.exec("SHOW ROUTE 'INSERT INTO audit(what) VALUES (1)'")
+               .text()
+               .find("audit: known, harmless") != std::string::npos;
+  }));
   ASSERT_TRUE(settled(weir, writer, kRead));
   ASSERT_TRUE(settled(weir, reader, "SELECT count(*) FROM audit"));
   writer.must("BEGIN");
@@ -361,13 +457,18 @@ TEST_F(GlobalTest, a_block_counts_from_its_writes_on) {
 TEST_F(GlobalTest, the_beginning_is_cold) {
   Pgweir weir(cluster_, settings({{"track_table_mutation_cold_start_duration", "60000"}}));
   Connection client(weir.conninfo());
-  ASSERT_TRUE(wait_until([&] { return client.exec("SHOW ROUTE '" + kRead + "'").text().find("plain: known, harmless") != std::string::npos; }));
+  ASSERT_TRUE(wait_until([&] {
+    return client.exec("SHOW ROUTE '" + kRead + "'").text().find("plain: known, harmless") !=
+           std::string::npos;
+  }));
   EXPECT_EQ(weir.node_of(client, kRead), 0);
-  EXPECT_NE(client.exec("SHOW ROUTE '" + kRead + "'").text().find("RecentlyWritten"), std::string::npos);
+  EXPECT_NE(client.exec("SHOW ROUTE '" + kRead + "'").text().find("RecentlyWritten"),
+            std::string::npos);
 }
 
 TEST_F(GlobalTest, max_staleness_ends_it) {
-  Pgweir weir(cluster_, settings({{"sr_check_period", "0"}, {"track_table_mutation_max_staleness", "1500"}}));
+  Pgweir weir(cluster_,
+              settings({{"sr_check_period", "0"}, {"track_table_mutation_max_staleness", "1500"}}));
   Connection client(weir.conninfo());
   ASSERT_TRUE(weir.reaches_standby(client, kRead));
   client.must("UPDATE plain SET v = v WHERE id = -1");
@@ -378,10 +479,15 @@ TEST_F(GlobalTest, max_staleness_ends_it) {
 }
 
 TEST(DelaySource, a_command_tells_the_delays) {
-  Pgweir weir(Cluster::shared(), {{"replication_delay_source_cmd", "'./delays'"}, {"sr_check_period", "1"}, {"delay_threshold_by_time", "1000"}}, Pgweir::Unstarted{});
+  Pgweir weir(Cluster::shared(),
+              {{"replication_delay_source_cmd", "'./delays'"},
+               {"sr_check_period", "1"},
+               {"delay_threshold_by_time", "1000"}},
+              Pgweir::Unstarted{});
   const std::string file = weir.folder() + "/delays";
   const auto tell = [&](const std::string& what) {
-    weir.add_file("delays.new", "#!/bin/sh\necho \"$@\" >> " + weir.folder() + "/asked\necho '" + what + "'\n");
+    weir.add_file("delays.new",
+                  "#!/bin/sh\necho \"$@\" >> " + weir.folder() + "/asked\necho '" + what + "'\n");
     ASSERT_EQ(chmod((file + ".new").c_str(), 0700), 0);
     ASSERT_EQ(std::rename((file + ".new").c_str(), file.c_str()), 0);
   };
@@ -389,9 +495,11 @@ TEST(DelaySource, a_command_tells_the_delays) {
   weir.set("replication_delay_source_cmd", "'" + file + "'");
   weir.start();
   Connection client(weir.conninfo());
-  ASSERT_TRUE(wait_until([&] { return client.exec("SHOW POOL_NODES").text().find("0.020500 second") != std::string::npos; }));
+  ASSERT_TRUE(wait_until([&] {
+    return client.exec("SHOW POOL_NODES").text().find("0.020500 second") != std::string::npos;
+  }));
   EXPECT_NE(client.exec("SHOW POOL_NODES").text().find("5.000000 seconds"), std::string::npos);
-  EXPECT_TRUE(wait_until([&] {  // a session's own node may be the one that is behind
+  EXPECT_TRUE(wait_until([&] { // a session's own node may be the one that is behind
     Connection other(weir.conninfo());
     return weir.node_of(other, kRead) == 2;
   }));
@@ -404,10 +512,14 @@ TEST(DelaySource, a_command_tells_the_delays) {
   EXPECT_NE(asked.find(ports), std::string::npos);
   EXPECT_EQ(asked.find(":" + std::to_string(Cluster::shared().port(0))), std::string::npos);
   tell("nonsense 1");
-  EXPECT_TRUE(wait_until([&] { return client.exec("SHOW POOL_NODES").text().find("unknown") != std::string::npos; }));
+  EXPECT_TRUE(wait_until(
+      [&] { return client.exec("SHOW POOL_NODES").text().find("unknown") != std::string::npos; }));
   tell("1");
-  EXPECT_TRUE(wait_until([&] { return weir.logged("replication_delay_source_cmd has not told the delays: 2 numbers were expected"); }));
+  EXPECT_TRUE(wait_until([&] {
+    return weir.logged(
+        "replication_delay_source_cmd has not told the delays: 2 numbers were expected");
+  }));
 }
 
-}  // namespace
-}  // namespace weir::test
+} // namespace
+} // namespace weir::test

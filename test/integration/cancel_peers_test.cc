@@ -1,9 +1,9 @@
-// Cancel requests on lent connections, and those that come to another pgweir than the one that they are for.
+// Cancel requests on lent connections, and those that come to another pgweir than the one that they
+// are for.
 #include <gtest/gtest.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <sys/socket.h>
-#include <poll.h>
 
 #include <chrono>
 #include <fstream>
@@ -22,7 +22,8 @@ using namespace msg;
 // As outline, without the rows' values.
 std::string shape(const std::vector<Message>& answer) {
   std::string out;
-  for (const Message& message : answer) (out += out.empty() ? "" : " ") += message.tag == 'D' ? "D" : outline({message});
+  for (const Message& message : answer)
+    (out += out.empty() ? "" : " ") += message.tag == 'D' ? "D" : outline({message});
   return out;
 }
 
@@ -41,14 +42,24 @@ void cancel(int port, const RawClient& whom) {
 // Until the server runs a statement with MARK.
 bool runs(const Cluster& cluster, const std::string& mark) {
   Connection direct(cluster.conninfo(0));
-  return wait_until([&] { return direct.value("SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND pid <> pg_backend_pid() AND query LIKE '%" + mark + "%'") != "0"; });
+  return wait_until([&] {
+    return direct.value(
+               "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND pid <> pg_backend_pid() AND query LIKE '%" +
+               mark + "%'") != "0";
+  });
 }
 
 // Sections stand behind all parameters.
-void append(const Pgweir& weir, const std::string& lines) { std::ofstream(weir.config_file(), std::ios::app) << lines; }
+void append(const Pgweir& weir, const std::string& lines) {
+  std::ofstream(weir.config_file(), std::ios::app) << lines;
+}
 
 Settings lending(const Settings& more = {}) {
-  Settings all{{"pool_mode", "'transaction'"}, {"num_init_children", "2"}, {"default_pool_size", "1"}, {"load_balance_mode", "off"}, {"query_wait_timeout", "20"}};
+  Settings all{{"pool_mode", "'transaction'"},
+               {"num_init_children", "2"},
+               {"default_pool_size", "1"},
+               {"load_balance_mode", "off"},
+               {"query_wait_timeout", "20"}};
   for (const auto& [name, value] : more) all[name] = value;
   return all;
 }
@@ -64,7 +75,8 @@ TEST(cancel, who_waits_for_a_connection_is_told_at_once) {
   EXPECT_TRUE(second.silent(std::chrono::milliseconds(200)));
   cancel(weir.port(), second);
   EXPECT_EQ(shape(second.read_to_ready(std::chrono::seconds(5))), "E:57014 Z:I");
-  EXPECT_EQ(shape(first.ask(query("SELECT 1"))), "T D C:SELECT 1 Z:T") << "whoever has the connection is left alone";
+  EXPECT_EQ(shape(first.ask(query("SELECT 1"))), "T D C:SELECT 1 Z:T")
+      << "whoever has the connection is left alone";
   first.ask(query("COMMIT"));
   EXPECT_EQ(shape(second.ask(query("SELECT 1"))), "T D C:SELECT 1 Z:I");
 }
@@ -89,10 +101,12 @@ TEST(cancel, never_the_next_user_of_a_connection) {
   }
 }
 
-// Both ask something long and take it back at once, again and again: whatever of the last request is still under way, each hits.
+// Both ask something long and take it back at once, again and again: whatever of the last request
+// is still under way, each hits.
 TEST(cancel, one_right_behind_another) {
   for (const char* children : {"1", "2"}) {
-    Pgweir weir(Cluster::shared(), lending({{"num_init_children", children}, {"default_pool_size", "4"}}));
+    Pgweir weir(Cluster::shared(),
+                lending({{"num_init_children", children}, {"default_pool_size", "4"}}));
     std::vector<RawClient> clients;
     for (int i = 0; i < 2; ++i) clients.push_back(login(weir.port()));
     for (int round = 0; round < 100; ++round) {
@@ -104,7 +118,8 @@ TEST(cancel, one_right_behind_another) {
       }
       for (RawClient& client : clients) {
         const std::string answer = shape(client.read_to_ready());
-        ASSERT_NE(answer.find("E:57014 Z:I"), std::string::npos) << answer << " in round " << round << " with " << children << " children";
+        ASSERT_NE(answer.find("E:57014 Z:I"), std::string::npos)
+            << answer << " in round " << round << " with " << children << " children";
       }
     }
   }
@@ -141,7 +156,8 @@ TEST(cancel, those_who_have_gone_and_who_do_nothing) {
 class PeersTest : public testing::Test {
 protected:
   static std::string peers(int one, int two) {
-    return "[peers]\n1 = host=127.0.0.1 port=" + std::to_string(one) + "\n2 = host=localhost port=" + std::to_string(two) + "\n";
+    return "[peers]\n1 = host=127.0.0.1 port=" + std::to_string(one) +
+           "\n2 = host=localhost port=" + std::to_string(two) + "\n";
   }
 };
 
@@ -185,7 +201,8 @@ TEST_F(PeersTest, requests_for_nobody_end) {
   const Cluster& cluster = Cluster::shared();
   Pgweir one(cluster, lending({{"peer_id", "1"}}), Pgweir::Unstarted{});
   Pgweir two(cluster, lending({{"peer_id", "2"}}), Pgweir::Unstarted{});
-  append(one, "[peers]\n3 = host=127.0.0.1 port=" + std::to_string(two.port()) + "\n4 = host=127.0.0.1 port=" + std::to_string(reserve_port()) + "\n");
+  append(one, "[peers]\n3 = host=127.0.0.1 port=" + std::to_string(two.port()) +
+                  "\n4 = host=127.0.0.1 port=" + std::to_string(reserve_port()) + "\n");
   append(two, "[peers]\n3 = host=127.0.0.1 port=" + std::to_string(one.port()) + "\n");
   one.start();
   two.start();
@@ -195,7 +212,8 @@ TEST_F(PeersTest, requests_for_nobody_end) {
     EXPECT_TRUE(asker.wait_closed());
   };
   ask(cancel_request(0x00030000, std::string("\xff\xff\xff\xff", 4)));
-  EXPECT_TRUE(wait_until([&] { return one.logged("handed on too often") || two.logged("handed on too often"); }));
+  EXPECT_TRUE(wait_until(
+      [&] { return one.logged("handed on too often") || two.logged("handed on too often"); }));
   ask(cancel_request(0x00040000, std::string("\xff\xff\xff\xff", 4)));
   EXPECT_TRUE(wait_until([&] { return one.logged("peer 4 did not take a cancel request"); }));
   ask(cancel_request(0x00050000, std::string("\xff\xff\xff\xff", 4)));
@@ -208,7 +226,8 @@ TEST_F(PeersTest, requests_for_nobody_end) {
   EXPECT_EQ(shape(login(one.port()).ask(query("SELECT 1"))), "T D C:SELECT 1 Z:I");
 }
 
-// A peer that takes connections and never answers: who waits behind the one that it has is let go after cancel_wait_timeout.
+// A peer that takes connections and never answers: who waits behind the one that it has is let go
+// after cancel_wait_timeout.
 TEST_F(PeersTest, cancel_wait_timeout) {
   const UniqueFd silent(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
   sockaddr_in address{};
@@ -218,8 +237,12 @@ TEST_F(PeersTest, cancel_wait_timeout) {
   ASSERT_EQ(::bind(silent.get(), reinterpret_cast<sockaddr*>(&address), size), 0);
   ASSERT_EQ(::listen(silent.get(), 8), 0);
   ASSERT_EQ(::getsockname(silent.get(), reinterpret_cast<sockaddr*>(&address), &size), 0);
-  Pgweir weir(Cluster::shared(), lending({{"peer_id", "1"}, {"num_init_children", "1"}, {"cancel_wait_timeout", "1"}}), Pgweir::Unstarted{});
-  append(weir, "[peers]\n1 = host=127.0.0.1 port=" + std::to_string(weir.port()) + "\n2 = host=127.0.0.1 port=" + std::to_string(ntohs(address.sin_port)) + " pool_size=1\n");
+  Pgweir weir(Cluster::shared(),
+              lending({{"peer_id", "1"}, {"num_init_children", "1"}, {"cancel_wait_timeout", "1"}}),
+              Pgweir::Unstarted{});
+  append(weir, "[peers]\n1 = host=127.0.0.1 port=" + std::to_string(weir.port()) +
+                   "\n2 = host=127.0.0.1 port=" + std::to_string(ntohs(address.sin_port)) +
+                   " pool_size=1\n");
   weir.start();
   const std::string request = cancel_request(0x00020001, std::string("\0\0\1\3", 4));
   RawClient taken(weir.port());

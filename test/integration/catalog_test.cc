@@ -1,5 +1,5 @@
-// What the catalogue makes of names: where statements run on real servers, with views, functions, operators, types and
-// temporary objects, and that their answers are the primary's.
+// What the catalogue makes of names: where statements run on real servers, with views, functions,
+// operators, types and temporary objects, and that their answers are the primary's.
 #include <gtest/gtest.h>
 
 #include <cstdlib>
@@ -58,8 +58,7 @@ protected:
   std::string conninfo() const { return weir_.conninfo("app", kDatabase); }
   bool stays_on_primary(Connection& client, const std::string& sql) {
     for (int i = 0; i < 3; ++i) {
-      if (weir_.node_of(client, sql) != 0)
-        return false;
+      if (weir_.node_of(client, sql) != 0) return false;
       std::this_thread::sleep_for(
           std::chrono::milliseconds(20)); // nothing tells when facts have arrived
     }
@@ -70,7 +69,8 @@ protected:
   static inline std::unique_ptr<Connection> turn_;
 };
 
-// The catalogue was asked before somebody else made the table. What the client has written there is no reason to fear for its session.
+// The catalogue was asked before somebody else made the table. What the client has written there is
+// no reason to fear for its session.
 TEST_F(CatalogTest, a_table_that_is_younger_than_what_is_known_of_it) {
   Pgweir weir(Cluster::shared(), {{"pool_mode", "session"}, {"query_wait_timeout", "60"}});
   Connection client(weir.conninfo("app", kDatabase));
@@ -82,15 +82,21 @@ TEST_F(CatalogTest, a_table_that_is_younger_than_what_is_known_of_it) {
   });
   Connection super(Cluster::shared().conninfo(0, "postgres", kDatabase));
   super.must("CREATE TABLE late_one (x int); GRANT ALL ON late_one TO app");
-  const std::string who = " FROM pg_stat_activity WHERE pid = " + client.value("SELECT pg_backend_pid() /*NO LOAD BALANCE*/");
+  const std::string who = " FROM pg_stat_activity WHERE pid = " +
+                          client.value("SELECT pg_backend_pid() /*NO LOAD BALANCE*/");
   for (int i = 0; i < 3; ++i) {
     client.must("INSERT INTO late_one VALUES (1)");
     client.value(read + " LIMIT 1");
   }
   super.must("SELECT pg_terminate_backend(pid)" + who);
   expect_soon("it is gone", [&] { return super.value("SELECT count(*)" + who) == "0"; });
-  expect_soon("the session goes on", [&] { return client.exec("INSERT INTO late_one VALUES (1)").ok(); });
-  expect_soon("it is known", [&] { return weir.node_of(client, read) >= 0 && client.exec("SHOW ROUTE '" + read + "'").rows.at(0).at(2).value_or("") != "UnknownRelation"; });
+  expect_soon("the session goes on",
+              [&] { return client.exec("INSERT INTO late_one VALUES (1)").ok(); });
+  expect_soon("it is known", [&] {
+    return weir.node_of(client, read) >= 0 &&
+           client.exec("SHOW ROUTE '" + read + "'").rows.at(0).at(2).value_or("") !=
+               "UnknownRelation";
+  });
   super.must("DROP TABLE late_one");
 }
 
@@ -100,8 +106,7 @@ TEST_F(CatalogTest, table_of_statements) {
   int rows = 0;
   for (std::string line; std::getline(table, line);) {
     const std::size_t tab = line.find('\t');
-    if (line.empty() || line[0] == '#' || tab == std::string::npos)
-      continue;
+    if (line.empty() || line[0] == '#' || tab == std::string::npos) continue;
     const std::string where = line.substr(0, tab);
     const std::string sql = line.substr(tab + 1);
     SCOPED_TRACE(sql);
@@ -132,37 +137,46 @@ TEST_F(CatalogTest, a_body_is_judged_by_the_search_path) {
   another.must("SELECT set_config('search_path', 'public,a', false)");
   EXPECT_TRUE(weir_.reaches_standby(another, "SELECT uses_by_schema()"));
   another.must("SET search_path = \"Quoted\", public, a");
-  EXPECT_TRUE(stays_on_primary(another, "SELECT uses_by_schema()")) << "not read: every schema counts";
+  EXPECT_TRUE(stays_on_primary(another, "SELECT uses_by_schema()"))
+      << "not read: every schema counts";
 }
 
-// STABLE it may be: what follows sees what it has set, whichever way it was reached, and no other client does.
+// STABLE it may be: what follows sees what it has set, whichever way it was reached, and no other
+// client does.
 TEST_F(CatalogTest, what_a_stable_function_sets) {
   Connection super(Cluster::shared().conninfo(0, "postgres", kDatabase));
-  super.must("CREATE SCHEMA sets; GRANT USAGE ON SCHEMA sets TO app;"
-             "CREATE FUNCTION sets.path() RETURNS int LANGUAGE plpgsql STABLE AS $$BEGIN PERFORM set_config('search_path', 'b', false); RETURN 1; END$$;"
-             "CREATE FUNCTION sets.negated(int) RETURNS int LANGUAGE sql STABLE AS 'SELECT sets.path() - $1';"
-             "CREATE FUNCTION sets.by_default(x int DEFAULT sets.path()) RETURNS int LANGUAGE sql STABLE AS 'SELECT x';"
-             "CREATE OPERATOR sets.## (RIGHTARG = int, FUNCTION = sets.negated);"
-             "CREATE VIEW sets.seen AS SELECT sets.path();"
-             "CREATE DOMAIN sets.checked AS int CHECK (sets.path() = VALUE);"
-             "CREATE TABLE a.whose AS SELECT 'a' AS v; CREATE TABLE b.whose AS SELECT 'b' AS v;"
-             "GRANT SELECT ON sets.seen, a.whose, b.whose TO app");
+  super.must(
+      "CREATE SCHEMA sets; GRANT USAGE ON SCHEMA sets TO app;"
+      "CREATE FUNCTION sets.path() RETURNS int LANGUAGE plpgsql STABLE AS $$BEGIN PERFORM set_config('search_path', 'b', false); RETURN 1; END$$;"
+      "CREATE FUNCTION sets.negated(int) RETURNS int LANGUAGE sql STABLE AS 'SELECT sets.path() - $1';"
+      "CREATE FUNCTION sets.by_default(x int DEFAULT sets.path()) RETURNS int LANGUAGE sql STABLE AS 'SELECT x';"
+      "CREATE OPERATOR sets.## (RIGHTARG = int, FUNCTION = sets.negated);"
+      "CREATE VIEW sets.seen AS SELECT sets.path();"
+      "CREATE DOMAIN sets.checked AS int CHECK (sets.path() = VALUE);"
+      "CREATE TABLE a.whose AS SELECT 'a' AS v; CREATE TABLE b.whose AS SELECT 'b' AS v;"
+      "GRANT SELECT ON sets.seen, a.whose, b.whose TO app");
   const std::string lsn = super.value("SELECT pg_current_wal_insert_lsn()");
   for (int node = 1; node < kNodes; ++node) {
     Connection standby(Cluster::shared().conninfo(node, "postgres", "postgres"));
-    expect_soon("replay", [&] { return standby.value("SELECT pg_last_wal_replay_lsn() >= '" + lsn + "'") == "t"; });
+    expect_soon("replay", [&] {
+      return standby.value("SELECT pg_last_wal_replay_lsn() >= '" + lsn + "'") == "t";
+    });
   }
   Pgweir lending(Cluster::shared(), {{"pool_mode", "'transaction'"}, {"num_init_children", "1"}});
-  for (const std::string how : {"SELECT sets.path()", "SELECT sets.negated(0)", "SELECT sets.by_default()", "SELECT OPERATOR(sets.##) 0", "SELECT * FROM sets.seen",
-                                "SELECT 1::sets.checked", "COPY (SELECT sets.path()) TO STDOUT", "EXPLAIN ANALYZE SELECT sets.path()", "SELECT v FROM a.whose ORDER BY sets.path()",
-                                "SELECT (SELECT sets.path())", "BEGIN; SELECT sets.path(); COMMIT", "DECLARE c CURSOR WITH HOLD FOR SELECT sets.path()"}) {
+  for (const std::string how :
+       {"SELECT sets.path()", "SELECT sets.negated(0)", "SELECT sets.by_default()",
+        "SELECT OPERATOR(sets.##) 0", "SELECT * FROM sets.seen", "SELECT 1::sets.checked",
+        "COPY (SELECT sets.path()) TO STDOUT", "EXPLAIN ANALYZE SELECT sets.path()",
+        "SELECT v FROM a.whose ORDER BY sets.path()", "SELECT (SELECT sets.path())",
+        "BEGIN; SELECT sets.path(); COMMIT", "DECLARE c CURSOR WITH HOLD FOR SELECT sets.path()"}) {
     SCOPED_TRACE(how);
     for (Pgweir* weir : std::initializer_list<Pgweir*>{&weir_, &lending}) {
       // The facts first: while they are not known the session is bound in any case.
       expect_soon("facts", [&] {
         Connection warm(weir->conninfo("app", kDatabase));
         warm.exec(how);
-        return warm.exec("SHOW ROUTE '" + how + "'").text().find("CatalogPending") == std::string::npos;
+        return warm.exec("SHOW ROUTE '" + how + "'").text().find("CatalogPending") ==
+               std::string::npos;
       });
       Connection client(weir->conninfo("app", kDatabase));
       ASSERT_TRUE(weir->reaches_standby(client, "SELECT v FROM a.whose"));
@@ -198,8 +212,9 @@ TEST_F(CatalogTest, table_of_facts) {
   Connection super(Cluster::shared().conninfo(0, "postgres", "postgres"));
   super.exec(std::string("DROP DATABASE IF EXISTS ") + kFacts + " WITH (FORCE)");
   super.must(std::string("CREATE DATABASE ") + kFacts);
-  const std::string command = "PGWEIR_TEST_CONNINFO=\"" + Cluster::shared().conninfo(0, "postgres", kFacts) +
-                              "\" '" + test::binary_dir() + "/unit_lb' --gtest_filter=CatalogServer.*";
+  const std::string command = "PGWEIR_TEST_CONNINFO=\"" +
+                              Cluster::shared().conninfo(0, "postgres", kFacts) + "\" '" +
+                              test::binary_dir() + "/unit_lb' --gtest_filter=CatalogServer.*";
   EXPECT_EQ(std::system(command.c_str()), 0) << command;
   super.must(std::string("DROP DATABASE ") + kFacts + " WITH (FORCE)");
 }
@@ -236,7 +251,8 @@ TEST_F(CatalogTest, a_change_of_the_catalogue_that_code_makes_is_noticed) {
 
 // The time of a transaction is one and the same, though its reads may begin on a standby.
 TEST_F(CatalogTest, a_hidden_time_stays_the_same_when_a_block_moves) {
-  for (const char* reads : {"SELECT at FROM v_time", "SELECT at FROM v_on_time", "SELECT tells_time()", "SELECT now()"}) {
+  for (const char* reads : {"SELECT at FROM v_time", "SELECT at FROM v_on_time",
+                            "SELECT tells_time()", "SELECT now()"}) {
     Connection client(conninfo());
     ASSERT_TRUE(weir_.reaches_standby(client, reads)) << reads;
     ASSERT_TRUE(weir_.reaches_standby(client, "SELECT count(*) FROM plain"));
@@ -261,8 +277,9 @@ TEST_F(CatalogTest, a_hidden_time_stays_the_same_when_a_block_moves) {
 TEST_F(CatalogTest, quiet_doubt_leaves_the_session_free) {
   Connection client(conninfo());
   ASSERT_TRUE(weir_.reaches_standby(client, "SELECT count(*) FROM plain"));
-  for (const char* sql : {"SELECT * FROM v_locking", "SELECT asks_the_node()", "SELECT * FROM unlogged",
-                          "SELECT hides_nextval()", "SELECT count(*) FROM pg_stat_activity"}) {
+  for (const char* sql :
+       {"SELECT * FROM v_locking", "SELECT asks_the_node()", "SELECT * FROM unlogged",
+        "SELECT hides_nextval()", "SELECT count(*) FROM pg_stat_activity"}) {
     client.must(sql);
     EXPECT_TRUE(weir_.reaches_standby(client, "SELECT count(*) FROM plain")) << sql;
   }
@@ -346,24 +363,26 @@ TEST_F(CatalogTest, temp_tables_are_used_freely) {
   EXPECT_TRUE(weir_.reaches_standby(session, "SELECT count(*) FROM plain"));
 }
 
-// A question's snapshot keeps VACUUM from what was written since: where no read waits for the answer, it is not asked amid
-// new names.
+// A question's snapshot keeps VACUUM from what was written since: where no read waits for the
+// answer, it is not asked amid new names.
 TEST_F(CatalogTest, look_ups_that_nobody_waits_for_come_in_pauses) {
   using Clock = std::chrono::steady_clock;
   Pgweir weir(Cluster::shared(), {{"load_balance_mode", "off"}});
   Connection client(weir.conninfo("app", kDatabase));
   Connection super(Cluster::shared().conninfo(0, "postgres", "postgres"));
   const auto asked = [&] {
-    return super.value("SELECT count(*) > 0 FROM pg_stat_activity WHERE application_name = 'pgweir service' AND datname = '" + std::string(kDatabase) +
-                       "'") == "t";
+    return super.value(
+               "SELECT count(*) > 0 FROM pg_stat_activity WHERE application_name = 'pgweir service' AND datname = '" +
+               std::string(kDatabase) + "'") == "t";
   };
   // A busy machine may make a pause of its own: then once more.
   bool busy = true;
   for (int attempt = 0; busy && attempt < 20; ++attempt) {
     if (attempt > 0) {
       expect_soon("the last names' look-up", asked);
-      super.must("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'pgweir service' AND datname = '" +
-                 std::string(kDatabase) + "'");
+      super.must(
+          "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'pgweir service' AND datname = '" +
+          std::string(kDatabase) + "'");
       expect_soon("its end", [&] { return !asked(); });
     }
     const auto begin = Clock::now();

@@ -57,8 +57,7 @@ TEST(Redirects, the_ratio_is_drawn_for_a_session_or_a_statement) {
     Connection client(weir.conninfo());
     const int node = weir.node_of(client, kRead);
     EXPECT_EQ(weir.node_of(client, kRead), node);
-    if (node == 0)
-      ++primary;
+    if (node == 0) ++primary;
   }
   EXPECT_GE(primary, 5);
   EXPECT_LE(primary, 35);
@@ -67,8 +66,7 @@ TEST(Redirects, the_ratio_is_drawn_for_a_session_or_a_statement) {
   Connection client(weir.conninfo());
   primary = 0;
   for (int i = 0; i < 40; ++i) {
-    if (weir.node_of(client, kRead) == 0)
-      ++primary;
+    if (weir.node_of(client, kRead) == 0) ++primary;
   }
   EXPECT_GE(primary, 5);
   EXPECT_LE(primary, 35);
@@ -84,7 +82,8 @@ TEST(Redirects, a_bad_entry_is_refused_with_its_place) {
       << weir.log();
 }
 
-// Two standbys of which the second can be held back, and a pgweir that looks at their delay each second.
+// Two standbys of which the second can be held back, and a pgweir that looks at their delay each
+// second.
 class DelayTest : public ::testing::Test {
 protected:
   static Settings settings(const Settings& more) {
@@ -92,8 +91,7 @@ protected:
                  {"backend_application_name1", "'n1'"},
                  {"backend_application_name2", "'n2'"},
                  {"app_name_redirect_preference_list", "'one:1,two:2'"}};
-    for (const auto& [name, value] : more)
-      all[name] = value;
+    for (const auto& [name, value] : more) all[name] = value;
     return all;
   }
   void SetUp() override {
@@ -107,7 +105,8 @@ protected:
   void let_go(int node) const { standby(node).must("SELECT pg_wal_replay_resume()"); }
   // Half a megabyte of WAL.
   void write() const {
-    primary().must("INSERT INTO filling SELECT repeat(md5(i::text), 30) FROM generate_series(1, 500) i");
+    primary().must(
+        "INSERT INTO filling SELECT repeat(md5(i::text), 30) FROM generate_series(1, 500) i");
   }
   static std::string shown(Connection& client, int node, const std::string& column) {
     const Answer answer = client.exec("SHOW POOL_NODES");
@@ -149,14 +148,16 @@ TEST_F(DelayTest, a_standby_that_is_held_back_leaves_the_reads_and_comes_back) {
   EXPECT_EQ(shown(one, 1, "replication_state"), "streaming");
   EXPECT_EQ(shown(one, 1, "replication_sync_state"), "async");
   EXPECT_EQ(shown(one, 0, "replication_delay"), "0");
-  EXPECT_TRUE(weir.logged("Replication of node: 2 is behind " + delay + " bytes from the primary server (node: 0)"));
+  EXPECT_TRUE(weir.logged("Replication of node: 2 is behind " + delay +
+                          " bytes from the primary server (node: 0)"));
   let_go(2);
   EXPECT_TRUE(settles(weir, two, 2));
   EXPECT_TRUE(wait_until([&] { return shown(one, 2, "reason").empty(); }));
 }
 
 TEST_F(DelayTest, prefer_lower_delay_standby_reads_the_other_standby) {
-  Pgweir weir(cluster_, settings({{"delay_threshold", "10000"}, {"prefer_lower_delay_standby", "on"}}));
+  Pgweir weir(cluster_,
+              settings({{"delay_threshold", "10000"}, {"prefer_lower_delay_standby", "on"}}));
   Connection two(named(weir, "two"));
   ASSERT_TRUE(settles(weir, two, 2));
   hold_back(2);
@@ -171,7 +172,9 @@ TEST_F(DelayTest, prefer_lower_delay_standby_reads_the_other_standby) {
 }
 
 TEST_F(DelayTest, by_time) {
-  Pgweir weir(cluster_, settings({{"delay_threshold", "1"}, {"delay_threshold_by_time", "5s"}, {"log_standby_delay", "always"}}));
+  Pgweir weir(cluster_, settings({{"delay_threshold", "1"},
+                                  {"delay_threshold_by_time", "5s"},
+                                  {"log_standby_delay", "always"}}));
   Connection two(named(weir, "two"));
   ASSERT_TRUE(settles(weir, two, 2));
   hold_back(2);
@@ -190,10 +193,14 @@ TEST_F(DelayTest, an_idle_primary_never_looks_lagging) {
   Pgweir weir(cluster_, settings({{"delay_threshold_by_time", "1500ms"}}));
   Connection two(named(weir, "two"));
   ASSERT_TRUE(settles(weir, two, 2));
-  // Several measurements, for longer than the limit: now() - pg_last_xact_replay_timestamp() grows all the time.
+  // Several measurements, for longer than the limit: now() - pg_last_xact_replay_timestamp() grows
+  // all the time.
   const std::size_t before = weir.log_size();
   EXPECT_TRUE(wait_until([&] {
-    return std::atof(standby(2).value("SELECT extract(epoch FROM now() - pg_last_xact_replay_timestamp())").c_str()) > 5.0;
+    return std::atof(
+               standby(2)
+                   .value("SELECT extract(epoch FROM now() - pg_last_xact_replay_timestamp())")
+                   .c_str()) > 5.0;
   }));
   EXPECT_EQ(weir.node_of(two, kRead), 2);
   EXPECT_EQ(shown(two, 2, "replication_delay"), "0.000000 second");
@@ -203,8 +210,7 @@ TEST_F(DelayTest, an_idle_primary_never_looks_lagging) {
 TEST_F(DelayTest, an_unknown_delay_keeps_reads_away) {
   Pgweir weir(cluster_, settings({{"delay_threshold", "1GB"}, {"sr_check_period", "0"}}));
   Connection client(weir.conninfo());
-  for (int i = 0; i < 10; ++i)
-    EXPECT_EQ(weir.node_of(client, kRead), 0);
+  for (int i = 0; i < 10; ++i) EXPECT_EQ(weir.node_of(client, kRead), 0);
   EXPECT_EQ(shown(client, 1, "replication_delay"), "unknown");
   EXPECT_NE(shown(client, 1, "reason").find("not known"), std::string::npos);
   EXPECT_TRUE(weir.logged("sr_check_period is 0"));
@@ -241,8 +247,7 @@ TEST(Algorithms, least_latency_leaves_a_slow_node) {
     ASSERT_EQ(weir.node_of(client, "/*pgweir: node=1*/ SELECT v FROM plain WHERE id = 1"), 1);
   }
   std::vector<int> count(kNodes);
-  for (int i = 0; i < 20; ++i)
-    ++count.at(static_cast<std::size_t>(weir.node_of(client, kRead)));
+  for (int i = 0; i < 20; ++i) ++count.at(static_cast<std::size_t>(weir.node_of(client, kRead)));
   EXPECT_EQ(count[0], 0);
   EXPECT_GE(count[1], 14);
 }

@@ -41,23 +41,18 @@ std::string difference(const std::string& direct, const std::string& through) {
   for (int line = 1;; ++line) {
     const bool more_left = static_cast<bool>(std::getline(a, left));
     const bool more_right = static_cast<bool>(std::getline(b, right));
-    if (!more_left && !more_right)
-      return "";
+    if (!more_left && !more_right) return "";
     if (more_left != more_right || left != right) {
       std::string out = "line " + std::to_string(line) + "\n";
-      for (const std::string& each : before)
-        out += "         " + each + "\n";
+      for (const std::string& each : before) out += "         " + each + "\n";
       out += "direct:  " + (more_left ? left : "(end)") + "\n";
-      for (int i = 0; i < 4 && std::getline(a, left); ++i)
-        out += "         " + left + "\n";
+      for (int i = 0; i < 4 && std::getline(a, left); ++i) out += "         " + left + "\n";
       out += "through: " + (more_right ? right : "(end)") + "\n";
-      for (int i = 0; i < 4 && std::getline(b, right); ++i)
-        out += "         " + right + "\n";
+      for (int i = 0; i < 4 && std::getline(b, right); ++i) out += "         " + right + "\n";
       return out;
     }
     before.push_back(left);
-    if (before.size() > 6)
-      before.erase(before.begin());
+    if (before.size() > 6) before.erase(before.begin());
   }
 }
 
@@ -66,7 +61,9 @@ void compare(const std::vector<std::string>& argv, int exit_code = 0) {
   const Output direct = run_client(argv, cluster.port(0));
   ASSERT_EQ(direct.code, exit_code) << direct.out;
   ASSERT_FALSE(direct.out.empty());
-  const Settings::value_type ways[] = {{"pool_mode", "session"}, {"statement_level_load_balance", "on"}, {"pool_mode", "transaction"}};
+  const Settings::value_type ways[] = {{"pool_mode", "session"},
+                                       {"statement_level_load_balance", "on"},
+                                       {"pool_mode", "transaction"}};
   for (const auto& way : ways) {
     SCOPED_TRACE(way.first + " = " + way.second);
     Pgweir weir(cluster, {way});

@@ -17,27 +17,34 @@ protected:
     cluster_.wait_replayed();
   }
   void start(const char* resolve) {
-    weir_ = std::make_unique<Pgweir>(cluster_, Settings{{"pool_mode", std::string("'") + GetParam() + "'"},
-                                                        {"auto_promote", "off"},
-                                                        {"health_check_max_retries", "0"},
-                                                        {"resolve_commit", resolve},
-                                                        {"log_per_node_statement", "off"}});
+    weir_ = std::make_unique<Pgweir>(cluster_,
+                                     Settings{{"pool_mode", std::string("'") + GetParam() + "'"},
+                                              {"auto_promote", "off"},
+                                              {"health_check_max_retries", "0"},
+                                              {"resolve_commit", resolve},
+                                              {"log_per_node_statement", "off"}});
   }
   // The commit is on node 1, and the primary waits for node 2 before it says so.
   void make_commits_wait() {
     Connection super(cluster_.conninfo(0, "postgres", "postgres"));
     super.must("ALTER SYSTEM SET synchronous_standby_names = '2 (n1, n2)'");
     super.must("SELECT pg_reload_conf()");
-    expect_soon("both are waited for", [&] { return super.value("SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'sync'") == "2"; });
+    expect_soon("both are waited for", [&] {
+      return super.value("SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'sync'") ==
+             "2";
+    });
     cluster_.freeze(2);
   }
   // The answer to COMMIT, when node 0 has died and node 1 has taken its place.
   Answer lose_commit(Connection& client, bool extended) {
     client.must("BEGIN");
     client.must("INSERT INTO kept VALUES ('row')");
-    auto commit = std::async(std::launch::async, [&] { return extended ? client.exec_params("COMMIT", {}) : client.exec("COMMIT"); });
+    auto commit = std::async(std::launch::async, [&] {
+      return extended ? client.exec_params("COMMIT", {}) : client.exec("COMMIT");
+    });
     Connection standby(cluster_.conninfo(1));
-    expect_soon("node 1 has the row", [&] { return standby.value("SELECT count(*) FROM kept") == "1"; });
+    expect_soon("node 1 has the row",
+                [&] { return standby.value("SELECT count(*) FROM kept") == "1"; });
     cluster_.kill_hard(0);
     cluster_.promote(1);
     return commit.get();
@@ -75,7 +82,8 @@ TEST_P(CommitTest, without_it_the_client_has_to_look) {
   client.must("INSERT INTO kept VALUES ('next')");
 }
 
-INSTANTIATE_TEST_SUITE_P(modes, CommitTest, testing::Values("session", "transaction"), [](const auto& mode) { return std::string(mode.param); });
+INSTANTIATE_TEST_SUITE_P(modes, CommitTest, testing::Values("session", "transaction"),
+                         [](const auto& mode) { return std::string(mode.param); });
 
 } // namespace
 } // namespace weir::test

@@ -1,5 +1,5 @@
-// ALTER ROLE ... SET and ALTER DATABASE ... SET: a new session has the new values on every node, as a new connection to
-// PostgreSQL has, whatever connections lie idle.
+// ALTER ROLE ... SET and ALTER DATABASE ... SET: a new session has the new values on every node, as
+// a new connection to PostgreSQL has, whatever connections lie idle.
 #include <gtest/gtest.h>
 
 #include <memory>
@@ -115,8 +115,8 @@ TEST_P(DefaultsTest, that_are_reported) {
     EXPECT_EQ(after.parameter("DateStyle"), "German, YMD");
     EXPECT_EQ(after.value("SHOW datestyle"), "German, YMD");
   }
-  // Older sessions keep what they have while they keep their connection; a child where nobody has logged in since also lends
-  // those that it has. In any case the client knows.
+  // Older sessions keep what they have while they keep their connection; a child where nobody has
+  // logged in since also lends those that it has. In any case the client knows.
   if (std::string(GetParam()) == "session") {
     EXPECT_EQ(before.value("SHOW datestyle"), "ISO, MDY");
   }
@@ -126,14 +126,17 @@ TEST_P(DefaultsTest, that_are_reported) {
   }
 }
 
-// Who has logged in before the change, and gets its first connection after it, in a process where nobody has logged in since.
+// Who has logged in before the change, and gets its first connection after it, in a process where
+// nobody has logged in since.
 TEST_P(DefaultsTest, that_are_reported_to_whoever_has_asked_nothing_yet) {
   std::vector<std::unique_ptr<Connection>> unused;
   for (int i = 0; i < 6; ++i) unused.push_back(std::make_unique<Connection>(user()));
   changer_.must("ALTER ROLE weir_trust SET datestyle = 'German, YMD'");
   cluster_.wait_replayed();
-  for (int node = 0; node < kNodes; ++node) {  // no older connection is left
-    Connection(cluster_.conninfo(node, "postgres")).must("SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE usename = 'weir_trust'");
+  for (int node = 0; node < kNodes; ++node) { // no older connection is left
+    Connection(cluster_.conninfo(node, "postgres"))
+        .must(
+            "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE usename = 'weir_trust'");
   }
   for (const auto& client : unused) {
     EXPECT_EQ(client->value("/*NO LOAD BALANCE*/ SHOW datestyle"), "German, YMD");
@@ -157,7 +160,8 @@ TEST_P(DefaultsTest, that_routing_hangs_on) {
 // A change of another role closes no connection.
 TEST_P(DefaultsTest, of_another_role_cost_no_connection) {
   warm();
-  const std::string idle = "SELECT count(*) FROM pg_stat_activity WHERE usename = 'weir_trust' AND pid = ";
+  const std::string idle =
+      "SELECT count(*) FROM pg_stat_activity WHERE usename = 'weir_trust' AND pid = ";
   Connection one(user());
   const std::string pid = one.value("SELECT pg_backend_pid()");
   changer_.must("ALTER ROLE limited SET extra_float_digits = 0");
@@ -169,14 +173,16 @@ TEST_P(DefaultsTest, of_another_role_cost_no_connection) {
 // A standby that has not replayed the change gets no new session of the role.
 TEST_P(DefaultsTest, on_a_standby_that_is_behind) {
   warm();
-  for (const int node : {1, 2}) Connection(cluster_.conninfo(node, "postgres")).must("SELECT pg_wal_replay_pause()");
+  for (const int node : {1, 2})
+    Connection(cluster_.conninfo(node, "postgres")).must("SELECT pg_wal_replay_pause()");
   changer_.must("ALTER ROLE weir_trust SET extra_float_digits = 0");
   for (int i = 0; i < 4; ++i) {
     Connection one(user());
     EXPECT_EQ(one.value(kRead), thirds(0));
     EXPECT_EQ(weir_.node_of(one, kRead), 0);
   }
-  for (const int node : {1, 2}) Connection(cluster_.conninfo(node, "postgres")).must("SELECT pg_wal_replay_resume()");
+  for (const int node : {1, 2})
+    Connection(cluster_.conninfo(node, "postgres")).must("SELECT pg_wal_replay_resume()");
   cluster_.wait_replayed();
   Connection one(user());
   EXPECT_TRUE(weir_.reaches_standby(one, kRead));
@@ -185,5 +191,5 @@ TEST_P(DefaultsTest, on_a_standby_that_is_behind) {
 
 INSTANTIATE_TEST_SUITE_P(modes, DefaultsTest, testing::Values("session", "transaction"));
 
-}  // namespace
-}  // namespace weir::test
+} // namespace
+} // namespace weir::test

@@ -27,8 +27,7 @@ protected:
     Connection client(weir.conninfo());
     const Answer nodes = client.exec("SHOW POOL_NODES");
     const auto at = std::find(nodes.columns.begin(), nodes.columns.end(), column);
-    if (at == nodes.columns.end() || nodes.rows.size() <= static_cast<std::size_t>(node))
-      return "";
+    if (at == nodes.columns.end() || nodes.rows.size() <= static_cast<std::size_t>(node)) return "";
     return nodes
         .rows[static_cast<std::size_t>(node)][static_cast<std::size_t>(at - nodes.columns.begin())]
         .value_or("");
@@ -42,8 +41,7 @@ protected:
   static bool reads_reach(Pgweir& weir, int node) {
     Connection client(weir.conninfo());
     for (int i = 0; i < 20; ++i) {
-      if (weir.node_of(client, kRead) == node)
-        return true;
+      if (weir.node_of(client, kRead) == node) return true;
     }
     return false;
   }
@@ -66,8 +64,7 @@ TEST_F(DegradedTest, a_standby_is_down_at_start_and_comes_later) {
 }
 
 TEST_F(DegradedTest, no_node_at_start_then_one_arrives) {
-  for (int node = kNodes - 1; node >= 0; --node)
-    cluster_.stop(node);
+  for (int node = kNodes - 1; node >= 0; --node) cluster_.stop(node);
   Pgweir weir(cluster_, kQuick, Pgweir::Unstarted{});
   weir.launch();
   EXPECT_TRUE(weir.wait_ready()) << "it can be asked and stopped while it waits";
@@ -85,8 +82,7 @@ TEST_F(DegradedTest, no_node_at_start_then_one_arrives) {
 }
 
 TEST_F(DegradedTest, stops_while_it_waits_for_the_first_node) {
-  for (int node = kNodes - 1; node >= 0; --node)
-    cluster_.stop(node);
+  for (int node = kNodes - 1; node >= 0; --node) cluster_.stop(node);
   Pgweir weir(cluster_, kQuick, Pgweir::Unstarted{});
   weir.launch();
   EXPECT_TRUE(weir.wait_ready());
@@ -94,8 +90,7 @@ TEST_F(DegradedTest, stops_while_it_waits_for_the_first_node) {
 }
 
 TEST_F(DegradedTest, without_any_node_a_client_is_told_so_in_time) {
-  for (int node = kNodes - 1; node >= 0; --node)
-    cluster_.stop(node);
+  for (int node = kNodes - 1; node >= 0; --node) cluster_.stop(node);
   Settings settings = kQuick;
   settings["query_wait_timeout"] = "1";
   Pgweir weir(cluster_, settings, Pgweir::Unstarted{});
@@ -263,8 +258,13 @@ TEST_F(DegradedTest, the_primary_ends_connections) {
     Pgweir weir(cluster_, settings);
     Connection super(cluster_.conninfo(0, "postgres", "postgres"));
     const auto end_all = [&] {
-      super.must("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app' AND pid <> pg_backend_pid()");
-      expect_soon("they are gone", [&] { return super.value("SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND state = 'idle in transaction'") == "0"; });
+      super.must(
+          "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app' AND pid <> pg_backend_pid()");
+      expect_soon("they are gone", [&] {
+        return super.value(
+                   "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND state = 'idle in transaction'") ==
+               "0";
+      });
     };
     Connection client(weir.conninfo());
     client.must("SET work_mem = '3MB'");
@@ -273,7 +273,11 @@ TEST_F(DegradedTest, the_primary_ends_connections) {
     // A write under way.
     PQsendQuery(client.raw(), "INSERT INTO written(v) SELECT 'lost' FROM pg_sleep(60)");
     PQflush(client.raw());
-    expect_soon("it runs", [&] { return super.value("SELECT count(*) FROM pg_stat_activity WHERE query LIKE '%pg_sleep(60)%' AND pid <> pg_backend_pid()") != "0"; });
+    expect_soon("it runs", [&] {
+      return super.value(
+                 "SELECT count(*) FROM pg_stat_activity WHERE query LIKE '%pg_sleep(60)%' AND pid <> pg_backend_pid()") !=
+             "0";
+    });
     end_all();
     const ResultPtr lost(PQgetResult(client.raw()));
     EXPECT_EQ(to_answer(lost.get()).sqlstate, "40003");
@@ -288,7 +292,8 @@ TEST_F(DegradedTest, the_primary_ends_connections) {
       end_all();
       // A COMMIT that was sent before the end was heard of is in doubt.
       const std::string told = client.exec(word).sqlstate;
-      EXPECT_TRUE(told == "40001" || (told == "40003" && std::string(word) == "COMMIT")) << word << " " << told;
+      EXPECT_TRUE(told == "40001" || (told == "40003" && std::string(word) == "COMMIT"))
+          << word << " " << told;
       if (std::string(word) != "COMMIT") {
         EXPECT_EQ(client.transaction(), 'E');
         EXPECT_EQ(client.exec("SELECT 1").sqlstate, "25P02");
@@ -302,7 +307,8 @@ TEST_F(DegradedTest, the_primary_ends_connections) {
     // What cannot be set up again.
     RawClient owner(weir.port());
     owner.login();
-    ASSERT_EQ(outline(owner.ask(query("CREATE TEMP TABLE only_here (x int)"))), "C:CREATE TABLE Z:I");
+    ASSERT_EQ(outline(owner.ask(query("CREATE TEMP TABLE only_here (x int)"))),
+              "C:CREATE TABLE Z:I");
     end_all();
     const auto last = owner.read();
     ASSERT_TRUE(last.has_value());
@@ -311,7 +317,8 @@ TEST_F(DegradedTest, the_primary_ends_connections) {
   }
 }
 
-// Whoever waits for a new connection to a node does not wait for connect_timeout when it is known to be frozen.
+// Whoever waits for a new connection to a node does not wait for connect_timeout when it is known
+// to be frozen.
 TEST_F(DegradedTest, new_connections_to_a_frozen_standby_are_given_up) {
   Settings settings = kQuick;
   settings["connect_timeout"] = "600000";
@@ -412,8 +419,7 @@ TEST_F(DegradedTest, too_many_clients_at_a_node_is_no_dead_node) {
   std::vector<std::unique_ptr<Connection>> direct;
   for (int i = 0; i < 2; ++i)
     direct.push_back(std::make_unique<Connection>(cluster_.conninfo(1, "limited")));
-  for (int i = 0; i < 10; ++i)
-    EXPECT_EQ(limited.exec(kRead).value(), "row 1");
+  for (int i = 0; i < 10; ++i) EXPECT_EQ(limited.exec(kRead).value(), "row 1");
   EXPECT_TRUE(usable(weir, 1));
 }
 
@@ -477,7 +483,8 @@ TEST_F(DegradedTest, a_promoted_standby_becomes_the_primary) {
       "1");
 }
 
-// Catalogue facts come from a standby where there is no primary, and a block that cannot go on there is refused like any other statement.
+// Catalogue facts come from a standby where there is no primary, and a block that cannot go on
+// there is refused like any other statement.
 TEST_F(DegradedTest, reads_need_no_primary) {
   for (const char* mode : {"'session'", "'transaction'"}) {
     Settings settings = kQuick;
@@ -496,7 +503,8 @@ TEST_F(DegradedTest, reads_need_no_primary) {
     EXPECT_EQ(client.value(kRead), "row 1");
     Pgweir late(cluster_, settings);
     Connection another(late.conninfo());
-    expect_soon("who was started without a primary reads too", [&] { return another.exec(kRead).value() == "row 1"; });
+    expect_soon("who was started without a primary reads too",
+                [&] { return another.exec(kRead).value() == "row 1"; });
     expect_soon("it says so", [&] { return late.logged("there is no primary"); });
     cluster_.start(0);
   }
@@ -506,12 +514,18 @@ TEST_F(DegradedTest, reads_need_no_primary) {
 TEST_F(DegradedTest, a_session_that_ran_harmless_code_outlives_its_connection) {
   Pgweir weir(cluster_, kQuick);
   Connection super(cluster_.conninfo(0, "postgres"));
-  for (const char* code : {"DO $$BEGIN INSERT INTO written(v) VALUES ('by code'); END$$", "DO $$BEGIN PERFORM count(*) FROM plain; END$$"}) {
+  for (const char* code : {"DO $$BEGIN INSERT INTO written(v) VALUES ('by code'); END$$",
+                           "DO $$BEGIN PERFORM count(*) FROM plain; END$$"}) {
     Connection client(weir.conninfo());
     client.must(code);
     expect_soon("it reads on standbys again", [&] { return weir.node_of(client, kRead) > 0; });
-    super.must("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app' AND backend_type = 'client backend'");
-    expect_soon("its connection is gone", [&] { return super.value("SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND backend_type = 'client backend'") == "0"; });
+    super.must(
+        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app' AND backend_type = 'client backend'");
+    expect_soon("its connection is gone", [&] {
+      return super.value(
+                 "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND backend_type = 'client backend'") ==
+             "0";
+    });
     client.must("INSERT INTO written(v) VALUES ('by code')");
   }
 }

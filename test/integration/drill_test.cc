@@ -1,6 +1,7 @@
-// A drill: clients write and read over connections that stay open, while servers and processes are hurt in every way that this
-// machine allows. No row may be lost or be there twice, no client may lose its connection (those of a killed child apart), and
-// nobody may fail over. In a ctest run each fault comes once; for minutes, at random: cmake --build build/dev --target drill
+// A drill: clients write and read over connections that stay open, while servers and processes are
+// hurt in every way that this machine allows. No row may be lost or be there twice, no client may
+// lose its connection (those of a killed child apart), and nobody may fail over. In a ctest run
+// each fault comes once; for minutes, at random: cmake --build build/dev --target drill
 #include <gtest/gtest.h>
 
 #include <atomic>
@@ -26,10 +27,12 @@ constexpr int kClients = 16;
 constexpr int kReaders = 4;
 using Clock = std::chrono::steady_clock;
 using Milliseconds = std::chrono::milliseconds;
-// Half a second is what clients are promised. Where servers, clients and other work share two cores each step takes several times as long.
+// Half a second is what clients are promised. Where servers, clients and other work share two cores
+// each step takes several times as long.
 constexpr Milliseconds kLongestPause{2000};
 
-// Clients that only read, so that no write holds them up: for how long did none of them get an answer?
+// Clients that only read, so that no write holds them up: for how long did none of them get an
+// answer?
 class Readers {
 public:
   Readers(const std::string& conninfo, int count) {
@@ -87,7 +90,8 @@ private:
 class Crew {
 public:
   explicit Crew(const std::string& conninfo) {
-    for (int id = 0; id < kClients; ++id) threads_.emplace_back([this, conninfo, id] { work(conninfo, id); });
+    for (int id = 0; id < kClients; ++id)
+      threads_.emplace_back([this, conninfo, id] { work(conninfo, id); });
   }
   ~Crew() { stop(); }
   void stop() {
@@ -131,7 +135,8 @@ private:
       } else {
         // 40001: it was not carried out for certain; else nobody knows.
         if (write.sqlstate != "40001") in_doubt_.insert(row);
-        if (write.sqlstate != "40001" && write.sqlstate != "40003" && client->ok()) ++errors_["write " + write.text()];
+        if (write.sqlstate != "40001" && write.sqlstate != "40003" && client->ok())
+          ++errors_["write " + write.text()];
       }
       if (!read.ok()) {
         if (client->ok()) ++errors_["read " + read.text()];
@@ -158,10 +163,13 @@ public:
   static void expect_work(const std::string& behind, Crew& crew) {
     const int written = crew.written();
     const int read = crew.read();
-    expect_soon("clients go on behind " + behind, [&] { return crew.written() >= written + 5 * kClients && crew.read() >= read + 5 * kClients; });
+    expect_soon("clients go on behind " + behind, [&] {
+      return crew.written() >= written + 5 * kClients && crew.read() >= read + 5 * kClients;
+    });
   }
   void until_well(int node) {
-    expect_soon("node " + std::to_string(node) + " is used again", [&] { return shown(*weir_, node, "reason").empty() && !is_down(*weir_, node); });
+    expect_soon("node " + std::to_string(node) + " is used again",
+                [&] { return shown(*weir_, node, "reason").empty() && !is_down(*weir_, node); });
   }
 
   void kill_standby() {
@@ -173,7 +181,8 @@ public:
   void terminate_everybody() {
     for (int node = 0; node < kNodes; ++node) {
       Connection super(cluster_.conninfo(node, "postgres", "postgres"));
-      super.must("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()");
+      super.must(
+          "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()");
     }
   }
   void fill_standby() {
@@ -190,7 +199,8 @@ public:
     const Clock::time_point frozen = Clock::now();
     cluster_.freeze(1);
     expect_soon("it is known to be down", [&] { return is_down(*weir_, 1); });
-    verdict_ = std::chrono::duration_cast<Milliseconds>(Clock::now() - frozen);  // those who read there wait for it
+    // those who read there wait for it
+    verdict_ = std::chrono::duration_cast<Milliseconds>(Clock::now() - frozen);
     cluster_.thaw(1);
     until_well(1);
   }
@@ -218,17 +228,21 @@ TEST_P(DrillTest, clients_go_on) {
     direct.must("CREATE TABLE drill (id text)");
   }
   cluster_.wait_replayed();
-  weir_ = std::make_unique<Pgweir>(cluster_, Settings{{"pool_mode", std::string("'") + GetParam() + "'"},
-                                                      {"health_check_period", "1"},
-                                                      {"health_check_timeout", "2"},
-                                                      {"health_check_max_retries", "1"},
-                                                      {"health_check_retry_delay", "1"},
-                                                      {"query_wait_timeout", "60"},
-                                                      {"log_per_node_statement", "off"}});
+  weir_ = std::make_unique<Pgweir>(cluster_,
+                                   Settings{{"pool_mode", std::string("'") + GetParam() + "'"},
+                                            {"health_check_period", "1"},
+                                            {"health_check_timeout", "2"},
+                                            {"health_check_max_retries", "1"},
+                                            {"health_check_retry_delay", "1"},
+                                            {"query_wait_timeout", "60"},
+                                            {"log_per_node_statement", "off"}});
   const std::vector<std::pair<std::string, void (DrillTest::*)()>> faults = {
-      {"the death of a standby", &DrillTest::kill_standby}, {"the end of all connections", &DrillTest::terminate_everybody},
-      {"a full standby", &DrillTest::fill_standby},         {"a frozen standby", &DrillTest::freeze_standby},
-      {"a restart of the primary", &DrillTest::restart_primary}, {"the death of a child", &DrillTest::kill_child}};
+      {"the death of a standby", &DrillTest::kill_standby},
+      {"the end of all connections", &DrillTest::terminate_everybody},
+      {"a full standby", &DrillTest::fill_standby},
+      {"a frozen standby", &DrillTest::freeze_standby},
+      {"a restart of the primary", &DrillTest::restart_primary},
+      {"the death of a child", &DrillTest::kill_child}};
   Crew crew(weir_->conninfo());
   Readers readers(weir_->conninfo(), kReaders);
   expect_work("the start", crew);
@@ -241,13 +255,16 @@ TEST_P(DrillTest, clients_go_on) {
     (this->*faults[which].second)();
     expect_work(faults[which].first, crew);
     const Milliseconds pause = readers.longest_pause();
-    EXPECT_LE(pause.count(), (kLongestPause + verdict_).count()) << "reads stopped by " << faults[which].first;
+    EXPECT_LE(pause.count(), (kLongestPause + verdict_).count())
+        << "reads stopped by " << faults[which].first;
     pauses[faults[which].first] = std::max(pauses[faults[which].first], pause);
-    EXPECT_TRUE(which + 1 == faults.size() || lost() == before) << "connections lost by " << faults[which].first;
+    EXPECT_TRUE(which + 1 == faults.size() || lost() == before)
+        << "connections lost by " << faults[which].first;
   };
   for (std::size_t i = 0; i < faults.size(); ++i) hurt(i);
   const char* seconds = std::getenv("WEIR_DRILL_SECONDS");
-  const Clock::time_point end = Clock::now() + std::chrono::seconds(seconds != nullptr ? std::atoi(seconds) : 0);
+  const Clock::time_point end =
+      Clock::now() + std::chrono::seconds(seconds != nullptr ? std::atoi(seconds) : 0);
   std::mt19937 random(std::random_device{}());
   for (int i = 0; Clock::now() < end && !HasFailure(); ++i) {
     const std::size_t which = random() % faults.size();
@@ -258,20 +275,26 @@ TEST_P(DrillTest, clients_go_on) {
   readers.stop();
   for (const auto& [error, count] : crew.errors()) ADD_FAILURE() << count << " times: " << error;
   for (const auto& [error, count] : readers.errors()) ADD_FAILURE() << count << " times: " << error;
-  for (const auto& [fault, pause] : pauses) std::printf("reads stopped for %lld ms at most by %s\n", static_cast<long long>(pause.count()), fault.c_str());
-  EXPECT_FALSE(weir_->logged("node 0 (127.0.0.1:" + std::to_string(cluster_.port(0)) + ") is standby"));
+  for (const auto& [fault, pause] : pauses)
+    std::printf("reads stopped for %lld ms at most by %s\n", static_cast<long long>(pause.count()),
+                fault.c_str());
+  EXPECT_FALSE(
+      weir_->logged("node 0 (127.0.0.1:" + std::to_string(cluster_.port(0)) + ") is standby"));
   std::multiset<std::string> there;
   Connection direct(cluster_.conninfo(0));
   for (const Row& row : direct.exec("SELECT id FROM drill").rows) there.insert(row[0].value_or(""));
   const std::set<std::string> confirmed = crew.confirmed();
   const std::set<std::string> in_doubt = crew.in_doubt();
-  for (const std::string& row : confirmed) EXPECT_EQ(there.count(row), 1U) << row << " was confirmed";
+  for (const std::string& row : confirmed)
+    EXPECT_EQ(there.count(row), 1U) << row << " was confirmed";
   for (const std::string& row : in_doubt) EXPECT_LE(there.count(row), 1U) << row << " was in doubt";
-  std::printf("%d rows written, %zu in doubt, %d reads, %d connections lost by %d dead children\n", crew.written(), in_doubt.size(), crew.read(),
-              crew.lost_connections(), killed_children_);
+  std::printf("%d rows written, %zu in doubt, %d reads, %d connections lost by %d dead children\n",
+              crew.written(), in_doubt.size(), crew.read(), crew.lost_connections(),
+              killed_children_);
 }
 
-INSTANTIATE_TEST_SUITE_P(modes, DrillTest, testing::Values("session", "transaction"), [](const auto& mode) { return std::string(mode.param); });
+INSTANTIATE_TEST_SUITE_P(modes, DrillTest, testing::Values("session", "transaction"),
+                         [](const auto& mode) { return std::string(mode.param); });
 
 } // namespace
 } // namespace weir::test

@@ -1,6 +1,7 @@
-// One primary after the other is lost while clients write: no acknowledged row may be missing or there twice, no client may lose its
-// connection, and the servers that are left follow the new primary. In a ctest run each kind of loss comes once; for minutes, at
-// random moments: cmake --build build/dev --target failovers
+// One primary after the other is lost while clients write: no acknowledged row may be missing or
+// there twice, no client may lose its connection, and the servers that are left follow the new
+// primary. In a ctest run each kind of loss comes once; for minutes, at random moments: cmake
+// --build build/dev --target failovers
 #include <gtest/gtest.h>
 
 #include <chrono>
@@ -34,14 +35,15 @@ public:
     }
     sql(0, "CREATE TABLE kept (id text); ALTER TABLE kept OWNER TO app");
     cluster_.wait_replayed();
-    weir_ = std::make_unique<Pgweir>(cluster_, Settings{{"pool_mode", std::string("'") + GetParam() + "'"},
-                                                        {"auto_promote", "on"},
-                                                        {"recovery_user", "'postgres'"},
-                                                        {"admin_users", "'postgres'"},
-                                                        {"health_check_timeout", "3"},
-                                                        {"health_check_max_retries", "1"},
-                                                        {"query_wait_timeout", "120"},
-                                                        {"log_per_node_statement", "off"}});
+    weir_ = std::make_unique<Pgweir>(cluster_,
+                                     Settings{{"pool_mode", std::string("'") + GetParam() + "'"},
+                                              {"auto_promote", "on"},
+                                              {"recovery_user", "'postgres'"},
+                                              {"admin_users", "'postgres'"},
+                                              {"health_check_timeout", "3"},
+                                              {"health_check_max_retries", "1"},
+                                              {"query_wait_timeout", "120"},
+                                              {"log_per_node_statement", "off"}});
   }
   std::string sql(int node, const std::string& text) const {
     Connection server(cluster_.conninfo(node, "postgres", "app"));
@@ -57,7 +59,9 @@ public:
   }
   int new_primary(int lost) {
     int now = -1;
-    expect_soon("a new primary for node " + std::to_string(lost), [&] { return (now = primary()) >= 0 && now != lost; }, std::chrono::seconds(90));
+    expect_soon(
+        "a new primary for node " + std::to_string(lost),
+        [&] { return (now = primary()) >= 0 && now != lost; }, std::chrono::seconds(90));
     return now;
   }
   // Who was lost comes back as a standby, and all are well.
@@ -70,9 +74,17 @@ public:
     for (int id = 0; id < kNodes; ++id) {
       if (id == now) continue;
       const std::string name = "n" + std::to_string(id);
-      expect_soon("node " + std::to_string(id) + " follows node " + std::to_string(now),
-                  [&] { return sql(now, "SELECT count(*) FROM pg_stat_replication WHERE application_name = '" + name + "' AND state = 'streaming'") == "1"; }, std::chrono::seconds(60));
-      expect_soon(name + " is used again", [&] { return !is_down(*weir_, id) && shown(*weir_, id, "role") == "standby"; }, std::chrono::seconds(60));
+      expect_soon(
+          "node " + std::to_string(id) + " follows node " + std::to_string(now),
+          [&] {
+            return sql(now, "SELECT count(*) FROM pg_stat_replication WHERE application_name = '" +
+                                name + "' AND state = 'streaming'") == "1";
+          },
+          std::chrono::seconds(60));
+      expect_soon(
+          name + " is used again",
+          [&] { return !is_down(*weir_, id) && shown(*weir_, id, "role") == "standby"; },
+          std::chrono::seconds(60));
     }
   }
 
@@ -84,12 +96,19 @@ public:
     cluster_.freeze(lost);
     const int now = new_primary(lost);
     // Until then it would get more from the old primary, and not fit any more.
-    expect_soon("the other one follows", [&] { return sql(now, "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'") == "1"; }, std::chrono::seconds(60));
+    expect_soon(
+        "the other one follows",
+        [&] {
+          return sql(now, "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'") ==
+                 "1";
+        },
+        std::chrono::seconds(60));
     cluster_.thaw(lost);
     expect_soon("it is seen again", [&] { return shown(*weir_, lost, "pg_status") == "up"; });
     EXPECT_EQ(primary(), now);
   }
-  // The next one dies as soon as it is the primary. What was acknowledged before may be there alone, so it comes back.
+  // The next one dies as soon as it is the primary. What was acknowledged before may be there
+  // alone, so it comes back.
   void killed_and_the_next_one_too(int lost) {
     cluster_.kill_hard(lost);
     const int next = new_primary(lost);
@@ -100,7 +119,10 @@ public:
   }
   void killed_during_a_switchover(int lost) {
     const int to = (lost + 1) % kNodes;
-    auto answer = std::async(std::launch::async, [&] { return Connection(weir_->conninfo("postgres", "pgweir")).exec("SWITCHOVER TO " + std::to_string(to) + " TIMEOUT 20"); });
+    auto answer = std::async(std::launch::async, [&] {
+      return Connection(weir_->conninfo("postgres", "pgweir"))
+          .exec("SWITCHOVER TO " + std::to_string(to) + " TIMEOUT 20");
+    });
     std::this_thread::sleep_for(Milliseconds(random_() % 300));
     cluster_.kill_hard(lost);
     answer.wait();
@@ -114,12 +136,14 @@ public:
 
 TEST_P(FailoverSoakTest, one_primary_after_the_other) {
   using Loss = std::pair<const char*, void (FailoverSoakTest::*)(int)>;
-  const std::vector<Loss> losses{{"killed", &FailoverSoakTest::killed},
-                                 {"frozen", &FailoverSoakTest::frozen},
-                                 {"killed, and the next one too", &FailoverSoakTest::killed_and_the_next_one_too},
-                                 {"killed during a switchover", &FailoverSoakTest::killed_during_a_switchover}};
+  const std::vector<Loss> losses{
+      {"killed", &FailoverSoakTest::killed},
+      {"frozen", &FailoverSoakTest::frozen},
+      {"killed, and the next one too", &FailoverSoakTest::killed_and_the_next_one_too},
+      {"killed during a switchover", &FailoverSoakTest::killed_during_a_switchover}};
   const char* seconds = std::getenv("WEIR_DRILL_SECONDS");
-  const Clock::time_point end = Clock::now() + std::chrono::seconds(seconds != nullptr ? std::atoi(seconds) : 0);
+  const Clock::time_point end =
+      Clock::now() + std::chrono::seconds(seconds != nullptr ? std::atoi(seconds) : 0);
   Writers writers(weir_->conninfo(), "kept", 8);
   writers.expect_progress("the start");
   std::size_t round = 0;
@@ -127,7 +151,7 @@ TEST_P(FailoverSoakTest, one_primary_after_the_other) {
     const auto& [name, lose] = losses[round < losses.size() ? round : random_() % losses.size()];
     const int lost = primary();
     ASSERT_GE(lost, 0);
-    std::this_thread::sleep_for(Milliseconds(random_() % 500));  // any moment is as good
+    std::this_thread::sleep_for(Milliseconds(random_() % 500)); // any moment is as good
     (this->*lose)(lost);
     // Without a standby no commit is acknowledged.
     if (lose != &FailoverSoakTest::killed_and_the_next_one_too) writers.expect_progress(name);
@@ -136,13 +160,16 @@ TEST_P(FailoverSoakTest, one_primary_after_the_other) {
     writers.expect_progress("its return");
   }
   writers.stop();
-  for (const auto& [error, count] : writers.strange_errors()) ADD_FAILURE() << count << " times: " << error;
+  for (const auto& [error, count] : writers.strange_errors())
+    ADD_FAILURE() << count << " times: " << error;
   EXPECT_EQ(writers.lost_connections(), 0);
   EXPECT_EQ(writers.compare(cluster_.conninfo(primary())), "");
-  std::printf("%zu primaries lost, %d rows, longest pause of a client %lld ms\n", round, writers.written(), static_cast<long long>(writers.longest_pause().count()));
+  std::printf("%zu primaries lost, %d rows, longest pause of a client %lld ms\n", round,
+              writers.written(), static_cast<long long>(writers.longest_pause().count()));
 }
 
-INSTANTIATE_TEST_SUITE_P(modes, FailoverSoakTest, testing::Values("session", "transaction"), [](const auto& mode) { return std::string(mode.param); });
+INSTANTIATE_TEST_SUITE_P(modes, FailoverSoakTest, testing::Values("session", "transaction"),
+                         [](const auto& mode) { return std::string(mode.param); });
 
 } // namespace
 } // namespace weir::test

@@ -1,5 +1,5 @@
-// Servers that are full, killed, frozen, restarted, or do not like the checker: what pgweir believes of them, and that it
-// says why.
+// Servers that are full, killed, frozen, restarted, or do not like the checker: what pgweir
+// believes of them, and that it says why.
 #include <gtest/gtest.h>
 
 #include <csignal>
@@ -19,24 +19,31 @@ const char* const kStats = "SHOW POOL_HEALTH_CHECK_STATS";
 class HealthTest : public testing::Test {
 protected:
   static Settings with(const Settings& more) {
-    Settings settings{{"health_check_period", "1"}, {"health_check_timeout", "2"},          {"connect_timeout", "2000"},
-                      {"query_wait_timeout", "60"}, {"statement_level_load_balance", "on"}};
-    for (const auto& [name, value] : more)
-      settings[name] = value;
+    Settings settings{{"health_check_period", "1"},
+                      {"health_check_timeout", "2"},
+                      {"connect_timeout", "2000"},
+                      {"query_wait_timeout", "60"},
+                      {"statement_level_load_balance", "on"}};
+    for (const auto& [name, value] : more) settings[name] = value;
     return settings;
   }
   pid_t postmaster(int node) const {
-    return std::atoi(read_file(cluster_.socket_folder() + "/n" + std::to_string(node) + "/postmaster.pid").c_str());
+    return std::atoi(
+        read_file(cluster_.socket_folder() + "/n" + std::to_string(node) + "/postmaster.pid")
+            .c_str());
   }
   static bool said(const Pgweir& weir, int node, const std::string& state) {
     std::istringstream lines(weir.log());
     for (std::string line; std::getline(lines, line);) {
-      if (line.find("node " + std::to_string(node) + " (") != std::string::npos && line.find("is " + state + " now") != std::string::npos)
+      if (line.find("node " + std::to_string(node) + " (") != std::string::npos &&
+          line.find("is " + state + " now") != std::string::npos)
         return true;
     }
     return false;
   }
-  static int checks(const Pgweir& weir, int node, const std::string& column) { return std::atoi(shown(weir, node, column, kStats).c_str()); }
+  static int checks(const Pgweir& weir, int node, const std::string& column) {
+    return std::atoi(shown(weir, node, column, kStats).c_str());
+  }
 
   Cluster cluster_;
 };
@@ -51,7 +58,8 @@ TEST_F(HealthTest, a_full_standby_is_no_dead_one) {
     others.push_back(std::make_unique<Connection>(cluster_.conninfo(1)));
   } while (others.back()->ok() && others.size() < 250);
   ASSERT_LT(others.size(), 250U);
-  expect_soon("it is known to be full", [&] { return shown(weir, 1, "reason") == "all its connection slots are taken"; });
+  expect_soon("it is known to be full",
+              [&] { return shown(weir, 1, "reason") == "all its connection slots are taken"; });
   EXPECT_NE(shown(weir, 1, "status"), "down");
   EXPECT_EQ(shown(weir, 1, "pg_status"), "up");
   EXPECT_EQ(shown(weir, 1, "pg_role"), "standby") << "the open check connection goes on";
@@ -74,8 +82,13 @@ TEST_F(HealthTest, a_role_without_a_connection_left_is_no_full_standby) {
   cluster_.wait_replayed();
   Connection taken(cluster_.conninfo(1, "few"));
   ASSERT_TRUE(taken.ok()) << taken.error();
-  Pgweir weir(cluster_, with({{"health_check_user1", "'few'"}, {"health_check_password1", "''"}, {"backend_weight2", "0"}}));
-  expect_soon("it is said", [&] { return shown(weir, 1, "reason").find("a CONNECTION LIMIT of its role or database is reached") != std::string::npos; });
+  Pgweir weir(cluster_, with({{"health_check_user1", "'few'"},
+                              {"health_check_password1", "''"},
+                              {"backend_weight2", "0"}}));
+  expect_soon("it is said", [&] {
+    return shown(weir, 1, "reason").find("a CONNECTION LIMIT of its role or database is reached") !=
+           std::string::npos;
+  });
   Connection client(weir.conninfo());
   expect_soon("node 1 is read", [&] { return weir.node_of(client, kRead) == 1; });
   const int before = checks(weir, 1, "success_count");
@@ -84,7 +97,8 @@ TEST_F(HealthTest, a_role_without_a_connection_left_is_no_full_standby) {
 }
 
 TEST_F(HealthTest, a_killed_postmaster_is_told_with_its_evidence) {
-  Pgweir weir(cluster_, with({{"health_check_max_retries", "2"}, {"health_check_retry_delay", "1"}}));
+  Pgweir weir(cluster_,
+              with({{"health_check_max_retries", "2"}, {"health_check_retry_delay", "1"}}));
   Connection client(weir.conninfo());
   ASSERT_TRUE(weir.reaches_standby(client, kRead));
   cluster_.kill_postmaster(2);
@@ -93,8 +107,10 @@ TEST_F(HealthTest, a_killed_postmaster_is_told_with_its_evidence) {
     ASSERT_TRUE(answer.ok()) << answer.text();
   }
   expect_soon("node 2 is down", [&] { return is_down(weir, 2); });
-  // A server process may outlive its postmaster for some milliseconds: what is seen till then does not count against the node, but is a try.
-  const bool lingered = weir.logged("is Suspect now: it takes no new connections, but answers on one that it has");
+  // A server process may outlive its postmaster for some milliseconds: what is seen till then does
+  // not count against the node, but is a try.
+  const bool lingered =
+      weir.logged("is Suspect now: it takes no new connections, but answers on one that it has");
   EXPECT_TRUE(lingered || weir.logged("is Suspect now: 1 of 3 checks refused in 0.")) << weir.log();
   EXPECT_TRUE(weir.logged("is Down now: 3 of 3 checks refused in "));
   EXPECT_NE(shown(weir, 2, "reason").find("3 of 3 checks refused"), std::string::npos);
@@ -114,7 +130,9 @@ TEST_F(HealthTest, a_frozen_postmaster_beside_live_connections_is_no_verdict) {
   const pid_t frozen = postmaster(0);
   ASSERT_GT(frozen, 0);
   ::kill(frozen, SIGSTOP);
-  expect_soon("it is in doubt", [&] { return weir.logged("it takes no new connections, but answers on one that it has"); });
+  expect_soon("it is in doubt", [&] {
+    return weir.logged("it takes no new connections, but answers on one that it has");
+  });
   const int tries = checks(weir, 0, "retry_count");
   client.must("INSERT INTO written(v) VALUES ('meanwhile')");
   expect_soon("it is tried again", [&] { return checks(weir, 0, "retry_count") >= tries + 3; });
@@ -135,16 +153,19 @@ TEST_F(HealthTest, all_in_doubt_at_once_are_read_over_live_connections) {
     std::vector<pid_t> frozen;
     for (int node = 0; node < kNodes; ++node) frozen.push_back(postmaster(node));
     for (const pid_t pid : frozen) ::kill(pid, SIGSTOP);
-    for (int node = 0; node < kNodes; ++node) expect_soon("it is in doubt", [&] { return said(weir, node, "Suspect"); });
+    for (int node = 0; node < kNodes; ++node)
+      expect_soon("it is in doubt", [&] { return said(weir, node, "Suspect"); });
     for (int i = 0; i < 20; ++i) {
       EXPECT_GT(weir.node_of(client, kRead), 0) << mode;
       ASSERT_TRUE(client.ok()) << client.error();
     }
     const int tries = checks(weir, 0, "retry_count");
-    expect_soon("it goes on being tried", [&] { return checks(weir, 0, "retry_count") >= tries + 4; });
+    expect_soon("it goes on being tried",
+                [&] { return checks(weir, 0, "retry_count") >= tries + 4; });
     EXPECT_GT(weir.node_of(client, kRead), 0) << mode;
     for (const pid_t pid : frozen) ::kill(pid, SIGCONT);
-    for (int node = 0; node < kNodes; ++node) expect_soon("it is well", [&] { return shown(weir, node, "reason").empty(); });
+    for (int node = 0; node < kNodes; ++node)
+      expect_soon("it is well", [&] { return shown(weir, node, "reason").empty(); });
     EXPECT_FALSE(weir.logged("no node can be used"));
   }
 }
@@ -156,7 +177,8 @@ TEST_F(HealthTest, terminated_backends_are_no_dead_server) {
   for (int round = 0; round < 5; ++round) {
     for (int node = 0; node < kNodes; ++node) {
       Connection super(cluster_.conninfo(node, "postgres", "postgres"));
-      super.must("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()");
+      super.must(
+          "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()");
     }
     const int before = checks(weir, 0, "success_count");
     expect_soon("it was checked since", [&] { return checks(weir, 0, "success_count") > before; });
@@ -176,15 +198,20 @@ TEST_F(HealthTest, a_restart_is_waited_for) {
   for (const int node : {1, 0}) {
     cluster_.stop(node);
     cluster_.start(node);
-    expect_soon("it is well", [&] { return shown(weir, node, "reason").empty() && shown(weir, node, "pg_status") == "up"; });
+    expect_soon("it is well", [&] {
+      return shown(weir, node, "reason").empty() && shown(weir, node, "pg_status") == "up";
+    });
     EXPECT_FALSE(said(weir, node, "Down"));
   }
   client.must("INSERT INTO written(v) VALUES ('after')");
 }
 
 TEST_F(HealthTest, a_checker_who_is_not_let_in_condemns_nobody) {
-  Pgweir weir(cluster_, with({{"health_check_user1", "'weir_scram'"}, {"health_check_password1", "'wrong'"}}));
-  expect_soon("it is said", [&] { return shown(weir, 1, "reason").find("it does not let the check user in") == 0; });
+  Pgweir weir(cluster_, with({{"health_check_user1", "'weir_scram'"},
+                              {"health_check_password1", "'wrong'"}}));
+  expect_soon("it is said", [&] {
+    return shown(weir, 1, "reason").find("it does not let the check user in") == 0;
+  });
   Connection client(weir.conninfo());
   expect_soon("node 1 is read", [&] { return weir.node_of(client, kRead) == 1; });
   EXPECT_EQ(shown(weir, 2, "reason"), "");
@@ -193,7 +220,8 @@ TEST_F(HealthTest, a_checker_who_is_not_let_in_condemns_nobody) {
   const std::string log = weir.log();
   const std::size_t first = log.find("it does not let the check user in");
   ASSERT_NE(first, std::string::npos);
-  EXPECT_EQ(log.find("it does not let the check user in", first + 1), std::string::npos) << "once is enough";
+  EXPECT_EQ(log.find("it does not let the check user in", first + 1), std::string::npos)
+      << "once is enough";
 }
 
 TEST_F(HealthTest, who_comes_back_must_be_well_for_a_while) {
@@ -201,7 +229,9 @@ TEST_F(HealthTest, who_comes_back_must_be_well_for_a_while) {
   cluster_.stop(1);
   expect_soon("node 1 is down", [&] { return is_down(weir, 1); });
   cluster_.start(1);
-  expect_soon("it is seen", [&] { return shown(weir, 1, "reason").find("it answers again: 1 of 1000 good checks") == 0; });
+  expect_soon("it is seen", [&] {
+    return shown(weir, 1, "reason").find("it answers again: 1 of 1000 good checks") == 0;
+  });
   EXPECT_TRUE(is_down(weir, 1));
   EXPECT_EQ(shown(weir, 1, "pg_status"), "up");
   weir.set("health_check_rise", "1");
@@ -214,7 +244,9 @@ TEST_F(HealthTest, a_node_that_may_not_be_failed_over_is_in_quarantine) {
   cluster_.kill_hard(2);
   expect_soon("quarantine", [&] { return shown(weir, 2, "status") == "quarantine"; });
   cluster_.start(2);
-  expect_soon("it is back", [&] { return shown(weir, 2, "status") == "up" || shown(weir, 2, "status") == "waiting"; });
+  expect_soon("it is back", [&] {
+    return shown(weir, 2, "status") == "up" || shown(weir, 2, "status") == "waiting";
+  });
 }
 
 } // namespace

@@ -27,8 +27,7 @@ protected:
     EXPECT_EQ(weir_.processes_named("child"), children_);
   }
   static std::string printable(std::string bytes) {
-    for (char& c : bytes)
-      c = c >= ' ' && c <= '~' ? c : '.';
+    for (char& c : bytes) c = c >= ' ' && c <= '~' ? c : '.';
     return bytes;
   }
   std::vector<Message> answer_to(const std::string& bytes) {
@@ -37,8 +36,7 @@ protected:
     client.send(bytes);
     client.half_close();
     std::vector<Message> messages;
-    while (auto message = client.read())
-      messages.push_back(std::move(*message));
+    while (auto message = client.read()) messages.push_back(std::move(*message));
     EXPECT_TRUE(client.closed());
     return messages;
   }
@@ -131,13 +129,19 @@ TEST_F(HostileTest, half_a_message_and_silence_or_the_end) {
   EXPECT_EQ(direct.value("SELECT count(*) FROM written WHERE v = 'half of'"), "0");
 }
 
-// A client that is gone before the server asks for its data: the server must learn that none will come.
+// A client that is gone before the server asks for its data: the server must learn that none will
+// come.
 TEST_F(HostileTest, gone_before_the_copy_begins) {
   const std::string copy = "COPY written(v) FROM STDIN /* gone */";
   Connection super(Cluster::shared().conninfo(0, "postgres", "postgres"));
-  const auto left = [&] { return super.value("SELECT count(*) FROM pg_stat_activity WHERE state <> 'idle' AND query LIKE 'COPY written%gone%'"); };
-  for (const std::string& bytes : {query(copy), query(copy) + copy_data("x\n"), parse("", copy) + msg::bind("", "") + execute("") + sync(),
-                                   query("BEGIN") + query(copy), parse("", copy) + msg::bind("", "") + execute("") + flush()}) {
+  const auto left = [&] {
+    return super.value(
+        "SELECT count(*) FROM pg_stat_activity WHERE state <> 'idle' AND query LIKE 'COPY written%gone%'");
+  };
+  for (const std::string& bytes :
+       {query(copy), query(copy) + copy_data("x\n"),
+        parse("", copy) + msg::bind("", "") + execute("") + sync(), query("BEGIN") + query(copy),
+        parse("", copy) + msg::bind("", "") + execute("") + flush()}) {
     for (const bool half : {false, true}) {
       Connection locks(Cluster::shared().conninfo(0));
       locks.must("BEGIN");
@@ -162,8 +166,7 @@ TEST_F(HostileTest, random_bytes_after_login) {
   const std::string tags = "QPBDECSHFXdcfp";
   for (int i = 0; i < 300; ++i) {
     std::string body(random() % 60, '\0');
-    for (char& byte : body)
-      byte = static_cast<char>(random());
+    for (char& byte : body) byte = static_cast<char>(random());
     const std::string bytes = i % 3 == 0 ? body : tagged(tags[random() % tags.size()], body);
     (void)answer_to(bytes + (i % 5 == 0 ? sync() : std::string()));
   }
@@ -217,8 +220,7 @@ TEST_F(HostileTest, messages_in_any_order) {
         const bool end =
             more.empty() || outline(more).find("the end") != std::string::npos || client.closed();
         messages.insert(messages.end(), more.begin(), more.end());
-        if (end)
-          return outline(messages);
+        if (end) return outline(messages);
         if (outline(more).find("25P02") != std::string::npos && outline(more).back() == 'E') {
           // A failed block: the mark is refused as well; leave the block and mark again.
           client.send(query("ROLLBACK") + query("SELECT 'the end'"));
@@ -241,18 +243,15 @@ TEST_F(HostileTest, messages_in_any_order) {
 TEST_F(HostileTest, deep_statements) {
   const auto chain = [](const std::string& first, const std::string& link, int n) {
     std::string sql = first;
-    for (int i = 0; i < n; ++i)
-      sql += link;
+    for (int i = 0; i < n; ++i) sql += link;
     return sql;
   };
   const auto nested = [](const std::string& open, const std::string& inner, const std::string& end,
                          int n) {
     std::string sql = "SELECT ";
-    for (int i = 0; i < n; ++i)
-      sql += open;
+    for (int i = 0; i < n; ++i) sql += open;
     sql += inner;
-    for (int i = 0; i < n; ++i)
-      sql += end;
+    for (int i = 0; i < n; ++i) sql += end;
     return sql;
   };
   RawClient direct(Cluster::shared().port(0));

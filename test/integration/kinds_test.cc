@@ -1,4 +1,5 @@
-// Kinds of statements that read without being a SELECT: COPY to the client, EXPLAIN, and SQL's PREPARE and EXECUTE.
+// Kinds of statements that read without being a SELECT: COPY to the client, EXPLAIN, and SQL's
+// PREPARE and EXECUTE.
 #include <gtest/gtest.h>
 
 #include <string>
@@ -15,7 +16,8 @@ const std::string kRead = "SELECT v FROM plain WHERE id = 1";
 class KindsTest : public testing::Test {
 protected:
   void SetUp() override {
-    client_.must("INSERT INTO written(v) VALUES ('ready')");  // what is written to is looked up when it is first seen
+    // what is written to is looked up when it is first seen
+    client_.must("INSERT INTO written(v) VALUES ('ready')");
     ASSERT_TRUE(wait_until([&] { return node(kRead) > 0; }, kPatience));
   }
   int node(const std::string& sql) { return weir_.node_of(client_, sql); }
@@ -25,13 +27,18 @@ protected:
 
   // What COPY sends, and an empty text with the SQLSTATE of a failure.
   static std::string copy(Connection& client, const std::string& sql, bool extended) {
-    ResultPtr result(extended ? PQexecParams(client.raw(), sql.c_str(), 0, nullptr, nullptr, nullptr, nullptr, 0) : PQexec(client.raw(), sql.c_str()));
-    if (PQresultStatus(result.get()) != PGRES_COPY_OUT) return "failed: " + to_answer(result.get()).sqlstate;
+    ResultPtr result(
+        extended ? PQexecParams(client.raw(), sql.c_str(), 0, nullptr, nullptr, nullptr, nullptr, 0)
+                 : PQexec(client.raw(), sql.c_str()));
+    if (PQresultStatus(result.get()) != PGRES_COPY_OUT)
+      return "failed: " + to_answer(result.get()).sqlstate;
     std::string data;
     char* row = nullptr;
-    for (int size = 0; (size = PQgetCopyData(client.raw(), &row, 0)) > 0; PQfreemem(row)) data.append(row, static_cast<std::size_t>(size));
+    for (int size = 0; (size = PQgetCopyData(client.raw(), &row, 0)) > 0; PQfreemem(row))
+      data.append(row, static_cast<std::size_t>(size));
     while (ResultPtr end{PQgetResult(client.raw())}) {
-      if (PQresultStatus(end.get()) == PGRES_FATAL_ERROR) return "failed: " + to_answer(end.get()).sqlstate;
+      if (PQresultStatus(end.get()) == PGRES_FATAL_ERROR)
+        return "failed: " + to_answer(end.get()).sqlstate;
     }
     return data;
   }
@@ -60,7 +67,8 @@ protected:
     return result;
   }
 
-  // Directly and through pgweir, the same answers; again and again, until all names are known and standbys answer.
+  // Directly and through pgweir, the same answers; again and again, until all names are known and
+  // standbys answer.
   void same(const std::vector<std::string>& texts) {
     for (int round = 0; round < 4; ++round) {
       const Run direct = run(cluster_.conninfo(0), texts);
@@ -78,12 +86,16 @@ protected:
 TEST_F(KindsTest, copy_to_the_client_in_both_protocols) {
   Connection direct(cluster_.conninfo(0));
   for (const bool extended : {false, true}) {
-    for (const char* sql : {"COPY plain TO STDOUT", "COPY plain (v, id) TO STDOUT WITH (FORMAT csv, HEADER)", "COPY (SELECT v FROM plain ORDER BY id) TO STDOUT"}) {
+    for (const char* sql :
+         {"COPY plain TO STDOUT", "COPY plain (v, id) TO STDOUT WITH (FORMAT csv, HEADER)",
+          "COPY (SELECT v FROM plain ORDER BY id) TO STDOUT"}) {
       EXPECT_TRUE(wait_until([&] { return copy_node(sql, extended) > 0; }, kPatience)) << sql;
       EXPECT_EQ(copy(client_, sql, extended), copy(direct, sql, extended)) << sql;
     }
-    for (const char* sql : {"COPY unlogged_t TO STDOUT", "COPY secured TO STDOUT", "COPY vw TO STDOUT", "COPY parted TO STDOUT", "COPY matv TO STDOUT", "COPY nothing_there TO STDOUT",
-                            "COPY plain (nothing) TO STDOUT", "COPY pg_temp.nothing TO STDOUT"}) {
+    for (const char* sql :
+         {"COPY unlogged_t TO STDOUT", "COPY secured TO STDOUT", "COPY vw TO STDOUT",
+          "COPY parted TO STDOUT", "COPY matv TO STDOUT", "COPY nothing_there TO STDOUT",
+          "COPY plain (nothing) TO STDOUT", "COPY pg_temp.nothing TO STDOUT"}) {
       EXPECT_EQ(copy(client_, sql, extended), copy(direct, sql, extended)) << sql;
     }
     EXPECT_EQ(copy_node("COPY unlogged_t TO STDOUT", extended), 0);
@@ -122,14 +134,18 @@ TEST_F(KindsTest, copy_of_a_table_that_is_hidden_by_a_temporary_one) {
 
 TEST_F(KindsTest, explain_of_a_read) {
   Connection direct(cluster_.conninfo(0));
-  for (const char* sql : {"EXPLAIN SELECT v FROM plain WHERE id = 1", "EXPLAIN (VERBOSE, COSTS off) VALUES (1)", "EXPLAIN (FORMAT json) TABLE plain",
-                          "EXPLAIN (ANALYZE, COSTS off, TIMING off, SUMMARY off) SELECT v FROM plain WHERE id = 1"}) {
+  for (const char* sql :
+       {"EXPLAIN SELECT v FROM plain WHERE id = 1", "EXPLAIN (VERBOSE, COSTS off) VALUES (1)",
+        "EXPLAIN (FORMAT json) TABLE plain",
+        "EXPLAIN (ANALYZE, COSTS off, TIMING off, SUMMARY off) SELECT v FROM plain WHERE id = 1"}) {
     EXPECT_TRUE(reaches_standby(sql)) << sql;
     EXPECT_EQ(client_.exec(sql).text(), direct.exec(sql).text()) << sql;
     EXPECT_EQ(client_.exec_params(sql, {}).text(), direct.exec_params(sql, {}).text()) << sql;
   }
-  for (const char* sql : {"EXPLAIN INSERT INTO written(v) VALUES ('explained')", "EXPLAIN SELECT f_writes('explained')", "EXPLAIN SELECT * FROM plain FOR UPDATE",
-                          "EXPLAIN (SETTINGS) SELECT 1", "EXPLAIN SELECT * FROM unlogged_t"}) {
+  for (const char* sql :
+       {"EXPLAIN INSERT INTO written(v) VALUES ('explained')",
+        "EXPLAIN SELECT f_writes('explained')", "EXPLAIN SELECT * FROM plain FOR UPDATE",
+        "EXPLAIN (SETTINGS) SELECT 1", "EXPLAIN SELECT * FROM unlogged_t"}) {
     for (int i = 0; i < 3; ++i) EXPECT_EQ(node(sql), 0) << sql;
   }
 }
@@ -157,7 +173,8 @@ TEST_F(KindsTest, execute_of_a_write_stays) {
   client_.must("PREPARE lck AS SELECT * FROM plain FOR UPDATE");
   client_.must("/*NO LOAD BALANCE*/ PREPARE hinted AS SELECT v FROM plain WHERE id = 1");
   client_.must("PREPARE now_is AS SELECT 'now'::timestamptz");
-  for (const char* sql : {"EXECUTE ins('x')", "EXECUTE lck", "EXECUTE now_is", "EXECUTE hinted", "EXPLAIN EXECUTE ins('x')"}) {
+  for (const char* sql : {"EXECUTE ins('x')", "EXECUTE lck", "EXECUTE now_is", "EXECUTE hinted",
+                          "EXPLAIN EXECUTE ins('x')"}) {
     for (int i = 0; i < 3; ++i) EXPECT_EQ(node(sql), 0) << sql;
   }
 }
@@ -208,27 +225,45 @@ TEST_F(KindsTest, names_are_one_space_for_both_protocols) {
 
 TEST_F(KindsTest, nobody_can_tell_a_prepared_statement_from_a_direct_one) {
   const std::vector<std::vector<std::string>> sessions = {
-      {"EXECUTE p", "PREPARE p AS SELECT v FROM plain WHERE id = 1", "EXECUTE p", "EXECUTE p", "PREPARE p AS SELECT 2", "EXECUTE p(1)", "DEALLOCATE q", "DEALLOCATE p",
-       "DEALLOCATE p", "EXECUTE p"},
-      {"BEGIN", "PREPARE p AS SELECT v FROM plain WHERE id = 1", "EXECUTE p", "ROLLBACK", "EXECUTE p", "DEALLOCATE ALL", "EXECUTE p"},
-      {"PREPARE p AS SELECT nothing FROM plain", "EXECUTE p", "PREPARE p AS SELECT v FROM plain WHERE id = 1; SELECT 1/0", "EXECUTE p", "EXECUTE p"},
-      {"PREPARE p AS SELECT '01/02/2026'::date", "EXECUTE p", "SET datestyle = 'SQL, DMY'", "EXECUTE p", "DEALLOCATE p", "PREPARE p AS SELECT '01/02/2026'::date", "EXECUTE p"},
-      {"PREPARE p AS SELECT '01/02/2026'::date", "SET datestyle = 'SQL, DMY'", "EXECUTE p", "EXECUTE p"},
-      {"BEGIN", "SET LOCAL datestyle = 'SQL, DMY'", "PREPARE p AS SELECT '01/02/2026'::date", "COMMIT", "EXECUTE p", "EXECUTE p"},
-      {"PREPARE p AS SELECT '01/02/2026'::date", "BEGIN READ ONLY", "SET LOCAL datestyle = 'SQL, DMY'", "EXECUTE p", "COMMIT", "EXECUTE p"},
-      {"PREPARE p AS SELECT v FROM plain WHERE id = 1", "EXECUTE p", "SET search_path = other", "EXECUTE p", "SET search_path = other, public", "EXECUTE p", "RESET search_path", "EXECUTE p"},
-      // With a temporary schema already there a server itself does not notice what hides a name: its own answer counts.
-      {"PREPARE p AS SELECT 'a\\b' AS x", "EXECUTE p", "SET standard_conforming_strings = off", "EXECUTE p", "DEALLOCATE p", "PREPARE p AS SELECT 'a\\\\b' AS x", "EXECUTE p",
+      {"EXECUTE p", "PREPARE p AS SELECT v FROM plain WHERE id = 1", "EXECUTE p", "EXECUTE p",
+       "PREPARE p AS SELECT 2", "EXECUTE p(1)", "DEALLOCATE q", "DEALLOCATE p", "DEALLOCATE p",
+       "EXECUTE p"},
+      {"BEGIN", "PREPARE p AS SELECT v FROM plain WHERE id = 1", "EXECUTE p", "ROLLBACK",
+       "EXECUTE p", "DEALLOCATE ALL", "EXECUTE p"},
+      {"PREPARE p AS SELECT nothing FROM plain", "EXECUTE p",
+       "PREPARE p AS SELECT v FROM plain WHERE id = 1; SELECT 1/0", "EXECUTE p", "EXECUTE p"},
+      {"PREPARE p AS SELECT '01/02/2026'::date", "EXECUTE p", "SET datestyle = 'SQL, DMY'",
+       "EXECUTE p", "DEALLOCATE p", "PREPARE p AS SELECT '01/02/2026'::date", "EXECUTE p"},
+      {"PREPARE p AS SELECT '01/02/2026'::date", "SET datestyle = 'SQL, DMY'", "EXECUTE p",
+       "EXECUTE p"},
+      {"BEGIN", "SET LOCAL datestyle = 'SQL, DMY'", "PREPARE p AS SELECT '01/02/2026'::date",
+       "COMMIT", "EXECUTE p", "EXECUTE p"},
+      {"PREPARE p AS SELECT '01/02/2026'::date", "BEGIN READ ONLY",
+       "SET LOCAL datestyle = 'SQL, DMY'", "EXECUTE p", "COMMIT", "EXECUTE p"},
+      {"PREPARE p AS SELECT v FROM plain WHERE id = 1", "EXECUTE p", "SET search_path = other",
+       "EXECUTE p", "SET search_path = other, public", "EXECUTE p", "RESET search_path",
+       "EXECUTE p"},
+      // With a temporary schema already there a server itself does not notice what hides a name:
+      // its own answer counts.
+      {"PREPARE p AS SELECT 'a\\b' AS x", "EXECUTE p", "SET standard_conforming_strings = off",
+       "EXECUTE p", "DEALLOCATE p", "PREPARE p AS SELECT 'a\\\\b' AS x", "EXECUTE p",
        "SET standard_conforming_strings = on", "EXECUTE p", "EXECUTE p"},
-      {"PREPARE a AS SELECT 1; EXECUTE a", "EXECUTE a", "EXECUTE a; EXECUTE a", "DEALLOCATE a; EXECUTE a", "EXECUTE a"},
-      {"SET client_encoding = 'latin1'; PREPARE p AS SELECT length('\xc3\xa4')", "EXECUTE p", "SET client_encoding = 'utf8'", "EXECUTE p"},
-      {"PREPARE p AS SELECT v FROM plain WHERE id = $1", "EXECUTE p(1)", "EXECUTE p", "EXECUTE p(1, 2)", "EXECUTE p('x')", "EXECUTE p((SELECT 1))", "EXECUTE p(NULL)"},
-      {"PREPARE p AS SELECT v FROM plain WHERE id = 1", "EXECUTE p", "DO $$ BEGIN EXECUTE 'DEALLOCATE p'; END $$", "EXECUTE p"},
-      {"PREPARE p AS SELECT v FROM plain WHERE id = 1", "EXECUTE p", "DO $$ BEGIN EXECUTE 'DEALLOCATE p'; PERFORM 1/0; END $$", "EXECUTE p"},
-      {"PREPARE \"P q\" AS SELECT v FROM plain WHERE id = 1", "EXECUTE \"P q\"", "EXECUTE p", "BEGIN", "EXECUTE \"P q\"", "SAVEPOINT s", "EXECUTE nothing", "ROLLBACK TO s",
+      {"PREPARE a AS SELECT 1; EXECUTE a", "EXECUTE a", "EXECUTE a; EXECUTE a",
+       "DEALLOCATE a; EXECUTE a", "EXECUTE a"},
+      {"SET client_encoding = 'latin1'; PREPARE p AS SELECT length('\xc3\xa4')", "EXECUTE p",
+       "SET client_encoding = 'utf8'", "EXECUTE p"},
+      {"PREPARE p AS SELECT v FROM plain WHERE id = $1", "EXECUTE p(1)", "EXECUTE p",
+       "EXECUTE p(1, 2)", "EXECUTE p('x')", "EXECUTE p((SELECT 1))", "EXECUTE p(NULL)"},
+      {"PREPARE p AS SELECT v FROM plain WHERE id = 1", "EXECUTE p",
+       "DO $$ BEGIN EXECUTE 'DEALLOCATE p'; END $$", "EXECUTE p"},
+      {"PREPARE p AS SELECT v FROM plain WHERE id = 1", "EXECUTE p",
+       "DO $$ BEGIN EXECUTE 'DEALLOCATE p'; PERFORM 1/0; END $$", "EXECUTE p"},
+      {"PREPARE \"P q\" AS SELECT v FROM plain WHERE id = 1", "EXECUTE \"P q\"", "EXECUTE p",
+       "BEGIN", "EXECUTE \"P q\"", "SAVEPOINT s", "EXECUTE nothing", "ROLLBACK TO s",
        "EXECUTE \"P q\"", "COMMIT"},
-      {"CREATE TABLE changing (a int)", "INSERT INTO changing VALUES (1)", "PREPARE p AS SELECT * FROM changing", "EXECUTE p", "ALTER TABLE changing ADD COLUMN b int", "EXECUTE p",
-       "EXECUTE p", "DROP TABLE changing", "EXECUTE p"},
+      {"CREATE TABLE changing (a int)", "INSERT INTO changing VALUES (1)",
+       "PREPARE p AS SELECT * FROM changing", "EXECUTE p", "ALTER TABLE changing ADD COLUMN b int",
+       "EXECUTE p", "EXECUTE p", "DROP TABLE changing", "EXECUTE p"},
   };
   for (const auto& session : sessions) {
     SCOPED_TRACE(session.front());

@@ -23,7 +23,8 @@ constexpr bool kSanitized = false;
 #endif
 constexpr std::size_t kMegabyte = 1U << 20U;
 constexpr std::size_t kHuge = (kSanitized ? 60 : 300) * kMegabyte;
-constexpr std::chrono::minutes kLong{4}; // a debug build on a busy machine looks at a hundred megabytes
+// a debug build on a busy machine looks at a hundred megabytes
+constexpr std::chrono::minutes kLong{4};
 constexpr std::size_t kBig = (kSanitized ? 40 : 200) * kMegabyte;
 constexpr long kBoundKib = 24L << 10; // what a child may grow by
 
@@ -31,8 +32,7 @@ constexpr long kBoundKib = 24L << 10; // what a child may grow by
 long peak_kib(pid_t pid) {
   std::istringstream lines(read_file("/proc/" + std::to_string(pid) + "/status"));
   for (std::string line; std::getline(lines, line);) {
-    if (line.rfind("VmHWM:", 0) == 0)
-      return std::stol(line.substr(6));
+    if (line.rfind("VmHWM:", 0) == 0) return std::stol(line.substr(6));
   }
   return -1;
 }
@@ -80,8 +80,7 @@ TEST_F(LargeTest, copy_in) {
   send_large("d" + int32(static_cast<std::int64_t>(one) + 1 + 4), one, "\n");
   const std::string row = copy_data(std::string(999, 'y') + "\n");
   std::string block;
-  for (int i = 0; i < 1000; ++i)
-    block += row;
+  for (int i = 0; i < 1000; ++i) block += row;
   std::size_t rows = 0;
   for (std::size_t sent = one; sent < kHuge; sent += block.size(), rows += 1000)
     ASSERT_TRUE(client_.send(block));
@@ -104,7 +103,8 @@ TEST_F(LargeTest, query_text) {
   const std::string tail = "')";
   send_large("Q" + int32(static_cast<std::int64_t>(head.size() + kBig + tail.size()) + 5) + head,
              kBig, tail + '\0');
-  EXPECT_EQ(outline(client_.read_to_ready(kLong)), "T D:" + std::to_string(kBig) + " C:SELECT 1 Z:I");
+  EXPECT_EQ(outline(client_.read_to_ready(kLong)),
+            "T D:" + std::to_string(kBig) + " C:SELECT 1 Z:I");
 }
 
 TEST_F(LargeTest, parse_text) {
@@ -125,7 +125,8 @@ TEST_F(LargeTest, bind_parameter) {
   send_large("B" + int32(static_cast<std::int64_t>(head.size() + kBig + tail.size()) + 4) + head,
              kBig, tail);
   client_.send(execute("") + sync());
-  EXPECT_EQ(outline(client_.read_to_ready(kLong)), "1 2 D:" + std::to_string(kBig) + " C:SELECT 1 Z:I");
+  EXPECT_EQ(outline(client_.read_to_ready(kLong)),
+            "1 2 D:" + std::to_string(kBig) + " C:SELECT 1 Z:I");
 }
 
 TEST_F(LargeTest, result_row) {
@@ -190,13 +191,11 @@ TEST_F(LargeTest, pipeline_without_reading) {
     if (sent < wanted * batch.size()) {
       const std::size_t n = greedy.send_some(std::string_view(batch).substr(sent % batch.size()));
       sent += n;
-      if (n > 0)
-        continue;
+      if (n > 0) continue;
     }
     const auto message = greedy.read();
     ASSERT_TRUE(message.has_value()) << "stuck after " << readies << " of " << wanted * 100;
-    if (message->tag == 'Z')
-      ++readies;
+    if (message->tag == 'Z') ++readies;
   }
 }
 

@@ -1,5 +1,5 @@
-// A server says FATAL 57P01 and ends a connection, at every place around an answer: the client keeps its own connection, and each thing that
-// it has asked gets exactly one end.
+// A server says FATAL 57P01 and ends a connection, at every place around an answer: the client
+// keeps its own connection, and each thing that it has asked gets exactly one end.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -18,17 +18,23 @@ using namespace msg; // NOLINT: the builders read as the protocol's own names
 
 std::string last_word() {
   std::string body;
-  for (const char* field : {"SFATAL", "VFATAL", "C57P01", "Mterminating connection due to administrator command"}) body += cstring(field);
+  for (const char* field :
+       {"SFATAL", "VFATAL", "C57P01", "Mterminating connection due to administrator command"})
+    body += cstring(field);
   return tagged('E', body + '\0');
 }
 
-std::string asked(const std::string& sql, bool extended) { return extended ? parse("", sql) + bind("", "") + describe('P', "") + execute("") + sync() : query(sql); }
+std::string asked(const std::string& sql, bool extended) {
+  return extended ? parse("", sql) + bind("", "") + describe('P', "") + execute("") + sync()
+                  : query(sql);
+}
 
 const std::string kRead = "SELECT v FROM plain WHERE id = 1";
 const std::string kInsert = "INSERT INTO written(v) VALUES ('last word')";
 
 std::ptrdiff_t count(const std::vector<Message>& answer, char tag) {
-  return std::count_if(answer.begin(), answer.end(), [tag](const Message& message) { return message.tag == tag; });
+  return std::count_if(answer.begin(), answer.end(),
+                       [tag](const Message& message) { return message.tag == tag; });
 }
 
 class LastWordTest : public testing::TestWithParam<const char*> {
@@ -48,9 +54,11 @@ protected:
   void SetUp() override {
     client_.login();
     client_.ask(query(kInsert));
-    read_on_standby();  // so it is known by then what the INSERT does
+    read_on_standby(); // so it is known by then what the INSERT does
   }
-  void TearDown() override { Connection(cluster_.conninfo(0)).must("DELETE FROM written WHERE v = 'last word'"); }
+  void TearDown() override {
+    Connection(cluster_.conninfo(0)).must("DELETE FROM written WHERE v = 'last word'");
+  }
 
   void read_on_standby() {
     expect_soon("a read on the standby", [&] {
@@ -73,13 +81,16 @@ protected:
   }
 };
 
-// The client's idle connection to the standby ends between the primary's last word and the end of that connection.
+// The client's idle connection to the standby ends between the primary's last word and the end of
+// that connection.
 TEST_P(LastWordTest, of_the_primary) {
   for (const bool extended : {false, true}) {
     for (const bool block : {false, true}) {
       std::size_t messages = 1;
       for (std::size_t passing = 0; passing <= messages; ++passing) {
-        const std::string where = std::string(extended ? "extended, " : "simple, ") + (block ? "in a block, " : "") + "behind message " + std::to_string(passing);
+        const std::string where = std::string(extended ? "extended, " : "simple, ") +
+                                  (block ? "in a block, " : "") + "behind message " +
+                                  std::to_string(passing);
         read_on_standby();
         if (block) {
           ASSERT_EQ(outline(client_.ask(query("BEGIN"))), "C:BEGIN Z:T") << where;
@@ -97,10 +108,13 @@ TEST_P(LastWordTest, of_the_primary) {
         if (passing < messages || !block) {
           EXPECT_EQ(told, passing < messages) << where << ": " << outline(answer);
         }
-        // The transaction is lost: nobody shall take the next thing for a part of it. Where pgweir has opened it with the INSERT, a Sync of its
-        // own stands behind, and the client may hear of the loss at once.
+        // The transaction is lost: nobody shall take the next thing for a part of it. Where pgweir
+        // has opened it with the INSERT, a Sync of its own stands behind, and the client may hear
+        // of the loss at once.
         if (block && passing == messages) {
-          EXPECT_EQ(outline(client_.ask(asked("SELECT 1", extended))), told ? "E:25P02 Z:E" : "E:40001 Z:E") << where;
+          EXPECT_EQ(outline(client_.ask(asked("SELECT 1", extended))),
+                    told ? "E:25P02 Z:E" : "E:40001 Z:E")
+              << where;
         }
         expect_well(where, block);
       }
@@ -114,7 +128,9 @@ TEST_P(LastWordTest, of_a_standby) {
     for (const bool block : {false, true}) {
       std::size_t messages = 1;
       for (std::size_t passing = 0; passing <= messages; ++passing) {
-        const std::string where = std::string(extended ? "extended, " : "simple, ") + (block ? "in a block, " : "") + "behind message " + std::to_string(passing);
+        const std::string where = std::string(extended ? "extended, " : "simple, ") +
+                                  (block ? "in a block, " : "") + "behind message " +
+                                  std::to_string(passing);
         read_on_standby();
         if (block) {
           ASSERT_EQ(outline(client_.ask(query("BEGIN"))), "C:BEGIN Z:T") << where;
@@ -138,7 +154,8 @@ TEST_P(LastWordTest, of_a_standby) {
   }
 }
 
-// RESET ends what a startup packet has set: pgweir sets it again before the client hears of the end, and loses its server meanwhile.
+// RESET ends what a startup packet has set: pgweir sets it again before the client hears of the
+// end, and loses its server meanwhile.
 TEST_P(LastWordTest, while_startup_values_are_set_again) {
   std::size_t messages = 1;
   for (std::size_t passing = 0; passing <= messages; ++passing) {
@@ -156,15 +173,19 @@ TEST_P(LastWordTest, while_startup_values_are_set_again) {
   }
 }
 
-INSTANTIATE_TEST_SUITE_P(modes, LastWordTest, testing::Values("session", "transaction"), [](const auto& mode) { return std::string(mode.param); });
+INSTANTIATE_TEST_SUITE_P(modes, LastWordTest, testing::Values("session", "transaction"),
+                         [](const auto& mode) { return std::string(mode.param); });
 
-// Nothing is lost with it: the block is opened where its next statement goes. Drivers take a BEGIN that fails for no transaction, and their
-// client would never get out of a failed one.
+// Nothing is lost with it: the block is opened where its next statement goes. Drivers take a BEGIN
+// that fails for no transaction, and their client would never get out of a failed one.
 TEST(LastWordOfBegin, is_not_heard) {
   const Cluster& cluster = Cluster::shared();
   for (const char* mode : {"'session'", "'transaction'"}) {
     Meddler primary(cluster.port(0));
-    const Pgweir weir(cluster, {{"pool_mode", mode}, {"backend_port0", std::to_string(primary.port())}, {"load_balance_mode", "off"}, {"query_wait_timeout", "60"}});
+    const Pgweir weir(cluster, {{"pool_mode", mode},
+                                {"backend_port0", std::to_string(primary.port())},
+                                {"load_balance_mode", "off"},
+                                {"query_wait_timeout", "60"}});
     RawClient client(weir.port());
     client.login();
     client.ask(query(kInsert));
@@ -174,7 +195,10 @@ TEST(LastWordOfBegin, is_not_heard) {
       expect_soon("it was sent", [&] { return primary.interrupted(); });
       primary.hang_up();
       EXPECT_EQ(outline(client.read_to_ready()), "C:BEGIN Z:T") << mode;
-      EXPECT_EQ(outline(client.ask(query("SHOW transaction_isolation"))), std::string("T D:") + (std::string(begin) == "BEGIN" ? "read committed" : "repeatable read") + " C:SHOW Z:T");
+      EXPECT_EQ(outline(client.ask(query("SHOW transaction_isolation"))),
+                std::string("T D:") +
+                    (std::string(begin) == "BEGIN" ? "read committed" : "repeatable read") +
+                    " C:SHOW Z:T");
       EXPECT_EQ(outline(client.ask(query("COMMIT"))), "C:COMMIT Z:I");
     }
     Connection(cluster.conninfo(0)).must("DELETE FROM written WHERE v = 'last word'");

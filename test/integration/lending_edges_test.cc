@@ -1,5 +1,6 @@
-// What keeps no lent connection, what must not run although it was sent, and who is meant by a cancel request: cases that
-// outsiders found. One child, one connection to the primary, and BEGIN is the server's.
+// What keeps no lent connection, what must not run although it was sent, and who is meant by a
+// cancel request: cases that outsiders found. One child, one connection to the primary, and BEGIN
+// is the server's.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -7,8 +8,8 @@
 #include <vector>
 
 #include "test/support/pgweir.h"
-#include "test/support/raw_client.h"
 #include "test/support/pipelined.h"
+#include "test/support/raw_client.h"
 
 namespace weir::test {
 namespace {
@@ -18,12 +19,17 @@ using namespace msg;
 class LendingEdgesTest : public testing::Test {
 protected:
   static Settings settings() {
-    return {{"pool_mode", "'transaction'"}, {"num_init_children", "1"}, {"max_pool", "1"}, {"load_balance_mode", "off"}, {"query_wait_timeout", "2"}};
+    return {{"pool_mode", "'transaction'"},
+            {"num_init_children", "1"},
+            {"max_pool", "1"},
+            {"load_balance_mode", "off"},
+            {"query_wait_timeout", "2"}};
   }
   // Somebody else is served, so nobody keeps the connection.
   void expect_free(const std::string& behind) {
     Connection other(weir_.conninfo());
-    EXPECT_TRUE(expect_soon("the connection is free behind " + behind, [&] { return other.exec("SELECT 1").ok(); }));
+    EXPECT_TRUE(expect_soon("the connection is free behind " + behind,
+                            [&] { return other.exec("SELECT 1").ok(); }));
   }
 
   const Cluster& cluster_ = Cluster::shared();
@@ -31,7 +37,8 @@ protected:
 };
 
 TEST_F(LendingEdgesTest, taking_startup_values_back_keeps_no_connection) {
-  for (const std::string reset : {"RESET ALL", "RESET application_name", "SET application_name TO DEFAULT", "DISCARD ALL"}) {
+  for (const std::string reset :
+       {"RESET ALL", "RESET application_name", "SET application_name TO DEFAULT", "DISCARD ALL"}) {
     Connection idle(weir_.conninfo() + " application_name=mine");
     idle.must("SET application_name = 'other'");
     idle.must(reset);
@@ -42,7 +49,8 @@ TEST_F(LendingEdgesTest, taking_startup_values_back_keeps_no_connection) {
 
 TEST_F(LendingEdgesTest, a_mistake_in_a_block_keeps_no_connection) {
   Connection idle(weir_.conninfo());
-  for (const std::string typo : {"SELECT * FROM nobody_has_this", "SELECT nobody_has_this()", "INSERT INTO nobody_has_this VALUES (1)"}) {
+  for (const std::string typo : {"SELECT * FROM nobody_has_this", "SELECT nobody_has_this()",
+                                 "INSERT INTO nobody_has_this VALUES (1)"}) {
     idle.must("BEGIN");
     EXPECT_FALSE(idle.exec(typo).ok());
     idle.must("ROLLBACK");
@@ -54,7 +62,8 @@ TEST_F(LendingEdgesTest, a_mistake_in_a_block_keeps_no_connection) {
   }
 }
 
-// The client has sent all of it at once: what stands behind a BEGIN that was refused must not be committed by itself.
+// The client has sent all of it at once: what stands behind a BEGIN that was refused must not be
+// committed by itself.
 TEST_F(LendingEdgesTest, behind_a_refused_begin_nothing_runs) {
   Connection direct(cluster_.conninfo(0));
   direct.must("DROP TABLE IF EXISTS behind_begin; CREATE TABLE behind_begin (x int)");
@@ -74,15 +83,18 @@ TEST_F(LendingEdgesTest, behind_a_refused_begin_nothing_runs) {
   EXPECT_EQ(direct.value("SELECT count(*) FROM behind_begin"), "0");
 }
 
-// What pgweir prepares in front of a batch has failed, and with it the BEGIN that the server has never seen.
+// What pgweir prepares in front of a batch has failed, and with it the BEGIN that the server has
+// never seen.
 TEST_F(LendingEdgesTest, a_begin_behind_a_failed_preparation_is_no_autocommit) {
   Connection direct(cluster_.conninfo(0));
   direct.must("DROP TABLE IF EXISTS behind_begin; CREATE TABLE behind_begin (x int)");
   RawClient client(weir_.port());
   client.login();
   client.ask(parse("b", "SELECT 1") + sync());
-  client.send(parse("", "BEGIN") + bind("", "") + execute("") + parse("b", "SELECT * FROM nobody_has_this") + bind("", "b") + execute("") + sync() +
-              parse("", "INSERT INTO behind_begin VALUES (1)") + bind("", "") + execute("") + sync() + query("COMMIT"));
+  client.send(parse("", "BEGIN") + bind("", "") + execute("") +
+              parse("b", "SELECT * FROM nobody_has_this") + bind("", "b") + execute("") + sync() +
+              parse("", "INSERT INTO behind_begin VALUES (1)") + bind("", "") + execute("") +
+              sync() + query("COMMIT"));
   for (int i = 0; i < 2; ++i) {
     const std::vector<Message> answer = client.read_to_ready();
     ASSERT_FALSE(answer.empty());
@@ -104,15 +116,18 @@ TEST_F(LendingEdgesTest, a_failed_parse_ends_the_unnamed_statement) {
 TEST_F(LendingEdgesTest, errors_tell_the_name_of_a_statement_that_was_skipped) {
   RawClient client(weir_.port());
   client.login();
-  client.send(execute("no_portal") + parse("p1", "SELECT 1") + sync() + describe('S', "p1") + sync());
+  client.send(execute("no_portal") + parse("p1", "SELECT 1") + sync() + describe('S', "p1") +
+              sync());
   EXPECT_EQ(outline(client.read_to_ready()), "E:34000 Z:I");
   const std::vector<Message> answer = client.read_to_ready();
   ASSERT_EQ(outline(answer), "E:26000 Z:I");
-  EXPECT_NE(answer.front().field('M').find("\"p1\""), std::string::npos) << answer.front().field('M');
+  EXPECT_NE(answer.front().field('M').find("\"p1\""), std::string::npos)
+      << answer.front().field('M');
 }
 
-// Each request but the first comes while the connection of the one before it is still open. One that overtakes its query does
-// nothing, as with PostgreSQL, so a few may miss; every other one did when they were lost.
+// Each request but the first comes while the connection of the one before it is still open. One
+// that overtakes its query does nothing, as with PostgreSQL, so a few may miss; every other one did
+// when they were lost.
 TEST_F(LendingEdgesTest, several_cancel_requests_in_a_row_hit) {
   constexpr int kRounds = 16;
   Connection client(weir_.conninfo());
@@ -120,7 +135,8 @@ TEST_F(LendingEdgesTest, several_cancel_requests_in_a_row_hit) {
   for (int i = 0; i < kRounds; ++i) {
     ASSERT_EQ(PQsendQuery(client.raw(), "SELECT pg_sleep(1)"), 1);
     PQflush(client.raw());
-    std::this_thread::sleep_for(std::chrono::milliseconds(5)); // the query is to arrive first: there is nothing to wait for
+    // the query is to arrive first: there is nothing to wait for
+    std::this_thread::sleep_for(std::chrono::milliseconds(5));
     PGcancel* request = PQgetCancel(client.raw());
     char error[256];
     ASSERT_EQ(PQcancel(request, error, sizeof error), 1) << error;
@@ -144,7 +160,8 @@ TEST_F(LendingEdgesTest, an_update_of_pg_settings_stays_with_its_client) {
   }
 }
 
-// Modes of a transaction can be given until its first query, and pgweir's own are none of the client's.
+// Modes of a transaction can be given until its first query, and pgweir's own are none of the
+// client's.
 TEST_F(LendingEdgesTest, modes_may_follow_a_reset) {
   for (const std::string reset : {"RESET timezone", "SET timezone TO DEFAULT", "RESET ALL"}) {
     RawClient client(weir_.port());
@@ -152,7 +169,9 @@ TEST_F(LendingEdgesTest, modes_may_follow_a_reset) {
     client.ask(query("SET timezone = 'UTC'"));
     client.ask(query("BEGIN"));
     client.ask(query(reset));
-    EXPECT_EQ(outline(client.ask(query("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ"))), "C:SET Z:T") << reset;
+    EXPECT_EQ(outline(client.ask(query("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ"))),
+              "C:SET Z:T")
+        << reset;
     const std::vector<Message> answer = client.ask(query("SHOW timezone"));
     ASSERT_GE(answer.size(), 2U);
     EXPECT_EQ(answer.at(1).values().front(), "Asia/Tokyo");
@@ -215,16 +234,23 @@ TEST(MovedBlockTest, the_client_knows_the_settings_that_are_in_effect) {
 
 // Nobody waits in the place of a client that has gone, and what it has asked for is not done later.
 TEST_F(LendingEdgesTest, who_leaves_while_waiting_leaves_the_line) {
-  Pgweir weir(cluster_, {{"pool_mode", "'transaction'"}, {"num_init_children", "1"}, {"max_pool", "1"}, {"load_balance_mode", "off"}, {"query_wait_timeout", "60"}, {"admin_users", "'postgres'"}});
+  Pgweir weir(cluster_, {{"pool_mode", "'transaction'"},
+                         {"num_init_children", "1"},
+                         {"max_pool", "1"},
+                         {"load_balance_mode", "off"},
+                         {"query_wait_timeout", "60"},
+                         {"admin_users", "'postgres'"}});
   Connection owner(weir.conninfo());
   owner.must("BEGIN");
   owner.must("SELECT v FROM plain WHERE id = 1");
   Connection console(weir.conninfo("postgres", "pgweir"));
   const auto waiting = [&] {
     const Answer pools = console.exec("SHOW POOLS");
-    const auto at = std::find(pools.columns.begin(), pools.columns.end(), "cl_waiting") - pools.columns.begin();
+    const auto at =
+        std::find(pools.columns.begin(), pools.columns.end(), "cl_waiting") - pools.columns.begin();
     int sum = 0;
-    for (const Row& row : pools.rows) sum += std::stoi(row.at(static_cast<std::size_t>(at)).value_or("0"));
+    for (const Row& row : pools.rows)
+      sum += std::stoi(row.at(static_cast<std::size_t>(at)).value_or("0"));
     return sum;
   };
   {
@@ -232,7 +258,8 @@ TEST_F(LendingEdgesTest, who_leaves_while_waiting_leaves_the_line) {
     for (int i = 0; i < 5; ++i) {
       clients.emplace_back(weir.port());
       clients.back().login();
-      clients.back().send(query("INSERT INTO written(v) VALUES ('a ghost')") + (i % 2 == 0 ? terminate() : ""));
+      clients.back().send(query("INSERT INTO written(v) VALUES ('a ghost')") +
+                          (i % 2 == 0 ? terminate() : ""));
     }
     expect_soon("they wait", [&] { return waiting() == 5; });
   }
@@ -245,11 +272,13 @@ TEST_F(LendingEdgesTest, who_leaves_while_waiting_leaves_the_line) {
 TEST_F(LendingEdgesTest, set_config_counts_with_its_row) {
   RawClient client(weir_.port());
   client.login();
-  const std::string first_row = parse("", "SELECT set_config('work_mem', '3MB', false)") + msg::bind("p", "") + execute("p", 1);
+  const std::string first_row = parse("", "SELECT set_config('work_mem', '3MB', false)") +
+                                msg::bind("p", "") + execute("p", 1);
   EXPECT_EQ(outline(client.ask(first_row + sync())), "1 2 D:3MB s Z:I");
   EXPECT_EQ(Connection(weir_.conninfo()).value("SHOW work_mem"), "4MB");
   EXPECT_EQ(outline(client.ask(query("SHOW work_mem"))), "T D:3MB C:SHOW Z:I");
-  client.ask(first_row + parse("", "SET work_mem = '5MB'") + msg::bind("", "") + execute("") + execute("p", 1) + sync());
+  client.ask(first_row + parse("", "SET work_mem = '5MB'") + msg::bind("", "") + execute("") +
+             execute("p", 1) + sync());
   expect_free("the rest of the portal");
   EXPECT_EQ(outline(client.ask(query("SHOW work_mem"))), "T D:5MB C:SHOW Z:I");
 }
@@ -258,7 +287,8 @@ TEST_F(LendingEdgesTest, what_is_parsed_behind_a_set_is_not_for_others) {
   const std::string prepare = "p=SELECT extract(epoch FROM timestamptz '1970-01-01')::int";
   Connection first(weir_.conninfo() + " options=-cTimeZone=UTC");
   Connection second(weir_.conninfo() + " options=-cTimeZone=UTC");
-  EXPECT_TRUE(run_pipelined(first, {"SET TimeZone TO 'Asia/Tokyo'", prepare, "p!"}, Syncs::One).ends_with(";-32400;"));
+  EXPECT_TRUE(run_pipelined(first, {"SET TimeZone TO 'Asia/Tokyo'", prepare, "p!"}, Syncs::One)
+                  .ends_with(";-32400;"));
   EXPECT_TRUE(run_pipelined(second, {prepare, "p!"}, Syncs::One).ends_with(";0;"));
 }
 
@@ -283,19 +313,25 @@ TEST_F(LendingEdgesTest, the_rest_of_a_batch_is_not_told_what_others_have_drawn)
   other.must("BEGIN; INSERT INTO written(v) VALUES ('drawn'); ROLLBACK");
   client.send(parse("", "SELECT 1") + msg::bind("", "") + execute("") + flush());
   client.read_to('C');
-  EXPECT_EQ(outline(client.ask(parse("", "SELECT lastval()") + msg::bind("", "") + execute("") + sync())), "1 2 E:55000 Z:I");
+  EXPECT_EQ(
+      outline(client.ask(parse("", "SELECT lastval()") + msg::bind("", "") + execute("") + sync())),
+      "1 2 E:55000 Z:I");
 }
 
 TEST_F(LendingEdgesTest, silence_before_the_sync_is_an_idle_transaction) {
   const Pgweir weir(cluster_, {{"pool_mode", "transaction"}, {"idle_transaction_timeout", "1"}});
   RawClient client(weir.port());
   client.login();
-  EXPECT_EQ(client.ask(parse("", "SELECT 1") + msg::bind("", "") + execute("") + flush()).back().field('C'), "25P03");
+  EXPECT_EQ(client.ask(parse("", "SELECT 1") + msg::bind("", "") + execute("") + flush())
+                .back()
+                .field('C'),
+            "25P03");
 }
 
 TEST_F(LendingEdgesTest, nobody_undoes_connect_query_for_others) {
   Pgweir weir(cluster_, settings(), Pgweir::Unstarted{});
-  weir.add_file("pgweir.conf", read_file(weir.config_file()) + "[databases]\napp = connect_query='SET work_mem = 777'\n");
+  weir.add_file("pgweir.conf", read_file(weir.config_file()) +
+                                   "[databases]\napp = connect_query='SET work_mem = 777'\n");
   weir.start();
   Connection other(weir.conninfo());
   for (const char* sql : {"SET work_mem = 888", "RESET work_mem", "RESET ALL", "DISCARD ALL"}) {
@@ -304,5 +340,5 @@ TEST_F(LendingEdgesTest, nobody_undoes_connect_query_for_others) {
   }
 }
 
-}  // namespace
-}  // namespace weir::test
+} // namespace
+} // namespace weir::test

@@ -1,4 +1,5 @@
-// pool_mode = transaction and statement: connections are lent by the transaction, and nothing crosses between clients.
+// pool_mode = transaction and statement: connections are lent by the transaction, and nothing
+// crosses between clients.
 #include <gtest/gtest.h>
 #include <poll.h>
 
@@ -33,7 +34,12 @@ protected:
   }
 
   const Cluster& cluster_ = Cluster::shared();
-  Pgweir weir_{cluster_, {{"pool_mode", "'transaction'"}, {"num_init_children", "1"}, {"max_pool", "1"}, {"query_wait_timeout", "10"}, {"admin_users", "'postgres'"}}};
+  Pgweir weir_{cluster_,
+               {{"pool_mode", "'transaction'"},
+                {"num_init_children", "1"},
+                {"max_pool", "1"},
+                {"query_wait_timeout", "10"},
+                {"admin_users", "'postgres'"}}};
   Connection one_{weir_.conninfo()};
   Connection two_{weir_.conninfo()};
 };
@@ -45,30 +51,44 @@ TEST_F(LendingTest, two_clients_share_one_connection) {
   EXPECT_EQ(two_.exec_params(kPid, {}).value(), pid);
 }
 
-// Taken by the very first use of a function, when the catalogue has not told yet what its name means.
+// Taken by the very first use of a function, when the catalogue has not told yet what its name
+// means.
 TEST_F(LendingTest, session_locks_stay_with_their_client) {
-  one_.must("CREATE TABLE IF NOT EXISTS lock_victim (x int); CREATE OR REPLACE FUNCTION locks_and_fails() RETURNS int LANGUAGE plpgsql AS "
-            "$$BEGIN PERFORM pg_advisory_lock(77); RAISE 'no'; END$$");
+  one_.must(
+      "CREATE TABLE IF NOT EXISTS lock_victim (x int); CREATE OR REPLACE FUNCTION locks_and_fails() RETURNS int LANGUAGE plpgsql AS "
+      "$$BEGIN PERFORM pg_advisory_lock(77); RAISE 'no'; END$$");
   Connection direct(cluster_.conninfo(0));
-  for (const std::string how : {"SELECT pg_advisory_lock(77)", "SELECT pg_try_advisory_lock_shared(77)", "SELECT 1 WHERE pg_try_advisory_lock(77)",
-                                "INSERT INTO lock_victim SELECT 1 WHERE pg_try_advisory_lock(77)", "BEGIN; SELECT pg_advisory_lock(77); COMMIT",
-                                "SELECT 1 / (CASE WHEN pg_try_advisory_lock(77) THEN 0 ELSE 1 END)", "SELECT locks_and_fails()", "PREPARE p AS SELECT pg_advisory_lock(77); EXECUTE p; DEALLOCATE p"}) {
+  for (const std::string how :
+       {"SELECT pg_advisory_lock(77)", "SELECT pg_try_advisory_lock_shared(77)",
+        "SELECT 1 WHERE pg_try_advisory_lock(77)",
+        "INSERT INTO lock_victim SELECT 1 WHERE pg_try_advisory_lock(77)",
+        "BEGIN; SELECT pg_advisory_lock(77); COMMIT",
+        "SELECT 1 / (CASE WHEN pg_try_advisory_lock(77) THEN 0 ELSE 1 END)",
+        "SELECT locks_and_fails()",
+        "PREPARE p AS SELECT pg_advisory_lock(77); EXECUTE p; DEALLOCATE p"}) {
     for (const bool known : {false, true}) {
       SCOPED_TRACE(how + (known ? ", known" : ""));
       auto owner = std::make_unique<Connection>(weir_.conninfo());
       Connection other(weir_.conninfo());
-      if (!known) owner->must("DROP TABLE IF EXISTS unknown_again; CREATE TABLE unknown_again (x int)");  // facts are void
+      // facts are void
+      if (!known)
+        owner->must("DROP TABLE IF EXISTS unknown_again; CREATE TABLE unknown_again (x int)");
       owner->exec(how);
-      const auto held = [&] { return direct.value("SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND objid = 77"); };
+      const auto held = [&] {
+        return direct.value(
+            "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND objid = 77");
+      };
       EXPECT_EQ(held(), "1");
       // What is known by now of the names is known by the console too.
       Connection console(weir_.conninfo("postgres", "pgweir"));
       expect_soon("the owner keeps its connection for that", [&] {
         const Answer clients = console.exec("SHOW CLIENTS");
-        const auto column = std::find(clients.columns.begin(), clients.columns.end(), "held_for") - clients.columns.begin();
+        const auto column = std::find(clients.columns.begin(), clients.columns.end(), "held_for") -
+                            clients.columns.begin();
         return std::any_of(clients.rows.begin(), clients.rows.end(), [&](const Row& row) {
           const std::string why = row.at(static_cast<std::size_t>(column)).value_or("");
-          return why.find("locks") != std::string::npos || why.find("function") != std::string::npos;
+          return why.find("locks") != std::string::npos ||
+                 why.find("function") != std::string::npos;
         });
       });
       ask(other, kPid);
@@ -101,7 +121,8 @@ TEST_F(LendingTest, what_no_reset_clears_ends_with_its_client) {
   Connection direct(cluster_.conninfo(0));
   auto owner = std::make_unique<Connection>(weir_.conninfo("postgres"));
   owner->must("SELECT pg_create_physical_replication_slot('of_a_client', true, true)");
-  const std::string there = "SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'of_a_client'";
+  const std::string there =
+      "SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'of_a_client'";
   EXPECT_EQ(direct.value(there), "1");
   owner.reset();
   EXPECT_TRUE(expect_soon("it is gone", [&] { return direct.value(there) == "0"; }));
@@ -180,7 +201,10 @@ TEST_F(LendingTest, a_client_that_vanishes_leaves_nothing) {
     ask(gone, "SELECT pg_sleep(0.2)");
   }
   EXPECT_EQ(two_.value("SHOW work_mem"), "4MB");
-  EXPECT_EQ(two_.value("SELECT count(*) FROM pg_class WHERE relname = 'theirs' AND pg_table_is_visible(oid)"), "0");
+  EXPECT_EQ(
+      two_.value(
+          "SELECT count(*) FROM pg_class WHERE relname = 'theirs' AND pg_table_is_visible(oid)"),
+      "0");
 }
 
 TEST_F(LendingTest, the_unnamed_statement_is_its_clients) {
@@ -205,7 +229,9 @@ TEST_F(LendingTest, prepared_statements_by_name) {
   };
   login(one);
   login(two);
-  const auto run = [](const std::string& name) { return msg::bind("", name) + execute("") + sync(); };
+  const auto run = [](const std::string& name) {
+    return msg::bind("", name) + execute("") + sync();
+  };
   const auto value = [&](RawClient& client, const std::string& name) {
     const auto answer = client.ask(run(name));
     return answer.size() == 4 ? answer[1].values().at(0).value_or("null") : outline(answer);
@@ -215,13 +241,17 @@ TEST_F(LendingTest, prepared_statements_by_name) {
   EXPECT_EQ(value(one, "s"), "one");
   EXPECT_EQ(value(two, "s"), "two");
   EXPECT_EQ(value(two, "t"), "E:26000 Z:I");
-  EXPECT_EQ(outline(two.ask(parse("t", "SELECT 'one'") + describe('S', "t") + sync())), "1 t T Z:I");
+  EXPECT_EQ(outline(two.ask(parse("t", "SELECT 'one'") + describe('S', "t") + sync())),
+            "1 t T Z:I");
   EXPECT_EQ(value(two, "t"), "one");
   // Names are each client's own.
   EXPECT_EQ(outline(two.ask(parse("s", "SELECT 'again'") + sync())), "E:42P05 Z:I");
   EXPECT_EQ(value(two, "s"), "two");
   EXPECT_EQ(value(one, "s"), "one");
-  EXPECT_EQ(outline(two.ask(close('S', "s") + parse("s", "SELECT 'new'") + msg::bind("", "s") + execute("") + sync())).substr(0, 5), "3 1 2");
+  EXPECT_EQ(outline(two.ask(close('S', "s") + parse("s", "SELECT 'new'") + msg::bind("", "s") +
+                            execute("") + sync()))
+                .substr(0, 5),
+            "3 1 2");
   EXPECT_EQ(value(two, "s"), "new");
   EXPECT_EQ(value(one, "s"), "one");
   EXPECT_EQ(outline(one.ask(close('S', "s") + sync())), "3 Z:I");
@@ -230,7 +260,9 @@ TEST_F(LendingTest, prepared_statements_by_name) {
   EXPECT_EQ(outline(one.ask(close('S', "pgweir_2") + sync())), "3 Z:I");
   EXPECT_EQ(value(two, "s"), "new");
   // One that fails, in the middle of a batch.
-  EXPECT_EQ(outline(one.ask(parse("bad", "SELECT nothing_of_that_name") + parse("good", "SELECT 1") + sync())), "E:42703 Z:I");
+  EXPECT_EQ(outline(one.ask(parse("bad", "SELECT nothing_of_that_name") +
+                            parse("good", "SELECT 1") + sync())),
+            "E:42703 Z:I");
   EXPECT_EQ(value(one, "good"), "E:26000 Z:I");
   EXPECT_EQ(outline(one.ask(parse("good", "SELECT 1") + sync() + run("good"))), "1 Z:I");
   EXPECT_EQ(one.read_to_ready().size(), 4U);
@@ -252,7 +284,9 @@ TEST_F(LendingTest, the_statement_not_used_for_longest_makes_room) {
   EXPECT_EQ(outline(client.ask(all + sync())), "1 1 1 1 1 1 1 1 1 1 Z:I");
   for (int round = 0; round < 2; ++round) {
     for (int i = 0; i < 10; ++i) {
-      EXPECT_EQ(outline(client.ask(msg::bind("", "s" + std::to_string(i)) + execute("") + sync())), "2 C:SELECT 0 Z:I") << i;
+      EXPECT_EQ(outline(client.ask(msg::bind("", "s" + std::to_string(i)) + execute("") + sync())),
+                "2 C:SELECT 0 Z:I")
+          << i;
     }
   }
   // All in one batch.
@@ -263,8 +297,12 @@ TEST_F(LendingTest, the_statement_not_used_for_longest_makes_room) {
 }
 
 TEST_F(LendingTest, statement_mode_refuses_transactions) {
-  Pgweir weir(cluster_, {{"pool_mode", "'statement'"}, {"num_init_children", "1"}, {"max_pool", "1"}, {"query_wait_timeout", "10"}});
-  for (const std::string& begin : {query("BEGIN"), query("BEGIN; SELECT 1"), parse("", "BEGIN") + msg::bind("", "") + execute("") + sync()}) {
+  Pgweir weir(cluster_, {{"pool_mode", "'statement'"},
+                         {"num_init_children", "1"},
+                         {"max_pool", "1"},
+                         {"query_wait_timeout", "10"}});
+  for (const std::string& begin : {query("BEGIN"), query("BEGIN; SELECT 1"),
+                                   parse("", "BEGIN") + msg::bind("", "") + execute("") + sync()}) {
     RawClient client(weir.port());
     client.login();
     const auto answer = client.ask(begin);
@@ -290,10 +328,12 @@ TEST_F(LendingTest, nobody_sees_what_another_has_drawn) {
 
 // In a block too, by a default, and by a function; and who has drawn itself is told that.
 TEST_F(LendingTest, sequences_in_blocks) {
-  one_.must("DROP TABLE IF EXISTS asks_by_default; CREATE TABLE asks_by_default (x bigint DEFAULT lastval())");
-  one_.must("CREATE OR REPLACE FUNCTION tells_last() RETURNS bigint LANGUAGE sql AS 'SELECT lastval()'");
+  one_.must(
+      "DROP TABLE IF EXISTS asks_by_default; CREATE TABLE asks_by_default (x bigint DEFAULT lastval())");
+  one_.must(
+      "CREATE OR REPLACE FUNCTION tells_last() RETURNS bigint LANGUAGE sql AS 'SELECT lastval()'");
   one_.must("DROP TABLE IF EXISTS draws_nothing; CREATE TABLE draws_nothing (x int)");
-  for (int i = 0; i < 2; ++i) {  // before the catalogue was asked, and after
+  for (int i = 0; i < 2; ++i) { // before the catalogue was asked, and after
     one_.must("INSERT INTO written(v) VALUES ('draws')");
     two_.must("BEGIN");
     two_.must("INSERT INTO draws_nothing VALUES (1)");

@@ -40,21 +40,18 @@ std::string pipeline_results(PGconn* connection, int syncs) {
     const ResultPtr result(PQgetResult(connection));
     if (!result) {
       out += "|\n";
-      if (PQstatus(connection) != CONNECTION_OK)
-        return out + "connection lost\n";
+      if (PQstatus(connection) != CONNECTION_OK) return out + "connection lost\n";
       continue;
     }
     out += to_answer(result.get()).text() + "\n";
-    if (PQresultStatus(result.get()) == PGRES_PIPELINE_SYNC)
-      --syncs;
+    if (PQresultStatus(result.get()) == PGRES_PIPELINE_SYNC) --syncs;
   }
   return out;
 }
 
 void send(PGconn* connection, const std::string& sql, const Row& values = {}) {
   std::vector<const char*> parameters;
-  for (const auto& value : values)
-    parameters.push_back(value ? value->c_str() : nullptr);
+  for (const auto& value : values) parameters.push_back(value ? value->c_str() : nullptr);
   EXPECT_EQ(PQsendQueryParams(connection, sql.c_str(), static_cast<int>(parameters.size()), nullptr,
                               parameters.data(), nullptr, nullptr, 0),
             1)
@@ -67,14 +64,12 @@ TEST(libpq, simple_and_extended) {
     for (const char* sql : {"SELECT id, v FROM plain WHERE id < 4 ORDER BY id",
                             "SELECT 1; SELECT 2; SELECT v FROM vw WHERE id = 1", "", ";",
                             "SELECT 1/0", "SELECT NULL, ''", "VALUES (1), (2)", "SHOW work_mem"}) {
-      for (const Answer& answer : c.exec_all(sql))
-        out += answer.text() + "\n";
+      for (const Answer& answer : c.exec_all(sql)) out += answer.text() + "\n";
     }
     out += c.exec_params("SELECT v FROM plain WHERE id = $1", {"5"}).text() + "\n";
     out += c.exec_params("SELECT $1::text, $2::text", {std::nullopt, ""}).text() + "\n";
     out += c.prepare("p1", "SELECT v FROM plain WHERE id = $1").text() + "\n";
-    for (int i = 1; i < 10; ++i)
-      out += c.exec_prepared("p1", {std::to_string(i)}).text() + "\n";
+    for (int i = 1; i < 10; ++i) out += c.exec_prepared("p1", {std::to_string(i)}).text() + "\n";
     out += c.prepare("p1", "SELECT 1").text() + "\n";
     out += c.exec_prepared("missing", {}).text() + "\n";
     const ResultPtr described(PQdescribePrepared(c.raw(), "p1"));
@@ -112,12 +107,9 @@ TEST(libpq, pipeline_with_many_syncs) {
     int syncs = 0;
     for (int i = 1; i <= 30; ++i) {
       send(c.raw(), "SELECT v FROM plain WHERE id = $1", {std::to_string(i)});
-      if (i % 3 == 0)
-        send(c.raw(), "SELECT pg_sleep(0)");
-      if (i % 7 == 0)
-        send(c.raw(), "SELECT 1/0");
-      if (i % 5 == 0)
-        send(c.raw(), "SELECT count(*) FROM written WHERE id < 0");
+      if (i % 3 == 0) send(c.raw(), "SELECT pg_sleep(0)");
+      if (i % 7 == 0) send(c.raw(), "SELECT 1/0");
+      if (i % 5 == 0) send(c.raw(), "SELECT count(*) FROM written WHERE id < 0");
       PQpipelineSync(c.raw());
       ++syncs;
       if (i % 10 == 0) { // an empty batch

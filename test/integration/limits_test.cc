@@ -1,5 +1,5 @@
-// Limits of server connections hold over all children, at every moment that the servers show: also while children are
-// killed. Everybody is served, and nobody who shares a limit is left behind.
+// Limits of server connections hold over all children, at every moment that the servers show: also
+// while children are killed. Everybody is served, and nobody who shares a limit is left behind.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -21,9 +21,11 @@ using Moment = std::chrono::steady_clock;
 class LimitsTest : public testing::Test {
 protected:
   static Settings with(Settings more) {
-    Settings settings{{"pool_mode", "'transaction'"}, {"num_init_children", "2"}, {"query_wait_timeout", "60"}, {"log_per_node_statement", "off"}};
-    for (const auto& [name, value] : more)
-      settings[name] = value;
+    Settings settings{{"pool_mode", "'transaction'"},
+                      {"num_init_children", "2"},
+                      {"query_wait_timeout", "60"},
+                      {"log_per_node_statement", "off"}};
+    for (const auto& [name, value] : more) settings[name] = value;
     return settings;
   }
   // With sections behind the parameters.
@@ -47,10 +49,18 @@ protected:
   Cluster cluster_; // of its own: what others do would be counted
 };
 
-TEST_F(LimitsTest, default_pool_size_1) { expect_at_most(cluster_, 1, with({{"default_pool_size", "1"}})); }
-TEST_F(LimitsTest, default_pool_size_2) { expect_at_most(cluster_, 2, with({{"default_pool_size", "2"}})); }
-TEST_F(LimitsTest, default_pool_size_5) { expect_at_most(cluster_, 5, with({{"default_pool_size", "5"}})); }
-TEST_F(LimitsTest, max_user_connections) { expect_at_most(cluster_, 2, with({{"max_user_connections", "2"}})); }
+TEST_F(LimitsTest, default_pool_size_1) {
+  expect_at_most(cluster_, 1, with({{"default_pool_size", "1"}}));
+}
+TEST_F(LimitsTest, default_pool_size_2) {
+  expect_at_most(cluster_, 2, with({{"default_pool_size", "2"}}));
+}
+TEST_F(LimitsTest, default_pool_size_5) {
+  expect_at_most(cluster_, 5, with({{"default_pool_size", "5"}}));
+}
+TEST_F(LimitsTest, max_user_connections) {
+  expect_at_most(cluster_, 2, with({{"max_user_connections", "2"}}));
+}
 
 TEST_F(LimitsTest, reads_alone) {
   Pgweir weir(cluster_, with({{"default_pool_size", "2"}}));
@@ -95,9 +105,12 @@ TEST_F(LimitsTest, a_query_that_outlives_its_child) {
   ASSERT_EQ(PQsendQuery(gone.raw(), "BEGIN; SELECT pg_sleep(3); COMMIT"), 1);
   PQflush(gone.raw());
   Connection server(cluster_.conninfo(0, "postgres", "postgres"));
-  ASSERT_TRUE(expect_soon("it runs", [&] { return server.value("SELECT count(*) FROM pg_stat_activity WHERE query LIKE '%pg_sleep(3)%' AND pid <> pg_backend_pid()") == "1"; }));
-  for (const pid_t child : weir.processes_named("child"))
-    ::kill(child, SIGKILL);
+  ASSERT_TRUE(expect_soon("it runs", [&] {
+    return server.value(
+               "SELECT count(*) FROM pg_stat_activity WHERE query LIKE '%pg_sleep(3)%' AND pid <> pg_backend_pid()") ==
+           "1";
+  }));
+  for (const pid_t child : weir.processes_named("child")) ::kill(child, SIGKILL);
   std::unique_ptr<Connection> next;
   ASSERT_TRUE(expect_soon("another child", [&] {
     next = std::make_unique<Connection>(weir.conninfo());
@@ -105,7 +118,10 @@ TEST_F(LimitsTest, a_query_that_outlives_its_child) {
   }));
   next->must("BEGIN");
   next->must("CREATE TABLE IF NOT EXISTS outlived (x int)");
-  EXPECT_EQ(server.value("SELECT count(*) FROM pg_stat_activity WHERE query LIKE '%pg_sleep(3)%' AND pid <> pg_backend_pid()"), "0");
+  EXPECT_EQ(
+      server.value(
+          "SELECT count(*) FROM pg_stat_activity WHERE query LIKE '%pg_sleep(3)%' AND pid <> pg_backend_pid()"),
+      "0");
   next->must("COMMIT");
   sampler.stop();
   EXPECT_EQ(sampler.most_of_pool(), 1);
@@ -114,32 +130,35 @@ TEST_F(LimitsTest, a_query_that_outlives_its_child) {
 // The one that was idle longest, and not the one used last.
 TEST_F(LimitsTest, server_round_robin) {
   for (const bool round_robin : {false, true}) {
-    Pgweir weir(cluster_, with({{"default_pool_size", "3"}, {"num_init_children", "1"}, {"load_balance_mode", "off"}, {"server_round_robin", round_robin ? "on" : "off"}}));
+    Pgweir weir(cluster_, with({{"default_pool_size", "3"},
+                                {"num_init_children", "1"},
+                                {"load_balance_mode", "off"},
+                                {"server_round_robin", round_robin ? "on" : "off"}}));
     std::vector<std::unique_ptr<Connection>> clients;
     for (int i = 0; i < 3; ++i) {
       clients.push_back(std::make_unique<Connection>(weir.conninfo()));
       clients.back()->must("BEGIN");
       clients.back()->value("SELECT pg_backend_pid()");
     }
-    for (const auto& client : clients)
-      client->must("COMMIT");
+    for (const auto& client : clients) client->must("COMMIT");
     std::vector<std::string> pids;
     const auto used = [&] {
       pids.clear();
-      for (int i = 0; i < 9; ++i)
-        pids.push_back(clients[0]->value("SELECT pg_backend_pid()"));
+      for (int i = 0; i < 9; ++i) pids.push_back(clients[0]->value("SELECT pg_backend_pid()"));
       return std::set<std::string>(pids.begin(), pids.end()).size();
     };
     // At first it keeps one, until the function is looked up.
-    EXPECT_TRUE(expect_soon("in turn", [&] { return used() == (round_robin ? 3U : 1U); })) << used();
+    EXPECT_TRUE(expect_soon("in turn", [&] { return used() == (round_robin ? 3U : 1U); }))
+        << used();
     used();
-    for (std::size_t i = 3; i < pids.size(); ++i)
-      EXPECT_EQ(pids[i], pids[i - 3]);
+    for (std::size_t i = 3; i < pids.size(); ++i) EXPECT_EQ(pids[i], pids[i - 3]);
   }
 }
 
 TEST_F(LimitsTest, session_mode) {
-  Pgweir weir(cluster_, with({{"pool_mode", "'session'"}, {"default_pool_size", "2"}, {"num_init_children", "2"}}));
+  Pgweir weir(
+      cluster_,
+      with({{"pool_mode", "'session'"}, {"default_pool_size", "2"}, {"num_init_children", "2"}}));
   Sampler sampler(cluster_);
   std::vector<std::thread> threads;
   std::atomic<int> served{0};
@@ -147,12 +166,10 @@ TEST_F(LimitsTest, session_mode) {
     threads.emplace_back([&] {
       for (int round = 0; round < 3; ++round) {
         Connection client(weir.conninfo());
-        if (client.exec("BEGIN; SELECT pg_sleep(0.01); COMMIT").ok())
-          ++served;
+        if (client.exec("BEGIN; SELECT pg_sleep(0.01); COMMIT").ok()) ++served;
       }
     });
-  for (auto& thread : threads)
-    thread.join();
+  for (auto& thread : threads) thread.join();
   EXPECT_EQ(served, 36);
   sampler.stop();
   EXPECT_LE(sampler.most_of_pool(), 2);
@@ -160,7 +177,9 @@ TEST_F(LimitsTest, session_mode) {
 
 TEST_F(LimitsTest, sizes_of_sections) {
   Pgweir weir(cluster_, with({{"default_pool_size", "4"}}), Pgweir::Unstarted{});
-  start(weir, "[databases]\napp2 = pool_size=3\n[users]\nweir_trust = pool_size=2\n[pools]\nweir_trust.app2 = pool_size=1\n");
+  start(
+      weir,
+      "[databases]\napp2 = pool_size=3\n[users]\nweir_trust = pool_size=2\n[pools]\nweir_trust.app2 = pool_size=1\n");
   Sampler sampler(cluster_);
   Load load;
   load.add(weir.conninfo("app", "app"), 8);
@@ -178,24 +197,28 @@ TEST_F(LimitsTest, sizes_of_sections) {
   EXPECT_GE(sampler.most_of("app", "app"), 2);
 }
 
-// Three users with the same work at one limit: each gets its share, also while the machine is busy with something else; of the
-// standbys too, where reads do not wait.
+// Three users with the same work at one limit: each gets its share, also while the machine is busy
+// with something else; of the standbys too, where reads do not wait.
 TEST_F(LimitsTest, equal_load_gets_equal_shares_of_one_limit) {
   Connection(cluster_.conninfo(0, "postgres", "app")).must("CREATE ROLE third LOGIN");
   cluster_.wait_replayed();
   for (const int children : {1, 2}) {
-    Pgweir weir(cluster_, with({{"max_db_connections", "3"}, {"num_init_children", std::to_string(children)}}));
+    Pgweir weir(cluster_, with({{"max_db_connections", "3"},
+                                {"num_init_children", std::to_string(children)}}));
     Sampler sampler(cluster_);
     Load load;
-    for (const char* user : {"app", "weir_trust", "third"})
-      load.add(weir.conninfo(user), 6);
+    for (const char* user : {"app", "weir_trust", "third"}) load.add(weir.conninfo(user), 6);
     EXPECT_TRUE(expect_soon("everybody served", [&] { return load.all_served(2); }));
     const std::array<int, 3> before{load.done(0, 6), load.done(6, 12), load.done(12, 18)};
-    EXPECT_TRUE(wait_until([&] { return load.done(0, 18) >= before[0] + before[1] + before[2] + 3000; }, std::chrono::seconds(60)));
-    std::array<int, 3> work{load.done(0, 6) - before[0], load.done(6, 12) - before[1], load.done(12, 18) - before[2]};
+    EXPECT_TRUE(
+        wait_until([&] { return load.done(0, 18) >= before[0] + before[1] + before[2] + 3000; },
+                   std::chrono::seconds(60)));
+    std::array<int, 3> work{load.done(0, 6) - before[0], load.done(6, 12) - before[1],
+                            load.done(12, 18) - before[2]};
     load.stop();
     std::sort(work.begin(), work.end());
-    EXPECT_GE(work[0] * 2, work[2]) << work[0] << " " << work[1] << " " << work[2] << " with " << children << " children";
+    EXPECT_GE(work[0] * 2, work[2])
+        << work[0] << " " << work[1] << " " << work[2] << " with " << children << " children";
     EXPECT_EQ(load.errors(), "");
     sampler.stop();
     EXPECT_LE(sampler.most_of_database(), 3);
@@ -223,19 +246,16 @@ public:
   void stop() {
     stopping_ = true;
     for (auto& thread : threads_)
-      if (thread.joinable())
-        thread.join();
+      if (thread.joinable()) thread.join();
   }
   int served() const {
     int sum = 0;
-    for (const auto& count : served_)
-      sum += *count;
+    for (const auto& count : served_) sum += *count;
     return sum;
   }
   int least() const {
     int least = 1 << 30;
-    for (const auto& count : served_)
-      least = std::min<int>(least, *count);
+    for (const auto& count : served_) least = std::min<int>(least, *count);
     return least;
   }
   std::size_t processes() {
@@ -251,7 +271,8 @@ private:
   std::set<std::string> pids_;
 };
 
-// One connection is enough for two children: it goes from one to the other, and nobody logs in for that.
+// One connection is enough for two children: it goes from one to the other, and nobody logs in for
+// that.
 TEST_F(LimitsTest, a_connection_goes_from_child_to_child) {
   Pgweir weir(cluster_, with({{"default_pool_size", "1"}}));
   Sampler sampler(cluster_);
@@ -308,7 +329,8 @@ TEST_F(LimitsTest, a_stopped_child_keeps_its_connection_and_no_more) {
   EXPECT_EQ(sampler.most_of_pool(), 1);
 }
 
-// The one connection goes from hand to hand every few milliseconds: children are stopped and killed in all moments of that.
+// The one connection goes from hand to hand every few milliseconds: children are stopped and killed
+// in all moments of that.
 TEST_F(LimitsTest, children_stop_and_die_while_they_hand_over) {
   Pgweir weir(cluster_, with({{"default_pool_size", "1"}}));
   Sampler sampler(cluster_);
@@ -318,15 +340,15 @@ TEST_F(LimitsTest, children_stop_and_die_while_they_hand_over) {
   ASSERT_TRUE(expect_soon("everybody served", [&] { return load.all_served(3); }));
   for (int round = 0; round < 30; ++round) {
     const auto children = weir.processes_named("child");
-    if (children.empty())
-      continue;
+    if (children.empty()) continue;
     const pid_t child = children[static_cast<std::size_t>(round) % children.size()];
     ::kill(child, SIGSTOP);
     const auto since = Moment::now();
     wait_until([&] { return Moment::now() - since > std::chrono::milliseconds(round * 7 % 60); });
     ::kill(child, round % 5 == 4 ? SIGKILL : SIGCONT);
     const int before = load.done(0, 12);
-    ASSERT_TRUE(expect_soon("work goes on", [&] { return load.done(0, 12) >= before + 3; })) << round;
+    ASSERT_TRUE(expect_soon("work goes on", [&] { return load.done(0, 12) >= before + 3; }))
+        << round;
   }
   const int before = load.done(0, 12);
   EXPECT_TRUE(expect_soon("nothing is lost", [&] { return load.done(0, 12) >= before + 100; }));
@@ -335,7 +357,8 @@ TEST_F(LimitsTest, children_stop_and_die_while_they_hand_over) {
   EXPECT_EQ(sampler.most_of_pool(), 1) << sampler.samples() << " samples";
 }
 
-// The server ends the one connection while it is idle, in use, being opened or on its way from child to child.
+// The server ends the one connection while it is idle, in use, being opened or on its way from
+// child to child.
 TEST_F(LimitsTest, a_connection_ends_while_it_is_handed_over) {
   Pgweir weir(cluster_, with({{"default_pool_size", "1"}, {"load_balance_mode", "off"}}));
   Connection server(cluster_.conninfo(0, "postgres", "postgres"));
@@ -345,9 +368,11 @@ TEST_F(LimitsTest, a_connection_ends_while_it_is_handed_over) {
   load.add(weir.conninfo(), 12);
   ASSERT_TRUE(expect_soon("everybody served", [&] { return load.all_served(3); }));
   for (int round = 0; round < 60; ++round) {
-    server.must("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND application_name <> 'pgweir service'");
+    server.must(
+        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND application_name <> 'pgweir service'");
     const int before = load.done(0, 12);
-    ASSERT_TRUE(expect_soon("work goes on", [&] { return load.done(0, 12) >= before + round % 7; })) << round;
+    ASSERT_TRUE(expect_soon("work goes on", [&] { return load.done(0, 12) >= before + round % 7; }))
+        << round;
   }
   const int before = load.done(0, 12);
   EXPECT_TRUE(expect_soon("nothing is lost", [&] { return load.done(0, 12) >= before + 100; }));
@@ -359,28 +384,39 @@ TEST_F(LimitsTest, a_connection_ends_while_it_is_handed_over) {
 TEST_F(LimitsTest, min_pool_size_over_all_children) {
   Pgweir weir(cluster_, with({{"default_pool_size", "8"}, {"min_pool_size", "3"}}));
   Connection server(cluster_.conninfo(0, "postgres", "postgres"));
-  const auto there = [&] { return server.value("SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND application_name <> 'pgweir service'"); };
+  const auto there = [&] {
+    return server.value(
+        "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND application_name <> 'pgweir service'");
+  };
   std::vector<std::unique_ptr<Connection>> clients;
   for (int i = 0; i < 6; ++i) {
     clients.push_back(std::make_unique<Connection>(weir.conninfo()));
     clients.back()->must("/*NO LOAD BALANCE*/ SELECT 1");
   }
   Sampler sampler(cluster_);
-  // A child that needs one opens it, although another has some idle: so there may be more than three.
+  // A child that needs one opens it, although another has some idle: so there may be more than
+  // three.
   EXPECT_TRUE(expect_soon("three", [&] { return there() >= "3"; })) << there();
   const auto since = Moment::now();
   wait_until([&] { return Moment::now() - since > std::chrono::seconds(3); });
   sampler.stop();
   EXPECT_LE(sampler.most_of("app", "app"), 6);
-  server.must("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND application_name <> 'pgweir service'");
+  server.must(
+      "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND application_name <> 'pgweir service'");
   EXPECT_TRUE(expect_soon("three again", [&] { return there() == "3"; })) << there();
 }
 
 // Those that are to be there are not closed for being idle, only to be opened again.
 TEST_F(LimitsTest, idle_ones_of_min_pool_size_stay) {
-  Pgweir weir(cluster_, with({{"default_pool_size", "8"}, {"min_pool_size", "2"}, {"connection_life_time", "1"}, {"load_balance_mode", "off"}}));
+  Pgweir weir(cluster_, with({{"default_pool_size", "8"},
+                              {"min_pool_size", "2"},
+                              {"connection_life_time", "1"},
+                              {"load_balance_mode", "off"}}));
   Connection server(cluster_.conninfo(0, "postgres", "postgres"));
-  const auto there = [&] { return server.value("SELECT string_agg(pid::text, ' ' ORDER BY pid) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND application_name <> 'pgweir service'"); };
+  const auto there = [&] {
+    return server.value(
+        "SELECT string_agg(pid::text, ' ' ORDER BY pid) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND application_name <> 'pgweir service'");
+  };
   {
     std::vector<std::unique_ptr<Connection>> clients;
     for (int i = 0; i < 4; ++i) {
@@ -388,10 +424,12 @@ TEST_F(LimitsTest, idle_ones_of_min_pool_size_stay) {
       clients.back()->must("BEGIN");
       clients.back()->must("SELECT txid_current()");
     }
-    for (const auto& client : clients)
-      client->must("COMMIT");
+    for (const auto& client : clients) client->must("COMMIT");
   }
-  ASSERT_TRUE(expect_soon("two are left", [&] { const std::string pids = there(); return std::count(pids.begin(), pids.end(), ' ') == 1; })) << there();
+  ASSERT_TRUE(expect_soon("two are left", [&] {
+    const std::string pids = there();
+    return std::count(pids.begin(), pids.end(), ' ') == 1;
+  })) << there();
   const std::string before = there();
   const auto since = Moment::now();
   wait_until([&] { return Moment::now() - since > std::chrono::seconds(4) || there() != before; });
@@ -405,13 +443,17 @@ TEST_F(LimitsTest, clients_of_a_user_and_of_a_database) {
   clients.push_back(std::make_unique<Connection>(weir.conninfo("weir_trust")));
   ASSERT_TRUE(clients.back()->ok()) << clients.back()->error();
   Connection second(weir.conninfo("weir_trust"));
-  EXPECT_NE(second.error().find("client connections exceeded (max_user_client_connections)"), std::string::npos) << second.error();
+  EXPECT_NE(second.error().find("client connections exceeded (max_user_client_connections)"),
+            std::string::npos)
+      << second.error();
   for (int i = 0; i < 2; ++i) {
     clients.push_back(std::make_unique<Connection>(weir.conninfo()));
     EXPECT_TRUE(clients.back()->ok()) << clients.back()->error();
   }
   Connection fourth(weir.conninfo());
-  EXPECT_NE(fourth.error().find("client connections exceeded (max_db_client_connections)"), std::string::npos) << fourth.error();
+  EXPECT_NE(fourth.error().find("client connections exceeded (max_db_client_connections)"),
+            std::string::npos)
+      << fourth.error();
   Connection elsewhere(weir.conninfo("app", "app2"));
   EXPECT_TRUE(elsewhere.ok()) << elsewhere.error();
   clients.pop_back();
@@ -439,17 +481,22 @@ TEST_F(WaitingTest, query_wait_timeout_tells_the_limit) {
   const Answer answer = waits.exec("CREATE TABLE never (x int)");
   EXPECT_EQ(answer.sqlstate, "53300");
   EXPECT_EQ(answer.message, "query_wait_timeout: no connection to the server came free in time");
-  EXPECT_EQ(answer.detail, "All 1 server connections of user \"app\" to database \"app\" on node 0 are in use.");
+  EXPECT_EQ(answer.detail,
+            "All 1 server connections of user \"app\" to database \"app\" on node 0 are in use.");
   EXPECT_NE(answer.hint.find("default_pool_size"), std::string::npos) << answer.hint;
   held[0]->must("COMMIT");
   EXPECT_EQ(waits.value("SELECT 1"), "1");
 }
 
-// Who does not end its transaction in time, although there are too many, is ended: with an error that tells why.
+// Who does not end its transaction in time, although there are too many, is ended: with an error
+// that tells why.
 TEST_F(WaitingTest, a_lowered_limit_is_enforced) {
   Pgweir weir(cluster_, with({{"default_pool_size", "3"}}));
   Connection server(cluster_.conninfo(0, "postgres", "postgres"));
-  const auto there = [&] { return server.value("SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND application_name <> 'pgweir service'"); };
+  const auto there = [&] {
+    return server.value(
+        "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND application_name <> 'pgweir service'");
+  };
   const auto held = in_blocks(weir, 3);
   ASSERT_EQ(there(), "3");
   weir.set("default_pool_size", "1");
@@ -460,13 +507,10 @@ TEST_F(WaitingTest, a_lowered_limit_is_enforced) {
   int ended = 0;
   for (const auto& client : held) {
     std::string told;
-    for (const Answer& answer : client->exec_all("SELECT 1"))
-      told += answer.text();
-    if (client->ok())
-      continue;
+    for (const Answer& answer : client->exec_all("SELECT 1")) told += answer.text();
+    if (client->ok()) continue;
     ++ended;
-    for (const std::string& notice : client->notices())
-      told += notice;
+    for (const std::string& notice : client->notices()) told += notice;
     EXPECT_NE(told.find("limit that was lowered"), std::string::npos) << told;
   }
   EXPECT_EQ(ended, 2);
@@ -477,12 +521,18 @@ TEST_F(WaitingTest, query_wait_timeout_of_a_user) {
   start(weir, "[users]\nweir_trust = query_wait_timeout=1\n");
   const auto held = in_blocks(weir, 1);
   Connection waits(weir.conninfo("weir_trust"));
-  const std::string told = waits.ok() ? waits.exec("CREATE TEMP TABLE never (x int)").detail : waits.error();
-  EXPECT_NE(told.find("All 1 server connections to database \"app\" on node 0 are in use."), std::string::npos) << told;
+  const std::string told =
+      waits.ok() ? waits.exec("CREATE TEMP TABLE never (x int)").detail : waits.error();
+  EXPECT_NE(told.find("All 1 server connections to database \"app\" on node 0 are in use."),
+            std::string::npos)
+      << told;
 }
 
 TEST_F(WaitingTest, the_reserve_is_for_those_who_have_waited) {
-  Pgweir weir(cluster_, with({{"default_pool_size", "1"}, {"reserve_pool_size", "1"}, {"reserve_pool_timeout", "1"}, {"query_wait_timeout", "4"}}));
+  Pgweir weir(cluster_, with({{"default_pool_size", "1"},
+                              {"reserve_pool_size", "1"},
+                              {"reserve_pool_timeout", "1"},
+                              {"query_wait_timeout", "4"}}));
   Sampler sampler(cluster_);
   const auto since = Moment::now();
   const auto held = in_blocks(weir, 2);
@@ -496,7 +546,8 @@ TEST_F(WaitingTest, the_reserve_is_for_those_who_have_waited) {
 
 TEST_F(WaitingTest, pool_mode_of_user_and_database) {
   Pgweir weir(cluster_, with({{"pool_mode", "'session'"}}), Pgweir::Unstarted{});
-  start(weir, "[databases]\napp2 = pool_mode=transaction\n[users]\nweir_trust = pool_mode=statement\n");
+  start(weir,
+        "[databases]\napp2 = pool_mode=transaction\n[users]\nweir_trust = pool_mode=statement\n");
   const auto block = [&](const std::string& user, const std::string& database) {
     Connection client(weir.conninfo(user, database));
     return client.exec("BEGIN").ok() && client.exec("SELECT 1").ok();

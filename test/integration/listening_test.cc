@@ -1,4 +1,5 @@
-// shared_listen: clients in LISTEN hold no connection of the pool, and hear what they would hear on one of their own.
+// shared_listen: clients in LISTEN hold no connection of the pool, and hear what they would hear on
+// one of their own.
 #include <gtest/gtest.h>
 
 #include <array>
@@ -14,8 +15,9 @@ namespace {
 using namespace msg;
 
 const std::string kPid = "SELECT pg_backend_pid()";
-const Settings kSettings{{"pool_mode", "'transaction'"}, {"num_init_children", "1"}, {"max_pool", "1"}, {"query_wait_timeout", "10"},
-                         {"shared_listen", "on"},        {"log_per_node_statement", "off"}};
+const Settings kSettings{
+    {"pool_mode", "'transaction'"}, {"num_init_children", "1"}, {"max_pool", "1"},
+    {"query_wait_timeout", "10"},   {"shared_listen", "on"},    {"log_per_node_statement", "off"}};
 
 Settings with(const Settings& more) {
   Settings all = more;
@@ -38,7 +40,8 @@ std::string arrived(Connection& client) {
 std::string heard_until(Connection& client, const std::string& last) {
   std::string all;
   expect_soon("a notification " + last, [&] {
-    if (const std::string more = arrived(client); !more.empty()) all += (all.empty() ? "" : " ") + more;
+    if (const std::string more = arrived(client); !more.empty())
+      all += (all.empty() ? "" : " ") + more;
     return all.ends_with(last);
   });
   return all;
@@ -54,7 +57,8 @@ std::string warning(RawClient& client) {
 
 const std::string kLost = "notifications may have been lost";
 // Ends the connections that listen for clients of pgweir.
-const std::string kEndListeners = "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE application_name = 'pgweir service' AND (query LIKE '%LISTEN%' OR query = '')";
+const std::string kEndListeners =
+    "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE application_name = 'pgweir service' AND (query LIKE '%LISTEN%' OR query = '')";
 
 class ListeningTest : public testing::Test {
 protected:
@@ -67,7 +71,7 @@ protected:
 
 TEST_F(ListeningTest, a_listener_holds_no_connection) {
   one_.must("LISTEN news");
-  const std::string pid = two_.value(kPid);  // there is one connection only
+  const std::string pid = two_.value(kPid); // there is one connection only
   two_.must("NOTIFY news, 'hello'");
   PGnotify* heard = nullptr;
   ASSERT_TRUE(expect_soon("the notification", [&] {
@@ -86,7 +90,8 @@ TEST_F(ListeningTest, a_listener_holds_no_connection) {
 
 // Nobody else hears of it, and the connection that ran it has forgotten it.
 TEST_F(ListeningTest, nothing_is_left_on_the_connection) {
-  const std::string channels = "SELECT coalesce(string_agg(c, ',' ORDER BY c), 'none') FROM pg_listening_channels() c";
+  const std::string channels =
+      "SELECT coalesce(string_agg(c, ',' ORDER BY c), 'none') FROM pg_listening_channels() c";
   one_.must("LISTEN news");
   one_.must("LISTEN more");
   EXPECT_EQ(two_.value(channels), "none");
@@ -98,15 +103,21 @@ TEST_F(ListeningTest, nothing_is_left_on_the_connection) {
   ahead.ask(query("LISTEN news"));
   ahead.send(query("SELECT 1") + query(channels));
   EXPECT_EQ(outline(ahead.read_to_ready()), "T D:1 C:SELECT 1 Z:I");
-  EXPECT_EQ(outline(ahead.read_to_ready()), "T D:news C:SELECT 1 Z:I") << "behind another query in one write";
+  EXPECT_EQ(outline(ahead.read_to_ready()), "T D:news C:SELECT 1 Z:I")
+      << "behind another query in one write";
   direct_.must("NOTIFY news, 'end'");
   EXPECT_EQ(heard_until(one_, "=end"), "news=end");
   EXPECT_EQ(arrived(two_), "");
 }
 
 TEST_F(ListeningTest, in_every_form) {
-  const std::vector<std::string> texts = {"LISTEN a", "SELECT 1; LISTEN a", "LISTEN a; SELECT 1", "BEGIN; LISTEN a; COMMIT", "LISTEN b; COMMIT; LISTEN a; SELECT 1",
-                                          "/* why not */ listen A;", "LISTEN \"a\""};
+  const std::vector<std::string> texts = {"LISTEN a",
+                                          "SELECT 1; LISTEN a",
+                                          "LISTEN a; SELECT 1",
+                                          "BEGIN; LISTEN a; COMMIT",
+                                          "LISTEN b; COMMIT; LISTEN a; SELECT 1",
+                                          "/* why not */ listen A;",
+                                          "LISTEN \"a\""};
   for (const std::string& text : texts) {
     SCOPED_TRACE(text);
     Connection client(weir_.conninfo());
@@ -130,7 +141,9 @@ TEST_F(ListeningTest, the_messages_are_a_servers) {
   client.login();
   EXPECT_EQ(outline(client.ask(query("LISTEN a"))), "C:LISTEN Z:I");
   EXPECT_EQ(outline(client.ask(query("LISTEN a; LISTEN b"))), "C:LISTEN C:LISTEN Z:I");
-  EXPECT_EQ(outline(client.ask(parse("", "LISTEN c") + msg::bind("", "") + describe('P', "") + execute("") + sync())), "1 2 n C:LISTEN Z:I");
+  EXPECT_EQ(outline(client.ask(parse("", "LISTEN c") + msg::bind("", "") + describe('P', "") +
+                               execute("") + sync())),
+            "1 2 n C:LISTEN Z:I");
   EXPECT_EQ(outline(client.ask(query("LISTEN"))), "E:42601 Z:I");
   EXPECT_EQ(outline(client.ask(query("UNLISTEN a"))), "C:UNLISTEN Z:I");
   // One's own come before the end of the exchange.
@@ -193,7 +206,8 @@ TEST_F(ListeningTest, listen_is_transactional) {
   }
 }
 
-// What was committed before the COMMIT of a LISTEN is not for it, though the channel has others who listen.
+// What was committed before the COMMIT of a LISTEN is not for it, though the channel has others who
+// listen.
 TEST_F(ListeningTest, a_listen_counts_from_its_commit) {
   two_.must("LISTEN a");
   one_.must("BEGIN");
@@ -205,16 +219,19 @@ TEST_F(ListeningTest, a_listen_counts_from_its_commit) {
   EXPECT_EQ(heard_until(one_, "=late"), "a=late");
 }
 
-// Whatever a client does with its channels, and in whatever transactions, it hears what it hears on a connection of its own.
-// The notification may come before the answer to the COMMIT by which the client listens.
+// Whatever a client does with its channels, and in whatever transactions, it hears what it hears on
+// a connection of its own. The notification may come before the answer to the COMMIT by which the
+// client listens.
 TEST_F(ListeningTest, a_notify_in_the_transaction_of_its_listen) {
-  const std::vector<std::vector<std::string>> ways = {{"BEGIN", "LISTEN a", "NOTIFY a, 'own'", "COMMIT"},
-                                                      {"BEGIN", "NOTIFY a, 'own'", "LISTEN a", "COMMIT"},
-                                                      {"BEGIN; LISTEN a; SELECT pg_notify('a', 'own'); COMMIT"},
-                                                      {"LISTEN a; NOTIFY a, 'own'"}};
+  const std::vector<std::vector<std::string>> ways = {
+      {"BEGIN", "LISTEN a", "NOTIFY a, 'own'", "COMMIT"},
+      {"BEGIN", "NOTIFY a, 'own'", "LISTEN a", "COMMIT"},
+      {"BEGIN; LISTEN a; SELECT pg_notify('a', 'own'); COMMIT"},
+      {"LISTEN a; NOTIFY a, 'own'"}};
   for (int round = 0; round < 200 && !HasFailure(); ++round) {
     for (const auto& way : ways) {
-      SCOPED_TRACE("round " + std::to_string(round) + ", " + way[std::min<std::size_t>(1, way.size() - 1)]);
+      SCOPED_TRACE("round " + std::to_string(round) + ", " +
+                   way[std::min<std::size_t>(1, way.size() - 1)]);
       for (const std::string& text : way) one_.must(text);
       EXPECT_EQ(arrived(one_), "a=own") << "before the answer, as a server does it";
       one_.must("UNLISTEN a");
@@ -229,23 +246,51 @@ TEST_F(ListeningTest, a_notify_in_the_transaction_of_its_listen) {
 }
 
 TEST_F(ListeningTest, at_random_as_on_a_connection_of_ones_own) {
-  static const std::vector<std::string> kSteps = {
-      "LISTEN a", "LISTEN b", "LISTEN c", "LISTEN a; LISTEN b", "LISTEN c; SELECT 1/0", "UNLISTEN a", "UNLISTEN b", "UNLISTEN *", "UNLISTEN *; LISTEN c", "DISCARD ALL",
-      "BEGIN", "BEGIN", "COMMIT", "COMMIT", "ROLLBACK", "COMMIT AND CHAIN", "SAVEPOINT s", "SAVEPOINT t", "ROLLBACK TO s", "ROLLBACK TO t", "RELEASE s", "SELECT 1", "SELECT 1/0",
-      "LISTEN a; COMMIT; LISTEN b", "BEGIN; LISTEN a; COMMIT; LISTEN b; SELECT 1/0", "SET work_mem = '3MB'", "SELECT count(*) FROM written"};
+  static const std::vector<std::string> kSteps = {"LISTEN a",
+                                                  "LISTEN b",
+                                                  "LISTEN c",
+                                                  "LISTEN a; LISTEN b",
+                                                  "LISTEN c; SELECT 1/0",
+                                                  "UNLISTEN a",
+                                                  "UNLISTEN b",
+                                                  "UNLISTEN *",
+                                                  "UNLISTEN *; LISTEN c",
+                                                  "DISCARD ALL",
+                                                  "BEGIN",
+                                                  "BEGIN",
+                                                  "COMMIT",
+                                                  "COMMIT",
+                                                  "ROLLBACK",
+                                                  "COMMIT AND CHAIN",
+                                                  "SAVEPOINT s",
+                                                  "SAVEPOINT t",
+                                                  "ROLLBACK TO s",
+                                                  "ROLLBACK TO t",
+                                                  "RELEASE s",
+                                                  "SELECT 1",
+                                                  "SELECT 1/0",
+                                                  "LISTEN a; COMMIT; LISTEN b",
+                                                  "BEGIN; LISTEN a; COMMIT; LISTEN b; SELECT 1/0",
+                                                  "SET work_mem = '3MB'",
+                                                  "SELECT count(*) FROM written"};
   Pgweir weir(cluster_, with({{"max_pool", "3"}}));
   struct Pair {
     std::unique_ptr<Connection> client;
     std::unique_ptr<Connection> twin;
     std::string done;
   };
-  std::mt19937 random(7U + static_cast<unsigned>(testing::UnitTest::GetInstance()->random_seed()));  // --gtest_random_seed
-  // Hears through the same connection, and so last: what was sent before has come when it has heard of it.
+  // --gtest_random_seed
+  std::mt19937 random(7U + static_cast<unsigned>(testing::UnitTest::GetInstance()->random_seed()));
+  // Hears through the same connection, and so last: what was sent before has come when it has heard
+  // of it.
   Connection witness(weir.conninfo());
   witness.must("LISTEN witness");
   for (int round = 0; round < 15; ++round) {
     std::array<Pair, 3> pairs;
-    for (Pair& pair : pairs) pair = {std::make_unique<Connection>(weir.conninfo()), std::make_unique<Connection>(cluster_.conninfo(0)), {}};
+    for (Pair& pair : pairs)
+      pair = {std::make_unique<Connection>(weir.conninfo()),
+              std::make_unique<Connection>(cluster_.conninfo(0)),
+              {}};
     for (int step = 0; step < 60; ++step) {
       Pair& pair = pairs.at(random() % pairs.size());
       const std::string& sql = kSteps.at(random() % kSteps.size());
@@ -255,19 +300,26 @@ TEST_F(ListeningTest, at_random_as_on_a_connection_of_ones_own) {
       const Answer expected = extended ? pair.twin->exec_params(sql, {}) : pair.twin->exec(sql);
       ASSERT_EQ(got.text(), expected.text()) << pair.done;
       ASSERT_EQ(pair.client->transaction(), pair.twin->transaction()) << pair.done;
-      // What a server makes of channels that change while notifications wait for the end of a transaction is its own affair.
-      if (std::any_of(pairs.begin(), pairs.end(), [](const Pair& one) { return one.twin->transaction() != 'I'; })) continue;
-      for (const char* channel : {"a", "b", "c"}) direct_.must("NOTIFY " + std::string(channel) + ", '" + std::to_string(step) + "'");
+      // What a server makes of channels that change while notifications wait for the end of a
+      // transaction is its own affair.
+      if (std::any_of(pairs.begin(), pairs.end(),
+                      [](const Pair& one) { return one.twin->transaction() != 'I'; }))
+        continue;
+      for (const char* channel : {"a", "b", "c"})
+        direct_.must("NOTIFY " + std::string(channel) + ", '" + std::to_string(step) + "'");
       pair.done += std::to_string(step) + " | ";
       const std::string mark = std::to_string(round) + "." + std::to_string(step);
       direct_.must("NOTIFY witness, '" + mark + "'");
       heard_until(witness, "witness=" + mark);
     }
     for (Pair& pair : pairs) {
-      for (Connection* one : {pair.client.get(), pair.twin.get()}) one->exec("ROLLBACK; LISTEN last");
+      for (Connection* one : {pair.client.get(), pair.twin.get()})
+        one->exec("ROLLBACK; LISTEN last");
     }
     direct_.must("NOTIFY last, 'end'");
-    for (Pair& pair : pairs) ASSERT_EQ(heard_until(*pair.client, "last=end"), heard_until(*pair.twin, "last=end")) << pair.done;
+    for (Pair& pair : pairs)
+      ASSERT_EQ(heard_until(*pair.client, "last=end"), heard_until(*pair.twin, "last=end"))
+          << pair.done;
   }
 }
 
@@ -288,7 +340,8 @@ TEST_F(ListeningTest, what_came_before_an_unlisten_is_heard) {
     std::string all;
     for (int k = 0; k < 3; ++k) (all += all.empty() ? "" : " ") += outline(client.read_to_ready());
     const std::size_t heard = all.find(" A ");
-    EXPECT_TRUE(heard < all.find("C:UNLISTEN") && all.find(" A ", heard + 1) == std::string::npos) << all;
+    EXPECT_TRUE(heard < all.find("C:UNLISTEN") && all.find(" A ", heard + 1) == std::string::npos)
+        << all;
   }
 }
 
@@ -306,10 +359,13 @@ TEST_F(ListeningTest, what_follows_the_answer_is_heard) {
 TEST_F(ListeningTest, ten_thousand_in_order) {
   one_.must("LISTEN numbers");
   two_.must("LISTEN numbers");
-  direct_.must("DO $$ BEGIN FOR i IN 1..5000 LOOP PERFORM pg_notify('numbers', i::text); END LOOP; END $$");
-  direct_.must("DO $$ BEGIN FOR i IN 5001..10000 LOOP PERFORM pg_notify('numbers', i::text); END LOOP; END $$");
+  direct_.must(
+      "DO $$ BEGIN FOR i IN 1..5000 LOOP PERFORM pg_notify('numbers', i::text); END LOOP; END $$");
+  direct_.must(
+      "DO $$ BEGIN FOR i IN 5001..10000 LOOP PERFORM pg_notify('numbers', i::text); END LOOP; END $$");
   std::string expected;
-  for (int i = 1; i <= 10000; ++i) expected += (i > 1 ? " numbers=" : "numbers=") + std::to_string(i);
+  for (int i = 1; i <= 10000; ++i)
+    expected += (i > 1 ? " numbers=" : "numbers=") + std::to_string(i);
   EXPECT_TRUE(heard_until(one_, "=10000") == expected);
   EXPECT_TRUE(heard_until(two_, "=10000") == expected);
 }
@@ -321,19 +377,24 @@ TEST_F(ListeningTest, many_channels_and_clients_that_leave) {
   for (int i = 0; i < kClients; ++i) {
     clients.push_back(std::make_unique<Connection>(weir_.conninfo()));
     std::string all = "LISTEN all_of_them";
-    for (int k = 0; k < kEach; ++k) all += "; LISTEN c" + std::to_string(i) + "_" + std::to_string(k);
+    for (int k = 0; k < kEach; ++k)
+      all += "; LISTEN c" + std::to_string(i) + "_" + std::to_string(k);
     clients.back()->must(all);
   }
   for (int i = 0; i < kClients; i += 2) clients[static_cast<std::size_t>(i)].reset();
-  for (int i = 0; i < kClients; ++i) direct_.must("NOTIFY c" + std::to_string(i) + "_" + std::to_string(i % kEach) + ", 'x'");
+  for (int i = 0; i < kClients; ++i)
+    direct_.must("NOTIFY c" + std::to_string(i) + "_" + std::to_string(i % kEach) + ", 'x'");
   direct_.must("NOTIFY all_of_them, 'end'");
   for (int i = 1; i < kClients; i += 2) {
-    EXPECT_EQ(heard_until(*clients[static_cast<std::size_t>(i)], "=end"), "c" + std::to_string(i) + "_" + std::to_string(i % kEach) + "=x all_of_them=end");
+    EXPECT_EQ(heard_until(*clients[static_cast<std::size_t>(i)], "=end"),
+              "c" + std::to_string(i) + "_" + std::to_string(i % kEach) + "=x all_of_them=end");
   }
   clients.clear();
   // The server is told when nobody is left.
   EXPECT_TRUE(expect_soon("UNLISTEN", [&] {
-    return direct_.value("SELECT count(*) FROM pg_stat_activity WHERE application_name = 'pgweir service' AND query LIKE 'UNLISTEN \"all_of_them%'") == "1";
+    return direct_.value(
+               "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'pgweir service' AND query LIKE 'UNLISTEN \"all_of_them%'") ==
+           "1";
   }));
 }
 
@@ -354,7 +415,8 @@ TEST_F(ListeningTest, a_lost_listening_connection_is_told_and_replaced) {
   EXPECT_EQ(outline(in_block.ask(query("COMMIT"))), "C:COMMIT N A Z:I");
   RawClient new_one(weir_.port());
   new_one.login();
-  EXPECT_EQ(outline(new_one.ask(query("LISTEN a"))), "C:LISTEN Z:I") << "who comes later has lost nothing";
+  EXPECT_EQ(outline(new_one.ask(query("LISTEN a"))), "C:LISTEN Z:I")
+      << "who comes later has lost nothing";
 }
 
 TEST_F(ListeningTest, a_client_that_does_not_take_them) {
@@ -365,7 +427,8 @@ TEST_F(ListeningTest, a_client_that_does_not_take_them) {
   slow.login();
   slow.ask(query("LISTEN a"));
   slow.ask(query("BEGIN"));
-  direct_.must("DO $$ BEGIN FOR i IN 1..100 LOOP PERFORM pg_notify('a', i || repeat('x', 1000)); END LOOP; END $$; NOTIFY a, 'end'");
+  direct_.must(
+      "DO $$ BEGIN FOR i IN 1..100 LOOP PERFORM pg_notify('a', i || repeat('x', 1000)); END LOOP; END $$; NOTIFY a, 'end'");
   EXPECT_EQ(outline(slow.read_to_ready()), "E:54000");
   EXPECT_TRUE(slow.wait_closed());
   EXPECT_TRUE(heard_until(one_, "=end").starts_with("a=1xxx")) << "others have them all";
@@ -380,7 +443,8 @@ TEST_F(ListeningTest, a_client_that_does_not_read) {
   deaf.ask(query("LISTEN a"));
   one_.must("LISTEN a");
   EXPECT_TRUE(expect_soon("the end of the other one", [&] {
-    direct_.must("DO $$ BEGIN FOR i IN 1..100 LOOP PERFORM pg_notify('a', i || repeat('x', 7000)); END LOOP; END $$; NOTIFY a, 'end'");
+    direct_.must(
+        "DO $$ BEGIN FOR i IN 1..100 LOOP PERFORM pg_notify('a', i || repeat('x', 7000)); END LOOP; END $$; NOTIFY a, 'end'");
     EXPECT_TRUE(heard_until(one_, "=end").ends_with("x a=end"));
     return weir_.log().find("too many notifications wait for this client") != std::string::npos;
   }));
@@ -407,7 +471,8 @@ TEST_F(ListeningTest, in_the_clients_encoding) {
   EXPECT_EQ(other.read_to('A').size(), 1U);
 }
 
-// Code that the text does not show listens on the client's own connection, which stays with it as ever.
+// Code that the text does not show listens on the client's own connection, which stays with it as
+// ever.
 TEST_F(ListeningTest, a_listen_that_cannot_be_seen_keeps_its_connection) {
   auto client = std::make_unique<Connection>(weir_.conninfo());
   client->must("LISTEN a");
@@ -451,8 +516,11 @@ TEST_F(ListeningTest, two_children) {
   ASSERT_TRUE(expect_soon("somebody asleep", [&] {
     Connection observer(weir.socket_conninfo());
     const Answer answer = observer.exec("SHOW POOL_PROCESSES");
-    const auto column = std::find(answer.columns.begin(), answer.columns.end(), "asleep") - answer.columns.begin();
-    return std::any_of(answer.rows.begin(), answer.rows.end(), [&](const Row& row) { return row.at(static_cast<std::size_t>(column)).value_or("0") != "0"; });
+    const auto column =
+        std::find(answer.columns.begin(), answer.columns.end(), "asleep") - answer.columns.begin();
+    return std::any_of(answer.rows.begin(), answer.rows.end(), [&](const Row& row) {
+      return row.at(static_cast<std::size_t>(column)).value_or("0") != "0";
+    });
   }));
   direct_.must("NOTIFY a, 'end'");
   for (auto& client : clients) EXPECT_EQ(heard_until(*client, "=end"), "a=end");

@@ -1,5 +1,5 @@
-// Logins need no connection of a pool that is full, blocked or busy: what one child knows of a (database, user) all know. And who has
-// only logged in holds none.
+// Logins need no connection of a pool that is full, blocked or busy: what one child knows of a
+// (database, user) all know. And who has only logged in holds none.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -22,9 +22,12 @@ using Clients = std::vector<std::unique_ptr<Connection>>;
 class LoginPoolTest : public testing::Test {
 protected:
   static Settings with(const std::string& mode, const Settings& more = {}) {
-    Settings settings{{"pool_mode", "'" + mode + "'"}, {"num_init_children", "8"}, {"load_balance_mode", "off"}, {"default_pool_size", "2"}, {"query_wait_timeout", "2"}};
-    for (const auto& [name, value] : more)
-      settings[name] = value;
+    Settings settings{{"pool_mode", "'" + mode + "'"},
+                      {"num_init_children", "8"},
+                      {"load_balance_mode", "off"},
+                      {"default_pool_size", "2"},
+                      {"query_wait_timeout", "2"}};
+    for (const auto& [name, value] : more) settings[name] = value;
     return settings;
   }
   // Of COUNT logins those that failed, as text.
@@ -48,14 +51,19 @@ protected:
   }
   static long column(const Answer& answer, const Row& row, const std::string& name) {
     const auto at = std::find(answer.columns.begin(), answer.columns.end(), name);
-    return at == answer.columns.end() ? -1 : std::stol(row[static_cast<std::size_t>(at - answer.columns.begin())].value_or("-1"));
+    return at == answer.columns.end()
+               ? -1
+               : std::stol(
+                     row[static_cast<std::size_t>(at - answer.columns.begin())].value_or("-1"));
   }
   // The children that serve none of CLIENTS.
   static std::vector<pid_t> others(const Pgweir& weir, const Clients& clients) {
     std::vector<pid_t> serving;
-    const Answer processes = clients[0]->exec("SHOW POOL_PROCESSES");  // by slot, which a cancel key tells, too
+    // by slot, which a cancel key tells, too
+    const Answer processes = clients[0]->exec("SHOW POOL_PROCESSES");
     for (const auto& client : clients) {
-      const Row& row = processes.rows.at(static_cast<std::size_t>(PQbackendPID(client->raw()) - 1) >> 20U);
+      const Row& row =
+          processes.rows.at(static_cast<std::size_t>(PQbackendPID(client->raw()) - 1) >> 20U);
       serving.push_back(static_cast<pid_t>(column(processes, row, "pool_pid")));
     }
     std::vector<pid_t> rest;
@@ -67,11 +75,12 @@ protected:
   // Kills all children but those that serve CLIENTS, and waits for their successors.
   static void renew_others(const Pgweir& weir, const Clients& clients) {
     const std::vector<pid_t> killed = others(weir, clients);
-    for (const pid_t pid : killed)
-      ::kill(pid, SIGKILL);
+    for (const pid_t pid : killed) ::kill(pid, SIGKILL);
     EXPECT_TRUE(expect_soon("successors", [&] {
       const auto now = weir.processes_named("child");
-      const bool old = std::any_of(now.begin(), now.end(), [&](pid_t pid) { return std::find(killed.begin(), killed.end(), pid) != killed.end(); });
+      const bool old = std::any_of(now.begin(), now.end(), [&](pid_t pid) {
+        return std::find(killed.begin(), killed.end(), pid) != killed.end();
+      });
       return !old && now.size() == 8;
     }));
   }
@@ -98,8 +107,7 @@ TEST_F(LoginPoolTest, successors_of_children_that_were_killed) {
     ASSERT_EQ(failures(weir.conninfo(), 10), "");
     renew_others(weir, two);
     EXPECT_EQ(failures(weir.conninfo(), 20), "") << mode;
-    for (const auto& client : two)
-      EXPECT_TRUE(client->exec("SELECT 1").ok());
+    for (const auto& client : two) EXPECT_TRUE(client->exec("SELECT 1").ok());
   }
 }
 
@@ -119,10 +127,8 @@ TEST_F(LoginPoolTest, startup_parameters) {
   const Clients two = holders(weir, "BEGIN");
   Clients more;
   EXPECT_EQ(failures(sets, 10, &more), "");
-  for (const auto& client : more)
-    EXPECT_EQ(client->parameter("DateStyle"), "German, DMY");
-  for (const auto& client : two)
-    client->must("COMMIT");
+  for (const auto& client : more) EXPECT_EQ(client->parameter("DateStyle"), "German, DMY");
+  for (const auto& client : two) client->must("COMMIT");
   for (const auto& client : more) {
     EXPECT_EQ(client->value("SHOW work_mem"), "5MB");
     EXPECT_EQ(client->value("SELECT '31.12.2025'::date"), "31.12.2025");
@@ -136,26 +142,22 @@ TEST_F(LoginPoolTest, new_defaults) {
   const Clients two = holders(weir, "SELECT 1");
   ASSERT_EQ(failures(weir.conninfo(), 10), "");
   two[0]->must("ALTER ROLE app SET DateStyle = 'German'");
-  EXPECT_EQ(Connection(weir.conninfo()).parameter("DateStyle"), "German, DMY");  // the one that asks
-  for (const auto& client : two)
-    client->must("BEGIN; SELECT pg_backend_pid()");
+  EXPECT_EQ(Connection(weir.conninfo()).parameter("DateStyle"), "German, DMY"); // the one that asks
+  for (const auto& client : two) client->must("BEGIN; SELECT pg_backend_pid()");
   Clients more;
   EXPECT_EQ(failures(weir.conninfo(), 10, &more), "");
-  for (const auto& client : more)
-    EXPECT_EQ(client->parameter("DateStyle"), "German, DMY");
-  for (const auto& client : two)
-    client->must("COMMIT");
-  for (const auto& client : more)
-    EXPECT_EQ(client->value("SHOW DateStyle"), "German, DMY");
+  for (const auto& client : more) EXPECT_EQ(client->parameter("DateStyle"), "German, DMY");
+  for (const auto& client : two) client->must("COMMIT");
+  for (const auto& client : more) EXPECT_EQ(client->value("SHOW DateStyle"), "German, DMY");
 }
 
 // A login that was already waiting for a connection goes on when another child has found out.
 TEST_F(LoginPoolTest, one_that_waits_for_a_connection_hears_of_it) {
-  Pgweir weir(cluster_, with("session", {{"default_pool_size", "1"}, {"query_wait_timeout", "20"}}));
+  Pgweir weir(cluster_,
+              with("session", {{"default_pool_size", "1"}, {"query_wait_timeout", "20"}}));
   // All at once, and nobody knows anything yet.
   std::vector<PGconn*> logins;
-  for (int i = 0; i < 20; ++i)
-    logins.push_back(PQconnectStart(weir.conninfo().c_str()));
+  for (int i = 0; i < 20; ++i) logins.push_back(PQconnectStart(weir.conninfo().c_str()));
   const auto start = Moment::now();
   const auto all_in = [&] {
     return std::all_of(logins.begin(), logins.end(), [](PGconn* login) {
@@ -165,8 +167,7 @@ TEST_F(LoginPoolTest, one_that_waits_for_a_connection_hears_of_it) {
   };
   EXPECT_TRUE(expect_soon("all are in", all_in));
   EXPECT_LT(Moment::now() - start, milliseconds(5000));
-  for (PGconn* login : logins)
-    PQfinish(login);
+  for (PGconn* login : logins) PQfinish(login);
 }
 
 TEST_F(LoginPoolTest, who_has_only_logged_in_holds_nothing) {
@@ -187,19 +188,19 @@ TEST_F(LoginPoolTest, siblings_that_do_not_answer) {
   Pgweir weir(cluster_, with("transaction"));
   const Clients two = holders(weir, "BEGIN");
   const std::vector<pid_t> rest = others(weir, two);
-  for (std::size_t i = 0; i < 3; ++i)
-    ::kill(rest.at(i), SIGSTOP);
+  for (std::size_t i = 0; i < 3; ++i) ::kill(rest.at(i), SIGSTOP);
   EXPECT_EQ(failures(weir.conninfo(), 10), "");
   const auto start = Moment::now();
-  EXPECT_EQ(failures(weir.conninfo("weir_trust"), 10), "");  // nobody has asked for that one yet
+  EXPECT_EQ(failures(weir.conninfo("weir_trust"), 10), ""); // nobody has asked for that one yet
   EXPECT_LT(Moment::now() - start, milliseconds(1500));
-  for (std::size_t i = 0; i < 3; ++i)
-    ::kill(rest.at(i), SIGCONT);
+  for (std::size_t i = 0; i < 3; ++i) ::kill(rest.at(i), SIGCONT);
 }
 
-// A client gets the settings of its own login, also where the connection that tells of them was another client's before.
+// A client gets the settings of its own login, also where the connection that tells of them was
+// another client's before.
 TEST_F(LoginPoolTest, a_used_connection_tells_of_startup_parameters) {
-  Pgweir weir(cluster_, with("transaction", {{"num_init_children", "1"}, {"default_pool_size", "1"}}));
+  Pgweir weir(cluster_,
+              with("transaction", {{"num_init_children", "1"}, {"default_pool_size", "1"}}));
   Connection before(weir.conninfo());
   before.must("SET work_mem = '3MB'");
   before.must("SET DateStyle = 'German'");

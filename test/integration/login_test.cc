@@ -20,12 +20,10 @@ protected:
     Connection client(weir.conninfo(user) +
                       (password.empty() ? "" : " password='" + password + "'") +
                       " sslmode=disable");
-    if (!client.ok())
-      return client.error();
+    if (!client.ok()) return client.error();
     // On a standby as well, with the same identity.
     for (int i = 0; i < 2; ++i) {
-      if (client.value("SELECT v FROM plain WHERE id = 1") != "row 1")
-        return "no answer";
+      if (client.value("SELECT v FROM plain WHERE id = 1") != "row 1") return "no answer";
     }
     if (client.value("/*pgweir: node=1*/ SELECT v FROM plain WHERE id = 2") != "row 2")
       return "no answer from node 1";
@@ -36,8 +34,7 @@ protected:
     RawClient client(weir.port());
     client.send(startup({{"user", user}, {"database", "app"}}));
     const auto message = client.read();
-    if (!message || message->tag != 'R' || message->body.size() < 4)
-      return -1;
+    if (!message || message->tag != 'R' || message->body.size() < 4) return -1;
     return message->body[3];
   }
   Cluster& cluster_ = Cluster::shared();
@@ -134,7 +131,8 @@ TEST_F(LoginTest, clear_text_where_it_is_allowed) {
   EXPECT_EQ(login(weir, "weir_trust", ""), "in");
 }
 
-// Who has a password to be tried waits for a login of its own: the connection of another that comes free proves nothing.
+// Who has a password to be tried waits for a login of its own: the connection of another that comes
+// free proves nothing.
 TEST_F(LoginTest, a_password_is_tried_by_a_new_login_also_of_those_who_wait) {
   Pgweir weir(cluster_, {{"allow_clear_text_frontend_auth", "on"},
                          {"pool_mode", "'transaction'"},
@@ -158,10 +156,14 @@ TEST_F(LoginTest, a_password_is_tried_by_a_new_login_also_of_those_who_wait) {
     holds.must("INSERT INTO written(v) VALUES ('a password is tried')");
     std::string error;
     std::thread login([&] { error = Connection(conninfo + "'" + password + "'").error(); });
-    EXPECT_TRUE(expect_soon("it waits", [&] { return waiting() == "1" || (password == "scram secret"); })) << waiting();
+    EXPECT_TRUE(expect_soon("it waits", [&] {
+      return waiting() == "1" || (password == "scram secret");
+    })) << waiting();
     holds.must("ROLLBACK");
     login.join();
-    EXPECT_EQ(error.find("password authentication failed") != std::string::npos, password != "scram secret") << error;
+    EXPECT_EQ(error.find("password authentication failed") != std::string::npos,
+              password != "scram secret")
+        << error;
   }
 }
 
@@ -206,8 +208,7 @@ TEST_F(LoginTest, malformed_answers_to_a_password_request) {
     client.send(bytes);
     client.half_close();
     bool let_in = false;
-    while (const auto message = client.read())
-      let_in = let_in || message->tag == 'Z';
+    while (const auto message = client.read()) let_in = let_in || message->tag == 'Z';
     EXPECT_FALSE(let_in);
     EXPECT_TRUE(client.closed());
   }

@@ -1,5 +1,5 @@
-// Clients that send ahead, or a batch in parts, while their server's connection ends: they keep their connection, and each thing that
-// they have sent is answered in its order.
+// Clients that send ahead, or a batch in parts, while their server's connection ends: they keep
+// their connection, and each thing that they have sent is answered in its order.
 #include <gtest/gtest.h>
 
 #include <chrono>
@@ -22,25 +22,36 @@ protected:
     Connection(Cluster::shared().conninfo(0)).must("DELETE FROM written WHERE v LIKE '%lost%'");
   }
 
-  // Ends the connection on which the last statement with MARK ran; WORKING: not before the server is at a pg_sleep(60).
+  // Ends the connection on which the last statement with MARK ran; WORKING: not before the server
+  // is at a pg_sleep(60).
   void end(const std::string& mark, bool working = true) {
     std::string who;
     expect_soon(mark + " runs", [&] {
       const std::vector<NodeStatement> sent = weir_.statements(mark);
-      if (sent.empty())
-        return false;
+      if (sent.empty()) return false;
       who = " FROM pg_stat_activity WHERE pid = " + std::to_string(sent.back().backend_pid);
-      return super_.value("SELECT count(*)" + who + (working ? " AND wait_event = 'PgSleep'" : "")) == "1";
+      return super_.value("SELECT count(*)" + who +
+                          (working ? " AND wait_event = 'PgSleep'" : "")) == "1";
     });
     super_.must("SELECT pg_terminate_backend(pid)" + who);
     expect_soon("it is gone", [&] { return super_.value("SELECT count(*)" + who) == "0"; });
   }
   std::string next() { return outline(client_.read_to_ready()); }
-  void expect_well() { EXPECT_EQ(outline(client_.ask(query("SELECT 'still here' FROM written LIMIT 0; SELECT 'here'"))), "T C:SELECT 0 T D:here C:SELECT 1 Z:I"); }
-  int rows(const std::string& value) { return std::stoi(Connection(Cluster::shared().conninfo(0)).value("SELECT count(*) FROM written WHERE v = '" + value + "'")); }
-  static std::string run(const std::string& sql) { return parse("", sql) + bind("", "") + execute(""); }
+  void expect_well() {
+    EXPECT_EQ(
+        outline(client_.ask(query("SELECT 'still here' FROM written LIMIT 0; SELECT 'here'"))),
+        "T C:SELECT 0 T D:here C:SELECT 1 Z:I");
+  }
+  int rows(const std::string& value) {
+    return std::stoi(Connection(Cluster::shared().conninfo(0))
+                         .value("SELECT count(*) FROM written WHERE v = '" + value + "'"));
+  }
+  static std::string run(const std::string& sql) {
+    return parse("", sql) + bind("", "") + execute("");
+  }
 
-  Pgweir weir_{Cluster::shared(), {{"pool_mode", std::string("'") + GetParam() + "'"}, {"query_wait_timeout", "60"}}};
+  Pgweir weir_{Cluster::shared(),
+               {{"pool_mode", std::string("'") + GetParam() + "'"}, {"query_wait_timeout", "60"}}};
   RawClient client_{weir_.port()};
   Connection super_{Cluster::shared().conninfo(0, "postgres", "postgres")};
 };
@@ -49,8 +60,10 @@ const std::string kSleep = "INSERT INTO written(v) SELECT 'lost pipeline' FROM p
 
 TEST_P(LostPipelineTest, in_a_block) {
   ASSERT_EQ(outline(client_.ask(query("BEGIN"))), "C:BEGIN Z:T");
-  ASSERT_EQ(outline(client_.ask(query("INSERT INTO written(v) VALUES ('lost pipeline')"))), "C:INSERT 0 1 Z:T");
-  client_.send(query(kSleep) + query("INSERT INTO written(v) VALUES ('lost pipeline')") + run("SELECT 1") + sync() + query("ROLLBACK") + query("SHOW work_mem"));
+  ASSERT_EQ(outline(client_.ask(query("INSERT INTO written(v) VALUES ('lost pipeline')"))),
+            "C:INSERT 0 1 Z:T");
+  client_.send(query(kSleep) + query("INSERT INTO written(v) VALUES ('lost pipeline')") +
+               run("SELECT 1") + sync() + query("ROLLBACK") + query("SHOW work_mem"));
   end("pg_sleep(60)");
   EXPECT_EQ(next(), "E:40001 Z:E");
   EXPECT_EQ(next(), "E:25P02 Z:E");
@@ -65,11 +78,13 @@ TEST_P(LostPipelineTest, in_a_block) {
   end("pg_sleep(60)");
   EXPECT_EQ(next(), "1 2 E:40001 Z:E");
   EXPECT_EQ(next(), "E:25P02 Z:E");
-  EXPECT_EQ(outline(client_.ask(query("INSERT INTO written(v) VALUES ('lost pipeline')"))), "E:25P02 Z:E");
+  EXPECT_EQ(outline(client_.ask(query("INSERT INTO written(v) VALUES ('lost pipeline')"))),
+            "E:25P02 Z:E");
   EXPECT_EQ(outline(client_.ask(run("COMMIT") + sync())), "1 2 C:ROLLBACK Z:I");
 
   // A COMMIT that was on its way is in doubt, and so is all of its transaction.
-  client_.send(query("BEGIN; INSERT INTO written(v) VALUES ('lost pipeline')") + query(kSleep) + query("COMMIT") + query("BEGIN"));
+  client_.send(query("BEGIN; INSERT INTO written(v) VALUES ('lost pipeline')") + query(kSleep) +
+               query("COMMIT") + query("BEGIN"));
   EXPECT_EQ(next(), "C:BEGIN C:INSERT 0 1 Z:T");
   end("pg_sleep(60)");
   EXPECT_EQ(next(), "E:40003 Z:E");
@@ -81,7 +96,8 @@ TEST_P(LostPipelineTest, in_a_block) {
 }
 
 TEST_P(LostPipelineTest, one_by_one) {
-  client_.send(query(kSleep) + run("INSERT INTO written(v) VALUES ('lost pipeline')") + sync() + sync() + query("SHOW work_mem"));
+  client_.send(query(kSleep) + run("INSERT INTO written(v) VALUES ('lost pipeline')") + sync() +
+               sync() + query("SHOW work_mem"));
   end("pg_sleep(60)");
   EXPECT_EQ(next(), "E:40003 Z:I");
   EXPECT_EQ(next(), "E:40003 Z:I");
@@ -93,7 +109,8 @@ TEST_P(LostPipelineTest, one_by_one) {
 
 // What waits for the answers before it has not been sent yet.
 TEST_P(LostPipelineTest, what_was_not_sent_runs) {
-  client_.send(query("DEALLOCATE ALL; " + kSleep) + query("INSERT INTO written(v) VALUES ('not lost')") + run("SELECT 'runs'") + sync());
+  client_.send(query("DEALLOCATE ALL; " + kSleep) +
+               query("INSERT INTO written(v) VALUES ('not lost')") + run("SELECT 'runs'") + sync());
   end("pg_sleep(60)");
   EXPECT_EQ(next(), "C:DEALLOCATE ALL E:40003 Z:I");
   EXPECT_EQ(next(), "C:INSERT 0 1 Z:I");
@@ -107,7 +124,8 @@ TEST_P(LostPipelineTest, a_batch_without_its_sync) {
   client_.send(run(kSleep) + flush());
   end("pg_sleep(60)");
   EXPECT_EQ(outline(client_.read_to('E')), "1 2 E:40001") << "nothing is done before its Sync";
-  client_.send(run(insert) + flush() + run(insert) + parse("", "SELECT '" + std::string(100000, 'x') + "'") + query(insert));
+  client_.send(run(insert) + flush() + run(insert) +
+               parse("", "SELECT '" + std::string(100000, 'x') + "'") + query(insert));
   EXPECT_TRUE(client_.silent(std::chrono::milliseconds(200)));
   EXPECT_EQ(outline(client_.ask(sync())), "Z:I");
   expect_well();
@@ -123,7 +141,8 @@ TEST_P(LostPipelineTest, a_batch_without_its_sync) {
   EXPECT_EQ(outline(client_.read_to('C')), "1 2 C:INSERT 0 1");
   end(insert, false);
   const std::string told = outline(client_.ask(sync()));
-  EXPECT_TRUE(told == "E:40001 Z:I" || told == "E:40003 Z:I") << told << ": in doubt if the Sync went out before the end was heard of";
+  EXPECT_TRUE(told == "E:40001 Z:I" || told == "E:40003 Z:I")
+      << told << ": in doubt if the Sync went out before the end was heard of";
   EXPECT_EQ(rows("lost pipeline"), 0);
 
   // In a block.
@@ -138,27 +157,31 @@ TEST_P(LostPipelineTest, a_batch_without_its_sync) {
   EXPECT_EQ(rows("lost pipeline"), 0);
 }
 
-// A block that has only read yet is on a standby. What ends on the primary meanwhile, or just when the block moves there, is none of its.
+// A block that has only read yet is on a standby. What ends on the primary meanwhile, or just when
+// the block moves there, is none of its.
 TEST_P(LostPipelineTest, a_block_moves_to_a_new_connection) {
-  Pgweir weir(Cluster::shared(), {{"pool_mode", std::string("'") + GetParam() + "'"}, {"backend_weight0", "0"}, {"num_init_children", "1"}, {"query_wait_timeout", "60"}});
+  Pgweir weir(Cluster::shared(), {{"pool_mode", std::string("'") + GetParam() + "'"},
+                                  {"backend_weight0", "0"},
+                                  {"num_init_children", "1"},
+                                  {"query_wait_timeout", "60"}});
   const std::vector<pid_t> children = weir.processes_named("child");
   ASSERT_EQ(children.size(), 1U);
   Connection client(weir.conninfo());
   const std::string read = "SELECT v FROM plain WHERE id = 1";
-  const std::string row = std::string("lost idle ") + GetParam();  // both modes are tried at once
+  const std::string row = std::string("lost idle ") + GetParam(); // both modes are tried at once
   const std::string insert = "INSERT INTO written(v) VALUES ('" + row + "')";
   ASSERT_TRUE(weir.reaches_standby(client, read));
   const auto end_primarys = [&] {
-    const std::string who = " FROM pg_stat_activity WHERE pid = " + std::to_string(weir.statements(row).back().backend_pid);
+    const std::string who = " FROM pg_stat_activity WHERE pid = " +
+                            std::to_string(weir.statements(row).back().backend_pid);
     super_.must("SELECT pg_terminate_backend(pid)" + who);
     expect_soon("it is gone", [&] { return super_.value("SELECT count(*)" + who) == "0"; });
   };
   for (const bool meanwhile : {true, false, true, false}) {
     client.must(insert);
-    expect_soon("a block on a standby", [&] {  // what the INSERT does is looked up
+    expect_soon("a block on a standby", [&] { // what the INSERT does is looked up
       client.must("BEGIN");
-      if (weir.node_of(client, read) > 0)
-        return true;
+      if (weir.node_of(client, read) > 0) return true;
       client.must("ROLLBACK");
       return false;
     });
@@ -170,14 +193,16 @@ TEST_P(LostPipelineTest, a_block_moves_to_a_new_connection) {
     ::kill(children.front(), SIGCONT);
     const ResultPtr result(PQgetResult(client.raw()));
     EXPECT_EQ(to_answer(result.get()).tag, "INSERT 0 1") << to_answer(result.get()).text();
-    while (ResultPtr(PQgetResult(client.raw())) != nullptr) {}
+    while (ResultPtr(PQgetResult(client.raw())) != nullptr) {
+    }
     ASSERT_TRUE(client.ok()) << client.error();
     client.must("ROLLBACK");
   }
   EXPECT_EQ(rows(row), 4);
 }
 
-INSTANTIATE_TEST_SUITE_P(modes, LostPipelineTest, testing::Values("session", "transaction"), [](const auto& mode) { return std::string(mode.param); });
+INSTANTIATE_TEST_SUITE_P(modes, LostPipelineTest, testing::Values("session", "transaction"),
+                         [](const auto& mode) { return std::string(mode.param); });
 
 } // namespace
 } // namespace weir::test

@@ -1,4 +1,5 @@
-// What a session has lost with its connection it is told of; and it is not thrown out for what it has not.
+// What a session has lost with its connection it is told of; and it is not thrown out for what it
+// has not.
 #include <gtest/gtest.h>
 
 #include "test/support/meddler.h"
@@ -15,7 +16,10 @@ class LostStateTest : public testing::TestWithParam<const char*> {
 protected:
   LostStateTest() { make_session_objects(cluster_); }
   std::string backend() { return client_.value("/*NO LOAD BALANCE*/ SELECT pg_backend_pid()"); }
-  void end_backend(const std::string& pid) { Connection(cluster_.conninfo(0, "postgres")).must("SELECT pg_terminate_backend(" + pid + ", 30000)"); }
+  void end_backend(const std::string& pid) {
+    Connection(cluster_.conninfo(0, "postgres"))
+        .must("SELECT pg_terminate_backend(" + pid + ", 30000)");
+  }
   void lose_block(const std::string& work) {
     client_.must("BEGIN");
     client_.must(work);
@@ -29,7 +33,8 @@ protected:
 };
 
 TEST_P(LostStateTest, nothing_revives_a_lost_block) {
-  for (const char* attempt : {"ROLLBACK TO half", "ROLLBACK TO half; SELECT 1", "COMMIT; SELECT 1", "ROLLBACK AND CHAIN; SELECT 1"}) {
+  for (const char* attempt : {"ROLLBACK TO half", "ROLLBACK TO half; SELECT 1", "COMMIT; SELECT 1",
+                              "ROLLBACK AND CHAIN; SELECT 1"}) {
     lose_block("INSERT INTO written(v) VALUES ('half')");
     for (int i = 0; i < 2; ++i) {
       EXPECT_FALSE(client_.exec(attempt).ok()) << attempt;
@@ -47,7 +52,9 @@ TEST_P(LostStateTest, a_chain_that_fails_is_a_failed_block) {
 
 TEST_P(LostStateTest, a_block_that_began_with_the_lost_read_has_failed) {
   Meddler standby(cluster_.port(1));
-  const Pgweir weir(cluster_, {{"pool_mode", GetParam()}, {"backend_port1", std::to_string(standby.port())}, {"backend_weight2", "0"}});
+  const Pgweir weir(cluster_, {{"pool_mode", GetParam()},
+                               {"backend_port1", std::to_string(standby.port())},
+                               {"backend_weight2", "0"}});
   RawClient client(weir.port());
   client.login();
   standby.interrupt("in a block", 1, "");
@@ -59,7 +66,8 @@ TEST_P(LostStateTest, a_block_that_began_with_the_lost_read_has_failed) {
 }
 
 TEST_P(LostStateTest, code_of_a_lost_block_costs_no_connection) {
-  for (const char* work : {"INSERT INTO state_triggered VALUES ('lost')", "DO $$BEGIN SET work_mem = '3MB'; END$$", "CREATE TEMP TABLE lost ()"}) {
+  for (const char* work : {"INSERT INTO state_triggered VALUES ('lost')",
+                           "DO $$BEGIN SET work_mem = '3MB'; END$$", "CREATE TEMP TABLE lost ()"}) {
     lose_block(work);
     EXPECT_EQ(client_.exec("SELECT 1").sqlstate, "40001") << work;
     client_.must("ROLLBACK");
@@ -71,7 +79,8 @@ TEST_P(LostStateTest, what_a_new_function_has_set_is_not_lost_silently) {
   client_.must("SELECT state_sets('3MB')");
   end_backend(pid);
   const Answer answer = client_.exec("/*NO LOAD BALANCE*/ SHOW work_mem");
-  EXPECT_TRUE(answer.value() == "3MB" || PQstatus(client_.raw()) == CONNECTION_BAD) << answer.text();
+  EXPECT_TRUE(answer.value() == "3MB" || PQstatus(client_.raw()) == CONNECTION_BAD)
+      << answer.text();
 }
 
 TEST_P(LostStateTest, what_sql_has_prepared_is_there_again) {
@@ -83,7 +92,9 @@ TEST_P(LostStateTest, what_sql_has_prepared_is_there_again) {
 
 TEST_P(LostStateTest, half_a_row_goes_to_nobody) {
   Meddler standby(cluster_.port(1));
-  const Pgweir weir(cluster_, {{"pool_mode", GetParam()}, {"backend_port1", std::to_string(standby.port())}, {"backend_weight2", "0"}});
+  const Pgweir weir(cluster_, {{"pool_mode", GetParam()},
+                               {"backend_port1", std::to_string(standby.port())},
+                               {"backend_weight2", "0"}});
   RawClient client(weir.port());
   client.login();
   standby.interrupt("first row", 2, tagged('D', std::string(40, 'x')).substr(0, 20));
@@ -95,7 +106,11 @@ TEST_P(LostStateTest, half_a_row_goes_to_nobody) {
 
 TEST_P(LostStateTest, a_read_that_was_drawn_for_the_primary_runs_again) {
   Meddler primary(cluster_.port(0));
-  const Pgweir weir(cluster_, {{"pool_mode", GetParam()}, {"backend_port0", std::to_string(primary.port())}, {"backend_weight0", "1"}, {"backend_weight1", "0"}, {"backend_weight2", "0"}});
+  const Pgweir weir(cluster_, {{"pool_mode", GetParam()},
+                               {"backend_port0", std::to_string(primary.port())},
+                               {"backend_weight0", "1"},
+                               {"backend_weight1", "0"},
+                               {"backend_weight2", "0"}});
   RawClient client(weir.port());
   client.login();
   primary.interrupt("once more", 1, "");
@@ -105,7 +120,8 @@ TEST_P(LostStateTest, a_read_that_was_drawn_for_the_primary_runs_again) {
   EXPECT_EQ(outline(client.read_to_ready()), "T D:once more C:SELECT 1 Z:I");
 }
 
-INSTANTIATE_TEST_SUITE_P(modes, LostStateTest, testing::Values("session", "transaction"), [](const auto& mode) { return std::string(mode.param); });
+INSTANTIATE_TEST_SUITE_P(modes, LostStateTest, testing::Values("session", "transaction"),
+                         [](const auto& mode) { return std::string(mode.param); });
 
 } // namespace
 } // namespace weir::test

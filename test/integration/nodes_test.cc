@@ -1,4 +1,5 @@
-// What operators do with nodes: detach and attach under load, maintenance over a restart, nodes that change with a reload.
+// What operators do with nodes: detach and attach under load, maintenance over a restart, nodes
+// that change with a reload.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -23,9 +24,11 @@ const char* const kRead = "SELECT v FROM plain WHERE id = 1";
 class NodesTest : public testing::Test {
 protected:
   static Settings with(const Settings& more) {
-    Settings settings{{"admin_users", "'postgres'"}, {"health_check_period", "1"}, {"statement_level_load_balance", "on"}, {"query_wait_timeout", "60"}};
-    for (const auto& [name, value] : more)
-      settings[name] = value;
+    Settings settings{{"admin_users", "'postgres'"},
+                      {"health_check_period", "1"},
+                      {"statement_level_load_balance", "on"},
+                      {"query_wait_timeout", "60"}};
+    for (const auto& [name, value] : more) settings[name] = value;
     return settings;
   }
   static std::string admin(const Pgweir& weir) { return weir.conninfo("postgres", "pgweir"); }
@@ -42,15 +45,18 @@ TEST_F(NodesTest, nobody_is_dropped_when_a_node_comes_and_goes) {
     expect_soon("all are served", [&] { return load.all_served(20); });
     for (int round = 0; round < 6; ++round) {
       const std::string node = std::to_string(1 + round % 2);
-      const Answer detached = console.exec("DETACH NODE " + node + (round % 3 == 0 ? " GRACEFULLY" : ""));
+      const Answer detached =
+          console.exec("DETACH NODE " + node + (round % 3 == 0 ? " GRACEFULLY" : ""));
       ASSERT_TRUE(detached.ok()) << detached.text();
       EXPECT_EQ(detached.tag, "DETACH");
       EXPECT_EQ(shown(weir, 1 + round % 2, "status"), "down");
-      expect_soon("nobody is there", [&] { return shown(weir, 1 + round % 2, "connections") == "0"; });
+      expect_soon("nobody is there",
+                  [&] { return shown(weir, 1 + round % 2, "connections") == "0"; });
       const int so_far = load.done(0, 8);
       expect_soon("reads go on", [&] { return load.done(0, 8) > so_far + 50; });
       ASSERT_TRUE(console.exec("ATTACH NODE " + node).ok());
-      expect_soon("it is used again", [&] { return shown(weir, 1 + round % 2, "connections") != "0"; });
+      expect_soon("it is used again",
+                  [&] { return shown(weir, 1 + round % 2, "connections") != "0"; });
     }
     load.stop();
     EXPECT_EQ(load.errors(), "") << mode;
@@ -62,7 +68,10 @@ TEST_F(NodesTest, who_was_idle_reads_there_again) {
   Connection console(admin(weir));
   std::vector<std::unique_ptr<Connection>> clients;
   for (int i = 0; i < 20; ++i) clients.push_back(std::make_unique<Connection>(weir.conninfo()));
-  const auto on_node = [&](int node) { return std::count_if(clients.begin(), clients.end(), [&](const auto& client) { return weir.node_of(*client, kRead) == node; }); };
+  const auto on_node = [&](int node) {
+    return std::count_if(clients.begin(), clients.end(),
+                         [&](const auto& client) { return weir.node_of(*client, kRead) == node; });
+  };
   ASSERT_TRUE(console.exec("DETACH NODE 1").ok());
   expect_soon("all read elsewhere", [&] { return on_node(1) == 0; });
   ASSERT_TRUE(console.exec("ATTACH NODE 1").ok());
@@ -74,23 +83,33 @@ TEST_F(NodesTest, who_was_idle_reads_there_again) {
 TEST_F(NodesTest, who_was_refused_reads_there_again) {
   const Cluster cluster;
   for (const char* mode : {"'session'", "'transaction'"}) {
-    Pgweir weir(cluster, with({{"pool_mode", mode}, {"statement_level_load_balance", "off"}, {"num_init_children", "1"}, {"connection_life_time", "1"}}));
+    Pgweir weir(cluster, with({{"pool_mode", mode},
+                               {"statement_level_load_balance", "off"},
+                               {"num_init_children", "1"},
+                               {"connection_life_time", "1"}}));
     Connection super(cluster.conninfo(1, "postgres", "postgres"));
     const std::string file = super.value("SHOW hba_file");
     const std::string usual = read_file(file);
     const auto set_rules = [&](const std::string& rules) {
       std::ofstream(file, std::ios::trunc) << rules;
       super.must("SELECT pg_reload_conf()");
-      expect_soon("the rules hold", [&] { return Connection(cluster.conninfo(1)).ok() == (rules == usual); });
+      expect_soon("the rules hold",
+                  [&] { return Connection(cluster.conninfo(1)).ok() == (rules == usual); });
     };
     std::vector<std::unique_ptr<Connection>> clients;
     for (int i = 0; i < 10; ++i) clients.push_back(std::make_unique<Connection>(weir.conninfo()));
-    const auto on_node = [&](int node) { return std::count_if(clients.begin(), clients.end(), [&](const auto& client) { return weir.node_of(*client, kRead) == node; }); };
+    const auto on_node = [&](int node) {
+      return std::count_if(clients.begin(), clients.end(), [&](const auto& client) {
+        return weir.node_of(*client, kRead) == node;
+      });
+    };
     expect_soon("some read there", [&] { return on_node(1) > 0; });
     set_rules("host all app all reject\n" + usual);
     super.must("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app'");
     expect_soon("all read elsewhere", [&] { return on_node(1) == 0; });
-    expect_soon("it is said", [&] { return weir.logged("node 1 takes no connection of user \"app\" to database \"app\""); });
+    expect_soon("it is said", [&] {
+      return weir.logged("node 1 takes no connection of user \"app\" to database \"app\"");
+    });
     EXPECT_TRUE(weir.logged("pg_hba.conf rejects connection"));
     EXPECT_EQ(shown(weir, 1, "reason"), "") << "the checks are let in";
     set_rules(usual);
@@ -135,15 +154,16 @@ TEST_F(NodesTest, a_graceful_detach_waits_for_a_transaction) {
   Connection client(weir.conninfo());
   expect_soon("a block on node 1", [&] {
     client.must("BEGIN READ ONLY");
-    if (weir.node_of(client, kRead) == 1)
-      return true;
+    if (weir.node_of(client, kRead) == 1) return true;
     client.must("COMMIT");
     return false;
   });
   Connection console(admin(weir));
   ASSERT_EQ(PQsendQuery(console.raw(), "DETACH NODE 1 GRACEFULLY"), 1);
   PQflush(console.raw());
-  expect_soon("it drains", [&] { return shown(weir, 1, "reason") == "it will be detached when nobody uses it any more"; });
+  expect_soon("it drains", [&] {
+    return shown(weir, 1, "reason") == "it will be detached when nobody uses it any more";
+  });
   EXPECT_EQ(client.value(kRead), "row 1");
   PQconsumeInput(console.raw());
   EXPECT_EQ(PQisBusy(console.raw()), 1) << "not yet";
@@ -155,13 +175,17 @@ TEST_F(NodesTest, a_graceful_detach_waits_for_a_transaction) {
 }
 
 TEST_F(NodesTest, what_is_refused) {
-  Pgweir weir(Cluster::shared(), with({{"backend_flag2", "'DISALLOW_TO_FAILOVER'"}, {"stats_users", "'app'"}}));
+  Pgweir weir(Cluster::shared(),
+              with({{"backend_flag2", "'DISALLOW_TO_FAILOVER'"}, {"stats_users", "'app'"}}));
   Connection console(admin(weir));
   EXPECT_NE(console.exec("DETACH NODE 0").message.find("it is the primary"), std::string::npos);
-  EXPECT_NE(console.exec("DETACH NODE 2").message.find("failover is disallowed on the node"), std::string::npos);
+  EXPECT_NE(console.exec("DETACH NODE 2").message.find("failover is disallowed on the node"),
+            std::string::npos);
   for (const char* action : {"ATTACH NODE 3", "DETACH NODE 128", "DETACH NODE 3 GRACEFULLY"})
     EXPECT_EQ(console.exec(action).sqlstate, "55000") << action;
-  for (const char* action : {"ATTACH", "ATTACH NODE", "ATTACH NODE x", "ATTACH NODE -1", "DETACH NODE 1 NOW", "ATTACH NODE 1 GRACEFULLY", "DETACH NODE 99999999999"})
+  for (const char* action :
+       {"ATTACH", "ATTACH NODE", "ATTACH NODE x", "ATTACH NODE -1", "DETACH NODE 1 NOW",
+        "ATTACH NODE 1 GRACEFULLY", "DETACH NODE 99999999999"})
     EXPECT_EQ(console.exec(action).sqlstate, "42601") << action;
   EXPECT_TRUE(console.exec("ATTACH NODE 1").ok()) << "it is attached already";
   EXPECT_TRUE(console.exec("DETACH NODE 1").ok());
@@ -207,10 +231,10 @@ TEST_F(NodesTest, a_reload_adds_changes_and_removes_nodes) {
   weir.set("backend_port3", std::to_string(cluster.port(1)));
   weir.reload();
   expect_soon("another address", [&] {
-    if (weir.node_of(client, kRead) != 3)
-      return false;
+    if (weir.node_of(client, kRead) != 3) return false;
     const std::string pid = std::to_string(weir.statements("mark").back().backend_pid);
-    return Connection(cluster.conninfo(1, "postgres", "postgres")).value("SELECT count(*) FROM pg_stat_activity WHERE pid = " + pid) == "1";
+    return Connection(cluster.conninfo(1, "postgres", "postgres"))
+               .value("SELECT count(*) FROM pg_stat_activity WHERE pid = " + pid) == "1";
   });
   for (const char* name : {"backend_hostname3", "backend_port3", "backend_weight3"})
     weir.set(name, "");
@@ -223,13 +247,15 @@ TEST_F(NodesTest, a_reload_adds_changes_and_removes_nodes) {
 TEST_F(NodesTest, a_moved_node_is_left_by_whoever_is_slow_to_hear_of_it) {
   const Cluster& cluster = Cluster::shared();
   for (const char* mode : {"'session'", "'transaction'"}) {
-    Pgweir weir(cluster, with({{"pool_mode", mode}, {"num_init_children", "1"}, {"backend_weight1", "0"}}));
+    Pgweir weir(cluster,
+                with({{"pool_mode", mode}, {"num_init_children", "1"}, {"backend_weight1", "0"}}));
     Connection client(weir.conninfo());
     Connection in_block(weir.conninfo());
     const auto runs_at = [&](Connection& connection, int server) {
       weir.node_of(connection, kRead);
       const std::string pid = std::to_string(weir.statements("mark").back().backend_pid);
-      return Connection(cluster.conninfo(server, "postgres", "postgres")).value("SELECT count(*) FROM pg_stat_activity WHERE pid = " + pid) == "1";
+      return Connection(cluster.conninfo(server, "postgres", "postgres"))
+                 .value("SELECT count(*) FROM pg_stat_activity WHERE pid = " + pid) == "1";
     };
     expect_soon("reads on node 2", [&] { return weir.node_of(client, kRead) == 2; });
     in_block.must("BEGIN READ ONLY");
@@ -239,10 +265,13 @@ TEST_F(NodesTest, a_moved_node_is_left_by_whoever_is_slow_to_hear_of_it) {
     ::kill(children.front(), SIGSTOP);
     weir.set("backend_port2", std::to_string(cluster.port(1)));
     weir.reload();
-    expect_soon("it is well there", [&] { return weir.logged("node 2 (127.0.0.1:" + std::to_string(cluster.port(1)) + ") is Up now"); });
+    expect_soon("it is well there", [&] {
+      return weir.logged("node 2 (127.0.0.1:" + std::to_string(cluster.port(1)) + ") is Up now");
+    });
     ::kill(children.front(), SIGCONT);
     // Whatever is sent from now on, once the child has looked.
-    expect_soon("it has looked", [&] { return shown(weir, 2, "port") == std::to_string(cluster.port(1)); });
+    expect_soon("it has looked",
+                [&] { return shown(weir, 2, "port") == std::to_string(cluster.port(1)); });
     EXPECT_TRUE(runs_at(client, 1)) << mode;
     EXPECT_TRUE(runs_at(in_block, 2)) << "the transaction ends where it began; " << mode;
     in_block.must("COMMIT");
@@ -258,10 +287,13 @@ TEST_F(NodesTest, a_moved_primary_keeps_the_sessions_that_can_be_set_up_again) {
   const char* const ask = "SELECT pg_backend_pid() /*NO LOAD BALANCE*/";
   client.must("SET work_mem = '3MB'");
   const std::string before = client.value(ask);
-  ASSERT_EQ(outline(owner.ask(msg::query("CREATE TEMP TABLE only_here (x int)"))), "C:CREATE TABLE Z:I");
+  ASSERT_EQ(outline(owner.ask(msg::query("CREATE TEMP TABLE only_here (x int)"))),
+            "C:CREATE TABLE Z:I");
   weir.set("backend_hostname0", "'localhost'");
   weir.reload();
-  expect_soon("it is the primary there", [&] { return shown(weir, 0, "hostname") == "localhost" && shown(weir, 0, "role") == "primary"; });
+  expect_soon("it is the primary there", [&] {
+    return shown(weir, 0, "hostname") == "localhost" && shown(weir, 0, "role") == "primary";
+  });
   EXPECT_NE(client.value(ask), before);
   EXPECT_EQ(client.value("SHOW work_mem"), "3MB");
   const auto last = owner.read();
@@ -274,7 +306,10 @@ TEST_F(NodesTest, a_moved_primary_keeps_the_sessions_that_can_be_set_up_again) {
 TEST_F(NodesTest, reads_go_on_while_the_primary_has_an_address_where_nobody_answers) {
   const Cluster& cluster = Cluster::shared();
   for (const char* mode : {"'session'", "'transaction'"}) {
-    Pgweir weir(cluster, with({{"pool_mode", mode}, {"backend_weight0", "0"}, {"auto_promote", "off"}, {"log_per_node_statement", "off"}}));
+    Pgweir weir(cluster, with({{"pool_mode", mode},
+                               {"backend_weight0", "0"},
+                               {"auto_promote", "off"},
+                               {"log_per_node_statement", "off"}}));
     Load load;
     load.statement = kRead;
     load.add(weir.conninfo(), 8);
@@ -297,7 +332,7 @@ TEST_F(NodesTest, reads_go_on_while_the_primary_has_an_address_where_nobody_answ
     };
     const auto away = pause_behind("1");
     const auto back = pause_behind(std::to_string(cluster.port(0)));
-    EXPECT_LT(away, 2500) << mode << ", ms";  // far less where nothing else runs
+    EXPECT_LT(away, 2500) << mode << ", ms"; // far less where nothing else runs
     EXPECT_LT(back, 2500) << mode << ", ms";
     writer.must("DELETE FROM written WHERE v = 'before it moves'");
     load.stop();
@@ -309,12 +344,15 @@ TEST_F(NodesTest, auto_failback_takes_back_who_was_away) {
   Cluster cluster;
   Pgweir weir(cluster, with({{"auto_failback", "on"}, {"auto_failback_interval", "1"}}));
   ASSERT_TRUE(Connection(admin(weir)).exec("DETACH NODE 1").ok());
-  const auto checked = [&] { return std::atoi(shown(weir, 1, "success_count", "SHOW POOL_HEALTH_CHECK_STATS").c_str()); };
+  const auto checked = [&] {
+    return std::atoi(shown(weir, 1, "success_count", "SHOW POOL_HEALTH_CHECK_STATS").c_str());
+  };
   const int before = checked();
   expect_soon("it is checked all the same", [&] { return checked() > before + 3; });
   EXPECT_TRUE(is_down(weir, 1)) << "who was only detached stays so";
   cluster.stop(1);
-  expect_soon("it is seen to be away", [&] { return shown(weir, 1, "pg_status") == "down" && weir.logged("is Down now"); });
+  expect_soon("it is seen to be away",
+              [&] { return shown(weir, 1, "pg_status") == "down" && weir.logged("is Down now"); });
   cluster.start(1);
   expect_soon("it is attached again", [&] { return !is_down(weir, 1); });
   EXPECT_TRUE(weir.logged("is attached now, as asked by auto_failback"));

@@ -1,5 +1,5 @@
-// PCP against real servers: our commands and those of Pgpool-II (Debian's package pgpool2), each against pgweir and
-// against Pgpool-II, line by line.
+// PCP against real servers: our commands and those of Pgpool-II (Debian's package pgpool2), each
+// against pgweir and against Pgpool-II, line by line.
 #include <gtest/gtest.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -40,8 +40,8 @@ public:
   Output run(const std::string& programs, const Words& command,
              const std::string& user = "op") const {
     SpawnOptions options;
-    options.argv = {programs + command[0],    "-h", "127.0.0.1", "-p",
-                    std::to_string(port_),    "-U", user,        "-w"};
+    options.argv = {programs + command[0], "-h", "127.0.0.1", "-p",
+                    std::to_string(port_), "-U", user,        "-w"};
     options.argv.insert(options.argv.end(), command.begin() + 1, command.end());
     options.environment = {{"PCPPASSFILE", folder_ + "/pcppass"}};
     options.folder = folder_;
@@ -52,8 +52,7 @@ public:
   // Both programs say the same. What a server tells may change between the two.
   void expect_same(const Words& command) const {
     std::string line;
-    for (const std::string& word : command)
-      line += word + " ";
+    for (const std::string& word : command) line += word + " ";
     Output theirs;
     Output ours;
     wait_until(
@@ -139,14 +138,14 @@ TEST_F(PcpTest, what_operators_are_told) {
   });
   std::istringstream ids(operator_.ours({"pcp_proc_count"}).out);
   std::vector<pid_t> children;
-  for (pid_t pid = 0; ids >> pid;)
-    children.push_back(pid);
+  for (pid_t pid = 0; ids >> pid;) children.push_back(pid);
   auto expected = weir_.processes_named("child");
   std::sort(children.begin(), children.end());
   std::sort(expected.begin(), expected.end());
   EXPECT_EQ(children, expected);
   EXPECT_EQ(operator_.ours({"pcp_proc_info"}).out.rfind("app app ", 0), 0U);
-  EXPECT_NE(operator_.ours({"pcp_pool_status"}).out.find("name : pcp_port\nvalue: " + std::to_string(port_)),
+  EXPECT_NE(operator_.ours({"pcp_pool_status"})
+                .out.find("name : pcp_port\nvalue: " + std::to_string(port_)),
             std::string::npos);
 }
 
@@ -204,12 +203,10 @@ TEST_F(PcpTest, a_killed_process_is_replaced) {
 }
 
 TEST_F(PcpTest, stock_commands_against_pgweir) {
-  if (!have_pgpool())
-    GTEST_SKIP() << "the package pgpool2 is not installed";
+  if (!have_pgpool()) GTEST_SKIP() << "the package pgpool2 is not installed";
   Connection client(weir_.conninfo());
   client.must("SELECT 1");
-  for (const Words& question : questions())
-    operator_.expect_same(question);
+  for (const Words& question : questions()) operator_.expect_same(question);
   operator_.expect_same({"pcp_reload_config"});
   operator_.expect_same({"pcp_promote_node", "100"});
   operator_.expect_same({"pcp_recovery_node", "100"});
@@ -219,16 +216,16 @@ TEST_F(PcpTest, stock_commands_against_pgweir) {
 }
 
 TEST(PcpClientTest, our_commands_against_pgpool) {
-  if (!have_pgpool())
-    GTEST_SKIP() << "the package pgpool2 is not installed";
+  if (!have_pgpool()) GTEST_SKIP() << "the package pgpool2 is not installed";
   const std::string folder = make_folder("p");
   const int port = reserve_port();
   const int pcp_port = reserve_port();
   std::ostringstream config;
-  config << "backend_clustering_mode = 'streaming_replication'\nlisten_addresses = '127.0.0.1'\nport = "
-         << port << "\npcp_listen_addresses = '127.0.0.1'\npcp_port = " << pcp_port
-         << "\nsr_check_user = 'weir_check'\nhealth_check_user = 'weir_check'\nhealth_check_period = 1\n"
-            "sr_check_database = 'app'\nhealth_check_database = 'app'\nnum_init_children = 2\nmax_pool = 1\n";
+  config
+      << "backend_clustering_mode = 'streaming_replication'\nlisten_addresses = '127.0.0.1'\nport = "
+      << port << "\npcp_listen_addresses = '127.0.0.1'\npcp_port = " << pcp_port
+      << "\nsr_check_user = 'weir_check'\nhealth_check_user = 'weir_check'\nhealth_check_period = 1\n"
+         "sr_check_database = 'app'\nhealth_check_database = 'app'\nnum_init_children = 2\nmax_pool = 1\n";
   for (const char* name : {"socket_dir", "pcp_socket_dir", "logdir"})
     config << name << " = '" << folder << "'\n";
   config << "pid_file_name = '" << folder << "/pid'\n";
@@ -242,20 +239,18 @@ TEST(PcpClientTest, our_commands_against_pgpool) {
     give_to_server_user(folder + "/" + name);
   }
   SpawnOptions options;
-  options.argv = {"/usr/sbin/pgpool",   "-n", "-D", "-f", folder + "/pgpool.conf", "-F",
+  options.argv = {"/usr/sbin/pgpool",   "-n", "-D",           "-f", folder + "/pgpool.conf", "-F",
                   folder + "/pcp.conf", "-a", folder + "/hba"};
   options.folder = folder;
   options.output = folder + "/log";
   ChildProcess pgpool(options);
   const Operator desk(folder, pcp_port);
-  const bool ready = expect_soon("Pgpool-II answers", [&] {
-    return desk.run(kTheirs, {"pcp_node_count"}).out == "2\n";
-  });
+  const bool ready = expect_soon(
+      "Pgpool-II answers", [&] { return desk.run(kTheirs, {"pcp_node_count"}).out == "2\n"; });
   if (ready) {
     Connection client("host=127.0.0.1 user=app dbname=app port=" + std::to_string(port));
     client.must("SELECT 1");
-    for (const Words& question : questions())
-      desk.expect_same(question);
+    for (const Words& question : questions()) desk.expect_same(question);
     desk.expect_same({"pcp_attach_node", "1"});
     desk.expect_same({"pcp_promote_node", "0"});
     desk.expect_same({"pcp_recovery_node", "0"});
@@ -265,11 +260,9 @@ TEST(PcpClientTest, our_commands_against_pgpool) {
             "pcp_stop_pgpool -- Command Successful\n");
   const auto tree = process_tree(pgpool.pid());
   if (!pgpool.wait()) {
-    for (const pid_t pid : tree)
-      ::kill(pid, SIGKILL);
+    for (const pid_t pid : tree) ::kill(pid, SIGKILL);
   }
-  if (!::testing::Test::HasFailure())
-    remove_folder(folder);
+  if (!::testing::Test::HasFailure()) remove_folder(folder);
 }
 
 } // namespace

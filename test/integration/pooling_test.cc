@@ -297,8 +297,7 @@ TEST_F(PoolingTest, child_max_connections_drains_a_child_and_cuts_nobody) {
   const auto before = weir.processes_named("child");
   auto staying = connect(weir);
   staying->must(kWrite);
-  for (int i = 0; i < 6; ++i)
-    EXPECT_TRUE(connect(weir)->exec(kWrite).ok());
+  for (int i = 0; i < 6; ++i) EXPECT_TRUE(connect(weir)->exec(kWrite).ok());
   expect_soon("another child", [&] {
     const auto now = weir.processes_named("child");
     return std::any_of(now.begin(), now.end(), [&](pid_t pid) { return pid != before.at(0); });
@@ -342,8 +341,7 @@ TEST_F(PoolingTest, max_client_conn_and_reserved_connections) {
       cluster_,
       {{"num_init_children", "2"}, {"max_client_conn", "6"}, {"reserved_connections", "2"}});
   std::vector<std::unique_ptr<Connection>> clients;
-  for (int i = 0; i < 4; ++i)
-    clients.push_back(connect(weir));
+  for (int i = 0; i < 4; ++i) clients.push_back(connect(weir));
   // Refused by number 53300, and with the limit named.
   RawClient refused(weir.port());
   refused.send(startup({{"user", "app"}, {"database", "app2"}}));
@@ -394,11 +392,9 @@ TEST_F(PoolingTest, a_thousand_idle_clients) {
   // Logged in, they hold no connection to a server.
   EXPECT_LE(backends(0), 4);
   long ticks = 0;
-  for (const pid_t pid : weir.processes_named("child"))
-    ticks -= cpu_ticks(pid);
+  for (const pid_t pid : weir.processes_named("child")) ticks -= cpu_ticks(pid);
   std::this_thread::sleep_for(std::chrono::seconds(2)); // idleness has no condition to wait for
-  for (const pid_t pid : weir.processes_named("child"))
-    ticks += cpu_ticks(pid);
+  for (const pid_t pid : weir.processes_named("child")) ticks += cpu_ticks(pid);
   EXPECT_LE(ticks, 6);
   for (int i = 0; i < 1000; i += 50) {
     EXPECT_EQ(outline(clients[static_cast<std::size_t>(i)]->ask(query("SELECT 1"))),
@@ -410,15 +406,13 @@ TEST_F(PoolingTest, a_thousand_idle_clients) {
 TEST_F(PoolingTest, clients_spread_over_the_children) {
   Pgweir weir(cluster_, {{"num_init_children", "4"}});
   std::vector<std::unique_ptr<Connection>> clients;
-  for (int i = 0; i < 80; ++i)
-    clients.push_back(connect(weir));
+  for (int i = 0; i < 80; ++i) clients.push_back(connect(weir));
   // Each child has connected sockets; counted through the descriptors of the processes.
   const Answer pools = clients[0]->exec("SHOW POOL_PROCESSES");
   ASSERT_TRUE(pools.ok()) << pools.message;
   std::set<std::string> busy;
   for (const Row& row : pools.rows) {
-    if (!row.at(3).value_or("").empty())
-      busy.insert(row.at(0).value_or(""));
+    if (!row.at(3).value_or("").empty()) busy.insert(row.at(0).value_or(""));
   }
   EXPECT_EQ(busy.size(), 4U);
 }

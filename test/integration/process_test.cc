@@ -77,8 +77,7 @@ TEST_F(ProcessTest, a_killed_child_is_replaced_and_only_its_clients_notice) {
   int alive = 0;
   for (auto& client : clients) {
     client->send(query("SELECT 1"));
-    if (outline(client->read_to_ready()) == "T D:1 C:SELECT 1 Z:I")
-      ++alive;
+    if (outline(client->read_to_ready()) == "T D:1 C:SELECT 1 Z:I") ++alive;
   }
   EXPECT_LT(alive, 40);
   EXPECT_GE(alive, 20);
@@ -101,8 +100,7 @@ TEST_F(ProcessTest, rows_of_a_killed_child_are_reclaimed) {
     const auto children = weir.processes_named("child");
     ASSERT_EQ(children.size(), 1U);
     ::kill(children[0], SIGKILL);
-    for (auto& client : clients)
-      EXPECT_TRUE(client->wait_closed());
+    for (auto& client : clients) EXPECT_TRUE(client->wait_closed());
     expect_soon("the next child", [&] {
       const auto now = weir.processes_named("child");
       return now.size() == 1 && now != children;
@@ -125,7 +123,8 @@ TEST_F(ProcessTest, a_killed_health_process_is_replaced) {
 }
 
 TEST_F(ProcessTest, crash_signals_are_survived) {
-  // Under AddressSanitizer too the signal is what ends the process, and no report that would count as a fault.
+  // Under AddressSanitizer too the signal is what ends the process, and no report that would count
+  // as a fault.
   const char* before_options = std::getenv("ASAN_OPTIONS");
   const std::string options = before_options != nullptr ? before_options : "";
   ::setenv("ASAN_OPTIONS", (options + ":handle_segv=0:handle_abort=0").c_str(), 1);
@@ -134,8 +133,7 @@ TEST_F(ProcessTest, crash_signals_are_survived) {
   for (const int number : {SIGSEGV, SIGABRT, SIGTERM, SIGQUIT, SIGINT}) {
     expect_soon("two children", [&] { return weir.processes_named("child").size() == 2; });
     const auto before = weir.processes_named("child");
-    for (const pid_t pid : before)
-      ::kill(pid, number);
+    for (const pid_t pid : before) ::kill(pid, number);
     expect_soon("two new children", [&] {
       const auto now = weir.processes_named("child");
       return now.size() == 2 &&
@@ -152,8 +150,7 @@ TEST_F(ProcessTest, a_child_that_keeps_dying_is_retried_with_back_off) {
   const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(5);
   while (std::chrono::steady_clock::now() < end) {
     for (const pid_t pid : process_tree(weir.pid())) {
-      if (pid == weir.pid() || command_line(pid).find("health") != std::string::npos)
-        continue;
+      if (pid == weir.pid() || command_line(pid).find("health") != std::string::npos) continue;
       seen.insert(pid);
       ::kill(pid, SIGKILL);
     }
@@ -261,12 +258,12 @@ TEST_F(ProcessTest, out_of_descriptors_is_a_line_a_second_and_passes) {
   ASSERT_TRUE(serves(weir));
   const pid_t child = weir.processes_named("child").at(0);
   std::vector<std::unique_ptr<RawClient>> crowd;
-  for (int i = 0; i < 110; ++i)
-    crowd.push_back(std::make_unique<RawClient>(weir.port()));
+  for (int i = 0; i < 110; ++i) crowd.push_back(std::make_unique<RawClient>(weir.port()));
   const auto lines = [&] {
     const std::string log = weir.log();
     std::size_t count = 0;
-    for (std::size_t at = 0; (at = log.find("cannot accept a client", at)) != std::string::npos; ++at)
+    for (std::size_t at = 0; (at = log.find("cannot accept a client", at)) != std::string::npos;
+         ++at)
       ++count;
     return count;
   };
@@ -416,8 +413,7 @@ TEST_F(ProcessTest, signals_for_people_end_no_process) {
   ASSERT_TRUE(serves(weir));
   const std::vector<pid_t> all = weir.processes();
   for (const int number : {SIGUSR1, SIGUSR2, SIGHUP}) {
-    for (const pid_t pid : all)
-      ::kill(pid, number);
+    for (const pid_t pid : all) ::kill(pid, number);
     weir.signal(number);
   }
   expect_soon("the last one was heard", [&] { return weir.logged("reload: done"); });

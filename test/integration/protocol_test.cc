@@ -42,8 +42,7 @@ protected:
   }
   static std::string printable(const std::string& bytes) {
     std::string out;
-    for (const char c : bytes)
-      out += c >= ' ' && c <= '~' ? c : '.';
+    for (const char c : bytes) out += c >= ' ' && c <= '~' ? c : '.';
     return out;
   }
 
@@ -142,19 +141,15 @@ TEST_F(ProtocolTest, many_syncs_in_one_write) {
     if (i % 4 == 0)
       bytes += parse("", "SELECT count(*) FROM written WHERE id < -10000") + bind("", "") +
                execute("") + sync();
-    if (i % 6 == 0)
-      bytes += query("SELECT v FROM plain WHERE id = 1; SELECT pg_sleep(0)");
-    if (i % 5 == 0)
-      bytes += parse("", "SELECT 1/0") + bind("", "") + execute("") + sync();
-    if (i % 8 == 0)
-      bytes += sync();
+    if (i % 6 == 0) bytes += query("SELECT v FROM plain WHERE id = 1; SELECT pg_sleep(0)");
+    if (i % 5 == 0) bytes += parse("", "SELECT 1/0") + bind("", "") + execute("") + sync();
+    if (i % 8 == 0) bytes += sync();
   }
   for (std::size_t at = 0; at < bytes.size();) { // count the Syncs and Queries sent
     const auto byte = [&](std::size_t i) {
       return static_cast<std::size_t>(static_cast<unsigned char>(bytes[at + i]));
     };
-    if (bytes[at] == 'S' || bytes[at] == 'Q')
-      ++readies;
+    if (bytes[at] == 'S' || bytes[at] == 'Q') ++readies;
     at += 1 + (byte(1) << 24U) + (byte(2) << 16U) + (byte(3) << 8U) + byte(4);
   }
   direct.send(bytes);
@@ -278,8 +273,7 @@ TEST_F(ProtocolTest, split_at_every_position) {
   direct.login();
   direct.send(bytes);
   std::string expected;
-  for (int i = 0; i < 3; ++i)
-    expected += outline(direct.read_to_ready()) + "\n";
+  for (int i = 0; i < 3; ++i) expected += outline(direct.read_to_ready()) + "\n";
   RawClient through(weir_.port());
   through.login();
   for (std::size_t cut = 0; cut <= bytes.size(); ++cut) {
@@ -288,8 +282,7 @@ TEST_F(ProtocolTest, split_at_every_position) {
         std::chrono::milliseconds(1)); // or the two parts would travel as one
     through.send(std::string_view(bytes).substr(cut));
     std::string got;
-    for (int i = 0; i < 3; ++i)
-      got += outline(through.read_to_ready()) + "\n";
+    for (int i = 0; i < 3; ++i) got += outline(through.read_to_ready()) + "\n";
     ASSERT_EQ(got, expected) << "cut at " << cut;
   }
   for (const char byte : bytes) {
@@ -297,8 +290,7 @@ TEST_F(ProtocolTest, split_at_every_position) {
     std::this_thread::sleep_for(std::chrono::microseconds(200));
   }
   std::string got;
-  for (int i = 0; i < 3; ++i)
-    got += outline(through.read_to_ready()) + "\n";
+  for (int i = 0; i < 3; ++i) got += outline(through.read_to_ready()) + "\n";
   EXPECT_EQ(got, expected);
 }
 
@@ -316,8 +308,7 @@ TEST_F(ProtocolTest, replication_connection_goes_to_the_primary) {
   EXPECT_EQ(outline(logical.ask(query("SELECT pg_is_in_recovery()"))), "T D:f C:SELECT 1 Z:I");
   EXPECT_EQ(outline(logical.ask(query("SELECT v FROM plain WHERE id = 1"))),
             "T D:row 1 C:SELECT 1 Z:I");
-  for (const NodeStatement& s : weir_.statements("SELECT v FROM plain"))
-    EXPECT_EQ(s.node, 0);
+  for (const NodeStatement& s : weir_.statements("SELECT v FROM plain")) EXPECT_EQ(s.node, 0);
 }
 
 TEST_F(ProtocolTest, base_backup_streams_through) {
@@ -344,7 +335,8 @@ TEST_F(ProtocolTest, base_backup_streams_through) {
   remove_folder(target);
 }
 
-// A portal cannot move: a READ ONLY block in which one is opened goes to the primary, where everything works.
+// A portal cannot move: a READ ONLY block in which one is opened goes to the primary, where
+// everything works.
 TEST_F(ProtocolTest, a_portal_takes_its_read_only_block_to_the_primary) {
   for (const bool through : {true, false}) {
     RawClient client(through ? weir_.port() : Cluster::shared().port(0));
@@ -361,8 +353,9 @@ TEST_F(ProtocolTest, a_portal_takes_its_read_only_block_to_the_primary) {
     EXPECT_EQ(outline(client.ask(query("COMMIT"))), "C:COMMIT Z:I");
     EXPECT_EQ(outline(client.ask(query("EXECUTE s"))), "T D:1 C:SELECT 1 Z:I");
     // In one batch with its BEGIN.
-    EXPECT_EQ(outline(client.ask(parse("", "BEGIN READ ONLY") + bind("", "") + execute("") + parse("", "SELECT id FROM plain ORDER BY id") +
-                                 bind("p", "") + execute("p", 1) + sync())),
+    EXPECT_EQ(outline(client.ask(parse("", "BEGIN READ ONLY") + bind("", "") + execute("") +
+                                 parse("", "SELECT id FROM plain ORDER BY id") + bind("p", "") +
+                                 execute("p", 1) + sync())),
               "1 2 C:BEGIN 1 2 D:1 s Z:T");
     EXPECT_EQ(outline(client.ask(query("NOTIFY portal_test"))), "C:NOTIFY Z:T");
     EXPECT_EQ(outline(client.ask(execute("p", 1) + sync())), "D:2 s Z:T");
@@ -375,11 +368,19 @@ TEST_F(ProtocolTest, chained_read_only_blocks_move) {
   for (const bool through : {true, false}) {
     RawClient client(through ? weir_.port() : Cluster::shared().port(0));
     client.login();
-    for (const char* text : {"BEGIN READ ONLY", "SELECT v FROM plain WHERE id = 1", "COMMIT AND CHAIN", "SELECT v FROM plain WHERE id = 1", "NOTIFY chained",
-                             "SHOW transaction_read_only", "COMMIT AND CHAIN", "NOTIFY chained", "INSERT INTO plain (id) VALUES (-1)", "ROLLBACK"}) {
+    for (const char* text :
+         {"BEGIN READ ONLY", "SELECT v FROM plain WHERE id = 1", "COMMIT AND CHAIN",
+          "SELECT v FROM plain WHERE id = 1", "NOTIFY chained", "SHOW transaction_read_only",
+          "COMMIT AND CHAIN", "NOTIFY chained", "INSERT INTO plain (id) VALUES (-1)", "ROLLBACK"}) {
       const std::string got = outline(client.ask(query(text)));
       const std::string_view sql = text;
-      const std::string wanted = sql.starts_with("SELECT") ? "T D:row 1 C:SELECT 1 Z:T" : sql.starts_with("SHOW") ? "T D:on C:SHOW Z:T" : sql.starts_with("INSERT") ? "E:25006 Z:E" : sql == "ROLLBACK" ? "C:ROLLBACK Z:I" : sql.starts_with("BEGIN") ? "C:BEGIN Z:T" : sql.starts_with("COMMIT") ? "C:COMMIT Z:T" : "C:NOTIFY Z:T";
+      const std::string wanted = sql.starts_with("SELECT")   ? "T D:row 1 C:SELECT 1 Z:T"
+                                 : sql.starts_with("SHOW")   ? "T D:on C:SHOW Z:T"
+                                 : sql.starts_with("INSERT") ? "E:25006 Z:E"
+                                 : sql == "ROLLBACK"         ? "C:ROLLBACK Z:I"
+                                 : sql.starts_with("BEGIN")  ? "C:BEGIN Z:T"
+                                 : sql.starts_with("COMMIT") ? "C:COMMIT Z:T"
+                                                             : "C:NOTIFY Z:T";
       EXPECT_EQ(got, wanted) << text << (through ? " through pgweir" : " directly");
     }
   }
@@ -413,7 +414,8 @@ TEST_F(ProtocolTest, half_closed_clients_get_their_answer) {
     flushing.login();
     flushing.send(parse("", "SELECT 1") + bind("", "") + execute("") + flush());
     flushing.half_close();
-    EXPECT_EQ(outline(flushing.read_to_ready()), "1 2 D:1 C:SELECT 1") << (through ? "through pgweir" : "directly");
+    EXPECT_EQ(outline(flushing.read_to_ready()), "1 2 D:1 C:SELECT 1")
+        << (through ? "through pgweir" : "directly");
   }
 }
 
@@ -443,8 +445,9 @@ TEST_F(ProtocolTest, clients_that_vanish_while_they_are_answered) {
   }
   Connection super(Cluster::shared().conninfo(0, "postgres", "postgres"));
   expect_soon("the statement is gone", [&] {
-    return super.value("SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query LIKE "
-                       "'%vanished%' AND pid <> pg_backend_pid()") == "0";
+    return super.value(
+               "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query LIKE "
+               "'%vanished%' AND pid <> pg_backend_pid()") == "0";
   });
 }
 

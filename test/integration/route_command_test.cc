@@ -1,4 +1,5 @@
-// SHOW ROUTE, the counts of SHOW POOL_BACKEND_STATS and POOL_ROUTE_STATS, routing_dry_run and the PGPOOL commands.
+// SHOW ROUTE, the counts of SHOW POOL_BACKEND_STATS and POOL_ROUTE_STATS, routing_dry_run and the
+// PGPOOL commands.
 #include <gtest/gtest.h>
 
 #include <poll.h>
@@ -24,7 +25,9 @@ std::string at(const Answer& answer, std::size_t row, const std::string& column)
 
 class RouteCommandTest : public ::testing::Test {
 protected:
-  Answer route(const std::string& sql) { return client_.exec("SHOW ROUTE $route$" + sql + "$route$"); }
+  Answer route(const std::string& sql) {
+    return client_.exec("SHOW ROUTE $route$" + sql + "$route$");
+  }
   std::string reason(const std::string& sql) { return at(route(sql), 0, "reason"); }
 
   Cluster& cluster_ = Cluster::shared();
@@ -37,8 +40,8 @@ TEST_F(RouteCommandTest, tells_target_nodes_reason_and_facts) {
   expect_soon("the names are known", [&] { return reason(sql) == "PlainRead"; });
   const Answer read = route(sql);
   ASSERT_EQ(read.rows.size(), 1U) << read.message;
-  EXPECT_EQ(read.columns, (std::vector<std::string>{"target", "nodes", "reason", "explanation", "cause",
-                                                    "statements", "facts"}));
+  EXPECT_EQ(read.columns, (std::vector<std::string>{"target", "nodes", "reason", "explanation",
+                                                    "cause", "statements", "facts"}));
   EXPECT_EQ(at(read, 0, "target"), "any");
   EXPECT_EQ(at(read, 0, "nodes"), "1,2");
   EXPECT_EQ(at(read, 0, "statements"), "1");
@@ -72,7 +75,8 @@ TEST_F(RouteCommandTest, knows_of_redirects) {
 }
 
 TEST_F(RouteCommandTest, any_text_gets_an_answer) {
-  for (const std::string text : {"''", "' '", "';'", "'SELEC'", "'it''s'", "$$$$", "$a$ '$a$", "E'\\x41'", "'SHOW ROUTE ''x'''"}) {
+  for (const std::string text : {"''", "' '", "';'", "'SELEC'", "'it''s'", "$$$$", "$a$ '$a$",
+                                 "E'\\x41'", "'SHOW ROUTE ''x'''"}) {
     const Answer answer = client_.exec("SHOW ROUTE " + text);
     EXPECT_EQ(answer.rows.size(), 1U) << text << ": " << answer.message;
   }
@@ -85,8 +89,10 @@ TEST_F(RouteCommandTest, any_text_gets_an_answer) {
 
 TEST_F(RouteCommandTest, nothing_runs_and_nothing_counts) {
   ASSERT_TRUE(weir_.reaches_standby(client_, "SELECT v FROM plain WHERE id = 1"));
-  for (const char* sql : {"CREATE TEMP TABLE tt(i int)", "DO $$BEGIN END$$", "SET search_path = other", "BEGIN", "LISTEN x",
-                          "DECLARE c CURSOR WITH HOLD FOR SELECT 1", "SELECT f_volatile(1)", "DROP TABLE plain"}) {
+  for (const char* sql :
+       {"CREATE TEMP TABLE tt(i int)", "DO $$BEGIN END$$", "SET search_path = other", "BEGIN",
+        "LISTEN x", "DECLARE c CURSOR WITH HOLD FOR SELECT 1", "SELECT f_volatile(1)",
+        "DROP TABLE plain"}) {
     EXPECT_EQ(route(sql).rows.size(), 1U) << sql;
     EXPECT_EQ(client_.transaction(), 'I') << sql;
   }
@@ -103,14 +109,17 @@ TEST_F(RouteCommandTest, in_blocks_and_in_sessions_of_every_kind) {
   EXPECT_EQ(at(inside, 0, "target"), "same node");
   EXPECT_EQ(at(inside, 0, "nodes"), "0");
   EXPECT_EQ(at(inside, 0, "reason"), "InTransaction");
-  EXPECT_NE(at(inside, 0, "facts").find("session: a transaction is open on the primary"), std::string::npos);
+  EXPECT_NE(at(inside, 0, "facts").find("session: a transaction is open on the primary"),
+            std::string::npos);
   client_.exec("SELECT 1/0");
   EXPECT_EQ(route(sql).sqlstate, "25P02");
   client_.must("ROLLBACK");
   client_.must("CREATE TEMP TABLE tt(i int)");
-  expect_soon("what it wrote to is known", [&] { return reason(sql) == "PlainRead"; }); // cannot touch it
+  // cannot touch it
+  expect_soon("what it wrote to is known", [&] { return reason(sql) == "PlainRead"; });
   EXPECT_EQ(reason("SELECT i FROM tt"), "TempObjects");
-  EXPECT_NE(at(route(sql), 0, "facts").find("session: it may have temporary objects"), std::string::npos);
+  EXPECT_NE(at(route(sql), 0, "facts").find("session: it may have temporary objects"),
+            std::string::npos);
   client_.must("SET standard_conforming_strings = off");
   EXPECT_EQ(at(client_.exec("SHOW ROUTE 'SELECT 1'"), 0, "reason"), "NonstandardStrings");
   EXPECT_EQ(client_.exec("SHOW POOL_NODES").rows.size(), 3U);
@@ -119,7 +128,8 @@ TEST_F(RouteCommandTest, in_blocks_and_in_sessions_of_every_kind) {
 TEST_F(RouteCommandTest, both_protocols_and_types) {
   RawClient client(weir_.port());
   client.login();
-  EXPECT_EQ(outline(client.ask(parse("r", "SHOW ROUTE 'SELECT 1'") + describe('S', "r") + sync())), "1 t T Z:I");
+  EXPECT_EQ(outline(client.ask(parse("r", "SHOW ROUTE 'SELECT 1'") + describe('S', "r") + sync())),
+            "1 t T Z:I");
   const auto answer = client.ask(bind("", "r") + describe('P', "") + execute("") + sync());
   ASSERT_EQ(answer.size(), 5U) << outline(answer);
   const auto simple = client.ask(query("SHOW ROUTE 'SELECT 1'"));
@@ -129,15 +139,16 @@ TEST_F(RouteCommandTest, both_protocols_and_types) {
   EXPECT_EQ(client_.exec_params("SHOW ROUTE 'SELECT 1'", {}).rows.size(), 1U);
 }
 
-// ---------------------------------------------------------------------------------------------------------- counts
+// ----------------------------------------------------------------------------------------------------------
+// counts
 
 // The value of COLUMN in the row of NODE, and of REASON if one is named; 0 without such a row.
-long count(const Answer& answer, int node, const std::string& column, const std::string& reason = "") {
+long count(const Answer& answer, int node, const std::string& column,
+           const std::string& reason = "") {
   for (std::size_t i = 0; i < answer.rows.size(); ++i) {
     const bool wanted = at(answer, i, "node_id") == std::to_string(node) &&
                         (reason.empty() || at(answer, i, "reason") == reason);
-    if (wanted)
-      return std::stol(at(answer, i, column));
+    if (wanted) return std::stol(at(answer, i, column));
   }
   return 0;
 }
@@ -148,14 +159,14 @@ TEST_F(RouteCommandTest, statements_count_by_kind_and_node) {
   const Answer before = client_.exec("SHOW POOL_BACKEND_STATS");
   EXPECT_EQ(before.columns,
             (std::vector<std::string>{"node_id", "hostname", "port", "status", "role", "select_cnt",
-                                      "insert_cnt", "update_cnt", "delete_cnt", "ddl_cnt", "other_cnt",
-                                      "panic_cnt", "fatal_cnt", "error_cnt"}));
+                                      "insert_cnt", "update_cnt", "delete_cnt", "ddl_cnt",
+                                      "other_cnt", "panic_cnt", "fatal_cnt", "error_cnt"}));
   ASSERT_EQ(before.rows.size(), 3U);
-  for (int i = 0; i < 3; ++i)
-    client_.must(read);
+  for (int i = 0; i < 3; ++i) client_.must(read);
   EXPECT_TRUE(client_.exec_params(read, {}).ok());
   client_.must("BEGIN");
-  client_.must("INSERT INTO written(v) VALUES ('counted'); UPDATE written SET v = 'c' WHERE v = 'counted'");
+  client_.must(
+      "INSERT INTO written(v) VALUES ('counted'); UPDATE written SET v = 'c' WHERE v = 'counted'");
   client_.must("DELETE FROM written WHERE v = 'c'");
   client_.must("CREATE TABLE counted(i int)");
   client_.must("ROLLBACK");
@@ -164,7 +175,9 @@ TEST_F(RouteCommandTest, statements_count_by_kind_and_node) {
   Connection other(weir_.conninfo());
   other.must("INSERT INTO written(v) VALUES ('counted')");
   const Answer after = client_.exec("SHOW POOL_BACKEND_STATS");
-  const auto grown = [&](const std::string& column, int node) { return count(after, node, column) - count(before, node, column); };
+  const auto grown = [&](const std::string& column, int node) {
+    return count(after, node, column) - count(before, node, column);
+  };
   EXPECT_EQ(grown("select_cnt", 1) + grown("select_cnt", 2) + grown("select_cnt", 0), 5);
   EXPECT_EQ(grown("insert_cnt", 0), 2);
   EXPECT_EQ(grown("update_cnt", 0), 1);
@@ -178,8 +191,9 @@ TEST_F(RouteCommandTest, decisions_count_by_reason_and_are_logged) {
   const std::string read = "SELECT v FROM plain WHERE id = 1";
   ASSERT_TRUE(weir_.reaches_standby(client_, read));
   const Answer before = client_.exec("SHOW POOL_ROUTE_STATS");
-  EXPECT_EQ(before.columns, (std::vector<std::string>{"node_id", "hostname", "port", "role", "reason",
-                                                      "decisions", "dry_runs", "explanation"}));
+  EXPECT_EQ(before.columns,
+            (std::vector<std::string>{"node_id", "hostname", "port", "role", "reason", "decisions",
+                                      "dry_runs", "explanation"}));
   client_.must(read);
   client_.must(read);
   client_.must("INSERT INTO written(v) VALUES ('reasoned')");
@@ -195,7 +209,8 @@ TEST_F(RouteCommandTest, decisions_count_by_reason_and_are_logged) {
   EXPECT_TRUE(weir_.logged("'several') (MultiStatement by "));
 }
 
-// ---------------------------------------------------------------------------------------------------------- dry run
+// ----------------------------------------------------------------------------------------------------------
+// dry run
 
 TEST_F(RouteCommandTest, a_dry_run_decides_and_sends_all_to_the_primary) {
   const std::string read = "SELECT v FROM plain WHERE id = 1";
@@ -224,14 +239,17 @@ TEST_F(RouteCommandTest, a_dry_run_of_the_whole_server) {
   Pgweir dry(cluster_, {{"routing_dry_run", "on"}});
   Connection client(dry.conninfo());
   const std::string read = "SELECT v FROM plain WHERE id = 1";
-  expect_soon("the decision is known", [&] { return at(client.exec("SHOW ROUTE '" + read + "'"), 0, "reason") == "PlainRead"; });
+  expect_soon("the decision is known", [&] {
+    return at(client.exec("SHOW ROUTE '" + read + "'"), 0, "reason") == "PlainRead";
+  });
   EXPECT_EQ(dry.node_of(client, read), 0);
   client.must("BEGIN READ ONLY");
   EXPECT_EQ(dry.node_of(client, read), 0);
   client.must("COMMIT");
 }
 
-// ---------------------------------------------------------------------------------------------------------- PGPOOL
+// ----------------------------------------------------------------------------------------------------------
+// PGPOOL
 
 TEST_F(RouteCommandTest, pgpool_show) {
   const Answer port = client_.exec("PGPOOL SHOW port");
@@ -259,7 +277,8 @@ TEST_F(RouteCommandTest, secrets_are_never_shown) {
   EXPECT_EQ(client.exec("PGPOOL SHOW recovery_password").value(), "*****");
   for (const char* sql : {"PGPOOL SHOW ALL", "PGPOOL SHOW watchdog", "SHOW POOL_STATUS"}) {
     for (const auto& row : client.exec(sql).rows)
-      EXPECT_EQ(row.at(1).value_or("").find("very secret"), std::string::npos) << row.at(0).value_or("");
+      EXPECT_EQ(row.at(1).value_or("").find("very secret"), std::string::npos)
+          << row.at(0).value_or("");
   }
 }
 
@@ -275,7 +294,8 @@ TEST_F(RouteCommandTest, pgpool_set_is_the_sessions_own) {
   weir_.set("log_disconnections", "on");
   weir_.reload();
   EXPECT_EQ(client_.exec("PGPOOL SHOW log_statement").value(), "on"); // a reload keeps it
-  expect_soon("the reload arrives", [&] { return client_.exec("PGPOOL SHOW log_disconnections").value() == "on"; });
+  expect_soon("the reload arrives",
+              [&] { return client_.exec("PGPOOL SHOW log_disconnections").value() == "on"; });
   EXPECT_EQ(client_.exec("PGPOOL RESET log_statement").tag, "SET");
   EXPECT_EQ(client_.exec("PGPOOL SHOW log_statement").value(), "off");
   client_.must("PGPOOL SET log_statement = 'on'");
@@ -328,11 +348,14 @@ TEST_F(RouteCommandTest, session_parameters_take_effect) {
 TEST_F(RouteCommandTest, pgpool_in_the_extended_protocol_and_in_blocks) {
   RawClient client(weir_.port());
   client.login();
-  EXPECT_EQ(outline(client.ask(parse("s", "PGPOOL SET log_statement = on") + describe('S', "s") + bind("", "s") + describe('P', "") + execute("") + sync())),
+  EXPECT_EQ(outline(client.ask(parse("s", "PGPOOL SET log_statement = on") + describe('S', "s") +
+                               bind("", "s") + describe('P', "") + execute("") + sync())),
             "1 t n 2 n C:SET Z:I");
-  EXPECT_EQ(outline(client.ask(parse("", "PGPOOL SHOW log_statement") + bind("", "") + describe('P', "") + execute("") + sync())),
+  EXPECT_EQ(outline(client.ask(parse("", "PGPOOL SHOW log_statement") + bind("", "") +
+                               describe('P', "") + execute("") + sync())),
             "1 2 T D:on C:SELECT 1 Z:I");
-  EXPECT_EQ(outline(client.ask(parse("", "PGPOOL SHOW nothing") + describe('S', "") + sync())), "1 E:42704 Z:I");
+  EXPECT_EQ(outline(client.ask(parse("", "PGPOOL SHOW nothing") + describe('S', "") + sync())),
+            "1 E:42704 Z:I");
   client_.must("BEGIN");
   client_.must("PGPOOL SET log_statement = on");
   EXPECT_EQ(client_.transaction(), 'T');

@@ -29,8 +29,7 @@ protected:
   bool stays_on_primary(const std::string& sql) {
     constexpr int kTries = 4;
     for (int i = 0; i < kTries; ++i) {
-      if (!on_primary(sql))
-        return false;
+      if (!on_primary(sql)) return false;
       std::this_thread::sleep_for(
           std::chrono::milliseconds(20)); // nothing tells when facts have arrived
     }
@@ -47,19 +46,16 @@ TEST_F(RoutingTest, table_of_statements) {
   int rows = 0;
   for (std::string line; std::getline(table, line);) {
     const std::size_t tab = line.find('\t');
-    if (line.empty() || line[0] == '#' || tab == std::string::npos)
-      continue;
+    if (line.empty() || line[0] == '#' || tab == std::string::npos) continue;
     const std::string where = line.substr(0, tab);
     std::string sql = line.substr(tab + 1);
-    if (sql.rfind("--", 0) == 0)
-      sql += "\nSELECT v FROM plain WHERE id = 1";
+    if (sql.rfind("--", 0) == 0) sql += "\nSELECT v FROM plain WHERE id = 1";
     Connection client(weir_.conninfo());
     ASSERT_TRUE(client.ok()) << client.error();
     ++rows;
     const auto drain = [&] { // of COPY … TO STDOUT
       char* buffer = nullptr;
-      while (PQgetCopyData(client.raw(), &buffer, 0) > 0)
-        PQfreemem(buffer);
+      while (PQgetCopyData(client.raw(), &buffer, 0) > 0) PQfreemem(buffer);
     };
     const auto node = [&] {
       static int serial = 0;
@@ -69,8 +65,7 @@ TEST_F(RoutingTest, table_of_statements) {
       const bool line_comment = sql.rfind("--", 0) == 0;
       const Answer answer =
           client.exec(line_comment ? "-- " + mark + sql : sql + " /* " + mark + " */");
-      if (answer.status == PGRES_COPY_OUT)
-        drain();
+      if (answer.status == PGRES_COPY_OUT) drain();
       client.exec("SELECT 1"); // takes what COPY left
       const auto nodes = weir_.nodes_of(mark);
       return nodes.empty() ? -1 : nodes.back();
@@ -98,8 +93,7 @@ TEST_F(RoutingTest, a_session_reads_one_standby_and_sessions_spread) {
   for (int i = 0; i < 40; ++i) {
     Connection client(weir_.conninfo());
     const int node = weir_.node_of(client, kRead);
-    for (int j = 0; j < 5; ++j)
-      EXPECT_EQ(weir_.node_of(client, kRead), node);
+    for (int j = 0; j < 5; ++j) EXPECT_EQ(weir_.node_of(client, kRead), node);
     ++sessions.at(static_cast<std::size_t>(node));
   }
   EXPECT_EQ(sessions[0], 0);
@@ -212,8 +206,7 @@ TEST_F(RoutingTest, cursors_and_listen_keep_a_session_on_the_primary) {
   expect_soon("the notification", [&] {
     PQconsumeInput(listener.raw());
     PGnotify* note = PQnotifies(listener.raw());
-    if (note == nullptr)
-      return false;
+    if (note == nullptr) return false;
     PQfreemem(note);
     return true;
   });
@@ -295,22 +288,21 @@ TEST_F(RoutingTest, search_path_decides) {
   {
     Connection session(weir_.conninfo());
     session.must("SET search_path = shadow, public"); // "plain" is a view there
-    for (int i = 0; i < 4; ++i)
-      EXPECT_EQ(weir_.node_of(session, kRead), 0);
+    for (int i = 0; i < 4; ++i) EXPECT_EQ(weir_.node_of(session, kRead), 0);
     EXPECT_EQ(session.value(kRead), "shadow");
   }
   {
     Connection session(weir_.conninfo());
     session.must("SET search_path = other, public");
-    for (int i = 0; i < 4; ++i)
-      EXPECT_EQ(session.value(kRead), "other 1");
+    for (int i = 0; i < 4; ++i) EXPECT_EQ(session.value(kRead), "other 1");
   }
   // A name that means a plain table in every schema that has it is balanced under any path.
   client_.must("SET search_path = other, public");
   EXPECT_TRUE(weir_.reaches_standby(client_, "SELECT v FROM parted WHERE id = 1"));
   client_.must("RESET search_path");
   EXPECT_EQ(client_.value(kRead), "row 1");
-  EXPECT_TRUE(wait_until([&] { return on_standby(kRead); })); // the path is the server's again, and known
+  // the path is the server's again, and known
+  EXPECT_TRUE(wait_until([&] { return on_standby(kRead); }));
 }
 
 TEST_F(RoutingTest, a_name_that_changes_its_meaning) {
@@ -437,14 +429,12 @@ class LongStatementTest : public RoutingTest {
 protected:
   static std::string rows(const std::string& value) {
     std::string sql = "INSERT INTO written(v) VALUES (" + value + ")";
-    while (sql.size() < 200000)
-      sql += ", ('long')";
+    while (sql.size() < 200000) sql += ", ('long')";
     return sql;
   }
   static std::string numbers() {
     std::string list = "1";
-    while (list.size() < 100000)
-      list += ", 2";
+    while (list.size() < 100000) list += ", 2";
     return list;
   }
   bool reads_go_on() { return weir_.reaches_standby(client_, kRead); }
@@ -463,21 +453,22 @@ TEST_F(LongStatementTest, a_long_insert_leaves_the_session_as_it_was) {
 
 TEST_F(LongStatementTest, a_long_select_too) {
   std::string sql = "SELECT count(*) FROM plain WHERE id IN (1";
-  while (sql.size() < 200000)
-    sql += ", 2";
+  while (sql.size() < 200000) sql += ", 2";
   EXPECT_EQ(client_.value(sql + ")"), "2");
   EXPECT_TRUE(reads_go_on());
 }
 
 TEST_F(LongStatementTest, a_long_parameter_and_a_long_prepared_text) {
-  EXPECT_TRUE(client_.exec_params("INSERT INTO written(v) VALUES ($1)", {std::string(300000, 'x')}).ok());
+  EXPECT_TRUE(
+      client_.exec_params("INSERT INTO written(v) VALUES ($1)", {std::string(300000, 'x')}).ok());
   EXPECT_TRUE(reads_go_on());
   EXPECT_TRUE(client_.exec_params(rows("$1"), {std::string("y")}).ok());
   EXPECT_TRUE(reads_go_on());
 }
 
 TEST_F(LongStatementTest, a_long_insert_with_a_query_before_it) {
-  client_.must("WITH x AS (SELECT v FROM plain WHERE id IN (" + numbers() + ")) INSERT INTO written(v) SELECT v FROM x");
+  client_.must("WITH x AS (SELECT v FROM plain WHERE id IN (" + numbers() +
+               ")) INSERT INTO written(v) SELECT v FROM x");
   EXPECT_TRUE(reads_go_on());
 }
 
@@ -497,7 +488,8 @@ TEST_F(LongStatementTest, a_string_of_many_statements) {
 }
 
 TEST_F(LongStatementTest, settings_in_a_long_string_count_in_their_order) {
-  const std::string filling = "; INSERT INTO written(v) VALUES ('" + std::string(100000, 'x') + "'); ";
+  const std::string filling =
+      "; INSERT INTO written(v) VALUES ('" + std::string(100000, 'x') + "'); ";
   client_.must("SET work_mem = '1111kB'" + filling + "SET work_mem = '2222kB'");
   EXPECT_TRUE(reads_go_on());
   EXPECT_EQ(client_.value("SHOW work_mem"), "2222kB");
@@ -549,9 +541,10 @@ TEST_F(LongStatementTest, but_what_it_may_hide_does) {
 }
 
 TEST_F(LongStatementTest, and_so_does_what_reads_what_a_long_string_makes) {
-  client_.must("CREATE TEMP TABLE hidden (v text); INSERT INTO hidden VALUES ('" + std::string(100000, 'x') + "')");
+  client_.must("CREATE TEMP TABLE hidden (v text); INSERT INTO hidden VALUES ('" +
+               std::string(100000, 'x') + "')");
   for (int i = 0; i < 4; ++i) {
-    client_.must(kRead);  // may run anywhere
+    client_.must(kRead); // may run anywhere
     EXPECT_EQ(client_.value("SELECT length(v) FROM hidden"), "100000");
   }
 }
@@ -603,7 +596,9 @@ TEST(routing, unsafe_texts_are_the_primarys) {
     EXPECT_EQ(client.value(read), "row 1");
   }
   // Back again by itself, with no RESET ALL.
-  for (const char* back : {"SET standard_conforming_strings = on", "RESET standard_conforming_strings", "SET standard_conforming_strings TO 'on'"}) {
+  for (const char* back :
+       {"SET standard_conforming_strings = on", "RESET standard_conforming_strings",
+        "SET standard_conforming_strings TO 'on'"}) {
     Connection client(weir.conninfo());
     client.must("SET standard_conforming_strings = off");
     EXPECT_EQ(weir.node_of(client, read), 0);
@@ -615,17 +610,23 @@ TEST(routing, unsafe_texts_are_the_primarys) {
   EXPECT_TRUE(weir.reaches_standby(client, read));
 }
 
-// Whatever sets the isolation of transactions to come back to the usual frees the session's reads again.
+// Whatever sets the isolation of transactions to come back to the usual frees the session's reads
+// again.
 TEST(routing, serializable_as_default_and_back) {
   Pgweir weir(Cluster::shared());
   const std::string read = "SELECT v FROM plain WHERE id = 1";
   const std::pair<const char*, const char*> kCases[] = {
-      {"SET default_transaction_isolation = serializable", "SET default_transaction_isolation = 'read committed'"},
+      {"SET default_transaction_isolation = serializable",
+       "SET default_transaction_isolation = 'read committed'"},
       {"SET default_transaction_isolation = serializable", "RESET default_transaction_isolation"},
-      {"SET default_transaction_isolation = 'Serializable'", "SET default_transaction_isolation TO DEFAULT"},
-      {"SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL SERIALIZABLE", "SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL READ COMMITTED"},
-      {"SELECT set_config('default_transaction_isolation', 'serializable', false)", "RESET default_transaction_isolation"},
-      {"SET default_transaction_isolation = serializable", "SELECT set_config('default_transaction_isolation', 'read committed', false)"},
+      {"SET default_transaction_isolation = 'Serializable'",
+       "SET default_transaction_isolation TO DEFAULT"},
+      {"SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL SERIALIZABLE",
+       "SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL READ COMMITTED"},
+      {"SELECT set_config('default_transaction_isolation', 'serializable', false)",
+       "RESET default_transaction_isolation"},
+      {"SET default_transaction_isolation = serializable",
+       "SELECT set_config('default_transaction_isolation', 'read committed', false)"},
       {"SET default_transaction_isolation = serializable", "RESET ALL"}};
   for (const auto& [set, back] : kCases) {
     Connection client(weir.conninfo());
@@ -663,7 +664,8 @@ TEST(routing, startup_values_on_standbys_after_resets) {
         "SELECT set_config('timezone', NULL, false)", "RESET timezone", "DISCARD ALL"}) {
     Connection client(weir.conninfo() + " options='-c timezone=Asia/Tokyo'");
     ASSERT_TRUE(client.ok()) << client.error();
-    const std::string read = "SELECT timestamptz '2020-01-01 00:00:00+00'::text FROM plain WHERE id = 1";
+    const std::string read =
+        "SELECT timestamptz '2020-01-01 00:00:00+00'::text FROM plain WHERE id = 1";
     ASSERT_TRUE(weir.reaches_standby(client, read));
     client.must(reset);
     for (int node = 0; node < 3; ++node) {
@@ -674,34 +676,39 @@ TEST(routing, startup_values_on_standbys_after_resets) {
   }
 }
 
-// ... and for what follows in the same string or batch, as if the server had got them from the client itself.
+// ... and for what follows in the same string or batch, as if the server had got them from the
+// client itself.
 TEST(routing, startup_values_behind_a_reset_in_one_exchange) {
   Pgweir weir(Cluster::shared());
   const std::string options = " options='-c timezone=Asia/Tokyo -c work_mem=7MB'";
   Connection direct(Cluster::shared().conninfo(0) + options);
   ASSERT_TRUE(direct.ok()) << direct.error();
-  for (const char* text : {
-           "RESET ALL; SHOW timezone",
-           "SET timezone = 'UTC'; RESET timezone; SHOW timezone",
-           "SET work_mem = '1MB'; SET work_mem TO DEFAULT; SHOW work_mem",
-           "SELECT set_config('timezone', NULL, false)",
-           "BEGIN; SET LOCAL timezone = 'UTC'; SET LOCAL timezone TO DEFAULT; SHOW timezone; ROLLBACK; SHOW timezone",
-           "BEGIN; RESET ALL; SHOW timezone; SHOW work_mem; COMMIT",
-       }) {
+  for (
+      const char* text : {
+          "RESET ALL; SHOW timezone",
+          "SET timezone = 'UTC'; RESET timezone; SHOW timezone",
+          "SET work_mem = '1MB'; SET work_mem TO DEFAULT; SHOW work_mem",
+          "SELECT set_config('timezone', NULL, false)",
+          "BEGIN; SET LOCAL timezone = 'UTC'; SET LOCAL timezone TO DEFAULT; SHOW timezone; ROLLBACK; SHOW timezone",
+          "BEGIN; RESET ALL; SHOW timezone; SHOW work_mem; COMMIT",
+      }) {
     Connection client(weir.conninfo() + options);
     ASSERT_TRUE(client.ok()) << client.error();
     EXPECT_EQ(client.value("SHOW timezone"), "Asia/Tokyo");
     const auto got = client.exec_all(text);
     const auto wanted = direct.exec_all(text);
     ASSERT_EQ(got.size(), wanted.size()) << text;
-    for (std::size_t i = 0; i < got.size(); ++i) EXPECT_EQ(got[i].text(), wanted[i].text()) << text << ", answer " << i;
+    for (std::size_t i = 0; i < got.size(); ++i)
+      EXPECT_EQ(got[i].text(), wanted[i].text()) << text << ", answer " << i;
     EXPECT_EQ(client.value("SHOW timezone"), "Asia/Tokyo") << text;
     EXPECT_EQ(client.value("SHOW work_mem"), "7MB") << text;
   }
   // Statement by statement in a block.
   Connection client(weir.conninfo() + options);
-  for (const char* text : {"BEGIN", "SET LOCAL timezone = 'UTC'", "SHOW timezone", "SET LOCAL timezone TO DEFAULT", "SHOW timezone", "SAVEPOINT s",
-                           "SET LOCAL work_mem TO DEFAULT", "SHOW work_mem", "ROLLBACK TO s", "SHOW work_mem", "COMMIT", "SHOW timezone"}) {
+  for (const char* text :
+       {"BEGIN", "SET LOCAL timezone = 'UTC'", "SHOW timezone", "SET LOCAL timezone TO DEFAULT",
+        "SHOW timezone", "SAVEPOINT s", "SET LOCAL work_mem TO DEFAULT", "SHOW work_mem",
+        "ROLLBACK TO s", "SHOW work_mem", "COMMIT", "SHOW timezone"}) {
     EXPECT_EQ(client.exec(text).text(), direct.exec(text).text()) << text;
   }
   // In the extended protocol, behind prepared statements that must live on.
@@ -711,28 +718,38 @@ TEST(routing, startup_values_behind_a_reset_in_one_exchange) {
     raw.send(startup({{"user", "app"}, {"database", "app"}, {"TimeZone", "Asia/Tokyo"}}));
     ASSERT_EQ(raw.read_to_ready().back().tag, 'Z');
     EXPECT_EQ(outline(raw.ask(parse("kept", "SHOW timezone") + sync())), "1 Z:I");
-    EXPECT_EQ(outline(raw.ask(parse("", "SET timezone = 'UTC'") + bind("", "") + execute("") + parse("", "RESET timezone") + bind("", "") + execute("") +
+    EXPECT_EQ(outline(raw.ask(parse("", "SET timezone = 'UTC'") + bind("", "") + execute("") +
+                              parse("", "RESET timezone") + bind("", "") + execute("") +
                               bind("", "kept") + execute("") + sync())),
               "1 2 C:SET 1 2 C:RESET 2 D:Asia/Tokyo C:SHOW Z:I")
         << port;
-    EXPECT_EQ(outline(raw.ask(bind("", "kept") + execute("") + sync())), "2 D:Asia/Tokyo C:SHOW Z:I");
+    EXPECT_EQ(outline(raw.ask(bind("", "kept") + execute("") + sync())),
+              "2 D:Asia/Tokyo C:SHOW Z:I");
   }
 }
 
-// A RESET and what follows it in the same write, each with a Sync of its own: nothing runs with the server's own value.
+// A RESET and what follows it in the same write, each with a Sync of its own: nothing runs with the
+// server's own value.
 TEST(routing, startup_values_behind_a_reset_in_one_write) {
   using namespace msg;
   Pgweir weir(Cluster::shared());
   const Parameters tokyo = {{"user", "app"}, {"database", "app"}, {"TimeZone", "Asia/Tokyo"}};
-  for (const char* reset : {"RESET timezone", "RESET ALL", "DISCARD ALL", "SET timezone TO DEFAULT"}) {
+  for (const char* reset :
+       {"RESET timezone", "RESET ALL", "DISCARD ALL", "SET timezone TO DEFAULT"}) {
     for (const bool extended : {false, true}) {
-      const auto text = [&](const std::string& sql) { return extended ? parse("", sql) + bind("", "") + execute("") + sync() : query(sql); };
+      const auto text = [&](const std::string& sql) {
+        return extended ? parse("", sql) + bind("", "") + execute("") + sync() : query(sql);
+      };
       std::string outlines[2];
       for (const bool through : {false, true}) {
         RawClient raw(through ? weir.port() : Cluster::shared().port(0));
         raw.send(startup(tokyo));
         ASSERT_EQ(raw.read_to_ready().back().tag, 'Z');
-        raw.send(text(reset) + text("INSERT INTO written(v) SELECT (timestamptz '2024-01-01 00:00')::text RETURNING v") + text("SHOW timezone"));
+        raw.send(
+            text(reset) +
+            text(
+                "INSERT INTO written(v) SELECT (timestamptz '2024-01-01 00:00')::text RETURNING v") +
+            text("SHOW timezone"));
         for (int i = 0; i < 3; ++i) {
           for (const Message& message : raw.read_to_ready()) {
             if (message.tag != 'S') outlines[through] += outline({message}) + " ";
@@ -757,7 +774,10 @@ TEST(routing, startup_values_stay_their_clients_own) {
   }
   // By name wins over the switches.
   RawClient both(weir.port());
-  both.send(msg::startup({{"user", "app"}, {"database", "app"}, {"bytea_output", "escape"}, {"options", "-c bytea_output=hex"}}));
+  both.send(msg::startup({{"user", "app"},
+                          {"database", "app"},
+                          {"bytea_output", "escape"},
+                          {"options", "-c bytea_output=hex"}}));
   both.read_to_ready();
   EXPECT_EQ(outline(both.ask(msg::query("SHOW bytea_output"))), "T D:escape C:SHOW Z:I");
 }
@@ -772,14 +792,18 @@ TEST(routing, a_role_in_the_startup_packet) {
     Connection direct(Cluster::shared().conninfo(0) + options);
     Connection through(weir.conninfo() + options);
     ASSERT_TRUE(direct.ok() && through.ok()) << through.error();
-    for (const char* text : {"SELECT current_user", "DISCARD ALL", "SELECT current_user", "RESET SESSION AUTHORIZATION", "SELECT current_user", "RESET ROLE",
-                             "SELECT current_user", "SET ROLE NONE", "SELECT current_user", "RESET ALL", "SELECT current_user",
-                             "SELECT v FROM plain WHERE id = 1", "INSERT INTO written(v) VALUES ('refused')"}) {
+    for (const char* text :
+         {"SELECT current_user", "DISCARD ALL", "SELECT current_user",
+          "RESET SESSION AUTHORIZATION", "SELECT current_user", "RESET ROLE", "SELECT current_user",
+          "SET ROLE NONE", "SELECT current_user", "RESET ALL", "SELECT current_user",
+          "SELECT v FROM plain WHERE id = 1", "INSERT INTO written(v) VALUES ('refused')"}) {
       EXPECT_EQ(through.exec(text).text(), direct.exec(text).text()) << text;
     }
     Connection forged(weir.conninfo() + " options='-c session_authorization=postgres'");
     EXPECT_FALSE(forged.ok());
-    EXPECT_NE(forged.error().find("permission denied to set session authorization"), std::string::npos) << forged.error();
+    EXPECT_NE(forged.error().find("permission denied to set session authorization"),
+              std::string::npos)
+        << forged.error();
   }
   ddl.must("DROP ROLE weir_lesser");
 }
@@ -798,10 +822,14 @@ TEST(routing, statements_that_are_gone) {
     raw.read_to_ready();
     const std::vector<std::optional<std::string>> values = {"timezone", "UTC"};
     EXPECT_EQ(outline(raw.ask(msg::bind("", "", values) + execute("") + sync())), "E:26000 Z:I");
-    EXPECT_EQ(outline(raw.ask(parse("", "INSERT INTO written(v) VALUES ('once')") + msg::bind("", "") + execute("") + sync())), "1 2 C:INSERT 0 1 Z:I");
-    EXPECT_EQ(outline(raw.ask(query("SELECT v FROM plain WHERE id = 1"))), "T D:row 1 C:SELECT 1 Z:I");
+    EXPECT_EQ(outline(raw.ask(parse("", "INSERT INTO written(v) VALUES ('once')") +
+                              msg::bind("", "") + execute("") + sync())),
+              "1 2 C:INSERT 0 1 Z:I");
+    EXPECT_EQ(outline(raw.ask(query("SELECT v FROM plain WHERE id = 1"))),
+              "T D:row 1 C:SELECT 1 Z:I");
     EXPECT_EQ(outline(raw.ask(msg::bind("", "") + execute("") + sync())), "E:26000 Z:I");
-    const std::string read = parse("named", "SELECT v FROM plain WHERE id = 2") + bind("", "named") + execute("") + sync();
+    const std::string read = parse("named", "SELECT v FROM plain WHERE id = 2") +
+                             bind("", "named") + execute("") + sync();
     EXPECT_EQ(outline(raw.ask(read)), "1 2 D:row 2 C:SELECT 1 Z:I");
     EXPECT_EQ(outline(raw.ask(query("DEALLOCATE ALL"))), "C:DEALLOCATE ALL Z:I");
     EXPECT_EQ(outline(raw.ask(bind("", "named") + execute("") + sync())), "E:26000 Z:I");
@@ -827,7 +855,8 @@ TEST_F(RoutingTest, serializable_by_default_and_back) {
   EXPECT_TRUE(stays_on_primary(kRead));
   client_.must("DISCARD ALL");
   EXPECT_TRUE(reads_are_spread());
-  Connection serializable(weir_.conninfo() + " options='-c default_transaction_isolation=serializable'");
+  Connection serializable(weir_.conninfo() +
+                          " options='-c default_transaction_isolation=serializable'");
   EXPECT_EQ(serializable.value(kRead), "row 1");
   serializable.must("DISCARD ALL");
   EXPECT_EQ(serializable.value(kRead), "row 1");
@@ -837,8 +866,9 @@ TEST_F(RoutingTest, serializable_by_default_and_back) {
 TEST_F(RoutingTest, a_flush_just_before_sync_hinders_nothing) {
   RawClient client(weir_.port());
   client.login();
-  const std::string batch = msg::parse("", "SELECT v FROM plain WHERE id = 1 /* flushed */") + msg::bind("", "") +
-                            msg::describe('P', "") + msg::execute("") + msg::flush() + msg::sync();
+  const std::string batch = msg::parse("", "SELECT v FROM plain WHERE id = 1 /* flushed */") +
+                            msg::bind("", "") + msg::describe('P', "") + msg::execute("") +
+                            msg::flush() + msg::sync();
   EXPECT_TRUE(wait_until([&] {
     EXPECT_EQ(outline(client.ask(batch)), "1 2 T D:row 1 C:SELECT 1 Z:I");
     const auto nodes = weir_.nodes_of("flushed");

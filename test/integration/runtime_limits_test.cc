@@ -1,5 +1,5 @@
-// Limits that the console sets while clients work: nobody gets in past a limit that SET has answered, and who waits goes on
-// at once when it is raised.
+// Limits that the console sets while clients work: nobody gets in past a limit that SET has
+// answered, and who waits goes on at once when it is raised.
 #include <gtest/gtest.h>
 #include <poll.h>
 
@@ -23,7 +23,9 @@ struct Way {
   const char* object;
   const char* key;
 };
-constexpr Way kWays[] = {{"USER app", "max_user_connections"}, {"DATABASE app", "max_db_connections"}, {"POOL app.app", "pool_size"}};
+constexpr Way kWays[] = {{"USER app", "max_user_connections"},
+                         {"DATABASE app", "max_db_connections"},
+                         {"POOL app.app", "pool_size"}};
 
 struct Mode {
   const char* pool_mode;
@@ -38,14 +40,14 @@ protected:
                       {"admin_users", "'postgres'"},
                       {"query_wait_timeout", "1"},
                       {"log_per_node_statement", "off"}};
-    for (const auto& [name, value] : more)
-      settings[name] = value;
+    for (const auto& [name, value] : more) settings[name] = value;
     return settings;
   }
   static bool session() { return std::string_view(GetParam().pool_mode) == "session"; }
   static bool statement() { return std::string_view(GetParam().pool_mode) == "statement"; }
   static void set(Connection& console, const Way& way, int limit) {
-    console.must(std::string("SET ") + way.object + " = '" + way.key + "=" + std::to_string(limit) + "'");
+    console.must(std::string("SET ") + way.object + " = '" + way.key + "=" + std::to_string(limit) +
+                 "'");
   }
   static void send(Connection& client, const char* sql) {
     ASSERT_EQ(PQsendQuery(client.raw(), sql), 1);
@@ -63,7 +65,8 @@ protected:
     }
     return last;
   }
-  static std::vector<std::unique_ptr<Connection>> clients(const Pgweir& weir, int count, const char* sql) {
+  static std::vector<std::unique_ptr<Connection>> clients(const Pgweir& weir, int count,
+                                                          const char* sql) {
     std::vector<std::unique_ptr<Connection>> all;
     for (int i = 0; i < count; ++i) {
       all.push_back(std::make_unique<Connection>(weir.conninfo()));
@@ -72,15 +75,17 @@ protected:
     return all;
   }
   Connection console(const Pgweir& weir) { return Connection(weir.conninfo("postgres", "pgweir")); }
-  // What counts against the limits on the node that has most, of "app" in "app". A connection that is being opened is among it: no server
-  // tells of one before its login is over.
+  // What counts against the limits on the node that has most, of "app" in "app". A connection that
+  // is being opened is among it: no server tells of one before its login is over.
   static int leased(Connection& console) {
     const Answer pools = console.exec("SHOW POOLS");
-    const auto column = [&](const char* name) { return static_cast<std::size_t>(std::find(pools.columns.begin(), pools.columns.end(), name) - pools.columns.begin()); };
+    const auto column = [&](const char* name) {
+      return static_cast<std::size_t>(std::find(pools.columns.begin(), pools.columns.end(), name) -
+                                      pools.columns.begin());
+    };
     int most = 0;
     for (const Row& row : pools.rows) {
-      if (row.at(column("database")) != "app" || row.at(column("user")) != "app")
-        continue;
+      if (row.at(column("database")) != "app" || row.at(column("user")) != "app") continue;
       std::istringstream nodes(row.at(column("leased_by_node")).value_or(""));
       for (std::string one; nodes >> one;)
         most = std::max(most, std::stoi(one.substr(one.find(':') + 1)));
@@ -90,14 +95,19 @@ protected:
 
   const Cluster& cluster_ = Cluster::shared();
 };
-class LentLimitsTest : public RuntimeLimitsTest {};         // where a client keeps no connection
-class TransactionLimitsTest : public RuntimeLimitsTest {};  // where there are transactions of several statements, and they end
+class LentLimitsTest : public RuntimeLimitsTest {}; // where a client keeps no connection
+// where there are transactions of several statements, and they end
+class TransactionLimitsTest : public RuntimeLimitsTest {};
 
-std::string name_of(const testing::TestParamInfo<Mode>& one) { return std::string(one.param.pool_mode) + std::to_string(one.param.children); }
+std::string name_of(const testing::TestParamInfo<Mode>& one) {
+  return std::string(one.param.pool_mode) + std::to_string(one.param.children);
+}
 
 constexpr Mode kTransaction[] = {{"transaction", 1}, {"transaction", 2}};
-constexpr Mode kLent[] = {{"transaction", 1}, {"transaction", 2}, {"statement", 1}, {"statement", 2}};
-constexpr Mode kAll[] = {{"transaction", 1}, {"transaction", 2}, {"statement", 1}, {"statement", 2}, {"session", 1}, {"session", 2}};
+constexpr Mode kLent[] = {
+    {"transaction", 1}, {"transaction", 2}, {"statement", 1}, {"statement", 2}};
+constexpr Mode kAll[] = {{"transaction", 1}, {"transaction", 2}, {"statement", 1},
+                         {"statement", 2},   {"session", 1},     {"session", 2}};
 INSTANTIATE_TEST_SUITE_P(modes, TransactionLimitsTest, testing::ValuesIn(kTransaction), name_of);
 INSTANTIATE_TEST_SUITE_P(modes, LentLimitsTest, testing::ValuesIn(kLent), name_of);
 INSTANTIATE_TEST_SUITE_P(modes, RuntimeLimitsTest, testing::ValuesIn(kAll), name_of);
@@ -105,31 +115,30 @@ INSTANTIATE_TEST_SUITE_P(modes, RuntimeLimitsTest, testing::ValuesIn(kAll), name
 const char* const kWork = "SELECT 1";
 const char* const kWrite = "INSERT INTO written(v) VALUES ('runtime')";
 
-// The very next question after SET waits, whatever lies idle; and -1 lets it go on before its time is over.
+// The very next question after SET waits, whatever lies idle; and -1 lets it go on before its time
+// is over.
 TEST_P(LentLimitsTest, zero_blocks_at_once) {
   Pgweir weir(cluster_, with({}));
   Connection admin = console(weir);
   const auto all = clients(weir, 4, kWork);
   for (int round = 0; round < 5; ++round)
     for (const Way& way : kWays) {
-      for (const auto& client : all)
-        client->must(kWork);
+      for (const auto& client : all) client->must(kWork);
       set(admin, way, 0);
-      for (const auto& client : all)
-        send(*client, kWork);
+      for (const auto& client : all) send(*client, kWork);
       for (const auto& client : all)
         EXPECT_FALSE(is_answered(*client, milliseconds(round == 0 ? 100 : 5))) << way.object;
       const auto since = Moment::now();
       set(admin, way, -1);
-      for (const auto& client : all)
-        EXPECT_EQ(collect(*client).value(), "1") << way.object;
+      for (const auto& client : all) EXPECT_EQ(collect(*client).value(), "1") << way.object;
       EXPECT_LT(Moment::now() - since, milliseconds(900));
     }
   // Who waits for too long is told, by the limit that is in effect.
   set(admin, kWays[0], 0);
   const Answer late = all[0]->exec(kWork);
   EXPECT_EQ(late.sqlstate, "53300");
-  EXPECT_EQ(late.detail.find("No server connection of user \"app\" on node 0 is allowed now"), 0U) << late.text();
+  EXPECT_EQ(late.detail.find("No server connection of user \"app\" on node 0 is allowed now"), 0U)
+      << late.text();
   set(admin, kWays[0], -1);
   EXPECT_EQ(all[0]->value(kWork), "1");
 }
@@ -140,11 +149,9 @@ TEST_P(TransactionLimitsTest, a_transaction_is_the_last_one) {
   Connection admin = console(weir);
   for (const Way& way : kWays) {
     const auto inside = clients(weir, 2, "BEGIN");
-    for (const auto& client : inside)
-      client->must(kWrite);
+    for (const auto& client : inside) client->must(kWrite);
     set(admin, way, 0);
-    for (const auto& client : inside)
-      client->must(kWrite);
+    for (const auto& client : inside) client->must(kWrite);
     for (const auto& client : inside) {
       client->must("COMMIT");
       send(*client, kWrite);
@@ -152,22 +159,24 @@ TEST_P(TransactionLimitsTest, a_transaction_is_the_last_one) {
     for (const auto& client : inside)
       EXPECT_FALSE(is_answered(*client, milliseconds(100))) << way.object;
     set(admin, way, -1);
-    for (const auto& client : inside)
-      EXPECT_TRUE(collect(*client).ok()) << way.object;
+    for (const auto& client : inside) EXPECT_TRUE(collect(*client).ok()) << way.object;
   }
 }
 
-// Idle ones go first, then those whose transaction ends: nobody is cut who keeps within what is left.
+// Idle ones go first, then those whose transaction ends: nobody is cut who keeps within what is
+// left.
 TEST_P(TransactionLimitsTest, a_lowered_limit_takes_idle_ones_first) {
   Cluster cluster;
   Pgweir weir(cluster, with({{"query_wait_timeout", "30"}}));
   Connection admin = console(weir);
   Connection server(cluster.conninfo(0, "postgres", "postgres"));
-  const auto there = [&] { return server.value("SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND application_name <> 'pgweir service'"); };
+  const auto there = [&] {
+    return server.value(
+        "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND application_name <> 'pgweir service'");
+  };
   for (const Way& way : kWays) {
     const auto inside = clients(weir, 4, "BEGIN");
-    for (const auto& client : inside)
-      client->must(kWrite);
+    for (const auto& client : inside) client->must(kWrite);
     inside[3]->must("COMMIT");
     ASSERT_EQ(there(), "4") << way.object;
     set(admin, way, 3);
@@ -181,8 +190,7 @@ TEST_P(TransactionLimitsTest, a_lowered_limit_takes_idle_ones_first) {
     inside[2]->must("COMMIT");
     Sampler sampler(cluster);
     const auto all_write = [&] {
-      for (const auto& client : inside)
-        client->must(kWrite);
+      for (const auto& client : inside) client->must(kWrite);
       return sampler.samples() > 20 && sampler.most_of_pool() > 0;
     };
     expect_soon("they are seen", all_write);
@@ -194,8 +202,10 @@ TEST_P(TransactionLimitsTest, a_lowered_limit_takes_idle_ones_first) {
 
 // One whose login began before SET is not lent behind it.
 TEST_P(LentLimitsTest, a_connection_that_is_being_opened_comes_too_late) {
-  Pgweir weir(cluster_, with({{"load_balance_mode", "off"}, {"query_wait_timeout", "30"}}), Pgweir::Unstarted{});
-  weir.add_file("pgweir.conf", read_file(weir.config_file()) + "[databases]\napp = connect_query='SELECT pg_sleep(0.7)'\n");
+  Pgweir weir(cluster_, with({{"load_balance_mode", "off"}, {"query_wait_timeout", "30"}}),
+              Pgweir::Unstarted{});
+  weir.add_file("pgweir.conf", read_file(weir.config_file()) +
+                                   "[databases]\napp = connect_query='SELECT pg_sleep(0.7)'\n");
   weir.start();
   Connection admin = console(weir);
   Connection first(weir.conninfo());
@@ -203,8 +213,13 @@ TEST_P(LentLimitsTest, a_connection_that_is_being_opened_comes_too_late) {
   Connection server(cluster_.conninfo(0, "postgres", "postgres"));
   const std::string mark = "of " + std::to_string(weir.port());
   for (const Way& way : kWays) {
-    send(first, ("SELECT pg_sleep(1) /* " + mark + " */").c_str()); // so that the second needs one of its own
-    ASSERT_TRUE(expect_soon("it runs", [&] { return server.value("SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND usename = 'app' AND query LIKE '%" + mark + "%'") == "1"; }));
+    // so that the second needs one of its own
+    send(first, ("SELECT pg_sleep(1) /* " + mark + " */").c_str());
+    ASSERT_TRUE(expect_soon("it runs", [&] {
+      return server.value(
+                 "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND usename = 'app' AND query LIKE '%" +
+                 mark + "%'") == "1";
+    }));
     send(second, kWork);
     ASSERT_TRUE(expect_soon("one is being opened", [&] { return leased(admin) == 2; }));
     set(admin, way, 0);
@@ -227,32 +242,42 @@ TEST_P(RuntimeLimitsTest, up_and_down_under_load) {
   std::vector<Connection> servers;
   for (int node = 0; node < kNodes; ++node)
     servers.emplace_back(cluster.conninfo(node, "postgres", "postgres"));
-  const auto there = [&] {  // on the node that has most
+  const auto there = [&] { // on the node that has most
     int most = leased(admin);
     for (Connection& server : servers)
-      most = std::max(most, std::stoi(server.value("SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND application_name <> 'pgweir service'")));
+      most = std::max(
+          most,
+          std::stoi(server.value(
+              "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND application_name <> 'pgweir service'")));
     return most;
   };
   Load load;
   load.may_break = session(); // those that are too many are cut
-  if (statement())
-    load.statement = kWork;
+  if (statement()) load.statement = kWork;
   load.add(weir.conninfo(), 12);
   // Of sessions each step takes the time of grace.
-  const std::vector<Way> ways = session() ? std::vector<Way>{kWays[0]} : std::vector<Way>(std::begin(kWays), std::end(kWays));
-  const std::vector<int> sizes = session() ? std::vector<int>{3, 0, 2} : std::vector<int>{3, 1, 5, 0, 2};
+  const std::vector<Way> ways =
+      session() ? std::vector<Way>{kWays[0]} : std::vector<Way>(std::begin(kWays), std::end(kWays));
+  const std::vector<int> sizes =
+      session() ? std::vector<int>{3, 0, 2} : std::vector<int>{3, 1, 5, 0, 2};
   for (const Way& way : ways)
     for (const int size : sizes) {
       set(admin, way, size);
-      ASSERT_TRUE(expect_soon("the surplus has gone", [&] { return there() <= size; })) << way.object << size;
+      ASSERT_TRUE(expect_soon("the surplus has gone", [&] { return there() <= size; }))
+          << way.object << size;
       Sampler sampler(cluster);
       const int before = load.done(0, 12);
       const auto since = Moment::now();
-      ASSERT_TRUE(expect_soon("work goes on", [&] { return Moment::now() - since > milliseconds(300) && (size == 0 || load.done(0, 12) >= before + 20); })) << way.object << size;
+      ASSERT_TRUE(expect_soon("work goes on",
+                              [&] {
+                                return Moment::now() - since > milliseconds(300) &&
+                                       (size == 0 || load.done(0, 12) >= before + 20);
+                              }))
+          << way.object << size;
       sampler.stop();
-      EXPECT_LE(sampler.most_of_pool(), size) << way.object << " " << sampler.samples() << " samples";
-      if (size == 2)
-        set(admin, way, -1);
+      EXPECT_LE(sampler.most_of_pool(), size)
+          << way.object << " " << sampler.samples() << " samples";
+      if (size == 2) set(admin, way, -1);
     }
   load.stop();
   EXPECT_EQ(load.errors(), "");

@@ -1,5 +1,6 @@
-// Three clients change their sessions at random, on a pool of two connections: each is told what its twin, which has a connection of its
-// own, is told. WEIR_STATE_SEED and WEIR_STATE_STEPS run another sequence, or a longer one.
+// Three clients change their sessions at random, on a pool of two connections: each is told what
+// its twin, which has a connection of its own, is told. WEIR_STATE_SEED and WEIR_STATE_STEPS run
+// another sequence, or a longer one.
 #include <gtest/gtest.h>
 
 #include <array>
@@ -70,15 +71,18 @@ const std::vector<std::string> kSteps = {
     "DISCARD ALL",
 };
 
-const std::string kProbe = "SELECT current_setting('work_mem'), coalesce(current_setting('app.tenant', true), ''), current_setting('datestyle'), "
-                           "current_setting('timezone'), current_setting('search_path'), current_user, session_user, "
-                           "(SELECT count(*) FROM pg_listening_channels()), (SELECT count(*) FROM pg_cursors WHERE is_holdable), "
-                           "(SELECT count(*) FROM pg_class WHERE relnamespace = pg_my_temp_schema()), "
-                           "(SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid())";
-// What nobody may keep a connection for is none of these. (What SQL has prepared keeps it only if code may have changed how it was read.)
-const std::string kHolds = "SELECT EXISTS (SELECT FROM pg_listening_channels()) OR EXISTS (SELECT FROM pg_cursors WHERE is_holdable) "
-                           "OR EXISTS (SELECT FROM pg_prepared_statements WHERE from_sql) OR EXISTS (SELECT FROM pg_class WHERE relnamespace = pg_my_temp_schema()) "
-                           "OR EXISTS (SELECT FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid())";
+const std::string kProbe =
+    "SELECT current_setting('work_mem'), coalesce(current_setting('app.tenant', true), ''), current_setting('datestyle'), "
+    "current_setting('timezone'), current_setting('search_path'), current_user, session_user, "
+    "(SELECT count(*) FROM pg_listening_channels()), (SELECT count(*) FROM pg_cursors WHERE is_holdable), "
+    "(SELECT count(*) FROM pg_class WHERE relnamespace = pg_my_temp_schema()), "
+    "(SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid())";
+// What nobody may keep a connection for is none of these. (What SQL has prepared keeps it only if
+// code may have changed how it was read.)
+const std::string kHolds =
+    "SELECT EXISTS (SELECT FROM pg_listening_channels()) OR EXISTS (SELECT FROM pg_cursors WHERE is_holdable) "
+    "OR EXISTS (SELECT FROM pg_prepared_statements WHERE from_sql) OR EXISTS (SELECT FROM pg_class WHERE relnamespace = pg_my_temp_schema()) "
+    "OR EXISTS (SELECT FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid())";
 
 struct Pair {
   std::unique_ptr<Connection> client;
@@ -90,7 +94,8 @@ protected:
   static void SetUpTestSuite() { make_session_objects(Cluster::shared()); }
 
   static std::string with_key(std::string step, int key) {
-    if (const auto at = step.find("$K"); at != std::string::npos) step.replace(at, 2, std::to_string(key));
+    if (const auto at = step.find("$K"); at != std::string::npos)
+      step.replace(at, 2, std::to_string(key));
     return step;
   }
   static std::string told(Connection& connection, const std::string& step, bool extended) {
@@ -104,8 +109,11 @@ protected:
     pair.twin = std::make_unique<Connection>(cluster_.conninfo(0));
     ASSERT_TRUE(pair.client->ok() && pair.twin->ok()) << pair.client->error() << pair.twin->error();
   }
-  static bool holds(const Pair& pair) { return pair.twin->transaction() != 'I' || pair.twin->value(kHolds) == "t"; }
-  static void both(const Pair& pair, const std::string& step, std::size_t who, bool extended = false) {
+  static bool holds(const Pair& pair) {
+    return pair.twin->transaction() != 'I' || pair.twin->value(kHolds) == "t";
+  }
+  static void both(const Pair& pair, const std::string& step, std::size_t who,
+                   bool extended = false) {
     const int key = 8000 + static_cast<int>(who);
     const std::string wanted = told(*pair.twin, with_key(step, key + 100), extended);
     EXPECT_EQ(told(*pair.client, with_key(step, key), extended), wanted) << step;
@@ -114,15 +122,19 @@ protected:
 
   // Two to four steps in one batch, or in a pipeline. Returns what it was.
   static std::string both_pipelined(const Pair& pair, std::size_t who, std::mt19937& random) {
-    static const std::vector<std::string> names = {"s=SELECT 42", "s=SELECT 43", "s=SELECT 1 / 0", "s=SELECT x FROM nothing", "s!", "s!", "DEALLOCATE s", "DEALLOCATE ALL", "SELECT 1"};
+    static const std::vector<std::string> names = {
+        "s=SELECT 42",  "s=SELECT 43",    "s=SELECT 1 / 0", "s=SELECT x FROM nothing", "s!", "s!",
+        "DEALLOCATE s", "DEALLOCATE ALL", "SELECT 1"};
     const std::size_t count = 2 + random() % 3;
     const Syncs syncs = random() % 2 == 0 ? Syncs::One : Syncs::Each;
     std::vector<std::string> steps;
     std::string shown = syncs == Syncs::One ? "one batch:" : "a pipeline:";
     while (steps.size() < count) {
       const std::size_t what = random() % (kSteps.size() + 2 * names.size());
-      const std::string& step = what < kSteps.size() ? kSteps[what] : names[(what - kSteps.size()) / 2];
-      if (step.find("; ") != std::string::npos && step.find("$$") == std::string::npos) continue; // one statement each
+      const std::string& step =
+          what < kSteps.size() ? kSteps[what] : names[(what - kSteps.size()) / 2];
+      // one statement each
+      if (step.find("; ") != std::string::npos && step.find("$$") == std::string::npos) continue;
       steps.push_back(step);
       shown += " " + step + ";";
     }
@@ -143,7 +155,9 @@ protected:
     const char* steps_text = std::getenv("WEIR_STATE_STEPS");
     const unsigned seed = seed_text != nullptr ? static_cast<unsigned>(std::atoi(seed_text)) : 7;
     const int steps = steps_text != nullptr ? std::atoi(steps_text) : 300;
-    Settings all{{"pool_mode", "'transaction'"}, {"num_init_children", "1"}, {"max_pool", "2"}, {"query_wait_timeout", "30"}, {"query_wait_notify", "0"}, {"admin_users", "'postgres'"}};
+    Settings all{
+        {"pool_mode", "'transaction'"}, {"num_init_children", "1"}, {"max_pool", "2"},
+        {"query_wait_timeout", "30"},   {"query_wait_notify", "0"}, {"admin_users", "'postgres'"}};
     all.insert(settings.begin(), settings.end());
     const Pgweir weir(cluster_, all);
     std::mt19937 random(seed);
@@ -154,7 +168,8 @@ protected:
       const std::size_t who = random() % pairs.size();
       const std::size_t what = random() % (kSteps.size() + 1);
       const std::string step = what < kSteps.size() ? kSteps[what] : "(leaves)";
-      SCOPED_TRACE("seed " + std::to_string(seed) + ", step " + std::to_string(i) + ", client " + std::to_string(who) + ": " + step);
+      SCOPED_TRACE("seed " + std::to_string(seed) + ", step " + std::to_string(i) + ", client " +
+                   std::to_string(who) + ": " + step);
       // There are two connections: one of two others that hold theirs has to let go.
       const std::size_t one = (who + 1) % pairs.size();
       const std::size_t other = (who + 2) % pairs.size();
@@ -176,16 +191,23 @@ protected:
       both(pairs[who], kProbe, who);
     }
     if (!HasFailure()) return;
-    std::cout << "Connections are kept for " << held_for(weir) << ". The last steps, each behind its client:\n";
-    for (std::size_t i = history.size() - std::min<std::size_t>(history.size(), 25); i < history.size(); ++i) std::cout << history[i] << "\n";
+    std::cout << "Connections are kept for " << held_for(weir)
+              << ". The last steps, each behind its client:\n";
+    for (std::size_t i = history.size() - std::min<std::size_t>(history.size(), 25);
+         i < history.size(); ++i)
+      std::cout << history[i] << "\n";
   }
 
   const Cluster& cluster_ = Cluster::shared();
 };
 
-TEST_F(SessionRandomTest, on_the_primary) { run({{"load_balance_mode", "off"}}); }
+TEST_F(SessionRandomTest, on_the_primary) {
+  run({{"load_balance_mode", "off"}});
+}
 
-TEST_F(SessionRandomTest, with_reads_on_standbys) { run({}); }
+TEST_F(SessionRandomTest, with_reads_on_standbys) {
+  run({});
+}
 
 } // namespace
 } // namespace weir::test

@@ -20,7 +20,7 @@ struct Case {
   std::string probe;
   std::vector<std::string> state;
   std::string end;
-  std::string connect;  // behind the conninfo
+  std::string connect; // behind the conninfo
   int line = 0;
 };
 
@@ -66,9 +66,11 @@ void send(Connection& client, const std::string& step) {
     const auto parts = split(step.substr(6), " <- ");
     std::vector<const char*> values;
     for (std::size_t i = 1; i < parts.size(); ++i) values.push_back(parts[i].c_str());
-    sent = PQsendQueryParams(client.raw(), parts[0].c_str(), static_cast<int>(values.size()), nullptr, values.data(), nullptr, nullptr, 0);
+    sent = PQsendQueryParams(client.raw(), parts[0].c_str(), static_cast<int>(values.size()),
+                             nullptr, values.data(), nullptr, nullptr, 0);
   } else if (words[0] == "@prepare") {
-    sent = PQsendPrepare(client.raw(), words[1].c_str(), step.substr(10 + words[1].size()).c_str(), 0, nullptr);
+    sent = PQsendPrepare(client.raw(), words[1].c_str(), step.substr(10 + words[1].size()).c_str(),
+                         0, nullptr);
   } else if (words[0] == "@run") {
     sent = PQsendQueryPrepared(client.raw(), words[1].c_str(), 0, nullptr, nullptr, nullptr, 0);
   } else {
@@ -89,25 +91,31 @@ std::string collect(Connection& client) {
   while (PGresult* raw = PQgetResult(client.raw())) {
     const ResultPtr result(raw);
     const Answer answer = to_answer(result.get());
-    last = answer.ok() ? answer.value() : answer.sqlstate.empty() ? answer.message : answer.sqlstate;
+    last = answer.ok()               ? answer.value()
+           : answer.sqlstate.empty() ? answer.message
+                                     : answer.sqlstate;
   }
   return last;
 }
 
 std::string run(Connection& client, const std::string& step) {
-  if (step.starts_with("@batch ")) return run_pipelined(client, split(step.substr(7), " ;; "), Syncs::One);
-  if (step.starts_with("@pipeline ")) return run_pipelined(client, split(step.substr(10), " ;; "), Syncs::Each);
+  if (step.starts_with("@batch "))
+    return run_pipelined(client, split(step.substr(7), " ;; "), Syncs::One);
+  if (step.starts_with("@pipeline "))
+    return run_pipelined(client, split(step.substr(10), " ;; "), Syncs::Each);
   send(client, step);
   return collect(client);
 }
 
 // A step that is not the owner's: "@direct SQL" and "@other SQL".
-bool is_of_others(const std::string& step) { return step.starts_with("@direct ") || step.starts_with("@other "); }
+bool is_of_others(const std::string& step) {
+  return step.starts_with("@direct ") || step.starts_with("@other ");
+}
 
 struct Private {
-  std::vector<std::string> answers;  // to each step
+  std::vector<std::string> answers; // to each step
   std::string probe;
-  std::string of_others;             // what somebody who has set nothing is told
+  std::string of_others; // what somebody who has set nothing is told
 };
 
 class SessionStateTest : public testing::Test {
@@ -142,12 +150,15 @@ protected:
     return result;
   }
 
-  static std::string user_of(const Case& one) { return one.connect.find("user=postgres") != std::string::npos ? " user=postgres" : ""; }
+  static std::string user_of(const Case& one) {
+    return one.connect.find("user=postgres") != std::string::npos ? " user=postgres" : "";
+  }
 
   void check(const Pgweir& weir, const Case& one, bool split) {
     const Private expected = privately(one);
     const bool differs = one.expected == "*";
-    EXPECT_TRUE(differs || expected.probe == one.expected) << "the table is wrong about PostgreSQL: " << expected.probe;
+    EXPECT_TRUE(differs || expected.probe == one.expected)
+        << "the table is wrong about PostgreSQL: " << expected.probe;
     auto owner = std::make_unique<Connection>(weir.conninfo() + one.connect);
     Connection other(weir.conninfo() + user_of(one));
     ASSERT_TRUE(owner->ok() && other.ok()) << owner->error() << other.error();
@@ -169,7 +180,8 @@ protected:
     };
     if (one.way == "pinned") {
       // A standby may answer what asks nothing of the primary.
-      EXPECT_FALSE(!split && answered(other, std::chrono::milliseconds(30))) << "there is one connection only, and it should be kept";
+      EXPECT_FALSE(!split && answered(other, std::chrono::milliseconds(30)))
+          << "there is one connection only, and it should be kept";
       EXPECT_EQ(run(*owner, one.probe), expected.probe) << "lost";
       if (one.end == "leave") {
         owner.reset();
@@ -200,12 +212,16 @@ protected:
   }
 
   // By the second time more is known of what such a statement runs.
-  static int rounds(const Case& one) { return one.name.starts_with("made up: ") ? 3 : one.name.starts_with("write: ") ? 2 : 1; }
+  static int rounds(const Case& one) {
+    return one.name.starts_with("made up: ") ? 3 : one.name.starts_with("write: ") ? 2 : 1;
+  }
 
   // REPEATED: those that are run several times, and no others.
   void check_all(const Settings& settings, bool repeated = false) {
     const char* only = std::getenv("WEIR_STATE_CASE");
-    Settings all{{"pool_mode", "'transaction'"}, {"num_init_children", "1"}, {"max_pool", "1"}, {"query_wait_timeout", "60"}, {"query_wait_notify", "0"}, {"admin_users", "'postgres'"}};
+    Settings all{
+        {"pool_mode", "'transaction'"}, {"num_init_children", "1"}, {"max_pool", "1"},
+        {"query_wait_timeout", "60"},   {"query_wait_notify", "0"}, {"admin_users", "'postgres'"}};
     all.insert(settings.begin(), settings.end());
     const Pgweir weir(cluster_, all);
     int served = 0;
@@ -227,25 +243,37 @@ protected:
   const Cluster& cluster_ = Cluster::shared();
 };
 
-TEST_F(SessionStateTest, on_the_primary) { check_all({{"load_balance_mode", "off"}}); }
+TEST_F(SessionStateTest, on_the_primary) {
+  check_all({{"load_balance_mode", "off"}});
+}
 
-TEST_F(SessionStateTest, with_reads_on_standbys) { check_all({}); }
+TEST_F(SessionStateTest, with_reads_on_standbys) {
+  check_all({});
+}
 
-TEST_F(SessionStateTest, what_is_run_again) { check_all({{"load_balance_mode", "off"}}, true); }
+TEST_F(SessionStateTest, what_is_run_again) {
+  check_all({{"load_balance_mode", "off"}}, true);
+}
 
-// A limit so short that it ends whatever runs under it, sooner or later: also what pgweir itself sends, in front of the next client's
-// statement or to find out what code has left.
+// A limit so short that it ends whatever runs under it, sooner or later: also what pgweir itself
+// sends, in front of the next client's statement or to find out what code has left.
 TEST_F(SessionStateTest, a_short_limit_ends_only_what_its_own_client_runs) {
-  const Pgweir weir(cluster_, {{"pool_mode", "'transaction'"}, {"num_init_children", "1"}, {"max_pool", "1"}, {"load_balance_mode", "off"}, {"query_wait_timeout", "10"}});
+  const Pgweir weir(cluster_, {{"pool_mode", "'transaction'"},
+                               {"num_init_children", "1"},
+                               {"max_pool", "1"},
+                               {"load_balance_mode", "off"},
+                               {"query_wait_timeout", "10"}});
   Connection other(weir.conninfo());
   other.must("SET work_mem = '3MB'");
   other.must("SET search_path = public, pg_catalog");
-  for (const char* text : {"SET statement_timeout = 1", "DO $$BEGIN SET statement_timeout = 1; END$$", "DO $$BEGIN PERFORM set_config('statement_timeout', '1', false); END$$"}) {
+  for (const char* text :
+       {"SET statement_timeout = 1", "DO $$BEGIN SET statement_timeout = 1; END$$",
+        "DO $$BEGIN PERFORM set_config('statement_timeout', '1', false); END$$"}) {
     for (int i = 0; i < 100; ++i) {
       auto hasty = std::make_unique<Connection>(weir.conninfo());
       ASSERT_TRUE(hasty->ok()) << hasty->error();
       hasty->must(text);
-      if (i % 2 == 0) hasty->exec("SELECT 1");  // in time or not
+      if (i % 2 == 0) hasty->exec("SELECT 1"); // in time or not
       if (i % 4 < 2) hasty.reset();
       ASSERT_EQ(other.value("SHOW work_mem"), "3MB") << text << ", round " << i;
       ASSERT_EQ(other.value("SHOW statement_timeout"), "0") << text << ", round " << i;

@@ -1,5 +1,5 @@
-// Prepared statements on lent connections: shared, lost by the server, kept for unnamed ones; and connections that are given
-// back as soon as it is known what was done on them.
+// Prepared statements on lent connections: shared, lost by the server, kept for unnamed ones; and
+// connections that are given back as soon as it is known what was done on them.
 #include <gtest/gtest.h>
 
 #include <chrono>
@@ -17,14 +17,20 @@ using namespace msg;
 class StatementsTest : public testing::Test {
 protected:
   static Settings settings(const Settings& more = {}) {
-    Settings all{{"pool_mode", "'transaction'"}, {"num_init_children", "1"}, {"max_pool", "1"}, {"load_balance_mode", "off"}, {"query_wait_timeout", "20"}, {"admin_users", "'postgres'"}};
+    Settings all{{"pool_mode", "'transaction'"},
+                 {"num_init_children", "1"},
+                 {"max_pool", "1"},
+                 {"load_balance_mode", "off"},
+                 {"query_wait_timeout", "20"},
+                 {"admin_users", "'postgres'"}};
     for (const auto& [name, value] : more) all[name] = value;
     return all;
   }
   // As outline, without the rows' values.
   static std::string shape(const std::vector<Message>& answer) {
     std::string out;
-    for (const Message& message : answer) (out += out.empty() ? "" : " ") += message.tag == 'D' ? "D" : outline({message});
+    for (const Message& message : answer)
+      (out += out.empty() ? "" : " ") += message.tag == 'D' ? "D" : outline({message});
     return out;
   }
   static RawClient login(const Pgweir& weir, const Parameters& more = {}) {
@@ -32,7 +38,9 @@ protected:
     client.login("app", "app", more);
     return client;
   }
-  static std::string run(const std::string& name) { return msg::bind("", name) + execute("") + sync(); }
+  static std::string run(const std::string& name) {
+    return msg::bind("", name) + execute("") + sync();
+  }
   static std::string value(RawClient& client, const std::string& messages) {
     const auto answer = client.ask(messages);
     for (const Message& message : answer) {
@@ -46,7 +54,8 @@ protected:
     }
     return outline(answer);
   }
-  // Beside pgweir and behind its back, on the one connection that everybody has: a function that takes statements away.
+  // Beside pgweir and behind its back, on the one connection that everybody has: a function that
+  // takes statements away.
   static void take_away(RawClient& client) {
     EXPECT_EQ(outline(client.ask(query("DO $$BEGIN EXECUTE 'DEALLOCATE ALL'; END$$"))), "C:DO Z:I");
   }
@@ -58,7 +67,9 @@ protected:
 TEST_F(StatementsTest, what_the_server_has_lost_is_prepared_again) {
   Pgweir weir(cluster_, settings());
   RawClient client = login(weir);
-  ASSERT_EQ(outline(client.ask(parse("mine", "SELECT 'mine'") + parse("also", "SELECT 'also'") + sync())), "1 1 Z:I");
+  ASSERT_EQ(
+      outline(client.ask(parse("mine", "SELECT 'mine'") + parse("also", "SELECT 'also'") + sync())),
+      "1 1 Z:I");
   take_away(client);
   EXPECT_EQ(shape(client.ask(run("mine"))), "2 D C:SELECT 1 Z:I");
   EXPECT_EQ(shape(client.ask(run("also"))), "2 D C:SELECT 1 Z:I");
@@ -66,11 +77,14 @@ TEST_F(StatementsTest, what_the_server_has_lost_is_prepared_again) {
   EXPECT_EQ(outline(client.ask(describe('S', "mine") + sync())), "t T Z:I");
   take_away(client);
   // A Parse of what the server is believed to have.
-  EXPECT_EQ(shape(client.ask(parse("third", "SELECT 'mine'") + msg::bind("", "third") + describe('P', "") + execute("") + sync())), "1 2 T D C:SELECT 1 Z:I");
+  EXPECT_EQ(shape(client.ask(parse("third", "SELECT 'mine'") + msg::bind("", "third") +
+                             describe('P', "") + execute("") + sync())),
+            "1 2 T D C:SELECT 1 Z:I");
   EXPECT_EQ(shape(client.ask(run("third"))), "2 D C:SELECT 1 Z:I");
 }
 
-// In a transaction nobody can undo what was done: the error is the client's, with the client's name, and then all is well.
+// In a transaction nobody can undo what was done: the error is the client's, with the client's
+// name, and then all is well.
 TEST_F(StatementsTest, in_a_transaction_it_is_an_error_once) {
   Pgweir weir(cluster_, settings());
   RawClient client = login(weir);
@@ -101,20 +115,28 @@ TEST_F(StatementsTest, a_result_of_other_types_is_no_error) {
   Pgweir weir(cluster_, settings());
   RawClient client = login(weir);
   RawClient other = login(weir);
-  client.ask(query("DROP TABLE IF EXISTS changes_its_type; CREATE TABLE changes_its_type (x int); INSERT INTO changes_its_type VALUES (1)"));
-  ASSERT_EQ(outline(client.ask(parse("s", "SELECT * FROM changes_its_type") + describe('S', "s") + sync())), "1 t T Z:I");
+  client.ask(query(
+      "DROP TABLE IF EXISTS changes_its_type; CREATE TABLE changes_its_type (x int); INSERT INTO changes_its_type VALUES (1)"));
+  ASSERT_EQ(outline(client.ask(parse("s", "SELECT * FROM changes_its_type") + describe('S', "s") +
+                               sync())),
+            "1 t T Z:I");
   EXPECT_EQ(shape(client.ask(run("s"))), "2 D C:SELECT 1 Z:I");
   ASSERT_EQ(outline(other.ask(parse("t", "SELECT * FROM changes_its_type") + sync())), "1 Z:I");
   other.ask(query("ALTER TABLE changes_its_type ADD y text DEFAULT 'new'"));
-  // Who does not ask for the new types would take the new rows for the old ones: the error is a driver's sign to prepare it anew.
+  // Who does not ask for the new types would take the new rows for the old ones: the error is a
+  // driver's sign to prepare it anew.
   EXPECT_EQ(outline(client.ask(run("s"))), "E:0A000 Z:I");
   EXPECT_EQ(other.ask(run("t")).at(1).values().size(), 2U) << "it was never told others";
-  EXPECT_EQ(client.ask(run("s")).at(0).field('R'), "RevalidateCachedQuery") << "also where it has been prepared anew";
+  EXPECT_EQ(client.ask(run("s")).at(0).field('R'), "RevalidateCachedQuery")
+      << "also where it has been prepared anew";
   other.ask(query("DEALLOCATE ALL"));
   other.ask(parse("t", "SELECT * FROM changes_its_type") + sync());
-  EXPECT_EQ(outline(client.ask(parse("", "BEGIN") + msg::bind("", "") + execute("") + run("s"))), "1 2 C:BEGIN E:0A000 Z:E");
+  EXPECT_EQ(outline(client.ask(parse("", "BEGIN") + msg::bind("", "") + execute("") + run("s"))),
+            "1 2 C:BEGIN E:0A000 Z:E");
   client.ask(query("ROLLBACK"));
-  const auto described = [](const std::string& name) { return msg::bind("", name) + describe('P', "") + execute("") + sync(); };
+  const auto described = [](const std::string& name) {
+    return msg::bind("", name) + describe('P', "") + execute("") + sync();
+  };
   EXPECT_EQ(client.ask(described("s")).at(2).values().size(), 2U);
   EXPECT_EQ(other.ask(described("t")).at(2).values().size(), 2U);
   client.ask(query("ALTER TABLE changes_its_type ALTER x TYPE text"));
@@ -135,11 +157,16 @@ TEST_F(StatementsTest, nothing_runs_twice) {
   Pgweir weir(cluster_, settings());
   RawClient client = login(weir);
   client.ask(query("DROP TABLE IF EXISTS runs_once; CREATE TABLE runs_once (x int)"));
-  ASSERT_EQ(outline(client.ask(parse("w", "INSERT INTO runs_once VALUES (1)") + parse("s", "SELECT 's'") + sync())), "1 1 Z:I");
+  ASSERT_EQ(outline(client.ask(parse("w", "INSERT INTO runs_once VALUES (1)") +
+                               parse("s", "SELECT 's'") + sync())),
+            "1 1 Z:I");
   const std::string lose = "DO $$BEGIN EXECUTE 'DEALLOCATE ALL'; END$$";
-  const auto answer = client.ask(msg::bind("", "w") + execute("") + parse("", lose) + msg::bind("", "") + execute("") + msg::bind("", "s") + execute("") + sync());
+  const auto answer =
+      client.ask(msg::bind("", "w") + execute("") + parse("", lose) + msg::bind("", "") +
+                 execute("") + msg::bind("", "s") + execute("") + sync());
   EXPECT_EQ(outline(answer), "2 C:INSERT 0 1 1 2 C:DO E:26000 Z:I");
-  EXPECT_EQ(value(client, query("SELECT count(*) FROM runs_once")), "0") << "one implicit transaction";
+  EXPECT_EQ(value(client, query("SELECT count(*) FROM runs_once")), "0")
+      << "one implicit transaction";
   EXPECT_EQ(outline(client.ask(run("w"))), "2 C:INSERT 0 1 Z:I");
   EXPECT_EQ(value(client, query("SELECT count(*) FROM runs_once")), "1");
   client.ask(query("DROP TABLE runs_once"));
@@ -151,12 +178,15 @@ TEST_F(StatementsTest, names_of_pgweirs_own_are_not_shown) {
   ASSERT_EQ(outline(client.ask(parse("two", "SELECT $1::int + $2::int") + sync())), "1 Z:I");
   EXPECT_EQ(error_text(client.ask(msg::bind("", "two", {"1"}) + execute("") + sync())),
             "bind message supplies 1 parameters, but prepared statement \"two\" requires 2");
-  EXPECT_EQ(error_text(client.ask(run("pgweir_1"))), "prepared statement \"pgweir_1\" does not exist");
+  EXPECT_EQ(error_text(client.ask(run("pgweir_1"))),
+            "prepared statement \"pgweir_1\" does not exist");
   EXPECT_EQ(error_text(client.ask(run("none"))), "prepared statement \"none\" does not exist");
-  EXPECT_EQ(error_text(client.ask(parse("two", "SELECT 1") + sync())), "prepared statement \"two\" already exists");
+  EXPECT_EQ(error_text(client.ask(parse("two", "SELECT 1") + sync())),
+            "prepared statement \"two\" already exists");
 }
 
-// A text means what the settings say of whoever has it parsed, and a word of the moment that moment.
+// A text means what the settings say of whoever has it parsed, and a word of the moment that
+// moment.
 TEST_F(StatementsTest, equal_texts_of_other_meaning) {
   Pgweir weir(cluster_, settings());
   RawClient english = login(weir);
@@ -176,14 +206,16 @@ TEST_F(StatementsTest, equal_texts_of_other_meaning) {
   EXPECT_NE(value(english, run("n1")), value(german, run("n2")));
 }
 
-// ------------------------------------------------------------------------------------------------------- plan_unnamed
+// -------------------------------------------------------------------------------------------------------
+// plan_unnamed
 
 TEST_F(StatementsTest, unnamed_ones_are_kept_from_the_second_time_on) {
   Pgweir weir(cluster_, settings({{"plan_unnamed", "on"}}));
   RawClient one = login(weir);
   RawClient two = login(weir);
   const std::string sql = "SELECT id FROM written WHERE id = $1";
-  const std::string batch = parse("", sql) + msg::bind("", "", {"0"}) + describe('P', "") + execute("") + sync();
+  const std::string batch =
+      parse("", sql) + msg::bind("", "", {"0"}) + describe('P', "") + execute("") + sync();
   const std::string expected = "1 2 T C:SELECT 0 Z:I";
   EXPECT_EQ(outline(one.ask(batch)), expected);
   EXPECT_EQ(outline(two.ask(batch)), expected);
@@ -192,29 +224,39 @@ TEST_F(StatementsTest, unnamed_ones_are_kept_from_the_second_time_on) {
   for (int i = 0; i < 3; ++i) EXPECT_EQ(outline(two.ask(batch)), expected);
   EXPECT_EQ(server_parses(weir), parses) << "the server has it";
   EXPECT_EQ(outline(one.ask(parse("", sql) + describe('S', "") + sync())), "1 t T Z:I");
-  EXPECT_EQ(outline(one.ask(msg::bind("", "", {"0"}) + execute("") + sync())), "2 C:SELECT 0 Z:I") << "in a batch of its own";
+  EXPECT_EQ(outline(one.ask(msg::bind("", "", {"0"}) + execute("") + sync())), "2 C:SELECT 0 Z:I")
+      << "in a batch of its own";
   EXPECT_EQ(value(one, query("SELECT 1")), "1");
-  EXPECT_EQ(outline(one.ask(msg::bind("", "", {"0"}) + execute("") + sync())), "E:26000 Z:I") << "a Query has ended it";
-  EXPECT_EQ(outline(two.ask(parse("", sql) + close('S', "") + msg::bind("", "", {"0"}) + sync())), "1 3 E:26000 Z:I");
+  EXPECT_EQ(outline(one.ask(msg::bind("", "", {"0"}) + execute("") + sync())), "E:26000 Z:I")
+      << "a Query has ended it";
+  EXPECT_EQ(outline(two.ask(parse("", sql) + close('S', "") + msg::bind("", "", {"0"}) + sync())),
+            "1 3 E:26000 Z:I");
   // Two in one batch, and one between them that is new.
-  EXPECT_EQ(shape(one.ask(parse("", sql) + msg::bind("", "", {"0"}) + execute("") + parse("", "SELECT 'once'") + msg::bind("", "") + execute("") + parse("", sql) + msg::bind("", "", {"0"}) + execute("") + sync())),
+  EXPECT_EQ(shape(one.ask(parse("", sql) + msg::bind("", "", {"0"}) + execute("") +
+                          parse("", "SELECT 'once'") + msg::bind("", "") + execute("") +
+                          parse("", sql) + msg::bind("", "", {"0"}) + execute("") + sync())),
             "1 2 C:SELECT 0 1 2 D C:SELECT 1 1 2 C:SELECT 0 Z:I");
   // A server that has lost it.
   take_away(one);
   EXPECT_EQ(outline(one.ask(batch)), expected);
   const auto wrong = one.ask(parse("", sql) + msg::bind("", "") + execute("") + sync());
   EXPECT_EQ(outline(wrong), "1 E:08P01 Z:I");
-  EXPECT_EQ(error_text(wrong), "bind message supplies 0 parameters, but prepared statement \"\" requires 1");
+  EXPECT_EQ(error_text(wrong),
+            "bind message supplies 0 parameters, but prepared statement \"\" requires 1");
 }
 
 TEST_F(StatementsTest, unnamed_ones_mean_what_they_mean) {
   Pgweir weir(cluster_, settings({{"plan_unnamed", "on"}}));
   RawClient client = login(weir);
-  const auto ask = [&](const std::string& sql) { return value(client, parse("", sql) + msg::bind("", "") + execute("") + sync()); };
-  client.ask(query("DROP TABLE IF EXISTS kept_plan; CREATE TABLE kept_plan AS SELECT 'permanent'::text AS x"));
+  const auto ask = [&](const std::string& sql) {
+    return value(client, parse("", sql) + msg::bind("", "") + execute("") + sync());
+  };
+  client.ask(query(
+      "DROP TABLE IF EXISTS kept_plan; CREATE TABLE kept_plan AS SELECT 'permanent'::text AS x"));
   const std::string read = "SELECT x FROM kept_plan";
   for (int i = 0; i < 3; ++i) EXPECT_EQ(ask(read), "permanent");
-  client.ask(query("CREATE SCHEMA IF NOT EXISTS kept_schema; DROP TABLE IF EXISTS kept_schema.kept_plan; CREATE TABLE kept_schema.kept_plan AS SELECT 'schema'::text AS x, 1 AS y"));
+  client.ask(query(
+      "CREATE SCHEMA IF NOT EXISTS kept_schema; DROP TABLE IF EXISTS kept_schema.kept_plan; CREATE TABLE kept_schema.kept_plan AS SELECT 'schema'::text AS x, 1 AS y"));
   client.ask(query("SET search_path = kept_schema, public"));
   for (int i = 0; i < 3; ++i) EXPECT_EQ(ask(read), "schema");
   client.ask(query("RESET search_path"));
@@ -224,9 +266,20 @@ TEST_F(StatementsTest, unnamed_ones_mean_what_they_mean) {
   client.ask(query("DISCARD ALL"));
   EXPECT_EQ(ask(read), "permanent");
   client.ask(query("ALTER TABLE kept_plan ADD z int"));
-  for (int i = 0; i < 2; ++i) EXPECT_EQ(client.ask(parse("", "SELECT * FROM kept_plan") + msg::bind("", "") + execute("") + sync()).at(2).values().size(), 2U);
+  for (int i = 0; i < 2; ++i)
+    EXPECT_EQ(
+        client.ask(parse("", "SELECT * FROM kept_plan") + msg::bind("", "") + execute("") + sync())
+            .at(2)
+            .values()
+            .size(),
+        2U);
   client.ask(query("ALTER TABLE kept_plan ALTER x TYPE varchar(20)"));
-  EXPECT_EQ(client.ask(parse("", "SELECT * FROM kept_plan") + msg::bind("", "") + execute("") + sync()).at(2).values().size(), 2U);
+  EXPECT_EQ(
+      client.ask(parse("", "SELECT * FROM kept_plan") + msg::bind("", "") + execute("") + sync())
+          .at(2)
+          .values()
+          .size(),
+      2U);
   client.ask(query("BEGIN; SET LOCAL search_path = kept_schema"));
   EXPECT_EQ(ask(read), "schema");
   client.ask(query("COMMIT"));
@@ -239,12 +292,16 @@ TEST_F(StatementsTest, unnamed_ones_mean_what_they_mean) {
 TEST_F(StatementsTest, kept_ones_are_as_many_as_is_allowed) {
   Pgweir weir(cluster_, settings({{"plan_unnamed", "on"}, {"max_prepared_statements", "3"}}));
   RawClient client = login(weir);
-  for (int i = 0; i < 4; ++i) ASSERT_EQ(outline(client.ask(parse("s" + std::to_string(i), "SELECT " + std::to_string(i)) + sync())), "1 Z:I");
+  for (int i = 0; i < 4; ++i)
+    ASSERT_EQ(
+        outline(client.ask(parse("s" + std::to_string(i), "SELECT " + std::to_string(i)) + sync())),
+        "1 Z:I");
   // Each of so many in turn, again and again: how often the server is told one.
   const auto parses = [&](int count) {
     const long before = server_parses(weir);
     for (int round = 0; round < 3; ++round) {
-      for (int i = 0; i < count; ++i) EXPECT_EQ(value(client, run("s" + std::to_string(i))), std::to_string(i));
+      for (int i = 0; i < count; ++i)
+        EXPECT_EQ(value(client, run("s" + std::to_string(i))), std::to_string(i));
     }
     return server_parses(weir) - before;
   };
@@ -254,7 +311,8 @@ TEST_F(StatementsTest, kept_ones_are_as_many_as_is_allowed) {
   EXPECT_EQ(parses(4), 12) << "the one not used for longest makes room";
 }
 
-// As on a server: what has no name ends with the next Query, and outlives DISCARD ALL that comes without one.
+// As on a server: what has no name ends with the next Query, and outlives DISCARD ALL that comes
+// without one.
 TEST_F(StatementsTest, how_long_an_unnamed_one_lives) {
   const std::string sql = "SELECT id FROM written WHERE id = $1";
   const std::string use = msg::bind("", "", {"0"}) + execute("") + sync();
@@ -286,15 +344,19 @@ TEST_F(StatementsTest, long_parameters) {
     const std::string text(100000, 'x');
     for (const std::string& name : {std::string(), std::string("s")}) {
       for (int i = 0; i < 4; ++i) {
-        const std::string first = i == 0 || name.empty() ? parse(name, "SELECT length($1)::text") : std::string();
-        EXPECT_EQ(value(client, first + msg::bind("", name, {text}) + execute("") + sync()), "100000") << keep << name << i;
+        const std::string first =
+            i == 0 || name.empty() ? parse(name, "SELECT length($1)::text") : std::string();
+        EXPECT_EQ(value(client, first + msg::bind("", name, {text}) + execute("") + sync()),
+                  "100000")
+            << keep << name << i;
         EXPECT_EQ(value(client, query("SELECT 1")), "1");
       }
     }
   }
 }
 
-// ------------------------------------------------------------------------------------------------------ given back soon
+// ------------------------------------------------------------------------------------------------------
+// given back soon
 
 // Names that nobody has seen yet are looked up at once, though no read could leave the primary.
 // A Parse that a server would refuse is refused, though the server has the text already.
@@ -312,36 +374,47 @@ TEST_F(StatementsTest, what_a_parse_would_be_told) {
   EXPECT_EQ(outline(client.ask(parse("late", text) + sync())), "E:25P02 Z:E");
   EXPECT_EQ(outline(client.ask(parse("", text) + sync())), "E:25P02 Z:E");
   EXPECT_EQ(outline(client.ask(query("ROLLBACK"))), "C:ROLLBACK Z:I");
-  EXPECT_EQ(shape(client.ask(parse("late", "SELECT 77") + msg::bind("", "late") + execute("") + sync())), "1 2 D C:SELECT 1 Z:I");
+  EXPECT_EQ(
+      shape(client.ask(parse("late", "SELECT 77") + msg::bind("", "late") + execute("") + sync())),
+      "1 2 D C:SELECT 1 Z:I");
   EXPECT_EQ(value(client, run("late")), "77");
   // ... or that fails just in front of it.
   client.ask(query("BEGIN"));
-  EXPECT_EQ(outline(client.ask(query("SELECT 1/0") + parse("later", text) + sync())), "E:22012 Z:E");
+  EXPECT_EQ(outline(client.ask(query("SELECT 1/0") + parse("later", text) + sync())),
+            "E:22012 Z:E");
   EXPECT_EQ(outline(client.read_to_ready()), "E:25P02 Z:E");
   client.ask(query("ROLLBACK"));
   // The table is gone: nothing is defined by what fails, and the name is free.
   client.ask(query("DROP TABLE is_gone"));
   EXPECT_EQ(outline(client.ask(parse("second", text) + sync())), "E:42P01 Z:I");
   EXPECT_EQ(outline(client.ask(parse("", text) + sync())), "E:42P01 Z:I");
-  EXPECT_EQ(outline(client.ask(parse("second", text) + describe('S', "second") + sync())), "E:42P01 Z:I");
+  EXPECT_EQ(outline(client.ask(parse("second", text) + describe('S', "second") + sync())),
+            "E:42P01 Z:I");
   EXPECT_EQ(outline(client.ask(run("second"))), "E:26000 Z:I");
-  EXPECT_EQ(shape(client.ask(parse("second", "SELECT 5") + msg::bind("", "second") + execute("") + sync())), "1 2 D C:SELECT 1 Z:I");
+  EXPECT_EQ(shape(client.ask(parse("second", "SELECT 5") + msg::bind("", "second") + execute("") +
+                             sync())),
+            "1 2 D C:SELECT 1 Z:I");
   EXPECT_EQ(outline(client.ask(run("first"))), "E:42P01 Z:I");
   client.ask(query("CREATE TABLE is_gone (x int)"));
   EXPECT_EQ(value(client, run("second")), "5");
   EXPECT_EQ(value(client, run("first")), "0");
   // By the client's own block, which nobody else sees yet.
-  client.ask(query("BEGIN; ALTER TABLE is_gone RENAME x TO y; ALTER TABLE is_gone RENAME TO is_renamed"));
+  client.ask(
+      query("BEGIN; ALTER TABLE is_gone RENAME x TO y; ALTER TABLE is_gone RENAME TO is_renamed"));
   EXPECT_EQ(outline(client.ask(parse("inside", text) + sync())), "E:42P01 Z:E");
   EXPECT_EQ(outline(client.ask(query("COMMIT"))), "C:ROLLBACK Z:I");
   EXPECT_EQ(outline(client.ask(run("inside"))), "E:26000 Z:I");
   // A name that is taken stays what it is.
   EXPECT_EQ(outline(client.ask(parse("second", "SELECT 6") + sync())), "E:42P05 Z:I");
   EXPECT_EQ(outline(client.ask(parse("second", text) + sync())), "E:42P05 Z:I");
-  EXPECT_EQ(outline(client.ask(parse("second", "SELECT 6") + msg::bind("", "second") + execute("") + sync())), "E:42P05 Z:I");
+  EXPECT_EQ(outline(client.ask(parse("second", "SELECT 6") + msg::bind("", "second") + execute("") +
+                               sync())),
+            "E:42P05 Z:I");
   EXPECT_EQ(value(client, run("second")), "5");
   // Used and prepared under another name in one batch.
-  EXPECT_EQ(shape(client.ask(msg::bind("", "first") + execute("") + parse("third", text) + msg::bind("", "third") + execute("") + sync())), "2 D C:SELECT 1 1 2 D C:SELECT 1 Z:I");
+  EXPECT_EQ(shape(client.ask(msg::bind("", "first") + execute("") + parse("third", text) +
+                             msg::bind("", "third") + execute("") + sync())),
+            "2 D C:SELECT 1 1 2 D C:SELECT 1 Z:I");
   client.ask(query("DROP TABLE is_gone"));
 }
 
@@ -349,9 +422,12 @@ TEST_F(StatementsTest, a_new_name_keeps_a_connection_for_a_moment_only) {
   Pgweir weir(cluster_, settings());
   Connection one(weir.conninfo());
   Connection two(weir.conninfo());
-  const auto since = [](std::chrono::steady_clock::time_point start) { return std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::steady_clock::now() - start); };
+  const auto since = [](std::chrono::steady_clock::time_point start) {
+    return std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::steady_clock::now() -
+                                                                 start);
+  };
   auto best = std::chrono::milliseconds(10000);
-  auto work = std::chrono::milliseconds(0);  // what a tenth of a second's takes on this machine now
+  auto work = std::chrono::milliseconds(0); // what a tenth of a second's takes on this machine now
   for (int i = 0; i < 5; ++i) {
     const std::string name = "new_name_" + std::to_string(i);
     one.must("DROP TABLE IF EXISTS " + name);
@@ -365,29 +441,37 @@ TEST_F(StatementsTest, a_new_name_keeps_a_connection_for_a_moment_only) {
     Connection(cluster_.conninfo(0)).must("SELECT sum(i) FROM generate_series(1, 1000000) i");
     work = std::max(work, since(begun));
   }
-  EXPECT_LT(best.count(), std::max<std::int64_t>(700, 7 * work.count())) << "a look-up that pauses takes 1 s and more";
+  EXPECT_LT(best.count(), std::max<std::int64_t>(700, 7 * work.count()))
+      << "a look-up that pauses takes 1 s and more";
 }
 
-// A failed block takes no Parse, and one in front of SET TRANSACTION would have taken its snapshot: what is prepared on this connection
-// stands behind what ends or begins the transaction.
+// A failed block takes no Parse, and one in front of SET TRANSACTION would have taken its snapshot:
+// what is prepared on this connection stands behind what ends or begins the transaction.
 TEST_F(StatementsTest, are_prepared_behind_transaction_control) {
   Pgweir weir(cluster_, settings({{"max_pool", "2"}}));
   RawClient client = login(weir);
   RawClient other = login(weir);
-  ASSERT_EQ(outline(client.ask(parse("mine", "SELECT v FROM plain WHERE id = 1") + sync())), "1 Z:I");
+  ASSERT_EQ(outline(client.ask(parse("mine", "SELECT v FROM plain WHERE id = 1") + sync())),
+            "1 Z:I");
   ASSERT_EQ(shape(client.ask(run("mine"))), "2 D C:SELECT 1 Z:I");
-  const auto and_mine = [](const std::string& control) { return parse("", control) + msg::bind("", "") + execute("") + msg::bind("", "mine") + execute("") + sync(); };
+  const auto and_mine = [](const std::string& control) {
+    return parse("", control) + msg::bind("", "") + execute("") + msg::bind("", "mine") +
+           execute("") + sync();
+  };
   other.ask(query("BEGIN") + query(""));
   other.read_to_ready();
-  ASSERT_EQ(outline(other.ask(query("SELECT 1"))), "T D:1 C:SELECT 1 Z:T") << "it has that connection now";
+  ASSERT_EQ(outline(other.ask(query("SELECT 1"))), "T D:1 C:SELECT 1 Z:T")
+      << "it has that connection now";
   client.ask(query("BEGIN"));
   ASSERT_EQ(outline(client.ask(query("SELECT 1/0"))), "E:22012 Z:E");
   EXPECT_EQ(shape(client.ask(and_mine("ROLLBACK"))), "1 2 C:ROLLBACK 2 D C:SELECT 1 Z:I");
   other.ask(query("DO $$BEGIN EXECUTE 'DEALLOCATE ALL'; END$$"));
   for (const char* level : {"SERIALIZABLE", "REPEATABLE READ"}) {
     client.ask(query("DISCARD ALL"));
-    ASSERT_EQ(outline(client.ask(parse("mine", "SELECT v FROM plain WHERE id = 1") + sync())), "1 Z:I");
-    EXPECT_EQ(shape(client.ask(and_mine(std::string("BEGIN ISOLATION LEVEL ") + level))), "1 2 C:BEGIN 2 D C:SELECT 1 Z:T");
+    ASSERT_EQ(outline(client.ask(parse("mine", "SELECT v FROM plain WHERE id = 1") + sync())),
+              "1 Z:I");
+    EXPECT_EQ(shape(client.ask(and_mine(std::string("BEGIN ISOLATION LEVEL ") + level))),
+              "1 2 C:BEGIN 2 D C:SELECT 1 Z:T");
     client.ask(query("ROLLBACK"));
   }
 }
@@ -398,7 +482,8 @@ TEST_F(StatementsTest, parameters_keep_the_types_that_were_told) {
   RawClient client = login(weir);
   RawClient other = login(weir);
   other.ask(query("DROP TABLE IF EXISTS retyped; CREATE TABLE retyped (x int8)"));
-  const Message told = client.ask(parse("s", "INSERT INTO retyped VALUES ($1)") + describe('S', "s") + sync()).at(1);
+  const Message told =
+      client.ask(parse("s", "INSERT INTO retyped VALUES ($1)") + describe('S', "s") + sync()).at(1);
   ASSERT_EQ(told.tag, 't');
   other.ask(query("ALTER TABLE retyped ALTER x TYPE float8; DEALLOCATE ALL"));
   EXPECT_EQ(client.ask(describe('S', "s") + sync()).at(0).body, told.body);

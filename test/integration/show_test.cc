@@ -18,13 +18,11 @@ protected:
   static void expect_columns(const Answer& answer, const Columns& expected) {
     ASSERT_TRUE(answer.ok()) << answer.message;
     ASSERT_GE(answer.columns.size(), expected.size());
-    for (std::size_t i = 0; i < expected.size(); ++i)
-      EXPECT_EQ(answer.columns[i], expected[i]);
+    for (std::size_t i = 0; i < expected.size(); ++i) EXPECT_EQ(answer.columns[i], expected[i]);
   }
   static std::string at(const Answer& answer, std::size_t row, const std::string& column) {
     for (std::size_t i = 0; i < answer.columns.size(); ++i) {
-      if (answer.columns[i] == column)
-        return answer.rows.at(row).at(i).value_or("");
+      if (answer.columns[i] == column) return answer.rows.at(row).at(i).value_or("");
     }
     return "no such column";
   }
@@ -56,8 +54,7 @@ TEST_F(ShowTest, pool_nodes) {
     EXPECT_EQ(at(nodes, i, "lb_weight"), i == 0 ? "0.000000" : "0.500000");
     EXPECT_TRUE(at(nodes, i, "status") == "up" || at(nodes, i, "status") == "waiting")
         << at(nodes, i, "status");
-    if (at(nodes, i, "load_balance_node") == "true")
-      ++balance_nodes;
+    if (at(nodes, i, "load_balance_node") == "true") ++balance_nodes;
   }
   EXPECT_EQ(at(nodes, 0, "status"), "up");
   EXPECT_EQ(balance_nodes, 1);
@@ -70,8 +67,7 @@ TEST_F(ShowTest, select_counts_grow) {
     return std::stol(at(nodes, 1, "select_cnt")) + std::stol(at(nodes, 2, "select_cnt"));
   };
   const long before = count();
-  for (int i = 0; i < 10; ++i)
-    client_.must("SELECT v FROM plain WHERE id = 1");
+  for (int i = 0; i < 10; ++i) client_.must("SELECT v FROM plain WHERE id = 1");
   EXPECT_EQ(count() - before, 10);
 }
 

@@ -1,4 +1,5 @@
-// Idle clients are kept as snapshots, and clients of pooling by transaction move to the child that has time: nobody notices.
+// Idle clients are kept as snapshots, and clients of pooling by transaction move to the child that
+// has time: nobody notices.
 #include <gtest/gtest.h>
 #include <sys/socket.h>
 
@@ -32,8 +33,10 @@ bool asleep(const Pgweir& weir, long clients) {
   return expect_soon("clients asleep", [&] { return sum_of(weir, "asleep") >= clients; });
 }
 
-std::unique_ptr<Pgweir> started(const Cluster& cluster, const std::string& mode, int children, const Settings& more = {}) {
-  Settings settings{{"pool_mode", "'" + mode + "'"}, {"num_init_children", std::to_string(children)}};
+std::unique_ptr<Pgweir> started(const Cluster& cluster, const std::string& mode, int children,
+                                const Settings& more = {}) {
+  Settings settings{{"pool_mode", "'" + mode + "'"},
+                    {"num_init_children", std::to_string(children)}};
   for (const auto& [name, value] : more) settings[name] = value;
   return std::make_unique<Pgweir>(cluster, settings);
 }
@@ -98,7 +101,7 @@ TEST_F(SleepingTest, clients_of_session_pooling_sleep_until_they_ask_something) 
   const auto weir = started(cluster_, "session", 1);
   std::vector<std::unique_ptr<Connection>> clients;
   for (int i = 0; i < 5; ++i) clients.push_back(std::make_unique<Connection>(weir->conninfo()));
-  ASSERT_TRUE(asleep(*weir, 4));  // the login of the first has left it a connection
+  ASSERT_TRUE(asleep(*weir, 4)); // the login of the first has left it a connection
   for (auto& client : clients) EXPECT_EQ(client->value("SELECT 1"), "1");
 }
 
@@ -110,7 +113,7 @@ TEST_F(SleepingTest, a_client_that_goes_while_it_sleeps_is_gone) {
   ASSERT_TRUE(asleep(*weir, 2));
   polite.reset();
   rude.reset();
-  EXPECT_TRUE(expect_soon("gone", [&] { return sum_of(*weir, "clients") == 1; }));  // who asks
+  EXPECT_TRUE(expect_soon("gone", [&] { return sum_of(*weir, "clients") == 1; })); // who asks
 }
 
 // Half a message wakes it, and the other half is understood.
@@ -141,7 +144,9 @@ TEST_F(SleepingTest, client_idle_limit_counts_from_the_last_word) {
   Connection client(weir->conninfo());
   client.value("SELECT 1");
   ASSERT_TRUE(asleep(*weir, 1));
-  EXPECT_TRUE(expect_soon("the end", [&] { return !PQconsumeInput(client.raw()) || PQstatus(client.raw()) == CONNECTION_BAD; }));
+  EXPECT_TRUE(expect_soon("the end", [&] {
+    return !PQconsumeInput(client.raw()) || PQstatus(client.raw()) == CONNECTION_BAD;
+  }));
 }
 
 // Clients on two children that have hardly anything to do are brought together on one.
@@ -161,8 +166,10 @@ TEST_F(SleepingTest, clients_move_to_the_child_that_has_time) {
   }
   const auto all_right = [&] {
     for (int i = 0; i < 6; ++i) {
-      EXPECT_EQ(clients[static_cast<std::size_t>(i)]->value("SHOW work_mem"), std::to_string(i + 1) + "MB");
-      EXPECT_EQ(clients[static_cast<std::size_t>(i)]->exec_prepared("mine", {}).value(), std::to_string(i));
+      EXPECT_EQ(clients[static_cast<std::size_t>(i)]->value("SHOW work_mem"),
+                std::to_string(i + 1) + "MB");
+      EXPECT_EQ(clients[static_cast<std::size_t>(i)]->exec_prepared("mine", {}).value(),
+                std::to_string(i));
     }
   };
   EXPECT_TRUE(expect_soon("moved", [&] {
@@ -177,7 +184,12 @@ TEST_F(SleepingTest, clients_move_to_the_child_that_has_time) {
     EXPECT_TRUE(expect_soon("running", [&] {
       bool runs = false;
       for (int node = 0; node < 3; ++node) {
-        runs = runs || Connection(cluster_.conninfo(node, "postgres", "app")).value("SELECT count(*) FROM pg_stat_activity WHERE query = 'SELECT pg_sleep(60)' AND state = 'active'") != "0";
+        runs =
+            runs ||
+            Connection(cluster_.conninfo(node, "postgres", "app"))
+                    .value(
+                        "SELECT count(*) FROM pg_stat_activity WHERE query = 'SELECT pg_sleep(60)' AND state = 'active'") !=
+                "0";
       }
       return runs;
     }));
@@ -188,9 +200,11 @@ TEST_F(SleepingTest, clients_move_to_the_child_that_has_time) {
   }
 }
 
-// The first login of a child may get a connection that a sibling's client has made its own: what it reports is not what a login is told.
+// The first login of a child may get a connection that a sibling's client has made its own: what it
+// reports is not what a login is told.
 TEST_F(SleepingTest, a_login_behind_a_connection_handed_over) {
-  const auto weir = started(cluster_, "transaction", 2, {{"default_pool_size", "1"}, {"load_balance_mode", "off"}});
+  const auto weir = started(cluster_, "transaction", 2,
+                            {{"default_pool_size", "1"}, {"load_balance_mode", "off"}});
   std::vector<std::unique_ptr<Connection>> clients;
   for (int i = 0; i < 12; ++i) {
     clients.push_back(std::make_unique<Connection>(weir->conninfo()));
@@ -207,7 +221,7 @@ TEST_F(SleepingTest, a_login_behind_a_connection_handed_over) {
 TEST_F(SleepingTest, clients_that_move_under_load_get_what_is_theirs) {
   const auto weir = started(cluster_, "transaction", 3, {{"default_pool_size", "2"}});
   std::atomic<bool> stop{false};
-  std::atomic<bool> gently{true};  // children that have little to do leave their clients to one
+  std::atomic<bool> gently{true}; // children that have little to do leave their clients to one
   std::atomic<int> wrong{0};
   std::atomic<int> done{0};
   std::vector<std::thread> threads;
@@ -222,14 +236,18 @@ TEST_F(SleepingTest, clients_that_move_under_load_get_what_is_theirs) {
       }
       const auto expect = [&](const char* what, const Answer& answer, const std::string& value) {
         if (answer.ok() && answer.value() == value) return true;
-        if (++wrong == 1) ADD_FAILURE() << what << " of " << own << ": " << answer.text() << " " << client.error();
+        if (++wrong == 1)
+          ADD_FAILURE() << what << " of " << own << ": " << answer.text() << " " << client.error();
         return false;
       };
-      if (!expect("SET", client.exec("SET myapp.token = '" + own + "'"), "") || !expect("Parse", client.prepare("p", "SELECT current_setting('myapp.token') || $1"), "")) return;
+      if (!expect("SET", client.exec("SET myapp.token = '" + own + "'"), "") ||
+          !expect("Parse", client.prepare("p", "SELECT current_setting('myapp.token') || $1"), ""))
+        return;
       while (!stop && client.ok()) {
         expect("Query", client.exec("SELECT current_setting('myapp.token')"), own);
         expect("Bind", client.exec_prepared("p", {"x"}), own + "x");
-        expect("unnamed", client.exec_params("SELECT $1 || current_setting('myapp.token')", {"y"}), "y" + own);
+        expect("unnamed", client.exec_params("SELECT $1 || current_setting('myapp.token')", {"y"}),
+               "y" + own);
         expect("BEGIN", client.exec("BEGIN"), "");
         expect("block", client.exec("SELECT current_setting('myapp.token')"), own);
         expect("COMMIT", client.exec("COMMIT"), "");
@@ -274,7 +292,8 @@ TEST_F(SleepingTest, a_child_is_killed_while_clients_move) {
     const int before = served;
     expect_soon("served", [&] { return served > before + 200; });
     const auto children = weir->processes_named("child");
-    if (!children.empty()) ::kill(children[static_cast<std::size_t>(round) % children.size()], SIGKILL);
+    if (!children.empty())
+      ::kill(children[static_cast<std::size_t>(round) % children.size()], SIGKILL);
   }
   const int before = served;
   expect_soon("served again", [&] { return served > before + 200; });
@@ -290,7 +309,8 @@ long wake_ups(pid_t pid) {
   return std::stol(status.substr(status.find(name) + name.size()));
 }
 
-// A session whose snapshot would be too large stays awake, and is not encoded ten times a second to find that out again.
+// A session whose snapshot would be too large stays awake, and is not encoded ten times a second to
+// find that out again.
 TEST_F(SleepingTest, one_that_is_too_large_is_left_alone) {
   const auto weir = started(cluster_, "transaction", 1);
   Connection large(weir->conninfo());
@@ -306,9 +326,12 @@ TEST_F(SleepingTest, one_that_is_too_large_is_left_alone) {
   EXPECT_EQ(large.exec_prepared("mine", {}).value(), "7");
 }
 
-// A child that has served as many as it may gives the clients that are idle to the one that takes its place, and ends.
+// A child that has served as many as it may gives the clients that are idle to the one that takes
+// its place, and ends.
 TEST_F(SleepingTest, a_child_that_ends_gives_its_clients_away) {
-  Pgweir weir(cluster_, {{"pool_mode", "'transaction'"}, {"num_init_children", "1"}, {"child_max_connections", "6"}});
+  Pgweir weir(
+      cluster_,
+      {{"pool_mode", "'transaction'"}, {"num_init_children", "1"}, {"child_max_connections", "6"}});
   const pid_t old = weir.processes_named("child").at(0);
   std::vector<std::unique_ptr<Connection>> clients;
   for (int i = 0; i < 6; ++i) {
@@ -327,9 +350,8 @@ TEST_F(SleepingTest, a_child_that_ends_gives_its_clients_away) {
   EXPECT_TRUE(process_exists(old)) << "one is in a transaction";
   clients[0]->must("COMMIT");
   EXPECT_TRUE(expect_soon("the old child is gone", [&] { return !process_exists(old); }));
-  for (const auto& client : clients)
-    EXPECT_EQ(client->value("SHOW work_mem"), "3MB");
+  for (const auto& client : clients) EXPECT_EQ(client->value("SHOW work_mem"), "3MB");
 }
 
-}  // namespace
-}  // namespace weir::test
+} // namespace
+} // namespace weir::test

@@ -158,8 +158,7 @@ TEST_F(StartupTest, random_bytes) {
   std::mt19937 random(20240601);
   for (int i = 0; i < 300; ++i) {
     std::string bytes(random() % 400, '\0');
-    for (char& byte : bytes)
-      byte = static_cast<char>(random());
+    for (char& byte : bytes) byte = static_cast<char>(random());
     // Half of them with a believable length and version.
     if (i % 2 == 0)
       bytes = int32(static_cast<std::int64_t>(bytes.size()) + 8) + int32(196608) + bytes;
@@ -194,8 +193,7 @@ TEST_F(StartupTest, silence_ends_by_authentication_timeout) {
     clients.back().send(start);
   }
   expect_unharmed(); // meanwhile others are served
-  for (RawClient& client : clients)
-    EXPECT_TRUE(client.wait_closed(std::chrono::seconds(20)));
+  for (RawClient& client : clients) EXPECT_TRUE(client.wait_closed(std::chrono::seconds(20)));
   expect_unharmed();
 }
 
@@ -211,11 +209,9 @@ TEST_F(StartupTest, silence_in_the_password_dialogue_ends_too) {
 
 TEST_F(StartupTest, many_half_open_connections_hinder_nobody) {
   std::vector<RawClient> idle;
-  for (int i = 0; i < 200; ++i)
-    idle.emplace_back(weir_.port());
+  for (int i = 0; i < 200; ++i) idle.emplace_back(weir_.port());
   expect_unharmed();
-  for (RawClient& client : idle)
-    EXPECT_TRUE(client.wait_closed(std::chrono::seconds(30)));
+  for (RawClient& client : idle) EXPECT_TRUE(client.wait_closed(std::chrono::seconds(30)));
 }
 
 TEST_F(StartupTest, cancel_requests_for_nobody) {

@@ -34,11 +34,17 @@ protected:
   }
   static std::string mode() { return GetParam(); }
   std::string console() const { return weir_->conninfo("postgres", "pgweir"); }
-  std::string from_primary(int node, const std::string& question) const { return Connection(cluster_.conninfo(node, "postgres", "postgres")).value(question); }
+  std::string from_primary(int node, const std::string& question) const {
+    return Connection(cluster_.conninfo(node, "postgres", "postgres")).value(question);
+  }
   void expect_as_before() {
     EXPECT_EQ(shown(*weir_, 0, "role"), "primary");
     EXPECT_EQ(from_primary(0, "SHOW default_transaction_read_only"), "off");
-    EXPECT_EQ(from_primary(0, "SELECT count(*) FROM pg_file_settings WHERE name = 'default_transaction_read_only'"), "0");
+    EXPECT_EQ(
+        from_primary(
+            0,
+            "SELECT count(*) FROM pg_file_settings WHERE name = 'default_transaction_read_only'"),
+        "0");
     Connection client(weir_->conninfo());
     EXPECT_TRUE(client.exec("INSERT INTO moved VALUES ('as before')").ok());
   }
@@ -65,9 +71,14 @@ TEST_P(SwitchoverTest, no_client_feels_it) {
   EXPECT_EQ(writers.compare(cluster_.conninfo(1)), "");
   EXPECT_EQ(shown(*weir_, 0, "status"), "down");
   EXPECT_EQ(from_primary(0, "SHOW default_transaction_read_only"), "on");
-  expect_soon("node 2 follows the new primary", [&] { return from_primary(1, "SELECT count(*) FROM pg_stat_replication WHERE application_name = 'n2' AND state = 'streaming'") == "1"; });
-  std::printf("%s: %d rows, longest pause of a client %lld ms; %s\n", GetParam(), writers.written(), static_cast<long long>(writers.longest_pause().count()),
-              desk.notices()[0].c_str());
+  expect_soon("node 2 follows the new primary", [&] {
+    return from_primary(
+               1,
+               "SELECT count(*) FROM pg_stat_replication WHERE application_name = 'n2' AND state = 'streaming'") ==
+           "1";
+  });
+  std::printf("%s: %d rows, longest pause of a client %lld ms; %s\n", GetParam(), writers.written(),
+              static_cast<long long>(writers.longest_pause().count()), desk.notices()[0].c_str());
 }
 
 TEST_P(SwitchoverTest, a_block_that_stays_open_stops_it) {
@@ -78,7 +89,11 @@ TEST_P(SwitchoverTest, a_block_that_stays_open_stops_it) {
   Writers writers(weir_->conninfo(), "moved");
   expect_soon("all write", [&] { return writers.went_on(0); });
   const Answer answer = Connection(console()).exec("SWITCHOVER TO 1 TIMEOUT 5");
-  EXPECT_NE(answer.message.find("1 client had a transaction open on node 0 for longer than 5 s: nothing is changed"), std::string::npos) << answer.text();
+  EXPECT_NE(
+      answer.message.find(
+          "1 client had a transaction open on node 0 for longer than 5 s: nothing is changed"),
+      std::string::npos)
+      << answer.text();
   const int before = writers.written();
   expect_soon("all write again", [&] { return writers.went_on(before); });
   slow.must("INSERT INTO moved VALUES ('slow, too')");
@@ -96,10 +111,16 @@ TEST_P(SwitchoverTest, nobody_is_detached_meanwhile) {
   Connection slow(weir_->conninfo());
   slow.must("BEGIN");
   slow.must("INSERT INTO moved VALUES ('slow')");
-  auto change = std::async(std::launch::async, [this] { return Connection(console()).exec("SWITCHOVER TO 1 TIMEOUT 60").tag; });
-  expect_soon("it waits for the transaction", [&] { return weir_->logged("switchover to node 1: Draining"); });
+  auto change = std::async(std::launch::async, [this] {
+    return Connection(console()).exec("SWITCHOVER TO 1 TIMEOUT 60").tag;
+  });
+  expect_soon("it waits for the transaction",
+              [&] { return weir_->logged("switchover to node 1: Draining"); });
   Connection desk(console());
-  for (const char* node : {"0", "1", "2"}) EXPECT_NE(desk.exec(std::string("DETACH NODE ") + node).message.find("is becoming the primary"), std::string::npos) << node;
+  for (const char* node : {"0", "1", "2"})
+    EXPECT_NE(desk.exec(std::string("DETACH NODE ") + node).message.find("is becoming the primary"),
+              std::string::npos)
+        << node;
   EXPECT_EQ(slow.exec("COMMIT").tag, "COMMIT");
   EXPECT_EQ(change.get(), "SWITCHOVER");
   EXPECT_EQ(shown(*weir_, 1, "role"), "primary");
@@ -110,7 +131,7 @@ TEST_P(SwitchoverTest, a_block_that_has_read_on_the_new_primary_can_write) {
   start({{"log_per_node_statement", "on"}});
   const std::string read = "/*pgweir: node=1*/ SELECT count(*) FROM moved";
   const auto begin_there = [&](Connection& client, const std::string& begin) {
-    expect_soon("a block on node 1", [&] {  // what it reads is looked up
+    expect_soon("a block on node 1", [&] { // what it reads is looked up
       client.must(begin);
       if (weir_->node_of(client, read) == 1) return true;
       client.must("ROLLBACK");
@@ -136,8 +157,9 @@ TEST_P(SwitchoverTest, the_target_dies) {
   start();
   Writers writers(weir_->conninfo(), "moved");
   expect_soon("all write", [&] { return writers.went_on(0); });
-  from_primary(1, "SELECT pg_wal_replay_pause()");  // so that it will not be done before
-  auto answer = std::async(std::launch::async, [&] { return Connection(console()).exec("SWITCHOVER TO 1 TIMEOUT 30"); });
+  from_primary(1, "SELECT pg_wal_replay_pause()"); // so that it will not be done before
+  auto answer = std::async(
+      std::launch::async, [&] { return Connection(console()).exec("SWITCHOVER TO 1 TIMEOUT 30"); });
   expect_soon("it replays", [&] { return weir_->logged("switchover to node 1: Following"); });
   cluster_.kill_hard(1);
   const Answer told = answer.get();
@@ -155,11 +177,14 @@ TEST_P(SwitchoverTest, the_primary_dies_and_it_becomes_a_failover) {
   Writers writers(weir_->conninfo(), "moved");
   expect_soon("all write", [&] { return writers.went_on(0); });
   from_primary(1, "SELECT pg_wal_replay_pause()");
-  auto answer = std::async(std::launch::async, [&] { return Connection(console()).exec("SWITCHOVER TO 1 TIMEOUT 30"); });
+  auto answer = std::async(
+      std::launch::async, [&] { return Connection(console()).exec("SWITCHOVER TO 1 TIMEOUT 30"); });
   expect_soon("it replays", [&] { return weir_->logged("switchover to node 1: Following"); });
   const std::string last = from_primary(0, "SELECT pg_current_wal_flush_lsn()");
   for (const int node : {1, 2}) {
-    expect_soon("a standby has all of it", [&] { return from_primary(node, "SELECT pg_last_wal_receive_lsn() >= '" + last + "'") == "t"; });
+    expect_soon("a standby has all of it", [&] {
+      return from_primary(node, "SELECT pg_last_wal_receive_lsn() >= '" + last + "'") == "t";
+    });
   }
   cluster_.kill_hard(0);
   const Answer told = answer.get();
@@ -200,13 +225,16 @@ TEST_P(SwitchoverTest, what_is_refused) {
   EXPECT_NE(desk.exec("SWITCHOVER TO 0").message.find("already primary node"), std::string::npos);
   EXPECT_NE(desk.exec("SWITCHOVER TO 2").message.find("forbid it"), std::string::npos);
   EXPECT_NE(desk.exec("SWITCHOVER TO 7").message.find("there is no node 7"), std::string::npos);
-  EXPECT_NE(desk.exec("DETACH NODE 0").message.find("it is the primary, and auto_promote is off"), std::string::npos);
+  EXPECT_NE(desk.exec("DETACH NODE 0").message.find("it is the primary, and auto_promote is off"),
+            std::string::npos);
   expect_as_before();
 }
 
-INSTANTIATE_TEST_SUITE_P(modes, SwitchoverTest, testing::Values("session", "transaction"), [](const auto& mode) { return std::string(mode.param); });
+INSTANTIATE_TEST_SUITE_P(modes, SwitchoverTest, testing::Values("session", "transaction"),
+                         [](const auto& mode) { return std::string(mode.param); });
 
-// ---------------------------------------------------------------------------------------------------------------- others
+// ----------------------------------------------------------------------------------------------------------------
+// others
 
 class FollowTest : public SwitchoverTest {};
 
@@ -216,7 +244,9 @@ TEST_P(FollowTest, a_promotion_by_others_is_followed_within_a_second) {
   client.must("INSERT INTO moved VALUES ('before')");
   cluster_.wait_replayed();
   cluster_.stop(0);
-  auto write = std::async(std::launch::async, [&] { return std::pair(client.exec("INSERT INTO moved VALUES ('after')"), Clock::now()); });
+  auto write = std::async(std::launch::async, [&] {
+    return std::pair(client.exec("INSERT INTO moved VALUES ('after')"), Clock::now());
+  });
   expect_soon("there is no primary", [&] { return shown(*weir_, 0, "reason") != ""; });
   cluster_.promote(1);
   const auto promoted = Clock::now();
@@ -236,12 +266,17 @@ TEST_P(FollowTest, what_does_not_come_along_is_not_read) {
   cluster_.stop(0);
   cluster_.promote(1);
   client.must("INSERT INTO moved VALUES ('after')");
-  expect_soon("it is noticed", [&] { return shown(*weir_, 2, "reason").find("does not follow") != std::string::npos; });
+  expect_soon("it is noticed", [&] {
+    return shown(*weir_, 2, "reason").find("does not follow") != std::string::npos;
+  });
   Connection reader(weir_->conninfo());
   for (int i = 0; i < 50; ++i) EXPECT_EQ(reader.value("SELECT count(*) FROM moved"), "2");
   cluster_.stop(2);
   cluster_.rebuild(2, 1);
-  expect_soon("it is read again", [&] { return weir_->node_of(*std::make_unique<Connection>(weir_->conninfo()), "SELECT count(*) FROM moved") == 2; });
+  expect_soon("it is read again", [&] {
+    return weir_->node_of(*std::make_unique<Connection>(weir_->conninfo()),
+                          "SELECT count(*) FROM moved") == 2;
+  });
 }
 
 // The old primary is a standby now, and nobody has told pgweir: health stands still.
@@ -259,15 +294,19 @@ TEST_P(FollowTest, a_standby_that_was_the_primary_gets_no_writes) {
   cluster_.start(0);
   cluster_.promote(1);
   Connection fresh(weir_->conninfo());
-  auto write = std::async(std::launch::async, [&] { return fresh.exec("INSERT INTO moved VALUES ('after')"); });
-  expect_soon("the client waits", [&] { return write.wait_for(std::chrono::milliseconds(300)) == std::future_status::timeout; });
+  auto write = std::async(std::launch::async,
+                          [&] { return fresh.exec("INSERT INTO moved VALUES ('after')"); });
+  expect_soon("the client waits", [&] {
+    return write.wait_for(std::chrono::milliseconds(300)) == std::future_status::timeout;
+  });
   ::kill(health[0], SIGCONT);
   const Answer answer = write.get();
   EXPECT_TRUE(answer.ok()) << answer.text();
   EXPECT_EQ(Connection(cluster_.conninfo(1)).value("SELECT count(*) FROM moved"), "2");
 }
 
-INSTANTIATE_TEST_SUITE_P(modes, FollowTest, testing::Values("session", "transaction"), [](const auto& mode) { return std::string(mode.param); });
+INSTANTIATE_TEST_SUITE_P(modes, FollowTest, testing::Values("session", "transaction"),
+                         [](const auto& mode) { return std::string(mode.param); });
 
 } // namespace
 } // namespace weir::test

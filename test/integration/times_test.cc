@@ -1,4 +1,5 @@
-// What clients, queries, transactions and server connections may take, and servers that cannot be reached.
+// What clients, queries, transactions and server connections may take, and servers that cannot be
+// reached.
 #include <gtest/gtest.h>
 #include <poll.h>
 
@@ -27,9 +28,10 @@ const std::string kOnPrimary = "/*NO LOAD BALANCE*/ SELECT pg_backend_pid()";
 class TimesTest : public testing::TestWithParam<const char*> {
 protected:
   Settings with(Settings more) const {
-    Settings settings{{"pool_mode", std::string("'") + GetParam() + "'"}, {"num_init_children", "1"}, {"log_per_node_statement", "off"}};
-    for (auto& [name, value] : more)
-      settings[name] = value;
+    Settings settings{{"pool_mode", std::string("'") + GetParam() + "'"},
+                      {"num_init_children", "1"},
+                      {"log_per_node_statement", "off"}};
+    for (auto& [name, value] : more) settings[name] = value;
     return settings;
   }
   bool lends() const { return std::string_view(GetParam()) == "transaction"; }
@@ -37,7 +39,9 @@ protected:
     weir.add_file("pgweir.conf", read_file(weir.config_file()) + sections);
     weir.start();
   }
-  static Connection server(const Cluster& cluster) { return Connection(cluster.conninfo(0, "postgres", "postgres")); }
+  static Connection server(const Cluster& cluster) {
+    return Connection(cluster.conninfo(0, "postgres", "postgres"));
+  }
   // The first answer: behind a FATAL libpq has one of its own.
   static Answer ask(Connection& client, const std::string& sql) {
     const auto answers = client.exec_all(sql);
@@ -47,8 +51,7 @@ protected:
   static Message last_words(RawClient& client, milliseconds least, milliseconds most) {
     const auto since = Clock::now();
     auto message = client.read(seconds(30));
-    while (message && message->tag != 'E')
-      message = client.read(seconds(30));
+    while (message && message->tag != 'E') message = client.read(seconds(30));
     const auto took = Clock::now() - since;
     EXPECT_TRUE(message.has_value());
     EXPECT_GE(took, least);
@@ -59,7 +62,8 @@ protected:
 
   const Cluster& cluster_ = Cluster::shared();
 };
-INSTANTIATE_TEST_SUITE_P(modes, TimesTest, testing::Values("transaction", "session"), [](const auto& one) { return one.param; });
+INSTANTIATE_TEST_SUITE_P(modes, TimesTest, testing::Values("transaction", "session"),
+                         [](const auto& one) { return one.param; });
 
 TEST_P(TimesTest, query_timeout) {
   Pgweir weir(cluster_, with({{"query_timeout", "1"}}));
@@ -75,7 +79,9 @@ TEST_P(TimesTest, query_timeout) {
   EXPECT_EQ(answer.detail.find("query_timeout is 1 s for user \"app\"."), 0U) << answer.detail;
   EXPECT_FALSE(slow.ok()) << "that connection is over";
   Connection direct = server(cluster_);
-  EXPECT_TRUE(expect_soon("the server has stopped", [&] { return direct.value("SELECT count(*) FROM pg_stat_activity WHERE pid = " + pid) == "0"; }));
+  EXPECT_TRUE(expect_soon("the server has stopped", [&] {
+    return direct.value("SELECT count(*) FROM pg_stat_activity WHERE pid = " + pid) == "0";
+  }));
   EXPECT_NE(other.value(kOnPrimary), pid);
   EXPECT_EQ(other.value("SELECT 1"), "1");
 }
@@ -87,8 +93,11 @@ TEST_P(TimesTest, query_timeout_in_the_middle_of_an_answer) {
   // A client that does not read its rows.
   Connection direct = server(cluster_);
   const std::string mark = "unread " + std::to_string(weir.port());
-  const std::string count = "SELECT count(*) FROM pg_stat_activity WHERE query LIKE '%" + mark + " %' AND pid <> pg_backend_pid()";
-  client.send(query("/*NO LOAD BALANCE*/ SELECT repeat('x', 1000) FROM generate_series(1, 10000000) /* " + mark + " */"));
+  const std::string count = "SELECT count(*) FROM pg_stat_activity WHERE query LIKE '%" + mark +
+                            " %' AND pid <> pg_backend_pid()";
+  client.send(
+      query("/*NO LOAD BALANCE*/ SELECT repeat('x', 1000) FROM generate_series(1, 10000000) /* " +
+            mark + " */"));
   // On a busy machine it may be over before anybody looks: its first bytes show that it ran.
   EXPECT_TRUE(client.read(seconds(30)).has_value());
   EXPECT_TRUE(expect_soon("it is over", [&] { return direct.value(count) == "0"; }));
@@ -105,7 +114,9 @@ TEST_P(TimesTest, query_timeout_of_a_user_and_by_reload) {
   const std::string before = read_file(weir.config_file());
   weir.add_file("pgweir.conf", "query_timeout = 1\n" + before);
   weir.signal(SIGHUP);
-  EXPECT_TRUE(expect_soon("reloaded", [&] { return Connection(weir.conninfo()).value("PGPOOL SHOW query_timeout").find('1') == 0; }));
+  EXPECT_TRUE(expect_soon("reloaded", [&] {
+    return Connection(weir.conninfo()).value("PGPOOL SHOW query_timeout").find('1') == 0;
+  }));
   EXPECT_EQ(ask(free, "SELECT pg_sleep(60)").sqlstate, "57014") << "a client that was there before";
 }
 
@@ -116,14 +127,16 @@ TEST_P(TimesTest, idle_transaction_timeout) {
     client.login();
     client.ask(query("BEGIN"));
     client.ask(query("LOCK TABLE written IN SHARE MODE /* held */"));
-    if (failed)
-      client.ask(query("SELECT 1/0"));
+    if (failed) client.ask(query("SELECT 1/0"));
     const Message words = last_words(client, milliseconds(900), seconds(10));
     EXPECT_EQ(words.field('S'), "FATAL");
     EXPECT_EQ(words.field('C'), "25P03");
     EXPECT_EQ(words.field('M'), "idle transaction timeout");
     EXPECT_TRUE(expect_soon("the lock is gone", [&] {
-      return Connection(cluster_.conninfo(0)).value("SELECT count(*) FROM pg_locks WHERE relation = 'written'::regclass AND mode = 'ShareLock'") == "0";
+      return Connection(cluster_.conninfo(0))
+                 .value(
+                     "SELECT count(*) FROM pg_locks WHERE relation = 'written'::regclass AND mode = 'ShareLock'") ==
+             "0";
     }));
   }
   // A block that no server has yet is a transaction too; a client that works is not idle.
@@ -144,8 +157,7 @@ TEST_P(TimesTest, transaction_timeout) {
   client.must("BEGIN");
   client.must(kOnPrimary);
   Answer answer;
-  do
-    answer = ask(client, "SELECT pg_sleep(0.1)");
+  do answer = ask(client, "SELECT pg_sleep(0.1)");
   while (answer.ok() && Clock::now() - since < seconds(30));
   EXPECT_EQ(answer.sqlstate, "25P04") << answer.text();
   EXPECT_EQ(answer.message, "transaction timeout");
@@ -155,7 +167,8 @@ TEST_P(TimesTest, transaction_timeout) {
   const auto begun = Clock::now();
   while (Clock::now() - begun < milliseconds(3500))
     ASSERT_TRUE(short_ones.exec("SELECT pg_sleep(0.05)").ok());
-  EXPECT_EQ(ask(short_ones, "SELECT pg_sleep(60)").sqlstate, "25P04") << "a statement is a transaction";
+  EXPECT_EQ(ask(short_ones, "SELECT pg_sleep(60)").sqlstate, "25P04")
+      << "a statement is a transaction";
 }
 
 TEST_P(TimesTest, client_idle_timeout_of_a_user) {
@@ -172,7 +185,10 @@ TEST_P(TimesTest, client_idle_timeout_of_a_user) {
 }
 
 TEST_P(TimesTest, who_waits_is_told_and_ended) {
-  Pgweir weir(cluster_, with({{"default_pool_size", "1"}, {"query_wait_notify", "1"}, {"query_wait_timeout", "60"}}), Pgweir::Unstarted{});
+  Pgweir weir(
+      cluster_,
+      with({{"default_pool_size", "1"}, {"query_wait_notify", "1"}, {"query_wait_timeout", "60"}}),
+      Pgweir::Unstarted{});
   start(weir, "[users]\napp = pool_mode=transaction\n");
   Connection holds(weir.conninfo());
   Connection waits(weir.conninfo());
@@ -185,14 +201,19 @@ TEST_P(TimesTest, who_waits_is_told_and_ended) {
   waits.must(kOnPrimary);
   ends.join();
   ASSERT_EQ(waits.notices().size(), 1U) << "once";
-  EXPECT_NE(waits.notices()[0].find("No server connection available in postgres backend, client being queued"), std::string::npos) << waits.notices()[0];
+  EXPECT_NE(waits.notices()[0].find(
+                "No server connection available in postgres backend, client being queued"),
+            std::string::npos)
+      << waits.notices()[0];
 }
 
-class LentTimesTest : public TimesTest {};  // elsewhere the login waits
-INSTANTIATE_TEST_SUITE_P(lent, LentTimesTest, testing::Values("transaction"), [](const auto& one) { return one.param; });
+class LentTimesTest : public TimesTest {}; // elsewhere the login waits
+INSTANTIATE_TEST_SUITE_P(lent, LentTimesTest, testing::Values("transaction"),
+                         [](const auto& one) { return one.param; });
 
 TEST_P(LentTimesTest, query_timeout_counts_the_wait) {
-  Pgweir weir(cluster_, with({{"default_pool_size", "1"}, {"query_wait_timeout", "60"}}), Pgweir::Unstarted{});
+  Pgweir weir(cluster_, with({{"default_pool_size", "1"}, {"query_wait_timeout", "60"}}),
+              Pgweir::Unstarted{});
   start(weir, "");
   Connection waits(weir.conninfo());
   Connection holds(weir.conninfo());
@@ -206,10 +227,12 @@ TEST_P(LentTimesTest, query_timeout_counts_the_wait) {
   holds.must("COMMIT");
 }
 
-// ------------------------------------------------------------------------------------------------------ server connections
+// ------------------------------------------------------------------------------------------------------
+// server connections
 
 class UpkeepTest : public TimesTest {};
-INSTANTIATE_TEST_SUITE_P(lent, UpkeepTest, testing::Values("transaction"), [](const auto& one) { return one.param; });
+INSTANTIATE_TEST_SUITE_P(lent, UpkeepTest, testing::Values("transaction"),
+                         [](const auto& one) { return one.param; });
 
 TEST_P(UpkeepTest, server_lifetime_under_load_harms_nobody) {
   Pgweir weir(cluster_, with({{"default_pool_size", "3"}, {"server_lifetime", "1"}}));
@@ -223,14 +246,14 @@ TEST_P(UpkeepTest, server_lifetime_under_load_harms_nobody) {
     clients.emplace_back([&] {
       Connection client(weir.conninfo());
       while (!stop) {
-        const Answer begun = client.exec("BEGIN; SELECT 1 FROM written WHERE false FOR UPDATE; SELECT pg_backend_pid()");
+        const Answer begun = client.exec(
+            "BEGIN; SELECT 1 FROM written WHERE false FOR UPDATE; SELECT pg_backend_pid()");
         const Answer ended = client.exec("SELECT pg_backend_pid(), pg_sleep(0.005)");
         const Answer over = client.exec("COMMIT");
         const std::lock_guard lock(mutex);
         if (!begun.ok() || !ended.ok() || !over.ok() || begun.value() != ended.value())
           errors += begun.text() + " / " + ended.text() + " / " + over.text() + "\n";
-        if (!errors.empty())
-          return;
+        if (!errors.empty()) return;
         pids.insert(ended.value());
         ++done;
       }
@@ -241,8 +264,7 @@ TEST_P(UpkeepTest, server_lifetime_under_load_harms_nobody) {
     return !errors.empty() || (pids.size() > 9 && done > 200 && Clock::now() - since > seconds(4));
   }));
   stop = true;
-  for (auto& client : clients)
-    client.join();
+  for (auto& client : clients) client.join();
   EXPECT_EQ(errors, "");
 }
 
@@ -255,16 +277,15 @@ TEST_P(UpkeepTest, those_of_one_age_are_closed_one_after_the_other) {
     clients.back()->must("BEGIN");
     clients.back()->must(kOnPrimary);
   }
-  for (auto& client : clients)
-    client->must("COMMIT");
+  for (auto& client : clients) client->must("COMMIT");
   Connection direct = server(cluster_);
-  const std::string children = "SELECT count(*) FROM pg_stat_activity WHERE datname = 'app2' AND usename = 'app'";
+  const std::string children =
+      "SELECT count(*) FROM pg_stat_activity WHERE datname = 'app2' AND usename = 'app'";
   ASSERT_EQ(direct.value(children), "3");
   std::vector<Clock::time_point> closed;
   EXPECT_TRUE(expect_soon("all are closed", [&] {
     const int left = std::stoi(direct.value(children));
-    while (static_cast<int>(closed.size()) < 3 - left)
-      closed.push_back(Clock::now());
+    while (static_cast<int>(closed.size()) < 3 - left) closed.push_back(Clock::now());
     return left == 0;
   }));
   ASSERT_EQ(closed.size(), 3U);
@@ -273,7 +294,8 @@ TEST_P(UpkeepTest, those_of_one_age_are_closed_one_after_the_other) {
 }
 
 TEST_P(UpkeepTest, server_check_query) {
-  Pgweir weir(cluster_, with({{"server_check_delay", "0"}, {"server_check_query", "'SELECT 1/0'"}}));
+  Pgweir weir(cluster_,
+              with({{"server_check_delay", "0"}, {"server_check_query", "'SELECT 1/0'"}}));
   Connection client(weir.conninfo());
   std::set<std::string> pids;
   // One that fails is used no more, and no client hears of it.
@@ -294,46 +316,57 @@ TEST_P(UpkeepTest, server_check_query) {
 }
 
 TEST_P(UpkeepTest, server_check_query_of_many_clients) {
-  Pgweir weir(cluster_, with({{"server_check_delay", "0"}, {"server_check_query", "'SELECT 1'"}, {"default_pool_size", "2"}}));
+  Pgweir weir(cluster_, with({{"server_check_delay", "0"},
+                              {"server_check_query", "'SELECT 1'"},
+                              {"default_pool_size", "2"}}));
   std::atomic<int> done{0};
   std::vector<std::thread> clients;
   for (int i = 0; i < 8; ++i)
     clients.emplace_back([&] {
       Connection client(weir.conninfo());
       for (int n = 0; n < 30; ++n)
-        if (client.exec(n % 2 == 0 ? kPid : kOnPrimary).ok())
-          ++done;
+        if (client.exec(n % 2 == 0 ? kPid : kOnPrimary).ok()) ++done;
     });
-  for (auto& client : clients)
-    client.join();
+  for (auto& client : clients) client.join();
   EXPECT_EQ(done, 8 * 30);
 }
 
 TEST_P(UpkeepTest, connect_query) {
   Pgweir weir(cluster_, with({}), Pgweir::Unstarted{});
   const std::string parameters = read_file(weir.config_file());
-  start(weir, "[databases]\napp = connect_query='SET work_mem = ''7MB'''\napp2 = connect_query='SELECT 1/0'\npostgres = connect_query='BEGIN'\n");
+  start(
+      weir,
+      "[databases]\napp = connect_query='SET work_mem = ''7MB'''\napp2 = connect_query='SELECT 1/0'\npostgres = connect_query='BEGIN'\n");
   Connection client(weir.conninfo());
   EXPECT_EQ(client.value("SHOW work_mem"), "7MB");
   EXPECT_EQ(client.value("/*NO LOAD BALANCE*/ SHOW work_mem"), "7MB");
   Connection other(weir.conninfo("app", "app2"));
   EXPECT_EQ(other.value("SELECT 1"), "1") << other.error();
-  EXPECT_TRUE(weir.logged("connect_query of database \"app2\" failed on node 0")) << "nobody's error, but logged";
+  EXPECT_TRUE(weir.logged("connect_query of database \"app2\" failed on node 0"))
+      << "nobody's error, but logged";
   Connection opened(weir.conninfo("app", "postgres"));
-  EXPECT_EQ(opened.value(kOnPrimary + ", now() <> statement_timestamp()").empty(), false) << opened.error();
+  EXPECT_EQ(opened.value(kOnPrimary + ", now() <> statement_timestamp()").empty(), false)
+      << opened.error();
   EXPECT_EQ(opened.exec(kOnPrimary).ok(), true);
   EXPECT_EQ(opened.transaction(), 'I');
-  EXPECT_EQ(server(cluster_).value("SELECT count(*) FROM pg_stat_activity WHERE datname = 'postgres' AND usename = 'app' AND state LIKE 'idle in%'"), "0");
+  EXPECT_EQ(
+      server(cluster_).value(
+          "SELECT count(*) FROM pg_stat_activity WHERE datname = 'postgres' AND usename = 'app' AND state LIKE 'idle in%'"),
+      "0");
   // Connections made by another one are not used any more.
-  weir.add_file("pgweir.conf", parameters + "[databases]\napp = connect_query='SET work_mem = ''8MB'''\n");
+  weir.add_file("pgweir.conf",
+                parameters + "[databases]\napp = connect_query='SET work_mem = ''8MB'''\n");
   weir.signal(SIGHUP);
-  EXPECT_TRUE(expect_soon("new connections", [&] { return client.value("/*NO LOAD BALANCE*/ SHOW work_mem") == "8MB"; }));
+  EXPECT_TRUE(expect_soon("new connections", [&] {
+    return client.value("/*NO LOAD BALANCE*/ SHOW work_mem") == "8MB";
+  }));
   EXPECT_EQ(client.value("SHOW work_mem"), "8MB");
 }
 
 // The next session on a connection that was reset has it too.
 TEST_P(TimesTest, connect_query_holds_for_the_next_session) {
-  Pgweir weir(cluster_, with({{"server_reset_query_always", "on"}, {"default_pool_size", "1"}}), Pgweir::Unstarted{});
+  Pgweir weir(cluster_, with({{"server_reset_query_always", "on"}, {"default_pool_size", "1"}}),
+              Pgweir::Unstarted{});
   start(weir, "[databases]\napp = connect_query='SET work_mem = ''7MB'''\n");
   std::string pid;
   for (int i = 0; i < 3; ++i) {
@@ -350,7 +383,8 @@ TEST_P(TimesTest, connect_query_holds_for_the_next_session) {
 
 TEST_P(UpkeepTest, connect_query_that_ends_the_connection) {
   Pgweir weir(cluster_, with({{"query_wait_timeout", "2"}}), Pgweir::Unstarted{});
-  start(weir, "[databases]\napp2 = connect_query='SELECT pg_terminate_backend(pg_backend_pid())'\n");
+  start(weir,
+        "[databases]\napp2 = connect_query='SELECT pg_terminate_backend(pg_backend_pid())'\n");
   Connection never(weir.conninfo("app", "app2"));
   EXPECT_FALSE(never.ok() && never.exec("SELECT 1").ok());
   Connection other(weir.conninfo());
@@ -365,7 +399,8 @@ TEST_P(UpkeepTest, server_reset_query_always) {
     const std::string pid = client.value(kOnPrimary);
     std::string said;
     wait_until([&] {
-      const Answer answer = direct.exec("SELECT query FROM pg_stat_activity WHERE state = 'idle' AND pid = " + pid);
+      const Answer answer =
+          direct.exec("SELECT query FROM pg_stat_activity WHERE state = 'idle' AND pid = " + pid);
       said = answer.value();
       return !said.empty();
     });
@@ -377,11 +412,13 @@ TEST_P(UpkeepTest, server_reset_query_always) {
   EXPECT_TRUE(expect_soon("reset after each", [&] { return last_said() == "DISCARD ALL"; }));
   EXPECT_EQ(client.value("SELECT 1"), "1");
   client.must("SET work_mem = '9MB'");
-  EXPECT_EQ(client.value("SHOW work_mem"), "9MB") << "what the client has set is its own all the same";
+  EXPECT_EQ(client.value("SHOW work_mem"), "9MB")
+      << "what the client has set is its own all the same";
 }
 
 class FastCloseTest : public TimesTest {};
-INSTANTIATE_TEST_SUITE_P(session, FastCloseTest, testing::Values("session"), [](const auto& one) { return one.param; });
+INSTANTIATE_TEST_SUITE_P(session, FastCloseTest, testing::Values("session"),
+                         [](const auto& one) { return one.param; });
 
 TEST_P(FastCloseTest, server_fast_close) {
   Pgweir weir(cluster_, with({}), Pgweir::Unstarted{});
@@ -394,22 +431,30 @@ TEST_P(FastCloseTest, server_fast_close) {
   busy.login();
   busy.ask(query("BEGIN"));
   busy.ask(query(kOnPrimary));
-  weir.add_file("pgweir.conf", parameters + "server_fast_close = on\n[databases]\napp = connect_query='SET work_mem = ''8MB'''\n");
+  weir.add_file(
+      "pgweir.conf",
+      parameters +
+          "server_fast_close = on\n[databases]\napp = connect_query='SET work_mem = ''8MB'''\n");
   weir.signal(SIGHUP);
-  EXPECT_EQ(last_words(idle, milliseconds(0), seconds(10)).field('M'), "database configuration changed");
-  EXPECT_EQ(outline(busy.ask(query("SELECT 1"))), "T D:1 C:SELECT 1 Z:T") << "not in the middle of a transaction";
+  EXPECT_EQ(last_words(idle, milliseconds(0), seconds(10)).field('M'),
+            "database configuration changed");
+  EXPECT_EQ(outline(busy.ask(query("SELECT 1"))), "T D:1 C:SELECT 1 Z:T")
+      << "not in the middle of a transaction";
   EXPECT_TRUE(busy.send(query("COMMIT")));
-  EXPECT_EQ(last_words(busy, milliseconds(0), seconds(10)).field('M'), "database configuration changed");
+  EXPECT_EQ(last_words(busy, milliseconds(0), seconds(10)).field('M'),
+            "database configuration changed");
   EXPECT_EQ(Connection(weir.conninfo()).value("/*NO LOAD BALANCE*/ SHOW work_mem"), "8MB");
 }
 
-// ------------------------------------------------------------------------------------------- servers that cannot be reached
+// -------------------------------------------------------------------------------------------
+// servers that cannot be reached
 
 class UnreachableTest : public testing::Test {
 protected:
   static Settings impatient() {
-    return {{"pool_mode", "'transaction'"}, {"num_init_children", "1"}, {"query_wait_timeout", "60"}, {"server_login_retry", "2"},
-            {"connect_timeout", "1000"}, {"health_check_period", "1"}};
+    return {{"pool_mode", "'transaction'"}, {"num_init_children", "1"},
+            {"query_wait_timeout", "60"},   {"server_login_retry", "2"},
+            {"connect_timeout", "1000"},    {"health_check_period", "1"}};
   }
   Cluster cluster_;
 };
@@ -418,8 +463,7 @@ TEST_F(UnreachableTest, without_any_server_nobody_waits_for_long) {
   Pgweir weir(cluster_, impatient());
   Connection client(weir.conninfo());
   client.must("INSERT INTO written(v) VALUES ('before')");
-  for (int node = kNodes - 1; node >= 0; --node)
-    cluster_.kill_hard(node);
+  for (int node = kNodes - 1; node >= 0; --node) cluster_.kill_hard(node);
   Answer answer;
   const auto since = Clock::now();
   EXPECT_TRUE(expect_soon("told why", [&] {
@@ -434,10 +478,12 @@ TEST_F(UnreachableTest, without_any_server_nobody_waits_for_long) {
     EXPECT_LE(Clock::now() - asked, seconds(4));
   }
   cluster_.start(0);
-  EXPECT_TRUE(expect_soon("back", [&] { return client.exec("INSERT INTO written(v) VALUES ('after')").ok(); }));
+  EXPECT_TRUE(expect_soon(
+      "back", [&] { return client.exec("INSERT INTO written(v) VALUES ('after')").ok(); }));
 }
 
-// The kernel takes the connection, and nobody answers. Health is made slow, so that the child is on its own.
+// The kernel takes the connection, and nobody answers. Health is made slow, so that the child is on
+// its own.
 TEST_F(UnreachableTest, a_server_that_does_not_answer_a_login) {
   Settings settings = impatient();
   settings["health_check_timeout"] = "60";
@@ -449,14 +495,17 @@ TEST_F(UnreachableTest, a_server_that_does_not_answer_a_login) {
   Connection stranger(weir.conninfo("weir_trust"));
   EXPECT_FALSE(stranger.ok());
   // Why, is told by its own login or by health's, whichever gives up first.
-  EXPECT_NE(stranger.error().find("server login has been failing, cached error: node 0 "), std::string::npos) << stranger.error();
+  EXPECT_NE(stranger.error().find("server login has been failing, cached error: node 0 "),
+            std::string::npos)
+      << stranger.error();
   EXPECT_GE(Clock::now() - since, milliseconds(1900));
   EXPECT_LE(Clock::now() - since, seconds(25));
   cluster_.thaw(0);
   EXPECT_TRUE(expect_soon("back", [&] { return Connection(weir.conninfo("weir_trust")).ok(); }));
 }
 
-// The server's process of an idle connection has frozen: server_check_query finds it out, and who waits gets another one.
+// The server's process of an idle connection has frozen: server_check_query finds it out, and who
+// waits gets another one.
 TEST_F(UnreachableTest, a_check_that_is_not_answered) {
   Settings settings = impatient();
   settings["server_check_delay"] = "0";
@@ -469,10 +518,10 @@ TEST_F(UnreachableTest, a_check_that_is_not_answered) {
   client.must("INSERT INTO written(v) VALUES ('before')");
   const auto leases = [&](const std::string& column) {
     const Answer pools = console.exec("SHOW POOLS");
-    const auto at = std::find(pools.columns.begin(), pools.columns.end(), column) - pools.columns.begin();
+    const auto at =
+        std::find(pools.columns.begin(), pools.columns.end(), column) - pools.columns.begin();
     for (const Row& row : pools.rows)
-      if (row[0] == "app" && row[1] == "app")
-        return row[static_cast<std::size_t>(at)].value_or("");
+      if (row[0] == "app" && row[1] == "app") return row[static_cast<std::size_t>(at)].value_or("");
     return std::string("none");
   };
   std::string frozen;
@@ -491,7 +540,8 @@ TEST_F(UnreachableTest, a_check_that_is_not_answered) {
   EXPECT_TRUE(expect_soon("its place is free", [&] { return leases("sv_closing") == "0"; }));
 }
 
-// Its place stays taken until the server has ended it: with one connection whoever waits is told so in time.
+// Its place stays taken until the server has ended it: with one connection whoever waits is told so
+// in time.
 TEST_F(UnreachableTest, a_check_that_is_not_answered_on_the_only_connection) {
   Settings settings = impatient();
   settings["server_check_delay"] = "0";
@@ -533,7 +583,8 @@ TEST_F(UnreachableTest, a_short_outage_is_waited_out) {
     const ResultPtr result(PQgetResult(client->raw()));
     good += to_answer(result.get()).ok() ? 1 : 0;
   }
-  EXPECT_GE(good, 38) << "a short outage is waited out; one or two may have been under way when it began";
+  EXPECT_GE(good, 38)
+      << "a short outage is waited out; one or two may have been under way when it began";
 }
 
 } // namespace

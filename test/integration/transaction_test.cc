@@ -26,7 +26,8 @@ protected:
       const auto wanted = direct.exec_all(text);
       const auto got = through.exec_all(text);
       ASSERT_EQ(got.size(), wanted.size()) << text;
-      for (std::size_t i = 0; i < got.size(); ++i) EXPECT_EQ(got[i].text(), wanted[i].text()) << text;
+      for (std::size_t i = 0; i < got.size(); ++i)
+        EXPECT_EQ(got[i].text(), wanted[i].text()) << text;
       EXPECT_EQ(through.transaction(), direct.transaction()) << text;
     }
   }
@@ -68,51 +69,85 @@ TEST_F(TransactionTest, the_first_write_goes_to_the_primary_alone) {
 }
 
 TEST_F(TransactionTest, settings_and_savepoints_move_too) {
-  same({"BEGIN", kRead, "SET LOCAL work_mem = '3MB'", "SAVEPOINT a", "SET application_name = 'moved'", kRead, "SAVEPOINT b", kRead,
-        "INSERT INTO written(v) VALUES ('x')", "SHOW work_mem", "SHOW application_name", "ROLLBACK TO b", "SELECT count(*) FROM written WHERE v = 'x'",
-        "ROLLBACK TO a", "SHOW application_name", "SHOW work_mem", "RELEASE a", "COMMIT", "SHOW application_name", "SHOW work_mem"});
+  same({"BEGIN",
+        kRead,
+        "SET LOCAL work_mem = '3MB'",
+        "SAVEPOINT a",
+        "SET application_name = 'moved'",
+        kRead,
+        "SAVEPOINT b",
+        kRead,
+        "INSERT INTO written(v) VALUES ('x')",
+        "SHOW work_mem",
+        "SHOW application_name",
+        "ROLLBACK TO b",
+        "SELECT count(*) FROM written WHERE v = 'x'",
+        "ROLLBACK TO a",
+        "SHOW application_name",
+        "SHOW work_mem",
+        "RELEASE a",
+        "COMMIT",
+        "SHOW application_name",
+        "SHOW work_mem"});
 }
 
 // A block keeps what it inherited by a chain even if it fails, and forgets what BEGIN said.
 TEST_F(TransactionTest, modes_of_chained_blocks) {
   const std::string never = "INSERT INTO written(v) VALUES ('never')";
   const std::string show = "SHOW transaction_read_only";
-  same({"BEGIN READ ONLY", kRead, "COMMIT AND CHAIN", never, "ROLLBACK AND CHAIN", show, never, "COMMIT"});
+  same({"BEGIN READ ONLY", kRead, "COMMIT AND CHAIN", never, "ROLLBACK AND CHAIN", show, never,
+        "COMMIT"});
   same({"BEGIN READ ONLY", kRead, never, "ROLLBACK AND CHAIN", show, "COMMIT"});
-  same({"BEGIN", "SET TRANSACTION READ ONLY", kRead, "COMMIT AND CHAIN", show, "SELECT 1/0", "COMMIT AND CHAIN", show, never, "ROLLBACK"});
-  same({"BEGIN READ ONLY", kRead, "COMMIT AND CHAIN", "SELECT txid_current() > 0", "SELECT 1/0", "ROLLBACK AND CHAIN", show, "ROLLBACK AND CHAIN", show, "COMMIT"});
-  same({"BEGIN ISOLATION LEVEL READ UNCOMMITTED", kRead, "SHOW transaction_isolation", "COMMIT AND CHAIN", "SHOW transaction_isolation", "COMMIT"});
+  same({"BEGIN", "SET TRANSACTION READ ONLY", kRead, "COMMIT AND CHAIN", show, "SELECT 1/0",
+        "COMMIT AND CHAIN", show, never, "ROLLBACK"});
+  same({"BEGIN READ ONLY", kRead, "COMMIT AND CHAIN", "SELECT txid_current() > 0", "SELECT 1/0",
+        "ROLLBACK AND CHAIN", show, "ROLLBACK AND CHAIN", show, "COMMIT"});
+  same({"BEGIN ISOLATION LEVEL READ UNCOMMITTED", kRead, "SHOW transaction_isolation",
+        "COMMIT AND CHAIN", "SHOW transaction_isolation", "COMMIT"});
 }
 
 TEST_F(TransactionTest, everything_else_in_a_block) {
   same({"BEGIN", "COMMIT"});
   same({"BEGIN", "ROLLBACK"});
   same({"START TRANSACTION", "END"});
-  same({"BEGIN", "COMMIT AND CHAIN", "SHOW transaction_read_only", "ROLLBACK AND CHAIN", kRead, "COMMIT"});
-  same({"BEGIN READ ONLY", "COMMIT AND CHAIN", "SHOW transaction_read_only", "INSERT INTO written(v) VALUES ('never')", "ROLLBACK"});
-  same({"BEGIN", "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE", "SHOW transaction_isolation", kRead, "COMMIT"});
-  same({"BEGIN", "SET TRANSACTION READ ONLY", "SHOW transaction_read_only", kRead, "DELETE FROM written", "ROLLBACK"});
+  same({"BEGIN", "COMMIT AND CHAIN", "SHOW transaction_read_only", "ROLLBACK AND CHAIN", kRead,
+        "COMMIT"});
+  same({"BEGIN READ ONLY", "COMMIT AND CHAIN", "SHOW transaction_read_only",
+        "INSERT INTO written(v) VALUES ('never')", "ROLLBACK"});
+  same({"BEGIN", "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE", "SHOW transaction_isolation",
+        kRead, "COMMIT"});
+  same({"BEGIN", "SET TRANSACTION READ ONLY", "SHOW transaction_read_only", kRead,
+        "DELETE FROM written", "ROLLBACK"});
   same({"BEGIN", kRead, "SHOW transaction_read_only", "SHOW transaction_isolation", "COMMIT"});
   same({"BEGIN", "BEGIN", "COMMIT", "COMMIT"});
   same({"BEGIN", kRead, "BEGIN", "COMMIT"});
   same({"BEGIN", kRead, "SELECT 1/0", kRead, "ROLLBACK", kRead});
-  same({"BEGIN", kRead, "SAVEPOINT s", "SELECT 1/0", "ROLLBACK TO s", kRead, "INSERT INTO written(v) VALUES ('y')", "ROLLBACK"});
+  same({"BEGIN", kRead, "SAVEPOINT s", "SELECT 1/0", "ROLLBACK TO s", kRead,
+        "INSERT INTO written(v) VALUES ('y')", "ROLLBACK"});
   same({"BEGIN", "SELECT nosuch FROM plain", "SELECT 1", "COMMIT", kRead});
   same({"BEGIN", kRead, "SELECT * FROM nosuch", "SELECT 1", "COMMIT", kRead});
   same({"BEGIN", kRead, "no SQL at all", "ROLLBACK"});
-  same({"BEGIN", kRead, "DECLARE c CURSOR FOR SELECT id FROM plain ORDER BY id", "FETCH 2 FROM c", kRead, "COMMIT"});
+  same({"BEGIN", kRead, "DECLARE c CURSOR FOR SELECT id FROM plain ORDER BY id", "FETCH 2 FROM c",
+        kRead, "COMMIT"});
   same({"BEGIN", kRead, "SELECT v FROM plain WHERE id = 2 FOR KEY SHARE", "COMMIT"});
   same({"BEGIN", kRead, "LOCK TABLE written IN ACCESS SHARE MODE", "COMMIT"});
-  same({"BEGIN", kRead, "CREATE TEMP TABLE mine AS SELECT 1 AS x", "SELECT x FROM mine", "ROLLBACK", "SELECT x FROM mine"});
-  same({"BEGIN", kRead, "PREPARE p AS SELECT 7", "EXECUTE p", "COMMIT", "EXECUTE p", "DEALLOCATE p"});
+  same({"BEGIN", kRead, "CREATE TEMP TABLE mine AS SELECT 1 AS x", "SELECT x FROM mine", "ROLLBACK",
+        "SELECT x FROM mine"});
+  same({"BEGIN", kRead, "PREPARE p AS SELECT 7", "EXECUTE p", "COMMIT", "EXECUTE p",
+        "DEALLOCATE p"});
   same({"BEGIN; " + kRead + "; COMMIT", kRead});
-  same({"BEGIN; " + kRead, "INSERT INTO written(v) VALUES ('z')", "SELECT count(*) FROM written WHERE v = 'z'", "ROLLBACK"});
-  same({"BEGIN", kRead + "; INSERT INTO written(v) VALUES ('z'); SELECT count(*) FROM written WHERE v = 'z'", "ROLLBACK"});
+  same({"BEGIN; " + kRead, "INSERT INTO written(v) VALUES ('z')",
+        "SELECT count(*) FROM written WHERE v = 'z'", "ROLLBACK"});
+  same({"BEGIN",
+        kRead + "; INSERT INTO written(v) VALUES ('z'); SELECT count(*) FROM written WHERE v = 'z'",
+        "ROLLBACK"});
   same({"BEGIN", "", kRead, "", "COMMIT"});
   same({"BEGIN", "SELECT pg_is_in_recovery()", "COMMIT"});
-  same({"BEGIN", kRead, "SELECT now() = transaction_timestamp(), now() <= clock_timestamp()", "COMMIT"});
+  same({"BEGIN", kRead, "SELECT now() = transaction_timestamp(), now() <= clock_timestamp()",
+        "COMMIT"});
   same({"BEGIN", kRead, "SET TRANSACTION READ WRITE", "ROLLBACK"});
-  same({"BEGIN", kRead, "SET LOCAL timezone TO DEFAULT", "SHOW timezone", "INSERT INTO written(v) VALUES ('t')", "SHOW timezone", "ROLLBACK"},
+  same({"BEGIN", kRead, "SET LOCAL timezone TO DEFAULT", "SHOW timezone",
+        "INSERT INTO written(v) VALUES ('t')", "SHOW timezone", "ROLLBACK"},
        " options='-c timezone=Asia/Tokyo'");
   same({"COMMIT", "ROLLBACK", "BEGIN", "SAVEPOINT a", "RELEASE a", "COMMIT", "SAVEPOINT a"});
 }
@@ -120,19 +155,26 @@ TEST_F(TransactionTest, everything_else_in_a_block) {
 // What a block on a standby has set, and what was undone.
 TEST_F(TransactionTest, settings_of_blocks_that_move_and_fail) {
   for (const char* end : {"ROLLBACK", "COMMIT"}) {
-    for (const char* step : {"selct", "INSERT INTO written(v) VALUES ('never')", "SELECT 1/0", "SELECT * FROM nosuch", "NOTIFY moved", "SELECT 1"}) {
+    for (const char* step : {"selct", "INSERT INTO written(v) VALUES ('never')", "SELECT 1/0",
+                             "SELECT * FROM nosuch", "NOTIFY moved", "SELECT 1"}) {
       for (const char* begin : {"BEGIN READ ONLY", "BEGIN"}) {
-        same({begin, kRead, "SET timezone = 'Asia/Tokyo'", "SET search_path = other, public", step, end, "SHOW timezone", "SHOW search_path", kRead,
-              "INSERT INTO written(v) VALUES ('after')", "SHOW timezone", kRead, "SHOW search_path"});
+        same({begin, kRead, "SET timezone = 'Asia/Tokyo'", "SET search_path = other, public", step,
+              end, "SHOW timezone", "SHOW search_path", kRead,
+              "INSERT INTO written(v) VALUES ('after')", "SHOW timezone", kRead,
+              "SHOW search_path"});
       }
     }
   }
   same({"BEGIN READ ONLY", kRead, "SET TRANSACTION READ WRITE", "ROLLBACK"});
-  same({"BEGIN READ ONLY", kRead, "SAVEPOINT s", kRead, "ROLLBACK TO s", "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE", "ROLLBACK"});
+  same({"BEGIN READ ONLY", kRead, "SAVEPOINT s", kRead, "ROLLBACK TO s",
+        "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE", "ROLLBACK"});
   same({"BEGIN READ ONLY", "SET TRANSACTION READ WRITE", "SHOW transaction_read_only", "ROLLBACK"});
-  same({"BEGIN READ ONLY", kRead, "SELECT 1/0", "ROLLBACK AND CHAIN", kRead, "INSERT INTO written(v) VALUES ('chained')", "ROLLBACK"});
-  same({"BEGIN READ ONLY", "SELECT 1/0", "COMMIT AND CHAIN", "SHOW transaction_read_only", "ROLLBACK"});
-  same({"BEGIN", "RESET ALL", kRead, "SET LOCAL timezone = 'UTC'", "INSERT INTO written(v) VALUES ('x')", "SHOW timezone", "COMMIT", "SHOW timezone"},
+  same({"BEGIN READ ONLY", kRead, "SELECT 1/0", "ROLLBACK AND CHAIN", kRead,
+        "INSERT INTO written(v) VALUES ('chained')", "ROLLBACK"});
+  same({"BEGIN READ ONLY", "SELECT 1/0", "COMMIT AND CHAIN", "SHOW transaction_read_only",
+        "ROLLBACK"});
+  same({"BEGIN", "RESET ALL", kRead, "SET LOCAL timezone = 'UTC'",
+        "INSERT INTO written(v) VALUES ('x')", "SHOW timezone", "COMMIT", "SHOW timezone"},
        " options='-c timezone=Asia/Tokyo'");
 }
 
@@ -141,11 +183,16 @@ TEST_F(TransactionTest, a_failed_block_ends_and_something_else_follows) {
   for (const char* begin : {"BEGIN", "BEGIN READ ONLY"}) {
     same({begin, kRead, "SELECT 1/0", "ROLLBACK; INSERT INTO written(v) VALUES ('behind')", kRead});
     same({begin, kRead, "SELECT 1/0", "COMMIT; INSERT INTO written(v) VALUES ('behind')", kRead});
-    same({begin, kRead, "SELECT 1/0", "COMMIT AND CHAIN; INSERT INTO written(v) VALUES ('behind')", "ROLLBACK"});
-    same({begin, kRead, "SELECT 1/0", "ROLLBACK; BEGIN; INSERT INTO written(v) VALUES ('behind')", "ROLLBACK"});
-    same({begin, kRead, "SELECT 1/0", "ROLLBACK AND CHAIN; INSERT INTO written(v) VALUES ('behind')", "ROLLBACK"});
-    same({begin, kRead, "SET LOCAL work_mem = '3MB'", "SAVEPOINT a", kRead, "SELECT 1/0", "ROLLBACK TO a; SHOW work_mem; NOTIFY behind", kRead, "COMMIT"});
-    same({begin, kRead, "SAVEPOINT a", "SELECT 1/0", "ROLLBACK TO a; INSERT INTO written(v) VALUES ('behind')", "ROLLBACK"});
+    same({begin, kRead, "SELECT 1/0", "COMMIT AND CHAIN; INSERT INTO written(v) VALUES ('behind')",
+          "ROLLBACK"});
+    same({begin, kRead, "SELECT 1/0", "ROLLBACK; BEGIN; INSERT INTO written(v) VALUES ('behind')",
+          "ROLLBACK"});
+    same({begin, kRead, "SELECT 1/0",
+          "ROLLBACK AND CHAIN; INSERT INTO written(v) VALUES ('behind')", "ROLLBACK"});
+    same({begin, kRead, "SET LOCAL work_mem = '3MB'", "SAVEPOINT a", kRead, "SELECT 1/0",
+          "ROLLBACK TO a; SHOW work_mem; NOTIFY behind", kRead, "COMMIT"});
+    same({begin, kRead, "SAVEPOINT a", "SELECT 1/0",
+          "ROLLBACK TO a; INSERT INTO written(v) VALUES ('behind')", "ROLLBACK"});
   }
 }
 
@@ -157,22 +204,60 @@ TEST_F(TransactionTest, extended_protocol) {
   const std::string write = parse("", "INSERT INTO written(v) VALUES ('extended')") + run("");
   const std::string commit = parse("", "COMMIT") + run("");
   const std::vector<std::string> batches = {
-      begin + sync(), read + sync(), commit + sync(),
-      begin + sync(), commit + sync(),
-      begin + read + sync(), write + sync(), read + sync(), parse("", "ROLLBACK") + run("") + sync(),
-      parse("b", "BEGIN") + describe('S', "b") + sync(), bind("", "b") + describe('P', "") + execute("") + sync(), read + sync(), commit + sync(),
-      run("b") + sync(), write + sync(), parse("", "ROLLBACK") + run("") + sync(),
-      parse("b", "BEGIN") + sync(),  // exists
-      parse("c", "COMMIT") + run("b") + run("c") + sync(), run("b") + sync(), run("c") + sync(),
+      begin + sync(),
+      read + sync(),
+      commit + sync(),
+      begin + sync(),
+      commit + sync(),
+      begin + read + sync(),
+      write + sync(),
+      read + sync(),
+      parse("", "ROLLBACK") + run("") + sync(),
+      parse("b", "BEGIN") + describe('S', "b") + sync(),
+      bind("", "b") + describe('P', "") + execute("") + sync(),
+      read + sync(),
+      commit + sync(),
+      run("b") + sync(),
+      write + sync(),
+      parse("", "ROLLBACK") + run("") + sync(),
+      parse("b", "BEGIN") + sync(), // exists
+      parse("c", "COMMIT") + run("b") + run("c") + sync(),
+      run("b") + sync(),
+      run("c") + sync(),
       begin + commit + begin + commit + sync(),
-      begin + sync(), parse("s", kRead) + describe('S', "s") + sync(), run("s") + sync(), close('S', "s") + sync(), commit + sync(),
-      begin + sync(), query("SELECT 1"), query("COMMIT"),
-      close('S', "b") + parse("b", "BEGIN READ ONLY") + run("b") + sync(), write + sync(), read + sync(), commit + sync(),
-      begin + flush() + sync(), commit + sync(),
-      query("BEGIN"), parse("", "SELECT id FROM plain ORDER BY id") + msg::bind("p", "") + execute("p", 3) + sync(), query("INSERT INTO written(v) VALUES ('portal')"), execute("p", 3) + sync(), query("ROLLBACK"),
-      begin + sync(), read + sync(), parse("", "SELECT 1/0") + run("") + sync(), parse("", "ROLLBACK") + run("") + begin + write + sync(), parse("", "ROLLBACK") + run("") + sync(),
-      parse("", "SELECT 1") + run("") + sync(), query("BEGIN"), query("COMMIT"), run("") + sync(),
-      parse("s1", "SELECT 1") + sync(), query("BEGIN"), query("selct"), close('S', "s1") + parse("s1", "BEGIN") + sync(), query("ROLLBACK"),
+      begin + sync(),
+      parse("s", kRead) + describe('S', "s") + sync(),
+      run("s") + sync(),
+      close('S', "s") + sync(),
+      commit + sync(),
+      begin + sync(),
+      query("SELECT 1"),
+      query("COMMIT"),
+      close('S', "b") + parse("b", "BEGIN READ ONLY") + run("b") + sync(),
+      write + sync(),
+      read + sync(),
+      commit + sync(),
+      begin + flush() + sync(),
+      commit + sync(),
+      query("BEGIN"),
+      parse("", "SELECT id FROM plain ORDER BY id") + msg::bind("p", "") + execute("p", 3) + sync(),
+      query("INSERT INTO written(v) VALUES ('portal')"),
+      execute("p", 3) + sync(),
+      query("ROLLBACK"),
+      begin + sync(),
+      read + sync(),
+      parse("", "SELECT 1/0") + run("") + sync(),
+      parse("", "ROLLBACK") + run("") + begin + write + sync(),
+      parse("", "ROLLBACK") + run("") + sync(),
+      parse("", "SELECT 1") + run("") + sync(),
+      query("BEGIN"),
+      query("COMMIT"),
+      run("") + sync(),
+      parse("s1", "SELECT 1") + sync(),
+      query("BEGIN"),
+      query("selct"),
+      close('S', "s1") + parse("s1", "BEGIN") + sync(),
+      query("ROLLBACK"),
       begin + sync() + read + sync() + write + sync() + parse("", "ROLLBACK") + run("") + sync(),
   };
   RawClient direct(cluster_.port(0));
@@ -183,18 +268,21 @@ TEST_F(TransactionTest, extended_protocol) {
     direct.send(batches[i]);
     through.send(batches[i]);
     const std::size_t syncs = i + 1 == batches.size() ? 4 : 1;
-    for (std::size_t n = 0; n < syncs; ++n) EXPECT_EQ(outline(through.read_to_ready()), outline(direct.read_to_ready())) << "batch " << i << ", answer " << n;
+    for (std::size_t n = 0; n < syncs; ++n)
+      EXPECT_EQ(outline(through.read_to_ready()), outline(direct.read_to_ready()))
+          << "batch " << i << ", answer " << n;
   }
 }
 
 // A standby that refuses something in a block is not the client's business.
 TEST_F(TransactionTest, a_refusal_moves_the_block) {
   Connection ddl(cluster_.conninfo(0));
-  ddl.must("CREATE OR REPLACE FUNCTION f_hidden_write() RETURNS int LANGUAGE plpgsql AS $$ BEGIN INSERT INTO written(v) VALUES ('hidden'); RETURN 1; END $$");
+  ddl.must(
+      "CREATE OR REPLACE FUNCTION f_hidden_write() RETURNS int LANGUAGE plpgsql AS $$ BEGIN INSERT INTO written(v) VALUES ('hidden'); RETURN 1; END $$");
   Pgweir weir(cluster_, {{"read_only_function_list", "'f_hidden_write'"}});
   Connection client(weir.conninfo());
   ASSERT_TRUE(weir.reaches_standby(client, kRead));
-  EXPECT_TRUE(wait_until([&] {  // until its facts are known and a standby gets it
+  EXPECT_TRUE(wait_until([&] { // until its facts are known and a standby gets it
     client.must("BEGIN");
     EXPECT_GT(weir.node_of(client, kRead), 0);
     client.must("SAVEPOINT s");
@@ -267,7 +355,8 @@ TEST(transaction, a_lost_standby_does_not_fail_the_block) {
   }
 }
 
-// BEGIN goes in front of the first statement, in the same write: where it fails the statement must not run.
+// BEGIN goes in front of the first statement, in the same write: where it fails the statement must
+// not run.
 TEST(transaction, a_begin_that_the_primary_refuses) {
   const Cluster& cluster = Cluster::shared();
   Meddler primary(cluster.port(0));
@@ -277,9 +366,10 @@ TEST(transaction, a_begin_that_the_primary_refuses) {
   for (const bool extended : {false, true}) {
     SCOPED_TRACE(extended ? "extended" : "simple");
     const auto insert = [&] {
-      return extended ? client.exec_params("INSERT INTO written(v) VALUES ($1)", {"never"}) : client.exec("INSERT INTO written(v) VALUES ('never')");
+      return extended ? client.exec_params("INSERT INTO written(v) VALUES ($1)", {"never"})
+                      : client.exec("INSERT INTO written(v) VALUES ('never')");
     };
-    ASSERT_TRUE(weir.reaches_standby(client, kRead));  // what was used before is known by now
+    ASSERT_TRUE(weir.reaches_standby(client, kRead)); // what was used before is known by now
     client.must("BEGIN");
     primary.change("BEGIN", "BEGIX");
     EXPECT_EQ(insert().sqlstate, "42601");
@@ -302,7 +392,8 @@ TEST(transaction, a_begin_that_the_primary_refuses) {
 TEST(transaction, a_begin_that_a_standby_refuses) {
   const Cluster& cluster = Cluster::shared();
   Meddler standby(cluster.port(1));
-  Pgweir weir(cluster, {{"backend_port1", std::to_string(standby.port())}, {"backend_weight2", "0"}});
+  Pgweir weir(cluster,
+              {{"backend_port1", std::to_string(standby.port())}, {"backend_weight2", "0"}});
   Connection client(weir.conninfo());
   ASSERT_TRUE(weir.reaches_standby(client, kRead));
   client.must("BEGIN");
@@ -326,7 +417,8 @@ protected:
     node_ = weir_.node_of(client_, kRead);
     EXPECT_GT(node_, 0);
     super_.emplace(cluster_.conninfo(node_, "postgres", "postgres"));
-    return std::stoi(super_->value("SELECT pid FROM pg_stat_activity WHERE application_name = 'victim'"));
+    return std::stoi(
+        super_->value("SELECT pid FROM pg_stat_activity WHERE application_name = 'victim'"));
   }
 
   const Cluster& cluster_ = Cluster::shared();
@@ -340,7 +432,10 @@ TEST_F(StandbyBackendTest, its_end_does_not_end_the_block) {
   client_.must("INSERT INTO written(v) VALUES ('known')");
   const int pid = begin_and_read();
   super_->must("SELECT pg_terminate_backend(" + std::to_string(pid) + ")");
-  expect_soon("it is gone", [&] { return super_->value("SELECT count(*) FROM pg_stat_activity WHERE pid = " + std::to_string(pid)) == "0"; });
+  expect_soon("it is gone", [&] {
+    return super_->value("SELECT count(*) FROM pg_stat_activity WHERE pid = " +
+                         std::to_string(pid)) == "0";
+  });
   client_.must("INSERT INTO written(v) VALUES ('after its end')");
   EXPECT_EQ(client_.transaction(), 'T');
   client_.must("COMMIT");

@@ -1,5 +1,5 @@
-// Three pgweirs that act as one through their own etcd, all on this machine: one leader, failures that count when they are agreed,
-// one promotion, and what operators do known everywhere.
+// Three pgweirs that act as one through their own etcd, all on this machine: one leader, failures
+// that count when they are agreed, one promotion, and what operators do known everywhere.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -25,10 +25,14 @@ constexpr std::chrono::seconds kLong{90};
 class WatchdogTest : public testing::Test {
 public:
   void SetUp() override {
-    if (std::system("command -v etcd >/dev/null 2>&1 || command -v /usr/bin/etcd >/dev/null 2>&1") != 0) GTEST_SKIP() << "etcd is not installed";
+    if (std::system(
+            "command -v etcd >/dev/null 2>&1 || command -v /usr/bin/etcd >/dev/null 2>&1") != 0)
+      GTEST_SKIP() << "etcd is not installed";
   }
   void make(Settings more = {}) {
-    Settings settings{{"use_watchdog", "on"}, {"admin_users", "'app'"}, {"auto_promote", "on"}, {"recovery_user", "'postgres'"}, {"health_check_timeout", "3"}, {"query_wait_timeout", "60"}};
+    Settings settings{{"use_watchdog", "on"},        {"admin_users", "'app'"},
+                      {"auto_promote", "on"},        {"recovery_user", "'postgres'"},
+                      {"health_check_timeout", "3"}, {"query_wait_timeout", "60"}};
     for (int id = 0; id < 3; ++id) {
       const std::string n = std::to_string(id);
       settings["hostname" + n] = "'127.0.0.1'";
@@ -38,8 +42,10 @@ public:
     settings_ = settings;
     for (std::size_t id = 0; id < 3; ++id) weirs_[id] = launched(static_cast<int>(id));
     for (auto& weir : weirs_) ASSERT_TRUE(weir->wait_ready());
-    expect_soon("one leads", [this] { return leader() >= 0; }, kLong);
-    expect_soon("all take writes", [this] { return writes(0) && writes(1) && writes(2); }, kLong);
+    expect_soon(
+        "one leads", [this] { return leader() >= 0; }, kLong);
+    expect_soon(
+        "all take writes", [this] { return writes(0) && writes(1) && writes(2); }, kLong);
   }
   std::unique_ptr<Pgweir> launched(int id) const {
     auto weir = std::make_unique<Pgweir>(cluster_, settings_, Pgweir::Unstarted{});
@@ -52,8 +58,10 @@ public:
     std::string all;
     Connection client(weir.conninfo());
     const Answer answer = client.exec("SHOW POOL_WATCHDOG");
-    const auto at = std::find(answer.columns.begin(), answer.columns.end(), "state") - answer.columns.begin();
-    for (const Row& row : answer.rows) all += row.at(static_cast<std::size_t>(at)).value_or("") + " ";
+    const auto at =
+        std::find(answer.columns.begin(), answer.columns.end(), "state") - answer.columns.begin();
+    for (const Row& row : answer.rows)
+      all += row.at(static_cast<std::size_t>(at)).value_or("") + " ";
     return all;
   }
   // etcd's peers, and its clients on the next one.
@@ -70,7 +78,9 @@ public:
   }
   int leader() const {
     for (std::size_t id = 0; id < 3; ++id)
-      if (weirs_[id] != nullptr && weirs_[id]->log().find(" -> Leader") != std::string::npos && leads(id)) return static_cast<int>(id);
+      if (weirs_[id] != nullptr && weirs_[id]->log().find(" -> Leader") != std::string::npos &&
+          leads(id))
+        return static_cast<int>(id);
     return -1;
   }
   bool writes(std::size_t id) const {
@@ -99,17 +109,21 @@ TEST_F(WatchdogTest, what_one_is_told_all_do) {
   make();
   Connection console(weirs_[1]->conninfo("app", "pgweir"));
   ASSERT_TRUE(console.exec("DETACH NODE 2").ok()) << console.error();
-  expect_soon("detached everywhere", [this] { return everywhere(2, "status") == "down down down "; });
+  expect_soon("detached everywhere",
+              [this] { return everywhere(2, "status") == "down down down "; });
   Connection another(weirs_[2]->conninfo("app", "pgweir"));
   ASSERT_TRUE(another.exec("ATTACH NODE 2").ok()) << another.error();
-  expect_soon("attached everywhere", [this] { return everywhere(2, "status").find("down") == std::string::npos; });
+  expect_soon("attached everywhere",
+              [this] { return everywhere(2, "status").find("down") == std::string::npos; });
 }
 
 // Clients write through all three while the primary dies: one promotion, and no row is lost.
 TEST_F(WatchdogTest, a_lost_primary_is_replaced_once) {
   {
     Connection server(cluster_.conninfo(0, "postgres", "app"));
-    ASSERT_TRUE(server.exec("CREATE TABLE agreed_rows (id text); ALTER TABLE agreed_rows OWNER TO app").ok());
+    ASSERT_TRUE(
+        server.exec("CREATE TABLE agreed_rows (id text); ALTER TABLE agreed_rows OWNER TO app")
+            .ok());
   }
   cluster_.wait_replayed();
   make();
@@ -118,10 +132,14 @@ TEST_F(WatchdogTest, a_lost_primary_is_replaced_once) {
   Writers third(weirs_[2]->conninfo(), "agreed_rows", 2);
   first.expect_progress("the start");
   cluster_.kill_hard(0);
-  expect_soon("a new primary everywhere", [this] {
-    const std::string roles = everywhere(1, "role") + everywhere(2, "role");
-    return roles == "primary primary primary standby standby standby " || roles == "standby standby standby primary primary primary ";
-  }, kLong);
+  expect_soon(
+      "a new primary everywhere",
+      [this] {
+        const std::string roles = everywhere(1, "role") + everywhere(2, "role");
+        return roles == "primary primary primary standby standby standby " ||
+               roles == "standby standby standby primary primary primary ";
+      },
+      kLong);
   for (Writers* writers : {&first, &second, &third}) writers->expect_progress("the failover");
   for (Writers* writers : {&first, &second, &third}) writers->stop();
   int promotions = 0;
@@ -140,7 +158,8 @@ TEST_F(WatchdogTest, a_leader_that_stops_hands_over) {
   weirs_[led]->stop();
   EXPECT_TRUE(weirs_[led]->logged("Leader -> Leaving"));
   weirs_[led].reset();
-  expect_soon("another leads", [this] { return leader() >= 0; }, kLong);
+  expect_soon(
+      "another leads", [this] { return leader() >= 0; }, kLong);
   for (std::size_t id = 0; id < 3; ++id)
     if (weirs_[id] != nullptr) {
       EXPECT_TRUE(writes(id));
@@ -150,28 +169,48 @@ TEST_F(WatchdogTest, a_leader_that_stops_hands_over) {
 // One more is added by a reload of each, and nobody stops for that.
 TEST_F(WatchdogTest, the_list_changes) {
   make();
-  expect_soon("all are there", [this] { return states(*weirs_[2]).find("LEADER") != std::string::npos && states(*weirs_[2]).size() == std::string("LEADER STANDBY STANDBY ").size(); }, kLong);
+  expect_soon(
+      "all are there",
+      [this] {
+        return states(*weirs_[2]).find("LEADER") != std::string::npos &&
+               states(*weirs_[2]).size() == std::string("LEADER STANDBY STANDBY ").size();
+      },
+      kLong);
   const std::string port = std::to_string(port_pair());
   settings_.insert({{"hostname3", "'127.0.0.1'"}, {"wd_port3", port}});
   for (const auto& weir : weirs_) {
     weir->set("hostname3", "'127.0.0.1'");
     weir->set("wd_port3", port);
     weir->reload();
-    expect_soon("it knows the new one", [&] { return states(*weir).find("DEAD") != std::string::npos; }, kLong);
-    expect_soon("it takes writes", [&] {
-      Connection client(weir->conninfo());
-      return client.exec("CREATE TEMP TABLE t (i int)").ok();
-    }, kLong);
+    expect_soon(
+        "it knows the new one", [&] { return states(*weir).find("DEAD") != std::string::npos; },
+        kLong);
+    expect_soon(
+        "it takes writes",
+        [&] {
+          Connection client(weir->conninfo());
+          return client.exec("CREATE TEMP TABLE t (i int)").ok();
+        },
+        kLong);
   }
   const auto fourth = launched(3);
   ASSERT_TRUE(fourth->wait_ready());
-  for (const Pgweir* weir : std::initializer_list<const Pgweir*>{weirs_[0].get(), weirs_[1].get(), weirs_[2].get(), fourth.get()}) {
-    EXPECT_TRUE(expect_soon("one leads three", [&] { return states(*weir).size() == std::string("LEADER STANDBY STANDBY STANDBY ").size() && states(*weir).find("LEADER") != std::string::npos; }, kLong)) << states(*weir);
+  for (const Pgweir* weir : std::initializer_list<const Pgweir*>{weirs_[0].get(), weirs_[1].get(),
+                                                                 weirs_[2].get(), fourth.get()}) {
+    EXPECT_TRUE(expect_soon(
+        "one leads three",
+        [&] {
+          return states(*weir).size() == std::string("LEADER STANDBY STANDBY STANDBY ").size() &&
+                 states(*weir).find("LEADER") != std::string::npos;
+        },
+        kLong))
+        << states(*weir);
   }
   // Nobody can be taken off its own list.
   weirs_[0]->set("hostname0", "''");
   weirs_[0]->reload();
-  expect_soon("that is refused", [this] { return weirs_[0]->logged("stop it before you take it off"); });
+  expect_soon("that is refused",
+              [this] { return weirs_[0]->logged("stop it before you take it off"); });
 }
 
 // The other two machines stand still: nobody can tell what they are up to.
@@ -188,15 +227,21 @@ TEST_F(WatchdogTest, who_is_left_alone_takes_no_writes) {
   open.must("INSERT INTO written(v) VALUES ('alone')");
   const std::size_t before = weirs_[0]->log_size();
   signal_others(SIGSTOP);
-  expect_soon("it notices", [&] { return weirs_[0]->log().find("out of touch", before) != std::string::npos; });
+  expect_soon("it notices",
+              [&] { return weirs_[0]->log().find("out of touch", before) != std::string::npos; });
   EXPECT_EQ(open.exec("COMMIT").sqlstate, "25006");
   EXPECT_EQ(open.exec("SELECT 1").value(), "1");
-  EXPECT_EQ(Connection(cluster_.conninfo(0)).value("SELECT count(*) FROM written WHERE v = 'alone'"), "0");
+  EXPECT_EQ(
+      Connection(cluster_.conninfo(0)).value("SELECT count(*) FROM written WHERE v = 'alone'"),
+      "0");
   Connection client(weirs_[0]->conninfo());
-  expect_soon("writes are refused", [&] { return client.exec("CREATE TEMP TABLE gone (i int)").sqlstate == "25006"; }, kLong);
+  expect_soon(
+      "writes are refused",
+      [&] { return client.exec("CREATE TEMP TABLE gone (i int)").sqlstate == "25006"; }, kLong);
   EXPECT_EQ(client.exec("SELECT 1").value(), "1");
   signal_others(SIGCONT);
-  expect_soon("and taken again", [&] { return writes(0); }, kLong);
+  expect_soon(
+      "and taken again", [&] { return writes(0); }, kLong);
 }
 
 TEST_F(WatchdogTest, a_switchover_waits_for_transactions_of_the_others) {
@@ -207,13 +252,19 @@ TEST_F(WatchdogTest, a_switchover_waits_for_transactions_of_the_others) {
   slow.must("BEGIN");
   slow.must("INSERT INTO written(v) VALUES ('slow')");
   Connection console(weirs_[led]->conninfo("app", "pgweir"));
-  EXPECT_NE(console.exec("SWITCHOVER TO 1 TIMEOUT 3").message.find("nothing is changed"), std::string::npos);
-  expect_soon("all is as before", [this] { return writes(0) && writes(1) && writes(2) && everywhere(1, "status").find("down") == std::string::npos; });
-  auto change = std::async(std::launch::async, [&] { return console.exec("SWITCHOVER TO 2 TIMEOUT 60").tag; });
+  EXPECT_NE(console.exec("SWITCHOVER TO 1 TIMEOUT 3").message.find("nothing is changed"),
+            std::string::npos);
+  expect_soon("all is as before", [this] {
+    return writes(0) && writes(1) && writes(2) &&
+           everywhere(1, "status").find("down") == std::string::npos;
+  });
+  auto change = std::async(std::launch::async,
+                           [&] { return console.exec("SWITCHOVER TO 2 TIMEOUT 60").tag; });
   expect_soon("it is decided", [&] { return other.logged("Switch node 2"); });
   EXPECT_EQ(slow.exec("COMMIT").tag, "COMMIT");
   EXPECT_EQ(change.get(), "SWITCHOVER");
-  EXPECT_EQ(Connection(cluster_.conninfo(2)).value("SELECT count(*) FROM written WHERE v = 'slow'"), "1");
+  EXPECT_EQ(Connection(cluster_.conninfo(2)).value("SELECT count(*) FROM written WHERE v = 'slow'"),
+            "1");
 }
 
 TEST_F(WatchdogTest, a_frozen_parent_stands_in_nobodys_way) {
@@ -221,16 +272,19 @@ TEST_F(WatchdogTest, a_frozen_parent_stands_in_nobodys_way) {
   const auto led = static_cast<std::size_t>(leader());
   weirs_[led]->signal(SIGSTOP);
   cluster_.kill_hard(0);
-  expect_soon("the others fail over", [&] { return writes((led + 1) % 3); }, kLong);
+  expect_soon(
+      "the others fail over", [&] { return writes((led + 1) % 3); }, kLong);
   weirs_[led]->signal(SIGCONT);
-  expect_soon("it comes back", [&] { return writes(led); }, kLong);
+  expect_soon(
+      "it comes back", [&] { return writes(led); }, kLong);
 }
 
 TEST_F(WatchdogTest, all_of_etcd_loses_its_data) {
   make({{"wd_etcd_directory", "'store'"}});
   Connection console(weirs_[0]->conninfo("app", "pgweir"));
   console.must("DETACH NODE 2");
-  expect_soon("detached everywhere", [this] { return everywhere(2, "status") == "down down down "; });
+  expect_soon("detached everywhere",
+              [this] { return everywhere(2, "status") == "down down down "; });
   std::vector<pid_t> members;
   for (const auto& weir : weirs_) {
     for (const pid_t pid : process_tree(weir->pid())) {
@@ -241,7 +295,12 @@ TEST_F(WatchdogTest, all_of_etcd_loses_its_data) {
   ASSERT_EQ(members.size(), 3U);
   for (const pid_t pid : members) ::kill(pid, SIGKILL);
   console.must("DETACH NODE 1");
-  expect_soon("they agree again", [this] { return everywhere(1, "status") == "down down down " && writes(0) && writes(1) && writes(2); }, kLong);
+  expect_soon(
+      "they agree again",
+      [this] {
+        return everywhere(1, "status") == "down down down " && writes(0) && writes(1) && writes(2);
+      },
+      kLong);
   EXPECT_EQ(everywhere(2, "status"), "down down down ");
 }
 
@@ -249,13 +308,19 @@ TEST_F(WatchdogTest, a_switchover_whose_leader_dies_is_undone) {
   make({{"log_min_messages", "info"}});
   const auto led = static_cast<std::size_t>(leader());
   Connection(cluster_.conninfo(1, "postgres")).must("SELECT pg_wal_replay_pause()");
-  auto change = std::async(std::launch::async, [&] { Connection(weirs_[led]->conninfo("app", "pgweir")).exec("SWITCHOVER TO 1 TIMEOUT 60"); });
-  expect_soon("the primary is closed", [&] { return weirs_[led]->logged("switchover to node 1: Following"); });
+  auto change = std::async(std::launch::async, [&] {
+    Connection(weirs_[led]->conninfo("app", "pgweir")).exec("SWITCHOVER TO 1 TIMEOUT 60");
+  });
+  expect_soon("the primary is closed",
+              [&] { return weirs_[led]->logged("switchover to node 1: Following"); });
   for (const pid_t pid : process_tree(weirs_[led]->pid())) ::kill(pid, SIGKILL);
   weirs_[led]->wait_end();
-  expect_soon("the others write again", [&] { return writes((led + 1) % 3) && writes((led + 2) % 3); }, kLong);
+  expect_soon(
+      "the others write again", [&] { return writes((led + 1) % 3) && writes((led + 2) % 3); },
+      kLong);
   weirs_[led]->launch();
-  expect_soon("and so does it", [&] { return writes(led); }, kLong);
+  expect_soon(
+      "and so does it", [&] { return writes(led); }, kLong);
 }
 
 } // namespace

@@ -1,4 +1,5 @@
-// Real etcd members as pgweir runs them, three on loopback: founded, killed, wiped, damaged, frozen and removed.
+// Real etcd members as pgweir runs them, three on loopback: founded, killed, wiped, damaged, frozen
+// and removed.
 #include <filesystem>
 #include <fstream>
 
@@ -7,9 +8,9 @@
 namespace weir::test {
 namespace {
 
+using std::chrono::seconds;
 using watchdog::EtcdMember;
 using watchdog::MemberSettings;
-using std::chrono::seconds;
 namespace fs = std::filesystem;
 
 TEST_F(MemberTest, AMajorityIsEnoughAndTheThirdMayComeLater) {
@@ -64,7 +65,8 @@ TEST_F(MemberTest, WhatIsKilledWipedDamagedOrRemovedComesBack) {
     log << "no longer what was written";
   }
   start(0);
-  EXPECT_TRUE(reached([&] { return member(0)->state().find("damaged") != std::string::npos; })) << states();
+  EXPECT_TRUE(reached([&] { return member(0)->state().find("damaged") != std::string::npos; }))
+      << states();
   EXPECT_TRUE(reached([&] { return all_work(); })) << "damaged: " << states();
 }
 
@@ -88,10 +90,11 @@ TEST_F(MemberTest, WhoIsNotConfiguredAndNotThereDoesNotCount) {
     watchdog::HttpClient http(loop_);
     http.use_tls(*watchdog::client_context(member(0)->credentials()), false);
     std::size_t count = 0;
-    http.call({"127.0.0.1", machines_[0].port, true}, {"/members"}, [&](const watchdog::HttpAnswer& answer) {
-      const auto list = watchdog::read_peer_list(answer.body);
-      count = list ? list->size() : 99;
-    });
+    http.call({"127.0.0.1", machines_[0].port, true}, {"/members"},
+              [&](const watchdog::HttpAnswer& answer) {
+                const auto list = watchdog::read_peer_list(answer.body);
+                count = list ? list->size() : 99;
+              });
     EXPECT_TRUE(reached([&] { return count != 0; }));
     return count;
   };
@@ -114,5 +117,5 @@ TEST_F(MemberTest, NothingIsListenedOnWithoutAKeyButLoopback) {
   EXPECT_NE(refused.error().hint.find("wd_authkey"), std::string::npos);
 }
 
-}  // namespace
-}  // namespace weir::test
+} // namespace
+} // namespace weir::test

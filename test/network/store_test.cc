@@ -13,7 +13,7 @@ using namespace watchdog;
 constexpr Milliseconds kWithin{1000};
 
 class StoreTest : public MemberTest {
- protected:
+protected:
   void SetUp() override {
     MemberTest::SetUp();
     if (IsSkipped()) return;
@@ -26,13 +26,13 @@ class StoreTest : public MemberTest {
     MemberTest::TearDown();
   }
   std::unique_ptr<EtcdClient> connect(int machine) {
-    auto made = EtcdClient::make(loop_, {member(machine)->endpoints(), member(machine)->credentials()});
+    auto made =
+        EtcdClient::make(loop_, {member(machine)->endpoints(), member(machine)->credentials()});
     EXPECT_TRUE(made);
     return *std::move(made);
   }
 
-  template <typename Answer, typename Ask>
-  Answer wait(Ask ask) {
+  template <typename Answer, typename Ask> Answer wait(Ask ask) {
     std::optional<Answer> got;
     ask([&](const Answer& answer) { got = answer; });
     EXPECT_TRUE(reached([&] { return got.has_value(); }));
@@ -44,7 +44,9 @@ class StoreTest : public MemberTest {
   KvAnswer commit(const Transaction& transaction) {
     return wait<KvAnswer>([&](auto take) { store_->commit(transaction, kWithin, take); });
   }
-  KvAnswer put(const std::string& key, const std::string& value, LeaseId lease = 0) { return commit({{}, {{key, value, lease}}, {}}); }
+  KvAnswer put(const std::string& key, const std::string& value, LeaseId lease = 0) {
+    return commit({{}, {{key, value, lease}}, {}});
+  }
   // Who has lost its lease or its leader may need some tries.
   bool writes_again() {
     return reached([&] { return put("again", "x").ok(); }, seconds(10));
@@ -55,15 +57,19 @@ class StoreTest : public MemberTest {
 
 TEST_F(StoreTest, ComparesWritesAndWatches) {
   std::vector<WatchNews> news;
-  const auto watch = store_->watch(keys_under("a/"), 1, kWithin, [&](const WatchNews& it) { news.push_back(it); });
-  const Transaction create{{{"a/1", Compare::What::Created, 0}}, {{"a/1", std::string("\0\xff\"", 3), 0}}, {}};
+  const auto watch =
+      store_->watch(keys_under("a/"), 1, kWithin, [&](const WatchNews& it) { news.push_back(it); });
+  const Transaction create{
+      {{"a/1", Compare::What::Created, 0}}, {{"a/1", std::string("\0\xff\"", 3), 0}}, {}};
   const KvAnswer first = commit(create);
   EXPECT_TRUE(first.ok()) << first.message;
   EXPECT_EQ(commit(create).status, KvStatus::CompareFailed);
   const RangeAnswer found = get("a/1");
   ASSERT_EQ(found.found.size(), 1U) << found.message;
-  EXPECT_EQ(found.found[0], (KeyValue{"a/1", std::string("\0\xff\"", 3), first.revision, first.revision, 0}));
-  EXPECT_TRUE(commit({{{"a/1", Compare::What::Modified, first.revision}}, {}, {keys_under("a/")}}).ok());
+  EXPECT_EQ(found.found[0],
+            (KeyValue{"a/1", std::string("\0\xff\"", 3), first.revision, first.revision, 0}));
+  EXPECT_TRUE(
+      commit({{{"a/1", Compare::What::Modified, first.revision}}, {}, {keys_under("a/")}}).ok());
   EXPECT_TRUE(get("a/1").found.empty());
   const auto changes = [&] {
     std::size_t count = 0;
@@ -76,16 +82,20 @@ TEST_F(StoreTest, ComparesWritesAndWatches) {
 }
 
 TEST_F(StoreTest, LeasesEndAndTakeTheirKeys) {
-  const LeaseAnswer lease = wait<LeaseAnswer>([&](auto take) { store_->grant(seconds(1), kWithin, take); });
+  const LeaseAnswer lease =
+      wait<LeaseAnswer>([&](auto take) { store_->grant(seconds(1), kWithin, take); });
   ASSERT_TRUE(lease.ok()) << lease.message;
   EXPECT_GE(lease.ttl, seconds(1));
   EXPECT_TRUE(put("mine", "x", lease.lease).ok());
-  const auto keep = [&] { return wait<LeaseAnswer>([&](auto take) { store_->keep_alive(lease.lease, kWithin, take); }); };
+  const auto keep = [&] {
+    return wait<LeaseAnswer>([&](auto take) { store_->keep_alive(lease.lease, kWithin, take); });
+  };
   EXPECT_TRUE(keep().ok());
   EXPECT_TRUE(reached([&] { return get("mine").ok() && get("mine").found.empty(); }));
   EXPECT_EQ(keep().status, KvStatus::LeaseGone);
   EXPECT_EQ(put("mine", "x", lease.lease).status, KvStatus::LeaseGone);
-  const KvAnswer gone = wait<KvAnswer>([&](auto take) { store_->revoke(lease.lease, kWithin, take); });
+  const KvAnswer gone =
+      wait<KvAnswer>([&](auto take) { store_->revoke(lease.lease, kWithin, take); });
   EXPECT_EQ(gone.status, KvStatus::LeaseGone);
 }
 
@@ -93,16 +103,20 @@ TEST_F(StoreTest, GoesOnWhenTheMemberThatServesItIsKilledOrFrozen) {
   for (const int signal : {SIGKILL, SIGSTOP}) {
     ASSERT_TRUE(writes_again());
     const int serving = store_->endpoint().port;
-    const int machine = static_cast<int>(std::ranges::find(machines_, serving - 1, &MemberMachine::port) - machines_.begin());
+    const int machine = static_cast<int>(
+        std::ranges::find(machines_, serving - 1, &MemberMachine::port) - machines_.begin());
     std::vector<WatchNews> news;
-    const auto watch = store_->watch({"k", ""}, 1, kWithin, [&](const WatchNews& it) { news.push_back(it); });
+    const auto watch =
+        store_->watch({"k", ""}, 1, kWithin, [&](const WatchNews& it) { news.push_back(it); });
     EXPECT_TRUE(reached([&] { return !news.empty(); }));
     const Monotonic before = monotonic_now();
     ::kill(etcd(machine), signal);
     EXPECT_TRUE(writes_again()) << strsignal(signal);
-    std::printf("%s: writes again after %.1f s\n", strsignal(signal), std::chrono::duration<double>(monotonic_now() - before).count());
+    std::printf("%s: writes again after %.1f s\n", strsignal(signal),
+                std::chrono::duration<double>(monotonic_now() - before).count());
     EXPECT_NE(store_->endpoint().port, serving);
-    EXPECT_TRUE(reached([&] { return !news.back().ok(); })) << "a watch that would have been silent for ever";
+    EXPECT_TRUE(reached([&] { return !news.back().ok(); }))
+        << "a watch that would have been silent for ever";
     EXPECT_TRUE(reached([&] { return all_work(); })) << states();
   }
 }
@@ -121,7 +135,7 @@ TEST_F(StoreTest, WithoutAMajorityNothingIsDoneAndAnswersComeInTime) {
 TEST_F(StoreTest, StrangersAreNotServed) {
   const auto authority = Authority::derive("another secret");
   auto stranger = authority->sign({});
-  stranger->authority = member(0)->credentials().authority;  // they take the server for what it is
+  stranger->authority = member(0)->credentials().authority; // they take the server for what it is
   store_ = *EtcdClient::make(loop_, {member(0)->endpoints(), *stranger});
   EXPECT_EQ(get("a").status, KvStatus::Unknown);
   store_ = *EtcdClient::make(loop_, {member(0)->endpoints(), {stranger->authority, "", ""}});
@@ -130,5 +144,5 @@ TEST_F(StoreTest, StrangersAreNotServed) {
   EXPECT_EQ(get("a").status, KvStatus::Unknown);
 }
 
-}  // namespace
-}  // namespace weir::test
+} // namespace
+} // namespace weir::test

@@ -1,5 +1,6 @@
-// Three pgweirs on machines of their own and a client that reaches them by the virtual address, while machines die, freeze and lose
-// their links. At no moment do two of them have the address, and the client is served again.
+// Three pgweirs on machines of their own and a client that reaches them by the virtual address,
+// while machines die, freeze and lose their links. At no moment do two of them have the address,
+// and the client is served again.
 #include <gtest/gtest.h>
 
 #include <array>
@@ -25,12 +26,13 @@ using std::chrono::seconds;
 
 constexpr int kMachines = 3;
 constexpr int kClient = kMachines;
-constexpr seconds kLong{90};  // the machine may be busy: how long it takes is told, not judged
+constexpr seconds kLong{90}; // the machine may be busy: how long it takes is told, not judged
 
 // Looks every 10 ms who has the address.
 class Observer {
- public:
-  Observer(const Network& network, std::string address) : network_(network), address_(std::move(address)), thread_([this] { watch(); }) {}
+public:
+  Observer(const Network& network, std::string address)
+      : network_(network), address_(std::move(address)), thread_([this] { watch(); }) {}
   ~Observer() {
     done_ = true;
     thread_.join();
@@ -38,11 +40,11 @@ class Observer {
   Observer(const Observer&) = delete;
   Observer& operator=(const Observer&) = delete;
 
-  int holder() const { return holder_; }  // -1: nobody
+  int holder() const { return holder_; } // -1: nobody
   int most() const { return most_; }
   int looks() const { return looks_; }
 
- private:
+private:
   void watch() {
     while (!done_) {
       int count = 0;
@@ -69,8 +71,9 @@ class Observer {
 
 // Connects and writes again and again.
 class Visitor {
- public:
-  Visitor(const Network& network, std::string conninfo) : network_(network), conninfo_(std::move(conninfo)), thread_([this] { visit(); }) {}
+public:
+  Visitor(const Network& network, std::string conninfo)
+      : network_(network), conninfo_(std::move(conninfo)), thread_([this] { visit(); }) {}
   ~Visitor() {
     done_ = true;
     thread_.join();
@@ -82,7 +85,7 @@ class Visitor {
   // Since the last call: the longest time between two that were served.
   double longest_pause() { return longest_ms_.exchange(0) / 1000.0; }
 
- private:
+private:
   void visit() {
     const InNetwork inside(network_.fd(kClient));
     auto last = Clock::now();
@@ -91,7 +94,8 @@ class Visitor {
         Connection client(conninfo_);
         if (client.exec("CREATE TEMP TABLE visited (i int)").ok()) {
           const auto now = Clock::now();
-          const auto pause = std::chrono::duration_cast<milliseconds>(now - std::exchange(last, now)).count();
+          const auto pause =
+              std::chrono::duration_cast<milliseconds>(now - std::exchange(last, now)).count();
           if (served_ > 0 && pause > longest_ms_) longest_ms_ = static_cast<int>(pause);
           ++served_;
         }
@@ -109,16 +113,21 @@ class Visitor {
 };
 
 class TakeoverTest : public testing::Test {
- protected:
+protected:
   void SetUp() override {
     if (const std::string why = Network::why_not(); !why.empty()) GTEST_SKIP() << why;
-    if (std::system("command -v etcd >/dev/null") != 0) GTEST_SKIP() << "there is no etcd (Debian package etcd-server)";
+    if (std::system("command -v etcd >/dev/null") != 0)
+      GTEST_SKIP() << "there is no etcd (Debian package etcd-server)";
     network_ = std::make_unique<Network>(kMachines + 1);
     for (int machine = 0; machine < kMachines; ++machine) make(machine);
     for (int machine = 0; machine < kMachines; ++machine) start(machine);
     observer_ = std::make_unique<Observer>(*network_, vip_);
-    // Who waits for an answer of a machine that is gone finds out only by asking whether it is there.
-    visitor_ = std::make_unique<Visitor>(*network_, "host=" + vip_ + " port=9999 user=app dbname=app connect_timeout=2 keepalives_idle=1 keepalives_interval=1 keepalives_count=3");
+    // Who waits for an answer of a machine that is gone finds out only by asking whether it is
+    // there.
+    visitor_ = std::make_unique<Visitor>(
+        *network_,
+        "host=" + vip_ +
+            " port=9999 user=app dbname=app connect_timeout=2 keepalives_idle=1 keepalives_interval=1 keepalives_count=3");
     expect_served("the start");
   }
   void TearDown() override {
@@ -132,8 +141,13 @@ class TakeoverTest : public testing::Test {
 
   void make(int machine) {
     // The servers are reached by their Unix sockets, which links between machines do not matter to.
-    Settings settings{{"listen_addresses", "'*'"}, {"port", "9999"}, {"use_watchdog", "on"}, {"wd_authkey", "'a secret of the tests'"}, {"delegate_ip", "'" + vip_ + "'"}};
-    for (int node = 0; node < kNodes; ++node) settings["backend_hostname" + std::to_string(node)] = "'" + cluster_.socket_folder() + "'";
+    Settings settings{{"listen_addresses", "'*'"},
+                      {"port", "9999"},
+                      {"use_watchdog", "on"},
+                      {"wd_authkey", "'a secret of the tests'"},
+                      {"delegate_ip", "'" + vip_ + "'"}};
+    for (int node = 0; node < kNodes; ++node)
+      settings["backend_hostname" + std::to_string(node)] = "'" + cluster_.socket_folder() + "'";
     for (int other = 0; other < kMachines; ++other) {
       settings["hostname" + std::to_string(other)] = "'" + Network::address(other) + "'";
       settings["wd_port" + std::to_string(other)] = "9000";
@@ -146,15 +160,20 @@ class TakeoverTest : public testing::Test {
     how.sets_addresses = sets_addresses;
     weir(machine)->launch({}, network_->in(machine, how));
   }
-  std::unique_ptr<Pgweir>& weir(int machine) { return weirs_.at(static_cast<std::size_t>(machine)); }
+  std::unique_ptr<Pgweir>& weir(int machine) {
+    return weirs_.at(static_cast<std::size_t>(machine));
+  }
 
   void expect_served(const std::string& after) {
     const int before = visitor_->served();
-    expect_soon("clients are served after " + after, [&] { return visitor_->served() > before + 1; }, kLong);
+    expect_soon(
+        "clients are served after " + after, [&] { return visitor_->served() > before + 1; },
+        kLong);
     std::printf("%s: at most %.1f s without service\n", after.c_str(), visitor_->longest_pause());
   }
   int leader() {
-    expect_soon("somebody has the address", [&] { return observer_->holder() >= 0; }, kLong);
+    expect_soon(
+        "somebody has the address", [&] { return observer_->holder() >= 0; }, kLong);
     return observer_->holder();
   }
   // pgweir and its etcd on that machine.
@@ -174,7 +193,9 @@ class TakeoverTest : public testing::Test {
 TEST_F(TakeoverTest, FromAMachineThatDies) {
   const int first = leader();
   signal_all(first, SIGKILL);
-  expect_soon("another has it", [&] { return observer_->holder() >= 0 && observer_->holder() != first; }, kLong);
+  expect_soon(
+      "another has it", [&] { return observer_->holder() >= 0 && observer_->holder() != first; },
+      kLong);
   expect_served("the death of the leader's machine");
   start(first);
   expect_served("its return");
@@ -184,7 +205,9 @@ TEST_F(TakeoverTest, FromAMachineThatFreezes) {
   const int first = leader();
   const std::vector<pid_t> frozen = all_of(first);
   for (const pid_t pid : frozen) ::kill(pid, SIGSTOP);
-  expect_soon("another has it", [&] { return observer_->holder() >= 0 && observer_->holder() != first; }, kLong);
+  expect_soon(
+      "another has it", [&] { return observer_->holder() >= 0 && observer_->holder() != first; },
+      kLong);
   expect_served("the leader froze");
   for (const pid_t pid : frozen) ::kill(pid, SIGCONT);
   expect_served("it thawed");
@@ -193,7 +216,9 @@ TEST_F(TakeoverTest, FromAMachineThatFreezes) {
 TEST_F(TakeoverTest, FromAMachineThatIsCutOff) {
   const int first = leader();
   network_->unplug(first);
-  expect_soon("another has it", [&] { return observer_->holder() >= 0 && observer_->holder() != first; }, kLong);
+  expect_soon(
+      "another has it", [&] { return observer_->holder() >= 0 && observer_->holder() != first; },
+      kLong);
   expect_served("the leader's cable was pulled");
   network_->plug(first);
   expect_served("it is back in its place");
@@ -205,7 +230,9 @@ TEST_F(TakeoverTest, FromAMachineThatHearsNobody) {
   for (int other = 0; other < kMachines; ++other) {
     if (other != first) network_->deafen(first, other);
   }
-  expect_soon("another has it", [&] { return observer_->holder() >= 0 && observer_->holder() != first; }, kLong);
+  expect_soon(
+      "another has it", [&] { return observer_->holder() >= 0 && observer_->holder() != first; },
+      kLong);
   expect_served("the leader went deaf");
   network_->hear_all(first);
   expect_served("it hears again");
@@ -226,7 +253,9 @@ TEST_F(TakeoverTest, NobodyMindsWhoFollows) {
 TEST_F(TakeoverTest, FromAPgweirThatIsStopped) {
   const int first = leader();
   weir(first)->stop();
-  expect_soon("another has it", [&] { return observer_->holder() >= 0 && observer_->holder() != first; }, kLong);
+  expect_soon(
+      "another has it", [&] { return observer_->holder() >= 0 && observer_->holder() != first; },
+      kLong);
   expect_served("the leader was stopped");
 }
 
@@ -237,11 +266,19 @@ TEST_F(TakeoverTest, FromALeaderThatMayNotSetTheAddress) {
   weir(unable)->set("wd_priority", "9");
   start(unable, false);
   ASSERT_TRUE(weir(unable)->wait_ready());
-  expect_soon("it is back", [&] { return Connection(weir(unable)->socket_conninfo() + " port=9999").exec("CREATE TEMP TABLE t ()").ok(); }, kLong);
+  expect_soon(
+      "it is back",
+      [&] {
+        return Connection(weir(unable)->socket_conninfo() + " port=9999")
+            .exec("CREATE TEMP TABLE t ()")
+            .ok();
+      },
+      kLong);
   weir(first)->stop();
-  expect_soon("the third has it", [&] { return observer_->holder() == (first + 2) % kMachines; }, kLong);
+  expect_soon(
+      "the third has it", [&] { return observer_->holder() == (first + 2) % kMachines; }, kLong);
   EXPECT_TRUE(weir(unable)->logged("cannot be set"));
 }
 
-}  // namespace
-}  // namespace weir::test
+} // namespace
+} // namespace weir::test

@@ -1,4 +1,5 @@
-// The virtual address on real interfaces: taken, kept, given up, and taken away from holders that are frozen or killed.
+// The virtual address on real interfaces: taken, kept, given up, and taken away from holders that
+// are frozen or killed.
 #include "watchdog/vip.h"
 
 #include <gtest/gtest.h>
@@ -16,13 +17,13 @@
 namespace weir::test {
 namespace {
 
+using std::chrono::seconds;
 using watchdog::Vip;
 using watchdog::VipSettings;
-using std::chrono::seconds;
-constexpr seconds kLease{3};  // a busy machine may keep a process waiting for a second
+constexpr seconds kLease{3}; // a busy machine may keep a process waiting for a second
 
 class VipTest : public testing::Test {
- protected:
+protected:
   void SetUp() override {
     if (const std::string why = Network::why_not(); !why.empty()) GTEST_SKIP() << why;
     network_ = std::make_unique<Network>(3);
@@ -65,7 +66,8 @@ class VipTest : public testing::Test {
   static void pass(Monotonic::duration time) { std::this_thread::sleep_for(time); }
   bool has(int machine) const { return network_->has_address(machine, vip_); }
   bool answers() const {
-    return network_->run(2, "ping -n -q -c 1 -W 1 " + vip_ + " >/dev/null && echo yes || echo no") == "yes\n";
+    return network_->run(2, "ping -n -q -c 1 -W 1 " + vip_ +
+                                " >/dev/null && echo yes || echo no") == "yes\n";
   }
 
   const std::string vip_ = Network::free_address(0);
@@ -89,7 +91,8 @@ TEST_F(VipTest, LeavesWhoIsFrozenAndDoesNotComeBack) {
   expect_soon("the address is there", [&] { return has(0); });
   ::kill(pid, SIGSTOP);
   const Monotonic frozen = monotonic_now();
-  expect_soon("the kernel takes it", [&] { return !has(0); }, Vip::kOutlives);
+  expect_soon(
+      "the kernel takes it", [&] { return !has(0); }, Vip::kOutlives);
   pass(kLease + frozen - monotonic_now());
   ::kill(pid, SIGCONT);
   EXPECT_FALSE(wait_until([&] { return has(0); }, seconds(2))) << "a lease that has ended was used";
@@ -101,11 +104,14 @@ TEST_F(VipTest, LeavesWhoIsKilledAndNeighboursFollowItAtOnce) {
   expect_soon("it answers", [&] { return answers(); });
   const std::string before = network_->run(2, "ip neigh show " + vip_);
   ::kill(pid, SIGKILL);
-  expect_soon("the kernel takes it", [&] { return !has(0); }, Vip::kOutlives);
+  expect_soon(
+      "the kernel takes it", [&] { return !has(0); }, Vip::kOutlives);
   holder(1);
   expect_soon("the next one has it", [&] { return has(1); });
   // Without an announcement the old entry would stand for half a minute.
-  expect_soon("the neighbour knows", [&] { return network_->run(2, "ip neigh show " + vip_) != before; }, seconds(10));
+  expect_soon(
+      "the neighbour knows", [&] { return network_->run(2, "ip neigh show " + vip_) != before; },
+      seconds(10));
   EXPECT_TRUE(answers());
 }
 
@@ -115,9 +121,12 @@ TEST_F(VipTest, CommandsOfPgpoolAreLeasedToo) {
   settings_.arping_cmd = "arping -U $_IP_$ -w 1 -I eth0";
   const pid_t pid = holder(0);
   expect_soon("the address is there", [&] { return has(0); });
-  EXPECT_NE(network_->run(0, "ip addr show eth0").find(vip_ + "/24 scope global secondary dynamic eth0:0"), std::string::npos);
+  EXPECT_NE(network_->run(0, "ip addr show eth0")
+                .find(vip_ + "/24 scope global secondary dynamic eth0:0"),
+            std::string::npos);
   ::kill(pid, SIGSTOP);
-  expect_soon("the kernel takes it", [&] { return !has(0); }, Vip::kOutlives);
+  expect_soon(
+      "the kernel takes it", [&] { return !has(0); }, Vip::kOutlives);
 }
 
 TEST_F(VipTest, OtherCommandsAreUndoneWhenNobodyIsThereAnyMore) {
@@ -134,5 +143,5 @@ TEST_F(VipTest, OtherCommandsAreUndoneWhenNobodyIsThereAnyMore) {
   }
 }
 
-}  // namespace
-}  // namespace weir::test
+} // namespace
+} // namespace weir::test

@@ -5,7 +5,7 @@
 
 namespace weir::sim {
 
-using namespace watchdog;  // all of it is about that
+using namespace watchdog; // all of it is about that
 
 void FakeStore::set_quorum(bool there) {
   if (there == quorum_) return;
@@ -25,13 +25,17 @@ RangeAnswer FakeStore::get(const KeyRange& range) const {
   RangeAnswer answer;
   answer.status = KvStatus::Ok;
   answer.revision = revision_;
-  for (auto it = data_.lower_bound(range.from); it != data_.end() && range.contains(it->first); ++it) answer.found.push_back(it->second);
+  for (auto it = data_.lower_bound(range.from); it != data_.end() && range.contains(it->first);
+       ++it)
+    answer.found.push_back(it->second);
   return answer;
 }
 
 bool FakeStore::holds(const Compare& compare) const {
   const auto it = data_.find(compare.key);
-  const Revision is = it == data_.end() ? 0 : compare.what == Compare::What::Created ? it->second.created : it->second.modified;
+  const Revision is = it == data_.end()                        ? 0
+                      : compare.what == Compare::What::Created ? it->second.created
+                                                               : it->second.modified;
   return is == compare.is;
 }
 
@@ -39,7 +43,9 @@ KvAnswer FakeStore::commit(const Transaction& transaction) {
   KvAnswer answer;
   answer.revision = revision_;
   answer.status = KvStatus::CompareFailed;
-  if (!std::all_of(transaction.compares.begin(), transaction.compares.end(), [this](const Compare& compare) { return holds(compare); })) return answer;
+  if (!std::all_of(transaction.compares.begin(), transaction.compares.end(),
+                   [this](const Compare& compare) { return holds(compare); }))
+    return answer;
   answer.status = KvStatus::LeaseGone;
   for (const Put& put : transaction.puts) {
     if (put.lease != 0 && !leases_.contains(put.lease)) return answer;
@@ -50,7 +56,9 @@ KvAnswer FakeStore::commit(const Transaction& transaction) {
   ++revision_;
   for (const KeyRange& range : transaction.deletes) {
     std::vector<std::string> keys;
-    for (auto it = data_.lower_bound(range.from); it != data_.end() && range.contains(it->first); ++it) keys.push_back(it->first);
+    for (auto it = data_.lower_bound(range.from); it != data_.end() && range.contains(it->first);
+         ++it)
+      keys.push_back(it->first);
     for (const std::string& key : keys) remove(key);
   }
   for (const Put& put : transaction.puts) {
@@ -71,8 +79,10 @@ void FakeStore::remove(const std::string& key) {
 void FakeStore::tell(std::size_t first) {
   for (auto& [id, watching] : watches_) {
     std::vector<Change> changes;
-    std::copy_if(history_.begin() + static_cast<std::ptrdiff_t>(first), history_.end(), std::back_inserter(changes),
-                 [&range = watching.range](const Change& change) { return range.contains(change.now.key); });
+    std::copy_if(history_.begin() + static_cast<std::ptrdiff_t>(first), history_.end(),
+                 std::back_inserter(changes), [&range = watching.range](const Change& change) {
+                   return range.contains(change.now.key);
+                 });
     if (!changes.empty()) watching.changed(std::move(changes));
   }
 }
@@ -114,7 +124,8 @@ void FakeStore::expire(LeaseId id) {
   if (it == leases_.end()) return;
   if (quorum_ && it->second.until <= time_.now()) {
     if (random_.unit() < 0.3) return end_lease(id);
-    return time_.in(Milliseconds(static_cast<int>(random_.unit() * 500)), [this, id] { expire(id); });
+    return time_.in(Milliseconds(static_cast<int>(random_.unit() * 500)),
+                    [this, id] { expire(id); });
   }
   time_.at(std::max(it->second.until, time_.now() + Milliseconds(50)), [this, id] { expire(id); });
 }
@@ -132,9 +143,13 @@ void FakeStore::end_lease(LeaseId id) {
   tell(first);
 }
 
-std::uint64_t FakeStore::watch(KeyRange range, Revision from, std::function<void(std::vector<Change>)> changed) {
+std::uint64_t FakeStore::watch(KeyRange range, Revision from,
+                               std::function<void(std::vector<Change>)> changed) {
   std::vector<Change> missed;
-  std::copy_if(history_.begin(), history_.end(), std::back_inserter(missed), [&](const Change& change) { return change.now.modified >= from && range.contains(change.now.key); });
+  std::copy_if(history_.begin(), history_.end(), std::back_inserter(missed),
+               [&](const Change& change) {
+                 return change.now.modified >= from && range.contains(change.now.key);
+               });
   if (!missed.empty()) changed(std::move(missed));
   watches_.emplace(++last_watch_, Watching{std::move(range), std::move(changed)});
   return last_watch_;
@@ -145,12 +160,15 @@ Milliseconds FakeKv::delay() {
   return Milliseconds(static_cast<int>(random_.unit() * most));
 }
 
-bool FakeKv::lost(bool way) { return !way || random_.unit() < link_.loss; }
+bool FakeKv::lost(bool way) {
+  return !way || random_.unit() < link_.loss;
+}
 
 template <typename Answer>
 void FakeKv::request(Milliseconds within, Callback<Answer> answer, std::function<Answer()> work) {
   // Whichever comes first, the answer or the deadline.
-  const auto once = [answer = std::move(answer), alive = alive_, done = std::make_shared<bool>(false)](const Answer& what) {
+  const auto once = [answer = std::move(answer), alive = alive_,
+                     done = std::make_shared<bool>(false)](const Answer& what) {
     if (*alive && !std::exchange(*done, true)) answer(what);
   };
   run_(time_.now() + within, [once] { once(Answer{}); });
@@ -166,36 +184,44 @@ void FakeKv::request(Milliseconds within, Callback<Answer> answer, std::function
 }
 
 void FakeKv::get(KeyRange range, Milliseconds within, Callback<RangeAnswer> answer) {
-  request<RangeAnswer>(within, std::move(answer), [&store = store_, range = std::move(range)] { return store.get(range); });
+  request<RangeAnswer>(within, std::move(answer),
+                       [&store = store_, range = std::move(range)] { return store.get(range); });
 }
 void FakeKv::commit(Transaction transaction, Milliseconds within, Callback<KvAnswer> answer) {
-  request<KvAnswer>(within, std::move(answer), [&store = store_, transaction = std::move(transaction)] { return store.commit(transaction); });
+  request<KvAnswer>(within, std::move(answer),
+                    [&store = store_, transaction = std::move(transaction)] {
+                      return store.commit(transaction);
+                    });
 }
 void FakeKv::grant(Milliseconds ttl, Milliseconds within, Callback<LeaseAnswer> answer) {
-  request<LeaseAnswer>(within, std::move(answer), [&store = store_, ttl] { return store.grant(ttl); });
+  request<LeaseAnswer>(within, std::move(answer),
+                       [&store = store_, ttl] { return store.grant(ttl); });
 }
 void FakeKv::keep_alive(LeaseId lease, Milliseconds within, Callback<LeaseAnswer> answer) {
-  request<LeaseAnswer>(within, std::move(answer), [&store = store_, lease] { return store.keep_alive(lease); });
+  request<LeaseAnswer>(within, std::move(answer),
+                       [&store = store_, lease] { return store.keep_alive(lease); });
 }
 void FakeKv::revoke(LeaseId lease, Milliseconds within, Callback<KvAnswer> answer) {
-  request<KvAnswer>(within, std::move(answer), [&store = store_, lease] { return store.revoke(lease); });
+  request<KvAnswer>(within, std::move(answer),
+                    [&store = store_, lease] { return store.revoke(lease); });
 }
 
 namespace {
 
 class FakeWatch : public Watch {
- public:
+public:
   explicit FakeWatch(std::function<void()> end) : end_(std::move(end)) {}
   ~FakeWatch() override { end_(); }
 
- private:
+private:
   std::function<void()> end_;
 };
 
-}  // namespace
+} // namespace
 
 // News on a way that is cut are lost without a word, as on a connection that hangs.
-std::unique_ptr<Watch> FakeKv::watch(KeyRange range, Revision from, Milliseconds within, Callback<WatchNews> news) {
+std::unique_ptr<Watch> FakeKv::watch(KeyRange range, Revision from, Milliseconds within,
+                                     Callback<WatchNews> news) {
   struct Shared {
     Callback<WatchNews> news;
     bool open = true;
@@ -229,4 +255,4 @@ std::unique_ptr<Watch> FakeKv::watch(KeyRange range, Revision from, Milliseconds
   });
 }
 
-}  // namespace weir::sim
+} // namespace weir::sim

@@ -1,5 +1,6 @@
-// The store of the watchdog under virtual time: one linearizable map with leases and watches, and the ways to it, which lose, delay
-// and reorder. Without a quorum nothing is answered, and what was asked for may take effect much later.
+// The store of the watchdog under virtual time: one linearizable map with leases and watches, and
+// the ways to it, which lose, delay and reorder. Without a quorum nothing is answered, and what was
+// asked for may take effect much later.
 #pragma once
 
 #include <deque>
@@ -16,13 +17,14 @@
 namespace weir::sim {
 
 class FakeStore {
- public:
+public:
   FakeStore(VirtualTime& time, Random& random) : time_(time), random_(random) {}
 
   // Called with a transaction whose compares hold, before it takes effect.
   std::function<void(const watchdog::Transaction&)> on_commit;
 
-  // Without one nobody gets an answer, and no lease expires; afterwards all leases are young again, as with a new leader of etcd.
+  // Without one nobody gets an answer, and no lease expires; afterwards all leases are young again,
+  // as with a new leader of etcd.
   void set_quorum(bool there);
   bool has_quorum() const { return quorum_; }
   const std::map<std::string, watchdog::KeyValue>& data() const { return data_; }
@@ -37,10 +39,11 @@ class FakeStore {
   watchdog::KvAnswer revoke(watchdog::LeaseId lease);
 
   // CHANGED: with all changes from FROM on, and whenever there are more, until it is unwatched.
-  std::uint64_t watch(watchdog::KeyRange range, watchdog::Revision from, std::function<void(std::vector<watchdog::Change>)> changed);
+  std::uint64_t watch(watchdog::KeyRange range, watchdog::Revision from,
+                      std::function<void(std::vector<watchdog::Change>)> changed);
   void unwatch(std::uint64_t watch) { watches_.erase(watch); }
 
- private:
+private:
   struct Lease {
     Milliseconds ttl;
     Monotonic until;
@@ -68,30 +71,39 @@ class FakeStore {
   std::uint64_t last_watch_ = 0;
 };
 
-// How one machine reaches the store. A machine that is frozen hears its answers when it thaws, in any order.
+// How one machine reaches the store. A machine that is frozen hears its answers when it thaws, in
+// any order.
 struct Link {
-  bool out = true;             // requests arrive
-  bool in = true;              // answers do
-  double loss = 0;             // of each, 0 … 1
-  Milliseconds delay{2};       // up to that, each way
-  double slow = 0.02;          // of those that take much longer
+  bool out = true;       // requests arrive
+  bool in = true;        // answers do
+  double loss = 0;       // of each, 0 … 1
+  Milliseconds delay{2}; // up to that, each way
+  double slow = 0.02;    // of those that take much longer
 };
 
 class FakeKv : public watchdog::Kv {
- public:
+public:
   // RUN: has the machine do something at that moment, unless it is frozen or dead.
   using Run = std::function<void(Monotonic, std::function<void()>)>;
-  FakeKv(FakeStore& store, VirtualTime& time, Random& random, const Link& link, Run run) : store_(store), time_(time), random_(random), link_(link), run_(std::move(run)) {}
+  FakeKv(FakeStore& store, VirtualTime& time, Random& random, const Link& link, Run run)
+      : store_(store), time_(time), random_(random), link_(link), run_(std::move(run)) {}
   ~FakeKv() override { *alive_ = false; }
 
-  void get(watchdog::KeyRange range, Milliseconds within, Callback<watchdog::RangeAnswer> answer) override;
-  void commit(watchdog::Transaction transaction, Milliseconds within, Callback<watchdog::KvAnswer> answer) override;
-  void grant(Milliseconds ttl, Milliseconds within, Callback<watchdog::LeaseAnswer> answer) override;
-  void keep_alive(watchdog::LeaseId lease, Milliseconds within, Callback<watchdog::LeaseAnswer> answer) override;
-  void revoke(watchdog::LeaseId lease, Milliseconds within, Callback<watchdog::KvAnswer> answer) override;
-  std::unique_ptr<watchdog::Watch> watch(watchdog::KeyRange range, watchdog::Revision from, Milliseconds within, Callback<watchdog::WatchNews> news) override;
+  void get(watchdog::KeyRange range, Milliseconds within,
+           Callback<watchdog::RangeAnswer> answer) override;
+  void commit(watchdog::Transaction transaction, Milliseconds within,
+              Callback<watchdog::KvAnswer> answer) override;
+  void grant(Milliseconds ttl, Milliseconds within,
+             Callback<watchdog::LeaseAnswer> answer) override;
+  void keep_alive(watchdog::LeaseId lease, Milliseconds within,
+                  Callback<watchdog::LeaseAnswer> answer) override;
+  void revoke(watchdog::LeaseId lease, Milliseconds within,
+              Callback<watchdog::KvAnswer> answer) override;
+  std::unique_ptr<watchdog::Watch> watch(watchdog::KeyRange range, watchdog::Revision from,
+                                         Milliseconds within,
+                                         Callback<watchdog::WatchNews> news) override;
 
- private:
+private:
   template <typename Answer>
   void request(Milliseconds within, Callback<Answer> answer, std::function<Answer()> work);
   Milliseconds delay();
@@ -105,4 +117,4 @@ class FakeKv : public watchdog::Kv {
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
-}  // namespace weir::sim
+} // namespace weir::sim

@@ -19,7 +19,7 @@ using watchdog::WatchdogState;
 using watchdog::What;
 
 class ParticipantTest : public testing::Test {
- protected:
+protected:
   struct One {
     Link link;
     std::unique_ptr<FakeKv> kv;
@@ -33,15 +33,20 @@ class ParticipantTest : public testing::Test {
     ones_.push_back(std::make_unique<One>());
     One& one = *ones_.back();
     one.link.slow = 0;
-    one.kv = std::make_unique<FakeKv>(store_, time_, random_, one.link, [this](Monotonic when, std::function<void()> what) { time_.at(when, std::move(what)); });
+    one.kv = std::make_unique<FakeKv>(
+        store_, time_, random_, one.link,
+        [this](Monotonic when, std::function<void()> what) { time_.at(when, std::move(what)); });
     watchdog::ParticipantSettings settings;
     settings.self = id;
     settings.keys = {"/weir/", 3};
     settings.record.priority = priority;
     settings.instance = "run" + std::to_string(ones_.size());
-    one.pgweir = std::make_unique<Participant>(*one.kv, std::move(settings),
-                                               Participant::Owner{[this] { return time_.now(); }, [&one](const Decision& decision) { one.decided.push_back(decision); },
-                                                                  [&one](const Agreed&) { ++one.replaced; }, [&one](const std::string& text) { one.said.push_back(text); }});
+    one.pgweir = std::make_unique<Participant>(
+        *one.kv, std::move(settings),
+        Participant::Owner{[this] { return time_.now(); },
+                           [&one](const Decision& decision) { one.decided.push_back(decision); },
+                           [&one](const Agreed&) { ++one.replaced; },
+                           [&one](const std::string& text) { one.said.push_back(text); }});
     one.pgweir->see({{watchdog::Seen::Up, 1}, {watchdog::Seen::Up, 1}}, 0);
     return one;
   }
@@ -60,7 +65,8 @@ class ParticipantTest : public testing::Test {
   std::vector<std::unique_ptr<One>> ones_;
 };
 
-TEST_F(ParticipantTest, the_first_one_leads_and_has_the_address_when_a_predecessor_must_have_lost_it) {
+TEST_F(ParticipantTest,
+       the_first_one_leads_and_has_the_address_when_a_predecessor_must_have_lost_it) {
   One& one = start(0);
   pass(300);
   EXPECT_EQ(one.pgweir->state(), WatchdogState::Leader);
@@ -78,12 +84,12 @@ TEST_F(ParticipantTest, a_planned_stop_hands_over_at_once) {
   one.pgweir->use_address(true);
   one.pgweir->hand_over();
   pass(1000);
-  EXPECT_FALSE(other.pgweir->leads());  // the address is still in use
+  EXPECT_FALSE(other.pgweir->leads()); // the address is still in use
   EXPECT_FALSE(one.pgweir->may_hold_address());
   one.pgweir->use_address(false);
   pass(300);
   EXPECT_TRUE(other.pgweir->may_hold_address());
-  EXPECT_GT(one.pgweir->in_touch_until(), time_.now());  // its clients may go on
+  EXPECT_GT(one.pgweir->in_touch_until(), time_.now()); // its clients may go on
   one.pgweir->leave();
   pass(300);
   EXPECT_TRUE(one.pgweir->left());
@@ -95,7 +101,8 @@ TEST_F(ParticipantTest, what_anybody_asks_is_decided_once_and_told_to_all) {
   One& one = start(0);
   One& other = start(1);
   pass(1000);
-  const std::string token = other.pgweir->ask({{}, What::Detach, 1, -1, "admin"}, Milliseconds(2000));
+  const std::string token =
+      other.pgweir->ask({{}, What::Detach, 1, -1, "admin"}, Milliseconds(2000));
   pass(500);
   ASSERT_EQ(one.decided.size(), 1U);
   EXPECT_EQ(one.decided, other.decided);
@@ -183,5 +190,5 @@ TEST_F(ParticipantTest, who_was_outvoted_waits_for_the_other_to_come_back) {
   EXPECT_TRUE(one.pgweir->cluster().agreed.node(0).down) << "but not for ever";
 }
 
-}  // namespace
-}  // namespace weir::sim
+} // namespace
+} // namespace weir::sim

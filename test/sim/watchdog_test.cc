@@ -1,4 +1,5 @@
-// Whole clusters under virtual time (test/sim/watchdog_world.h). A seed that fails tells its story with WEIR_SIM_SEED=seed.
+// Whole clusters under virtual time (test/sim/watchdog_world.h). A seed that fails tells its story
+// with WEIR_SIM_SEED=seed.
 #include <gtest/gtest.h>
 
 #include <cstdint>
@@ -54,7 +55,7 @@ TEST(simulation, finds_a_leader_that_believes_in_its_lease_for_too_long) {
   WorldPlan plan;
   const Milliseconds too_long(3000);
   plan.times.margin -= too_long;
-  plan.times.address_life -= too_long;  // the others do not know of it
+  plan.times.address_life -= too_long; // the others do not know of it
   EXPECT_NE(first_failure(plan), 0U);
 }
 
@@ -70,5 +71,5 @@ TEST(simulation, finds_a_promotion_that_others_do_not_know_of) {
   EXPECT_NE(first_failure(plan), 0U);
 }
 
-}  // namespace
-}  // namespace weir::sim
+} // namespace
+} // namespace weir::sim

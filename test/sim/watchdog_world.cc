@@ -7,33 +7,35 @@
 
 namespace weir::sim {
 
-using namespace watchdog;  // all of it is about that
+using namespace watchdog; // all of it is about that
 
 struct World::Machine {
   int id = 0;
-  std::uint64_t life = 0;  // grows with each start and each end
+  std::uint64_t life = 0; // grows with each start and each end
   Link link;
   std::unique_ptr<FakeKv> kv;
   std::unique_ptr<Participant> pgweir;
   Monotonic frozen_until{};
-  Monotonic address_until{};       // when the kernel takes it away
+  Monotonic address_until{}; // when the kernel takes it away
   double clock_rate = 1;
   Milliseconds clock_ahead{0};
-  std::vector<bool> reaches;       // servers
+  std::vector<bool> reaches; // servers
   std::vector<Seen> sights;
-  std::vector<Monotonic> differs_since;  // what health would say otherwise by now
-  std::int64_t serial = -1;        // of the last decision it was told; -1: it was told nothing
+  std::vector<Monotonic> differs_since; // what health would say otherwise by now
+  std::int64_t serial = -1;             // of the last decision it was told; -1: it was told nothing
   Agreed agreed;
-  std::string promoting;           // token of what it has asked for
+  std::string promoting; // token of what it has asked for
 
   Monotonic now(const VirtualTime& time) const {
     const auto real = std::chrono::duration<double>(time.now().time_since_epoch());
-    return Monotonic(std::chrono::duration_cast<Monotonic::duration>(real * clock_rate) + clock_ahead);
+    return Monotonic(std::chrono::duration_cast<Monotonic::duration>(real * clock_rate) +
+                     clock_ahead);
   }
 };
 
 World::World(std::uint64_t seed, WorldPlan plan)
-    : random_(seed * 2654435761U + 1), plan_(plan), keys_{"/weir/", plan.machines}, store_(time_, random_), servers_(static_cast<std::size_t>(plan.nodes)) {
+    : random_(seed * 2654435761U + 1), plan_(plan), keys_{"/weir/", plan.machines},
+      store_(time_, random_), servers_(static_cast<std::size_t>(plan.nodes)) {
   for (int i = 0; i < 8; ++i) random_.next();
   servers_[0].writable = true;
   store_.on_commit = [this](const Transaction& transaction) { committed(transaction); };
@@ -50,7 +52,11 @@ World::World(std::uint64_t seed, WorldPlan plan)
 
 World::~World() = default;
 
-void World::tell(std::string what) { story_.push_back(fmt::format("{:9.3f} {}", std::chrono::duration<double>(time_.now().time_since_epoch()).count() - 3600, what)); }
+void World::tell(std::string what) {
+  story_.push_back(fmt::format(
+      "{:9.3f} {}", std::chrono::duration<double>(time_.now().time_since_epoch()).count() - 3600,
+      what));
+}
 
 void World::wrong(std::string what) {
   tell("WRONG: " + what);
@@ -64,8 +70,11 @@ void World::start(Machine& machine) {
   machine.promoting.clear();
   machine.sights.assign(servers_.size(), Seen::Unknown);
   machine.differs_since.assign(servers_.size(), time_.now());
-  machine.kv = std::make_unique<FakeKv>(store_, time_, random_, machine.link,
-                                        [this, &machine, life = machine.life](Monotonic when, std::function<void()> what) { run_on(machine, life, when, std::move(what)); });
+  machine.kv = std::make_unique<FakeKv>(
+      store_, time_, random_, machine.link,
+      [this, &machine, life = machine.life](Monotonic when, std::function<void()> what) {
+        run_on(machine, life, when, std::move(what));
+      });
   ParticipantSettings settings;
   settings.self = machine.id;
   settings.keys = keys_;
@@ -78,12 +87,17 @@ void World::start(Machine& machine) {
   owner.now = [this, &machine] { return machine.now(time_); };
   owner.decided = [this, &machine](const Decision& decision) { decided(machine, decision); };
   owner.replaced = [this, &machine](const Agreed& agreed) {
-    if (agreed.serial < machine.serial) wrong(fmt::format("pgweir {} went back from decision {} to {}", machine.id, machine.serial, agreed.serial));
+    if (agreed.serial < machine.serial)
+      wrong(fmt::format("pgweir {} went back from decision {} to {}", machine.id, machine.serial,
+                        agreed.serial));
     machine.serial = agreed.serial;
     machine.agreed = agreed;
   };
-  owner.say = [this, &machine](const std::string& text) { tell(fmt::format("pgweir {}: {}", machine.id, text)); };
-  machine.pgweir = std::make_unique<Participant>(*machine.kv, std::move(settings), std::move(owner));
+  owner.say = [this, &machine](const std::string& text) {
+    tell(fmt::format("pgweir {}: {}", machine.id, text));
+  };
+  machine.pgweir =
+      std::make_unique<Participant>(*machine.kv, std::move(settings), std::move(owner));
   run_on(machine, machine.life, time_.now(), [this, &machine] { turn(machine); });
 }
 
@@ -95,11 +109,16 @@ void World::stop(Machine& machine) {
   machine.frozen_until = {};
 }
 
-void World::run_on(Machine& machine, std::uint64_t life, Monotonic when, std::function<void()> what) {
+void World::run_on(Machine& machine, std::uint64_t life, Monotonic when,
+                   std::function<void()> what) {
   time_.at(when, [this, &machine, life, what = std::move(what)] {
     if (machine.life != life) return;
     // What has piled up while it was frozen comes in any order.
-    if (machine.frozen_until > time_.now()) return run_on(machine, life, machine.frozen_until + std::chrono::microseconds(static_cast<int>(random_.unit() * 3000)), what);
+    if (machine.frozen_until > time_.now())
+      return run_on(machine, life,
+                    machine.frozen_until +
+                        std::chrono::microseconds(static_cast<int>(random_.unit() * 3000)),
+                    what);
     what();
   });
 }
@@ -117,7 +136,9 @@ void World::turn(Machine& machine) {
       if (!machine.pgweir) start(machine);
     });
   }
-  run_on(machine, machine.life, time_.now() + Milliseconds(80 + static_cast<int>(random_.unit() * 40)), [this, &machine] { turn(machine); });
+  run_on(machine, machine.life,
+         time_.now() + Milliseconds(80 + static_cast<int>(random_.unit() * 40)),
+         [this, &machine] { turn(machine); });
 }
 
 // Health needs some checks for a verdict.
@@ -126,10 +147,13 @@ void World::look_at_servers(Machine& machine) {
   int primary = -1;
   for (std::size_t i = 0; i < servers_.size(); ++i) {
     const Seen is = servers_[i].up && machine.reaches[i] ? Seen::Up : Seen::Down;
-    if (is == machine.sights[i]) machine.differs_since[i] = time_.now();
-    else if (time_.now() - machine.differs_since[i] > Milliseconds(300)) machine.sights[i] = is;
+    if (is == machine.sights[i])
+      machine.differs_since[i] = time_.now();
+    else if (time_.now() - machine.differs_since[i] > Milliseconds(300))
+      machine.sights[i] = is;
     seen[i].seen = machine.sights[i];
-    if (is == Seen::Up && servers_[i].writable && !machine.agreed.node(static_cast<int>(i)).fenced) primary = static_cast<int>(i);
+    if (is == Seen::Up && servers_[i].writable && !machine.agreed.node(static_cast<int>(i)).fenced)
+      primary = static_cast<int>(i);
   }
   machine.pgweir->see(std::move(seen), primary);
 }
@@ -138,8 +162,10 @@ void World::look_at_servers(Machine& machine) {
 void World::use_address(Machine& machine) {
   if (machine.pgweir->may_hold_address()) {
     machine.pgweir->use_address(true);
-    machine.address_until = time_.now() + Milliseconds(2000 + static_cast<int>(random_.unit() * 300));
-    if (holder_ != machine.id) ++tally_.address_moves, tell(fmt::format("pgweir {} has the address", machine.id));
+    machine.address_until =
+        time_.now() + Milliseconds(2000 + static_cast<int>(random_.unit() * 300));
+    if (holder_ != machine.id)
+      ++tally_.address_moves, tell(fmt::format("pgweir {} has the address", machine.id));
     holder_ = machine.id;
   } else {
     machine.address_until = {};
@@ -147,12 +173,15 @@ void World::use_address(Machine& machine) {
   }
 }
 
-// What the parent does with a lost primary: asks for a promotion, runs it once that is agreed and known everywhere, and says so when
-// it is over. A leader that comes in between goes on with the same standby.
+// What the parent does with a lost primary: asks for a promotion, runs it once that is agreed and
+// known everywhere, and says so when it is over. A leader that comes in between goes on with the
+// same standby.
 void World::act_as_parent(Machine& machine) {
   Participant& pgweir = *machine.pgweir;
   if (!pgweir.leads() || machine.serial < 0 || !machine.promoting.empty()) return;
-  const auto ask = [&](What what, int node, int other = -1) { machine.promoting = pgweir.ask({{}, what, node, other, {}}, Milliseconds(3000)); };
+  const auto ask = [&](What what, int node, int other = -1) {
+    machine.promoting = pgweir.ask({{}, what, node, other, {}}, Milliseconds(3000));
+  };
   const int candidate = machine.agreed.candidate;
   if (candidate >= 0 && !machine.agreed.node(candidate).down) {
     const Server& server = servers_[static_cast<std::size_t>(candidate)];
@@ -164,28 +193,36 @@ void World::act_as_parent(Machine& machine) {
   for (int lost = 0; lost < plan_.nodes; ++lost) {
     const Server& server = servers_[static_cast<std::size_t>(lost)];
     const AgreedNode was = machine.agreed.node(lost);
-    if (was.fenced && !was.down && !server.writable) return ask(What::Release, lost);  // somebody has made it a standby
+    // somebody has made it a standby
+    if (was.fenced && !was.down && !server.writable) return ask(What::Release, lost);
     if (was.fenced || !was.down || !(server.writable || lost == candidate)) continue;
     for (int node = 0; node < plan_.nodes; ++node) {
       const AgreedNode is = machine.agreed.node(node);
-      if (node == lost || is.down || is.fenced || machine.sights[static_cast<std::size_t>(node)] != Seen::Up) continue;
+      if (node == lost || is.down || is.fenced ||
+          machine.sights[static_cast<std::size_t>(node)] != Seen::Up)
+        continue;
       return ask(What::Promote, node, lost);
     }
   }
 }
 
 void World::decided(Machine& machine, const Decision& decision) {
-  if (decision.serial != machine.serial + 1) wrong(fmt::format("pgweir {} was told decision {} after {}", machine.id, decision.serial, machine.serial));
+  if (decision.serial != machine.serial + 1)
+    wrong(fmt::format("pgweir {} was told decision {} after {}", machine.id, decision.serial,
+                      machine.serial));
   machine.serial = decision.serial;
   const auto it = history_.find(decision.serial);
-  if (it == history_.end() || !(it->second == decision)) wrong(fmt::format("pgweir {} was told another decision {} than the store has", machine.id, decision.serial));
+  if (it == history_.end() || !(it->second == decision))
+    wrong(fmt::format("pgweir {} was told another decision {} than the store has", machine.id,
+                      decision.serial));
   machine.agreed = after(machine.agreed, decision);
   if (decision.token == machine.promoting) machine.promoting.clear();
 }
 
 void World::promote(Machine& machine, int node) {
   const auto leader = store_.data().find(keys_.leader());
-  if (leader == store_.data().end() || leader_in(leader->second.value)->member != machine.id) wrong(fmt::format("pgweir {} promotes and does not lead", machine.id));
+  if (leader == store_.data().end() || leader_in(leader->second.value)->member != machine.id)
+    wrong(fmt::format("pgweir {} promotes and does not lead", machine.id));
   ++tally_.promotions;
   tell(fmt::format("pgweir {} promotes node {}", machine.id, node));
   servers_[static_cast<std::size_t>(node)].writable = true;
@@ -193,10 +230,14 @@ void World::promote(Machine& machine, int node) {
 
 // The server that clients of MACHINE write to now; -1: none.
 int World::written_by(const Machine& machine) const {
-  if (!machine.pgweir || machine.frozen_until > time_.now() || machine.now(time_) >= machine.pgweir->in_touch_until()) return -1;
+  if (!machine.pgweir || machine.frozen_until > time_.now() ||
+      machine.now(time_) >= machine.pgweir->in_touch_until())
+    return -1;
   for (int id = 0; id < plan_.nodes; ++id) {
     const Server& server = servers_[static_cast<std::size_t>(id)];
-    if (server.up && server.writable && machine.reaches[static_cast<std::size_t>(id)] && !machine.agreed.node(id).fenced) return id;
+    if (server.up && server.writable && machine.reaches[static_cast<std::size_t>(id)] &&
+        !machine.agreed.node(id).fenced)
+      return id;
   }
   return -1;
 }
@@ -207,18 +248,24 @@ void World::committed(const Transaction& transaction) {
     if (put.key == keys_.leader()) ++tally_.terms, tell("the store has a leader: " + put.value);
     if (put.key != keys_.agreed()) continue;
     const auto leader = store_.data().find(keys_.leader());
-    const bool fenced = std::any_of(transaction.compares.begin(), transaction.compares.end(), [&](const Compare& compare) {
-      return compare.key == keys_.leader() && compare.what == Compare::What::Created && leader != store_.data().end() && compare.is == leader->second.created;
-    });
+    const bool fenced = std::any_of(
+        transaction.compares.begin(), transaction.compares.end(), [&](const Compare& compare) {
+          return compare.key == keys_.leader() && compare.what == Compare::What::Created &&
+                 leader != store_.data().end() && compare.is == leader->second.created;
+        });
     if (!fenced) wrong("a decision that is not the leader's");
     if (!store_.has_quorum()) wrong("a decision without a quorum");
     const std::optional<Agreed> agreed = agreed_in(put.value);
     if (!agreed || agreed->log.empty()) return wrong("an agreed state that cannot be read");
     const Decision& decision = agreed->log.back();
-    if (!history_.emplace(decision.serial, decision).second || decision.serial != static_cast<std::int64_t>(history_.size())) wrong(fmt::format("decision {} twice", decision.serial));
+    if (!history_.emplace(decision.serial, decision).second ||
+        decision.serial != static_cast<std::int64_t>(history_.size()))
+      wrong(fmt::format("decision {} twice", decision.serial));
     ++tally_.decisions;
-    if (!decision.token.empty() && !tokens_.insert(decision.token).second) wrong(fmt::format("decision {} answers a wish again", decision.serial));
-    tell(fmt::format("decision {}: {} node {}", decision.serial, enum_name(decision.what), decision.node));
+    if (!decision.token.empty() && !tokens_.insert(decision.token).second)
+      wrong(fmt::format("decision {} answers a wish again", decision.serial));
+    tell(fmt::format("decision {}: {} node {}", decision.serial, enum_name(decision.what),
+                     decision.node));
     judge(decision);
   }
 }
@@ -235,79 +282,92 @@ void World::judge(const Decision& decision) {
     const Seen sight = member_in(it->second.value)->sees(decision.node);
     if (sight == (decision.what == What::Down ? Seen::Down : Seen::Up)) ++agree;
   }
-  const bool one_is_enough = decision.what == What::Down && !(plan_.rules.consensus && plan_.rules.quorum);
-  if (one_is_enough ? agree == 0 : 2 * agree <= there) wrong(fmt::format("{} of node {} with {} of {} votes", enum_name(decision.what), decision.node, agree, there));
+  const bool one_is_enough =
+      decision.what == What::Down && !(plan_.rules.consensus && plan_.rules.quorum);
+  if (one_is_enough ? agree == 0 : 2 * agree <= there)
+    wrong(fmt::format("{} of node {} with {} of {} votes", enum_name(decision.what), decision.node,
+                      agree, there));
 }
 
 void World::trouble() {
   if (calm_) return;
   // Whoever has the address is worth most of it.
   const bool holder = holder_ >= 0 && random_.unit() < 0.5;
-  Machine& machine = *machines_[holder ? static_cast<std::size_t>(holder_) : random_.next() % machines_.size()];
-  const auto some = [this](int most) { return Milliseconds(static_cast<int>(random_.unit() * random_.unit() * most)); };
+  Machine& machine =
+      *machines_[holder ? static_cast<std::size_t>(holder_) : random_.next() % machines_.size()];
+  const auto some = [this](int most) {
+    return Milliseconds(static_cast<int>(random_.unit() * random_.unit() * most));
+  };
   const std::size_t server = random_.next() % servers_.size();
   switch (random_.next() % 13) {
-    case 0:
-      tell(fmt::format("pgweir {} crashes", machine.id));
-      stop(machine);
-      time_.in(some(10000), [this, &machine] {
-        if (!machine.pgweir) start(machine);
+  case 0:
+    tell(fmt::format("pgweir {} crashes", machine.id));
+    stop(machine);
+    time_.in(some(10000), [this, &machine] {
+      if (!machine.pgweir) start(machine);
+    });
+    break;
+  case 1:
+  case 2:
+    machine.frozen_until = time_.now() + some(12000);
+    tell(fmt::format("machine {} is frozen", machine.id));
+    break;
+  case 3:
+  case 4: {
+    const std::uint64_t which = random_.next() % 3;
+    if (which != 0) machine.link.out = false;
+    if (which != 1) machine.link.in = false;
+    tell(fmt::format("machine {} is cut off{}", machine.id,
+                     which == 0   ? ": hears nothing"
+                     : which == 1 ? ": is not heard"
+                                  : ""));
+    time_.in(some(12000), [&machine] { machine.link.out = machine.link.in = true; });
+    break;
+  }
+  case 5:
+    tell("the store has no quorum");
+    store_.set_quorum(false);
+    time_.in(some(8000), [this] { store_.set_quorum(true); });
+    break;
+  case 6:
+    tell(fmt::format("clock {} jumps ahead", machine.id));
+    machine.clock_ahead += some(8000);
+    break;
+  case 7:
+    tell(fmt::format("server {} is down", server));
+    servers_[server].up = false;
+    time_.in(some(10000), [this, server] { servers_[server].up = true; });
+    break;
+  case 8:
+    tell(fmt::format("machine {} does not reach server {}", machine.id, server));
+    machine.reaches[server] = false;
+    time_.in(some(10000), [&machine, server] { machine.reaches[server] = true; });
+    break;
+  case 9:
+    tell(fmt::format("pgweir {} is stopped on purpose", machine.id));
+    if (!machine.pgweir) break;
+    machine.pgweir->hand_over();
+    run_on(machine, machine.life, time_.now() + some(3000),
+           [&machine] { machine.pgweir->leave(); });
+    break;
+  case 10: { // a node that is no server: an operator has his ways with it
+    const What what = random_.unit() < 0.5 ? What::Detach : What::Attach;
+    if (machine.pgweir)
+      machine.pgweir->ask({{}, what, plan_.nodes, -1, "somebody"}, Milliseconds(2000));
+    break;
+  }
+  case 11: // somebody makes a standby of what was overtaken
+    for (std::size_t i = 0; i < servers_.size(); ++i) {
+      const bool overtaken = std::any_of(machines_.begin(), machines_.end(), [i](const auto& one) {
+        return one->agreed.candidate < 0 && one->agreed.node(static_cast<int>(i)).fenced;
       });
-      break;
-    case 1:
-    case 2:
-      machine.frozen_until = time_.now() + some(12000);
-      tell(fmt::format("machine {} is frozen", machine.id));
-      break;
-    case 3:
-    case 4: {
-      const std::uint64_t which = random_.next() % 3;
-      if (which != 0) machine.link.out = false;
-      if (which != 1) machine.link.in = false;
-      tell(fmt::format("machine {} is cut off{}", machine.id, which == 0 ? ": hears nothing" : which == 1 ? ": is not heard" : ""));
-      time_.in(some(12000), [&machine] { machine.link.out = machine.link.in = true; });
-      break;
+      if (overtaken && servers_[i].up) servers_[i].writable = false;
     }
-    case 5:
-      tell("the store has no quorum");
-      store_.set_quorum(false);
-      time_.in(some(8000), [this] { store_.set_quorum(true); });
-      break;
-    case 6:
-      tell(fmt::format("clock {} jumps ahead", machine.id));
-      machine.clock_ahead += some(8000);
-      break;
-    case 7:
-      tell(fmt::format("server {} is down", server));
-      servers_[server].up = false;
-      time_.in(some(10000), [this, server] { servers_[server].up = true; });
-      break;
-    case 8:
-      tell(fmt::format("machine {} does not reach server {}", machine.id, server));
-      machine.reaches[server] = false;
-      time_.in(some(10000), [&machine, server] { machine.reaches[server] = true; });
-      break;
-    case 9:
-      tell(fmt::format("pgweir {} is stopped on purpose", machine.id));
-      if (!machine.pgweir) break;
-      machine.pgweir->hand_over();
-      run_on(machine, machine.life, time_.now() + some(3000), [&machine] { machine.pgweir->leave(); });
-      break;
-    case 10: {  // a node that is no server: an operator has his ways with it
-      const What what = random_.unit() < 0.5 ? What::Detach : What::Attach;
-      if (machine.pgweir) machine.pgweir->ask({{}, what, plan_.nodes, -1, "somebody"}, Milliseconds(2000));
-      break;
-    }
-    case 11:  // somebody makes a standby of what was overtaken
-      for (std::size_t i = 0; i < servers_.size(); ++i) {
-        const bool overtaken = std::any_of(machines_.begin(), machines_.end(), [i](const auto& one) { return one->agreed.candidate < 0 && one->agreed.node(static_cast<int>(i)).fenced; });
-        if (overtaken && servers_[i].up) servers_[i].writable = false;
-      }
-      break;
-    default:
-      machine.link.loss = random_.unit() < 0.5 ? 0 : 0.3 * random_.unit();
-      machine.link.delay = Milliseconds(1 + static_cast<int>(random_.unit() * 200));
-      break;
+    break;
+  default:
+    machine.link.loss = random_.unit() < 0.5 ? 0 : 0.3 * random_.unit();
+    machine.link.delay = Milliseconds(1 + static_cast<int>(random_.unit() * 200));
+    break;
   }
   time_.in(Milliseconds(100) + some(4000), [this] { trouble(); });
 }
@@ -326,12 +386,15 @@ void World::heal() {
 }
 
 void World::check() {
-  const auto holders = std::count_if(machines_.begin(), machines_.end(), [this](const auto& machine) { return machine->address_until > time_.now(); });
+  const auto holders =
+      std::count_if(machines_.begin(), machines_.end(),
+                    [this](const auto& machine) { return machine->address_until > time_.now(); });
   if (holders > 1) wrong(fmt::format("{} machines have the address", holders));
   int written = -1;
   for (const auto& machine : machines_) {
     const int server = written_by(*machine);
-    if (server >= 0 && written >= 0 && server != written) wrong(fmt::format("clients write to nodes {} and {}", written, server));
+    if (server >= 0 && written >= 0 && server != written)
+      wrong(fmt::format("clients write to nodes {} and {}", written, server));
     if (server >= 0) written = server;
   }
 }
@@ -345,12 +408,15 @@ void World::check_calm() {
     leaders += machine->pgweir->leads() ? 1 : 0;
     holders += machine->address_until > time_.now() ? 1 : 0;
     const auto last = static_cast<std::int64_t>(history_.size());
-    if (machine->serial != last) wrong(fmt::format("pgweir {} knows {} of {} decisions", machine->id, machine->serial, last));
+    if (machine->serial != last)
+      wrong(fmt::format("pgweir {} knows {} of {} decisions", machine->id, machine->serial, last));
     for (int node = 0; node < plan_.nodes; ++node) {
-      if (machine->agreed.node(node).down) wrong(fmt::format("node {} is well, and agreed to be down", node));
+      if (machine->agreed.node(node).down)
+        wrong(fmt::format("node {} is well, and agreed to be down", node));
     }
   }
-  if (leaders != 1 || holders != 1) wrong(fmt::format("there are {} leaders, and {} have the address", leaders, holders));
+  if (leaders != 1 || holders != 1)
+    wrong(fmt::format("there are {} leaders, and {} have the address", leaders, holders));
 }
 
 std::string World::run() {
@@ -364,4 +430,4 @@ std::string World::run() {
   return wrong_;
 }
 
-}  // namespace weir::sim
+} // namespace weir::sim

@@ -1,5 +1,6 @@
-// Several pgweirs that act as one, under virtual time: the shipped code of watchdog/ over a fake store, on machines that crash,
-// freeze, lose their ways and see their clocks jump. What must never happen is looked for after every event.
+// Several pgweirs that act as one, under virtual time: the shipped code of watchdog/ over a fake
+// store, on machines that crash, freeze, lose their ways and see their clocks jump. What must never
+// happen is looked for after every event.
 #pragma once
 
 #include <cstdint>
@@ -18,17 +19,17 @@ namespace weir::sim {
 
 struct WorldPlan {
   int machines = 3;
-  int nodes = 3;                       // PostgreSQL servers; the first is the primary
-  Milliseconds trouble{30000};         // so long things go wrong
-  Milliseconds calm{20000};            // then all is well again, and must be found so
+  int nodes = 3;               // PostgreSQL servers; the first is the primary
+  Milliseconds trouble{30000}; // so long things go wrong
+  Milliseconds calm{20000};    // then all is well again, and must be found so
   watchdog::LeaseTimes times;
   watchdog::AgreementRules rules;
-  double clock_error = 0.01;           // clocks run differently by up to that part
-  bool hasty = false;                  // who promotes does not wait until all others know it
+  double clock_error = 0.01; // clocks run differently by up to that part
+  bool hasty = false;        // who promotes does not wait until all others know it
 };
 
 class World {
- public:
+public:
   World(std::uint64_t seed, WorldPlan plan);
   ~World();
   World(const World&) = delete;
@@ -43,11 +44,11 @@ class World {
   const Tally& tally() const { return tally_; }
   const std::vector<std::string>& story() const { return story_; }
 
- private:
+private:
   struct Machine;
   struct Server {
     bool up = true;
-    bool writable = false;  // also of one that is down: so it comes back
+    bool writable = false; // also of one that is down: so it comes back
   };
 
   void start(Machine& machine);
@@ -76,8 +77,8 @@ class World {
   FakeStore store_;
   std::vector<std::unique_ptr<Machine>> machines_;
   std::vector<Server> servers_;
-  std::map<std::int64_t, watchdog::Decision> history_;  // as the store has them
-  std::set<std::string> tokens_;                        // of wishes that were decided
+  std::map<std::int64_t, watchdog::Decision> history_; // as the store has them
+  std::set<std::string> tokens_;                       // of wishes that were decided
   int holder_ = -1;
   bool calm_ = false;
   Tally tally_;
@@ -85,4 +86,4 @@ class World {
   std::vector<std::string> story_;
 };
 
-}  // namespace weir::sim
+} // namespace weir::sim

@@ -60,8 +60,7 @@ void must_run(std::vector<std::string> argv, const std::string& folder) {
   options.folder = folder;
   options.environment = {{"LC_ALL", "C.UTF-8"}, {"HOME", folder}};
   const Output output = run(options);
-  if (output.code != 0)
-    throw std::runtime_error(options.argv[0] + " failed:\n" + output.out);
+  if (output.code != 0) throw std::runtime_error(options.argv[0] + " failed:\n" + output.out);
 }
 
 // What a ctest run shares: where the template is, and folder and ports of the shared cluster.
@@ -79,8 +78,7 @@ struct SharedState {
 bool read_state(SharedState& state) {
   std::ifstream file(state_file());
   file >> state.template_folder >> state.folder;
-  for (int& port : state.ports)
-    file >> port;
+  for (int& port : state.ports) file >> port;
   return static_cast<bool>(file) && fs::exists(state.template_folder);
 }
 
@@ -117,16 +115,14 @@ bool process_of_pid_file_runs(const std::string& data_folder) {
 
 const std::string& postgres_bin() {
   static const std::string path = [] {
-    if (const char* set = std::getenv("PGWEIR_TEST_PG_BIN"))
-      return std::string(set);
+    if (const char* set = std::getenv("PGWEIR_TEST_PG_BIN")) return std::string(set);
     std::vector<int> versions;
     std::error_code ignored;
     for (const auto& entry : fs::directory_iterator("/usr/lib/postgresql", ignored)) {
       if (fs::exists(entry.path() / "bin/initdb"))
         versions.push_back(std::atoi(entry.path().filename().c_str()));
     }
-    if (versions.empty())
-      throw std::runtime_error("no PostgreSQL server in /usr/lib/postgresql");
+    if (versions.empty()) throw std::runtime_error("no PostgreSQL server in /usr/lib/postgresql");
     return "/usr/lib/postgresql/" +
            std::to_string(*std::max_element(versions.begin(), versions.end())) + "/bin";
   }();
@@ -156,29 +152,23 @@ Cluster::Cluster() : owner_(true) {
     synchronous_ = true; // run by hand without the fixtures: may have to stand for the shared one
   }
   copy_template(state.template_folder);
-  for (int node = 0; node < kNodes; ++node)
-    launch(node);
-  for (int node = 0; node < kNodes; ++node)
-    start(node);
+  for (int node = 0; node < kNodes; ++node) launch(node);
+  for (int node = 0; node < kNodes; ++node) start(node);
   wait_streaming();
 }
 
 Cluster::~Cluster() {
-  if (!owner_)
-    return;
+  if (!owner_) return;
   for (int node = kNodes - 1; node >= 0; --node) {
-    if (servers_.at(static_cast<std::size_t>(node)).running())
-      kill_hard(node);
+    if (servers_.at(static_cast<std::size_t>(node)).running()) kill_hard(node);
   }
   if (::testing::Test::HasFailure()) {
     std::printf("logs of the test's servers: %s\n", folder_.c_str());
-    for (int node = 0; node < kNodes; ++node)
-      remove_folder(node_folder(folder_, node));
+    for (int node = 0; node < kNodes; ++node) remove_folder(node_folder(folder_, node));
   } else {
     remove_folder(folder_);
   }
-  if (!template_.empty())
-    remove_folder(template_);
+  if (!template_.empty()) remove_folder(template_);
 }
 
 void Cluster::copy_template(const std::string& from) {
@@ -187,11 +177,9 @@ void Cluster::copy_template(const std::string& from) {
     ports_.at(static_cast<std::size_t>(node)) = reserve_port();
     must_run({"/bin/cp", "-a", "--reflink=auto", node_folder(from, 0), node_folder(folder_, node)},
              folder_);
-    if (node != 0)
-      write_file(node_folder(folder_, node) + "/standby.signal", "");
+    if (node != 0) write_file(node_folder(folder_, node) + "/standby.signal", "");
   }
-  for (int node = 0; node < kNodes; ++node)
-    point_to(node, 0);
+  for (int node = 0; node < kNodes; ++node) point_to(node, 0);
 }
 
 // In the file that ALTER SYSTEM changes, so that this can.
@@ -201,18 +189,21 @@ void Cluster::point_to(int node, int primary) const {
   std::istringstream old(read_file(file));
   std::string kept;
   for (std::string line; std::getline(old, line);) {
-    if (line.compare(0, 8, "primary_") != 0 && line.compare(0, 19, "default_transaction") != 0) kept += line + "\n";
+    if (line.compare(0, 8, "primary_") != 0 && line.compare(0, 19, "default_transaction") != 0)
+      kept += line + "\n";
   }
-  write_file(file, kept + "primary_conninfo = 'host=127.0.0.1 port=" + std::to_string(port(primary)) +
-                                                                       " user=postgres application_name=n" + std::to_string(node) + "'\n");
+  write_file(file, kept +
+                       "primary_conninfo = 'host=127.0.0.1 port=" + std::to_string(port(primary)) +
+                       " user=postgres application_name=n" + std::to_string(node) + "'\n");
 }
 
 void Cluster::rebuild(int node, int primary) {
-  if (servers_.at(static_cast<std::size_t>(node)).running())
-    stop(node);
+  if (servers_.at(static_cast<std::size_t>(node)).running()) stop(node);
   const std::string data = node_folder(folder_, node);
   remove_folder(data);
-  must_run({postgres_bin() + "/pg_basebackup", "-D", data, "-X", "stream", "-c", "fast", "--no-sync", "-h", "127.0.0.1", "-p", std::to_string(port(primary)), "-U", "postgres"}, folder_);
+  must_run({postgres_bin() + "/pg_basebackup", "-D", data, "-X", "stream", "-c", "fast",
+            "--no-sync", "-h", "127.0.0.1", "-p", std::to_string(port(primary)), "-U", "postgres"},
+           folder_);
   write_file(data + "/standby.signal", "");
   point_to(node, primary);
   start(node);
@@ -229,8 +220,7 @@ std::vector<std::string> Cluster::server_command(int node) const {
                                 folder_,
                                 "-c",
                                 "cluster_name=" + name};
-  if (synchronous_)
-    argv.insert(argv.end(), {"-c", "synchronous_standby_names=2 (n1, n2)"});
+  if (synchronous_) argv.insert(argv.end(), {"-c", "synchronous_standby_names=2 (n1, n2)"});
   return argv;
 }
 
@@ -242,8 +232,7 @@ std::string Cluster::conninfo(int node, const std::string& user,
 
 void Cluster::launch(int node) {
   ChildProcess& server = servers_.at(static_cast<std::size_t>(node));
-  if (server.running())
-    return;
+  if (server.running()) return;
   SpawnOptions options;
   options.argv = server_command(node);
   options.folder = folder_;
@@ -266,19 +255,16 @@ void Cluster::start(int node) {
 void Cluster::stop(int node) {
   ChildProcess& server = servers_.at(static_cast<std::size_t>(node));
   server.signal(SIGINT);
-  if (!server.wait())
-    throw std::runtime_error("server does not stop:\n" + log(node));
+  if (!server.wait()) throw std::runtime_error("server does not stop:\n" + log(node));
 }
 
 void Cluster::kill_hard(int node) {
   ChildProcess& server = servers_.at(static_cast<std::size_t>(node));
-  if (!server.running())
-    return;
+  if (!server.running()) return;
   // Frozen first, so that nothing is forked between the look and the kill.
   server.signal(SIGSTOP);
   const std::vector<pid_t> tree = process_tree(server.pid());
-  for (const pid_t pid : tree)
-    ::kill(pid, SIGKILL);
+  for (const pid_t pid : tree) ::kill(pid, SIGKILL);
   server.wait();
   wait_until([&] { return std::none_of(tree.begin(), tree.end(), process_exists); });
   std::error_code ignored;
@@ -353,15 +339,13 @@ int Cluster::start_shared() {
   cluster.wait_streaming();
   std::ofstream file(state_file());
   file << state.template_folder << '\n' << cluster.folder_ << '\n';
-  for (const int port : cluster.ports_)
-    file << port << '\n';
+  for (const int port : cluster.ports_) file << port << '\n';
   return file ? 0 : 1;
 }
 
 int Cluster::stop_shared() {
   SharedState state;
-  if (!read_state(state))
-    return 0;
+  if (!read_state(state)) return 0;
   for (int node = 0; node < kNodes; ++node) {
     const std::string data = node_folder(state.folder, node);
     const int pid = std::atoi(read_file(data + "/postmaster.pid").c_str());

@@ -12,8 +12,7 @@ std::string field(const PGresult* result, int code) {
 
 std::vector<const char*> pointers(const Row& parameters) {
   std::vector<const char*> result;
-  for (const auto& each : parameters)
-    result.push_back(each ? each->c_str() : nullptr);
+  for (const auto& each : parameters) result.push_back(each ? each->c_str() : nullptr);
   return result;
 }
 
@@ -21,16 +20,14 @@ std::vector<const char*> pointers(const Row& parameters) {
 
 Answer to_answer(const PGresult* result) {
   Answer answer;
-  if (result == nullptr)
-    return answer;
+  if (result == nullptr) return answer;
   answer.status = PQresultStatus(result);
   answer.tag = PQcmdStatus(const_cast<PGresult*>(result));
   answer.sqlstate = field(result, PG_DIAG_SQLSTATE);
   answer.message = field(result, PG_DIAG_MESSAGE_PRIMARY);
   answer.detail = field(result, PG_DIAG_MESSAGE_DETAIL);
   answer.hint = field(result, PG_DIAG_MESSAGE_HINT);
-  if (!answer.ok() && answer.message.empty())
-    answer.message = PQresultErrorMessage(result);
+  if (!answer.ok() && answer.message.empty()) answer.message = PQresultErrorMessage(result);
   for (int column = 0; column < PQnfields(result); ++column) {
     const char* name = PQfname(result, column);
     answer.columns.emplace_back(name != nullptr ? name : ""); // the columns of a COPY have none
@@ -50,19 +47,16 @@ Answer to_answer(const PGresult* result) {
 }
 
 std::string Answer::value() const {
-  if (rows.empty() || rows[0].empty())
-    return "";
+  if (rows.empty() || rows[0].empty()) return "";
   return rows[0][0].value_or("");
 }
 
 std::string Answer::text() const {
   std::string out = std::string(PQresStatus(status)) + " " + tag;
-  if (!sqlstate.empty() || !message.empty())
-    out += " " + sqlstate + " " + message;
+  if (!sqlstate.empty() || !message.empty()) out += " " + sqlstate + " " + message;
   for (const Row& row : rows) {
     out += " (";
-    for (const auto& each : row)
-      out += each.value_or("NULL") + ",";
+    for (const auto& each : row) out += each.value_or("NULL") + ",";
     out += ")";
   }
   return out;
@@ -80,16 +74,11 @@ Connection::Connection(const std::string& conninfo) : connection_(PQconnectdb(co
 
 char Connection::transaction() const {
   switch (PQtransactionStatus(raw())) {
-  case PQTRANS_IDLE:
-    return 'I';
-  case PQTRANS_INTRANS:
-    return 'T';
-  case PQTRANS_INERROR:
-    return 'E';
-  case PQTRANS_ACTIVE:
-    return 'A';
-  case PQTRANS_UNKNOWN:
-    break;
+  case PQTRANS_IDLE: return 'I';
+  case PQTRANS_INTRANS: return 'T';
+  case PQTRANS_INERROR: return 'E';
+  case PQTRANS_ACTIVE: return 'A';
+  case PQTRANS_UNKNOWN: break;
   }
   return '?';
 }
@@ -98,8 +87,7 @@ namespace {
 Answer answer_or_error(PGconn* connection, PGresult* raw) {
   const ResultPtr result(raw);
   Answer answer = to_answer(result.get());
-  if (!answer.ok() && answer.message.empty())
-    answer.message = PQerrorMessage(connection);
+  if (!answer.ok() && answer.message.empty()) answer.message = PQerrorMessage(connection);
   return answer;
 }
 } // namespace
@@ -110,10 +98,8 @@ Answer Connection::exec(const std::string& sql) {
 
 std::vector<Answer> Connection::exec_all(const std::string& sql) {
   std::vector<Answer> answers;
-  if (PQsendQuery(raw(), sql.c_str()) == 0)
-    return answers;
-  while (PGresult* result = PQgetResult(raw()))
-    answers.push_back(answer_or_error(raw(), result));
+  if (PQsendQuery(raw(), sql.c_str()) == 0) return answers;
+  while (PGresult* result = PQgetResult(raw())) answers.push_back(answer_or_error(raw(), result));
   return answers;
 }
 

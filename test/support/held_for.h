@@ -1,4 +1,5 @@
-// Why clients of a pgweir that lends connections by the transaction keep theirs, for messages of failed tests.
+// Why clients of a pgweir that lends connections by the transaction keep theirs, for messages of
+// failed tests.
 #pragma once
 
 #include <algorithm>
@@ -13,10 +14,13 @@ namespace weir::test {
 inline std::string held_for(const Pgweir& weir) {
   Connection console(weir.conninfo("postgres", "pgweir"));
   const Answer clients = console.exec("SHOW CLIENTS");
-  const auto column = static_cast<std::size_t>(std::find(clients.columns.begin(), clients.columns.end(), "held_for") - clients.columns.begin());
+  const auto column = static_cast<std::size_t>(
+      std::find(clients.columns.begin(), clients.columns.end(), "held_for") -
+      clients.columns.begin());
   std::string all;
   for (const Row& row : clients.rows) {
-    if (column < row.size() && !row[column].value_or("").empty()) all += (all.empty() ? "" : ", ") + *row[column];
+    if (column < row.size() && !row[column].value_or("").empty())
+      all += (all.empty() ? "" : ", ") + *row[column];
   }
   return all.empty() ? clients.ok() ? "nothing" : clients.message : all;
 }

@@ -17,24 +17,32 @@
 
 namespace weir::test {
 
-// Looks at the client backends of every node, again and again; those of pgweir itself and of the test are left out.
+// Looks at the client backends of every node, again and again; those of pgweir itself and of the
+// test are left out.
 class Sampler {
 public:
   explicit Sampler(const Cluster& cluster) {
     for (int node = 0; node < kNodes; ++node)
-      threads_.emplace_back([this, &cluster, node] { look(cluster.conninfo(node, "postgres", "postgres"), node); });
+      threads_.emplace_back(
+          [this, &cluster, node] { look(cluster.conninfo(node, "postgres", "postgres"), node); });
   }
   ~Sampler() { stop(); }
   void stop() {
     stopping_ = true;
     for (auto& thread : threads_)
-      if (thread.joinable())
-        thread.join();
+      if (thread.joinable()) thread.join();
   }
-  // The most that one sample has shown on a node: of a user in a database; of a database; of a user.
-  int most_of_pool() { return most([](const Seen& seen) { return seen.pool; }); }
-  int most_of_database() { return most([](const Seen& seen) { return seen.database; }); }
-  int most_of_user() { return most([](const Seen& seen) { return seen.user; }); }
+  // The most that one sample has shown on a node: of a user in a database; of a database; of a
+  // user.
+  int most_of_pool() {
+    return most([](const Seen& seen) { return seen.pool; });
+  }
+  int most_of_database() {
+    return most([](const Seen& seen) { return seen.database; });
+  }
+  int most_of_user() {
+    return most([](const Seen& seen) { return seen.user; });
+  }
   int most_of(const std::string& user, const std::string& database) {
     const std::lock_guard lock(mutex_);
     return by_pool_[user + "." + database];
@@ -54,11 +62,11 @@ private:
   void look(const std::string& conninfo, int) {
     Connection server(conninfo);
     while (!stopping_) {
-      const Answer answer = server.exec("SELECT usename, datname, count(*) FROM pg_stat_activity WHERE backend_type = 'client backend' "
-                                        "AND usename <> 'postgres' AND application_name <> 'pgweir service' AND usename <> 'weir_check' GROUP BY 1, 2");
+      const Answer answer = server.exec(
+          "SELECT usename, datname, count(*) FROM pg_stat_activity WHERE backend_type = 'client backend' "
+          "AND usename <> 'postgres' AND application_name <> 'pgweir service' AND usename <> 'weir_check' GROUP BY 1, 2");
       EXPECT_TRUE(answer.ok()) << answer.text();
-      if (!answer.ok())
-        return;
+      if (!answer.ok()) return;
       take(answer);
       ++samples_;
     }
@@ -91,25 +99,25 @@ public:
   void add(const std::string& conninfo, int clients) {
     for (int i = 0; i < clients; ++i) {
       done_.emplace_back(std::make_unique<std::atomic<int>>(0));
-      threads_.emplace_back([this, conninfo, count = done_.back().get()] { ask(conninfo, *count); });
+      threads_.emplace_back(
+          [this, conninfo, count = done_.back().get()] { ask(conninfo, *count); });
     }
   }
   ~Load() { stop(); }
   void stop() {
     stopping_ = true;
     for (auto& thread : threads_)
-      if (thread.joinable())
-        thread.join();
+      if (thread.joinable()) thread.join();
   }
   int done(std::size_t client) const { return *done_.at(client); }
   int done(std::size_t from, std::size_t to) const {
     int sum = 0;
-    for (; from < to; ++from)
-      sum += done(from);
+    for (; from < to; ++from) sum += done(from);
     return sum;
   }
   bool all_served(int times) const {
-    return std::all_of(done_.begin(), done_.end(), [&](const auto& count) { return *count >= times; });
+    return std::all_of(done_.begin(), done_.end(),
+                       [&](const auto& count) { return *count >= times; });
   }
   // Errors of statements on connections that lived on.
   std::string errors() {
@@ -123,8 +131,7 @@ private:
   void ask(const std::string& conninfo, std::atomic<int>& count) {
     while (!stopping_) {
       Connection client(conninfo);
-      if (!client.ok() && !may_break)
-        return note(client.error());
+      if (!client.ok() && !may_break) return note(client.error());
       while (client.ok() && !stopping_) {
         const Answer answer = client.exec(statement);
         if (answer.ok()) {

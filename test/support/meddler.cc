@@ -25,7 +25,8 @@ sockaddr_in loopback(int port) {
   return address;
 }
 
-// What is written goes at once: with Nagle's delay it would wait for the other side's next message, and come just behind it.
+// What is written goes at once: with Nagle's delay it would wait for the other side's next message,
+// and come just behind it.
 void send_at_once(const UniqueFd& fd) {
   const int one = 1;
   setsockopt(fd.get(), IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
@@ -43,7 +44,8 @@ bool write_all(int fd, const std::string& bytes) {
 } // namespace
 
 Meddler::Meddler(int server_port)
-    : port_(reserve_port()), server_port_(server_port), listener_(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
+    : port_(reserve_port()), server_port_(server_port),
+      listener_(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
   const int one = 1;
   setsockopt(listener_.get(), SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
   const sockaddr_in address = loopback(port_);
@@ -62,13 +64,15 @@ Meddler::~Meddler() {
 }
 
 void Meddler::change(std::string from, std::string to) {
-  if (from.size() != to.size()) throw std::invalid_argument("a change of length would break the messages");
+  if (from.size() != to.size())
+    throw std::invalid_argument("a change of length would break the messages");
   const std::lock_guard lock(mutex_);
   changed_ = 0;
   change_ = {std::move(from), std::move(to)};
 }
 
-void Meddler::add_behind(std::string text, std::string more, std::chrono::milliseconds delay, bool cut) {
+void Meddler::add_behind(std::string text, std::string more, std::chrono::milliseconds delay,
+                         bool cut) {
   const std::lock_guard lock(mutex_);
   added_ = 0;
   met_ = std::move(text);
@@ -105,22 +109,27 @@ void Meddler::interrupt(Pair& pair, std::string& bytes) {
 
 bool Meddler::pass(Pair& pair, bool to_server) {
   std::string bytes(1U << 16U, '\0');
-  const ssize_t count = recv(to_server ? pair.client.get() : pair.server.get(), bytes.data(), bytes.size(), 0);
+  const ssize_t count =
+      recv(to_server ? pair.client.get() : pair.server.get(), bytes.data(), bytes.size(), 0);
   if (count <= 0) return false;
   bytes.resize(static_cast<std::size_t>(count));
   if (pair.mute && !to_server) return true;
   bool meets = false;
   {
     const std::lock_guard lock(mutex_);
-    if (!to_server && !interrupted_text_.empty() && bytes.find(interrupted_text_) != std::string::npos) interrupt(pair, bytes);
+    if (!to_server && !interrupted_text_.empty() &&
+        bytes.find(interrupted_text_) != std::string::npos)
+      interrupt(pair, bytes);
     const auto& [old_text, new_text] = change_;
-    for (std::size_t at = 0; to_server && !old_text.empty() && (at = bytes.find(old_text, at)) != std::string::npos; at += old_text.size()) {
+    for (std::size_t at = 0;
+         to_server && !old_text.empty() && (at = bytes.find(old_text, at)) != std::string::npos;
+         at += old_text.size()) {
       bytes.replace(at, old_text.size(), new_text);
       ++changed_;
     }
     meets = !to_server && !met_.empty() && bytes.find(met_) != std::string::npos;
     if (meets && delay_ == std::chrono::milliseconds{} && !cut_) {
-      bytes += more_;  // in one write
+      bytes += more_; // in one write
       ++added_;
       meets = false;
     }
@@ -153,15 +162,21 @@ void Meddler::run() {
     if (poll(polled.data(), polled.size(), timeout) < 0) continue;
     if (polled[0].revents != 0) return;
     for (std::size_t i = pairs.size(); i-- > 0;) {
-      const bool open = (polled[2 + 2 * i].revents == 0 || pass(pairs[i], true)) && (polled[3 + 2 * i].revents == 0 || pass(pairs[i], false)) && send_due(pairs[i]);
+      const bool open = (polled[2 + 2 * i].revents == 0 || pass(pairs[i], true)) &&
+                        (polled[3 + 2 * i].revents == 0 || pass(pairs[i], false)) &&
+                        send_due(pairs[i]);
       if (!open) pairs.erase(pairs.begin() + static_cast<std::ptrdiff_t>(i));
     }
     if (polled[1].revents == 0) continue;
-    Pair pair{UniqueFd(accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC)), UniqueFd(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)), {}};
+    Pair pair{UniqueFd(accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC)),
+              UniqueFd(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)),
+              {}};
     send_at_once(pair.client);
     send_at_once(pair.server);
     const sockaddr_in address = loopback(server_port_);
-    if (connect(pair.server.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0) pairs.push_back(std::move(pair));
+    if (connect(pair.server.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) ==
+        0)
+      pairs.push_back(std::move(pair));
   }
 }
 

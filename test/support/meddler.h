@@ -1,5 +1,6 @@
-// Stands between pgweir and one server and changes what passes: a server that fails where no statement makes a real one
-// fail. Bytes are passed on as they come; a text that is split between two reads is not found.
+// Stands between pgweir and one server and changes what passes: a server that fails where no
+// statement makes a real one fail. Bytes are passed on as they come; a text that is split between
+// two reads is not found.
 #pragma once
 
 #include <atomic>
@@ -24,15 +25,17 @@ public:
   Meddler& operator=(const Meddler&) = delete;
 
   int port() const { return port_; }
-  // From now on FROM becomes TO in what goes to the server; of the same length. Empty: nothing is changed.
+  // From now on FROM becomes TO in what goes to the server; of the same length. Empty: nothing is
+  // changed.
   void change(std::string from, std::string to);
   // New connections go there from now on.
   void lead_to(int server_port) { server_port_ = server_port; }
-  // From now on whatever the server sends in one go with TEXT in it gets MORE behind it, DELAY later; CUT: and then the
-  // connection ends. Of TEXT empty: nothing is added.
-  void add_behind(std::string text, std::string more, std::chrono::milliseconds delay = {}, bool cut = false);
-  // Of the next answer with TEXT in it only the first MESSAGES pass, and then LAST_WORD. Nothing more comes on that connection, which ends
-  // with hang_up().
+  // From now on whatever the server sends in one go with TEXT in it gets MORE behind it, DELAY
+  // later; CUT: and then the connection ends. Of TEXT empty: nothing is added.
+  void add_behind(std::string text, std::string more, std::chrono::milliseconds delay = {},
+                  bool cut = false);
+  // Of the next answer with TEXT in it only the first MESSAGES pass, and then LAST_WORD. Nothing
+  // more comes on that connection, which ends with hang_up().
   void interrupt(std::string text, std::size_t messages, std::string last_word);
   // It was met; and how many messages it had.
   bool interrupted() const { return messages_seen_ > 0; }

@@ -17,15 +17,19 @@
 namespace weir::test {
 namespace {
 
-UniqueFd current() { return UniqueFd(open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC)); }
+UniqueFd current() {
+  return UniqueFd(open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC));
+}
 
 void enter(int network) {
-  if (setns(network, CLONE_NEWNET) != 0) throw std::runtime_error(std::string("setns: ") + std::strerror(errno));
+  if (setns(network, CLONE_NEWNET) != 0)
+    throw std::runtime_error(std::string("setns: ") + std::strerror(errno));
 }
 
 UniqueFd make_namespace() {
   const UniqueFd before = current();
-  if (unshare(CLONE_NEWNET) != 0) throw std::runtime_error(std::string("unshare: ") + std::strerror(errno));
+  if (unshare(CLONE_NEWNET) != 0)
+    throw std::runtime_error(std::string("unshare: ") + std::strerror(errno));
   UniqueFd made = current();
   enter(before.get());
   return made;
@@ -38,9 +42,11 @@ bool there(const char* program) {
   return false;
 }
 
-}  // namespace
+} // namespace
 
-InNetwork::InNetwork(int network) : before_(current()) { enter(network); }
+InNetwork::InNetwork(int network) : before_(current()) {
+  enter(network);
+}
 InNetwork::~InNetwork() {
   if (setns(before_.get(), CLONE_NEWNET) != 0) std::abort();
 }
@@ -50,22 +56,34 @@ std::string Network::why_not() {
     if (!there(program)) return fmt::format("the program {} is missing", program);
   }
   const UniqueFd before = current();
-  if (unshare(CLONE_NEWNET) != 0) return fmt::format("no right to make network namespaces ({}): run as root", std::strerror(errno));
-  const bool may_set = system("ip link set lo up 2>/dev/null") == 0;  // NOLINT(cert-env33-c)
+  if (unshare(CLONE_NEWNET) != 0)
+    return fmt::format("no right to make network namespaces ({}): run as root",
+                       std::strerror(errno));
+  const bool may_set = system("ip link set lo up 2>/dev/null") == 0; // NOLINT(cert-env33-c)
   enter(before.get());
   return may_set ? "" : "no right to set up interfaces (CAP_NET_ADMIN)";
 }
 
-std::string Network::address(int machine) { return fmt::format("10.77.0.{}", machine + 1); }
-std::string Network::free_address(int number) { return fmt::format("10.77.0.{}", number + 100); }
+std::string Network::address(int machine) {
+  return fmt::format("10.77.0.{}", machine + 1);
+}
+std::string Network::free_address(int number) {
+  return fmt::format("10.77.0.{}", number + 100);
+}
 
 Network::Network(int machines) : switch_(make_namespace()) {
-  run_in(switch_.get(), "ip link set lo up && ip link add switch type bridge forward_delay 0 && ip link set switch up");
+  run_in(
+      switch_.get(),
+      "ip link set lo up && ip link add switch type bridge forward_delay 0 && ip link set switch up");
   for (int i = 0; i < machines; ++i) {
     machines_.push_back(make_namespace());
-    run_in(switch_.get(), fmt::format("ip link add port{0} type veth peer name eth0 netns /proc/{1}/fd/{2} && ip link set port{0} master switch up", i,
-                                      getpid(), fd(i)));
-    run(i, fmt::format("ip link set lo up && ip addr add {}/24 dev eth0 && ip link set eth0 up", address(i)));
+    run_in(
+        switch_.get(),
+        fmt::format(
+            "ip link add port{0} type veth peer name eth0 netns /proc/{1}/fd/{2} && ip link set port{0} master switch up",
+            i, getpid(), fd(i)));
+    run(i, fmt::format("ip link set lo up && ip addr add {}/24 dev eth0 && ip link set eth0 up",
+                       address(i)));
   }
 }
 
@@ -80,7 +98,9 @@ std::string Network::run_in(int network, const std::string& command) const {
   return output.out;
 }
 
-std::string Network::run(int machine, const std::string& command) const { return run_in(fd(machine), command); }
+std::string Network::run(int machine, const std::string& command) const {
+  return run_in(fd(machine), command);
+}
 
 SpawnOptions Network::in(int machine, SpawnOptions options) const {
   options.network = fd(machine);
@@ -95,18 +115,27 @@ bool Network::has_address(int machine, const std::string& address) const {
   const in_addr_t wanted = inet_addr(address.c_str());
   for (const ifaddrs* each = list; each != nullptr; each = each->ifa_next) {
     if (each->ifa_addr == nullptr || each->ifa_addr->sa_family != AF_INET) continue;
-    if (reinterpret_cast<const sockaddr_in*>(each->ifa_addr)->sin_addr.s_addr == wanted) return true;
+    if (reinterpret_cast<const sockaddr_in*>(each->ifa_addr)->sin_addr.s_addr == wanted)
+      return true;
   }
   return false;
 }
 
-void Network::unplug(int machine) const { run_in(switch_.get(), fmt::format("ip link set port{} down", machine)); }
-void Network::plug(int machine) const { run_in(switch_.get(), fmt::format("ip link set port{} up", machine)); }
+void Network::unplug(int machine) const {
+  run_in(switch_.get(), fmt::format("ip link set port{} down", machine));
+}
+void Network::plug(int machine) const {
+  run_in(switch_.get(), fmt::format("ip link set port{} up", machine));
+}
 
 void Network::deafen(int to, int from) const {
-  run(to, fmt::format("nft 'add table inet test; add chain inet test in {{ type filter hook input priority 0; }}; add rule inet test in ip saddr {} drop'",
-                      address(from)));
+  run(to,
+      fmt::format(
+          "nft 'add table inet test; add chain inet test in {{ type filter hook input priority 0; }}; add rule inet test in ip saddr {} drop'",
+          address(from)));
 }
-void Network::hear_all(int machine) const { run(machine, "nft 'add table inet test; delete table inet test'"); }
+void Network::hear_all(int machine) const {
+  run(machine, "nft 'add table inet test; delete table inet test'");
+}
 
-}  // namespace weir::test
+} // namespace weir::test

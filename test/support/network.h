@@ -1,5 +1,5 @@
-// Machines of a test: network namespaces joined by a bridge, so that links can be cut and addresses move as in a real network.
-// Nothing of it is seen from outside, or by other tests.
+// Machines of a test: network namespaces joined by a bridge, so that links can be cut and addresses
+// move as in a real network. Nothing of it is seen from outside, or by other tests.
 #pragma once
 
 #include <string>
@@ -11,28 +11,30 @@
 
 namespace weir::test {
 
-// This thread is in that namespace while the guard lives, and so is what it starts and opens meanwhile.
+// This thread is in that namespace while the guard lives, and so is what it starts and opens
+// meanwhile.
 class InNetwork {
- public:
+public:
   explicit InNetwork(int network);
   ~InNetwork();
   InNetwork(const InNetwork&) = delete;
   InNetwork& operator=(const InNetwork&) = delete;
 
- private:
+private:
   UniqueFd before_;
 };
 
 class Network {
- public:
-  // Why this machine cannot have one, in words: a right or a program that is missing. Empty: it can.
+public:
+  // Why this machine cannot have one, in words: a right or a program that is missing. Empty: it
+  // can.
   static std::string why_not();
 
   explicit Network(int machines);
 
   // Of machine 0 and following.
   int fd(int machine) const { return machines_.at(static_cast<std::size_t>(machine)).get(); }
-  static std::string address(int machine);  // on eth0, in a network of 24 bits
+  static std::string address(int machine); // on eth0, in a network of 24 bits
   // Addresses that nobody has.
   static std::string free_address(int number);
 
@@ -48,10 +50,10 @@ class Network {
   void deafen(int to, int from) const;
   void hear_all(int machine) const;
 
- private:
+private:
   std::string run_in(int network, const std::string& command) const;
   UniqueFd switch_;
   std::vector<UniqueFd> machines_;
 };
 
-}  // namespace weir::test
+} // namespace weir::test

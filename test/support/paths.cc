@@ -2,7 +2,11 @@
 
 namespace weir::test {
 
-std::string source_dir() { return WEIR_SOURCE_DIR; }
-std::string binary_dir() { return WEIR_BINARY_DIR; }
+std::string source_dir() {
+  return WEIR_SOURCE_DIR;
+}
+std::string binary_dir() {
+  return WEIR_BINARY_DIR;
+}
 
-}  // namespace weir::test
+} // namespace weir::test

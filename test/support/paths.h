@@ -8,4 +8,4 @@ namespace weir::test {
 std::string source_dir();
 std::string binary_dir();
 
-}  // namespace weir::test
+} // namespace weir::test

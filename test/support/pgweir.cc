@@ -1,5 +1,5 @@
-#include "test/support/paths.h"
 #include "test/support/pgweir.h"
+#include "test/support/paths.h"
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>
@@ -47,7 +47,7 @@ Settings default_settings(const Cluster& cluster, const std::string& folder, int
       {"health_check_user", "'weir_check'"},
       {"health_check_database", "'app'"},
       {"health_check_period", "1"},
-      {"auto_promote", "off"},  // the shared servers keep their roles
+      {"auto_promote", "off"}, // the shared servers keep their roles
       {"log_per_node_statement", "on"},
       {"log_line_prefix", "'%m [%p] %P '"},
   };
@@ -65,15 +65,13 @@ Settings default_settings(const Cluster& cluster, const std::string& folder, int
 Pgweir::Pgweir(const Cluster& cluster, const Settings& changes, Unstarted)
     : cluster_(cluster), folder_(make_folder("w")), port_(reserve_port()),
       settings_(default_settings(cluster, folder_, port_)) {
-  for (const auto& [name, value] : changes)
-    set(name, value);
+  for (const auto& [name, value] : changes) set(name, value);
   write_config();
   // A name of its own tells the processes of this instance from those of all others.
   binary_ = folder_ + "/pgweir";
   std::error_code error;
   fs::create_hard_link(program_under_test(), binary_, error);
-  if (error)
-    fs::copy_file(program_under_test(), binary_);
+  if (error) fs::copy_file(program_under_test(), binary_);
 }
 
 Pgweir::Pgweir(const Cluster& cluster, const Settings& changes)
@@ -87,8 +85,7 @@ Pgweir::~Pgweir() {
   } else if (launched_) {
     expect_clean_log();
   }
-  for (const pid_t pid : processes())
-    ::kill(pid, SIGKILL);
+  for (const pid_t pid : processes()) ::kill(pid, SIGKILL);
   if (::testing::Test::HasFailure()) {
     const std::string text = log();
     constexpr std::size_t kShown = 6000;
@@ -110,8 +107,7 @@ void Pgweir::set(const std::string& name, const std::string& value) {
 
 void Pgweir::write_config() const {
   std::string text;
-  for (const auto& [name, value] : settings_)
-    text += name + " = " + value + "\n";
+  for (const auto& [name, value] : settings_) text += name + " = " + value + "\n";
   write_file(config_file(), text);
 }
 
@@ -136,18 +132,15 @@ bool Pgweir::wait_ready(std::chrono::milliseconds patience) {
 
 void Pgweir::start(const std::vector<std::string>& options) {
   launch(options);
-  if (!wait_ready())
-    throw std::runtime_error("pgweir did not get ready:\n" + log());
+  if (!wait_ready()) throw std::runtime_error("pgweir did not get ready:\n" + log());
   for (int node = 0; node < kNodes; ++node) {
-    if (!cluster_.answers(node))
-      continue;
+    if (!cluster_.answers(node)) continue;
     expect_soon("node seen", [&] {
-      return logged("node " + std::to_string(node) +
-                    " (127.0.0.1:" + settings_.at("backend_port" + std::to_string(node)) + ") is Up");
+      return logged("node " + std::to_string(node) + " (127.0.0.1:" +
+                    settings_.at("backend_port" + std::to_string(node)) + ") is Up");
     });
   }
-  if (cluster_.answers(0))
-    expect_soon("primary seen", [&] { return logged("is the primary"); });
+  if (cluster_.answers(0)) expect_soon("primary seen", [&] { return logged("is the primary"); });
 }
 
 std::string Pgweir::socket_path() const {
@@ -228,11 +221,9 @@ std::vector<NodeStatement> Pgweir::statements(const std::string& mark) const {
     const std::size_t node = line.find(kNode);
     const std::size_t pid = node == std::string::npos ? node : line.find(kPid, node);
     const std::size_t at = pid == std::string::npos ? pid : line.find(kText, pid);
-    if (at == std::string::npos)
-      continue;
+    if (at == std::string::npos) continue;
     const std::string text = line.substr(at + kText.size());
-    if (text.find(mark) == std::string::npos || text.rfind("Parse: ", 0) == 0)
-      continue;
+    if (text.find(mark) == std::string::npos || text.rfind("Parse: ", 0) == 0) continue;
     result.push_back({std::atoi(line.c_str() + node + kNode.size()),
                       std::atoi(line.c_str() + pid + kPid.size()), text});
   }
@@ -241,8 +232,7 @@ std::vector<NodeStatement> Pgweir::statements(const std::string& mark) const {
 
 std::vector<int> Pgweir::nodes_of(const std::string& mark) const {
   std::vector<int> nodes;
-  for (const NodeStatement& statement : statements(mark))
-    nodes.push_back(statement.node);
+  for (const NodeStatement& statement : statements(mark)) nodes.push_back(statement.node);
   return nodes;
 }
 

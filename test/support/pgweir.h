@@ -39,8 +39,8 @@ public:
   // Not started yet: for tests of the start itself.
   struct Unstarted {};
   Pgweir(const Cluster& cluster, const Settings& changes, Unstarted);
-  // Starts the process without waiting. OPTIONS: of the command line, beside the usual ones. HOW: in which network and with which
-  // rights.
+  // Starts the process without waiting. OPTIONS: of the command line, beside the usual ones. HOW:
+  // in which network and with which rights.
   void launch(const std::vector<std::string>& options = {}, SpawnOptions how = {});
   // Until the pid file is there. False if the process ended or did not get ready.
   bool wait_ready(std::chrono::milliseconds patience = kPatience);

@@ -12,17 +12,23 @@ namespace weir::test {
 
 enum class Syncs { One, Each }; // behind all of them, or behind each
 
-// PARTS are statements; "name=SQL" prepares, "name!" runs what was prepared so. All answers: values, or SQLSTATEs.
-inline std::string run_pipelined(Connection& client, const std::vector<std::string>& parts, Syncs syncs) {
+// PARTS are statements; "name=SQL" prepares, "name!" runs what was prepared so. All answers:
+// values, or SQLSTATEs.
+inline std::string run_pipelined(Connection& client, const std::vector<std::string>& parts,
+                                 Syncs syncs) {
   PGconn* raw = client.raw();
   EXPECT_EQ(PQenterPipelineMode(raw), 1);
   std::size_t awaited = 0;
   for (const std::string& part : parts) {
     const std::size_t named = part.find('=');
     if (part.ends_with('!')) {
-      EXPECT_EQ(PQsendQueryPrepared(raw, part.substr(0, part.size() - 1).c_str(), 0, nullptr, nullptr, nullptr, 0), 1);
+      EXPECT_EQ(PQsendQueryPrepared(raw, part.substr(0, part.size() - 1).c_str(), 0, nullptr,
+                                    nullptr, nullptr, 0),
+                1);
     } else if (named != std::string::npos && part.find(' ') > named) {
-      EXPECT_EQ(PQsendPrepare(raw, part.substr(0, named).c_str(), part.substr(named + 1).c_str(), 0, nullptr), 1);
+      EXPECT_EQ(PQsendPrepare(raw, part.substr(0, named).c_str(), part.substr(named + 1).c_str(), 0,
+                              nullptr),
+                1);
     } else {
       EXPECT_EQ(PQsendQueryParams(raw, part.c_str(), 0, nullptr, nullptr, nullptr, nullptr, 0), 1);
     }

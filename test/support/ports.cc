@@ -41,8 +41,7 @@ int reserve_port() {
     next = (next + 1) % kCount;
     UniqueFd lock(
         open((folder + "/" + std::to_string(port)).c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
-    if (!lock.valid() || flock(lock.get(), LOCK_EX | LOCK_NB) != 0 || !can_bind(port))
-      continue;
+    if (!lock.valid() || flock(lock.get(), LOCK_EX | LOCK_NB) != 0 || !can_bind(port)) continue;
     (void)lock.release(); // held until this process ends
     return port;
   }

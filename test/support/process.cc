@@ -2,9 +2,9 @@
 
 #include <fcntl.h>
 #include <grp.h>
+#include <linux/capability.h>
 #include <pwd.h>
 #include <sched.h>
-#include <linux/capability.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -29,11 +29,9 @@ namespace fs = std::filesystem;
 
 const RunAs& run_as() {
   static const RunAs value = [] {
-    if (geteuid() != 0)
-      return RunAs{geteuid(), getegid(), false};
+    if (geteuid() != 0) return RunAs{geteuid(), getegid(), false};
     const passwd* entry = getpwnam("postgres");
-    if (entry == nullptr)
-      throw std::runtime_error("run as root, the tests need the user postgres");
+    if (entry == nullptr) throw std::runtime_error("run as root, the tests need the user postgres");
     return RunAs{entry->pw_uid, entry->pw_gid, true};
   }();
   return value;
@@ -51,18 +49,15 @@ std::vector<std::string> environment_of(const SpawnOptions& options) {
   std::vector<std::string> result;
   for (char** entry = environ; *entry != nullptr; ++entry) {
     const std::string text = *entry;
-    if (options.environment.count(text.substr(0, text.find('='))) == 0)
-      result.push_back(text);
+    if (options.environment.count(text.substr(0, text.find('='))) == 0) result.push_back(text);
   }
-  for (const auto& [name, value] : options.environment)
-    result.push_back(name + "=" + value);
+  for (const auto& [name, value] : options.environment) result.push_back(name + "=" + value);
   return result;
 }
 
 std::vector<char*> pointers(std::vector<std::string>& texts) {
   std::vector<char*> result;
-  for (std::string& text : texts)
-    result.push_back(text.data());
+  for (std::string& text : texts) result.push_back(text.data());
   result.push_back(nullptr);
   return result;
 }
@@ -87,20 +82,15 @@ bool keep_network_rights() {
     dup2(output, STDOUT_FILENO);
     dup2(output, STDERR_FILENO);
   }
-  if (options.network >= 0 && setns(options.network, CLONE_NEWNET) != 0)
-    _exit(126);
+  if (options.network >= 0 && setns(options.network, CLONE_NEWNET) != 0) _exit(126);
   if (options.as_server_user && run_as().other) {
-    if (options.sets_addresses)
-      prctl(PR_SET_KEEPCAPS, 1);
+    if (options.sets_addresses) prctl(PR_SET_KEEPCAPS, 1);
     if (setgroups(0, nullptr) != 0 || setgid(run_as().gid) != 0 || setuid(run_as().uid) != 0)
       _exit(126);
-    if (options.sets_addresses && !keep_network_rights())
-      _exit(126);
+    if (options.sets_addresses && !keep_network_rights()) _exit(126);
   }
-  if (options.death_signal != 0)
-    prctl(PR_SET_PDEATHSIG, options.death_signal);
-  if (chdir(options.folder.c_str()) != 0)
-    _exit(126);
+  if (options.death_signal != 0) prctl(PR_SET_PDEATHSIG, options.death_signal);
+  if (chdir(options.folder.c_str()) != 0) _exit(126);
   execve(argv[0], argv, env);
   _exit(127);
 }
@@ -112,10 +102,8 @@ pid_t spawn(const SpawnOptions& options, int output) {
   const std::vector<char*> env = pointers(environment);
   run_as();
   const pid_t pid = fork();
-  if (pid < 0)
-    throw std::runtime_error(std::string("fork: ") + std::strerror(errno));
-  if (pid == 0)
-    become(options, argv.data(), env.data(), output);
+  if (pid < 0) throw std::runtime_error(std::string("fork: ") + std::strerror(errno));
+  if (pid == 0) become(options, argv.data(), env.data(), output);
   return pid;
 }
 
@@ -125,12 +113,10 @@ ChildProcess::ChildProcess(const SpawnOptions& options) {
   int output = -1;
   if (!options.output.empty()) {
     output = open(options.output.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
-    if (output < 0)
-      throw std::runtime_error(options.output + ": " + std::strerror(errno));
+    if (output < 0) throw std::runtime_error(options.output + ": " + std::strerror(errno));
   }
   pid_ = spawn(options, output);
-  if (output >= 0)
-    close(output);
+  if (output >= 0) close(output);
 }
 
 ChildProcess::ChildProcess(ChildProcess&& other) noexcept
@@ -152,8 +138,7 @@ ChildProcess::~ChildProcess() {
 std::optional<int> ChildProcess::status() {
   if (pid_ > 0 && !status_) {
     int status = 0;
-    if (waitpid(pid_, &status, WNOHANG) == pid_)
-      status_ = status;
+    if (waitpid(pid_, &status, WNOHANG) == pid_) status_ = status;
   }
   return status_;
 }
@@ -168,17 +153,14 @@ std::optional<int> ChildProcess::wait() {
 }
 
 void ChildProcess::signal(int number) const {
-  if (pid_ > 0 && !status_)
-    ::kill(pid_, number);
+  if (pid_ > 0 && !status_) ::kill(pid_, number);
 }
 
 void ChildProcess::kill_and_reap() {
-  if (!running())
-    return;
+  if (!running()) return;
   ::kill(pid_, SIGKILL);
   int status = 0;
-  if (waitpid(pid_, &status, 0) == pid_)
-    status_ = status;
+  if (waitpid(pid_, &status, 0) == pid_) status_ = status;
 }
 
 Output run(const SpawnOptions& options) {
@@ -223,11 +205,9 @@ std::vector<std::string> stat_fields(pid_t pid) {
   const std::string text = proc_file(pid, "stat");
   const std::size_t end = text.rfind(')');
   std::vector<std::string> fields;
-  if (end == std::string::npos)
-    return fields;
+  if (end == std::string::npos) return fields;
   std::istringstream rest(text.substr(end + 1));
-  for (std::string field; rest >> field;)
-    fields.push_back(field);
+  for (std::string field; rest >> field;) fields.push_back(field);
   return fields;
 }
 
@@ -238,8 +218,7 @@ std::vector<pid_t> processes_of(const std::string& executable) {
   for (const pid_t pid : all_processes()) {
     std::error_code error;
     const fs::path target = fs::read_symlink("/proc/" + std::to_string(pid) + "/exe", error);
-    if (!error && target == executable && process_exists(pid))
-      result.push_back(pid);
+    if (!error && target == executable && process_exists(pid)) result.push_back(pid);
   }
   return result;
 }
@@ -248,14 +227,12 @@ std::vector<pid_t> process_tree(pid_t pid) {
   std::vector<std::pair<pid_t, pid_t>> edges; // child, parent
   for (const pid_t each : all_processes()) {
     const auto fields = stat_fields(each);
-    if (fields.size() > 1 && fields[0] != "Z")
-      edges.emplace_back(each, std::stoi(fields[1]));
+    if (fields.size() > 1 && fields[0] != "Z") edges.emplace_back(each, std::stoi(fields[1]));
   }
   std::vector<pid_t> tree{pid};
   for (std::size_t i = 0; i < tree.size(); ++i) {
     for (const auto& [child, parent] : edges) {
-      if (parent == tree[i])
-        tree.push_back(child);
+      if (parent == tree[i]) tree.push_back(child);
     }
   }
   return tree;
@@ -269,8 +246,7 @@ bool process_exists(pid_t pid) {
 std::string command_line(pid_t pid) {
   std::string text = proc_file(pid, "cmdline");
   for (char& c : text) {
-    if (c == '\0')
-      c = ' ';
+    if (c == '\0') c = ' ';
   }
   return text;
 }
@@ -278,8 +254,7 @@ std::string command_line(pid_t pid) {
 long anonymous_memory_kib(pid_t pid) {
   std::istringstream lines(proc_file(pid, "status"));
   for (std::string line; std::getline(lines, line);) {
-    if (line.rfind("RssAnon:", 0) == 0)
-      return std::stol(line.substr(8));
+    if (line.rfind("RssAnon:", 0) == 0) return std::stol(line.substr(8));
   }
   return -1;
 }
@@ -302,8 +277,7 @@ void write_file(const std::string& path, const std::string& text) {
   std::ofstream file(path, std::ios::binary | std::ios::trunc);
   file << text;
   file.close();
-  if (!file)
-    throw std::runtime_error("cannot write " + path);
+  if (!file) throw std::runtime_error("cannot write " + path);
   give_to_server_user(path);
 }
 
@@ -330,8 +304,7 @@ std::string make_folder(const std::string& name) {
 }
 
 void remove_folder(const std::string& path) {
-  if (path.rfind(folder_of_all_tests() + "/", 0) != 0)
-    return; // nothing but what the tests made
+  if (path.rfind(folder_of_all_tests() + "/", 0) != 0) return; // nothing but what the tests made
   std::error_code ignored;
   fs::remove_all(path, ignored);
 }

@@ -30,7 +30,8 @@ struct SpawnOptions {
   bool as_server_user = true;
   int death_signal = SIGKILL; // sent to it when this process dies; 0: it stays
   int network = -1;           // descriptor of the network namespace to be in; -1: this process's
-  bool sets_addresses = false; // may do so though it is not root, as with systemd's AmbientCapabilities
+  // may do so though it is not root, as with systemd's AmbientCapabilities
+  bool sets_addresses = false;
 };
 
 // A process started by the test. Killed by the destructor if it still runs.

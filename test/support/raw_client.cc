@@ -43,8 +43,7 @@ std::string untagged(std::string_view body) {
 
 std::string startup(const Parameters& parameters, std::uint32_t version) {
   std::string body = int32(version);
-  for (const auto& [name, value] : parameters)
-    body += cstring(name) + cstring(value);
+  for (const auto& [name, value] : parameters) body += cstring(name) + cstring(value);
   return untagged(body + '\0');
 }
 
@@ -63,8 +62,7 @@ std::string query(std::string_view sql) {
 
 std::string parse(std::string_view statement, std::string_view sql, const std::vector<int>& types) {
   std::string body = cstring(statement) + cstring(sql) + int16(static_cast<int>(types.size()));
-  for (const int type : types)
-    body += int32(type);
+  for (const int type : types) body += int32(type);
   return tagged('P', body);
 }
 
@@ -74,8 +72,7 @@ std::string bind(std::string_view portal, std::string_view statement,
       cstring(portal) + cstring(statement) + int16(0) + int16(static_cast<int>(values.size()));
   for (const auto& value : values) {
     body += int32(value ? static_cast<std::int64_t>(value->size()) : -1);
-    if (value)
-      body += *value;
+    if (value) body += *value;
   }
   return tagged('B', body + int16(0));
 }
@@ -134,10 +131,8 @@ std::int32_t read_int32(std::string_view bytes) {
 std::string Message::field(char code) const {
   for (std::size_t at = 0; at < body.size() && body[at] != '\0';) {
     const std::size_t end = body.find('\0', at + 1);
-    if (end == std::string::npos)
-      return "";
-    if (body[at] == code)
-      return body.substr(at + 1, end - at - 1);
+    if (end == std::string::npos) return "";
+    if (body[at] == code) return body.substr(at + 1, end - at - 1);
     at = end + 1;
   }
   return "";
@@ -161,18 +156,13 @@ std::vector<std::optional<std::string>> Message::values() const {
 std::string outline(const std::vector<Message>& messages) {
   std::string out;
   for (const Message& message : messages) {
-    if (!out.empty())
-      out += ' ';
+    if (!out.empty()) out += ' ';
     out += message.tag;
-    if (message.tag == 'Z' && !message.body.empty())
-      out += std::string(":") + message.body[0];
-    if (message.tag == 'E')
-      out += ":" + message.field('C');
-    if (message.tag == 'C')
-      out += ":" + message.body.substr(0, message.body.size() - 1);
+    if (message.tag == 'Z' && !message.body.empty()) out += std::string(":") + message.body[0];
+    if (message.tag == 'E') out += ":" + message.field('C');
+    if (message.tag == 'C') out += ":" + message.body.substr(0, message.body.size() - 1);
     if (message.tag == 'D') {
-      for (const auto& value : message.values())
-        out += ":" + value.value_or("NULL").substr(0, 40);
+      for (const auto& value : message.values()) out += ":" + value.value_or("NULL").substr(0, 40);
     }
   }
   return out;
@@ -220,10 +210,8 @@ void RawClient::login(const std::string& user, const std::string& database, msg:
 bool RawClient::send(std::string_view bytes) {
   while (!bytes.empty()) {
     const ssize_t n = ::send(fd_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
-    if (n < 0 && errno == EINTR)
-      continue;
-    if (n < 0)
-      return false;
+    if (n < 0 && errno == EINTR) continue;
+    if (n < 0) return false;
     bytes.remove_prefix(static_cast<std::size_t>(n));
   }
   return true;
@@ -236,13 +224,11 @@ std::size_t RawClient::send_some(std::string_view bytes) {
 
 // Reads more into the buffer; false at the deadline or the end of the stream.
 bool RawClient::fill(std::chrono::steady_clock::time_point deadline) {
-  if (closed_)
-    return false;
+  if (closed_) return false;
   const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(
       deadline - std::chrono::steady_clock::now());
   pollfd what{fd_.get(), POLLIN, 0};
-  if (left.count() < 0 || ::poll(&what, 1, static_cast<int>(left.count())) <= 0)
-    return false;
+  if (left.count() < 0 || ::poll(&what, 1, static_cast<int>(left.count())) <= 0) return false;
   if (start_ > 0 && start_ * 2 >= buffer_.size()) {
     buffer_.erase(0, start_);
     start_ = 0;
@@ -252,8 +238,7 @@ bool RawClient::fill(std::chrono::steady_clock::time_point deadline) {
   buffer_.resize(old + kRead);
   const ssize_t n = ::recv(fd_.get(), buffer_.data() + old, kRead, 0);
   buffer_.resize(old + (n > 0 ? static_cast<std::size_t>(n) : 0));
-  if (n <= 0)
-    closed_ = true;
+  if (n <= 0) closed_ = true;
   return n > 0;
 }
 
@@ -261,14 +246,12 @@ std::optional<Message> RawClient::read(std::chrono::milliseconds patience) {
   const auto deadline = std::chrono::steady_clock::now() + patience;
   const auto available = [this] { return buffer_.size() - start_; };
   while (available() < 5) {
-    if (!fill(deadline))
-      return std::nullopt;
+    if (!fill(deadline)) return std::nullopt;
   }
   const std::size_t total =
       1 + static_cast<std::uint32_t>(read_int32(std::string_view(buffer_).substr(start_ + 1)));
   while (available() < total) {
-    if (!fill(deadline))
-      return std::nullopt;
+    if (!fill(deadline)) return std::nullopt;
   }
   Message message{buffer_[start_], buffer_.substr(start_ + 5, total - 5)};
   start_ += total;
@@ -286,24 +269,20 @@ std::vector<Message> RawClient::read_to(char tag, std::chrono::milliseconds pati
     const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(
         deadline - std::chrono::steady_clock::now());
     auto message = read(left);
-    if (!message)
-      return messages;
+    if (!message) return messages;
     messages.push_back(std::move(*message));
-    if (messages.back().tag == tag)
-      return messages;
+    if (messages.back().tag == tag) return messages;
   }
 }
 
 std::optional<char> RawClient::read_byte(std::chrono::milliseconds patience) {
   const std::string bytes = read_bytes(1, patience);
-  if (bytes.empty())
-    return std::nullopt;
+  if (bytes.empty()) return std::nullopt;
   return bytes[0];
 }
 
 std::string RawClient::read_bytes(std::size_t max, std::chrono::milliseconds patience) {
-  if (start_ == buffer_.size() && !fill(std::chrono::steady_clock::now() + patience))
-    return "";
+  if (start_ == buffer_.size() && !fill(std::chrono::steady_clock::now() + patience)) return "";
   std::string bytes = buffer_.substr(start_, max);
   start_ += bytes.size();
   return bytes;

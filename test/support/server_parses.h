@@ -11,9 +11,12 @@ namespace weir::test {
 inline long server_parses(const Pgweir& weir) {
   Connection console(weir.conninfo("postgres", "pgweir"));
   const Answer answer = console.exec("SHOW STATS");
-  const auto column = std::find(answer.columns.begin(), answer.columns.end(), "total_server_parse_count") - answer.columns.begin();
+  const auto column =
+      std::find(answer.columns.begin(), answer.columns.end(), "total_server_parse_count") -
+      answer.columns.begin();
   long sum = 0;
-  for (const Row& row : answer.rows) sum += std::stol(row.at(static_cast<std::size_t>(column)).value_or("0"));
+  for (const Row& row : answer.rows)
+    sum += std::stol(row.at(static_cast<std::size_t>(column)).value_or("0"));
   return sum;
 }
 

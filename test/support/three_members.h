@@ -26,7 +26,7 @@ inline int reserve_two_ports() {
 }
 
 class MemberTest : public testing::Test {
- protected:
+protected:
   void SetUp() override {
     std::signal(SIGPIPE, SIG_IGN);
     SpawnOptions look;
@@ -51,10 +51,13 @@ class MemberTest : public testing::Test {
     const Status started = member(machine)->start();
     ASSERT_TRUE(started) << started.error().one_line();
   }
-  std::unique_ptr<watchdog::EtcdMember>& member(int machine) { return members_.at(static_cast<std::size_t>(machine)); }
+  std::unique_ptr<watchdog::EtcdMember>& member(int machine) {
+    return members_.at(static_cast<std::size_t>(machine));
+  }
 
   // Runs the loop until CONDITION holds.
-  bool reached(const std::function<bool()>& condition, Milliseconds patience = std::chrono::seconds(60)) {
+  bool reached(const std::function<bool()>& condition,
+               Milliseconds patience = std::chrono::seconds(60)) {
     const Monotonic end = monotonic_now() + patience;
     Timer poll;
     poll.set(loop_, [&] { poll.arm(Milliseconds(20)); });
@@ -66,18 +69,22 @@ class MemberTest : public testing::Test {
     return true;
   }
   bool all_work() {
-    return std::ranges::all_of(members_, [](const auto& member) { return member != nullptr && member->works(); });
+    return std::ranges::all_of(
+        members_, [](const auto& member) { return member != nullptr && member->works(); });
   }
   pid_t etcd(int machine) const {
     for (const pid_t pid : all_processes()) {
       const std::string line = command_line(pid);
-      if (line.starts_with("etcd ") && line.find("--data-dir " + folder(machine) + "/data ") != std::string::npos) return pid;
+      if (line.starts_with("etcd ") &&
+          line.find("--data-dir " + folder(machine) + "/data ") != std::string::npos)
+        return pid;
     }
     return -1;
   }
   std::string states() {
     std::string all;
-    for (const auto& member : members_) all += (member == nullptr ? "none" : member->state()) + "; ";
+    for (const auto& member : members_)
+      all += (member == nullptr ? "none" : member->state()) + "; ";
     return all;
   }
 
@@ -87,4 +94,4 @@ class MemberTest : public testing::Test {
   std::array<std::unique_ptr<watchdog::EtcdMember>, 3> members_;
 };
 
-}  // namespace weir::test
+} // namespace weir::test

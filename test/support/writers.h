@@ -18,12 +18,15 @@
 
 namespace weir::test {
 
-// Each row is written once. Half of the clients write two rows in a transaction of several statements. They read in between.
+// Each row is written once. Half of the clients write two rows in a transaction of several
+// statements. They read in between.
 class Writers {
 public:
   // Into TABLE (id text), which exists.
-  Writers(const std::string& conninfo, std::string table, int clients = 16) : table_(std::move(table)) {
-    for (int id = 0; id < clients; ++id) threads_.emplace_back([this, conninfo, id] { work(conninfo, id); });
+  Writers(const std::string& conninfo, std::string table, int clients = 16)
+      : table_(std::move(table)) {
+    for (int id = 0; id < clients; ++id)
+      threads_.emplace_back([this, conninfo, id] { work(conninfo, id); });
   }
   ~Writers() { stop(); }
   void stop() {
@@ -34,9 +37,13 @@ public:
   int written() const { return written_; }
   int lost_connections() const { return lost_; }
   // Each client has done something since the total was BEFORE, as far as that tells.
-  bool went_on(int before) const { return written_ >= before + 5 * static_cast<int>(threads_.size()); }
+  bool went_on(int before) const {
+    return written_ >= before + 5 * static_cast<int>(threads_.size());
+  }
   void expect_progress(const std::string& behind) {
-    expect_soon("clients write behind " + behind, [this, before = written()] { return went_on(before); }, std::chrono::seconds(60));
+    expect_soon(
+        "clients write behind " + behind, [this, before = written()] { return went_on(before); },
+        std::chrono::seconds(60));
   }
   std::chrono::milliseconds longest_pause() {
     const std::lock_guard lock(mutex_);
@@ -47,21 +54,28 @@ public:
     const std::lock_guard lock(mutex_);
     return errors_;
   }
-  // The same but for those that a transaction gets whose server dies: 40001 (not carried out), 40003 (nobody knows).
+  // The same but for those that a transaction gets whose server dies: 40001 (not carried out),
+  // 40003 (nobody knows).
   std::map<std::string, int> strange_errors() {
     std::map<std::string, int> strange = errors();
-    std::erase_if(strange, [](const auto& error) { return error.first.find("40001") != std::string::npos || error.first.find("40003") != std::string::npos; });
+    std::erase_if(strange, [](const auto& error) {
+      return error.first.find("40001") != std::string::npos ||
+             error.first.find("40003") != std::string::npos;
+    });
     return strange;
   }
-  // What is wrong with the rows that SERVER has: one that was confirmed is missing, or one is there twice. Empty: nothing.
+  // What is wrong with the rows that SERVER has: one that was confirmed is missing, or one is there
+  // twice. Empty: nothing.
   std::string compare(const std::string& server) {
     Connection direct(server);
     std::map<std::string, int> there;
-    for (const Row& row : direct.exec("SELECT id FROM " + table_).rows) ++there[row[0].value_or("")];
+    for (const Row& row : direct.exec("SELECT id FROM " + table_).rows)
+      ++there[row[0].value_or("")];
     const std::lock_guard lock(mutex_);
     std::string wrong;
     for (const std::string& id : confirmed_)
-      if (there[id] != 1) wrong += id + " was confirmed, and is there " + std::to_string(there[id]) + " times\n";
+      if (there[id] != 1)
+        wrong += id + " was confirmed, and is there " + std::to_string(there[id]) + " times\n";
     for (const std::string& id : refused_)
       if (there[id] != 0) wrong += id + " was refused, and is there\n";
     for (const auto& [id, count] : there)
@@ -83,13 +97,16 @@ private:
       id % 2 == 0 ? write(*client, {row}) : write(*client, {row + "a", row + "b"});
       const Answer read = client->exec("SELECT v FROM plain WHERE id = 1");
       const std::lock_guard lock(mutex_);
-      pause_ = std::max(pause_, std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::steady_clock::now() - begun));
+      pause_ = std::max(pause_, std::chrono::duration_cast<std::chrono::milliseconds>(
+                                    std::chrono::steady_clock::now() - begun));
       if (!read.ok()) ++errors_["read: " + read.text()];
     }
   }
   void write(Connection& client, const std::vector<std::string>& rows) {
     Answer answer;
-    const auto insert = [&](const std::string& row) { return client.exec("INSERT INTO " + table_ + " VALUES ('" + row + "')"); };
+    const auto insert = [&](const std::string& row) {
+      return client.exec("INSERT INTO " + table_ + " VALUES ('" + row + "')");
+    };
     if (rows.size() == 1) {
       answer = insert(rows[0]);
     } else {

@@ -60,14 +60,17 @@ TEST(Census, is_read_as_it_was_written) {
   ASSERT_EQ(read.pools.size(), 1U);
   EXPECT_EQ(read.logins, 2);
   const SocketFacts& c = read.clients[0];
-  EXPECT_EQ(c.database + c.user + c.replication + c.address + c.local_address + c.application_name + c.held_for, "shopappnone10.0.0.110.0.0.2psqlLISTEN is active");
+  EXPECT_EQ(c.database + c.user + c.replication + c.address + c.local_address + c.application_name +
+                c.held_for,
+            "shopappnone10.0.0.110.0.0.2psqlLISTEN is active");
   EXPECT_EQ(c.state, SocketState::Waiting);
   EXPECT_EQ(c.wait_us, 5'000'000'000);
   EXPECT_EQ(c.self, 0xffffffff00000001U);
   EXPECT_EQ(c.remote_pid, -1);
   EXPECT_TRUE(c.close_needed);
   EXPECT_EQ(c.held_us, 77);
-  EXPECT_EQ(c.port + c.local_port + c.prepared_statements + c.id + c.child + c.node, 40000 + 9999 + 3 + 12 + 100 + 2);
+  EXPECT_EQ(c.port + c.local_port + c.prepared_statements + c.id + c.child + c.node,
+            40000 + 9999 + 3 + 12 + 100 + 2);
   EXPECT_EQ(read.servers[0].node, -1);
   EXPECT_EQ(read.pools[0].of(PoolCount::ClWaiting), 4);
   std::string again;
@@ -101,7 +104,9 @@ TEST(Census, cut_anywhere_is_an_error_or_a_shorter_whole) {
     Census read;
     const Status status = decode_census(as_bytes(text).first(size), read);
     const Census whole = sample();
-    EXPECT_TRUE(!status || read.clients.size() + read.servers.size() + read.pools.size() < whole.clients.size() + whole.servers.size() + whole.pools.size() ||
+    EXPECT_TRUE(!status ||
+                read.clients.size() + read.servers.size() + read.pools.size() <
+                    whole.clients.size() + whole.servers.size() + whole.pools.size() ||
                 read.logins < whole.logins)
         << size;
     if (!status) {
@@ -112,5 +117,5 @@ TEST(Census, cut_anywhere_is_an_error_or_a_shorter_whole) {
   EXPECT_FALSE(decode_census(as_bytes(std::string_view("?")), read));
 }
 
-}  // namespace
-}  // namespace weir::admin
+} // namespace
+} // namespace weir::admin

@@ -25,5 +25,5 @@ TEST(ShowCommand, names) {
   }
 }
 
-}  // namespace
-}  // namespace weir::admin
+} // namespace
+} // namespace weir::admin

@@ -18,8 +18,11 @@ TEST(ParseConsole, attach_and_detach) {
     shmem::NodeAction action;
     int node;
   };
-  for (const Case& one : {Case{"ATTACH NODE 1", shmem::NodeAction::Attach, 1}, Case{"detach node 12;", shmem::NodeAction::Detach, 12},
-                          Case{"Detach  Node 0 Gracefully ;", shmem::NodeAction::DetachGracefully, 0}, Case{"recover node 2", shmem::NodeAction::Recover, 2}}) {
+  for (const Case& one :
+       {Case{"ATTACH NODE 1", shmem::NodeAction::Attach, 1},
+        Case{"detach node 12;", shmem::NodeAction::Detach, 12},
+        Case{"Detach  Node 0 Gracefully ;", shmem::NodeAction::DetachGracefully, 0},
+        Case{"recover node 2", shmem::NodeAction::Recover, 2}}) {
     const auto command = parse_console(one.text);
     ASSERT_TRUE(command) << one.text;
     EXPECT_EQ(command->kind, ConsoleCommand::Kind::Node);
@@ -27,13 +30,16 @@ TEST(ParseConsole, attach_and_detach) {
     EXPECT_EQ(command->node, one.node) << one.text;
     EXPECT_TRUE(command->needs_admin());
   }
-  for (const char* wrong : {"ATTACH", "ATTACH NODE", "ATTACH 1", "ATTACH NODE one", "ATTACH NODE 1x", "ATTACH NODE 99999999999", "ATTACH NODE 1 GRACEFULLY", "DETACH NODE 1 2", "RECOVER 1", "RECOVER NODE 1 GRACEFULLY"}) {
+  for (const char* wrong : {"ATTACH", "ATTACH NODE", "ATTACH 1", "ATTACH NODE one",
+                            "ATTACH NODE 1x", "ATTACH NODE 99999999999", "ATTACH NODE 1 GRACEFULLY",
+                            "DETACH NODE 1 2", "RECOVER 1", "RECOVER NODE 1 GRACEFULLY"}) {
     EXPECT_FALSE(parse_console(wrong)) << wrong;
   }
 }
 
 TEST(ParseConsole, what_clients_are_shown_on_any_database) {
-  for (const char* text : {"SHOW POOL_NODES", "show pool_health_check_stats;", "SHOW pool_version"}) {
+  for (const char* text :
+       {"SHOW POOL_NODES", "show pool_health_check_stats;", "SHOW pool_version"}) {
     const auto command = parse_console(text);
     ASSERT_TRUE(command) << text;
     EXPECT_EQ(command->kind, Kind::ShowPool) << text;
@@ -48,7 +54,9 @@ TEST(ParseConsole, switchover) {
     int node;
     int timeout;
   };
-  for (const Case& one : {Case{"SWITCHOVER TO 1", 1, 0}, Case{"switchover to node 2 timeout 30;", 2, 30}, Case{"SWITCHOVER TO 0 TIMEOUT 5s", 0, 5}, Case{"SWITCHOVER TO 0 TIMEOUT 5 s", 0, 5}}) {
+  for (const Case& one :
+       {Case{"SWITCHOVER TO 1", 1, 0}, Case{"switchover to node 2 timeout 30;", 2, 30},
+        Case{"SWITCHOVER TO 0 TIMEOUT 5s", 0, 5}, Case{"SWITCHOVER TO 0 TIMEOUT 5 s", 0, 5}}) {
     const auto command = parse_console(one.text);
     ASSERT_TRUE(command) << one.text;
     EXPECT_EQ(command->action, shmem::NodeAction::PromoteAndSwitchover) << one.text;
@@ -56,8 +64,10 @@ TEST(ParseConsole, switchover) {
     EXPECT_EQ(command->timeout, one.timeout) << one.text;
     EXPECT_TRUE(command->needs_admin());
   }
-  for (const char* wrong : {"SWITCHOVER", "SWITCHOVER 1", "SWITCHOVER TO", "SWITCHOVER TO x", "SWITCHOVER TO 1 2", "SWITCHOVER TO 1 TIMEOUT", "SWITCHOVER TO 1 TIMEOUT 0", "SWITCHOVER TO 1 TIMEOUT -1",
-                            "SWITCHOVER TO 1 TIMEOUT s", "SWITCHOVER TO 1 TIMEOUT 5m"}) {
+  for (const char* wrong :
+       {"SWITCHOVER", "SWITCHOVER 1", "SWITCHOVER TO", "SWITCHOVER TO x", "SWITCHOVER TO 1 2",
+        "SWITCHOVER TO 1 TIMEOUT", "SWITCHOVER TO 1 TIMEOUT 0", "SWITCHOVER TO 1 TIMEOUT -1",
+        "SWITCHOVER TO 1 TIMEOUT s", "SWITCHOVER TO 1 TIMEOUT 5m"}) {
     EXPECT_FALSE(parse_console(wrong)) << wrong;
   }
 }
@@ -103,7 +113,9 @@ TEST(ParseConsole, every_show_has_its_name_and_help) {
     ASSERT_TRUE(command) << show_name(show);
     EXPECT_EQ(command->show, show);
   }
-  for (const char* line : {"\tSHOW POOLS: ", "\tSHOW STATS_TOTALS: ", "\tSET POOL user.database = "}) EXPECT_NE(help.find(line), std::string::npos) << line;
+  for (const char* line :
+       {"\tSHOW POOLS: ", "\tSHOW STATS_TOTALS: ", "\tSET POOL user.database = "})
+    EXPECT_NE(help.find(line), std::string::npos) << line;
 }
 
 TEST(ParseConsole, limits) {
@@ -115,19 +127,31 @@ TEST(ParseConsole, limits) {
     const char* limits;
   };
   for (const Case& c : {
-           Case{"SET USER app = 'max_user_connections=40'", Section::Users, "app", "", "max_user_connections=40"},
-           Case{"set user app 'max_user_connections=0'", Section::Users, "app", "", "max_user_connections=0"},
-           Case{"SET USER app TO 'max_user_connections=-1';", Section::Users, "app", "", "max_user_connections=-1"},
-           Case{"SET USER App='pool_size=2147483647'", Section::Users, "App", "", "pool_size=2147483647"},
-           Case{"SET USER \"a \"\"b\"\".c\" = 'pool_size=1'", Section::Users, "a \"b\".c", "", "pool_size=1"},
+           Case{"SET USER app = 'max_user_connections=40'", Section::Users, "app", "",
+                "max_user_connections=40"},
+           Case{"set user app 'max_user_connections=0'", Section::Users, "app", "",
+                "max_user_connections=0"},
+           Case{"SET USER app TO 'max_user_connections=-1';", Section::Users, "app", "",
+                "max_user_connections=-1"},
+           Case{"SET USER App='pool_size=2147483647'", Section::Users, "App", "",
+                "pool_size=2147483647"},
+           Case{"SET USER \"a \"\"b\"\".c\" = 'pool_size=1'", Section::Users, "a \"b\".c", "",
+                "pool_size=1"},
            Case{"SET USER user = 'pool_size=1'", Section::Users, "user", "", "pool_size=1"},
-           Case{"SET USER a-b@c = ' pool_size=1  reserve_pool_size=2 '", Section::Users, "a-b@c", "", " pool_size=1  reserve_pool_size=2 "},
-           Case{"SET DATABASE shop = 'max_db_connections=7 pool_size=3'", Section::Databases, "", "shop", "max_db_connections=7 pool_size=3"},
-           Case{"SET POOL app.shop = 'pool_size=30'", Section::Pools, "app", "shop", "pool_size=30"},
-           Case{"SET POOL app . shop='pool_size=30'", Section::Pools, "app", "shop", "pool_size=30"},
-           Case{"SET POOL \"a.b\".\"c.d\" = 'pool_size=30'", Section::Pools, "a.b", "c.d", "pool_size=30"},
-           Case{"SET POOL \"a.b\".shop = 'pool_size=1 pool_size=2'", Section::Pools, "a.b", "shop", "pool_size=1 pool_size=2"},
-           Case{"SET USER \xc3\xa4pfel = 'pool_size=1'", Section::Users, "\xc3\xa4pfel", "", "pool_size=1"},
+           Case{"SET USER a-b@c = ' pool_size=1  reserve_pool_size=2 '", Section::Users, "a-b@c",
+                "", " pool_size=1  reserve_pool_size=2 "},
+           Case{"SET DATABASE shop = 'max_db_connections=7 pool_size=3'", Section::Databases, "",
+                "shop", "max_db_connections=7 pool_size=3"},
+           Case{"SET POOL app.shop = 'pool_size=30'", Section::Pools, "app", "shop",
+                "pool_size=30"},
+           Case{"SET POOL app . shop='pool_size=30'", Section::Pools, "app", "shop",
+                "pool_size=30"},
+           Case{"SET POOL \"a.b\".\"c.d\" = 'pool_size=30'", Section::Pools, "a.b", "c.d",
+                "pool_size=30"},
+           Case{"SET POOL \"a.b\".shop = 'pool_size=1 pool_size=2'", Section::Pools, "a.b", "shop",
+                "pool_size=1 pool_size=2"},
+           Case{"SET USER \xc3\xa4pfel = 'pool_size=1'", Section::Users, "\xc3\xa4pfel", "",
+                "pool_size=1"},
        }) {
     const auto command = parse_console(c.text);
     ASSERT_TRUE(command) << c.text << ": " << command.error().message;
@@ -146,7 +170,9 @@ TEST(ParseConsole, what_clients_say_by_themselves) {
   EXPECT_EQ(parse_console("SHOW client_encoding")->value, "UTF8");
   EXPECT_EQ(parse_console("SHOW TRANSACTION ISOLATION LEVEL")->value, "read committed");
   EXPECT_EQ(parse_console("SHOW standard_conforming_strings")->kind, Kind::ShowParameter);
-  for (const char* text : {"SET extra_float_digits = 3", "SET client_encoding TO 'UTF8'", "set DateStyle = ISO", "SET SESSION application_name = 'x'", "SET TIME ZONE 'UTC'"}) {
+  for (const char* text :
+       {"SET extra_float_digits = 3", "SET client_encoding TO 'UTF8'", "set DateStyle = ISO",
+        "SET SESSION application_name = 'x'", "SET TIME ZONE 'UTC'"}) {
     const auto command = parse_console(text);
     ASSERT_TRUE(command) << text << ": " << command.error().message;
     EXPECT_EQ(command->kind, Kind::Ignored) << text;
@@ -198,7 +224,8 @@ TEST(ParseConsole, errors) {
            Case{"SET USER app = 'pool_size='", sqlstate::kInvalidParameterValue},
            Case{"SET USER app = 'pool_size=-2'", sqlstate::kInvalidParameterValue},
            Case{"SET USER app = 'pool_size=2147483648'", sqlstate::kInvalidParameterValue},
-           Case{"SET USER app = 'pool_size=99999999999999999999'", sqlstate::kInvalidParameterValue},
+           Case{"SET USER app = 'pool_size=99999999999999999999'",
+                sqlstate::kInvalidParameterValue},
            Case{"SET USER app = 'pool_size=1,5'", sqlstate::kInvalidParameterValue},
            Case{"SET USER app = 'max_db_connections=1'", sqlstate::kInvalidParameterValue},
            Case{"SET POOL app.db = 'max_user_connections=1'", sqlstate::kInvalidParameterValue},
@@ -229,9 +256,10 @@ TEST(ParseConsole, an_error_shows_a_part_of_the_text) {
   for (int i = 0; i < 10; ++i) text += "\xe2\x82\xac";
   const auto command = parse_console(text);
   ASSERT_FALSE(command);
-  EXPECT_EQ(command.error().message, "invalid command '" + std::string(62, 'a') + "', use SHOW HELP;");
+  EXPECT_EQ(command.error().message,
+            "invalid command '" + std::string(62, 'a') + "', use SHOW HELP;");
   EXPECT_EQ(parse_console("FOO").error().message, "invalid command 'FOO', use SHOW HELP;");
 }
 
-}  // namespace
-}  // namespace weir::admin
+} // namespace
+} // namespace weir::admin

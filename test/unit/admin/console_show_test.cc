@@ -13,14 +13,16 @@ namespace {
 
 std::string names(const std::vector<Column>& columns, std::size_t count) {
   std::string text;
-  for (std::size_t i = 0; i < std::min(count, columns.size()); ++i) text += (i > 0 ? " " : "") + columns[i].name;
+  for (std::size_t i = 0; i < std::min(count, columns.size()); ++i)
+    text += (i > 0 ? " " : "") + columns[i].name;
   return text;
 }
 
 using Values = std::map<std::string, std::string>;
 Values values(const Rowset& rows, std::size_t row) {
   Values out;
-  for (std::size_t i = 0; i < rows.columns.size(); ++i) out[rows.columns[i].name] = rows.rows.at(row).at(i).value_or("null");
+  for (std::size_t i = 0; i < rows.columns.size(); ++i)
+    out[rows.columns[i].name] = rows.rows.at(row).at(i).value_or("null");
   return out;
 }
 
@@ -58,33 +60,41 @@ TEST_F(ConsoleShowTest, columns) {
     std::size_t count;
     const char* names;
   };
-  for (const Case& c : {
-           Case{ConsoleShow::Clients, 21,
-                "type user database replication state addr port local_addr local_port connect_time request_time wait wait_us close_needed ptr link remote_pid tls "
-                "application_name prepared_statements id"},
-           Case{ConsoleShow::Pools, 17,
-                "database user cl_active cl_waiting cl_active_cancel_req cl_waiting_cancel_req sv_active sv_active_cancel sv_being_canceled sv_idle sv_used sv_tested "
-                "sv_login maxwait maxwait_us pool_mode load_balance_hosts"},
-           Case{ConsoleShow::Databases, 17,
-                "name host port database force_user pool_size min_pool_size reserve_pool_size server_lifetime pool_mode load_balance_hosts max_connections "
-                "current_connections max_client_connections current_client_connections paused disabled"},
-           Case{ConsoleShow::Users, 8,
-                "name pool_size reserve_pool_size pool_mode max_user_connections current_connections max_user_client_connections current_client_connections"},
-           Case{ConsoleShow::Lists, 2, "list items"},
-           Case{ConsoleShow::Stats, 25,
-                "database total_server_assignment_count total_xact_count total_query_count total_received total_sent total_xact_time total_query_time total_wait_time "
-                "total_client_parse_count total_server_parse_count total_bind_count total_client_login_count avg_server_assignment_count avg_xact_count avg_query_count "
-                "avg_recv avg_sent avg_xact_time avg_query_time avg_wait_time avg_client_parse_count avg_server_parse_count avg_bind_count avg_client_login_count"},
-           Case{ConsoleShow::StatsTotals, 13,
-                "database server_assignment_count xact_count query_count bytes_received bytes_sent xact_time query_time wait_time client_parse_count server_parse_count "
-                "bind_count client_login_count"},
-           Case{ConsoleShow::StatsAverages, 13,
-                "database server_assignment_count xact_count query_count bytes_received bytes_sent xact_time query_time wait_time avg_client_parse_count "
-                "avg_server_parse_count avg_bind_count avg_client_login_count"},
-           Case{ConsoleShow::Totals, 2, "name value"},
-           Case{ConsoleShow::Config, 4, "key value default changeable"},
-           Case{ConsoleShow::Version, 1, "version"},
-       }) {
+  for (
+      const Case& c : {
+          Case{
+              ConsoleShow::Clients, 21,
+              "type user database replication state addr port local_addr local_port connect_time request_time wait wait_us close_needed ptr link remote_pid tls "
+              "application_name prepared_statements id"},
+          Case{
+              ConsoleShow::Pools, 17,
+              "database user cl_active cl_waiting cl_active_cancel_req cl_waiting_cancel_req sv_active sv_active_cancel sv_being_canceled sv_idle sv_used sv_tested "
+              "sv_login maxwait maxwait_us pool_mode load_balance_hosts"},
+          Case{
+              ConsoleShow::Databases, 17,
+              "name host port database force_user pool_size min_pool_size reserve_pool_size server_lifetime pool_mode load_balance_hosts max_connections "
+              "current_connections max_client_connections current_client_connections paused disabled"},
+          Case{
+              ConsoleShow::Users, 8,
+              "name pool_size reserve_pool_size pool_mode max_user_connections current_connections max_user_client_connections current_client_connections"},
+          Case{ConsoleShow::Lists, 2, "list items"},
+          Case{
+              ConsoleShow::Stats, 25,
+              "database total_server_assignment_count total_xact_count total_query_count total_received total_sent total_xact_time total_query_time total_wait_time "
+              "total_client_parse_count total_server_parse_count total_bind_count total_client_login_count avg_server_assignment_count avg_xact_count avg_query_count "
+              "avg_recv avg_sent avg_xact_time avg_query_time avg_wait_time avg_client_parse_count avg_server_parse_count avg_bind_count avg_client_login_count"},
+          Case{
+              ConsoleShow::StatsTotals, 13,
+              "database server_assignment_count xact_count query_count bytes_received bytes_sent xact_time query_time wait_time client_parse_count server_parse_count "
+              "bind_count client_login_count"},
+          Case{
+              ConsoleShow::StatsAverages, 13,
+              "database server_assignment_count xact_count query_count bytes_received bytes_sent xact_time query_time wait_time avg_client_parse_count "
+              "avg_server_parse_count avg_bind_count avg_client_login_count"},
+          Case{ConsoleShow::Totals, 2, "name value"},
+          Case{ConsoleShow::Config, 4, "key value default changeable"},
+          Case{ConsoleShow::Version, 1, "version"},
+      }) {
     EXPECT_EQ(names(console_columns(c.show), c.count), c.names);
   }
   EXPECT_TRUE(console_columns(ConsoleShow::Help).empty());
@@ -154,7 +164,7 @@ TEST_F(ConsoleShowTest, databases_and_users) {
   view_.overrides.push_back({ledger::OverrideKind::Database, "shop", "", {-1, -1, -1, 7, -1}});
   view_.overrides.push_back({ledger::OverrideKind::User, "", "app", {-1, -1, -1, 0, -1}});
   const Rowset databases = console_rows(ConsoleShow::Databases, view_);
-  ASSERT_EQ(databases.rows.size(), 3U);  // pgbouncer, pgweir, shop
+  ASSERT_EQ(databases.rows.size(), 3U); // pgbouncer, pgweir, shop
   Values shop = values(databases, 2);
   EXPECT_EQ(shop["name"], "shop");
   EXPECT_EQ(shop["host"], "db1");
@@ -232,12 +242,13 @@ TEST_F(ConsoleShowTest, clients_and_config) {
   EXPECT_EQ(row["link"], "");
   EXPECT_EQ(row["held_seconds"], "null");
   std::map<std::string, Row> config;
-  for (const Row& parameter : console_rows(ConsoleShow::Config, view_).rows) config[*parameter[0]] = parameter;
+  for (const Row& parameter : console_rows(ConsoleShow::Config, view_).rows)
+    config[*parameter[0]] = parameter;
   EXPECT_EQ(config["default_pool_size"][1], "20");
   EXPECT_EQ(config["default_pool_size"][2], "0");
   EXPECT_EQ(config["default_pool_size"][3], "yes");
   EXPECT_EQ(config["num_init_children"][3], "no");
 }
 
-}  // namespace
-}  // namespace weir::admin
+} // namespace
+} // namespace weir::admin

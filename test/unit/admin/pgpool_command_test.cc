@@ -30,7 +30,8 @@ TEST(ParsePgpool, what_is_asked_for) {
            Case{"set log_statement = 'on'", Kind::Set, "log_statement", "on"},
            Case{"set client_idle_limit = '5 min'", Kind::Set, "client_idle_limit", "5 min"},
            Case{"set client_idle_limit = 5min", Kind::Set, "client_idle_limit", "5min"},
-           Case{"set client_idle_limit_in_recovery = -1", Kind::Set, "client_idle_limit_in_recovery", "-1"},
+           Case{"set client_idle_limit_in_recovery = -1", Kind::Set,
+                "client_idle_limit_in_recovery", "-1"},
            Case{"set a = 'it''s', b , c", Kind::Set, "a", "it's,b,c"},
            Case{"set a = ''", Kind::Set, "a", ""},
            Case{"set a TO DEFAULT", Kind::SetDefault, "a", ""},
@@ -50,9 +51,11 @@ TEST(ParsePgpool, what_is_asked_for) {
 }
 
 TEST(ParsePgpool, all_else_is_a_syntax_error) {
-  for (const char* words : {"", " ", "drop a", "show", "show ,", "show a b", "show 'a'", "show \"a", "show \"\"", "set",
-                            "set a", "set a b", "set a =", "set a = ,", "set a = 'x", "set a = 'x' y", "set a = b c",
-                            "set a TO", "set = b", "set a = b,", "reset", "reset a b", "reset all all"}) {
+  for (const char* words :
+       {"",         " ",          "drop a",     "show",          "show ,",       "show a b",
+        "show 'a'", "show \"a",   "show \"\"",  "set",           "set a",        "set a b",
+        "set a =",  "set a = ,",  "set a = 'x", "set a = 'x' y", "set a = b c",  "set a TO",
+        "set = b",  "set a = b,", "reset",      "reset a b",     "reset all all"}) {
     const auto command = parse_pgpool(words);
     ASSERT_FALSE(command) << words;
     EXPECT_EQ(command.error().sqlstate, sqlstate::kSyntaxError) << words;
@@ -63,8 +66,9 @@ TEST(ParsePgpool, all_else_is_a_syntax_error) {
 }
 
 TEST(ParsePgpool, the_query_cache_is_not_there_yet) {
-  EXPECT_EQ(parse_pgpool("set CACHE DELETE 'SELECT 1'").error().sqlstate, sqlstate::kFeatureNotSupported);
+  EXPECT_EQ(parse_pgpool("set CACHE DELETE 'SELECT 1'").error().sqlstate,
+            sqlstate::kFeatureNotSupported);
 }
 
-}  // namespace
-}  // namespace weir::admin
+} // namespace
+} // namespace weir::admin

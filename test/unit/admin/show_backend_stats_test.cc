@@ -8,7 +8,7 @@ namespace weir::admin {
 namespace {
 
 class BackendStats : public ::testing::Test {
- protected:
+protected:
   BackendStats() : totals_(2) {
     view_.count = 3;
     view_.primary = 0;
@@ -29,8 +29,9 @@ class BackendStats : public ::testing::Test {
 TEST_F(BackendStats, pgpools_columns_in_its_order) {
   const Rowset rows = show_backend_stats(view_, totals_, true);
   EXPECT_EQ(names_of(rows.columns),
-            (Names{"node_id", "hostname", "port", "status", "role", "select_cnt", "insert_cnt", "update_cnt", "delete_cnt",
-                   "ddl_cnt", "other_cnt", "panic_cnt", "fatal_cnt", "error_cnt"}));
+            (Names{"node_id", "hostname", "port", "status", "role", "select_cnt", "insert_cnt",
+                   "update_cnt", "delete_cnt", "ddl_cnt", "other_cnt", "panic_cnt", "fatal_cnt",
+                   "error_cnt"}));
   expect_sound(rows);
   ASSERT_EQ(rows.rows.size(), 3U);
   EXPECT_EQ(cell(rows, 1, "select_cnt"), "10");
@@ -43,7 +44,7 @@ TEST_F(BackendStats, pgpools_columns_in_its_order) {
   EXPECT_EQ(cell(rows, 1, "fatal_cnt"), "21");
   EXPECT_EQ(cell(rows, 1, "error_cnt"), "22");
   EXPECT_EQ(cell(rows, 0, "role"), "primary");
-  EXPECT_EQ(cell(rows, 2, "select_cnt"), "0");  // nothing known of it
+  EXPECT_EQ(cell(rows, 2, "select_cnt"), "0"); // nothing known of it
   EXPECT_EQ(cell(show_backend_stats(view_, totals_, false), 0, "role"), "main");
 }
 
@@ -62,5 +63,5 @@ TEST_F(BackendStats, one_row_a_node_and_reason) {
   EXPECT_EQ(cell(rows, 1, "explanation"), "the second");
 }
 
-}  // namespace
-}  // namespace weir::admin
+} // namespace
+} // namespace weir::admin

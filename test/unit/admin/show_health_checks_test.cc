@@ -50,5 +50,5 @@ TEST(ShowHealthChecks, Rows) {
   EXPECT_EQ(rows.rows[1][15], "0.000000") << "never checked";
 }
 
-}  // namespace
-}  // namespace weir::admin
+} // namespace
+} // namespace weir::admin

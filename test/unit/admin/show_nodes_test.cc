@@ -17,7 +17,7 @@ using shmem::NodeRole;
 using shmem::NodeStatus;
 
 class ShowNodes : public ::testing::Test {
- protected:
+protected:
   ShowNodes() {
     view_->count = 3;
     view_->primary = 0;
@@ -45,9 +45,10 @@ class ShowNodes : public ::testing::Test {
 
 TEST_F(ShowNodes, columns) {
   EXPECT_EQ(names_of(nodes_columns()),
-            (Names{"node_id", "hostname", "port", "status", "pg_status", "lb_weight", "role", "pg_role", "select_cnt",
-                   "load_balance_node", "replication_delay", "replication_state", "replication_sync_state",
-                   "last_status_change", "reason", "connections", "connection_limit"}));
+            (Names{"node_id", "hostname", "port", "status", "pg_status", "lb_weight", "role",
+                   "pg_role", "select_cnt", "load_balance_node", "replication_delay",
+                   "replication_state", "replication_sync_state", "last_status_change", "reason",
+                   "connections", "connection_limit"}));
   EXPECT_EQ(names_of(show().columns), names_of(nodes_columns()));
   EXPECT_EQ(type_of(nodes_columns(), "node_id"), kInt4);
   EXPECT_EQ(type_of(nodes_columns(), "port"), kInt4);
@@ -95,7 +96,8 @@ TEST_F(ShowNodes, status) {
     node(2).status = c.status;
     node(2).admin = c.admin;
     node(2).seen_connected = c.seen;
-    EXPECT_EQ(cell(show(), 2, "status"), c.text) << static_cast<int>(c.status) << " " << static_cast<int>(c.admin);
+    EXPECT_EQ(cell(show(), 2, "status"), c.text)
+        << static_cast<int>(c.status) << " " << static_cast<int>(c.admin);
   }
   node(2).status = NodeStatus::Down;
   node(2).reason.assign("it refuses connections");
@@ -113,10 +115,12 @@ TEST_F(ShowNodes, pg_status_and_pg_role_are_what_the_server_said_last) {
   for (const Case& c :
        {Case{Answer::None, -1, "unknown", "unknown"}, Case{Answer::Ok, 1, "up", "standby"},
         Case{Answer::Ok, 0, "up", "primary"}, Case{Answer::Ok, -1, "up", "unknown"},
-        Case{Answer::Saturated, 1, "up", "standby"}, Case{Answer::BadCredentials, -1, "up", "unknown"},
+        Case{Answer::Saturated, 1, "up", "standby"},
+        Case{Answer::BadCredentials, -1, "up", "unknown"},
         Case{Answer::WrongRole, 0, "up", "primary"}, Case{Answer::Starting, 1, "down", "unknown"},
         Case{Answer::Stopping, 1, "down", "unknown"}, Case{Answer::Refused, 1, "down", "unknown"},
-        Case{Answer::Silent, 0, "down", "unknown"}, Case{Answer::Unresolved, -1, "down", "unknown"}}) {
+        Case{Answer::Silent, 0, "down", "unknown"},
+        Case{Answer::Unresolved, -1, "down", "unknown"}}) {
     facts_[1].observation.answer = c.answer;
     facts_[1].observation.in_recovery = static_cast<std::int8_t>(c.in_recovery);
     EXPECT_EQ(cell(show(), 1, "pg_status"), c.status) << static_cast<int>(c.answer);
@@ -131,11 +135,11 @@ TEST_F(ShowNodes, role) {
   };
   EXPECT_EQ(roles(true), "primary standby standby");
   EXPECT_EQ(roles(false), "main replica replica");
-  node(2).role = NodeRole::Primary;  // a second writable server
+  node(2).role = NodeRole::Primary; // a second writable server
   EXPECT_EQ(roles(true), "primary standby standby");
   view_->primary = 2;
   EXPECT_EQ(roles(true), "standby standby primary");
-  view_->primary = -1;  // the last known roles
+  view_->primary = -1; // the last known roles
   node(2).role = NodeRole::Standby;
   EXPECT_EQ(roles(true), "primary standby standby");
   node(0).role = NodeRole::Unknown;
@@ -156,7 +160,8 @@ TEST_F(ShowNodes, weights) {
 TEST_F(ShowNodes, replication_delay) {
   facts_[1].delay = {400, 1'250'000, 77};
   const auto delay = [&](int id, DelayUnit unit) {
-    return cell(show_nodes(*view_, facts_, -1, true, unit), static_cast<std::size_t>(id), "replication_delay");
+    return cell(show_nodes(*view_, facts_, -1, true, unit), static_cast<std::size_t>(id),
+                "replication_delay");
   };
   EXPECT_EQ(delay(0, DelayUnit::Bytes), "0");
   EXPECT_EQ(delay(1, DelayUnit::Bytes), "400");
@@ -166,7 +171,7 @@ TEST_F(ShowNodes, replication_delay) {
   EXPECT_EQ(delay(2, DelayUnit::Time), "unknown");
   facts_[1].delay.microseconds = 3'000'001;
   EXPECT_EQ(delay(1, DelayUnit::Time), "3.000001 seconds");
-  facts_[1].delay = {-1, -1, 77};  // it follows somebody else
+  facts_[1].delay = {-1, -1, 77}; // it follows somebody else
   EXPECT_EQ(delay(1, DelayUnit::Bytes), "unknown");
   facts_[1].observation.in_recovery = 0;
   EXPECT_EQ(delay(1, DelayUnit::Bytes), "0");
@@ -217,5 +222,5 @@ TEST(TimeText, local_and_never) {
   EXPECT_EQ(time_text(std::numeric_limits<std::int64_t>::max()), "");
 }
 
-}  // namespace
-}  // namespace weir::admin
+} // namespace
+} // namespace weir::admin

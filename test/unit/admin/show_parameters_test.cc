@@ -11,10 +11,11 @@ namespace weir::admin {
 namespace {
 
 class ShowParameters : public ::testing::Test {
- protected:
+protected:
   ShowParameters() {
     for (const config::Parameter& parameter : config::parameters()) {
-      EXPECT_TRUE(config::set_parameter(config_, parameter, parameter.default_text)) << parameter.name;
+      EXPECT_TRUE(config::set_parameter(config_, parameter, parameter.default_text))
+          << parameter.name;
     }
     set("sr_check_password", "a secret");
     config_.backends.resize(3);
@@ -69,7 +70,8 @@ TEST_F(ShowParameters, secrets_are_never_shown) {
   EXPECT_EQ(value("sr_check_password"), "*****");
   EXPECT_EQ(value("recovery_password"), "*****");
   EXPECT_EQ(value("wd_authkey"), "*****");
-  for (const Row& row : list("all").rows) EXPECT_EQ(row[1]->find("a secret"), std::string::npos) << *row[0];
+  for (const Row& row : list("all").rows)
+    EXPECT_EQ(row[1]->find("a secret"), std::string::npos) << *row[0];
 }
 
 TEST_F(ShowParameters, lists) {
@@ -80,13 +82,13 @@ TEST_F(ShowParameters, lists) {
   EXPECT_EQ(item(all, "child_life_time"), "5min");
   const Rowset backend = list("backend");
   EXPECT_EQ(item(backend, "backend_port0"), "5432");
-  EXPECT_EQ(item(backend, "backend_port1"), "no such item");  // not in use
+  EXPECT_EQ(item(backend, "backend_port1"), "no such item"); // not in use
   EXPECT_EQ(item(backend, "backend_clustering_mode"), "no such item");
   EXPECT_EQ(list("backend_hostname").rows.size(), 2U);
   EXPECT_EQ(item(list("watchdog"), "use_watchdog"), "off");
   EXPECT_EQ(item(list("heartbeat"), "wd_heartbeat_keepalive"), "2s");
   const Rowset health = list("health_check");
-  EXPECT_EQ(cell(health, 0, "item").back() == '0', false);  // the defaults first
+  EXPECT_EQ(cell(health, 0, "item").back() == '0', false); // the defaults first
   EXPECT_EQ(item(health, "health_check_timeout2"), "20s");
 }
 
@@ -101,5 +103,5 @@ TEST_F(ShowParameters, there_is_no_such) {
   EXPECT_LT(show_parameters(config_, std::string(100'000, 'x')).error().message.size(), 200U);
 }
 
-}  // namespace
-}  // namespace weir::admin
+} // namespace
+} // namespace weir::admin

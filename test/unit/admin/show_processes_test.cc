@@ -12,7 +12,8 @@ using shmem::BackendRow;
 using shmem::ClientPhase;
 using shmem::SessionRow;
 
-SessionRow client(int slot, const char* user, ClientPhase phase, char status = 'I', std::int64_t connected_at = 1) {
+SessionRow client(int slot, const char* user, ClientPhase phase, char status = 'I',
+                  std::int64_t connected_at = 1) {
   SessionRow row;
   row.in_use = true;
   row.slot = slot;
@@ -67,8 +68,8 @@ Rowset pools_of(const ProcessFacts& facts, std::int64_t now = 0) {
 TEST(ShowProcesses, columns) {
   EXPECT_EQ(names_of(processes_columns()),
             (Names{"pool_pid", "start_time", "client_connection_count", "database", "username",
-                   "backend_connection_time", "pool_counter", "status", "clients", "waiting", "draining", "busy_percent", "asleep",
-                   "moved_away"}));
+                   "backend_connection_time", "pool_counter", "status", "clients", "waiting",
+                   "draining", "busy_percent", "asleep", "moved_away"}));
   EXPECT_EQ(type_of(processes_columns(), "pool_pid"), kInt4);
   EXPECT_EQ(type_of(processes_columns(), "client_connection_count"), kInt8);
   EXPECT_EQ(type_of(processes_columns(), "pool_counter"), kInt8);
@@ -77,8 +78,10 @@ TEST(ShowProcesses, columns) {
 TEST(ShowProcesses, values) {
   const TimeZone zone("UTC");
   ProcessFacts facts = process();
-  facts.sessions = {client(0, "alice", ClientPhase::Idle, 'I', 100), client(1, "bob", ClientPhase::Idle, 'I', 300),
-                    client(2, "carol", ClientPhase::Idle, 'I', 200), client(3, "", ClientPhase::Startup, 'I', 400)};
+  facts.sessions = {client(0, "alice", ClientPhase::Idle, 'I', 100),
+                    client(1, "bob", ClientPhase::Idle, 'I', 300),
+                    client(2, "carol", ClientPhase::Idle, 'I', 200),
+                    client(3, "", ClientPhase::Startup, 'I', 400)};
   facts.backends = {backend(0, "alice"), backend(1, "bob")};
   facts.backends[1].created_at = 999'999'999;
   facts.busy = 996;
@@ -120,16 +123,18 @@ TEST(ShowProcesses, status_of_a_client) {
     char status;
     const char* text;
   };
-  for (const Case& c : {Case{ClientPhase::Startup, 'I', "Connecting"}, Case{ClientPhase::Idle, 'I', "Idle"},
-                        Case{ClientPhase::Idle, 'T', "Idle in transaction"},
-                        Case{ClientPhase::Idle, 'E', "Idle in transaction"},
-                        Case{ClientPhase::AwaitBackend, 'I', "Execute command"},
-                        Case{ClientPhase::AwaitPrimary, 'I', "Execute command"},
-                        Case{ClientPhase::Preparing, 'I', "Execute command"},
-                        Case{ClientPhase::InExchange, 'T', "Execute command"},
-                        Case{ClientPhase::Closing, 'I', "Wait for connection"},
-                        Case{static_cast<ClientPhase>(200), 'I', "Wait for connection"}}) {
-    EXPECT_EQ(client_status_text(client(0, "u", c.phase, c.status)), c.text) << static_cast<int>(c.phase);
+  for (const Case& c :
+       {Case{ClientPhase::Startup, 'I', "Connecting"}, Case{ClientPhase::Idle, 'I', "Idle"},
+        Case{ClientPhase::Idle, 'T', "Idle in transaction"},
+        Case{ClientPhase::Idle, 'E', "Idle in transaction"},
+        Case{ClientPhase::AwaitBackend, 'I', "Execute command"},
+        Case{ClientPhase::AwaitPrimary, 'I', "Execute command"},
+        Case{ClientPhase::Preparing, 'I', "Execute command"},
+        Case{ClientPhase::InExchange, 'T', "Execute command"},
+        Case{ClientPhase::Closing, 'I', "Wait for connection"},
+        Case{static_cast<ClientPhase>(200), 'I', "Wait for connection"}}) {
+    EXPECT_EQ(client_status_text(client(0, "u", c.phase, c.status)), c.text)
+        << static_cast<int>(c.phase);
   }
 }
 
@@ -147,11 +152,27 @@ TEST(ShowProcesses, status_is_that_of_the_busiest_client) {
 }
 
 TEST(ShowPools, columns) {
-  EXPECT_EQ(names_of(pools_columns()),
-            (Names{"pool_pid", "start_time", "client_connection_count", "pool_id", "backend_id", "database", "username",
-                   "backend_connection_time", "client_connection_time", "client_disconnection_time",
-                   "client_idle_duration", "majorversion", "minorversion", "pool_counter", "pool_backendpid",
-                   "pool_connected", "status", "load_balance_node", "client_host", "client_port", "statement"}));
+  EXPECT_EQ(names_of(pools_columns()), (Names{"pool_pid",
+                                              "start_time",
+                                              "client_connection_count",
+                                              "pool_id",
+                                              "backend_id",
+                                              "database",
+                                              "username",
+                                              "backend_connection_time",
+                                              "client_connection_time",
+                                              "client_disconnection_time",
+                                              "client_idle_duration",
+                                              "majorversion",
+                                              "minorversion",
+                                              "pool_counter",
+                                              "pool_backendpid",
+                                              "pool_connected",
+                                              "status",
+                                              "load_balance_node",
+                                              "client_host",
+                                              "client_port",
+                                              "statement"}));
   EXPECT_EQ(type_of(pools_columns(), "pool_backendpid"), kInt4);
   EXPECT_EQ(type_of(pools_columns(), "load_balance_node"), kInt4);
   EXPECT_EQ(type_of(pools_columns(), "client_port"), kText) << "it may be empty";
@@ -195,7 +216,7 @@ TEST(ShowPools, a_connection_without_a_client) {
   ProcessFacts facts = process();
   facts.sessions = {client(7, "alice", ClientPhase::InExchange)};
   facts.backends = {backend(0, "alice")};
-  facts.backends[0].session = 7;  // left over from the client before
+  facts.backends[0].session = 7; // left over from the client before
   const Rowset rows = pools_of(facts, 5060);
   EXPECT_EQ(cell(rows, 0, "pool_connected"), "0");
   EXPECT_EQ(cell(rows, 0, "status"), "Wait for connection");
@@ -227,7 +248,8 @@ TEST(ShowPools, client_of_a_unix_socket_and_times_that_go_backwards) {
   EXPECT_EQ(cell(rows, 0, "status"), "Idle");
 }
 
-// (pool_id, backend_id) tells connections of one child apart, and the nodes of one owner share a pool_id.
+// (pool_id, backend_id) tells connections of one child apart, and the nodes of one owner share a
+// pool_id.
 TEST(ShowPools, pool_ids) {
   ProcessFacts facts = process();
   facts.backends = {backend(0, "alice"), backend(1, "alice"), backend(0, "bob"),
@@ -245,5 +267,5 @@ TEST(ShowPools, pool_ids) {
   EXPECT_EQ(cell(two, 6, "pool_id"), "0");
 }
 
-}  // namespace
-}  // namespace weir::admin
+} // namespace
+} // namespace weir::admin

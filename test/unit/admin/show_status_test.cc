@@ -19,7 +19,7 @@ constexpr std::string_view kOrder[] = {
 };
 
 class ShowStatus : public ::testing::Test {
- protected:
+protected:
   ShowStatus() {
     for (const config::Parameter& parameter : config::parameters()) {
       const auto status = config::set_parameter(config_, parameter, parameter.default_text);
@@ -99,11 +99,12 @@ TEST_F(ShowStatus, items_of_the_nodes) {
   const Names all = names();
   const auto first = std::find(all.begin(), all.end(), "backend_hostname0");
   ASSERT_EQ(first - all.begin(), static_cast<std::ptrdiff_t>(std::size(kOrder)));
-  EXPECT_EQ(Names(first, first + 16),
-            (Names{"backend_hostname0", "backend_port0", "backend_weight0", "backend_data_directory0",
-                   "backend_status0", "standby_delay0", "backend_flag0", "backend_application_name0",
-                   "backend_hostname2", "backend_port2", "backend_weight2", "backend_data_directory2",
-                   "backend_status2", "standby_delay2", "backend_flag2", "backend_application_name2"}));
+  EXPECT_EQ(
+      Names(first, first + 16),
+      (Names{"backend_hostname0", "backend_port0", "backend_weight0", "backend_data_directory0",
+             "backend_status0", "standby_delay0", "backend_flag0", "backend_application_name0",
+             "backend_hostname2", "backend_port2", "backend_weight2", "backend_data_directory2",
+             "backend_status2", "standby_delay2", "backend_flag2", "backend_application_name2"}));
   EXPECT_EQ(value("backend_weight0"), "0.250000");
   EXPECT_EQ(value("backend_weight2"), "0.750000");
   EXPECT_EQ(value("backend_status0"), "up");
@@ -113,7 +114,7 @@ TEST_F(ShowStatus, items_of_the_nodes) {
   EXPECT_EQ(value("backend_flag0"), "ALLOW_TO_FAILOVER");
   EXPECT_EQ(value("backend_flag2"), "DISALLOW_TO_FAILOVER|ALWAYS_PRIMARY");
   EXPECT_EQ(value("backend_port2"), "5433");
-  nodes_->count = 1;  // the table is older than the configuration
+  nodes_->count = 1; // the table is older than the configuration
   EXPECT_EQ(value("backend_status2"), "unused");
 }
 
@@ -142,13 +143,15 @@ TEST(ShowVersion, begins_with_a_release) {
 // What Describe tells is what Execute sends.
 TEST(ShowColumns, are_those_of_the_rows) {
   const auto nodes = std::make_unique<shmem::NodeView>();
-  EXPECT_EQ(names_of(show_columns(ShowCommand::Nodes)), names_of(show_nodes(*nodes, {}, -1, true).columns));
+  EXPECT_EQ(names_of(show_columns(ShowCommand::Nodes)),
+            names_of(show_nodes(*nodes, {}, -1, true).columns));
   EXPECT_EQ(names_of(show_columns(ShowCommand::Processes)), names_of(show_processes({}).columns));
   EXPECT_EQ(names_of(show_columns(ShowCommand::Pools)), names_of(show_pools({}).columns));
-  EXPECT_EQ(names_of(show_columns(ShowCommand::Status)), names_of(show_status(std::vector<StatusItem>{}).columns));
+  EXPECT_EQ(names_of(show_columns(ShowCommand::Status)),
+            names_of(show_status(std::vector<StatusItem>{}).columns));
   EXPECT_EQ(names_of(show_columns(ShowCommand::Version)), names_of(show_version().columns));
   EXPECT_TRUE(show_columns(ShowCommand::NotYet).empty());
 }
 
-}  // namespace
-}  // namespace weir::admin
+} // namespace
+} // namespace weir::admin

@@ -44,13 +44,14 @@ inline void expect_sound(const Rowset& rows) {
     for (std::size_t i = 0; i < row.size(); ++i) {
       if (rows.columns[i].type == kText || !row[i]) continue;
       EXPECT_FALSE(row[i]->empty()) << rows.columns[i].name;
-      EXPECT_EQ(row[i]->find_first_not_of("-0123456789"), std::string::npos) << rows.columns[i].name << ": " << *row[i];
+      EXPECT_EQ(row[i]->find_first_not_of("-0123456789"), std::string::npos)
+          << rows.columns[i].name << ": " << *row[i];
     }
   }
 }
 
 class TimeZone {
- public:
+public:
   explicit TimeZone(const char* zone) {
     setenv("TZ", zone, 1);
     tzset();
@@ -61,4 +62,4 @@ class TimeZone {
   }
 };
 
-}  // namespace weir::admin
+} // namespace weir::admin

@@ -21,7 +21,8 @@ std::vector<Bytes> bodies(const std::string& bytes, char tag, wire::Direction di
   Bytes rest = as_bytes(bytes);
   while (!rest.empty()) {
     const wire::FrameHeader header = wire::peek_frame(direction, rest);
-    if (header.status != wire::FrameStatus::Ok || header.total() > rest.size() || header.tag != tag) {
+    if (header.status != wire::FrameStatus::Ok || header.total() > rest.size() ||
+        header.tag != tag) {
       ADD_FAILURE() << "not whole messages " << tag;
       return found;
     }
@@ -32,11 +33,11 @@ std::vector<Bytes> bodies(const std::string& bytes, char tag, wire::Direction di
 }
 
 struct Login {
-  Outcome client = Outcome::More;  // what the server side came to
-  bool done = false;               // the client side is through
+  Outcome client = Outcome::More; // what the server side came to
+  bool done = false;              // the client side is through
   AskedMethod asked = AskedMethod::Unknown;
   ClientAuthStep last;
-  Error error;                     // the client side's
+  Error error; // the client side's
 };
 
 // Plays a login through: SERVER judges a client that holds SECRET.
@@ -74,11 +75,16 @@ Login play(Method method, const std::optional<Secret>& stored, const std::option
   return play(server, client);
 }
 
-Secret plain(std::string_view password = "secret") { return Secret::from_plain(password); }
-Secret md5(std::string_view password = "secret") { return Secret::from_stored(*md5_hash(password, "alice")); }
+Secret plain(std::string_view password = "secret") {
+  return Secret::from_plain(password);
+}
+Secret md5(std::string_view password = "secret") {
+  return Secret::from_stored(*md5_hash(password, "alice"));
+}
 Secret scram(std::string_view password = "secret") {
   const ScramKeys keys = derive_scram_keys(password, "some salt", 100);
-  return Secret::from_stored(format_scram_verifier({100, "some salt", keys.stored_key, keys.server_key}));
+  return Secret::from_stored(
+      format_scram_verifier({100, "some salt", keys.stored_key, keys.server_key}));
 }
 
 TEST(Login, RightPasswordsByEveryMethodAndSecret) {
@@ -87,9 +93,12 @@ TEST(Login, RightPasswordsByEveryMethodAndSecret) {
     Secret stored;
     AskedMethod asked;
   } rows[] = {
-      {Method::Cleartext, plain(), AskedMethod::Cleartext}, {Method::Cleartext, md5(), AskedMethod::Cleartext},
-      {Method::Cleartext, scram(), AskedMethod::Cleartext}, {Method::Md5, plain(), AskedMethod::Md5},
-      {Method::Md5, md5(), AskedMethod::Md5},               {Method::ScramSha256, plain(), AskedMethod::Scram},
+      {Method::Cleartext, plain(), AskedMethod::Cleartext},
+      {Method::Cleartext, md5(), AskedMethod::Cleartext},
+      {Method::Cleartext, scram(), AskedMethod::Cleartext},
+      {Method::Md5, plain(), AskedMethod::Md5},
+      {Method::Md5, md5(), AskedMethod::Md5},
+      {Method::ScramSha256, plain(), AskedMethod::Scram},
       {Method::ScramSha256, scram(), AskedMethod::Scram},
   };
   for (const auto& row : rows) {
@@ -98,10 +107,12 @@ TEST(Login, RightPasswordsByEveryMethodAndSecret) {
     EXPECT_TRUE(login.done);
     EXPECT_EQ(login.asked, row.asked);
     EXPECT_EQ(login.last.clear_text, row.method == Method::Cleartext ? "secret" : "");
-    const bool verifier = row.method == Method::ScramSha256 && row.stored.kind() == Secret::Kind::Scram;
+    const bool verifier =
+        row.method == Method::ScramSha256 && row.stored.kind() == Secret::Kind::Scram;
     EXPECT_EQ(!login.last.client_key.empty(), verifier);
   }
-  EXPECT_EQ(play(Method::Md5, md5(), md5()).client, Outcome::Accept);  // a hash will do on both sides
+  // a hash will do on both sides
+  EXPECT_EQ(play(Method::Md5, md5(), md5()).client, Outcome::Accept);
 }
 
 TEST(Login, WrongPasswordsByEveryMethodAndSecret) {
@@ -110,14 +121,16 @@ TEST(Login, WrongPasswordsByEveryMethodAndSecret) {
       const Login login = play(method, stored, plain());
       EXPECT_EQ(login.client, Outcome::Refuse);
       EXPECT_FALSE(login.done);
-      EXPECT_EQ(login.last.error, make_fatal("28P01", "password authentication failed for user \"alice\""));
+      EXPECT_EQ(login.last.error,
+                make_fatal("28P01", "password authentication failed for user \"alice\""));
       EXPECT_TRUE(login.last.send.empty());
     }
   }
 }
 
 TEST(Login, ASecretThatDoesNotFitTheMethodFailsLikeAWrongPassword) {
-  for (const auto& [method, stored] : {std::pair(Method::Md5, scram()), std::pair(Method::ScramSha256, md5())}) {
+  for (const auto& [method, stored] :
+       {std::pair(Method::Md5, scram()), std::pair(Method::ScramSha256, md5())}) {
     const Login login = play(method, stored, plain());
     EXPECT_EQ(login.client, Outcome::Refuse);
     EXPECT_EQ(login.last.error.message, "password authentication failed for user \"alice\"");
@@ -141,14 +154,15 @@ TEST(Login, WithoutASecretAServerJudgesTheClearText) {
   const ClientAuthStep step = server.step(as_bytes("secret\0"s));
   EXPECT_EQ(step.outcome, Outcome::Accept);
   EXPECT_EQ(step.clear_text, "secret");
-  EXPECT_TRUE(step.send.empty());  // no AuthenticationOk yet
+  EXPECT_TRUE(step.send.empty()); // no AuthenticationOk yet
 }
 
 TEST(Login, PassThroughOfAVerifier) {
   const Login first = play(Method::ScramSha256, scram(), plain());
   ASSERT_EQ(first.client, Outcome::Accept);
   Secret held = scram();
-  EXPECT_EQ(play(Method::ScramSha256, scram(), held).error.message, "cannot log in to the server as user \"alice\"");
+  EXPECT_EQ(play(Method::ScramSha256, scram(), held).error.message,
+            "cannot log in to the server as user \"alice\"");
   held.set_client_key(first.last.client_key);
   const Login onward = play(Method::ScramSha256, scram(), held);
   EXPECT_EQ(onward.client, Outcome::Accept);
@@ -171,11 +185,16 @@ TEST(ClientAuth, MethodFollowsTheServerAsFarAsTheSecretAllows) {
     std::optional<Secret> secret;
     Method method;
   } rows[] = {
-      {AskedMethod::Cleartext, plain(), Method::Cleartext}, {AskedMethod::Md5, plain(), Method::Md5},
-      {AskedMethod::Scram, plain(), Method::ScramSha256},   {AskedMethod::Cleartext, md5(), Method::Cleartext},
-      {AskedMethod::Md5, md5(), Method::Md5},               {AskedMethod::Scram, md5(), Method::Md5},
-      {AskedMethod::Cleartext, scram(), Method::Cleartext}, {AskedMethod::Md5, scram(), Method::ScramSha256},
-      {AskedMethod::Scram, scram(), Method::ScramSha256},   {AskedMethod::Scram, std::nullopt, Method::Cleartext},
+      {AskedMethod::Cleartext, plain(), Method::Cleartext},
+      {AskedMethod::Md5, plain(), Method::Md5},
+      {AskedMethod::Scram, plain(), Method::ScramSha256},
+      {AskedMethod::Cleartext, md5(), Method::Cleartext},
+      {AskedMethod::Md5, md5(), Method::Md5},
+      {AskedMethod::Scram, md5(), Method::Md5},
+      {AskedMethod::Cleartext, scram(), Method::Cleartext},
+      {AskedMethod::Md5, scram(), Method::ScramSha256},
+      {AskedMethod::Scram, scram(), Method::ScramSha256},
+      {AskedMethod::Scram, std::nullopt, Method::Cleartext},
   };
   for (const auto& row : rows) EXPECT_EQ(method_for(row.asked, row.secret), row.method);
 }
@@ -184,7 +203,8 @@ TEST(ClientAuth, HostilePasswordMessages) {
   for (const Method method : {Method::Cleartext, Method::Md5}) {
     for (const auto& [body, sqlstate] :
          {std::pair(""s, "08P01"), std::pair("secret"s, "08P01"), std::pair("sec\0ret\0"s, "08P01"),
-          std::pair("\0"s, "28P01"), std::pair("\xff\xff\0"s, "28P01"), std::pair("md5\0"s, "28P01")}) {
+          std::pair("\0"s, "28P01"), std::pair("\xff\xff\0"s, "28P01"),
+          std::pair("md5\0"s, "28P01")}) {
       KeyCache cache;
       ClientAuth server(method, "alice", plain(), cache);
       server.begin();
@@ -212,7 +232,8 @@ TEST(ClientAuth, HostileSaslMessages) {
       {"SCRAM-SHA-256", "invalid SASLInitialResponse message"},
       {"SCRAM-SHA-256\0\xff\xff\xff\xfe"s, "invalid SASLInitialResponse message"},
       {"SCRAM-SHA-256\0\x7f\xff\xff\xffn,,"s, "invalid SASLInitialResponse message"},
-      {sasl_initial("SCRAM-SHA-1", "n,,n=,r=x"), "client selected an invalid SASL authentication mechanism"},
+      {sasl_initial("SCRAM-SHA-1", "n,,n=,r=x"),
+       "client selected an invalid SASL authentication mechanism"},
       {sasl_initial("SCRAM-SHA-256-PLUS", "p=tls-server-end-point,,n=,r=x"),
        "client selected an invalid SASL authentication mechanism"},
       {sasl_initial("SCRAM-SHA-256", ""), "malformed SCRAM message"},
@@ -227,7 +248,8 @@ TEST(ClientAuth, HostileSaslMessages) {
     EXPECT_EQ(step.outcome, Outcome::Refuse);
     EXPECT_EQ(step.error.message, message);
     EXPECT_EQ(step.error.severity, Severity::Fatal);
-    EXPECT_EQ(server.step(as_bytes(sasl_initial("SCRAM-SHA-256", "n,,n=,r=x"))).outcome, Outcome::Refuse);
+    EXPECT_EQ(server.step(as_bytes(sasl_initial("SCRAM-SHA-256", "n,,n=,r=x"))).outcome,
+              Outcome::Refuse);
   }
 }
 
@@ -237,13 +259,15 @@ TEST(ClientAuth, AClientMayWaitForAnEmptyChallenge) {
   server.begin();
   const ClientAuthStep empty = server.step(as_bytes("SCRAM-SHA-256\0\xff\xff\xff\xff"s));
   ASSERT_EQ(empty.outcome, Outcome::More);
-  const auto request = wire::parse_authentication(bodies(empty.send, 'R', wire::Direction::FromServer)[0]);
+  const auto request =
+      wire::parse_authentication(bodies(empty.send, 'R', wire::Direction::FromServer)[0]);
   EXPECT_EQ(request->code, 11);
   EXPECT_TRUE(request->data.empty());
   ScramClient client(plain(), cache);
   const ClientAuthStep challenge = server.step(as_bytes(client.first()));
   ASSERT_EQ(challenge.outcome, Outcome::More);
-  const auto next = wire::parse_authentication(bodies(challenge.send, 'R', wire::Direction::FromServer)[0]);
+  const auto next =
+      wire::parse_authentication(bodies(challenge.send, 'R', wire::Direction::FromServer)[0]);
   const ClientAuthStep last = server.step(as_bytes(*client.final(as_text(next->data))));
   EXPECT_EQ(last.outcome, Outcome::Accept);
 }
@@ -323,7 +347,8 @@ TEST(BackendAuth, WhatPgweirDoesNotHave) {
     ASSERT_FALSE(answer);
     EXPECT_EQ(answer.error().sqlstate, "0A000");
   }
-  for (const auto& mechanisms : {std::vector<std::string_view>{}, {"SCRAM-SHA-256-PLUS"}, {"OAUTHBEARER"}}) {
+  for (const auto& mechanisms :
+       {std::vector<std::string_view>{}, {"SCRAM-SHA-256-PLUS"}, {"OAUTHBEARER"}}) {
     BackendAuth client("alice", plain(), cache);
     const auto answer = client.step(sasl(mechanisms));
     ASSERT_FALSE(answer);
@@ -342,10 +367,11 @@ TEST(BackendAuth, ServersThatSkipSteps) {
     return !client.done();
   };
   const std::string empty_signature = "v=" + base64_encode(hmac_sha256("", ""));
-  EXPECT_TRUE(refused({sasl(), request(0)}));                      // no proof of the server
-  EXPECT_TRUE(refused({sasl(), request(12, empty_signature)}));    // a signature with keys that nobody set
+  EXPECT_TRUE(refused({sasl(), request(0)})); // no proof of the server
+  // a signature with keys that nobody set
+  EXPECT_TRUE(refused({sasl(), request(12, empty_signature)}));
   EXPECT_TRUE(refused({sasl(), sasl()}));
-  EXPECT_TRUE(refused({sasl(), request(3)}));                      // down to clear text
+  EXPECT_TRUE(refused({sasl(), request(3)})); // down to clear text
   EXPECT_TRUE(refused({request(5, "salt"), request(3)}));
   EXPECT_TRUE(refused({request(3), request(3)}));
   EXPECT_TRUE(refused({request(11, "r=x,s=AAAA,i=1")}));
@@ -370,5 +396,5 @@ TEST(BackendAuth, AServerThatDoesNotKnowThePassword) {
   EXPECT_FALSE(client.done());
 }
 
-}  // namespace
-}  // namespace weir::auth
+} // namespace
+} // namespace weir::auth

@@ -21,8 +21,9 @@ const std::string kSalt = *base64_decode("W22ZaJ0SNY7soEsUEjb6gQ==");
 TEST(ScramServer, TheExchangeOfRfc7677) {
   const ScramVerifier verifier = verifier_of("pencil", kSalt);
   ScramServer server(verifier, false, "%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0");
-  EXPECT_EQ(*server.first("n,,n=user,r=rOprNGfwEbeRWgbNEkqO"),
-            "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096");
+  EXPECT_EQ(
+      *server.first("n,,n=user,r=rOprNGfwEbeRWgbNEkqO"),
+      "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096");
   const auto last = server.final(
       "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=");
   ASSERT_TRUE(last) << last.error().one_line();
@@ -31,13 +32,14 @@ TEST(ScramServer, TheExchangeOfRfc7677) {
 }
 
 struct Outcome {
-  bool client_accepted = false;  // by the server
-  bool server_accepted = false;  // by the client
+  bool client_accepted = false; // by the server
+  bool server_accepted = false; // by the client
   std::string client_key;
   Error error;
 };
 
-Outcome exchange(const Secret& secret, const ScramVerifier& verifier, KeyCache& cache, bool mock = false) {
+Outcome exchange(const Secret& secret, const ScramVerifier& verifier, KeyCache& cache,
+                 bool mock = false) {
   Outcome outcome;
   ScramClient client(secret, cache);
   ScramServer server(verifier, mock);
@@ -70,7 +72,8 @@ TEST(ScramExchange, RightAndWrongPasswords) {
 TEST(ScramExchange, OneDerivationForManyLogins) {
   KeyCache cache;
   const ScramVerifier verifier = verifier_of("pencil", kSalt);
-  for (int i = 0; i < 50; ++i) EXPECT_TRUE(exchange(Secret::from_plain("pencil"), verifier, cache).server_accepted);
+  for (int i = 0; i < 50; ++i)
+    EXPECT_TRUE(exchange(Secret::from_plain("pencil"), verifier, cache).server_accepted);
   EXPECT_EQ(cache.size(), 1U);
 }
 
@@ -81,7 +84,8 @@ TEST(ScramExchange, AMockFailsLikeAWrongPassword) {
   EXPECT_FALSE(mock.client_accepted);
   EXPECT_EQ(mock.error, wrong.error);
   // Even the right proof does not open it.
-  EXPECT_FALSE(exchange(Secret::from_plain("pencil"), verifier_of("pencil", kSalt), cache, true).client_accepted);
+  EXPECT_FALSE(exchange(Secret::from_plain("pencil"), verifier_of("pencil", kSalt), cache, true)
+                   .client_accepted);
 }
 
 TEST(ScramExchange, PassThroughOfAStoredVerifier) {
@@ -90,23 +94,26 @@ TEST(ScramExchange, PassThroughOfAStoredVerifier) {
   const Outcome login = exchange(Secret::from_plain("pencil"), verifier, cache);
   ASSERT_TRUE(login.client_accepted);
   Secret stored = Secret::from_stored(format_scram_verifier(verifier));
-  EXPECT_EQ(exchange(stored, verifier, cache).error.message, "there is no password for SCRAM-SHA-256");
+  EXPECT_EQ(exchange(stored, verifier, cache).error.message,
+            "there is no password for SCRAM-SHA-256");
   stored.set_client_key(login.client_key);
   KeyCache other;
   const Outcome onward = exchange(stored, verifier, other);
   EXPECT_TRUE(onward.client_accepted);
   EXPECT_TRUE(onward.server_accepted);
   EXPECT_EQ(other.size(), 0U);
-  for (const ScramVerifier& elsewhere : {verifier_of("pencil", "another salt"), verifier_of("pencil", kSalt, 4097)}) {
+  for (const ScramVerifier& elsewhere :
+       {verifier_of("pencil", "another salt"), verifier_of("pencil", kSalt, 4097)}) {
     const Outcome refused = exchange(stored, elsewhere, cache);
-    EXPECT_EQ(refused.error.message, "the stored SCRAM verifier is not the one that the server has");
+    EXPECT_EQ(refused.error.message,
+              "the stored SCRAM verifier is not the one that the server has");
     EXPECT_EQ(refused.error.sqlstate, "28P01");
   }
 }
 
 struct First {
   std::string message;
-  std::string_view sqlstate;  // empty: taken
+  std::string_view sqlstate; // empty: taken
 };
 
 TEST(ScramServer, FirstMessages) {
@@ -156,12 +163,14 @@ struct Answer {
   std::string without_proof;
   std::string proof;
 
-  explicit Answer(std::string flag = "n") : server(verifier_of("pencil", kSalt, 1), false, "server") {
+  explicit Answer(std::string flag = "n")
+      : server(verifier_of("pencil", kSalt, 1), false, "server") {
     const std::string first = *server.first(flag + ",,n=,r=client");
     without_proof = "c=" + base64_encode(flag + ",,") + ",r=clientserver";
     const ScramKeys keys = derive_scram_keys("pencil", kSalt, 1);
-    proof = base64_encode(xor_texts(
-        keys.client_key, hmac_sha256(keys.stored_key, "n=,r=client," + first + "," + without_proof)));
+    proof = base64_encode(
+        xor_texts(keys.client_key,
+                  hmac_sha256(keys.stored_key, "n=,r=client," + first + "," + without_proof)));
   }
 };
 
@@ -181,12 +190,13 @@ TEST(ScramServer, FinalMessages) {
       {"c=biws,r=clientserver,p=" + proof + ",x=1", "08P01"},
       {"c=biws,r=clientserver,p=" + proof + ",", "08P01"},
       {"c=biws,r=clientserver,p=" + proof + "\0"s, "08P01"},
-      {"c=eSws,r=clientserver,p=" + proof, "08P01"},      // another flag than before
+      {"c=eSws,r=clientserver,p=" + proof, "08P01"}, // another flag than before
       {"c=,r=clientserver,p=" + proof, "08P01"},
-      {"c=biws,r=client,p=" + proof, "08P01"},            // the server's part of the nonce is missing
+      {"c=biws,r=client,p=" + proof, "08P01"}, // the server's part of the nonce is missing
       {"c=biws,r=clientserverx,p=" + proof, "08P01"},
       {"r=clientserver,c=biws,p=" + proof, "08P01"},
-      {"c=biws,r=clientserver,x=1,p=" + proof, "28P01"},  // well-formed, but not what the proof is for
+      // well-formed, but not what the proof is for
+      {"c=biws,r=clientserver,x=1,p=" + proof, "28P01"},
       {"c=biws,r=clientserver,p=" + base64_encode(std::string(32, '\0')), "28P01"},
       {"c=biws,r=clientserver,x=" + std::string(9000, 'x') + ",p=" + proof, "08P01"},
   };
@@ -196,7 +206,8 @@ TEST(ScramServer, FinalMessages) {
     ASSERT_FALSE(last) << message;
     EXPECT_EQ(last.error().sqlstate, sqlstate) << message;
     EXPECT_TRUE(answer.server.client_key().empty());
-    EXPECT_FALSE(answer.server.final(answer.without_proof + ",p=" + answer.proof)) << "a second try after " << message;
+    EXPECT_FALSE(answer.server.final(answer.without_proof + ",p=" + answer.proof))
+        << "a second try after " << message;
   }
 }
 
@@ -215,7 +226,8 @@ TEST(ScramClient, HostileServersFirstMessage) {
     return client.final(make(nonce)).has_value();
   };
   EXPECT_TRUE(answer([&](const std::string& n) { return "r=" + n + "x,s=" + salt + ",i=1"; }));
-  EXPECT_TRUE(answer([&](const std::string& n) { return "r=" + n + "x,s=" + salt + ",i=1,x=extension"; }));
+  EXPECT_TRUE(
+      answer([&](const std::string& n) { return "r=" + n + "x,s=" + salt + ",i=1,x=extension"; }));
   EXPECT_FALSE(answer([&](const std::string&) { return ""s; }));
   EXPECT_FALSE(answer([&](const std::string& n) { return "r=" + n + ",s=" + salt + ",i=1"; }));
   EXPECT_FALSE(answer([&](const std::string& n) { return "r=x" + n + ",s=" + salt + ",i=1"; }));
@@ -223,11 +235,15 @@ TEST(ScramClient, HostileServersFirstMessage) {
   EXPECT_FALSE(answer([&](const std::string& n) { return "m=x,r=" + n + "x,s=" + salt + ",i=1"; }));
   EXPECT_FALSE(answer([&](const std::string& n) { return "r=" + n + "x,s=,i=1"; }));
   EXPECT_FALSE(answer([&](const std::string& n) { return "r=" + n + "x,s=***,i=1"; }));
-  EXPECT_FALSE(answer([&](const std::string& n) { return "r=" + n + "x,s=" + std::string(2000, 'A') + ",i=1"; }));
+  EXPECT_FALSE(answer(
+      [&](const std::string& n) { return "r=" + n + "x,s=" + std::string(2000, 'A') + ",i=1"; }));
   EXPECT_FALSE(answer([&](const std::string& n) { return "r=" + n + "x,i=1,s=" + salt; }));
   EXPECT_FALSE(answer([&](const std::string& n) { return "r=" + n + "x,s=" + salt; }));
-  for (const std::string count : {"0", "-1", "", "x", "1x", " 1", "1000001", "99999999999999999999"}) {
-    EXPECT_FALSE(answer([&](const std::string& n) { return "r=" + n + "x,s=" + salt + ",i=" + count; })) << count;
+  for (const std::string count :
+       {"0", "-1", "", "x", "1x", " 1", "1000001", "99999999999999999999"}) {
+    EXPECT_FALSE(answer([&](const std::string& n) {
+      return "r=" + n + "x,s=" + salt + ",i=" + count;
+    })) << count;
   }
 }
 
@@ -243,8 +259,9 @@ TEST(ScramClient, OnlyOneProofAndNoSignatureBeforeIt) {
 }
 
 TEST(ScramClient, SignaturesThatDoNotCount) {
-  for (const std::string& last : {""s, "v="s, "v=AAAA"s, "v=" + base64_encode(std::string(32, '\0')), "e=other-error"s,
-                                  "x=1"s, "garbage"s, "v=***"s}) {
+  for (const std::string& last :
+       {""s, "v="s, "v=AAAA"s, "v=" + base64_encode(std::string(32, '\0')), "e=other-error"s,
+        "x=1"s, "garbage"s, "v=***"s}) {
     KeyCache cache;
     ScramClient client(Secret::from_plain("pencil"), cache);
     ScramServer server(verifier_of("pencil", kSalt, 1), false);
@@ -256,5 +273,5 @@ TEST(ScramClient, SignaturesThatDoNotCount) {
   }
 }
 
-}  // namespace
-}  // namespace weir::auth
+} // namespace
+} // namespace weir::auth

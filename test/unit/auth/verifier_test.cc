@@ -41,13 +41,13 @@ TEST(Verifier, BrokenOnesAreNone) {
   }
   EXPECT_FALSE(parse_scram_verifier(std::string(kVerifier) + "="));
   EXPECT_FALSE(parse_scram_verifier(std::string(kVerifier) + ":x"));
-  for (const std::string_view count : {"0:", "-1:", "+4096:", " 4096:", "4096 :", "0x10:", "99999999999:", "10000001:",
-                                       ":", "4096.0:"}) {
+  for (const std::string_view count : {"0:", "-1:", "+4096:", " 4096:", "4096 :", "0x10:",
+                                       "99999999999:", "10000001:", ":", "4096.0:"}) {
     EXPECT_FALSE(parse_scram_verifier(with("4096:", count))) << count;
   }
   EXPECT_FALSE(parse_scram_verifier(with("3Yy70chmQuUeS5dpefsqIQ==", "")));
-  EXPECT_FALSE(parse_scram_verifier(with("2pc1NT/jbrP1", "")));       // a stored key that is too short
-  EXPECT_FALSE(parse_scram_verifier(with("3P+BB5gX", "")));           // a server key that is too short
+  EXPECT_FALSE(parse_scram_verifier(with("2pc1NT/jbrP1", ""))); // a stored key that is too short
+  EXPECT_FALSE(parse_scram_verifier(with("3P+BB5gX", "")));     // a server key that is too short
   EXPECT_FALSE(parse_scram_verifier(with("3P+BB5gX", "3P+B3P+BB5gX")));
   EXPECT_FALSE(parse_scram_verifier(with("SCRAM-SHA-256", "SCRAM-SHA-512")));
   EXPECT_FALSE(parse_scram_verifier(with("SCRAM", "scram")));
@@ -57,8 +57,8 @@ RC_GTEST_PROP(VerifierProperty, WhatIsWrittenIsRead, ()) {
   const auto octets = [](std::size_t size) {
     return *rc::gen::container<std::string>(size, rc::gen::arbitrary<char>());
   };
-  ScramVerifier verifier{*rc::gen::inRange(1, 100000), octets(*rc::gen::inRange<std::size_t>(1, 40)), octets(32),
-                         octets(32)};
+  ScramVerifier verifier{*rc::gen::inRange(1, 100000),
+                         octets(*rc::gen::inRange<std::size_t>(1, 40)), octets(32), octets(32)};
   RC_ASSERT(parse_scram_verifier(format_scram_verifier(verifier)) == verifier);
 }
 
@@ -72,14 +72,20 @@ TEST(Secret, KindsAsTheyAreWritten) {
   const Row rows[] = {
       {"secret", Secret::Kind::Plain, "secret"},
       {"TEXTsecret", Secret::Kind::Plain, "secret"},
-      {"TEXTmd500112233445566778899aabbccddeeff", Secret::Kind::Plain, "md500112233445566778899aabbccddeeff"},
+      {"TEXTmd500112233445566778899aabbccddeeff", Secret::Kind::Plain,
+       "md500112233445566778899aabbccddeeff"},
       {"TEXT", Secret::Kind::Plain, "TEXT"},
       {"text", Secret::Kind::Plain, "text"},
-      {"md500112233445566778899aabbccddeeff", Secret::Kind::Md5, "md500112233445566778899aabbccddeeff"},
-      {"md500112233445566778899AABBCCDDEEFF", Secret::Kind::Plain, "md500112233445566778899AABBCCDDEEFF"},
-      {"md500112233445566778899aabbccddeef", Secret::Kind::Plain, "md500112233445566778899aabbccddeef"},
-      {"md500112233445566778899aabbccddeefff", Secret::Kind::Plain, "md500112233445566778899aabbccddeefff"},
-      {"md500112233445566778899aabbccddeefg", Secret::Kind::Plain, "md500112233445566778899aabbccddeefg"},
+      {"md500112233445566778899aabbccddeeff", Secret::Kind::Md5,
+       "md500112233445566778899aabbccddeeff"},
+      {"md500112233445566778899AABBCCDDEEFF", Secret::Kind::Plain,
+       "md500112233445566778899AABBCCDDEEFF"},
+      {"md500112233445566778899aabbccddeef", Secret::Kind::Plain,
+       "md500112233445566778899aabbccddeef"},
+      {"md500112233445566778899aabbccddeefff", Secret::Kind::Plain,
+       "md500112233445566778899aabbccddeefff"},
+      {"md500112233445566778899aabbccddeefg", Secret::Kind::Plain,
+       "md500112233445566778899aabbccddeefg"},
       {"SCRAM-SHA-256$4096:broken", Secret::Kind::Plain, "SCRAM-SHA-256$4096:broken"},
       {kVerifier, Secret::Kind::Scram, ""},
       {"", Secret::Kind::Plain, ""},
@@ -102,17 +108,18 @@ TEST(Secret, EncryptedByPgEnc) {
   ASSERT_TRUE(secret) << secret.error().one_line();
   EXPECT_EQ(secret->kind(), Secret::Kind::Plain);
   EXPECT_EQ(secret->plain(), "pencil & p\u00e4n");
-  EXPECT_EQ(Secret::parse("AESjAEairzuu6Y9bBNqdVQOIcWhJz2JKrkLVl4DN4NtT0s=", kKey)->plain(), "exactly16bytes!!");
+  EXPECT_EQ(Secret::parse("AESjAEairzuu6Y9bBNqdVQOIcWhJz2JKrkLVl4DN4NtT0s=", kKey)->plain(),
+            "exactly16bytes!!");
 }
 
 TEST(Secret, WhatCannotBeDecryptedIsAnErrorWithoutTheSecret) {
   constexpr std::string_view kKey = "the key of this test";
   const std::pair<std::string_view, std::string_view> rows[] = {
-      {"AESFzZ0+3ke5S426ipCNi3ReQ==", ""},                 // no key
-      {"AESFzZ0+3ke5S426ipCNi3ReQ==", "another key"},      // a wrong one
-      {"AES", kKey},                                       // nothing
-      {"AESsecret", kKey},                                 // not base64
-      {"AESFzZ0+3ke5S426ipCNi3R", kKey},                   // not whole blocks
+      {"AESFzZ0+3ke5S426ipCNi3ReQ==", ""},            // no key
+      {"AESFzZ0+3ke5S426ipCNi3ReQ==", "another key"}, // a wrong one
+      {"AES", kKey},                                  // nothing
+      {"AESsecret", kKey},                            // not base64
+      {"AESFzZ0+3ke5S426ipCNi3R", kKey},              // not whole blocks
       {"AESFzZ0+3ke5S426ipCNi3ReQ==FzZ0", kKey},
   };
   for (const auto& [text, key] : rows) {
@@ -160,7 +167,7 @@ TEST(KeyCache, WrongPasswordsDoNotFillIt) {
   EXPECT_FALSE(cache.matches("pencils", verifier));
   ScramVerifier other = verifier;
   other.stored_key[0] = static_cast<char>(other.stored_key[0] ^ 1);
-  EXPECT_FALSE(cache.matches("pencil", other));  // the keys are known, and are not those
+  EXPECT_FALSE(cache.matches("pencil", other)); // the keys are known, and are not those
   EXPECT_EQ(cache.size(), 1U);
 }
 
@@ -176,7 +183,7 @@ TEST(KeyCache, OwnVerifiersAndMocksLookAlike) {
   EXPECT_EQ(own, cache.verifier("alice", "secret"));
   EXPECT_TRUE(cache.matches("secret", own));
   const ScramVerifier mock = cache.mock("alice");
-  EXPECT_EQ(mock.salt, own.salt);  // whether there is an alice does not show
+  EXPECT_EQ(mock.salt, own.salt); // whether there is an alice does not show
   EXPECT_EQ(mock.iterations, own.iterations);
   EXPECT_EQ(mock, cache.mock("alice"));
   EXPECT_NE(mock.salt, cache.mock("bob").salt);
@@ -199,5 +206,5 @@ TEST(Digest, RemembersWithoutKeeping) {
   EXPECT_NE(digest, before);
 }
 
-}  // namespace
-}  // namespace weir::auth
+} // namespace
+} // namespace weir::auth

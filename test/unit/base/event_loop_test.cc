@@ -45,8 +45,8 @@ TEST(EventLoop, NowIsTheTimeOfTheEvent) {
 }
 
 struct Turn {
-  std::size_t streams = 1;                 // that have something to say
-  std::chrono::milliseconds silent{0};     // for so long before they say it
+  std::size_t streams = 1;             // that have something to say
+  std::chrono::milliseconds silent{0}; // for so long before they say it
   std::chrono::milliseconds each_takes{0};
 };
 
@@ -100,7 +100,7 @@ Heard run_turn(const Turn& turn) {
 }
 
 TEST(EventLoop, HasHeardAllAtTheEndOfAShortTurn) {
-  bool once = false;  // on a busy machine a turn may take its time
+  bool once = false; // on a busy machine a turn may take its time
   for (int i = 0; i < 1000 && !once; ++i) {
     const Heard heard = run_turn({.streams = 8});
     EXPECT_FALSE(heard.meanwhile);
@@ -115,5 +115,5 @@ TEST(EventLoop, HasNotHeardAllAfterAWaitOrALongTurnOrMoreThanItIsToldOf) {
   EXPECT_FALSE(run_turn({.streams = 40}).then);
 }
 
-}  // namespace
-}  // namespace weir
+} // namespace
+} // namespace weir

@@ -28,7 +28,8 @@ struct Pair final : StreamHandler {
   }
   const std::string& received() {
     std::array<char, 4096> bytes{};
-    for (ssize_t count = 0; (count = ::recv(peer.get(), bytes.data(), bytes.size(), 0)) > 0;) read.append(bytes.data(), static_cast<std::size_t>(count));
+    for (ssize_t count = 0; (count = ::recv(peer.get(), bytes.data(), bytes.size(), 0)) > 0;)
+      read.append(bytes.data(), static_cast<std::size_t>(count));
     return read;
   }
 
@@ -40,7 +41,7 @@ struct Pair final : StreamHandler {
 
 // With and without io_uring.
 class OutboxTest : public testing::TestWithParam<bool> {
- protected:
+protected:
   void SetUp() override {
     if (GetParam() && !loop_.outbox().open()) GTEST_SKIP() << "this system has no io_uring";
   }
@@ -88,5 +89,5 @@ TEST_P(OutboxTest, who_does_not_read_or_is_gone_holds_up_nobody) {
 
 INSTANTIATE_TEST_SUITE_P(ring, OutboxTest, testing::Bool());
 
-}  // namespace
-}  // namespace weir
+} // namespace
+} // namespace weir

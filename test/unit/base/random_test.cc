@@ -13,5 +13,5 @@ TEST(SecretStock, gives_each_secret_once) {
   for (int i = 0; i < 1000; ++i) EXPECT_TRUE(seen.insert(stock.next()).second);
 }
 
-}  // namespace
-}  // namespace weir
+} // namespace
+} // namespace weir

@@ -63,7 +63,8 @@ TEST(CancelKey, circles_end) {
   const std::map<int, config::SectionSettings> peers{{3, line}};
   CancelKey key = peer_key(12345, 3);
   int hops = 0;
-  for (CancelRoute route = route_of(key, 1, peers); route.kind == Kind::Peer; route = route_of(key, 1 + hops % 2, peers)) {
+  for (CancelRoute route = route_of(key, 1, peers); route.kind == Kind::Peer;
+       route = route_of(key, 1 + hops % 2, peers)) {
     EXPECT_TRUE(is_same_client(key, route.key));
     EXPECT_EQ(hops_left(route.key), hops_left(key) - 1);
     key = route.key;
@@ -78,10 +79,11 @@ TEST(CancelKey, clients_are_told_apart) {
     const auto other = *rc::gen::arbitrary<std::uint64_t>();
     const int peer = *rc::gen::inRange(1, 65536);
     const std::uint64_t mask = ~std::uint64_t{3} & 0x7f0000ffffffffffULL;
-    RC_ASSERT(is_same_client(peer_key(random, peer), peer_key(other, peer)) == ((random & mask) == (other & mask)));
+    RC_ASSERT(is_same_client(peer_key(random, peer), peer_key(other, peer)) ==
+              ((random & mask) == (other & mask)));
     RC_ASSERT(peer_of(peer_key(random, peer)) == peer);
   }));
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

@@ -10,9 +10,10 @@
 namespace weir::child {
 namespace {
 
-// Statements that a server has completed, each with its own tag, "COMMIT->ROLLBACK" with that one; "." ends an exchange
-// outside of a transaction, "!" does so after an error, "-" ends one inside.
-std::string listened_after(const std::string& script, std::vector<std::string>* given_up = nullptr) {
+// Statements that a server has completed, each with its own tag, "COMMIT->ROLLBACK" with that one;
+// "." ends an exchange outside of a transaction, "!" does so after an error, "-" ends one inside.
+std::string listened_after(const std::string& script,
+                           std::vector<std::string>* given_up = nullptr) {
   ClientChannels channels;
   for (const char* name : {"a", "b", "c"}) channels.reserve(name);
   std::istringstream words(script);
@@ -26,7 +27,9 @@ std::string listened_after(const std::string& script, std::vector<std::string>* 
     const parser::StatementFacts facts = parser::classify(step.substr(0, arrow));
     const parser::Statement& statement = facts.statements.front();
     const bool commit = statement.kind == parser::StatementKind::Commit;
-    channels.on_completed(statement, arrow != std::string::npos ? step.substr(arrow + 2) : commit ? "COMMIT" : "OTHER");
+    channels.on_completed(statement, arrow != std::string::npos ? step.substr(arrow + 2)
+                                     : commit                   ? "COMMIT"
+                                                                : "OTHER");
   }
   std::string all;
   for (const std::string& name : channels.listened()) all += name;
@@ -55,7 +58,7 @@ const Row kRows[] = {
     {"BEGIN;-;LISTEN a;-;COMMIT;.", "a"},
     {"BEGIN;-;LISTEN a;-;ROLLBACK;.", ""},
     {"BEGIN;-;LISTEN a;-;COMMIT->ROLLBACK;.", ""},
-    {"BEGIN;-;LISTEN a;-;!", ""},  // COMMIT itself has failed
+    {"BEGIN;-;LISTEN a;-;!", ""}, // COMMIT itself has failed
     {"LISTEN a;.;BEGIN;-;UNLISTEN a;-", "a"},
     {"LISTEN a;.;BEGIN;-;UNLISTEN a;-;ROLLBACK;.", "a"},
     {"BEGIN;-;LISTEN a;-;COMMIT AND CHAIN;-", "a"},
@@ -67,9 +70,11 @@ const Row kRows[] = {
     {"BEGIN;-;SAVEPOINT s;-;LISTEN a;-;ROLLBACK TO s;-;LISTEN b;-;COMMIT;.", "b"},
     {"BEGIN;-;LISTEN a;-;SAVEPOINT s;-;LISTEN b;-;ROLLBACK TO s;-;ROLLBACK TO s;-;COMMIT;.", "a"},
     {"BEGIN;-;LISTEN a;-;SAVEPOINT s;-;LISTEN b;-;RELEASE s;-;COMMIT;.", "ab"},
-    {"BEGIN;-;SAVEPOINT r;-;LISTEN a;-;SAVEPOINT s;-;LISTEN b;-;RELEASE s;-;ROLLBACK TO r;-;COMMIT;.", ""},
+    {"BEGIN;-;SAVEPOINT r;-;LISTEN a;-;SAVEPOINT s;-;LISTEN b;-;RELEASE s;-;ROLLBACK TO r;-;COMMIT;.",
+     ""},
     {"BEGIN;-;SAVEPOINT s;-;LISTEN a;-;SAVEPOINT s;-;LISTEN b;-;ROLLBACK TO s;-;COMMIT;.", "a"},
-    {"BEGIN;-;SAVEPOINT s;-;LISTEN a;-;SAVEPOINT s;-;LISTEN b;-;RELEASE s;-;ROLLBACK TO s;-;COMMIT;.", ""},
+    {"BEGIN;-;SAVEPOINT s;-;LISTEN a;-;SAVEPOINT s;-;LISTEN b;-;RELEASE s;-;ROLLBACK TO s;-;COMMIT;.",
+     ""},
     {"BEGIN;-;LISTEN a;-;ROLLBACK TO before_anything_was_known;-;LISTEN b;-;COMMIT;.", "b"},
     {"LISTEN a;.;BEGIN;-;SAVEPOINT s;-;UNLISTEN *;-;ROLLBACK TO s;-;COMMIT;.", "a"},
 };
@@ -108,20 +113,24 @@ TEST(ClientChannelsTest, the_connection_that_ran_it_is_to_forget_it) {
 
 // What the grammar makes of a name is what the server makes of it.
 TEST(ClientChannelsTest, names) {
-  const auto channel = [](const std::string& written) { return parser::classify("LISTEN " + written).statements.front().identifier; };
+  const auto channel = [](const std::string& written) {
+    return parser::classify("LISTEN " + written).statements.front().identifier;
+  };
   const std::string cut(63, 'x');
   EXPECT_EQ(channel("News"), "news");
   EXPECT_EQ(channel("\"News\""), "News");
   EXPECT_EQ(channel("\"a \"\"b\"\"\""), "a \"b\"");
   EXPECT_EQ(channel(cut + "more"), cut);
   EXPECT_EQ(channel("\"" + cut + "more\""), cut);
-  EXPECT_EQ(channel("\"" + std::string(62, 'x') + "ä\""), std::string(62, 'x')) << "no half of a letter";
+  EXPECT_EQ(channel("\"" + std::string(62, 'x') + "ä\""), std::string(62, 'x'))
+      << "no half of a letter";
   EXPECT_TRUE(is_certain_channel("news", false));
   EXPECT_FALSE(is_certain_channel("ä", false));
   EXPECT_TRUE(is_certain_channel("ä", true));
-  EXPECT_EQ(for_each_channel("LISTEN", {"News", "a \"b\""}), "LISTEN \"News\";LISTEN \"a \"\"b\"\"\"");
+  EXPECT_EQ(for_each_channel("LISTEN", {"News", "a \"b\""}),
+            "LISTEN \"News\";LISTEN \"a \"\"b\"\"\"");
   EXPECT_EQ(for_each_channel("LISTEN", {}), "");
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

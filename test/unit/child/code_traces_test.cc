@@ -59,13 +59,15 @@ TEST(CodeTraces, table) {
       {"BEGIN EXECUTE 'SET app.tenant = 1'; END", false, {"app.tenant"}},
       {"BEGIN EXECUTE 'SET app . tenant = 1'; END", false, {"app.tenant"}},
       {"BEGIN EXECUTE format('INSERT INTO t VALUES (%L, %2$L)', a, b); END", false},
-      {"BEGIN EXECUTE 'SELECT count(*) FROM t WHERE x = ' || quote_literal(v) || ' AND y' INTO n; END", false},
+      {"BEGIN EXECUTE 'SELECT count(*) FROM t WHERE x = ' || quote_literal(v) || ' AND y' INTO n; END",
+       false},
       {"BEGIN RETURN QUERY EXECUTE 'SELECT * FROM t WHERE x = $1' USING n; END", false},
       {"BEGIN EXECUTE 'SELECT x ' || 'FROM t'; END", false},
       {"BEGIN EXECUTE $q$SELECT 'x' FROM t$q$; END", false},
       {"BEGIN EXECUTE format('DROP TABLE IF EXISTS %I', t); END", false},
       {"BEGIN FOR r IN EXECUTE 'SELECT x FROM t' LOOP NULL; END LOOP; END", false},
-      {"DECLARE q text; BEGIN q := 'SELECT x FROM t'; q := q || ' LIMIT 1'; EXECUTE q INTO n; END", false},
+      {"DECLARE q text; BEGIN q := 'SELECT x FROM t'; q := q || ' LIMIT 1'; EXECUTE q INTO n; END",
+       false},
       {"CREATE TRIGGER x BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION f()", false},
       {"GRANT EXECUTE ON FUNCTION f() TO a", false},
       {"BEGIN EXECUTE format('SET LOCAL app.%I = %L', n, v); END", false},
@@ -75,7 +77,11 @@ TEST(CodeTraces, table) {
       {"BEGIN EXECUTE format('SELECT %I(1)', f); END", false, {}, false, true},
       {"BEGIN RETURN QUERY EXECUTE 'SELECT * FROM t WHERE x = ' || n; END", false, {}, false, true},
       {"BEGIN EXECUTE format('SELECT x FROM t WHERE y = %s', v); END", false, {}, false, true},
-      {"BEGIN EXECUTE 'SELECT x FROM t WHERE y = ''' || quote_literal(v) || ''''; END", false, {}, false, true},
+      {"BEGIN EXECUTE 'SELECT x FROM t WHERE y = ''' || quote_literal(v) || ''''; END",
+       false,
+       {},
+       false,
+       true},
       {"BEGIN EXECUTE 'DROP TABLE ' || t; END", false, {}, false, true},
       {"BEGIN EXECUTE format('DROP TABLE %I; SELECT 1', t); END", false, {}, false, true},
       {"DECLARE q text := 'DELETE FROM ' || t; BEGIN EXECUTE q; END", false, {}, false, true},
@@ -83,9 +89,21 @@ TEST(CodeTraces, table) {
       // All others set nobody knows what.
       {"BEGIN EXECUTE 'SET app' || ' . tenant = 1'; END", false, {}, false, true},
       {"BEGIN EXECUTE format('SET LOCAL %I = 1', n); END", false, {}, false, true},
-      {"BEGIN EXECUTE 'SELECT set_config' || '(''app'' || ''.x'', v, false)'; END", false, {}, false, true},
-      {"DECLARE q text := 'SET app'; BEGIN q := q || ' . tenant = 1'; EXECUTE q; END", false, {}, false, true},
-      {"DECLARE q text := 'SELECT set_con'; BEGIN q := q || 'fig(n, v, false)'; EXECUTE q; END", false, {}, false, true},
+      {"BEGIN EXECUTE 'SELECT set_config' || '(''app'' || ''.x'', v, false)'; END",
+       false,
+       {},
+       false,
+       true},
+      {"DECLARE q text := 'SET app'; BEGIN q := q || ' . tenant = 1'; EXECUTE q; END",
+       false,
+       {},
+       false,
+       true},
+      {"DECLARE q text := 'SELECT set_con'; BEGIN q := q || 'fig(n, v, false)'; EXECUTE q; END",
+       false,
+       {},
+       false,
+       true},
       {"SELECT set_config($1 || 'x', 'x', false)", false, {}, false, true},
       {"SELECT set_config('a.b'::text || 'c', 'x', false)", false, {}, false, true},
       {"SELECT table_to_xml('v', true, true, '')", false},
@@ -131,7 +149,12 @@ TEST(CodeTraces, table) {
       {"-- the load of the machine", true},
       {"SELECT dblink_connect('a', 'b')", false, {}, false, false, true},
       {"SELECT dblink('a', 'b')", false},
-      {"SELECT pg_create_physical_replication_slot('a', true, true)", false, {}, false, false, true},
+      {"SELECT pg_create_physical_replication_slot('a', true, true)",
+       false,
+       {},
+       false,
+       false,
+       true},
       {"CREATE TEMP TABLE t (x int)", false},
       {"SELECT pg_advisory_unlock(1)", false},
       {"PERFORM pg_try_advisory_lock_shared(1)", false},
@@ -156,65 +179,108 @@ TEST(CodeTraces, table) {
 }
 
 TEST(CodeTraces, names_of_relations_that_are_made_up) {
-  for (const char* text : {"format('INSERT INTO %I VALUES ($1)', t) USING v", "'SELECT count(*) FROM ' || quote_ident(t) INTO n", "format('INSERT INTO %I.%I (a, b) VALUES (%L, now())', s, t, v)",
-                           "format('INSERT INTO %I(a) SELECT %I FROM x.%I WHERE %I = $1 AND y > %L', t, c, t, c, v)", "format('UPDATE ONLY %I SET %I = $1', t, c) USING v", "'TRUNCATE ' || quote_ident(t) || ', u'",
-                           "format('DELETE FROM %I', t)", "format('CREATE TABLE IF NOT EXISTS %I PARTITION OF %I FOR VALUES FROM (%L) TO (%L)', t, p, a, b)", "format('CREATE INDEX ON %I (x)', t)",
-                           "format('ALTER TABLE %I.%I RENAME TO %I', s, t, u)", "format('REFRESH MATERIALIZED VIEW %I', v)", "format('SELECT max(%I) AS %I FROM %I t JOIN %I u ON t.%I = u.%I', a, b, c, d, e, f)",
-                           "'INSERT INTO ' || quote_ident(t) || '_old VALUES ($1.*)' USING OLD"}) {
+  for (
+      const char* text :
+      {"format('INSERT INTO %I VALUES ($1)', t) USING v",
+       "'SELECT count(*) FROM ' || quote_ident(t) INTO n",
+       "format('INSERT INTO %I.%I (a, b) VALUES (%L, now())', s, t, v)",
+       "format('INSERT INTO %I(a) SELECT %I FROM x.%I WHERE %I = $1 AND y > %L', t, c, t, c, v)",
+       "format('UPDATE ONLY %I SET %I = $1', t, c) USING v",
+       "'TRUNCATE ' || quote_ident(t) || ', u'", "format('DELETE FROM %I', t)",
+       "format('CREATE TABLE IF NOT EXISTS %I PARTITION OF %I FOR VALUES FROM (%L) TO (%L)', t, p, a, b)",
+       "format('CREATE INDEX ON %I (x)', t)", "format('ALTER TABLE %I.%I RENAME TO %I', s, t, u)",
+       "format('REFRESH MATERIALIZED VIEW %I', v)",
+       "format('SELECT max(%I) AS %I FROM %I t JOIN %I u ON t.%I = u.%I', a, b, c, d, e, f)",
+       "'INSERT INTO ' || quote_ident(t) || '_old VALUES ($1.*)' USING OLD"}) {
     const CodeTraces traces = traces_of("BEGIN EXECUTE " + std::string(text) + "; END");
     EXPECT_TRUE(traces.any_relation && traces.runs_texts && !traces.unclear_names) << text;
   }
-  EXPECT_TRUE(traces_of("DECLARE q text := format('SELECT x FROM %I', t); BEGIN q := q || ' WHERE x > 1'; EXECUTE q; END").any_relation);
+  EXPECT_TRUE(
+      traces_of(
+          "DECLARE q text := format('SELECT x FROM %I', t); BEGIN q := q || ' WHERE x > 1'; EXECUTE q; END")
+          .any_relation);
   // Behind these names stand functions and types, or it cannot be told.
-  for (const char* text : {"format('SELECT %I(1)', f)", "format('SELECT %I.%I (1)', s, f)", "format('SELECT * FROM %I(1)', f)", "format('SELECT 1::%I', t)", "format('SELECT 1::%I.%I', s, t)", "format('SELECT %I ''x''', t)",
-                           "format('SELECT %I %L', t, v)", "format('SELECT CAST(1 AS %I)', t)", "format('SELECT 1 OPERATOR(%I.+) 1', s)", "format('CREATE TABLE t (x %I)', t)", "format('ALTER TABLE t ADD COLUMN x %I', t)",
-                           "format('CREATE FUNCTION %I() RETURNS int AS $$SELECT 1$$ LANGUAGE sql', f)", "format('CALL %I()', p)", "format('DO %I', p)", "'SELECT f' || quote_ident(t) || '(1)'", "format('INSERT INTO %I VALUES (1); SELECT 1', t)",
-                           "format('SELECT set_config(%I, ''x'', false) FROM t', c)", "format('INSERT INTO %s VALUES (1)', t)", "format('SELECT ''%I'' FROM t', t)"}) {
+  for (const char* text :
+       {"format('SELECT %I(1)', f)", "format('SELECT %I.%I (1)', s, f)",
+        "format('SELECT * FROM %I(1)', f)", "format('SELECT 1::%I', t)",
+        "format('SELECT 1::%I.%I', s, t)", "format('SELECT %I ''x''', t)",
+        "format('SELECT %I %L', t, v)", "format('SELECT CAST(1 AS %I)', t)",
+        "format('SELECT 1 OPERATOR(%I.+) 1', s)", "format('CREATE TABLE t (x %I)', t)",
+        "format('ALTER TABLE t ADD COLUMN x %I', t)",
+        "format('CREATE FUNCTION %I() RETURNS int AS $$SELECT 1$$ LANGUAGE sql', f)",
+        "format('CALL %I()', p)", "format('DO %I', p)", "'SELECT f' || quote_ident(t) || '(1)'",
+        "format('INSERT INTO %I VALUES (1); SELECT 1', t)",
+        "format('SELECT set_config(%I, ''x'', false) FROM t', c)",
+        "format('INSERT INTO %s VALUES (1)', t)", "format('SELECT ''%I'' FROM t', t)"}) {
     const CodeTraces traces = traces_of("BEGIN EXECUTE " + std::string(text) + "; END");
     EXPECT_TRUE(traces.unclear_names && !traces.any_relation) << text;
   }
-  EXPECT_TRUE(traces_of("DECLARE q text := format('SELECT %I', f); BEGIN q := q || ' (1)'; EXECUTE q; END").unclear_names);
+  EXPECT_TRUE(
+      traces_of("DECLARE q text := format('SELECT %I', f); BEGIN q := q || ' (1)'; EXECUTE q; END")
+          .unclear_names);
 }
 
 // While something keeps the connection, only these are reasons to ask again.
 TEST(CodeTraces, what_may_end_a_reason) {
-  for (const char* text : {"DROP TABLE t", "PERFORM pg_advisory_unlock(1)", "SELECT pg_advisory_unlock_all()", "CLOSE c", "UNLISTEN *", "DISCARD TEMP", "DEALLOCATE p"}) {
+  for (const char* text :
+       {"DROP TABLE t", "PERFORM pg_advisory_unlock(1)", "SELECT pg_advisory_unlock_all()",
+        "CLOSE c", "UNLISTEN *", "DISCARD TEMP", "DEALLOCATE p"}) {
     EXPECT_TRUE(traces_of(text).ends) << text;
   }
-  EXPECT_FALSE(traces_of("INSERT INTO audit VALUES (1); UPDATE t SET x = 1; SELECT pg_advisory_lock(1)").ends);
+  EXPECT_FALSE(
+      traces_of("INSERT INTO audit VALUES (1); UPDATE t SET x = 1; SELECT pg_advisory_lock(1)")
+          .ends);
 }
 
 TEST(CodeTraces, what_runs_what_it_is_given) {
-  for (const char* text : {"BEGIN EXECUTE q; END", "SELECT query_to_xml(q, true, true, '')"}) EXPECT_TRUE(traces_of(text).runs_texts) << text;
+  for (const char* text : {"BEGIN EXECUTE q; END", "SELECT query_to_xml(q, true, true, '')"})
+    EXPECT_TRUE(traces_of(text).runs_texts) << text;
   EXPECT_FALSE(traces_of("SELECT f('x')").runs_texts);
 }
 
 TEST(CodeTraces, what_runs_its_own_parameter) {
   EXPECT_TRUE(traces_of("BEGIN EXECUTE q; RETURN 1; END").runs_given);
   EXPECT_FALSE(traces_of("BEGIN EXECUTE q; RETURN 1; END").unclear_names);
-  for (const char* text : {"SELECT query_to_xml($1, true, true, '')", "SELECT table_to_xml($1::regclass, true, true, '')", "crosstab  "}) EXPECT_TRUE(traces_of(text).runs_given) << text;
-  const auto alone = traces_of_reached({{"", "pg_cast"}, {"", "BEGIN EXECUTE q; END"}, {"end", ""}});
+  for (const char* text : {"SELECT query_to_xml($1, true, true, '')",
+                           "SELECT table_to_xml($1::regclass, true, true, '')", "crosstab  "})
+    EXPECT_TRUE(traces_of(text).runs_given) << text;
+  const auto alone =
+      traces_of_reached({{"", "pg_cast"}, {"", "BEGIN EXECUTE q; END"}, {"end", ""}});
   ASSERT_TRUE(alone);
   EXPECT_TRUE(alone->runs_given && !alone->unclear_names);
-  const auto called = traces_of_reached({{"", "pg_cast"}, {"", "BEGIN EXECUTE q; END"}, {"", "SELECT runs('SET ap' || v)"}, {"end", ""}});
+  const auto called = traces_of_reached({{"", "pg_cast"},
+                                         {"", "BEGIN EXECUTE q; END"},
+                                         {"", "SELECT runs('SET ap' || v)"},
+                                         {"end", ""}});
   ASSERT_TRUE(called);
   EXPECT_TRUE(called->unclear_names) << "its caller makes it up";
 }
 
 TEST(ExecutedText, what_clients_give) {
-  for (const char* text : {"SELECT f('SET app.x = 1')", "SELECT * FROM s.f($1, 'it''s', 3)", "SELECT f('a'::text);", "SELECT query_to_xml($1, true, NULL, '')", "CALL p()", "SELECT * FROM f('a') AS t(x int, y text)",
-                           "SELECT * FROM f('a') t(x int) ORDER BY 1"}) EXPECT_TRUE(gives_constants_only(text)) << text;
-  for (const char* text : {"SELECT f('SET ap' || 'p.x = 1')", "SELECT f(g('a'))", "SELECT f(E'a')", "SELECT f(U&'a')", "SELECT f('SET app'\n'.x = 1')", "SELECT f(v) FROM t", "SELECT f($$a$$)",
-                           "DO 'BEGIN END'", "SELECT f('a', v) FROM t", "SELECT f(q => 'a')", "SELECT f(true || 'a')", "SELECT f('a') || g", "SELECT f('a'), g('b')", "SELECT f('a') FROM g(v)", "SELECT * FROM f('a') AS t(x int) JOIN g(v)", "", "f(", "f('"}) {
+  for (const char* text :
+       {"SELECT f('SET app.x = 1')", "SELECT * FROM s.f($1, 'it''s', 3)", "SELECT f('a'::text);",
+        "SELECT query_to_xml($1, true, NULL, '')", "CALL p()",
+        "SELECT * FROM f('a') AS t(x int, y text)", "SELECT * FROM f('a') t(x int) ORDER BY 1"})
+    EXPECT_TRUE(gives_constants_only(text)) << text;
+  for (const char* text :
+       {"SELECT f('SET ap' || 'p.x = 1')", "SELECT f(g('a'))", "SELECT f(E'a')", "SELECT f(U&'a')",
+        "SELECT f('SET app'\n'.x = 1')", "SELECT f(v) FROM t", "SELECT f($$a$$)", "DO 'BEGIN END'",
+        "SELECT f('a', v) FROM t", "SELECT f(q => 'a')", "SELECT f(true || 'a')",
+        "SELECT f('a') || g", "SELECT f('a'), g('b')", "SELECT f('a') FROM g(v)",
+        "SELECT * FROM f('a') AS t(x int) JOIN g(v)", "", "f(", "f('"}) {
     EXPECT_FALSE(gives_constants_only(text)) << text;
   }
 }
 
 TEST(CodeTraces, what_may_tell_of_statements) {
-  for (const char* text : {"SELECT count(*) FROM pg_prepared_statements", "SELECT * FROM pg_catalog.PG_Prepared_Statement()", "EXECUTE q", "SELECT x FROM U&\"pg_prep\\0061red_statements\""}) {
+  for (const char* text : {"SELECT count(*) FROM pg_prepared_statements",
+                           "SELECT * FROM pg_catalog.PG_Prepared_Statement()", "EXECUTE q",
+                           "SELECT x FROM U&\"pg_prep\\0061red_statements\""}) {
     EXPECT_TRUE(traces_of(text).may_tell_statements()) << text;
   }
-  for (const char* text : {"INSERT INTO t VALUES (1)", "SELECT u & 1, u&2", "SELECT pg_advisory_lock(1)"}) EXPECT_FALSE(traces_of(text).may_tell_statements()) << text;
+  for (const char* text :
+       {"INSERT INTO t VALUES (1)", "SELECT u & 1, u&2", "SELECT pg_advisory_lock(1)"})
+    EXPECT_FALSE(traces_of(text).may_tell_statements()) << text;
 }
 
 TEST(ReachedCode, words_that_tell_nothing) {
@@ -234,7 +300,8 @@ TEST(CodeTraces, dotted_names) {
 }
 
 TEST(ReachedCode, rows) {
-  const auto quiet = traces_of_reached({{"pg_catalog", "off", "10s"}, {"", "SELECT 1"}, {"", std::nullopt}, {"end", ""}});
+  const auto quiet = traces_of_reached(
+      {{"pg_catalog", "off", "10s"}, {"", "SELECT 1"}, {"", std::nullopt}, {"end", ""}});
   ASSERT_TRUE(quiet);
   EXPECT_TRUE(quiet->quiet);
   const auto native = traces_of_reached({{"c", "some_symbol"}, {"end", ""}});
@@ -264,5 +331,5 @@ TEST(ReachedCode, is_forgotten_with_the_catalogue) {
   EXPECT_LE(known.size(), 1000U);
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

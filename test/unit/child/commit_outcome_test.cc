@@ -18,9 +18,12 @@ shmem::NodeView primary(int node, std::uint64_t first_xid = 1000) {
 
 TEST(CommitOutcomeTest, OnlyANewPrimaryThatHasSeenTheNumber) {
   EXPECT_EQ(whom_to_ask(primary(1), 0, 999, kSoon, false), AskOutcome::Primary);
-  EXPECT_EQ(whom_to_ask(primary(1), 0, 999, kSoon, true), AskOutcome::Primary) << "the answer takes a moment";
-  EXPECT_EQ(whom_to_ask(primary(1), 0, 1000, kSoon, false), AskOutcome::GiveUp) << "by now that is another transaction";
-  EXPECT_EQ(whom_to_ask(primary(1, 0), 0, 1, kSoon, false), AskOutcome::GiveUp) << "it is not known what it had seen";
+  EXPECT_EQ(whom_to_ask(primary(1), 0, 999, kSoon, true), AskOutcome::Primary)
+      << "the answer takes a moment";
+  EXPECT_EQ(whom_to_ask(primary(1), 0, 1000, kSoon, false), AskOutcome::GiveUp)
+      << "by now that is another transaction";
+  EXPECT_EQ(whom_to_ask(primary(1, 0), 0, 1, kSoon, false), AskOutcome::GiveUp)
+      << "it is not known what it had seen";
 }
 
 TEST(CommitOutcomeTest, WaitsForOne) {
@@ -34,12 +37,13 @@ TEST(CommitOutcomeTest, WaitsForOne) {
   EXPECT_EQ(whom_to_ask(view, 0, 999, kSoon, false), AskOutcome::Wait);
 }
 
-// That the lost one is the primary may be old news; if not, it was only restarted, and may give the number out again.
+// That the lost one is the primary may be old news; if not, it was only restarted, and may give the
+// number out again.
 TEST(CommitOutcomeTest, TheLostServerItselfIsNotAsked) {
   EXPECT_EQ(whom_to_ask(primary(0), 0, 999, kSoon, false), AskOutcome::Wait);
   EXPECT_EQ(whom_to_ask(primary(0), 0, 999, kNewsPatience, false), AskOutcome::GiveUp);
   EXPECT_EQ(whom_to_ask(primary(0), 0, 999, kSoon, true), AskOutcome::GiveUp);
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

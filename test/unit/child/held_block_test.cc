@@ -26,7 +26,7 @@ constexpr HeldBlock kAborted = HeldBlock::Aborted;
 const Row kRows[] = {
     {kNone, "BEGIN", Kind::Complete, "BEGIN", kHeld, true},
     {kNone, "START TRANSACTION READ ONLY", Kind::Complete, "BEGIN", kHeld, true},
-    {kNone, "COMMIT", Kind::Server, "", kNone, false},  // the server's warning
+    {kNone, "COMMIT", Kind::Server, "", kNone, false}, // the server's warning
     {kNone, "ROLLBACK", Kind::Server, "", kNone, false},
     {kNone, "SELECT 1", Kind::Server, "", kNone, false},
     {kNone, "SET TRANSACTION READ ONLY", Kind::Server, "", kNone, false},
@@ -73,14 +73,16 @@ TEST(HeldBlock, EveryRow) {
 }
 
 TEST(HeldBlock, OnlyWhatMayBeHeld) {
-  EXPECT_EQ(answer_in_block(kNone, parser::classify("BEGIN").statements.front(), false, true).kind, Kind::Server);
+  EXPECT_EQ(answer_in_block(kNone, parser::classify("BEGIN").statements.front(), false, true).kind,
+            Kind::Server);
 }
 
 TEST(HeldBlock, ASavepointThatDoesNotExist) {
-  const BlockAnswer answer = answer_in_block(kAborted, parser::classify("ROLLBACK TO s").statements.front(), true, false);
+  const BlockAnswer answer =
+      answer_in_block(kAborted, parser::classify("ROLLBACK TO s").statements.front(), true, false);
   EXPECT_EQ(answer.kind, Kind::NoSavepoint);
   EXPECT_EQ(answer.after, kAborted);
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

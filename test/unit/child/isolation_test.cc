@@ -38,7 +38,9 @@ TEST(isolation, what_is_let_through) {
     int primary;
     bool reads;
   };
-  for (const Row& row : {Row{Passage::All, false, 0, true}, Row{Passage::Held, true, 0, true}, Row{Passage::Reads, false, -1, true}, Row{Passage::None, false, -1, false}}) {
+  for (const Row& row :
+       {Row{Passage::All, false, 0, true}, Row{Passage::Held, true, 0, true},
+        Row{Passage::Reads, false, -1, true}, Row{Passage::None, false, -1, false}}) {
     const auto view = primary_and_standby();
     let_through(*view, row.passage);
     EXPECT_EQ(view->held, row.held) << enum_name(row.passage);
@@ -85,5 +87,5 @@ TEST(isolation, a_child_goes_on_by_itself) {
   EXPECT_EQ(isolation.passage(), Passage::All);
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

@@ -1,4 +1,5 @@
-// What is told of exchanges whose server was lost, as a table: each exchange is a text; "..." at its end: the Sync was not sent.
+// What is told of exchanges whose server was lost, as a table: each exchange is a text; "..." at
+// its end: the Sync was not sent.
 #include "child/lost_exchange.h"
 
 #include <gtest/gtest.h>
@@ -15,7 +16,7 @@ namespace {
 struct Row {
   char status;
   std::vector<std::string> exchanges;
-  const char* told;  // SQLSTATE and status of each
+  const char* told; // SQLSTATE and status of each
   bool same_block = false;
 };
 
@@ -38,14 +39,19 @@ const Row kRows[] = {
     {'T', {"this cannot be parsed"}, "40003E", true},
     {'E', {"SELECT 1"}, "25P02E", true},
     {'E', {"COMMIT"}, "40001I"},
-    // Several: what is committed by a later one is in doubt from its first on, and a block that has failed says so.
+    // Several: what is committed by a later one is in doubt from its first on, and a block that has
+    // failed says so.
     {'I', {"INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (2)"}, "40003I 40003I"},
     {'I', {"SHOW work_mem", "INSERT INTO t VALUES (2)", "SHOW work_mem"}, "40001I 40003I 40001I"},
     {'I', {"BEGIN", "INSERT INTO t VALUES (1)"}, "40001E 25P02E"},
     {'I', {"BEGIN", "INSERT INTO t VALUES (1)", "COMMIT"}, "40003E 25P02E 40003I"},
-    {'I', {"BEGIN", "INSERT INTO t VALUES (1)", "ROLLBACK", "SHOW work_mem"}, "40001E 25P02E doneI 40001I"},
+    {'I',
+     {"BEGIN", "INSERT INTO t VALUES (1)", "ROLLBACK", "SHOW work_mem"},
+     "40001E 25P02E doneI 40001I"},
     {'T', {"INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (2)"}, "40001E 25P02E", true},
-    {'T', {"INSERT INTO t VALUES (1)", "COMMIT", "INSERT INTO t VALUES (2)"}, "40003E 40003I 40003I"},
+    {'T',
+     {"INSERT INTO t VALUES (1)", "COMMIT", "INSERT INTO t VALUES (2)"},
+     "40003E 40003I 40003I"},
     {'T', {"INSERT INTO t VALUES (1)", "COMMIT", "BEGIN"}, "40003E 40003I 40001E"},
     {'E', {"COMMIT", "BEGIN", "INSERT INTO t VALUES (1)", "COMMIT"}, "40001I 40003E 25P02E 40003I"},
     {'T', {"INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (2) ..."}, "40001E 25P02E", true},
@@ -67,7 +73,9 @@ TEST(LostExchange, what_each_is_told) {
     }
     const LostAnswers lost = answer_lost(exchanges, row.status);
     std::string told;
-    for (const auto& answer : lost.answers) told += (told.empty() ? "" : " ") + std::string(answer.rolls_back ? "done" : answer.sqlstate) + answer.status;
+    for (const auto& answer : lost.answers)
+      told += (told.empty() ? "" : " ") +
+              std::string(answer.rolls_back ? "done" : answer.sqlstate) + answer.status;
     EXPECT_EQ(told, row.told) << name;
     EXPECT_EQ(lost.same_block, row.same_block) << name;
   }
@@ -93,5 +101,5 @@ TEST(LostExchange, what_pgweir_has_sent_is_not_the_clients) {
   EXPECT_EQ(tracker.outstanding(), (std::vector<Sent>{Sent::Query, Sent::Parse, Sent::Sync}));
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

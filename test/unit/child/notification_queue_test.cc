@@ -6,7 +6,9 @@
 namespace weir::child {
 namespace {
 
-NotificationPtr notification(const char* channel, const char* message) { return std::make_shared<const Notification>(Notification{channel, message}); }
+NotificationPtr notification(const char* channel, const char* message) {
+  return std::make_shared<const Notification>(Notification{channel, message});
+}
 
 std::string take(NotificationQueue& queue, std::size_t size) {
   std::string out;
@@ -26,7 +28,8 @@ TEST(NotificationQueueTest, whole_messages_in_order) {
 
 TEST(NotificationQueueTest, other_channels_are_forgotten_and_notices_are_not) {
   NotificationQueue queue(100);
-  for (const char* channel : {"a", "b", "", "a"}) queue.add(notification(channel, *channel == '\0' ? "notice " : "message "));
+  for (const char* channel : {"a", "b", "", "a"})
+    queue.add(notification(channel, *channel == '\0' ? "notice " : "message "));
   queue.keep_only({"b"});
   EXPECT_EQ(take(queue, 100), "message notice ");
 }
@@ -48,5 +51,5 @@ TEST(NotificationQueueTest, too_many) {
   EXPECT_TRUE(queue.empty());
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

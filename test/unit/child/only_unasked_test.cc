@@ -36,8 +36,9 @@ TEST(only_unasked, table) {
       {"an impossible length", std::string("N\0\0\0\3", 5), false},
       {"no message", std::string("\0", 1), false},
   };
-  for (const Row& row : rows) EXPECT_EQ(only_unasked(as_bytes(row.bytes)), row.expected) << row.name;
+  for (const Row& row : rows)
+    EXPECT_EQ(only_unasked(as_bytes(row.bytes)), row.expected) << row.name;
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

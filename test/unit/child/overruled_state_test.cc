@@ -54,5 +54,5 @@ TEST(OverruledState, names) {
   EXPECT_TRUE(OverruledState{}.none());
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

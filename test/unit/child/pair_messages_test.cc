@@ -8,7 +8,9 @@
 namespace weir::child {
 namespace {
 
-PairQuestion question() { return {3, ~std::uint64_t{0}, "app", "anna", std::string("datestyle\x01German\x02"), true}; }
+PairQuestion question() {
+  return {3, ~std::uint64_t{0}, "app", "anna", std::string("datestyle\x01German\x02"), true};
+}
 
 PairAnswer answer() {
   PairAnswer answer;
@@ -46,10 +48,12 @@ TEST(PairMessages, come_out_as_they_went_in) {
 
 TEST(PairMessages, cut_or_longer_they_are_none) {
   const std::string asked = encode_question(question());
-  for (std::size_t size = 0; size < asked.size(); ++size) EXPECT_FALSE(decode_question(as_bytes(asked.substr(0, size)))) << size;
+  for (std::size_t size = 0; size < asked.size(); ++size)
+    EXPECT_FALSE(decode_question(as_bytes(asked.substr(0, size)))) << size;
   EXPECT_FALSE(decode_question(as_bytes(asked + '\0')));
   const std::string told = encode_answer(answer());
-  for (std::size_t size = 0; size < told.size(); ++size) EXPECT_FALSE(decode_answer(as_bytes(told.substr(0, size)))) << size;
+  for (std::size_t size = 0; size < told.size(); ++size)
+    EXPECT_FALSE(decode_answer(as_bytes(told.substr(0, size)))) << size;
   EXPECT_FALSE(decode_answer(as_bytes(told + '\0')));
 }
 
@@ -77,10 +81,14 @@ TEST(PairMessages, an_answer_that_cannot_be_is_refused) {
   } kCases[] = {
       {"no method", [](PairAnswer& one) { one.pair->method = auth::AskedMethod::Unknown; }},
       {"no parameters", [](PairAnswer& one) { one.pair->parameters.clear(); }},
-      {"a parameter without a name", [](PairAnswer& one) { one.pair->parameters[0].first.clear(); }},
+      {"a parameter without a name",
+       [](PairAnswer& one) { one.pair->parameters[0].first.clear(); }},
       {"a zero byte in a value", [](PairAnswer& one) { one.pair->parameters[0].second += '\0'; }},
       {"a zero byte in what was set", [](PairAnswer& one) { one.startup_set[0].second += '\0'; }},
-      {"more than a server reports", [](PairAnswer& one) { one.startup_set.assign(1001, {"a", "b"}); }},
+      {"more than a server reports",
+       [](PairAnswer& one) {
+         one.startup_set.assign(1001, {"a", "b"});
+       }},
   };
   for (const auto& one : kCases) {
     PairAnswer changed = answer();
@@ -103,5 +111,5 @@ TEST(PairMessages, changed_bytes_are_refused_or_read) {
   }
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

@@ -52,7 +52,8 @@ TEST(parcel, comes_out_as_it_went_in) {
 
 TEST(parcel, cut_or_longer_it_is_none) {
   const std::string whole = encode_parcel(full());
-  for (std::size_t size = 0; size < whole.size(); ++size) EXPECT_FALSE(decode_parcel(as_bytes(whole.substr(0, size)))) << size;
+  for (std::size_t size = 0; size < whole.size(); ++size)
+    EXPECT_FALSE(decode_parcel(as_bytes(whole.substr(0, size)))) << size;
   EXPECT_FALSE(decode_parcel(as_bytes(whole + '\0')));
   EXPECT_FALSE(decode_parcel(as_bytes(std::string(kMaxParcelBytes + 1, 'x'))));
 }
@@ -70,9 +71,13 @@ TEST(parcel, what_cannot_be_is_refused) {
       {"a name with a NUL", [](Parcel& p) { p.user = std::string("a\0b", 3); }},
       {"no process", [](Parcel& p) { p.backend_pid = 0; }},
       {"connected before time began", [](Parcel& p) { p.connected_ms = -1; }},
-      {"a method that there is not", [](Parcel& p) { p.method = static_cast<auth::AskedMethod>(77); }},
+      {"a method that there is not",
+       [](Parcel& p) { p.method = static_cast<auth::AskedMethod>(77); }},
       {"a setting without a name", [](Parcel& p) { p.image.settings[0].parameter.clear(); }},
-      {"too many parameters", [](Parcel& p) { p.parameters.assign(1001, {"", ""}); }},
+      {"too many parameters",
+       [](Parcel& p) {
+         p.parameters.assign(1001, {"", ""});
+       }},
   };
   for (const auto& c : cases) {
     Parcel parcel = full();
@@ -81,5 +86,5 @@ TEST(parcel, what_cannot_be_is_refused) {
   }
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

@@ -18,16 +18,19 @@ SessionState after(const std::string& text) {
 TEST(ParseSettings, only_what_bears_on_a_text) {
   EXPECT_EQ(settings_for_parse(SessionState{}), "");
   EXPECT_EQ(settings_for_parse(after("SET work_mem = '3MB'")), "");
-  EXPECT_EQ(settings_for_parse(after("SET timezone = 'UTC'; SET datestyle = 'German'")), "datestyle=German\ntimezone=UTC\n");
+  EXPECT_EQ(settings_for_parse(after("SET timezone = 'UTC'; SET datestyle = 'German'")),
+            "datestyle=German\ntimezone=UTC\n");
   EXPECT_EQ(settings_for_parse(after("SET search_path = \"A\", b")), "search_path=\"A\", b\n");
-  EXPECT_EQ(settings_for_parse(after("SET datestyle = SQL, DMY")), std::nullopt) << "such a list is not kept as one value";
+  EXPECT_EQ(settings_for_parse(after("SET datestyle = SQL, DMY")), std::nullopt)
+      << "such a list is not kept as one value";
 }
 
 TEST(ParseSettings, of_the_transaction) {
   SessionState state;
   const auto run = [&state](const std::string& text) {
     const parser::StatementFacts facts = parser::classify(text);
-    for (const parser::Statement& statement : facts.statements) state.on_completed(statement, text == "COMMIT" ? "COMMIT" : "SET");
+    for (const parser::Statement& statement : facts.statements)
+      state.on_completed(statement, text == "COMMIT" ? "COMMIT" : "SET");
     return settings_for_parse(state);
   };
   run("SET timezone = 'UTC'; BEGIN");
@@ -38,7 +41,8 @@ TEST(ParseSettings, of_the_transaction) {
   EXPECT_EQ(run("SET timezone = 'Cuba'"), "timezone=Cuba\n");
   EXPECT_EQ(run("SET LOCAL datestyle = SQL, DMY"), std::nullopt);
   EXPECT_EQ(run("RESET ALL"), "");
-  EXPECT_EQ(run("SET LOCAL timezone = 'Japan'; SET intervalstyle = 'iso_8601'"), "intervalstyle=iso_8601\ntimezone=Japan\n");
+  EXPECT_EQ(run("SET LOCAL timezone = 'Japan'; SET intervalstyle = 'iso_8601'"),
+            "intervalstyle=iso_8601\ntimezone=Japan\n");
   EXPECT_EQ(run("COMMIT"), "intervalstyle=iso_8601\n");
 }
 
@@ -59,10 +63,12 @@ TEST(ParseSettings, as_a_server_tells_them) {
   std::vector<std::optional<std::string>> row(14, "x");
   const auto settings = settings_of_rows({row});
   ASSERT_TRUE(settings);
-  EXPECT_TRUE(settings->starts_with("client_encoding=x\n") && settings->ends_with("\nxmloption=x\n")) << *settings;
+  EXPECT_TRUE(settings->starts_with("client_encoding=x\n") &&
+              settings->ends_with("\nxmloption=x\n"))
+      << *settings;
   row.back().reset();
   EXPECT_FALSE(settings_of_rows({row}) || settings_of_rows({}));
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

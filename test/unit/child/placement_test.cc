@@ -9,7 +9,9 @@ namespace {
 
 using Loads = std::vector<ChildLoad>;
 
-ChildLoad busy(int thousandths) { return {true, thousandths}; }
+ChildLoad busy(int thousandths) {
+  return {true, thousandths};
+}
 constexpr ChildLoad kGone{false, 0};
 
 struct Case {
@@ -28,7 +30,10 @@ TEST(Placement, WhoIsMovedWhere) {
       {"the lowest that has time", {busy(500), busy(100), busy(100)}, 2, {1, 1000}},
       {"a child that does not run takes nobody", {kGone, busy(100)}, 1, {}},
       {"one that ends gives nobody by itself", {busy(0), kGone}, 1, {}},
-      {"full: half of the difference to the calmest", {busy(1000), busy(400), busy(0)}, 0, {2, 500}},
+      {"full: half of the difference to the calmest",
+       {busy(1000), busy(400), busy(0)},
+       0,
+       {2, 500}},
       {"... also to a lower one", {busy(300), busy(900)}, 1, {0, 333}},
       {"full, and so are all others", {busy(1000), busy(600)}, 0, {}},
       {"busy but not full", {busy(799), busy(0)}, 0, {}},
@@ -71,9 +76,11 @@ TEST(Placement, a_new_client_wakes_one_child) {
       {"alone", {busy(1000)}, {Mine}},
   };
   for (const Whose& one : cases) {
-    for (std::size_t me = 0; me < one.loads.size(); ++me) EXPECT_EQ(whose_new_client(static_cast<int>(me), one.loads), one.expected[me]) << one.what << " " << me;
+    for (std::size_t me = 0; me < one.loads.size(); ++me)
+      EXPECT_EQ(whose_new_client(static_cast<int>(me), one.loads), one.expected[me])
+          << one.what << " " << me;
   }
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

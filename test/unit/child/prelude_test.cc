@@ -25,7 +25,8 @@ TEST(PreludeAnswers, wherever_the_bytes_are_split) {
     PreludeAnswers::Outcome outcome;
   } rows[] = {
       {kSet + message('3'), kClients, Done},
-      {kSet + message('D', std::string(300, '3')) + message('N', "E\0\0"s) + message('3'), kClients, Done},
+      {kSet + message('D', std::string(300, '3')) + message('N', "E\0\0"s) + message('3'), kClients,
+       Done},
       {kSet + kSet, "", Pending},
       {kSet, message('E', "C42704\0\0"s), Refused},
       {"", message('E', "C57P01\0\0"s), Refused},
@@ -59,5 +60,5 @@ TEST(PreludeAnswers, notes_what_is_reported_at_once) {
   EXPECT_EQ(parameters.find("TimeZone")->second, "UTC");
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

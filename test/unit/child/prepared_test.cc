@@ -18,7 +18,8 @@
 namespace weir::child {
 namespace {
 
-PreparedPtr statement(const std::string& name, std::uint64_t generation = 1, std::string_view sql = "SELECT 1") {
+PreparedPtr statement(const std::string& name, std::uint64_t generation = 1,
+                      std::string_view sql = "SELECT 1") {
   auto made = std::make_shared<PreparedStatement>();
   made->name = name;
   made->generation = generation;
@@ -28,7 +29,7 @@ PreparedPtr statement(const std::string& name, std::uint64_t generation = 1, std
 
 // A backend that is connected to nothing, and what it takes to have one.
 class Prepared : public ::testing::Test {
- protected:
+protected:
   Prepared() {
     context_.config = std::make_shared<config::Config>();
     auto mapping = shmem::Mapping::create({1, 4, 4, 1U << 20U});
@@ -158,7 +159,7 @@ TEST_F(Prepared, HiddenOnesAreNotTheSessions) {
   const PreparedPtr a = statement("a", 7);
   names_.parse_sent(a, false);
   succeed();
-  backend_->prepared.clear();  // as if on another node
+  backend_->prepared.clear(); // as if on another node
   names_.close_sent("a", true);
   EXPECT_EQ(names_.find("a"), a);
   names_.parse_sent(a, true);
@@ -180,10 +181,10 @@ TEST_F(Prepared, AnErrorTakesBackWhatTheServerSkipped) {
   const PreparedPtr a = statement("a", 1);
   names_.parse_sent(a, false);
   succeed();
-  names_.parse_sent(statement("a", 2), false);  // fails: the name exists
+  names_.parse_sent(statement("a", 2), false); // fails: the name exists
   names_.close_sent("a", false);
   names_.parse_sent(statement("b", 3), false);
-  names_.parse_sent(statement("c", 4), false);  // after the Sync
+  names_.parse_sent(statement("c", 4), false); // after the Sync
   names_.skipped(3, false);
   EXPECT_EQ(names_.find("a"), a);
   EXPECT_EQ(names_.find("b"), nullptr);
@@ -262,7 +263,8 @@ TEST_F(Prepared, PgweirsOwnStatementsAreOnNoServer) {
 TEST(Batch, HasExecute) {
   Batch batch;
   EXPECT_FALSE(batch.has_execute());
-  for (const Sent what : {Sent::Parse, Sent::Bind, Sent::DescribePortal, Sent::Query, Sent::Sync}) batch.items.push_back({.what = what, .name = {}, .statement = {}, .facts = {}});
+  for (const Sent what : {Sent::Parse, Sent::Bind, Sent::DescribePortal, Sent::Query, Sent::Sync})
+    batch.items.push_back({.what = what, .name = {}, .statement = {}, .facts = {}});
   EXPECT_FALSE(batch.has_execute());
   batch.items.push_back({.what = Sent::Execute, .name = {}, .statement = {}, .facts = {}});
   EXPECT_TRUE(batch.has_execute());
@@ -287,5 +289,5 @@ TEST(Batch, ClearLeavesNothing) {
   EXPECT_EQ(batch.oversize, 0U);
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

@@ -28,7 +28,8 @@ std::vector<Message> taken_apart(std::string_view bytes) {
       ADD_FAILURE() << "no whole message follows the first " << messages.size();
       break;
     }
-    messages.push_back({header.tag, std::string(bytes.substr(wire::kHeaderSize, header.total() - wire::kHeaderSize))});
+    messages.push_back({header.tag, std::string(bytes.substr(wire::kHeaderSize,
+                                                             header.total() - wire::kHeaderSize))});
     bytes.remove_prefix(header.total());
   }
   return messages;
@@ -98,18 +99,40 @@ struct Row {
 };
 
 TEST(ReplayMessages, Table) {
-  const std::string set_two = "SELECT pg_catalog.set_config($1, $2, false), pg_catalog.set_config($3, $4, false)";
+  const std::string set_two =
+      "SELECT pg_catalog.set_config($1, $2, false), pg_catalog.set_config($3, $4, false)";
   const std::string lift = "SELECT pg_catalog.set_config('statement_timeout', '0', true)";
   for (const Row& row : {
-           Row{"DISCARD ALL is alone: it is not allowed in a transaction", {true, false, false, {}, {}}, "Q", {"DISCARD ALL"}, 1},
-           Row{"the login role", {false, true, false, {}, {}}, "PBEPBECS", {"RESET SESSION AUTHORIZATION", "RESET ROLE"}, 1},
-           Row{"parameters", {false, false, false, {{"a", "1"}, {"b", "2"}}, {}}, "PBECS", {set_two}, 1},
-           Row{"RESET ALL comes before what shall stay", {false, false, true, {{"a", "1"}, {"b", "2"}}, {"SET c = 3"}}, "PBEPBEPBEPBECS", {lift, "RESET ALL", set_two, "SET c = 3"}, 1},
-           Row{"statements", {false, false, false, {}, {"SET a = 1", "SET b = 2"}}, "PBEPBECS", {"SET a = 1", "SET b = 2"}, 1},
+           Row{"DISCARD ALL is alone: it is not allowed in a transaction",
+               {true, false, false, {}, {}},
+               "Q",
+               {"DISCARD ALL"},
+               1},
+           Row{"the login role",
+               {false, true, false, {}, {}},
+               "PBEPBECS",
+               {"RESET SESSION AUTHORIZATION", "RESET ROLE"},
+               1},
+           Row{"parameters",
+               {false, false, false, {{"a", "1"}, {"b", "2"}}, {}},
+               "PBECS",
+               {set_two},
+               1},
+           Row{"RESET ALL comes before what shall stay",
+               {false, false, true, {{"a", "1"}, {"b", "2"}}, {"SET c = 3"}},
+               "PBEPBEPBEPBECS",
+               {lift, "RESET ALL", set_two, "SET c = 3"},
+               1},
+           Row{"statements",
+               {false, false, false, {}, {"SET a = 1", "SET b = 2"}},
+               "PBEPBECS",
+               {"SET a = 1", "SET b = 2"},
+               1},
            Row{"all in order",
                {true, true, true, {{"a", "1"}, {"b", "2"}}, {"SET ROLE r"}},
                "QPBEPBEPBEPBEPBEPBECS",
-               {"DISCARD ALL", lift, "RESET SESSION AUTHORIZATION", "RESET ROLE", "RESET ALL", set_two, "SET ROLE r"},
+               {"DISCARD ALL", lift, "RESET SESSION AUTHORIZATION", "RESET ROLE", "RESET ALL",
+                set_two, "SET ROLE r"},
                2},
        }) {
     const ReplayMessages messages = replay_messages(row.replay);
@@ -125,17 +148,25 @@ TEST(ReplayMessages, Table) {
 TEST(ReplayMessages, LimitsAreLiftedFirstAndSetLast) {
   const std::string lift = "SELECT pg_catalog.set_config('statement_timeout', '0', true)";
   const std::string one = "SELECT pg_catalog.set_config($1, $2, false)";
-  const auto sent = [](const Replay& replay) { return statements(taken_apart(replay_messages(replay).bytes)); };
-  EXPECT_EQ(sent({false, true, false, {}, {"SET a = 1", "RESET \"statement_timeout\"", "SET ROLE r"}}),
-            (Texts{lift, "RESET SESSION AUTHORIZATION", "RESET ROLE", "SET a = 1", "SET ROLE r", "RESET \"statement_timeout\""}));
-  EXPECT_EQ(sent({false, false, false, {{"statement_timeout", "1"}, {"a", "1"}}, {"SET b = 2"}}), (Texts{lift, one, "SET b = 2", one}));
+  const auto sent = [](const Replay& replay) {
+    return statements(taken_apart(replay_messages(replay).bytes));
+  };
+  EXPECT_EQ(
+      sent({false, true, false, {}, {"SET a = 1", "RESET \"statement_timeout\"", "SET ROLE r"}}),
+      (Texts{lift, "RESET SESSION AUTHORIZATION", "RESET ROLE", "SET a = 1", "SET ROLE r",
+             "RESET \"statement_timeout\""}));
+  EXPECT_EQ(sent({false, false, false, {{"statement_timeout", "1"}, {"a", "1"}}, {"SET b = 2"}}),
+            (Texts{lift, one, "SET b = 2", one}));
 }
 
 // Whatever a client has put into its startup packet, it never becomes SQL.
 TEST(ReplayMessages, NamesAndValuesArePassedAsParameters) {
   const std::string nasty = "x', false); DROP TABLE t; -- \\ \" $1 \xc3\xa9";
-  const SessionState::Parameters parameters{{nasty, nasty}, {"", ""}, {"b", std::string(100000, 'v')}};
-  for (const std::string& bytes : {replay_messages({false, false, false, parameters, {}}).bytes, restore_messages(parameters, {}), restore_messages({}, parameters)}) {
+  const SessionState::Parameters parameters{
+      {nasty, nasty}, {"", ""}, {"b", std::string(100000, 'v')}};
+  for (const std::string& bytes :
+       {replay_messages({false, false, false, parameters, {}}).bytes,
+        restore_messages(parameters, {}), restore_messages({}, parameters)}) {
     const auto apart = taken_apart(bytes);
     ASSERT_EQ(tags(apart), "PBECS");
     EXPECT_EQ(statements(apart).at(0).find("DROP"), std::string::npos);
@@ -144,7 +175,8 @@ TEST(ReplayMessages, NamesAndValuesArePassedAsParameters) {
 }
 
 TEST(ReplayMessages, ExecuteTakesAllRows) {
-  for (const Message& message : taken_apart(replay_messages({false, true, false, {{"a", "1"}}, {"SET b = 2"}}).bytes)) {
+  for (const Message& message :
+       taken_apart(replay_messages({false, true, false, {{"a", "1"}}, {"SET b = 2"}}).bytes)) {
     if (message.tag != 'E') continue;
     const auto execute = wire::parse_execute(as_bytes(message.body));
     ASSERT_TRUE(execute);
@@ -157,9 +189,13 @@ TEST(ReplayMessages, RestoreNumbersItsParameters) {
   const auto apart = taken_apart(restore_messages({{"a", "1"}, {"b", "2"}}, {}));
   ASSERT_EQ(tags(apart), "PBECS");
   const std::string sql = statements(apart).at(0);
-  EXPECT_NE(sql.find("VALUES ($1::pg_catalog.text, $2::pg_catalog.text), ($3::pg_catalog.text, $4::pg_catalog.text)) AS p(n, v)"), std::string::npos) << sql;
+  EXPECT_NE(
+      sql.find(
+          "VALUES ($1::pg_catalog.text, $2::pg_catalog.text), ($3::pg_catalog.text, $4::pg_catalog.text)) AS p(n, v)"),
+      std::string::npos)
+      << sql;
   EXPECT_EQ(values(apart[1]), (Texts{"a", "1", "b", "2"}));
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

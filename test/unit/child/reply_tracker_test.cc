@@ -11,46 +11,50 @@
 namespace weir::child {
 namespace {
 
-// A script is words apart from each other by blanks. ">P" sends a Parse, B Bind, d and p Describe (statement, portal),
-// E Execute, C Close, S Sync, Q Query, G Query and a Sync of pgweir's own, K a Close for a Parse, F FunctionCall, x CopyDone or CopyFail; ">~P" is pgweir's own. Other words are a
-// reply's tag and what shall come of it: o Other, p Parsed, c Closed, P ParsedAlready, a Answer, d StatementDone, i CopyIn, e Error,
-// r Ready, ! Unexpected.
+// A script is words apart from each other by blanks. ">P" sends a Parse, B Bind, d and p Describe
+// (statement, portal), E Execute, C Close, S Sync, Q Query, G Query and a Sync of pgweir's own, K a
+// Close for a Parse, F FunctionCall, x CopyDone or CopyFail; ">~P" is pgweir's own. Other words are
+// a reply's tag and what shall come of it: o Other, p Parsed, c Closed, P ParsedAlready, a Answer,
+// d StatementDone, i CopyIn, e Error, r Ready, ! Unexpected.
 Sent sent_of(char letter) {
   switch (letter) {
-    case 'P': return Sent::Parse;
-    case 'B': return Sent::Bind;
-    case 'd': return Sent::DescribeStatement;
-    case 'p': return Sent::DescribePortal;
-    case 'E': return Sent::Execute;
-    case 'C': return Sent::Close;
-    case 'S': return Sent::Sync;
-    case 'Q': return Sent::Query;
-    case 'F': return Sent::FunctionCall;
-    case 'x': return Sent::CopyEnd;
-    default: ADD_FAILURE() << "no message " << letter; return Sent::Sync;
+  case 'P': return Sent::Parse;
+  case 'B': return Sent::Bind;
+  case 'd': return Sent::DescribeStatement;
+  case 'p': return Sent::DescribePortal;
+  case 'E': return Sent::Execute;
+  case 'C': return Sent::Close;
+  case 'S': return Sent::Sync;
+  case 'Q': return Sent::Query;
+  case 'F': return Sent::FunctionCall;
+  case 'x': return Sent::CopyEnd;
+  default: ADD_FAILURE() << "no message " << letter; return Sent::Sync;
   }
 }
 
 char letter_of(Progress::Event event) {
   switch (event) {
-    case Progress::Event::Other: return 'o';
-    case Progress::Event::Parsed: return 'p';
-    case Progress::Event::Closed: return 'c';
-    case Progress::Event::ParsedAlready: return 'P';
-    case Progress::Event::Answer: return 'a';
-    case Progress::Event::StatementDone: return 'd';
-    case Progress::Event::CopyIn: return 'i';
-    case Progress::Event::Error: return 'e';
-    case Progress::Event::Ready: return 'r';
-    case Progress::Event::Unexpected: return '!';
+  case Progress::Event::Other: return 'o';
+  case Progress::Event::Parsed: return 'p';
+  case Progress::Event::Closed: return 'c';
+  case Progress::Event::ParsedAlready: return 'P';
+  case Progress::Event::Answer: return 'a';
+  case Progress::Event::StatementDone: return 'd';
+  case Progress::Event::CopyIn: return 'i';
+  case Progress::Event::Error: return 'e';
+  case Progress::Event::Ready: return 'r';
+  case Progress::Event::Unexpected: return '!';
   }
   return '?';
 }
 
 // "idle" or what is outstanding as EXCHANGES/EXECUTING, then the flags.
 std::string state_of(const ReplyTracker& tracker) {
-  std::string out = tracker.idle() ? "idle" : std::to_string(tracker.exchanges()) + "/" + std::to_string(tracker.executing_count());
-  if (tracker.idle() && (tracker.exchanges() != 0 || tracker.executing_count() != 0)) out += " miscounted";
+  std::string out = tracker.idle() ? "idle"
+                                   : std::to_string(tracker.exchanges()) + "/" +
+                                         std::to_string(tracker.executing_count());
+  if (tracker.idle() && (tracker.exchanges() != 0 || tracker.executing_count() != 0))
+    out += " miscounted";
   if (tracker.executing() != (tracker.executing_count() != 0)) out += " contradictory";
   if (tracker.unsynced()) out += " unsynced";
   if (tracker.skipping()) out += " skipping";
@@ -170,7 +174,8 @@ constexpr Row kRows[] = {
     {"a Sync behind a copying query is swallowed", ">Q >S Gi >x Cd Zr", "idle"},
     {"an extended copy fails", ">E Gi Ee", "idle unsynced skipping"},
     {"... and Sync ends that", ">E Gi Ee >x >S Zr", "idle"},
-    // The Sync was on its way when the server failed: to us swallowed, for the server the end of the error.
+    // The Sync was on its way when the server failed: to us swallowed, for the server the end of
+    // the error.
     {"a Sync crosses with the error", ">E Gi >S Ee Zr", "idle"},
     {"... and the next batch", ">E Gi >S Ee Zr >P >S 1p Zr", "idle"},
     {"CopyDone without a copy", ">x", "idle"},
@@ -179,7 +184,8 @@ constexpr Row kRows[] = {
     {"nothing was asked", "1! 2! 3! t! n! T! D! H! G! C! I! s! V!", "idle"},
     {"no tags of a server's", ">Q ?! 0! P!", "1/1"},
     {"not what a Query is answered with", ">Q 1! 2! 3! t! n! s! V!", "1/1"},
-    {"not what a Parse is answered with", ">P 2! 3! t! n! T! D! C! I! s! G! H! V! Z!", "0/0 unsynced"},
+    {"not what a Parse is answered with", ">P 2! 3! t! n! T! D! C! I! s! G! H! V! Z!",
+     "0/0 unsynced"},
     {"not what a Bind is answered with", ">B 1! 3! t! n! T! D! C! Z!", "0/0 unsynced"},
     {"not what an Execute is answered with", ">E 1! 2! 3! t! n! V! Z!", "0/1 unsynced"},
     {"not what a Close is answered with", ">C 1! 2! C! Z!", "0/0 unsynced"},
@@ -202,11 +208,15 @@ TEST(ReplyTracker, TellsWhatIsAnswered) {
     Sent of;
     bool hidden;
   };
-  for (const Answered& row : {Answered{">P 1p", Sent::Parse, false}, Answered{">~P 1p", Sent::Parse, true}, Answered{">~C 3c", Sent::Close, true},
-                              Answered{">~C >~P >P >S 3c 1p", Sent::Parse, true}, Answered{">~C >~P >P >S 3c 1p 1p", Sent::Parse, false},
-                              Answered{">Q To Da", Sent::Query, false}, Answered{">B >E 2o Da", Sent::Execute, false}, Answered{">~P >B >S Ee", Sent::Parse, true},
-                              Answered{">P >B >S 1p Ee", Sent::Bind, false}, Answered{">F Va", Sent::FunctionCall, false}, Answered{">d to no", Sent::DescribeStatement, false},
-                              Answered{">S Zr", Sent::Sync, false}}) {
+  for (const Answered& row :
+       {Answered{">P 1p", Sent::Parse, false}, Answered{">~P 1p", Sent::Parse, true},
+        Answered{">~C 3c", Sent::Close, true}, Answered{">~C >~P >P >S 3c 1p", Sent::Parse, true},
+        Answered{">~C >~P >P >S 3c 1p 1p", Sent::Parse, false},
+        Answered{">Q To Da", Sent::Query, false}, Answered{">B >E 2o Da", Sent::Execute, false},
+        Answered{">~P >B >S Ee", Sent::Parse, true}, Answered{">P >B >S 1p Ee", Sent::Bind, false},
+        Answered{">F Va", Sent::FunctionCall, false},
+        Answered{">d to no", Sent::DescribeStatement, false},
+        Answered{">S Zr", Sent::Sync, false}}) {
     ReplyTracker tracker;
     const Progress progress = play(tracker, row.script);
     EXPECT_EQ(progress.of, row.of) << row.script;
@@ -220,8 +230,11 @@ TEST(ReplyTracker, CountsWhatAnErrorSkips) {
     std::uint32_t parses;
     std::uint32_t closes;
   };
-  for (const Skipped& row : {Skipped{">Q Ee", 0, 0}, Skipped{">P >S Ee", 1, 0}, Skipped{">~C >~P >P >B >E >C >S Ee", 2, 2}, Skipped{">~C >~P >P >S 3c Ee", 2, 0},
-                             Skipped{">P >B >S >P >C >S 1p Ee", 0, 0}, Skipped{">P >S >P >C >S Ee Zr Ee", 1, 1}, Skipped{">P >C Ee", 1, 1}, Skipped{"Ee", 0, 0}}) {
+  for (const Skipped& row :
+       {Skipped{">Q Ee", 0, 0}, Skipped{">P >S Ee", 1, 0},
+        Skipped{">~C >~P >P >B >E >C >S Ee", 2, 2}, Skipped{">~C >~P >P >S 3c Ee", 2, 0},
+        Skipped{">P >B >S >P >C >S 1p Ee", 0, 0}, Skipped{">P >S >P >C >S Ee Zr Ee", 1, 1},
+        Skipped{">P >C Ee", 1, 1}, Skipped{"Ee", 0, 0}}) {
     ReplyTracker tracker;
     const Progress progress = play(tracker, row.script);
     EXPECT_EQ(progress.skipped_parses, row.parses) << row.script;
@@ -264,15 +277,19 @@ TEST(ReplyTracker, AnyRepliesToAnything) {
       if (step < 256) {
         const auto what = static_cast<Sent>(step % 10);
         tracker.sent(what, step % 3 == 0);
-        exchanges += what == Sent::Sync || what == Sent::Query || what == Sent::FunctionCall ? 1 : 0;
-        executing += what == Sent::Execute || what == Sent::Query || what == Sent::FunctionCall ? 1 : 0;
+        exchanges +=
+            what == Sent::Sync || what == Sent::Query || what == Sent::FunctionCall ? 1 : 0;
+        executing +=
+            what == Sent::Execute || what == Sent::Query || what == Sent::FunctionCall ? 1 : 0;
       } else {
         constexpr std::string_view kTags = "123tnTDdHWcGCIsVZZZEE";
         const bool was_idle = tracker.idle();
         const auto before = tracker.exchanges();
-        const char tag = step < 500 ? kTags[static_cast<std::size_t>(step) % kTags.size()] : static_cast<char>(step - 500);
+        const char tag = step < 500 ? kTags[static_cast<std::size_t>(step) % kTags.size()]
+                                    : static_cast<char>(step - 500);
         const Progress progress = tracker.feed(tag);
-        if (progress.event == Progress::Event::Ready && !was_idle) RC_ASSERT(tracker.exchanges() == before - 1);
+        if (progress.event == Progress::Event::Ready && !was_idle)
+          RC_ASSERT(tracker.exchanges() == before - 1);
         if (progress.event == Progress::Event::Unexpected) RC_ASSERT(tracker.exchanges() == before);
       }
       RC_ASSERT(tracker.exchanges() <= exchanges);
@@ -288,17 +305,21 @@ TEST(ReplyTracker, AnyRepliesToAnything) {
   }));
 }
 
-// A server that plays by the rules is never suspected, whatever the client sends and wherever errors fall.
+// A server that plays by the rules is never suspected, whatever the client sends and wherever
+// errors fall.
 TEST(ReplyTracker, AnOrderlyServerIsNeverUnexpected) {
   EXPECT_TRUE(rc::check("an orderly server is understood", [] {
     const auto messages = *rc::gen::container<std::vector<int>>(rc::gen::inRange(0, 1000));
     ReplyTracker tracker;
-    bool failed = false;  // the server skips to Sync
+    bool failed = false; // the server skips to Sync
     const auto feed = [&](std::string_view tags) {
       for (const char tag : tags) RC_ASSERT(tracker.feed(tag).event != Progress::Event::Unexpected);
     };
     for (const int message : messages) {
-      static constexpr Sent kMessages[] = {Sent::Parse, Sent::Bind, Sent::DescribeStatement, Sent::DescribePortal, Sent::Execute, Sent::Close, Sent::Sync, Sent::Query};
+      static constexpr Sent kMessages[] = {
+          Sent::Parse,          Sent::Bind,    Sent::DescribeStatement,
+          Sent::DescribePortal, Sent::Execute, Sent::Close,
+          Sent::Sync,           Sent::Query};
       const Sent what = kMessages[message % 8];
       const bool fails = message % 5 == 0;
       tracker.sent(what, false);
@@ -341,7 +362,8 @@ TEST(ReplyTracker, an_error_has_the_label_of_what_failed) {
 // What is noted in one go is awaited as if it had been noted one by one.
 TEST(ReplyTracker, a_whole_exchange_in_one_go) {
   const auto expect_same = [](ReplyTracker at_once, ReplyTracker one_by_one) {
-    for (const std::string_view replies : {"12TDDCZ", "12DCZ", "TDCZ", "1EZ", "EZ", "12TDEZ", "TDEZ", "12TsZ", "Z", "C"}) {
+    for (const std::string_view replies :
+         {"12TDDCZ", "12DCZ", "TDCZ", "1EZ", "EZ", "12TDEZ", "TDEZ", "12TsZ", "Z", "C"}) {
       ReplyTracker a = at_once;
       ReplyTracker b = one_by_one;
       for (const char reply : replies) {
@@ -375,5 +397,5 @@ TEST(ReplyTracker, a_whole_exchange_in_one_go) {
   expect_same(at_once, one_by_one);
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

@@ -17,7 +17,8 @@ TEST(reported_parameters, the_last_value_counts) {
 
 TEST(reported_parameters, names_are_bounded) {
   ReportedParameters parameters;
-  for (std::size_t i = 0; i < ReportedParameters::kMaxNames; ++i) ASSERT_TRUE(parameters.note("p" + std::to_string(i), "v"));
+  for (std::size_t i = 0; i < ReportedParameters::kMaxNames; ++i)
+    ASSERT_TRUE(parameters.note("p" + std::to_string(i), "v"));
   EXPECT_FALSE(parameters.note("one more", "v"));
   EXPECT_TRUE(parameters.note("p7", "new")) << "a known one may still change";
   EXPECT_EQ(parameters.find("p7")->second, "new");
@@ -35,5 +36,5 @@ TEST(reported_parameters, bytes_are_bounded) {
   EXPECT_FALSE(parameters.note("a", "1"));
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

@@ -10,8 +10,8 @@ namespace {
 struct Row {
   const char* sqlstate;
   bool fatal;
-  bool again;        // may it be run again
-  bool by_conflict;  // ... on another standby, and not on the primary alone
+  bool again;       // may it be run again
+  bool by_conflict; // ... on another standby, and not on the primary alone
   const char* what;
 };
 
@@ -48,13 +48,16 @@ constexpr Row kRows[] = {
 
 TEST(Retry, Table) {
   for (const Row& row : kRows) {
-    EXPECT_EQ(may_retry(row.sqlstate, row.fatal, true, 0), row.again) << row.sqlstate << ": " << row.what;
-    EXPECT_EQ(is_recovery_conflict(row.sqlstate), row.by_conflict) << row.sqlstate << ": " << row.what;
+    EXPECT_EQ(may_retry(row.sqlstate, row.fatal, true, 0), row.again)
+        << row.sqlstate << ": " << row.what;
+    EXPECT_EQ(is_recovery_conflict(row.sqlstate), row.by_conflict)
+        << row.sqlstate << ": " << row.what;
   }
 }
 
 TEST(Retry, NeverInsideABlockThatCannotMove) {
-  for (const Row& row : kRows) EXPECT_FALSE(may_retry(row.sqlstate, row.fatal, false, 0)) << row.sqlstate;
+  for (const Row& row : kRows)
+    EXPECT_FALSE(may_retry(row.sqlstate, row.fatal, false, 0)) << row.sqlstate;
 }
 
 TEST(Retry, EightTimesAtMost) {
@@ -73,5 +76,5 @@ TEST(Retry, WhatIsNoSqlstate) {
   }
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

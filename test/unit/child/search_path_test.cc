@@ -18,10 +18,11 @@ TEST(SearchPath, OnlyWhatCannotBeMistakenIsReadFromASet) {
   EXPECT_EQ(path_of_literal("other, public", "u"), (Path{"other", "public"}));
   EXPECT_EQ(path_of_literal("$user,public", "u"), (Path{"u", "public"}));
   EXPECT_EQ(path_of_literal("", "u"), Path{});
-  for (const char* literal : {"Other", "\"other\"", "a;b", "a\tb", "caf\xC3\xA9", "a'b", "a\"", "\"$user\", public"}) {
+  for (const char* literal :
+       {"Other", "\"other\"", "a;b", "a\tb", "caf\xC3\xA9", "a'b", "a\"", "\"$user\", public"}) {
     EXPECT_FALSE(path_of_literal(literal, "u").has_value()) << literal;
   }
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

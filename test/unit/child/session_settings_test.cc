@@ -7,7 +7,9 @@
 namespace weir::child {
 namespace {
 
-const config::Parameter& parameter(const char* name) { return *config::find_parameter(name); }
+const config::Parameter& parameter(const char* name) {
+  return *config::find_parameter(name);
+}
 
 TEST(SessionSettings, over_the_configuration) {
   config::Config base;
@@ -24,7 +26,7 @@ TEST(SessionSettings, over_the_configuration) {
   EXPECT_TRUE(settings.config()->log_statement);
   ASSERT_TRUE(settings.reset(base, parameter("log_statement")));
   EXPECT_EQ(settings.config(), nullptr);
-  EXPECT_TRUE(settings.reset(base, parameter("log_statement")));  // as often as one likes
+  EXPECT_TRUE(settings.reset(base, parameter("log_statement"))); // as often as one likes
 }
 
 TEST(SessionSettings, a_reload_keeps_what_was_set_and_brings_the_rest) {
@@ -49,7 +51,8 @@ TEST(SessionSettings, refuses_what_a_session_may_not_set) {
     const Status set = settings.set(base, parameter(name), "1");
     ASSERT_FALSE(set) << name;
     EXPECT_EQ(set.error().sqlstate, sqlstate::kCantChangeRuntimeParam);
-    EXPECT_EQ(set.error().message, "invalid Context, value for parameter \"" + std::string(name) + "\" cannot be changed");
+    EXPECT_EQ(set.error().message, "invalid Context, value for parameter \"" + std::string(name) +
+                                       "\" cannot be changed");
     EXPECT_FALSE(settings.reset(base, parameter(name)));
   }
   const Status bad = settings.set(base, parameter("log_statement"), "maybe");
@@ -59,5 +62,5 @@ TEST(SessionSettings, refuses_what_a_session_may_not_set) {
   EXPECT_EQ(settings.config(), nullptr);
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

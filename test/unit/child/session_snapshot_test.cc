@@ -11,7 +11,7 @@ SessionSnapshot full() {
   SessionSnapshot snapshot;
   snapshot.user = "anna";
   snapshot.database = "app";
-  snapshot.application_name = std::string(300, 'a');  // longer than one byte can tell
+  snapshot.application_name = std::string(300, 'a'); // longer than one byte can tell
   snapshot.peer = "127.0.0.1";
   snapshot.peer_port = 40123;
   snapshot.server_database = "app_of_server";
@@ -25,14 +25,17 @@ SessionSnapshot full() {
   snapshot.secret = "md5";
   snapshot.client_key = std::string("\0\1\2", 3);
   snapshot.state.startup = {{"application_name", ""}};
-  snapshot.state.entries = {{"search_path", "SET search_path = a", "a", true, false, 7}, {"role", "RESET ROLE", "", false, true, 9}};
+  snapshot.state.entries = {{"search_path", "SET search_path = a", "a", true, false, 7},
+                            {"role", "RESET ROLE", "", false, true, 9}};
   snapshot.state.in_packets = true;
   snapshot.state.version = 12;
   snapshot.state.startup_stamp = 3;
   snapshot.state.reset_stamp = 4;
   snapshot.state.discard_stamp = 5;
   snapshot.told = {{"TimeZone", "UTC"}};
-  snapshot.statements = {{"s1", std::string("P\0\0\0\x10s1\0SELECT 1\0\0\0", 17), {12, 34, true}, 3}, {"", "P", {}, 4}};
+  snapshot.statements = {
+      {"s1", std::string("P\0\0\0\x10s1\0SELECT 1\0\0\0", 17), {12, 34, true}, 3},
+      {"", "P", {}, 4}};
   snapshot.generation = 5;
   snapshot.reader_node = -1;
   snapshot.redirect_unit = 0.25;
@@ -65,7 +68,8 @@ TEST(SessionSnapshot, OfAnOrdinaryClientIsSmall) {
 
 TEST(SessionSnapshot, PartsOfItAreRefused) {
   const std::string bytes = encoded(full());
-  for (std::size_t size = 0; size < bytes.size(); ++size) EXPECT_FALSE(decode_snapshot(as_bytes(std::string_view(bytes).substr(0, size)))) << size;
+  for (std::size_t size = 0; size < bytes.size(); ++size)
+    EXPECT_FALSE(decode_snapshot(as_bytes(std::string_view(bytes).substr(0, size)))) << size;
   EXPECT_FALSE(decode_snapshot(as_bytes(bytes + '\0')));
 }
 
@@ -84,11 +88,11 @@ TEST(SessionSnapshot, ChangedBytesAreRefusedOrRead) {
 
 TEST(SessionSnapshot, CountsOfNothingAreRefused) {
   // A list that says that it has more elements than there are bytes allocates nothing.
-  std::string bytes(8, '\0');        // eight empty texts
-  bytes += '\0';                     // port
+  std::string bytes(8, '\0'); // eight empty texts
+  bytes += '\0';              // port
   bytes += "\xff\xff\xff\xff\xff\xff\xff\xff\x7f";
   EXPECT_FALSE(decode_snapshot(as_bytes(bytes)));
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

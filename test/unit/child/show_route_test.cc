@@ -17,10 +17,12 @@ lb::Target target(Scope scope, Reason reason, Reason cause, int node = -1, bool 
   result.prefer_standby = standby;
   return result;
 }
-lb::Target target(Scope scope) { return target(scope, Reason::PlainRead, Reason::PlainRead); }
+lb::Target target(Scope scope) {
+  return target(scope, Reason::PlainRead, Reason::PlainRead);
+}
 
 class RouteNodes : public ::testing::Test {
- protected:
+protected:
   RouteNodes() {
     view_.count = 4;
     view_.primary = 0;
@@ -33,7 +35,9 @@ class RouteNodes : public ::testing::Test {
     }
   }
   using Ids = std::vector<int>;
-  Ids nodes(const lb::Target& of, int held = -1, int reader = -1) const { return route_nodes(of, view_, held, reader, excluded_); }
+  Ids nodes(const lb::Target& of, int held = -1, int reader = -1) const {
+    return route_nodes(of, view_, held, reader, excluded_);
+  }
 
   shmem::NodeView view_;
   lb::NodeSet excluded_;
@@ -50,10 +54,11 @@ TEST_F(RouteNodes, by_scope) {
 
 TEST_F(RouteNodes, any_readable_is_drawn_among_those_with_weight) {
   EXPECT_EQ(nodes(target(Scope::AnyReadable)), (Ids{0, 1, 2}));
-  const lb::Target standby = target(Scope::AnyReadable, Reason::HintStandby, Reason::PlainRead, -1, true);
+  const lb::Target standby =
+      target(Scope::AnyReadable, Reason::HintStandby, Reason::PlainRead, -1, true);
   EXPECT_EQ(nodes(standby), (Ids{1, 2}));
-  EXPECT_EQ(nodes(target(Scope::AnyReadable), -1, 2), Ids{2});  // the session's own
-  EXPECT_EQ(nodes(standby, -1, 0), (Ids{1, 2}));                // the primary is no standby
+  EXPECT_EQ(nodes(target(Scope::AnyReadable), -1, 2), Ids{2}); // the session's own
+  EXPECT_EQ(nodes(standby, -1, 0), (Ids{1, 2}));               // the primary is no standby
   excluded_.set(1);
   EXPECT_EQ(nodes(target(Scope::AnyReadable)), (Ids{0, 2}));
   EXPECT_EQ(nodes(target(Scope::Node, Reason::HintNode, Reason::HintNode, 1)), Ids{0});
@@ -62,8 +67,9 @@ TEST_F(RouteNodes, any_readable_is_drawn_among_those_with_weight) {
 TEST_F(RouteNodes, without_what_is_needed) {
   view_.nodes[1].status = view_.nodes[2].status = shmem::NodeStatus::Down;
   EXPECT_EQ(nodes(target(Scope::AnyReadable)), Ids{0});
-  EXPECT_EQ(nodes(target(Scope::AnyReadable, Reason::HintStandby, Reason::PlainRead, -1, true)), Ids{0});
-  EXPECT_EQ(nodes(target(Scope::AnyReadable), -1, 2), Ids{0});  // the drawn one is down
+  EXPECT_EQ(nodes(target(Scope::AnyReadable, Reason::HintStandby, Reason::PlainRead, -1, true)),
+            Ids{0});
+  EXPECT_EQ(nodes(target(Scope::AnyReadable), -1, 2), Ids{0}); // the drawn one is down
   view_.primary = -1;
   view_.nodes[0].status = shmem::NodeStatus::Down;
   EXPECT_EQ(nodes(target(Scope::Primary)), Ids{});
@@ -87,13 +93,15 @@ TEST(ShowRoute, one_row_as_long_as_the_columns) {
   EXPECT_EQ(cell(0), "primary");
   EXPECT_EQ(cell(1), "0");
   EXPECT_EQ(cell(2), "MultiStatement");
-  EXPECT_EQ(cell(3), "several statements that are not all plain reads: calls a user-defined function");
+  EXPECT_EQ(cell(3),
+            "several statements that are not all plain reads: calls a user-defined function");
   EXPECT_EQ(cell(4), "UserFunction");
   EXPECT_EQ(cell(5), "2");
-  EXPECT_EQ(cell(6),
-            "relation s.t: known, harmless\nfunction f: known, UserFunction\ntype y: not known yet\n"
-            "session: it may have temporary objects\n"
-            "routing_dry_run: it would be sent to the primary all the same");
+  EXPECT_EQ(
+      cell(6),
+      "relation s.t: known, harmless\nfunction f: known, UserFunction\ntype y: not known yet\n"
+      "session: it may have temporary objects\n"
+      "routing_dry_run: it would be sent to the primary all the same");
   EXPECT_EQ(rows.columns[5].type, admin::kInt4);
 }
 
@@ -107,5 +115,5 @@ TEST(ShowRoute, nothing_known) {
   EXPECT_EQ(rows.rows[0][6], "");
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

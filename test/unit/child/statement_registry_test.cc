@@ -31,18 +31,25 @@ TEST(StatementRegistry, equal_definitions_are_one_statement) {
 TEST(StatementRegistry, what_nobody_has_is_forgotten_and_its_name_never_comes_back) {
   StatementRegistry registry;
   std::string last;
-  for (int i = 0; i < 2000; ++i) last = registry.intern(as_bytes(parse_message("", "SELECT " + std::to_string(i))))->server_name;
+  for (int i = 0; i < 2000; ++i)
+    last = registry.intern(as_bytes(parse_message("", "SELECT " + std::to_string(i))))->server_name;
   EXPECT_LE(registry.size(), 1025U);
   EXPECT_EQ(last, "pgweir_00000000_2000");
-  EXPECT_EQ(registry.intern(as_bytes(parse_message("", "SELECT 0")))->server_name, "pgweir_00000000_2001");
+  EXPECT_EQ(registry.intern(as_bytes(parse_message("", "SELECT 0")))->server_name,
+            "pgweir_00000000_2001");
 }
 
-// As those of unnamed statements and of clients that come back: several texts in turn are each parsed once.
+// As those of unnamed statements and of clients that come back: several texts in turn are each
+// parsed once.
 TEST(StatementRegistry, the_last_ones_are_kept_between_two_uses) {
   StatementRegistry registry;
-  const auto name = [&](int i) { return registry.intern(as_bytes(parse_message("", "SELECT " + std::to_string(i))))->server_name; };
-  for (int i = 0; i < 100; ++i) EXPECT_EQ(name(i), registry.server_name(static_cast<std::uint64_t>(i) + 1));
-  for (int i = 0; i < 100; ++i) EXPECT_EQ(name(i), registry.server_name(static_cast<std::uint64_t>(i) + 1));
+  const auto name = [&](int i) {
+    return registry.intern(as_bytes(parse_message("", "SELECT " + std::to_string(i))))->server_name;
+  };
+  for (int i = 0; i < 100; ++i)
+    EXPECT_EQ(name(i), registry.server_name(static_cast<std::uint64_t>(i) + 1));
+  for (int i = 0; i < 100; ++i)
+    EXPECT_EQ(name(i), registry.server_name(static_cast<std::uint64_t>(i) + 1));
 }
 
 // Two processes have no name in common, whatever pooler is behind them.
@@ -88,8 +95,9 @@ TEST(StatementRegistry, words_of_the_moment) {
       {"SELECT date 'yesterday'", true},
       {"SELECT 'noon', 'to day'", false},
       {"SELECT E'n\\x6fw'::timestamptz", true},
-      {"SELECT known FROM snow WHERE x = 'y'", true},  // one too many: costs sharing, and nothing else
-      {"SELECT today FROM days", false},                // no literal at all
+      // one too many: costs sharing, and nothing else
+      {"SELECT known FROM snow WHERE x = 'y'", true},
+      {"SELECT today FROM days", false}, // no literal at all
       {"", false},
       {"'now", true},
   };
@@ -97,22 +105,31 @@ TEST(StatementRegistry, words_of_the_moment) {
 }
 
 std::string error_message(const std::string& text) {
-  std::string body = std::string("SERROR") + '\0' + "C26000" + '\0' + "M" + text + '\0' + "Dpgweir_00000000_1" + '\0' + '\0';
+  std::string body = std::string("SERROR") + '\0' + "C26000" + '\0' + "M" + text + '\0' +
+                     "Dpgweir_00000000_1" + '\0' + '\0';
   std::string out = "E";
-  for (int shift = 24; shift >= 0; shift -= 8) out += static_cast<char>((body.size() + 4) >> static_cast<unsigned>(shift) & 0xffU);
+  for (int shift = 24; shift >= 0; shift -= 8)
+    out += static_cast<char>((body.size() + 4) >> static_cast<unsigned>(shift) & 0xffU);
   return out + body;
 }
 
 TEST(StatementRegistry, errors_have_the_clients_name) {
-  const auto renamed = [](const std::string& text) { return rename_in_error(as_bytes(error_message(text)), "pgweir_00000000_1", "mine"); };
-  EXPECT_EQ(renamed("prepared statement \"pgweir_00000000_1\" does not exist"), error_message("prepared statement \"mine\" does not exist"));
-  EXPECT_EQ(renamed("\xc2\xabpgweir_00000000_1\xc2\xbb pgweir_00000000_1"), error_message("\xc2\xabmine\xc2\xbb mine"));
-  EXPECT_EQ(renamed("\"pgweir_00000000_12\" and \"pgweir_00000000_1\""), error_message("\"pgweir_00000000_12\" and \"mine\""));
+  const auto renamed = [](const std::string& text) {
+    return rename_in_error(as_bytes(error_message(text)), "pgweir_00000000_1", "mine");
+  };
+  EXPECT_EQ(renamed("prepared statement \"pgweir_00000000_1\" does not exist"),
+            error_message("prepared statement \"mine\" does not exist"));
+  EXPECT_EQ(renamed("\xc2\xabpgweir_00000000_1\xc2\xbb pgweir_00000000_1"),
+            error_message("\xc2\xabmine\xc2\xbb mine"));
+  EXPECT_EQ(renamed("\"pgweir_00000000_12\" and \"pgweir_00000000_1\""),
+            error_message("\"pgweir_00000000_12\" and \"mine\""));
   EXPECT_EQ(renamed("nothing of it"), error_message("nothing of it"));
   // Cut short anywhere it stays as it is.
-  const std::string whole = error_message("prepared statement \"pgweir_00000000_1\" does not exist");
+  const std::string whole =
+      error_message("prepared statement \"pgweir_00000000_1\" does not exist");
   for (std::size_t size = 5; size < whole.size(); ++size) {
-    EXPECT_EQ(rename_in_error(as_bytes(whole).first(size), "pgweir_00000000_1", "mine"), whole.substr(0, size));
+    EXPECT_EQ(rename_in_error(as_bytes(whole).first(size), "pgweir_00000000_1", "mine"),
+              whole.substr(0, size));
   }
 }
 
@@ -120,7 +137,8 @@ TEST(StatementRegistry, errors_have_the_clients_name) {
 TEST(StatementRegistry, messages_renamed) {
   EXPECT_TRUE(rc::check("a message with another name", [] {
     const auto word = [] { return *rc::gen::container<std::string>(rc::gen::inRange('a', 'z')); };
-    const std::string portal = word(), old_name = word(), new_name = word(), sql = word(), value = word();
+    const std::string portal = word(), old_name = word(), new_name = word(), sql = word(),
+                      value = word();
     const auto messages = [&](const std::string& name) {
       std::vector<std::string> out(4);
       wire::encode_parse(out[0], name, sql);
@@ -140,5 +158,5 @@ TEST(StatementRegistry, messages_renamed) {
   }));
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

@@ -10,12 +10,12 @@ using Names = std::vector<std::string>;
 using Subscribers = std::vector<Subscriber*>;
 
 class Nobody final : public Subscriber {
- public:
+public:
   void on_notification(const NotificationPtr&) override {}
 };
 
 class SubscriptionsTest : public testing::Test {
- protected:
+protected:
   Subscriptions all_;
   std::array<Nobody, 3> who_;
 };
@@ -102,5 +102,5 @@ TEST_F(SubscriptionsTest, another_server_is_told_everything) {
   EXPECT_TRUE(all_.is_heard("a"));
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

@@ -17,16 +17,22 @@ using Answer = LoginGate::Answer;
 constexpr Monotonic kStart = Monotonic{} + seconds(100000);
 
 std::shared_ptr<const config::Config> load(const std::string& text) {
-  return config::load_with({"/c/main.conf", {}, {}}, [&](const std::string&) -> Result<std::string> { return text; }).config;
+  return config::load_with({"/c/main.conf", {}, {}},
+                           [&](const std::string&) -> Result<std::string> { return text; })
+      .config;
 }
 
-ConnectionTimes times_of(const std::string& text, const char* database = "d") { return connection_times(*load(text), database, "u"); }
+ConnectionTimes times_of(const std::string& text, const char* database = "d") {
+  return connection_times(*load(text), database, "u");
+}
 
 TEST(Upkeep, times_of_the_configuration) {
-  EXPECT_EQ(times_of("server_lifetime = 60\ndefault_pool_size = 6\n"), (ConnectionTimes{seconds(60), seconds(10), ""}));
+  EXPECT_EQ(times_of("server_lifetime = 60\ndefault_pool_size = 6\n"),
+            (ConnectionTimes{seconds(60), seconds(10), ""}));
   EXPECT_EQ(times_of("server_lifetime = 60\n").gap, seconds(3)) << "no limit: as if there were 20";
   EXPECT_EQ(times_of("server_lifetime = 0\n").lifetime, seconds(0));
-  const std::string sections = "server_lifetime = 60\n[databases]\nd = server_lifetime=30 connect_query='SELECT 1'\ne = server_lifetime=0\n";
+  const std::string sections =
+      "server_lifetime = 60\n[databases]\nd = server_lifetime=30 connect_query='SELECT 1'\ne = server_lifetime=0\n";
   EXPECT_EQ(times_of(sections).lifetime, seconds(30));
   EXPECT_EQ(times_of(sections).connect_query, "SELECT 1");
   EXPECT_EQ(times_of(sections, "e"), (ConnectionTimes{seconds(60), seconds(3), ""}));
@@ -37,7 +43,7 @@ struct Age {
   int lifetime;
   int gap;
   int age;
-  int last;  // seconds ago; -1: none was closed yet
+  int last; // seconds ago; -1: none was closed yet
   bool over;
 };
 constexpr Age kAges[] = {
@@ -54,7 +60,8 @@ TEST(Upkeep, lifetimes_are_spread) {
   for (const Age& row : kAges) {
     const ConnectionTimes times{seconds(row.lifetime), seconds(row.gap), ""};
     const Monotonic last = row.last < 0 ? Monotonic{} : kStart - seconds(row.last);
-    EXPECT_EQ(lifetime_is_over(times, kStart - seconds(row.age), last, kStart), row.over) << row.what;
+    EXPECT_EQ(lifetime_is_over(times, kStart - seconds(row.age), last, kStart), row.over)
+        << row.what;
   }
 }
 
@@ -63,12 +70,15 @@ TEST(Upkeep, checks) {
   EXPECT_FALSE(check_is_due(*usual, kStart, kStart + seconds(29)));
   EXPECT_TRUE(check_is_due(*usual, kStart, kStart + seconds(30)));
   EXPECT_EQ(check_query(*usual), "") << "an empty query";
-  EXPECT_FALSE(check_is_due(*load("server_check_query = ''\n"), kStart, kStart + seconds(3000))) << "no check";
+  EXPECT_FALSE(check_is_due(*load("server_check_query = ''\n"), kStart, kStart + seconds(3000)))
+      << "no check";
   EXPECT_TRUE(check_is_due(*load("server_check_delay = 0\n"), kStart, kStart)) << "always";
   EXPECT_EQ(check_query(*load("server_check_query = 'SELECT 1'\n")), "SELECT 1");
 }
 
-Error error(const char* message) { return make_error("08006", message); }
+Error error(const char* message) {
+  return make_error("08006", message);
+}
 
 TEST(LoginGate, one_at_a_time_with_pauses_that_grow) {
   LoginGate gate;
@@ -97,7 +107,8 @@ TEST(LoginGate, who_waits_is_told_after_server_login_retry) {
   const seconds retry(4);
   gate.begun(kStart);
   gate.failed(error("first"), false, kStart, retry, 0);
-  EXPECT_EQ(gate.ask(kStart + milliseconds(1), retry), Answer::Hold) << "a short outage is waited out";
+  EXPECT_EQ(gate.ask(kStart + milliseconds(1), retry), Answer::Hold)
+      << "a short outage is waited out";
   EXPECT_FALSE(gate.gives_up(kStart + milliseconds(3999), retry));
   EXPECT_TRUE(gate.gives_up(kStart + retry, retry));
   gate.failed(error("last"), false, kStart + retry, retry, 0);
@@ -155,10 +166,13 @@ TEST(LoginGate, an_attempt_without_an_end_does_not_bar_the_way_for_ever) {
 }
 
 TEST(LoginGate, the_error_tells_the_last_one) {
-  const Error told = login_has_been_failing(error("could not connect to node 0: Connection refused"));
+  const Error told =
+      login_has_been_failing(error("could not connect to node 0: Connection refused"));
   EXPECT_EQ(told.sqlstate, "57P03");
-  EXPECT_EQ(told.message, "server login has been failing, cached error: could not connect to node 0: Connection refused (server_login_retry)");
+  EXPECT_EQ(
+      told.message,
+      "server login has been failing, cached error: could not connect to node 0: Connection refused (server_login_retry)");
 }
 
-}  // namespace
-}  // namespace weir::child
+} // namespace
+} // namespace weir::child

@@ -32,7 +32,7 @@ namespace {
 using End = Outcome::End;
 
 class CommandTest : public testing::Test {
- protected:
+protected:
   Outcome run(Order order) {
     Outcome outcome;
     EventLoop loop;
@@ -48,7 +48,8 @@ class CommandTest : public testing::Test {
     EXPECT_EQ(errno, ECHILD);
     return outcome;
   }
-  Outcome run(const std::string& line, Purpose purpose = Purpose::Deed, Milliseconds limit = std::chrono::minutes(1)) {
+  Outcome run(const std::string& line, Purpose purpose = Purpose::Deed,
+              Milliseconds limit = std::chrono::minutes(1)) {
     Order order;
     order.line = line;
     order.purpose = purpose;
@@ -93,7 +94,8 @@ TEST_F(CommandTest, TellsASignal) {
 }
 
 TEST_F(CommandTest, OneThatTakesTooLongIsKilledWithAllItStarted) {
-  const Outcome outcome = run("sleep 1000 & echo $!; trap '' TERM; sleep 1000; sleep 1000", Purpose::Deed, Milliseconds(300));
+  const Outcome outcome = run("sleep 1000 & echo $!; trap '' TERM; sleep 1000; sleep 1000",
+                              Purpose::Deed, Milliseconds(300));
   EXPECT_EQ(outcome.end, End::TookTooLong);
   EXPECT_EQ(outcome.problem, "took longer than 0.3 s and was killed");
   ASSERT_EQ(lines_.size(), 1U);
@@ -107,7 +109,8 @@ TEST_F(CommandTest, WhatADeedLeavesInTheBackgroundGoesOn) {
   const pid_t left = std::stoi(lines_[0]);
   EXPECT_EQ(::kill(left, 0), 0);
   ::kill(left, SIGKILL);
-  EXPECT_LT(monotonic_now() - begin, std::chrono::seconds(60)) << "its output is still open: that is nothing to wait for";
+  EXPECT_LT(monotonic_now() - begin, std::chrono::seconds(60))
+      << "its output is still open: that is nothing to wait for";
 }
 
 TEST_F(CommandTest, WhatAnAnswerLeavesBehindIsEnded) {
@@ -122,7 +125,8 @@ TEST_F(CommandTest, AnAnswerHasAnEnd) {
   EXPECT_EQ(outcome.output.size(), 65536U);
 }
 
-// All of it lies in the pipe when the shell has been reaped: there is nobody to kill any more, and -(-1) is somebody else.
+// All of it lies in the pipe when the shell has been reaped: there is nobody to kill any more, and
+// -(-1) is somebody else.
 TEST_F(CommandTest, OneThatHasEndedIsNotKilled) {
   const std::string file = testing::TempDir() + "command-test-" + std::to_string(::getpid());
   const auto wait_for = [](const std::string& path) {
@@ -130,7 +134,8 @@ TEST_F(CommandTest, OneThatHasEndedIsNotKilled) {
   };
   Command command(loop_);
   Order order;
-  order.line = "(until [ -e " + file + ".go ]; do sleep 0.01; done; head -c 65536 /dev/zero; touch " + file + ".done) &";
+  order.line = "(until [ -e " + file +
+               ".go ]; do sleep 0.01; done; head -c 65536 /dev/zero; touch " + file + ".done) &";
   order.purpose = Purpose::Answer;
   End end = End::Exited;
   g_signalled.clear();
@@ -161,10 +166,12 @@ TEST_F(CommandTest, ADeedMayPrintAsMuchAsItLikes) {
 TEST_F(CommandTest, GetsNothingOfOurs) {
   const int open_here = ::dup2(::open("/dev/null", O_RDONLY), 77);
   std::signal(SIGPIPE, SIG_IGN);
-  const Outcome outcome = run("cat; test -e /proc/self/fd/77 && echo open; grep SigIgn /proc/self/status; ps -o pgid= -p $$ | grep -qw $$ && echo leader");
+  const Outcome outcome = run(
+      "cat; test -e /proc/self/fd/77 && echo open; grep SigIgn /proc/self/status; ps -o pgid= -p $$ | grep -qw $$ && echo leader");
   std::signal(SIGPIPE, SIG_DFL);
   ::close(open_here);
-  EXPECT_EQ(lines_, (std::vector<std::string>{"SigIgn:\t0000000000000000", "leader"})) << outcome.output;
+  EXPECT_EQ(lines_, (std::vector<std::string>{"SigIgn:\t0000000000000000", "leader"}))
+      << outcome.output;
 }
 
 TEST_F(CommandTest, OneAfterTheOther) {
@@ -178,7 +185,8 @@ TEST_F(CommandTest, OneAfterTheOther) {
     });
   });
   bool refused = false;
-  command.run({.line = "echo 3"}, [&](const Outcome& third) { refused = third.end == End::NotStarted; });
+  command.run({.line = "echo 3"},
+              [&](const Outcome& third) { refused = third.end == End::NotStarted; });
   EXPECT_TRUE(refused);
   loop_.run();
   EXPECT_EQ(told, "1\n2\n");
@@ -198,5 +206,5 @@ TEST_F(CommandTest, IsStopped) {
   EXPECT_EQ(end, End::Stopped);
 }
 
-}  // namespace
-}  // namespace weir::command
+} // namespace
+} // namespace weir::command

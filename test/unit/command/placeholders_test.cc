@@ -11,7 +11,8 @@ namespace weir::command {
 namespace {
 
 TEST(Placeholders, AreReplaced) {
-  const std::vector<Placeholder> values{{'d', "1"}, {'h', "db-1.example.org"}, {'D', "/var/lib/my data"}, {'H', ""}, {'q', "it's"}};
+  const std::vector<Placeholder> values{
+      {'d', "1"}, {'h', "db-1.example.org"}, {'D', "/var/lib/my data"}, {'H', ""}, {'q', "it's"}};
   struct Row {
     const char* command;
     const char* expanded;
@@ -38,7 +39,8 @@ TEST(Placeholders, AreReplaced) {
 }
 
 TEST(Placeholders, AreRefusedWhereQuotesCannotBeTold) {
-  for (const char* command : {"`a %D`", "\"$(a \"%D\")\"", "${x:-%D}", "cat <<E\n%D\nE", "a \\%D", "a $'x%D'"}) {
+  for (const char* command :
+       {"`a %D`", "\"$(a \"%D\")\"", "${x:-%D}", "cat <<E\n%D\nE", "a \\%D", "a $'x%D'"}) {
     const auto expanded = expand(command, {{'D', "a b"}});
     ASSERT_FALSE(expanded.has_value()) << command << " -> " << *expanded;
     EXPECT_NE(expanded.error().message.find("%D"), std::string::npos);
@@ -56,10 +58,13 @@ std::string shell(const std::string& line) {
 
 // Whatever stands in a value, and whatever stands around its place.
 TEST(Placeholders, TheShellSeesTheValueAsItWas) {
-  const std::string values[] = {"plain", "a b", "$HOME", "`id`", "$(id)", "'", "\"", "\\", "a'b\"c\\d$e", "; id", "# x", "*", "\n", "~", "{a,b}", "!x", "&", "''\"\"", "\\'", "-n %d %%"};
-  const std::string templates[] = {"%v",          "'%v'",      "\"%v\"",        "x%v",          "\"a\"%v",    "'a'%v",      "\\'%v",         "\\\"%v\\\"", "\"\\\"%v\"",
-                                   "'\\'%v",      "\"'%v'\"",  "'\"%v\"'",      "a\\ %v",       "\"\\\\\"%v", "\\$%v",        "\"\\$\"%v",   "x#%v",
-                                   "'# '%v",      "\"# \"%v",  "$%%%v",         "\\\\%v"};
+  const std::string values[] = {"plain", "a b",         "$HOME", "`id`",   "$(id)", "'",       "\"",
+                                "\\",    "a'b\"c\\d$e", "; id",  "# x",    "*",     "\n",      "~",
+                                "{a,b}", "!x",          "&",     "''\"\"", "\\'",   "-n %d %%"};
+  const std::string templates[] = {
+      "%v",         "'%v'",       "\"%v\"", "x%v",      "\"a\"%v",  "'a'%v",  "\\'%v",
+      "\\\"%v\\\"", "\"\\\"%v\"", "'\\'%v", "\"'%v'\"", "'\"%v\"'", "a\\ %v", "\"\\\\\"%v",
+      "\\$%v",      "\"\\$\"%v",  "x#%v",   "'# '%v",   "\"# \"%v", "$%%%v",  "\\\\%v"};
   int seen = 0;
   for (const std::string& form : templates) {
     const std::string plain = shell("printf '[%s]' " + *expand(form, {{'v', "VALUE"}}) + " 2>&1");
@@ -70,12 +75,13 @@ TEST(Placeholders, TheShellSeesTheValueAsItWas) {
       const std::size_t at = expected.find("VALUE");
       ASSERT_NE(at, std::string::npos) << form << " gives " << plain;
       expected.replace(at, 5, value);
-      EXPECT_EQ(shell("printf '[%s]' " + *expanded + " 2>&1"), expected) << form << " with " << value << " is " << *expanded;
+      EXPECT_EQ(shell("printf '[%s]' " + *expanded + " 2>&1"), expected)
+          << form << " with " << value << " is " << *expanded;
       ++seen;
     }
   }
   EXPECT_GT(seen, 350);
 }
 
-}  // namespace
-}  // namespace weir::command
+} // namespace
+} // namespace weir::command

@@ -56,8 +56,8 @@ TEST(conf_lexer, lists_keep_their_backslashes) {
 }
 
 TEST(conf_lexer, errors_with_lines) {
-  for (const char* bad : {"= 5", "port", "port =", "port = # x", "a = 'open", "a = 'open\\'", "a = 'x' y", "a = x y",
-                          "\"a\" = 1", "[", "[]", "[x] y", "[x"}) {
+  for (const char* bad : {"= 5", "port", "port =", "port = # x", "a = 'open", "a = 'open\\'",
+                          "a = 'x' y", "a = x y", "\"a\" = 1", "[", "[]", "[x] y", "[x"}) {
     const ConfText text = lex_conf(std::string("# first\n") + bad + "\nport = 1\n");
     ASSERT_EQ(text.errors.size(), 1u) << bad;
     EXPECT_EQ(text.errors[0].line, 2) << bad;
@@ -106,5 +106,5 @@ TEST(conf_lexer, any_quoted_value_comes_back) {
   }));
 }
 
-}  // namespace
-}  // namespace weir::config
+} // namespace
+} // namespace weir::config

@@ -45,7 +45,8 @@ TEST(generated, every_parameter_is_in_each_text) {
     EXPECT_NE(manual_page().find("\n.BR " + name + " "), std::string::npos) << name;
   }
   for (const NumberedParameter& numbered : numbered_parameters()) {
-    EXPECT_NE(sample_conf().find("\n#" + std::string(numbered.name) + "0 = "), std::string::npos) << numbered.name;
+    EXPECT_NE(sample_conf().find("\n#" + std::string(numbered.name) + "0 = "), std::string::npos)
+        << numbered.name;
   }
 }
 
@@ -60,7 +61,8 @@ TEST(generated, sample_says_the_defaults) {
   }
   EXPECT_EQ(count, static_cast<int>(parameters().size() + numbered_parameters().size()));
   const LoadOutcome all = load_text(parameters_only);
-  ASSERT_NE(all.config, nullptr) << all.errors.at(0).message << " in line " << all.errors.at(0).line;
+  ASSERT_NE(all.config, nullptr) << all.errors.at(0).message << " in line "
+                                 << all.errors.at(0).line;
   const LoadOutcome none = load_text(sample_conf());
   ASSERT_NE(none.config, nullptr);
   for (const Change& change : diff(*none.config, *all.config)) {
@@ -76,14 +78,15 @@ TEST(generated, minimal_file_loads_without_a_word) {
 }
 
 const Description* find(const std::vector<Description>& rows, const std::string& name) {
-  const auto it = std::find_if(rows.begin(), rows.end(), [&](const Description& row) { return row.name == name; });
+  const auto it = std::find_if(rows.begin(), rows.end(),
+                               [&](const Description& row) { return row.name == name; });
   return it == rows.end() ? nullptr : &*it;
 }
 
 TEST(describe, values_and_sources) {
-  const LoadOutcome outcome = load_text(
-      "listen_addresses = '*'\nsr_check_password = 'hush'\nconnect_timeout = 5s\n"
-      "backend_hostname1 = 'db'\nbackend_port1 = 1\nbackend_weight1 = 0.5\n");
+  const LoadOutcome outcome =
+      load_text("listen_addresses = '*'\nsr_check_password = 'hush'\nconnect_timeout = 5s\n"
+                "backend_hostname1 = 'db'\nbackend_port1 = 1\nbackend_weight1 = 0.5\n");
   ASSERT_NE(outcome.config, nullptr);
   const auto rows = describe(*outcome.config);
   struct {
@@ -112,7 +115,8 @@ TEST(describe, values_and_sources) {
     EXPECT_FALSE(row->text.empty()) << c.name;
   }
   EXPECT_EQ(find(rows, "backend_hostname0"), nullptr) << "no such node";
-  for (const Description& row : rows) EXPECT_EQ(row.value.find("hush"), std::string::npos) << row.name;
+  for (const Description& row : rows)
+    EXPECT_EQ(row.value.find("hush"), std::string::npos) << row.name;
 }
 
 TEST(describe, pool_status) {
@@ -133,9 +137,10 @@ TEST(describe, pool_status) {
   }
   EXPECT_TRUE(names.contains("memqcache_cache_oiddir"));
   EXPECT_TRUE(names.contains("connection_max_age")) << "pgweir's own come behind";
-  const auto it = std::find_if(items.begin(), items.end(), [](const Item& item) { return item.item == "ssl"; });
+  const auto it =
+      std::find_if(items.begin(), items.end(), [](const Item& item) { return item.item == "ssl"; });
   EXPECT_EQ(it->value, "1");
 }
 
-}  // namespace
-}  // namespace weir::config
+} // namespace
+} // namespace weir::config

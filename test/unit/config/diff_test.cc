@@ -11,7 +11,8 @@ namespace weir::config {
 namespace {
 
 std::shared_ptr<const Config> config_of(const std::string& text) {
-  const LoadOutcome outcome = load_with({"main.conf", {}, {}}, [&](const std::string&) { return text; });
+  const LoadOutcome outcome =
+      load_with({"main.conf", {}, {}}, [&](const std::string&) { return text; });
   EXPECT_NE(outcome.config, nullptr) << text;
   return outcome.config;
 }
@@ -22,8 +23,9 @@ TEST(diff, nothing) {
 }
 
 TEST(diff, parameters) {
-  const auto changes = diff(*config_of("sr_check_password = 'old'\n"),
-                            *config_of("port = 5\nclient_idle_limit = 5min\nsr_check_password = 'new'\n"));
+  const auto changes =
+      diff(*config_of("sr_check_password = 'old'\n"),
+           *config_of("port = 5\nclient_idle_limit = 5min\nsr_check_password = 'new'\n"));
   ASSERT_EQ(changes.size(), 3u);
   EXPECT_EQ(changes[0].name, "port");
   EXPECT_EQ(changes[0].before, "9999");
@@ -57,15 +59,17 @@ TEST(diff, nodes) {
     EXPECT_NE(changes[0].before, changes[0].after);
     EXPECT_FALSE(changes[0].needs_restart);
   }
-  const auto added = diff(*config_of(one), *config_of(one + "backend_hostname2 = 'h'\nbackend_port2 = 3\n"));
+  const auto added =
+      diff(*config_of(one), *config_of(one + "backend_hostname2 = 'h'\nbackend_port2 = 3\n"));
   ASSERT_EQ(added.size(), 1u);
   EXPECT_EQ(added[0].name, "backend node 2");
   EXPECT_EQ(added[0].before, "unused");
 }
 
 TEST(diff, startup_parameters_are_kept) {
-  const Config kept = keep_startup_parameters(*config_of("port = 1\nmax_pool = 1\n"),
-                                              *config_of("port = 2\nmax_pool = 2\nbackend_hostname0 = 'h'\nbackend_port0 = 1\n"));
+  const Config kept = keep_startup_parameters(
+      *config_of("port = 1\nmax_pool = 1\n"),
+      *config_of("port = 2\nmax_pool = 2\nbackend_hostname0 = 'h'\nbackend_port0 = 1\n"));
   EXPECT_EQ(kept.port, 1);
   EXPECT_EQ(kept.max_pool, 2);
   EXPECT_EQ(kept.backends.size(), 1u);
@@ -92,5 +96,5 @@ TEST(diff, lines_of_sections) {
   EXPECT_TRUE(diff(after, after).empty());
 }
 
-}  // namespace
-}  // namespace weir::config
+} // namespace
+} // namespace weir::config

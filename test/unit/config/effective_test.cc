@@ -10,12 +10,15 @@ namespace weir::config {
 namespace {
 
 std::shared_ptr<const Config> load(const std::string& text) {
-  const LoadOutcome outcome = load_with({"/c/main.conf", {}, {}}, [&](const std::string&) -> Result<std::string> { return text; });
-  for (const ConfError& error : outcome.errors) ADD_FAILURE() << error.line << ": " << error.message;
+  const LoadOutcome outcome = load_with(
+      {"/c/main.conf", {}, {}}, [&](const std::string&) -> Result<std::string> { return text; });
+  for (const ConfError& error : outcome.errors)
+    ADD_FAILURE() << error.line << ": " << error.message;
   return outcome.config;
 }
 
-EffectivePool pool(const std::string& text, const char* database = "d", const char* user = "u", const RuntimeOverrides& overrides = {}) {
+EffectivePool pool(const std::string& text, const char* database = "d", const char* user = "u",
+                   const RuntimeOverrides& overrides = {}) {
   return effective_pool(*load(text), database, user, overrides);
 }
 
@@ -84,7 +87,8 @@ TEST(effective, mode_minimum_and_reserve) {
   EXPECT_EQ(pool(all, "x", "u").reserve_pool_size, 3);
   EXPECT_EQ(pool(all, "d", "y").reserve_pool_size, 2);
   EXPECT_EQ(pool(all, "d", "u").reserve_pool_size, 0) << "0 is a word";
-  EXPECT_EQ(pool("min_pool_size = 9\ndefault_pool_size = 4\n").min_pool_size, 4) << "never above the pool's size";
+  EXPECT_EQ(pool("min_pool_size = 9\ndefault_pool_size = 4\n").min_pool_size, 4)
+      << "never above the pool's size";
 }
 
 TEST(effective, limits_over_pools) {
@@ -116,14 +120,16 @@ TEST(effective, times) {
   EXPECT_EQ(pool(text, "e", "v").query_timeout, 60);
   const auto config = load(text);
   EXPECT_EQ(effective_client(*config, "d", "u").query_wait_timeout, 3);
-  EXPECT_EQ(effective_client(*config, "d", "v").query_wait_timeout, 0) << "a database may switch it off";
+  EXPECT_EQ(effective_client(*config, "d", "v").query_wait_timeout, 0)
+      << "a database may switch it off";
   EXPECT_EQ(effective_client(*config, "e", "v").query_wait_timeout, 120);
   EXPECT_EQ(effective_client(*config, "d", "u").client_idle_timeout, 0);
   EXPECT_EQ(effective_client(*config, "d", "v").client_idle_timeout, 9);
 }
 
 TEST(effective, what_was_set_at_run_time_stands_at_its_level) {
-  const std::string text = "default_pool_size = 20\n[databases]\nd = pool_size=5\n[users]\nu = pool_size=7\n";
+  const std::string text =
+      "default_pool_size = 20\n[databases]\nd = pool_size=5\n[users]\nu = pool_size=7\n";
   RuntimeOverrides overrides;
   overrides.database.pool_size = 2;
   EXPECT_EQ(pool(text, "d", "u", overrides).pool_size, 7) << "the user's word is nearer";
@@ -150,11 +156,13 @@ TEST(effective, forced_user) {
 
 TEST(effective, limits_set_at_run_time) {
   RuntimeLimits limits;
-  ASSERT_TRUE(parse_runtime_limits(Section::Users, " max_user_connections=40  pool_size=0 ", limits));
+  ASSERT_TRUE(
+      parse_runtime_limits(Section::Users, " max_user_connections=40  pool_size=0 ", limits));
   EXPECT_EQ(limits.max_connections, 40);
   EXPECT_EQ(limits.pool_size, 0);
   EXPECT_EQ(limits.reserve_pool_size, -1);
-  ASSERT_TRUE(parse_runtime_limits(Section::Users, "pool_size=-1 max_user_client_connections=2147483647", limits));
+  ASSERT_TRUE(parse_runtime_limits(Section::Users,
+                                   "pool_size=-1 max_user_client_connections=2147483647", limits));
   EXPECT_EQ(limits.max_connections, 40) << "what is not named stays";
   EXPECT_EQ(limits.pool_size, -1);
   EXPECT_EQ(limits.max_client_connections, kNoLimit);
@@ -171,7 +179,8 @@ TEST(effective, limits_set_at_run_time) {
       {Section::Pools, "max_db_connections=1", "unknown limit"},
       {Section::Users, "min_pool_size=1", "unknown limit"},
       {Section::Users, "=", "unknown limit \"\""},
-      {Section::Users, "pool_size=1 max_user_connections", "max_user_connections must be a number from -1 to 2147483647"},
+      {Section::Users, "pool_size=1 max_user_connections",
+       "max_user_connections must be a number from -1 to 2147483647"},
       {Section::Users, "pool_size=1 max_user_connections=2147483648", "must be a number"},
       {Section::Users, "pool_size=1 max_user_connections=-2", "must be a number"},
       {Section::Users, "pool_size=1 max_user_connections=x", "must be a number"},
@@ -186,5 +195,5 @@ TEST(effective, limits_set_at_run_time) {
   }
 }
 
-}  // namespace
-}  // namespace weir::config
+} // namespace
+} // namespace weir::config

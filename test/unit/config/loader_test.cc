@@ -4,8 +4,8 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <iterator>
 #include <fstream>
+#include <iterator>
 #include <map>
 #include <sstream>
 #include <string>
@@ -26,7 +26,9 @@ LoadOutcome load_files(const Files& files, LoadRequest request = {"/c/main.conf"
     return it->second;
   });
 }
-LoadOutcome load_text(const std::string& text) { return load_files({{"/c/main.conf", text}}); }
+LoadOutcome load_text(const std::string& text) {
+  return load_files({{"/c/main.conf", text}});
+}
 
 std::string errors_of(const LoadOutcome& outcome) {
   std::string text;
@@ -37,8 +39,9 @@ std::string errors_of(const LoadOutcome& outcome) {
 }
 
 bool has_notice(const LoadOutcome& outcome, const std::string& part) {
-  return std::any_of(outcome.notices.begin(), outcome.notices.end(),
-                     [&](const std::string& notice) { return notice.find(part) != std::string::npos; });
+  return std::any_of(
+      outcome.notices.begin(), outcome.notices.end(),
+      [&](const std::string& notice) { return notice.find(part) != std::string::npos; });
 }
 
 TEST(loader, empty_file_gives_defaults) {
@@ -53,29 +56,38 @@ TEST(loader, empty_file_gives_defaults) {
   EXPECT_EQ(outcome.config->resolve_path(""), "");
   EXPECT_TRUE(outcome.notices.empty());
   ASSERT_TRUE(nothing_to_serve(*outcome.config).has_value());
-  EXPECT_NE(nothing_to_serve(*outcome.config)->message.find("backend_hostname0"), std::string::npos);
+  EXPECT_NE(nothing_to_serve(*outcome.config)->message.find("backend_hostname0"),
+            std::string::npos);
 }
 
 TEST(loader, a_node_or_a_database_with_a_host_is_something_to_serve) {
   EXPECT_FALSE(nothing_to_serve(*load_text("backend_hostname0 = ''\nbackend_port0 = 1\n").config));
   EXPECT_FALSE(nothing_to_serve(*load_text("[databases]\na = host=h\n").config));
-  EXPECT_TRUE(nothing_to_serve(*load_text("[databases]\na = dbname=b\n[users]\nu = pool_size=1\n").config));
-  EXPECT_TRUE(nothing_to_serve(*load_text("backend_hostname0 = 'h'\n").config)) << "a node without a port is none";
+  EXPECT_TRUE(
+      nothing_to_serve(*load_text("[databases]\na = dbname=b\n[users]\nu = pool_size=1\n").config));
+  EXPECT_TRUE(nothing_to_serve(*load_text("backend_hostname0 = 'h'\n").config))
+      << "a node without a port is none";
 }
 
 TEST(loader, a_port_needs_a_host) {
-  EXPECT_EQ(errors_of(load_text("\nbackend_port0 = 1\nbackend_hostname1 = 'h'\n")),
-            "/c/main.conf:2: backend_port0 is set, backend_hostname0 is not (write '' for the socket in /tmp)\n");
-  EXPECT_EQ(errors_of(load_text("backend_port00 = 1\n")),
-            "/c/main.conf:0: backend_port0 is set, backend_hostname0 is not (write '' for the socket in /tmp)\n");
-  EXPECT_EQ(errors_of(load_text("backend_port0 = 0\nbackend_hostname1 = ''\nbackend_port1 = 1\n")), "");
-  EXPECT_NE(errors_of(load_files({{"/c/main.conf", ""}}, {"/c/main.conf", {{"PGWEIR_BACKEND_PORT0", "1"}}, {}})).find("PGWEIR_BACKEND_PORT0"),
+  EXPECT_EQ(
+      errors_of(load_text("\nbackend_port0 = 1\nbackend_hostname1 = 'h'\n")),
+      "/c/main.conf:2: backend_port0 is set, backend_hostname0 is not (write '' for the socket in /tmp)\n");
+  EXPECT_EQ(
+      errors_of(load_text("backend_port00 = 1\n")),
+      "/c/main.conf:0: backend_port0 is set, backend_hostname0 is not (write '' for the socket in /tmp)\n");
+  EXPECT_EQ(errors_of(load_text("backend_port0 = 0\nbackend_hostname1 = ''\nbackend_port1 = 1\n")),
+            "");
+  EXPECT_NE(errors_of(load_files({{"/c/main.conf", ""}},
+                                 {"/c/main.conf", {{"PGWEIR_BACKEND_PORT0", "1"}}, {}}))
+                .find("PGWEIR_BACKEND_PORT0"),
             std::string::npos);
 }
 
 TEST(loader, unknown_sections_are_told_once) {
-  EXPECT_EQ(errors_of(load_text("port = 1\n[zzz]\n")),
-            "/c/main.conf:2: unknown section [zzz]: there are [databases], [users], [pools], [tenants] and [peers]\n");
+  EXPECT_EQ(
+      errors_of(load_text("port = 1\n[zzz]\n")),
+      "/c/main.conf:2: unknown section [zzz]: there are [databases], [users], [pools], [tenants] and [peers]\n");
   EXPECT_EQ(load_text("[zzz]\na = b=c\nd = e=f\n[users]\n").errors.size(), 1u);
   EXPECT_EQ(load_text("[pgbouncer]\nlisten_port = 1\n").errors.size(), 1u);
 }
@@ -89,7 +101,8 @@ TEST(loader, variables_of_the_environment_that_nobody_reads) {
                                                                    {"OTHER", "y"}},
                                                                   {}});
   ASSERT_EQ(outcome.notices.size(), 1u);
-  EXPECT_EQ(outcome.notices[0], "environment variable PGWEIR_NOPE is ignored: there is no parameter of that name");
+  EXPECT_EQ(outcome.notices[0],
+            "environment variable PGWEIR_NOPE is ignored: there is no parameter of that name");
 }
 
 TEST(loader, nodes) {
@@ -141,18 +154,22 @@ TEST(loader, all_errors_at_once) {
       "/c/main.conf:13: health_check_timeout1: \"x\" is no number (unit s)\n",
       "/c/main.conf:14: unknown parameter \"zzzzzzzzzzzzzzzzzz\"\n",
   };
-  for (const char* line : lines) EXPECT_NE(text.find(line), std::string::npos) << line << "is missing in\n" << text;
+  for (const char* line : lines)
+    EXPECT_NE(text.find(line), std::string::npos) << line << "is missing in\n" << text;
   EXPECT_EQ(outcome.errors.size(), std::size(lines)) << text;
 }
 
 TEST(loader, patterns_and_redirects_that_cannot_be_read) {
-  LoadRequest request{"/c/main.conf", {{"PGWEIR_USER_REDIRECT_PREFERENCE_LIST", "u:9(2)"}}, {{"write_function_list", "[a"}}};
-  const LoadOutcome outcome = load_files({{"/c/main.conf",
-                                           "port = 6000\nbackend_hostname0 = h\nread_only_function_list = 'fine,(open'\n"
-                                           "database_redirect_preference_list = 'a:1'\n"
-                                           "database_redirect_preference_list = 'a:primary(0.5),b:master, ,c'\n"
-                                           "app_name_redirect_preference_list = 'psql'\n"}},
-                                         request);
+  LoadRequest request{"/c/main.conf",
+                      {{"PGWEIR_USER_REDIRECT_PREFERENCE_LIST", "u:9(2)"}},
+                      {{"write_function_list", "[a"}}};
+  const LoadOutcome outcome =
+      load_files({{"/c/main.conf",
+                   "port = 6000\nbackend_hostname0 = h\nread_only_function_list = 'fine,(open'\n"
+                   "database_redirect_preference_list = 'a:1'\n"
+                   "database_redirect_preference_list = 'a:primary(0.5),b:master, ,c'\n"
+                   "app_name_redirect_preference_list = 'psql'\n"}},
+                 request);
   EXPECT_EQ(outcome.config, nullptr);
   const std::string text = errors_of(outcome);
   const char* const lines[] = {
@@ -163,22 +180,30 @@ TEST(loader, patterns_and_redirects_that_cannot_be_read) {
       "/c/main.conf:5: database_redirect_preference_list: \"c\" has no colon",
       "environment:0: user_redirect_preference_list: \"2\" in \"u:9(2)\" is no ratio",
   };
-  for (const char* line : lines) EXPECT_NE(text.find(line), std::string::npos) << line << " is missing in\n" << text;
+  for (const char* line : lines)
+    EXPECT_NE(text.find(line), std::string::npos) << line << " is missing in\n" << text;
   EXPECT_EQ(outcome.errors.size(), std::size(lines)) << text;
 }
 
 TEST(loader, a_redirect_to_a_node_that_is_not_there_is_said) {
-  const LoadOutcome outcome = load_text("backend_hostname0 = h\nbackend_port0 = 1\nuser_redirect_preference_list = 'a:0,b:1,c:standby'\n");
+  const LoadOutcome outcome = load_text(
+      "backend_hostname0 = h\nbackend_port0 = 1\nuser_redirect_preference_list = 'a:0,b:1,c:standby'\n");
   ASSERT_NE(outcome.config, nullptr) << errors_of(outcome);
   ASSERT_EQ(outcome.notices.size(), 1u);
-  EXPECT_EQ(outcome.notices[0], "user_redirect_preference_list: there is no node 1 as \"b:1\" says");
+  EXPECT_EQ(outcome.notices[0],
+            "user_redirect_preference_list: there is no node 1 as \"b:1\" says");
 }
 
 TEST(loader, a_limit_of_delay_without_measurements_is_said) {
-  EXPECT_TRUE(has_notice(load_text("backend_port0 = 1\nsr_check_period = 0\ndelay_threshold = 1\n"), "sr_check_period is 0"));
-  EXPECT_TRUE(has_notice(load_text("backend_port0 = 1\nsr_check_period = 0\ndelay_threshold_by_time = 1\n"), "sr_check_period is 0"));
-  EXPECT_FALSE(has_notice(load_text("backend_port0 = 1\nsr_check_period = 0\n"), "sr_check_period is 0"));
-  EXPECT_FALSE(has_notice(load_text("backend_port0 = 1\ndelay_threshold = 1\n"), "sr_check_period is 0"));
+  EXPECT_TRUE(has_notice(load_text("backend_port0 = 1\nsr_check_period = 0\ndelay_threshold = 1\n"),
+                         "sr_check_period is 0"));
+  EXPECT_TRUE(
+      has_notice(load_text("backend_port0 = 1\nsr_check_period = 0\ndelay_threshold_by_time = 1\n"),
+                 "sr_check_period is 0"));
+  EXPECT_FALSE(
+      has_notice(load_text("backend_port0 = 1\nsr_check_period = 0\n"), "sr_check_period is 0"));
+  EXPECT_FALSE(
+      has_notice(load_text("backend_port0 = 1\ndelay_threshold = 1\n"), "sr_check_period is 0"));
 }
 
 TEST(loader, errors_are_bounded) {
@@ -195,11 +220,13 @@ TEST(loader, environment_and_command_line) {
                       {{"PGWEIR_PORT", "7000"},
                        {"PGWEIR_NUM_INIT_CHILDREN", "2"},
                        {"PGWEIR_BACKEND_PORT0", "5555"},
-                       {"PGWEIR_DEMO_DIR", "/demo"},  // something else of pgweir's
+                       {"PGWEIR_DEMO_DIR", "/demo"}, // something else of pgweir's
                        {"PORT", "1"}},
                       {{"num_init_children", "3"}}};
-  const LoadOutcome outcome =
-      load_files({{"/c/main.conf", "port = 6000\nnum_init_children = 9\nbackend_port0 = 1\nmax_pool = 7\nbackend_hostname0 = 'h'\n"}}, request);
+  const LoadOutcome outcome = load_files(
+      {{"/c/main.conf",
+        "port = 6000\nnum_init_children = 9\nbackend_port0 = 1\nmax_pool = 7\nbackend_hostname0 = 'h'\n"}},
+      request);
   ASSERT_NE(outcome.config, nullptr) << errors_of(outcome);
   const Config& config = *outcome.config;
   EXPECT_EQ(config.port, 7000);
@@ -217,11 +244,13 @@ TEST(loader, environment_and_command_line) {
   request.overrides = {{"nonsense", "1"}};
   const std::string errors = errors_of(load_files({{"/c/main.conf", ""}}, request));
   EXPECT_NE(errors.find("environment variable PGWEIR_PORT:0: port: "), std::string::npos) << errors;
-  EXPECT_NE(errors.find("command line:0: unknown parameter \"nonsense\""), std::string::npos) << errors;
+  EXPECT_NE(errors.find("command line:0: unknown parameter \"nonsense\""), std::string::npos)
+      << errors;
 }
 
 TEST(loader, later_lines_and_aliases_win) {
-  const LoadOutcome outcome = load_text("logdir = '/a'\nwork_dir = '/b'\nsocket_dir = '/s1,/s2'\nport = 1\nport 2\n");
+  const LoadOutcome outcome =
+      load_text("logdir = '/a'\nwork_dir = '/b'\nsocket_dir = '/s1,/s2'\nport = 1\nport 2\n");
   ASSERT_NE(outcome.config, nullptr);
   EXPECT_EQ(outcome.config->work_dir, "/b");
   EXPECT_EQ(outcome.config->port, 2);
@@ -237,7 +266,8 @@ TEST(loader, a_name_may_have_a_unit_of_its_own) {
 TEST(loader, somebody_must_be_let_in) {
   EXPECT_EQ(load_text("max_client_conn = 5\nreserved_connections = 5\n").config, nullptr);
   EXPECT_NE(load_text("max_client_conn = 6\nreserved_connections = 5\n").config, nullptr);
-  EXPECT_NE(load_text("max_client_conn = 0\nreserved_connections = 5\n").config, nullptr) << "no limit";
+  EXPECT_NE(load_text("max_client_conn = 0\nreserved_connections = 5\n").config, nullptr)
+      << "no limit";
 }
 
 TEST(loader, notices) {
@@ -254,25 +284,31 @@ TEST(loader, notices) {
 }
 
 TEST(loader, pgweirs_of_the_watchdog) {
-  const LoadOutcome good = load_text("use_watchdog = on\nhostname0 = a\nhostname2 = b\nwd_port2 = 7000\npgpool_port0 = 5432\n");
+  const LoadOutcome good = load_text(
+      "use_watchdog = on\nhostname0 = a\nhostname2 = b\nwd_port2 = 7000\npgpool_port0 = 5432\n");
   ASSERT_NE(good.config, nullptr) << errors_of(good);
-  EXPECT_EQ(good.config->pgweirs, (std::vector<PgweirConfig>{{"a", 9000, 5432}, {}, {"b", 7000, 9999}}));
+  EXPECT_EQ(good.config->pgweirs,
+            (std::vector<PgweirConfig>{{"a", 9000, 5432}, {}, {"b", 7000, 9999}}));
   EXPECT_TRUE(good.notices.empty());
-  for (const char* bad : {"use_watchdog = on\n", "use_watchdog = on\nhostname0 = a\nhostname1 = a\n", "wd_port0 = 65535\n", "pgpool_port0 = x\n",
-                          "use_watchdog = on\nhostname0 = a\nwd_etcd = external\n"}) {
+  for (const char* bad :
+       {"use_watchdog = on\n", "use_watchdog = on\nhostname0 = a\nhostname1 = a\n",
+        "wd_port0 = 65535\n", "pgpool_port0 = x\n",
+        "use_watchdog = on\nhostname0 = a\nwd_etcd = external\n"}) {
     EXPECT_EQ(load_text(bad).config, nullptr) << bad;
   }
 }
 
 TEST(loader, lines_of_sections_are_checked) {
-  const LoadOutcome bad = load_text("[databases]\napp = dbname=x prot=5 port=0\n[users]\nu = pool_mode=never\nv = host=h\n[pools]\nx = pool_size=1\n");
+  const LoadOutcome bad = load_text(
+      "[databases]\napp = dbname=x prot=5 port=0\n[users]\nu = pool_mode=never\nv = host=h\n[pools]\nx = pool_size=1\n");
   EXPECT_EQ(errors_of(bad),
             "/c/main.conf:2: unknown key \"prot\" in [databases] (did you mean \"port\"?)\n"
             "/c/main.conf:2: port: 0 is outside of 1 ... 65535\n"
             "/c/main.conf:4: pool_mode: \"never\" is none of: session, transaction, statement\n"
             "/c/main.conf:5: host is no key of [users]: it belongs to [databases], [peers]\n"
             "/c/main.conf:7: \"x\" is no pool: its name is user.database\n");
-  const LoadOutcome good = load_text("[databases]\napp = pool_size=3\napp = pool_size=4\n[tenants]\nt = any=thing\n[peers]\n7 = host=h port=1\n");
+  const LoadOutcome good = load_text(
+      "[databases]\napp = pool_size=3\napp = pool_size=4\n[tenants]\nt = any=thing\n[peers]\n7 = host=h port=1\n");
   ASSERT_NE(good.config, nullptr) << errors_of(good);
   EXPECT_EQ(good.config->settings.databases.at("app").pool_size, 4);
   EXPECT_EQ(good.config->settings.peers.at(7).port, 1);
@@ -285,10 +321,11 @@ TEST(loader, nobody_could_connect) {
 }
 
 TEST(loader, includes) {
-  const LoadOutcome outcome = load_files({{"/c/main.conf", "include 'sub/a.conf'\nmax_pool = 3\n[users]\nu = pool_size=1\n"},
-                                          {"/c/sub/a.conf", "max_pool = 1\ninclude 'b.conf'\n[users]\nv = pool_size=2\n"},
-                                          {"/c/sub/b.conf", "port = 5000\ninclude '/etc/c.conf'\n"},
-                                          {"/etc/c.conf", "num_init_children = 4\n"}});
+  const LoadOutcome outcome = load_files(
+      {{"/c/main.conf", "include 'sub/a.conf'\nmax_pool = 3\n[users]\nu = pool_size=1\n"},
+       {"/c/sub/a.conf", "max_pool = 1\ninclude 'b.conf'\n[users]\nv = pool_size=2\n"},
+       {"/c/sub/b.conf", "port = 5000\ninclude '/etc/c.conf'\n"},
+       {"/etc/c.conf", "num_init_children = 4\n"}});
   ASSERT_NE(outcome.config, nullptr) << errors_of(outcome);
   EXPECT_EQ(outcome.config->max_pool, 3);
   EXPECT_EQ(outcome.config->port, 5000);
@@ -299,16 +336,19 @@ TEST(loader, includes) {
 
 TEST(loader, bad_includes) {
   const auto text = [](const Files& files) { return errors_of(load_files(files)); };
-  EXPECT_EQ(text({{"/c/main.conf", "\ninclude 'none.conf'\n"}}),
-            "/c/main.conf:2: cannot read the configuration file \"/c/none.conf\": No such file or directory\n");
+  EXPECT_EQ(
+      text({{"/c/main.conf", "\ninclude 'none.conf'\n"}}),
+      "/c/main.conf:2: cannot read the configuration file \"/c/none.conf\": No such file or directory\n");
   EXPECT_EQ(text({{"/c/main.conf", "include '../c/./main.conf'\n"}}),
             "/c/main.conf:1: \"/c/../c/./main.conf\" includes itself\n");
-  EXPECT_EQ(text({{"/c/main.conf", std::string("include ''\ninclude 'a\0b'\n", 25)}}),
-            "/c/main.conf:2: the line has a NUL in it\n/c/main.conf:1: include needs the name of a file\n");
+  EXPECT_EQ(
+      text({{"/c/main.conf", std::string("include ''\ninclude 'a\0b'\n", 25)}}),
+      "/c/main.conf:2: the line has a NUL in it\n/c/main.conf:1: include needs the name of a file\n");
   EXPECT_EQ(text({{"/c/main.conf", "include 'b'\n"}, {"/c/b", "\ninclude 'main.conf'\n"}}),
             "/c/b:2: \"/c/main.conf\" includes itself\n");
   Files chain{{"/c/main.conf", "include '0'\n"}};
-  for (int i = 0; i < 20; ++i) chain["/c/" + std::to_string(i)] = "include '" + std::to_string(i + 1) + "'\n";
+  for (int i = 0; i < 20; ++i)
+    chain["/c/" + std::to_string(i)] = "include '" + std::to_string(i + 1) + "'\n";
   EXPECT_EQ(text(chain), "/c/9:1: include is nested more than 10 deep\n");
 }
 
@@ -357,7 +397,8 @@ std::string read(const std::string& path) {
 }
 
 TEST(loader, every_parameter_of_pgpool_loads) {
-  const LoadOutcome outcome = load({test::source_dir() + "/test/tables/pgpool_parameters.conf", {}, {}});
+  const LoadOutcome outcome =
+      load({test::source_dir() + "/test/tables/pgpool_parameters.conf", {}, {}});
   ASSERT_NE(outcome.config, nullptr) << errors_of(outcome);
   const Config& config = *outcome.config;
   EXPECT_EQ(config.port, 5433);
@@ -370,7 +411,8 @@ TEST(loader, every_parameter_of_pgpool_loads) {
   EXPECT_EQ(config.reset_query_list.size(), 3u);
 }
 
-// Where Pgpool-II is installed: its own file, as it is and with every commented parameter line uncommented.
+// Where Pgpool-II is installed: its own file, as it is and with every commented parameter line
+// uncommented.
 TEST(loader, stock_file_of_pgpool) {
   std::string stock;
   for (const char* path : {"/etc/pgpool2/pgpool.conf", "/etc/pgpool-II/pgpool.conf.sample"}) {
@@ -410,5 +452,5 @@ TEST(loader, log_settings) {
   EXPECT_TRUE(log_settings(*load_text("").config).to_stderr);
 }
 
-}  // namespace
-}  // namespace weir::config
+} // namespace
+} // namespace weir::config

@@ -36,8 +36,10 @@ TEST(parameter, every_row_is_whole) {
     EXPECT_TRUE(text.ends_with('.')) << "a sentence";
     EXPECT_EQ(text.find('\n'), std::string_view::npos);
     EXPECT_FALSE(parameter.group.empty());
-    for (char c : parameter.name) EXPECT_TRUE((c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_');
-    if (parameter.kind == Kind::INT || parameter.kind == Kind::REAL || parameter.kind == Kind::OCTAL) {
+    for (char c : parameter.name)
+      EXPECT_TRUE((c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_');
+    if (parameter.kind == Kind::INT || parameter.kind == Kind::REAL ||
+        parameter.kind == Kind::OCTAL) {
       EXPECT_LT(parameter.minimum, parameter.maximum);
     }
     if (parameter.kind == Kind::ENUM) {
@@ -55,7 +57,8 @@ TEST(parameter, defaults_are_good_values_and_are_shown_as_such) {
     Config again = config;
     const Status status = set_parameter(again, parameter, show_parameter(config, parameter));
     EXPECT_TRUE(status) << parameter.name;
-    EXPECT_EQ(show_parameter(again, parameter), show_parameter(config, parameter)) << parameter.name;
+    EXPECT_EQ(show_parameter(again, parameter), show_parameter(config, parameter))
+        << parameter.name;
   }
 }
 
@@ -161,7 +164,8 @@ TEST(parameter, lists_are_shown_as_they_are_read) {
   Config config = defaults();
   const Parameter& parameter = *find_parameter("primary_routing_query_pattern_list");
   ASSERT_TRUE(set_parameter(config, parameter, "a\\;b; .*nextval.*;c"));
-  EXPECT_EQ(config.primary_routing_query_pattern_list, (std::vector<std::string>{"a;b", ".*nextval.*", "c"}));
+  EXPECT_EQ(config.primary_routing_query_pattern_list,
+            (std::vector<std::string>{"a;b", ".*nextval.*", "c"}));
   EXPECT_EQ(show_parameter(config, parameter), "a\\;b;.*nextval.*;c");
 }
 
@@ -188,7 +192,8 @@ TEST(parameter, raw_values) {
       {"authentication_timeout", "60"},
       {"reset_query_list", "ABORT;DISCARD ALL"},
   };
-  for (const auto& c : cases) EXPECT_EQ(raw_parameter(config, *find_parameter(c.name)), c.value) << c.name;
+  for (const auto& c : cases)
+    EXPECT_EQ(raw_parameter(config, *find_parameter(c.name)), c.value) << c.name;
 }
 
 // What the rest of pgweir relies on.
@@ -208,5 +213,5 @@ TEST(parameter, defaults_that_are_promised) {
   EXPECT_EQ(config.connect_timeout, 10000);
 }
 
-}  // namespace
-}  // namespace weir::config
+} // namespace
+} // namespace weir::config

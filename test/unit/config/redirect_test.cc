@@ -25,7 +25,8 @@ TEST(redirect, entries) {
       {"a:127(0)", "a", To::Node, 127, 0},
       {"a:0(1)", "a", To::Node, 0, 1},
       {"a:0(1.0)", "a", To::Node, 0, 1},
-      {"My App: reports:STANDBY(.5)", "My App: reports", To::Standby, -1, 0.5},  // the last colon counts
+      // the last colon counts
+      {"My App: reports:STANDBY(.5)", "My App: reports", To::Standby, -1, 0.5},
       {"a(b|c):2(1)", "a(b|c)", To::Node, 2, 1},
   };
   for (const Case& one : cases) {
@@ -84,5 +85,5 @@ TEST(pattern, is_anchored_and_blind_to_case) {
   EXPECT_FALSE(Pattern::compile("[a").has_value());
 }
 
-}  // namespace
-}  // namespace weir::config
+} // namespace
+} // namespace weir::config

@@ -19,7 +19,8 @@ struct Added {
 
 Added add(const std::string& section, const std::string& value) {
   Added added;
-  const bool good = add_section_entry(added.sections, {section, "name", value, value, 1}, added.message);
+  const bool good =
+      add_section_entry(added.sections, {section, "name", value, value, 1}, added.message);
   EXPECT_EQ(good, added.message.empty());
   EXPECT_EQ(good, !added.sections.empty()) << "an error leaves nothing behind";
   return added;
@@ -38,11 +39,13 @@ TEST(sections, settings) {
       {"password=''", {{"password", ""}}},
       {"options=a=b", {{"options", "a=b"}}},
   };
-  for (const auto& c : cases) EXPECT_EQ(add("databases", c.value).sections["databases"]["name"], c.pairs) << c.value;
+  for (const auto& c : cases)
+    EXPECT_EQ(add("databases", c.value).sections["databases"]["name"], c.pairs) << c.value;
 }
 
 TEST(sections, errors) {
-  for (const char* bad : {"word", "host= ", "=x", "a b=c", "host='open", "host=x word", "'host'=x"}) {
+  for (const char* bad :
+       {"word", "host= ", "=x", "a b=c", "host='open", "host=x word", "'host'=x"}) {
     EXPECT_NE(add("users", bad).message.find("key=value"), std::string::npos) << bad;
   }
   EXPECT_NE(add("pgbouncer", "9999").message.find("come later"), std::string::npos);
@@ -57,5 +60,5 @@ TEST(sections, a_later_line_replaces_an_earlier) {
   EXPECT_EQ(sections["pools"]["p"], (Pairs{{"a", "3"}}));
 }
 
-}  // namespace
-}  // namespace weir::config
+} // namespace
+} // namespace weir::config

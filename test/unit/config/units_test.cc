@@ -17,10 +17,11 @@ struct BoolCase {
 
 TEST(units, booleans) {
   const BoolCase cases[] = {
-      {"on", true},  {"ON", true},   {"true", true}, {"t", true},   {"tr", true},     {"yes", true}, {"y", true},
-      {"1", true},   {" on ", true}, {"off", false}, {"of", false}, {"false", false}, {"f", false},  {"no", false},
-      {"n", false},  {"0", false},   {"OFF", false}, {"o", {}},     {"", {}},         {"2", {}},     {"onn", {}},
-      {"truex", {}}, {"10", {}},     {"yes no", {}}, {"00", {}},
+      {"on", true},  {"ON", true},     {"true", true}, {"t", true},    {"tr", true},
+      {"yes", true}, {"y", true},      {"1", true},    {" on ", true}, {"off", false},
+      {"of", false}, {"false", false}, {"f", false},   {"no", false},  {"n", false},
+      {"0", false},  {"OFF", false},   {"o", {}},      {"", {}},       {"2", {}},
+      {"onn", {}},   {"truex", {}},    {"10", {}},     {"yes no", {}}, {"00", {}},
   };
   for (const BoolCase& c : cases) EXPECT_EQ(parse_bool(c.text), c.value) << c.text;
 }
@@ -45,7 +46,7 @@ TEST(units, integers) {
       {"2h", "ms", 7200000},
       {"1500ms", "s", 2},
       {"1400ms", "s", 1},
-      {"100ms", "s", 1},  // never 0
+      {"100ms", "s", 1}, // never 0
       {"-100ms", "s", -1},
       {"0ms", "s", 0},
       {"1us", "ms", 1},
@@ -56,7 +57,7 @@ TEST(units, integers) {
       {"9223372036854775808", "", {}},
       {"99999999999999999999999", "", {}},
       {"9223372036854775807d", "us", {}},
-      {"5min", "", {}},  // no unit there
+      {"5min", "", {}}, // no unit there
       {"5MB", "s", {}},
       {"5min", "kB", {}},
       {"5 MIN", "s", {}},
@@ -71,7 +72,8 @@ TEST(units, integers) {
       {"min", "s", {}},
       {"5 min 3", "s", {}},
   };
-  for (const IntegerCase& c : cases) EXPECT_EQ(parse_integer(c.text, c.base), c.value) << c.text << " as " << c.base;
+  for (const IntegerCase& c : cases)
+    EXPECT_EQ(parse_integer(c.text, c.base), c.value) << c.text << " as " << c.base;
 }
 
 TEST(units, reals) {
@@ -119,5 +121,5 @@ TEST(units, any_text_is_survived) {
   }));
 }
 
-}  // namespace
-}  // namespace weir::config
+} // namespace
+} // namespace weir::config

@@ -33,8 +33,8 @@ TEST(userlist, pgbouncer_form) {
 
 TEST(userlist, errors_with_lines) {
   const std::string text =
-      "ann:ok\nnocolon\n:nouser\n\"open\n\"u\" \"open\n\"u\" bare\n\"u\"\nnul:" + std::string(1, '\0') +
-      "x\nlast:ok\n";
+      "ann:ok\nnocolon\n:nouser\n\"open\n\"u\" \"open\n\"u\" bare\n\"u\"\nnul:" +
+      std::string(1, '\0') + "x\nlast:ok\n";
   const UserList list = parse_userlist(text);
   std::vector<int> lines;
   for (const UserListError& error : list.errors) lines.push_back(error.line);
@@ -69,5 +69,5 @@ TEST(userlist, any_user_and_secret_come_back) {
   }));
 }
 
-}  // namespace
-}  // namespace weir::config
+} // namespace
+} // namespace weir::config

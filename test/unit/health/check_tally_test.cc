@@ -56,5 +56,5 @@ TEST(CheckTally, goes_on_where_another_has_ended) {
   EXPECT_EQ(second.counts().total, 2U);
 }
 
-}  // namespace
-}  // namespace weir::health
+} // namespace
+} // namespace weir::health

@@ -30,14 +30,18 @@ TEST(DelayCommandOutput, EachWordIsANode) {
     const char* output;
     std::vector<std::int64_t> delays;
   };
-  for (const Row& row : {Row{"25 50", {25'000, 50'000}}, Row{"25.5\t100.75\n", {25'500, 100'750}}, Row{" 0\n0.0004 ", {0, 0}}, Row{"-1 7", {-1, 7000}},
-                         Row{"junk 50.5", {-1, 50'500}}, Row{"-25 50", {-1, 50'000}}, Row{"nan inf", {-1, -1}}, Row{"1e300 1x", {-1, -1}}, Row{"9999999 1", {9'999'999'000, 1000}}}) {
+  for (const Row& row :
+       {Row{"25 50", {25'000, 50'000}}, Row{"25.5\t100.75\n", {25'500, 100'750}},
+        Row{" 0\n0.0004 ", {0, 0}}, Row{"-1 7", {-1, 7000}}, Row{"junk 50.5", {-1, 50'500}},
+        Row{"-25 50", {-1, 50'000}}, Row{"nan inf", {-1, -1}}, Row{"1e300 1x", {-1, -1}},
+        Row{"9999999 1", {9'999'999'000, 1000}}}) {
     const auto delays = parse_delays(row.output, 2);
     ASSERT_TRUE(delays.has_value()) << row.output;
     EXPECT_EQ(*delays, row.delays) << row.output;
   }
-  for (const char* output : {"", " \n", "25", "1 2 3"}) EXPECT_FALSE(parse_delays(output, 2).has_value()) << output;
+  for (const char* output : {"", " \n", "25", "1 2 3"})
+    EXPECT_FALSE(parse_delays(output, 2).has_value()) << output;
 }
 
-}  // namespace
-}  // namespace weir::health
+} // namespace
+} // namespace weir::health

@@ -17,14 +17,14 @@ DelayMeter::ReplayLag told(std::int64_t lag) {
 
 // A primary that is asked every second and answers a millisecond later.
 class Meter : public ::testing::Test {
- protected:
+protected:
   void primary(std::uint64_t lsn) {
     now_ += kSecond;
     EXPECT_TRUE(meter_.primary_answered(lsn, now_, now_ + 1000, told(-1)).empty());
   }
   // The standby answers now, and the primary, asked then, a little later.
-  shmem::ReplicationDelay measure(std::uint64_t replayed, std::uint64_t lsn, std::int64_t commit_age = -1,
-                                  std::int64_t replay_lag = -1) {
+  shmem::ReplicationDelay measure(std::uint64_t replayed, std::uint64_t lsn,
+                                  std::int64_t commit_age = -1, std::int64_t replay_lag = -1) {
     meter_.standby_answered(1, {replayed, now_ + 2000, now_ + 3000, commit_age});
     const auto measured = meter_.primary_answered(lsn, now_ + 4000, now_ + 5000, told(replay_lag));
     EXPECT_EQ(measured.size(), 1U);
@@ -49,7 +49,8 @@ TEST_F(Meter, TheFirstWriteAfterALongSilenceIsNoLongDelay) {
   for (int i = 0; i < 1000; ++i) primary(500);
   const auto delay = measure(500, 700, 3600 * kSecond);
   EXPECT_EQ(delay.bytes, 200);
-  EXPECT_EQ(delay.microseconds, 3000);  // since the last answer that showed nothing new was asked for
+  // since the last answer that showed nothing new was asked for
+  EXPECT_EQ(delay.microseconds, 3000);
 }
 
 TEST_F(Meter, AStandbyThatStandsStillFallsBehindWhateverIsToldOfIt) {
@@ -61,7 +62,8 @@ TEST_F(Meter, AStandbyThatStandsStillFallsBehindWhateverIsToldOfIt) {
   EXPECT_GE(delay.microseconds, 59 * kSecond);
   EXPECT_LE(delay.microseconds, 61 * kSecond);
   EXPECT_LE(measure(500, 560, 600 * kSecond).microseconds, 61 * kSecond);
-  EXPECT_GE(measure(500, 560, 0).microseconds, 59 * kSecond);  // a clock that is behind the primary's
+  // a clock that is behind the primary's
+  EXPECT_GE(measure(500, 560, 0).microseconds, 59 * kSecond);
 }
 
 TEST_F(Meter, ThePrimarysOwnMeasureIsTheFinest) {
@@ -111,7 +113,8 @@ TEST(PositionHistory, ANewerServerBeginsANewHistory) {
 TEST(PositionHistory, BoundsStayTrueWhenItIsThinnedOut) {
   PositionHistory history;
   constexpr int kCount = 5000;
-  for (int i = 0; i < kCount; ++i) history.add(static_cast<std::uint64_t>(i), i * 1000, i * 1000 + 10);
+  for (int i = 0; i < kCount; ++i)
+    history.add(static_cast<std::uint64_t>(i), i * 1000, i * 1000 + 10);
   EXPECT_LE(history.size(), 256U);
   const std::int64_t now = kCount * 1000;
   for (int i = 0; i < kCount; i += 7) {
@@ -135,23 +138,40 @@ TEST(DelayMessage, Table) {
   const Case cases[] = {
       {"none", 10, 0, {11, 0, 1}, ""},
       {"if_over_threshold", 10, 0, {10, 0, 1}, ""},
-      {"if_over_threshold", 10, 0, {11, 0, 1}, "Replication of node: 2 is behind 11 bytes from the primary server (node: 0)"},
+      {"if_over_threshold",
+       10,
+       0,
+       {11, 0, 1},
+       "Replication of node: 2 is behind 11 bytes from the primary server (node: 0)"},
       {"if_over_threshold", 0, 0, {11, 0, 1}, ""},
-      {"always", 0, 0, {11, 0, 1}, "Replication of node: 2 is behind 11 bytes from the primary server (node: 0)"},
+      {"always",
+       0,
+       0,
+       {11, 0, 1},
+       "Replication of node: 2 is behind 11 bytes from the primary server (node: 0)"},
       {"always", 0, 0, {0, 0, 1}, ""},
       {"always", 10, 0, {-1, -1, 1}, ""},
       {"if_over_threshold", 10, 1000, {99, 1'000'000, 1}, ""},
-      {"if_over_threshold", 10, 1000, {0, 1'000'001, 1}, "Replication of node: 2 is behind 1.000001 second from the primary server (node: 0)"},
-      {"always", 0, 1000, {0, 2'500'000, 1}, "Replication of node: 2 is behind 2.500000 seconds from the primary server (node: 0)"},
+      {"if_over_threshold",
+       10,
+       1000,
+       {0, 1'000'001, 1},
+       "Replication of node: 2 is behind 1.000001 second from the primary server (node: 0)"},
+      {"always",
+       0,
+       1000,
+       {0, 2'500'000, 1},
+       "Replication of node: 2 is behind 2.500000 seconds from the primary server (node: 0)"},
   };
   for (const Case& one : cases) {
     config::Config config;
     config.log_standby_delay = one.when;
     config.delay_threshold = one.bytes_limit;
     config.delay_threshold_by_time = one.time_limit;
-    EXPECT_EQ(delay_message(config, 2, 0, one.delay), one.message) << one.when << " " << one.delay.bytes;
+    EXPECT_EQ(delay_message(config, 2, 0, one.delay), one.message)
+        << one.when << " " << one.delay.bytes;
   }
 }
 
-}  // namespace
-}  // namespace weir::health
+} // namespace
+} // namespace weir::health

@@ -17,7 +17,8 @@ namespace {
 using shmem::Answer;
 using shmem::Belief;
 
-// What both connections say together, for every pair. Columns: nothing kept, it answers, it is late, it went silent.
+// What both connections say together, for every pair. Columns: nothing kept, it answers, it is
+// late, it went silent.
 struct Pair {
   Answer fresh;
   Finding found[4];
@@ -28,8 +29,10 @@ constexpr Pair kPairs[] = {
     {Answer::None, {Finding::Nothing, Finding::Good, Finding::Late, Finding::Silent}},
     {Answer::Ok, {Finding::Good, Finding::Good, Finding::Good, Finding::Good}},
     {Answer::Saturated, {Finding::Full, Finding::Full, Finding::Full, Finding::Full}},
-    {Answer::Starting, {Finding::Starting, Finding::Starting, Finding::Starting, Finding::Starting}},
-    {Answer::Stopping, {Finding::Starting, Finding::Starting, Finding::Starting, Finding::Starting}},
+    {Answer::Starting,
+     {Finding::Starting, Finding::Starting, Finding::Starting, Finding::Starting}},
+    {Answer::Stopping,
+     {Finding::Starting, Finding::Starting, Finding::Starting, Finding::Starting}},
     {Answer::Refused, {Finding::Refused, Finding::Closed, Finding::Refused, Finding::Refused}},
     {Answer::Silent, {Finding::Silent, Finding::Closed, Finding::Silent, Finding::Silent}},
     {Answer::WrongRole, {Finding::Good, Finding::Good, Finding::Good, Finding::Good}},
@@ -42,19 +45,24 @@ TEST(Find, EveryPair) {
   std::size_t answers = 0;
   boost::mp11::mp_for_each<boost::describe::describe_enumerators<Answer>>([&](auto enumerator) {
     ++answers;
-    const auto* row = std::find_if(std::begin(kPairs), std::end(kPairs), [&](const Pair& pair) { return pair.fresh == enumerator.value; });
+    const auto* row = std::find_if(std::begin(kPairs), std::end(kPairs), [&](const Pair& pair) {
+      return pair.fresh == enumerator.value;
+    });
     ASSERT_NE(row, std::end(kPairs)) << enumerator.name;
-    for (std::size_t i = 0; i < 4; ++i) EXPECT_EQ(find(kKept[i], row->fresh), row->found[i]) << enumerator.name << ", column " << i;
+    for (std::size_t i = 0; i < 4; ++i)
+      EXPECT_EQ(find(kKept[i], row->fresh), row->found[i]) << enumerator.name << ", column " << i;
   });
   EXPECT_EQ(answers, std::size(kPairs));
 }
 
-// One letter a finding, a tenth of a second apart: . good, f full, l late, c closed, s starting, r refused, g garbled, q silent,
+// One letter a finding, a tenth of a second apart: . good, f full, l late, c closed, s starting, r
+// refused, g garbled, q silent,
 // - nothing. What is believed after each: U up, D down, ? doubtful, 0 unknown.
 std::string believed(const std::string& findings, const Rules& rules) {
   const std::string letters = "-.flcsrgq";
-  constexpr Finding kFindings[] = {Finding::Nothing, Finding::Good,     Finding::Full,    Finding::Late,  Finding::Closed,
-                                   Finding::Starting, Finding::Refused, Finding::Garbled, Finding::Silent};
+  constexpr Finding kFindings[] = {Finding::Nothing, Finding::Good,    Finding::Full,
+                                   Finding::Late,    Finding::Closed,  Finding::Starting,
+                                   Finding::Refused, Finding::Garbled, Finding::Silent};
   NodeHealth health;
   std::string out;
   std::int64_t now = 1000;
@@ -95,9 +103,13 @@ TEST(Judge, Stories) {
            Story{"a restart", two, ".sssrsss.", "U???????U"},
            Story{"it starts and starts", {.startup_ms = 500}, ".ssssssss.", "U?????DDDU"},
            Story{"... without limit", {.startup_ms = 0}, ".ssssssss.", "U????????U"},
-           Story{"a shutdown counts as a failure", {.retries = 5, .shutdown_is_failure = true}, ".s", "UD"},
+           Story{"a shutdown counts as a failure",
+                 {.retries = 5, .shutdown_is_failure = true},
+                 ".s",
+                 "UD"},
            Story{"... or is over already", {.retries = 5, .shutdown_is_failure = true}, ".r", "UD"},
-           Story{"... but silence is none", {.retries = 5, .shutdown_is_failure = true}, ".q", "U?"},
+           Story{
+               "... but silence is none", {.retries = 5, .shutdown_is_failure = true}, ".q", "U?"},
            Story{"back after two good checks", two, ".rrr..", "U??DDU"},
            Story{"it flaps", two, ".rrr.r.r.r..", "U??DDDDDDDDU"},
            Story{"down stays down while it starts", two, ".rrrss.", "U??DDDD"},
@@ -108,7 +120,8 @@ TEST(Judge, Stories) {
 }
 
 // TOOK_MS: from each question to what it showed.
-std::string told(std::initializer_list<Finding> findings, const Rules& rules, std::int64_t took_ms = 0) {
+std::string told(std::initializer_list<Finding> findings, const Rules& rules,
+                 std::int64_t took_ms = 0) {
   NodeHealth health = judge({}, Finding::Good, rules, 1000, 1000);
   std::int64_t now = 10000;
   for (const Finding finding : findings) {
@@ -123,18 +136,25 @@ TEST(Evidence, Words) {
   EXPECT_EQ(told({}, two), "");
   EXPECT_EQ(told({Finding::Refused}, {}), "1 of 1 check refused in 0.0 s");
   EXPECT_EQ(told({Finding::Refused}, two), "1 of 3 checks refused in 0.0 s");
-  EXPECT_EQ(told({Finding::Silent}, {}, 3000), "1 of 2 checks not answered in 3.0 s") << "from the first question on";
-  EXPECT_EQ(told({Finding::Refused, Finding::Refused, Finding::Refused}, two), "3 of 3 checks refused in 1.4 s");
+  EXPECT_EQ(told({Finding::Silent}, {}, 3000), "1 of 2 checks not answered in 3.0 s")
+      << "from the first question on";
+  EXPECT_EQ(told({Finding::Refused, Finding::Refused, Finding::Refused}, two),
+            "3 of 3 checks refused in 1.4 s");
   EXPECT_EQ(told({Finding::Silent, Finding::Silent}, {}), "2 of 2 checks not answered in 0.7 s");
-  EXPECT_EQ(told({Finding::Refused, Finding::Refused, Finding::Refused, Finding::Good}, two), "it answers again: 1 of 3 good checks");
-  EXPECT_EQ(told({Finding::Starting, Finding::Starting}, {.startup_ms = 600}), "starting up or shutting down for 0.7 s");
+  EXPECT_EQ(told({Finding::Refused, Finding::Refused, Finding::Refused, Finding::Good}, two),
+            "it answers again: 1 of 3 good checks");
+  EXPECT_EQ(told({Finding::Starting, Finding::Starting}, {.startup_ms = 600}),
+            "starting up or shutting down for 0.7 s");
   EXPECT_EQ(told({Finding::Full}, {}), "all its connection slots are taken");
-  for (const Finding finding : {Finding::Late, Finding::Closed, Finding::Starting, Finding::Garbled}) EXPECT_NE(told({finding}, two), "");
+  for (const Finding finding :
+       {Finding::Late, Finding::Closed, Finding::Starting, Finding::Garbled})
+    EXPECT_NE(told({finding}, two), "");
 }
 
 TEST(Judge, WordsForAllButOk) {
-  for (const Answer answer : {Answer::None, Answer::Saturated, Answer::Starting, Answer::Stopping, Answer::Refused, Answer::Silent, Answer::WrongRole, Answer::BadCredentials,
-                              Answer::Unresolved, Answer::Garbled}) {
+  for (const Answer answer : {Answer::None, Answer::Saturated, Answer::Starting, Answer::Stopping,
+                              Answer::Refused, Answer::Silent, Answer::WrongRole,
+                              Answer::BadCredentials, Answer::Unresolved, Answer::Garbled}) {
     EXPECT_NE(std::string_view(answer_text(answer)), "") << enum_name(answer);
   }
   EXPECT_EQ(std::string_view(answer_text(Answer::Ok)), "");
@@ -156,20 +176,20 @@ TEST(HasRoom, only_where_the_list_is_clearly_short) {
 
 TEST(AnswerOfSqlstate, Table) {
   for (const Refusal& row : {
-           Refusal{"53300", Answer::Saturated},       // too many clients
-           Refusal{"57P03", Answer::Starting},        // cannot connect now
-           Refusal{"57P01", Answer::Stopping},        // an administrator's shutdown
-           Refusal{"57P02", Answer::Stopping},        // a crash
-           Refusal{"57P04", Answer::Stopping},        // the database was dropped
-           Refusal{"57P05", Answer::Stopping},        // idle too long
-           Refusal{"28000", Answer::BadCredentials},  // pg_hba.conf does not let the user in
-           Refusal{"28P01", Answer::BadCredentials},  // a wrong password
-           Refusal{"3D000", Answer::BadCredentials},  // no such database
-           Refusal{"42501", Answer::BadCredentials},  // no right to connect
-           Refusal{"53200", Answer::Starting},        // out of memory
-           Refusal{"57014", Answer::Starting},        // cancelled
-           Refusal{"XX000", Answer::Starting},        // an internal error
-           Refusal{"08P01", Answer::Starting},        // a violation of the protocol
+           Refusal{"53300", Answer::Saturated},      // too many clients
+           Refusal{"57P03", Answer::Starting},       // cannot connect now
+           Refusal{"57P01", Answer::Stopping},       // an administrator's shutdown
+           Refusal{"57P02", Answer::Stopping},       // a crash
+           Refusal{"57P04", Answer::Stopping},       // the database was dropped
+           Refusal{"57P05", Answer::Stopping},       // idle too long
+           Refusal{"28000", Answer::BadCredentials}, // pg_hba.conf does not let the user in
+           Refusal{"28P01", Answer::BadCredentials}, // a wrong password
+           Refusal{"3D000", Answer::BadCredentials}, // no such database
+           Refusal{"42501", Answer::BadCredentials}, // no right to connect
+           Refusal{"53200", Answer::Starting},       // out of memory
+           Refusal{"57014", Answer::Starting},       // cancelled
+           Refusal{"XX000", Answer::Starting},       // an internal error
+           Refusal{"08P01", Answer::Starting},       // a violation of the protocol
            Refusal{"", Answer::Starting},
            Refusal{"5", Answer::Starting},
        }) {
@@ -177,5 +197,5 @@ TEST(AnswerOfSqlstate, Table) {
   }
 }
 
-}  // namespace
-}  // namespace weir::health
+} // namespace
+} // namespace weir::health

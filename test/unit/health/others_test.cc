@@ -30,5 +30,5 @@ TEST(others, what_is_not_told_or_cannot_be) {
   EXPECT_EQ(others.count(), 0) << "leases whose connections are not open yet";
 }
 
-}  // namespace
-}  // namespace weir::health
+} // namespace
+} // namespace weir::health

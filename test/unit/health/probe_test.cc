@@ -18,10 +18,13 @@ namespace {
 
 using shmem::Answer;
 
-// Takes one connection, waits for its first word, sends TEXT, and keeps it open until the end, or closes it.
+// Takes one connection, waits for its first word, sends TEXT, and keeps it open until the end, or
+// closes it.
 class Liar {
- public:
-  Liar(std::string text, bool closes) : text_(std::move(text)), closes_(closes), listener_(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
+public:
+  Liar(std::string text, bool closes)
+      : text_(std::move(text)), closes_(closes),
+        listener_(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
     sockaddr_in address{};
     address.sin_family = AF_INET;
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
@@ -37,7 +40,7 @@ class Liar {
   }
   int port() const { return port_; }
 
- private:
+private:
   void serve() {
     const UniqueFd client(::accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC));
     char word[1024];
@@ -99,14 +102,16 @@ TEST(Probe, WhateverIsSent) {
            Case{"starting", error("57P03"), true, Answer::Starting},
            Case{"a wrong password", error("28P01"), true, Answer::BadCredentials},
            Case{"another protocol", "HTTP/1.1 400 Bad Request\r\n\r\n", true, Answer::Garbled},
-           Case{"binary rubbish", std::string("\xff\xfe\0\0\1\2\3\4\5\6\7\x8", 12), true, Answer::Garbled},
+           Case{"binary rubbish", std::string("\xff\xfe\0\0\1\2\3\4\5\6\7\x8", 12), true,
+                Answer::Garbled},
            Case{"it breaks off", "", true, Answer::Garbled},
            Case{"half a message", std::string("R\0\0", 3), true, Answer::Garbled},
            Case{"it is silent", "", false, Answer::Silent},
            Case{"half a message, then silence", std::string("R\0\0", 3), false, Answer::Silent},
        }) {
     const Liar liar(one.text, one.closes);
-    const ProbeAnswer answer = ask(liar.port(), one.closes ? Milliseconds(30000) : Milliseconds(200));
+    const ProbeAnswer answer =
+        ask(liar.port(), one.closes ? Milliseconds(30000) : Milliseconds(200));
     EXPECT_EQ(answer.answer, one.answer) << one.what << ": " << answer.text;
     EXPECT_TRUE(answer.fresh);
   }
@@ -122,5 +127,5 @@ TEST(Probe, NobodyIsThere) {
   EXPECT_EQ(ask(port, Milliseconds(30000)).answer, Answer::Refused);
 }
 
-}  // namespace
-}  // namespace weir::health
+} // namespace
+} // namespace weir::health

@@ -34,35 +34,92 @@ TEST(Builtin, NothingThatDependsOnTheNodeOrTheConnectionIsHarmless) {
       "pg_sequence_last_value|pg_relation_file.*|pg_filenode_.*");
   ASSERT_TRUE(forbidden.ok());
   for (const std::string_view name : harmless_functions()) {
-    if (name == "pg_column_size" || name == "pg_wal_lsn_diff") continue;  // of values
+    if (name == "pg_column_size" || name == "pg_wal_lsn_diff") continue; // of values
     EXPECT_FALSE(RE2::FullMatch(re2::StringPiece(name.data(), name.size()), forbidden)) << name;
   }
 }
 
 TEST(Builtin, EverydayFunctionsAreHarmless) {
-  for (const char* name :
-       {"count", "sum", "avg", "min", "max", "now", "lower", "upper", "length", "substring", "substr",
-        "to_char", "to_date", "to_timestamp", "date_trunc", "date_part", "extract", "age", "random",
-        "clock_timestamp", "timeofday", "gen_random_uuid", "pg_sleep", "generate_series", "unnest", "array_agg",
-        "string_agg", "json_agg", "jsonb_build_object", "row_number", "rank", "lag", "abs", "round", "floor", "md5",
-        "sha256", "concat", "format", "replace", "split_part", "regexp_replace", "jsonb_path_query", "to_tsvector",
-        "ts_rank", "version", "current_database", "current_schema", "pg_typeof", "any_value", "uuidv7", "like",
-        "similar_to_escape", "position", "overlay", "btrim", "timezone", "xpath", "int4", "float8", "numeric",
-        "percentile_cont", "width_bucket", "bernoulli", "system"}) {
+  for (const char* name : {"count",
+                           "sum",
+                           "avg",
+                           "min",
+                           "max",
+                           "now",
+                           "lower",
+                           "upper",
+                           "length",
+                           "substring",
+                           "substr",
+                           "to_char",
+                           "to_date",
+                           "to_timestamp",
+                           "date_trunc",
+                           "date_part",
+                           "extract",
+                           "age",
+                           "random",
+                           "clock_timestamp",
+                           "timeofday",
+                           "gen_random_uuid",
+                           "pg_sleep",
+                           "generate_series",
+                           "unnest",
+                           "array_agg",
+                           "string_agg",
+                           "json_agg",
+                           "jsonb_build_object",
+                           "row_number",
+                           "rank",
+                           "lag",
+                           "abs",
+                           "round",
+                           "floor",
+                           "md5",
+                           "sha256",
+                           "concat",
+                           "format",
+                           "replace",
+                           "split_part",
+                           "regexp_replace",
+                           "jsonb_path_query",
+                           "to_tsvector",
+                           "ts_rank",
+                           "version",
+                           "current_database",
+                           "current_schema",
+                           "pg_typeof",
+                           "any_value",
+                           "uuidv7",
+                           "like",
+                           "similar_to_escape",
+                           "position",
+                           "overlay",
+                           "btrim",
+                           "timezone",
+                           "xpath",
+                           "int4",
+                           "float8",
+                           "numeric",
+                           "percentile_cont",
+                           "width_bucket",
+                           "bernoulli",
+                           "system"}) {
     EXPECT_EQ(builtin_function(name), BuiltinFunction::Harmless) << name;
   }
 }
 
 TEST(Builtin, WhatChangesStateThatNobodySeesIsOpaque) {
-  for (const char* name : {"setseed", "query_to_xml", "cursor_to_xml", "table_to_xml_and_xmlschema", "ts_stat",
-                           "ts_rewrite", "pg_create_logical_replication_slot", "pg_backup_start", "domain_in",
-                           "pg_replication_origin_session_setup"}) {
+  for (const char* name : {"setseed", "query_to_xml", "cursor_to_xml", "table_to_xml_and_xmlschema",
+                           "ts_stat", "ts_rewrite", "pg_create_logical_replication_slot",
+                           "pg_backup_start", "domain_in", "pg_replication_origin_session_setup"}) {
     EXPECT_EQ(builtin_function(name), BuiltinFunction::OpaqueEffect) << name;
   }
 }
 
 TEST(Builtin, SessionLocksAreKnown) {
-  for (const char* name : {"pg_advisory_lock", "pg_try_advisory_lock", "pg_advisory_lock_shared", "pg_advisory_unlock_all"}) {
+  for (const char* name : {"pg_advisory_lock", "pg_try_advisory_lock", "pg_advisory_lock_shared",
+                           "pg_advisory_unlock_all"}) {
     EXPECT_EQ(builtin_function(name), BuiltinFunction::SessionLock) << name;
   }
   // Given back at the end of the transaction.
@@ -70,18 +127,21 @@ TEST(Builtin, SessionLocksAreKnown) {
 }
 
 TEST(Builtin, AnUnknownNameNeedsThePrimary) {
-  for (const char* name : {"", "nextval", "COUNT", "count ", "my_function", "pg_current_wal_lsn", "currval"}) {
+  for (const char* name :
+       {"", "nextval", "COUNT", "count ", "my_function", "pg_current_wal_lsn", "currval"}) {
     EXPECT_EQ(builtin_function(name), BuiltinFunction::NeedsPrimary) << name;
   }
 }
 
 TEST(Builtin, SystemRelations) {
-  for (const char* name : {"pg_class", "pg_type", "pg_tables", "pg_stats", "pg_sequence", "pg_user"}) {
+  for (const char* name :
+       {"pg_class", "pg_type", "pg_tables", "pg_stats", "pg_sequence", "pg_user"}) {
     EXPECT_TRUE(system_relation_is_plain("pg_catalog", name)) << name;
   }
-  for (const char* name : {"pg_stat_activity", "pg_stat_user_tables", "pg_statio_all_tables", "pg_locks", "pg_settings",
-                           "pg_sequences", "pg_replication_slots", "pg_cursors", "pg_prepared_xacts",
-                           "pg_file_settings", "pg_available_extensions", "nobody", ""}) {
+  for (const char* name :
+       {"pg_stat_activity", "pg_stat_user_tables", "pg_statio_all_tables", "pg_locks",
+        "pg_settings", "pg_sequences", "pg_replication_slots", "pg_cursors", "pg_prepared_xacts",
+        "pg_file_settings", "pg_available_extensions", "nobody", ""}) {
     EXPECT_FALSE(system_relation_is_plain("pg_catalog", name)) << name;
   }
   EXPECT_TRUE(system_relation_is_plain("information_schema", "tables"));
@@ -90,7 +150,8 @@ TEST(Builtin, SystemRelations) {
 }
 
 TEST(Builtin, WhatLooksNamesUp) {
-  for (const char* name : {"to_regclass", "regclass", "pg_table_is_visible", "has_table_privilege", "format_type"}) {
+  for (const char* name :
+       {"to_regclass", "regclass", "pg_table_is_visible", "has_table_privilege", "format_type"}) {
     EXPECT_TRUE(looks_names_up(name)) << name;
   }
   for (const char* name : {"count", "lower", "int4pl", "regexp", ""}) {
@@ -99,12 +160,14 @@ TEST(Builtin, WhatLooksNamesUp) {
 }
 
 TEST(Builtin, Types) {
-  for (const char* name : {"int4", "text", "uuid", "timestamptz", "jsonb", "numeric", "bpchar", "varchar", "bool",
-                           "float8", "inet", "bytea", "interval", "date", "int8", "xml", "tstzrange", "char"}) {
+  for (const char* name :
+       {"int4", "text", "uuid", "timestamptz", "jsonb", "numeric", "bpchar", "varchar", "bool",
+        "float8", "inet", "bytea", "interval", "date", "int8", "xml", "tstzrange", "char"}) {
     EXPECT_EQ(builtin_type(name), BuiltinType::Ordinary) << name;
   }
-  for (const char* name : {"regclass", "regproc", "regprocedure", "regtype", "regrole", "regnamespace", "regoper",
-                           "regoperator", "regconfig", "regdictionary", "regcollation"}) {
+  for (const char* name :
+       {"regclass", "regproc", "regprocedure", "regtype", "regrole", "regnamespace", "regoper",
+        "regoperator", "regconfig", "regdictionary", "regcollation"}) {
     EXPECT_EQ(builtin_type(name), BuiltinType::ObjectName) << name;
   }
   for (const char* name : {"", "citext", "integer", "Text", "_text", "record"}) {
@@ -112,5 +175,5 @@ TEST(Builtin, Types) {
   }
 }
 
-}  // namespace
-}  // namespace weir::lb
+} // namespace
+} // namespace weir::lb

@@ -24,7 +24,8 @@ int choose(const NodeView& view, double random_unit, Candidates candidates = Can
 }
 
 // How often each of three nodes is drawn in 10,000 even steps of the random number.
-std::array<int, 3> draw(const NodeView& view, Candidates candidates = Candidates::Readable, NodeSet excluded = {}) {
+std::array<int, 3> draw(const NodeView& view, Candidates candidates = Candidates::Readable,
+                        NodeSet excluded = {}) {
   std::array<int, 3> counts{};
   for (int i = 0; i < 10000; ++i) {
     const int id = choose(view, i / 10000.0, candidates, excluded);
@@ -75,7 +76,8 @@ TEST(Choose, ExcludedNodesTakeNone) {
 }
 
 TEST(Choose, NodesThatAreNotUpAndReadyTakeNone) {
-  for (const NodeStatus status : {NodeStatus::Unknown, NodeStatus::Suspect, NodeStatus::Down, NodeStatus::Unused}) {
+  for (const NodeStatus status :
+       {NodeStatus::Unknown, NodeStatus::Suspect, NodeStatus::Down, NodeStatus::Unused}) {
     NodeView view = cluster({1, 1, 1});
     view.nodes[1].status = status;
     EXPECT_EQ(draw(view)[1], 0);
@@ -90,7 +92,7 @@ TEST(Choose, NodesThatAreNotUpAndReadyTakeNone) {
 TEST(Choose, OnlyTheOnePrimaryAndKnownStandbysAreRead) {
   NodeView view = cluster({1, 1, 1});
   view.nodes[1].role = NodeRole::Unknown;
-  view.nodes[2].role = NodeRole::Primary;  // a second writable server
+  view.nodes[2].role = NodeRole::Primary; // a second writable server
   EXPECT_EQ(draw(view)[0], 10000);
 }
 
@@ -108,7 +110,7 @@ TEST(Choose, OddNumbersDoNoHarm) {
   const double infinite = std::numeric_limits<double>::infinity();
   EXPECT_EQ(choose(cluster({nan, -1, 1}), 0.0), 2);
   EXPECT_EQ(choose(cluster({infinite, 0, 1}), 0.5), 2);
-  EXPECT_EQ(choose(cluster({1, 1, 1}), 1.0), 2);   // out of range: the last one
+  EXPECT_EQ(choose(cluster({1, 1, 1}), 1.0), 2); // out of range: the last one
   EXPECT_EQ(choose(cluster({1, 1, 1}), -0.5), 0);
   EXPECT_EQ(choose(cluster({1, 1, 0}), std::nextafter(1.0, 0.0)), 1);
 }
@@ -117,7 +119,8 @@ TEST(Choose, OddNumbersDoNoHarm) {
 std::array<int, 3> draw_by(Algorithm algorithm, const NodeView& view, const NodeLoads& loads) {
   std::array<int, 3> counts{};
   for (int i = 0; i < 1000; ++i) {
-    const int id = choose_by(algorithm, view, eligible(view, Candidates::Readable), loads, i / 1000.0);
+    const int id =
+        choose_by(algorithm, view, eligible(view, Candidates::Readable), loads, i / 1000.0);
     if (id >= 0) ++counts.at(static_cast<std::size_t>(id));
   }
   return counts;
@@ -151,7 +154,8 @@ TEST(ChooseBy, LeastConnectionsTable) {
   for (const Case& one : cases) {
     NodeLoads loads;
     std::copy(one.connections.begin(), one.connections.end(), loads.connections.begin());
-    EXPECT_EQ(draw_by(Algorithm::LeastConnections, cluster(one.weights), loads), one.drawn) << one.what;
+    EXPECT_EQ(draw_by(Algorithm::LeastConnections, cluster(one.weights), loads), one.drawn)
+        << one.what;
   }
 }
 
@@ -160,7 +164,7 @@ TEST(ChooseBy, LeastLatencyTable) {
     const char* what;
     std::vector<double> weights;
     std::array<std::uint32_t, 3> latency;
-    Counts least;  // of each: at least so many of 1,000, since 1 in 16 is by weight
+    Counts least; // of each: at least so many of 1,000, since 1 in 16 is by weight
   };
   const Case cases[] = {
       {"the quickest", {1, 1, 1}, {5000, 1000, 4000}, {20, 937, 20}},
@@ -176,7 +180,8 @@ TEST(ChooseBy, LeastLatencyTable) {
     std::copy(one.latency.begin(), one.latency.end(), loads.latency.begin());
     const Counts drawn = draw_by(Algorithm::LeastLatency, cluster(one.weights), loads);
     EXPECT_EQ(drawn[0] + drawn[1] + drawn[2], 1000);
-    for (std::size_t id = 0; id < 3; ++id) EXPECT_GE(drawn[id], one.least[id]) << id << " of " << drawn[id];
+    for (std::size_t id = 0; id < 3; ++id)
+      EXPECT_GE(drawn[id], one.least[id]) << id << " of " << drawn[id];
     if (one.weights[0] == 0) {
       EXPECT_EQ(drawn[0], 0);
     }
@@ -190,7 +195,8 @@ TEST(ChooseBy, OnlyOfThoseAllowed) {
   loads.latency = {10, 20, 900000};
   NodeSet allowed;
   allowed.set(2);
-  for (const Algorithm algorithm : {Algorithm::Weighted, Algorithm::LeastConnections, Algorithm::LeastLatency}) {
+  for (const Algorithm algorithm :
+       {Algorithm::Weighted, Algorithm::LeastConnections, Algorithm::LeastLatency}) {
     for (const double unit : {0.0, 0.05, 0.5, 0.99}) {
       EXPECT_EQ(choose_by(algorithm, view, allowed, loads, unit), 2);
       EXPECT_EQ(choose_by(algorithm, view, {}, loads, unit), -1);
@@ -216,27 +222,34 @@ TEST(Eligible, CountsWhateverTheWeight) {
   EXPECT_EQ(eligible(cluster({0, 0, 1}), Candidates::Standbys).count(), 2U);
 }
 
-// U up, a in doubt but it serves who is connected, ? in doubt, D detached and else well, d down. The first is the primary.
+// U up, a in doubt but it serves who is connected, ? in doubt, D detached and else well, d down.
+// The first is the primary.
 TEST(Eligible, in_doubt_is_better_than_nothing) {
   struct Row {
     const char* nodes;
     const char* readable;
     const char* standbys;
   };
-  for (const Row& row : {Row{"UUU", "012", "12"}, Row{"Uaa", "0", ""}, Row{"aUa", "1", "1"}, Row{"aaa", "012", "12"}, Row{"a??", "0", ""}, Row{"?a?", "1", "1"},
-                         Row{"dad", "1", "1"}, Row{"???", "", ""}, Row{"ddd", "", ""}, Row{"DaD", "1", "1"}}) {
+  for (const Row& row :
+       {Row{"UUU", "012", "12"}, Row{"Uaa", "0", ""}, Row{"aUa", "1", "1"}, Row{"aaa", "012", "12"},
+        Row{"a??", "0", ""}, Row{"?a?", "1", "1"}, Row{"dad", "1", "1"}, Row{"???", "", ""},
+        Row{"ddd", "", ""}, Row{"DaD", "1", "1"}}) {
     shmem::NodeView view = cluster({1, 1, 1});
     for (std::size_t id = 0; id < 3; ++id) {
       shmem::Node& node = view.nodes[id];
       const char state = row.nodes[id];
-      node.status = state == 'U' || state == 'D' ? shmem::NodeStatus::Up : state == 'd' ? shmem::NodeStatus::Down : shmem::NodeStatus::Suspect;
+      node.status = state == 'U' || state == 'D' ? shmem::NodeStatus::Up
+                    : state == 'd'               ? shmem::NodeStatus::Down
+                                                 : shmem::NodeStatus::Suspect;
       node.saturated = state == 'a';
       if (state == 'D') node.admin = shmem::NodeAdmin::Detached;
     }
     const auto told = [&](Candidates candidates) {
       std::string out;
       for (int id = 0; id < 3; ++id) {
-        EXPECT_EQ(eligible_node(view, id, candidates), eligible(view, candidates).test(static_cast<std::size_t>(id))) << row.nodes << id;
+        EXPECT_EQ(eligible_node(view, id, candidates),
+                  eligible(view, candidates).test(static_cast<std::size_t>(id)))
+            << row.nodes << id;
         if (eligible_node(view, id, candidates)) out += std::to_string(id);
       }
       return out;
@@ -267,5 +280,5 @@ TEST(Eligible, ACountBeyondTheTableIsCutOff) {
   EXPECT_EQ(eligible(view, Candidates::Readable).count(), 3U);
 }
 
-}  // namespace
-}  // namespace weir::lb
+} // namespace
+} // namespace weir::lb

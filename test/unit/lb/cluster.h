@@ -24,4 +24,4 @@ inline shmem::NodeView cluster(const std::vector<double>& weights) {
   return view;
 }
 
-}  // namespace weir::lb
+} // namespace weir::lb

@@ -28,7 +28,8 @@ parser::StatementFacts facts_with(StatementKind kind, void (*change)(Statement&)
 }
 
 parser::StatementFacts setting(const std::string& parameter, const std::string& literal,
-                               SetScope scope = SetScope::Session, SetAction action = SetAction::Value) {
+                               SetScope scope = SetScope::Session,
+                               SetAction action = SetAction::Value) {
   Statement statement = statement_of(StatementKind::Set);
   SetChange change;
   change.scope = scope;
@@ -42,12 +43,14 @@ parser::StatementFacts setting(const std::string& parameter, const std::string& 
 
 TEST(Effects, MostStatementsDoNothingToTheSession) {
   for (const StatementKind kind :
-       {StatementKind::Empty, StatementKind::Select, StatementKind::CopyOut, StatementKind::CopyOther,
-        StatementKind::Show, StatementKind::Set, StatementKind::Reset, StatementKind::SetTransaction,
-        StatementKind::Begin, StatementKind::Commit, StatementKind::Rollback, StatementKind::Savepoint,
-        StatementKind::Release, StatementKind::RollbackTo, StatementKind::Insert, StatementKind::Update,
-        StatementKind::Delete, StatementKind::Merge, StatementKind::Execute, StatementKind::Fetch,
-        StatementKind::Notify, StatementKind::Lock, StatementKind::Explain, StatementKind::Vacuum,
+       {StatementKind::Empty,      StatementKind::Select,         StatementKind::CopyOut,
+        StatementKind::CopyOther,  StatementKind::Show,           StatementKind::Set,
+        StatementKind::Reset,      StatementKind::SetTransaction, StatementKind::Begin,
+        StatementKind::Commit,     StatementKind::Rollback,       StatementKind::Savepoint,
+        StatementKind::Release,    StatementKind::RollbackTo,     StatementKind::Insert,
+        StatementKind::Update,     StatementKind::Delete,         StatementKind::Merge,
+        StatementKind::Execute,    StatementKind::Fetch,          StatementKind::Notify,
+        StatementKind::Lock,       StatementKind::Explain,        StatementKind::Vacuum,
         StatementKind::OtherWrite, StatementKind::PoolShow}) {
     const auto facts = facts_with(kind, nullptr);
     EXPECT_TRUE(of(facts).none()) << static_cast<int>(kind);
@@ -57,7 +60,8 @@ TEST(Effects, MostStatementsDoNothingToTheSession) {
 TEST(Effects, UnclassifiedTextMayDoAnything) {
   const auto facts = facts_with(StatementKind::Unknown, nullptr);
   const Effects result = of(facts);
-  EXPECT_TRUE(result.opaque_state && result.may_have_temp && result.unusual_isolation && result.changes_catalog);
+  EXPECT_TRUE(result.opaque_state && result.may_have_temp && result.unusual_isolation &&
+              result.changes_catalog);
   EXPECT_TRUE(result.serializable_default && result.catalog_by_tag);
 }
 
@@ -67,13 +71,16 @@ TEST(Effects, DoCallLoad) {
     EXPECT_TRUE(of(facts).opaque_state);
     EXPECT_EQ(of(facts).changes_catalog, kind == StatementKind::Do);
   }
-  const auto set_config = facts_with(StatementKind::Select, [](Statement& s) { s.opaque_effects = true; });
+  const auto set_config =
+      facts_with(StatementKind::Select, [](Statement& s) { s.opaque_effects = true; });
   EXPECT_TRUE(of(set_config).opaque_state);
 }
 
 TEST(Effects, TempObjects) {
-  for (auto* change : {+[](Statement& s) { s.creates_temp = true; }, +[](Statement& s) { s.mentions_temp = true; }}) {
-    for (const StatementKind kind : {StatementKind::Ddl, StatementKind::Select, StatementKind::Set}) {
+  for (auto* change : {+[](Statement& s) { s.creates_temp = true; },
+                       +[](Statement& s) { s.mentions_temp = true; }}) {
+    for (const StatementKind kind :
+         {StatementKind::Ddl, StatementKind::Select, StatementKind::Set}) {
       const auto facts = facts_with(kind, change);
       EXPECT_TRUE(of(facts).may_have_temp);
     }
@@ -96,7 +103,8 @@ TEST(Effects, Catalogue) {
 }
 
 TEST(Effects, StatementsThatRefuseABlock) {
-  const auto facts = facts_with(StatementKind::Vacuum, [](Statement& s) { s.no_transaction_block = true; });
+  const auto facts =
+      facts_with(StatementKind::Vacuum, [](Statement& s) { s.no_transaction_block = true; });
   EXPECT_TRUE(of(facts).refuses_block);
 }
 
@@ -110,7 +118,7 @@ TEST(Effects, WhatResolvingFoundIsCarriedOver) {
   EXPECT_TRUE(result.opaque_state);
   EXPECT_TRUE(result.session_locks);
   EXPECT_EQ(result.unverified, resolved.unverified);
-  EXPECT_FALSE(result.changes_catalog);  // or each call would make all facts unknown
+  EXPECT_FALSE(result.changes_catalog); // or each call would make all facts unknown
 }
 
 TEST(Effects, Isolation) {
@@ -120,14 +128,16 @@ TEST(Effects, Isolation) {
     bool serializable;
   };
   auto characteristics = setting("session_characteristics", "");
-  characteristics.statements[0].transaction.isolation = parser::TransactionModes::Isolation::Serializable;
+  characteristics.statements[0].transaction.isolation =
+      parser::TransactionModes::Isolation::Serializable;
   const Row rows[] = {
       {setting("default_transaction_isolation", "serializable"), true, true},
-      {setting("default_transaction_isolation", ""), true, true},  // DEFAULT, or not a literal
+      {setting("default_transaction_isolation", ""), true, true}, // DEFAULT, or not a literal
       {setting("default_transaction_isolation", "repeatable read"), true, false},
       {setting("default_transaction_isolation", "read committed"), false, false},
       {setting("default_transaction_isolation", "serializable", SetScope::Local), false, false},
-      {setting("default_transaction_isolation", "", SetScope::Session, SetAction::Reset), false, false},
+      {setting("default_transaction_isolation", "", SetScope::Session, SetAction::Reset), false,
+       false},
       {setting("default_transaction_read_only", "on"), true, false},
       {setting("default_transaction_deferrable", "on"), true, false},
       {setting("session_characteristics", ""), true, false},
@@ -138,7 +148,8 @@ TEST(Effects, Isolation) {
   for (const Row& row : rows) {
     const Effects result = of(row.facts);
     EXPECT_EQ(result.unusual_isolation, row.unusual) << row.facts.statements[0].sets[0].parameter;
-    EXPECT_EQ(result.serializable_default, row.serializable) << row.facts.statements[0].sets[0].literal;
+    EXPECT_EQ(result.serializable_default, row.serializable)
+        << row.facts.statements[0].sets[0].literal;
   }
 }
 
@@ -204,16 +215,18 @@ TEST(Effects, NamedChangesKeepTheirOrder) {
 }
 
 TEST(Effects, CommandTags) {
-  for (const char* tag : {"SELECT 1", "INSERT 0 1", "UPDATE 5", "DELETE 0", "MERGE 3", "COPY 100", "FETCH 1", "SET",
-                          "BEGIN", "START TRANSACTION", "COMMIT", "ROLLBACK", "SHOW", "EXPLAIN", "SELECT", "LISTEN"}) {
+  for (const char* tag : {"SELECT 1", "INSERT 0 1", "UPDATE 5", "DELETE 0", "MERGE 3", "COPY 100",
+                          "FETCH 1", "SET", "BEGIN", "START TRANSACTION", "COMMIT", "ROLLBACK",
+                          "SHOW", "EXPLAIN", "SELECT", "LISTEN"}) {
     EXPECT_FALSE(tag_may_change_catalog(tag)) << tag;
   }
-  for (const char* tag : {"CREATE TABLE", "ALTER TABLE", "DROP VIEW", "DO", "CALL", "COMMIT PREPARED", "GRANT", "",
-                          "SELECTED 5", "SECURITY LABEL", "INSERTX", "TRUNCATE TABLE", "PREPARE TRANSACTION",
-                          "CREATE TABLE AS", "REFRESH MATERIALIZED VIEW"}) {
+  for (const char* tag :
+       {"CREATE TABLE", "ALTER TABLE", "DROP VIEW", "DO", "CALL", "COMMIT PREPARED", "GRANT", "",
+        "SELECTED 5", "SECURITY LABEL", "INSERTX", "TRUNCATE TABLE", "PREPARE TRANSACTION",
+        "CREATE TABLE AS", "REFRESH MATERIALIZED VIEW"}) {
     EXPECT_TRUE(tag_may_change_catalog(tag)) << tag;
   }
 }
 
-}  // namespace
-}  // namespace weir::lb
+} // namespace
+} // namespace weir::lb

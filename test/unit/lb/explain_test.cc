@@ -58,5 +58,5 @@ TEST(ScopeText, words) {
   EXPECT_EQ(scope_text(target), "same node");
 }
 
-}  // namespace
-}  // namespace weir::lb
+} // namespace
+} // namespace weir::lb

@@ -37,7 +37,8 @@ TEST(Policy, SwitchesAreCarried) {
 TEST(Policy, PatternsAreAnchoredAndBlindToCase) {
   const Policy policy = with_patterns({"select.*from secrets.*"});
   EXPECT_TRUE(policy.matches_primary_pattern("SELECT * FROM Secrets WHERE id = 1"));
-  EXPECT_TRUE(policy.matches_primary_pattern("select 1\n from secrets"));  // a dot takes a newline too
+  // a dot takes a newline too
+  EXPECT_TRUE(policy.matches_primary_pattern("select 1\n from secrets"));
   EXPECT_FALSE(policy.matches_primary_pattern("WITH x AS (select 1 from secrets) SELECT 1"));
   EXPECT_FALSE(policy.matches_primary_pattern("SELECT * FROM public"));
   EXPECT_TRUE(with_patterns({"^select 1$"}).matches_primary_pattern("SELECT 1"));
@@ -45,14 +46,15 @@ TEST(Policy, PatternsAreAnchoredAndBlindToCase) {
 
 TEST(Policy, AnAlternativeIsAnchoredAsTextLikePgpool) {
   const Policy policy = with_patterns({"select a|from b"});
-  EXPECT_TRUE(policy.matches_primary_pattern("select a, c from x"));   // ^select a
-  EXPECT_TRUE(policy.matches_primary_pattern("select c from b"));      // from b$
+  EXPECT_TRUE(policy.matches_primary_pattern("select a, c from x")); // ^select a
+  EXPECT_TRUE(policy.matches_primary_pattern("select c from b"));    // from b$
   EXPECT_FALSE(policy.matches_primary_pattern("select c from b, x"));
 }
 
 TEST(Policy, BlanksAndSemicolonsAtTheEndsDoNotHideAMatch) {
   const Policy policy = with_patterns({"SELECT 1"});
-  for (const char* text : {"SELECT 1", "SELECT 1;", "SELECT 1 ; ", "  \n\tSELECT 1", "SELECT 1\n"}) {
+  for (const char* text :
+       {"SELECT 1", "SELECT 1;", "SELECT 1 ; ", "  \n\tSELECT 1", "SELECT 1\n"}) {
     EXPECT_TRUE(policy.matches_primary_pattern(text)) << text;
   }
   PolicySettings settings;
@@ -64,7 +66,7 @@ TEST(Policy, BlanksAndSemicolonsAtTheEndsDoNotHideAMatch) {
 
 TEST(Policy, AnyBytesCanBeMatched) {
   const Policy policy = with_patterns({".*secret.*"});
-  EXPECT_TRUE(policy.matches_primary_pattern("SELECT '\xE9' FROM secret"));  // no UTF-8
+  EXPECT_TRUE(policy.matches_primary_pattern("SELECT '\xE9' FROM secret")); // no UTF-8
   EXPECT_TRUE(policy.matches_primary_pattern(std::string_view("SELECT \0 secret", 15)));
   EXPECT_TRUE(with_patterns({".*\xC3\xA9.*"}).matches_primary_pattern("SELECT 'caf\xC3\xA9'"));
 }
@@ -82,7 +84,8 @@ TEST(Policy, WriteFunctionList) {
   EXPECT_EQ(policy.function_listing("", "nextval"), FunctionListing::Write);
   EXPECT_EQ(policy.function_listing("", "NEXTVAL"), FunctionListing::Write);
   EXPECT_EQ(policy.function_listing("", "set_it"), FunctionListing::Write);
-  EXPECT_EQ(policy.function_listing("any", "set_it"), FunctionListing::Write);  // the bare name counts for writes
+  // the bare name counts for writes
+  EXPECT_EQ(policy.function_listing("any", "set_it"), FunctionListing::Write);
   EXPECT_EQ(policy.function_listing("app", "touch"), FunctionListing::Write);
   EXPECT_EQ(policy.function_listing("", "touch"), FunctionListing::Unlisted);
   EXPECT_EQ(policy.function_listing("", "reset_it"), FunctionListing::Unlisted);
@@ -94,10 +97,12 @@ TEST(Policy, ReadOnlyFunctionListRulesAlone) {
   settings.write_function_list = {"get_write"};
   const Policy policy = compiled(settings);
   EXPECT_EQ(policy.function_listing("", "lower"), FunctionListing::ReadOnly);
-  EXPECT_EQ(policy.function_listing("", "get_write"), FunctionListing::ReadOnly);  // the other list is without effect
+  // the other list is without effect
+  EXPECT_EQ(policy.function_listing("", "get_write"), FunctionListing::ReadOnly);
   EXPECT_EQ(policy.function_listing("", "upper"), FunctionListing::Write);
   EXPECT_EQ(policy.function_listing("pg_catalog", "lower"), FunctionListing::ReadOnly);
-  EXPECT_EQ(policy.function_listing("app", "get_x"), FunctionListing::Write);  // must be listed with its schema
+  // must be listed with its schema
+  EXPECT_EQ(policy.function_listing("app", "get_x"), FunctionListing::Write);
   EXPECT_EQ(policy.function_listing("app", "peek"), FunctionListing::ReadOnly);
 }
 
@@ -152,5 +157,5 @@ TEST(Policy, CanBeMovedAndReplaced) {
   EXPECT_FALSE(other.matches_primary_pattern("a"));
 }
 
-}  // namespace
-}  // namespace weir::lb
+} // namespace
+} // namespace weir::lb

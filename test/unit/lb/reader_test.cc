@@ -17,7 +17,7 @@ using shmem::NodeView;
 using To = Redirect::To;
 
 class Reader : public ::testing::Test {
- protected:
+protected:
   ReaderInputs inputs() const { return {.view = view_, .policy = policy_}; }
   // How often each node is drawn in 1,000 even steps of the random number.
   std::array<int, 3> draws(ReaderInputs in) const {
@@ -38,7 +38,7 @@ TEST_F(Reader, KeepsTheSessionsNode) {
   ReaderInputs in = inputs();
   in.kept = 2;
   EXPECT_EQ(draws(in)[2], 1000);
-  in.kept = 0;  // drawn earlier, by whatever rule
+  in.kept = 0; // drawn earlier, by whatever rule
   EXPECT_EQ(draws(in)[0], 1000);
 }
 
@@ -56,7 +56,7 @@ TEST_F(Reader, DrawsAgainWhenTheNodeMayNotBeRead) {
   view_.nodes[2].status = NodeStatus::Down;
   EXPECT_EQ(draws(in)[1], 1000);
   in.kept = 0;
-  in.candidates = Candidates::Standbys;  // the primary is none of them
+  in.candidates = Candidates::Standbys; // the primary is none of them
   EXPECT_EQ(draws(in)[1], 1000);
 }
 
@@ -93,7 +93,7 @@ TEST_F(Reader, ARedirectReachesNoNodeThatMayNotBeRead) {
   EXPECT_EQ(draws(in)[1], 1000);
   in.excluded.reset();
   in.redirect = {To::Primary, -1, 1};
-  in.candidates = Candidates::Standbys;  // a hint of the statement wants a standby
+  in.candidates = Candidates::Standbys; // a hint of the statement wants a standby
   EXPECT_EQ(draws(in)[0], 0);
 }
 
@@ -114,7 +114,7 @@ TEST_F(Reader, TheAlgorithmDrawsAmongWhatTheRedirectLeaves) {
   NodeLoads loads;
   loads.connections = {0, 5, 4};
   ReaderInputs in = inputs();
-  EXPECT_EQ(draws(in)[0], 334);  // without loads by weight
+  EXPECT_EQ(draws(in)[0], 334); // without loads by weight
   in.loads = &loads;
   EXPECT_EQ(draws(in)[0], 1000);
   in.redirect = {To::Standby, -1, 1};
@@ -125,7 +125,8 @@ TEST_F(Reader, TheAlgorithmDrawsAmongWhatTheRedirectLeaves) {
 
 TEST(Algorithm, OfAConfiguration) {
   config::Config config;
-  for (const auto& [text, algorithm] : {std::pair{"weighted", Algorithm::Weighted}, std::pair{"least_connections", Algorithm::LeastConnections},
+  for (const auto& [text, algorithm] : {std::pair{"weighted", Algorithm::Weighted},
+                                        std::pair{"least_connections", Algorithm::LeastConnections},
                                         std::pair{"least_latency", Algorithm::LeastLatency}}) {
     config.load_balance_algorithm = text;
     EXPECT_EQ(compile_policy(config)->algorithm(), algorithm);
@@ -133,7 +134,7 @@ TEST(Algorithm, OfAConfiguration) {
 }
 
 class ReaderAndDelay : public Reader {
- protected:
+protected:
   ReaderAndDelay() { limit(100, 0, false); }
   void limit(std::int64_t bytes, std::int64_t milliseconds, bool prefer_lower) {
     PolicySettings settings;
@@ -141,7 +142,8 @@ class ReaderAndDelay : public Reader {
     policy_ = std::move(compile_policy(settings)).value();
   }
   // Delays of node 1 and 2, and what is chosen when the session's node is KEPT.
-  lb::Reader chosen(int kept, shmem::ReplicationDelay one, shmem::ReplicationDelay two, Candidates candidates = Candidates::Readable) {
+  lb::Reader chosen(int kept, shmem::ReplicationDelay one, shmem::ReplicationDelay two,
+                    Candidates candidates = Candidates::Readable) {
     const std::array<shmem::ReplicationDelay, 3> delays{shmem::ReplicationDelay{}, one, two};
     ReaderInputs in = inputs();
     in.kept = kept;
@@ -150,7 +152,9 @@ class ReaderAndDelay : public Reader {
     in.candidates = candidates;
     return choose_reader(in);
   }
-  int node(int kept, shmem::ReplicationDelay one, shmem::ReplicationDelay two) { return chosen(kept, one, two).node; }
+  int node(int kept, shmem::ReplicationDelay one, shmem::ReplicationDelay two) {
+    return chosen(kept, one, two).node;
+  }
 
   static constexpr std::int64_t kNow = 1'000'000;
   static constexpr shmem::ReplicationDelay kNone{0, 0, kNow};
@@ -196,10 +200,11 @@ TEST_F(ReaderAndDelay, PreferLowerTakesTheLeastDelayedStandby) {
   EXPECT_EQ(node(1, kMuch, kMuch), 0);
   EXPECT_EQ(node(1, kUnknown, kNone), 2);
   EXPECT_EQ(node(1, kMuch, kUnknown), 0);
-  view_ = cluster({0, 1, 0});  // without weight it is not looked at
+  view_ = cluster({0, 1, 0}); // without weight it is not looked at
   EXPECT_EQ(node(1, kMuch, kNone), 0);
   view_ = cluster({0, 1, 1, 1});
-  const std::array<shmem::ReplicationDelay, 4> delays{kUnknown, kMuch, {50, 0, kNow}, {20, 0, kNow}};
+  const std::array<shmem::ReplicationDelay, 4> delays{
+      kUnknown, kMuch, {50, 0, kNow}, {20, 0, kNow}};
   ReaderInputs in = inputs();
   in.kept = 1;
   in.delays = delays;
@@ -218,7 +223,7 @@ TEST_F(ReaderAndDelay, WithoutAPrimaryAStandbyWithinTheLimitServes) {
 
 TEST_F(ReaderAndDelay, AHintIsNoWayAroundTheLimit) {
   EXPECT_EQ(chosen(-1, kMuch, kMuch, Candidates::Standbys).node, 0);
-  EXPECT_EQ(chosen(1, kMuch, kSome, Candidates::Standbys).node, 2);  // it wants a standby, any
+  EXPECT_EQ(chosen(1, kMuch, kSome, Candidates::Standbys).node, 2); // it wants a standby, any
   const std::array<shmem::ReplicationDelay, 3> delays{kUnknown, kMuch, kNone};
   ReaderInputs in = inputs();
   in.delays = delays;
@@ -262,5 +267,5 @@ TEST(DelayLimit, OfAConfiguration) {
   EXPECT_FALSE(compile_policy(config)->delay_limit().set());
 }
 
-}  // namespace
-}  // namespace weir::lb
+} // namespace
+} // namespace weir::lb

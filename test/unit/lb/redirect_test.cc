@@ -72,7 +72,8 @@ TEST(RedirectLists, EveryBadEntryIsNamedWithItsParameter) {
   ASSERT_FALSE(lists.has_value());
   EXPECT_EQ(lists.error().sqlstate, "22023");
   const std::string& detail = lists.error().detail;
-  for (const char* part : {"app_name_redirect_preference_list: \"a\"", "database_redirect_preference_list: \"nowhere\"",
+  for (const char* part : {"app_name_redirect_preference_list: \"a\"",
+                           "database_redirect_preference_list: \"nowhere\"",
                            "user_redirect_preference_list: \"(c\""}) {
     EXPECT_NE(detail.find(part), std::string::npos) << detail;
   }
@@ -137,5 +138,5 @@ TEST(ApplyRedirect, NeverAddsANode) {
   }
 }
 
-}  // namespace
-}  // namespace weir::lb
+} // namespace
+} // namespace weir::lb

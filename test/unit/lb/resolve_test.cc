@@ -14,7 +14,7 @@ using parser::StatementKind;
 using shmem::FactKind;
 
 class Resolve : public testing::Test {
- protected:
+protected:
   Resolve() {
     catalog_.table("public", "t");
     catalog_.view("public", "v");
@@ -27,7 +27,8 @@ class Resolve : public testing::Test {
     catalog_.table("a", "all_plain");
     catalog_.table("b", "all_plain");
     catalog_.add(FactKind::Relation, "everywhere", {"", false, false, false});
-    for (const char* name : {"count", "lower", "nextval", "setseed", "pg_advisory_lock", "now", "query_to_xml"}) {
+    for (const char* name :
+         {"count", "lower", "nextval", "setseed", "pg_advisory_lock", "now", "query_to_xml"}) {
       catalog_.builtin_function(name);
     }
     catalog_.builtin_function("upper");
@@ -101,10 +102,16 @@ class Resolve : public testing::Test {
   bool foreign_encoding_ = false;
 };
 
-TEST_F(Resolve, NothingNamedIsPlain) { expect_plain(resolved(statement_of(StatementKind::Select))); }
+TEST_F(Resolve, NothingNamedIsPlain) {
+  expect_plain(resolved(statement_of(StatementKind::Select)));
+}
 
-TEST_F(Resolve, APlainTable) { expect_plain(reading({"", "t"})); }
-TEST_F(Resolve, APlainTableBySchema) { expect_plain(reading({"public", "t"})); }
+TEST_F(Resolve, APlainTable) {
+  expect_plain(reading({"", "t"}));
+}
+TEST_F(Resolve, APlainTableBySchema) {
+  expect_plain(reading({"public", "t"}));
+}
 
 TEST_F(Resolve, AViewIsDoubtAndOpaque) {
   const Resolved result = reading({"", "v"});
@@ -119,10 +126,13 @@ TEST_F(Resolve, AnUnloggedTableIsDoubtButHarmless) {
   EXPECT_TRUE(result.unverified.empty());
 }
 
-TEST_F(Resolve, ATableWithTriggersIsReadPlainly) { expect_plain(reading({"", "triggered"})); }
+TEST_F(Resolve, ATableWithTriggersIsReadPlainly) {
+  expect_plain(reading({"", "triggered"}));
+}
 
 TEST_F(Resolve, ATimeThatAViewHidesIsTold) {
-  catalog_.add(FactKind::Relation, "now_view", {"public", true, false, false, true, false, {}, false, false, false, true});
+  catalog_.add(FactKind::Relation, "now_view",
+               {"public", true, false, false, true, false, {}, false, false, false, true});
   const Resolved result = reading({"", "now_view"});
   expect_plain(result);
   EXPECT_TRUE(result.tells_time);
@@ -130,8 +140,9 @@ TEST_F(Resolve, ATimeThatAViewHidesIsTold) {
 }
 
 TEST_F(Resolve, SystemCatalogsAreTheSameOnEveryNode) {
-  for (const Name& name : {Name{"", "pg_class"}, Name{"pg_catalog", "pg_class"}, Name{"pg_catalog", "pg_roles"},
-                           Name{"information_schema", "tables"}, Name{"information_schema", "never_asked"}}) {
+  for (const Name& name :
+       {Name{"", "pg_class"}, Name{"pg_catalog", "pg_class"}, Name{"pg_catalog", "pg_roles"},
+        Name{"information_schema", "tables"}, Name{"information_schema", "never_asked"}}) {
     const Resolved result = reading(name);
     expect_plain(result);
     EXPECT_TRUE(result.late_names);
@@ -140,8 +151,9 @@ TEST_F(Resolve, SystemCatalogsAreTheSameOnEveryNode) {
 
 TEST_F(Resolve, ViewsOfTheNodesOwnStateAreDoubtButHarmless) {
   catalog_.add(FactKind::Relation, "pg_locks", {"pg_catalog", false, false, true});
-  for (const Name& name : {Name{"", "pg_locks"}, Name{"pg_catalog", "pg_locks"}, Name{"pg_catalog", "never_asked"},
-                           Name{"pg_catalog", "pg_stat_user_tables"}, Name{"pg_toast", "pg_toast_1"}}) {
+  for (const Name& name :
+       {Name{"", "pg_locks"}, Name{"pg_catalog", "pg_locks"}, Name{"pg_catalog", "never_asked"},
+        Name{"pg_catalog", "pg_stat_user_tables"}, Name{"pg_toast", "pg_toast_1"}}) {
     const Resolved result = reading(name);
     expect_doubt(result, Reason::SystemCatalog);
     EXPECT_FALSE(result.user_functions) << name.name;
@@ -158,14 +170,16 @@ TEST_F(Resolve, PgCatalogCountsThoughThePathDoesNotNameIt) {
   expect_doubt(reading({"", "pg_class"}), Reason::NotPlainRelation);
 }
 
-TEST_F(Resolve, AnUnknownRelationIsAskedFor) { expect_unknown(reading({"", "new"}), FactKind::Relation, "new"); }
+TEST_F(Resolve, AnUnknownRelationIsAskedFor) {
+  expect_unknown(reading({"", "new"}), FactKind::Relation, "new");
+}
 
 TEST_F(Resolve, ARelationThatNobodyHasIsDoubt) {
   catalog_.close();
   const Resolved result = reading({"", "new"});
   expect_doubt(result, Reason::UnknownRelation);
   EXPECT_TRUE(result.missing.empty());
-  EXPECT_EQ(result.unverified.size(), 1U);  // an open transaction may have made it
+  EXPECT_EQ(result.unverified.size(), 1U); // an open transaction may have made it
   EXPECT_FALSE(result.user_functions);
 }
 
@@ -182,7 +196,7 @@ TEST_F(Resolve, TheSchemaOfAQualifiedNameAloneCounts) {
 TEST_F(Resolve, EveryMatchOnThePathMustBePlain) {
   path_ = {"a"};
   expect_plain(reading({"", "both"}));
-  path_ = {"a", "b"};  // without USAGE on a the server takes b
+  path_ = {"a", "b"}; // without USAGE on a the server takes b
   expect_doubt(reading({"", "both"}), Reason::NotPlainRelation);
   expect_plain(reading({"", "all_plain"}));
   path_ = {"b", "a"};
@@ -202,7 +216,8 @@ TEST_F(Resolve, AFactOfAnySchemaIsDoubtForAll) {
 }
 
 TEST_F(Resolve, TempSchemasAreTemp) {
-  for (const char* schema : {"pg_temp", "pg_temp_3"}) expect_doubt(reading({schema, "t"}), Reason::TempObjects);
+  for (const char* schema : {"pg_temp", "pg_temp_3"})
+    expect_doubt(reading({schema, "t"}), Reason::TempObjects);
 }
 
 TEST_F(Resolve, NamesThatTheServerWouldCutAreDoubt) {
@@ -221,13 +236,15 @@ TEST_F(Resolve, NamesOutsideAscii) {
 }
 
 TEST_F(Resolve, BytesThatAreNoUtf8AreNeverAskedFor) {
-  for (const char* name : {"\xFF", "caf\xE9", "\xC0\xAF", "\xE0\x80\xAF", "\xED\xA0\x80", "\xF0\x80\x80\x80",
-                           "\xF4\x90\x80\x80", "\xF5\x80\x80\x80", "\xC3", "\xE2\x82", "a\x80"}) {
+  for (const char* name :
+       {"\xFF", "caf\xE9", "\xC0\xAF", "\xE0\x80\xAF", "\xED\xA0\x80", "\xF0\x80\x80\x80",
+        "\xF4\x90\x80\x80", "\xF5\x80\x80\x80", "\xC3", "\xE2\x82", "a\x80"}) {
     const Resolved result = reading({"", name});
     EXPECT_EQ(result.verdict, Verdict::Doubt) << name;
     EXPECT_TRUE(result.missing.empty());
   }
-  for (const char* name : {"\xC2\x80", "\xE0\xA0\x80", "\xED\x9F\xBF", "\xF0\x90\x80\x80", "\xF4\x8F\xBF\xBF"}) {
+  for (const char* name :
+       {"\xC2\x80", "\xE0\xA0\x80", "\xED\x9F\xBF", "\xF0\x90\x80\x80", "\xF4\x8F\xBF\xBF"}) {
     EXPECT_EQ(reading({"", name}).verdict, Verdict::Unknown) << name;
   }
 }
@@ -235,7 +252,8 @@ TEST_F(Resolve, BytesThatAreNoUtf8AreNeverAskedFor) {
 TEST_F(Resolve, AnotherDatabaseIsAnotherCatalogue) {
   Statement statement = statement_of(StatementKind::Select);
   statement.relations.push_back({"", "t"});
-  const Resolved result = resolve(facts_of(statement), {"other", path_, true, false}, policy_, catalog_);
+  const Resolved result =
+      resolve(facts_of(statement), {"other", path_, true, false}, policy_, catalog_);
   EXPECT_EQ(result.verdict, Verdict::Unknown);
 }
 
@@ -244,7 +262,7 @@ TEST_F(Resolve, BuiltinFunctions) {
   expect_plain(calling({"pg_catalog", "lower"}));
   const Resolved result = calling({"", "nextval"});
   expect_doubt(result, Reason::VolatileFunction);
-  EXPECT_FALSE(result.user_functions);  // changes a sequence, not the session
+  EXPECT_FALSE(result.user_functions); // changes a sequence, not the session
 }
 
 TEST_F(Resolve, BuiltinFunctionsWithHiddenEffects) {
@@ -297,7 +315,8 @@ TEST_F(Resolve, AQuietFunctionIsDoubtButLeavesTheSessionAsItIs) {
 
 TEST_F(Resolve, ABodyThatMayMeanSomethingElseOnThePathIsDoubt) {
   catalog_.add(FactKind::Function, "g", {"public", true, false, false, true, true, "na\nnb\nqc"});
-  for (const std::vector<std::string>& path : {std::vector<std::string>{"public"}, {"public", "ab"}, {}}) {
+  for (const std::vector<std::string>& path :
+       {std::vector<std::string>{"public"}, {"public", "ab"}, {}}) {
     path_ = path;
     expect_plain(calling({"public", "g"}));
   }
@@ -345,7 +364,7 @@ TEST_F(Resolve, AnExtensionsFunctionInPgCatalogIsTheUsers) {
 
 TEST_F(Resolve, FunctionsThatAreNotKnown) {
   expect_unknown(calling({"", "new"}), FactKind::Function, "new");
-  expect_unknown(calling({"", "sum"}), FactKind::Function, "sum");  // a user's sum may exist
+  expect_unknown(calling({"", "sum"}), FactKind::Function, "sum"); // a user's sum may exist
   const Resolved result = calling({"", "nobody"});
   expect_doubt(result, Reason::UnknownFunction);
   EXPECT_EQ(result.unverified.size(), 1U);
@@ -361,7 +380,8 @@ TEST_F(Resolve, WriteFunctionListIsDoubtAndNoMore) {
   EXPECT_FALSE(result.user_functions);
   EXPECT_TRUE(calling({"", "f"}).user_functions);
   expect_plain(calling({"", "count"}));
-  expect_doubt(calling({"app", "upper"}), Reason::UserFunction);  // what is not listed is still judged
+  // what is not listed is still judged
+  expect_doubt(calling({"app", "upper"}), Reason::UserFunction);
 }
 
 TEST_F(Resolve, ReadOnlyFunctionListOverridesTheCatalogue) {
@@ -374,7 +394,8 @@ TEST_F(Resolve, ReadOnlyFunctionListOverridesTheCatalogue) {
   EXPECT_EQ(listed.verdict, Verdict::Plain);
   ASSERT_EQ(listed.missing.size(), 1U);
   EXPECT_EQ(listed.missing[0].name, "never_asked");
-  catalog_.add(FactKind::Function, "never_asked", {"public", false, false, false, false, false, {}, false, false, false, true});
+  catalog_.add(FactKind::Function, "never_asked",
+               {"public", false, false, false, false, false, {}, false, false, false, true});
   listed = calling({"", "never_asked"});
   expect_plain(listed);
   EXPECT_TRUE(listed.tells_time);
@@ -396,7 +417,8 @@ TEST_F(Resolve, Operators) {
 }
 
 TEST_F(Resolve, BetweenStandsForComparisons) {
-  for (const char* name : {"BETWEEN", "NOT BETWEEN", "BETWEEN SYMMETRIC", "NOT BETWEEN SYMMETRIC"}) {
+  for (const char* name :
+       {"BETWEEN", "NOT BETWEEN", "BETWEEN SYMMETRIC", "NOT BETWEEN SYMMETRIC"}) {
     expect_plain(operating({"", name}));
   }
   catalog_.add(FactKind::Operator, ">=", {"public", false, false, false});
@@ -413,10 +435,11 @@ TEST_F(Resolve, BetweenAsksForItsComparisons) {
 }
 
 TEST_F(Resolve, BuiltinTypesNeedNoQuestion) {
-  for (const Name& name : {Name{"", "text"}, Name{"pg_catalog", "int4"}, Name{"", "uuid"}, Name{"", "int4[]"}}) {
+  for (const Name& name :
+       {Name{"", "text"}, Name{"pg_catalog", "int4"}, Name{"", "uuid"}, Name{"", "int4[]"}}) {
     expect_plain(casting(name));
   }
-  expect_plain(casting({"", "record"}));  // by the catalogue
+  expect_plain(casting({"", "record"})); // by the catalogue
 }
 
 TEST_F(Resolve, ATypeThatAUserMayHaveShadowedIsAskedFor) {
@@ -475,13 +498,14 @@ TEST_F(Resolve, AnUnknownWriteIsUnverified) {
 }
 
 TEST_F(Resolve, DdlRunsNoTriggersOfTheTablesItNames) {
-  for (const StatementKind kind : {StatementKind::Ddl, StatementKind::Lock, StatementKind::Vacuum}) {
+  for (const StatementKind kind :
+       {StatementKind::Ddl, StatementKind::Lock, StatementKind::Vacuum}) {
     const Resolved result = writing({"", "triggered"}, kind);
     EXPECT_FALSE(result.user_functions);
     EXPECT_TRUE(result.unverified.empty());
     EXPECT_TRUE(result.missing.empty());
   }
-  EXPECT_TRUE(writing({"", "triggered"}, StatementKind::OtherWrite).user_functions);  // TRUNCATE
+  EXPECT_TRUE(writing({"", "triggered"}, StatementKind::OtherWrite).user_functions); // TRUNCATE
 }
 
 TEST_F(Resolve, DdlFiresEventTriggers) {
@@ -505,7 +529,8 @@ TEST_F(Resolve, UnknownEventTriggersAreUnverified) {
 }
 
 TEST_F(Resolve, DdlReadsNothingUnlessItMakesATableOfAQuery) {
-  for (const StatementKind kind : {StatementKind::Ddl, StatementKind::OtherWrite, StatementKind::Lock}) {
+  for (const StatementKind kind :
+       {StatementKind::Ddl, StatementKind::OtherWrite, StatementKind::Lock}) {
     Statement statement = statement_of(kind);
     statement.relations = {{"", "v"}, {"", "new"}};
     const Resolved result = resolved(statement);
@@ -530,8 +555,9 @@ TEST_F(Resolve, DoubtCountsBeforeTheUnknownAndAllMissingNamesAreListed) {
   statement.functions = {{"", "sum"}};
   const Resolved result = resolved(statement);
   expect_doubt(result, Reason::NotPlainRelation);
-  EXPECT_EQ(result.missing, (std::vector<Missing>{{FactKind::Relation, "new"}, {FactKind::Function, "sum"}}));
-  EXPECT_EQ(result.unverified.size(), 3U);  // new, x.new, sum()
+  EXPECT_EQ(result.missing,
+            (std::vector<Missing>{{FactKind::Relation, "new"}, {FactKind::Function, "sum"}}));
+  EXPECT_EQ(result.unverified.size(), 3U); // new, x.new, sum()
 }
 
 TEST_F(Resolve, TheFirstDoubtIsTheReason) {
@@ -546,7 +572,8 @@ TEST_F(Resolve, AllStatementsOfATextCount) {
   Statement second = statement_of(StatementKind::Select);
   second.relations.push_back({"", "v"});
   facts.statements.push_back(second);
-  expect_doubt(resolve(facts, {"db", path_, true, false}, policy_, catalog_), Reason::NotPlainRelation);
+  expect_doubt(resolve(facts, {"db", path_, true, false}, policy_, catalog_),
+               Reason::NotPlainRelation);
 }
 
 TEST_F(Resolve, TooManyNamesAreDoubtAndOpaque) {
@@ -574,11 +601,14 @@ TEST_F(Resolve, VerifyTellsLater) {
   EXPECT_TRUE(missing.empty());
   EXPECT_EQ(verdict(NameUse::Written, "new"), Verification::Unknown);
   EXPECT_EQ(missing, (std::vector<Missing>{{FactKind::Relation, "new"}}));
-  EXPECT_EQ(verify({NameUse::Written, {"", "new"}}, input, policy_, catalog_), (Verified{Verification::Unknown, true}));
-  EXPECT_EQ(verify({NameUse::Function, {"", "nextval"}}, input, policy_, catalog_), (Verified{Verification::Harmless, false}));
-  catalog_.close();  // it has been asked, and nobody has it
-  EXPECT_EQ(verify({NameUse::Written, {"", "new"}}, input, policy_, catalog_), (Verified{Verification::Unknown, true, true}));
+  EXPECT_EQ(verify({NameUse::Written, {"", "new"}}, input, policy_, catalog_),
+            (Verified{Verification::Unknown, true}));
+  EXPECT_EQ(verify({NameUse::Function, {"", "nextval"}}, input, policy_, catalog_),
+            (Verified{Verification::Harmless, false}));
+  catalog_.close(); // it has been asked, and nobody has it
+  EXPECT_EQ(verify({NameUse::Written, {"", "new"}}, input, policy_, catalog_),
+            (Verified{Verification::Unknown, true, true}));
 }
 
-}  // namespace
-}  // namespace weir::lb
+} // namespace
+} // namespace weir::lb

@@ -26,7 +26,7 @@ FakeCatalog database() {
     catalog.table("public", name);
   }
   catalog.table("app", "t2");
-  catalog.add(FactKind::Relation, "logs", {"public", false, true, false});        // unlogged
+  catalog.add(FactKind::Relation, "logs", {"public", false, true, false}); // unlogged
   catalog.add(FactKind::Relation, "triggered", {"public", true, false, false});
   for (const char* name : {"v", "secured", "foreign_t"}) catalog.view("public", name);
   catalog.table("app", "shadow");
@@ -34,18 +34,37 @@ FakeCatalog database() {
   for (const char* name : {"pg_class", "pg_stat_activity", "pg_settings", "pg_tables"}) {
     catalog.add(FactKind::Relation, name, {"pg_catalog", false, false, true});
   }
-  for (const std::string_view name : harmless_functions()) catalog.builtin_function(std::string(name));
-  for (const char* name : {"nextval", "currval", "setval", "set_config", "setseed", "pg_advisory_lock", "txid_current",
-                           "pg_advisory_xact_lock", "pg_is_in_recovery", "pg_backend_pid", "query_to_xml", "pg_notify",
-                           "current_setting", "lo_create", "pg_current_wal_lsn", "pg_terminate_backend",
-                           "inet_server_port", "to_regclass", "pg_relation_size", "currtid2", "pg_stat_reset",
+  for (const std::string_view name : harmless_functions())
+    catalog.builtin_function(std::string(name));
+  for (const char* name : {"nextval",
+                           "currval",
+                           "setval",
+                           "set_config",
+                           "setseed",
+                           "pg_advisory_lock",
+                           "txid_current",
+                           "pg_advisory_xact_lock",
+                           "pg_is_in_recovery",
+                           "pg_backend_pid",
+                           "query_to_xml",
+                           "pg_notify",
+                           "current_setting",
+                           "lo_create",
+                           "pg_current_wal_lsn",
+                           "pg_terminate_backend",
+                           "inet_server_port",
+                           "to_regclass",
+                           "pg_relation_size",
+                           "currtid2",
+                           "pg_stat_reset",
                            "system_user"}) {
     catalog.builtin_function(name);
   }
   for (const char* name : {"f", "volatile_fn", "dblink"}) catalog.user_function("public", name);
   catalog.user_function("app", "trim_it");
-  for (const char* name : {"=", "<>", "<", "<=", ">", ">=", "+", "-", "*", "/", "%", "||", "~~", "!~~", "~~*", "!~~*",
-                           "~", "~*", "!~", "!~*", "->", "->>", "#>", "@>", "<@", "?", "&&", "@@"}) {
+  for (const char* name :
+       {"=",   "<>",   "<", "<=", ">",  ">=",  "+",  "-",   "*",  "/",  "%",  "||", "~~", "!~~",
+        "~~*", "!~~*", "~", "~*", "!~", "!~*", "->", "->>", "#>", "@>", "<@", "?",  "&&", "@@"}) {
     catalog.builtin_operator(name);
   }
   catalog.add(FactKind::Operator, "===", {"public", false, false, false});
@@ -54,7 +73,8 @@ FakeCatalog database() {
   catalog.add(FactKind::Relation, "good_v", {"public", true, false, false, true});
   catalog.add(FactKind::Function, "stable_fn", {"public", true, false, false, true, true});
   catalog.add(FactKind::Function, "stable_too", {"app", true, false, false, true, true});
-  catalog.add(FactKind::Function, "path_fn", {"public", true, false, false, true, true, "napp\nnother"});
+  catalog.add(FactKind::Function, "path_fn",
+              {"public", true, false, false, true, true, "napp\nnother"});
   catalog.add(FactKind::Operator, "%%%", {"public", true, false, false, true});
   catalog.add(FactKind::Type, "tidy", {"public", true, false, false, true});
   catalog.close();
@@ -62,7 +82,7 @@ FakeCatalog database() {
 }
 
 class RouteSql : public testing::Test {
- protected:
+protected:
   Target route_sql(const std::string& words, const std::string& sql) {
     SessionRouting session;
     PolicySettings settings;
@@ -97,7 +117,8 @@ TEST_F(RouteSql, EveryRow) {
       if (!*holds) continue;
       expected.resize(last);
     }
-    const Target target = route_sql(line.substr(0, first), line.substr(first + 1, second - first - 1));
+    const Target target =
+        route_sql(line.substr(0, first), line.substr(first + 1, second - first - 1));
     EXPECT_EQ(target_text(target), expected) << "line " << line_number << ": " << line;
     ++rows;
   }
@@ -127,8 +148,8 @@ TEST_F(RouteSql, Effects) {
       {"SELECT * FROM v", false, true, false, false},
       {"SELECT * FROM logs", false, false, false, false},
       {"SELECT * FROM pg_class", false, false, false, false},
-      {"SELECT relname FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace", false,
-       false, false, false},
+      {"SELECT relname FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace",
+       false, false, false, false},
       {"SELECT pg_advisory_xact_lock(1)", false, false, false, false},
       {"SELECT setseed(0.5)", false, true, false, false},
       {"SELECT set_config('work_mem', '1MB', false)", false, false, false, false},
@@ -224,11 +245,12 @@ TEST_F(RouteSql, TempNames) {
     const lb::Effects result = effects(facts_, resolved_);
     std::string told = result.temp_unclear ? "?" : "-";
     for (const NamedEffect& named : result.named) {
-      if (named.change == NamedChange::CreateTemp) told = std::string(named.name) + (result.temp_unclear ? "?" : "");
+      if (named.change == NamedChange::CreateTemp)
+        told = std::string(named.name) + (result.temp_unclear ? "?" : "");
     }
     EXPECT_EQ(told, expected) << sql;
   }
 }
 
-}  // namespace
-}  // namespace weir::lb
+} // namespace
+} // namespace weir::lb

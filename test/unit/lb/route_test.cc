@@ -1,4 +1,5 @@
-// Runs test/tables/route.tsv, and properties that hold for every kind of statement and every state of a session.
+// Runs test/tables/route.tsv, and properties that hold for every kind of statement and every state
+// of a session.
 #include "lb/route.h"
 
 #include <gtest/gtest.h>
@@ -93,12 +94,16 @@ void apply_flag(Statement& statement, const std::string& flag) {
       {"pg_temp", [&] { statement.mentions_temp = true; }},
       {"now", [&] { statement.now_like = true; }},
       {"opaque", [&] { statement.opaque_effects = true; }},
-      {"writes", [&] { statement.written_relations.push_back({"", "t"}); }},
+      {"writes",
+       [&] {
+         statement.written_relations.push_back({"", "t"});
+       }},
       {"set_config", [&] { add_set(statement, "work_mem"); }},
       {"ro", [&] { statement.transaction.read_only = Tristate::Yes; }},
       {"rw", [&] { statement.transaction.read_only = Tristate::No; }},
       {"rc", [&] { statement.transaction.isolation = TransactionModes::Isolation::ReadCommitted; }},
-      {"rr", [&] { statement.transaction.isolation = TransactionModes::Isolation::RepeatableRead; }},
+      {"rr",
+       [&] { statement.transaction.isolation = TransactionModes::Isolation::RepeatableRead; }},
       {"ser", [&] { statement.transaction.isolation = TransactionModes::Isolation::Serializable; }},
       {"deferrable", [&] { statement.transaction.deferrable = Tristate::Yes; }},
       {"chain", [&] { statement.transaction.chain = true; }},
@@ -186,7 +191,8 @@ Text parse_text(const std::string& source) {
     if (hint == "standby") text.facts.hint.kind = Hint::Kind::Standby;
     if (hint.starts_with("node=")) text.facts.hint = {Hint::Kind::Node, std::stoi(hint.substr(5))};
   }
-  for (const std::string& word : split(rest, ';')) text.facts.statements.push_back(parse_statement(word));
+  for (const std::string& word : split(rest, ';'))
+    text.facts.statements.push_back(parse_statement(word));
   if (marks.starts_with("%")) text.primary_pattern = true;
   const std::string mark = split(marks + " ", ' ').front();
   if (mark == "@!") {
@@ -197,12 +203,14 @@ Text parse_text(const std::string& source) {
   return text;
 }
 
-Target route_texts(const std::vector<Text>& texts, const SessionRouting& session, const Policy& policy) {
+Target route_texts(const std::vector<Text>& texts, const SessionRouting& session,
+                   const Policy& policy) {
   std::vector<RouteItem> items;
   for (const Text& text : texts) {
     const bool executes = text.executed.has_value();
-    items.push_back({&text.facts, &text.resolved, text.primary_pattern, executes ? &*text.executed : nullptr,
-                     executes ? &text.executed_resolved : nullptr, text.not_executed, text.kept_by_write});
+    items.push_back(
+        {&text.facts, &text.resolved, text.primary_pattern, executes ? &*text.executed : nullptr,
+         executes ? &text.executed_resolved : nullptr, text.not_executed, text.kept_by_write});
   }
   return route(items, session, policy);
 }
@@ -215,7 +223,8 @@ struct Case {
 
 Case parse_case(const std::string& session, const std::string& exchange) {
   Case result;
-  for (const std::string& word : split(session, ' ')) apply_session_word(result.session, result.settings, word);
+  for (const std::string& word : split(session, ' '))
+    apply_session_word(result.session, result.settings, word);
   if (exchange == "nothing") return result;
   for (const std::string& text : split(exchange, '|')) result.texts.push_back(parse_text(text));
   return result;
@@ -238,7 +247,8 @@ TEST(RouteTable, EveryRow) {
     ASSERT_NE(second, std::string::npos) << "line " << line_number;
     const std::string expected = line.substr(second + 1);
     try {
-      const Case one = parse_case(line.substr(0, first), line.substr(first + 1, second - first - 1));
+      const Case one =
+          parse_case(line.substr(0, first), line.substr(first + 1, second - first - 1));
       EXPECT_EQ(target_text(route_case(one)), expected) << "line " << line_number << ": " << line;
     } catch (const std::exception& error) {
       ADD_FAILURE() << "line " << line_number << ": " << error.what();
@@ -253,7 +263,8 @@ Target route_one(const std::string& session, const std::string& exchange) {
 }
 
 bool is_read(StatementKind kind) {
-  return kind == StatementKind::Empty || kind == StatementKind::Select || kind == StatementKind::CopyOut;
+  return kind == StatementKind::Empty || kind == StatementKind::Select ||
+         kind == StatementKind::CopyOut;
 }
 
 TEST(Route, NoKindButReadsLeavesThePrimaryOutsideABlock) {
@@ -274,7 +285,8 @@ TEST(Route, NoSecondStatementMakesAReadOfAWrite) {
     for (const auto& [second, second_kind] : kKinds) {
       for (const char* joint : {";", "|"}) {
         const Target target = route_one("-", first + joint + second);
-        const bool block = first_kind == StatementKind::Begin && is_read(second_kind) && second_kind != StatementKind::Empty;
+        const bool block = first_kind == StatementKind::Begin && is_read(second_kind) &&
+                           second_kind != StatementKind::Empty;
         if (block || (is_read(first_kind) && is_read(second_kind))) {
           EXPECT_EQ(target.scope, Scope::AnyReadable) << first << joint << second;
         } else if (target.scope != Scope::Local) {
@@ -297,12 +309,13 @@ TEST(Route, AnOpenBlockOnThePrimaryKeepsEverything) {
 }
 
 TEST(Route, AFailedBlockOnAStandbyKeepsEverySingleStatement) {
-  for (const auto& [word, kind] : kKinds) EXPECT_EQ(route_one("E standby", word).scope, Scope::SameNode) << word;
+  for (const auto& [word, kind] : kKinds)
+    EXPECT_EQ(route_one("E standby", word).scope, Scope::SameNode) << word;
 }
 
 TEST(Route, FewKindsStayInABlockOnAStandby) {
-  const std::vector<std::string> stay = {"empty", "select", "copyq", "commit", "rollback", "savepoint", "release",
-                                         "rollbackto"};
+  const std::vector<std::string> stay = {"empty",    "select",    "copyq",   "commit",
+                                         "rollback", "savepoint", "release", "rollbackto"};
   for (const auto& [word, kind] : kKinds) {
     if (kind == StatementKind::PoolShow) continue;
     const Target target = route_one("T standby", word);
@@ -317,10 +330,13 @@ TEST(Route, FewKindsStayInABlockOnAStandby) {
 }
 
 TEST(Route, StickyReasonsKeepReadsOnThePrimaryInEveryForm) {
-  for (const char* word : {"temp", "opaque", "cursor", "listening", "strings", "encoding", "replication", "writes",
-                           "effects", "pinned", "off", "serializable", "readskept"}) {
-    for (const char* exchange : {"select", "copyq", "explain:of_select", "execute:p => prepare/select", "show:server_version", "select; select", "select | select",
-                                 "begin:ro,rc", "begin:ro,rc; select", "<standby> select", "<node=1> select"}) {
+  for (const char* word :
+       {"temp", "opaque", "cursor", "listening", "strings", "encoding", "replication", "writes",
+        "effects", "pinned", "off", "serializable", "readskept"}) {
+    for (const char* exchange :
+         {"select", "copyq", "explain:of_select", "execute:p => prepare/select",
+          "show:server_version", "select; select", "select | select", "begin:ro,rc",
+          "begin:ro,rc; select", "<standby> select", "<node=1> select"}) {
       EXPECT_EQ(route_one(word, exchange).scope, Scope::Primary) << word << ": " << exchange;
     }
   }
@@ -332,22 +348,45 @@ TEST(Route, OnlyBlocksThatAStandbyCouldGetAreHeld) {
     const char* statement;
     bool held;
   };
-  for (const Row& row : {Row{"-", "begin", true}, Row{"-", "begin:ro", true}, Row{"-", "begin:rc", true}, Row{"-", "begin:deferrable", true},
-                         Row{"-", "begin:rw", false}, Row{"-", "begin:rr", false}, Row{"-", "begin:ser", false}, Row{"-", "begin:opaque", false},
-                         Row{"-", "select", false}, Row{"-", "commit", false}, Row{"off", "begin", false}, Row{"unusual", "begin", false},
-                         Row{"unusual", "begin:rc", true}, Row{"serializable", "begin:rc", false}, Row{"temp", "begin", false}, Row{"opaque", "begin:ro", false},
-                         Row{"cursor", "begin", false}, Row{"listening", "begin", false}, Row{"strings", "begin", false}, Row{"encoding", "begin", false},
-                         Row{"replication", "begin", false}, Row{"writes", "begin", false}, Row{"T", "begin", false}, Row{"E", "begin", false},
-                         Row{"kept", "begin", false}, Row{"kept", "begin:ro", true}, Row{"readskept", "begin:ro", false}}) {
+  for (const Row& row : {Row{"-", "begin", true},
+                         Row{"-", "begin:ro", true},
+                         Row{"-", "begin:rc", true},
+                         Row{"-", "begin:deferrable", true},
+                         Row{"-", "begin:rw", false},
+                         Row{"-", "begin:rr", false},
+                         Row{"-", "begin:ser", false},
+                         Row{"-", "begin:opaque", false},
+                         Row{"-", "select", false},
+                         Row{"-", "commit", false},
+                         Row{"off", "begin", false},
+                         Row{"unusual", "begin", false},
+                         Row{"unusual", "begin:rc", true},
+                         Row{"serializable", "begin:rc", false},
+                         Row{"temp", "begin", false},
+                         Row{"opaque", "begin:ro", false},
+                         Row{"cursor", "begin", false},
+                         Row{"listening", "begin", false},
+                         Row{"strings", "begin", false},
+                         Row{"encoding", "begin", false},
+                         Row{"replication", "begin", false},
+                         Row{"writes", "begin", false},
+                         Row{"T", "begin", false},
+                         Row{"E", "begin", false},
+                         Row{"kept", "begin", false},
+                         Row{"kept", "begin:ro", true},
+                         Row{"readskept", "begin:ro", false}}) {
     const Case one = parse_case(row.session, row.statement);
     const Policy policy = std::move(compile_policy(one.settings)).value();
-    EXPECT_EQ(may_hold(one.texts[0].facts.statements[0], one.session, policy), row.held) << row.session << ": " << row.statement;
+    EXPECT_EQ(may_hold(one.texts[0].facts.statements[0], one.session, policy), row.held)
+        << row.session << ": " << row.statement;
   }
 }
 
 TEST(Route, FeaturesOfAStatementKeepItOnThePrimary) {
-  for (const char* flag : {"locks", "cte", "into", "temp", "pg_temp", "opaque", "writes", "set_config"}) {
-    for (const char* kind : {"select:", "copyq:", "explain:of_select,", "execute:p => select:", "execute:p => prepare/select:"}) {
+  for (const char* flag :
+       {"locks", "cte", "into", "temp", "pg_temp", "opaque", "writes", "set_config"}) {
+    for (const char* kind : {"select:", "copyq:", "explain:of_select,",
+                             "execute:p => select:", "execute:p => prepare/select:"}) {
       const std::string word = std::string(kind) + flag;
       EXPECT_EQ(route_one("-", word).scope, Scope::Primary) << word;
       EXPECT_EQ(route_one("-", "select | " + word).scope, Scope::Primary) << word;
@@ -387,5 +426,5 @@ TEST(Reasons, EachHasANameAndAText) {
   EXPECT_STREQ(reason_text(static_cast<Reason>(255)), "?");
 }
 
-}  // namespace
-}  // namespace weir::lb
+} // namespace
+} // namespace weir::lb

@@ -26,23 +26,36 @@ inline std::vector<std::string> split(const std::string& text, char separator) {
   return parts;
 }
 
-inline void apply_session_word(SessionRouting& session, PolicySettings& settings, const std::string& word) {
+inline void apply_session_word(SessionRouting& session, PolicySettings& settings,
+                               const std::string& word) {
   const std::map<std::string, std::function<void()>> words = {
       {"-", [] {}},
       {"T", [&] { session.transaction_status = 'T'; }},
       {"E", [&] { session.transaction_status = 'E'; }},
       {"standby", [&] { session.block_on_standby = true; }},
-      {"held", [&] { session.transaction_status = 'T'; session.block_held = true; }},
+      {"held",
+       [&] {
+         session.transaction_status = 'T';
+         session.block_held = true;
+       }},
       {"ro", [&] { session.block_modes.read_only = parser::Tristate::Yes; }},
       {"rw", [&] { session.block_modes.read_only = parser::Tristate::No; }},
-      {"rr", [&] { session.block_modes.isolation = parser::TransactionModes::Isolation::RepeatableRead; }},
-      {"aside", [&] { session.transaction_status = 'T'; session.reads_aside = true; }},
+      {"rr",
+       [&] {
+         session.block_modes.isolation = parser::TransactionModes::Isolation::RepeatableRead;
+       }},
+      {"aside",
+       [&] {
+         session.transaction_status = 'T';
+         session.reads_aside = true;
+       }},
       {"kept", [&] { session.transactions_kept = true; }},
       {"readskept", [&] { session.reads_kept = true; }},
       {"unusual", [&] { session.unusual_isolation = true; }},
       {"serializable", [&] { session.unusual_isolation = session.serializable_default = true; }},
       {"temp", [&] { session.may_have_temp = true; }},
-      {"tempx", [&] {
+      {"tempx",
+       [&] {
          session.may_have_temp = session.temp_names_known = true;
          session.temp_names = {"x", "t", "text"};
        }},
@@ -52,10 +65,16 @@ inline void apply_session_word(SessionRouting& session, PolicySettings& settings
       {"strings", [&] { session.nonstandard_strings = true; }},
       {"encoding", [&] { session.unsafe_encoding = true; }},
       {"replication", [&] { session.replication = true; }},
-      {"writes", [&] { session.unverified_writes.push_back({"", "t"}); }},
+      {"writes",
+       [&] {
+         session.unverified_writes.push_back({"", "t"});
+       }},
       {"effects", [&] { session.unverified_effects = true; }},
       {"pinned", [&] { session.pinned = true; }},
-      {"timezone", [&] { session.session_parameters = {"application_name", "timezone"}; }},
+      {"timezone",
+       [&] {
+         session.session_parameters = {"application_name", "timezone"};
+       }},
       {"off", [&] { settings.load_balance_mode = false; }},
   };
   const auto found = words.find(word);
@@ -74,4 +93,4 @@ inline std::string target_text(const Target& target) {
   return text;
 }
 
-}  // namespace weir::lb
+} // namespace weir::lb

@@ -14,17 +14,20 @@ namespace {
 std::string use_of(const std::string& sql, bool told = false) {
   FakeCatalog catalog;
   catalog.table("public", "plain");
-  catalog.add(shmem::FactKind::Relation, "serial", {"public", true, true, false, false, false, {}, true, true, false});
+  catalog.add(shmem::FactKind::Relation, "serial",
+              {"public", true, true, false, false, false, {}, true, true, false});
   catalog.view("public", "a_view");
   catalog.user_function("public", "mine");
-  for (const char* name : {"nextval", "setval", "currval", "lastval", "lower", "now"}) catalog.builtin_function(name);
+  for (const char* name : {"nextval", "setval", "currval", "lastval", "lower", "now"})
+    catalog.builtin_function(name);
   catalog.add_nothing(shmem::FactKind::Function, "");
   const Policy policy;
   const std::vector<std::string> path{"public"};
   const parser::StatementFacts facts = parser::classify(sql);
   const Resolved resolved = resolve(facts, {"db", path, true, false}, policy, catalog);
   const SequenceUse use = sequence_use(facts, resolved, told);
-  return std::string(use.draws ? "d" : "") + (use.asks ? "a" : "") + (use.named ? "n" : "") + (use.draws && !use.certain ? "?" : "");
+  return std::string(use.draws ? "d" : "") + (use.asks ? "a" : "") + (use.named ? "n" : "") +
+         (use.draws && !use.certain ? "?" : "");
 }
 
 TEST(SequenceUse, by_statement) {
@@ -32,7 +35,8 @@ TEST(SequenceUse, by_statement) {
     const char* sql;
     const char* use;
   } const cases[] = {
-      // User-defined functions of which the catalogue does not say that they are harmless count as both.
+      // User-defined functions of which the catalogue does not say that they are harmless count as
+      // both.
       {"SELECT 1", ""},
       {"SELECT x FROM plain", ""},
       {"SELECT lower(x) FROM plain", ""},
@@ -83,5 +87,5 @@ TEST(SequenceUse, by_statement) {
   EXPECT_EQ(use_of("EXECUTE s", true), "");
 }
 
-}  // namespace
-}  // namespace weir::lb
+} // namespace
+} // namespace weir::lb

@@ -13,7 +13,7 @@ namespace weir::lb {
 
 // Answers what it was told; everything else is not known, or, once `closed`, known not to exist.
 class FakeCatalog : public shmem::CatalogView {
- public:
+public:
   struct Object {
     std::string schema;
     bool plain = false;
@@ -36,7 +36,8 @@ class FakeCatalog : public shmem::CatalogView {
 
   // Shorthands.
   void table(const std::string& schema, const std::string& name) {
-    add(shmem::FactKind::Relation, name, {schema, true, true, false, false, false, {}, true, true, true});
+    add(shmem::FactKind::Relation, name,
+        {schema, true, true, false, false, false, {}, true, true, true});
   }
   void view(const std::string& schema, const std::string& name) {
     add(shmem::FactKind::Relation, name, {schema, false, false, false});
@@ -51,19 +52,21 @@ class FakeCatalog : public shmem::CatalogView {
     add(shmem::FactKind::Operator, name, {"pg_catalog", false, false, true});
   }
 
-  shmem::CatalogAnswer find(std::string_view database, shmem::FactKind kind, std::string_view name) const override {
+  shmem::CatalogAnswer find(std::string_view database, shmem::FactKind kind,
+                            std::string_view name) const override {
     if (database != "db") return {};
     const auto found = objects_.find({kind, std::string(name)});
     if (found == objects_.end()) return {closed_ ? shmem::Known::Yes : shmem::Known::Unknown, {}};
     shmem::CatalogAnswer answer{shmem::Known::Yes, {}};
     for (const Object& object : found->second) {
-      answer.schemas.push_back({object.schema, object.plain, object.plain_to_write, object.builtin, object.quiet,
-                                object.late, object.path_doubts, object.reads_itself, object.writes_itself, object.draws_nothing, object.tells_time});
+      answer.schemas.push_back({object.schema, object.plain, object.plain_to_write, object.builtin,
+                                object.quiet, object.late, object.path_doubts, object.reads_itself,
+                                object.writes_itself, object.draws_nothing, object.tells_time});
     }
     return answer;
   }
 
- private:
+private:
   std::map<std::pair<shmem::FactKind, std::string>, std::vector<Object>> objects_;
   bool closed_ = false;
 };
@@ -80,4 +83,4 @@ inline parser::StatementFacts facts_of(parser::Statement statement) {
   return facts;
 }
 
-}  // namespace weir::lb
+} // namespace weir::lb

@@ -14,7 +14,9 @@ using Children = std::vector<int>;
 
 const PoolName pool_of_ask{"d", "u", 0};
 
-LedgerPlan plan(int children = 4, int leases = 16) { return {children, leases}; }
+LedgerPlan plan(int children = 4, int leases = 16) {
+  return {children, leases};
+}
 
 std::vector<CallIn> call_ins(Ledger& ledger, int slot, std::int64_t now) {
   std::vector<CallIn> calls;
@@ -164,7 +166,8 @@ TEST(Ledger, who_stops_waiting_is_in_nobodys_way) {
   ledger->stop_waiting(1, gone.wait);
   ledger->stop_waiting(1, gone.wait);
   ledger->stop_waiting(1, -1);
-  EXPECT_TRUE(call_ins(*ledger, 0, 101).empty()) << "what was called in for it is not asked for any more";
+  EXPECT_TRUE(call_ins(*ledger, 0, 101).empty())
+      << "what was called in for it is not asked for any more";
   ledger->give_back(0, held.lease, 110);
   ask.since = 200;
   EXPECT_EQ(ask.of(*ledger, 2).outcome, Outcome::Done);
@@ -209,7 +212,8 @@ TEST(Ledger, a_connection_changes_hands) {
   ledger->mark_idle(0, held.lease, 2);
   ask.since = 100;
   const auto waits = ask.of(*ledger, 1);
-  EXPECT_EQ(ledger->adopt(1, 0, held.lease, pool_of_ask, waits.wait, 100).outcome, Outcome::Refused) << "it was not given";
+  EXPECT_EQ(ledger->adopt(1, 0, held.lease, pool_of_ask, waits.wait, 100).outcome, Outcome::Refused)
+      << "it was not given";
   ledger->hand_over(0, held.lease, 101);
   EXPECT_FALSE(ledger->adopted(0, held.lease));
   EXPECT_EQ(ledger->leased_on(0), 1);
@@ -221,7 +225,8 @@ TEST(Ledger, a_connection_changes_hands) {
   EXPECT_EQ(ledger->audit(), "");
   EXPECT_TRUE(ledger->adopted(0, held.lease));
   EXPECT_FALSE(ledger->adopted(0, held.lease)) << "said once";
-  EXPECT_EQ(ledger->adopt(2, 0, held.lease, pool_of_ask, -1, 103).outcome, Outcome::Refused) << "nor can it be taken twice";
+  EXPECT_EQ(ledger->adopt(2, 0, held.lease, pool_of_ask, -1, 103).outcome, Outcome::Refused)
+      << "nor can it be taken twice";
   Wakes wakes;
   EXPECT_EQ(ledger->reclaim(1, 110, wakes), Outcome::Done);
   EXPECT_EQ(ledger->orphans().at(0).backend_pid, 4711) << "its backend's pid goes along";
@@ -302,8 +307,13 @@ TEST(Ledger, limits_set_at_run_time) {
   const std::uint64_t before = ledger->overrides_epoch();
   ASSERT_EQ(ledger->set_override(user), Outcome::Done);
   EXPECT_NE(ledger->overrides_epoch(), before);
-  AcquireRequest request{.pool = {"d", "u", 0}, .limits = limits(1), .overrides_epoch = before, .since_ms = 1, .demand = {}};
-  EXPECT_EQ(ledger->acquire(0, request, 1).outcome, Outcome::Stale) << "a limit that was just set cannot be missed";
+  AcquireRequest request{.pool = {"d", "u", 0},
+                         .limits = limits(1),
+                         .overrides_epoch = before,
+                         .since_ms = 1,
+                         .demand = {}};
+  EXPECT_EQ(ledger->acquire(0, request, 1).outcome, Outcome::Stale)
+      << "a limit that was just set cannot be missed";
   std::vector<Override> all;
   std::uint64_t epoch = 0;
   ASSERT_TRUE(ledger->read_overrides(all, epoch));
@@ -333,7 +343,8 @@ TEST(Ledger, limits_set_at_run_time) {
   EXPECT_EQ(ledger->set_override(user), Outcome::Full);
   user.user = "3";
   EXPECT_EQ(ledger->set_override(user), Outcome::Done);
-  EXPECT_EQ(ledger->set_override({OverrideKind::Database, "more", "", {}}), Outcome::Done) << "taking away needs no room";
+  EXPECT_EQ(ledger->set_override({OverrideKind::Database, "more", "", {}}), Outcome::Done)
+      << "taking away needs no room";
 }
 
 TEST(Ledger, a_lowered_limit_marks_what_is_over_it) {
@@ -403,7 +414,7 @@ TEST(Ledger, a_dead_childs_leases_count_until_their_backends_are_gone) {
   EXPECT_NE(fresh.lease, a.lease);
   EXPECT_EQ(woken(ledger->free_orphan(1, a.lease, 40)), Children{0});
   ledger->free_orphan(1, a.lease, 40);
-  ledger->free_orphan(1, fresh.lease, 40);  // is none
+  ledger->free_orphan(1, fresh.lease, 40); // is none
   EXPECT_EQ(ledger->orphans().size(), 1U);
   EXPECT_EQ(ask.of(*ledger, 0, 41).outcome, Outcome::Done);
   EXPECT_EQ(ledger->audit(), "");
@@ -426,5 +437,5 @@ TEST(Ledger, an_unused_ledger_costs_next_to_nothing) {
   EXPECT_LE(pages(), 40U) << "rows of children that do nothing are not touched";
 }
 
-}  // namespace
-}  // namespace weir::ledger
+} // namespace
+} // namespace weir::ledger

@@ -35,11 +35,12 @@ void stop_there(Step step) {
   if (step == the_step) raise(SIGSTOP);
 }
 
-std::int64_t now_ms() { return monotonic_milliseconds(monotonic_now()); }
+std::int64_t now_ms() {
+  return monotonic_milliseconds(monotonic_now());
+}
 
 // A process that dies at STEP while it does WORK in slot 1.
-template <typename Work>
-void die_at(Ledger& ledger, Step step, Work work) {
+template <typename Work> void die_at(Ledger& ledger, Step step, Work work) {
   Fork process([&] {
     the_step = step;
     LedgerTest::hook(ledger, die_there);
@@ -49,7 +50,8 @@ void die_at(Ledger& ledger, Step step, Work work) {
 }
 
 TEST(LedgerProcesses, who_dies_with_the_mutex_leaves_sums_that_are_made_right) {
-  for (const Step step : {Step::Locked, Step::NameWritten, Step::RowFilled, Step::RowHeld, Step::Summed}) {
+  for (const Step step :
+       {Step::Locked, Step::NameWritten, Step::RowFilled, Step::RowHeld, Step::Summed}) {
     SCOPED_TRACE(static_cast<int>(step));
     SharedLedger ledger({4, 16});
     Ask ask{.limits = limits(2)};
@@ -64,7 +66,8 @@ TEST(LedgerProcesses, who_dies_with_the_mutex_leaves_sums_that_are_made_right) {
     Wakes wakes;
     EXPECT_EQ(ledger->reclaim(1, 10, wakes), Outcome::Done);
     EXPECT_EQ(ledger->orphans().size(), took ? 1U : 0U);
-    for (const Orphan& orphan : ledger->orphans()) ledger->free_orphan(orphan.slot, orphan.lease, 11);
+    for (const Orphan& orphan : ledger->orphans())
+      ledger->free_orphan(orphan.slot, orphan.lease, 11);
     EXPECT_EQ(ledger->leased_on(0), took ? 1 : 2);
     EXPECT_EQ(ledger->audit(), "");
   }
@@ -162,13 +165,16 @@ struct Hello {
   std::int32_t user;
 };
 
-Limits hammer_limits() { return limits(3, 5, 4, 5); }
+Limits hammer_limits() {
+  return limits(3, 5, 4, 5);
+}
 
-// A child: takes, keeps, gives, closes and gives back, at random. Each connection is a socket that the server (the parent) counts;
-// it is given back when the server has closed its end.
+// A child: takes, keeps, gives, closes and gives back, at random. Each connection is a socket that
+// the server (the parent) counts; it is given back when the server has closed its end.
 class Hammer {
- public:
-  Hammer(Ledger& ledger, int slot, int server, std::uint64_t seed) : ledger_(ledger), slot_(slot), server_(server), random_(seed) {}
+public:
+  Hammer(Ledger& ledger, int slot, int server, std::uint64_t seed)
+      : ledger_(ledger), slot_(slot), server_(server), random_(seed) {}
 
   [[noreturn]] void run() {
     while (true) {
@@ -177,11 +183,11 @@ class Hammer {
       }
       std::erase_if(connections_, [&](Connection& connection) { return handle(connection); });
       if (random_.next() % 5 == 0) answer();
-      usleep(static_cast<useconds_t>(50 + random_.next() % 500));  // the machine may be small
+      usleep(static_cast<useconds_t>(50 + random_.next() % 500)); // the machine may be small
     }
   }
 
- private:
+private:
   struct Connection {
     LeaseId lease;
     UniqueFd fd;
@@ -189,7 +195,10 @@ class Hammer {
   };
 
   void take(int user) {
-    Ask ask{.user = std::to_string(user), .limits = hammer_limits(), .since = now_ms(), .wait = wait_[static_cast<std::size_t>(user)]};
+    Ask ask{.user = std::to_string(user),
+            .limits = hammer_limits(),
+            .since = now_ms(),
+            .wait = wait_[static_cast<std::size_t>(user)]};
     ask.may_wait = random_.next() % 2 == 0;
     const auto result = ask.of(ledger_, slot_, now_ms());
     wait_[static_cast<std::size_t>(user)] = result.wait;
@@ -244,7 +253,8 @@ class Hammer {
     std::vector<CallIn> calls;
     if (!ledger_.call_ins(slot_, now_ms(), calls)) return;
     for (Connection& connection : connections_) {
-      if (!connection.closing && !calls.empty() && calls.front().lease == connection.lease) close(connection);
+      if (!connection.closing && !calls.empty() && calls.front().lease == connection.lease)
+        close(connection);
     }
     for (WaitId& wait : wait_) {
       if (random_.next() % 20 == 0) ledger_.stop_waiting(slot_, std::exchange(wait, -1));
@@ -261,7 +271,7 @@ class Hammer {
 
 // Counts its connections, and knows by itself when there are too many.
 class CountingServer {
- public:
+public:
   CountingServer() {
     std::array<int, 2> pair{};
     if (socketpair(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0, pair.data()) != 0) std::abort();
@@ -275,7 +285,8 @@ class CountingServer {
     inbox_.reset();
   }
 
-  // One look at everything. A connection that ended is closed before a new one is let in: it may be given back only after that.
+  // One look at everything. A connection that ended is closed before a new one is let in: it may be
+  // given back only after that.
   void turn() {
     while (true) {
       drop_ended();
@@ -297,7 +308,7 @@ class CountingServer {
   int most = 0;
   bool over = false;
 
- private:
+private:
   struct Connection {
     UniqueFd fd;
     Hello hello;
@@ -319,7 +330,8 @@ class CountingServer {
     message.msg_iovlen = 1;
     message.msg_control = control.data();
     message.msg_controllen = control.size();
-    if (recvmsg(inbox_.get(), &message, MSG_DONTWAIT) != static_cast<ssize_t>(sizeof hello)) return false;
+    if (recvmsg(inbox_.get(), &message, MSG_DONTWAIT) != static_cast<ssize_t>(sizeof hello))
+      return false;
     int fd = -1;
     std::memcpy(&fd, CMSG_DATA(CMSG_FIRSTHDR(&message)), sizeof fd);
     connections_.push_back({UniqueFd(fd), hello});
@@ -331,7 +343,8 @@ class CountingServer {
   void check(const Hello& newest) {
     const auto all = static_cast<std::int32_t>(connections_.size());
     std::int32_t of_user = 0;
-    for (const auto& connection : connections_) of_user += connection.hello.user == newest.user ? 1 : 0;
+    for (const auto& connection : connections_)
+      of_user += connection.hello.user == newest.user ? 1 : 0;
     most = std::max(most, static_cast<int>(all));
     over = over || all > hammer_limits().database || of_user > hammer_limits().pool_size;
   }
@@ -359,7 +372,10 @@ TEST(LedgerProcesses, no_sample_is_over_a_limit_while_children_compete_and_are_k
   const Deadline too_long;
   std::int64_t next_kill = now_ms() + 20;
   int kills = 0;
-  const auto seen_enough = [&] { return now_ms() >= end && kills > 10 && server.total > 100 && server.most >= hammer_limits().database; };
+  const auto seen_enough = [&] {
+    return now_ms() >= end && kills > 10 && server.total > 100 &&
+           server.most >= hammer_limits().database;
+  };
   while (!seen_enough() && !server.over && !too_long.over()) {
     server.wait();
     server.turn();
@@ -370,13 +386,16 @@ TEST(LedgerProcesses, no_sample_is_over_a_limit_while_children_compete_and_are_k
     kill(children[static_cast<std::size_t>(slot)]->pid(), SIGKILL);
     children[static_cast<std::size_t>(slot)]->wait();
     ++kills;
-    // As the parent does it: the leases become orphans, and are freed when the server has none of its connections any more.
+    // As the parent does it: the leases become orphans, and are freed when the server has none of
+    // its connections any more.
     Wakes wakes;
     const Deadline deadline;
-    while (ledger->reclaim(slot, now_ms(), wakes) != Outcome::Done && !deadline.over()) server.turn();
+    while (ledger->reclaim(slot, now_ms(), wakes) != Outcome::Done && !deadline.over())
+      server.turn();
     do server.turn();
     while (server.has_of(slot) && !deadline.over());
-    for (const Orphan& orphan : ledger->orphans()) ledger->free_orphan(orphan.slot, orphan.lease, now_ms());
+    for (const Orphan& orphan : ledger->orphans())
+      ledger->free_orphan(orphan.slot, orphan.lease, now_ms());
     start(slot);
   }
   EXPECT_FALSE(server.over);
@@ -388,10 +407,11 @@ TEST(LedgerProcesses, no_sample_is_over_a_limit_while_children_compete_and_are_k
     Wakes wakes;
     ASSERT_EQ(ledger->reclaim(slot, now_ms(), wakes), Outcome::Done);
   }
-  for (const Orphan& orphan : ledger->orphans()) ledger->free_orphan(orphan.slot, orphan.lease, now_ms());
+  for (const Orphan& orphan : ledger->orphans())
+    ledger->free_orphan(orphan.slot, orphan.lease, now_ms());
   EXPECT_EQ(ledger->leased_on(0), 0) << "nothing is lost";
   EXPECT_EQ(ledger->audit(), "");
 }
 
-}  // namespace
-}  // namespace weir::ledger
+} // namespace
+} // namespace weir::ledger

@@ -11,14 +11,17 @@
 
 namespace weir::ledger {
 
-// The ledger's friend: sets the hook that runs at places in the middle, in this process and in those forked from it.
+// The ledger's friend: sets the hook that runs at places in the middle, in this process and in
+// those forked from it.
 struct LedgerTest {
   static void hook(Ledger& ledger, detail::StepHook step) { ledger.hook_ = step; }
 };
 
 class SharedLedger {
- public:
-  explicit SharedLedger(LedgerPlan plan) : bytes_(Ledger::bytes(plan)), memory_(map(bytes_)), ledger_(Ledger::create({memory_, bytes_}, plan)) {}
+public:
+  explicit SharedLedger(LedgerPlan plan)
+      : bytes_(Ledger::bytes(plan)), memory_(map(bytes_)),
+        ledger_(Ledger::create({memory_, bytes_}, plan)) {}
   ~SharedLedger() { munmap(memory_, bytes_); }
   SharedLedger(const SharedLedger&) = delete;
   SharedLedger& operator=(const SharedLedger&) = delete;
@@ -27,9 +30,10 @@ class SharedLedger {
   std::byte* memory() const { return memory_; }
   std::size_t bytes() const { return bytes_; }
 
- private:
+private:
   static std::byte* map(std::size_t bytes) {
-    void* memory = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    void* memory = mmap(nullptr, bytes, PROT_READ | PROT_WRITE,
+                        MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     if (memory == MAP_FAILED) std::abort();
     return static_cast<std::byte*>(memory);
   }
@@ -39,7 +43,8 @@ class SharedLedger {
   Ledger ledger_;
 };
 
-inline Limits limits(std::int32_t pool, std::int32_t database = kNoLimit, std::int32_t user = kNoLimit, std::int32_t node = kNoLimit) {
+inline Limits limits(std::int32_t pool, std::int32_t database = kNoLimit,
+                     std::int32_t user = kNoLimit, std::int32_t node = kNoLimit) {
   return {pool, 0, 0, database, user, node};
 }
 
@@ -73,6 +78,8 @@ struct Ask {
   }
 };
 
-inline std::vector<int> woken(const Wakes& wakes) { return {wakes.children, wakes.children + wakes.count}; }
+inline std::vector<int> woken(const Wakes& wakes) {
+  return {wakes.children, wakes.children + wakes.count};
+}
 
-}  // namespace weir::ledger
+} // namespace weir::ledger

@@ -27,10 +27,11 @@ TEST(agreed_nodes, a_failure_counts_when_it_is_agreed) {
   EXPECT_EQ(judged(Belief::Up, true), Belief::Down);
   EXPECT_EQ(judged(Belief::Doubtful, true), Belief::Down);
   EXPECT_EQ(judged(Belief::Down, true), Belief::Down);
-  EXPECT_EQ(judged(Belief::Unknown, true), Belief::Unknown);  // this pgweir has just started
+  EXPECT_EQ(judged(Belief::Unknown, true), Belief::Unknown); // this pgweir has just started
 }
 
-// One letter a node: r ready, d detached, f fenced; an upper case one is the primary. The role of all others is a standby's.
+// One letter a node: r ready, d detached, f fenced; an upper case one is the primary. The role of
+// all others is a standby's.
 shmem::NodeView view_of(const std::string& letters) {
   shmem::NodeView view;
   for (const char letter : letters) {
@@ -47,7 +48,8 @@ shmem::NodeView view_of(const std::string& letters) {
 
 AgreedNodes agreed(const std::string& letters) {
   AgreedNodes made{};
-  for (std::size_t i = 0; i < letters.size(); ++i) made[i] = {false, letters[i] == 'd', letters[i] == 'f'};
+  for (std::size_t i = 0; i < letters.size(); ++i)
+    made[i] = {false, letters[i] == 'd', letters[i] == 'f'};
   return made;
 }
 
@@ -55,7 +57,7 @@ TEST(agreed_nodes, orders_are_what_has_changed) {
   struct Row {
     const char* name;
     const char* here;
-    const char* before;  // null: nothing is known of it
+    const char* before; // null: nothing is known of it
     const char* now;
     std::vector<NodeOrder> orders;
   };
@@ -66,11 +68,17 @@ TEST(agreed_nodes, orders_are_what_has_changed) {
       {"replaced", "Rrr", "rrr", "frr", {{Kind::Fence, 0}}},
       {"follows again", "fRr", "frr", "rrr", {{Kind::Release, 0}}},
       {"detached here, and not told yet", "Rdr", "rrr", "rrr", {}},
-      {"the first time, all counts", "Rdf", nullptr, "frd", {{Kind::Fence, 0}, {Kind::Attach, 1}, {Kind::Detach, 2}}},
+      {"the first time, all counts",
+       "Rdf",
+       nullptr,
+       "frd",
+       {{Kind::Fence, 0}, {Kind::Attach, 1}, {Kind::Detach, 2}}},
   };
   for (const Row& row : rows) {
     const AgreedNodes before = agreed(row.before != nullptr ? row.before : "");
-    EXPECT_EQ(orders(view_of(row.here), row.before != nullptr ? &before : nullptr, agreed(row.now)), row.orders) << row.name;
+    EXPECT_EQ(orders(view_of(row.here), row.before != nullptr ? &before : nullptr, agreed(row.now)),
+              row.orders)
+        << row.name;
   }
 }
 
@@ -100,5 +108,5 @@ TEST(agreed_nodes, proposals_are_what_is_otherwise_here) {
   }
 }
 
-}  // namespace
-}  // namespace weir::parent
+} // namespace
+} // namespace weir::parent

@@ -20,15 +20,19 @@ ConnectionReport report(int max_pool, int default_pool_size, bool primary = fals
 }
 
 TEST(ConnectionReport, TheArithmetic) {
-  const char* const standby = "node 1 (h:5432) offers 100 connections: 5 are reserved or in use by others, 2 are for pgweir's own checks and look-ups, 93 for clients";
+  const char* const standby =
+      "node 1 (h:5432) offers 100 connections: 5 are reserved or in use by others, 2 are for pgweir's own checks and look-ups, 93 for clients";
   EXPECT_EQ(report(0, 0).text, standby);
   EXPECT_FALSE(report(23, 93).short_of);
-  EXPECT_NE(report(0, 0, true).text.find("6 are for pgweir's own checks and look-ups, 89 for clients"), std::string::npos);
+  EXPECT_NE(
+      report(0, 0, true).text.find("6 are for pgweir's own checks and look-ups, 89 for clients"),
+      std::string::npos);
 }
 
 TEST(ConnectionReport, MoreIsAskedForThanThereIs) {
   EXPECT_TRUE(report(24, 0).short_of);
-  EXPECT_NE(report(24, 0).text.find("num_init_children (4) times max_pool (24) is 96"), std::string::npos);
+  EXPECT_NE(report(24, 0).text.find("num_init_children (4) times max_pool (24) is 96"),
+            std::string::npos);
   EXPECT_TRUE(report(0, 94).short_of);
 }
 
@@ -36,5 +40,5 @@ TEST(ConnectionReport, AServerThatHasNotTold) {
   EXPECT_EQ(connection_report({}, {}, 0, false, {}).text, "");
 }
 
-}  // namespace
-}  // namespace weir::parent
+} // namespace
+} // namespace weir::parent

@@ -14,7 +14,8 @@ std::map<std::string, std::string> parsed(const std::string& text) {
   std::map<std::string, std::string> values;
   PQconninfoOption* options = PQconninfoParse(text.c_str(), nullptr);
   EXPECT_NE(options, nullptr) << text;
-  for (const PQconninfoOption* option = options; option != nullptr && option->keyword != nullptr; ++option) {
+  for (const PQconninfoOption* option = options; option != nullptr && option->keyword != nullptr;
+       ++option) {
     if (option->val != nullptr) values[option->keyword] = option->val;
   }
   PQconninfoFree(options);
@@ -44,10 +45,13 @@ TEST(Conninfo, only_the_address_changes) {
 }
 
 TEST(Conninfo, options_of_other_releases_are_kept) {
-  EXPECT_EQ(with_sender("user=r host=a sslnegotiation=direct future='x y'", "b", 1).value(), "host=b port=1 user=r sslnegotiation=direct future='x y'");
+  EXPECT_EQ(with_sender("user=r host=a sslnegotiation=direct future='x y'", "b", 1).value(),
+            "host=b port=1 user=r sslnegotiation=direct future='x y'");
 }
 
-TEST(Conninfo, a_directory_with_blanks) { EXPECT_EQ(parsed(with_sender("user=r", "/a dir/it's", 1).value()).at("host"), "/a dir/it's"); }
+TEST(Conninfo, a_directory_with_blanks) {
+  EXPECT_EQ(parsed(with_sender("user=r", "/a dir/it's", 1).value()).at("host"), "/a dir/it's");
+}
 
 TEST(Conninfo, a_second_change_adds_nothing) {
   const std::string once = with_sender("host=a hostaddr=1.2.3.4 user=r", "b", 1).value();
@@ -65,7 +69,8 @@ TEST(Conninfo, who_is_followed) {
 }
 
 TEST(Conninfo, what_is_none_is_refused_and_not_shown) {
-  for (const char* text : {"host", "host=a password='secret", "=x", "host=a secret", "postgresql://u:secret@[h/"}) {
+  for (const char* text :
+       {"host", "host=a password='secret", "=x", "host=a secret", "postgresql://u:secret@[h/"}) {
     const auto changed = with_sender(text, "b", 1);
     ASSERT_FALSE(changed) << text;
     EXPECT_EQ(changed.error().one_line().find("secret"), std::string::npos);
@@ -73,5 +78,5 @@ TEST(Conninfo, what_is_none_is_refused_and_not_shown) {
   }
 }
 
-}  // namespace
-}  // namespace weir::parent
+} // namespace
+} // namespace weir::parent

@@ -14,7 +14,7 @@ using shmem::NodeWish;
 
 // The test is the watchdog.
 class ConsentTest : public testing::Test {
- protected:
+protected:
   void SetUp() override {
     auto mapping = shmem::Mapping::create({});
     ASSERT_TRUE(mapping);
@@ -185,5 +185,5 @@ TEST(consent, alone_everything_is_allowed) {
   EXPECT_TRUE(left);
 }
 
-}  // namespace
-}  // namespace weir::parent
+} // namespace
+} // namespace weir::parent

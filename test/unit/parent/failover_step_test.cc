@@ -49,7 +49,7 @@ FailoverMemory in(State state) {
 struct Row {
   const char* what;
   FailoverMemory memory;
-  std::function<void(FailoverWorld&)> change;  // of lost(12500)
+  std::function<void(FailoverWorld&)> change; // of lost(12500)
   const char* told;
 };
 
@@ -71,44 +71,86 @@ TEST(FailoverStep, every_state) {
   FailoverMemory crowned = in(State::Repointing);
   crowned.lost = 1;
   for (const Row& row : {
-           Row{"idle, all is well", in(State::Idle), [](FailoverWorld& w) { w.primary = 0; }, "Idle"},
+           Row{"idle, all is well", in(State::Idle), [](FailoverWorld& w) { w.primary = 0; },
+               "Idle"},
            Row{"idle, there never was a primary", {}, nothing, "Idle"},
-           Row{"idle, it is in doubt", in(State::Idle), [](FailoverWorld& w) { w.lost_is_down = false; }, "Idle"},
+           Row{"idle, it is in doubt", in(State::Idle),
+               [](FailoverWorld& w) { w.lost_is_down = false; }, "Idle"},
            Row{"idle, it is down", in(State::Idle), nothing, "Fencing fence0 look"},
-           Row{"... not for long", in(State::Idle), [](FailoverWorld& w) { w.now_ms = 10999; }, "Idle"},
-           Row{"... others look after that", in(State::Idle), [](FailoverWorld& w) { w.may_act = false; }, "Idle"},
-           Row{"... and nobody can take its place", in(State::Idle), [](FailoverWorld& w) { w.plan = {Verdict::Nothing, -1, "x"}; }, "Idle"},
+           Row{"... not for long", in(State::Idle), [](FailoverWorld& w) { w.now_ms = 10999; },
+               "Idle"},
+           Row{"... others look after that", in(State::Idle),
+               [](FailoverWorld& w) { w.may_act = false; }, "Idle"},
+           Row{"... and nobody can take its place", in(State::Idle),
+               [](FailoverWorld& w) {
+                 w.plan = {Verdict::Nothing, -1, "x"};
+               },
+               "Idle"},
            Row{"... and it was tried just now", tried, nothing, "Idle"},
            Row{"... and in vain again and again", tried_often, nothing, "Idle"},
            Row{"... and it was tried before", tried_long_ago, nothing, "Fencing fence0 look"},
            Row{"... and the command had its turn", command_failed, nothing, "Idle"},
-           Row{"fencing, positions are not known", in(State::Fencing), [](FailoverWorld& w) { w.plan = {Verdict::Wait, -1, "x"}; }, "Fencing look"},
+           Row{"fencing, positions are not known", in(State::Fencing),
+               [](FailoverWorld& w) {
+                 w.plan = {Verdict::Wait, -1, "x"};
+               },
+               "Fencing look"},
            Row{"fencing, they are", in(State::Fencing), nothing, "Promoting promote1"},
-           Row{"fencing, nobody is left", in(State::Fencing), [](FailoverWorld& w) { w.plan = {Verdict::Nothing, -1, "x"}; }, "Idle release0"},
-           Row{"fencing, it is back", in(State::Fencing), [](FailoverWorld& w) { w.lost_is_down = false; }, "Idle release0"},
-           Row{"fencing, somebody else promoted one", in(State::Fencing), [](FailoverWorld& w) { w.primary = 2; }, "Repointing repoint2"},
-           Row{"promoting", in(State::Promoting), [](FailoverWorld& w) { w.attempt = Attempt::Running; }, "Promoting look"},
-           Row{"promoting, it says it is done", in(State::Promoting), [](FailoverWorld& w) { w.attempt = Attempt::Done; }, "Verifying look"},
-           Row{"promoting, it did not answer", in(State::Promoting), [](FailoverWorld& w) { w.attempt = Attempt::Failed; }, "Verifying look"},
-           Row{"promoting, it may not", in(State::Promoting), [](FailoverWorld& w) { w.attempt = Attempt::Refused; }, "Fencing"},
-           Row{"promoting, the candidate dies", in(State::Promoting), [](FailoverWorld& w) { w.candidate_is_down = true; }, "Fencing fence1 look"},
-           Row{"promoting, it takes too long", in(State::Promoting), [](FailoverWorld& w) { w.now_ms = 17000; }, "Fencing fence1 look"},
-           Row{"promoting, seen writable", in(State::Promoting), [](FailoverWorld& w) { w.primary = 1; }, "Repointing repoint1"},
+           Row{"fencing, nobody is left", in(State::Fencing),
+               [](FailoverWorld& w) {
+                 w.plan = {Verdict::Nothing, -1, "x"};
+               },
+               "Idle release0"},
+           Row{"fencing, it is back", in(State::Fencing),
+               [](FailoverWorld& w) { w.lost_is_down = false; }, "Idle release0"},
+           Row{"fencing, somebody else promoted one", in(State::Fencing),
+               [](FailoverWorld& w) { w.primary = 2; }, "Repointing repoint2"},
+           Row{"promoting", in(State::Promoting),
+               [](FailoverWorld& w) { w.attempt = Attempt::Running; }, "Promoting look"},
+           Row{"promoting, it says it is done", in(State::Promoting),
+               [](FailoverWorld& w) { w.attempt = Attempt::Done; }, "Verifying look"},
+           Row{"promoting, it did not answer", in(State::Promoting),
+               [](FailoverWorld& w) { w.attempt = Attempt::Failed; }, "Verifying look"},
+           Row{"promoting, it may not", in(State::Promoting),
+               [](FailoverWorld& w) { w.attempt = Attempt::Refused; }, "Fencing"},
+           Row{"promoting, the candidate dies", in(State::Promoting),
+               [](FailoverWorld& w) { w.candidate_is_down = true; }, "Fencing fence1 look"},
+           Row{"promoting, it takes too long", in(State::Promoting),
+               [](FailoverWorld& w) { w.now_ms = 17000; }, "Fencing fence1 look"},
+           Row{"promoting, seen writable", in(State::Promoting),
+               [](FailoverWorld& w) { w.primary = 1; }, "Repointing repoint1"},
            Row{"verifying", in(State::Verifying), nothing, "Verifying look"},
-           Row{"verifying, seen writable", in(State::Verifying), [](FailoverWorld& w) { w.primary = 1; }, "Repointing repoint1"},
-           Row{"verifying, the candidate dies", in(State::Verifying), [](FailoverWorld& w) { w.candidate_is_down = true; }, "Fencing fence1 look"},
-           Row{"verifying, it lied", in(State::Verifying), [](FailoverWorld& w) { w.now_ms = 17000; }, "Fencing fence1 look"},
-           Row{"a command works", commanded, [](FailoverWorld& w) { w.attempt = Attempt::Running; }, "Promoting look"},
-           Row{"a command has promoted another than it was told to", commanded, [](FailoverWorld& w) { w.primary = 2; }, "Repointing repoint2"},
-           Row{"a command takes too long", commanded, [](FailoverWorld& w) { w.now_ms = 17000; }, "Idle release0"},
-           Row{"the second one is promoted", second, [](FailoverWorld& w) { w.plan.candidate = 2; }, "Promoting promote2"},
-           Row{"both are gone: who comes back first goes on", second, [](FailoverWorld& w) { w.plan = {Verdict::Nothing, -1, "x"}; }, "Idle release1 release0"},
-           Row{"fencing, another pgweir leads now", in(State::Fencing), [](FailoverWorld& w) { w.others_act = true; }, "Idle"},
-           Row{"promoting, another pgweir leads now", in(State::Promoting), [](FailoverWorld& w) { w.others_act = true; }, "Idle"},
-           Row{"re-pointing, another pgweir leads now", crowned, [](FailoverWorld& w) { w.primary = 1, w.repointing = true, w.others_act = true; }, "Repointing"},
-           Row{"re-pointing", crowned, [](FailoverWorld& w) { w.primary = 1, w.repointing = true; }, "Repointing"},
+           Row{"verifying, seen writable", in(State::Verifying),
+               [](FailoverWorld& w) { w.primary = 1; }, "Repointing repoint1"},
+           Row{"verifying, the candidate dies", in(State::Verifying),
+               [](FailoverWorld& w) { w.candidate_is_down = true; }, "Fencing fence1 look"},
+           Row{"verifying, it lied", in(State::Verifying),
+               [](FailoverWorld& w) { w.now_ms = 17000; }, "Fencing fence1 look"},
+           Row{"a command works", commanded, [](FailoverWorld& w) { w.attempt = Attempt::Running; },
+               "Promoting look"},
+           Row{"a command has promoted another than it was told to", commanded,
+               [](FailoverWorld& w) { w.primary = 2; }, "Repointing repoint2"},
+           Row{"a command takes too long", commanded, [](FailoverWorld& w) { w.now_ms = 17000; },
+               "Idle release0"},
+           Row{"the second one is promoted", second, [](FailoverWorld& w) { w.plan.candidate = 2; },
+               "Promoting promote2"},
+           Row{"both are gone: who comes back first goes on", second,
+               [](FailoverWorld& w) {
+                 w.plan = {Verdict::Nothing, -1, "x"};
+               },
+               "Idle release1 release0"},
+           Row{"fencing, another pgweir leads now", in(State::Fencing),
+               [](FailoverWorld& w) { w.others_act = true; }, "Idle"},
+           Row{"promoting, another pgweir leads now", in(State::Promoting),
+               [](FailoverWorld& w) { w.others_act = true; }, "Idle"},
+           Row{"re-pointing, another pgweir leads now", crowned,
+               [](FailoverWorld& w) { w.primary = 1, w.repointing = true, w.others_act = true; },
+               "Repointing"},
+           Row{"re-pointing", crowned, [](FailoverWorld& w) { w.primary = 1, w.repointing = true; },
+               "Repointing"},
            Row{"re-pointing is over", crowned, [](FailoverWorld& w) { w.primary = 1; }, "Idle"},
-           Row{"re-pointing, and the new one is lost", crowned, [](FailoverWorld& w) { w.repointing = true; }, "Idle"},
+           Row{"re-pointing, and the new one is lost", crowned,
+               [](FailoverWorld& w) { w.repointing = true; }, "Idle"},
        }) {
     FailoverWorld world = lost(12500);
     row.change(world);
@@ -137,5 +179,5 @@ TEST(FailoverStep, the_floor) {
   EXPECT_EQ(next.next.lost, 1);
 }
 
-}  // namespace
-}  // namespace weir::parent
+} // namespace
+} // namespace weir::parent

@@ -45,12 +45,14 @@ TEST(NodeCommand, TheSpecialFormGoesBefore) {
 TEST(NodeCommand, HasTheLettersOfPgpool) {
   const config::Config config = cluster();
   const char* const all = "%d %h %p %D | %m %H %r %R | %M | %P %N %S | %%";
-  EXPECT_EQ(command::expand(all, node_placeholders(config, {1, 2, 0, 0})).value(), "1 db1 5433 '/data one' | 2 db2 5434 /data | 0 | 0 db0 5432 | %");
-  EXPECT_EQ(command::expand(all, node_placeholders(config, {0, -1, 0, 0})).value(), R"(0 db0 5432 /data | "" "" "" "" | 0 | 0 db0 5432 | %)");
+  EXPECT_EQ(command::expand(all, node_placeholders(config, {1, 2, 0, 0})).value(),
+            "1 db1 5433 '/data one' | 2 db2 5434 /data | 0 | 0 db0 5432 | %");
+  EXPECT_EQ(command::expand(all, node_placeholders(config, {0, -1, 0, 0})).value(),
+            R"(0 db0 5432 /data | "" "" "" "" | 0 | 0 db0 5432 | %)");
 }
 
 class NodeCommandsTest : public testing::Test {
- protected:
+protected:
   std::string written() const { return scratch_.read("written"); }
   const ScratchDirectory scratch_;
   const std::string path_ = scratch_.path("written");
@@ -59,7 +61,8 @@ class NodeCommandsTest : public testing::Test {
 
 TEST_F(NodeCommandsTest, OfOneKindOneAfterTheOtherAndOfSeveralAtOnce) {
   config::Config config = cluster();
-  config.follow_primary_command = "echo begin %d to %m >> " + path_ + "; sleep 0.1; echo end %d >> " + path_;
+  config.follow_primary_command =
+      "echo begin %d to %m >> " + path_ + "; sleep 0.1; echo end %d >> " + path_;
   config.failback_command = "exit 3";
   NodeCommands commands(loop_);
   bool failed = false;
@@ -80,7 +83,8 @@ TEST_F(NodeCommandsTest, OneThatHangsIsKilledAndTheNextRuns) {
   config.standby_failover_command = "echo %d >> " + path_ + "; [ %d = 2 ] || sleep 1000";
   NodeCommands commands(loop_);
   std::string problem;
-  commands.run(NodeEvent::StandbyLost, {1, 0, 0, 0}, config, [&](const Status& ended) { problem = ended ? "" : ended.error().message; });
+  commands.run(NodeEvent::StandbyLost, {1, 0, 0, 0}, config,
+               [&](const Status& ended) { problem = ended ? "" : ended.error().message; });
   commands.run(NodeEvent::StandbyLost, {2, 0, 0, 0}, config, [&](const Status& ended) {
     EXPECT_TRUE(ended.has_value());
     loop_.stop();
@@ -93,12 +97,13 @@ TEST_F(NodeCommandsTest, OneThatHangsIsKilledAndTheNextRuns) {
 TEST_F(NodeCommandsTest, WithoutACommandItHasEnded) {
   NodeCommands commands(loop_);
   int ended = 0;
-  commands.run(NodeEvent::StandbyLost, {1, 0, 0, 0}, cluster(), [&](const Status& status) { ended += status ? 1 : 0; });
+  commands.run(NodeEvent::StandbyLost, {1, 0, 0, 0}, cluster(),
+               [&](const Status& status) { ended += status ? 1 : 0; });
   commands.follow(2, 0, {}, cluster(), [&] { loop_.stop(); });
   EXPECT_EQ(ended, 0) << "never at once";
   loop_.run();
   EXPECT_EQ(ended, 1);
 }
 
-}  // namespace
-}  // namespace weir::parent
+} // namespace
+} // namespace weir::parent

@@ -13,7 +13,8 @@ using shmem::NodeRole;
 using shmem::NodeStatus;
 using shmem::NodeView;
 
-// A primary, a standby, a standby that is down, one that is detached, one that may not be failed over, an unused slot.
+// A primary, a standby, a standby that is down, one that is detached, one that may not be failed
+// over, an unused slot.
 NodeView six() {
   NodeView view;
   view.count = 6;
@@ -39,19 +40,26 @@ std::string told(const NodeView& view, NodeAction action, int node, bool streami
 }
 
 TEST(NodeDecision, Attach) {
-  for (const int node : {0, 1, 2, 3, 4}) EXPECT_EQ(told(six(), NodeAction::Attach, node), "yes") << node;
-  for (const int node : {-1, 5, 6, 127, 128, 1000000, -2147483647}) EXPECT_EQ(told(six(), NodeAction::Attach, node), "there is no node " + std::to_string(node));
+  for (const int node : {0, 1, 2, 3, 4})
+    EXPECT_EQ(told(six(), NodeAction::Attach, node), "yes") << node;
+  for (const int node : {-1, 5, 6, 127, 128, 1000000, -2147483647})
+    EXPECT_EQ(told(six(), NodeAction::Attach, node), "there is no node " + std::to_string(node));
 }
 
 TEST(NodeDecision, Detach) {
   for (const NodeAction action : {NodeAction::Detach, NodeAction::DetachGracefully}) {
     EXPECT_EQ(told(six(), action, 1), "yes");
     EXPECT_EQ(told(six(), action, 2), "yes") << "it shall stay away when it is back";
-    EXPECT_EQ(told(six(), action, 3), "invalid degenerate backend request, node id : 3 status: [3] is not valid for failover: it is detached already");
-    EXPECT_EQ(told(six(), action, 4), "degenerate backend request for node_id: 4 from pid [77] is canceled because failover is disallowed on the node");
+    EXPECT_EQ(
+        told(six(), action, 3),
+        "invalid degenerate backend request, node id : 3 status: [3] is not valid for failover: it is detached already");
+    EXPECT_EQ(
+        told(six(), action, 4),
+        "degenerate backend request for node_id: 4 from pid [77] is canceled because failover is disallowed on the node");
     EXPECT_EQ(told(six(), action, 5), "there is no node 5");
     EXPECT_EQ(told(six(), action, 0), "yes, when another has its place");
-    EXPECT_EQ(told(six(), action, 0, false), "yes") << "without replication the next one takes its place";
+    EXPECT_EQ(told(six(), action, 0, false), "yes")
+        << "without replication the next one takes its place";
   }
 }
 
@@ -61,7 +69,8 @@ TEST(NodeDecision, APrimaryInDoubtIsAMatterOfFailover) {
   view.nodes[0].holds_place = true;
   for (const int primary : {0, -1}) {
     view.primary = primary;
-    EXPECT_EQ(told(view, NodeAction::Detach, 0), "node 0, the primary, is in doubt: who takes its place is a matter of failover");
+    EXPECT_EQ(told(view, NodeAction::Detach, 0),
+              "node 0, the primary, is in doubt: who takes its place is a matter of failover");
   }
 }
 
@@ -76,7 +85,8 @@ TEST(NodeDecision, SomebodyMustBeLeft) {
 TEST(NodeDecision, Switchover) {
   const auto action = NodeAction::PromoteAndSwitchover;
   EXPECT_EQ(told(six(), action, 1), "yes");
-  EXPECT_EQ(told(six(), action, 0), "specified node is already primary node, can't promote node id 0");
+  EXPECT_EQ(told(six(), action, 0),
+            "specified node is already primary node, can't promote node id 0");
   EXPECT_EQ(told(six(), action, 2), "node 2 is no standby that is well");
   EXPECT_EQ(told(six(), action, 3), "node 3 is detached");
   EXPECT_EQ(told(six(), action, 4), "the flags of node 4 or 0 forbid it (backend_flagN)");
@@ -91,10 +101,11 @@ TEST(NodeDecision, Switchover) {
 
 TEST(NodeDecision, WhichOfTwoIsThePrimary) {
   EXPECT_NE(told(six(), NodeAction::Promote, 1).find("node 1 is a standby"), std::string::npos);
-  EXPECT_EQ(told(six(), NodeAction::Promote, 0), "specified node is already primary node, can't promote node id 0");
+  EXPECT_EQ(told(six(), NodeAction::Promote, 0),
+            "specified node is already primary node, can't promote node id 0");
   NodeView view = six();
   view.nodes[1].role = NodeRole::Primary;
-  view.nodes[1].status = NodeStatus::Suspect;  // as a second one is
+  view.nodes[1].status = NodeStatus::Suspect; // as a second one is
   EXPECT_EQ(told(view, NodeAction::Promote, 1), "yes");
 }
 
@@ -117,5 +128,5 @@ TEST(FailBack, OnlyAStandbyThatWasAwayAndStreams) {
   EXPECT_FALSE(may_fail_back(six(), 128, true));
 }
 
-}  // namespace
-}  // namespace weir::parent
+} // namespace
+} // namespace weir::parent

@@ -18,8 +18,14 @@ shmem::NodeView view(const std::string& letters, int primary) {
   made.primary = primary;
   for (std::size_t id = 0; id < letters.size(); ++id) {
     const char letter = letters[id];
-    made.nodes[id].status = letter == 's' ? NodeStatus::Suspect : letter == 'd' ? NodeStatus::Down : letter == '?' ? NodeStatus::Unknown : letter == '-' ? NodeStatus::Unused : NodeStatus::Up;
-    made.nodes[id].admin = letter == 'x' ? NodeAdmin::Detached : letter == 'r' ? NodeAdmin::Draining : NodeAdmin::Ready;
+    made.nodes[id].status = letter == 's'   ? NodeStatus::Suspect
+                            : letter == 'd' ? NodeStatus::Down
+                            : letter == '?' ? NodeStatus::Unknown
+                            : letter == '-' ? NodeStatus::Unused
+                                            : NodeStatus::Up;
+    made.nodes[id].admin = letter == 'x'   ? NodeAdmin::Detached
+                           : letter == 'r' ? NodeAdmin::Draining
+                                           : NodeAdmin::Ready;
   }
   return made;
 }
@@ -27,7 +33,8 @@ shmem::NodeView view(const std::string& letters, int primary) {
 std::string told(const std::vector<NodeEvents::Seen>& seen) {
   std::string out;
   for (const auto& [event, change] : seen) {
-    out += std::string(out.empty() ? "" : " ") + std::string(enum_name(event)) + ":" + std::to_string(change.node) + "," + std::to_string(change.new_main) + "," +
+    out += std::string(out.empty() ? "" : " ") + std::string(enum_name(event)) + ":" +
+           std::to_string(change.node) + "," + std::to_string(change.new_main) + "," +
            std::to_string(change.old_main) + "," + std::to_string(change.old_primary);
   }
   return out;
@@ -37,14 +44,14 @@ TEST(NodeEvents, OneTableAfterTheOther) {
   struct Row {
     const char* letters;
     int primary;
-    const char* events;  // event:node,new main,old main,old primary
+    const char* events; // event:node,new main,old main,old primary
   };
   NodeEvents events;
   for (const Row& row : {
            Row{"???", -1, ""},
-           Row{"uud", 0, ""},  // the first verdict is no event
+           Row{"uud", 0, ""}, // the first verdict is no event
            Row{"uuu", 0, "Attached:2,0,0,0"},
-           Row{"uus", 0, ""},  // doubt neither
+           Row{"uus", 0, ""}, // doubt neither
            Row{"uuu", 0, ""},
            Row{"urx", 0, "StandbyLost:2,0,0,0"},
            Row{"uxx", 0, "StandbyLost:1,0,0,0"},
@@ -62,5 +69,5 @@ TEST(NodeEvents, OneTableAfterTheOther) {
   }
 }
 
-}  // namespace
-}  // namespace weir::parent
+} // namespace
+} // namespace weir::parent

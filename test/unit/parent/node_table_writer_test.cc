@@ -26,18 +26,28 @@ std::vector<config::BackendConfig> backends(std::size_t count) {
   return made;
 }
 
-// One letter a node: P writable, S standby, u up with its role unknown; p, s, d the same three, down; ? not checked yet,
-// q and t a writable server and a standby that do not answer but are not down yet, w and v the same two while they restart.
+// One letter a node: P writable, S standby, u up with its role unknown; p, s, d the same three,
+// down; ? not checked yet, q and t a writable server and a standby that do not answer but are not
+// down yet, w and v the same two while they restart.
 std::vector<Observation> observed(const std::string& letters) {
   std::vector<Observation> made;
   for (const char letter : letters) {
     Observation seen;
-    const auto is = [letter](const char* any) { return std::string(any).find(letter) != std::string::npos; };
+    const auto is = [letter](const char* any) {
+      return std::string(any).find(letter) != std::string::npos;
+    };
     seen.hostname.assign("host" + std::to_string(made.size()));
     seen.port = 5432 + static_cast<std::int32_t>(made.size());
     seen.in_recovery = static_cast<std::int8_t>(is("Ppqw") ? 0 : is("Sstv") ? 1 : -1);
-    seen.belief = is("?") ? Belief::Unknown : is("PSu") ? Belief::Up : is("qtwv") ? Belief::Doubtful : Belief::Down;
-    seen.answer = is("?") ? Answer::None : is("qt") ? Answer::Silent : is("wv") ? Answer::Starting : is("PSu") ? Answer::Ok : Answer::Refused;
+    seen.belief = is("?")      ? Belief::Unknown
+                  : is("PSu")  ? Belief::Up
+                  : is("qtwv") ? Belief::Doubtful
+                               : Belief::Down;
+    seen.answer = is("?")     ? Answer::None
+                  : is("qt")  ? Answer::Silent
+                  : is("wv")  ? Answer::Starting
+                  : is("PSu") ? Answer::Ok
+                              : Answer::Refused;
     seen.gone = is("wvpsd");
     if (seen.answer == Answer::Refused) seen.text.assign("it refuses connections");
     if (seen.answer == Answer::Silent) seen.text.assign("it does not answer");
@@ -47,22 +57,27 @@ std::vector<Observation> observed(const std::string& letters) {
   return made;
 }
 
-NodeView next(const NodeView& old, const std::string& letters, Clustering clustering = Clustering::Streaming, bool roles_known = true, std::int64_t now = 100) {
+NodeView next(const NodeView& old, const std::string& letters,
+              Clustering clustering = Clustering::Streaming, bool roles_known = true,
+              std::int64_t now = 100) {
   return next_view(old, backends(letters.size()), clustering, roles_known, observed(letters), now);
 }
 
-// The same letters from the view's roles and states: upper case for up, lower case for down, P S U; ? unknown; ! suspect.
+// The same letters from the view's roles and states: upper case for up, lower case for down, P S U;
+// ? unknown; ! suspect.
 std::string told(const NodeView& view) {
   std::string out;
   for (int id = 0; id < view.count; ++id) {
     const shmem::Node& node = view.nodes.at(static_cast<std::size_t>(id));
-    const std::size_t role = node.role == NodeRole::Primary ? 0 : node.role == NodeRole::Standby ? 1 : 2;
+    const std::size_t role = node.role == NodeRole::Primary   ? 0
+                             : node.role == NodeRole::Standby ? 1
+                                                              : 2;
     switch (node.status) {
-      case NodeStatus::Unused: out += '-'; break;
-      case NodeStatus::Unknown: out += '?'; break;
-      case NodeStatus::Suspect: out += '!'; break;
-      case NodeStatus::Up: out += "PSU"[role]; break;
-      case NodeStatus::Down: out += "psu"[role]; break;
+    case NodeStatus::Unused: out += '-'; break;
+    case NodeStatus::Unknown: out += '?'; break;
+    case NodeStatus::Suspect: out += '!'; break;
+    case NodeStatus::Up: out += "PSU"[role]; break;
+    case NodeStatus::Down: out += "psu"[role]; break;
     }
   }
   return out + " " + std::to_string(view.primary);
@@ -70,7 +85,7 @@ std::string told(const NodeView& view) {
 
 struct Row {
   const char* what;
-  std::vector<std::string> observations;  // one after the other
+  std::vector<std::string> observations; // one after the other
   const char* told;
 };
 
@@ -122,7 +137,8 @@ TEST(NextView, the_highest_timeline_wins) {
     std::string letters;
     for (std::size_t i = 0; i < text.size(); i += 2) letters += text[i];
     auto seen = observed(letters);
-    for (std::size_t id = 0; id < seen.size(); ++id) seen[id].timeline = static_cast<std::uint32_t>(text[2 * id + 1] - '0');
+    for (std::size_t id = 0; id < seen.size(); ++id)
+      seen[id].timeline = static_cast<std::uint32_t>(text[2 * id + 1] - '0');
     return next_view(old, backends(seen.size()), Clustering::Streaming, true, seen, 100);
   };
   for (const Row& row : {
@@ -139,13 +155,18 @@ TEST(NextView, the_highest_timeline_wins) {
     for (const std::string& text : row.observations) view = with(view, text);
     EXPECT_EQ(told(view), row.told) << row.what;
   }
-  EXPECT_TRUE(with({}, "P3P3").nodes[1].reason.view().starts_with("it is writable, and so is another that is as new")) << "it says so";
+  EXPECT_TRUE(with({}, "P3P3")
+                  .nodes[1]
+                  .reason.view()
+                  .starts_with("it is writable, and so is another that is as new"))
+      << "it says so";
 }
 
 TEST(NextView, in_doubt_and_still_answering) {
   std::vector<Observation> seen = observed("qtt");
   seen[0].saturated = seen[1].saturated = true;
-  const NodeView view = next_view(next({}, "PSS"), backends(3), Clustering::Streaming, true, seen, 100);
+  const NodeView view =
+      next_view(next({}, "PSS"), backends(3), Clustering::Streaming, true, seen, 100);
   EXPECT_EQ(told(view), "!!! 0");
   EXPECT_TRUE(view.nodes[0].keeps_connections());
   EXPECT_TRUE(view.nodes[1].keeps_connections());
@@ -154,7 +175,9 @@ TEST(NextView, in_doubt_and_still_answering) {
   // A second writable server is in doubt for another reason: nobody stays connected to it.
   seen = observed("PPS");
   seen[1].saturated = true;
-  EXPECT_FALSE(next_view(next({}, "PSS"), backends(3), Clustering::Streaming, true, seen, 100).nodes[1].keeps_connections());
+  EXPECT_FALSE(next_view(next({}, "PSS"), backends(3), Clustering::Streaming, true, seen, 100)
+                   .nodes[1]
+                   .keeps_connections());
 }
 
 // Who was overtaken is detached until it follows, or an operator says otherwise.
@@ -172,7 +195,8 @@ TEST(NextView, Fenced) {
 }
 
 // LETTERS with a timeline and a next transaction's number for each node.
-NodeView next_on(const NodeView& old, const std::string& letters, const std::vector<std::uint32_t>& timelines, std::uint64_t next_xid = 0) {
+NodeView next_on(const NodeView& old, const std::string& letters,
+                 const std::vector<std::uint32_t>& timelines, std::uint64_t next_xid = 0) {
   std::vector<Observation> seen = observed(letters);
   for (std::size_t id = 0; id < seen.size(); ++id) {
     seen[id].timeline = timelines[id];
@@ -208,7 +232,11 @@ TEST(NextView, ByPlace) {
            Place{"no user to ask with", Clustering::Streaming, false, {"uuu"}, "PUU 0"},
            Place{"the first is down", Clustering::Streaming, false, {"uuu", "duu"}, "uPU 1"},
            Place{"the first is back", Clustering::Streaming, false, {"uuu", "duu", "uuu"}, "PUU 0"},
-           Place{"what was seen before counts no more", Clustering::Streaming, false, {"SPS"}, "PUU 0"},
+           Place{"what was seen before counts no more",
+                 Clustering::Streaming,
+                 false,
+                 {"SPS"},
+                 "PUU 0"},
            Place{"raw", Clustering::Raw, true, {"PPP"}, "PUU 0"},
            Place{"raw, the first is down", Clustering::Raw, true, {"PPP", "pPP"}, "uPU 1"},
            Place{"logical: the others may be read", Clustering::Logical, true, {"PPP"}, "PSS 0"},
@@ -217,7 +245,8 @@ TEST(NextView, ByPlace) {
            Place{"nothing was checked yet", Clustering::Logical, true, {"???"}, "??? -1"},
        }) {
     NodeView view;
-    for (const std::string& letters : row.observations) view = next(view, letters, row.clustering, row.roles_known);
+    for (const std::string& letters : row.observations)
+      view = next(view, letters, row.clustering, row.roles_known);
     EXPECT_EQ(told(view), row.told) << row.what;
   }
 }
@@ -225,7 +254,9 @@ TEST(NextView, ByPlace) {
 TEST(NextView, AlwaysPrimary) {
   auto configured = backends(3);
   configured[1].always_primary = true;
-  const auto with = [&](const std::string& letters) { return next_view({}, configured, Clustering::Streaming, true, observed(letters), 100); };
+  const auto with = [&](const std::string& letters) {
+    return next_view({}, configured, Clustering::Streaming, true, observed(letters), 100);
+  };
   EXPECT_EQ(told(with("SSS")), "SPS 1") << "whatever it says of itself";
   EXPECT_EQ(told(with("PSS")), "!PS 1") << "another writable one is not read";
   EXPECT_EQ(told(with("uuu")), "UPU 1");
@@ -247,7 +278,8 @@ TEST(NextView, Reasons) {
 TEST(NextView, WhatHealthBelieves) {
   auto seen = observed("PS");
   seen[1].saturated = true;
-  EXPECT_TRUE(next_view({}, backends(2), Clustering::Streaming, true, seen, 100).nodes[1].saturated);
+  EXPECT_TRUE(
+      next_view({}, backends(2), Clustering::Streaming, true, seen, 100).nodes[1].saturated);
   seen = observed("Ps");
   EXPECT_FALSE(next_view({}, backends(2), Clustering::Streaming, true, seen, 100).nodes[1].frozen);
   seen[1].answer = Answer::Silent;
@@ -276,7 +308,8 @@ TEST(NextView, AnotherServerIsNotKnownYet) {
   EXPECT_EQ(view.primary, -1);
 }
 
-// Who has come back beside a newer primary never takes its place again by itself, also when that is gone.
+// Who has come back beside a newer primary never takes its place again by itself, also when that is
+// gone.
 TEST(NextView, AnOvertakenPrimary) {
   auto seen = observed("PP");
   seen[0].timeline = 1;
@@ -290,10 +323,11 @@ TEST(NextView, AnOvertakenPrimary) {
   NodeView left = next_view(both, backends(2), Clustering::Streaming, true, alone, 100);
   EXPECT_EQ(left.primary, -1);
   EXPECT_NE(left.nodes[0].reason.view().find("attach it"), std::string_view::npos);
-  left.nodes[0].overtaken = false;  // an operator has attached it
+  left.nodes[0].overtaken = false; // an operator has attached it
   EXPECT_EQ(next_view(left, backends(2), Clustering::Streaming, true, alone, 100).primary, 0);
   auto rebuilt = observed("SP");
-  EXPECT_FALSE(next_view(both, backends(2), Clustering::Streaming, true, rebuilt, 100).nodes[0].overtaken);
+  EXPECT_FALSE(
+      next_view(both, backends(2), Clustering::Streaming, true, rebuilt, 100).nodes[0].overtaken);
 }
 
 TEST(NextView, DetachedNodes) {
@@ -318,8 +352,12 @@ TEST(NextView, DetachedNodes) {
 TEST(NextView, Quarantine) {
   auto configured = backends(2);
   configured[1].allow_to_failover = false;
-  EXPECT_TRUE(next_view({}, configured, Clustering::Streaming, true, observed("Ps"), 100).nodes[1].quarantined);
-  EXPECT_FALSE(next_view({}, configured, Clustering::Streaming, true, observed("PS"), 100).nodes[1].quarantined);
+  EXPECT_TRUE(next_view({}, configured, Clustering::Streaming, true, observed("Ps"), 100)
+                  .nodes[1]
+                  .quarantined);
+  EXPECT_FALSE(next_view({}, configured, Clustering::Streaming, true, observed("PS"), 100)
+                   .nodes[1]
+                   .quarantined);
   EXPECT_FALSE(next({}, "Ps").nodes[1].quarantined);
 }
 
@@ -337,7 +375,10 @@ TEST(NextView, WhatIsConfigured) {
   EXPECT_TRUE(view.nodes[0].allow_to_failover);
   EXPECT_EQ(view.nodes[1].address.view(), "10.0.0.1");
   configured[1].weight = 0;
-  EXPECT_EQ(next_view(view, configured, Clustering::Streaming, true, observed("PS"), 100).nodes[1].weight, 0) << "a reload";
+  EXPECT_EQ(
+      next_view(view, configured, Clustering::Streaming, true, observed("PS"), 100).nodes[1].weight,
+      0)
+      << "a reload";
 }
 
 TEST(NextView, WhatIsKept) {
@@ -351,7 +392,9 @@ TEST(NextView, WhatIsKept) {
 }
 
 TEST(NextView, TheTimeOfTheLastChange) {
-  const auto at = [](const NodeView& old, const std::string& letters, std::int64_t now) { return next(old, letters, Clustering::Streaming, true, now); };
+  const auto at = [](const NodeView& old, const std::string& letters, std::int64_t now) {
+    return next(old, letters, Clustering::Streaming, true, now);
+  };
   NodeView view = at({}, "PS", 100);
   EXPECT_EQ(view.nodes[1].changed_at, 100);
   view = at(view, "PS", 110);
@@ -378,13 +421,19 @@ TEST(NextView, HolesAndEnds) {
   view = next_view(view, backends(1), Clustering::Streaming, true, observed("P"), 100);
   EXPECT_EQ(told(view), "P 0");
   EXPECT_EQ(view.nodes[2].status, NodeStatus::Unused);
-  EXPECT_EQ(told(next_view(view, backends(3), Clustering::Streaming, true, observed("P"), 100)), "P?? 0") << "fewer observations than nodes";
-  EXPECT_EQ(next_view({}, backends(shmem::kMaxNodes + 5), Clustering::Streaming, true, observed("P"), 100).count, shmem::kMaxNodes);
+  EXPECT_EQ(told(next_view(view, backends(3), Clustering::Streaming, true, observed("P"), 100)),
+            "P?? 0")
+      << "fewer observations than nodes";
+  EXPECT_EQ(
+      next_view({}, backends(shmem::kMaxNodes + 5), Clustering::Streaming, true, observed("P"), 100)
+          .count,
+      shmem::kMaxNodes);
 }
 
 TEST(NextView, a_server_of_another_cluster_has_no_role) {
   const NodeView known = next({}, "PS");
-  for (const auto& [letters, primary] : {std::pair("PSS", 0), {"PSP", 0}, {"PsP", 0}, {"psP", -1}}) {
+  for (const auto& [letters, primary] :
+       {std::pair("PSS", 0), {"PSP", 0}, {"PsP", 0}, {"psP", -1}}) {
     std::vector<Observation> seen = observed(letters);
     for (Observation& one : seen) one.system = one.timeline = 1;
     seen[2].system = seen[2].timeline = 9;
@@ -394,5 +443,5 @@ TEST(NextView, a_server_of_another_cluster_has_no_role) {
   }
 }
 
-}  // namespace
-}  // namespace weir::parent
+} // namespace
+} // namespace weir::parent

@@ -3,8 +3,8 @@
 #include <gtest/gtest.h>
 
 #include <fstream>
-#include <sstream>
 #include <map>
+#include <sstream>
 #include <string>
 #include <vector>
 
@@ -44,10 +44,21 @@ TEST(Options, WhatIsUnderstood) {
            Good{{"-fa.conf"}, Action::Run, "a.conf"},
            Good{{"--config-file=a.conf"}, Action::Run, "a.conf"},
            Good{{"--config-file", "a.conf"}, Action::Run, "a.conf"},
-           Good{{"-f", "a b.conf", "-n", "-D", "-d"}, Action::Run, "a b.conf", 's', true, true, true},
+           Good{{"-f", "a b.conf", "-n", "-D", "-d"},
+                Action::Run,
+                "a b.conf",
+                's',
+                true,
+                true,
+                true},
            Good{{"-nDd", "-f", "a.conf"}, Action::Run, "a.conf", 's', true, true, true},
            Good{{"-C", "-x"}, Action::Run},
-           Good{{"--clear-oidmaps", "--debug-assertions", "--discard-status"}, Action::Run, kDefaultFile, 's', false, true},
+           Good{{"--clear-oidmaps", "--debug-assertions", "--discard-status"},
+                Action::Run,
+                kDefaultFile,
+                's',
+                false,
+                true},
            Good{{"-a", "hba", "-F", "pcp", "-k", "key"}, Action::Run},
            Good{{"--dialect", "pgpool"}, Action::Run},
            Good{{"stop"}, Action::Stop},
@@ -81,12 +92,14 @@ TEST(Options, WhatIsUnderstood) {
     EXPECT_EQ(parsed.options.discard_status, row.discard_status) << joined(row.arguments);
     EXPECT_EQ(parsed.options.debug, row.debug) << joined(row.arguments);
     EXPECT_EQ(parsed.options.config_file, row.config_file) << joined(row.arguments);
-    EXPECT_EQ(!parsed.text.empty(), row.action == Action::Version || row.action == Action::Help) << joined(row.arguments);
+    EXPECT_EQ(!parsed.text.empty(), row.action == Action::Version || row.action == Action::Help)
+        << joined(row.arguments);
   }
 }
 
 TEST(Options, Files) {
-  const Options options = parse_options({"-a", "hba", "-F", "pcp", "-k", "key", "-f", "conf"}).options;
+  const Options options =
+      parse_options({"-a", "hba", "-F", "pcp", "-k", "key", "-f", "conf"}).options;
   EXPECT_EQ(options.hba_file, "hba");
   EXPECT_EQ(options.pcp_file, "pcp");
   EXPECT_EQ(options.key_file, "key");
@@ -95,7 +108,7 @@ TEST(Options, Files) {
 
 struct Bad {
   Words arguments;
-  const char* says;  // a part of the message
+  const char* says; // a part of the message
 };
 
 TEST(Options, WhatIsNot) {
@@ -121,7 +134,8 @@ TEST(Options, WhatIsNot) {
        }) {
     const ParsedOptions parsed = parse_options(row.arguments);
     EXPECT_NE(parsed.error, "") << joined(row.arguments);
-    EXPECT_NE(parsed.error.find(row.says), std::string::npos) << joined(row.arguments) << ": " << parsed.error;
+    EXPECT_NE(parsed.error.find(row.says), std::string::npos)
+        << joined(row.arguments) << ": " << parsed.error;
     EXPECT_EQ(parsed.text, "") << joined(row.arguments);
   }
 }
@@ -130,7 +144,9 @@ TEST(Options, TextsToPrint) {
   EXPECT_EQ(parse_options({"-v"}).text.substr(0, 15), "pgweir version ");
   EXPECT_EQ(parse_options({"-v"}).text.back(), '\n');
   const std::string help = parse_options({"-h"}).text;
-  for (const char* option : {"--config-file", "--dont-detach", "--mode", "--check-config", "--show-config", "--version"}) EXPECT_NE(help.find(option), std::string::npos) << option;
+  for (const char* option :
+       {"--config-file", "--dont-detach", "--mode", "--check-config", "--show-config", "--version"})
+    EXPECT_NE(help.find(option), std::string::npos) << option;
 }
 
 TEST(Options, OverridesOfTheConfiguration) {
@@ -139,11 +155,14 @@ TEST(Options, OverridesOfTheConfiguration) {
   const std::string users = scratch.write("users", "alice:md5abc\n");
   const std::string key = scratch.write("key", "a key\n");
   EXPECT_EQ(overrides_of(parse_options({}).options), Overrides{});
-  EXPECT_EQ(overrides_of(parse_options({"-d"}).options), (Overrides{{"log_min_messages", "debug1"}}));
+  EXPECT_EQ(overrides_of(parse_options({"-d"}).options),
+            (Overrides{{"log_min_messages", "debug1"}}));
   EXPECT_EQ(overrides_of(parse_options({"-k", key}).options), Overrides{});
   EXPECT_EQ(overrides_of(parse_options({"-k", scratch.path("none")}).options), Overrides{});
-  EXPECT_EQ(overrides_of(parse_options({"-k", users}).options), (Overrides{{"pool_passwd", users}}));
-  EXPECT_EQ(overrides_of(parse_options({"-d", "-k", users}).options), (Overrides{{"pool_passwd", users}, {"log_min_messages", "debug1"}}));
+  EXPECT_EQ(overrides_of(parse_options({"-k", users}).options),
+            (Overrides{{"pool_passwd", users}}));
+  EXPECT_EQ(overrides_of(parse_options({"-d", "-k", users}).options),
+            (Overrides{{"pool_passwd", users}, {"log_min_messages", "debug1"}}));
 }
 
 // If this fails: pgweir --manual > doc/man/pgweir.1
@@ -154,5 +173,5 @@ TEST(Options, ManualPageIsThatOfTheTable) {
   EXPECT_EQ(text.str(), options_manual());
 }
 
-}  // namespace
-}  // namespace weir::parent
+} // namespace
+} // namespace weir::parent

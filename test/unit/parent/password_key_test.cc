@@ -13,7 +13,7 @@ namespace {
 
 // The variable has VALUE (nothing: it is not set) until the end of the scope.
 class Variable {
- public:
+public:
   Variable(const char* name, const std::optional<std::string>& value) : name_(name) {
     if (const char* old = std::getenv(name)) old_ = old;
     set(value);
@@ -22,7 +22,7 @@ class Variable {
   Variable(const Variable&) = delete;
   Variable& operator=(const Variable&) = delete;
 
- private:
+private:
   void set(const std::optional<std::string>& value) const {
     if (value) {
       ::setenv(name_, value->c_str(), 1);
@@ -40,8 +40,9 @@ TEST(PasswordKey, TheFirstLine) {
     const char* key;
   };
   const ScratchDirectory scratch;
-  for (const Row& row : {Row{"key", "key"}, Row{"key\n", "key"}, Row{"key\r\n", "key"}, Row{"key\nmore\n", "key"}, Row{" a key \n", " a key "}, Row{"", ""}, Row{"\nkey\n", ""},
-                         Row{"a:b\n", "a:b"}}) {
+  for (const Row& row :
+       {Row{"key", "key"}, Row{"key\n", "key"}, Row{"key\r\n", "key"}, Row{"key\nmore\n", "key"},
+        Row{" a key \n", " a key "}, Row{"", ""}, Row{"\nkey\n", ""}, Row{"a:b\n", "a:b"}}) {
     EXPECT_EQ(read_password_key(scratch.write("key", row.text)), row.key) << row.text;
   }
 }
@@ -61,7 +62,8 @@ TEST(PasswordKey, WhereItIsLookedFor) {
     const Variable file("PGPOOLKEYFILE", named);
     EXPECT_EQ(read_password_key(given), "of the option");
     EXPECT_EQ(read_password_key(""), "of the variable");
-    EXPECT_EQ(read_password_key(scratch.path("none")), "") << "a file that was asked for has no stand-in";
+    EXPECT_EQ(read_password_key(scratch.path("none")), "")
+        << "a file that was asked for has no stand-in";
   }
   {
     const Variable file("PGPOOLKEYFILE", {});
@@ -94,13 +96,16 @@ TEST(PasswordKey, ListsOfUsers) {
     bool users;
   };
   const ScratchDirectory scratch;
-  for (const Row& row : {Row{"alice:md5abc\n", true}, Row{"# users\n\nalice:TEXTx\n", true}, Row{"; users\n\"alice\" \"secret\"\n", true}, Row{"\"alice\" \"secret\"\n", true},
-                         Row{"key\n", false}, Row{"key\nalice:md5abc\n", false}, Row{"", false}, Row{"# nothing\n", false}, Row{"\n\n", false}}) {
+  for (const Row& row :
+       {Row{"alice:md5abc\n", true}, Row{"# users\n\nalice:TEXTx\n", true},
+        Row{"; users\n\"alice\" \"secret\"\n", true}, Row{"\"alice\" \"secret\"\n", true},
+        Row{"key\n", false}, Row{"key\nalice:md5abc\n", false}, Row{"", false},
+        Row{"# nothing\n", false}, Row{"\n\n", false}}) {
     EXPECT_EQ(is_list_of_users(scratch.write("file", row.text)), row.users) << row.text;
   }
   EXPECT_FALSE(is_list_of_users(scratch.path("none")));
   EXPECT_FALSE(is_list_of_users(scratch.path(""))) << "a directory";
 }
 
-}  // namespace
-}  // namespace weir::parent
+} // namespace
+} // namespace weir::parent

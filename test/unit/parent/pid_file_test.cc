@@ -1,7 +1,7 @@
 #include "parent/pid_file.h"
 
-#include <gtest/gtest.h>
 #include <fcntl.h>
+#include <gtest/gtest.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -16,7 +16,7 @@ namespace {
 
 // A process of the name given, alive until the end of the scope.
 class Sleeper {
- public:
+public:
   explicit Sleeper(const char* name) {
     int started[2];
     if (::pipe2(started, O_CLOEXEC) != 0) std::abort();
@@ -27,7 +27,7 @@ class Sleeper {
     }
     ::close(started[1]);
     char end = 0;
-    if (::read(started[0], &end, 1) != 0) std::abort();  // closed by exec: the name is there
+    if (::read(started[0], &end, 1) != 0) std::abort(); // closed by exec: the name is there
     ::close(started[0]);
   }
   ~Sleeper() { end(); }
@@ -42,7 +42,7 @@ class Sleeper {
     ::waitpid(pid_, nullptr, 0);
   }
 
- private:
+private:
   pid_t pid_ = 0;
   bool ended_ = false;
 };
@@ -127,7 +127,8 @@ TEST(PidFile, ItsOwnNumberIsStale) {
 // A number at or below zero would be a signal to many.
 TEST(PidFile, NoPidAtAll) {
   const ScratchDirectory scratch;
-  for (const char* text : {"", "\n", "pgweir\n", "0\n", "-1\n", "-4711\n", "99999999999999999999999\n", "4294967297\n"}) {
+  for (const char* text : {"", "\n", "pgweir\n", "0\n", "-1\n", "-4711\n",
+                           "99999999999999999999999\n", "4294967297\n"}) {
     scratch.write("pid", text);
     EXPECT_EQ(running_pid(scratch.path("pid"), false), 0) << text;
     EXPECT_EQ(running_pid(scratch.path("pid"), true), 0) << text;
@@ -135,5 +136,5 @@ TEST(PidFile, NoPidAtAll) {
   }
 }
 
-}  // namespace
-}  // namespace weir::parent
+} // namespace
+} // namespace weir::parent

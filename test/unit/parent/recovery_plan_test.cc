@@ -39,7 +39,8 @@ shmem::NodeView nodes() {
 }
 
 TEST(RecoveryObstacle, IsTold) {
-  const auto obstacle = [](int node, const std::function<void(config::Config&, shmem::NodeView&)>& change) {
+  const auto obstacle = [](int node,
+                           const std::function<void(config::Config&, shmem::NodeView&)>& change) {
     config::Config config = cluster();
     shmem::NodeView view = nodes();
     change(config, view);
@@ -49,22 +50,33 @@ TEST(RecoveryObstacle, IsTold) {
   EXPECT_EQ(obstacle(1, nothing), "");
   EXPECT_EQ(obstacle(2, nothing), "");
   EXPECT_EQ(obstacle(0, nothing), "primary server cannot be recovered by online recovery.");
-  EXPECT_EQ(obstacle(1, [](auto&, auto& view) { view.nodes[1].status = NodeStatus::Up; }), "node 1 is in use: detach it first");
-  EXPECT_EQ(obstacle(1, [](auto&, auto& view) { view.primary = -1; }), "there is no primary now that it could get a copy of");
+  EXPECT_EQ(obstacle(1, [](auto&, auto& view) { view.nodes[1].status = NodeStatus::Up; }),
+            "node 1 is in use: detach it first");
+  EXPECT_EQ(obstacle(1, [](auto&, auto& view) { view.primary = -1; }),
+            "there is no primary now that it could get a copy of");
   EXPECT_NE(obstacle(1, [](auto& config, auto&) { config.recovery_1st_stage_command = ""; }), "");
   EXPECT_NE(obstacle(1, [](auto& config, auto&) { config.backend_clustering_mode = "raw"; }), "");
-  EXPECT_EQ(obstacle(1, [](auto& config, auto&) { config.backends[0].data_directory = ""; }), "backend_data_directory0 is not set");
-  EXPECT_NE(obstacle(1, [](auto& config, auto&) { config.backends[1].data_directory = "/data$(id)"; }), "");
-  EXPECT_EQ(obstacle(1, [](auto& config, auto&) { config.backends[0] = config.backends[1]; }), "backend_data_directory1 is that of the primary, node 0");
+  EXPECT_EQ(obstacle(1, [](auto& config, auto&) { config.backends[0].data_directory = ""; }),
+            "backend_data_directory0 is not set");
+  EXPECT_NE(
+      obstacle(1, [](auto& config, auto&) { config.backends[1].data_directory = "/data$(id)"; }),
+      "");
+  EXPECT_EQ(obstacle(1, [](auto& config, auto&) { config.backends[0] = config.backends[1]; }),
+            "backend_data_directory1 is that of the primary, node 0");
 }
 
 TEST(RecoveryOrder, GivesScriptsTheArgumentsOfPgpool) {
   const RecoveryOrder order = recovery_order(cluster(), nodes(), 1);
-  EXPECT_EQ(stage_statement({"public", 7}, "first", order),
-            "SET statement_timeout TO 0; SELECT public.pgpool_recovery(E'first', E'db1', E'/data1', E'5432', 1, E'5433', E'localhost')");
-  EXPECT_EQ(stage_statement({"public", 4}, "it's", order), "SET statement_timeout TO 0; SELECT public.pgpool_recovery(E'it''s', E'db1', E'/data1', E'5432')");
-  EXPECT_EQ(start_statement({"\"a b\"", 7}, order), "SET statement_timeout TO 0; SELECT \"a b\".pgpool_remote_start(E'db1', E'/data1')");
-  EXPECT_EQ(stage_command("/etc/my first", order), "'/etc/my first' '/data0' 'db1' '/data1' '5432' '1' '5433' 'localhost'");
+  EXPECT_EQ(
+      stage_statement({"public", 7}, "first", order),
+      "SET statement_timeout TO 0; SELECT public.pgpool_recovery(E'first', E'db1', E'/data1', E'5432', 1, E'5433', E'localhost')");
+  EXPECT_EQ(
+      stage_statement({"public", 4}, "it's", order),
+      "SET statement_timeout TO 0; SELECT public.pgpool_recovery(E'it''s', E'db1', E'/data1', E'5432')");
+  EXPECT_EQ(start_statement({"\"a b\"", 7}, order),
+            "SET statement_timeout TO 0; SELECT \"a b\".pgpool_remote_start(E'db1', E'/data1')");
+  EXPECT_EQ(stage_command("/etc/my first", order),
+            "'/etc/my first' '/data0' 'db1' '/data1' '5432' '1' '5433' 'localhost'");
   EXPECT_EQ(start_command("/etc/start", order), "'/etc/start' 'db1' '/data1'");
 }
 
@@ -98,19 +110,37 @@ TEST(RecoveryLook, SaysWhenItIsOver) {
   const Row rows[] = {
       {"nothing is under way", RecoveryState::Idle, streams, 1, RecoveryVerdict::GoOn, ""},
       {"it streams", RecoveryState::Waiting, streams, 2000, RecoveryVerdict::Done, ""},
-      {"the primary says so", RecoveryState::Waiting, [](auto&, auto& seen) { seen.replication_state.assign("streaming"); }, 2000, RecoveryVerdict::Done, ""},
+      {"the primary says so", RecoveryState::Waiting,
+       [](auto&, auto& seen) { seen.replication_state.assign("streaming"); }, 2000,
+       RecoveryVerdict::Done, ""},
       {"it streamed before", RecoveryState::FirstStage, streams, 2000, RecoveryVerdict::GoOn, ""},
-      {"an answer from before", RecoveryState::Waiting, [](auto&, auto& seen) { seen.streams = true, seen.asked_at_ms = 1000; }, 2000, RecoveryVerdict::GoOn, ""},
-      {"it does not stream yet", RecoveryState::Waiting, [](auto&, auto&) {}, 2000, RecoveryVerdict::GoOn, ""},
-      {"it never does", RecoveryState::Waiting, [](auto&, auto&) {}, 91000, RecoveryVerdict::Failed, "has not streamed within 90 s"},
-      {"it does not answer", RecoveryState::Waiting, [](auto&, auto& seen) { seen.belief = shmem::Belief::Down, seen.text.assign("it refuses"); }, 91000, RecoveryVerdict::Failed, "(recovery_timeout): it refuses"},
-      {"a copy takes its time", RecoveryState::FirstStage, [](auto&, auto&) {}, 9'000'000, RecoveryVerdict::GoOn, ""},
-      {"no standby", RecoveryState::Waiting, [](auto&, auto& seen) { seen.in_recovery = 0; }, 2000, RecoveryVerdict::Failed, "no standby"},
-      {"attached", RecoveryState::FirstStage, [](auto& view, auto&) { view.nodes[1].admin = NodeAdmin::Ready; }, 2000, RecoveryVerdict::Failed, "attached meanwhile"},
-      {"another primary", RecoveryState::FirstStage, [](auto& view, auto&) { view.primary = 2; }, 2000, RecoveryVerdict::Failed, "node 2 is the primary now"},
-      {"a primary in doubt", RecoveryState::FirstStage, [](auto& view, auto&) { view.primary = -1; }, 2000, RecoveryVerdict::GoOn, ""},
-      {"a primary that is down", RecoveryState::FirstStage, [](auto& view, auto&) { view.primary = -1, view.nodes[0].status = NodeStatus::Down; }, 2000, RecoveryVerdict::Failed, "is down"},
-      {"another server", RecoveryState::FirstStage, [](auto& view, auto&) { view.nodes[1].port = 1; }, 2000, RecoveryVerdict::Failed, "another server"},
+      {"an answer from before", RecoveryState::Waiting,
+       [](auto&, auto& seen) { seen.streams = true, seen.asked_at_ms = 1000; }, 2000,
+       RecoveryVerdict::GoOn, ""},
+      {"it does not stream yet", RecoveryState::Waiting, [](auto&, auto&) {}, 2000,
+       RecoveryVerdict::GoOn, ""},
+      {"it never does", RecoveryState::Waiting, [](auto&, auto&) {}, 91000, RecoveryVerdict::Failed,
+       "has not streamed within 90 s"},
+      {"it does not answer", RecoveryState::Waiting,
+       [](auto&, auto& seen) { seen.belief = shmem::Belief::Down, seen.text.assign("it refuses"); },
+       91000, RecoveryVerdict::Failed, "(recovery_timeout): it refuses"},
+      {"a copy takes its time", RecoveryState::FirstStage, [](auto&, auto&) {}, 9'000'000,
+       RecoveryVerdict::GoOn, ""},
+      {"no standby", RecoveryState::Waiting, [](auto&, auto& seen) { seen.in_recovery = 0; }, 2000,
+       RecoveryVerdict::Failed, "no standby"},
+      {"attached", RecoveryState::FirstStage,
+       [](auto& view, auto&) { view.nodes[1].admin = NodeAdmin::Ready; }, 2000,
+       RecoveryVerdict::Failed, "attached meanwhile"},
+      {"another primary", RecoveryState::FirstStage, [](auto& view, auto&) { view.primary = 2; },
+       2000, RecoveryVerdict::Failed, "node 2 is the primary now"},
+      {"a primary in doubt", RecoveryState::FirstStage,
+       [](auto& view, auto&) { view.primary = -1; }, 2000, RecoveryVerdict::GoOn, ""},
+      {"a primary that is down", RecoveryState::FirstStage,
+       [](auto& view, auto&) { view.primary = -1, view.nodes[0].status = NodeStatus::Down; }, 2000,
+       RecoveryVerdict::Failed, "is down"},
+      {"another server", RecoveryState::FirstStage,
+       [](auto& view, auto&) { view.nodes[1].port = 1; }, 2000, RecoveryVerdict::Failed,
+       "another server"},
   };
   for (const Row& row : rows) {
     const RecoveryOrder order = recovery_order(cluster(), nodes(), 1);
@@ -127,5 +157,5 @@ TEST(RecoveryLook, SaysWhenItIsOver) {
   }
 }
 
-}  // namespace
-}  // namespace weir::parent
+} // namespace
+} // namespace weir::parent

@@ -20,12 +20,14 @@ TEST(Respawn, DeathsInARowAreGivenTime) {
   RespawnHistory history;
   std::vector<long> delays;
   for (int i = 0; i < 12; ++i) delays.push_back(respawn_delay(history, milliseconds(10)).count());
-  EXPECT_EQ(delays, (std::vector<long>{0, 100, 200, 400, 800, 1600, 3200, 6400, 10000, 10000, 10000, 10000}));
+  EXPECT_EQ(delays, (std::vector<long>{0, 100, 200, 400, 800, 1600, 3200, 6400, 10000, 10000, 10000,
+                                       10000}));
 }
 
 TEST(Respawn, TenSecondsAtMostForEver) {
   RespawnHistory history;
-  for (int i = 0; i < 10000; ++i) EXPECT_LE(respawn_delay(history, milliseconds(999)).count(), 10000);
+  for (int i = 0; i < 10000; ++i)
+    EXPECT_LE(respawn_delay(history, milliseconds(999)).count(), 10000);
   EXPECT_EQ(respawn_delay(history, milliseconds(999)).count(), 10000);
 }
 
@@ -38,5 +40,5 @@ TEST(Respawn, ALifeOfASecondBeginsAnew) {
   EXPECT_EQ(respawn_delay(history, milliseconds(10)).count(), 100);
 }
 
-}  // namespace
-}  // namespace weir::parent
+} // namespace
+} // namespace weir::parent

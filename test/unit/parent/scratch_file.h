@@ -10,7 +10,7 @@
 namespace weir::parent {
 
 class ScratchDirectory {
- public:
+public:
   ScratchDirectory() {
     std::string name = (std::filesystem::temp_directory_path() / "weir_unit_XXXXXX").string();
     if (::mkdtemp(name.data()) == nullptr) std::abort();
@@ -34,8 +34,8 @@ class ScratchDirectory {
   }
   bool has(const std::string& name) const { return std::filesystem::exists(path(name)); }
 
- private:
+private:
   std::string path_;
 };
 
-}  // namespace weir::parent
+} // namespace weir::parent

@@ -25,7 +25,7 @@ shmem::NodeView view(const std::string& letters) {
   for (const char letter : letters) {
     shmem::Node& node = view.nodes.at(static_cast<std::size_t>(view.count++));
     if (letter == '-') continue;
-    node.status = shmem::NodeStatus::Down;  // what health says is not remembered
+    node.status = shmem::NodeStatus::Down; // what health says is not remembered
     node.admin = letter == 'd' ? shmem::NodeAdmin::Detached : shmem::NodeAdmin::Ready;
     node.hostname.assign("h");
     node.port = view.count;
@@ -35,7 +35,8 @@ shmem::NodeView view(const std::string& letters) {
 
 TEST(StatusFile, Text) {
   EXPECT_EQ(status_text(view("ud-u")), "up\ndown\nunused\nup\n# servers: h:1 h:2 - h:4\n");
-  EXPECT_EQ(status_text(view("d-d")), "up\nunused\nup\n# servers: h:1 - h:3\n") << "never that there is nobody";
+  EXPECT_EQ(status_text(view("d-d")), "up\nunused\nup\n# servers: h:1 - h:3\n")
+      << "never that there is nobody";
 }
 
 TEST(StatusFile, who_was_overtaken) {
@@ -45,7 +46,8 @@ TEST(StatusFile, who_was_overtaken) {
   EXPECT_EQ(text, "down\nup\ndown\n# servers: h:1 h:2 h:3\n# overtaken: 2\n");
   EXPECT_EQ(detached_in(text, backends(3)), (std::vector<int>{0, 2}));
   EXPECT_EQ(fenced_in(text, backends(3)), std::vector<int>{2});
-  EXPECT_EQ(fenced_in("down\nup\nup\n# overtaken: 2 x 77 0\n", backends(3)), std::vector<int>{0}) << "only who is detached";
+  EXPECT_EQ(fenced_in("down\nup\nup\n# overtaken: 2 x 77 0\n", backends(3)), std::vector<int>{0})
+      << "only who is detached";
   EXPECT_EQ(fenced_in(status_text(view("dud")), backends(3)), std::vector<int>{});
 }
 
@@ -60,7 +62,9 @@ TEST(StatusFile, WhatIsRead) {
            Case{"our own", status_text(view("udd")), {1, 2}},
            Case{"Pgpool-II's", "up\ndown\nup\n", {1}},
            Case{"all are down", "down\ndown\ndown\n", {}},
-           Case{"another server has the number now", "up\ndown\ndown\n# servers: h:1 x:2 h:3\n", {2}},
+           Case{"another server has the number now",
+                "up\ndown\ndown\n# servers: h:1 x:2 h:3\n",
+                {2}},
            Case{"it has another number now", "down\nup\nup\n# servers: h:3 h:2 h:1\n", {2}},
            Case{"too short", "up\ndown", {1}},
            Case{"too long", "up\ndown\nup\ndown\ndown\n", {1}},
@@ -103,8 +107,8 @@ TEST(StatusFile, IsWrittenWhenThereIsSomethingToRemember) {
   StatusFile next(folder.path("pgpool_status"));
   EXPECT_EQ(next.read(), status_text(view("uu")));
   StatusFile nowhere(folder.path("missing/pgpool_status"));
-  nowhere.write(status_text(view("ud")));  // is said, and does no harm
+  nowhere.write(status_text(view("ud"))); // is said, and does no harm
 }
 
-}  // namespace
-}  // namespace weir::parent
+} // namespace
+} // namespace weir::parent

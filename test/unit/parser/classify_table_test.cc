@@ -36,8 +36,7 @@ TEST(ClassifyTable, TheCacheAgreesWithIt) {
 TEST(ClassifyTable, NamesEveryKind) {
   std::set<StatementKind> seen;
   for (const TableRow& row : read_classify_table()) {
-    for (const Statement& statement : classify(row.text).statements)
-      seen.insert(statement.kind);
+    for (const Statement& statement : classify(row.text).statements) seen.insert(statement.kind);
   }
   for (int kind = 0; kind <= static_cast<int>(StatementKind::PoolShow); ++kind) {
     EXPECT_TRUE(seen.count(static_cast<StatementKind>(kind)) == 1)

@@ -128,11 +128,9 @@ std::string text_of_size(const Shape& shape, std::size_t size) {
   const std::size_t fixed = shape.prefix.size() + shape.middle.size();
   const std::size_t count =
       size > fixed ? (size - fixed) / (shape.step.size() + shape.back.size()) : 0;
-  for (std::size_t i = 0; i < count; ++i)
-    text += shape.step;
+  for (std::size_t i = 0; i < count; ++i) text += shape.step;
   text += shape.middle;
-  for (std::size_t i = 0; i < count; ++i)
-    text += shape.back;
+  for (std::size_t i = 0; i < count; ++i) text += shape.back;
   return text;
 }
 
@@ -207,11 +205,9 @@ TEST(Deep, FlatTextsAreClassifiedAtAnyLength) {
   for (const std::string_view name :
        {"and", "or", "and or", "list", "in list", "branches", "rows of values", "statements"}) {
     for (const Shape& shape : shapes()) {
-      if (shape.name != name)
-        continue;
+      if (shape.name != name) continue;
       std::string text = text_of_size(shape, 60000);
-      if (name == "branches")
-        text += " end";
+      if (name == "branches") text += " end";
       EXPECT_NE(classify(text).statements.front().kind, StatementKind::Unknown) << name;
     }
   }
@@ -222,8 +218,7 @@ TEST(Deep, ModerateDepthIsClassified) {
        {"sum", "concatenation", "casts", "unions", "joins", "parentheses", "calls", "case else",
         "scalar subselects", "from subselects"}) {
     for (const Shape& shape : shapes()) {
-      if (shape.name != name)
-        continue;
+      if (shape.name != name) continue;
       EXPECT_EQ(classify(text_of_size(shape, 400)).statements.front().kind, StatementKind::Select)
           << name;
     }
@@ -232,8 +227,7 @@ TEST(Deep, ModerateDepthIsClassified) {
 
 TEST(Deep, TooDeepForOurWalkIsUnknown) {
   std::string text = "SELECT 1";
-  for (int i = 0; i < 900; ++i)
-    text += "+1";
+  for (int i = 0; i < 900; ++i) text += "+1";
   EXPECT_EQ(describe(classify(text)), "exact Unknown mentions_temp opaque");
 }
 
@@ -261,8 +255,7 @@ TEST(Nesting, CountsWhatHangsOnEachOther) {
 
 TEST(Nesting, ShortTextsAreNeverTooDeep) {
   for (const Shape& shape : shapes()) {
-    if (shape.name.find("comment") != std::string_view::npos)
-      continue;
+    if (shape.name.find("comment") != std::string_view::npos) continue;
     EXPECT_FALSE(nests_too_deep(text_of_size(shape, kMaxNesting))) << shape.name;
   }
 }
@@ -273,8 +266,7 @@ TEST(Nesting, StatementsAndBracketsEnd) {
     text += "SELECT a + b + (c + d) + CASE WHEN e THEN f + g END JOIN x UNION y;";
   EXPECT_FALSE(nests_too_deep(text));
   std::string columns = "SELECT 1";
-  for (int i = 0; i < 3000; ++i)
-    columns += ", f(a + b * c)";
+  for (int i = 0; i < 3000; ++i) columns += ", f(a + b * c)";
   EXPECT_FALSE(nests_too_deep(columns));
 }
 

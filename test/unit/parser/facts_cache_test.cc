@@ -16,8 +16,7 @@ std::atomic<long> allocations{0};
 
 void* operator new(std::size_t size) {
   ++allocations;
-  if (void* memory = std::malloc(size))
-    return memory;
+  if (void* memory = std::malloc(size)) return memory;
   throw std::bad_alloc();
 }
 void operator delete(void* memory) noexcept {
@@ -50,13 +49,11 @@ TEST(FactsCache, HitsAllocateNothing) {
   const std::string texts[] = {"SELECT abalance FROM pgbench_accounts WHERE aid = 1",
                                "SELECT abalance FROM pgbench_accounts WHERE aid = 12345"};
   cache.get(exact);
-  for (const std::string& text : texts)
-    cache.get(text);
+  for (const std::string& text : texts) cache.get(text);
   const long before = allocations;
   for (int i = 0; i < 100; ++i) {
     cache.get(exact);
-    for (const std::string& text : texts)
-      cache.get(text);
+    for (const std::string& text : texts) cache.get(text);
   }
   EXPECT_EQ(allocations - before, 0);
   EXPECT_EQ(cache.counters().misses, 2U);
@@ -93,12 +90,10 @@ TEST(FactsCache, HintsAreTold) {
 // Texts that differ in what cannot be taken out come once; one that comes again is kept.
 TEST(FactsCache, OddTextsAreKeptTheSecondTime) {
   FactsCache cache;
-  for (int i = 0; i < 100; ++i)
-    cache.get("SELECT E'" + std::to_string(i) + "'");
+  for (int i = 0; i < 100; ++i) cache.get("SELECT E'" + std::to_string(i) + "'");
   EXPECT_EQ(cache.exact_usage().entries, 0U);
   // One that was seen long ago may have been forgotten: others share its place.
-  for (int i = 0; i < 3; ++i)
-    cache.get("SELECT E'new'");
+  for (int i = 0; i < 3; ++i) cache.get("SELECT E'new'");
   EXPECT_EQ(cache.exact_usage().entries, 1U);
   EXPECT_EQ(cache.counters().exact, 1U);
 }
@@ -118,8 +113,7 @@ TEST(FactsCache, KeepsTheLatestEntries) {
     cache.get(text);
   EXPECT_EQ(cache.exact_usage().entries, 3U);
   const auto misses = cache.counters().misses;
-  for (const char* text : {"SELECT a", "SELECT c", "SELECT d"})
-    cache.get(text);
+  for (const char* text : {"SELECT a", "SELECT c", "SELECT d"}) cache.get(text);
   EXPECT_EQ(cache.counters().misses, misses);
   cache.get("SELECT b");
   EXPECT_EQ(cache.counters().misses, misses + 1);
@@ -141,8 +135,7 @@ TEST(FactsCache, BytesAreBounded) {
 TEST(FactsCache, ManyStatementsCountByTheirFacts) {
   FactsCache cache(100, 1U << 20U);
   std::string text;
-  for (int i = 0; i < 5000; ++i)
-    text += "TABLE t;";
+  for (int i = 0; i < 5000; ++i) text += "TABLE t;";
   const auto entry = cache.get(text);
   EXPECT_EQ(entry->facts.statements.size(), 5000U);
   EXPECT_EQ(cache.exact_usage().entries, 0U);

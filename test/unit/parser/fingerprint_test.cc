@@ -64,8 +64,7 @@ TEST(Skeleton, ReplacesLiterals) {
       {"SELECT 'nowhere'", "SELECT ''"},
       {"SELECT date '2020-01-01'", "SELECT date ''"},
   };
-  for (const auto& [text, expected] : rows)
-    EXPECT_EQ(skeleton_of(text), expected) << text;
+  for (const auto& [text, expected] : rows) EXPECT_EQ(skeleton_of(text), expected) << text;
 }
 
 TEST(Skeleton, HintsAreTold) {
@@ -123,8 +122,7 @@ TEST(Skeleton, LeavesOddTextsAlone) {
       "SELECT a::float(24)",
       "SELECT a::FLOAT ( 25 )",
   };
-  for (const std::string_view text : rows)
-    EXPECT_EQ(skeleton_of(text), "") << text;
+  for (const std::string_view text : rows) EXPECT_EQ(skeleton_of(text), "") << text;
   EXPECT_EQ(skeleton_of(std::string_view("SELECT '\0'", 10)), "");
   EXPECT_EQ(skeleton_of(std::string_view("SELECT 1\0", 9)), "");
   EXPECT_EQ(skeleton_of(std::string_view("/*\0*/ SELECT 1", 14)), "");
@@ -137,8 +135,7 @@ TEST(Skeleton, LeavesOddTextsAlone) {
 TEST(Skeleton, DateWordsAreSoughtInTheValue) {
   const auto text = [](int quotes) {
     std::string literal = "now";
-    for (int i = 0; i < quotes; ++i)
-      literal += "''";
+    for (int i = 0; i < quotes; ++i) literal += "''";
     return "SELECT '" + literal + "'";
   };
   EXPECT_EQ(skeleton_of(text(125)), "");
@@ -164,8 +161,7 @@ std::string random_string() {
       "a", "1", " ", "''", "\\", "--", "/*", "*/", "\"", "$$", "$1", "E", "know", "\n", ";", "(",
       ")", "pg_tem", "temp", "\xc3\xa9", "yester", "day"));
   std::string text = "'";
-  for (const std::string& piece : pieces)
-    text += piece;
+  for (const std::string& piece : pieces) text += piece;
   return text + "'";
 }
 
@@ -190,8 +186,7 @@ std::string with_other_literals(std::string_view text) {
 // Random literals may make a text odd; then there is nothing to compare.
 void check_pair(const std::string& one, const std::string& other) {
   const std::string key = skeleton_of(one);
-  if (key.empty() || key != skeleton_of(other))
-    return;
+  if (key.empty() || key != skeleton_of(other)) return;
   RC_ASSERT(shared_facts(one) == shared_facts(other));
 }
 
@@ -202,8 +197,7 @@ TEST(SkeletonProperty, OtherLiteralsSameFacts) {
     for (int i = 0; i < 20; ++i) {
       const std::string& text = (*rc::gen::elementOf(rows)).text;
       const std::string other = with_other_literals(text);
-      if (!skeleton_of(text).empty() && skeleton_of(text) == skeleton_of(other))
-        ++compared;
+      if (!skeleton_of(text).empty() && skeleton_of(text) == skeleton_of(other)) ++compared;
       check_pair(text, other);
     }
   });
@@ -230,17 +224,13 @@ TEST(SkeletonProperty, NoTwoRandomTextsDisagree) {
   for (int i = 0; i < 150000; ++i) {
     std::string text = "SELECT ";
     const int count = 1 + static_cast<int>(random() % 7);
-    for (int k = 0; k < count; ++k)
-      text += kTokens[random() % std::size(kTokens)];
+    for (int k = 0; k < count; ++k) text += kTokens[random() % std::size(kTokens)];
     const std::string key = skeleton_of(text);
-    if (key.empty())
-      continue;
+    if (key.empty()) continue;
     const std::string facts = shared_facts(text);
     const auto [it, added] = seen.try_emplace(key, facts, text);
-    if (added)
-      continue;
-    if (it->second.second != text)
-      ++compared;
+    if (added) continue;
+    if (it->second.second != text) ++compared;
     ASSERT_EQ(it->second.first, facts) << it->second.second << "\nand " << text << "\nhave " << key;
   }
   EXPECT_GT(compared, 1000U);

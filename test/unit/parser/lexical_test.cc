@@ -12,26 +12,16 @@ namespace {
 
 char letter(TokenKind kind) {
   switch (kind) {
-  case TokenKind::End:
-    return '.';
-  case TokenKind::Blank:
-    return '_';
-  case TokenKind::Comment:
-    return 'C';
-  case TokenKind::Word:
-    return 'W';
-  case TokenKind::Name:
-    return 'N';
-  case TokenKind::Number:
-    return '9';
-  case TokenKind::String:
-    return 'S';
-  case TokenKind::Parameter:
-    return 'P';
-  case TokenKind::Symbol:
-    return '+';
-  case TokenKind::Broken:
-    return '!';
+  case TokenKind::End: return '.';
+  case TokenKind::Blank: return '_';
+  case TokenKind::Comment: return 'C';
+  case TokenKind::Word: return 'W';
+  case TokenKind::Name: return 'N';
+  case TokenKind::Number: return '9';
+  case TokenKind::String: return 'S';
+  case TokenKind::Parameter: return 'P';
+  case TokenKind::Symbol: return '+';
+  case TokenKind::Broken: return '!';
   }
   return '?';
 }
@@ -80,8 +70,7 @@ TEST(Lexer, Tokens) {
       {"(,;)", "++++"},
       {" \t\r\n\f\v", "_"},
   };
-  for (const auto& [text, expected] : rows)
-    EXPECT_EQ(kinds(text), expected) << text;
+  for (const auto& [text, expected] : rows) EXPECT_EQ(kinds(text), expected) << text;
 }
 
 TEST(Lexer, AnyBytesAreSurvived) {
@@ -89,8 +78,7 @@ TEST(Lexer, AnyBytesAreSurvived) {
   static constexpr char kBytes[] = "'\"$-/*\\EUBXx&01.e \n;a\0\xff";
   for (int i = 0; i < 20000; ++i) {
     std::string text;
-    for (std::size_t k = random() % 12; k > 0; --k)
-      text += kBytes[random() % (sizeof kBytes - 1)];
+    for (std::size_t k = random() % 12; k > 0; --k) text += kBytes[random() % (sizeof kBytes - 1)];
     kinds(text);
     EXPECT_LE(without_tail(text).size(), text.size());
   }
@@ -108,8 +96,7 @@ TEST(WithoutTail, CutsBlanksCommentsAndSemicolons) {
       {" ; ", ""},
       {"", ""},
   };
-  for (const auto& [text, expected] : rows)
-    EXPECT_EQ(without_tail(text), expected) << text;
+  for (const auto& [text, expected] : rows) EXPECT_EQ(without_tail(text), expected) << text;
 }
 
 } // namespace

@@ -58,8 +58,7 @@ TEST(Hints, WhereTheStatementBegins) {
                                                            {"/ 1", 0},
                                                            {"/* /* */ */ x", 12},
                                                            {"/*NO LOAD BALANCE*/", 19}};
-  for (const auto& [text, length] : rows)
-    EXPECT_EQ(read_lead(text).length, length) << text;
+  for (const auto& [text, length] : rows) EXPECT_EQ(read_lead(text).length, length) << text;
 }
 
 TEST(Hints, ACommentWithoutEndIsNone) {

@@ -26,8 +26,7 @@ TEST(StatementKinds, TheTableNamesEveryStatementOfTheGrammar) {
   int statements = 0;
   for_each_node_type([&](const MessageType& type) {
     const std::string_view name = type.short_name;
-    if (!name.ends_with("Stmt"))
-      return;
+    if (!name.ends_with("Stmt")) return;
     ++statements;
     EXPECT_TRUE(knows_statement(name)) << name << " is missing in statement_kind.cc";
   });
@@ -46,8 +45,7 @@ TEST(StatementKinds, TheTableNamesNothingElse) {
 TEST(Tree, HoldsNoKindOfFieldThatTheWalkDoesNotKnow) {
   std::set<const MessageType*> seen;
   const std::function<void(const MessageType&)> check = [&](const MessageType& type) {
-    if (!seen.insert(&type).second)
-      return;
+    if (!seen.insert(&type).second) return;
     for (unsigned i = 0; i < type.n_fields; ++i) {
       const ProtobufCFieldDescriptor& field = type.fields[i];
       EXPECT_NE(field.type, PROTOBUF_C_TYPE_BYTES) << type.short_name << "." << field.name;
@@ -75,11 +73,9 @@ TEST(Tree, EveryFieldOfEveryNodeIsVisited) {
     for (unsigned i = 0; i < type.n_fields; ++i) {
       const ProtobufCFieldDescriptor& field = type.fields[i];
       const bool is_message = field.type == PROTOBUF_C_TYPE_MESSAGE;
-      if (!is_message && field.type != PROTOBUF_C_TYPE_STRING)
-        continue;
+      if (!is_message && field.type != PROTOBUF_C_TYPE_STRING) continue;
       const bool oneof = (field.flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0;
-      if (oneof && !oneofs.insert(field.quantifier_offset).second)
-        continue;
+      if (oneof && !oneofs.insert(field.quantifier_offset).second) continue;
       std::byte* value = memory.data() + field.offset;
       if (field.label == PROTOBUF_C_LABEL_REPEATED) {
         *reinterpret_cast<std::size_t*>(memory.data() + field.quantifier_offset) = 2;

@@ -40,19 +40,15 @@ inline std::vector<TableRow> read_classify_table() {
   int number = 0;
   for (std::string line; std::getline(in, line);) {
     ++number;
-    if (line.empty() || line[0] == '#')
-      continue;
+    if (line.empty() || line[0] == '#') continue;
     const std::size_t tab = line.find('\t');
     EXPECT_NE(tab, std::string::npos) << "line " << number;
-    if (tab == std::string::npos)
-      continue;
+    if (tab == std::string::npos) continue;
     const std::size_t end = line.find('\t', tab + 1);
     if (end != std::string::npos) {
-      const std::optional<bool> holds =
-          holds_for_grammar(std::string_view(line).substr(end + 1));
+      const std::optional<bool> holds = holds_for_grammar(std::string_view(line).substr(end + 1));
       EXPECT_TRUE(holds.has_value()) << "line " << number;
-      if (!holds.value_or(false))
-        continue;
+      if (!holds.value_or(false)) continue;
     }
     rows.push_back({number, unescape(line.substr(0, tab)), line.substr(tab + 1, end - tab - 1)});
   }

@@ -58,16 +58,24 @@ std::vector<admin::NodeFacts> two_facts() {
 TEST(PcpAnswers, nodes) {
   std::string out;
   ASSERT_TRUE(add_node_info(out, two_nodes(), two_facts(), {-1, true, true}, answer_form("4.3")));
-  EXPECT_EQ(packets(out), (Packets{{"i", "ArraySize", "2"},
-                                   {"i", "NodeInfo", "127.0.0.1", "11002", "2", "0", "up", "536870911.750000", "2", "primary", "0", "", "", "1796003991"},
-                                   {"i", "NodeInfo", "127.0.0.1", "11003", "1", "0", "up", "1610612735.250000", "3", "standby", "120", "streaming", "async", "1796003991"},
-                                   {"i", "CommandComplete"}}));
+  EXPECT_EQ(packets(out),
+            (Packets{{"i", "ArraySize", "2"},
+                     {"i", "NodeInfo", "127.0.0.1", "11002", "2", "0", "up", "536870911.750000",
+                      "2", "primary", "0", "", "", "1796003991"},
+                     {"i", "NodeInfo", "127.0.0.1", "11003", "1", "0", "up", "1610612735.250000",
+                      "3", "standby", "120", "streaming", "async", "1796003991"},
+                     {"i", "CommandComplete"}}));
   out.clear();
   ASSERT_TRUE(add_node_info(out, two_nodes(), two_facts(), {1, true, true}, answer_form("4.4")));
   EXPECT_EQ(packets(out)[0], (std::vector<std::string>{"i", "ArraySize", "1"}));
   EXPECT_EQ(packets(out)[1],
-            (std::vector<std::string>{"i", "NodeInfo", "127.0.0.1", "11003", "1", "0", "up", "1610612735.250000", "3", "standby", "1", "2500000", "streaming", "async", "1796003991"}));
-  for (const int id : {2, -2, 128}) EXPECT_FALSE(add_node_info(out, two_nodes(), two_facts(), {id, true, false}, answer_form("4.3"))) << id;
+            (std::vector<std::string>{"i", "NodeInfo", "127.0.0.1", "11003", "1", "0", "up",
+                                      "1610612735.250000", "3", "standby", "1", "2500000",
+                                      "streaming", "async", "1796003991"}));
+  for (const int id : {2, -2, 128})
+    EXPECT_FALSE(
+        add_node_info(out, two_nodes(), two_facts(), {id, true, false}, answer_form("4.3")))
+        << id;
 }
 
 TEST(PcpAnswers, a_delay_that_is_not_known_is_none) {
@@ -87,7 +95,8 @@ TEST(PcpAnswers, processes) {
   std::string out;
   add_process_count(out, processes);
   EXPECT_EQ(packets(out), (Packets{{"n", "CommandComplete", "2", "100", "200"}}));
-  for (const auto& [release, columns] : {std::pair{"4.3", 17U}, {"4.4", 17U}, {"4.5", 18U}, {"4.6", 18U}, {"4.7", 21U}}) {
+  for (const auto& [release, columns] :
+       {std::pair{"4.3", 17U}, {"4.4", 17U}, {"4.5", 18U}, {"4.6", 18U}, {"4.7", 21U}}) {
     out.clear();
     ASSERT_TRUE(add_process_info(out, processes, 0, 0, answer_form(release)));
     const Packets all = packets(out);
@@ -100,17 +109,21 @@ TEST(PcpAnswers, processes) {
   out.clear();
   ASSERT_TRUE(add_process_info(out, processes, 200, 0, answer_form("4.3")));
   EXPECT_EQ(packets(out).size(), 3U);
-  EXPECT_EQ(add_process_info(out, processes, 300, 0, answer_form("4.3")).error().detail, "invalid process ID : 300");
+  EXPECT_EQ(add_process_info(out, processes, 300, 0, answer_form("4.3")).error().detail,
+            "invalid process ID : 300");
 }
 
 TEST(PcpAnswers, status_and_health) {
   std::string out;
   const std::vector<admin::StatusItem> items{{"port", "9999", "port of it"}};
   add_pool_status(out, items);
-  EXPECT_EQ(out.substr(0, 19), std::string("b\0\0\0\x12" "ArraySize\0\0\0\0\1", 19));
-  EXPECT_EQ(packets(out)[1], (std::vector<std::string>{"b", "ProcessConfig", "port", "9999", "port of it"}));
+  EXPECT_EQ(out.substr(0, 19), std::string("b\0\0\0\x12"
+                                           "ArraySize\0\0\0\0\1",
+                                           19));
+  EXPECT_EQ(packets(out)[1],
+            (std::vector<std::string>{"b", "ProcessConfig", "port", "9999", "port of it"}));
   out.clear();
-  const std::string words = std::string(78, 'x') + " yy";  // 81 characters
+  const std::string words = std::string(78, 'x') + " yy"; // 81 characters
   const std::vector<admin::StatusItem> wordy{{"port", "9999", words}};
   add_pool_status(out, wordy);
   EXPECT_EQ(packets(out)[1][4], std::string(78, 'x')) << "clients keep 80 characters";
@@ -122,5 +135,5 @@ TEST(PcpAnswers, status_and_health) {
   EXPECT_FALSE(add_health_checks(out, rows, -1));
 }
 
-}  // namespace
-}  // namespace weir::pcp
+} // namespace
+} // namespace weir::pcp

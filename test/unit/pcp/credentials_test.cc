@@ -5,13 +5,17 @@
 namespace weir::pcp {
 namespace {
 
-constexpr const char* kHash = "5ebe2294ecd0e0f08eab7690d2a6ee69";  // of "secret"
+constexpr const char* kHash = "5ebe2294ecd0e0f08eab7690d2a6ee69"; // of "secret"
 
 TEST(PcpCredentials, the_file) {
-  const std::string text = std::string("# op:0\n\nother:x\nOP:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA\nop:5EBE2294ecd0e0f08eab7690d2a6ee69 \r\nop:") + std::string(32, 'a') + "\nshort:5ebe";
+  const std::string text =
+      std::string(
+          "# op:0\n\nother:x\nOP:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA\nop:5EBE2294ecd0e0f08eab7690d2a6ee69 \r\nop:") +
+      std::string(32, 'a') + "\nshort:5ebe";
   EXPECT_EQ(stored_hash(text, "op"), kHash);
   EXPECT_EQ(stored_hash(text, "OP"), std::string(32, 'a'));
-  for (const char* nobody : {"other", "short", "", "# op", "o", "op:5"}) EXPECT_FALSE(stored_hash(text, nobody)) << nobody;
+  for (const char* nobody : {"other", "short", "", "# op", "o", "op:5"})
+    EXPECT_FALSE(stored_hash(text, nobody)) << nobody;
   EXPECT_FALSE(stored_hash("", "op"));
   EXPECT_EQ(stored_hash(std::string("a:b:") + kHash, "a:b"), kHash);
 }
@@ -26,5 +30,5 @@ TEST(PcpCredentials, the_digest) {
   EXPECT_FALSE(same_digest("abc", "ab"));
 }
 
-}  // namespace
-}  // namespace weir::pcp
+} // namespace
+} // namespace weir::pcp

@@ -10,9 +10,12 @@ namespace {
 
 using namespace std::string_literals;
 
-NextPacket next(std::string_view bytes, std::uint32_t longest = kLongestRequest) { return next_packet(as_bytes(bytes), longest); }
+NextPacket next(std::string_view bytes, std::uint32_t longest = kLongestRequest) {
+  return next_packet(as_bytes(bytes), longest);
+}
 
-std::string request_bytes(Command command, std::int32_t id = 0, char letter = '\0', std::string first = {}, std::string second = {}) {
+std::string request_bytes(Command command, std::int32_t id = 0, char letter = '\0',
+                          std::string first = {}, std::string second = {}) {
   std::string out;
   add_request(out, {command, id, letter, std::move(first), std::move(second)});
   return out;
@@ -40,18 +43,23 @@ TEST(PcpProtocol, every_request_is_understood_again) {
     const auto request = parse_request(packet.packet);
     ASSERT_TRUE(request) << bytes[0];
     EXPECT_EQ(request->command, command);
-    for (std::size_t cut = 0; cut < bytes.size(); ++cut) EXPECT_EQ(next(std::string_view(bytes).substr(0, cut)).kind, NextPacket::Kind::More);
+    for (std::size_t cut = 0; cut < bytes.size(); ++cut)
+      EXPECT_EQ(next(std::string_view(bytes).substr(0, cut)).kind, NextPacket::Kind::More);
   }
 }
 
 TEST(PcpProtocol, impossible_lengths) {
-  for (const std::string& bytes : {"M\0\0\0\0"s, "M\0\0\0\3"s, "M\0\0\1\4"s, "M\xff\xff\xff\xff"s, "M\x80\0\0\4"s}) EXPECT_EQ(next(bytes).kind, NextPacket::Kind::Violation);
+  for (const std::string& bytes :
+       {"M\0\0\0\0"s, "M\0\0\0\3"s, "M\0\0\1\4"s, "M\xff\xff\xff\xff"s, "M\x80\0\0\4"s})
+    EXPECT_EQ(next(bytes).kind, NextPacket::Kind::Violation);
   EXPECT_EQ(next("M\0\0\1\3"s).kind, NextPacket::Kind::More) << "259 is the longest";
 }
 
 TEST(PcpProtocol, malformed_requests) {
-  for (const std::string& bytes : {"?\0\0\0\4"s, "I\0\0\0\4"s, "I\0\0\0\5\0"s, "I\0\0\0\5x"s, "I\0\0\0\6x\0"s, "I\0\0\0\7\x31\0x"s, "M\0\0\0\5x"s, "T\0\0\0\4"s, "R\0\0\0\6a\0"s, "J\0\0\0\6\x31\0"s,
-                                   "C\0\0\0\x10\x39\x39\x39\x39\x39\x39\x39\x39\x39\x39\x39\0"s}) {
+  for (const std::string& bytes :
+       {"?\0\0\0\4"s, "I\0\0\0\4"s, "I\0\0\0\5\0"s, "I\0\0\0\5x"s, "I\0\0\0\6x\0"s,
+        "I\0\0\0\7\x31\0x"s, "M\0\0\0\5x"s, "T\0\0\0\4"s, "R\0\0\0\6a\0"s, "J\0\0\0\6\x31\0"s,
+        "C\0\0\0\x10\x39\x39\x39\x39\x39\x39\x39\x39\x39\x39\x39\0"s}) {
     const NextPacket packet = next(bytes);
     ASSERT_EQ(packet.kind, NextPacket::Kind::Whole) << bytes;
     EXPECT_FALSE(parse_request(packet.packet)) << bytes;
@@ -70,5 +78,5 @@ TEST(PcpProtocol, errors) {
   EXPECT_EQ(parse_error(as_bytes("SERROR\0CXX000\0Mbad\0Dworse\0Fx.c\0L1\0\0"s)).detail, "worse");
 }
 
-}  // namespace
-}  // namespace weir::pcp
+} // namespace
+} // namespace weir::pcp

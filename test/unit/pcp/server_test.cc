@@ -1,5 +1,5 @@
-// The PCP process itself, on sockets of the test, with the test as its parent: what operators get, and what hostile peers do
-// to nobody but themselves.
+// The PCP process itself, on sockets of the test, with the test as its parent: what operators get,
+// and what hostile peers do to nobody but themselves.
 #include <gtest/gtest.h>
 #include <poll.h>
 #include <sys/socket.h>
@@ -50,16 +50,22 @@ sockaddr_un address_in(const std::string& folder) {
 
 // A peer that may send anything.
 class Peer {
- public:
+public:
   explicit Peer(const std::string& folder) : fd_(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
     const sockaddr_un address = address_in(folder);
-    connected = ::connect(fd_.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
+    connected =
+        ::connect(fd_.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
   }
-  bool send(std::string_view bytes) { return ::send(fd_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL) == static_cast<ssize_t>(bytes.size()); }
+  bool send(std::string_view bytes) {
+    return ::send(fd_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL) ==
+           static_cast<ssize_t>(bytes.size());
+  }
   // As much as the other side takes, or MOST.
   std::size_t flood(std::string_view bytes, std::size_t most) {
     std::size_t total = 0;
-    for (ssize_t sent = 0; total < most && (sent = ::send(fd_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL | MSG_DONTWAIT)) > 0;) total += static_cast<std::size_t>(sent);
+    for (ssize_t sent = 0; total < most && (sent = ::send(fd_.get(), bytes.data(), bytes.size(),
+                                                          MSG_NOSIGNAL | MSG_DONTWAIT)) > 0;)
+      total += static_cast<std::size_t>(sent);
     return total;
   }
   // COUNT bytes.
@@ -86,15 +92,17 @@ class Peer {
   }
   bool connected = false;
 
- private:
+private:
   UniqueFd fd_;
 };
 
 class PcpServerTest : public ::testing::Test {
- protected:
+protected:
   void start(const std::string& more = "") {
-    write("pcp.conf", "op:5ebe2294ecd0e0f08eab7690d2a6ee69\n");  // "secret"
-    write("pgweir.conf", "backend_hostname0 = '127.0.0.1'\nbackend_port0 = 5432\nlog_min_messages = 'fatal'\n" + more);
+    write("pcp.conf", "op:5ebe2294ecd0e0f08eab7690d2a6ee69\n"); // "secret"
+    write("pgweir.conf",
+          "backend_hostname0 = '127.0.0.1'\nbackend_port0 = 5432\nlog_min_messages = 'fatal'\n" +
+              more);
     const auto loaded = config::load({folder_ + "/pgweir.conf", {}, {}});
     ASSERT_TRUE(loaded.config) << loaded.errors.at(0).message;
     auto mapping = shmem::Mapping::create({1, 4, 4, 1U << 20U});
@@ -126,10 +134,13 @@ class PcpServerTest : public ::testing::Test {
     std::filesystem::remove_all(folder_);
   }
 
-  void write(const std::string& name, const std::string& text) const { std::ofstream(folder_ + "/" + name) << text; }
+  void write(const std::string& name, const std::string& text) const {
+    std::ofstream(folder_ + "/" + name) << text;
+  }
 
   // A client that has logged in, or the error.
-  Result<Client> client(const std::string& password = "secret", const std::string& user = "op") const {
+  Result<Client> client(const std::string& password = "secret",
+                        const std::string& user = "op") const {
     Client client(false);
     WEIR_TRY(client.connect(folder_, kPort));
     WEIR_TRY(client.login(user, password));
@@ -181,7 +192,7 @@ class PcpServerTest : public ::testing::Test {
   std::string folder_ = new_folder();
   std::unique_ptr<shmem::Mapping> mapping_;
 
- private:
+private:
   void note_signals() const {
     sigset_t all;
     sigemptyset(&all);
@@ -204,11 +215,13 @@ TEST_F(PcpServerTest, several_commands_on_one_connection) {
   start();
   auto operator_ = client();
   ASSERT_TRUE(operator_) << operator_.error().message;
-  for (int i = 0; i < 3; ++i) EXPECT_EQ(operator_->ask(request(Command::NodeCount))->last, std::vector<std::string>{"1"});
+  for (int i = 0; i < 3; ++i)
+    EXPECT_EQ(operator_->ask(request(Command::NodeCount))->last, std::vector<std::string>{"1"});
   EXPECT_EQ(operator_->ask(request(Command::NodeInfo, -1))->rows.size(), 1U);
   EXPECT_GT(operator_->ask(request(Command::PoolStatus))->rows.size(), 100U);
   EXPECT_EQ(operator_->ask(request(Command::NodeInfo, 7)).error().detail, "invalid node ID : 7");
-  for (const Command later : {Command::RotateLog, Command::InvalidateCache, Command::WatchdogInfo}) EXPECT_FALSE(operator_->ask(request(later)));
+  for (const Command later : {Command::RotateLog, Command::InvalidateCache, Command::WatchdogInfo})
+    EXPECT_FALSE(operator_->ask(request(later)));
   EXPECT_TRUE(operator_->ask(request(Command::NodeCount))) << "an error ends no connection";
 }
 
@@ -219,7 +232,9 @@ TEST_F(PcpServerTest, a_wrong_password_is_answered_late_and_holds_up_nobody) {
   for (int i = 0; i < 20; ++i) {
     guessers.push_back(std::make_unique<Fork>([this] {
       const auto refused = client("wrong");
-      if (refused || refused.error().severity != Severity::Fatal || refused.error().detail != "username and/or password does not match") shmem::die();
+      if (refused || refused.error().severity != Severity::Fatal ||
+          refused.error().detail != "username and/or password does not match")
+        shmem::die();
     }));
   }
   expect_service();
@@ -239,12 +254,16 @@ TEST_F(PcpServerTest, users_are_read_at_each_login) {
 
 TEST_F(PcpServerTest, rules_broken) {
   start();
-  for (const std::string& bytes : {"M\0\0\0\0"s, "M\0\0\0\3"s, "M\xff\xff\xff\xff"s, "R\0\0\1\4"s, "?\0\0\0\4"s, "\0\0\0\0\4"s, "R\0\0\0\5a"s, "GET / HTTP/1.1\r\n\r\n"s}) {
+  for (const std::string& bytes :
+       {"M\0\0\0\0"s, "M\0\0\0\3"s, "M\xff\xff\xff\xff"s, "R\0\0\1\4"s, "?\0\0\0\4"s, "\0\0\0\0\4"s,
+        "R\0\0\0\5a"s, "GET / HTTP/1.1\r\n\r\n"s}) {
     Peer peer(folder_);
     peer.send(bytes);
-    EXPECT_NE(peer.read_to_end().find("SFATAL\0CXX000\0Minvalid PCP packet"s), std::string::npos) << bytes;
+    EXPECT_NE(peer.read_to_end().find("SFATAL\0CXX000\0Minvalid PCP packet"s), std::string::npos)
+        << bytes;
   }
-  for (const Command command : {Command::NodeCount, Command::Stop, Command::DetachNode, Command::SetParameter}) {
+  for (const Command command :
+       {Command::NodeCount, Command::Stop, Command::DetachNode, Command::SetParameter}) {
     Peer peer(folder_);
     peer.send(bytes_of(Command::AskSalt) + bytes_of(command));
     EXPECT_NE(peer.read_to_end().find("connection not authorized"), std::string::npos);
@@ -285,7 +304,8 @@ TEST_F(PcpServerTest, operators_who_have_gone_silent_make_room) {
   ASSERT_TRUE(silent[0].ask(request(Command::NodeCount)));
   expect_service();
   EXPECT_TRUE(silent[0].ask(request(Command::NodeCount))) << "it was at work after the others";
-  EXPECT_FALSE(silent[1].ask(request(Command::NodeCount))) << "the one that was silent for longest had to go";
+  EXPECT_FALSE(silent[1].ask(request(Command::NodeCount)))
+      << "the one that was silent for longest had to go";
   EXPECT_TRUE(silent[2].ask(request(Command::NodeCount)));
 }
 
@@ -303,7 +323,8 @@ TEST_F(PcpServerTest, who_does_not_read_gets_no_more_answers) {
   EXPECT_NE(glutton.read(22).find("AuthenticationOK"), std::string::npos);
   std::string many;
   for (int i = 0; i < 100; ++i) many += bytes_of(Command::PoolStatus);
-  // Its answers are kept back, and so its questions are not taken any more: the flood comes to an end.
+  // Its answers are kept back, and so its questions are not taken any more: the flood comes to an
+  // end.
   constexpr std::size_t kMost = 20U << 20U;
   EXPECT_LT(glutton.flood(many, kMost), kMost);
   expect_service();
@@ -343,13 +364,15 @@ TEST_F(PcpServerTest, signals_for_the_parent) {
   EXPECT_FALSE(operator_->ask(request(Command::Stop, 0, 'x')));
   EXPECT_TRUE(operator_->ask(request(Command::ReloadConfig, 0, 'l')));
   EXPECT_EQ(signalled(), SIGHUP);
-  write("pgweir.conf", "backend_hostname0 = '127.0.0.1'\nbackend_port0 = 5432\nno_such_thing = 1\n");
+  write("pgweir.conf",
+        "backend_hostname0 = '127.0.0.1'\nbackend_port0 = 5432\nno_such_thing = 1\n");
   const auto refused = operator_->ask(request(Command::ReloadConfig, 0, 'l'));
   ASSERT_FALSE(refused);
-  EXPECT_NE(refused.error().detail.find("pgweir.conf:3: "), std::string::npos) << refused.error().detail;
+  EXPECT_NE(refused.error().detail.find("pgweir.conf:3: "), std::string::npos)
+      << refused.error().detail;
   EXPECT_TRUE(operator_->ask(request(Command::Stop, 0, 'f')));
   EXPECT_EQ(signalled(), SIGINT) << "and no SIGHUP before it";
 }
 
-}  // namespace
-}  // namespace weir::pcp
+} // namespace
+} // namespace weir::pcp

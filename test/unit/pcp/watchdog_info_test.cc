@@ -30,11 +30,10 @@ shmem::WatchdogWord followed() {
 TEST(watchdog_info, as_its_client_prints_it) {
   const auto text = print_watchdog(watchdog_json(three(), followed(), -1), false);
   ASSERT_TRUE(text) << text.error().one_line();
-  EXPECT_EQ(*text,
-            "3 2 NO a:9999 a\n\n"
-            "b:9999 b 9999 9000 7 STANDBY 0 MEMBER YES\n"
-            "a:9999 a 9999 9000 4 LEADER 0 MEMBER YES\n"
-            "c\":9999 c\" 9999 9000 8 LOST 3 REVOKED-LOST YES\n");
+  EXPECT_EQ(*text, "3 2 NO a:9999 a\n\n"
+                   "b:9999 b 9999 9000 7 STANDBY 0 MEMBER YES\n"
+                   "a:9999 a 9999 9000 4 LEADER 0 MEMBER YES\n"
+                   "c\":9999 c\" 9999 9000 8 LOST 3 REVOKED-LOST YES\n");
 }
 
 TEST(watchdog_info, one_of_them) {
@@ -55,5 +54,5 @@ TEST(watchdog_info, out_of_touch) {
   EXPECT_NE(text->find("NETWORK ISOLATION"), std::string::npos);
 }
 
-}  // namespace
-}  // namespace weir::pcp
+} // namespace
+} // namespace weir::pcp

@@ -114,5 +114,5 @@ TEST(CancelMailbox, many_posters_at_once) {
   EXPECT_EQ(seen.size(), 3 * kEach);
 }
 
-}  // namespace
-}  // namespace weir::shmem
+} // namespace
+} // namespace weir::shmem

@@ -15,8 +15,12 @@ namespace weir::shmem {
 
 // Reaches in where a writer could die or fall asleep.
 struct CatalogFactsTest {
-  static bool claim_only(const CatalogFacts& facts, std::size_t words) { return facts.claim(words).offset != 0; }
-  static std::vector<std::uint64_t> image(std::uint64_t hash) { return {0, 0, 0, hash, 1, 0, 0, 0}; }
+  static bool claim_only(const CatalogFacts& facts, std::size_t words) {
+    return facts.claim(words).offset != 0;
+  }
+  static std::vector<std::uint64_t> image(std::uint64_t hash) {
+    return {0, 0, 0, hash, 1, 0, 0, 0};
+  }
   // A writer that claims now and publishes when asked.
   struct Sleeper {
     CatalogFacts::Claim claim;
@@ -26,7 +30,9 @@ struct CatalogFactsTest {
     Sleeper sleeper{facts.claim(8), image(7)};
     return sleeper;
   }
-  static bool wake(const CatalogFacts& facts, Sleeper& sleeper) { return facts.publish(sleeper.claim, sleeper.image); }
+  static bool wake(const CatalogFacts& facts, Sleeper& sleeper) {
+    return facts.publish(sleeper.claim, sleeper.image);
+  }
   // What it would do if it had passed the check just before the table moved on.
   static void scribble(const CatalogFacts& facts, const Sleeper& sleeper) {
     std::uint64_t* slot = facts.slot_at(sleeper.claim.generation, sleeper.claim.offset);
@@ -37,7 +43,7 @@ struct CatalogFactsTest {
 namespace {
 
 class Mapping {
- public:
+public:
   explicit Mapping(std::size_t bytes) : bytes_(bytes) {
     memory_ = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (memory_ == MAP_FAILED) std::abort();
@@ -47,15 +53,17 @@ class Mapping {
   Mapping& operator=(const Mapping&) = delete;
   std::span<std::byte> span() const { return {static_cast<std::byte*>(memory_), bytes_}; }
 
- private:
+private:
   void* memory_;
   std::size_t bytes_;
 };
 
 // The one fact that may be known of name number N in an epoch: whatever a reader sees must be this.
 std::vector<SchemaFact> expected(const std::string& own_schema, std::uint64_t n) {
-  return {{"public", n % 2 == 0, n % 3 == 0, false, n % 7 == 0, n % 11 == 0, n % 2 == 0 ? "a\nb" : ""},
-          {own_schema, true, false, n % 5 == 0, false, true, own_schema, false, false, false, n % 2 == 1}};
+  return {
+      {"public", n % 2 == 0, n % 3 == 0, false, n % 7 == 0, n % 11 == 0, n % 2 == 0 ? "a\nb" : ""},
+      {own_schema, true, false, n % 5 == 0, false, true, own_schema, false, false, false,
+       n % 2 == 1}};
 }
 
 std::string schema_of(std::uint64_t epoch, std::uint64_t n) {
@@ -72,7 +80,8 @@ bool insert_number(const CatalogFacts& facts, std::uint64_t n, std::uint32_t now
 // -1: wrong; 0: not known; 1: known and right.
 int check_number(const CatalogFacts& facts, std::uint64_t n, std::vector<std::uint64_t>& buffer) {
   const std::uint64_t before = facts.epoch();
-  const CatalogAnswer answer = facts.find("db", FactKind::Relation, "table" + std::to_string(n), 0, 0, buffer);
+  const CatalogAnswer answer =
+      facts.find("db", FactKind::Relation, "table" + std::to_string(n), 0, 0, buffer);
   if (answer.known == Known::Unknown) return answer.schemas.empty() ? 0 : -1;
   if (answer.schemas.size() != 2) return -1;
   const std::uint64_t after = facts.epoch();
@@ -81,11 +90,15 @@ int check_number(const CatalogFacts& facts, std::uint64_t n, std::vector<std::ui
     const auto right = expected(schema, n);
     bool same = true;
     for (std::size_t i = 0; i < 2; ++i) {
-      same = same && answer.schemas[i].schema == right[i].schema && answer.schemas[i].plain == right[i].plain &&
+      same = same && answer.schemas[i].schema == right[i].schema &&
+             answer.schemas[i].plain == right[i].plain &&
              answer.schemas[i].plain_to_write == right[i].plain_to_write &&
-             answer.schemas[i].builtin == right[i].builtin && answer.schemas[i].quiet == right[i].quiet &&
-             answer.schemas[i].late == right[i].late && answer.schemas[i].reads_itself == right[i].reads_itself &&
-             answer.schemas[i].writes_itself == right[i].writes_itself && answer.schemas[i].tells_time == right[i].tells_time && answer.schemas[i].path_doubts == right[i].path_doubts;
+             answer.schemas[i].builtin == right[i].builtin &&
+             answer.schemas[i].quiet == right[i].quiet && answer.schemas[i].late == right[i].late &&
+             answer.schemas[i].reads_itself == right[i].reads_itself &&
+             answer.schemas[i].writes_itself == right[i].writes_itself &&
+             answer.schemas[i].tells_time == right[i].tells_time &&
+             answer.schemas[i].path_doubts == right[i].path_doubts;
     }
     if (same) return 1;
   }
@@ -93,7 +106,7 @@ int check_number(const CatalogFacts& facts, std::uint64_t n, std::vector<std::ui
 }
 
 class Table : public testing::Test {
- protected:
+protected:
   Mapping mapping_{64 * 1024};
   CatalogFacts facts_ = CatalogFacts::create(mapping_.span());
   std::vector<std::uint64_t> buffer_;
@@ -153,7 +166,8 @@ TEST_F(Table, TheNewestFactCounts) {
   const SchemaFact first{"s", true, false, false};
   const SchemaFact second{"s", false, false, false};
   ASSERT_TRUE(facts_.insert(facts_.epoch(), "d", FactKind::Relation, "t", std::span(&first, 1), 0));
-  ASSERT_TRUE(facts_.insert(facts_.epoch(), "d", FactKind::Relation, "t", std::span(&second, 1), 0));
+  ASSERT_TRUE(
+      facts_.insert(facts_.epoch(), "d", FactKind::Relation, "t", std::span(&second, 1), 0));
   EXPECT_FALSE(facts_.find("d", FactKind::Relation, "t", 0, 0, buffer_).schemas.at(0).plain);
 }
 
@@ -181,7 +195,7 @@ TEST_F(Table, FactsAgeOnlyWhereALimitIsGiven) {
   EXPECT_TRUE(known(1000, 0));
   EXPECT_TRUE(known(110, 10));
   EXPECT_FALSE(known(111, 10));
-  EXPECT_TRUE(known(90, 10));  // a clock that another process read a moment earlier
+  EXPECT_TRUE(known(90, 10)); // a clock that another process read a moment earlier
 }
 
 TEST_F(Table, TooManySchemasBecomeAnySchema) {
@@ -190,14 +204,16 @@ TEST_F(Table, TooManySchemasBecomeAnySchema) {
   const CatalogAnswer answer = facts_.find("d", FactKind::Relation, "t", 0, 0, buffer_);
   ASSERT_EQ(answer.schemas.size(), 1U);
   EXPECT_TRUE(answer.schemas[0].schema.empty());
-  EXPECT_FALSE(answer.schemas[0].plain || answer.schemas[0].plain_to_write || answer.schemas[0].builtin);
+  EXPECT_FALSE(answer.schemas[0].plain || answer.schemas[0].plain_to_write ||
+               answer.schemas[0].builtin);
 }
 
 TEST_F(Table, AFactLargerThanAQuarterOfAHalfBecomesAnySchema) {
   const std::string wide(200, 'w');
   std::vector<SchemaFact> big(60, SchemaFact{wide, true, true, true});
   ASSERT_TRUE(facts_.insert(facts_.epoch(), "d", FactKind::Relation, "t", big, 0));
-  EXPECT_TRUE(facts_.find("d", FactKind::Relation, "t", 0, 0, buffer_).schemas.at(0).schema.empty());
+  EXPECT_TRUE(
+      facts_.find("d", FactKind::Relation, "t", 0, 0, buffer_).schemas.at(0).schema.empty());
 }
 
 TEST_F(Table, OverlongNamesAreRefused) {
@@ -210,8 +226,8 @@ TEST_F(Table, OverlongNamesAreRefused) {
 TEST_F(Table, AFullTableBeginsAnewAndKeepsTheHalfBefore) {
   std::uint64_t n = 0;
   while (facts_.generation() == 1) ASSERT_TRUE(insert_number(facts_, n++));
-  EXPECT_EQ(check_number(facts_, n - 1, buffer_), 1);  // the first of the new generation
-  EXPECT_EQ(check_number(facts_, n - 2, buffer_), 1);  // the last of the one before
+  EXPECT_EQ(check_number(facts_, n - 1, buffer_), 1); // the first of the new generation
+  EXPECT_EQ(check_number(facts_, n - 2, buffer_), 1); // the last of the one before
   while (facts_.generation() == 2) ASSERT_TRUE(insert_number(facts_, n++));
   EXPECT_EQ(check_number(facts_, 0, buffer_), 0);
   for (std::uint64_t i = 0; i < n; ++i) EXPECT_GE(check_number(facts_, i, buffer_), 0) << i;
@@ -229,7 +245,7 @@ TEST_F(Table, AWriterThatSleptThroughTwoGenerationsIsTurnedAway) {
   auto sleeper = CatalogFactsTest::sleeper(facts_);
   std::uint64_t n = 0;
   while (facts_.generation() == 1) ASSERT_TRUE(insert_number(facts_, n++));
-  EXPECT_TRUE(CatalogFactsTest::wake(facts_, sleeper));  // its half is still there
+  EXPECT_TRUE(CatalogFactsTest::wake(facts_, sleeper)); // its half is still there
   while (facts_.generation() < 3) ASSERT_TRUE(insert_number(facts_, n++));
   EXPECT_FALSE(CatalogFactsTest::wake(facts_, sleeper));
 }
@@ -257,11 +273,13 @@ TEST(CatalogFacts, AnyBytesInTheArenaAreHarmless) {
     for (; n < 60; ++n) ASSERT_TRUE(insert_number(facts, n));
     std::srand(seed);
     for (int i = 0; i < 64; ++i) {
-      const std::size_t at = 64 + static_cast<std::size_t>(std::rand()) % (CatalogFacts::kMinBytes - 64);
+      const std::size_t at =
+          64 + static_cast<std::size_t>(std::rand()) % (CatalogFacts::kMinBytes - 64);
       mapping.span()[at] = static_cast<std::byte>(std::rand());
     }
     std::vector<std::uint64_t> buffer;
-    for (std::uint64_t i = 0; i < n; ++i) ASSERT_GE(check_number(facts, i, buffer), 0) << "seed " << seed;
+    for (std::uint64_t i = 0; i < n; ++i)
+      ASSERT_GE(check_number(facts, i, buffer), 0) << "seed " << seed;
   }
 }
 
@@ -296,8 +314,9 @@ TEST(CatalogFacts, TheViewOfRoutingAppliesTheAgeLimit) {
   EXPECT_EQ(catalog.epoch(), facts.epoch());
 }
 
-// Four processes write and read the same small table at once, forgetting now and then; one of them is killed at a
-// random moment and replaced, many times. Nobody ever reads anything but what somebody wrote.
+// Four processes write and read the same small table at once, forgetting now and then; one of them
+// is killed at a random moment and replaced, many times. Nobody ever reads anything but what
+// somebody wrote.
 [[noreturn]] void work(const CatalogFacts& facts, unsigned seed, int rounds) {
   std::vector<std::uint64_t> buffer;
   int known = 0;
@@ -345,5 +364,5 @@ TEST(CatalogFacts, WritersMayDieAnywhere) {
   EXPECT_EQ(check_number(facts, 9, buffer), 1);
 }
 
-}  // namespace
-}  // namespace weir::shmem
+} // namespace
+} // namespace weir::shmem

@@ -21,7 +21,8 @@ TEST(DatabaseTable, rows_are_found_again) {
 
 TEST(DatabaseTable, is_full_at_some_time) {
   const auto table = std::make_unique<DatabaseTable>();
-  for (std::uint32_t i = 0; i < DatabaseTable::kMaxDatabases; ++i) ASSERT_NE(table->row_of(std::to_string(i)), nullptr);
+  for (std::uint32_t i = 0; i < DatabaseTable::kMaxDatabases; ++i)
+    ASSERT_NE(table->row_of(std::to_string(i)), nullptr);
   EXPECT_EQ(table->row_of("one more"), nullptr);
   EXPECT_NE(table->row_of("7"), nullptr);
 }
@@ -40,7 +41,7 @@ TEST(DatabaseTable, recent_is_since_the_last_full_period_began) {
   row.add(Traffic::Queries, 5);
   table->turn(60'999, 60'000);
   EXPECT_EQ(recent(), 5U);
-  table->turn(61'000, 60'000);  // the first period is over: it is the last full one
+  table->turn(61'000, 60'000); // the first period is over: it is the last full one
   EXPECT_EQ(table->recent_since_ms(), 1000);
   row.add(Traffic::Queries, 7);
   EXPECT_EQ(recent(), 12U);
@@ -50,5 +51,5 @@ TEST(DatabaseTable, recent_is_since_the_last_full_period_began) {
   EXPECT_EQ(row.of(Traffic::Queries), 12U);
 }
 
-}  // namespace
-}  // namespace weir::shmem
+} // namespace
+} // namespace weir::shmem

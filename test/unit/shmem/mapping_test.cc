@@ -34,7 +34,8 @@ MappingPlan small_plan() {
 // Pages of the range that cost memory.
 std::size_t pages_in_use(const void* begin, std::size_t bytes) {
   const auto first = reinterpret_cast<std::uintptr_t>(begin) & ~std::uintptr_t{4095};
-  const auto last = (reinterpret_cast<std::uintptr_t>(begin) + bytes + 4095) & ~std::uintptr_t{4095};
+  const auto last =
+      (reinterpret_cast<std::uintptr_t>(begin) + bytes + 4095) & ~std::uintptr_t{4095};
   std::vector<unsigned char> resident((last - first) / 4096);
   if (mincore(reinterpret_cast<void*>(first), last - first, resident.data()) != 0) std::abort();
   std::size_t count = 0;
@@ -80,7 +81,9 @@ TEST(Mapping, says_so_when_there_is_no_room) {
     const auto made = Mapping::create(small_plan());
     if (made) _exit(1);
     const Error& error = made.error();
-    if (error.sqlstate != sqlstate::kOutOfMemory || error.severity != Severity::Fatal || error.hint.empty()) _exit(2);
+    if (error.sqlstate != sqlstate::kOutOfMemory || error.severity != Severity::Fatal ||
+        error.hint.empty())
+      _exit(2);
   });
   EXPECT_TRUE(process.ended_well());
 }
@@ -115,7 +118,8 @@ TEST(Mapping, parts_do_not_overlap) {
   EXPECT_EQ(reinterpret_cast<std::uintptr_t>(mapping->ledger_region().data()) % 4096, 0U);
   std::sort(parts.begin(), parts.end());
   const auto base = reinterpret_cast<std::uintptr_t>(&mapping->status());
-  for (std::size_t i = 0; i + 1 < parts.size(); ++i) EXPECT_LE(parts[i].first + parts[i].second, parts[i + 1].first);
+  for (std::size_t i = 0; i + 1 < parts.size(); ++i)
+    EXPECT_LE(parts[i].first + parts[i].second, parts[i + 1].first);
   EXPECT_EQ(parts.front().first, base);
   EXPECT_LE(parts.back().first + parts.back().second, base + mapping->bytes());
   EXPECT_EQ(mapping->catalog_region().size(), 1U << 20U);
@@ -162,7 +166,7 @@ TEST(Mapping, is_shared_with_what_is_forked) {
     mapping->counts(2, 1).count(ErrorClass::Fatal);
     mapping->counts(2, 1).count_decision(7);
     mapping->counts(2, 1).count_dry_run(kMaxReasons - 1);
-    mapping->counts(2, 1).count_decision(kMaxReasons);  // there is none such
+    mapping->counts(2, 1).count_decision(kMaxReasons); // there is none such
   });
   const pid_t pid = child.pid();
   ASSERT_TRUE(child.ended_well());
@@ -257,7 +261,8 @@ TEST(Mapping, a_slot_out_of_range_ends_the_process) {
 TEST(Mapping, requests_of_all_processes_are_drained_a_turn_at_a_time) {
   const auto mapping = map(small_plan());
   mapping->health_requests().push({Request::Kind::NodeAsked, 100});
-  for (int slot = 0; slot < 3; ++slot) mapping->requests(slot).push({Request::Kind::NodeSeen, slot});
+  for (int slot = 0; slot < 3; ++slot)
+    mapping->requests(slot).push({Request::Kind::NodeSeen, slot});
   std::multiset<int> nodes;
   mapping->drain_requests([&](const Request& request) { nodes.insert(request.node); });
   EXPECT_EQ(nodes, (std::multiset<int>{0, 1, 2, 100}));
@@ -318,5 +323,5 @@ TEST(Mapping, health_that_died_leaves_what_it_saw_last) {
   EXPECT_THROW(mapping->suspicions().add(-1), std::out_of_range);
 }
 
-}  // namespace
-}  // namespace weir::shmem
+} // namespace
+} // namespace weir::shmem

@@ -64,7 +64,7 @@ TEST(NodeRequestDesk, requests_are_taken_in_the_order_in_which_they_were_asked) 
   desk->ask(request(NodeAction::Detach, 2));
   desk->answer(desk->take()->ticket, refused("no"));
   desk->outcome(*first);
-  desk->ask(request(NodeAction::Attach, 3));  // where the first one lay
+  desk->ask(request(NodeAction::Attach, 3)); // where the first one lay
   EXPECT_EQ(desk->take()->request.node, 2);
   EXPECT_EQ(desk->take()->request.node, 3);
 }
@@ -109,5 +109,5 @@ TEST(NodeRequestDesk, between_two_processes) {
   EXPECT_TRUE(asker.ended_well());
 }
 
-}  // namespace
-}  // namespace weir::shmem
+} // namespace
+} // namespace weir::shmem

@@ -29,12 +29,15 @@ std::unique_ptr<NodeView> view_of(int number, int count) {
 
 ::testing::AssertionResult tells(const NodeView& view, int number, int count) {
   if (view.count != count) return ::testing::AssertionFailure() << "count " << view.count;
-  if (view.primary != number % count) return ::testing::AssertionFailure() << "primary " << view.primary;
+  if (view.primary != number % count)
+    return ::testing::AssertionFailure() << "primary " << view.primary;
   for (int id = 0; id < count; ++id) {
     const Node& node = view.nodes[static_cast<std::size_t>(id)];
     if (node.port != number || node.changed_at != number ||
-        node.hostname.view() != "host" + std::to_string(number) || node.reason.view() != std::to_string(number)) {
-      return ::testing::AssertionFailure() << "node " << id << " is of " << node.port << ", not of " << number;
+        node.hostname.view() != "host" + std::to_string(number) ||
+        node.reason.view() != std::to_string(number)) {
+      return ::testing::AssertionFailure()
+             << "node " << id << " is of " << node.port << ", not of " << number;
     }
   }
   return ::testing::AssertionSuccess();
@@ -168,5 +171,5 @@ TEST(NodeTable, readers_beside_a_busy_writer) {
   EXPECT_GT(changes, 20);
 }
 
-}  // namespace
-}  // namespace weir::shmem
+} // namespace
+} // namespace weir::shmem

@@ -26,8 +26,7 @@ struct Sample {
   }
 };
 
-template <std::size_t N>
-void expect_round_trip() {
+template <std::size_t N> void expect_round_trip() {
   struct Bytes {
     std::array<unsigned char, N> bytes;
   };
@@ -81,7 +80,7 @@ TEST(Published, a_reader_never_sees_parts_of_two_values) {
 
 TEST(Published, a_writer_killed_midway_costs_readers_nothing) {
   const Shared<Published<Sample>> shared;
-  for (std::uint64_t good = 1; good <= 4; ++good) {  // both copies are scribbled on in turn
+  for (std::uint64_t good = 1; good <= 4; ++good) { // both copies are scribbled on in turn
     shared->publish(Sample::of(good));
     Fork writer([&] { shared->publish(Sample::of(1000 + good), die); });
     ASSERT_TRUE(writer.was_killed());
@@ -97,8 +96,8 @@ TEST(Published, a_writer_killed_midway_costs_readers_nothing) {
   EXPECT_EQ(seen.words, Sample::of(77).words);
 }
 
-// The reader is in the middle of a copy; meanwhile the writer publishes once, begins that very copy, dies, and the
-// parent repairs.
+// The reader is in the middle of a copy; meanwhile the writer publishes once, begins that very
+// copy, dies, and the parent repairs.
 TEST(Published, repair_does_not_make_a_torn_copy_look_whole) {
   const Shared<Published<Sample>> shared;
   shared->publish(Sample::of(1));
@@ -160,5 +159,5 @@ TEST(Published, one_new_value_meanwhile_disturbs_nobody) {
   EXPECT_EQ(seen.words, Sample::of(1).words);
 }
 
-}  // namespace
-}  // namespace weir::shmem
+} // namespace
+} // namespace weir::shmem

@@ -11,13 +11,16 @@ namespace weir::shmem {
 namespace {
 
 struct Memory {
-  explicit Memory(std::size_t entries, std::int64_t now = 1000) : words(RecentWrites::bytes_for(entries) / 8), table(RecentWrites::create(bytes(), now)) {}
+  explicit Memory(std::size_t entries, std::int64_t now = 1000)
+      : words(RecentWrites::bytes_for(entries) / 8), table(RecentWrites::create(bytes(), now)) {}
   std::span<std::byte> bytes() { return std::as_writable_bytes(std::span(words)); }
   std::vector<std::uint64_t> words;
   RecentWrites table;
 };
 
-std::uint64_t key(int n) { return written_key("db", "t" + std::to_string(n)); }
+std::uint64_t key(int n) {
+  return written_key("db", "t" + std::to_string(n));
+}
 
 TEST(RecentWrites, FindsWhatWasNoted) {
   Memory memory(64);
@@ -59,7 +62,7 @@ TEST(RecentWrites, OldOnesMakeRoomAndNoneIsLostUnseen) {
   RecentWrites::Written written;
   for (int n = 0; n < 16; ++n) memory.table.note(key(n), 5000, 100);
   EXPECT_FALSE(memory.table.find(key(100), 5000, 100, written));
-  memory.table.note(key(16), 5050, 100);  // no room: everything counts
+  memory.table.note(key(16), 5050, 100); // no room: everything counts
   EXPECT_TRUE(memory.table.find(key(100), 5060, 100, written));
   EXPECT_TRUE(memory.table.find(key(16), 5060, 100, written));
   EXPECT_FALSE(memory.table.find(key(100), 5151, 100, written));
@@ -76,7 +79,7 @@ TEST(RecentWrites, WithoutATableEverythingWasWritten) {
   EXPECT_FALSE(RecentWrites::attach(std::as_writable_bytes(std::span(zeros))).valid());
   EXPECT_FALSE(RecentWrites::create(std::as_writable_bytes(std::span(zeros)).first(40), 1).valid());
   zeros[0] = 0x7765697272637432;
-  zeros[1] = 1000000;  // more than there is room for
+  zeros[1] = 1000000; // more than there is room for
   EXPECT_FALSE(RecentWrites::attach(std::as_writable_bytes(std::span(zeros))).valid());
 }
 
@@ -106,5 +109,5 @@ TEST(WrittenKey, TellsNamesApart) {
   EXPECT_EQ(written_key("a", "b"), written_key("a", "b"));
 }
 
-}  // namespace
-}  // namespace weir::shmem
+} // namespace
+} // namespace weir::shmem

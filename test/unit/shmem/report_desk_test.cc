@@ -20,9 +20,10 @@ struct Place {
 };
 
 class ReportDeskTest : public testing::Test {
- protected:
+protected:
   ReportDeskTest() {
-    void* memory = mmap(nullptr, kWords * 8, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    void* memory =
+        mmap(nullptr, kWords * 8, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     words_ = {static_cast<ReportDesk::Word*>(memory), kWords};
   }
   ~ReportDeskTest() override { munmap(static_cast<void*>(words_.data()), words_.size_bytes()); }
@@ -83,7 +84,7 @@ TEST_F(ReportDeskTest, forgotten_pages_are_zeros_again) {
 }
 
 TEST_F(ReportDeskTest, a_writer_that_died_in_the_middle_is_not_read) {
-  place_->head.version.store(5);  // odd: it is being written
+  place_->head.version.store(5); // odd: it is being written
   std::string read;
   std::uint32_t holds = 0;
   EXPECT_FALSE(desk().read(read, holds));
@@ -94,7 +95,8 @@ TEST_F(ReportDeskTest, a_writer_that_died_in_the_middle_is_not_read) {
 
 TEST_F(ReportDeskTest, a_reader_never_sees_a_mixture) {
   Fork writer([this] {
-    for (unsigned i = 0;; ++i) desk().publish(i % 26, as_bytes(text(1000 + i % 26, static_cast<char>('a' + i % 26))));
+    for (unsigned i = 0;; ++i)
+      desk().publish(i % 26, as_bytes(text(1000 + i % 26, static_cast<char>('a' + i % 26))));
   });
   int whole = 0;
   const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(20);
@@ -108,5 +110,5 @@ TEST_F(ReportDeskTest, a_reader_never_sees_a_mixture) {
   EXPECT_EQ(whole, 2000);
 }
 
-}  // namespace
-}  // namespace weir::shmem
+} // namespace
+} // namespace weir::shmem

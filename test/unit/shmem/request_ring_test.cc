@@ -12,7 +12,9 @@ struct RequestRingTest {
     ring.slots_[ring.tail_ % RequestRing::kCapacity] = request;
     die();
   }
-  static void scribble_tail(RequestRing& ring) { ring.tail_ = ring.head_ + RequestRing::kCapacity + 1; }
+  static void scribble_tail(RequestRing& ring) {
+    ring.tail_ = ring.head_ + RequestRing::kCapacity + 1;
+  }
 };
 
 namespace {
@@ -102,5 +104,5 @@ TEST(RequestRing, a_ring_that_went_wrong_starts_again) {
   EXPECT_EQ(request->node, 2);
 }
 
-}  // namespace
-}  // namespace weir::shmem
+} // namespace
+} // namespace weir::shmem

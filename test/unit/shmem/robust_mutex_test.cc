@@ -76,5 +76,5 @@ TEST(RobustMutex, tells_again_when_the_one_who_repairs_dies_too) {
   mutex->unlock();
 }
 
-}  // namespace
-}  // namespace weir::shmem
+} // namespace
+} // namespace weir::shmem

@@ -1,4 +1,5 @@
-// An object in memory that forked processes share, and forked processes themselves, for the tests of this folder.
+// An object in memory that forked processes share, and forked processes themselves, for the tests
+// of this folder.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -16,12 +17,12 @@
 namespace weir::shmem {
 
 // Starts as zeros, as the segment does; with CONSTRUCT the object is constructed.
-template <typename T>
-class Shared {
- public:
+template <typename T> class Shared {
+public:
   enum class Start { Zeros, Construct };
   explicit Shared(Start start = Start::Zeros) {
-    void* memory = mmap(nullptr, sizeof(T), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    void* memory =
+        mmap(nullptr, sizeof(T), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (memory == MAP_FAILED) std::abort();
     object_ = start == Start::Construct ? new (memory) T() : std::launder(static_cast<T*>(memory));
   }
@@ -31,15 +32,14 @@ class Shared {
   T& operator*() const { return *object_; }
   T* operator->() const { return object_; }
 
- private:
+private:
   T* object_;
 };
 
 // A forked process that runs WORK and ends; killed and reaped at the latest with this object.
 class Fork {
- public:
-  template <typename Work>
-  explicit Fork(Work&& work) : pid_(fork()) {
+public:
+  template <typename Work> explicit Fork(Work&& work) : pid_(fork()) {
     if (pid_ < 0) std::abort();
     if (pid_ == 0) {
       prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -70,20 +70,23 @@ class Fork {
     return WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL;
   }
 
- private:
+private:
   pid_t pid_;
 };
 
 // Ends loops that wait for another process, which a busy machine may keep waiting.
 class Deadline {
- public:
+public:
   bool over() const { return std::chrono::steady_clock::now() > end_; }
 
- private:
-  std::chrono::steady_clock::time_point end_ = std::chrono::steady_clock::now() + std::chrono::seconds(30);
+private:
+  std::chrono::steady_clock::time_point end_ =
+      std::chrono::steady_clock::now() + std::chrono::seconds(30);
 };
 
 // For the middle of a step that its process shall not survive.
-inline void die() { kill(getpid(), SIGKILL); }
+inline void die() {
+  kill(getpid(), SIGKILL);
+}
 
-}  // namespace weir::shmem
+} // namespace weir::shmem

@@ -25,7 +25,9 @@ struct Rule {
 const std::map<std::string, Rule>& rules() {
   static const std::map<std::string, Rule> table{
       {"common/base",
-       {{}, {}, {"event2/", "liburing.h", "openssl/", "fmt/", "tl/", "boost/describe", "boost/mp11"}}},
+       {{},
+        {},
+        {"event2/", "liburing.h", "openssl/", "fmt/", "tl/", "boost/describe", "boost/mp11"}}},
       {"common/wire", {{"common/base"}, {}, {}}},
       {"common/config", {{"common/base"}, {}, {"re2/", "boost/describe", "fmt/"}}},
       {"common/shmem", {{"common/base"}, {}, {"boost/", "pthread.h"}}},
@@ -35,38 +37,44 @@ const std::map<std::string, Rule>& rules() {
       {"common/command", {{"common/base"}, {}, {"boost/process/v2", "boost/asio", "fmt/"}}},
       {"common/auth",
        {{"common/base", "common/wire", "common/config"}, {}, {"openssl/", "stringprep.h", "fmt/"}}},
-      {"common/admin", {{"common/base", "common/config", "common/shmem", "common/ledger"}, {}, {"fmt/"}}},
+      {"common/admin",
+       {{"common/base", "common/config", "common/shmem", "common/ledger"}, {}, {"fmt/"}}},
       {"parser",
        {{"common/base"},
         {},
         {"pg_query", "protobuf-c/", "boost/", "fmt/", "pthread.h"}}}, // a stack of its own
       {"lb",
        {{"common/base", "parser"},
-        {"common/shmem/node_view.h", "common/shmem/replication_delay.h", "common/shmem/catalog_view.h", "common/config/config.h",
-         "common/config/pattern.h", "common/config/redirect.h", "common/config/object_pair.h", "common/shmem/recent_writes.h"},
+        {"common/shmem/node_view.h", "common/shmem/replication_delay.h",
+         "common/shmem/catalog_view.h", "common/config/config.h", "common/config/pattern.h",
+         "common/config/redirect.h", "common/config/object_pair.h", "common/shmem/recent_writes.h"},
         {"re2/", "boost/", "fmt/"}}},
       {"child",
-       {{"common/base", "common/wire", "common/config", "common/shmem", "common/ledger", "common/process",
-         "common/auth", "common/admin", "parser", "lb"},
+       {{"common/base", "common/wire", "common/config", "common/shmem", "common/ledger",
+         "common/process", "common/auth", "common/admin", "parser", "lb"},
         {},
         {"boost/", "event2/", "fmt/", "openssl/", "bsd/"}}},
       {"health",
-       {{"common/base", "common/config", "common/shmem", "common/ledger", "common/process", "common/command"},
+       {{"common/base", "common/config", "common/shmem", "common/ledger", "common/process",
+         "common/command"},
         {"common/auth/service_password.h"},
         {"libpq-fe.h", "event2/", "fmt/", "bsd/"}}},
       {"pcp",
        {{"common/base", "common/config", "common/shmem", "common/process", "common/admin"},
         {"common/auth/md5_password.h"},
         {"event2/", "fmt/"}}},
-      {"pcp/client", {{"common/base"}, {"pcp/pcp_protocol.h", "pcp/credentials.h"}, {"fmt/", "boost/json"}}},
+      {"pcp/client",
+       {{"common/base"}, {"pcp/pcp_protocol.h", "pcp/credentials.h"}, {"fmt/", "boost/json"}}},
       {"watchdog",
        {{"common/base", "common/config", "common/shmem", "common/process", "common/command"},
         {},
-        {"boost/json", "boost/describe", "boost/mp11", "event2/", "openssl/", "fmt/", "tl/", "bsd/"}}},
+        {"boost/json", "boost/describe", "boost/mp11", "event2/", "openssl/", "fmt/", "tl/",
+         "bsd/"}}},
       {"parent",
-       {{"common/base", "common/config", "common/shmem", "common/ledger", "common/process", "common/command"},
-        {"child/child_main.h", "health/health_main.h", "pcp/pcp_main.h", "watchdog/watchdog_main.h", "watchdog/witness.h",
-         "common/auth/service_password.h"},
+       {{"common/base", "common/config", "common/shmem", "common/ledger", "common/process",
+         "common/command"},
+        {"child/child_main.h", "health/health_main.h", "pcp/pcp_main.h", "watchdog/watchdog_main.h",
+         "watchdog/witness.h", "common/auth/service_password.h"},
         {"CLI/", "libpq-fe.h", "event2/", "fmt/", "bsd/"}}},
   };
   return table;
@@ -117,10 +125,10 @@ bool has_prefix(const std::vector<std::string>& prefixes, const std::string& tex
 // Third-party headers that anybody could reach for; all others in angle brackets are the language's
 // or the system's.
 bool is_third_party(const std::string& header) {
-  static const std::vector<std::string> known{"event2/", "liburing.h", "openssl/", "fmt/",         "tl/",
-                                              "boost/",  "re2/",     "bsd/",         "protobuf-c/",
-                                              "CLI/",    "pg_query", "stringprep.h", "libpq-fe.h",
-                                              "libpq/",  "spdlog/",  "pthread.h"};
+  static const std::vector<std::string> known{
+      "event2/",    "liburing.h", "openssl/",    "fmt/",     "tl/",      "boost/",
+      "re2/",       "bsd/",       "protobuf-c/", "CLI/",     "pg_query", "stringprep.h",
+      "libpq-fe.h", "libpq/",     "spdlog/",     "pthread.h"};
   return has_prefix(known, header);
 }
 
@@ -154,8 +162,7 @@ TEST(layering, every_folder_has_a_rule) {
       at.disable_recursion_pending();
       continue;
     }
-    if (at->path().extension() != ".cc")
-      continue;
+    if (at->path().extension() != ".cc") continue;
     EXPECT_TRUE(rules().count(folder_of(path)) == 1) << path << " lies in a folder without a rule";
   }
 }
@@ -166,16 +173,13 @@ TEST(layering, rules_have_no_cycle) {
     std::vector<std::string> open{from};
     for (std::size_t i = 0; i < open.size(); ++i) {
       for (const std::string& next : rules().at(open[i]).folders) {
-        if (next == to)
-          return true;
-        if (!contains(open, next))
-          open.push_back(next);
+        if (next == to) return true;
+        if (!contains(open, next)) open.push_back(next);
       }
     }
     return false;
   };
-  for (const auto& [folder, rule] : rules())
-    EXPECT_FALSE(reaches(folder, folder)) << folder;
+  for (const auto& [folder, rule] : rules()) EXPECT_FALSE(reaches(folder, folder)) << folder;
 }
 
 } // namespace

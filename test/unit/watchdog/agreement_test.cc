@@ -16,7 +16,7 @@ const AgreementRules kRepeated{true, true, true};
 
 struct Row {
   const char* name;
-  std::initializer_list<std::string> sees;  // of node 0, by pgweir
+  std::initializer_list<std::string> sees; // of node 0, by pgweir
   bool is_down;
   AgreementRules rules;
   std::optional<What> verdict;
@@ -44,7 +44,8 @@ TEST(agreement, table) {
   };
   for (const Row& row : rows) {
     const ClusterState state = cluster(row.sees);
-    EXPECT_EQ(judge_node(count_votes(state, 0, row.rules), row.is_down, row.rules), row.verdict) << row.name;
+    EXPECT_EQ(judge_node(count_votes(state, 0, row.rules), row.is_down, row.rules), row.verdict)
+        << row.name;
   }
 }
 
@@ -64,7 +65,8 @@ TEST(agreement, nothing_turns_to_and_fro) {
       for (int down = 0; down <= voters; ++down) {
         for (int up = 0; up + down <= voters; ++up) {
           const Votes votes{voters, down, up};
-          EXPECT_FALSE(judge_node(votes, false, rules) == What::Down && judge_node(votes, true, rules) == What::Up);
+          EXPECT_FALSE(judge_node(votes, false, rules) == What::Down &&
+                       judge_node(votes, true, rules) == What::Up);
         }
       }
     }
@@ -103,7 +105,8 @@ TEST(agreement, wishes) {
     EXPECT_EQ(decision->token, "t");
     // Once it is decided it is not decided again.
     asked.agreed = after(asked.agreed, *decision);
-    EXPECT_TRUE(!next_decision(asked, 0, kRules) || next_decision(asked, 0, kRules)->token.empty()) << row.name;
+    EXPECT_TRUE(!next_decision(asked, 0, kRules) || next_decision(asked, 0, kRules)->token.empty())
+        << row.name;
   }
 }
 
@@ -125,7 +128,8 @@ TEST(agreement, a_promotion_fences_who_was_to_be_it_before) {
   const Agreed settled = after(second, {0, What::Settle, 2, -1, 0, "c", "", 1});
   EXPECT_EQ(settled.candidate, -1);
   EXPECT_TRUE(settled.node(0).fenced);
-  const Agreed back = after(second, {0, What::Settle, 0, -1, 0, "c", "", 1});  // the old one came back, and nobody else did
+  // the old one came back, and nobody else did
+  const Agreed back = after(second, {0, What::Settle, 0, -1, 0, "c", "", 1});
   EXPECT_FALSE(back.node(0).fenced);
   EXPECT_TRUE(back.node(1).fenced);
   EXPECT_TRUE(back.node(2).fenced);
@@ -141,14 +145,18 @@ TEST(agreement, the_log_is_as_long_as_it_may_be) {
   EXPECT_EQ(agreed_in(to_text(agreed)), agreed);
 }
 
-// A vote that changes meanwhile, a member that comes, another leader, another decision: each undoes it.
+// A vote that changes meanwhile, a member that comes, another leader, another decision: each undoes
+// it.
 TEST(agreement, a_decision_demands_that_nothing_has_changed) {
   const Keys keys{"/w/", 3};
   ClusterState state = cluster({"d", "", "d"});
   state.agreed_modified = 44;
   const Transaction transaction = decide(keys, state, 33, after({}, {}));
   const auto demands = [&](const std::string& key, Compare::What what, Revision is) {
-    return std::count_if(transaction.compares.begin(), transaction.compares.end(), [&](const Compare& one) { return one.key == key && one.what == what && one.is == is; }) == 1;
+    return std::count_if(transaction.compares.begin(), transaction.compares.end(),
+                         [&](const Compare& one) {
+                           return one.key == key && one.what == what && one.is == is;
+                         }) == 1;
   };
   EXPECT_TRUE(demands("/w/leader", Compare::What::Created, 33));
   EXPECT_TRUE(demands("/w/agreed", Compare::What::Modified, 44));
@@ -162,8 +170,8 @@ TEST(agreement, a_decision_demands_that_nothing_has_changed) {
 
 TEST(agreement, who_alone_does_not_see_the_primary_is_blind) {
   EXPECT_TRUE(is_blind(cluster({"du", "uu", "uu"}), 0));
-  EXPECT_FALSE(is_blind(cluster({"ud", "uu", "uu"}), 0));  // a standby
-  EXPECT_FALSE(is_blind(cluster({"du", "du", "uu"}), 0));  // half of the others
+  EXPECT_FALSE(is_blind(cluster({"ud", "uu", "uu"}), 0)); // a standby
+  EXPECT_FALSE(is_blind(cluster({"du", "du", "uu"}), 0)); // half of the others
   EXPECT_TRUE(is_blind(cluster({"du", "uu"}), 0));
   EXPECT_FALSE(is_blind(cluster({"uu", "du", "uu"}), 0));
   EXPECT_FALSE(is_blind(cluster({"du"}), 0));
@@ -199,5 +207,5 @@ TEST(agreement, who_is_there_must_know_before_anybody_is_promoted) {
   EXPECT_FALSE(all_know(state, 8));
 }
 
-}  // namespace
-}  // namespace weir::watchdog
+} // namespace
+} // namespace weir::watchdog

@@ -11,7 +11,8 @@ namespace weir::watchdog {
 // One letter a backend node: u (it is up), d (down), ? (no verdict).
 inline Member member(const std::string& sees, int primary = 0, int priority = 1) {
   Member made;
-  for (const char c : sees) made.record.nodes.push_back({c == 'u' ? Seen::Up : c == 'd' ? Seen::Down : Seen::Unknown, 1});
+  for (const char c : sees)
+    made.record.nodes.push_back({c == 'u' ? Seen::Up : c == 'd' ? Seen::Down : Seen::Unknown, 1});
   made.record.primary = primary;
   made.record.priority = priority;
   return made;
@@ -34,4 +35,4 @@ inline ClusterState cluster(std::initializer_list<std::string> members) {
   return state;
 }
 
-}  // namespace weir::watchdog
+} // namespace weir::watchdog

@@ -1,4 +1,5 @@
-// What the store's client makes of an etcd that answers well, badly, late, in pieces, twice or not at all.
+// What the store's client makes of an etcd that answers well, badly, late, in pieces, twice or not
+// at all.
 #include "watchdog/etcd_client.h"
 
 #include <gtest/gtest.h>
@@ -20,7 +21,7 @@ constexpr Milliseconds kShort{50};
 const std::string kHeader = R"("header":{"cluster_id":"7","revision":"12"})";
 
 class EtcdClientTest : public testing::Test {
- protected:
+protected:
   EtcdClientTest() { connect({first_.endpoint(), second_.endpoint()}); }
 
   void connect(std::vector<Endpoint> endpoints, std::string user = {}) {
@@ -63,7 +64,9 @@ class EtcdClientTest : public testing::Test {
 };
 
 TEST_F(EtcdClientTest, ReadsKeys) {
-  first_.will_say(http("{" + kHeader + R"(,"kvs":[{"key":"YQ==","create_revision":"3","mod_revision":"9","version":"2","value":"AP8=","lease":"77"}],"count":"1"})"));
+  first_.will_say(http(
+      "{" + kHeader +
+      R"(,"kvs":[{"key":"YQ==","create_revision":"3","mod_revision":"9","version":"2","value":"AP8=","lease":"77"}],"count":"1"})"));
   const RangeAnswer answer = get({"a", "b"});
   EXPECT_EQ(answer.status, KvStatus::Ok) << answer.message;
   EXPECT_EQ(answer.revision, 12);
@@ -76,7 +79,10 @@ TEST_F(EtcdClientTest, ReadsKeys) {
 TEST_F(EtcdClientTest, WritesWhatWasAskedAndTellsWhetherItHeld) {
   first_.will_say(http("{" + kHeader + R"(,"succeeded":true,"responses":[{"response_put":{}}]})"));
   first_.will_say(http("{" + kHeader + "}"));
-  const Transaction transaction{{{"a", Compare::What::Created, 0}, {"b", Compare::What::Modified, 5}}, {{"a", "1", 9}}, {{"c", "d"}}};
+  const Transaction transaction{
+      {{"a", Compare::What::Created, 0}, {"b", Compare::What::Modified, 5}},
+      {{"a", "1", 9}},
+      {{"c", "d"}}};
   EXPECT_EQ(commit(transaction).status, KvStatus::Ok);
   EXPECT_EQ(commit(transaction).status, KvStatus::CompareFailed);
   EXPECT_TRUE(first_.requests()[0].ends_with(
@@ -120,19 +126,28 @@ TEST_F(EtcdClientTest, WhatCannotBeUnderstoodMayHaveBeenDone) {
       {http("[]"), false, KvStatus::Unknown},
       {http(R"({"kvs":7})"), false, KvStatus::Unknown},
       {http(R"({"kvs":[{"key":"not base64"}]})"), false, KvStatus::Unknown},
-      {http(R"({"kvs":[{"key":"YQ==","mod_revision":"99999999999999999999"}]})"), false, KvStatus::Unknown},
+      {http(R"({"kvs":[{"key":"YQ==","mod_revision":"99999999999999999999"}]})"), false,
+       KvStatus::Unknown},
       {http(R"({"kvs":[{"key":"YQ==","mod_revision":"-1"}]})"), false, KvStatus::Unknown},
       {http(std::string(100'000, '[')), false, KvStatus::Unknown},
       {"HTTP/1.1 200 OK\r\nContent-Length: 99999999999\r\n\r\n{", false, KvStatus::Unknown},
-      {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nffffffff\r\n{", false, KvStatus::Unknown},
-      {"HTTP/1.1 200 OK\r\nX: " + std::string(100'000, 'x') + "\r\n\r\n{}", false, KvStatus::Unknown},
-      {http(R"({"error":"etcdserver: request timed out","message":"etcdserver: request timed out","code":14})", 503), false, KvStatus::Unknown},
+      {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nffffffff\r\n{", false,
+       KvStatus::Unknown},
+      {"HTTP/1.1 200 OK\r\nX: " + std::string(100'000, 'x') + "\r\n\r\n{}", false,
+       KvStatus::Unknown},
+      {http(
+           R"({"error":"etcdserver: request timed out","message":"etcdserver: request timed out","code":14})",
+           503),
+       false, KvStatus::Unknown},
       {http(R"({"error":"etcdserver: no leader"})", 503), false, KvStatus::Unknown},
       {http("", 500), false, KvStatus::Unknown},
       {http("Not Found\n", 404), false, KvStatus::Refused},
-      {http(R"({"error":"etcdserver: mvcc: database space exceeded","code":8})", 429), false, KvStatus::Refused},
-      {http(R"({"error":"etcdserver: requested lease not found","code":5})", 404), false, KvStatus::LeaseGone},
-      {http(R"({"error":"etcdserver: permission denied","code":7})", 403), false, KvStatus::Unauthorised},
+      {http(R"({"error":"etcdserver: mvcc: database space exceeded","code":8})", 429), false,
+       KvStatus::Refused},
+      {http(R"({"error":"etcdserver: requested lease not found","code":5})", 404), false,
+       KvStatus::LeaseGone},
+      {http(R"({"error":"etcdserver: permission denied","code":7})", 403), false,
+       KvStatus::Unauthorised},
   };
   for (const Bad& bad : all) {
     ScriptedEtcd server(loop_);
@@ -152,7 +167,8 @@ TEST_F(EtcdClientTest, PiecesMakeTheSameAnswer) {
   std::optional<RangeAnswer> got;
   client_->get({"a", ""}, kLong, [&](const RangeAnswer& answer) { got = answer; });
   until([&] { return first_.requests().size() == 1; });
-  for (const char c : "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n" + chunk(body.substr(0, 30)) + chunk(body.substr(30)) + "0\r\n\r\n") {
+  for (const char c : "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n" +
+                          chunk(body.substr(0, 30)) + chunk(body.substr(30)) + "0\r\n\r\n") {
     EXPECT_FALSE(got);
     first_.say(std::string(1, c));
     loop_.turn();
@@ -211,19 +227,23 @@ TEST_F(EtcdClientTest, LogsInAndDoesSoAgain) {
   EXPECT_TRUE(get().ok());
   EXPECT_NE(first_.requests()[4].find("\r\nAuthorization: two\r\n"), std::string::npos);
   first_.will_say(http(R"({"error":"etcdserver: invalid auth token","code":16})", 401));
-  first_.will_say(http(R"({"error":"etcdserver: authentication failed, invalid user ID or password","code":3})", 400));
+  first_.will_say(
+      http(R"({"error":"etcdserver: authentication failed, invalid user ID or password","code":3})",
+           400));
   EXPECT_EQ(get().status, KvStatus::Unauthorised);
 }
 
 class WatchTest : public EtcdClientTest {
- protected:
+protected:
   void watch(Milliseconds within = kLong) {
     watch_ = client_->watch({"a", "b"}, 13, within, [this](const WatchNews& news) {
       news_.push_back(news);
       if (stop_) watch_.reset();
     });
   }
-  static std::string line(const std::string& fields) { return "{\"result\":{" + kHeader + fields + "}}\n"; }
+  static std::string line(const std::string& fields) {
+    return "{\"result\":{" + kHeader + fields + "}}\n";
+  }
   const std::string begin_ = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n";
   std::unique_ptr<Watch> watch_;
   std::vector<WatchNews> news_;
@@ -231,12 +251,14 @@ class WatchTest : public EtcdClientTest {
 };
 
 TEST_F(WatchTest, TellsOfChangesInOrder) {
-  const std::string events = line(R"(,"events":[{"kv":{"key":"YQ==","create_revision":"13","mod_revision":"13","value":"MQ=="}},{"type":"DELETE","kv":{"key":"YQ==","mod_revision":"14"}}])");
+  const std::string events = line(
+      R"(,"events":[{"kv":{"key":"YQ==","create_revision":"13","mod_revision":"13","value":"MQ=="}},{"type":"DELETE","kv":{"key":"YQ==","mod_revision":"14"}}])");
   first_.will_say(begin_ + chunk(line(R"(,"created":true)")) + chunk(events.substr(0, 50)));
   watch();
   until([&] { return news_.size() == 1; });
   EXPECT_TRUE(news_[0].ok() && news_[0].changes.empty());
-  EXPECT_TRUE(first_.requests()[0].ends_with(R"({"create_request":{"key":"YQ==","range_end":"Yg==","start_revision":"13"}})"));
+  EXPECT_TRUE(first_.requests()[0].ends_with(
+      R"({"create_request":{"key":"YQ==","range_end":"Yg==","start_revision":"13"}})"));
   first_.say(chunk(events.substr(50) + events));
   until([&] { return news_.size() == 3; });
   ASSERT_EQ(news_[1].changes.size(), 2U);
@@ -251,13 +273,21 @@ TEST_F(WatchTest, EndsOnceAndSaysWhy) {
     bool closes;
     KvStatus means;
   };
-  for (const Case& it : std::vector<Case>{{chunk(line(R"(,"canceled":true,"compact_revision":"40")")), false, KvStatus::Compacted},
-                                          {chunk(line(R"(,"created":true)") + line(R"(,"canceled":true)") + line("")), false, KvStatus::Unknown},
-                                          {chunk("nonsense\n"), false, KvStatus::Unknown},
-                                          {chunk(R"({"error":{"grpc_code":16,"http_code":401,"message":"etcdserver: permission denied"}})" "\n"), false, KvStatus::Unauthorised},
-                                          {"0\r\n\r\n", false, KvStatus::Unknown},
-                                          {"", true, KvStatus::Unknown},
-                                          {chunk(R"({"result":{"header":{"cluster_id":"8"}}})" "\n"), false, KvStatus::OtherCluster}}) {
+  for (
+      const Case& it : std::vector<Case>{
+          {chunk(line(R"(,"canceled":true,"compact_revision":"40")")), false, KvStatus::Compacted},
+          {chunk(line(R"(,"created":true)") + line(R"(,"canceled":true)") + line("")), false,
+           KvStatus::Unknown},
+          {chunk("nonsense\n"), false, KvStatus::Unknown},
+          {chunk(
+               R"({"error":{"grpc_code":16,"http_code":401,"message":"etcdserver: permission denied"}})"
+               "\n"),
+           false, KvStatus::Unauthorised},
+          {"0\r\n\r\n", false, KvStatus::Unknown},
+          {"", true, KvStatus::Unknown},
+          {chunk(R"({"result":{"header":{"cluster_id":"8"}}})"
+                 "\n"),
+           false, KvStatus::OtherCluster}}) {
     ScriptedEtcd server(loop_);
     connect({server.endpoint()});
     server.will_say(http("{" + kHeader + "}"));
@@ -298,5 +328,5 @@ TEST_F(WatchTest, IsOverWhenItWasNotTakenOnOrItsEndpointIsGivenUp) {
   EXPECT_EQ(news_[2].status, KvStatus::Unknown);
 }
 
-}  // namespace
-}  // namespace weir::watchdog
+} // namespace
+} // namespace weir::watchdog

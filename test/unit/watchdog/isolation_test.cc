@@ -36,11 +36,22 @@ TEST(isolation, table) {
       {"for good", IsolationMode::ReadOnly, 5000, cut, Passage::Reads},
       {"for good, and nobody shall be served", IsolationMode::Refuse, 5000, cut, Passage::None},
       {"at any price", IsolationMode::Serve, 60000, cut, Passage::All},
-      {"the store is down everywhere", IsolationMode::Refuse, 60000, {kGone, kGone, kGone}, Passage::All},
-      {"this machine's member is down, and the others are out of reach", IsolationMode::ReadOnly, 60000, {kGone, kSilent, kSilent}, Passage::Reads},
+      {"the store is down everywhere",
+       IsolationMode::Refuse,
+       60000,
+       {kGone, kGone, kGone},
+       Passage::All},
+      {"this machine's member is down, and the others are out of reach",
+       IsolationMode::ReadOnly,
+       60000,
+       {kGone, kSilent, kSilent},
+       Passage::Reads},
   };
-  for (const Row& row : rows) EXPECT_EQ(enum_name(passage(row.mode, Milliseconds(row.lost), {row.members, 3, 3})), enum_name(row.passage)) << row.name;
+  for (const Row& row : rows)
+    EXPECT_EQ(enum_name(passage(row.mode, Milliseconds(row.lost), {row.members, 3, 3})),
+              enum_name(row.passage))
+        << row.name;
 }
 
-}  // namespace
-}  // namespace weir::watchdog
+} // namespace
+} // namespace weir::watchdog

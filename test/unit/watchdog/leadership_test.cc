@@ -9,7 +9,8 @@
 namespace weir::watchdog {
 namespace {
 
-const LeaseTimes kTimes{Milliseconds(3000), Milliseconds(500), Milliseconds(750), Milliseconds(2500), Milliseconds(700)};
+const LeaseTimes kTimes{Milliseconds(3000), Milliseconds(500), Milliseconds(750),
+                        Milliseconds(2500), Milliseconds(700)};
 constexpr Monotonic kNow{std::chrono::seconds(1000)};
 
 TEST(leadership, our_lease_ends_before_the_stores) {
@@ -17,7 +18,8 @@ TEST(leadership, our_lease_ends_before_the_stores) {
   EXPECT_EQ(lease_end(kNow, Milliseconds(5000), kTimes), kNow + Milliseconds(4250));
 }
 
-// The last renewal by the old leader, the kernel's time for it, and the end of the lease in the store, from one moment on.
+// The last renewal by the old leader, the kernel's time for it, and the end of the lease in the
+// store, from one moment on.
 TEST(leadership, the_address_is_gone_when_it_is_taken) {
   const Milliseconds gone = kTimes.ttl - kTimes.margin + kTimes.address_life;
   EXPECT_GT(kTimes.ttl + address_wait(false, kTimes), gone);
@@ -26,7 +28,8 @@ TEST(leadership, the_address_is_gone_when_it_is_taken) {
 
 struct Row {
   const char* name;
-  std::function<void(ClusterState&, LeadershipFacts&)> change;  // of a follower in a cluster of three that pgweir 1 leads
+  // of a follower in a cluster of three that pgweir 1 leads
+  std::function<void(ClusterState&, LeadershipFacts&)> change;
   LeadershipStep expected;
 };
 
@@ -46,9 +49,15 @@ TEST(leadership, table) {
   using State = WatchdogState;
   const Row rows[] = {
       {"follows", [](auto&, auto&) {}, {State::Follower, Act::None, false}},
-      {"has heard nothing yet", [](auto&, auto& facts) { facts.heard = {}; }, {State::Joining, Act::None, false}},
-      {"has heard nothing for long", [](auto&, auto& facts) { facts.heard = kNow - Milliseconds(3001); }, {State::NoQuorum, Act::None, false}},
-      {"nobody leads, and it is first in the line", [](auto& state, auto& facts) { free_for(state, facts, 0); }, {State::Follower, Act::Campaign, false}},
+      {"has heard nothing yet",
+       [](auto&, auto& facts) { facts.heard = {}; },
+       {State::Joining, Act::None, false}},
+      {"has heard nothing for long",
+       [](auto&, auto& facts) { facts.heard = kNow - Milliseconds(3001); },
+       {State::NoQuorum, Act::None, false}},
+      {"nobody leads, and it is first in the line",
+       [](auto& state, auto& facts) { free_for(state, facts, 0); },
+       {State::Follower, Act::Campaign, false}},
       {"there is a better one",
        [](auto& state, auto& facts) {
          free_for(state, facts, 600);
@@ -162,7 +171,7 @@ TEST(leadership, table) {
 TEST(leadership, everybody_has_a_place_of_his_own_in_the_line) {
   ClusterState state = cluster({"uu", "uu", "uu", "du"});
   state.members.at(2).record.priority = 5;
-  state.members.at(3).record.priority = 9;  // but it does not see the primary
+  state.members.at(3).record.priority = 9; // but it does not see the primary
   EXPECT_EQ(rank(state, 2), 0);
   EXPECT_EQ(rank(state, 0), 1);
   EXPECT_EQ(rank(state, 1), 2);
@@ -186,5 +195,5 @@ TEST(leadership, the_key_is_taken_only_as_it_was_seen) {
   EXPECT_TRUE(release(keys, 40, 0, false).puts.empty());
 }
 
-}  // namespace
-}  // namespace weir::watchdog
+} // namespace
+} // namespace weir::watchdog

@@ -1,4 +1,5 @@
-// What a member does next, case by case, and that machines which do so find together whatever has happened to them.
+// What a member does next, case by case, and that machines which do so find together whatever has
+// happened to them.
 #include "watchdog/member_plan.h"
 
 #include <gtest/gtest.h>
@@ -15,10 +16,13 @@ namespace {
 using Kind = MemberStep::Kind;
 using std::chrono::seconds;
 
-std::string url(int machine) { return "https://m" + std::to_string(machine) + ":9000"; }
+std::string url(int machine) {
+  return "https://m" + std::to_string(machine) + ":9000";
+}
 
 // TOKEN's cluster of COUNT machines; those in WORKED have belonged to it while it worked.
-std::vector<ListedMember> members(const ClusterToken& token, int count, const std::set<int>& worked = {}) {
+std::vector<ListedMember> members(const ClusterToken& token, int count,
+                                  const std::set<int>& worked = {}) {
   std::vector<ListedMember> all;
   for (int i = 0; i < count; ++i) {
     all.push_back({static_cast<std::uint64_t>(100 + i), MemberName{i, token}.text(), {url(i)}, {}});
@@ -43,7 +47,9 @@ TEST(MemberPlan, NamesTellTheClusterAndNothingElseDoes) {
   const auto parsed = parse_member_name(name.text());
   ASSERT_TRUE(parsed);
   EXPECT_TRUE(parsed->machine == 12 && parsed->token == name.token);
-  for (const char* other : {"", "default", "1.2", "1-2.3", "a.1-0f", "1.b-0f", "1.2-", "1.2-xyz", "-1.2-0f", "99999999999.1-0f", "1.1-0123456789abcdef0123456789abcdef0"}) {
+  for (const char* other :
+       {"", "default", "1.2", "1-2.3", "a.1-0f", "1.b-0f", "1.2-", "1.2-xyz", "-1.2-0f",
+        "99999999999.1-0f", "1.1-0123456789abcdef0123456789abcdef0"}) {
     EXPECT_FALSE(parse_member_name(other)) << other;
   }
 }
@@ -126,19 +132,22 @@ TEST(MemberPlan, DataAreMovedAsideOnlyWhenTheirClusterCannotWorkAgain) {
   EXPECT_EQ(plan_member(situation).kind, Kind::Wait);
 }
 
-// Machines in a network that loses links, with disks that are wiped. A cluster works while a majority of its list is up and connected.
+// Machines in a network that loses links, with disks that are wiped. A cluster works while a
+// majority of its list is up and connected.
 class World {
- public:
-  World(int count, std::uint64_t seed) : random_(seed), machines_(static_cast<std::size_t>(count)), cut_(machines_.size(), std::vector<bool>(machines_.size())) {}
+public:
+  World(int count, std::uint64_t seed)
+      : random_(seed), machines_(static_cast<std::size_t>(count)),
+        cut_(machines_.size(), std::vector<bool>(machines_.size())) {}
 
   void disturb() {
     const std::size_t one = pick();
     const std::size_t other = pick();
     switch (random_.next() % 5) {
-      case 0: cut_[one][other] = cut_[other][one] = !cut_[one][other]; break;
-      case 1: machines_[one] = {}; break;  // wiped
-      case 2: machines_[one].runs = false; break;
-      default: act(one); break;
+    case 0: cut_[one][other] = cut_[other][one] = !cut_[one][other]; break;
+    case 1: machines_[one] = {}; break; // wiped
+    case 2: machines_[one].runs = false; break;
+    default: act(one); break;
     }
   }
   void heal() {
@@ -147,12 +156,17 @@ class World {
   void act_all() {
     std::vector<std::size_t> order(machines_.size());
     for (std::size_t i = 0; i < order.size(); ++i) order[i] = i;
-    for (std::size_t i = order.size(); i > 1; --i) std::swap(order[i - 1], order[random_.next() % i]);
+    for (std::size_t i = order.size(); i > 1; --i)
+      std::swap(order[i - 1], order[random_.next() % i]);
     for (const std::size_t i : order) act(i);
     now_ += seconds(1);
   }
   bool together() const {
-    return std::ranges::all_of(machines_, [&](const Machine& machine) { return machine.runs && machine.cluster == machines_[0].cluster; }) && works(0);
+    return std::ranges::all_of(machines_,
+                               [&](const Machine& machine) {
+                                 return machine.runs && machine.cluster == machines_[0].cluster;
+                               }) &&
+           works(0);
   }
   int working() const {
     std::set<std::string> clusters;
@@ -162,10 +176,10 @@ class World {
     return static_cast<int>(clusters.size());
   }
 
- private:
+private:
   struct Machine {
     bool runs = false;
-    std::string cluster;  // its data are of; empty: none
+    std::string cluster; // its data are of; empty: none
     std::uint64_t id = 0;
     Milliseconds looked{0};
   };
@@ -175,15 +189,20 @@ class World {
   std::size_t pick() { return random_.next() % machines_.size(); }
   bool hears(std::size_t a, std::size_t b) const { return a == b || !cut_[a][b]; }
 
-  // Enough of the cluster's members run, with the data that the list has them for, and hear this one.
+  // Enough of the cluster's members run, with the data that the list has them for, and hear this
+  // one.
   bool works(std::size_t at) const {
     const Machine& machine = machines_[at];
     if (!machine.runs) return false;
     const auto& list = clusters_.at(machine.cluster).members;
     std::size_t there = 0;
     for (std::size_t i = 0; i < machines_.size(); ++i) {
-      const bool listed = std::ranges::any_of(list, [&](const ListedMember& member) { return member.id == machines_[i].id; });
-      there += machines_[i].runs && machines_[i].cluster == machine.cluster && hears(at, i) && listed ? 1U : 0U;
+      const bool listed = std::ranges::any_of(
+          list, [&](const ListedMember& member) { return member.id == machines_[i].id; });
+      there +=
+          machines_[i].runs && machines_[i].cluster == machine.cluster && hears(at, i) && listed
+              ? 1U
+              : 0U;
     }
     return there > list.size() / 2;
   }
@@ -196,7 +215,8 @@ class World {
     }
   }
   Sight sight(std::size_t machine) const {
-    return {static_cast<int>(machine), machines_[machine].cluster, clusters_.at(machines_[machine].cluster).members, works(machine)};
+    return {static_cast<int>(machine), machines_[machine].cluster,
+            clusters_.at(machines_[machine].cluster).members, works(machine)};
   }
 
   void act(std::size_t at) {
@@ -213,30 +233,36 @@ class World {
     machine.looked += seconds(1);
     const MemberStep step = plan_member(situation);
     switch (step.kind) {
-      case Kind::Wait: return;
-      case Kind::Start: machine.runs = true; return;
-      case Kind::MoveAside: machine = {}; return;
-      case Kind::Found: {
-        const ClusterToken token{static_cast<int>(at), std::to_string(++founded_)};
-        auto list = members(token, static_cast<int>(machines_.size()));
-        for (ListedMember& member : list) member.id = ++ids_;
-        clusters_[token.text()] = {list};
-        machine = {true, token.text(), list[at].id, {}};
-        return;
+    case Kind::Wait: return;
+    case Kind::Start: machine.runs = true; return;
+    case Kind::MoveAside: machine = {}; return;
+    case Kind::Found: {
+      const ClusterToken token{static_cast<int>(at), std::to_string(++founded_)};
+      auto list = members(token, static_cast<int>(machines_.size()));
+      for (ListedMember& member : list) member.id = ++ids_;
+      clusters_[token.text()] = {list};
+      machine = {true, token.text(), list[at].id, {}};
+      return;
+    }
+    case Kind::Follow:
+      for (const ListedMember& member : step.members) {
+        if (member.name == MemberName{static_cast<int>(at), step.token}.text())
+          machine = {true, step.token.text(), member.id, {}};
       }
-      case Kind::Follow:
-        for (const ListedMember& member : step.members) {
-          if (member.name == MemberName{static_cast<int>(at), step.token}.text()) machine = {true, step.token.text(), member.id, {}};
-        }
-        return;
-      case Kind::Rejoin: {
-        const std::string name = machines_[static_cast<std::size_t>(step.through)].cluster;
-        auto& list = clusters_[name].members;
-        std::erase_if(list, [&](const ListedMember& member) { return std::ranges::find(step.stale, member.id) != step.stale.end(); });
-        list.push_back({++ids_, MemberName{static_cast<int>(at), step.token}.text(), {url(static_cast<int>(at))}, {"https://client"}});
-        machine = {true, name, list.back().id, {}};
-        return;
-      }
+      return;
+    case Kind::Rejoin: {
+      const std::string name = machines_[static_cast<std::size_t>(step.through)].cluster;
+      auto& list = clusters_[name].members;
+      std::erase_if(list, [&](const ListedMember& member) {
+        return std::ranges::find(step.stale, member.id) != step.stale.end();
+      });
+      list.push_back({++ids_,
+                      MemberName{static_cast<int>(at), step.token}.text(),
+                      {url(static_cast<int>(at))},
+                      {"https://client"}});
+      machine = {true, name, list.back().id, {}};
+      return;
+    }
     }
   }
 
@@ -268,5 +294,5 @@ TEST(MemberPlan, MachinesFindTogetherWhateverHasHappened) {
   }
 }
 
-}  // namespace
-}  // namespace weir::watchdog
+} // namespace
+} // namespace weir::watchdog

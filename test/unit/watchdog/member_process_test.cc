@@ -15,19 +15,31 @@ TEST(MemberProcess, LastLinesTellTheCause) {
     Cause cause;
     std::string_view says;
   };
-  const std::string full = R"({"level":"fatal","caller":"backend/batch_tx.go:248","msg":"failed to commit tx","error":"write d0/member/snap/db: no space left on device","stacktrace":"x"})";
-  const std::string taken = R"({"level":"fatal","msg":"discovery failed","error":"listen tcp 0.0.0.0:23020: bind: address already in use","stacktrace":"x"})";
-  const std::string crc = R"({"level":"fatal","msg":"discovery failed","error":"walpb: crc mismatch","stacktrace":"x"})";
-  const std::string again = R"({"level":"fatal","msg":"discovery failed","error":"member 3b02 has already been bootstrapped","stacktrace":"x"})";
-  const std::string database = R"({"level":"panic","msg":"failed to open database","path":"d1/member/snap/db","error":"invalid database","stacktrace":"x"})";
-  const std::string chatter = R"({"level":"error","msg":"something went wrong and was mended","error":"checks"})";
+  const std::string full =
+      R"({"level":"fatal","caller":"backend/batch_tx.go:248","msg":"failed to commit tx","error":"write d0/member/snap/db: no space left on device","stacktrace":"x"})";
+  const std::string taken =
+      R"({"level":"fatal","msg":"discovery failed","error":"listen tcp 0.0.0.0:23020: bind: address already in use","stacktrace":"x"})";
+  const std::string crc =
+      R"({"level":"fatal","msg":"discovery failed","error":"walpb: crc mismatch","stacktrace":"x"})";
+  const std::string again =
+      R"({"level":"fatal","msg":"discovery failed","error":"member 3b02 has already been bootstrapped","stacktrace":"x"})";
+  const std::string database =
+      R"({"level":"panic","msg":"failed to open database","path":"d1/member/snap/db","error":"invalid database","stacktrace":"x"})";
+  const std::string chatter =
+      R"({"level":"error","msg":"something went wrong and was mended","error":"checks"})";
   const std::vector<Case> all{
-      {1, {full}, Cause::DiskFull, "disk of etcd's folder is full: write d0/member/snap/db: no space left on device"},
+      {1,
+       {full},
+       Cause::DiskFull,
+       "disk of etcd's folder is full: write d0/member/snap/db: no space left on device"},
       {1, {taken}, Cause::AddressTaken, "cannot listen"},
       {1, {crc}, Cause::Damaged, "data on this machine are damaged: walpb: crc mismatch"},
       {1, {again}, Cause::Damaged, "has already been bootstrapped"},
       {2, {database, "panic: failed to open database"}, Cause::Damaged, "invalid database"},
-      {2, {"panic: cannot use none as id", "", "goroutine 1 [running]:"}, Cause::Damaged, "cannot use none as id"},
+      {2,
+       {"panic: cannot use none as id", "", "goroutine 1 [running]:"},
+       Cause::Damaged,
+       "cannot use none as id"},
       {1, {chatter, taken}, Cause::AddressTaken, "address already in use"},
       {0, {}, Cause::Removed, "off their list"},
       {127, {}, Cause::NoProgram, "etcd-server"},
@@ -54,20 +66,29 @@ TEST(MemberProcess, CommandNamesMembersByTheirPlace) {
   launch.peer_port = 9000;
   launch.client_port = 9001;
   EXPECT_EQ(member_command(launch).find("--initial-cluster"), std::string::npos);
-  launch.cluster = {{255, "0.0-aa", {"http://a:9000"}, {}}, {7, "", {"http://b:9000"}, {}}, {0xabc, "", {"http://c:9000"}, {}}};
+  launch.cluster = {{255, "0.0-aa", {"http://a:9000"}, {}},
+                    {7, "", {"http://b:9000"}, {}},
+                    {0xabc, "", {"http://c:9000"}, {}}};
   launch.token = "0-aa";
   launch.existing = true;
   const std::string line = member_command(launch);
-  EXPECT_NE(line.find("--initial-cluster '0.0-aa=http://a:9000,1.0-aa=http://b:9000,abc=http://c:9000'"), std::string::npos) << line;
+  EXPECT_NE(
+      line.find("--initial-cluster '0.0-aa=http://a:9000,1.0-aa=http://b:9000,abc=http://c:9000'"),
+      std::string::npos)
+      << line;
   EXPECT_NE(line.find("--initial-cluster-state 'existing'"), std::string::npos);
-  EXPECT_NE(line.find("--listen-peer-urls 'http://[::]:9000' --listen-client-urls 'http://[::]:9001'"), std::string::npos);
+  EXPECT_NE(
+      line.find("--listen-peer-urls 'http://[::]:9000' --listen-client-urls 'http://[::]:9001'"),
+      std::string::npos);
   EXPECT_NE(line.find("--data-dir '/a folder/data'"), std::string::npos);
   EXPECT_EQ(line.find("cert"), std::string::npos);
   launch.tls_folder = "/tls";
-  for (const char* option : {" --client-cert-auth", " --peer-client-cert-auth", "--cert-file '/tls/machine.pem'", "--peer-trusted-ca-file '/tls/authority.pem'"}) {
+  for (const char* option :
+       {" --client-cert-auth", " --peer-client-cert-auth", "--cert-file '/tls/machine.pem'",
+        "--peer-trusted-ca-file '/tls/authority.pem'"}) {
     EXPECT_NE(member_command(launch).find(option), std::string::npos) << option;
   }
 }
 
-}  // namespace
-}  // namespace weir::watchdog
+} // namespace
+} // namespace weir::watchdog

@@ -27,7 +27,9 @@ TEST(membership, table) {
       {{Milliseconds(89999), false, false}, kRules, Membership::Member},
       {{Milliseconds(90000), false, false}, kRules, Membership::RevokedNoShow},
   };
-  for (const Row& row : rows) EXPECT_EQ(enum_name(membership_of(row.absence, row.rules)), enum_name(row.is)) << row.absence.length.count();
+  for (const Row& row : rows)
+    EXPECT_EQ(enum_name(membership_of(row.absence, row.rules)), enum_name(row.is))
+        << row.absence.length.count();
 }
 
 TEST(membership, who_is_lost_goes_and_comes_back) {
@@ -51,5 +53,5 @@ TEST(membership, who_is_lost_goes_and_comes_back) {
   EXPECT_TRUE(after(state.agreed, *back).revoked.empty());
 }
 
-}  // namespace
-}  // namespace weir::watchdog
+} // namespace
+} // namespace weir::watchdog

@@ -13,7 +13,8 @@ Agreed some_agreed() {
   agreed.served = {{2, "abc-1"}};
   agreed.revoked = {{1, Membership::RevokedShutdown}};
   agreed.serial = 8;
-  agreed.log = {{7, What::Down, 0, -1, -1, "", "", 44}, {8, What::Promote, 1, 0, 2, "abc-1", "failover", 44}};
+  agreed.log = {{7, What::Down, 0, -1, -1, "", "", 44},
+                {8, What::Promote, 1, 0, 2, "abc-1", "failover", 44}};
   return agreed;
 }
 
@@ -48,13 +49,20 @@ TEST(records, unknown_fields_do_no_harm) {
 }
 
 TEST(records, what_nobody_can_have_meant_is_refused) {
-  for (const char* text : {"", "{", "[]", "null", "7", R"({"member":-1})", R"({"member":1000})", R"({"member":"1"})", R"({"clean":true})", R"({"member":1,"clean":1})", R"({"member":1} x)"}) {
+  for (const char* text :
+       {"", "{", "[]", "null", "7", R"({"member":-1})", R"({"member":1000})", R"({"member":"1"})",
+        R"({"clean":true})", R"({"member":1,"clean":1})", R"({"member":1} x)"}) {
     EXPECT_FALSE(leader_in(text)) << text;
   }
-  for (const char* text : {R"({"nodes":[1]})", R"({"nodes":{}})", R"({"nodes":[{"sees":"Blue"}]})", R"({"port":70000})", R"({"nodes":[{"reports":0}]})", R"({"wish":{"node":500}})", R"({"wish":1})"}) {
+  for (const char* text : {R"({"nodes":[1]})", R"({"nodes":{}})", R"({"nodes":[{"sees":"Blue"}]})",
+                           R"({"port":70000})", R"({"nodes":[{"reports":0}]})",
+                           R"({"wish":{"node":500}})", R"({"wish":1})"}) {
     EXPECT_FALSE(member_in(text)) << text;
   }
-  for (const char* text : {R"({"serial":-1})", R"({"serial":1.5})", R"({"serial":3,"log":[{"serial":1},{"serial":3}]})", R"({"serial":4,"log":[{"serial":3}]})", R"({"revoked":[{"member":200}]})"}) {
+  for (const char* text :
+       {R"({"serial":-1})", R"({"serial":1.5})",
+        R"({"serial":3,"log":[{"serial":1},{"serial":3}]})", R"({"serial":4,"log":[{"serial":3}]})",
+        R"({"revoked":[{"member":200}]})"}) {
     EXPECT_FALSE(agreed_in(text)) << text;
   }
   EXPECT_FALSE(member_in(std::string(100000, '[')));
@@ -79,5 +87,5 @@ TEST(records, cut_anywhere_they_are_refused) {
   }
 }
 
-}  // namespace
-}  // namespace weir::watchdog
+} // namespace
+} // namespace weir::watchdog

@@ -8,7 +8,8 @@ namespace weir::watchdog {
 namespace {
 
 std::shared_ptr<const config::Config> load(const std::string& text) {
-  const auto outcome = config::load_with({"/c/pgweir.conf", {}, {}}, [&](const std::string&) -> Result<std::string> { return text; });
+  const auto outcome = config::load_with(
+      {"/c/pgweir.conf", {}, {}}, [&](const std::string&) -> Result<std::string> { return text; });
   return outcome.config;
 }
 
@@ -21,7 +22,8 @@ TEST(settings, own_id) {
   ASSERT_NE(config, nullptr);
   EXPECT_EQ(own_id("2", *config).value_or(-1), 2);
   EXPECT_EQ(own_id(" 0 \r\n", *config).value_or(-1), 0);
-  for (const char* bad : {"", "\n", "1", "3", "-1", "x", "0x", "99999999999999999999"}) EXPECT_FALSE(own_id(bad, *config)) << bad;
+  for (const char* bad : {"", "\n", "1", "3", "-1", "x", "0x", "99999999999999999999"})
+    EXPECT_FALSE(own_id(bad, *config)) << bad;
 }
 
 TEST(settings, each_part_gets_its_own) {
@@ -45,7 +47,8 @@ TEST(settings, each_part_gets_its_own) {
 }
 
 TEST(settings, somebody_elses_store) {
-  const auto config = load("use_watchdog = on\nhostname0 = a\nwd_etcd = external\nwd_etcd_endpoints = 'e1:2379,https://e2:2379'\nwd_etcd_prefix = /mine\n");
+  const auto config = load(
+      "use_watchdog = on\nhostname0 = a\nwd_etcd = external\nwd_etcd_endpoints = 'e1:2379,https://e2:2379'\nwd_etcd_prefix = /mine\n");
   ASSERT_NE(config, nullptr);
   const auto store = external_store(*config, {});
   ASSERT_TRUE(store);
@@ -55,5 +58,5 @@ TEST(settings, somebody_elses_store) {
   EXPECT_EQ(participant_settings(*config, 0, "").keys.prefix, "/mine/");
 }
 
-}  // namespace
-}  // namespace weir::watchdog
+} // namespace
+} // namespace weir::watchdog

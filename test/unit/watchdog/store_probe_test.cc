@@ -19,13 +19,15 @@ int bound_port(const UniqueFd& socket) {
 
 TEST(store_probe, tells_who_listens) {
   const UniqueFd open(::socket(AF_INET, SOCK_STREAM, 0));
-  const UniqueFd closed(::socket(AF_INET, SOCK_STREAM, 0));  // keeps its port to itself, and does not listen
+  // keeps its port to itself, and does not listen
+  const UniqueFd closed(::socket(AF_INET, SOCK_STREAM, 0));
   const int there = bound_port(open);
   const int gone = bound_port(closed);
   ASSERT_EQ(::listen(open.get(), 5), 0);
   EventLoop loop;
   StoreProbe probe(loop, {{"127.0.0.1", there}, {"127.0.0.1", gone}, {"no.such.host.invalid", 1}});
-  const std::vector<StoreMember> expected{StoreMember::There, StoreMember::Gone, StoreMember::Silent};
+  const std::vector<StoreMember> expected{StoreMember::There, StoreMember::Gone,
+                                          StoreMember::Silent};
   Timer look;
   const Monotonic limit = monotonic_now() + std::chrono::seconds(20);
   look.set(loop, [&] {
@@ -40,5 +42,5 @@ TEST(store_probe, tells_who_listens) {
   EXPECT_EQ(probe.members(), std::vector<StoreMember>(3, StoreMember::Silent));
 }
 
-}  // namespace
-}  // namespace weir::watchdog
+} // namespace
+} // namespace weir::watchdog

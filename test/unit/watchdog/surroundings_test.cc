@@ -11,8 +11,10 @@ namespace weir::watchdog {
 namespace {
 
 TEST(surroundings, names_of_hosts) {
-  for (const char* name : {"router", "10.0.0.1", "fe80::1%eth0", "a-b_c.example"}) EXPECT_TRUE(is_host(name)) << name;
-  for (const char* name : {"", "-f", "a b", "a;b", "$(x)", "a\nb"}) EXPECT_FALSE(is_host(name)) << name;
+  for (const char* name : {"router", "10.0.0.1", "fe80::1%eth0", "a-b_c.example"})
+    EXPECT_TRUE(is_host(name)) << name;
+  for (const char* name : {"", "-f", "a b", "a;b", "$(x)", "a\nb"})
+    EXPECT_FALSE(is_host(name)) << name;
 }
 
 TEST(surroundings, links) {
@@ -34,7 +36,8 @@ TEST(surroundings, links) {
   std::filesystem::remove_all(folder);
 }
 
-// One that answers is enough; when none does that is told once, and so is the first that does again.
+// One that answers is enough; when none does that is told once, and so is the first that does
+// again.
 TEST(surroundings, trusted_servers) {
   char pattern[] = "/tmp/weir_unit_XXXXXX";
   const std::filesystem::path folder = mkdtemp(pattern);
@@ -44,12 +47,15 @@ TEST(surroundings, trusted_servers) {
   on_chld.watch(loop, SIGCHLD, [] {});
   int changes = 0;
   bool before = true;
-  Surroundings surroundings(loop, {{"first", "a b", "second"}, "test -e " + folder.string() + "/%h", "/bin", {}}, [&] {
-    EXPECT_NE(surroundings.reached(), before);
-    before = surroundings.reached();
-    if (++changes == 1) std::ofstream(folder / "first") << "";
-    else loop.stop();
-  });
+  Surroundings surroundings(
+      loop, {{"first", "a b", "second"}, "test -e " + folder.string() + "/%h", "/bin", {}}, [&] {
+        EXPECT_NE(surroundings.reached(), before);
+        before = surroundings.reached();
+        if (++changes == 1)
+          std::ofstream(folder / "first") << "";
+        else
+          loop.stop();
+      });
   Timer gone;
   gone.set(loop, [&] { std::filesystem::remove(folder / "second"); });
   gone.arm(Milliseconds(500));
@@ -63,5 +69,5 @@ TEST(surroundings, trusted_servers) {
   std::filesystem::remove_all(folder);
 }
 
-}  // namespace
-}  // namespace weir::watchdog
+} // namespace
+} // namespace weir::watchdog

@@ -53,7 +53,8 @@ TEST(Trust, MachinesWithTheSameKeyTakeEachOthersCertificates) {
   EXPECT_TRUE(trusts(other.authority, one.certificate, X509_PURPOSE_SSL_SERVER));
   EXPECT_TRUE(trusts(other.authority, one.certificate, X509_PURPOSE_SSL_CLIENT));
   EXPECT_TRUE(trusts(one.authority, other.certificate, X509_PURPOSE_SSL_CLIENT));
-  EXPECT_FALSE(trusts(one.authority, other.certificate, X509_PURPOSE_SSL_SERVER)) << "it is for clients only";
+  EXPECT_FALSE(trusts(one.authority, other.certificate, X509_PURPOSE_SSL_SERVER))
+      << "it is for clients only";
   EXPECT_FALSE(trusts(one.authority, stranger.certificate, X509_PURPOSE_SSL_CLIENT));
   EXPECT_FALSE(trusts(stranger.authority, one.certificate, X509_PURPOSE_SSL_SERVER));
   const Certificate certificate = read(one.certificate);
@@ -82,7 +83,8 @@ TEST(Trust, RefusesWhatIsNoNameOrNoKey) {
   EXPECT_FALSE(Authority::derive(""));
   const auto authority = Authority::derive("k");
   ASSERT_TRUE(authority);
-  for (const char* name : {"", "a,DNS:b", "a b", "a\nb", "@section"}) EXPECT_FALSE(authority->sign({name})) << name;
+  for (const char* name : {"", "a,DNS:b", "a b", "a\nb", "@section"})
+    EXPECT_FALSE(authority->sign({name})) << name;
   EXPECT_FALSE(client_context({}));
   EXPECT_FALSE(client_context({"no certificate", "", ""}));
   Credentials mixed = *authority->sign({});
@@ -91,9 +93,12 @@ TEST(Trust, RefusesWhatIsNoNameOrNoKey) {
 }
 
 TEST(Trust, LoopbackIsToldByTheNameAlone) {
-  for (const char* host : {"localhost", "127.0.0.1", "127.8.9.10", "::1"}) EXPECT_TRUE(is_loopback(host)) << host;
-  for (const char* host : {"", "db1", "10.0.0.1", "128.0.0.1", "::2", "localhost.example.com", "127.0.0.1.example.com"}) EXPECT_FALSE(is_loopback(host)) << host;
+  for (const char* host : {"localhost", "127.0.0.1", "127.8.9.10", "::1"})
+    EXPECT_TRUE(is_loopback(host)) << host;
+  for (const char* host : {"", "db1", "10.0.0.1", "128.0.0.1", "::2", "localhost.example.com",
+                           "127.0.0.1.example.com"})
+    EXPECT_FALSE(is_loopback(host)) << host;
 }
 
-}  // namespace
-}  // namespace weir::watchdog
+} // namespace
+} // namespace weir::watchdog

@@ -21,15 +21,18 @@ TEST(VipCommands, OwnOnesLeaseTheAddressFromTheKernel) {
   EXPECT_TRUE(own.holder.starts_with("PATH='/sbin':$PATH:")) << own.holder;
   EXPECT_EQ(own.renewal, std::string("addr replace 10.0.0.9/32 dev eth1") + kLease);
   EXPECT_EQ(own.goodbye, "addr del 10.0.0.9/32 dev eth1\n");
-  EXPECT_NE(own.announce.find("arping -q -c 1 -w 1 -U -I eth1 10.0.0.9 && "), std::string::npos) << own.announce;
-  EXPECT_TRUE(commands({"10.0.0.9"}, {"eth1", false}).holder.ends_with("exec sudo -n ip -force -batch -"));
+  EXPECT_NE(own.announce.find("arping -q -c 1 -w 1 -U -I eth1 10.0.0.9 && "), std::string::npos)
+      << own.announce;
+  EXPECT_TRUE(
+      commands({"10.0.0.9"}, {"eth1", false}).holder.ends_with("exec sudo -n ip -force -batch -"));
   const VipCommands six = commands({"fd00::9"});
   EXPECT_EQ(six.renewal, std::string("addr replace fd00::9/128 dev eth1 nodad") + kLease);
   EXPECT_EQ(six.announce, "");
 }
 
 TEST(VipCommands, WhatIsNoAddressOrHasNoPlaceIsRefused) {
-  for (const char* address : {"", "host", "10.0.0.9; reboot", "10.0.0.9/24", "10.0.0"}) EXPECT_FALSE(vip_commands({address}, {"eth0"})) << address;
+  for (const char* address : {"", "host", "10.0.0.9; reboot", "10.0.0.9/24", "10.0.0"})
+    EXPECT_FALSE(vip_commands({address}, {"eth0"})) << address;
   const auto nowhere = vip_commands({"10.0.0.9"}, {""});
   ASSERT_FALSE(nowhere);
   EXPECT_NE(nowhere.error().hint.find("if_up_cmd"), std::string::npos);
@@ -44,15 +47,20 @@ TEST(VipCommands, IpAddrAddIsUnderstood) {
   EXPECT_TRUE(made.holder.ends_with("exec /usr/bin/sudo /sbin/ip -force -batch -")) << made.holder;
   EXPECT_EQ(made.renewal, std::string("addr replace 10.0.0.9/24 dev eth0 label eth0:0") + kLease);
   EXPECT_NE(made.announce.find("-I eth0 10.0.0.9"), std::string::npos) << made.announce;
-  EXPECT_TRUE(commands(settings).holder.ends_with("exec /sbin/ip -force -batch -")) << "root needs no sudo, which may not be there";
+  EXPECT_TRUE(commands(settings).holder.ends_with("exec /sbin/ip -force -batch -"))
+      << "root needs no sudo, which may not be there";
   settings.if_up_cmd = "ip a add $_IP_$/24 dev eth0 brd +";
   settings.if_down_cmd = "";
-  EXPECT_EQ(commands(settings).renewal, std::string("addr replace 10.0.0.9/24 dev eth0 brd +") + kLease);
+  EXPECT_EQ(commands(settings).renewal,
+            std::string("addr replace 10.0.0.9/24 dev eth0 brd +") + kLease);
 }
 
 TEST(VipCommands, AllElseIsGuarded) {
-  for (const char* up : {"aws ec2 assign-private-ip-addresses --ip $_IP_$", "ip addr add $_IP_$/24 dev eth0 && logger up", "ip addr add 10.0.0.10/24 dev eth0",
-                         "ip addr add $_IP_$/24 dev eth0 valid_lft 9", "ip link set up dev eth0", "sudo -u root ip addr add $_IP_$/24 dev eth0", "ip addr add $_IP_$/24"}) {
+  for (const char* up :
+       {"aws ec2 assign-private-ip-addresses --ip $_IP_$",
+        "ip addr add $_IP_$/24 dev eth0 && logger up", "ip addr add 10.0.0.10/24 dev eth0",
+        "ip addr add $_IP_$/24 dev eth0 valid_lft 9", "ip link set up dev eth0",
+        "sudo -u root ip addr add $_IP_$/24 dev eth0", "ip addr add $_IP_$/24"}) {
     VipSettings settings{"10.0.0.9"};
     settings.if_up_cmd = up;
     settings.if_down_cmd = "down $_IP_$";
@@ -71,5 +79,5 @@ TEST(VipCommands, AllElseIsGuarded) {
   EXPECT_TRUE(commands(settings).announce.ends_with("\narping -U 10.0.0.9 -w 1 -I eth0"));
 }
 
-}  // namespace
-}  // namespace weir::watchdog
+} // namespace
+} // namespace weir::watchdog

@@ -11,8 +11,7 @@ using namespace std::string_literals;
 using test::i16;
 using test::i32;
 
-template <typename Parse>
-void expect_exact(Parse parse, const std::string& body) {
+template <typename Parse> void expect_exact(Parse parse, const std::string& body) {
   EXPECT_TRUE(parse(as_bytes(body)));
   for (std::size_t size = 0; size < body.size(); ++size) {
     EXPECT_FALSE(parse(as_bytes(std::string_view(body).substr(0, size)))) << size;
@@ -82,8 +81,10 @@ TEST(Backend, BackendKeyData) {
 }
 
 TEST(Backend, ReadyForQuery) {
-  for (const char status : {'I', 'T', 'E'}) EXPECT_EQ(parse_ready_for_query(as_bytes(std::string(1, status))), status);
-  for (const std::string& body : {""s, "i"s, "\0"s, "II"s}) EXPECT_FALSE(parse_ready_for_query(as_bytes(body)));
+  for (const char status : {'I', 'T', 'E'})
+    EXPECT_EQ(parse_ready_for_query(as_bytes(std::string(1, status))), status);
+  for (const std::string& body : {""s, "i"s, "\0"s, "II"s})
+    EXPECT_FALSE(parse_ready_for_query(as_bytes(body)));
 }
 
 TEST(Backend, CommandComplete) {
@@ -92,7 +93,8 @@ TEST(Backend, CommandComplete) {
 }
 
 TEST(Backend, ErrorFields) {
-  const std::string body = "SFEHLER\0VERROR\0C25006\0Mno\0Dbecause\0Hdo not\0P15\0Zunknown\0Ffile.c\0\0"s;
+  const std::string body =
+      "SFEHLER\0VERROR\0C25006\0Mno\0Dbecause\0Hdo not\0P15\0Zunknown\0Ffile.c\0\0"s;
   const auto fields = parse_error_fields(as_bytes(body));
   ASSERT_TRUE(fields);
   EXPECT_EQ(fields->severity, "ERROR");
@@ -105,9 +107,12 @@ TEST(Backend, ErrorFields) {
 }
 
 TEST(Backend, ErrorFieldsOfOldAndOddServers) {
-  EXPECT_EQ(parse_error_fields(as_bytes("SFATAL\0C57P01\0Mbye\0\0"s))->to_error(), make_fatal("57P01", "bye"));
-  EXPECT_EQ(parse_error_fields(as_bytes("VPANIC\0CXX001\0\0"s))->to_error().severity, Severity::Panic);
-  EXPECT_EQ(parse_error_fields(as_bytes("VWARNING\0C01000\0\0"s))->to_error().severity, Severity::Warning);
+  EXPECT_EQ(parse_error_fields(as_bytes("SFATAL\0C57P01\0Mbye\0\0"s))->to_error(),
+            make_fatal("57P01", "bye"));
+  EXPECT_EQ(parse_error_fields(as_bytes("VPANIC\0CXX001\0\0"s))->to_error().severity,
+            Severity::Panic);
+  EXPECT_EQ(parse_error_fields(as_bytes("VWARNING\0C01000\0\0"s))->to_error().severity,
+            Severity::Warning);
   EXPECT_EQ(parse_error_fields(as_bytes("Cbad\0\0"s))->to_error(), make_error("XX000", ""));
   EXPECT_TRUE(parse_error_fields(as_bytes("\0"s)));
   EXPECT_FALSE(parse_error_fields(as_bytes("\0M\0"s)));
@@ -184,5 +189,5 @@ TEST(Backend, NegotiateProtocolVersion) {
   }
 }
 
-}  // namespace
-}  // namespace weir::wire
+} // namespace
+} // namespace weir::wire

@@ -18,16 +18,15 @@ using test::framed;
 using test::i16;
 using test::i32;
 
-// The body of what ENCODE appends, which must be one message TAG. There is something in front already.
-template <typename Encode>
-std::string server_body(char tag, Encode encode) {
+// The body of what ENCODE appends, which must be one message TAG. There is something in front
+// already.
+template <typename Encode> std::string server_body(char tag, Encode encode) {
   std::string out = "before";
   encode(out);
   EXPECT_EQ(out.substr(0, 6), "before");
   return body_of(out.substr(6), tag, Direction::FromServer);
 }
-template <typename Encode>
-std::string client_body(char tag, Encode encode) {
+template <typename Encode> std::string client_body(char tag, Encode encode) {
   std::string out = "before";
   encode(out);
   EXPECT_EQ(out.substr(0, 6), "before");
@@ -52,15 +51,16 @@ TEST(Encode, EmptyMessages) {
 }
 
 TEST(Encode, Startup) {
-  const std::vector<std::pair<std::string, std::string>> parameters = {{"user", "u"}, {"database", ""}};
+  const std::vector<std::pair<std::string, std::string>> parameters = {{"user", "u"},
+                                                                       {"database", ""}};
   std::string out = "before";
   encode_startup(out, parameters);
   const StartupResult result = parse_startup(as_bytes(out).subspan(6));
   ASSERT_EQ(result.kind, StartupResult::Kind::Startup);
   EXPECT_EQ(result.size, out.size() - 6);
   EXPECT_EQ(result.startup.minor, 0);
-  EXPECT_EQ(result.startup.params,
-            (std::vector<std::pair<std::string_view, std::string_view>>{{"user", "u"}, {"database", ""}}));
+  EXPECT_EQ(result.startup.params, (std::vector<std::pair<std::string_view, std::string_view>>{
+                                       {"user", "u"}, {"database", ""}}));
 }
 
 TEST(Encode, UntaggedRequests) {
@@ -80,7 +80,8 @@ TEST(Encode, UntaggedRequests) {
 }
 
 TEST(Encode, ExtendedProtocol) {
-  const auto parse = client_body('P', [](std::string& out) { encode_parse(out, "s", "SELECT $1"); });
+  const auto parse =
+      client_body('P', [](std::string& out) { encode_parse(out, "s", "SELECT $1"); });
   EXPECT_EQ(parse_parse(as_bytes(parse))->name, "s");
   EXPECT_EQ(parse_parse(as_bytes(parse))->query, "SELECT $1");
   EXPECT_EQ(parse_parse(as_bytes(parse))->type_count(), 0U);
@@ -101,10 +102,12 @@ TEST(Encode, ExtendedProtocol) {
 TEST(Encode, Passwords) {
   const auto password = client_body('p', [](std::string& out) { encode_password(out, "secret"); });
   EXPECT_EQ(parse_password(as_bytes(password)), "secret");
-  const auto initial = client_body('p', [](std::string& out) { encode_sasl_initial(out, "M", "n,,n=,r=x"); });
+  const auto initial =
+      client_body('p', [](std::string& out) { encode_sasl_initial(out, "M", "n,,n=,r=x"); });
   EXPECT_EQ(parse_sasl_initial(as_bytes(initial))->mechanism, "M");
   EXPECT_EQ(parse_sasl_initial(as_bytes(initial))->data, "n,,n=,r=x");
-  EXPECT_EQ(client_body('p', [](std::string& out) { encode_sasl_response(out, "c=biws"); }), "c=biws");
+  EXPECT_EQ(client_body('p', [](std::string& out) { encode_sasl_response(out, "c=biws"); }),
+            "c=biws");
 }
 
 TEST(Encode, Authentication) {
@@ -123,7 +126,8 @@ TEST(Encode, Authentication) {
   const auto sasl = request([&](std::string& out) { encode_authentication_sasl(out, mechanisms); });
   EXPECT_EQ(sasl.code, 10);
   EXPECT_EQ(sasl.mechanisms, (std::vector<std::string_view>{"A", "B"}));
-  const auto next = request([](std::string& out) { encode_authentication_sasl_continue(out, "r=x"); });
+  const auto next =
+      request([](std::string& out) { encode_authentication_sasl_continue(out, "r=x"); });
   EXPECT_EQ(next.code, 11);
   EXPECT_EQ(as_text(next.data), "r=x");
   const auto last = request([](std::string& out) { encode_authentication_sasl_final(out, "v=x"); });
@@ -132,25 +136,30 @@ TEST(Encode, Authentication) {
 }
 
 TEST(Encode, Welcome) {
-  const auto status = server_body('S', [](std::string& out) { encode_parameter_status(out, "a", "b"); });
+  const auto status =
+      server_body('S', [](std::string& out) { encode_parameter_status(out, "a", "b"); });
   EXPECT_EQ(parse_parameter_status(as_bytes(status))->name, "a");
   EXPECT_EQ(parse_parameter_status(as_bytes(status))->value, "b");
-  const auto key = server_body('K', [](std::string& out) { encode_backend_key_data(out, 0x80000001U, 0xdeadbeefU); });
+  const auto key = server_body(
+      'K', [](std::string& out) { encode_backend_key_data(out, 0x80000001U, 0xdeadbeefU); });
   EXPECT_EQ(parse_backend_key_data(as_bytes(key))->pid, INT32_MIN + 1);
   EXPECT_EQ(as_text(parse_backend_key_data(as_bytes(key))->key), "\xde\xad\xbe\xef");
   for (const char state : {'I', 'T', 'E'}) {
-    const auto ready = server_body('Z', [&](std::string& out) { encode_ready_for_query(out, state); });
+    const auto ready =
+        server_body('Z', [&](std::string& out) { encode_ready_for_query(out, state); });
     EXPECT_EQ(parse_ready_for_query(as_bytes(ready)), state);
   }
   const std::string_view options[] = {"_pq_.x"};
-  const auto negotiate =
-      server_body('v', [&](std::string& out) { encode_negotiate_protocol_version(out, 2, options); });
+  const auto negotiate = server_body(
+      'v', [&](std::string& out) { encode_negotiate_protocol_version(out, 2, options); });
   EXPECT_EQ(parse_negotiate_protocol_version(as_bytes(negotiate))->minor, 2);
-  EXPECT_EQ(parse_negotiate_protocol_version(as_bytes(negotiate))->options, (std::vector<std::string_view>{"_pq_.x"}));
+  EXPECT_EQ(parse_negotiate_protocol_version(as_bytes(negotiate))->options,
+            (std::vector<std::string_view>{"_pq_.x"}));
 }
 
 TEST(Encode, Errors) {
-  for (const Severity severity : {Severity::Warning, Severity::Error, Severity::Fatal, Severity::Panic}) {
+  for (const Severity severity :
+       {Severity::Warning, Severity::Error, Severity::Fatal, Severity::Panic}) {
     Error error = make_error("53300", "too many", "the detail", "the hint");
     error.severity = severity;
     const auto body = server_body('E', [&](std::string& out) { encode_error(out, error); });
@@ -165,7 +174,8 @@ TEST(Encode, Errors) {
 
 TEST(Encode, Rows) {
   const ColumnDescription columns[] = {{"name", 25, -1}, {"count", 20, 8}};
-  const auto description = server_body('T', [&](std::string& out) { encode_row_description(out, columns, 1); });
+  const auto description =
+      server_body('T', [&](std::string& out) { encode_row_description(out, columns, 1); });
   const auto row = parse_row_description(as_bytes(description));
   ASSERT_TRUE(row);
   ASSERT_EQ(row->columns.size(), 2U);
@@ -177,20 +187,26 @@ TEST(Encode, Rows) {
   EXPECT_EQ(row->columns[1].table_oid, 0U);
   const TextValue values[] = {"x", std::nullopt, ""};
   const auto data = server_body('D', [&](std::string& out) { encode_data_row(out, values); });
-  EXPECT_EQ(parse_data_row(as_bytes(data))->values, (std::vector<TextValue>{"x", std::nullopt, ""}));
-  const auto tag = server_body('C', [](std::string& out) { encode_command_complete(out, "SELECT 1"); });
+  EXPECT_EQ(parse_data_row(as_bytes(data))->values,
+            (std::vector<TextValue>{"x", std::nullopt, ""}));
+  const auto tag =
+      server_body('C', [](std::string& out) { encode_command_complete(out, "SELECT 1"); });
   EXPECT_EQ(parse_command_complete(as_bytes(tag)), "SELECT 1");
   const std::uint32_t oids[] = {25, 0xffffffffU};
   EXPECT_EQ(server_body('t', [&](std::string& out) { encode_parameter_description(out, oids); }),
             i16(2) + i32(25) + i32(-1));
 }
 
-std::string generated_text() { return *rc::gen::container<std::string>(rc::gen::distinctFrom('\0')); }
+std::string generated_text() {
+  return *rc::gen::container<std::string>(rc::gen::distinctFrom('\0'));
+}
 
 RC_GTEST_PROP(EncodeProperty, DataRowsComeBack, ()) {
-  const auto texts = *rc::gen::container<std::vector<std::string>>(rc::gen::arbitrary<std::string>());
+  const auto texts =
+      *rc::gen::container<std::vector<std::string>>(rc::gen::arbitrary<std::string>());
   std::vector<TextValue> values;
-  for (const std::string& text : texts) values.push_back(text.size() == 3 ? TextValue() : TextValue(text));
+  for (const std::string& text : texts)
+    values.push_back(text.size() == 3 ? TextValue() : TextValue(text));
   std::string out;
   encode_data_row(out, values);
   const auto row = parse_data_row(as_bytes(out).subspan(kHeaderSize));
@@ -218,10 +234,11 @@ RC_GTEST_PROP(EncodeProperty, NoBytesMakeADecoderMisbehave, (const std::string& 
   // Whatever is accepted lies within the bytes given; the sanitizers look on.
   const Bytes body = as_bytes(bytes);
   if (const auto bind = parse_bind(body)) RC_ASSERT(bind->rest.size() <= body.size());
-  if (const auto row = parse_row_description(body)) RC_ASSERT(row->columns.size() * 19 <= body.size());
+  if (const auto row = parse_row_description(body))
+    RC_ASSERT(row->columns.size() * 19 <= body.size());
   if (const auto row = parse_data_row(body)) RC_ASSERT(row->values.size() * 4 <= body.size());
   if (const auto fields = parse_error_fields(body)) RC_ASSERT(fields->message.size() < body.size());
 }
 
-}  // namespace
-}  // namespace weir::wire
+} // namespace
+} // namespace weir::wire

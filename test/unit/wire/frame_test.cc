@@ -11,8 +11,8 @@
 namespace weir::wire {
 namespace {
 
-using test::FrameReader;
 using test::framed;
+using test::FrameReader;
 
 struct Row {
   Direction direction;
@@ -29,7 +29,8 @@ std::vector<Row> rows() {
   using detail::kReply;
   using detail::kSmall;
   return {
-#define MESSAGE(way, tag, name, minimum, maximum, streams) {Direction::way, tag, #name, minimum, maximum, streams},
+#define MESSAGE(way, tag, name, minimum, maximum, streams)                                         \
+  {Direction::way, tag, #name, minimum, maximum, streams},
 #include "common/wire/messages.def"
 #undef MESSAGE
   };
@@ -57,7 +58,8 @@ TEST(Frame, EveryRowOfTheTableAtItsLimits) {
       EXPECT_TRUE(header.known);
       EXPECT_EQ(header.streams, row.streams);
     }
-    for (const std::uint32_t length : {0U, row.minimum - 1, row.maximum + 1, 0x7fffffffU, 0x80000000U, 0xffffffffU}) {
+    for (const std::uint32_t length :
+         {0U, row.minimum - 1, row.maximum + 1, 0x7fffffffU, 0x80000000U, 0xffffffffU}) {
       EXPECT_EQ(peek(row.direction, row.tag, length).status, FrameStatus::Violation) << length;
     }
   }
@@ -73,15 +75,15 @@ TEST(Frame, OnlyWhatCanBeLongStreams) {
 }
 
 TEST(Frame, TheSameTagMeansOneThingInEachDirection) {
-  EXPECT_EQ(peek(Direction::FromClient, 'S', 4).status, FrameStatus::Ok);          // Sync
-  EXPECT_EQ(peek(Direction::FromServer, 'S', 4).status, FrameStatus::Violation);   // ParameterStatus
-  EXPECT_EQ(peek(Direction::FromClient, 'H', 4).status, FrameStatus::Ok);          // Flush
-  EXPECT_EQ(peek(Direction::FromServer, 'H', 4).status, FrameStatus::Violation);   // CopyOutResponse
-  EXPECT_FALSE(peek(Direction::FromClient, 'D', 6).streams);                       // Describe
-  EXPECT_TRUE(peek(Direction::FromServer, 'D', 6).streams);                        // DataRow
-  EXPECT_TRUE(peek(Direction::FromClient, 'p', 8).known);                          // Password
+  EXPECT_EQ(peek(Direction::FromClient, 'S', 4).status, FrameStatus::Ok);        // Sync
+  EXPECT_EQ(peek(Direction::FromServer, 'S', 4).status, FrameStatus::Violation); // ParameterStatus
+  EXPECT_EQ(peek(Direction::FromClient, 'H', 4).status, FrameStatus::Ok);        // Flush
+  EXPECT_EQ(peek(Direction::FromServer, 'H', 4).status, FrameStatus::Violation); // CopyOutResponse
+  EXPECT_FALSE(peek(Direction::FromClient, 'D', 6).streams);                     // Describe
+  EXPECT_TRUE(peek(Direction::FromServer, 'D', 6).streams);                      // DataRow
+  EXPECT_TRUE(peek(Direction::FromClient, 'p', 8).known);                        // Password
   EXPECT_FALSE(peek(Direction::FromServer, 'p', 8).known);
-  EXPECT_FALSE(peek(Direction::FromClient, 'Z', 5).known);                         // ReadyForQuery
+  EXPECT_FALSE(peek(Direction::FromClient, 'Z', 5).known); // ReadyForQuery
 }
 
 TEST(Frame, UnknownTagsAreValuesAndTheirLengthsAreStillChecked) {
@@ -103,7 +105,8 @@ TEST(Frame, UnknownTagsAreValuesAndTheirLengthsAreStillChecked) {
 TEST(Frame, FiveBytesAreNeededAndNoMore) {
   const std::string bytes = framed('Q', std::string("SELECT 1\0", 9));
   for (std::size_t size = 0; size <= bytes.size(); ++size) {
-    const FrameHeader header = peek_frame(Direction::FromClient, as_bytes(std::string_view(bytes).substr(0, size)));
+    const FrameHeader header =
+        peek_frame(Direction::FromClient, as_bytes(std::string_view(bytes).substr(0, size)));
     EXPECT_EQ(header.status, size < kHeaderSize ? FrameStatus::NeedMore : FrameStatus::Ok) << size;
     if (size >= kHeaderSize) {
       EXPECT_EQ(header.total(), bytes.size());
@@ -113,7 +116,7 @@ TEST(Frame, FiveBytesAreNeededAndNoMore) {
 
 TEST(Frame, AllocatesNothingForALengthThatIsClaimed) {
   FrameReader reader(Direction::FromServer);
-  reader.feed(std::string_view("D\x3f\xff\xff\xff", 5));  // one gigabyte to come
+  reader.feed(std::string_view("D\x3f\xff\xff\xff", 5)); // one gigabyte to come
   EXPECT_FALSE(reader.violated());
   EXPECT_TRUE(reader.frames().empty());
   EXPECT_EQ(reader.rest().size(), 5U);
@@ -121,8 +124,9 @@ TEST(Frame, AllocatesNothingForALengthThatIsClaimed) {
 
 std::string conversation() {
   using namespace std::string_literals;
-  return framed('Q', "SELECT 1\0"s) + framed('P', "s\0SELECT $1\0\0\0"s) + framed('H', "") + framed('S', "") +
-         framed('d', "x") + framed('d', "") + framed('c', "") + framed('?', "unknown") + framed('X', "");
+  return framed('Q', "SELECT 1\0"s) + framed('P', "s\0SELECT $1\0\0\0"s) + framed('H', "") +
+         framed('S', "") + framed('d', "x") + framed('d', "") + framed('c', "") +
+         framed('?', "unknown") + framed('X', "");
 }
 
 TEST(Frame, AnySplitGivesTheSameMessages) {
@@ -142,18 +146,20 @@ TEST(Frame, AnySplitGivesTheSameMessages) {
   }
 }
 
-RC_GTEST_PROP(FrameProperty, AnySplitOfAnyBytesGivesTheSame, (const std::string& bytes, std::uint8_t step)) {
+RC_GTEST_PROP(FrameProperty, AnySplitOfAnyBytesGivesTheSame,
+              (const std::string& bytes, std::uint8_t step)) {
   for (const Direction direction : {Direction::FromClient, Direction::FromServer}) {
     FrameReader whole(direction);
     whole.feed(bytes);
     FrameReader pieces(direction);
     const std::size_t size = std::size_t{step} % 7 + 1;
-    for (std::size_t i = 0; i < bytes.size(); i += size) pieces.feed(std::string_view(bytes).substr(i, size));
+    for (std::size_t i = 0; i < bytes.size(); i += size)
+      pieces.feed(std::string_view(bytes).substr(i, size));
     RC_ASSERT(pieces.frames() == whole.frames());
     RC_ASSERT(pieces.violated() == whole.violated());
     RC_ASSERT(pieces.rest() == whole.rest());
   }
 }
 
-}  // namespace
-}  // namespace weir::wire
+} // namespace
+} // namespace weir::wire

@@ -12,8 +12,7 @@ using test::i16;
 using test::i32;
 
 // PARSE takes BODY, and neither a shorter one nor one with a byte more.
-template <typename Parse>
-void expect_exact(Parse parse, const std::string& body) {
+template <typename Parse> void expect_exact(Parse parse, const std::string& body) {
   EXPECT_TRUE(parse(as_bytes(body)));
   for (std::size_t size = 0; size < body.size(); ++size) {
     EXPECT_FALSE(parse(as_bytes(std::string_view(body).substr(0, size)))) << size;
@@ -51,7 +50,8 @@ TEST(Frontend, ParseWithAllTheTypesThatThereCanBe) {
 }
 
 TEST(Frontend, Bind) {
-  const std::string rest = i16(1) + i16(1) + i16(3) + i32(-1) + i32(0) + i32(2) + "hi" + i16(2) + i16(0) + i16(1);
+  const std::string rest =
+      i16(1) + i16(1) + i16(3) + i32(-1) + i32(0) + i32(2) + "hi" + i16(2) + i16(0) + i16(1);
   const std::string body = "portal\0statement\0"s + rest;
   const auto message = parse_bind(as_bytes(body));
   ASSERT_TRUE(message);
@@ -75,11 +75,13 @@ TEST(Frontend, BindWithAsManyParametersAsPostgresTakes) {
 TEST(Frontend, BindWithLengthsThatLie) {
   const std::string head = "\0\0"s;
   for (const std::int32_t length : {-2, -100, std::int32_t{INT32_MIN}, 3, 1000, INT32_MAX}) {
-    EXPECT_FALSE(parse_bind(as_bytes(head + i16(0) + i16(1) + i32(length) + "ab" + i16(0)))) << length;
+    EXPECT_FALSE(parse_bind(as_bytes(head + i16(0) + i16(1) + i32(length) + "ab" + i16(0))))
+        << length;
   }
-  EXPECT_FALSE(parse_bind(as_bytes(head + i16(65535) + i16(0) + i16(0))));   // format codes that are not there
-  EXPECT_FALSE(parse_bind(as_bytes(head + i16(0) + i16(65535) + i16(0))));   // values
-  EXPECT_FALSE(parse_bind(as_bytes(head + i16(0) + i16(0) + i16(65535))));   // result formats
+  // format codes that are not there
+  EXPECT_FALSE(parse_bind(as_bytes(head + i16(65535) + i16(0) + i16(0))));
+  EXPECT_FALSE(parse_bind(as_bytes(head + i16(0) + i16(65535) + i16(0)))); // values
+  EXPECT_FALSE(parse_bind(as_bytes(head + i16(0) + i16(0) + i16(65535)))); // result formats
 }
 
 TEST(Frontend, DescribeAndClose) {
@@ -143,5 +145,5 @@ TEST(Frontend, SaslInitialResponse) {
   }
 }
 
-}  // namespace
-}  // namespace weir::wire
+} // namespace
+} // namespace weir::wire

@@ -71,5 +71,5 @@ TEST(StartupOptions, WhatIsRefused) {
   }
 }
 
-}  // namespace
-}  // namespace weir::wire
+} // namespace
+} // namespace weir::wire

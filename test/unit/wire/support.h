@@ -1,4 +1,5 @@
-// Bytes for the tests of the codec: messages as a peer would send them, and a reader that is fed in pieces.
+// Bytes for the tests of the codec: messages as a peer would send them, and a reader that is fed in
+// pieces.
 #pragma once
 
 #include <cstdint>
@@ -18,7 +19,10 @@ using namespace std::string_view_literals;
 // TAG, a length that fits, BODY.
 inline std::string framed(char tag, std::string_view body) {
   std::string out;
-  ByteWriter(out).u8(static_cast<std::uint8_t>(tag)).u32(static_cast<std::uint32_t>(body.size() + 4)).raw(body);
+  ByteWriter(out)
+      .u8(static_cast<std::uint8_t>(tag))
+      .u32(static_cast<std::uint32_t>(body.size() + 4))
+      .raw(body);
   return out;
 }
 
@@ -49,7 +53,7 @@ struct Frame {
 
 // Collects whole messages out of pieces of a stream.
 class FrameReader {
- public:
+public:
   explicit FrameReader(Direction direction) : direction_(direction) {}
 
   void feed(std::string_view piece) {
@@ -67,7 +71,7 @@ class FrameReader {
   bool violated() const { return violated_; }
   const std::string& rest() const { return buffer_; }
 
- private:
+private:
   Direction direction_;
   std::string buffer_;
   std::vector<Frame> frames_;
@@ -78,8 +82,9 @@ class FrameReader {
 inline std::string body_of(const std::string& bytes, char tag, Direction direction) {
   FrameReader reader(direction);
   reader.feed(bytes);
-  if (reader.frames().size() != 1 || !reader.rest().empty() || reader.frames()[0].tag != tag) return "not one message";
+  if (reader.frames().size() != 1 || !reader.rest().empty() || reader.frames()[0].tag != tag)
+    return "not one message";
   return reader.frames()[0].body;
 }
 
-}  // namespace weir::wire::test
+} // namespace weir::wire::test
