@@ -93,6 +93,8 @@ if(NOT WEIR_FUZZ)
   simulation()
   add_test(NAME ${WEIR_TEST_PREFIX}unit.scripts.recovery COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/scripts/recovery_scripts_test.sh)
   set_tests_properties(${WEIR_TEST_PREFIX}unit.scripts.recovery PROPERTIES LABELS unit TIMEOUT 120)
+  add_test(NAME ${WEIR_TEST_PREFIX}unit.tree.format COMMAND sh ${PROJECT_SOURCE_DIR}/cmake/format.sh --check)
+  set_tests_properties(${WEIR_TEST_PREFIX}unit.tree.format PROPERTIES LABELS unit SKIP_RETURN_CODE 77)
 endif()
 
 # Each folder's fuzz targets: fuzz/FOLDER.cmake calls fuzz_target(...).
