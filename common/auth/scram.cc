@@ -114,7 +114,7 @@ std::optional<std::string> base64_decode(std::string_view text) {
   if (text.empty()) return out;
   if (EVP_DecodeBlock(octets(out), octets(text), static_cast<int>(text.size())) < 0)
     return std::nullopt;
-  out.resize(out.size() - padding);
+  out.erase(out.size() - padding);
   return out;
 }
 

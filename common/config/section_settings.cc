@@ -77,7 +77,7 @@ const KeyRow* find_key(std::string_view name) {
 
 std::string shown(std::string_view text) {
   return text.size() <= kMaxShown ? std::string(text)
-                                  : std::string(text.substr(0, kMaxShown)) + "...";
+                                  : fmt::format("{}...", text.substr(0, kMaxShown));
 }
 
 // "[databases] and [pools]".
