@@ -26,7 +26,8 @@ foreach(source IN LISTS tests)
   if(name STREQUAL "failover_soak")  # minutes even where nothing else runs
     set(limit 900)
   endif()
-  if(name MATCHES "^(listening|session_state|lost_pipeline|last_word|lending_edges)$")  # their tests would meet each other's notifications, locks and rows
+  # Their tests would meet each other's notifications, locks and rows, or drop each other's tables.
+  if(name MATCHES "^(listening|session_state|lost_pipeline|last_word|lending_edges|plain_reads|hidden_statements|catalog)$")
     set(alone RESOURCE_LOCK ${prefix}.${name})
   endif()
   gtest_discover_tests(integration_${name} TEST_PREFIX ${prefix}. DISCOVERY_TIMEOUT 60
