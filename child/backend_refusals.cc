@@ -33,7 +33,7 @@ void BackendCache::note_refusal(Group& group, const std::optional<auth::Secret>&
   if (failure.kind == LoginFailure::Kind::Saturated || node == worker_.nodes().primary) return;
   const Monotonic now = worker_.loop().now();
   const bool again = group.refusal && group.refusal->ask_at <= now;
-  if (!group.refusal) group.refusal.emplace();
+  if (!group.refusal) group.refusal = BackendGroup::Refusal{};
   BackendGroup::Refusal& refusal = *group.refusal;
   if (secret) refusal.secret = secret;
   if (refusal.ask_at <= now) {

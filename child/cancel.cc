@@ -34,7 +34,7 @@ std::unique_ptr<CancelRequest> CancelRequest::start_at(Worker& worker, std::stri
 
 CancelRequest::CancelRequest(Worker& worker, UniqueFd fd, std::string packet,
                              std::function<void(End)> done)
-    : worker_(worker), packet_(std::move(packet)), done_(std::move(done)),
+    : packet_(std::move(packet)), done_(std::move(done)),
       stream_(worker.loop(), std::move(fd), *this) {
   stream_.await_connect();
   deadline_.set(worker.loop(), [this] { finish(sent_ ? End::InDoubt : End::NotSent); });

@@ -38,7 +38,6 @@ private:
   void on_drained() override;
   void finish(End how);
 
-  Worker& worker_;
   std::string packet_;
   std::function<void(End)> done_;
   Stream stream_;
