@@ -113,9 +113,11 @@ TEST_F(FailoverTest, slots_and_passwords_are_kept) {
   const int now = primary();
   const int other = 3 - now;
   expect_follows(other, now);
-  EXPECT_EQ(sql(now, "SELECT active FROM pg_replication_slots WHERE slot_name = 'n" +
-                         std::to_string(other) + "'"),
-            "t");
+  // A receiver calls itself streaming before it has asked for its slot.
+  expect_soon("the slot is in use", [&] {
+    return sql(now, "SELECT active FROM pg_replication_slots WHERE slot_name = 'n" +
+                        std::to_string(other) + "'") == "t";
+  });
   EXPECT_NE(sql(other, "SHOW primary_conninfo").find("password='it\\'s a secret'"),
             std::string::npos)
       << sql(other, "SHOW primary_conninfo");
