@@ -211,6 +211,8 @@ void EtcdMember::see(int machine, const HttpAnswer& answer) {
     log::warning("watchdog: {} {}: is wd_authkey the same there?", peer_url(machine),
                  answer.problem);
   }
+  if (machine == settings_.machine)
+    knows_nobody_ = answer.status == 200 && answer.body.starts_with("null");
   auto members = read_peer_list(answer.body);
   if (answer.status != 200 || !members || answer.cluster.empty()) return saw({});
   sight.members = *std::move(members);
@@ -238,6 +240,10 @@ void EtcdMember::decide() {
   if (phase_ == Phase::Running) {
     if (own_) silent_since_ = now;
     if (now - silent_since_ >= kSilent) {
+      if (knows_nobody_) {
+        say("etcd's data on this machine name no member, as after a first start that was cut short; they are moved aside");
+        return move_aside();
+      }
       say("etcd on this machine is frozen and is started again");
       return process_.stop();
     }

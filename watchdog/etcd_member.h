@@ -110,6 +110,7 @@ private:
   Credentials of_machine_;   // what its etcd shows
   std::uint64_t leader_ = 0; // of etcd, as last told
   bool told_of_key_ = false;
+  bool knows_nobody_ = false; // this machine's etcd answers, but has no list of members
   HttpClient http_;
   command::Command process_;
   Timer tick_;

@@ -252,9 +252,9 @@ void HttpClient::Call::on_answer(evhttp_request* request, void* argument) noexce
             request == nullptr ? 0
                                : bufferevent_get_openssl_error(
                                      evhttp_connection_get_bufferevent(call->connection->http))) {
-      const char* reason = ERR_reason_error_string(tls);
-      answer.problem =
-          fmt::format("refuses TLS or is refused ({})", reason == nullptr ? "no reason" : reason);
+      // A connection that fails below TLS leaves a code too, but one without a reason.
+      if (const char* reason = ERR_reason_error_string(tls))
+        answer.problem = fmt::format("refuses TLS or is refused ({})", reason);
     }
     call->connection->closed = true;
     return call->client->end_later(call->id, std::move(answer));
