@@ -3,8 +3,8 @@
 #include <utility>
 #include <vector>
 
-#include "child/client_session.h"
 #include "child/peer_cancels.h"
+#include "child/session/client_session.h"
 #include "child/worker.h"
 #include "common/base/log.h"
 #include "common/config/config.h"

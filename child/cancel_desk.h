@@ -10,7 +10,7 @@
 #include <map>
 #include <memory>
 
-#include "child/cancel_key.h"
+#include "child/protocol/cancel_key.h"
 #include "common/base/clock.h"
 #include "common/base/random.h"
 #include "common/shmem/cancel_mailbox.h"

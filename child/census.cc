@@ -9,9 +9,9 @@
 #include <map>
 #include <unordered_map>
 
-#include "child/client_session.h"
-#include "child/session_snapshot.h"
-#include "child/shared_rows.h"
+#include "child/runtime/shared_rows.h"
+#include "child/session/client_session.h"
+#include "child/state/session_snapshot.h"
 #include "child/worker.h"
 #include "common/admin/console_command.h"
 #include "common/config/config.h"

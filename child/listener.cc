@@ -7,9 +7,9 @@
 #include <cerrno>
 #include <cstring>
 
-#include "child/backend_cache.h"
 #include "child/balancer.h"
-#include "child/shared_rows.h"
+#include "child/pool/backend_cache.h"
+#include "child/runtime/shared_rows.h"
 #include "child/worker.h"
 #include "common/base/log.h"
 #include "common/base/stream.h"

@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "child/cancel.h"
-#include "child/cancel_key.h"
+#include "child/backend/cancel.h"
+#include "child/protocol/cancel_key.h"
 #include "common/base/clock.h"
 #include "common/base/event.h"
 #include "common/base/host_resolver.h"

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "child/client_session.h"
+#include "child/session/client_session.h"
 #include "child/worker.h"
 
 namespace weir::child {

@@ -13,12 +13,12 @@
 #include <string_view>
 #include <vector>
 
-#include "child/backend.h"
-#include "child/cancel_key.h"
-#include "child/login_info.h"
+#include "child/backend/backend.h"
+#include "child/protocol/cancel_key.h"
+#include "child/protocol/statement_registry.h"
 #include "child/sleepers.h"
-#include "child/state_image.h"
-#include "child/statement_registry.h"
+#include "child/state/login_info.h"
+#include "child/state/state_image.h"
 #include "common/auth/verifier.h"
 #include "common/base/event_loop.h"
 #include "common/base/random.h"

@@ -3,13 +3,13 @@
 #include <utility>
 
 #include "child/balancer.h"
-#include "child/client_login.h"
-#include "child/client_session.h"
 #include "child/listener.h"
-#include "child/session_snapshot.h"
-#include "child/shared_rows.h"
-#include "child/siblings.h"
+#include "child/login/client_login.h"
+#include "child/runtime/shared_rows.h"
+#include "child/runtime/siblings.h"
+#include "child/session/client_session.h"
 #include "child/sleepers.h"
+#include "child/state/session_snapshot.h"
 #include "child/worker.h"
 #include "common/base/check.h"
 #include "common/base/log.h"

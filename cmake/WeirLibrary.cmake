@@ -2,13 +2,17 @@
 # file differ within its folder.
 option(WEIR_UNITY "compile several files of a folder as one" ON)
 
-# weir_library(NAME [USES weir_a weir_b ...] [LINKS third-party ...] [PRECOMPILE headers that nearly all of its files need])
+# weir_library(NAME [RECURSE] [USES weir_a weir_b ...] [LINKS third-party ...] [PRECOMPILE headers that nearly all of its files need])
 # One static library a folder, made of all its .cc files (NAME_main.cc-style tools excepted with EXCLUDE), with a header
 # set so that every header is compiled alone (target all_verify_interface_header_sets).
 function(weir_library name)
-  cmake_parse_arguments(ARG "" "" "USES;LINKS;EXCLUDE;PRECOMPILE" ${ARGN})
-  file(GLOB sources CONFIGURE_DEPENDS *.cc)
-  file(GLOB headers CONFIGURE_DEPENDS *.h)
+  cmake_parse_arguments(ARG "RECURSE" "" "USES;LINKS;EXCLUDE;PRECOMPILE" ${ARGN})
+  set(glob GLOB)
+  if(ARG_RECURSE) # subfolders belong to the same library
+    set(glob GLOB_RECURSE)
+  endif()
+  file(${glob} sources CONFIGURE_DEPENDS *.cc)
+  file(${glob} headers CONFIGURE_DEPENDS *.h)
   foreach(excluded IN LISTS ARG_EXCLUDE)
     list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/${excluded})
   endforeach()

@@ -62,7 +62,7 @@ struct ServerStatus {
   std::atomic<std::int32_t> parent_pid{0};
   std::atomic<std::uint64_t> health_beat{0};       // health counts its seconds here
   std::atomic<std::uint64_t> config_generation{0}; // grows with each reload that took effect
-  // statements seen that may have changed what logins give: child/login_defaults.h
+  // statements seen that may have changed what logins give: child/state/login_defaults.h
   std::atomic<std::uint64_t> login_changes{0};
 };
 

@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "child/code_traces.h"
-#include "child/reached_code.h"
-#include "child/session_findings.h"
+#include "child/routing/code_traces.h"
+#include "child/routing/reached_code.h"
+#include "child/state/session_findings.h"
 #include "common/base/check.h"
 
 namespace {

@@ -5,8 +5,8 @@
 #include <cstdint>
 #include <string>
 
-#include "child/pair_messages.h"
-#include "child/reported_parameters.h"
+#include "child/login/pair_messages.h"
+#include "child/protocol/reported_parameters.h"
 #include "common/base/check.h"
 
 namespace {

@@ -3,7 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "child/hand_over.h"
+#include "child/pool/hand_over.h"
 #include "common/base/check.h"
 #include "common/shmem/node_view.h"
 

@@ -2,7 +2,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "child/prelude.h"
+#include "child/protocol/prelude.h"
 #include "common/base/check.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

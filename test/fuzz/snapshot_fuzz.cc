@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <string>
 
-#include "child/session_snapshot.h"
+#include "child/state/session_snapshot.h"
 #include "common/base/check.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

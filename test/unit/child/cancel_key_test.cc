@@ -1,4 +1,4 @@
-#include "child/cancel_key.h"
+#include "child/protocol/cancel_key.h"
 
 #include <gtest/gtest.h>
 #include <rapidcheck.h>

@@ -1,5 +1,5 @@
 // LISTEN and UNLISTEN take effect when their transaction commits, whatever happens in it.
-#include "child/client_channels.h"
+#include "child/notify/client_channels.h"
 
 #include <gtest/gtest.h>
 

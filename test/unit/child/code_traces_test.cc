@@ -1,12 +1,12 @@
-#include "child/code_traces.h"
+#include "child/routing/code_traces.h"
 
 #include <gtest/gtest.h>
 
 #include <string>
 #include <vector>
 
-#include "child/executed_text.h"
-#include "child/reached_code.h"
+#include "child/routing/executed_text.h"
+#include "child/routing/reached_code.h"
 
 namespace weir::child {
 namespace {

@@ -1,4 +1,4 @@
-#include "child/commit_outcome.h"
+#include "child/protocol/commit_outcome.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // Every answer that pgweir itself gives inside a block that no server has.
-#include "child/held_block.h"
+#include "child/protocol/held_block.h"
 
 #include <gtest/gtest.h>
 

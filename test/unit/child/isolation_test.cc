@@ -1,4 +1,4 @@
-#include "child/isolation.h"
+#include "child/runtime/isolation.h"
 
 #include <gtest/gtest.h>
 

@@ -1,13 +1,13 @@
 // What is told of exchanges whose server was lost, as a table: each exchange is a text; "..." at
 // its end: the Sync was not sent.
-#include "child/lost_exchange.h"
+#include "child/protocol/lost_exchange.h"
 
 #include <gtest/gtest.h>
 
 #include <string>
 #include <vector>
 
-#include "child/reply_tracker.h"
+#include "child/protocol/reply_tracker.h"
 #include "parser/classify.h"
 
 namespace weir::child {

@@ -1,5 +1,5 @@
 // Notifications wait in their order, and not without a limit.
-#include "child/notification_queue.h"
+#include "child/notify/notification_queue.h"
 
 #include <gtest/gtest.h>
 

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "child/backend.h"
+#include "child/backend/backend.h"
 
 namespace weir::child {
 namespace {

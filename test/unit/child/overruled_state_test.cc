@@ -1,4 +1,4 @@
-#include "child/overruled_state.h"
+#include "child/state/overruled_state.h"
 
 #include <gtest/gtest.h>
 

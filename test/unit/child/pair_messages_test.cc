@@ -1,4 +1,4 @@
-#include "child/pair_messages.h"
+#include "child/login/pair_messages.h"
 
 #include <gtest/gtest.h>
 

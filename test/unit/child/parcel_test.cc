@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "child/hand_over.h"
+#include "child/pool/hand_over.h"
 
 namespace weir::child {
 namespace {

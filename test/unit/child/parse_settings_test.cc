@@ -1,4 +1,4 @@
-#include "child/parse_settings.h"
+#include "child/state/parse_settings.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "child/prelude.h"
+#include "child/protocol/prelude.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "child/prepared.h"
+#include "child/protocol/prepared.h"
 
 #include <gtest/gtest.h>
 
@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "child/batch.h"
+#include "child/protocol/batch.h"
 #include "child/worker.h"
 #include "common/base/wake.h"
 #include "common/config/config.h"

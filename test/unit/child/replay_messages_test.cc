@@ -1,4 +1,4 @@
-#include "child/replay_messages.h"
+#include "child/state/replay_messages.h"
 
 #include <gtest/gtest.h>
 

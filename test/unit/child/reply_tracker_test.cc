@@ -1,4 +1,4 @@
-#include "child/reply_tracker.h"
+#include "child/protocol/reply_tracker.h"
 
 #include <gtest/gtest.h>
 #include <rapidcheck.h>

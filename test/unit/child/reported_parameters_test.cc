@@ -1,4 +1,4 @@
-#include "child/reported_parameters.h"
+#include "child/protocol/reported_parameters.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "child/retry.h"
+#include "child/protocol/retry.h"
 
 #include <gtest/gtest.h>
 

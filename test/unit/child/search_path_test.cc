@@ -1,4 +1,4 @@
-#include "child/search_path.h"
+#include "child/state/search_path.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "child/session_findings.h"
+#include "child/state/session_findings.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "child/session_settings.h"
+#include "child/state/session_settings.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "child/session_snapshot.h"
+#include "child/state/session_snapshot.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "child/session_state.h"
+#include "child/state/session_state.h"
 
 #include <gtest/gtest.h>
 #include <rapidcheck.h>

@@ -1,4 +1,4 @@
-#include "child/show_route.h"
+#include "child/routing/show_route.h"
 
 #include <gtest/gtest.h>
 

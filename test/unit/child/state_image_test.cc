@@ -1,4 +1,4 @@
-#include "child/state_image.h"
+#include "child/state/state_image.h"
 
 #include <gtest/gtest.h>
 #include <rapidcheck.h>
@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "child/session_state.h"
+#include "child/state/session_state.h"
 #include "parser/classify.h"
 
 namespace weir::child {

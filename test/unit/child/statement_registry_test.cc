@@ -1,4 +1,4 @@
-#include "child/statement_registry.h"
+#include "child/protocol/statement_registry.h"
 
 #include <gtest/gtest.h>
 #include <rapidcheck.h>

@@ -1,5 +1,5 @@
 // Who hears of what, and what the server is told for that.
-#include "child/subscriptions.h"
+#include "child/notify/subscriptions.h"
 
 #include <gtest/gtest.h>
 

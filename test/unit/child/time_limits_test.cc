@@ -1,5 +1,5 @@
 // Whose time is over: a table of states and limits.
-#include "child/time_limits.h"
+#include "child/state/time_limits.h"
 
 #include <gtest/gtest.h>
 

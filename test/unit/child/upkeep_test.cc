@@ -1,5 +1,5 @@
 // Lifetimes, checks before use, and pauses of servers that cannot be reached.
-#include "child/upkeep.h"
+#include "child/pool/upkeep.h"
 
 #include <gtest/gtest.h>
 

@@ -22,6 +22,25 @@ struct Rule {
       third_party; // prefixes of what may stand in angle brackets, beside the standard library's
 };
 
+// Each subfolder of child/ may include what child/ may, and the subfolders listed before it.
+std::map<std::string, Rule> with_child_folders(std::map<std::string, Rule> table) {
+  Rule& child = table.at("child");
+  for (const std::string name : {"protocol", "state", "runtime", "backend", "pool", "routing",
+                                 "notify", "console", "login", "session"}) {
+    table["child/" + name] = child;
+    // Upward includes that remain to be cut. This list may only shrink.
+    table["child/" + name].headers = {"child/backend/backend.h",
+                                      "child/cancel_desk.h",
+                                      "child/census.h",
+                                      "child/pool/leases.h",
+                                      "child/session/client_session.h",
+                                      "child/time_sweep.h",
+                                      "child/worker.h"};
+    child.folders.push_back("child/" + name);
+  }
+  return table;
+}
+
 const std::map<std::string, Rule>& rules() {
   static const std::map<std::string, Rule> table{
       {"common/base",
@@ -77,7 +96,8 @@ const std::map<std::string, Rule>& rules() {
          "watchdog/witness.h", "common/auth/service_password.h"},
         {"CLI/", "libpq-fe.h", "event2/", "fmt/", "bsd/"}}},
   };
-  return table;
+  static const auto all = with_child_folders(table);
+  return all;
 }
 
 // What lb may see of the parser is its facts: the tree stays inside.

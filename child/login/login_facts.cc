@@ -1,0 +1,149 @@
+// What a login needs to know of its (database, user), from siblings or on a connection of its own
+// that then goes to the pool: see client_login.h.
+#include <algorithm>
+#include <utility>
+
+#include "child/backend/internal_query.h"
+#include "child/login/client_login.h"
+#include "child/state/login_info.h"
+#include "child/state/replay_messages.h"
+#include "child/worker.h"
+
+namespace weir::child {
+
+// -----------------------------------------------------------------------------------------------------------
+// siblings
+
+// A connection of its own, for which it might have to wait, would tell it something that a sibling
+// may know as well.
+bool ClientLogin::lacks_facts() const {
+  if (console_access_ != ConsoleAccess::None)
+    return !authenticated_ && !secret_ && !info_->ready() &&
+           info_->method == auth::AskedMethod::Unknown;
+  if (!info_->ready() || !info_->defaults_known) return true;
+  if (!defaults_checked_ && info_->checked_change < worker_.login_changes()) return true;
+  return !startup_checked_ && !startup_set_.empty() && !info_->startup_sets.contains(startup_set_);
+}
+
+// True: it waits for an answer. Each login asks once.
+bool ClientLogin::asks_siblings() {
+  if (asked_siblings_ || backend_ != nullptr || identity_.is_replication() ||
+      !identity_.key.fixed.empty() || !lacks_facts())
+    return false;
+  asked_siblings_ = true;
+  PairQuestion question;
+  question.database = identity_.key.database;
+  question.user = identity_.key.user;
+  question.for_console = console_access_ != ConsoleAccess::None;
+  if (!question.for_console) question.startup_set = startup_set_;
+  awaits_siblings_ = worker_.pair_questions().ask(question, *this);
+  return awaits_siblings_;
+}
+
+void ClientLogin::on_pair_news() {
+  if (std::exchange(awaits_siblings_, false)) return proceed();
+  // It waits for a connection now, unless it has one: if that was for what is known by now, it need
+  // not.
+  if (phase_ != Phase::Server || internal_ != nullptr || backend_ != nullptr || verify_on_server_ ||
+      lacks_facts())
+    return;
+  retry_.disarm();
+  worker_.backends().withdraw(*this);
+  proceed();
+}
+
+void ClientLogin::forget_siblings() {
+  if (!asked_siblings_) return;
+  awaits_siblings_ = false;
+  worker_.pair_questions().withdraw(*this);
+}
+
+// -------------------------------------------------------------------------------------------------
+// startup parameters
+
+void ClientLogin::note_startup_set() {
+  startup_set_.clear();
+  for (const auto& [name, value] : parameters_) {
+    if (name == "application_name") continue; // any value is taken
+    startup_set_ += name + '\x01' + value + '\x02';
+  }
+}
+
+// A startup parameter may be wrong, and the server may report it in other words than the client's:
+// it is asked once a set, and the next client with the same parameters needs no server.
+void ClientLogin::check_startup_set() {
+  if (startup_set_.empty()) {
+    startup_checked_ = true;
+    return proceed();
+  }
+  if (const auto known = info_->startup_sets.find(startup_set_);
+      known != info_->startup_sets.end()) {
+    reported_ = known->second;
+    startup_checked_ = true;
+    return proceed();
+  }
+  if (backend_ == nullptr) return open_backend(false);
+  SessionState& state = session_.session_state();
+  state.set_startup_parameters(parameters_);
+  ReplayMessages messages;
+  if (backend_->applied == Backend::kAsImage) {
+    const StateImagePtr wanted = worker_.images().intern(state.image());
+    messages = replay_messages(difference(backend_->image.get(), wanted.get()));
+  } else {
+    messages = replay_messages(state.difference(backend_->applied));
+  }
+  if (messages.ready == 0) return startup_set_applied({});
+  if (messages.discards) backend_->forget_statements();
+  backend_->prepared.erase(std::string()); // the messages close it
+  internal_ = InternalQuery::start(worker_, *backend_, std::move(messages.bytes), messages.ready,
+                                   [this](InternalResult& result) {
+                                     internal_ = nullptr;
+                                     if (result.lost)
+                                       return on_backend_lost(*backend_, *result.error);
+                                     backend_->set_user(this);
+                                     if (result.error) {
+                                       backend_->tainted = true; // nobody knows what it has of both
+                                       return fail(*result.error);
+                                     }
+                                     startup_set_applied(result.parameters);
+                                   });
+}
+
+// TOLD: what the server has reported. On a connection that had something of this already it says
+// less than a fresh one would.
+void ClientLogin::startup_set_applied(const ParameterList& told) {
+  backend_->applied = session_.session_state().version();
+  for (const auto& [name, value] : backend_->parameters) {
+    if (name == "application_name") continue;
+    const auto is_name = [&name = name](const auto& parameter) { return parameter.first == name; };
+    const auto usual = std::find_if(info_->parameters.begin(), info_->parameters.end(), is_name);
+    const bool differs = usual == info_->parameters.end() || usual->second != value;
+    if (differs || std::any_of(told.begin(), told.end(), is_name))
+      reported_.emplace_back(name, value);
+  }
+  if (info_->startup_sets.size() < kMaxStartupSets)
+    info_->startup_sets.emplace(startup_set_, reported_);
+  startup_checked_ = true;
+  proceed();
+}
+
+// --------------------------------------------------------------------------------------------------
+// its own connection
+
+// A client that has asked for nothing yet holds no connection: the one that told what there was to
+// know is anybody's, and it is the client's own again at once if that asks now. In session pooling,
+// too, its image tells the next one what to undo.
+void ClientLogin::give_backend_back() {
+  Backend& backend = *backend_;
+  if (backend.status != 'I' || !backend.alive())
+    return worker_.backends().discard(std::move(backend_));
+  if (backend.applied == session_.session_state().version()) {
+    backend.image = worker_.images().intern(session_.session_state().image());
+    backend.applied = Backend::kAsImage;
+  }
+  if (backend.applied != 0 && backend.applied != Backend::kAsImage)
+    return worker_.backends().release(std::move(backend_));
+  worker_.backends().give_back(std::move(backend_));
+}
+
+} // namespace weir::child

@@ -1,0 +1,33 @@
+#include "child/notify/notification_queue.h"
+
+#include <utility>
+
+namespace weir::child {
+
+void NotificationQueue::add(NotificationPtr notification) {
+  if (overflowed_) return;
+  bytes_ += notification->message.size();
+  waiting_.push_back(std::move(notification));
+  if (bytes_ <= limit_) return;
+  overflowed_ = true;
+  waiting_.clear();
+  bytes_ = 0;
+}
+
+void NotificationQueue::keep_only(const ClientChannels::Names& channels) {
+  std::erase_if(waiting_, [&](const NotificationPtr& one) {
+    if (one->channel.empty() || channels.contains(one->channel)) return false;
+    bytes_ -= one->message.size();
+    return true;
+  });
+}
+
+void NotificationQueue::take(std::string& out, std::size_t size) {
+  while (!waiting_.empty() && out.size() < size) {
+    out += waiting_.front()->message;
+    bytes_ -= waiting_.front()->message.size();
+    waiting_.pop_front();
+  }
+}
+
+} // namespace weir::child

@@ -1,0 +1,312 @@
+#include "child/notify/shared_listener.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <deque>
+#include <functional>
+#include <optional>
+
+#include "child/backend/service_connection.h"
+#include "child/worker.h"
+#include "common/base/log.h"
+#include "common/base/sqlstate.h"
+#include "common/wire/backend.h"
+#include "common/wire/encode.h"
+#include "common/wire/frame.h"
+
+namespace weir::child {
+namespace {
+
+constexpr std::chrono::seconds kIdle{60};
+constexpr std::chrono::seconds kRetry{1};
+// A server that says nothing for so long is asked whether it is there, and has as long to answer.
+constexpr std::chrono::seconds kSilence{10};
+
+NotificationPtr gap_notice() {
+  Error notice = make_error(
+      sqlstate::kWarning, "notifications may have been lost",
+      "The connection on which pgweir listens for its clients was lost. It is there again, with all channels.",
+      "Look for what the notifications would have told.");
+  notice.severity = Severity::Warning;
+  auto told = std::make_shared<Notification>();
+  wire::encode_notice(told->message, notice);
+  return told;
+}
+
+} // namespace
+
+class SharedListener::Connection final : public BackendUser {
+public:
+  Connection(Worker& worker, const Place& place) : worker_(worker), place_(place) {}
+
+  Answer subscribe(std::string_view channel, Subscriber& who) {
+    if (subscriptions_.is_heard(channel)) {
+      subscriptions_.add(channel, who);
+      return Answer::Listens;
+    }
+    open();
+    if (refused_) {
+      subscriptions_.remove(channel, who);
+      return Answer::Never;
+    }
+    subscriptions_.add(channel, who);
+    tell_soon();
+    return Answer::Soon;
+  }
+
+  void give_up(std::string_view channel, Subscriber& who) {
+    subscriptions_.remove(channel, who);
+    tell_soon();
+  }
+
+  void look() {
+    if (listens()) backend_->look();
+  }
+
+  // A server tells what it has to tell before it says that it is ready.
+  void catch_up(std::function<void()> done) {
+    if (!listens()) return worker_.loop().defer(std::move(done));
+    ask("", {}, std::move(done));
+  }
+
+  void look_at_nodes() {
+    if (backend_ == nullptr) return;
+    const int primary = worker_.nodes().primary;
+    if (worker_.node_accepts(backend_->node()) && !backend_->has_moved() &&
+        (primary < 0 || primary == backend_->node()))
+      return;
+    lose(make_error(
+        sqlstate::kConnectionFailure,
+        fmt::format("node {} is not the primary any more, or cannot be used", backend_->node())));
+  }
+
+  void sweep(Monotonic now) {
+    if (backend_ == nullptr) {
+      if (!subscriptions_.empty()) open();
+      return;
+    }
+    if (login_ != nullptr) return;
+    if (!asked_.empty()) {
+      if (now - asked_.front().at > kSilence)
+        lose(make_error(sqlstate::kConnectionFailure,
+                        fmt::format("node {} does not answer", backend_->node())));
+    } else if (now - heard_at_ > (subscriptions_.empty() ? kIdle : kSilence)) {
+      if (subscriptions_.empty()) return close();
+      ask("", {});
+    }
+  }
+
+private:
+  struct Asked {
+    Monotonic at;
+    Subscriptions::Changes changes;
+    std::function<void()> done; // may be empty
+  };
+
+  void open() {
+    if (backend_ != nullptr || worker_.loop().now() < retry_at_) return;
+    retry_at_ = worker_.loop().now() + kRetry;
+    ServiceConnection opened;
+    const ServiceOpening opening = open_service_connection(
+        worker_, worker_.nodes().primary, place_.first, {{"client_encoding", place_.second}},
+        opened, [this](const LoginFailure* failure) { logged_in(failure); });
+    if (opening == ServiceOpening::Begun) {
+      backend_ = std::move(opened.backend);
+      login_ = std::move(opened.login);
+    } else if (opening != ServiceOpening::NoPrimary) {
+      refuse("sr_check_user is not set, or has no password that can be used");
+    }
+  }
+
+  // Those who ask for a channel while this holds listen on their own connections.
+  void refuse(std::string_view why) {
+    if (!std::exchange(refused_, true)) {
+      log::warning(
+          "there is no shared connection that listens in database \"{}\", clients in LISTEN keep theirs: {}",
+          place_.first, why);
+    }
+    worker_.wake_parked_soon();
+  }
+
+  void logged_in(const LoginFailure* failure) {
+    worker_.loop().destroy_later(std::move(login_));
+    if (failure != nullptr) {
+      const bool server_is_away = failure->kind == LoginFailure::Kind::Unreachable ||
+                                  failure->kind == LoginFailure::Kind::NotUsable ||
+                                  failure->kind == LoginFailure::Kind::Timeout;
+      close();
+      if (!server_is_away) refuse(failure->error.one_line());
+      return;
+    }
+    refused_ = false;
+    backend_->set_state(BackendState::Busy);
+    backend_->set_user(this);
+    heard_at_ = worker_.loop().now();
+    subscriptions_.start_again();
+    tell();
+    if (asked_.empty()) gap_ = false; // nobody is left who could miss anything
+  }
+
+  // Once for all who come or go in this turn.
+  void tell_soon() {
+    if (!subscriptions_.has_changes() || !listens() || std::exchange(will_tell_, true)) return;
+    worker_.loop().defer([this] {
+      will_tell_ = false;
+      if (listens()) tell();
+    });
+  }
+
+  bool listens() const { return backend_ != nullptr && login_ == nullptr; }
+
+  void tell() {
+    Subscriptions::Changes changes = subscriptions_.take_changes();
+    if (changes.none()) return;
+    std::string sql = for_each_channel("UNLISTEN", changes.unlisten);
+    if (!sql.empty() && !changes.listen.empty()) sql += ';';
+    sql += for_each_channel("LISTEN", changes.listen);
+    ask(sql, std::move(changes));
+  }
+
+  void ask(std::string_view sql, Subscriptions::Changes changes, std::function<void()> done = {}) {
+    asked_.push_back({worker_.loop().now(), std::move(changes), std::move(done)});
+    std::string query;
+    wire::encode_query(query, sql);
+    backend_->send(query);
+  }
+
+  std::size_t on_backend_bytes(Backend&, Bytes bytes) override {
+    heard_at_ = worker_.loop().now();
+    std::size_t taken = 0;
+    while (backend_ != nullptr) {
+      const Bytes rest = bytes.subspan(taken);
+      const wire::FrameHeader header = wire::peek_frame(wire::Direction::FromServer, rest);
+      if (header.status == wire::FrameStatus::NeedMore) return taken;
+      if (header.status != wire::FrameStatus::Ok || header.total() > Worker::kReadSize) {
+        lose(make_error(sqlstate::kProtocolViolation, "the server sent an invalid message"));
+        break;
+      }
+      if (header.total() > rest.size()) return taken;
+      taken += header.total();
+      if (const auto error = take(header.tag, rest.first(header.total()))) lose(*error);
+    }
+    return bytes.size();
+  }
+
+  std::optional<Error> take(char tag, Bytes message) {
+    const Bytes body = message.subspan(5);
+    if (tag == 'E') {
+      const auto fields = wire::parse_error_fields(body);
+      return fields ? fields->to_error()
+                    : make_error(sqlstate::kProtocolViolation, "the server sent an invalid error");
+    }
+    if (tag == 'A') {
+      const auto notification = wire::parse_notification(body);
+      if (!notification)
+        return make_error(sqlstate::kProtocolViolation, "the server sent an invalid notification");
+      const std::vector<Subscriber*>& subscribers = subscriptions_.of(notification->channel);
+      if (subscribers.empty()) return std::nullopt;
+      const auto told = std::make_shared<const Notification>(
+          Notification{std::string(notification->channel), std::string(as_text(message))});
+      for (Subscriber* subscriber : subscribers) subscriber->on_notification(told);
+    }
+    if (tag == 'Z') {
+      if (asked_.empty())
+        return make_error(sqlstate::kProtocolViolation,
+                          "the server answered what nothing had asked for");
+      const Asked answered = std::move(asked_.front());
+      asked_.pop_front();
+      worked_ = true;
+      subscriptions_.confirm(answered.changes);
+      if (!answered.changes.listen.empty()) worker_.wake_parked_soon();
+      if (answered.done) worker_.loop().defer(answered.done);
+      if (std::exchange(gap_, false)) tell_of_gap();
+    }
+    return std::nullopt;
+  }
+
+  // All channels are there again: whoever looks now what it has missed misses nothing more.
+  void tell_of_gap() {
+    const NotificationPtr notice = gap_notice();
+    for (Subscriber* subscriber : subscriptions_.everybody()) subscriber->on_notification(notice);
+  }
+
+  void on_backend_drained(Backend&) override {}
+  void on_backend_lost(Backend&, const Error& error) override { lose(error); }
+
+  void lose(const Error& error) {
+    const bool worked = worked_;
+    if (worked && !subscriptions_.empty()) {
+      log::warning(
+          "the connection that listens in database \"{}\" for the clients of this process is lost: {}",
+          place_.first, error.one_line());
+      gap_ = true;
+    }
+    close();
+    if (!worked) return;
+    retry_at_ = {};
+    worker_.loop().defer([this] {
+      if (!subscriptions_.empty()) open();
+    });
+  }
+
+  void close() {
+    if (login_ != nullptr) worker_.loop().destroy_later(std::move(login_));
+    if (backend_ != nullptr) {
+      backend_->set_user(nullptr);
+      backend_->close();
+      worker_.loop().destroy_later(std::move(backend_));
+    }
+    for (const Asked& question : asked_) {
+      if (question.done) worker_.loop().defer(question.done);
+    }
+    asked_.clear();
+    worked_ = false;
+    subscriptions_.start_again();
+  }
+
+  Worker& worker_;
+  const Place place_;
+  Subscriptions subscriptions_;
+  std::unique_ptr<Backend> backend_;
+  std::unique_ptr<BackendLogin> login_; // while it logs in
+  std::deque<Asked> asked_;             // what the server has not answered yet
+  Monotonic heard_at_{};
+  Monotonic retry_at_{};
+  bool worked_ = false;  // the connection has answered a question
+  bool refused_ = false; // the last login was, or could not be tried
+  bool gap_ = false;     // notifications may have been lost, and nobody was told yet
+  bool will_tell_ = false;
+};
+
+SharedListener::SharedListener(Worker& worker) : worker_(worker) {}
+SharedListener::~SharedListener() = default;
+
+SharedListener::Answer SharedListener::subscribe(const Place& place, std::string_view channel,
+                                                 Subscriber& who) {
+  auto& connection = connections_[place];
+  if (connection == nullptr) connection = std::make_unique<Connection>(worker_, place);
+  return connection->subscribe(channel, who);
+}
+
+void SharedListener::give_up(const Place& place, std::string_view channel, Subscriber& who) {
+  connections_.at(place)->give_up(channel, who);
+}
+
+void SharedListener::look(const Place& place) {
+  connections_.at(place)->look();
+}
+
+void SharedListener::catch_up(const Place& place, std::function<void()> done) {
+  connections_.at(place)->catch_up(std::move(done));
+}
+
+void SharedListener::nodes_changed() {
+  for (auto& [place, connection] : connections_) connection->look_at_nodes();
+}
+
+void SharedListener::sweep(Monotonic now) {
+  for (auto& [place, connection] : connections_) connection->sweep(now);
+}
+
+} // namespace weir::child

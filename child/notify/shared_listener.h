@@ -1,0 +1,58 @@
+// Listens for the clients of shared_listen: one service connection to the primary for each database
+// (and client_encoding, which nearly always is one) has the channels of all of this child's
+// clients. If it is lost it is opened anew and told all channels again, and everybody who listens
+// hears that something may be missing.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "child/notify/subscriptions.h"
+#include "common/base/clock.h"
+
+namespace weir::child {
+
+class Worker;
+
+class SharedListener {
+public:
+  enum class Answer {
+    Listens, // what is committed from now on will be told
+    Soon,    // the server is being asked: parked sessions are woken when it has answered
+    Never,   // no such connection can be had: the client has to listen on its own
+  };
+  // The database as the server calls it, and the client_encoding.
+  using Place = std::pair<std::string, std::string>;
+
+  explicit SharedListener(Worker& worker);
+  ~SharedListener();
+
+  // WHO, which must give up every channel before it goes, wants to hear of CHANNEL, a name of at
+  // most 63 bytes as the server has it. To be asked again until the answer is not Soon. Never:
+  // nothing was subscribed to.
+  Answer subscribe(const Place& place, std::string_view channel, Subscriber& who);
+  void give_up(const Place& place, std::string_view channel, Subscriber& who);
+  // What the server has told by now is passed on.
+  void look(const Place& place);
+  // DONE is called, later, when all is passed on that was committed until now; or when the
+  // connection is lost.
+  void catch_up(const Place& place, std::function<void()> done);
+
+  // The nodes are others, or are seen otherwise.
+  void nodes_changed();
+  // Once a second: opens what could not be opened, closes what nobody needs, and asks a silent
+  // connection for a sign of life.
+  void sweep(Monotonic now);
+
+private:
+  class Connection;
+
+  Worker& worker_;
+  std::map<Place, std::unique_ptr<Connection>> connections_;
+};
+
+} // namespace weir::child

@@ -1,0 +1,93 @@
+// Standbys that take no logins of a database and user, though they may be well: a line of
+// pg_hba.conf, a limit, a role that is not there yet. Reads go elsewhere meanwhile. This child goes
+// on asking, so that no client has to, and who reads elsewhere is told when it is over.
+#include <algorithm>
+#include <utility>
+
+#include "child/pool/backend_cache.h"
+#include "child/pool/leases.h"
+#include "child/worker.h"
+#include "common/base/log.h"
+
+namespace weir::child {
+namespace {
+
+constexpr Milliseconds kFirstRefusalPause{5000};
+constexpr Milliseconds kLongestPause{20000};
+
+log::Context about(const BackendGroup& group) {
+  return {.client = {},
+          .database = std::get<0>(group.key),
+          .user = std::get<1>(group.key),
+          .application = {},
+          .node = std::get<2>(group.key)};
+}
+
+} // namespace
+
+// USUAL: the client's own startup parameters had no part in it.
+void BackendCache::note_refusal(Group& group, const std::optional<auth::Secret>& secret, bool usual,
+                                const LoginFailure& failure) {
+  const auto& [database, user, node] = group.key;
+  // One that is full is another matter, and so is the primary, for which clients wait.
+  if (failure.kind == LoginFailure::Kind::Saturated || node == worker_.nodes().primary) return;
+  const Monotonic now = worker_.loop().now();
+  const bool again = group.refusal && group.refusal->ask_at <= now;
+  if (!group.refusal) group.refusal = BackendGroup::Refusal{};
+  BackendGroup::Refusal& refusal = *group.refusal;
+  if (secret) refusal.secret = secret;
+  if (refusal.ask_at <= now) {
+    refusal.pause = std::clamp(2 * refusal.pause, kFirstRefusalPause, kLongestPause);
+    refusal.ask_at = now + refusal.pause;
+    refusal.may_try = false;
+  }
+  // What concerns the whole server health sees as well, and says so: here only if it does not.
+  const bool of_login = failure.kind == LoginFailure::Kind::Refused ||
+                        failure.kind == LoginFailure::Kind::NeedPassword;
+  if (refusal.told || !usual || (!of_login && !again) || !worker_.node_accepts(node)) return;
+  refusal.told = true;
+  log::print(
+      log::Level::Warning, about(group),
+      "node {} takes no connection of user \"{}\" to database \"{}\", and is not read by it meanwhile: {}",
+      node, user, database, failure.error.one_line());
+}
+
+void BackendCache::note_taken(Group& group) {
+  if (!group.refusal) return;
+  const auto& [database, user, node] = group.key;
+  if (group.refusal->told)
+    log::print(log::Level::Log, about(group),
+               "node {} takes connections of user \"{}\" to database \"{}\" again", node, user,
+               database);
+  group.refusal.reset();
+  worker_.draw_readers_anew();
+}
+
+// Once a second.
+void BackendCache::ask_refusing(Monotonic now) {
+  if (worker_.draining()) return;
+  for (auto& [key, group] : groups_) {
+    const int node = std::get<2>(key);
+    if (!group->refuses() || now < group->refusal->ask_at || !worker_.node_accepts(node) ||
+        !may_login(node))
+      continue;
+    if (!group->refusal->secret) {
+      group->refusal->may_try = true;
+      worker_.draw_readers_anew();
+      continue;
+    }
+    const bool under_way =
+        std::any_of(attempts_.begin(), attempts_.end(),
+                    [asked = group.get()](const auto& one) { return one->group == asked; });
+    ledger::LeaseId lease = -1;
+    if (under_way || worker_.leases().ask(*group, now, false, lease) != Leases::Answer::Granted)
+      continue;
+    Waiting nobody;
+    nobody.key.database = std::get<0>(key);
+    nobody.key.user = std::get<1>(key);
+    nobody.secret = group->refusal->secret;
+    open(*group, std::move(nobody), lease);
+  }
+}
+
+} // namespace weir::child

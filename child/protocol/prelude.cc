@@ -1,0 +1,47 @@
+#include "child/protocol/prelude.h"
+
+#include <algorithm>
+#include <string_view>
+
+#include "common/wire/backend.h"
+#include "common/wire/frame.h"
+
+namespace weir::child {
+namespace {
+
+// ParseComplete, BindComplete, DataRow, CommandComplete, and what a server may say at any time.
+constexpr std::string_view kSkipped = "12DCNA";
+constexpr std::size_t kLongestLookedAt = 64U << 10U;
+
+} // namespace
+
+PreludeAnswers::Step PreludeAnswers::read(Bytes bytes, ReportedParameters& parameters) {
+  std::size_t at = 0;
+  while (at < bytes.size()) {
+    const Bytes rest = bytes.subspan(at);
+    if (missing_ > 0) {
+      const std::size_t here = std::min(missing_, rest.size());
+      missing_ -= here;
+      at += here;
+      continue;
+    }
+    const wire::FrameHeader header = wire::peek_frame(wire::Direction::FromServer, rest);
+    if (header.status == wire::FrameStatus::NeedMore) break;
+    if (header.status != wire::FrameStatus::Ok) return {Outcome::Invalid, at};
+    if (header.tag == 'E') return {Outcome::Refused, at};
+    if (kSkipped.find(header.tag) != std::string_view::npos) {
+      missing_ = header.total();
+      continue;
+    }
+    if ((header.tag != '3' && header.tag != 'S') || header.total() > kLongestLookedAt)
+      return {Outcome::Invalid, at};
+    if (header.total() > rest.size()) break;
+    at += header.total();
+    if (header.tag == '3') return {Outcome::Done, at};
+    if (const auto told = wire::parse_parameter_status(rest.subspan(5, header.total() - 5)))
+      parameters.note(told->name, told->value);
+  }
+  return {Outcome::Pending, at};
+}
+
+} // namespace weir::child

@@ -1,0 +1,35 @@
+// The answers to a prelude: what pgweir sends in front of a client's batch, in the same write, to
+// bring the connection to where the session is (prelude_messages in replay_messages.h). None of
+// them is the client's. A prelude has no Sync, so a server that refuses any of it skips the batch
+// too (PostgreSQL protocol, "Extended Query"). Pure.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "child/protocol/reported_parameters.h"
+#include "common/base/bytes.h"
+
+namespace weir::child {
+
+class PreludeAnswers {
+public:
+  enum class Outcome : std::uint8_t {
+    Pending,
+    Done,    // what follows answers the client's batch
+    Refused, // nothing of the client's batch has run, or will
+    Invalid, // no server answers so: nothing is known
+  };
+  struct Step {
+    Outcome outcome = Outcome::Pending;
+    std::size_t taken = 0; // while it is Pending the rest is to come again, with more behind it
+  };
+
+  // What the server reports on the way is noted in PARAMETERS.
+  Step read(Bytes bytes, ReportedParameters& parameters);
+
+private:
+  std::size_t missing_ = 0; // of a message that has come in part
+};
+
+} // namespace weir::child

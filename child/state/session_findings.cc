@@ -1,0 +1,96 @@
+#include "child/state/session_findings.h"
+
+#include "common/base/ascii.h"
+#include "common/base/sql_literal.h"
+#include "common/wire/encode.h"
+#include "parser/names.h"
+
+namespace weir::child {
+namespace {
+
+// Temporary objects are what DISCARD TEMP would drop: all that depends on the session's own schema.
+// A role that is nobody's, or was set back, is 'none'.
+constexpr std::string_view kQuestion = R"(
+SELECT 'set', s.name, pg_catalog.current_setting(s.name) FROM settings s WHERE s.source = 'session'
+UNION ALL SELECT CASE WHEN s.name IS NULL THEN 'own' ELSE 'unset' END, w.name, CASE WHEN s.name IS NULL THEN pg_catalog.current_setting(w.name, true) END
+  FROM wanted w LEFT JOIN settings s ON s.key = w.name
+  WHERE CASE WHEN s.name IS NULL THEN pg_catalog.strpos(w.name, '.') > 0 ELSE s.source <> 'session' END
+UNION ALL SELECT 'user', 'session_authorization', CASE WHEN session_user <> u.name THEN session_user::pg_catalog.text END FROM login u
+UNION ALL SELECT 'privileged', s.name, '' FROM settings s WHERE s.source = 'session' AND s.context = 'superuser'
+  AND NOT EXISTS (SELECT FROM pg_catalog.pg_roles r, login u WHERE r.rolname = u.name AND r.rolsuper)
+UNION ALL SELECT 'role', 'role', pg_catalog.current_setting('role')
+UNION ALL SELECT 'temp', '', '' WHERE pg_catalog.pg_my_temp_schema() <> 0 AND EXISTS (SELECT FROM pg_catalog.pg_depend d
+  WHERE d.refclassid = 'pg_catalog.pg_namespace'::pg_catalog.regclass AND d.refobjid = pg_catalog.pg_my_temp_schema())
+UNION ALL SELECT 'lock', '', '' WHERE EXISTS (SELECT FROM pg_catalog.pg_locks l WHERE l.locktype = 'advisory' AND l.pid = pg_catalog.pg_backend_pid())
+UNION ALL SELECT 'listen', '', '' WHERE EXISTS (SELECT FROM pg_catalog.pg_listening_channels())
+UNION ALL SELECT 'cursor', '', '' WHERE EXISTS (SELECT FROM pg_catalog.pg_cursors c WHERE c.is_holdable)
+UNION ALL SELECT 'prepared', p.name, '' FROM pg_catalog.pg_prepared_statements p WHERE p.from_sql)";
+
+constexpr std::string_view kLimit = "statement_timeout";
+// Until the Sync. The values of a row are found out from left to right.
+constexpr std::string_view kLift =
+    "SELECT 'lifted', 'statement_timeout', pg_catalog.current_setting('statement_timeout'), pg_catalog.set_config('statement_timeout', '0', true)";
+
+} // namespace
+
+std::string ask_findings(std::span<const std::string> parameters, std::string_view user,
+                         Limit limit) {
+  std::string text = "/* pgweir: what is left of the session? */ WITH login (name) AS (SELECT ";
+  text += sql_literal(user);
+  text += "::pg_catalog.text), wanted (name) AS (SELECT * FROM pg_catalog.unnest(ARRAY[";
+  for (const std::string& name : parameters) {
+    if (&name != parameters.data()) text += ", ";
+    text += sql_literal(name);
+  }
+  // Once for both that use it: it is the dearest part.
+  text +=
+      "]::pg_catalog.text[])), settings (key, name, source, context) AS (SELECT pg_catalog.lower(s.name), s.name, s.source, s.context FROM pg_catalog.pg_settings s)";
+  text += kQuestion;
+  std::string out;
+  if (limit == Limit::AsItIs) {
+    wire::encode_query(out, text);
+    return out;
+  }
+  for (const std::string_view sql : {kLift, std::string_view(text)}) wire::encode_run(out, sql);
+  wire::encode_close(out, 'S', "");
+  wire::encode_sync(out);
+  return out;
+}
+
+std::optional<Findings>
+parse_findings(const std::vector<std::vector<std::optional<std::string>>>& rows) {
+  Findings found;
+  bool whole = false;
+  const bool lifted = !rows.empty() && rows.front().size() == 4 && rows.front()[0] == "lifted";
+  if (lifted) found.parameters.push_back({std::string(kLimit), rows.front()[2]});
+  for (const auto& row : std::span(rows).subspan(lifted ? 1 : 0)) {
+    if (row.size() != 3 || !row[0] || !row[1]) return std::nullopt;
+    const std::string& kind = *row[0];
+    std::string name = lower(*row[1]);
+    if (lifted && name == kLimit) continue; // as it is for the question
+    if (kind == "set" || kind == "own" || kind == "unset" || kind == "user") {
+      found.parameters.push_back({std::move(name), row[2]});
+    } else if (kind == "role") {
+      if (!row[2]) return std::nullopt;
+      found.parameters.push_back({std::move(name), *row[2] != "none" ? row[2] : std::nullopt});
+      whole = true; // it is there in any case
+    } else if (kind == "privileged") {
+      found.privileged.push_back(std::move(name));
+    } else if (kind == "temp") {
+      found.temp_objects = true;
+    } else if (kind == "lock") {
+      found.session_locks = true;
+    } else if (kind == "listen") {
+      found.listens = true;
+    } else if (kind == "cursor") {
+      found.hold_cursors = true;
+    } else if (kind == "prepared") {
+      found.prepared.push_back(*row[1]);
+    } else {
+      return std::nullopt;
+    }
+  }
+  return whole ? std::optional<Findings>(std::move(found)) : std::nullopt;
+}
+
+} // namespace weir::child
