@@ -7,6 +7,8 @@ pkg_check_modules(LIBURING REQUIRED IMPORTED_TARGET liburing)
 pkg_check_modules(LIBPQ REQUIRED IMPORTED_TARGET libpq)
 pkg_check_modules(LIBIDN REQUIRED IMPORTED_TARGET libidn)
 pkg_check_modules(RE2 REQUIRED IMPORTED_TARGET re2)
+pkg_check_modules(LDAP REQUIRED IMPORTED_TARGET ldap lber)
+pkg_check_modules(PAM REQUIRED IMPORTED_TARGET pam)
 pkg_check_modules(LIBBSD REQUIRED IMPORTED_TARGET libbsd)
 find_package(fmt REQUIRED)
 
