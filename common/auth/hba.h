@@ -1,0 +1,85 @@
+// Host-based authentication: pool_hba.conf and auth_hba_file, in the syntax of pg_hba.conf.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/auth/ip_network.h"
+#include "common/auth/ldap.h"
+#include "common/base/result.h"
+#include "common/config/loader.h"
+
+namespace re2 {
+class RE2;
+}
+
+namespace weir::auth {
+
+enum class HbaMethod { Trust, Reject, Password, Md5, ScramSha256, Cert, Peer, Ldap, Pam };
+// As written in the file, such as "scram-sha-256".
+std::string_view hba_method_name(HbaMethod method);
+
+// VerifyCa requires a verified certificate. VerifyFull also requires its name to match the user.
+enum class ClientCert { Off, VerifyCa, VerifyFull };
+enum class ClientName { CommonName, DistinguishedName };
+
+// How a matching client must authenticate.
+struct HbaRule {
+  std::string file;
+  int line = 0;
+  HbaMethod method = HbaMethod::Reject;
+  std::string map;                          // ident map; empty: the names must be equal
+  ClientCert client_cert = ClientCert::Off; // always VerifyFull with the cert method
+  ClientName client_name = ClientName::CommonName;
+  std::string pam_service; // empty: the caller's default
+  LdapOptions ldap;
+};
+
+struct HbaClient {
+  std::string_view address; // numeric, without a port; empty for a Unix socket
+  bool tls = false;
+  std::string_view database;
+  std::string_view user;
+  bool physical_replication = false; // matches only the database keyword "replication"
+};
+
+// The database or user field of a line.
+struct HbaNames {
+  bool all = false;
+  bool same_user = false;
+  bool replication = false;
+  std::vector<std::string> names; // sorted
+  std::vector<std::shared_ptr<const re2::RE2>> patterns;
+};
+
+// One line: its conditions and its rule.
+struct HbaEntry {
+  enum class Type { Local, Host, HostSsl, HostNoSsl, HostGssEnc };
+
+  Type type = Type::Local;
+  HbaNames databases;
+  HbaNames users;
+  bool any_address = false;
+  std::vector<IpNetwork> networks;
+  HbaRule rule;
+};
+
+struct Hba {
+  std::vector<HbaEntry> entries;
+
+  // The first matching rule, or null: the client must be refused. Does no I/O.
+  const HbaRule* match(const HbaClient& client) const;
+};
+
+using ResolveNetworks = std::function<Result<std::vector<IpNetwork>>(const std::string& name)>;
+
+// Fails at the first line that is invalid or cannot be enforced, with the message
+// "file:line: cause", and for a file without rules. Included files are relative to the including
+// file. Host names, samehost and samenet are resolved here, not at login.
+Result<Hba> parse_hba(const std::string& path, const config::ReadFile& read,
+                      const ResolveNetworks& resolve = resolve_networks);
+
+} // namespace weir::auth
