@@ -12,7 +12,7 @@ if ! command -v clang-format-14 >/dev/null; then
 fi
 
 format() {
-  find child common health lb parent parser pcp test watchdog \( -name '*.cc' -o -name '*.h' \) -print0 |
+  find . -path './build*' -prune -o \( -name '*.cc' -o -name '*.h' \) -print0 |
     xargs -0 clang-format-14 "$@"
 }
 
