@@ -16,17 +16,17 @@ namespace {
 
 using namespace msg; // NOLINT: the builders read as the protocol's own names
 
-#if defined(__SANITIZE_ADDRESS__)
-constexpr bool kSanitized = true; // its allocator keeps freed memory: no bound can be told
-#else
-constexpr bool kSanitized = false;
-#endif
 constexpr std::size_t kMegabyte = 1U << 20U;
-constexpr std::size_t kHuge = (kSanitized ? 60 : 300) * kMegabyte;
 // a debug build on a busy machine looks at a hundred megabytes
 constexpr std::chrono::minutes kLong{4};
-constexpr std::size_t kBig = (kSanitized ? 40 : 200) * kMegabyte;
 constexpr long kBoundKib = 24L << 10; // what a child may grow by
+
+std::size_t huge_size() {
+  return (program_is_sanitized() ? 60 : 300) * kMegabyte;
+}
+std::size_t big_size() {
+  return (program_is_sanitized() ? 40 : 200) * kMegabyte;
+}
 
 // The greatest resident size that a process has had, in KiB.
 long peak_kib(pid_t pid) {
@@ -49,7 +49,7 @@ protected:
   }
   void TearDown() override {
     ASSERT_EQ(weir_.processes_named("child"), std::vector<pid_t>{child_});
-    if (!kSanitized) {
+    if (!program_is_sanitized()) { // ASan keeps freed memory
       EXPECT_LT(peak_kib(child_) - before_, kBoundKib);
     }
     EXPECT_EQ(outline(client_.ask(query("SELECT 1"))), "T D:1 C:SELECT 1 Z:I");
@@ -82,7 +82,7 @@ TEST_F(LargeTest, copy_in) {
   std::string block;
   for (int i = 0; i < 1000; ++i) block += row;
   std::size_t rows = 0;
-  for (std::size_t sent = one; sent < kHuge; sent += block.size(), rows += 1000)
+  for (std::size_t sent = one; sent < huge_size(); sent += block.size(), rows += 1000)
     ASSERT_TRUE(client_.send(block));
   EXPECT_EQ(outline(client_.ask(copy_done())), "C:COPY " + std::to_string(rows + 1) + " Z:I");
   EXPECT_EQ(outline(client_.ask(query("SELECT max(length(v)), count(*) FROM sink"))),
@@ -91,55 +91,58 @@ TEST_F(LargeTest, copy_in) {
 
 TEST_F(LargeTest, copy_out) {
   client_.send(query("COPY (SELECT repeat('z', 1000) FROM generate_series(1, " +
-                     std::to_string(kHuge / 1000) + ")) TO STDOUT"));
+                     std::to_string(huge_size() / 1000) + ")) TO STDOUT"));
   std::size_t rows = 0;
   for (auto message = client_.read(); message && message->tag != 'Z'; message = client_.read())
     rows += message->tag == 'd' ? 1 : 0;
-  EXPECT_EQ(rows, kHuge / 1000);
+  EXPECT_EQ(rows, huge_size() / 1000);
 }
 
 TEST_F(LargeTest, query_text) {
   const std::string head = "SELECT length('";
   const std::string tail = "')";
-  send_large("Q" + int32(static_cast<std::int64_t>(head.size() + kBig + tail.size()) + 5) + head,
-             kBig, tail + '\0');
+  send_large("Q" + int32(static_cast<std::int64_t>(head.size() + big_size() + tail.size()) + 5) +
+                 head,
+             big_size(), tail + '\0');
   EXPECT_EQ(outline(client_.read_to_ready(kLong)),
-            "T D:" + std::to_string(kBig) + " C:SELECT 1 Z:I");
+            "T D:" + std::to_string(big_size()) + " C:SELECT 1 Z:I");
 }
 
 TEST_F(LargeTest, parse_text) {
   const std::string head = std::string("big\0", 4) + "SELECT length('";
   const std::string tail = std::string("')\0", 3) + int16(0);
-  send_large("P" + int32(static_cast<std::int64_t>(head.size() + kBig + tail.size()) + 4) + head,
-             kBig, tail);
+  send_large("P" + int32(static_cast<std::int64_t>(head.size() + big_size() + tail.size()) + 4) +
+                 head,
+             big_size(), tail);
   client_.send(bind("", "big") + execute("") + close('S', "big") + sync());
   EXPECT_EQ(outline(client_.read_to_ready(kLong)),
-            "1 2 D:" + std::to_string(kBig) + " C:SELECT 1 3 Z:I");
+            "1 2 D:" + std::to_string(big_size()) + " C:SELECT 1 3 Z:I");
 }
 
 TEST_F(LargeTest, bind_parameter) {
   client_.send(parse("", "SELECT length($1::text)"));
   const std::string head =
-      std::string("\0\0", 2) + int16(0) + int16(1) + int32(static_cast<std::int64_t>(kBig));
+      std::string("\0\0", 2) + int16(0) + int16(1) + int32(static_cast<std::int64_t>(big_size()));
   const std::string tail = int16(0);
-  send_large("B" + int32(static_cast<std::int64_t>(head.size() + kBig + tail.size()) + 4) + head,
-             kBig, tail);
+  send_large("B" + int32(static_cast<std::int64_t>(head.size() + big_size() + tail.size()) + 4) +
+                 head,
+             big_size(), tail);
   client_.send(execute("") + sync());
   EXPECT_EQ(outline(client_.read_to_ready(kLong)),
-            "1 2 D:" + std::to_string(kBig) + " C:SELECT 1 Z:I");
+            "1 2 D:" + std::to_string(big_size()) + " C:SELECT 1 Z:I");
 }
 
 TEST_F(LargeTest, result_row) {
-  const auto answer = client_.ask(query("SELECT repeat('r', " + std::to_string(kBig) + ")"));
+  const auto answer = client_.ask(query("SELECT repeat('r', " + std::to_string(big_size()) + ")"));
   ASSERT_EQ(answer.size(), 4U) << outline(answer);
-  EXPECT_EQ(answer[1].body.size(), kBig + 6);
+  EXPECT_EQ(answer[1].body.size(), big_size() + 6);
   EXPECT_EQ(answer[1].body.find_first_not_of('r', 6), std::string::npos);
 }
 
 TEST_F(LargeTest, error_after_a_large_message) {
   const std::string head = "SELEC '";
-  send_large("Q" + int32(static_cast<std::int64_t>(head.size() + kBig / 4 + 1) + 5) + head,
-             kBig / 4, std::string("'\0", 2));
+  send_large("Q" + int32(static_cast<std::int64_t>(head.size() + big_size() / 4 + 1) + 5) + head,
+             big_size() / 4, std::string("'\0", 2));
   EXPECT_EQ(outline(client_.read_to_ready(kLong)), "E:42601 Z:I");
 }
 
@@ -148,7 +151,7 @@ TEST_F(LargeTest, slow_reader) {
   RawClient other(weir_.port());
   other.login();
   client_.send(query("SELECT repeat('r', 1000) FROM generate_series(1, " +
-                     std::to_string(kBig / 1000) + ")"));
+                     std::to_string(big_size() / 1000) + ")"));
   // Until everything on the way is full: what waits for this client no longer grows.
   int waiting = -1;
   wait_until([&] {
@@ -172,7 +175,7 @@ TEST_F(LargeTest, slow_reader) {
   std::size_t rows = 0;
   for (auto message = client_.read(); message && message->tag != 'Z'; message = client_.read())
     rows += message->tag == 'D' ? 1 : 0;
-  EXPECT_EQ(rows, kBig / 1000);
+  EXPECT_EQ(rows, big_size() / 1000);
 }
 
 // A client that sends much and reads nothing of a long answer neither blocks for ever nor fills the

@@ -22,7 +22,7 @@ using Words = std::vector<std::string>;
 
 constexpr const char* kUsers = "op:5ebe2294ecd0e0f08eab7690d2a6ee69\n"; // "secret"
 constexpr const char* kTheirs = "/usr/sbin/";
-const std::string kOurs = test::binary_dir() + "/";
+const std::string kOurs = program_under_test("");
 
 bool have_pgpool() {
   return ::access("/usr/sbin/pgpool", X_OK) == 0 && ::access("/usr/sbin/pcp_node_info", X_OK) == 0;

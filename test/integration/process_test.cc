@@ -130,6 +130,7 @@ TEST_F(ProcessTest, crash_signals_are_survived) {
   ::setenv("ASAN_OPTIONS", (options + ":handle_segv=0:handle_abort=0").c_str(), 1);
   Pgweir weir(cluster_);
   ::setenv("ASAN_OPTIONS", options.c_str(), 1);
+  weir.allow_crashes();
   for (const int number : {SIGSEGV, SIGABRT, SIGTERM, SIGQUIT, SIGINT}) {
     expect_soon("two children", [&] { return weir.processes_named("child").size() == 2; });
     const auto before = weir.processes_named("child");

@@ -78,7 +78,7 @@ protected:
   }
   Output pcp_recovery_node(int node) const {
     SpawnOptions options;
-    options.argv = {test::binary_dir() + "/pcp_recovery_node",
+    options.argv = {program_under_test("pcp_recovery_node"),
                     "-h",
                     "127.0.0.1",
                     "-p",

@@ -20,9 +20,13 @@ namespace weir::test {
 namespace fs = std::filesystem;
 namespace {
 
-std::string program_under_test() {
-  const char* set = std::getenv("PGWEIR_TEST_BINARY");
-  return set != nullptr ? set : test::binary_dir() + "/pgweir";
+// Log text that reports a sanitizer finding, a failed assertion or a crash.
+std::vector<std::string> fault_markers(bool crashes_expected) {
+  std::vector<std::string> markers{"Sanitizer", "runtime error:", "check failed", "PANIC"};
+  if (crashes_expected) return markers;
+  for (const int number : {SIGSEGV, SIGABRT, SIGBUS, SIGILL, SIGFPE, SIGTRAP, SIGSYS})
+    markers.push_back("was ended by signal " + std::to_string(number) + " (");
+  return markers;
 }
 
 std::string quoted(const std::string& text) {
@@ -62,6 +66,19 @@ Settings default_settings(const Cluster& cluster, const std::string& folder, int
 
 } // namespace
 
+std::string program_under_test(const std::string& name) {
+  const char* set = std::getenv("PGWEIR_TEST_BINARY");
+  if (set == nullptr) return test::binary_dir() + "/" + name;
+  const fs::path server = fs::absolute(set);
+  return name == "pgweir" ? server : server.parent_path() / name;
+}
+
+bool program_is_sanitized() {
+  static const bool sanitized =
+      read_file(program_under_test()).find("__asan_init") != std::string::npos;
+  return sanitized;
+}
+
 Pgweir::Pgweir(const Cluster& cluster, const Settings& changes, Unstarted)
     : cluster_(cluster), folder_(make_folder("w")), port_(reserve_port()),
       settings_(default_settings(cluster, folder_, port_)) {
@@ -82,7 +99,7 @@ Pgweir::Pgweir(const Cluster& cluster, const Settings& changes)
 Pgweir::~Pgweir() {
   if (process_.running()) {
     stop();
-  } else if (launched_) {
+  } else {
     expect_clean_log();
   }
   for (const pid_t pid : processes()) ::kill(pid, SIGKILL);
@@ -121,7 +138,6 @@ void Pgweir::launch(const std::vector<std::string>& more, SpawnOptions options) 
   options.argv.insert(options.argv.end(), more.begin(), more.end());
   options.folder = folder_;
   options.output = folder_ + "/log";
-  launched_ = true;
   process_ = ChildProcess(options);
 }
 
@@ -198,15 +214,14 @@ void Pgweir::expect_nothing_left() const {
 }
 
 void Pgweir::expect_clean_log() const {
-  std::istringstream lines(log());
-  for (std::string line; std::getline(lines, line);) {
-    for (const char* sign :
-         {"AddressSanitizer", "LeakSanitizer", "runtime error:", "check failed", "PANIC"}) {
-      if (line.find(sign) != std::string::npos) {
-        ADD_FAILURE() << line;
-        return;
-      }
-    }
+  constexpr std::size_t kReportBytes = 4000;
+  const std::string text = log();
+  for (const std::string& marker : fault_markers(crashes_expected_)) {
+    const std::size_t at = text.find(marker);
+    if (at == std::string::npos) continue;
+    ADD_FAILURE() << "pgweir reported a fault:\n"
+                  << text.substr(text.rfind('\n', at) + 1, kReportBytes);
+    return;
   }
 }
 

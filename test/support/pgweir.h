@@ -27,6 +27,13 @@ struct NodeStatement {
 // drops the default.
 using Settings = std::map<std::string, std::string>;
 
+// The path of pgweir or of a tool beside it. PGWEIR_TEST_BINARY selects the pgweir binary; the
+// default is the one in the build tree of the test.
+std::string program_under_test(const std::string& name = "pgweir");
+// True if that pgweir was built with AddressSanitizer, which makes memory figures meaningless.
+bool program_is_sanitized();
+
+// A sanitizer report or a crash of any process of the instance fails the current test.
 class Pgweir {
 public:
   // Defaults: the three nodes with weights 0, 1, 1 (reads go to standbys alone), two children,
@@ -76,6 +83,8 @@ public:
   // SIGNAL to the parent, waits for the end, expects exit 0 and that nothing is left behind.
   void stop(int number = SIGINT);
   void expect_nothing_left() const;
+  // For tests that send crash signals themselves.
+  void allow_crashes() { crashes_expected_ = true; }
 
   // --- log
   std::string log() const { return read_file(folder_ + "/log"); }
@@ -102,7 +111,7 @@ private:
   int port_ = 0;
   Settings settings_;
   ChildProcess process_;
-  bool launched_ = false;
+  bool crashes_expected_ = false;
 };
 
 } // namespace weir::test
