@@ -2,6 +2,12 @@
 # file differ within its folder.
 option(WEIR_UNITY "compile several files of a folder as one" ON)
 
+# Test builds link dozens of large programs, which lld does much faster than the default linker.
+find_program(WEIR_LLD ld.lld)
+if(WEIR_TESTS AND WEIR_LLD)
+  add_link_options(-fuse-ld=lld)
+endif()
+
 # weir_library(NAME [RECURSE] [USES weir_a weir_b ...] [LINKS third-party ...] [PRECOMPILE headers that nearly all of its files need])
 # One static library a folder, made of all its .cc files (NAME_main.cc-style tools excepted with EXCLUDE), with a header
 # set so that every header is compiled alone (target all_verify_interface_header_sets).

@@ -9,13 +9,14 @@ foreach(source IN LISTS tests)
   string(REGEX REPLACE "_test$" "" name ${name})
   add_executable(network_${name} ${source})
   target_link_libraries(network_${name} PRIVATE weir_test_support weir_watchdog weir_warnings GTest::gtest_main)
-  use_precompiled(network_${name} weir_test_headers)
+  use_precompiled(network_${name} weir_harness_headers)
+  set_target_properties(network_${name} PROPERTIES WEIR_LINKS_PRODUCT ON)
   list(APPEND programs network_${name})
   list(APPEND runs COMMAND network_${name})
 endforeach()
 add_custom_target(network COMMAND test_cluster start ${runs} DEPENDS ${programs} test_cluster pgweir USES_TERMINAL VERBATIM)
 
 # These judge no times, only that there are never two holders.
-add_test(NAME ${WEIR_TEST_PREFIX}network.takeover COMMAND network_takeover --gtest_filter=*ThatFreezes:*ThatIsCutOff)
-set_tests_properties(${WEIR_TEST_PREFIX}network.takeover PROPERTIES LABELS integration TIMEOUT 600 RUN_SERIAL ON
-  FIXTURES_REQUIRED ${WEIR_TEST_PREFIX}integration.cluster SKIP_REGULAR_EXPRESSION "SKIPPED")
+add_test(NAME network.takeover COMMAND network_takeover --gtest_filter=*ThatFreezes:*ThatIsCutOff)
+set_tests_properties(network.takeover PROPERTIES LABELS integration TIMEOUT 600 RUN_SERIAL ON
+  FIXTURES_REQUIRED integration.cluster SKIP_REGULAR_EXPRESSION "SKIPPED")

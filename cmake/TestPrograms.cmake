@@ -1,0 +1,29 @@
+# test_program(NAME PRECOMPILED target SOURCES files... LINKS libraries...)
+#
+# Defines the GoogleTest program NAME from all SOURCES. Test files instantiate mostly the same templates, so they are
+# compiled in batches, each file in a namespace of its own.
+#
+# Each FILE_test.cc also gets a program NAME_FILE for quick edit cycles. It is built only on request.
+function(test_program name)
+  cmake_parse_arguments(ARG "" "PRECOMPILED" "SOURCES;LINKS" ${ARGN})
+  set(isolate ${PROJECT_SOURCE_DIR}/cmake/isolate_test.sed)
+  set(programs ${name})
+  add_executable(${name})
+  set_target_properties(${name} PROPERTIES UNITY_BUILD ${WEIR_UNITY} UNITY_BUILD_BATCH_SIZE 12
+                                           UNITY_BUILD_UNIQUE_ID WEIR_TEST_FILE)
+  foreach(source IN LISTS ARG_SOURCES)
+    get_filename_component(stem ${source} NAME_WE)
+    set(copy ${CMAKE_CURRENT_BINARY_DIR}/${name}.isolated/${stem}.cc)
+    add_custom_command(OUTPUT ${copy} DEPENDS ${source} ${isolate} VERBATIM
+      COMMAND sed -e "1i #line 1 \"${source}\"" -f ${isolate} ${source} > ${copy})
+    target_sources(${name} PRIVATE ${copy})
+
+    string(REGEX REPLACE "_test$" "" stem ${stem})
+    add_executable(${name}_${stem} EXCLUDE_FROM_ALL ${source})
+    list(APPEND programs ${name}_${stem})
+  endforeach()
+  foreach(program IN LISTS programs)
+    target_link_libraries(${program} PRIVATE ${ARG_LINKS} weir_warnings GTest::gtest_main)
+    use_precompiled(${program} ${ARG_PRECOMPILED})
+  endforeach()
+endfunction()
