@@ -84,6 +84,17 @@ std::string_view pool_user(const Config& config, std::string_view database,
   return line != nullptr && line->user ? std::string_view(*line->user) : login_user;
 }
 
+EffectiveAuthQuery effective_auth_query(const Config& config, std::string_view database) {
+  EffectiveAuthQuery lookup{config.auth_user, config.auth_query, config.auth_dbname};
+  if (const SectionSettings* line = database_settings(config, database)) {
+    if (line->auth_user) lookup.user = *line->auth_user;
+    if (line->auth_query) lookup.query = *line->auth_query;
+    if (line->auth_dbname) lookup.database = *line->auth_dbname;
+  }
+  if (lookup.database.empty()) lookup.database = database;
+  return lookup;
+}
+
 bool lends_connections(const Config& config) {
   const auto lends = [](const auto& table) {
     return std::any_of(table.begin(), table.end(), [](const auto& entry) {

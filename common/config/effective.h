@@ -79,6 +79,16 @@ const SectionSettings* database_settings(const Config& config, std::string_view 
 std::string_view pool_user(const Config& config, std::string_view database,
                            std::string_view login_user);
 
+// How the passwords of DATABASE's clients are looked up: its [databases] entry, then the
+// parameters.
+struct EffectiveAuthQuery {
+  std::string user; // empty: there is no lookup
+  std::string query;
+  std::string database; // auth_dbname, or DATABASE itself
+  bool operator==(const EffectiveAuthQuery&) const = default;
+};
+EffectiveAuthQuery effective_auth_query(const Config& config, std::string_view database);
+
 // "max_user_connections=40 pool_size=30", as SET POOL, SET USER and SET DATABASE take it, over
 // LIMITS: what is not named stays. Keys are those that SECTION (Databases, Users, Pools) may have;
 // values -1 ... 2^31 - 1. An error (22023) names the key and what it may be; LIMITS is then as

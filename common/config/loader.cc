@@ -359,6 +359,8 @@ tl::unexpected<Error> unreadable(std::string why) {
   return fail(make_error("F0000", std::move(why)));
 }
 
+} // namespace
+
 Result<std::string> read_file(const std::string& path) {
   std::error_code error;
   const std::filesystem::file_status status = std::filesystem::status(path, error);
@@ -376,8 +378,6 @@ Result<std::string> read_file(const std::string& path) {
   }
   return text;
 }
-
-} // namespace
 
 std::string Config::resolve_path(std::string_view name) const {
   if (name.empty() || name.front() == '/') return std::string(name);

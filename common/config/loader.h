@@ -26,6 +26,7 @@ struct LoadOutcome {
   std::shared_ptr<const Config> config; // null: there are errors
   std::vector<ConfError> errors;
   std::vector<std::string> notices; // parameters that are not (yet) in effect, and why
+  std::vector<ConfError> warnings;  // values that load but are probably mistakes
 };
 
 // Reads a file: its text, or an error whose message says why not.
@@ -36,6 +37,8 @@ using ReadFile = std::function<Result<std::string>(const std::string& path)>;
 LoadOutcome load(const LoadRequest& request);
 // The same with the file system handed in: no I/O of its own.
 LoadOutcome load_with(const LoadRequest& request, const ReadFile& read);
+// The reader that load() uses.
+Result<std::string> read_file(const std::string& path);
 // Loads again what CONFIG was loaded from.
 LoadOutcome reload(const Config& config);
 // What is wrong with a configuration under which pgweir would have no server: neither a node nor a

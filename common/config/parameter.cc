@@ -75,6 +75,10 @@ const Choice* find_choice(const std::vector<Choice>& choices, std::string_view t
 }
 
 Status set_enum(Config& config, const Parameter& parameter, std::string_view text) {
+  if (text.empty() && parameter.default_text.empty()) { // "not set"
+    (config.*std::get<std::string Config::*>(parameter.field)).clear();
+    return {};
+  }
   const std::vector<Choice> choices = choices_of(parameter);
   if (const Choice* choice = find_choice(choices, text)) {
     config.*std::get<std::string Config::*>(parameter.field) = choice->word;
