@@ -134,7 +134,7 @@ std::optional<std::string> ClientSession::snapshot(For whom) const {
 
 UniqueFd ClientSession::leave() {
   WEIR_CHECK(set_.empty());
-  return stream_.release();
+  return stream_.release().socket;
 }
 
 ClientSession::ClientSession(Worker& worker, int slot, UniqueFd fd, SessionSnapshot snapshot,

@@ -96,6 +96,8 @@ public:
     arm();
   }
   void arm() { WEIR_CHECK(event_add(event_, nullptr) == 0); }
+  // Schedules one call although the descriptor may not be readable. disarm() cancels it.
+  void trigger() { event_active(event_, EV_READ, 0); }
   void disarm() {
     if (event_ != nullptr) event_del(event_);
   }

@@ -4,16 +4,19 @@
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <utility>
 
 namespace weir {
 
-Stream::Stream(EventLoop& loop, UniqueFd fd, StreamHandler& handler)
-    : loop_(&loop), handler_(&handler), fd_(std::move(fd)) {
+Stream::Stream(EventLoop& loop, Transport transport, StreamHandler& handler)
+    : loop_(&loop), handler_(&handler), fd_(std::move(transport.socket)),
+      tls_(std::move(transport.tls)) {
   read_event_.watch(loop, fd_.get(), &Stream::readable, this);
   reading_ = true;
+  signal_buffered_input();
 }
 
 void Stream::readable(int, short, void* self) noexcept {
@@ -24,6 +27,10 @@ void Stream::readable(int, short, void* self) noexcept {
 
 void Stream::await_connect() {
   pause_reading();
+  await_writable();
+}
+
+void Stream::await_writable() {
   if (!write_event_.assigned()) write_event_.watch_write(*loop_, fd_.get(), [this] { flush(); });
   write_event_.arm();
   write_armed_ = true;
@@ -36,7 +43,72 @@ int Stream::connect_error() const {
   return error;
 }
 
+void Stream::start_tls(std::unique_ptr<TlsSession> session, Bytes already_read) {
+  WEIR_CHECK(session != nullptr && tls_ == nullptr);
+  tls_ = std::move(session);
+  if (const Bytes hello = tls_->start(fd_.get(), already_read); !hello.empty()) write_raw(hello);
+  signal_buffered_input();
+}
+
+void Stream::signal_buffered_input() {
+  if (has_buffered_input() && reading_) read_event_.trigger();
+}
+
+Stream::ReadResult Stream::read_tls(std::span<std::byte> into) {
+  if (!fd_.valid()) return {Outcome::Failed, 0};
+  const TlsSession::Input input = tls_->read(into);
+  if (!input.reply.empty()) write_raw(input.reply);
+  if (tls_->failed()) {
+    broken_ = true;
+  } else if (!tls_->held().empty() && tls_->established() && !corked_) {
+    encrypt_held();
+    await_writable(); // the owner may be waiting for on_drained
+  }
+  signal_buffered_input();
+  if (input.count > 0) return {Outcome::Data, input.count};
+  if (tls_->failed()) return {Outcome::Failed, 0};
+  return {input.ended ? Outcome::Closed : Outcome::WouldBlock, 0};
+}
+
+bool Stream::write_tls(Bytes bytes, bool batched) {
+  if (broken_ || !fd_.valid()) return false;
+  if (corked_ || !tls_->established()) {
+    tls_->hold(bytes);
+  } else {
+    encrypt(bytes, batched);
+  }
+  return !broken_;
+}
+
+void Stream::encrypt(Bytes bytes, bool batched) {
+  constexpr std::size_t kChunk = std::size_t{128} << 10U; // bounds the shared record buffer
+  while (!bytes.empty() && !broken_) {
+    const std::size_t size = std::min(bytes.size(), kChunk);
+    const Bytes records = tls_->encrypt(bytes.first(size));
+    bytes = bytes.subspan(size);
+    if (records.empty()) {
+      broken_ = true;
+      signal_buffered_input();
+    } else if (batched) {
+      write_raw_soon(records);
+    } else {
+      write_raw(records);
+    }
+  }
+}
+
+void Stream::encrypt_held() {
+  encrypt(tls_->held(), true);
+  tls_->clear_held();
+}
+
+void Stream::trim() {
+  if (out_.empty()) out_.shrink_to_fit();
+  if (tls_) tls_->trim();
+}
+
 Stream::ReadResult Stream::read(std::span<std::byte> into) {
+  if (tls_) return read_tls(into);
   const ssize_t got = ::recv(fd_.get(), into.data(), into.size(), 0);
   if (got > 0) return {Outcome::Data, static_cast<std::size_t>(got)};
   if (got == 0) return {Outcome::Closed, 0};
@@ -45,9 +117,17 @@ Stream::ReadResult Stream::read(std::span<std::byte> into) {
 }
 
 void Stream::write_soon(Bytes bytes) {
-  if (queued_ || broken_ || corked_ || pending() > 0 || !fd_.valid() ||
+  if (tls_) {
+    write_tls(bytes, true);
+  } else {
+    write_raw_soon(bytes);
+  }
+}
+
+void Stream::write_raw_soon(Bytes bytes) {
+  if (queued_ || broken_ || corked_ || unsent() > 0 || !fd_.valid() ||
       !loop_->outbox().takes(bytes)) {
-    write(bytes);
+    write_raw(bytes);
     return;
   }
   queued_ = true;
@@ -55,9 +135,13 @@ void Stream::write_soon(Bytes bytes) {
 }
 
 bool Stream::write(Bytes bytes) {
+  return tls_ ? write_tls(bytes, false) : write_raw(bytes);
+}
+
+bool Stream::write_raw(Bytes bytes) {
   send_queued();
   if (broken_ || !fd_.valid()) return false;
-  if (corked_ || pending() > 0) {
+  if (corked_ || unsent() > 0) {
     keep(bytes);
     return true;
   }
@@ -81,19 +165,22 @@ bool Stream::sent(Bytes bytes, ssize_t result) {
   }
   if (done < bytes.size()) {
     keep(bytes.subspan(done));
-    if (!write_event_.assigned()) write_event_.watch_write(*loop_, fd_.get(), [this] { flush(); });
-    write_event_.arm();
-    write_armed_ = true;
+    await_writable();
   }
   return true;
 }
 
 void Stream::uncork() {
   corked_ = false;
-  if (pending() == 0 || write_armed_) return;
+  if (unsent() > 0 && !write_armed_) write_gathered();
+  if (tls_ && tls_->established()) encrypt_held();
+  if (shutdown_due_) finish_shutdown();
+}
+
+void Stream::write_gathered() {
   std::string gathered = std::exchange(out_, {});
   const std::size_t from = std::exchange(out_sent_, 0);
-  write_soon(as_bytes(gathered).subspan(from));
+  write_raw_soon(as_bytes(gathered).subspan(from));
   if (out_.empty() && gathered.capacity() <= 4096) {
     gathered.clear();
     out_ = std::move(gathered); // the small buffer is kept for the next exchange
@@ -106,8 +193,9 @@ void Stream::keep(Bytes bytes) {
 
 void Stream::flush() {
   if (corked_) return;
-  while (pending() > 0) {
-    const ssize_t sent = ::send(fd_.get(), out_.data() + out_sent_, pending(), MSG_NOSIGNAL);
+  send_queued();
+  while (unsent() > 0) {
+    const ssize_t sent = ::send(fd_.get(), out_.data() + out_sent_, unsent(), MSG_NOSIGNAL);
     if (sent < 0) {
       if (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR) return;
       broken_ = true;
@@ -127,7 +215,24 @@ void Stream::flush() {
     out_.clear();
   }
   out_sent_ = 0;
-  handler_->on_drained();
+  if (shutdown_due_) finish_shutdown();
+  if (pending() == 0) handler_->on_drained();
+}
+
+void Stream::shutdown_write() {
+  shutdown_due_ = true;
+  finish_shutdown();
+}
+
+void Stream::finish_shutdown() {
+  send_queued();
+  if (pending() > 0) return;
+  if (tls_) {
+    if (const Bytes alert = tls_->close_notify(); !alert.empty()) write_raw(alert);
+    if (unsent() > 0) return;
+  }
+  shutdown_due_ = false;
+  ::shutdown(fd_.get(), SHUT_WR);
 }
 
 void Stream::pause_reading() {
@@ -140,6 +245,7 @@ void Stream::resume_reading() {
   if (reading_ || !fd_.valid()) return;
   read_event_.arm();
   reading_ = true;
+  signal_buffered_input();
 }
 
 void Stream::discard_input() {
@@ -151,17 +257,22 @@ void Stream::discard_input() {
 
 void Stream::close() {
   send_queued();
+  if (tls_ && fd_.valid() && !broken_ && unsent() == 0) {
+    if (const Bytes alert = tls_->close_notify(); !alert.empty())
+      ::send(fd_.get(), alert.data(), alert.size(), MSG_NOSIGNAL);
+  }
   read_event_.release();
   write_event_.release();
   reading_ = false;
   fd_.reset();
 }
 
-UniqueFd Stream::release() {
+Transport Stream::release() {
   send_queued();
-  UniqueFd fd = std::move(fd_);
+  if (tls_) tls_->trim();
+  Transport transport(std::move(fd_), std::move(tls_));
   close();
-  return fd;
+  return transport;
 }
 
 void set_tcp_options(int fd) {

@@ -1,16 +1,21 @@
 // One non-blocking stream socket: a persistent read event, writes at once, and asks for writability
 // only after a short write. What could not be written is kept and sent when the peer takes it; the
 // owner looks at pending() and stops reading the other side when it grows (back-pressure).
+//
+// After start_tls() the same calls carry TLS. read() drives the handshake and returns WouldBlock
+// until there is application data. Writes are held until the peer has been verified.
 #pragma once
 
 #include <sys/types.h>
 
 #include <cstddef>
+#include <memory>
 #include <span>
 #include <string>
 
 #include "common/base/bytes.h"
 #include "common/base/event.h"
+#include "common/base/transport.h"
 #include "common/base/unique_fd.h"
 
 namespace weir {
@@ -36,8 +41,8 @@ public:
   };
 
   // Takes a connected or connecting socket.
-  Stream(EventLoop& loop, UniqueFd fd, StreamHandler& handler);
-  ~Stream() { send_queued(); }
+  Stream(EventLoop& loop, Transport transport, StreamHandler& handler);
+  ~Stream() { close(); }
   Stream(const Stream&) = delete;
   Stream& operator=(const Stream&) = delete;
 
@@ -46,6 +51,17 @@ public:
   void await_connect();
   // The error of a connect that has ended; 0 if it succeeded.
   int connect_error() const;
+
+  // Encrypts all further traffic of a connected socket; earlier writes still leave unencrypted.
+  // ALREADY_READ is the start of the peer's handshake, if the caller has taken it from the socket.
+  void start_tls(std::unique_ptr<TlsSession> session, Bytes already_read = {});
+  // Null for a plain socket. After read() has returned Failed, tls()->error() gives the cause.
+  const TlsSession* tls() const { return tls_.get(); }
+  // Input has left the socket but read() has not returned it yet, so poll() cannot see it. The
+  // stream calls on_readable for it unless reading is paused.
+  bool has_buffered_input() const { return tls_ && tls_->has_buffered_input(); }
+  // Frees the buffers of an idle stream. They come back with the next read or write.
+  void trim();
 
   ReadResult read(std::span<std::byte> into);
   // False if the connection is gone; later writes are then swallowed and a read will say so.
@@ -66,7 +82,7 @@ public:
   // A write has failed: the peer will read nothing any more.
   bool broken() const { return broken_; }
 
-  std::size_t pending() const { return out_.size() - out_sent_; }
+  std::size_t pending() const { return unsent() + (tls_ ? tls_->held().size() : 0); }
   void pause_reading();
   void resume_reading();
   bool reading() const { return reading_; }
@@ -74,14 +90,28 @@ public:
   // Reads and forgets what has arrived (bounded): closing a socket with unread input resets the
   // connection.
   void discard_input();
+  // Ends the output (close_notify, then FIN) once nothing is pending. Reading continues.
+  void shutdown_write();
   // Stops all events and closes the socket.
   void close();
   // ... and leaves it open: it is the caller's. Nothing may be pending.
-  UniqueFd release();
+  Transport release();
 
 private:
   friend class Outbox;
 
+  std::size_t unsent() const { return out_.size() - out_sent_; }
+  ReadResult read_tls(std::span<std::byte> into);
+  bool write_tls(Bytes bytes, bool batched);
+  void encrypt(Bytes bytes, bool batched);
+  void encrypt_held();
+  void signal_buffered_input();
+  void finish_shutdown();
+  // These take bytes as they go to the socket: with TLS, records.
+  bool write_raw(Bytes bytes);
+  void write_raw_soon(Bytes bytes);
+  void write_gathered();
+  void await_writable();
   bool send(Bytes bytes);
   bool sent(Bytes bytes, ssize_t result);
   static void readable(int fd, short what, void* self) noexcept;
@@ -91,6 +121,7 @@ private:
   EventLoop* loop_;
   StreamHandler* handler_;
   UniqueFd fd_;
+  std::unique_ptr<TlsSession> tls_;
   ReadEvent read_event_;
   FdEvent write_event_;
   std::string out_; // not yet written: [out_sent_, size)
@@ -100,6 +131,7 @@ private:
   bool corked_ = false;
   bool write_armed_ = false;
   bool broken_ = false;
+  bool shutdown_due_ = false;
 };
 
 // Sets the options that every TCP connection of pgweir has: no delay, keepalive.

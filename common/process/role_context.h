@@ -19,6 +19,11 @@ namespace weir::ledger {
 class Ledger;
 }
 
+namespace weir::security {
+class ReloadChannel;
+struct Settings;
+} // namespace weir::security
+
 namespace weir::process {
 
 // A listening socket, made by the parent before the first fork and shared by all children.
@@ -35,6 +40,8 @@ struct ParcelChannel {
 
 struct RoleContext {
   std::shared_ptr<const config::Config> config;
+  std::shared_ptr<const security::Settings> security; // loaded together with `config`
+  security::ReloadChannel* reloads = nullptr;         // see security::reload()
   // of `config`: a role that was forked behind a newer one has missed its SIGHUP
   std::uint64_t config_generation = 0;
   // the one shared segment; write only the parts that your role owns
