@@ -41,7 +41,7 @@ void put_text(ByteWriter& writer, std::string_view text) {
 void put_socket(ByteWriter& writer, char kind, const SocketFacts& s) {
   writer.u8(static_cast<std::uint8_t>(kind));
   for (const std::string* text : {&s.database, &s.user, &s.replication, &s.address,
-                                  &s.local_address, &s.application_name, &s.held_for})
+                                  &s.local_address, &s.application_name, &s.held_for, &s.tls})
     put_text(writer, *text);
   writer.u8(static_cast<std::uint8_t>(s.state)).u8(s.close_needed ? 1 : 0);
   for (const std::int32_t value :
@@ -56,7 +56,7 @@ void put_socket(ByteWriter& writer, char kind, const SocketFacts& s) {
 SocketFacts socket(ByteReader& reader) {
   SocketFacts s;
   for (std::string* text : {&s.database, &s.user, &s.replication, &s.address, &s.local_address,
-                            &s.application_name, &s.held_for})
+                            &s.application_name, &s.held_for, &s.tls})
     *text = reader.cstring();
   s.state = static_cast<SocketState>(
       std::min(reader.u8(), static_cast<std::uint8_t>(SocketState::BeingCanceled)));

@@ -51,6 +51,7 @@ struct SocketFacts {
   std::int32_t node = -1;    // -1: none
   std::string held_for;      // of a client that holds server connections: why; else empty
   std::int64_t held_us = -1; // since when; -1: it holds none
+  std::string tls{};         // TlsSession::description(); empty for a plain socket
 };
 
 enum class PoolCount : std::uint8_t {

@@ -67,7 +67,7 @@ Rowset show_sockets(const std::vector<SocketFacts>& sockets, bool clients) {
                            pointer(s.self),
                            pointer(s.link),
                            std::to_string(s.remote_pid),
-                           "",
+                           s.tls,
                            s.application_name,
                            std::to_string(s.prepared_statements),
                            std::to_string(s.id),
