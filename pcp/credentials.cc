@@ -1,9 +1,9 @@
 #include "pcp/credentials.h"
 
-#include <algorithm>
 #include <cstddef>
 
 #include "common/auth/md5_password.h"
+#include "common/base/text_lines.h"
 
 namespace weir::pcp {
 namespace {
@@ -28,12 +28,8 @@ std::optional<std::string> without_prefix(const std::optional<std::string>& hash
 } // namespace
 
 std::optional<std::string> stored_hash(std::string_view text, std::string_view user) {
-  while (!text.empty()) {
-    const std::size_t end = std::min(text.find('\n'), text.size());
-    std::string_view line = text.substr(0, end);
-    text.remove_prefix(std::min(end + 1, text.size()));
-    while (!line.empty() && (line.back() == '\r' || line.back() == ' ' || line.back() == '\t'))
-      line.remove_suffix(1);
+  for (std::string_view line : text_lines(text)) {
+    line = without_trailing_blanks(line);
     const std::size_t colon = line.rfind(':');
     if (line.starts_with('#') || colon == std::string_view::npos || line.substr(0, colon) != user)
       continue;

@@ -9,7 +9,11 @@
 
 namespace weir::auth {
 
-// TEXT is what stands behind "AES" in a file, KEY the first line of the key file.
+// TEXT is what stands behind "AES" in a file, KEY the first line of the key file. A byte
+// order mark, trailing blanks or a carriage return may or may not have been part of the key at
+// encryption; both work.
 Result<std::string> decrypt_aes_password(std::string_view text, std::string_view key);
+// The text that follows "AES" in a file.
+Result<std::string> encrypt_aes_password(std::string_view password, std::string_view key);
 
 } // namespace weir::auth

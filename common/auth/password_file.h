@@ -24,7 +24,7 @@ struct PasswordFile {
   std::map<std::string, Entry, std::less<>> users;
   std::vector<std::string> warnings; // "file:line: cause", without secrets
 
-  // The user's last usable secret, or null.
+  // The user's last non-empty secret; null if there is none or it cannot be decrypted.
   const Secret* find(std::string_view user) const;
   // An unquoted clear-text password that is followed by blanks is ambiguous. find() returns it
   // without them; this returns it with them, to try if a server refuses the former. Otherwise null.

@@ -7,34 +7,42 @@
 
 #include "common/auth/verifier.h"
 #include "common/base/sqlstate.h"
-#include "common/config/userlist.h"
 
 namespace weir::auth {
 namespace {
 
-Result<std::string> clear_text(const std::string& stored, std::string_view key,
-                               std::string_view where) {
-  const auto secret = Secret::parse(stored, key);
-  if (secret && secret->kind() == Secret::Kind::Plain) return secret->plain();
-  return fail(make_error(
-      sqlstate::kInvalidParameterValue,
-      fmt::format("in {} it {}", where,
-                  secret ? "is a hash" : "cannot be read: " + secret.error().one_line())));
+tl::unexpected<Error> unusable_password(std::string_view where, std::string_view why) {
+  return fail(make_error(sqlstate::kInvalidParameterValue, fmt::format("in {} it {}", where, why)));
+}
+
+Result<std::string> clear_text(const Secret& secret, std::string_view where) {
+  if (secret.kind() != Secret::Kind::Plain) return unusable_password(where, "is a hash");
+  return secret.plain();
 }
 
 } // namespace
 
 Result<std::string> service_password(const config::Config& config, const std::string& user,
                                      const std::string& own, std::string_view key) {
-  if (!own.empty()) return clear_text(own, key, "the configuration");
-  if (user.empty() || config.pool_passwd.empty()) return std::string();
   std::ifstream file(config.resolve_path(config.pool_passwd));
   std::ostringstream text;
   if (file) text << file.rdbuf();
-  for (const auto& [name, secret] : config::parse_userlist(text.str()).users) {
-    if (name == user) return clear_text(secret, key, config.pool_passwd);
+  const auto parsed = parse_password_file(config.pool_passwd, text.str(), key);
+  return parsed ? service_password(*parsed, user, own, key) : fail(parsed.error());
+}
+
+Result<std::string> service_password(const PasswordFile& file, const std::string& user,
+                                     const std::string& own, std::string_view key) {
+  if (!own.empty()) {
+    const auto secret = Secret::parse(own, key);
+    if (secret) return clear_text(*secret, "the configuration");
+    return unusable_password("the configuration", "cannot be read: " + secret.error().one_line());
   }
-  return std::string();
+  const auto found = file.users.find(user);
+  if (user.empty() || found == file.users.end()) return std::string();
+  const PasswordFile::Entry& entry = found->second;
+  if (!entry.error.empty()) return unusable_password(file.path, "cannot be read: " + entry.error);
+  return entry.secret ? clear_text(*entry.secret, file.path) : std::string();
 }
 
 } // namespace weir::auth

@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "common/auth/password_file.h"
 #include "common/base/result.h"
 #include "common/config/config.h"
 
@@ -13,6 +14,9 @@ namespace weir::auth {
 // decrypts AES secrets. An error: there is one that cannot be sent, since it is a hash or cannot be
 // decrypted; it says where it stands.
 Result<std::string> service_password(const config::Config& config, const std::string& user,
+                                     const std::string& own, std::string_view key);
+// The same from a file that is already loaded; does no I/O.
+Result<std::string> service_password(const PasswordFile& file, const std::string& user,
                                      const std::string& own, std::string_view key);
 
 } // namespace weir::auth

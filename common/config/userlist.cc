@@ -1,5 +1,7 @@
 #include "common/config/userlist.h"
 
+#include "common/base/text_lines.h"
+
 namespace weir::config {
 namespace {
 
@@ -24,24 +26,26 @@ bool read_quoted(std::string_view& line, std::string& out) {
 UserList parse_userlist(std::string_view text) {
   UserList list;
   int number = 0;
-  while (!text.empty()) {
-    const std::size_t end = text.find('\n');
-    std::string_view line = text.substr(0, end);
-    text = end == std::string_view::npos ? std::string_view() : text.substr(end + 1);
+  for (std::string_view line : text_lines(text)) {
     ++number;
-    if (!line.empty() && line.back() == '\r') line.remove_suffix(1);
+    if (line.find('\0') == std::string_view::npos &&
+        without_trailing_blanks(line).find('\r') != std::string_view::npos)
+      list.errors.push_back(
+          {number, "the line contains a carriage return; end lines with LF or CRLF"});
     const std::size_t first = line.find_first_not_of(" \t");
     if (first == std::string_view::npos) continue;
     // blanks belong to the name in the form user:secret
     if (line[first] == '"') line.remove_prefix(first);
     if (line.front() == '#' || line.front() == ';') continue;
     if (line.find('\0') != std::string_view::npos || line.size() > 65536) {
-      list.errors.push_back({number, "the line is too long or has a NUL in it"});
+      list.errors.push_back(
+          {number, "the line is too long or has a NUL in it; save the file as UTF-8"});
       continue;
     }
     std::string user;
     std::string secret;
-    if (line.front() == '"') {
+    const bool quoted = line.front() == '"';
+    if (quoted) {
       bool good = read_quoted(line, user);
       while (!line.empty() && (line.front() == ' ' || line.front() == '\t')) line.remove_prefix(1);
       good = good && read_quoted(line, secret);
@@ -61,6 +65,7 @@ UserList parse_userlist(std::string_view text) {
       user = line.substr(0, colon);
       secret = line.substr(colon + 1);
     }
+    list.entries.push_back({number, user, secret, quoted});
     if (secret.empty()) continue; // such a user cannot log in by password
     list.users.emplace_back(std::move(user), std::move(secret));
   }

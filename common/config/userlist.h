@@ -13,7 +13,14 @@ struct UserListError {
   int line = 0;
   std::string message;
 };
+struct UserListEntry {
+  int line = 0;
+  std::string user;
+  std::string secret; // may be empty; includes trailing blanks
+  bool quoted = false;
+};
 struct UserList {
+  std::vector<UserListEntry> entries; // in the order of the file
   // in the order of the file; a later line replaces an earlier
   std::vector<std::pair<std::string, std::string>> users;
   std::vector<UserListError> errors;

@@ -1,6 +1,6 @@
 #include "pcp/client/pass_file.h"
 
-#include <algorithm>
+#include "common/base/text_lines.h"
 
 namespace weir::pcp {
 namespace {
@@ -37,11 +37,7 @@ bool fits(const std::optional<std::string>& field, std::string_view value) {
 std::optional<std::string> password_in(std::string_view text, std::string_view host, int port,
                                        std::string_view user) {
   const std::string port_text = std::to_string(port);
-  while (!text.empty()) {
-    const std::size_t end = std::min(text.find('\n'), text.size());
-    std::string_view line = text.substr(0, end);
-    text.remove_prefix(std::min(end + 1, text.size()));
-    if (line.ends_with('\r')) line.remove_suffix(1);
+  for (std::string_view line : text_lines(text)) {
     if (line.starts_with('#')) continue;
     // All three are taken off in any case.
     const bool host_fits = fits(take_field(line), host);

@@ -10,7 +10,8 @@
 
 namespace weir::pcp {
 
-// Of the first line that fits. HOST: "localhost" by a Unix socket.
+// Of the first line that fits. HOST: "localhost" by a Unix socket. Trailing blanks are kept,
+// because only the server knows whether they belong to the password.
 std::optional<std::string> password_in(std::string_view text, std::string_view host, int port,
                                        std::string_view user);
 
