@@ -58,10 +58,13 @@ int check_config(weir::config::LoadOutcome outcome) {
 
 int run(std::shared_ptr<const weir::config::Config> config,
         const weir::config::LoadOutcome& outcome, const Options& options) {
+  const auto key = weir::parent::read_password_key(options.key_file);
+  if (!key) {
+    std::fprintf(stderr, "pgweir: %s\n", key.error().one_line().c_str());
+    return 1;
+  }
   const int ready_pipe = options.foreground ? -1 : weir::parent::daemonize();
-  weir::parent::Server server(std::move(config), ready_pipe,
-                              weir::parent::read_password_key(options.key_file),
-                              options.discard_status);
+  weir::parent::Server server(std::move(config), ready_pipe, *key, options.discard_status);
   if (const weir::Status prepared = server.prepare(); !prepared) {
     std::fprintf(stderr, "pgweir: %s\n", prepared.error().one_line().c_str());
     return 1;

@@ -1,17 +1,29 @@
 #include "parent/password_key.h"
 
+#include <unistd.h>
+
+#include <cerrno>
 #include <cstdlib>
+#include <cstring>
 #include <fstream>
+
+#include "common/base/sqlstate.h"
+#include "common/base/text_lines.h"
 
 namespace weir::parent {
 namespace {
 
 constexpr std::size_t kMaxKey = 4096;
 
-std::string first_line(const std::string& file) {
+Result<std::string> first_line(const std::string& file) {
   std::ifstream in(file);
   std::string line(kMaxKey, '\0');
   in.read(line.data(), static_cast<std::streamsize>(line.size()));
+  if (in.bad() || (!in.is_open() && errno != ENOENT)) {
+    const std::string cause = std::strerror(errno);
+    return fail(make_error(sqlstate::kInvalidParameterValue,
+                           "could not read key file \"" + file + "\": " + cause));
+  }
   line.resize(static_cast<std::size_t>(in.gcount()));
   line = line.substr(0, line.find('\n'));
   if (!line.empty() && line.back() == '\r') line.pop_back();
@@ -27,18 +39,22 @@ std::string variable(const char* name) {
 
 bool is_list_of_users(const std::string& file) {
   std::ifstream in(file);
-  for (std::string line; std::getline(in, line);) {
+  for (std::string raw; std::getline(in, raw);) {
+    const std::string_view line = without_trailing_blanks(without_bom(raw));
     if (line.empty() || line.front() == '#' || line.front() == ';') continue;
     return line.find(':') != std::string::npos || line.front() == '"';
   }
   return false;
 }
 
-std::string read_password_key(const std::string& file) {
+Result<std::string> read_password_key(const std::string& file) {
   std::string path = file;
   if (path.empty()) path = variable("PGPOOLKEYFILE");
-  if (path.empty() && !variable("HOME").empty()) path = variable("HOME") + "/.pgpoolkey";
-  return path.empty() ? std::string() : first_line(path);
+  if (!path.empty()) return first_line(path);
+  // After su or sudo, HOME may name a directory that this user cannot enter.
+  path = variable("HOME") + "/.pgpoolkey";
+  if (variable("HOME").empty() || ::access(path.c_str(), F_OK) != 0) return std::string();
+  return first_line(path);
 }
 
 } // namespace weir::parent

@@ -5,6 +5,8 @@
 #include <string>
 #include <string_view>
 
+#include "common/base/result.h"
+
 namespace weir::parent {
 
 // FILE holds users and their secrets, as pool_passwd does, and not a key. False if it cannot be
@@ -12,7 +14,7 @@ namespace weir::parent {
 bool is_list_of_users(const std::string& file);
 
 // FILE: of -k, empty if it was not given. Empty: there is no key, which is an error once a secret
-// needs one.
-std::string read_password_key(const std::string& file);
+// needs one. A file that exists but cannot be read is an error.
+Result<std::string> read_password_key(const std::string& file);
 
 } // namespace weir::parent

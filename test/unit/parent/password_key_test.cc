@@ -49,7 +49,7 @@ TEST(PasswordKey, TheFirstLine) {
 
 TEST(PasswordKey, ALineWithoutEndIsCut) {
   const ScratchDirectory scratch;
-  EXPECT_EQ(read_password_key(scratch.write("key", std::string(1U << 20U, 'k'))).size(), 4096U);
+  EXPECT_EQ(read_password_key(scratch.write("key", std::string(1U << 20U, 'k')))->size(), 4096U);
 }
 
 TEST(PasswordKey, WhereItIsLookedFor) {
@@ -90,6 +90,14 @@ TEST(PasswordKey, NoKeyAtAll) {
   EXPECT_EQ(read_password_key(""), "");
 }
 
+TEST(PasswordKey, UnreadableFileIsAnError) {
+  const ScratchDirectory scratch;
+  const auto key = read_password_key(scratch.path(""));
+  ASSERT_FALSE(key);
+  EXPECT_EQ(key.error().message,
+            "could not read key file \"" + scratch.path("") + "\": Is a directory");
+}
+
 TEST(PasswordKey, ListsOfUsers) {
   struct Row {
     const char* text;
@@ -100,7 +108,8 @@ TEST(PasswordKey, ListsOfUsers) {
        {Row{"alice:md5abc\n", true}, Row{"# users\n\nalice:TEXTx\n", true},
         Row{"; users\n\"alice\" \"secret\"\n", true}, Row{"\"alice\" \"secret\"\n", true},
         Row{"key\n", false}, Row{"key\nalice:md5abc\n", false}, Row{"", false},
-        Row{"# nothing\n", false}, Row{"\n\n", false}}) {
+        Row{"\xEF\xBB\xBF# users\r\n \t\r\nalice:x\r\n", true}, Row{"# nothing\n", false},
+        Row{"\n\n", false}}) {
     EXPECT_EQ(is_list_of_users(scratch.write("file", row.text)), row.users) << row.text;
   }
   EXPECT_FALSE(is_list_of_users(scratch.path("none")));
