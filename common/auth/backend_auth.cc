@@ -36,14 +36,17 @@ std::string_view what_there_is(const std::optional<Secret>& secret) {
 
 } // namespace
 
-BackendAuth::BackendAuth(std::string user, std::optional<Secret> secret, KeyCache& cache)
-    : user_(std::move(user)), secret_(std::move(secret)), cache_(cache) {}
+BackendAuth::BackendAuth(std::string user, std::optional<Secret> secret, KeyCache& cache,
+                         std::string channel_binding)
+    : user_(std::move(user)), secret_(std::move(secret)), cache_(cache),
+      channel_binding_(std::move(channel_binding)) {}
 
 tl::unexpected<Error> BackendAuth::unfit(std::string_view asked) const {
   return fail(make_fatal(
       sqlstate::kInvalidPassword, "cannot log in to the server as user \"" + user_ + "\"",
       "The server asks for " + std::string(asked) + "; " + std::string(what_there_is(secret_)),
-      "Put the password into the file of pool_passwd, or set allow_clear_text_frontend_auth = on."));
+      "Put the password into the file of pool_passwd, set auth_user to look it up with "
+      "auth_query, or set allow_clear_text_frontend_auth = on."));
 }
 
 Result<std::string> BackendAuth::step(const wire::Authentication& request) {
@@ -112,8 +115,11 @@ Result<std::string> BackendAuth::sasl(const wire::Authentication& request) {
   std::string out;
   if (request.code == kSasl) {
     asked_ = AskedMethod::Scram;
-    if (std::find(request.mechanisms.begin(), request.mechanisms.end(), kScramMechanism) ==
-        request.mechanisms.end()) {
+    const auto offered = [&](std::string_view name) {
+      return std::count(request.mechanisms.begin(), request.mechanisms.end(), name) > 0;
+    };
+    const bool plus = !channel_binding_.empty() && offered(kScramPlusMechanism);
+    if (!plus && !offered(kScramMechanism)) {
       return fail(make_fatal(sqlstate::kFeatureNotSupported,
                              "none of the server's SASL authentication mechanisms are supported"));
     }
@@ -121,9 +127,10 @@ Result<std::string> BackendAuth::sasl(const wire::Authentication& request) {
         secret_ && (secret_->kind() == Secret::Kind::Plain ||
                     (secret_->kind() == Secret::Kind::Scram && !secret_->client_key().empty()));
     if (!fits) return unfit("a SCRAM-SHA-256 password");
-    scram_ = std::make_unique<ScramClient>(*secret_, cache_);
+    scram_ = std::make_unique<ScramClient>(*secret_, cache_, std::move(channel_binding_));
+    if (!plus) scram_->binding_not_offered();
     phase_ = Phase::Proving;
-    wire::encode_sasl_initial(out, kScramMechanism, scram_->first());
+    wire::encode_sasl_initial(out, plus ? kScramPlusMechanism : kScramMechanism, scram_->first());
     return out;
   }
   if (phase_ != Phase::Proving) return out_of_turn();

@@ -20,8 +20,10 @@ enum class AskedMethod : std::uint8_t { Unknown, Trust, Cleartext, Md5, Scram };
 
 class BackendAuth {
 public:
-  // CACHE outlives it.
-  BackendAuth(std::string user, std::optional<Secret> secret, KeyCache& cache);
+  // CACHE outlives it. `channel_binding` is the tls-server-end-point hash of the server's
+  // certificate; empty without TLS.
+  BackendAuth(std::string user, std::optional<Secret> secret, KeyCache& cache,
+              std::string channel_binding = {});
   // The bytes to send, perhaps none. An error is FATAL and names the user, what was asked, and what
   // is missing; asked() is set then, too. A server that asks twice, or says Ok in the middle of
   // SCRAM, is an error.
@@ -43,6 +45,7 @@ private:
   std::string user_;
   std::optional<Secret> secret_;
   KeyCache& cache_;
+  std::string channel_binding_;
   std::unique_ptr<ScramClient> scram_;
   AskedMethod asked_ = AskedMethod::Unknown;
   Phase phase_ = Phase::Start;

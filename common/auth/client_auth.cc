@@ -53,8 +53,14 @@ Method method_for(AskedMethod asked, const std::optional<Secret>& secret) {
 }
 
 ClientAuth::ClientAuth(Method method, std::string user, std::optional<Secret> secret,
-                       KeyCache& cache)
-    : method_(method), user_(std::move(user)), secret_(std::move(secret)), cache_(cache) {}
+                       KeyCache& cache, std::string channel_binding)
+    : method_(method), user_(std::move(user)), secret_(std::move(secret)), cache_(cache),
+      channel_binding_(std::move(channel_binding)) {}
+
+void ClientAuth::also_accept(const Secret& plain) {
+  if (secret_ && secret_->kind() == Secret::Kind::Plain && plain.kind() == Secret::Kind::Plain)
+    alternative_ = plain.plain();
+}
 
 std::string ClientAuth::begin() {
   state_ = State::Asked;
@@ -66,8 +72,9 @@ std::string ClientAuth::begin() {
     wire::encode_authentication_md5(out, salt_);
     break;
   case Method::ScramSha256: {
-    const std::string_view mechanisms[] = {kScramMechanism};
-    wire::encode_authentication_sasl(out, mechanisms);
+    const std::string_view mechanisms[] = {kScramPlusMechanism, kScramMechanism};
+    wire::encode_authentication_sasl(
+        out, std::span(mechanisms).subspan(channel_binding_.empty() ? 1 : 0));
     break;
   }
   }
@@ -95,6 +102,7 @@ ClientAuthStep ClientAuth::step(Bytes body) {
 
 // Whether PASSWORD is the one of the secret, which there is.
 bool ClientAuth::takes(const std::string& password) {
+  if (!alternative_.empty() && same_secret(sha256(alternative_), sha256(password))) return true;
   switch (secret_->kind()) {
   case Secret::Kind::Plain: return same_secret(sha256(secret_->plain()), sha256(password));
   case Secret::Kind::Md5: {
@@ -130,14 +138,22 @@ ClientAuthStep ClientAuth::md5(Bytes body) {
   std::optional<std::string> hash;
   if (secret_ && secret_->kind() == Secret::Kind::Md5) hash = secret_->md5_hash();
   if (secret_ && secret_->kind() == Secret::Kind::Plain) hash = md5_hash(secret_->plain(), user_);
-  const auto expected = hash ? md5_response(*hash, as_text(salt_)) : std::nullopt;
-  return expected && same_secret(*expected, *response) ? accept() : wrong_password();
+  const auto proves = [&](const std::optional<std::string>& stored) {
+    const auto expected = stored ? md5_response(*stored, as_text(salt_)) : std::nullopt;
+    return expected && same_secret(*expected, *response);
+  };
+  if (proves(hash)) return accept();
+  if (alternative_.empty() || !proves(md5_hash(alternative_, user_))) return wrong_password();
+  ClientAuthStep step = accept();
+  step.clear_text = alternative_;
+  return step;
 }
 
 ClientAuthStep ClientAuth::scram_initial(Bytes body) {
   const auto initial = wire::parse_sasl_initial(body);
   if (!initial) return violation("invalid SASLInitialResponse message");
-  if (initial->mechanism != kScramMechanism) {
+  selected_plus_ = !channel_binding_.empty() && initial->mechanism == kScramPlusMechanism;
+  if (!selected_plus_ && initial->mechanism != kScramMechanism) {
     return violation("client selected an invalid SASL authentication mechanism");
   }
   if (initial->data) return scram_first(*initial->data);
@@ -146,13 +162,20 @@ ClientAuthStep ClientAuth::scram_initial(Bytes body) {
 }
 
 ClientAuthStep ClientAuth::scram_first(std::string_view message) {
-  if (secret_ && secret_->kind() == Secret::Kind::Scram) {
-    scram_ = std::make_unique<ScramServer>(secret_->scram(), false);
-  } else if (secret_ && secret_->kind() == Secret::Kind::Plain) {
-    scram_ = std::make_unique<ScramServer>(cache_.verifier(user_, secret_->plain()), false);
+  if (!channel_binding_.empty() && selected_plus_ != message.starts_with('p'))
+    return violation("the SCRAM channel-binding flag does not match the selected mechanism");
+  const bool mock = !secret_ || secret_->kind() == Secret::Kind::Md5;
+  ScramVerifier verifier;
+  if (mock) {
+    verifier = cache_.mock(user_);
+  } else if (secret_->kind() == Secret::Kind::Plain) {
+    verifier = cache_.verifier(user_, secret_->plain());
   } else {
-    scram_ = std::make_unique<ScramServer>(cache_.mock(user_), true);
+    verifier = secret_->scram();
   }
+  scram_ = std::make_unique<ScramServer>(std::move(verifier), mock, scram_nonce(),
+                                         std::move(channel_binding_));
+  if (!alternative_.empty()) scram_->also_accept(cache_.verifier(user_, alternative_));
   const Result<std::string> answer = scram_->first(message);
   if (!answer) return refuse(answer.error());
   state_ = State::Challenged;
@@ -168,6 +191,7 @@ ClientAuthStep ClientAuth::scram_final(std::string_view message) {
   wire::encode_authentication_sasl_final(out, *answer);
   ClientAuthStep step = accept(std::move(out));
   if (secret_->kind() == Secret::Kind::Scram) step.client_key = scram_->client_key();
+  if (scram_->used_alternative()) step.clear_text = alternative_;
   return step;
 }
 

@@ -38,8 +38,13 @@ struct ClientAuthStep {
 
 class ClientAuth {
 public:
-  // CACHE outlives it.
-  ClientAuth(Method method, std::string user, std::optional<Secret> secret, KeyCache& cache);
+  // CACHE outlives it. `channel_binding` is the tls-server-end-point hash of the certificate that
+  // the client saw; if it is not empty, SCRAM-SHA-256-PLUS is offered.
+  ClientAuth(Method method, std::string user, std::optional<Secret> secret, KeyCache& cache,
+             std::string channel_binding = {});
+  // A second spelling of a clear-text secret (PasswordFile::find_untrimmed). If the client proves
+  // that one, by any method, the step reports it in clear_text. Call before step().
+  void also_accept(const Secret& plain);
   // The first request.
   std::string begin();
   // The body of a message 'p', after begin(). After Accept or Refuse every further message is
@@ -60,7 +65,10 @@ private:
   Method method_;
   std::string user_;
   std::optional<Secret> secret_;
+  std::string alternative_;
   KeyCache& cache_;
+  std::string channel_binding_;
+  bool selected_plus_ = false;
   State state_ = State::Start;
   std::array<std::byte, 4> salt_{};
   std::unique_ptr<ScramServer> scram_;

@@ -46,14 +46,14 @@ bool KeyCache::matches(const std::string& password, const ScramVerifier& verifie
 
 ScramVerifier KeyCache::verifier(const std::string& user, const std::string& password) {
   std::string salt = salt_for(user);
-  const Keys& derived = keys(password, salt, kScramIterations);
-  return {kScramIterations, std::move(salt), derived.stored_key, derived.server_key};
+  const Keys& derived = keys(password, salt, iterations_);
+  return {iterations_, std::move(salt), derived.stored_key, derived.server_key};
 }
 
 ScramVerifier KeyCache::mock(std::string_view user) const {
   // Nobody knows a text whose hash is this stored key.
   const std::string nothing = hmac_sha256(seed_, "no key: " + std::string(user));
-  return {kScramIterations, salt_for(user), nothing, nothing};
+  return {iterations_, salt_for(user), nothing, nothing};
 }
 
 } // namespace weir::auth

@@ -34,6 +34,9 @@ public:
   // A verifier that looks like that of an existing user and takes no password.
   ScramVerifier mock(std::string_view user) const;
 
+  // The iteration count of verifier() and mock(); at least 1.
+  void set_iterations(int iterations) { iterations_ = iterations; }
+
   std::size_t size() const { return keys_.size(); }
 
 private:
@@ -43,6 +46,7 @@ private:
 
   static constexpr std::size_t kLimit = 10000;
   std::string seed_;
+  int iterations_ = kScramIterations;
   std::map<std::string, Keys> keys_;
 };
 

@@ -12,6 +12,8 @@
 namespace weir::auth {
 
 inline constexpr std::string_view kScramMechanism = "SCRAM-SHA-256";
+inline constexpr std::string_view kScramPlusMechanism = "SCRAM-SHA-256-PLUS";
+inline constexpr std::string_view kScramBindingHeader = "p=tls-server-end-point,,";
 inline constexpr std::size_t kScramKeySize = 32;
 inline constexpr std::size_t kScramSaltSize = 16;
 inline constexpr int kScramIterations = 4096; // of what pgweir derives itself

@@ -26,11 +26,18 @@ std::optional<int> iterations_of(std::string_view text) {
 
 } // namespace
 
-ScramClient::ScramClient(Secret secret, KeyCache& cache)
-    : secret_(std::move(secret)), cache_(cache), nonce_(scram_nonce()) {}
+ScramClient::ScramClient(Secret secret, KeyCache& cache, std::string channel_binding)
+    : secret_(std::move(secret)), cache_(cache),
+      gs2_header_(channel_binding.empty() ? "n,," : kScramBindingHeader),
+      channel_binding_(std::move(channel_binding)), nonce_(scram_nonce()) {}
+
+void ScramClient::binding_not_offered() {
+  if (!channel_binding_.empty()) gs2_header_ = "y,,";
+  channel_binding_.clear();
+}
 
 std::string ScramClient::first() const {
-  return "n,,n=,r=" + nonce_;
+  return std::string(gs2_header_) + "n=,r=" + nonce_;
 }
 
 Result<std::string> ScramClient::keys_for(const std::string& salt, int iterations) {
@@ -72,7 +79,8 @@ Result<std::string> ScramClient::final(std::string_view message) {
   }
   const Result<std::string> client_key = keys_for(*salt, *iterations);
   if (!client_key) return fail(client_key.error());
-  const std::string without_proof = "c=biws,r=" + std::string(*nonce);
+  const std::string binding = base64_encode(std::string(gs2_header_) + channel_binding_);
+  const std::string without_proof = "c=" + binding + ",r=" + std::string(*nonce);
   auth_message_ = "n=,r=" + nonce_ + "," + std::string(message) + "," + without_proof;
   const std::string proof = xor_texts(*client_key, hmac_sha256(sha256(*client_key), auth_message_));
   state_ = State::Proved;

@@ -1,5 +1,4 @@
-// The client's side of a SCRAM-SHA-256 exchange as step functions: text in, text out; no sockets,
-// no channel binding.
+// The client's side of a SCRAM-SHA-256 exchange as step functions: text in, text out; no sockets.
 #pragma once
 
 #include <cstdint>
@@ -16,7 +15,11 @@ namespace weir::auth {
 // that has the same verifier. Every error ends the exchange. CACHE outlives it.
 class ScramClient {
 public:
-  ScramClient(Secret secret, KeyCache& cache);
+  // `channel_binding` is the hash of the server's certificate; empty without TLS.
+  ScramClient(Secret secret, KeyCache& cache, std::string channel_binding = {});
+  // Call before first() if the server did not offer SCRAM-SHA-256-PLUS. Over TLS the client then
+  // reports that it supports binding, which lets the server detect a downgrade.
+  void binding_not_offered();
   // client-first-message, the same each time.
   std::string first() const;
   // server-first-message -> client-final-message.
@@ -33,6 +36,8 @@ private:
   Secret secret_;
   KeyCache& cache_;
   State state_ = State::Start;
+  std::string_view gs2_header_;
+  std::string channel_binding_;
   std::string nonce_;
   std::string auth_message_;
   std::string server_key_;

@@ -11,8 +11,18 @@ namespace {
 
 // gs2-header: channel-binding flag and authorization identity, each with its comma. Its length, if
 // it is acceptable.
-Result<std::size_t> gs2_header_size(std::string_view message) {
+Result<std::size_t> gs2_header_size(std::string_view message, bool binding_offered) {
   if (message.empty()) return malformed_scram("The message is empty.");
+  if (binding_offered && message[0] == 'p') {
+    if (message.starts_with(kScramBindingHeader)) return kScramBindingHeader.size();
+    return fail(make_fatal(sqlstate::kProtocolViolation, "unsupported SCRAM channel-binding type"));
+  }
+  // The offer did not reach the client, so something in between removed it (RFC 5802, section 6).
+  if (binding_offered && message[0] == 'y') {
+    return fail(
+        make_fatal(sqlstate::kInvalidAuthorization, "SCRAM channel binding negotiation error",
+                   "The client supports SCRAM channel binding but thinks the server does not."));
+  }
   if (message[0] == 'p') {
     return fail(make_fatal(sqlstate::kProtocolViolation,
                            "client requires SCRAM channel binding, but it is not supported"));
@@ -31,14 +41,16 @@ Result<std::size_t> gs2_header_size(std::string_view message) {
 
 } // namespace
 
-ScramServer::ScramServer(ScramVerifier verifier, bool mock, std::string nonce)
-    : verifier_(std::move(verifier)), mock_(mock), nonce_(std::move(nonce)) {}
+ScramServer::ScramServer(ScramVerifier verifier, bool mock, std::string nonce,
+                         std::string channel_binding)
+    : verifier_(std::move(verifier)), mock_(mock), channel_binding_(std::move(channel_binding)),
+      nonce_(std::move(nonce)) {}
 
 Result<std::string> ScramServer::first(std::string_view message) {
   if (std::exchange(state_, State::Over) != State::Start)
     return malformed_scram("The message is out of turn.");
   if (message.size() > kMaxScramMessage) return malformed_scram("The message is too long.");
-  const Result<std::size_t> header = gs2_header_size(message);
+  const Result<std::size_t> header = gs2_header_size(message, !channel_binding_.empty());
   if (!header) return fail(header.error());
   gs2_header_ = message.substr(0, *header);
   client_first_bare_ = message.substr(*header);
@@ -68,7 +80,11 @@ Result<std::string> ScramServer::final(std::string_view message) {
   ScramAttributes attributes(message);
   const auto binding = attributes.take('c');
   if (!binding) return malformed_scram("The channel binding is missing.");
-  if (*binding != base64_encode(gs2_header_)) {
+  if (gs2_header_ == kScramBindingHeader) {
+    if (*binding != base64_encode(gs2_header_ + channel_binding_))
+      return fail(
+          make_fatal(sqlstate::kInvalidAuthorization, "SCRAM channel binding check failed"));
+  } else if (*binding != base64_encode(gs2_header_)) {
     return fail(make_fatal(sqlstate::kProtocolViolation,
                            "unexpected SCRAM channel-binding attribute in client-final-message"));
   }
@@ -96,6 +112,10 @@ Result<std::string> ScramServer::judge(std::string_view without_proof, std::stri
       client_first_bare_ + "," + server_first_ + "," + std::string(without_proof);
   std::string key = xor_texts(proof, hmac_sha256(verifier_.stored_key, auth_message));
   const bool right = same_secret(sha256(key), verifier_.stored_key);
+  if (!right && alternative_ && !used_alternative()) {
+    verifier_ = *alternative_;
+    return judge(without_proof, proof);
+  }
   if (!right || mock_) {
     return fail(make_fatal(sqlstate::kInvalidPassword, "password authentication failed"));
   }

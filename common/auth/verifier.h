@@ -45,6 +45,9 @@ public:
   void set_client_key(std::string key) { client_key_ = std::move(key); }
   const std::string& client_key() const { return client_key_; }
 
+  // Includes the client key. Not constant-time: do not use it to check a password.
+  bool operator==(const Secret&) const = default;
+
 private:
   Kind kind_ = Kind::Plain;
   std::string text_;
