@@ -11,8 +11,8 @@
 namespace weir::auth {
 
 // Runs the service's auth and account stacks. `service` is a name in /etc/pam.d or the absolute
-// path of a service file. `remote_host` is empty for a Unix socket. An empty password is refused.
-// The error (28P01) is meant for the log, not the client.
+// path of a service file. `remote_host` is empty for a Unix socket. An empty password is refused. A
+// process runs one check at a time. The error (28P01) is meant for the log, not the client.
 Status check_pam(const std::string& service, const std::string& user, const std::string& password,
                  const std::string& remote_host);
 

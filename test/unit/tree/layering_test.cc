@@ -55,7 +55,9 @@ const std::map<std::string, Rule>& rules() {
        {{"common/base", "common/config", "common/shmem"}, {}, {"bsd/", "event2/"}}},
       {"common/command", {{"common/base"}, {}, {"boost/process/v2", "boost/asio", "fmt/"}}},
       {"common/auth",
-       {{"common/base", "common/wire", "common/config"}, {}, {"openssl/", "stringprep.h", "fmt/"}}},
+       {{"common/base", "common/wire", "common/config"},
+        {},
+        {"openssl/", "stringprep.h", "fmt/", "re2/", "ldap.h", "security/"}}},
       {"common/security",
        {{"common/base", "common/config", "common/shmem", "common/command", "common/auth"},
         {},
@@ -90,7 +92,8 @@ const std::map<std::string, Rule>& rules() {
       {"pcp/client",
        {{"common/base"}, {"pcp/pcp_protocol.h", "pcp/credentials.h"}, {"fmt/", "boost/json"}}},
       {"watchdog",
-       {{"common/base", "common/config", "common/shmem", "common/process", "common/command"},
+       {{"common/base", "common/config", "common/shmem", "common/process", "common/command",
+         "common/security"},
         {},
         {"boost/json", "boost/describe", "boost/mp11", "event2/", "openssl/", "fmt/", "tl/",
          "bsd/"}}},
@@ -151,9 +154,9 @@ bool has_prefix(const std::vector<std::string>& prefixes, const std::string& tex
 // or the system's.
 bool is_third_party(const std::string& header) {
   static const std::vector<std::string> known{
-      "event2/",    "liburing.h", "openssl/",    "fmt/",     "tl/",      "boost/",
-      "re2/",       "bsd/",       "protobuf-c/", "CLI/",     "pg_query", "stringprep.h",
-      "libpq-fe.h", "libpq/",     "spdlog/",     "pthread.h"};
+      "event2/",    "liburing.h", "openssl/",    "fmt/",   "tl/",       "boost/",
+      "re2/",       "bsd/",       "protobuf-c/", "CLI/",   "pg_query",  "stringprep.h",
+      "libpq-fe.h", "libpq/",     "spdlog/",     "ldap.h", "security/", "pthread.h"};
   return has_prefix(known, header);
 }
 
