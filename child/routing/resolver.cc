@@ -132,7 +132,7 @@ void Resolver::fill(Resolution& resolution, ContextId context) {
 void Resolver::refresh() {
   const std::uint64_t epoch = catalog_->epoch();
   if (epoch == epoch_ && resolutions_.size() <= kMaxResolutions) return;
-  resolutions_.clear();
+  forget();
   epoch_ = epoch;
 }
 
@@ -180,8 +180,10 @@ void Resolver::catalog_changed() {
   shmem::CatalogFacts::attach(worker_.context().mapping->catalog_region()).bump_epoch();
 }
 
+// A session that releases a connection can run another session from inside its own dispatch.
 void Resolver::forget() {
-  resolutions_.clear();
+  worker_.loop().destroy_later(
+      std::make_unique<decltype(resolutions_)>(std::exchange(resolutions_, {})));
 }
 
 } // namespace weir::child

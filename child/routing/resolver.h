@@ -67,7 +67,7 @@ public:
   // To be called before the texts of a batch are resolved: drops what a change of the catalogue has
   // made doubtful.
   void refresh();
-  // Lives until the next call of forget() or refresh(); unknown names are asked for, old answers
+  // Lives until the end of this turn of the event loop; unknown names are asked for, old answers
   // asked again.
   const Resolution& resolve(const FactsPtr& facts, ContextId context);
   // For facts that no other text will have: lives until the next call.

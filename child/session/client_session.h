@@ -303,6 +303,7 @@ private:
   bool takes_back_startup_midway() const;
   void use_startup_packet();
   void apply_named(const lb::NamedEffect& named);
+  void clear_route_plan();
   lb::Target route_batch(Bytes bytes);
   std::optional<Dispatch> place_batch(const lb::Target& target);
   bool opens_portal_in_block() const;

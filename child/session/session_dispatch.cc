@@ -111,10 +111,16 @@ bool ClientSession::all_local() const {
   return any;
 }
 
-lb::Target ClientSession::route_batch(Bytes bytes) {
+// The plan points into the resolver's cache, which any session may empty. It must not outlive one
+// call of dispatch().
+void ClientSession::clear_route_plan() {
   route_items_.clear();
   resolutions_.clear();
   executed_.clear();
+}
+
+lb::Target ClientSession::route_batch(Bytes bytes) {
+  clear_route_plan();
   worker_.resolver().refresh();
   bool known = true;
   const auto add = [&](const FactsPtr& facts, bool primary_pattern) {

@@ -109,14 +109,17 @@ void ClientSession::note_write(const Resolution& resolution, bool executed) {
                  : lb::counts_as_write(facts, resolution.resolved)))
     return;
   if (keeps == lb::WriteKeeps::Everything) routing_.reads_kept = true;
+  const auto begins = [](const FactsPtr& other) {
+    return other != nullptr &&
+           std::ranges::any_of(other->facts.statements, [](const parser::Statement& s) {
+             return s.kind == parser::StatementKind::Begin;
+           });
+  };
+  // After dispatch() there is no route plan, and the batch is in running_.
   const bool in_block =
       status_ != 'I' ||
-      std::any_of(resolutions_.begin(), resolutions_.end(), [](const Resolution* other) {
-        const auto& statements = other->facts->facts.statements;
-        return std::any_of(statements.begin(), statements.end(), [](const parser::Statement& s) {
-          return s.kind == parser::StatementKind::Begin;
-        });
-      });
+      (resolutions_.empty() ? std::ranges::any_of(running_, begins, &Running::facts)
+                            : begins_block());
   if (in_block) routing_.transactions_kept = true;
 }
 

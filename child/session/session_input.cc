@@ -181,6 +181,7 @@ std::size_t ClientSession::process(Bytes bytes) {
     const std::size_t length = batch_.length;
     more_follows_ = rest.size() > length;
     const Dispatch outcome = dispatch(rest.first(length));
+    clear_route_plan();
     if (std::exchange(refused_, false)) {
       batch_.clear();
       done += length;

@@ -157,8 +157,6 @@ std::optional<ClientSession::Dispatch> ClientSession::dispatch_plain(Bytes bytes
   Backend& backend = *set_.front();
   const bool by_name = batch_.items.front().what == Sent::Bind;
   if (by_name && !use_shared(backend, batch_)) return std::nullopt;
-  resolutions_.clear();
-  executed_.clear();
   if (!has_state_of_session(backend)) plan_prelude(backend);
   if (!prepare(backend)) return Dispatch::Waiting;
   deadline_.reset();

@@ -451,5 +451,34 @@ TEST_F(ProtocolTest, clients_that_vanish_while_they_are_answered) {
   });
 }
 
+// Another client's DDL empties the resolver's cache between two parts of one exchange.
+TEST(RoutePlan, is_not_used_after_another_session_changed_the_catalog) {
+  Pgweir weir(Cluster::shared(),
+              {{"pool_mode", "'transaction'"},
+               {"num_init_children", "1"},
+               {"disable_load_balance_on_write", "'trans_transaction'"}},
+              Pgweir::Unstarted{});
+  ::setenv("GLIBC_TUNABLES", "glibc.malloc.tcache_count=0:glibc.malloc.perturb=165", 1);
+  weir.start();
+  ::unsetenv("GLIBC_TUNABLES");
+  Connection other(weir.conninfo());
+  const auto change_catalog = [&] {
+    other.must("CREATE TABLE route_plan (a int); DROP TABLE route_plan");
+    other.must("SELECT v FROM plain WHERE id = 1");
+  };
+  RawClient client(weir.port());
+  client.login();
+  client.send(msg::parse("", "SELECT no_such_column") + msg::flush());
+  ASSERT_EQ(outline(client.read_to('E')), "E:42703");
+  change_catalog();
+  EXPECT_EQ(outline(client.ask(msg::sync())), "Z:I");
+
+  const std::string streamed =
+      msg::query("DELETE FROM written WHERE v = '" + std::string(3000000, 'x') + "'");
+  client.send(streamed.substr(0, streamed.size() - 10));
+  change_catalog();
+  EXPECT_EQ(outline(client.ask(streamed.substr(streamed.size() - 10))), "C:DELETE 0 Z:I");
+}
+
 } // namespace
 } // namespace weir::test
