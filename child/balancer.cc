@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <ctime>
 
-#include "child/worker.h"
+#include "child/session_table.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
@@ -29,20 +29,20 @@ std::size_t most_clients() {
   return static_cast<std::size_t>(limit.rlim_cur) / 2;
 }
 
-Balancer::Balancer(Worker& worker)
-    : worker_(worker), measured_at_(monotonic_now()), used_at_then_ns_(processor_time_ns()),
-      most_clients_(most_clients()) {}
+Balancer::Balancer(Runtime& runtime, SessionTable& sessions)
+    : runtime_(runtime), sessions_(sessions), measured_at_(monotonic_now()),
+      used_at_then_ns_(processor_time_ns()), most_clients_(most_clients()) {}
 
 void Balancer::look(Monotonic now) {
   if (!measure(now)) return;
-  read_loads(*worker_.context().mapping, now, most_clients_, loads_);
-  const Move move = choose_move(worker_.context().slot, loads_);
+  read_loads(*runtime_.context().mapping, now, most_clients_, loads_);
+  const Move move = choose_move(runtime_.context().slot, loads_);
   // Twice the same: one measurement is no load.
   const bool again = move.to >= 0 && move.to == last_.to;
   last_ = again ? Move{} : move;
   // Those that were told to go and have not had a quiet moment stay, if that is no longer the
   // advice.
-  if (again || giving_) worker_.give_clients(again ? move.to : -1, move.thousandths);
+  if (again || giving_) sessions_.migrate_share(again ? move.to : -1, move.thousandths);
   giving_ = again;
 }
 
@@ -57,7 +57,7 @@ bool Balancer::measure(Monotonic now) {
   busy_ = (busy_ + busy) / 2;
   measured_at_ = now;
   used_at_then_ns_ = used;
-  shmem::ChildRow& row = worker_.context().mapping->child_row(worker_.context().slot);
+  shmem::ChildRow& row = runtime_.context().mapping->child_row(runtime_.context().slot);
   row.busy.store(static_cast<std::uint32_t>(busy_), std::memory_order_relaxed);
   row.busy_at_ms.store(monotonic_milliseconds(now), std::memory_order_relaxed);
   return true;

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "child/placement.h"
+#include "child/runtime/runtime.h"
 #include "common/base/clock.h"
 
 namespace weir::shmem {
@@ -13,7 +14,7 @@ class Mapping;
 
 namespace weir::child {
 
-class Worker;
+class SessionTable;
 
 // How busy each child has lately said to be, into LOADS; MOST_CLIENTS that one may have.
 void read_loads(shmem::Mapping& mapping, Monotonic now, std::size_t most_clients,
@@ -23,14 +24,15 @@ std::size_t most_clients();
 
 class Balancer {
 public:
-  explicit Balancer(Worker& worker);
+  Balancer(Runtime& runtime, SessionTable& sessions);
   // Often enough: it measures not more often than four times a second.
   void look(Monotonic now);
 
 private:
   bool measure(Monotonic now);
 
-  Worker& worker_;
+  Runtime& runtime_;
+  SessionTable& sessions_;
   Monotonic measured_at_;
   std::int64_t used_at_then_ns_; // processor time
   int busy_ = 0;                 // thousandths

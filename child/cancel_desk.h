@@ -10,6 +10,7 @@
 #include <map>
 #include <memory>
 
+#include "child/backend/backend_services.h"
 #include "child/protocol/cancel_key.h"
 #include "common/base/clock.h"
 #include "common/base/random.h"
@@ -18,13 +19,13 @@
 namespace weir::child {
 
 class PeerCancels;
-class Worker;
+class SessionTable;
 
 class CancelDesk {
 public:
   // Told once: when whoever has sent the request may be told that it was taken.
   using Over = std::function<void()>;
-  explicit CancelDesk(Worker& worker);
+  CancelDesk(const BackendServices& services, SessionTable& sessions);
   ~CancelDesk();
 
   CancelKey new_key(int slot);
@@ -46,7 +47,8 @@ private:
   bool is_there(int child) const;
   bool post(int child, const shmem::CancelNote& note);
 
-  Worker& worker_;
+  const BackendServices& services_;
+  SessionTable& sessions_;
   SecretStock secrets_;
   std::unique_ptr<PeerCancels> peers_;
   std::map<std::uint32_t, Asked> asked_; // by number

@@ -11,8 +11,8 @@
 
 #include "child/runtime/shared_rows.h"
 #include "child/session/client_session.h"
+#include "child/session_table.h"
 #include "child/state/session_snapshot.h"
-#include "child/worker.h"
 #include "common/admin/console_command.h"
 #include "common/config/config.h"
 
@@ -27,12 +27,12 @@ bool wants(std::uint32_t wanted, admin::Asked what) {
 }
 
 // Numbers that no two sockets of all children have at a time.
-std::uint64_t client_number(Worker& worker, int session) {
-  return static_cast<std::uint64_t>(worker.context().slot + 1) << 32U |
+std::uint64_t client_number(const LoginServices& services, int session) {
+  return static_cast<std::uint64_t>(services.runtime.context().slot + 1) << 32U |
          static_cast<std::uint64_t>(session + 1);
 }
-std::uint64_t server_number(Worker& worker, const Backend& backend) {
-  return static_cast<std::uint64_t>(worker.context().slot + 1) << 32U | 0x80000000U |
+std::uint64_t server_number(const LoginServices& services, const Backend& backend) {
+  return static_cast<std::uint64_t>(services.runtime.context().slot + 1) << 32U | 0x80000000U |
          static_cast<std::uint64_t>(backend.row + 1);
 }
 
@@ -80,25 +80,26 @@ std::string_view replication_text(const BackendKey& key) {
 
 class Taker {
 public:
-  Taker(Worker& worker, admin::Census& into) : worker_(worker), into_(into) {
-    for (const auto& session : worker.sessions()) {
+  Taker(const LoginServices& services, const SessionTable& table, admin::Census& into)
+      : services_(services), table_(table), into_(into) {
+    for (const auto& session : table.sessions()) {
       if (session == nullptr) continue;
       for (const auto& backend : session->held()) holders_.emplace(backend.get(), session.get());
     }
   }
 
   void count_pools() {
-    for (const auto& session : worker_.sessions()) {
+    for (const auto& session : table_.sessions()) {
       if (session != nullptr) count(*session);
     }
-    worker_.sleepers().for_each([this](int, const Sleepers::Asleep& asleep) {
+    table_.sleepers().for_each([this](int, const Sleepers::Asleep& asleep) {
       if (const auto snapshot = decode_snapshot(as_bytes(asleep.bytes())))
         ++pool(snapshot->database, snapshot->user).count(PoolCount::ClActive);
     });
-    for (const Backend* backend : worker_.rows().backends()) {
+    for (const Backend* backend : services_.backend_rows.backends()) {
       if (backend != nullptr) count(*backend);
     }
-    worker_.backends().each_closing(
+    services_.backends.each_closing(
         [this](const std::string& database, const std::string& user, int closing) {
           pool(database, user).count(PoolCount::SvClosing) += closing;
         });
@@ -106,26 +107,26 @@ public:
   }
 
   void list_clients() {
-    for (const auto& session : worker_.sessions()) {
+    for (const auto& session : table_.sessions()) {
       if (session == nullptr || session->state() == ClientState::Startup ||
           session->state() == ClientState::Closing)
         continue;
       admin::SocketFacts facts = session->facts();
-      facts.self = client_number(worker_, session->slot());
+      facts.self = client_number(services_, session->slot());
       facts.child = getpid();
       if (const Backend* backend = session->linked()) {
-        facts.link = backend->row >= 0 ? server_number(worker_, *backend) : 0;
+        facts.link = backend->row >= 0 ? server_number(services_, *backend) : 0;
         facts.node = backend->node();
       }
-      name_ends(session->fd(), static_cast<std::int32_t>(worker_.config().port), facts);
+      name_ends(session->fd(), static_cast<std::int32_t>(services_.runtime.config().port), facts);
       into_.clients.push_back(std::move(facts));
     }
-    worker_.sleepers().for_each(
+    table_.sleepers().for_each(
         [this](int slot, const Sleepers::Asleep& asleep) { list_asleep(slot, asleep); });
   }
 
   void list_servers() {
-    for (const Backend* backend : worker_.rows().backends()) {
+    for (const Backend* backend : services_.backend_rows.backends()) {
       if (backend != nullptr && backend->state() != BackendState::Closing) list(*backend);
     }
   }
@@ -144,9 +145,10 @@ private:
     facts.application_name = snapshot->application_name.substr(0, 63);
     facts.prepared_statements = static_cast<std::int32_t>(snapshot->statements.size());
     facts.id = static_cast<std::int32_t>(snapshot->cancel_pid);
-    facts.self = client_number(worker_, slot);
+    facts.self = client_number(services_, slot);
     facts.child = getpid();
-    name_ends(asleep.socket.get(), static_cast<std::int32_t>(worker_.config().port), facts);
+    name_ends(asleep.socket.get(), static_cast<std::int32_t>(services_.runtime.config().port),
+              facts);
     into_.clients.push_back(std::move(facts));
   }
 
@@ -212,29 +214,31 @@ private:
     facts.state = state_of(backend);
     facts.connected_at = epoch_of(backend.connected_at);
     facts.close_needed = backend.tainted;
-    facts.self = server_number(worker_, backend);
+    facts.self = server_number(services_, backend);
     facts.remote_pid = backend.pid;
     facts.prepared_statements =
         static_cast<std::int32_t>(backend.prepared.size() + backend.shared.size());
-    facts.id =
-        static_cast<std::int32_t>((static_cast<std::uint32_t>(worker_.context().slot) << 20U |
-                                   0x80000U | static_cast<std::uint32_t>(backend.row)) +
-                                  1);
+    facts.id = static_cast<std::int32_t>(
+        (static_cast<std::uint32_t>(services_.runtime.context().slot) << 20U | 0x80000U |
+         static_cast<std::uint32_t>(backend.row)) +
+        1);
     facts.child = getpid();
     facts.node = backend.node();
     facts.requested_at = epoch_of(backend.released_at);
     if (const ClientSession* holder = holder_of(backend)) {
-      facts.link = client_number(worker_, holder->slot());
+      facts.link = client_number(services_, holder->slot());
       const admin::SocketFacts client = holder->facts();
       facts.requested_at = client.requested_at;
       facts.application_name = client.application_name;
     }
-    const shmem::Node& node = worker_.nodes().nodes.at(static_cast<std::size_t>(backend.node()));
+    const shmem::Node& node =
+        services_.cluster.nodes().nodes.at(static_cast<std::size_t>(backend.node()));
     name_ends(backend.fd(), node.port, facts);
     into_.servers.push_back(std::move(facts));
   }
 
-  Worker& worker_;
+  const LoginServices& services_;
+  const SessionTable& table_;
   admin::Census& into_;
   std::unordered_map<const Backend*, const ClientSession*> holders_;
   std::map<std::pair<std::string, std::string>, admin::PoolFacts> pools_;
@@ -242,8 +246,9 @@ private:
 
 } // namespace
 
-void take_census(Worker& worker, std::uint32_t wanted, admin::Census& into) {
-  Taker taker(worker, into);
+void take_census(const LoginServices& services, const SessionTable& table, std::uint32_t wanted,
+                 admin::Census& into) {
+  Taker taker(services, table, into);
   if (wants(wanted, admin::Asked::Pools)) taker.count_pools();
   if (wants(wanted, admin::Asked::Clients)) taker.list_clients();
   if (wants(wanted, admin::Asked::Servers)) taker.list_servers();

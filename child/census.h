@@ -4,13 +4,15 @@
 
 #include <cstdint>
 
+#include "child/login/login_services.h"
 #include "common/admin/census.h"
 
 namespace weir::child {
 
-class Worker;
+class SessionTable;
 
 // Adds what WANTED (bits of admin::Asked) names to INTO.
-void take_census(Worker& worker, std::uint32_t wanted, admin::Census& into);
+void take_census(const LoginServices& services, const SessionTable& table, std::uint32_t wanted,
+                 admin::Census& into);
 
 } // namespace weir::child

@@ -10,7 +10,7 @@
 #include "child/balancer.h"
 #include "child/pool/backend_cache.h"
 #include "child/runtime/shared_rows.h"
-#include "child/worker.h"
+#include "child/session_table.h"
 #include "common/base/log.h"
 #include "common/base/stream.h"
 #include "common/config/config.h"
@@ -44,8 +44,9 @@ std::string peer_text(const sockaddr_storage& address, int& port) {
 
 } // namespace
 
-Listener::Listener(Worker& worker) : worker_(worker), most_clients_(most_clients()) {
-  retry_.set(worker.loop(), [this] {
+Listener::Listener(const LoginServices& services, SessionTable& sessions)
+    : services_(services), sessions_(sessions), most_clients_(most_clients()) {
+  retry_.set(services.runtime.loop(), [this] {
     if (stopped_) return;
     overdue_ = true;
     accepting_ = true;
@@ -55,10 +56,10 @@ Listener::Listener(Worker& worker) : worker_(worker), most_clients_(most_clients
 
 void Listener::start() {
   stopped_ = false;
-  auto& sockets = *worker_.context().sockets;
+  auto& sockets = *services_.runtime.context().sockets;
   for (std::size_t i = 0; i < sockets.size(); ++i) {
     auto event = std::make_unique<FdEvent>();
-    event->watch_read(worker_.loop(), sockets[i].fd.get(), [this, i] { accept_from(i); });
+    event->watch_read(services_.runtime.loop(), sockets[i].fd.get(), [this, i] { accept_from(i); });
     events_.push_back(std::move(event));
   }
   accepting_ = true;
@@ -70,14 +71,15 @@ void Listener::stop() {
   events_.clear();
   // As long as one process has a socket open the kernel takes clients in whom nobody will ever
   // hear.
-  for (auto& socket : *worker_.context().sockets) socket.fd.reset();
+  for (auto& socket : *services_.runtime.context().sockets) socket.fd.reset();
 }
 
 bool Listener::may_accept() {
   pause_ = kPause;
-  if (worker_.config().pool_mode != "session") {
-    read_loads(*worker_.context().mapping, worker_.loop().now(), most_clients_, loads_);
-    const NewClient whose = whose_new_client(worker_.context().slot, loads_);
+  if (services_.runtime.config().pool_mode != "session") {
+    read_loads(*services_.runtime.context().mapping, services_.runtime.loop().now(), most_clients_,
+               loads_);
+    const NewClient whose = whose_new_client(services_.runtime.context().slot, loads_);
     if (whose == NewClient::Mine) return true;
     if (whose == NewClient::Anothers) {
       pause_ = kLongPause;
@@ -85,9 +87,9 @@ bool Listener::may_accept() {
     }
   }
   bool sibling_has_room = false;
-  const double mean = worker_.rows().siblings_mean(sibling_has_room);
-  if (worker_.backends().waiting() > 0 && sibling_has_room) return false;
-  return static_cast<double>(worker_.session_count()) <= mean;
+  const double mean = services_.rows.siblings_mean(sibling_has_room);
+  if (services_.backends.waiting() > 0 && sibling_has_room) return false;
+  return static_cast<double>(sessions_.size()) <= mean;
 }
 
 void Listener::pause(Milliseconds time) {
@@ -97,7 +99,7 @@ void Listener::pause(Milliseconds time) {
 }
 
 void Listener::exhausted(int error) {
-  if (const auto failures = failures_.happened(worker_.loop().now())) {
+  if (const auto failures = failures_.happened(services_.runtime.loop().now())) {
     log::warning("cannot accept a client: {} ({} failed attempts since this was last said)",
                  std::strerror(error), *failures);
   }
@@ -115,7 +117,7 @@ void Listener::accept_from(std::size_t index) {
   if (stopped_) return;
   if (!overdue_ && !may_accept()) return pause(pause_);
   overdue_ = false;
-  auto& socket = worker_.context().sockets->at(index);
+  auto& socket = services_.runtime.context().sockets->at(index);
   sockaddr_storage address{};
   socklen_t size = sizeof address;
   UniqueFd fd(::accept4(socket.fd.get(), reinterpret_cast<sockaddr*>(&address), &size,
@@ -128,7 +130,7 @@ void Listener::accept_from(std::size_t index) {
   }
   int port = 0;
   std::string peer = socket.is_unix ? "[local]" : peer_text(address, port);
-  worker_.accepted(std::move(fd), socket.is_unix, std::move(peer), port);
+  sessions_.add(std::move(fd), std::move(peer), port);
 }
 
 } // namespace weir::child

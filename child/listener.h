@@ -5,17 +5,18 @@
 #include <memory>
 #include <vector>
 
+#include "child/login/login_services.h"
 #include "child/placement.h"
 #include "common/base/event.h"
 #include "common/base/spaced_reports.h"
 
 namespace weir::child {
 
-class Worker;
+class SessionTable;
 
 class Listener {
 public:
-  explicit Listener(Worker& worker);
+  Listener(const LoginServices& services, SessionTable& sessions);
   void start();
   // For good: this process closes its copies of the sockets.
   void stop();
@@ -29,7 +30,8 @@ private:
   // The system has no descriptor or memory left for another client.
   void exhausted(int error);
 
-  Worker& worker_;
+  const LoginServices& services_;
+  SessionTable& sessions_;
   std::vector<std::unique_ptr<FdEvent>> events_;
   Timer retry_;
   std::vector<ChildLoad> loads_;

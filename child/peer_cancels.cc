@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "child/worker.h"
 #include "common/base/bytes.h"
 #include "common/base/log.h"
 #include "common/config/config.h"
@@ -24,21 +23,22 @@ std::string four_bytes(std::uint32_t value) {
 
 } // namespace
 
-PeerCancels::PeerCancels(Worker& worker) : worker_(worker), hosts_(worker.loop()) {
-  timer_.set(worker.loop(), [this] { expire(); });
+PeerCancels::PeerCancels(const BackendServices& services)
+    : services_(services), hosts_(services.runtime.loop()) {
+  timer_.set(services.runtime.loop(), [this] { expire(); });
 }
 
 std::size_t PeerCancels::limit(int peer) const {
-  const auto line = worker_.config().settings.peers.find(peer);
-  std::int64_t size = worker_.config().default_pool_size;
-  if (line != worker_.config().settings.peers.end() && line->second.pool_size)
+  const auto line = services_.runtime.config().settings.peers.find(peer);
+  std::int64_t size = services_.runtime.config().default_pool_size;
+  if (line != services_.runtime.config().settings.peers.end() && line->second.pool_size)
     size = *line->second.pool_size;
   return size > 0 ? std::min(kMaxActive, static_cast<std::size_t>(size)) : kMaxActive;
 }
 
 void PeerCancels::forward(int peer, CancelKey key, Over over) {
   Peer& target = peers_[peer];
-  Request request{key, std::move(over), worker_.loop().now()};
+  Request request{key, std::move(over), services_.runtime.loop().now()};
   if (static_cast<std::size_t>(target.active) < limit(peer)) return send(peer, std::move(request));
   if (target.waiting.size() < kMaxWaiting) {
     target.waiting.push_back(std::move(request));
@@ -50,12 +50,12 @@ void PeerCancels::forward(int peer, CancelKey key, Over over) {
 }
 
 void PeerCancels::expire() {
-  const std::chrono::seconds limit(worker_.config().cancel_wait_timeout);
+  const std::chrono::seconds limit(services_.runtime.config().cancel_wait_timeout);
   std::vector<Over> lost;
   bool more = false;
   for (auto& [peer, target] : peers_) {
     while (limit.count() > 0 && !target.waiting.empty() &&
-           worker_.loop().now() - target.waiting.front().since >= limit) {
+           services_.runtime.loop().now() - target.waiting.front().since >= limit) {
       log::info("a cancel request for peer {} is lost: it has waited for cancel_wait_timeout",
                 peer);
       lost.push_back(std::move(target.waiting.front().over));
@@ -68,10 +68,11 @@ void PeerCancels::expire() {
 }
 
 void PeerCancels::send(int peer, Request request) {
-  const auto line = worker_.config().settings.peers.find(peer);
-  if (line == worker_.config().settings.peers.end()) return request.over(); // gone while it waited
+  const auto line = services_.runtime.config().settings.peers.find(peer);
+  if (line == services_.runtime.config().settings.peers.end())
+    return request.over(); // gone while it waited
   const std::string address = hosts_.address(line->second.host.value_or(std::string()));
-  const auto port = static_cast<int>(line->second.port.value_or(worker_.config().port));
+  const auto port = static_cast<int>(line->second.port.value_or(services_.runtime.config().port));
   const auto free = std::find(requests_.begin(), requests_.end(), nullptr);
   const auto slot = static_cast<std::size_t>(free - requests_.begin());
   if (free == requests_.end()) requests_.emplace_back();
@@ -79,7 +80,7 @@ void PeerCancels::send(int peer, Request request) {
   std::unique_ptr<CancelRequest> begun;
   if (!address.empty()) {
     begun = CancelRequest::start_at(
-        worker_, address, port, static_cast<std::int32_t>(request.key.pid),
+        services_, address, port, static_cast<std::int32_t>(request.key.pid),
         four_bytes(request.key.secret),
         [this, peer, slot, over](bool delivered) { sent(peer, slot, delivered, over); });
   }
@@ -94,7 +95,7 @@ void PeerCancels::send(int peer, Request request) {
 
 void PeerCancels::sent(int peer, std::size_t slot, bool delivered, const Over& over) {
   if (!delivered) log::warning("peer {} did not take a cancel request", peer);
-  worker_.loop().destroy_later(std::move(requests_[slot]));
+  services_.runtime.loop().destroy_later(std::move(requests_[slot]));
   Peer& target = peers_[peer];
   --target.active;
   if (!target.waiting.empty()) {

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "child/backend/backend_services.h"
 #include "child/backend/cancel.h"
 #include "child/protocol/cancel_key.h"
 #include "common/base/clock.h"
@@ -18,12 +19,10 @@
 
 namespace weir::child {
 
-class Worker;
-
 class PeerCancels {
 public:
   using Over = std::function<void()>;
-  explicit PeerCancels(Worker& worker);
+  explicit PeerCancels(const BackendServices& services);
 
   // OVER is called once, perhaps before this returns: when the peer has taken the request, or it is
   // lost.
@@ -45,7 +44,7 @@ private:
   void expire();
   void sent(int peer, std::size_t slot, bool delivered, const Over& over);
 
-  Worker& worker_;
+  const BackendServices& services_;
   HostResolver hosts_;
   std::map<int, Peer> peers_;
   Timer timer_;

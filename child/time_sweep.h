@@ -3,23 +3,25 @@
 // most every 333 ms, as PgBouncer; limits are whole seconds.
 #pragma once
 
+#include "child/runtime/runtime.h"
 #include "common/base/clock.h"
 #include "common/base/event.h"
 
 namespace weir::child {
 
-class Worker;
+class SessionTable;
 
 class TimeSweep {
 public:
-  explicit TimeSweep(Worker& worker);
+  TimeSweep(Runtime& runtime, SessionTable& sessions);
   // Looks at everybody at AT, if nothing is due earlier; Monotonic::max(): there is no need to.
   void expect(Monotonic at);
 
 private:
   void sweep();
 
-  Worker& worker_;
+  Runtime& runtime_;
+  SessionTable& sessions_;
   Timer timer_;
   Monotonic next_ = Monotonic::max();
 };

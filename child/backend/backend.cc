@@ -10,9 +10,6 @@
 #include <cerrno>
 #include <cstring>
 
-#include "child/pool/leases.h"
-#include "child/runtime/shared_rows.h"
-#include "child/worker.h"
 #include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
@@ -93,40 +90,40 @@ UniqueFd connect_socket(std::string_view host, int port) {
   return fd;
 }
 
-Backend::Backend(Worker& worker, int node, BackendKey key)
-    : connected_at(worker.loop().now()), released_at(connected_at), worker_(worker), node_(node),
-      place_(worker.place(node)), key_(std::move(key)) {}
+Backend::Backend(const BackendServices& services, int node, BackendKey key)
+    : connected_at(services.runtime.loop().now()), released_at(connected_at), services_(services),
+      node_(node), place_(services.cluster.place(node)), key_(std::move(key)) {}
 
 Backend::~Backend() {
   close();
 }
 
 bool Backend::has_moved() const {
-  return place_ != worker_.place(node_);
+  return place_ != services_.cluster.place(node_);
 }
 
 bool Backend::connect(std::string_view address, int port) {
   UniqueFd fd = connect_socket(address, port);
   if (!fd.valid()) return false;
-  stream_ = std::make_unique<Stream>(worker_.loop(), std::move(fd), *this);
+  stream_ = std::make_unique<Stream>(services_.runtime.loop(), std::move(fd), *this);
   stream_->await_connect();
   return true;
 }
 
 void Backend::take_over(UniqueFd fd) {
   WEIR_CHECK(stream_ == nullptr && state_ == BackendState::Connecting);
-  stream_ = std::make_unique<Stream>(worker_.loop(), std::move(fd), *this);
+  stream_ = std::make_unique<Stream>(services_.runtime.loop(), std::move(fd), *this);
   state_ = BackendState::Busy;
-  worker_.register_backend(*this);
+  services_.backend_rows.register_backend(*this);
 }
 
 void Backend::leave_to_another() {
   WEIR_CHECK(lease < 0 && stream_ != nullptr);
   state_ = BackendState::Closing;
   std::unique_ptr<Stream> stream = std::move(stream_);
-  worker_.forget_backend(*this);
+  services_.backend_rows.forget_backend(*this);
   stream->close();
-  worker_.loop().destroy_later(std::move(stream));
+  services_.runtime.loop().destroy_later(std::move(stream));
 }
 
 void Backend::set_state(BackendState state, bool quietly) {
@@ -134,9 +131,9 @@ void Backend::set_state(BackendState state, bool quietly) {
   WEIR_CHECK(legal(state_, state));
   state_ = state;
   if (quietly) {
-    worker_.rows().note_lent(*this);
+    services_.backend_rows.note_lent(*this);
   } else {
-    worker_.publish_backend(*this);
+    services_.backend_rows.publish_backend(*this);
   }
 }
 
@@ -161,11 +158,11 @@ void Backend::close() {
 void Backend::let_go(bool over) {
   state_ = BackendState::Closing;
   std::unique_ptr<Stream> stream = std::move(stream_);
-  worker_.forget_backend(*this);
-  if (lease >= 0 && !over) return worker_.leases().close(*this, std::move(stream));
+  services_.backend_rows.forget_backend(*this);
+  if (lease >= 0 && !over) return observer->on_closing(*this, std::move(stream));
   stream->close();
-  worker_.loop().destroy_later(std::move(stream));
-  worker_.leases().ended(*this);
+  services_.runtime.loop().destroy_later(std::move(stream));
+  if (observer != nullptr) observer->on_closed(*this);
 }
 
 void Backend::lost(Error error, bool by_server) {
@@ -175,15 +172,15 @@ void Backend::lost(Error error, bool by_server) {
 }
 
 void Backend::on_readable() {
-  std::span<std::byte> scratch = worker_.scratch();
+  std::span<std::byte> scratch = services_.runtime.scratch();
   const std::size_t kept = left_over_.size();
   // no user holds back more than a message of bounded size
-  if (kept + Worker::kReadSize > scratch.size()) {
+  if (kept + Runtime::kReadSize > scratch.size()) {
     return lost(make_error(sqlstate::kProtocolViolation,
                            "the server sent a message that is too long here"));
   }
   if (kept > 0) std::memcpy(scratch.data(), left_over_.data(), kept);
-  const Stream::ReadResult got = stream_->read(scratch.subspan(kept, Worker::kReadSize));
+  const Stream::ReadResult got = stream_->read(scratch.subspan(kept, Runtime::kReadSize));
   if (got.outcome == Stream::Outcome::WouldBlock) return;
   if (got.outcome != Stream::Outcome::Data) {
     return lost(

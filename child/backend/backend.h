@@ -10,8 +10,10 @@
 #include <utility>
 #include <vector>
 
+#include "child/backend/backend_services.h"
 #include "child/protocol/reported_parameters.h"
 #include "child/protocol/result_shape.h"
+#include "child/protocol/server_statements.h"
 #include "child/state/session_state.h"
 #include "common/base/clock.h"
 #include "common/base/enum_text.h"
@@ -23,7 +25,6 @@
 namespace weir::child {
 
 class Backend;
-class Worker;
 struct BackendGroup;
 
 // What decides whether a cached connection may serve a session: rule 3 of the session rules. FIXED
@@ -67,9 +68,26 @@ enum class BackendState : std::uint8_t {
 };
 BOOST_DESCRIBE_ENUM(BackendState, Connecting, Authenticating, Idle, Busy, Resetting, Closing)
 
-class Backend final : public StreamHandler {
+// Tracks how long a connection occupies a slot on its server.
+class BackendObserver {
 public:
-  Backend(Worker& worker, int node, BackendKey key);
+  virtual void on_pid(const Backend& backend) = 0;
+  // pgweir closes the connection. The server process may live until `stream` ends.
+  virtual void on_closing(Backend& backend, std::unique_ptr<Stream> stream) = 0;
+  // The server has closed the connection.
+  virtual void on_closed(Backend& backend) = 0;
+
+protected:
+  ~BackendObserver() = default;
+};
+
+// A connecting socket to a numeric address or a socket directory; invalid with errno set if that
+// fails at once.
+UniqueFd connect_socket(std::string_view host, int port);
+
+class Backend final : public StreamHandler, public ServerStatements {
+public:
+  Backend(const BackendServices& services, int node, BackendKey key);
   ~Backend();
   Backend(const Backend&) = delete;
   Backend& operator=(const Backend&) = delete;
@@ -88,7 +106,7 @@ public:
   int node() const { return node_; }
   // The node has another address by now: whoever is there is not asked anything new.
   bool has_moved() const;
-  // What it was when this was opened (Worker::place).
+  // What it was when this was opened (Cluster::place).
   std::uint64_t place() const { return place_; }
   const BackendKey& key() const { return key_; }
   BackendState state() const { return state_; }
@@ -135,11 +153,12 @@ public:
   Monotonic connected_at;
   Monotonic released_at;
   std::uint64_t uses = 0;
-  BackendGroup* home = nullptr; // where the cache has it
-  int row = -1;                 // slot in the shared backend rows
-  bool row_is_old = false;      // what it shows is not what is
-  bool counted = false;         // among this child's connections in use
-  std::uint32_t generation = 0; // of its group's settings when it was opened
+  BackendObserver* observer = nullptr; // set for every connection that has a lease
+  BackendGroup* home = nullptr;        // where the cache has it
+  int row = -1;                        // slot in the shared backend rows
+  bool row_is_old = false;             // what it shows is not what is
+  bool counted = false;                // among this child's connections in use
+  std::uint32_t generation = 0;        // of its group's settings when it was opened
   // changes of logins (login_defaults.h) that it was opened behind, for certain
   std::uint64_t login_change = 0;
   ledger::LeaseId lease = -1; // its place in the account of all connections; -1: it needs none
@@ -153,24 +172,6 @@ public:
   // kSeveral: more than one.
   static constexpr std::uint64_t kSeveral = ~std::uint64_t{0};
   std::uint64_t drawn_by = 0;
-  // Prepared statements that exist here, by name, with the generation of the session's statement.
-  NameMap<std::uint64_t> prepared;
-  // Shared statements that exist here, by number.
-  struct SharedStatement {
-    std::uint64_t used = 0;    // when last, in uses
-    std::uint64_t catalog = 0; // the catalogue's epoch when the server was told to prepare it
-    ResultShape shape = 0;
-  };
-  boost::unordered_flat_map<std::uint64_t, SharedStatement> shared;
-  std::uint64_t shared_uses = 0;
-  // ... and those that the server may have, but that are of no use: closed before it is next given
-  // one.
-  std::vector<std::uint64_t> unusable;
-  void forget_statements() {
-    prepared.clear();
-    shared.clear();
-    unusable.clear();
-  }
   // The transaction status of the last ReadyForQuery.
   char status = 'I';
   // What the server said before it ended this connection; empty: nothing, or it has not.
@@ -186,7 +187,7 @@ private:
   void lost(Error error, bool by_server = false);
   void let_go(bool over);
 
-  Worker& worker_;
+  const BackendServices& services_;
   const int node_;
   const std::uint64_t place_;
   const BackendKey key_;

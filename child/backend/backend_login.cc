@@ -4,8 +4,6 @@
 
 #include <cstring>
 
-#include "child/pool/leases.h"
-#include "child/worker.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/backend.h"
 #include "common/wire/encode.h"
@@ -13,16 +11,19 @@
 
 namespace weir::child {
 
-BackendLogin::BackendLogin(Worker& worker, Backend& backend, std::optional<auth::Secret> secret,
-                           Done done)
-    : worker_(worker), backend_(backend), has_secret_(secret.has_value()),
-      auth_(backend.key().user, std::move(secret), worker.keys()), done_(std::move(done)) {}
+BackendLogin::BackendLogin(const BackendServices& services, Backend& backend,
+                           std::optional<auth::Secret> secret, Done done)
+    : services_(services), backend_(backend), has_secret_(secret.has_value()),
+      auth_(backend.key().user, std::move(secret), services.credentials.keys()),
+      done_(std::move(done)) {}
 
 BackendLogin::~BackendLogin() = default;
 
-void BackendLogin::start(std::string_view address, int port, Milliseconds timeout) {
+void BackendLogin::start() {
+  const Endpoint endpoint = services_.cluster.endpoint(backend_.node());
+  const Milliseconds timeout(services_.cluster.connect_timeout(backend_.node()));
   backend_.set_user(this);
-  deadline_.set(worker_.loop(), [this] {
+  deadline_.set(services_.runtime.loop(), [this] {
     LoginFailure failure;
     failure.kind = LoginFailure::Kind::Timeout;
     failure.error = make_error(sqlstate::kConnectionFailure,
@@ -31,9 +32,9 @@ void BackendLogin::start(std::string_view address, int port, Milliseconds timeou
     fail(std::move(failure));
   });
   deadline_.arm(timeout.count() > 0 ? timeout : Milliseconds(10000));
-  if (backend_.connect(address, port)) return;
+  if (backend_.connect(endpoint.address, endpoint.port)) return;
   const int error = errno;
-  worker_.loop().defer([this, error, alive = std::weak_ptr<char>(alive_)] {
+  services_.runtime.loop().defer([this, error, alive = std::weak_ptr<char>(alive_)] {
     if (alive.expired()) return;
     LoginFailure failure;
     failure.error = make_error(
@@ -71,7 +72,7 @@ std::size_t BackendLogin::on_backend_bytes(Backend&, Bytes bytes) {
     const Bytes rest = bytes.subspan(taken);
     const wire::FrameHeader header = wire::peek_frame(wire::Direction::FromServer, rest);
     if (header.status == wire::FrameStatus::NeedMore) break;
-    if (header.status != wire::FrameStatus::Ok || header.total() > Worker::kReadSize) {
+    if (header.status != wire::FrameStatus::Ok || header.total() > Runtime::kReadSize) {
       break_off("does not speak the PostgreSQL protocol");
       return bytes.size();
     }
@@ -109,7 +110,7 @@ bool BackendLogin::take(char tag, Bytes body) {
     const auto key = wire::parse_backend_key_data(body);
     if (!key) return false;
     backend_.pid = key->pid;
-    worker_.leases().note_pid(backend_);
+    if (backend_.observer != nullptr) backend_.observer->on_pid(backend_);
     backend_.cancel_key = as_text(key->key);
     return true;
   }

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "child/backend/backend.h"
+#include "child/backend/backend_services.h"
 #include "common/auth/backend_auth.h"
 #include "common/base/event.h"
 
@@ -35,10 +36,11 @@ public:
   // constructor.
   using Done = std::function<void(const LoginFailure* failure)>;
 
-  BackendLogin(Worker& worker, Backend& backend, std::optional<auth::Secret> secret, Done done);
+  BackendLogin(const BackendServices& services, Backend& backend,
+               std::optional<auth::Secret> secret, Done done);
   ~BackendLogin();
   // Starts the connect to the node's address.
-  void start(std::string_view address, int port, Milliseconds timeout);
+  void start();
   auth::AskedMethod method() const { return auth_.asked(); }
 
 private:
@@ -52,7 +54,7 @@ private:
   void fail(LoginFailure failure);
   void finish(const LoginFailure* failure);
 
-  Worker& worker_;
+  const BackendServices& services_;
   Backend& backend_;
   bool has_secret_;
   auth::BackendAuth auth_;

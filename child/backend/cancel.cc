@@ -1,43 +1,42 @@
 #include "child/backend/cancel.h"
 
-#include "child/worker.h"
+#include "child/backend/backend.h"
 #include "common/wire/encode.h"
 
 namespace weir::child {
 
-std::unique_ptr<CancelRequest> CancelRequest::start(Worker& worker, int node, std::int32_t pid,
-                                                    std::string_view key, Done done) {
-  const shmem::Node& where = worker.nodes().nodes[static_cast<std::size_t>(node)];
-  const std::string_view address =
-      where.address.view().empty() ? where.hostname.view() : where.address.view();
-  UniqueFd fd = connect_socket(address, where.port);
+std::unique_ptr<CancelRequest> CancelRequest::start(const BackendServices& services, int node,
+                                                    std::int32_t pid, std::string_view key,
+                                                    Done done) {
+  const Endpoint endpoint = services.cluster.endpoint(node);
+  UniqueFd fd = connect_socket(endpoint.address, endpoint.port);
   if (!fd.valid()) return nullptr;
   std::string packet;
   wire::encode_cancel_request(packet, pid, as_bytes(key));
   return std::unique_ptr<CancelRequest>(
-      new CancelRequest(worker, std::move(fd), std::move(packet),
+      new CancelRequest(services, std::move(fd), std::move(packet),
                         [over = std::move(done)](End how) { over(how != End::InDoubt); }));
 }
 
-std::unique_ptr<CancelRequest> CancelRequest::start_at(Worker& worker, std::string_view address,
-                                                       int port, std::int32_t pid,
-                                                       std::string_view key,
+std::unique_ptr<CancelRequest> CancelRequest::start_at(const BackendServices& services,
+                                                       std::string_view address, int port,
+                                                       std::int32_t pid, std::string_view key,
                                                        std::function<void(bool)> done) {
   UniqueFd fd = connect_socket(address, port);
   if (!fd.valid()) return nullptr;
   std::string packet;
   wire::encode_cancel_request(packet, pid, as_bytes(key));
   return std::unique_ptr<CancelRequest>(
-      new CancelRequest(worker, std::move(fd), std::move(packet),
+      new CancelRequest(services, std::move(fd), std::move(packet),
                         [over = std::move(done)](End how) { over(how == End::Delivered); }));
 }
 
-CancelRequest::CancelRequest(Worker& worker, UniqueFd fd, std::string packet,
+CancelRequest::CancelRequest(const BackendServices& services, UniqueFd fd, std::string packet,
                              std::function<void(End)> done)
     : packet_(std::move(packet)), done_(std::move(done)),
-      stream_(worker.loop(), std::move(fd), *this) {
+      stream_(services.runtime.loop(), std::move(fd), *this) {
   stream_.await_connect();
-  deadline_.set(worker.loop(), [this] { finish(sent_ ? End::InDoubt : End::NotSent); });
+  deadline_.set(services.runtime.loop(), [this] { finish(sent_ ? End::InDoubt : End::NotSent); });
   deadline_.arm(std::chrono::seconds(10));
 }
 

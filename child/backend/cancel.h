@@ -8,12 +8,11 @@
 #include <memory>
 #include <string>
 
+#include "child/backend/backend_services.h"
 #include "common/base/event.h"
 #include "common/base/stream.h"
 
 namespace weir::child {
-
-class Worker;
 
 class CancelRequest final : private StreamHandler {
 public:
@@ -22,18 +21,20 @@ public:
   using Done = std::function<void(bool told)>;
   // DONE is called once: at the server's EOF, an error, or after a time limit. Null if no
   // connection could be begun.
-  static std::unique_ptr<CancelRequest> start(Worker& worker, int node, std::int32_t pid,
-                                              std::string_view key, Done done);
+  static std::unique_ptr<CancelRequest> start(const BackendServices& services, int node,
+                                              std::int32_t pid, std::string_view key, Done done);
   // ... to a numeric address or a socket directory. DELIVERED: the other side has closed the
   // connection.
-  static std::unique_ptr<CancelRequest> start_at(Worker& worker, std::string_view address, int port,
+  static std::unique_ptr<CancelRequest> start_at(const BackendServices& services,
+                                                 std::string_view address, int port,
                                                  std::int32_t pid, std::string_view key,
                                                  std::function<void(bool delivered)> done);
   ~CancelRequest() = default;
 
 private:
   enum class End : std::uint8_t { NotSent, Delivered, InDoubt };
-  CancelRequest(Worker& worker, UniqueFd fd, std::string packet, std::function<void(End)> done);
+  CancelRequest(const BackendServices& services, UniqueFd fd, std::string packet,
+                std::function<void(End)> done);
   void on_readable() override;
   void on_drained() override;
   void finish(End how);

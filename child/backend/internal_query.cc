@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "child/worker.h"
 #include "common/base/clock.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/backend.h"
@@ -11,17 +10,17 @@
 
 namespace weir::child {
 
-InternalQuery::InternalQuery(Worker& worker, Backend& backend, std::string messages,
-                             int ready_expected, Done done)
-    : worker_(worker), backend_(&backend), messages_(std::move(messages)),
+InternalQuery::InternalQuery(const BackendServices& services, Backend& backend,
+                             std::string messages, int ready_expected, Done done)
+    : services_(services), backend_(&backend), messages_(std::move(messages)),
       ready_asked_(ready_expected), ready_expected_(ready_expected),
       started_ms_(monotonic_milliseconds(monotonic_now())), done_(std::move(done)) {}
 
-InternalQuery* InternalQuery::start(Worker& worker, Backend& backend, std::string messages,
-                                    int ready_expected, Done done) {
+InternalQuery* InternalQuery::start(const BackendServices& services, Backend& backend,
+                                    std::string messages, int ready_expected, Done done) {
   // owns itself: see finish()
   auto* query =
-      new InternalQuery(worker, backend, std::move(messages), ready_expected, std::move(done));
+      new InternalQuery(services, backend, std::move(messages), ready_expected, std::move(done));
   backend.set_user(query);
   backend.resume_reading();
   backend.send(query->messages_); // a broken connection shows at the next read
@@ -32,7 +31,7 @@ void InternalQuery::abandon() {
   if (backend_ != nullptr && backend_->user() == this) backend_->set_user(nullptr);
   backend_ = nullptr;
   done_ = nullptr;
-  worker_.loop().destroy_later(std::unique_ptr<InternalQuery>(this));
+  services_.runtime.loop().destroy_later(std::unique_ptr<InternalQuery>(this));
 }
 
 std::size_t InternalQuery::on_backend_bytes(Backend& backend, Bytes bytes) {
@@ -50,7 +49,7 @@ std::size_t InternalQuery::on_backend_bytes(Backend& backend, Bytes bytes) {
     const wire::FrameHeader header = wire::peek_frame(wire::Direction::FromServer, rest);
     if (header.status == wire::FrameStatus::NeedMore ||
         (header.status == wire::FrameStatus::Ok && header.total() > rest.size() &&
-         header.total() <= Worker::kReadSize))
+         header.total() <= Runtime::kReadSize))
       break;
     if (header.status == wire::FrameStatus::Ok && header.total() > rest.size()) {
       missing_ = header.total() - rest.size();
@@ -159,7 +158,7 @@ void InternalQuery::finish() {
   if (backend_->user() == this) backend_->set_user(nullptr);
   backend_ = nullptr;
   Done done = std::move(done_);
-  worker_.loop().destroy_later(std::unique_ptr<InternalQuery>(this));
+  services_.runtime.loop().destroy_later(std::unique_ptr<InternalQuery>(this));
   if (done) done(result_);
 }
 

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "child/backend/backend.h"
+#include "child/backend/backend_services.h"
 #include "common/base/error.h"
 
 namespace weir::child {
@@ -39,14 +40,14 @@ public:
   // Becomes the backend's user until DONE is called; the object destroys itself afterwards. DONE
   // may hand the backend to another user. A query that is no longer wanted is given up with
   // abandon().
-  static InternalQuery* start(Worker& worker, Backend& backend, std::string messages,
-                              int ready_expected, Done done);
+  static InternalQuery* start(const BackendServices& services, Backend& backend,
+                              std::string messages, int ready_expected, Done done);
   // DONE will not be called; the owner must close the backend.
   void abandon();
 
 private:
-  InternalQuery(Worker& worker, Backend& backend, std::string messages, int ready_expected,
-                Done done);
+  InternalQuery(const BackendServices& services, Backend& backend, std::string messages,
+                int ready_expected, Done done);
 
   std::size_t on_backend_bytes(Backend& backend, Bytes bytes) override;
   void on_backend_drained(Backend&) override {}
@@ -56,7 +57,7 @@ private:
   bool sends_again();
   void finish();
 
-  Worker& worker_;
+  const BackendServices& services_;
   Backend* backend_;
   std::string messages_;
   int ready_asked_;

@@ -3,16 +3,16 @@
 #include <algorithm>
 #include <optional>
 
-#include "child/worker.h"
 #include "common/base/log.h"
 #include "common/config/config.h"
 
 namespace weir::child {
 
-ServiceOpening open_service_connection(Worker& worker, int node_id, const std::string& database,
+ServiceOpening open_service_connection(const BackendServices& services, int node_id,
+                                       const std::string& database,
                                        std::vector<std::pair<std::string, std::string>> parameters,
                                        ServiceConnection& connection, BackendLogin::Done done) {
-  const auto& config = worker.config();
+  const auto& config = services.runtime.config();
   const std::string& user =
       config.sr_check_user.empty() ? config.health_check_user : config.sr_check_user;
   const std::string& password =
@@ -21,8 +21,8 @@ ServiceOpening open_service_connection(Worker& worker, int node_id, const std::s
   if (user.empty()) return ServiceOpening::NoUser;
   std::optional<auth::Secret> secret;
   if (password.empty()) {
-    secret = worker.secret_of(user);
-  } else if (auto parsed = auth::Secret::parse(password, worker.context().password_key)) {
+    secret = services.credentials.find(user);
+  } else if (auto parsed = auth::Secret::parse(password, services.runtime.context().password_key)) {
     secret = std::move(*parsed);
   } else {
     log::warning("the password of the service connection cannot be used: {}",
@@ -35,13 +35,10 @@ ServiceOpening open_service_connection(Worker& worker, int node_id, const std::s
   key.fixed = std::move(parameters);
   key.fixed.emplace_back("application_name", "pgweir service");
   std::sort(key.fixed.begin(), key.fixed.end());
-  connection.backend = std::make_unique<Backend>(worker, node_id, std::move(key));
-  connection.login = std::make_unique<BackendLogin>(worker, *connection.backend, std::move(secret),
-                                                    std::move(done));
-  const shmem::Node& node = worker.nodes().nodes[static_cast<std::size_t>(node_id)];
-  const std::string_view address =
-      node.address.view().empty() ? node.hostname.view() : node.address.view();
-  connection.login->start(address, node.port, Milliseconds(worker.connect_timeout(node_id)));
+  connection.backend = std::make_unique<Backend>(services, node_id, std::move(key));
+  connection.login = std::make_unique<BackendLogin>(services, *connection.backend,
+                                                    std::move(secret), std::move(done));
+  connection.login->start();
   return ServiceOpening::Begun;
 }
 

@@ -9,6 +9,7 @@
 
 #include "child/backend/backend.h"
 #include "child/backend/backend_login.h"
+#include "child/backend/backend_services.h"
 
 namespace weir::child {
 
@@ -26,7 +27,8 @@ enum class ServiceOpening {
 
 // PARAMETERS: of the startup packet, beside application_name. DONE is told as BackendLogin does;
 // only where this has Begun.
-ServiceOpening open_service_connection(Worker& worker, int node, const std::string& database,
+ServiceOpening open_service_connection(const BackendServices& services, int node,
+                                       const std::string& database,
                                        std::vector<std::pair<std::string, std::string>> parameters,
                                        ServiceConnection& connection, BackendLogin::Done done);
 

@@ -2,7 +2,6 @@
 
 #include <charconv>
 
-#include "child/worker.h"
 #include "common/admin/process_facts.h"
 #include "common/admin/show.h"
 #include "common/base/byte_reader.h"
@@ -27,54 +26,55 @@ std::string_view hindrance(const shmem::ReplicationDelay& delay, const lb::Delay
   return {};
 }
 
-std::vector<shmem::ReplicationDelay> delays(Worker& worker) {
-  std::vector<shmem::ReplicationDelay> all(static_cast<std::size_t>(worker.nodes().count));
+std::vector<shmem::ReplicationDelay> delays(const ConsoleServices& services) {
+  std::vector<shmem::ReplicationDelay> all(
+      static_cast<std::size_t>(services.cluster.nodes().count));
   for (std::size_t id = 0; id < all.size(); ++id)
-    worker.context().mapping->observations().read_delay(static_cast<int>(id), all[id]);
+    services.runtime.context().mapping->observations().read_delay(static_cast<int>(id), all[id]);
   return all;
 }
 
-std::vector<admin::NodeFacts> node_facts(Worker& worker) {
-  const std::vector<shmem::ReplicationDelay> behind = delays(worker);
-  shmem::Mapping& mapping = *worker.context().mapping;
-  std::vector<admin::NodeFacts> facts(static_cast<std::size_t>(worker.nodes().count));
+std::vector<admin::NodeFacts> node_facts(const ConsoleServices& services) {
+  const std::vector<shmem::ReplicationDelay> behind = delays(services);
+  shmem::Mapping& mapping = *services.runtime.context().mapping;
+  std::vector<admin::NodeFacts> facts(static_cast<std::size_t>(services.cluster.nodes().count));
   for (std::size_t id = 0; id < facts.size(); ++id) {
     mapping.observations().read(static_cast<int>(id), facts[id].observation);
     facts[id].selects = mapping.selects(static_cast<int>(id));
     facts[id].delay = behind[id];
     const shmem::Observation& seen = facts[id].observation;
-    const bool primary = static_cast<int>(id) == worker.nodes().primary;
-    facts[id].connections = worker.context().ledger->leased_on(static_cast<int>(id));
+    const bool primary = static_cast<int>(id) == services.cluster.nodes().primary;
+    facts[id].connections = services.runtime.context().ledger->leased_on(static_cast<int>(id));
     if (seen.max_connections > 0) {
       facts[id].connection_limit =
           ledger::node_ceiling(seen.max_connections, seen.reserved_connections, 0,
-                               ledger::service_connections(worker.config(), primary));
+                               ledger::service_connections(services.runtime.config(), primary));
     }
     const bool standby = seen.in_recovery == 1 && !primary;
     if (standby)
-      facts[id].hindrance =
-          hindrance(behind[id], worker.policy().delay_limit(), worker.loop().now());
+      facts[id].hindrance = hindrance(behind[id], services.runtime.policy().delay_limit(),
+                                      services.runtime.loop().now());
   }
   return facts;
 }
 
-std::vector<shmem::NodeTotals> node_totals(Worker& worker) {
+std::vector<shmem::NodeTotals> node_totals(const ConsoleServices& services) {
   std::vector<shmem::NodeTotals> totals;
-  for (int id = 0; id < worker.nodes().count; ++id)
-    totals.push_back(worker.context().mapping->totals(id));
+  for (int id = 0; id < services.cluster.nodes().count; ++id)
+    totals.push_back(services.runtime.context().mapping->totals(id));
   return totals;
 }
 
-shmem::WatchdogWord watchdog_word(Worker& worker) {
+shmem::WatchdogWord watchdog_word(const ConsoleServices& services) {
   shmem::WatchdogWord word;
-  worker.context().mapping->watchdog().watchdog.read(word);
+  services.runtime.context().mapping->watchdog().watchdog.read(word);
   return word;
 }
 
-std::vector<shmem::CheckCounts> check_counts(Worker& worker) {
-  std::vector<shmem::CheckCounts> all(static_cast<std::size_t>(worker.nodes().count));
+std::vector<shmem::CheckCounts> check_counts(const ConsoleServices& services) {
+  std::vector<shmem::CheckCounts> all(static_cast<std::size_t>(services.cluster.nodes().count));
   for (std::size_t id = 0; id < all.size(); ++id)
-    worker.context().mapping->observations().read_checks(static_cast<int>(id), all[id]);
+    services.runtime.context().mapping->observations().read_checks(static_cast<int>(id), all[id]);
   return all;
 }
 
@@ -128,30 +128,35 @@ std::string binary(std::string_view text, std::uint32_t type) {
 
 } // namespace
 
-Result<admin::Rowset> run_show(Worker& worker, std::string_view name, int load_balance_node) {
+Result<admin::Rowset> run_show(const ConsoleServices& services, std::string_view name,
+                               int load_balance_node) {
   const auto command = admin::show_command(name);
   if (!command) return not_yet(name);
-  const bool streaming = worker.config().backend_clustering_mode == "streaming_replication";
+  const bool streaming =
+      services.runtime.config().backend_clustering_mode == "streaming_replication";
   switch (*command) {
   case admin::ShowCommand::Nodes:
-    return admin::show_nodes(worker.nodes(), node_facts(worker), load_balance_node, streaming,
-                             worker.policy().delay_limit().by_time() ? admin::DelayUnit::Time
-                                                                     : admin::DelayUnit::Bytes);
+    return admin::show_nodes(
+        services.cluster.nodes(), node_facts(services), load_balance_node, streaming,
+        services.runtime.policy().delay_limit().by_time() ? admin::DelayUnit::Time
+                                                          : admin::DelayUnit::Bytes);
   case admin::ShowCommand::BackendStats:
-    return admin::show_backend_stats(worker.nodes(), node_totals(worker), streaming);
+    return admin::show_backend_stats(services.cluster.nodes(), node_totals(services), streaming);
   case admin::ShowCommand::HealthCheckStats:
-    return admin::show_health_checks(worker.nodes(), check_counts(worker), streaming);
+    return admin::show_health_checks(services.cluster.nodes(), check_counts(services), streaming);
   case admin::ShowCommand::RouteStats:
-    return admin::show_route_stats(worker.nodes(), node_totals(worker), reasons(), streaming);
+    return admin::show_route_stats(services.cluster.nodes(), node_totals(services), reasons(),
+                                   streaming);
   case admin::ShowCommand::Processes:
-    return admin::show_processes(admin::process_facts(*worker.context().mapping));
+    return admin::show_processes(admin::process_facts(*services.runtime.context().mapping));
   case admin::ShowCommand::Pools:
-    return admin::show_pools(admin::process_facts(*worker.context().mapping));
+    return admin::show_pools(admin::process_facts(*services.runtime.context().mapping));
   case admin::ShowCommand::Status:
-    return admin::show_status(worker.config(), worker.nodes(), delays(worker));
+    return admin::show_status(services.runtime.config(), services.cluster.nodes(),
+                              delays(services));
   case admin::ShowCommand::Version: return admin::show_version();
   case admin::ShowCommand::Watchdog:
-    return admin::show_watchdog(worker.config(), watchdog_word(worker));
+    return admin::show_watchdog(services.runtime.config(), watchdog_word(services));
   case admin::ShowCommand::NotYet: break;
   }
   return not_yet(name);

@@ -7,14 +7,13 @@
 #include <string_view>
 #include <vector>
 
+#include "child/console/console_services.h"
 #include "common/admin/rowset.h"
 #include "common/base/bytes.h"
 #include "common/base/error.h"
 #include "common/base/result.h"
 
 namespace weir::child {
-
-class Worker;
 
 // The answer to a statement of pgweir's own: rows, or with a TAG none but that.
 struct LocalAnswer {
@@ -24,7 +23,8 @@ struct LocalAnswer {
 };
 
 // The answer to SHOW NAME for a session whose reads go to LOAD_BALANCE_NODE (-1: none drawn yet).
-Result<admin::Rowset> run_show(Worker& worker, std::string_view name, int load_balance_node);
+Result<admin::Rowset> run_show(const ConsoleServices& services, std::string_view name,
+                               int load_balance_node);
 // Its columns, for Describe; an error for what is not there yet.
 Result<std::vector<admin::Column>> describe_show(std::string_view name);
 

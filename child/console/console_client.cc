@@ -5,8 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "child/session/client_session.h"
-#include "child/worker.h"
+#include "child/console/console.h"
 #include "common/base/byte_reader.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
@@ -32,8 +31,10 @@ void put_notices(std::string& out, const LocalAnswer& answer) {
 
 } // namespace
 
-ConsoleClient::ConsoleClient(Worker& worker, ClientSession& session, ConsoleAccess access)
-    : worker_(worker), session_(session), access_(access), runner_(worker) {}
+ConsoleClient::ConsoleClient(const ConsoleServices& services, ClientConnection& session,
+                             SessionTraffic& traffic, ConsoleAccess access)
+    : services_(services), session_(session), traffic_(traffic), access_(access),
+      runner_(services) {}
 
 std::size_t ConsoleClient::take(Bytes bytes) {
   if (busy_ || bytes.empty()) return 0;
@@ -128,13 +129,13 @@ void ConsoleClient::run(const admin::ConsoleCommand& command,
     } else {
       refuse(answer.error());
     }
-    if (!taking_) session_.console_answered();
+    if (!taking_) session_.resume_input();
   });
 }
 
 void ConsoleClient::query(std::string_view text) {
   extended_ = false;
-  session_.count_console_query();
+  traffic_.count(shmem::Traffic::Queries);
   const auto command = admin::parse_console(text);
   if (!command) return refuse(command.error());
   const bool empty = command->kind == admin::ConsoleCommand::Kind::Empty;
@@ -255,7 +256,7 @@ bool ConsoleClient::execute(Bytes body) {
   }
   const std::size_t limit = message->max_rows > 0 ? static_cast<std::size_t>(message->max_rows) : 0;
   if (portal->second.answer) return send_rows(portal->second, limit), true;
-  session_.count_console_query();
+  traffic_.count(shmem::Traffic::Queries);
   // No message is taken while it runs: the portal stays.
   Portal& running = portal->second;
   run(running.command, [this, &running, limit](LocalAnswer& answer) {

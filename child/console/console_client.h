@@ -13,17 +13,18 @@
 
 #include "child/console/console.h"
 #include "child/console/console_runner.h"
+#include "child/console/console_services.h"
+#include "child/runtime/client_connection.h"
+#include "child/runtime/session_traffic.h"
 #include "common/admin/console_command.h"
 #include "common/base/bytes.h"
 
 namespace weir::child {
 
-class ClientSession;
-class Worker;
-
 class ConsoleClient {
 public:
-  ConsoleClient(Worker& worker, ClientSession& session, ConsoleAccess access);
+  ConsoleClient(const ConsoleServices& services, ClientConnection& session, SessionTraffic& traffic,
+                ConsoleAccess access);
 
   // Bytes of the client; returns how many were taken (0: more are needed, or a command is under
   // way).
@@ -54,8 +55,9 @@ private:
   void refuse(Error error);
   void ready();
 
-  Worker& worker_;
-  ClientSession& session_;
+  const ConsoleServices& services_;
+  ClientConnection& session_;
+  SessionTraffic& traffic_;
   const ConsoleAccess access_;
   ConsoleRunner runner_;
   std::map<std::string, admin::ConsoleCommand, std::less<>> statements_;

@@ -8,7 +8,6 @@
 #include "child/console/node_asker.h"
 #include "child/console/survey.h"
 #include "child/pool/leases.h"
-#include "child/worker.h"
 #include "common/admin/console_show.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
@@ -61,8 +60,8 @@ std::vector<admin::Column> command_columns(const admin::ConsoleCommand& command)
   return {};
 }
 
-ConsoleRunner::ConsoleRunner(Worker& worker) : worker_(worker) {
-  retry_.set(worker.loop(), [this] { try_to_set(); });
+ConsoleRunner::ConsoleRunner(const ConsoleServices& services) : services_(services) {
+  retry_.set(services.runtime.loop(), [this] { try_to_set(); });
 }
 
 ConsoleRunner::~ConsoleRunner() {
@@ -72,8 +71,8 @@ ConsoleRunner::~ConsoleRunner() {
 void ConsoleRunner::abandon() {
   done_ = nullptr;
   retry_.disarm();
-  worker_.survey().withdraw(this);
-  worker_.node_asker().withdraw(this);
+  services_.survey.withdraw(this);
+  services_.node_asker.withdraw(this);
 }
 
 void ConsoleRunner::finish(Result<LocalAnswer> answer) {
@@ -89,13 +88,13 @@ void ConsoleRunner::run(const admin::ConsoleCommand& command, Done done) {
   case CommandKind::Show: {
     const admin::Asked asked = admin::asked_by(command.show);
     if (asked != admin::Asked::Nothing)
-      return worker_.survey().ask(static_cast<std::uint32_t>(asked), this,
+      return services_.survey.ask(static_cast<std::uint32_t>(asked), this,
                                   [this](admin::Census& census) { show(census); });
     admin::Census nothing;
     return show(nothing);
   }
   case CommandKind::ShowPool:
-    return finish(run_show(worker_, command.name, kNoNode).map([](admin::Rowset rows) {
+    return finish(run_show(services_, command.name, kNoNode).map([](admin::Rowset rows) {
       return LocalAnswer{std::move(rows), {}, {}};
     }));
   case CommandKind::ShowParameter:
@@ -105,7 +104,7 @@ void ConsoleRunner::run(const admin::ConsoleCommand& command, Done done) {
     return finish(LocalAnswer{{}, command.name, {notice("the console has no transactions")}});
   case CommandKind::Node: return ask_for_node();
   case CommandKind::SetLimits:
-    give_up_at_ = worker_.loop().now() + kCommandPatience;
+    give_up_at_ = services_.runtime.loop().now() + kCommandPatience;
     return try_to_set();
   }
 }
@@ -127,9 +126,9 @@ void ConsoleRunner::show(admin::Census& census) {
 
 admin::ConsoleView ConsoleRunner::view(admin::Census& census) {
   admin::ConsoleView view;
-  shmem::Mapping& mapping = *worker_.context().mapping;
-  view.config = &worker_.config();
-  view.nodes = &worker_.nodes();
+  shmem::Mapping& mapping = *services_.runtime.context().mapping;
+  view.config = &services_.runtime.config();
+  view.nodes = &services_.cluster.nodes();
   view.census = std::move(census);
   for (int slot = 0; slot < mapping.children(); ++slot) {
     const bool there = mapping.child_row(slot).pid.load(std::memory_order_relaxed) != 0;
@@ -137,15 +136,16 @@ admin::ConsoleView ConsoleRunner::view(admin::Census& census) {
     // A slot that never had a child is not touched.
     if (there || mapping.child_row(slot).restarts.load(std::memory_order_relaxed) > 0) {
       admin::add_traffic(view.traffic, mapping.databases(slot),
-                         monotonic_milliseconds(worker_.loop().now()));
+                         monotonic_milliseconds(services_.runtime.loop().now()));
     }
   }
   // Nothing, while another process is at work there.
   for (int i = 0; i < kPoolTries && view.leases.empty(); ++i)
-    view.leases = worker_.context().ledger->pools();
+    view.leases = services_.runtime.context().ledger->pools();
   std::uint64_t epoch = 0;
   for (int i = 0;
-       i < kPoolTries && !worker_.context().ledger->read_overrides(view.overrides, epoch); ++i) {
+       i < kPoolTries && !services_.runtime.context().ledger->read_overrides(view.overrides, epoch);
+       ++i) {
   }
   return view;
 }
@@ -160,7 +160,7 @@ void ConsoleRunner::ask_for_node() {
   request.timeout = command_.timeout;
   request.asked_by.assign("the console");
   const bool asked =
-      worker_.node_asker().ask(request, this, [this](const shmem::NodeOutcome& outcome) {
+      services_.node_asker.ask(request, this, [this](const shmem::NodeOutcome& outcome) {
         LocalAnswer done{{}, command_.name, {}};
         if (!outcome.reason.view().empty())
           done.notices.push_back(notice(std::string(outcome.reason.view())));
@@ -188,7 +188,7 @@ void ConsoleRunner::try_to_set() {
         "Set those that are not needed any more to -1; SHOW LIMITS lists all.")));
   default: break;
   }
-  if (worker_.loop().now() >= give_up_at_) {
+  if (services_.runtime.loop().now() >= give_up_at_) {
     return finish(fail(make_error(sqlstate::kLockNotAvailable, "the limits cannot be set now",
                                   "Another process has the account of the connections for itself.",
                                   "Try again in a moment.")));
@@ -197,7 +197,7 @@ void ConsoleRunner::try_to_set() {
 }
 
 ledger::Outcome ConsoleRunner::set_limits() {
-  ledger::Ledger& ledger = *worker_.context().ledger;
+  ledger::Ledger& ledger = *services_.runtime.context().ledger;
   std::vector<ledger::Override> all;
   std::uint64_t epoch = 0;
   if (!ledger.read_overrides(all, epoch)) return ledger::Outcome::Busy;
@@ -216,7 +216,8 @@ ledger::Outcome ConsoleRunner::set_limits() {
                                                               : "pool",
              command_.user, command_.section == config::Section::Pools ? "." : "",
              command_.database, command_.limits);
-  worker_.limits_were_set();
+  services_.leases.sweep();
+  services_.runtime.wake_children();
   return outcome;
 }
 

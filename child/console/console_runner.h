@@ -6,6 +6,7 @@
 #include <functional>
 
 #include "child/console/console.h"
+#include "child/console/console_services.h"
 #include "common/admin/console_command.h"
 #include "common/admin/console_view.h"
 #include "common/base/clock.h"
@@ -13,8 +14,6 @@
 #include "common/base/result.h"
 
 namespace weir::child {
-
-class Worker;
 
 // What a user may do on the console: admin_users all, stats_users SHOW.
 enum class ConsoleAccess : std::uint8_t { None, Stats, Admin };
@@ -26,7 +25,7 @@ class ConsoleRunner {
 public:
   using Done = std::function<void(Result<LocalAnswer>)>;
 
-  explicit ConsoleRunner(Worker& worker);
+  explicit ConsoleRunner(const ConsoleServices& services);
   ~ConsoleRunner();
   ConsoleRunner(const ConsoleRunner&) = delete;
   ConsoleRunner& operator=(const ConsoleRunner&) = delete;
@@ -44,7 +43,7 @@ private:
   ledger::Outcome set_limits();
   void finish(Result<LocalAnswer> answer);
 
-  Worker& worker_;
+  const ConsoleServices& services_;
   admin::ConsoleCommand command_;
   Done done_;
   Timer retry_;

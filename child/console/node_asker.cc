@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "child/worker.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
@@ -12,13 +11,13 @@ constexpr Milliseconds kAskRetry{10};
 
 } // namespace
 
-NodeAsker::NodeAsker(Worker& worker) : worker_(worker) {
-  timer_.set(worker.loop(), [this] { look(); });
+NodeAsker::NodeAsker(Runtime& runtime) : runtime_(runtime) {
+  timer_.set(runtime.loop(), [this] { look(); });
 }
 
 bool NodeAsker::ask(const shmem::NodeRequest& request, const void* owner, Done done) {
-  shmem::Mapping& mapping = *worker_.context().mapping;
-  const int slot = worker_.context().slot;
+  shmem::Mapping& mapping = *runtime_.context().mapping;
+  const int slot = runtime_.context().slot;
   const auto ticket = mapping.node_requests(slot).ask(request);
   if (!ticket) return false;
   waiting_.push_back({*ticket, owner, std::move(done)});
@@ -35,8 +34,8 @@ void NodeAsker::withdraw(const void* owner) {
 
 void NodeAsker::look() {
   if (waiting_.empty()) return;
-  shmem::Mapping& mapping = *worker_.context().mapping;
-  const int slot = worker_.context().slot;
+  shmem::Mapping& mapping = *runtime_.context().mapping;
+  const int slot = runtime_.context().slot;
   std::vector<std::pair<Done, shmem::NodeOutcome>> told;
   std::erase_if(waiting_, [&](Waiting& one) {
     const auto outcome = mapping.node_requests(slot).outcome(one.ticket);
@@ -45,7 +44,7 @@ void NodeAsker::look() {
   });
   if (untold_ && mapping.requests(slot).push({shmem::Request::Kind::NodeAsked, -1})) {
     untold_ = false;
-    worker_.context().wakes->at(process::RoleContext::kParentWake).notify();
+    runtime_.context().wakes->at(process::RoleContext::kParentWake).notify();
   }
   if (untold_) timer_.arm(kAskRetry); // the ring is full
   for (auto& [done, outcome] : told) done(outcome);

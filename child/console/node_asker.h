@@ -4,17 +4,16 @@
 #include <functional>
 #include <vector>
 
+#include "child/runtime/runtime.h"
 #include "common/base/event.h"
 #include "common/shmem/node_request.h"
 
 namespace weir::child {
 
-class Worker;
-
 class NodeAsker {
 public:
   using Done = std::function<void(const shmem::NodeOutcome&)>;
-  explicit NodeAsker(Worker& worker);
+  explicit NodeAsker(Runtime& runtime);
 
   // DONE is called later, once, unless OWNER withdraws. False: too many wait already.
   bool ask(const shmem::NodeRequest& request, const void* owner, Done done);
@@ -30,7 +29,7 @@ private:
     Done done; // empty: nobody wants to know any more
   };
 
-  Worker& worker_;
+  Runtime& runtime_;
   Timer timer_;
   std::vector<Waiting> waiting_;
   bool untold_ = false; // the parent does not know yet that something lies there

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "child/census.h"
-#include "child/worker.h"
 #include "common/base/log.h"
 #include "common/shmem/mapping.h"
 
@@ -17,9 +15,10 @@ constexpr Milliseconds kSurveyLook{20};
 
 } // namespace
 
-Survey::Survey(Worker& worker) : worker_(worker) {
-  timer_.set(worker.loop(), [this] { collect(); });
-  answered_.resize(static_cast<std::size_t>(worker.context().mapping->children()));
+Survey::Survey(Runtime& runtime, Collect collect_own)
+    : runtime_(runtime), collect_own_(std::move(collect_own)) {
+  timer_.set(runtime.loop(), [this] { collect(); });
+  answered_.resize(static_cast<std::size_t>(runtime.context().mapping->children()));
 }
 
 void Survey::ask(std::uint32_t wanted, const void* asker, Done done) {
@@ -41,8 +40,8 @@ void Survey::begin_round() {
   for (const Asker& asker : round_) wanted_ |= asker.wanted;
   census_ = {};
   awaited_.clear();
-  shmem::Mapping& mapping = *worker_.context().mapping;
-  const int own = worker_.context().slot;
+  shmem::Mapping& mapping = *runtime_.context().mapping;
+  const int own = runtime_.context().slot;
   number_ = mapping.next_wish();
   mapping.report_desk(own).wish(number_, wanted_);
   mapping.announce_wish();
@@ -54,10 +53,10 @@ void Survey::begin_round() {
         (state != shmem::ChildState::Running && state != shmem::ChildState::Draining))
       continue;
     awaited_.push_back({slot, pid});
-    worker_.wake_child(slot);
+    runtime_.wake_child(slot);
   }
-  deadline_ = worker_.loop().now() + kSurveyPatience;
-  take_census(worker_, wanted_, census_);
+  deadline_ = runtime_.loop().now() + kSurveyPatience;
+  collect_own_(wanted_, census_);
   // Nobody is told of anything while it still asks.
   timer_.arm(awaited_.empty() ? Milliseconds{0} : kSurveyLook);
 }
@@ -69,7 +68,7 @@ void Survey::collect() {
     if (heard == Heard::Never) census_.silent.push_back(child.pid);
     return heard != Heard::NotYet;
   });
-  if (!awaited_.empty() && worker_.loop().now() >= deadline_) {
+  if (!awaited_.empty() && runtime_.loop().now() >= deadline_) {
     for (const Awaited& child : awaited_) census_.silent.push_back(child.pid);
     awaited_.clear();
   }
@@ -78,12 +77,12 @@ void Survey::collect() {
 }
 
 Survey::Heard Survey::hear(const Awaited& child) {
-  shmem::Mapping& mapping = *worker_.context().mapping;
+  shmem::Mapping& mapping = *runtime_.context().mapping;
   // Its clients are gone with it.
   if (mapping.child_row(child.slot).pid.load(std::memory_order_relaxed) != child.pid)
     return Heard::Yes;
   const shmem::ReportDesk desk = mapping.report_desk(child.slot);
-  if (desk.acknowledged(worker_.context().slot) != number_) return Heard::NotYet;
+  if (desk.acknowledged(runtime_.context().slot) != number_) return Heard::NotYet;
   std::string text;
   std::uint32_t holds = 0;
   if (!desk.read(text, holds)) return Heard::NotYet;
@@ -98,7 +97,7 @@ Survey::Heard Survey::hear(const Awaited& child) {
 
 void Survey::finish_round() {
   timer_.disarm();
-  worker_.context().mapping->report_desk(worker_.context().slot).wish_no_more();
+  runtime_.context().mapping->report_desk(runtime_.context().slot).wish_no_more();
   admin::merge_pools(census_.pools);
   const auto by_age = [](const admin::SocketFacts& a, const admin::SocketFacts& b) {
     return a.connected_at < b.connected_at;
@@ -119,14 +118,14 @@ void Survey::finish_round() {
 }
 
 void Survey::on_wake() {
-  const std::uint64_t announced = worker_.context().mapping->announced_wishes();
+  const std::uint64_t announced = runtime_.context().mapping->announced_wishes();
   if (std::exchange(announced_, announced) != announced) answer_others();
   if (!round_.empty()) collect();
 }
 
 void Survey::answer_others() {
-  shmem::Mapping& mapping = *worker_.context().mapping;
-  const int own = worker_.context().slot;
+  shmem::Mapping& mapping = *runtime_.context().mapping;
+  const int own = runtime_.context().slot;
   std::uint32_t wanted = 0;
   std::vector<std::pair<int, std::uint64_t>> askers;
   for (int slot = 0; slot < mapping.children(); ++slot) {
@@ -139,7 +138,7 @@ void Survey::answer_others() {
   }
   if (askers.empty()) return;
   admin::Census own_census;
-  take_census(worker_, wanted, own_census);
+  collect_own_(wanted, own_census);
   std::string text;
   admin::encode_census(text, own_census);
   shmem::ReportDesk desk = mapping.report_desk(own);
@@ -148,20 +147,20 @@ void Survey::answer_others() {
   published_ = true;
   for (const auto& [slot, number] : askers) {
     desk.acknowledge(slot, number);
-    worker_.wake_child(slot);
+    runtime_.wake_child(slot);
   }
 }
 
 void Survey::sweep() {
   if (!published_) return;
-  shmem::Mapping& mapping = *worker_.context().mapping;
+  shmem::Mapping& mapping = *runtime_.context().mapping;
   for (int slot = 0; slot < mapping.children(); ++slot) {
-    const bool there = slot != worker_.context().slot &&
+    const bool there = slot != runtime_.context().slot &&
                        mapping.child_row(slot).pid.load(std::memory_order_relaxed) != 0;
     if (there && mapping.report_desk(slot).wish().number != 0) return;
   }
   published_ = false;
-  mapping.report_desk(worker_.context().slot).forget();
+  mapping.report_desk(runtime_.context().slot).forget();
 }
 
 } // namespace weir::child

@@ -7,19 +7,21 @@
 #include <string>
 #include <vector>
 
+#include "child/runtime/runtime.h"
 #include "common/admin/census.h"
 #include "common/base/clock.h"
 #include "common/base/event.h"
 
 namespace weir::child {
 
-class Worker;
-
 class Survey {
 public:
   using Done = std::function<void(admin::Census&)>;
 
-  explicit Survey(Worker& worker);
+  // Adds this child's pools, clients and servers to the result.
+  using Collect = std::function<void(std::uint32_t wanted, admin::Census& into)>;
+
+  Survey(Runtime& runtime, Collect collect_own);
 
   // WANTED: bits of admin::Asked. DONE is told once, later, with the pools merged.
   void ask(std::uint32_t wanted, const void* asker, Done done);
@@ -49,7 +51,8 @@ private:
   Heard hear(const Awaited& child);
   void answer_others();
 
-  Worker& worker_;
+  Runtime& runtime_;
+  Collect collect_own_;
   std::vector<Asker> round_; // of the round under way
   std::vector<Asker> next_;
   std::vector<Awaited> awaited_;

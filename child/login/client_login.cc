@@ -6,13 +6,11 @@
 #include <cctype>
 
 #include "child/backend/internal_query.h"
-#include "child/cancel_desk.h"
 #include "child/pool/leases.h"
 #include "child/pool/limit_errors.h"
 #include "child/runtime/shared_rows.h"
 #include "child/state/login_defaults.h"
 #include "child/state/search_path.h"
-#include "child/worker.h"
 #include "common/auth/digest.h"
 #include "common/base/ascii.h"
 #include "common/base/byte_reader.h"
@@ -44,30 +42,31 @@ bool is_fixed(std::string_view name) {
 
 } // namespace
 
-ClientLogin::ClientLogin(Worker& worker, ClientSession& session)
-    : worker_(worker), session_(session) {
-  identity_ = session.identity();
-  deadline_.set(worker.loop(), [this] {
-    fail(make_fatal(
-        sqlstate::kQueryCanceled, "canceling authentication due to timeout", {},
-        fmt::format("authentication_timeout is {} s.", worker_.config().authentication_timeout)));
+ClientLogin::ClientLogin(const LoginServices& services, ClientConnection& session,
+                         ClientIdentity peer, Done done)
+    : services_(services), session_(session), done_(std::move(done)), identity_(std::move(peer)) {
+  deadline_.set(services.runtime.loop(), [this] {
+    fail(make_fatal(sqlstate::kQueryCanceled, "canceling authentication due to timeout", {},
+                    fmt::format("authentication_timeout is {} s.",
+                                services_.runtime.config().authentication_timeout)));
   });
-  if (worker.config().authentication_timeout > 0)
-    deadline_.arm(std::chrono::seconds(worker.config().authentication_timeout));
-  retry_.set(worker.loop(), [this] { proceed(); });
+  if (services.runtime.config().authentication_timeout > 0)
+    deadline_.arm(std::chrono::seconds(services.runtime.config().authentication_timeout));
+  retry_.set(services.runtime.loop(), [this] { proceed(); });
 }
 
 ClientLogin::~ClientLogin() = default;
 
 void ClientLogin::abandon() {
+  alive_.reset();
   phase_ = Phase::Over;
   deadline_.disarm();
   retry_.disarm();
   forget_siblings();
-  worker_.backends().withdraw(*this);
+  services_.backends.withdraw(*this);
   if (internal_ != nullptr) internal_->abandon();
   internal_ = nullptr;
-  if (backend_ != nullptr) worker_.backends().discard(std::move(backend_));
+  if (backend_ != nullptr) services_.backends.discard(std::move(backend_));
 }
 
 void ClientLogin::fail(Error error) {
@@ -109,8 +108,11 @@ std::size_t ClientLogin::take_startup(Bytes bytes) {
     phase_ = Phase::Over;
     if (result.cancel.key.size() == 4) {
       ByteReader key(result.cancel.key);
-      worker_.cancels().route({static_cast<std::uint32_t>(result.cancel.pid), key.u32()},
-                              session_.ending("a cancel request"));
+      alive_ = std::make_shared<char>();
+      services_.host.route_cancel({static_cast<std::uint32_t>(result.cancel.pid), key.u32()},
+                                  [this, alive = std::weak_ptr(alive_)] {
+                                    if (!alive.expired()) session_.end("a cancel request");
+                                  });
     } else {
       session_.end("a cancel request");
     }
@@ -131,8 +133,8 @@ void ClientLogin::on_startup(const wire::StartupMessage& startup) {
     session_.write(out);
   }
   if (!read_parameters(startup) || begin_console() || !admit()) return;
-  info_ = &worker_.login_info(identity_.database, identity_.user);
-  secret_ = worker_.secret_of(identity_.user);
+  info_ = &services_.logins.entry(identity_.database, identity_.user);
+  secret_ = services_.credentials.find(identity_.user);
   phase_ = Phase::Server;
   proceed();
 }
@@ -236,14 +238,14 @@ bool ClientLogin::add_parameter(std::string_view name, std::string_view given) {
 
 // max_client_conn and reserved_connections, over all children; nobody while pgweir stops.
 bool ClientLogin::admit() {
-  if (worker_.stopping()) {
+  if (services_.runtime.stopping()) {
     fail(make_fatal(sqlstate::kCannotConnectNow, "pgweir is shutting down"));
     return false;
   }
-  const auto& config = worker_.config();
+  const auto& config = services_.runtime.config();
   const std::int64_t allowed = config.max_client_conn - config.reserved_connections;
   if (config.max_client_conn <= 0 ||
-      static_cast<std::int64_t>(worker_.rows().total_clients()) <= allowed)
+      static_cast<std::int64_t>(services_.rows.total_clients()) <= allowed)
     return true;
   fail(make_fatal(sqlstate::kTooManyConnections, "Sorry, too many clients already",
                   fmt::format("max_client_conn is {}, reserved_connections is {}.",
@@ -269,12 +271,13 @@ void ClientLogin::proceed() {
     return ask_defaults();
   // Whoever has logged in first is being told them: without a path all names would be doubtful to
   // this session.
-  const bool being_asked = info_->defaults_asked_at != Monotonic{} &&
-                           worker_.loop().now() - info_->defaults_asked_at < kDefaultsWithin;
+  const bool being_asked =
+      info_->defaults_asked_at != Monotonic{} &&
+      services_.runtime.loop().now() - info_->defaults_asked_at < kDefaultsWithin;
   if (!info_->defaults_known && being_asked && !asked_defaults_ && identity_.key.fixed.empty() &&
       !identity_.is_replication())
     return retry_.arm(kSoon);
-  if (!defaults_checked_ && !identity_.is_replication() && worker_.is_stale(*info_))
+  if (!defaults_checked_ && !identity_.is_replication() && services_.logins.is_stale(*info_))
     return check_defaults();
   if (!startup_checked_ && !identity_.is_replication()) return check_startup_set();
   welcome();
@@ -286,19 +289,19 @@ bool ClientLogin::got_a_used_one() {
   if (backend_ == nullptr || info_->ready() || opened_fresh_ || !identity_.key.fixed.empty() ||
       identity_.is_replication())
     return false;
-  worker_.backends().release(std::move(backend_));
+  services_.backends.release(std::move(backend_));
   return true;
 }
 
 void ClientLogin::open_backend(bool fresh) {
   opened_fresh_ = fresh;
-  const shmem::NodeView& nodes = worker_.nodes();
+  const shmem::NodeView& nodes = services_.cluster.nodes();
   int node = nodes.primary;
   // Without a primary any node can tell what it takes to log in; replication needs the primary.
   for (int id = 0; node < 0 && id < nodes.count && !identity_.is_replication(); ++id) {
     if (nodes.nodes[static_cast<std::size_t>(id)].usable()) node = id;
   }
-  if (node < 0 && worker_.nothing_reachable()) return fail(nothing_is_reachable());
+  if (node < 0 && services_.cluster.nothing_reachable()) return fail(nothing_is_reachable());
   if (node < 0)
     return wait_for_node(make_fatal(sqlstate::kCannotConnectNow, "no server can be reached",
                                     "No node is known to be usable."));
@@ -308,20 +311,22 @@ void ClientLogin::open_backend(bool fresh) {
   request.secret = &secret_;
   request.fresh = fresh;
   request.may_wait = true;
-  const auto limit = config::effective_client(worker_.config(), identity_.database, identity_.user)
-                         .query_wait_timeout;
-  request.deadline = worker_.loop().now() + std::chrono::seconds(limit > 0 ? limit : 86400);
-  BackendCache::Acquired acquired = worker_.backends().acquire(request, *this);
+  const auto limit =
+      config::effective_client(services_.runtime.config(), identity_.database, identity_.user)
+          .query_wait_timeout;
+  request.deadline =
+      services_.runtime.loop().now() + std::chrono::seconds(limit > 0 ? limit : 86400);
+  BackendCache::Acquired acquired = services_.backends.acquire(request, *this);
   if (acquired.failure) return on_backend_failed(node, *acquired.failure);
   if (acquired.backend != nullptr) on_backend(std::move(acquired.backend));
 }
 
 // Tries again in a moment, up to query_wait_timeout; then the client is told REASON.
 void ClientLogin::wait_for_node(Error reason) {
-  const auto limit = worker_.config().query_wait_timeout;
+  const auto limit = services_.runtime.config().query_wait_timeout;
   if (!give_up_at_)
-    give_up_at_ = worker_.loop().now() + std::chrono::seconds(limit > 0 ? limit : 86400);
-  if (worker_.loop().now() < *give_up_at_) return retry_.arm(kRetryDelay);
+    give_up_at_ = services_.runtime.loop().now() + std::chrono::seconds(limit > 0 ? limit : 86400);
+  if (services_.runtime.loop().now() < *give_up_at_) return retry_.arm(kRetryDelay);
   reason.sqlstate = sqlstate::kCannotConnectNow;
   if (reason.hint.empty())
     reason.hint = "The log of pgweir tells the state of each node and its reason.";
@@ -329,7 +334,7 @@ void ClientLogin::wait_for_node(Error reason) {
 }
 
 void ClientLogin::on_backend(std::unique_ptr<Backend> backend) {
-  if (backend_ != nullptr) worker_.backends().release(std::move(backend_));
+  if (backend_ != nullptr) services_.backends.release(std::move(backend_));
   backend_ = std::move(backend);
   backend_->set_user(this);
   backend_->resume_reading();
@@ -347,9 +352,10 @@ void ClientLogin::on_backend_failed(int node, const AcquireFailure& failure) {
   if (failure.kind != AcquireFailure::Kind::Login) {
     if (failure.kind == AcquireFailure::Kind::NoRoom) return fail(no_room_in_ledger());
     return fail(no_connection_in_time(
-        failure.limit, {identity_.key.database, identity_.key.user, node}, worker_.config(),
-        worker_.leases().overrides_for(identity_.key.database, identity_.key.user),
-        config::effective_client(worker_.config(), identity_.database, identity_.user)
+        failure.limit, {identity_.key.database, identity_.key.user, node},
+        services_.runtime.config(),
+        services_.backends.leases().overrides_for(identity_.key.database, identity_.key.user),
+        config::effective_client(services_.runtime.config(), identity_.database, identity_.user)
             .query_wait_timeout));
   }
   const LoginFailure& login = failure.login;
@@ -370,7 +376,7 @@ void ClientLogin::on_backend_failed(int node, const AcquireFailure& failure) {
 void ClientLogin::on_backend_lost(Backend&, const Error& error) {
   if (phase_ == Phase::Over) return;
   std::unique_ptr<Backend> lost = std::move(backend_);
-  worker_.backends().discard(std::move(lost));
+  services_.backends.discard(std::move(lost));
   static_cast<void>(error);
   if (phase_ == Phase::Server) proceed();
 }
@@ -379,7 +385,7 @@ void ClientLogin::begin_authentication(auth::AskedMethod asked) {
   if (asked == auth::AskedMethod::Trust) return authenticated();
   auth::Method method = auth::method_for(asked, secret_);
   if (!secret_) {
-    if (!worker_.config().allow_clear_text_frontend_auth) {
+    if (!services_.runtime.config().allow_clear_text_frontend_auth) {
       return fail(make_fatal(
           sqlstate::kInvalidPassword,
           fmt::format("password authentication failed for user \"{}\"", identity_.user),
@@ -388,7 +394,8 @@ void ClientLogin::begin_authentication(auth::AskedMethod asked) {
     }
     method = auth::Method::Cleartext;
   }
-  auth_ = std::make_unique<auth::ClientAuth>(method, identity_.user, secret_, worker_.keys());
+  auth_ = std::make_unique<auth::ClientAuth>(method, identity_.user, secret_,
+                                             services_.credentials.keys());
   phase_ = Phase::Password;
   session_.write(auth_->begin());
 }
@@ -411,7 +418,7 @@ std::size_t ClientLogin::take_password(Bytes bytes) {
     return bytes.size();
   }
   const bool more = step.outcome == auth::ClientAuthStep::Outcome::More;
-  if (!more) session_.gather();
+  if (!more) session_.stream().cork();
   if (!step.send.empty()) session_.write(step.send);
   if (more) return header.total();
   phase_ = Phase::Server;
@@ -426,12 +433,12 @@ std::size_t ClientLogin::take_password(Bytes bytes) {
     secret_->set_client_key(step.client_key);
   }
   authenticated();
-  session_.send_gathered(); // unless it has been welcomed
+  session_.stream().uncork(); // unless it has been welcomed
   return header.total();
 }
 
 bool ClientLogin::accepted_before(std::string_view password) const {
-  return info_->ready() && info_->accepted_change == worker_.login_changes() &&
+  return info_->ready() && info_->accepted_change == services_.logins.changes() &&
          auth::same_password(info_->accepted_salt, info_->accepted_digest, password);
 }
 
@@ -443,7 +450,7 @@ void ClientLogin::authenticated() {
 
 // What names mean for this user in this database, and which kind of transaction it gets by default.
 void ClientLogin::ask_defaults() {
-  info_->defaults_asked_at = worker_.loop().now();
+  info_->defaults_asked_at = services_.runtime.loop().now();
   std::string query;
   wire::encode_query(query, "SELECT pg_catalog.current_setting('search_path'), "
                             "pg_catalog.current_setting('default_transaction_isolation'), "
@@ -452,8 +459,8 @@ void ClientLogin::ask_defaults() {
                                 fingerprint_of_defaults(identity_.key.user));
   Backend* raw = backend_.get();
   internal_ =
-      InternalQuery::start(worker_, *raw, std::move(query), 1,
-                           [this, changes = worker_.login_changes()](InternalResult& result) {
+      InternalQuery::start(services_, *raw, std::move(query), 1,
+                           [this, changes = services_.logins.changes()](InternalResult& result) {
                              internal_ = nullptr;
                              if (result.lost) return on_backend_lost(*backend_, *result.error);
                              backend_->set_user(this);
@@ -476,7 +483,8 @@ void ClientLogin::ask_defaults() {
 // What the primary tells on a connection that was opened behind all CHANGES is what that connection
 // has.
 void ClientLogin::note_fingerprint(std::string fingerprint, std::uint64_t changes) {
-  if (backend_->node() != worker_.nodes().primary || backend_->login_change < changes) return;
+  if (backend_->node() != services_.cluster.nodes().primary || backend_->login_change < changes)
+    return;
   info_->fingerprint = std::move(fingerprint);
   info_->checked_change = changes;
   info_->check_again = false;
@@ -485,7 +493,7 @@ void ClientLogin::note_fingerprint(std::string fingerprint, std::uint64_t change
 // A statement has been seen that may have changed what this login gives. If it has, connections
 // that are open now are not for this client or those behind it.
 void ClientLogin::check_defaults() {
-  const int primary = worker_.nodes().primary;
+  const int primary = services_.cluster.nodes().primary;
   if (backend_ == nullptr && primary >= 0) return open_backend(false);
   if (backend_ == nullptr || backend_->node() != primary) { // the next one will know
     defaults_checked_ = true;
@@ -494,8 +502,8 @@ void ClientLogin::check_defaults() {
   std::string query;
   wire::encode_query(query, ask_fingerprint(identity_.key.user));
   internal_ = InternalQuery::start(
-      worker_, *backend_, std::move(query), 1,
-      [this, changes = worker_.login_changes()](InternalResult& result) {
+      services_, *backend_, std::move(query), 1,
+      [this, changes = services_.logins.changes()](InternalResult& result) {
         internal_ = nullptr;
         if (result.lost) return on_backend_lost(*backend_, *result.error);
         backend_->set_user(this);
@@ -512,8 +520,8 @@ void ClientLogin::check_defaults() {
 }
 
 void ClientLogin::defaults_have_changed(std::uint64_t changes) {
-  worker_.login_has_changed(*info_, identity_.key.database, identity_.key.user, changes);
-  if (BackendCache::is_out_of_date(*backend_)) worker_.backends().release(std::move(backend_));
+  services_.backends.login_has_changed(*info_, identity_.key.database, identity_.key.user, changes);
+  if (BackendCache::is_out_of_date(*backend_)) services_.backends.release(std::move(backend_));
   if (backend_ == nullptr) return open_backend(true);
   proceed();
 }
@@ -524,7 +532,7 @@ void ClientLogin::welcome() {
   if (!ok_sent_) {
     std::string out;
     wire::encode_authentication_ok(out);
-    session_.gather();
+    session_.stream().cork();
     session_.write(out);
   }
   const auto application = std::find_if(parameters_.begin(), parameters_.end(), [](const auto& p) {
@@ -538,14 +546,14 @@ void ClientLogin::welcome() {
     reported_.assign(backend_->parameters.begin(), backend_->parameters.end());
   }
   forget_siblings();
-  if (backend_ != nullptr && (identity_.is_replication() || !identity_.key.fixed.empty())) {
-    session_.hold(std::move(backend_));
-  } else if (backend_ != nullptr) {
-    worker_.pair_questions().found_out(identity_.key.database, identity_.key.user);
+  if (backend_ != nullptr && !identity_.is_replication() && identity_.key.fixed.empty()) {
+    services_.pair_questions.found_out(identity_.key.database, identity_.key.user);
     give_backend_back();
   }
-  session_.welcome(std::move(identity_), std::move(parameters_), std::move(secret_), *info_,
-                   reported_);
+  LoginResult result{
+      std::move(identity_), ConsoleAccess::None, std::move(parameters_), std::move(secret_), info_,
+      std::move(reported_), std::move(backend_)};
+  done_(result);
 }
 
 } // namespace weir::child

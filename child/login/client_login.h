@@ -9,9 +9,11 @@
 #include <string>
 #include <string_view>
 
+#include "child/login/login_result.h"
+#include "child/login/login_services.h"
 #include "child/login/pair_questions.h"
 #include "child/pool/backend_cache.h"
-#include "child/session/client_session.h"
+#include "child/runtime/client_connection.h"
 #include "child/state/login_info.h"
 #include "common/auth/client_auth.h"
 #include "common/base/event.h"
@@ -21,7 +23,12 @@ namespace weir::child {
 
 class ClientLogin final : private BackendWaiter, private BackendUser, private PairAsker {
 public:
-  ClientLogin(Worker& worker, ClientSession& session);
+  // Called once if the login succeeds. A failure closes the connection instead.
+  using Done = std::function<void(LoginResult&)>;
+
+  // `peer` has only the address and port.
+  ClientLogin(const LoginServices& services, ClientConnection& session, ClientIdentity peer,
+              Done done);
   ~ClientLogin();
 
   // Bytes of the client; returns how many were taken (0: more are needed, or the login waits for a
@@ -75,8 +82,11 @@ private:
   void on_backend_lost(Backend& backend, const Error& error) override;
   void on_pair_news() override;
 
-  Worker& worker_;
-  ClientSession& session_;
+  const LoginServices& services_;
+  ClientConnection& session_;
+  Done done_;
+  SessionState state_;          // the startup parameters, while a server checks them
+  std::shared_ptr<char> alive_; // expires when the login is abandoned
   Phase phase_ = Phase::Startup;
   ClientIdentity identity_;
   SessionState::Parameters parameters_; // startup parameters that are state

@@ -8,7 +8,6 @@
 #include <algorithm>
 
 #include "child/login/client_login.h"
-#include "child/worker.h"
 #include "common/admin/console_view.h"
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
@@ -47,8 +46,8 @@ bool ClientLogin::begin_console() {
     fail(make_fatal(sqlstate::kFeatureNotSupported, "the console has nothing to replicate"));
     return true;
   }
-  const config::Config& config = worker_.config();
-  if (admin::is_console(identity_.user) && is_own_user(session_.fd())) {
+  const config::Config& config = services_.runtime.config();
+  if (admin::is_console(identity_.user) && is_own_user(session_.stream().fd())) {
     console_access_ = ConsoleAccess::Admin;
     authenticated_ = true;
   } else if (is_listed(config.admin_users, identity_.user)) {
@@ -61,14 +60,14 @@ bool ClientLogin::begin_console() {
                     "admin_users and stats_users name those who may."));
     return true;
   }
-  if (worker_.stopping()) {
+  if (services_.runtime.stopping()) {
     fail(make_fatal(sqlstate::kCannotConnectNow, "pgweir is shutting down"));
     return true;
   }
   identity_.key.database = config.sr_check_database;
   identity_.key.fixed.clear();
-  info_ = &worker_.login_info(identity_.key.database, identity_.user);
-  secret_ = worker_.secret_of(identity_.user);
+  info_ = &services_.logins.entry(identity_.key.database, identity_.user);
+  secret_ = services_.credentials.find(identity_.user);
   phase_ = Phase::Server;
   proceed_to_console();
   return true;
@@ -91,11 +90,14 @@ void ClientLogin::proceed_to_console() {
   }
   forget_siblings();
   if (backend_ != nullptr) {
-    worker_.pair_questions().found_out(identity_.key.database, identity_.key.user);
-    worker_.backends().release(std::move(backend_));
+    services_.pair_questions.found_out(identity_.key.database, identity_.key.user);
+    services_.backends.release(std::move(backend_));
   }
   identity_.key.database = identity_.database;
-  session_.welcome_to_console(std::move(identity_), console_access_);
+  LoginResult result;
+  result.identity = std::move(identity_);
+  result.console = console_access_;
+  done_(result);
 }
 
 } // namespace weir::child

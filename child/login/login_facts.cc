@@ -7,7 +7,6 @@
 #include "child/login/client_login.h"
 #include "child/state/login_info.h"
 #include "child/state/replay_messages.h"
-#include "child/worker.h"
 
 namespace weir::child {
 
@@ -21,7 +20,7 @@ bool ClientLogin::lacks_facts() const {
     return !authenticated_ && !secret_ && !info_->ready() &&
            info_->method == auth::AskedMethod::Unknown;
   if (!info_->ready() || !info_->defaults_known) return true;
-  if (!defaults_checked_ && info_->checked_change < worker_.login_changes()) return true;
+  if (!defaults_checked_ && info_->checked_change < services_.logins.changes()) return true;
   return !startup_checked_ && !startup_set_.empty() && !info_->startup_sets.contains(startup_set_);
 }
 
@@ -36,7 +35,7 @@ bool ClientLogin::asks_siblings() {
   question.user = identity_.key.user;
   question.for_console = console_access_ != ConsoleAccess::None;
   if (!question.for_console) question.startup_set = startup_set_;
-  awaits_siblings_ = worker_.pair_questions().ask(question, *this);
+  awaits_siblings_ = services_.pair_questions.ask(question, *this);
   return awaits_siblings_;
 }
 
@@ -48,14 +47,14 @@ void ClientLogin::on_pair_news() {
       lacks_facts())
     return;
   retry_.disarm();
-  worker_.backends().withdraw(*this);
+  services_.backends.withdraw(*this);
   proceed();
 }
 
 void ClientLogin::forget_siblings() {
   if (!asked_siblings_) return;
   awaits_siblings_ = false;
-  worker_.pair_questions().withdraw(*this);
+  services_.pair_questions.withdraw(*this);
 }
 
 // -------------------------------------------------------------------------------------------------
@@ -83,11 +82,11 @@ void ClientLogin::check_startup_set() {
     return proceed();
   }
   if (backend_ == nullptr) return open_backend(false);
-  SessionState& state = session_.session_state();
+  SessionState& state = state_;
   state.set_startup_parameters(parameters_);
   ReplayMessages messages;
   if (backend_->applied == Backend::kAsImage) {
-    const StateImagePtr wanted = worker_.images().intern(state.image());
+    const StateImagePtr wanted = services_.backends.images().intern(state.image());
     messages = replay_messages(difference(backend_->image.get(), wanted.get()));
   } else {
     messages = replay_messages(state.difference(backend_->applied));
@@ -95,7 +94,7 @@ void ClientLogin::check_startup_set() {
   if (messages.ready == 0) return startup_set_applied({});
   if (messages.discards) backend_->forget_statements();
   backend_->prepared.erase(std::string()); // the messages close it
-  internal_ = InternalQuery::start(worker_, *backend_, std::move(messages.bytes), messages.ready,
+  internal_ = InternalQuery::start(services_, *backend_, std::move(messages.bytes), messages.ready,
                                    [this](InternalResult& result) {
                                      internal_ = nullptr;
                                      if (result.lost)
@@ -112,7 +111,7 @@ void ClientLogin::check_startup_set() {
 // TOLD: what the server has reported. On a connection that had something of this already it says
 // less than a fresh one would.
 void ClientLogin::startup_set_applied(const ParameterList& told) {
-  backend_->applied = session_.session_state().version();
+  backend_->applied = state_.version();
   for (const auto& [name, value] : backend_->parameters) {
     if (name == "application_name") continue;
     const auto is_name = [&name = name](const auto& parameter) { return parameter.first == name; };
@@ -136,14 +135,14 @@ void ClientLogin::startup_set_applied(const ParameterList& told) {
 void ClientLogin::give_backend_back() {
   Backend& backend = *backend_;
   if (backend.status != 'I' || !backend.alive())
-    return worker_.backends().discard(std::move(backend_));
-  if (backend.applied == session_.session_state().version()) {
-    backend.image = worker_.images().intern(session_.session_state().image());
+    return services_.backends.discard(std::move(backend_));
+  if (backend.applied == state_.version()) {
+    backend.image = services_.backends.images().intern(state_.image());
     backend.applied = Backend::kAsImage;
   }
   if (backend.applied != 0 && backend.applied != Backend::kAsImage)
-    return worker_.backends().release(std::move(backend_));
-  worker_.backends().give_back(std::move(backend_));
+    return services_.backends.release(std::move(backend_));
+  services_.backends.give_back(std::move(backend_));
 }
 
 } // namespace weir::child

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "child/worker.h"
-
 namespace weir::child {
 
 SessionSnapshot::Pair facts_of_pair(const LoginInfo& info) {
@@ -20,12 +18,12 @@ SessionSnapshot::Pair facts_of_pair(const LoginInfo& info) {
           info.fingerprint};
 }
 
-void follow_change(Worker& worker, const std::string& database, const std::string& user,
-                   LoginInfo& info, const SessionSnapshot::Pair& pair) {
+void follow_change(LoginCache& logins, BackendCache& backends, const std::string& database,
+                   const std::string& user, LoginInfo& info, const SessionSnapshot::Pair& pair) {
   if (pair.checked_change <= info.checked_change) return;
   if (pair.fingerprint != info.fingerprint) {
-    worker.login_has_changed(info, database, user, pair.checked_change);
-    if (pair.from_primary) worker.learn_parameters(info, pair.parameters);
+    backends.login_has_changed(info, database, user, pair.checked_change);
+    if (pair.from_primary) logins.update(info, pair.parameters);
   }
   info.fingerprint = pair.fingerprint;
   info.checked_change = pair.checked_change;
@@ -51,18 +49,19 @@ void learn_pair(LoginInfo& info, SessionSnapshot::Pair pair, ParameterList& told
   info.foreign_role_settings = pair.foreign_role_settings;
 }
 
-bool learn_of_siblings(Worker& worker, const std::string& database, const std::string& user,
-                       LoginInfo& info, SessionSnapshot::Pair pair, std::uint64_t oldest_change) {
+bool learn_of_siblings(LoginCache& logins, BackendCache& backends, const std::string& database,
+                       const std::string& user, LoginInfo& info, SessionSnapshot::Pair pair,
+                       std::uint64_t oldest_change) {
   if (pair.checked_change < info.checked_change) return false;
   if (!info.ready()) {
     // Nothing is known here that could have changed: connections from before the last change of the
     // pair are not for it, later ones are.
     if (oldest_change > info.oldest_change)
-      worker.login_has_changed(info, database, user, oldest_change);
+      backends.login_has_changed(info, database, user, oldest_change);
     info.fingerprint = pair.fingerprint;
     info.checked_change = pair.checked_change;
   } else {
-    follow_change(worker, database, user, info, pair);
+    follow_change(logins, backends, database, user, info, pair);
   }
   ParameterList told;
   learn_pair(info, std::move(pair), told);

@@ -7,7 +7,6 @@
 #include "child/login/login_pair.h"
 #include "child/runtime/siblings.h"
 #include "child/state/login_info.h"
-#include "child/worker.h"
 #include "common/base/log.h"
 #include "common/base/random.h"
 #include "common/shmem/mapping.h"
@@ -28,14 +27,15 @@ bool is_same(const PairQuestion& one, const PairQuestion& other) {
 
 } // namespace
 
-PairQuestions::PairQuestions(Worker& worker) : worker_(worker), numbers_(secure_random_u64()) {}
+PairQuestions::PairQuestions(const PoolServices& services, BackendCache& backends)
+    : services_(services), backends_(backends), numbers_(secure_random_u64()) {}
 
 PairQuestions::~PairQuestions() = default;
 
 void PairQuestions::start() {
-  worker_.siblings().take(Siblings::Kind::Question,
+  services_.siblings.take(Siblings::Kind::Question,
                           [this](Bytes bytes, UniqueFd) { on_question(bytes); });
-  worker_.siblings().take(Siblings::Kind::Answer,
+  services_.siblings.take(Siblings::Kind::Answer,
                           [this](Bytes bytes, UniqueFd) { on_answer(bytes); });
 }
 
@@ -50,16 +50,16 @@ bool PairQuestions::ask(const PairQuestion& question, PairAsker& asker) {
     Open& open = **known;
     if (std::find(open.askers.begin(), open.askers.end(), &asker) == open.askers.end())
       open.askers.push_back(&asker);
-    if (open.over && worker_.loop().now() - open.asked_at >= kAgain) send(open);
+    if (open.over && services_.runtime.loop().now() - open.asked_at >= kAgain) send(open);
     return !open.over;
   }
   auto fresh = std::make_unique<Open>();
   Open& open = *fresh;
   open.question = question;
-  open.question.asker = worker_.context().slot;
+  open.question.asker = services_.runtime.context().slot;
   open.question.number = ++numbers_;
   open.askers.push_back(&asker);
-  open.timer.set(worker_.loop(), [this, &open] { tell(open); });
+  open.timer.set(services_.runtime.loop(), [this, &open] { tell(open); });
   open_.push_back(std::move(fresh));
   send(open);
   return !open.over;
@@ -67,13 +67,13 @@ bool PairQuestions::ask(const PairQuestion& question, PairAsker& asker) {
 
 void PairQuestions::send(Open& open) {
   const std::string bytes = encode_question(open.question);
-  shmem::Mapping& mapping = *worker_.context().mapping;
+  shmem::Mapping& mapping = *services_.runtime.context().mapping;
   open.unanswered = 0;
   for (int slot = 0; slot < mapping.children(); ++slot) {
-    if (slot == worker_.context().slot || mapping.child_row(slot).pid == 0) continue;
-    if (worker_.siblings().send(slot, Siblings::Kind::Question, bytes)) ++open.unanswered;
+    if (slot == services_.runtime.context().slot || mapping.child_row(slot).pid == 0) continue;
+    if (services_.siblings.send(slot, Siblings::Kind::Question, bytes)) ++open.unanswered;
   }
-  open.asked_at = worker_.loop().now();
+  open.asked_at = services_.runtime.loop().now();
   open.over = open.unanswered == 0;
   if (!open.over) open.timer.arm(kPatience);
 }
@@ -101,7 +101,7 @@ void PairQuestions::withdraw(PairAsker& asker) {
       continue;
     }
     (*it)->timer.disarm();
-    worker_.loop().destroy_later(std::move(*it)); // its timer may be what calls
+    services_.runtime.loop().destroy_later(std::move(*it)); // its timer may be what calls
     it = open_.erase(it);
   }
 }
@@ -120,10 +120,11 @@ void PairQuestions::on_answer(Bytes bytes) {
     return;
   }
   const PairQuestion& question = open.question;
-  LoginInfo& info = worker_.login_info(question.database, question.user);
+  LoginInfo& info = services_.logins.entry(question.database, question.user);
   const std::uint64_t as_of = answer->pair->checked_change;
-  const bool learnt = learn_of_siblings(worker_, question.database, question.user, info,
-                                        std::move(*answer->pair), answer->oldest_change);
+  const bool learnt =
+      learn_of_siblings(services_.logins, backends_, question.database, question.user, info,
+                        std::move(*answer->pair), answer->oldest_change);
   if (learnt && answer->has_startup_set && info.checked_change == as_of &&
       info.startup_sets.size() < kMaxStartupSets) {
     info.startup_sets.emplace(question.startup_set, std::move(answer->startup_set));
@@ -139,9 +140,10 @@ void PairQuestions::on_answer(Bytes bytes) {
 // Only what is certain: who hears of what may have changed would have to ask a server all the same.
 bool PairQuestions::make_answer(const PairQuestion& question, PairAnswer& answer) const {
   answer.number = question.number;
-  const LoginInfo* info = worker_.find_login_info(question.database, question.user);
+  const LoginInfo* info = services_.logins.find(question.database, question.user);
   if (info == nullptr || !info->ready()) return false;
-  if (!question.for_console && (!info->defaults_known || worker_.is_stale(*info))) return false;
+  if (!question.for_console && (!info->defaults_known || services_.logins.is_stale(*info)))
+    return false;
   answer.pair = facts_of_pair(*info);
   answer.oldest_change = info->oldest_change;
   if (question.startup_set.empty()) return true;
@@ -155,13 +157,13 @@ bool PairQuestions::make_answer(const PairQuestion& question, PairAnswer& answer
 void PairQuestions::on_question(Bytes bytes) {
   std::optional<PairQuestion> question = decode_question(bytes);
   if (!question) return log::error("a question of another child is not understood");
-  if (question->asker == worker_.context().slot) return;
+  if (question->asker == services_.runtime.context().slot) return;
   PairAnswer reply;
   const bool whole = make_answer(*question, reply);
   // One that is too large to be sent is as good as none.
-  if (!worker_.siblings().send(question->asker, Siblings::Kind::Answer, encode_answer(reply)) &&
+  if (!services_.siblings.send(question->asker, Siblings::Kind::Answer, encode_answer(reply)) &&
       reply.pair) {
-    worker_.siblings().send(question->asker, Siblings::Kind::Answer,
+    services_.siblings.send(question->asker, Siblings::Kind::Answer,
                             encode_answer({question->number, {}, 0, false, {}}));
   }
   if (whole) return;
@@ -179,14 +181,14 @@ void PairQuestions::found_out(const std::string& database, const std::string& us
       ++it;
       continue;
     }
-    worker_.siblings().send(it->asker, Siblings::Kind::Answer, encode_answer(reply));
+    services_.siblings.send(it->asker, Siblings::Kind::Answer, encode_answer(reply));
     it = kept_.erase(it);
   }
   if (std::none_of(open_.begin(), open_.end(),
                    [&](const auto& open) { return is_meant(open->question); }))
     return;
   // Not here: the one who has found out is in the middle of its work.
-  worker_.loop().defer([this, database, user] {
+  services_.runtime.loop().defer([this, database, user] {
     std::vector<std::uint64_t> numbers;
     for (const auto& open : open_) {
       if (open->question.database == database && open->question.user == user)

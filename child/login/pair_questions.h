@@ -17,13 +17,14 @@
 #include <vector>
 
 #include "child/login/pair_messages.h"
+#include "child/pool/pool_services.h"
 #include "common/base/bytes.h"
 #include "common/base/clock.h"
 #include "common/base/event.h"
 
 namespace weir::child {
 
-class Worker;
+class BackendCache;
 struct LoginInfo;
 
 // A login that waits.
@@ -41,7 +42,7 @@ class PairQuestions {
 public:
   static constexpr Milliseconds kPatience{50};
 
-  explicit PairQuestions(Worker& worker);
+  PairQuestions(const PoolServices& services, BackendCache& backends);
   ~PairQuestions();
   void start();
 
@@ -69,7 +70,8 @@ private:
   void on_answer(Bytes bytes);
   bool make_answer(const PairQuestion& question, PairAnswer& answer) const;
 
-  Worker& worker_;
+  const PoolServices& services_;
+  BackendCache& backends_;
   // from a random one on: an answer to a process that was here before means nothing
   std::uint64_t numbers_;
   std::vector<std::unique_ptr<Open>> open_; // own questions

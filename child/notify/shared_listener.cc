@@ -8,7 +8,6 @@
 #include <optional>
 
 #include "child/backend/service_connection.h"
-#include "child/worker.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/backend.h"
@@ -38,7 +37,8 @@ NotificationPtr gap_notice() {
 
 class SharedListener::Connection final : public BackendUser {
 public:
-  Connection(Worker& worker, const Place& place) : worker_(worker), place_(place) {}
+  Connection(const BackendServices& services, WaitQueue& waiters, const Place& place)
+      : services_(services), waiters_(waiters), place_(place) {}
 
   Answer subscribe(std::string_view channel, Subscriber& who) {
     if (subscriptions_.is_heard(channel)) {
@@ -66,14 +66,14 @@ public:
 
   // A server tells what it has to tell before it says that it is ready.
   void catch_up(std::function<void()> done) {
-    if (!listens()) return worker_.loop().defer(std::move(done));
+    if (!listens()) return services_.runtime.loop().defer(std::move(done));
     ask("", {}, std::move(done));
   }
 
   void look_at_nodes() {
     if (backend_ == nullptr) return;
-    const int primary = worker_.nodes().primary;
-    if (worker_.node_accepts(backend_->node()) && !backend_->has_moved() &&
+    const int primary = services_.cluster.nodes().primary;
+    if (services_.cluster.node_accepts(backend_->node()) && !backend_->has_moved() &&
         (primary < 0 || primary == backend_->node()))
       return;
     lose(make_error(
@@ -105,12 +105,13 @@ private:
   };
 
   void open() {
-    if (backend_ != nullptr || worker_.loop().now() < retry_at_) return;
-    retry_at_ = worker_.loop().now() + kRetry;
+    if (backend_ != nullptr || services_.runtime.loop().now() < retry_at_) return;
+    retry_at_ = services_.runtime.loop().now() + kRetry;
     ServiceConnection opened;
-    const ServiceOpening opening = open_service_connection(
-        worker_, worker_.nodes().primary, place_.first, {{"client_encoding", place_.second}},
-        opened, [this](const LoginFailure* failure) { logged_in(failure); });
+    const ServiceOpening opening =
+        open_service_connection(services_, services_.cluster.nodes().primary, place_.first,
+                                {{"client_encoding", place_.second}}, opened,
+                                [this](const LoginFailure* failure) { logged_in(failure); });
     if (opening == ServiceOpening::Begun) {
       backend_ = std::move(opened.backend);
       login_ = std::move(opened.login);
@@ -126,11 +127,11 @@ private:
           "there is no shared connection that listens in database \"{}\", clients in LISTEN keep theirs: {}",
           place_.first, why);
     }
-    worker_.wake_parked_soon();
+    waiters_.wake_soon();
   }
 
   void logged_in(const LoginFailure* failure) {
-    worker_.loop().destroy_later(std::move(login_));
+    services_.runtime.loop().destroy_later(std::move(login_));
     if (failure != nullptr) {
       const bool server_is_away = failure->kind == LoginFailure::Kind::Unreachable ||
                                   failure->kind == LoginFailure::Kind::NotUsable ||
@@ -142,7 +143,7 @@ private:
     refused_ = false;
     backend_->set_state(BackendState::Busy);
     backend_->set_user(this);
-    heard_at_ = worker_.loop().now();
+    heard_at_ = services_.runtime.loop().now();
     subscriptions_.start_again();
     tell();
     if (asked_.empty()) gap_ = false; // nobody is left who could miss anything
@@ -151,7 +152,7 @@ private:
   // Once for all who come or go in this turn.
   void tell_soon() {
     if (!subscriptions_.has_changes() || !listens() || std::exchange(will_tell_, true)) return;
-    worker_.loop().defer([this] {
+    services_.runtime.loop().defer([this] {
       will_tell_ = false;
       if (listens()) tell();
     });
@@ -169,20 +170,20 @@ private:
   }
 
   void ask(std::string_view sql, Subscriptions::Changes changes, std::function<void()> done = {}) {
-    asked_.push_back({worker_.loop().now(), std::move(changes), std::move(done)});
+    asked_.push_back({services_.runtime.loop().now(), std::move(changes), std::move(done)});
     std::string query;
     wire::encode_query(query, sql);
     backend_->send(query);
   }
 
   std::size_t on_backend_bytes(Backend&, Bytes bytes) override {
-    heard_at_ = worker_.loop().now();
+    heard_at_ = services_.runtime.loop().now();
     std::size_t taken = 0;
     while (backend_ != nullptr) {
       const Bytes rest = bytes.subspan(taken);
       const wire::FrameHeader header = wire::peek_frame(wire::Direction::FromServer, rest);
       if (header.status == wire::FrameStatus::NeedMore) return taken;
-      if (header.status != wire::FrameStatus::Ok || header.total() > Worker::kReadSize) {
+      if (header.status != wire::FrameStatus::Ok || header.total() > Runtime::kReadSize) {
         lose(make_error(sqlstate::kProtocolViolation, "the server sent an invalid message"));
         break;
       }
@@ -218,8 +219,8 @@ private:
       asked_.pop_front();
       worked_ = true;
       subscriptions_.confirm(answered.changes);
-      if (!answered.changes.listen.empty()) worker_.wake_parked_soon();
-      if (answered.done) worker_.loop().defer(answered.done);
+      if (!answered.changes.listen.empty()) waiters_.wake_soon();
+      if (answered.done) services_.runtime.loop().defer(answered.done);
       if (std::exchange(gap_, false)) tell_of_gap();
     }
     return std::nullopt;
@@ -245,27 +246,28 @@ private:
     close();
     if (!worked) return;
     retry_at_ = {};
-    worker_.loop().defer([this] {
+    services_.runtime.loop().defer([this] {
       if (!subscriptions_.empty()) open();
     });
   }
 
   void close() {
-    if (login_ != nullptr) worker_.loop().destroy_later(std::move(login_));
+    if (login_ != nullptr) services_.runtime.loop().destroy_later(std::move(login_));
     if (backend_ != nullptr) {
       backend_->set_user(nullptr);
       backend_->close();
-      worker_.loop().destroy_later(std::move(backend_));
+      services_.runtime.loop().destroy_later(std::move(backend_));
     }
     for (const Asked& question : asked_) {
-      if (question.done) worker_.loop().defer(question.done);
+      if (question.done) services_.runtime.loop().defer(question.done);
     }
     asked_.clear();
     worked_ = false;
     subscriptions_.start_again();
   }
 
-  Worker& worker_;
+  const BackendServices& services_;
+  WaitQueue& waiters_;
   const Place place_;
   Subscriptions subscriptions_;
   std::unique_ptr<Backend> backend_;
@@ -279,13 +281,14 @@ private:
   bool will_tell_ = false;
 };
 
-SharedListener::SharedListener(Worker& worker) : worker_(worker) {}
+SharedListener::SharedListener(const BackendServices& services, WaitQueue& waiters)
+    : services_(services), waiters_(waiters) {}
 SharedListener::~SharedListener() = default;
 
 SharedListener::Answer SharedListener::subscribe(const Place& place, std::string_view channel,
                                                  Subscriber& who) {
   auto& connection = connections_[place];
-  if (connection == nullptr) connection = std::make_unique<Connection>(worker_, place);
+  if (connection == nullptr) connection = std::make_unique<Connection>(services_, waiters_, place);
   return connection->subscribe(channel, who);
 }
 

@@ -11,12 +11,12 @@
 #include <string_view>
 #include <utility>
 
+#include "child/backend/backend_services.h"
 #include "child/notify/subscriptions.h"
+#include "child/runtime/wait_queue.h"
 #include "common/base/clock.h"
 
 namespace weir::child {
-
-class Worker;
 
 class SharedListener {
 public:
@@ -28,7 +28,7 @@ public:
   // The database as the server calls it, and the client_encoding.
   using Place = std::pair<std::string, std::string>;
 
-  explicit SharedListener(Worker& worker);
+  SharedListener(const BackendServices& services, WaitQueue& waiters);
   ~SharedListener();
 
   // WHO, which must give up every channel before it goes, wants to hear of CHANNEL, a name of at
@@ -51,7 +51,8 @@ public:
 private:
   class Connection;
 
-  Worker& worker_;
+  const BackendServices& services_;
+  WaitQueue& waiters_;
   std::map<Place, std::unique_ptr<Connection>> connections_;
 };
 

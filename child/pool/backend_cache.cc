@@ -5,8 +5,8 @@
 #include <algorithm>
 
 #include "child/backend/internal_query.h"
+#include "child/pool/hand_over.h"
 #include "child/pool/leases.h"
-#include "child/worker.h"
 #include "common/base/ascii.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
@@ -57,7 +57,7 @@ private:
       if (header.status == wire::FrameStatus::NeedMore) return taken;
       const bool harmless = header.status == wire::FrameStatus::Ok &&
                             (header.tag == 'N' || header.tag == 'S' || header.tag == 'A') &&
-                            header.total() <= Worker::kReadSize;
+                            header.total() <= Runtime::kReadSize;
       if (!harmless) {
         drop(backend);
         return bytes.size();
@@ -82,7 +82,7 @@ private:
         std::unique_ptr<Backend> dead = std::move(*it);
         group->idle.erase(it);
         dead->close();
-        cache_.worker_.loop().destroy_later(std::move(dead));
+        cache_.services_.runtime.loop().destroy_later(std::move(dead));
         if (cache_.looking_) {
           --group->total;
         } else {
@@ -96,9 +96,12 @@ private:
   BackendCache& cache_;
 };
 
-BackendCache::BackendCache(Worker& worker)
-    : worker_(worker), idle_watch_(std::make_unique<IdleWatch>(*this)) {
-  deadline_timer_.set(worker.loop(), [this] { check_deadlines(); });
+BackendCache::BackendCache(const PoolServices& services)
+    : services_(services), statements_(secure_random_u32()),
+      leases_(std::make_unique<Leases>(services, *this)),
+      hand_over_(std::make_unique<HandOver>(services, *this)),
+      idle_watch_(std::make_unique<IdleWatch>(*this)) {
+  deadline_timer_.set(services.runtime.loop(), [this] { check_deadlines(); });
 }
 
 BackendCache::~BackendCache() = default;
@@ -109,14 +112,14 @@ BackendGroup& BackendCache::group(const BackendKey& key, int node) {
   if (!slot) {
     slot = std::make_unique<Group>();
     slot->key = std::move(group_key);
-    slot->times = connection_times(worker_.config(), key.database, key.user);
-    slot->oldest_change = worker_.login_info(key.database, key.user).oldest_change;
+    slot->times = connection_times(services_.runtime.config(), key.database, key.user);
+    slot->oldest_change = services_.logins.entry(key.database, key.user).oldest_change;
   }
   return *slot;
 }
 
 int BackendCache::limit() const {
-  const auto max_pool = worker_.config().max_pool;
+  const auto max_pool = services_.runtime.config().max_pool;
   // 0: the node's own ceiling, which answers 53300
   return max_pool > 0 ? static_cast<int>(max_pool) : 1 << 30;
 }
@@ -133,13 +136,13 @@ BackendCache::take_out(Group& group, std::vector<std::unique_ptr<Backend>>::iter
 std::vector<std::unique_ptr<Backend>>::iterator
 BackendCache::best_idle(Group& group, const BackendKey& key, const AcquireRequest& request) {
   const auto count = static_cast<std::ptrdiff_t>(group.idle.size());
-  const bool oldest_first = worker_.config().server_round_robin;
+  const bool oldest_first = services_.runtime.config().server_round_robin;
   auto best = group.idle.end();
   for (std::ptrdiff_t i = 0; i < count; ++i) {
     const auto it = group.idle.begin() + (oldest_first ? i : count - 1 - i);
     // Half of a message that nobody has asked for is nobody's: the rest of it would be taken for an
     // answer.
-    if ((*it)->key() != key || !(*it)->quiet() || worker_.leases().is_evicted(**it)) continue;
+    if ((*it)->key() != key || !(*it)->quiet() || leases_->is_evicted(**it)) continue;
     if ((*it)->image == request.image) return it;
     // Of those with a state of their own the one that was not used for longest, a fresh one before
     // them.
@@ -159,7 +162,8 @@ std::unique_ptr<Backend> BackendCache::take_idle(Group& group, const BackendKey&
     // What the server has said since must not be taken for the answer to what is asked next, and
     // its end is seen here too. One that was given back in this very turn has just been read to its
     // end, and what others have said until a moment ago was heard.
-    if ((*best)->released_at != worker_.loop().now() && !worker_.loop().has_heard_all()) {
+    if ((*best)->released_at != services_.runtime.loop().now() &&
+        !services_.runtime.loop().has_heard_all()) {
       looking_ = true;
       const bool said = (*best)->look();
       looking_ = false;
@@ -168,7 +172,7 @@ std::unique_ptr<Backend> BackendCache::take_idle(Group& group, const BackendKey&
     std::unique_ptr<Backend> backend = take_out(group, best);
     backend->set_user(nullptr);
     backend->set_state(BackendState::Busy, request.lent);
-    worker_.leases().note_in_use(*backend);
+    leases_->note_in_use(*backend);
     ++backend->uses;
     return backend;
   }
@@ -184,7 +188,8 @@ BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWait
   std::unique_ptr<Backend> idle;
   if (!request.fresh && request.key->replication.empty() && wanted.waiters.empty())
     idle = take_idle(wanted, *request.key, request);
-  if (idle != nullptr && !check_is_due(worker_.config(), idle->released_at, worker_.loop().now()))
+  if (idle != nullptr &&
+      !check_is_due(services_.runtime.config(), idle->released_at, services_.runtime.loop().now()))
     return {std::move(idle)};
   if (idle == nullptr) {
     if (auto refused = refused_by_gate(wanted)) {
@@ -198,14 +203,15 @@ BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWait
   waiting.request.secret = nullptr;
   waiting.request.key = nullptr;
   waiting.request.group = nullptr;
-  const bool saturated = worker_.loop().now() < wanted.saturated_until ||
-                         worker_.nodes().nodes[static_cast<std::size_t>(request.node)].saturated;
+  const bool saturated =
+      services_.runtime.loop().now() < wanted.saturated_until ||
+      services_.cluster.nodes().nodes[static_cast<std::size_t>(request.node)].saturated;
   if (!request.may_wait && saturated) return {nullptr, true};
-  waiting.since = worker_.loop().now();
+  waiting.since = services_.runtime.loop().now();
   if (idle != nullptr) {
     ++waiting_;
     check(wanted, std::move(waiting), std::move(idle));
-    worker_.publish_waiting(waiting_);
+    services_.rows.set_waiting(waiting_);
     return {};
   }
   ledger::LeaseId lease = -1;
@@ -221,7 +227,7 @@ BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWait
     wanted.waiters.push_back(std::move(waiting));
     arm_deadlines(wanted);
   }
-  worker_.publish_waiting(waiting_);
+  services_.rows.set_waiting(waiting_);
   return {nullptr, false};
 }
 
@@ -230,7 +236,7 @@ bool BackendCache::make_room(Group& group) {
   if (group.idle.empty()) return false;
   std::unique_ptr<Backend> oldest = take_out(group, group.idle.begin());
   oldest->close();
-  worker_.loop().destroy_later(std::move(oldest));
+  services_.runtime.loop().destroy_later(std::move(oldest));
   --group.total;
   return true;
 }
@@ -240,22 +246,22 @@ BackendCache::Opening BackendCache::may_open(Group& group, const AcquireRequest&
                                              Monotonic since, ledger::LeaseId& lease) {
   // A read of a standby goes elsewhere instead of waiting (rule 12), but its pool is in the line:
   // otherwise whoever came first would keep all that a limit allows there.
-  const bool in_line = request.may_wait || worker_.loop().now() >= group.ask_at;
-  if (in_line) group.ask_at = worker_.loop().now() + kLedgerRetry;
+  const bool in_line = request.may_wait || services_.runtime.loop().now() >= group.ask_at;
+  if (in_line) group.ask_at = services_.runtime.loop().now() + kLedgerRetry;
   if (group.total >= limit() && !make_room(group)) {
     group.refused_by = ledger::Limit::None;
     return Opening::Wait;
   }
   if (!may_login(std::get<2>(group.key))) return Opening::Wait;
-  switch (worker_.leases().ask(group, since, in_line, lease)) {
+  switch (leases_->ask(group, since, in_line, lease)) {
   case Leases::Answer::Granted: return Opening::Open;
   case Leases::Answer::NoRoom: return Opening::NoRoom;
   case Leases::Answer::Wait: break;
   }
   if (group.ask_again_ms != 0) {
     const Milliseconds later(std::max<std::int64_t>(
-        group.ask_again_ms - monotonic_milliseconds(worker_.loop().now()), 1));
-    group.ask_at = std::min(group.ask_at, worker_.loop().now() + later);
+        group.ask_again_ms - monotonic_milliseconds(services_.runtime.loop().now()), 1));
+    group.ask_at = std::min(group.ask_at, services_.runtime.loop().now() + later);
   }
   // What lies idle here does not fit: its place is free when the server has ended it.
   if (group.ending == 0) make_room(group);
@@ -282,36 +288,31 @@ void BackendCache::open(Group& group, Waiting waiting, ledger::LeaseId lease) {
   attempt->group = &group;
   attempt->waiting = std::move(waiting);
   attempt->backend =
-      std::make_unique<Backend>(worker_, std::get<2>(group.key), attempt->waiting.key);
+      std::make_unique<Backend>(services_, std::get<2>(group.key), attempt->waiting.key);
   attempt->backend->home = &group;
   attempt->backend->generation = group.generation;
-  attempt->backend->login_change = worker_.login_changes();
+  attempt->backend->login_change = services_.logins.changes();
   attempt->backend->lease = lease;
-  worker_.leases().bind(*attempt->backend);
+  leases_->bind(*attempt->backend);
   if (attempt->waiting.waiter != nullptr && attempt->waiting.key.fixed.empty() &&
       attempt->waiting.key.replication.empty()) {
     group.secret = attempt->waiting.secret;
     group.secret_known = true;
   }
-  gates_.at(static_cast<std::size_t>(std::get<2>(group.key))).begun(worker_.loop().now());
-  worker_.register_backend(*attempt->backend);
+  gates_.at(static_cast<std::size_t>(std::get<2>(group.key))).begun(services_.runtime.loop().now());
+  services_.backend_rows.register_backend(*attempt->backend);
   attempt->login = std::make_unique<BackendLogin>(
-      worker_, *attempt->backend, attempt->waiting.secret,
+      services_, *attempt->backend, attempt->waiting.secret,
       [this, raw](const LoginFailure* failure) { attempt_done(raw, failure); });
   attempts_.push_back(std::move(attempt));
-  const shmem::Node& node =
-      worker_.nodes().nodes.at(static_cast<std::size_t>(std::get<2>(group.key)));
-  const std::string_view address =
-      node.address.view().empty() ? node.hostname.view() : node.address.view();
-  raw->login->start(address, node.port,
-                    Milliseconds(worker_.connect_timeout(std::get<2>(group.key))));
+  raw->login->start();
 }
 
 void BackendCache::attempt_done(Attempt* attempt, const LoginFailure* failure) {
   std::unique_ptr<Attempt> done = take_attempt(attempt);
   if (done == nullptr) return;
   done->method = done->login->method();
-  worker_.loop().destroy_later(std::move(done->login));
+  services_.runtime.loop().destroy_later(std::move(done->login));
   note_login(done->backend->node(), failure);
   if (failure != nullptr) return login_failed(std::move(done), *failure);
   run_connect_query(std::move(done));
@@ -321,33 +322,34 @@ void BackendCache::attempt_failed(Group& group, Waiting waiting, const LoginFail
   const int node = std::get<2>(group.key);
   AcquireFailure told{AcquireFailure::Kind::Login, failure};
   told.give_up = gates_.at(static_cast<std::size_t>(node))
-                     .gives_up(worker_.loop().now(),
-                               std::chrono::seconds(worker_.config().server_login_retry));
+                     .gives_up(services_.runtime.loop().now(),
+                               std::chrono::seconds(services_.runtime.config().server_login_retry));
   if (told.give_up) told.login.error = login_has_been_failing(failure.error);
   if (failure.kind == LoginFailure::Kind::Saturated) {
     // A slot that is given up is free only once the server has noticed: whoever may wait tries
     // again shortly.
     evict_on_node(node);
-    group.saturated_until = worker_.loop().now() + kSaturatedPause;
-    if (waiting.request.may_wait && waiting.request.deadline > worker_.loop().now()) {
-      worker_.recall_idle(node);
+    group.saturated_until = services_.runtime.loop().now() + kSaturatedPause;
+    if (waiting.request.may_wait && waiting.request.deadline > services_.runtime.loop().now()) {
+      services_.cluster.recall_idle(node);
       group.waiters.push_front(std::move(waiting));
-      group.ask_at = worker_.loop().now() + kSaturatedRetry;
-      worker_.leases().waiters_changed(group);
+      group.ask_at = services_.runtime.loop().now() + kSaturatedRetry;
+      leases_->waiters_changed(group);
       return arm_deadlines(group);
     }
     if (!waiting.request.may_wait) told.kind = AcquireFailure::Kind::Full;
   }
   --waiting_;
-  worker_.publish_waiting(waiting_);
+  services_.rows.set_waiting(waiting_);
   waiting.waiter->on_backend_failed(node, told);
   serve_waiters(group);
 }
 
 bool BackendCache::may_keep(const Backend& backend) const {
-  return backend.alive() && !backend.tainted && worker_.config().connection_cache &&
+  return backend.alive() && !backend.tainted && services_.runtime.config().connection_cache &&
          backend.key().replication.empty() && !is_out_of_date(backend) &&
-         worker_.keeps_connections(backend.node()) && !retires(backend, worker_.loop().now());
+         services_.cluster.keeps_connections(backend.node()) &&
+         !retires(backend, services_.runtime.loop().now());
 }
 
 void BackendCache::release(std::unique_ptr<Backend> backend) {
@@ -356,7 +358,7 @@ void BackendCache::release(std::unique_ptr<Backend> backend) {
 }
 
 void BackendCache::give_back(std::unique_ptr<Backend> backend) {
-  if (worker_.config().server_reset_query_always || undoes_connect_query(*backend))
+  if (services_.runtime.config().server_reset_query_always || undoes_connect_query(*backend))
     return release(std::move(backend));
   if (!may_keep(*backend)) return discard(std::move(backend));
   backend->set_state(BackendState::Idle, true);
@@ -367,7 +369,7 @@ void BackendCache::give_back(std::unique_ptr<Backend> backend) {
 void BackendCache::reset(std::unique_ptr<Backend> backend) {
   std::string messages;
   int queries = 0;
-  for (const std::string& query : worker_.reset_queries()) {
+  for (const std::string& query : services_.runtime.config().reset_query_list) {
     if (query == "ABORT" && backend->status == 'I') continue;
     wire::encode_query(messages, query);
     ++queries;
@@ -386,7 +388,7 @@ void BackendCache::reset(std::unique_ptr<Backend> backend) {
   Backend* raw = backend.get();
   resetting_.push_back(std::move(backend));
   if (queries == 0) return reset_done(raw, raw->status == 'I');
-  InternalQuery::start(worker_, *raw, std::move(messages), queries,
+  InternalQuery::start(services_, *raw, std::move(messages), queries,
                        [this, raw](InternalResult& result) {
                          if (result.error && !result.lost) {
                            log::warning("reset of a connection to node {} failed, closing it: {}",
@@ -411,10 +413,10 @@ void BackendCache::reset_done(Backend* backend, bool clean) {
 void BackendCache::store(Group& group, std::unique_ptr<Backend> backend) {
   // since it was reset, asked or sent here
   if (is_out_of_date(*backend)) return discard(std::move(backend));
-  if (const Leases::Fate fate = worker_.leases().fate_of(group, *backend); fate.goes)
+  if (const Leases::Fate fate = leases_->fate_of(group, *backend); fate.goes)
     return part_with(std::move(backend), fate.call);
-  backend->released_at = worker_.loop().now();
-  worker_.leases().note_idle(*backend);
+  backend->released_at = services_.runtime.loop().now();
+  leases_->note_idle(*backend);
   backend->set_user(idle_watch_.get());
   backend->resume_reading();
   Backend& stored = *backend;
@@ -427,7 +429,7 @@ void BackendCache::discard(std::unique_ptr<Backend> backend) {
   Group& owner = *backend->home;
   backend->set_user(nullptr);
   backend->close();
-  worker_.loop().destroy_later(std::move(backend));
+  services_.runtime.loop().destroy_later(std::move(backend));
   gone(owner);
 }
 

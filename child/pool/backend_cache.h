@@ -16,7 +16,9 @@
 
 #include "child/backend/backend.h"
 #include "child/backend/backend_login.h"
+#include "child/pool/pool_services.h"
 #include "child/pool/upkeep.h"
+#include "child/protocol/statement_registry.h"
 #include "common/auth/verifier.h"
 #include "common/base/event.h"
 #include "common/ledger/ledger.h"
@@ -24,7 +26,9 @@
 
 namespace weir::child {
 
+class HandOver;
 class InternalQuery;
+class Leases;
 struct InternalResult;
 
 struct AcquireFailure {
@@ -119,8 +123,13 @@ struct BackendGroup {
 
 class BackendCache {
 public:
-  explicit BackendCache(Worker& worker);
+  explicit BackendCache(const PoolServices& services);
   ~BackendCache();
+
+  Leases& leases() { return *leases_; }
+  HandOver& hand_over() { return *hand_over_; }
+  StateImages& images() { return images_; }
+  StatementRegistry& statements() { return statements_; }
 
   // An idle connection at once; or full: none is free and the request may not wait; or failure: the
   // server cannot be reached, and is not tried now; else the waiter is told later.
@@ -161,8 +170,11 @@ public:
   }
   // What a login of DATABASE and USER gives is another since CHANGE: no new session gets a
   // connection that is open now.
-  void login_has_changed(const std::string& database, const std::string& user,
+  void login_has_changed(LoginInfo& info, const std::string& database, const std::string& user,
                          std::uint64_t change);
+
+  // Takes the pair's login facts from a sibling's unused connection, if none are known yet.
+  void learn_from_sibling(Backend& backend, auth::AskedMethod method);
 
   // Gives up what other children or lowered limits ask for, and serves those who wait for the
   // ledger.
@@ -253,6 +265,7 @@ private:
   void note_taken(Group& group);
   void ask_refusing(Monotonic now);
   // (backend_defaults.cc)
+  void learn_login(Backend& backend, auth::AskedMethod method);
   bool must_compare(const Attempt& attempt) const;
   void compare_defaults(std::unique_ptr<Attempt> attempt);
   void attempt_ready(std::unique_ptr<Attempt> attempt);
@@ -264,7 +277,11 @@ private:
   void checked(std::unique_ptr<Attempt>& attempt, bool good);
   void serve_later();
 
-  Worker& worker_;
+  const PoolServices& services_;
+  StateImages images_;
+  StatementRegistry statements_;
+  std::unique_ptr<Leases> leases_;
+  std::unique_ptr<HandOver> hand_over_;
   std::map<Group::Key, std::unique_ptr<Group>> groups_;
   std::vector<std::unique_ptr<Attempt>> attempts_;
   std::array<LoginGate, shmem::kMaxNodes> gates_; // by node

@@ -5,7 +5,6 @@
 #include "child/backend/internal_query.h"
 #include "child/pool/backend_cache.h"
 #include "child/state/login_defaults.h"
-#include "child/worker.h"
 
 namespace weir::child {
 namespace {
@@ -14,8 +13,31 @@ constexpr std::chrono::seconds kBehindPause{1};
 
 } // namespace
 
-void BackendCache::login_has_changed(const std::string& database, const std::string& user,
-                                     std::uint64_t change) {
+void BackendCache::learn_login(Backend& backend, auth::AskedMethod method) {
+  LoginInfo& info = services_.logins.entry(backend.key().database, backend.key().user);
+  const bool primary = backend.node() == services_.cluster.nodes().primary;
+  if (info.from_primary && !primary) return;
+  // its parameters are its client's own
+  if (!backend.key().replication.empty() || !backend.key().fixed.empty()) {
+    info.method = method;
+    return;
+  }
+  info.method = method;
+  info.from_primary = primary;
+  services_.logins.update(info, {backend.parameters.begin(), backend.parameters.end()});
+}
+
+void BackendCache::learn_from_sibling(Backend& backend, auth::AskedMethod method) {
+  const LoginInfo& info = services_.logins.entry(backend.key().database, backend.key().user);
+  if (!info.ready() && method != auth::AskedMethod::Unknown && backend.applied == 0)
+    learn_login(backend, method);
+}
+
+void BackendCache::login_has_changed(LoginInfo& info, const std::string& database,
+                                     const std::string& user, std::uint64_t change) {
+  info.defaults_known = false;
+  info.startup_sets.clear();
+  info.oldest_change = std::max(info.oldest_change, change);
   for (auto it = groups_.lower_bound({database, user, -1}); it != groups_.end(); ++it) {
     auto& [key, group] = *it;
     if (std::get<0>(key) != database || std::get<1>(key) != user) break;
@@ -31,12 +53,12 @@ void BackendCache::login_has_changed(const std::string& database, const std::str
 // A standby may not have replayed yet what the primary has told of the pair.
 bool BackendCache::must_compare(const Attempt& attempt) const {
   Backend& backend = *attempt.backend;
-  const std::uint64_t changes = worker_.login_changes();
-  const int primary = worker_.nodes().primary;
+  const std::uint64_t changes = services_.logins.changes();
+  const int primary = services_.cluster.nodes().primary;
   if (changes == 0 || primary < 0 || backend.node() == primary ||
       attempt.group->compared_change == changes)
     return false;
-  const LoginInfo& info = worker_.login_info(backend.key().database, backend.key().user);
+  const LoginInfo& info = services_.logins.entry(backend.key().database, backend.key().user);
   if (info.checked_change == changes) return !info.fingerprint.empty();
   // Nobody knows yet what the pair's should be. Whoever finds out that it is another than before
   // will not use this one.
@@ -49,25 +71,26 @@ bool BackendCache::must_compare(const Attempt& attempt) const {
 void BackendCache::compare_defaults(std::unique_ptr<Attempt> attempt) {
   const std::string question = ask_fingerprint(attempt->backend->key().user);
   ask_first(std::move(attempt), question,
-            [this, changes = worker_.login_changes()](std::unique_ptr<Attempt>& done,
-                                                      InternalResult* result) {
+            [this, changes = services_.logins.changes()](std::unique_ptr<Attempt>& done,
+                                                         InternalResult* result) {
               if (result == nullptr || result->lost)
                 return lost_while_asked(done, result != nullptr, "a question for its defaults");
               Group& group = *done->group;
-              LoginInfo& info = worker_.login_info(std::get<0>(group.key), std::get<1>(group.key));
+              LoginInfo& info =
+                  services_.logins.entry(std::get<0>(group.key), std::get<1>(group.key));
               const bool same = result->rows.size() == 1 && result->rows[0].size() == 1 &&
                                 result->rows[0][0] == info.fingerprint;
               if (same) {
                 if (info.checked_change == changes) group.compared_change = changes;
               } else {
-                group.saturated_until = worker_.loop().now() + kBehindPause;
+                group.saturated_until = services_.runtime.loop().now() + kBehindPause;
                 info.check_again = true; // it may be the primary that has changed, unseen
               }
               Waiting waiting = std::move(done->waiting);
               discard(std::move(done->backend));
               if (waiting.waiter == nullptr) return;
               --waiting_;
-              worker_.publish_waiting(waiting_);
+              services_.rows.set_waiting(waiting_);
               waiting.waiter->on_backend_failed(std::get<2>(group.key), {});
             });
 }

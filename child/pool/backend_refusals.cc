@@ -6,7 +6,6 @@
 
 #include "child/pool/backend_cache.h"
 #include "child/pool/leases.h"
-#include "child/worker.h"
 #include "common/base/log.h"
 
 namespace weir::child {
@@ -30,8 +29,9 @@ void BackendCache::note_refusal(Group& group, const std::optional<auth::Secret>&
                                 const LoginFailure& failure) {
   const auto& [database, user, node] = group.key;
   // One that is full is another matter, and so is the primary, for which clients wait.
-  if (failure.kind == LoginFailure::Kind::Saturated || node == worker_.nodes().primary) return;
-  const Monotonic now = worker_.loop().now();
+  if (failure.kind == LoginFailure::Kind::Saturated || node == services_.cluster.nodes().primary)
+    return;
+  const Monotonic now = services_.runtime.loop().now();
   const bool again = group.refusal && group.refusal->ask_at <= now;
   if (!group.refusal) group.refusal = BackendGroup::Refusal{};
   BackendGroup::Refusal& refusal = *group.refusal;
@@ -44,7 +44,8 @@ void BackendCache::note_refusal(Group& group, const std::optional<auth::Secret>&
   // What concerns the whole server health sees as well, and says so: here only if it does not.
   const bool of_login = failure.kind == LoginFailure::Kind::Refused ||
                         failure.kind == LoginFailure::Kind::NeedPassword;
-  if (refusal.told || !usual || (!of_login && !again) || !worker_.node_accepts(node)) return;
+  if (refusal.told || !usual || (!of_login && !again) || !services_.cluster.node_accepts(node))
+    return;
   refusal.told = true;
   log::print(
       log::Level::Warning, about(group),
@@ -60,28 +61,27 @@ void BackendCache::note_taken(Group& group) {
                "node {} takes connections of user \"{}\" to database \"{}\" again", node, user,
                database);
   group.refusal.reset();
-  worker_.draw_readers_anew();
+  services_.cluster.draw_readers_anew();
 }
 
 // Once a second.
 void BackendCache::ask_refusing(Monotonic now) {
-  if (worker_.draining()) return;
+  if (services_.runtime.draining()) return;
   for (auto& [key, group] : groups_) {
     const int node = std::get<2>(key);
-    if (!group->refuses() || now < group->refusal->ask_at || !worker_.node_accepts(node) ||
-        !may_login(node))
+    if (!group->refuses() || now < group->refusal->ask_at ||
+        !services_.cluster.node_accepts(node) || !may_login(node))
       continue;
     if (!group->refusal->secret) {
       group->refusal->may_try = true;
-      worker_.draw_readers_anew();
+      services_.cluster.draw_readers_anew();
       continue;
     }
     const bool under_way =
         std::any_of(attempts_.begin(), attempts_.end(),
                     [asked = group.get()](const auto& one) { return one->group == asked; });
     ledger::LeaseId lease = -1;
-    if (under_way || worker_.leases().ask(*group, now, false, lease) != Leases::Answer::Granted)
-      continue;
+    if (under_way || leases_->ask(*group, now, false, lease) != Leases::Answer::Granted) continue;
     Waiting nobody;
     nobody.key.database = std::get<0>(key);
     nobody.key.user = std::get<1>(key);

@@ -8,7 +8,6 @@
 #include "child/backend/internal_query.h"
 #include "child/pool/backend_cache.h"
 #include "child/pool/leases.h"
-#include "child/worker.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
@@ -43,13 +42,13 @@ bool BackendCache::retires(const Backend& backend, Monotonic now) {
 void BackendCache::sweep(Monotonic now) {
   keep_minimum(now);
   ask_refusing(now);
-  const auto life = worker_.config().connection_life_time;
+  const auto life = services_.runtime.config().connection_life_time;
   const auto idle_long = [&](const auto& backend) {
     return life > 0 && now - backend->released_at >= std::chrono::seconds(life);
   };
   for (auto& [key, group] : groups_) {
-    worker_.leases().waiters_changed(*group); // reads of a standby may have ceased
-    std::size_t may_go = worker_.leases().may_retire(
+    leases_->waiters_changed(*group); // reads of a standby may have ceased
+    std::size_t may_go = leases_->may_retire(
         *group,
         static_cast<std::size_t>(std::count_if(group->idle.begin(), group->idle.end(), idle_long)));
     for (auto it = group->idle.begin(); it != group->idle.end();) {
@@ -60,7 +59,7 @@ void BackendCache::sweep(Monotonic now) {
         continue;
       }
       (*it)->close();
-      worker_.loop().destroy_later(std::move(*it));
+      services_.runtime.loop().destroy_later(std::move(*it));
       it = group->idle.erase(it);
       --group->total;
     }
@@ -68,7 +67,7 @@ void BackendCache::sweep(Monotonic now) {
 }
 
 void BackendCache::config_changed() {
-  const config::Config& config = worker_.config();
+  const config::Config& config = services_.runtime.config();
   for (auto& [key, group] : groups_) {
     ConnectionTimes times = connection_times(config, std::get<0>(key), std::get<1>(key));
     const bool out_of_date = times.connect_query != group->times.connect_query;
@@ -95,8 +94,8 @@ std::unique_ptr<BackendCache::Attempt> BackendCache::take_attempt(Attempt* attem
 
 bool BackendCache::may_login(int node) const {
   const LoginGate& gate = gates_.at(static_cast<std::size_t>(node));
-  const std::chrono::seconds retry(worker_.config().server_login_retry);
-  if (gate.failing() && gate.ask(worker_.loop().now(), retry) != LoginGate::Answer::Open)
+  const std::chrono::seconds retry(services_.runtime.config().server_login_retry);
+  if (gate.failing() && gate.ask(services_.runtime.loop().now(), retry) != LoginGate::Answer::Open)
     return false;
   return std::count_if(attempts_.begin(), attempts_.end(), [&](const auto& one) {
            return one->login != nullptr && one->backend->node() == node;
@@ -111,11 +110,11 @@ void BackendCache::note_login(int node, const LoginFailure* failure) {
     if (waiting_ > 0) serve_later();
     return;
   }
-  const std::chrono::seconds retry(worker_.config().server_login_retry);
-  gate.failed(failure->error, failure->kind == LoginFailure::Kind::NotUsable, worker_.loop().now(),
-              retry, worker_.random().unit());
+  const std::chrono::seconds retry(services_.runtime.config().server_login_retry);
+  gate.failed(failure->error, failure->kind == LoginFailure::Kind::NotUsable,
+              services_.runtime.loop().now(), retry, services_.runtime.random().unit());
   // One that does not answer is left alone by the others meanwhile.
-  if (failure->kind != LoginFailure::Kind::NotUsable) worker_.suspect(node);
+  if (failure->kind != LoginFailure::Kind::NotUsable) services_.cluster.suspect(node);
 }
 
 void BackendCache::node_is_back(int node) {
@@ -129,7 +128,8 @@ std::optional<AcquireFailure> BackendCache::refused_by_gate(const Group& group) 
   const LoginGate& gate = gates_.at(static_cast<std::size_t>(std::get<2>(group.key)));
   if (!gate.failing()) return std::nullopt;
   const LoginGate::Answer answer =
-      gate.ask(worker_.loop().now(), std::chrono::seconds(worker_.config().server_login_retry));
+      gate.ask(services_.runtime.loop().now(),
+               std::chrono::seconds(services_.runtime.config().server_login_retry));
   if (answer == LoginGate::Answer::Open) return std::nullopt;
   AcquireFailure failure;
   failure.kind = AcquireFailure::Kind::Login;
@@ -142,18 +142,18 @@ std::optional<AcquireFailure> BackendCache::refused_by_gate(const Group& group) 
 void BackendCache::tell_waiters(int node, const LoginFailure& failure) {
   AcquireFailure told{AcquireFailure::Kind::Login, failure};
   const LoginGate& gate = gates_.at(static_cast<std::size_t>(node));
-  told.give_up = gate.gives_up(worker_.loop().now(),
-                               std::chrono::seconds(worker_.config().server_login_retry));
+  told.give_up = gate.gives_up(services_.runtime.loop().now(),
+                               std::chrono::seconds(services_.runtime.config().server_login_retry));
   if (told.give_up) told.login.error = login_has_been_failing(failure.error);
   std::vector<BackendWaiter*> waiters;
   for (auto& [key, group] : groups_) {
     if (std::get<2>(key) != node || group->total > 0 || group->waiters.empty()) continue;
     for (const Waiting& waiting : group->waiters) waiters.push_back(waiting.waiter);
     group->waiters.clear();
-    worker_.leases().waiters_changed(*group);
+    leases_->waiters_changed(*group);
   }
   waiting_ -= waiters.size();
-  worker_.publish_waiting(waiting_);
+  services_.rows.set_waiting(waiting_);
   for (BackendWaiter* waiter : waiters) waiter->on_backend_failed(node, told);
 }
 
@@ -163,7 +163,7 @@ void BackendCache::login_failed(std::unique_ptr<Attempt> attempt, const LoginFai
       failure.kind == LoginFailure::Kind::Refused)
     group.secret_known = false;
   attempt->backend->close();
-  worker_.loop().destroy_later(std::move(attempt->backend));
+  services_.runtime.loop().destroy_later(std::move(attempt->backend));
   --group.total;
   Waiting waiting = std::move(attempt->waiting);
   const int node = std::get<2>(group.key);
@@ -182,16 +182,16 @@ void BackendCache::attempt_ready(std::unique_ptr<Attempt> attempt) {
   if (must_compare(*attempt)) return compare_defaults(std::move(attempt));
   Backend& backend = *attempt->backend;
   note_taken(*attempt->group);
-  worker_.learn_login(backend, attempt->method);
+  learn_login(backend, attempt->method);
   backend.set_user(nullptr);
   if (attempt->waiting.waiter == nullptr) {
     backend.set_state(BackendState::Idle);
     return store(*attempt->group, std::move(attempt->backend));
   }
   notice_limits();
-  if (worker_.leases().is_evicted(backend)) return attempt_too_late(std::move(attempt));
+  if (leases_->is_evicted(backend)) return attempt_too_late(std::move(attempt));
   --waiting_;
-  worker_.publish_waiting(waiting_);
+  services_.rows.set_waiting(waiting_);
   backend.set_state(BackendState::Busy);
   ++backend.uses;
   attempt->waiting.waiter->on_backend(std::move(attempt->backend));
@@ -207,7 +207,7 @@ void BackendCache::attempt_too_late(std::unique_ptr<Attempt> attempt) {
   }
   discard(std::move(attempt->backend));
   --waiting_;
-  worker_.publish_waiting(waiting_);
+  services_.rows.set_waiting(waiting_);
   waiting.waiter->on_backend_failed(std::get<2>(group.key), {});
 }
 
@@ -227,17 +227,17 @@ void BackendCache::ask_first(std::unique_ptr<Attempt> attempt, std::string_view 
     done->deadline.disarm();
     then(done, result);
     // its timer may be what calls
-    if (done != nullptr) worker_.loop().destroy_later(std::move(done));
+    if (done != nullptr) services_.runtime.loop().destroy_later(std::move(done));
   };
-  raw->deadline.set(worker_.loop(), [raw, finish] {
+  raw->deadline.set(services_.runtime.loop(), [raw, finish] {
     raw->query->abandon();
     finish(nullptr);
   });
-  const Milliseconds limit(worker_.connect_timeout(raw->backend->node()));
+  const Milliseconds limit(services_.cluster.connect_timeout(raw->backend->node()));
   raw->deadline.arm(limit.count() > 0 ? limit : kUsualTimeout);
   std::string message;
   wire::encode_query(message, text);
-  raw->query = InternalQuery::start(worker_, *raw->backend, std::move(message), 1,
+  raw->query = InternalQuery::start(services_, *raw->backend, std::move(message), 1,
                                     [finish](InternalResult& result) { finish(&result); });
 }
 
@@ -286,7 +286,7 @@ void BackendCache::check(Group& group, Waiting waiting, std::unique_ptr<Backend>
   attempt->group = &group;
   attempt->waiting = std::move(waiting);
   attempt->backend = std::move(backend);
-  ask_first(std::move(attempt), check_query(worker_.config()),
+  ask_first(std::move(attempt), check_query(services_.runtime.config()),
             [this](std::unique_ptr<Attempt>& done, InternalResult* result) {
               const bool good =
                   result != nullptr && !result->lost && !result->error && result->status == 'I';
@@ -296,7 +296,7 @@ void BackendCache::check(Group& group, Waiting waiting, std::unique_ptr<Backend>
                           result == nullptr ? "was not answered"
                           : result->error   ? result->error->one_line()
                                             : "left a transaction open");
-                worker_.suspect(done->backend->node());
+                services_.cluster.suspect(done->backend->node());
               }
               checked(done, good);
             });
@@ -318,7 +318,7 @@ void BackendCache::checked(std::unique_ptr<Attempt>& attempt, bool good) {
   if (!good) discard(std::move(backend));
   if (waiting.waiter == nullptr) return;
   --waiting_;
-  worker_.publish_waiting(waiting_);
+  services_.rows.set_waiting(waiting_);
   if (good) return waiting.waiter->on_backend(std::move(backend));
   waiting.waiter->on_backend_failed(std::get<2>(group.key), {});
 }

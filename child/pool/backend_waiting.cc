@@ -6,7 +6,6 @@
 #include "child/pool/backend_cache.h"
 #include "child/pool/hand_over.h"
 #include "child/pool/leases.h"
-#include "child/worker.h"
 #include "common/wire/encode.h"
 
 namespace weir::child {
@@ -29,21 +28,21 @@ void BackendCache::withdraw(BackendWaiter& waiter) {
         std::erase_if(group->waiters, [&](const Waiting& w) { return w.waiter == &waiter; });
     if (gone == 0) continue;
     waiting_ -= static_cast<std::size_t>(gone);
-    worker_.leases().waiters_changed(*group);
+    leases_->waiters_changed(*group);
   }
-  worker_.publish_waiting(waiting_);
+  services_.rows.set_waiting(waiting_);
 }
 
 // From the queue, since nobody is told of anything while it still asks.
 void BackendCache::refuse_at_once(Waiting& waiting) {
   waiting.no_room = true;
-  waiting.request.deadline = worker_.loop().now();
+  waiting.request.deadline = services_.runtime.loop().now();
 }
 
 void BackendCache::serve_waiters(Group& group, bool ask) {
   notice_limits();
   // Who was told to wait asks again when there is news, and not whenever somebody else is served.
-  bool may_ask = ask || worker_.loop().now() >= group.ask_at;
+  bool may_ask = ask || services_.runtime.loop().now() >= group.ask_at;
   for (std::size_t i = 0; i < group.waiters.size() && (may_ask || !group.idle.empty());) {
     // Who wants a new login has a password to be tried: no other's connection will do.
     auto backend = group.waiters[i].request.fresh
@@ -52,12 +51,13 @@ void BackendCache::serve_waiters(Group& group, bool ask) {
     if (backend != nullptr) {
       Waiting waiting = std::move(group.waiters[i]);
       group.waiters.erase(group.waiters.begin() + static_cast<std::ptrdiff_t>(i));
-      if (check_is_due(worker_.config(), backend->released_at, worker_.loop().now())) {
+      if (check_is_due(services_.runtime.config(), backend->released_at,
+                       services_.runtime.loop().now())) {
         check(group, std::move(waiting), std::move(backend));
         continue;
       }
       --waiting_;
-      worker_.publish_waiting(waiting_);
+      services_.rows.set_waiting(waiting_);
       waiting.waiter->on_backend(std::move(backend));
       continue;
     }
@@ -76,7 +76,7 @@ void BackendCache::serve_waiters(Group& group, bool ask) {
     group.waiters.erase(group.waiters.begin() + static_cast<std::ptrdiff_t>(i));
     open(group, std::move(waiting), lease);
   }
-  worker_.leases().waiters_changed(group);
+  leases_->waiters_changed(group);
   if (!group.waiters.empty()) arm_deadlines(group);
 }
 
@@ -92,7 +92,7 @@ void BackendCache::lease_is_back(Group& group) {
 void BackendCache::serve_later() {
   // Not here: the one who closed it may be in the middle of its work.
   if (!serve_soon_)
-    worker_.loop().defer([this] {
+    services_.runtime.loop().defer([this] {
       serve_soon_ = false;
       serve_all();
     });
@@ -107,7 +107,7 @@ void BackendCache::serve_all() {
 }
 
 void BackendCache::obey_ledger() {
-  Leases& leases = worker_.leases();
+  Leases& leases = *leases_;
   leases.look();
   // Copies: what is given changes the lists.
   for (const ledger::CallIn& call : std::vector<ledger::CallIn>(leases.calls())) {
@@ -124,11 +124,11 @@ void BackendCache::obey_ledger() {
 }
 
 void BackendCache::notice_limits() {
-  if (worker_.leases().notice_limits()) close_evicted();
+  if (leases_->notice_limits()) close_evicted();
 }
 
 void BackendCache::close_evicted() {
-  Leases& leases = worker_.leases();
+  Leases& leases = *leases_;
   for (const ledger::Eviction& eviction : std::vector<ledger::Eviction>(leases.evictions())) {
     Group* group = leases.group_of(eviction.lease);
     if (group == nullptr) continue;
@@ -143,15 +143,15 @@ void BackendCache::close_evicted() {
 
 // min_pool_size, one login a second and pool, of those whose user has logged in here before.
 void BackendCache::keep_minimum(Monotonic now) {
-  if (worker_.draining()) return;
+  if (services_.runtime.draining()) return;
   for (auto& [key, group] : groups_) {
     const int node = std::get<2>(key);
     if (!group->secret_known || !group->waiters.empty() || now < group->saturated_until ||
-        !worker_.node_accepts(node))
+        !services_.cluster.node_accepts(node))
       continue;
-    const std::int32_t minimum = worker_.leases().minimum(*group);
+    const std::int32_t minimum = leases_->minimum(*group);
     ledger::LeaseId lease = -1;
-    if (minimum <= 0 || !worker_.leases().ask_minimum(*group, minimum, lease)) continue;
+    if (minimum <= 0 || !leases_->ask_minimum(*group, minimum, lease)) continue;
     Waiting nobody;
     nobody.key.database = std::get<0>(key);
     nobody.key.user = std::get<1>(key);
@@ -164,7 +164,7 @@ void BackendCache::keep_minimum(Monotonic now) {
 void BackendCache::part_with(std::unique_ptr<Backend> backend,
                              const std::optional<ledger::CallIn>& call) {
   Group& owner = *backend->home;
-  if (backend->state() != BackendState::Idle || !call || !worker_.hand_over().give(backend, *call))
+  if (backend->state() != BackendState::Idle || !call || !hand_over_->give(backend, *call))
     return discard(std::move(backend));
   --owner.total;
   if (!owner.waiters.empty()) serve_waiters(owner);
@@ -175,7 +175,7 @@ void BackendCache::handed_away(std::unique_ptr<Backend> backend) {
     ++backend->home->total;
     return discard(std::move(backend));
   }
-  worker_.loop().destroy_later(std::move(backend));
+  services_.runtime.loop().destroy_later(std::move(backend));
 }
 
 BackendGroup& BackendCache::group_for(const Backend& backend) {
@@ -195,14 +195,14 @@ void BackendCache::take_in(std::unique_ptr<Backend> backend, bool has_statements
   backend->set_state(BackendState::Resetting);
   Backend* raw = backend.get();
   resetting_.push_back(std::move(backend));
-  InternalQuery::start(worker_, *raw, std::move(message), 1, [this, raw](InternalResult& result) {
+  InternalQuery::start(services_, *raw, std::move(message), 1, [this, raw](InternalResult& result) {
     reset_done(raw, !result.lost && !result.error && result.status == 'I');
   });
   raw->resume_reading();
 }
 
 void BackendCache::arm_deadlines(const Group& group) {
-  const Monotonic now = worker_.loop().now();
+  const Monotonic now = services_.runtime.loop().now();
   const Monotonic next =
       std::max(group.waiters.back().no_room ? now : std::min(group.ask_at, now + kLedgerRetry),
                now + kShortest);
@@ -212,7 +212,7 @@ void BackendCache::arm_deadlines(const Group& group) {
 }
 
 void BackendCache::check_deadlines() {
-  const Monotonic now = worker_.loop().now();
+  const Monotonic now = services_.runtime.loop().now();
   struct Expired {
     BackendWaiter* waiter;
     int node;
@@ -234,11 +234,11 @@ void BackendCache::check_deadlines() {
         ++it;
       }
     }
-    worker_.leases().waiters_changed(*group);
+    leases_->waiters_changed(*group);
     if (group->waiters.empty()) continue;
     serve_waiters(*group); // which arms the timer again
   }
-  worker_.publish_waiting(waiting_);
+  services_.rows.set_waiting(waiting_);
   for (const Expired& one : expired) one.waiter->on_backend_failed(one.node, one.failure);
 }
 

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "child/backend/backend.h"
+#include "child/pool/pool_services.h"
 #include "child/state/state_image.h"
 #include "common/auth/backend_auth.h"
 #include "common/base/bytes.h"
@@ -33,7 +34,7 @@ struct Parcel {
   int giver = -1; // child slot
   ledger::LeaseId lease = -1;
   int node = -1;
-  std::uint64_t place = 0; // the node's address as the giver knows it: Worker::place
+  std::uint64_t place = 0; // the node's address as the giver knows it: Cluster::place
   std::string database;
   std::string user;
   std::int32_t backend_pid = 0;
@@ -60,12 +61,14 @@ std::string encode_parcel(const Parcel& parcel);
 // that a server's word has.
 std::optional<Parcel> decode_parcel(Bytes bytes);
 
+class BackendCache;
+
 class HandOver {
 public:
   // A sibling has so long to take it.
   static constexpr Milliseconds kPatience{200};
 
-  explicit HandOver(Worker& worker);
+  HandOver(const PoolServices& services, BackendCache& cache);
   ~HandOver();
   void start();
 
@@ -92,7 +95,8 @@ private:
   // False: the ledger was busy.
   bool adopt(Arrived& arrived);
 
-  Worker& worker_;
+  const PoolServices& services_;
+  BackendCache& cache_;
   Timer timer_;
   std::vector<Given> given_;
   std::deque<Arrived> arrived_;

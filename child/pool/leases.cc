@@ -7,7 +7,6 @@
 #include <string>
 
 #include "child/backend/cancel.h"
-#include "child/worker.h"
 #include "common/admin/console_view.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
@@ -32,8 +31,8 @@ constexpr std::int64_t kEvictionGraceMs = 10'000;
 constexpr Milliseconds kReadsAskAgain{200};
 
 // Who asks there for a connection does not wait for it.
-bool is_read_only(Worker& worker, const BackendGroup& group) {
-  return group.waiters.empty() && std::get<2>(group.key) != worker.nodes().primary;
+bool is_read_only(const PoolServices& services, const BackendGroup& group) {
+  return group.waiters.empty() && std::get<2>(group.key) != services.cluster.nodes().primary;
 }
 
 } // namespace
@@ -42,7 +41,7 @@ bool is_read_only(Worker& worker, const BackendGroup& group) {
 class Leases::Ending final : public StreamHandler {
 public:
   Ending(Leases& owner, Backend& backend, std::unique_ptr<Stream> stream)
-      : lease(backend.lease), node(backend.node()), since(owner.worker_.loop().now()),
+      : lease(backend.lease), node(backend.node()), since(owner.services_.runtime.loop().now()),
         owner_(owner), pid_(backend.pid), key_(backend.cancel_key), stream_(std::move(stream)) {
     stream_->set_handler(*this);
     stream_->uncork();
@@ -55,8 +54,8 @@ public:
   }
   void abandon() {
     stream_->close();
-    owner_.worker_.loop().destroy_later(std::move(stream_));
-    if (cancel_ != nullptr) owner_.worker_.loop().destroy_later(std::move(cancel_));
+    owner_.services_.runtime.loop().destroy_later(std::move(stream_));
+    if (cancel_ != nullptr) owner_.services_.runtime.loop().destroy_later(std::move(cancel_));
   }
 
   const ledger::LeaseId lease;
@@ -67,14 +66,15 @@ private:
   void say_end() { ::shutdown(stream_->fd(), SHUT_WR); }
   void on_drained() override { say_end(); }
   void on_readable() override {
-    const Stream::ReadResult got = stream_->read(owner_.worker_.scratch().first(Worker::kReadSize));
+    const Stream::ReadResult got =
+        stream_->read(owner_.services_.runtime.scratch().first(Runtime::kReadSize));
     if (got.outcome == Stream::Outcome::WouldBlock) return;
     if (got.outcome != Stream::Outcome::Data) return owner_.end(*this);
     in_vain_ += got.count;
     if (in_vain_ < kReadInVain || cancelled_) return;
     cancelled_ = true;
-    cancel_ = CancelRequest::start(owner_.worker_, node, pid_, key_, [this](bool) {
-      owner_.worker_.loop().destroy_later(std::move(cancel_));
+    cancel_ = CancelRequest::start(owner_.services_, node, pid_, key_, [this](bool) {
+      owner_.services_.runtime.loop().destroy_later(std::move(cancel_));
     });
   }
 
@@ -87,17 +87,18 @@ private:
   bool cancelled_ = false;
 };
 
-Leases::Leases(Worker& worker)
-    : worker_(worker), ledger_(*worker.context().ledger), slot_(worker.context().slot) {}
+Leases::Leases(const PoolServices& services, BackendCache& cache)
+    : services_(services), cache_(cache), ledger_(*services.runtime.context().ledger),
+      slot_(services.runtime.context().slot) {}
 
 Leases::~Leases() = default;
 
 std::int64_t Leases::now_ms() const {
-  return monotonic_milliseconds(worker_.loop().now());
+  return monotonic_milliseconds(services_.runtime.loop().now());
 }
 
 void Leases::notify(const ledger::Wakes& wakes) {
-  for (int i = 0; i < wakes.count; ++i) worker_.wake_child(wakes.children[i]);
+  for (int i = 0; i < wakes.count; ++i) services_.runtime.wake_child(wakes.children[i]);
 }
 
 // --------------------------------------------------------------------------------------------------------------
@@ -108,18 +109,18 @@ config::RuntimeOverrides Leases::overrides_for(const ledger::PoolName& pool) con
 }
 
 ledger::Limits Leases::limits_for(const ledger::PoolName& pool) const {
-  shmem::Mapping& mapping = *worker_.context().mapping;
+  shmem::Mapping& mapping = *services_.runtime.context().mapping;
   shmem::Observation node;
   std::int32_t ceiling = config::kNoLimit;
   if (pool.node >= 0 && pool.node < shmem::kMaxNodes &&
       mapping.observations().read(pool.node, node)) {
-    const std::int32_t service =
-        ledger::service_connections(worker_.config(), pool.node == worker_.nodes().primary);
+    const std::int32_t service = ledger::service_connections(
+        services_.runtime.config(), pool.node == services_.cluster.nodes().primary);
     ceiling = ledger::node_ceiling(node.max_connections, node.reserved_connections, 0, service);
   }
-  return ledger::limits_of(
-      config::effective_pool(worker_.config(), pool.database, pool.user, overrides_for(pool)),
-      ceiling);
+  return ledger::limits_of(config::effective_pool(services_.runtime.config(), pool.database,
+                                                  pool.user, overrides_for(pool)),
+                           ceiling);
 }
 
 config::RuntimeOverrides Leases::overrides_for(std::string_view database, std::string_view user) {
@@ -158,7 +159,7 @@ Leases::Answer Leases::ask(BackendGroup& group, Monotonic since, bool may_wait,
     request.since_ms = monotonic_milliseconds(since);
     request.demand = demand(group);
     // who asks is in no queue yet
-    request.demand.clients = is_read_only(worker_, group) ? 0 : request.demand.clients + 1;
+    request.demand.clients = is_read_only(services_, group) ? 0 : request.demand.clients + 1;
     request.wait = group.wait;
     request.may_wait = may_wait;
     const ledger::AcquireResult result = ledger_.acquire(slot_, request, now_ms());
@@ -206,7 +207,8 @@ bool Leases::ask_minimum(BackendGroup& group, std::int32_t min, ledger::LeaseId&
 std::int32_t Leases::minimum(const BackendGroup& group) const {
   const ledger::PoolName pool{std::get<0>(group.key), std::get<1>(group.key),
                               std::get<2>(group.key)};
-  return config::effective_pool(worker_.config(), pool.database, pool.user, overrides_for(pool))
+  return config::effective_pool(services_.runtime.config(), pool.database, pool.user,
+                                overrides_for(pool))
       .min_pool_size;
 }
 
@@ -225,6 +227,7 @@ void Leases::bind(Backend& backend) {
   const auto index = static_cast<std::size_t>(backend.lease);
   if (backends_.size() <= index) backends_.resize(index + 1);
   backends_[index] = &backend;
+  backend.observer = this;
 }
 
 void Leases::unbind(ledger::LeaseId lease) {
@@ -247,7 +250,7 @@ void Leases::enforce_evictions() {
     log::warning(
         "closing a connection to node {} that is in use: there are more than a limit that was lowered allows",
         backend.node());
-    worker_.cancel_before_exit(backend.node(), backend.pid, backend.cancel_key);
+    services_.detached_cancels.start(backend.node(), backend.pid, backend.cancel_key);
     backend.give_up(make_error(
         sqlstate::kAdminShutdown,
         "terminating connection: there are more server connections than a limit that was lowered allows",
@@ -278,7 +281,9 @@ void Leases::waiters_changed(BackendGroup& group) {
   if (group.wait < 0) return;
   if (const std::int64_t since = own_since(group); since > 0)
     return ledger_.set_waiting_since(slot_, group.wait, since, demand(group));
-  if (is_read_only(worker_, group) && worker_.loop().now() < group.ask_at + kReadsAskAgain) return;
+  if (is_read_only(services_, group) &&
+      services_.runtime.loop().now() < group.ask_at + kReadsAskAgain)
+    return;
   ledger_.stop_waiting(slot_, group.wait);
   group.wait = -1;
 }
@@ -291,19 +296,19 @@ void Leases::note_in_use(const Backend& backend) {
   if (backend.lease >= 0) ledger_.mark_in_use(slot_, backend.lease, now_ms());
 }
 
-void Leases::note_pid(const Backend& backend) {
+void Leases::on_pid(const Backend& backend) {
   if (backend.lease < 0) return;
   ledger_.set_backend_pid(slot_, backend.lease, backend.pid);
   ledger_.mark_ready(slot_, backend.lease, now_ms());
 }
 
-void Leases::ended(Backend& backend) {
+void Leases::on_closed(Backend& backend) {
   if (backend.lease < 0) return;
   const ledger::LeaseId lease = std::exchange(backend.lease, -1);
   unbind(lease);
   BackendGroup* group = group_of(lease);
   give_back(lease);
-  if (group != nullptr) worker_.backends().lease_is_back(*group);
+  if (group != nullptr) cache_.lease_is_back(*group);
 }
 
 void Leases::give_back(ledger::LeaseId lease) {
@@ -311,7 +316,7 @@ void Leases::give_back(ledger::LeaseId lease) {
   notify(ledger_.give_back(slot_, lease, now_ms()));
 }
 
-void Leases::close(Backend& backend, std::unique_ptr<Stream> stream) {
+void Leases::on_closing(Backend& backend, std::unique_ptr<Stream> stream) {
   unbind(backend.lease);
   ledger_.begin_closing(slot_, backend.lease, now_ms());
   if (BackendGroup* group = group_of(backend.lease)) ++group->ending;
@@ -327,12 +332,12 @@ void Leases::end(Ending& ending) {
   ending_.erase(it);
   const ledger::LeaseId lease = done->lease;
   done->abandon();
-  worker_.loop().destroy_later(std::move(done));
+  services_.runtime.loop().destroy_later(std::move(done));
   BackendGroup* group = group_of(lease);
   give_back(lease);
   if (group == nullptr) return;
   --group->ending;
-  worker_.backends().lease_is_back(*group);
+  cache_.lease_is_back(*group);
 }
 
 // ------------------------------------------------------------------------------------------------
@@ -424,7 +429,7 @@ void Leases::mark_surplus() {
   const ledger::Ledger::SurplusResult result = ledger_.mark_surplus(
       [this](const ledger::PoolName& pool) { return limits_for(pool); }, now_ms());
   surplus_due_ = result.outcome == ledger::Outcome::Busy || result.again;
-  for (const int child : result.wake) worker_.wake_child(child);
+  for (const int child : result.wake) services_.runtime.wake_child(child);
 }
 
 bool Leases::notice_limits() {
@@ -446,7 +451,8 @@ void Leases::sweep() {
   enforce_evictions();
   std::vector<Ending*> over;
   for (const auto& ending : ending_) {
-    if (!worker_.node_accepts(ending->node) && worker_.loop().now() - ending->since > kUnreachable)
+    if (!services_.cluster.node_accepts(ending->node) &&
+        services_.runtime.loop().now() - ending->since > kUnreachable)
       over.push_back(ending.get());
   }
   for (Ending* ending : over) end(*ending);

@@ -11,15 +11,16 @@
 #include <vector>
 
 #include "child/pool/backend_cache.h"
+#include "child/pool/pool_services.h"
 #include "common/base/clock.h"
 #include "common/base/stream.h"
 #include "common/ledger/ledger.h"
 
 namespace weir::child {
 
-class Leases {
+class Leases final : private BackendObserver {
 public:
-  explicit Leases(Worker& worker);
+  Leases(const PoolServices& services, BackendCache& cache);
   ~Leases();
   Leases(const Leases&) = delete;
   Leases& operator=(const Leases&) = delete;
@@ -41,16 +42,16 @@ public:
   // Of those who wait in GROUP the oldest has changed, or nobody does any more.
   void waiters_changed(BackendGroup& group);
 
-  // BACKEND has its lease from now on; until ended() or close().
+  // BACKEND has its lease from now on; until on_closed() or on_closing().
   void bind(Backend& backend);
   void note_idle(const Backend& backend);
   void note_in_use(const Backend& backend);
-  void note_pid(const Backend& backend);
+  void on_pid(const Backend& backend) override;
   // The server has ended the connection.
-  void ended(Backend& backend);
+  void on_closed(Backend& backend) override;
   // pgweir has done with it: the socket is kept until the server has ended its process, which is
   // not before what it does now is over.
-  void close(Backend& backend, std::unique_ptr<Stream> stream);
+  void on_closing(Backend& backend, std::unique_ptr<Stream> stream) override;
 
   // Takes in what is asked of this child, by others who wait and by limits that were lowered. One
   // load if there is nothing new.
@@ -113,7 +114,8 @@ private:
   void gained(BackendGroup& group, ledger::LeaseId lease);
   static ledger::Demand demand(const BackendGroup& group);
 
-  Worker& worker_;
+  const PoolServices& services_;
+  BackendCache& cache_;
   ledger::Ledger& ledger_;
   const int slot_;
   std::vector<BackendGroup*> groups_; // by lease

@@ -80,7 +80,7 @@ void StatementNames::close_sent(std::string name, bool hidden) {
   pending_.push_back({nullptr, std::move(name), hidden, false, 0});
 }
 
-void StatementNames::succeeded(Backend& backend) {
+void StatementNames::succeeded(ServerStatements& backend) {
   if (pending_.empty()) return;
   Pending done = std::move(pending_.front());
   pending_.pop_front();
@@ -89,7 +89,7 @@ void StatementNames::succeeded(Backend& backend) {
     if (done.shared) {
       backend.shared.insert_or_assign(
           done.statement->shared->number,
-          Backend::SharedStatement{++backend.shared_uses, done.catalog});
+          ServerStatements::SharedStatement{++backend.shared_uses, done.catalog});
     } else if (!done.ended) {
       backend.prepared.insert_or_assign(done.name, done.statement->generation);
     }
@@ -101,7 +101,7 @@ void StatementNames::succeeded(Backend& backend) {
   }
 }
 
-void StatementNames::unnamed_succeeded(Backend& backend) {
+void StatementNames::unnamed_succeeded(ServerStatements& backend) {
   PreparedPtr statement = std::move(pending_.front().statement);
   pending_.pop_front();
   // Most sessions send the same one again and again, and so do most users of a connection.

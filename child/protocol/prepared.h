@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "child/backend/backend.h"
+#include "child/protocol/server_statements.h"
 #include "child/protocol/statement_registry.h"
 #include "parser/facts_cache.h"
 
@@ -85,10 +85,10 @@ public:
   bool has_unrepeatable() const;
   void close_sent(std::string name, bool hidden);
   // The oldest of what was sent has succeeded on BACKEND.
-  void succeeded(Backend& backend);
+  void succeeded(ServerStatements& backend);
   // ... which was the only one, without a name, and BACKEND is another session's next: it has the
   // statement of nobody.
-  void unnamed_succeeded(Backend& backend);
+  void unnamed_succeeded(ServerStatements& backend);
   // The COUNT oldest were skipped by the server after an error. FIRST_FAILED: the first of them is
   // what failed there; a Parse without a name has ended the unnamed statement all the same.
   void skipped(std::uint32_t count, bool first_failed);

@@ -7,7 +7,6 @@
 #include "child/backend/internal_query.h"
 #include "child/backend/service_connection.h"
 #include "child/routing/resolver.h"
-#include "child/worker.h"
 #include "common/base/log.h"
 #include "common/config/config.h"
 #include "common/shmem/catalog_facts.h"
@@ -33,8 +32,9 @@ constexpr int kCompareShare = 30;
 
 // Somebody waits for the answer: reads that could leave the primary (for nodes that are there, or
 // come back), or connections that are given back only once it is known what was done on them.
-bool is_awaited(const Worker& worker) {
-  return (worker.policy().load_balance() && worker.nodes().count > 1) || worker.lends();
+bool is_awaited(const BackendServices& services) {
+  return (services.runtime.policy().load_balance() && services.cluster.nodes().count > 1) ||
+         services.runtime.lends();
 }
 
 // While there is no primary nothing changes, and a standby knows as much.
@@ -47,13 +47,18 @@ int whom_to_ask(const shmem::NodeView& nodes) {
   return it != end ? static_cast<int>(it - nodes.nodes.begin()) : -1;
 }
 
+shmem::CatalogFacts shared_facts(const Runtime& runtime) {
+  return shmem::CatalogFacts::attach(runtime.context().mapping->catalog_region());
+}
+
 std::string id_of(const lb::Missing& name) {
   return std::to_string(static_cast<int>(name.kind)) + ":" + name.name;
 }
 
 } // namespace
 
-CatalogLookup::CatalogLookup(Worker& worker) : worker_(worker) {}
+CatalogLookup::CatalogLookup(const BackendServices& services, WaitQueue& waiters)
+    : services_(services), waiters_(waiters) {}
 CatalogLookup::~CatalogLookup() = default;
 
 CatalogLookup::Connection& CatalogLookup::connection_to(const std::string& database) {
@@ -68,15 +73,15 @@ CatalogLookup::Connection& CatalogLookup::connection_to(const std::string& datab
 void CatalogLookup::want(const std::string& database, std::span<const lb::Missing> names) {
   Connection* const slot = &connection_to(database);
   bool fresh = false;
-  if (slot->wanted.empty()) slot->waits_since = worker_.loop().now();
+  if (slot->wanted.empty()) slot->waits_since = services_.runtime.loop().now();
   for (const lb::Missing& name : names) {
     if (slot->wanted.size() >= kMaxWanted) break;
     if (!slot->known.insert(id_of(name)).second) continue;
     slot->wanted.push_back(name);
     fresh = true;
   }
-  if (fresh) slot->last_name = worker_.loop().now();
-  if (!is_awaited(worker_)) return; // sweep() asks
+  if (fresh) slot->last_name = services_.runtime.loop().now();
+  if (!is_awaited(services_)) return; // sweep() asks
   if (fresh || (!slot->wanted.empty() && slot->backend == nullptr)) run(*slot);
 }
 
@@ -99,23 +104,25 @@ void CatalogLookup::suspect(const std::string& database) {
 }
 
 void CatalogLookup::run(Connection& connection) {
-  const bool compares = connection.suspect && worker_.loop().now() >= connection.compare_at;
+  const bool compares =
+      connection.suspect && services_.runtime.loop().now() >= connection.compare_at;
   if (connection.busy || (connection.wanted.empty() && !compares)) return;
   if (connection.backend != nullptr && connection.login == nullptr &&
       (!connection.backend->alive() || connection.backend->has_moved())) {
-    worker_.loop().destroy_later(std::move(connection.backend));
+    services_.runtime.loop().destroy_later(std::move(connection.backend));
   }
   if (connection.backend != nullptr && connection.login == nullptr) {
     // Before the first names are asked for, too: so that there is something to compare with.
     return compares || connection.fingerprint.empty() ? compare(connection) : ask(connection);
   }
-  if (connection.login == nullptr && worker_.loop().now() >= connection.retry_at) open(connection);
+  if (connection.login == nullptr && services_.runtime.loop().now() >= connection.retry_at)
+    open(connection);
 }
 
 void CatalogLookup::open(Connection& connection) {
   ServiceConnection opened;
   const ServiceOpening opening = open_service_connection(
-      worker_, whom_to_ask(worker_.nodes()), connection.database, {}, opened,
+      services_, whom_to_ask(services_.cluster.nodes()), connection.database, {}, opened,
       [this, database = connection.database](const LoginFailure* failure) {
         logged_in(database, failure);
       });
@@ -133,14 +140,14 @@ void CatalogLookup::open(Connection& connection) {
     }
     break;
   case ServiceOpening::BadPassword:
-    connection.retry_at = worker_.loop().now() + kLookupRetry;
+    connection.retry_at = services_.runtime.loop().now() + kLookupRetry;
     break;
   }
 }
 
 void CatalogLookup::logged_in(const std::string& database, const LoginFailure* failure) {
   Connection& connection = *connections_.at(database);
-  worker_.loop().destroy_later(std::move(connection.login));
+  services_.runtime.loop().destroy_later(std::move(connection.login));
   if (failure == nullptr) {
     connection.backend->set_user(nullptr);
     connection.backend->set_state(BackendState::Busy);
@@ -155,10 +162,10 @@ void CatalogLookup::close(Connection& connection) {
   if (connection.backend != nullptr) {
     connection.backend->set_user(nullptr);
     connection.backend->close();
-    worker_.loop().destroy_later(std::move(connection.backend));
+    services_.runtime.loop().destroy_later(std::move(connection.backend));
   }
   connection.busy = connection.prepared = false;
-  connection.retry_at = worker_.loop().now() + kLookupRetry;
+  connection.retry_at = services_.runtime.loop().now() + kLookupRetry;
   connection.wanted.clear(); // they are wanted again when they are met again
   connection.asked.clear();
   connection.known.clear();
@@ -177,12 +184,12 @@ void CatalogLookup::ask(Connection& connection) {
   connection.busy = true;
   // The epoch is read before the question: an answer that a change of the catalogue overtook is
   // then never used.
-  const std::uint64_t epoch = worker_.resolver().catalog().epoch();
+  const std::uint64_t epoch = shared_facts(services_.runtime).epoch();
   std::string query;
   const bool prepares = !std::exchange(connection.prepared, true);
   if (prepares) wire::encode_query(query, lb::catalog_preparation());
   wire::encode_query(query, lb::catalog_query(connection.asked));
-  InternalQuery::start(worker_, *connection.backend, std::move(query), prepares ? 2 : 1,
+  InternalQuery::start(services_, *connection.backend, std::move(query), prepares ? 2 : 1,
                        [this, database = connection.database, epoch](InternalResult& result) {
                          answered(database, epoch, result);
                        });
@@ -193,16 +200,17 @@ void CatalogLookup::compare(Connection& connection) {
   const bool suspect = std::exchange(connection.suspect, false);
   std::string query;
   wire::encode_query(query, lb::catalog_fingerprint_query());
-  InternalQuery::start(worker_, *connection.backend, std::move(query), 1,
-                       [this, database = connection.database, at = worker_.loop().now(), suspect](
-                           InternalResult& result) { compared(database, at, suspect, result); });
+  InternalQuery::start(
+      services_, *connection.backend, std::move(query), 1,
+      [this, database = connection.database, at = services_.runtime.loop().now(),
+       suspect](InternalResult& result) { compared(database, at, suspect, result); });
 }
 
 void CatalogLookup::compared(const std::string& database, Monotonic asked_at, bool suspect,
                              InternalResult& result) {
   Connection& connection = *connections_.at(database);
   connection.busy = false;
-  const Monotonic now = worker_.loop().now();
+  const Monotonic now = services_.runtime.loop().now();
   connection.compare_at =
       now + std::max<Monotonic::duration>(kCompareEvery, kCompareShare * (now - asked_at));
   connection.idle_since = now;
@@ -212,7 +220,7 @@ void CatalogLookup::compared(const std::string& database, Monotonic asked_at, bo
   const bool same = told && connection.fingerprint == fingerprint;
   if (suspect && !same) {
     log::info("the catalogue of database \"{}\" may have changed", database);
-    worker_.resolver().catalog_changed();
+    shared_facts(services_.runtime).bump_epoch();
   }
   connection.fingerprint = std::move(fingerprint);
   if (result.lost) {
@@ -253,11 +261,10 @@ void CatalogLookup::answered(const std::string& database, std::uint64_t epoch,
     log::warning("a catalogue look-up in database \"{}\" gave an unexpected answer", database);
     return close(connection);
   }
-  shmem::CatalogFacts table =
-      shmem::CatalogFacts::attach(worker_.context().mapping->catalog_region());
-  const auto now = static_cast<std::uint32_t>(
-      std::chrono::duration_cast<std::chrono::seconds>(worker_.loop().now().time_since_epoch())
-          .count());
+  shmem::CatalogFacts table = shared_facts(services_.runtime);
+  const auto now = static_cast<std::uint32_t>(std::chrono::duration_cast<std::chrono::seconds>(
+                                                  services_.runtime.loop().now().time_since_epoch())
+                                                  .count());
   for (const lb::CatalogFact& fact : *facts) {
     std::vector<shmem::SchemaFact> schemas;
     schemas.reserve(fact.schemas.size());
@@ -271,9 +278,9 @@ void CatalogLookup::answered(const std::string& database, std::uint64_t epoch,
   }
   for (const lb::Missing& name : connection.asked) connection.known.erase(id_of(name));
   connection.asked.clear();
-  connection.idle_since = worker_.loop().now();
+  connection.idle_since = services_.runtime.loop().now();
   run(connection);
-  worker_.wake_parked_soon();
+  waiters_.wake_soon();
 }
 
 void CatalogLookup::sweep(Monotonic now) {
@@ -289,13 +296,13 @@ void CatalogLookup::sweep(Monotonic now) {
 }
 
 void CatalogLookup::reconnect() {
-  const int primary = worker_.nodes().primary;
+  const int primary = services_.cluster.nodes().primary;
   for (auto& [database, connection] : connections_) {
     if (connection->backend == nullptr || connection->backend->node() == primary ||
         connection->login != nullptr || connection->busy)
       continue;
     if (primary < 0 && connection->backend->alive() &&
-        worker_.node_accepts(connection->backend->node()))
+        services_.cluster.node_accepts(connection->backend->node()))
       continue;
     // A standby may not have had all yet.
     connection->suspect = true;

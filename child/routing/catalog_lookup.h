@@ -14,13 +14,15 @@
 
 #include "child/backend/backend.h"
 #include "child/backend/backend_login.h"
+#include "child/backend/backend_services.h"
+#include "child/runtime/wait_queue.h"
 #include "lb/resolve.h"
 
 namespace weir::child {
 
 class CatalogLookup {
 public:
-  explicit CatalogLookup(Worker& worker);
+  CatalogLookup(const BackendServices& services, WaitQueue& waiters);
   ~CatalogLookup();
 
   // Asks for NAMES of DATABASE, each once; never waits. At once where a read waits for the answer
@@ -72,7 +74,8 @@ private:
   void answered(const std::string& database, std::uint64_t epoch, struct InternalResult& result);
   void close(Connection& connection);
 
-  Worker& worker_;
+  const BackendServices& services_;
+  WaitQueue& waiters_;
   std::map<std::string, std::unique_ptr<Connection>> connections_;
   bool warned_ = false;
 };

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <string>
 
-#include "child/worker.h"
 #include "common/config/config.h"
 #include "common/shmem/mapping.h"
 
@@ -16,15 +15,16 @@ constexpr std::string_view kAnything = "\n";
 
 } // namespace
 
-RecentTables::RecentTables(Worker& worker)
-    : table_(shmem::RecentWrites::attach(worker.context().mapping->recent_writes_region())),
+RecentTables::RecentTables(const BackendServices& services)
+    : table_(
+          shmem::RecentWrites::attach(services.runtime.context().mapping->recent_writes_region())),
       now_(monotonic_milliseconds(monotonic_now())) {
-  const config::Config& config = worker.config();
+  const config::Config& config = services.runtime.config();
   limits_.ttl_factor = config.track_table_mutation_ttl_factor;
   limits_.max_staleness = config.track_table_mutation_max_staleness;
   limits_.cold_start = config.track_table_mutation_cold_start_duration;
-  limits_.stale_after = worker.policy().delay_limit().stale_after;
-  ttl_ = lb::ttl_of_writes(worker.nodes(), worker.delays(), limits_, now_);
+  limits_.stale_after = services.runtime.policy().delay_limit().stale_after;
+  ttl_ = lb::ttl_of_writes(services.cluster.nodes(), services.cluster.delays(), limits_, now_);
 }
 
 // An entry is of no use to anybody after this; longer than the time to live now, since that may

@@ -5,17 +5,16 @@
 #include <cstdint>
 #include <string_view>
 
+#include "child/backend/backend_services.h"
 #include "common/shmem/recent_writes.h"
 #include "lb/recent.h"
 #include "lb/written_tables.h"
 
 namespace weir::child {
 
-class Worker;
-
 class RecentTables {
 public:
-  explicit RecentTables(Worker& worker);
+  explicit RecentTables(const BackendServices& services);
 
   void note(std::string_view database, const lb::WrittenTables& written) const;
   // May a plain read meet what was written? At the beginning, when nobody knows what was written

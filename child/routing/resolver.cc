@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "child/routing/catalog_lookup.h"
-#include "child/worker.h"
 #include "common/config/config.h"
 #include "common/shmem/mapping.h"
 #include "lb/route.h"
@@ -47,13 +46,13 @@ std::optional<lb::Target> plain_target(const Resolution& resolution, const std::
 
 } // namespace
 
-Resolver::Resolver(Worker& worker) : worker_(worker) {
+Resolver::Resolver(Runtime& runtime, CatalogLookup& lookup) : runtime_(runtime), lookup_(lookup) {
   auto unknown = std::make_shared<parser::Entry>();
   unknown->facts.statements.emplace_back();
   unknown->facts.statements.back().kind = parser::StatementKind::Unknown;
   unclassified_ = std::move(unknown);
   catalog_ = std::make_unique<shmem::SharedCatalog>(
-      shmem::CatalogFacts::attach(worker.context().mapping->catalog_region()));
+      shmem::CatalogFacts::attach(runtime.context().mapping->catalog_region()));
 }
 
 Resolver::~Resolver() = default;
@@ -115,18 +114,18 @@ lb::ResolveInput Resolver::input(ContextId context) const {
 }
 
 void Resolver::fill(Resolution& resolution, ContextId context) {
-  catalog_->set_now(whole_seconds(worker_.loop().now()));
-  catalog_->set_max_age(static_cast<std::uint32_t>(worker_.config().relcache_expire));
-  resolution.at = whole_seconds(worker_.loop().now());
+  catalog_->set_now(whole_seconds(runtime_.loop().now()));
+  catalog_->set_max_age(static_cast<std::uint32_t>(runtime_.config().relcache_expire));
+  resolution.at = whole_seconds(runtime_.loop().now());
   resolution.resolved =
-      lb::resolve(resolution.facts->facts, input(context), worker_.policy(), *catalog_);
+      lb::resolve(resolution.facts->facts, input(context), runtime_.policy(), *catalog_);
   resolution.effects = lb::effects(resolution.facts->facts, resolution.resolved);
   resolution.sequences = lb::sequence_use(resolution.facts->facts, resolution.resolved, false);
   resolution.sequences_told = lb::sequence_use(resolution.facts->facts, resolution.resolved, true);
   resolution.prepared = lb::prepared_use(resolution.facts->facts, resolution.resolved);
-  resolution.plain = plain_target(resolution, contexts_[context].database, worker_.policy());
+  resolution.plain = plain_target(resolution, contexts_[context].database, runtime_.policy());
   if (!resolution.resolved.missing.empty())
-    worker_.catalog_lookup().want(contexts_[context].database, resolution.resolved.missing);
+    lookup_.want(contexts_[context].database, resolution.resolved.missing);
 }
 
 void Resolver::refresh() {
@@ -162,27 +161,27 @@ void Resolver::tells_no_statements(const FactsPtr& facts, ContextId context) {
 }
 
 bool Resolver::expired(const Resolution& resolution) const {
-  const auto limit = worker_.config().relcache_expire;
+  const auto limit = runtime_.config().relcache_expire;
   return limit > 0 &&
-         whole_seconds(worker_.loop().now()) - resolution.at >= static_cast<std::uint32_t>(limit);
+         whole_seconds(runtime_.loop().now()) - resolution.at >= static_cast<std::uint32_t>(limit);
 }
 
 lb::Verified Resolver::verify(const lb::Unverified& use, ContextId context) {
-  catalog_->set_now(whole_seconds(worker_.loop().now()));
+  catalog_->set_now(whole_seconds(runtime_.loop().now()));
   std::vector<lb::Missing> missing;
   const lb::Verified verdict =
-      lb::verify(use, input(context), worker_.policy(), *catalog_, &missing);
-  if (!missing.empty()) worker_.catalog_lookup().want(contexts_[context].database, missing);
+      lb::verify(use, input(context), runtime_.policy(), *catalog_, &missing);
+  if (!missing.empty()) lookup_.want(contexts_[context].database, missing);
   return verdict;
 }
 
 void Resolver::catalog_changed() {
-  shmem::CatalogFacts::attach(worker_.context().mapping->catalog_region()).bump_epoch();
+  shmem::CatalogFacts::attach(runtime_.context().mapping->catalog_region()).bump_epoch();
 }
 
 // A session that releases a connection can run another session from inside its own dispatch.
 void Resolver::forget() {
-  worker_.loop().destroy_later(
+  runtime_.loop().destroy_later(
       std::make_unique<decltype(resolutions_)>(std::exchange(resolutions_, {})));
 }
 

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "child/protocol/prepared.h"
+#include "child/runtime/runtime.h"
 #include "common/shmem/catalog_facts.h"
 #include "lb/effects.h"
 #include "lb/prepared_use.h"
@@ -21,7 +22,7 @@
 
 namespace weir::child {
 
-class Worker;
+class CatalogLookup;
 
 // What names mean depends on these; interned, since most sessions share them.
 using ContextId = std::uint32_t;
@@ -48,7 +49,7 @@ struct Resolution {
 
 class Resolver {
 public:
-  Resolver(Worker& worker);
+  Resolver(Runtime& runtime, CatalogLookup& lookup);
   ~Resolver();
 
   FactsPtr facts(std::string_view text);
@@ -94,7 +95,8 @@ private:
   void fill(Resolution& resolution, ContextId context);
   bool expired(const Resolution& resolution) const;
 
-  Worker& worker_;
+  Runtime& runtime_;
+  CatalogLookup& lookup_;
   parser::FactsCache cache_;
   FactsPtr unclassified_;
   std::map<std::string, FactsPtr> long_facts_; // by kind and names

@@ -2,8 +2,7 @@
 
 #include <unistd.h>
 
-#include "child/backend/backend.h"
-#include "child/session/client_session.h"
+#include "common/base/clock.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
@@ -71,57 +70,23 @@ double SharedRows::siblings_mean(bool& sibling_has_room) const {
   return running > 0 ? sum / running : 1e18;
 }
 
-void SharedRows::publish_session(const ClientSession& session) {
-  if (session.slot() >= context_.mapping->plan().sessions_per_child) return;
+void SharedRows::publish_session(int slot, const shmem::SessionRow& row) {
+  if (slot >= context_.mapping->plan().sessions_per_child) return;
   shmem::ChildRow& child = context_.mapping->child_row(context_.slot);
-  const auto used = static_cast<std::uint32_t>(session.slot() + 1);
+  const auto used = static_cast<std::uint32_t>(slot + 1);
   if (child.session_slots.load(std::memory_order_relaxed) < used)
     child.session_slots.store(used, std::memory_order_relaxed);
-  shmem::SessionRow row;
-  row.in_use = session.state() != ClientState::Closing;
-  row.status = session.status();
-  row.state = static_cast<std::uint8_t>(session.state());
-  row.peer_port = session.identity().peer_port;
-  row.connected_at = session.connected_epoch();
-  row.database.assign(session.identity().database);
-  row.user.assign(session.identity().user);
-  row.peer.assign(session.identity().peer);
-  context_.mapping->session_row(context_.slot, session.slot()).publish(row);
+  context_.mapping->session_row(context_.slot, slot).publish(row);
 }
 
-void SharedRows::publish_phase(const ClientSession& session) {
-  if (session.slot() >= context_.mapping->plan().sessions_per_child) return;
-  context_.mapping->session_row(context_.slot, session.slot())
-      .set_live(session.status(), static_cast<std::uint8_t>(session.state()));
+void SharedRows::publish_phase(int slot, char status, std::uint8_t state) {
+  if (slot >= context_.mapping->plan().sessions_per_child) return;
+  context_.mapping->session_row(context_.slot, slot).set_live(status, state);
 }
 
 void SharedRows::forget_session(int slot) {
   if (slot < context_.mapping->plan().sessions_per_child)
     context_.mapping->session_row(context_.slot, slot).publish(shmem::SessionRow{});
-}
-
-void SharedRows::register_backend(Backend& backend) {
-  if (!free_rows_.empty()) {
-    backend.row = free_rows_.back();
-    free_rows_.pop_back();
-  } else if (next_row_ < context_.mapping->plan().backends_per_child) {
-    backend.row = next_row_++;
-    context_.mapping->child_row(context_.slot)
-        .backend_slots.store(static_cast<std::uint32_t>(next_row_), std::memory_order_relaxed);
-  }
-  if (backend.row < 0) return;
-  backends_.resize(static_cast<std::size_t>(next_row_));
-  backends_[static_cast<std::size_t>(backend.row)] = &backend;
-  count_connection(backend, true);
-}
-
-void SharedRows::count_connection(Backend& backend, bool in_use) {
-  if (backend.counted == in_use) return;
-  backend.counted = in_use;
-  auto& count = context_.mapping->child_row(context_.slot)
-                    .connections.at(static_cast<std::size_t>(backend.node()));
-  const std::uint32_t before = count.load(std::memory_order_relaxed);
-  count.store(in_use ? before + 1 : before - 1, std::memory_order_relaxed);
 }
 
 void SharedRows::note_latency(int node, std::int64_t sample) {
@@ -146,50 +111,6 @@ void SharedRows::read_loads(int nodes, lb::NodeLoads& loads) const {
     loads.connections[id] = static_cast<std::uint32_t>(connections);
     loads.latency[id] = measured > 0 ? static_cast<std::uint32_t>(latency / measured) : 0;
   }
-}
-
-void SharedRows::publish_backend(Backend& backend) {
-  if (backend.row < 0) return;
-  count_connection(backend, backend.state() != BackendState::Idle &&
-                                backend.state() != BackendState::Closing);
-  auto& slot = context_.mapping->backend_row(context_.slot, backend.row);
-  shmem::BackendRow row;
-  slot.read(row);
-  const bool was_busy = row.in_use && row.client_connected;
-  if (!row.in_use) row.created_at = wall_seconds();
-  row.in_use = true;
-  row.node = backend.node();
-  row.pid = backend.pid;
-  row.uses = backend.uses;
-  row.client_connected = backend.state() == BackendState::Busy;
-  if (row.client_connected && !was_busy) row.client_since = wall_seconds();
-  if (!row.client_connected && was_busy) row.client_until = wall_seconds();
-  row.database.assign(backend.key().database);
-  row.user.assign(backend.key().user);
-  slot.publish(row);
-}
-
-void SharedRows::note_lent(Backend& backend) {
-  count_connection(backend, backend.state() == BackendState::Busy);
-  if (!std::exchange(backend.row_is_old, true)) old_rows_.push_back(&backend);
-}
-
-void SharedRows::publish_old_rows() {
-  for (Backend* backend : old_rows_) {
-    backend->row_is_old = false;
-    publish_backend(*backend);
-  }
-  old_rows_.clear();
-}
-
-void SharedRows::forget_backend(Backend& backend) {
-  if (std::exchange(backend.row_is_old, false)) std::erase(old_rows_, &backend);
-  if (backend.row < 0) return;
-  count_connection(backend, false);
-  context_.mapping->backend_row(context_.slot, backend.row).publish(shmem::BackendRow{});
-  backends_[static_cast<std::size_t>(backend.row)] = nullptr;
-  free_rows_.push_back(backend.row);
-  backend.row = -1;
 }
 
 shmem::NodeCounts& SharedRows::counts(int node) {

@@ -1,4 +1,4 @@
-// This child's rows in shared memory: what SHOW tells of its clients and server connections, and
+// This child's rows in shared memory: what SHOW tells of its clients  and
 // its load. Nobody else writes them.
 #pragma once
 
@@ -7,13 +7,11 @@
 #include <vector>
 
 #include "common/process/role_context.h"
+#include "common/shmem/session_rows.h"
 #include "common/shmem/statement_counts.h"
 #include "lb/choose.h"
 
 namespace weir::child {
-
-class Backend;
-class ClientSession;
 
 class SharedRows {
 public:
@@ -31,20 +29,10 @@ public:
   // Clients of the other running children on average, and whether one of them has nobody waiting.
   double siblings_mean(bool& sibling_has_room) const;
 
-  void publish_session(const ClientSession& session);
+  void publish_session(int slot, const shmem::SessionRow& row);
   // Only its state and transaction status have changed.
-  void publish_phase(const ClientSession& session);
+  void publish_phase(int slot, char status, std::uint8_t state);
   void forget_session(int slot);
-  void register_backend(Backend& backend);
-  void publish_backend(Backend& backend);
-  // It is lent to a session or back from it: its row follows with publish_old_rows(), once a
-  // second.
-  void note_lent(Backend& backend);
-  void publish_old_rows();
-  void forget_backend(Backend& backend);
-  // By row; null where there is none. Those beyond the table are not among them.
-  std::span<Backend* const> backends() const { return backends_; }
-
   // A read on NODE had its first answer after SAMPLE microseconds.
   void note_latency(int node, std::int64_t sample);
   // Of all children: connections, and the mean latency of those that have measured one.
@@ -56,13 +44,7 @@ public:
   shmem::NodeCounts& counts(int node);
 
 private:
-  void count_connection(Backend& backend, bool in_use);
-  std::vector<Backend*> old_rows_; // of which the row does not show the state
-
   process::RoleContext& context_;
-  std::vector<Backend*> backends_;
-  std::vector<int> free_rows_;
-  int next_row_ = 0;
   std::vector<bool> node_seen_;
 };
 

@@ -7,13 +7,11 @@
 
 #include "child/backend/cancel.h"
 #include "child/backend/internal_query.h"
-#include "child/cancel_desk.h"
 #include "child/console/console_client.h"
 #include "child/login/client_login.h"
 #include "child/notify/shared_listening.h"
 #include "child/pool/leases.h"
 #include "child/runtime/shared_rows.h"
-#include "child/worker.h"
 #include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
@@ -56,15 +54,15 @@ Clients count_clients(shmem::Mapping& mapping, std::string_view database, std::s
 
 // max_db_client_connections and max_user_client_connections. The client counts itself first: of two
 // that come at the same time and are one too many together at least one is refused.
-std::optional<Error> beyond_limits(Worker& worker, const ClientSession& session,
+std::optional<Error> beyond_limits(const SessionServices& services, const ClientSession& session,
                                    const config::EffectiveClient& allowed) {
   if (allowed.max_db_client_connections == config::kNoLimit &&
       allowed.max_user_client_connections == config::kNoLimit)
     return std::nullopt;
   const ClientIdentity& identity = session.identity();
-  worker.rows().publish_session(session);
+  session.publish();
   const Clients clients =
-      count_clients(*worker.context().mapping, identity.database, identity.user);
+      count_clients(*services.runtime.context().mapping, identity.database, identity.user);
   const bool of_database = clients.of_database > allowed.max_db_client_connections;
   if (!of_database && clients.of_user <= allowed.max_user_client_connections) return std::nullopt;
   const char* name = of_database ? "max_db_client_connections" : "max_user_client_connections";
@@ -78,21 +76,34 @@ std::optional<Error> beyond_limits(Worker& worker, const ClientSession& session,
 
 } // namespace
 
-ClientSession::ClientSession(Worker& worker, int slot, UniqueFd fd, std::string peer, int peer_port)
-    : worker_(worker), slot_(slot), stream_(worker.loop(), std::move(fd), *this),
-      cancel_key_(worker.cancels().new_key(slot)), active_at_(worker.loop().now()),
-      number_(worker.next_session_number()) {
+ClientSession::ClientSession(const SessionServices& services, int slot, UniqueFd fd,
+                             std::string peer, int peer_port)
+    : services_(services), slot_(slot), stream_(services.runtime.loop(), std::move(fd), *this),
+      cancel_key_(services.host.new_cancel_key(slot)), active_at_(services.runtime.loop().now()),
+      number_(services.host.next_session_number()) {
   identity_.peer = std::move(peer);
   identity_.peer_port = peer_port;
-  login_ = std::make_unique<ClientLogin>(worker, *this);
+  login_ = std::make_unique<ClientLogin>(services, static_cast<ClientConnection&>(*this), identity_,
+                                         [this](LoginResult& login) { welcome(login); });
 }
 
 ClientSession::~ClientSession() = default;
 
-std::function<void()> ClientSession::ending(std::string why) {
-  return [this, alive = std::weak_ptr<char>(alive_), text = std::move(why)] {
-    if (!alive.expired()) end(text);
-  };
+void ClientSession::publish() const {
+  shmem::SessionRow row;
+  row.in_use = state() != ClientState::Closing;
+  row.status = status();
+  row.state = static_cast<std::uint8_t>(state());
+  row.peer_port = identity().peer_port;
+  row.connected_at = connected_epoch();
+  row.database.assign(identity().database);
+  row.user.assign(identity().user);
+  row.peer.assign(identity().peer);
+  services_.rows.publish_session(slot_, row);
+}
+
+void ClientSession::publish_phase() const {
+  services_.rows.publish_phase(slot_, status_, static_cast<std::uint8_t>(state_));
 }
 
 void ClientSession::set_state(ClientState state) {
@@ -105,40 +116,43 @@ void ClientSession::set_state(ClientState state) {
                        (state == ClientState::Idle || state == ClientState::InExchange);
   state_ = state;
   if (waits()) {
-    traffic_.waits(worker_.loop().now());
+    traffic_.waits(services_.runtime.loop().now());
   } else {
-    traffic_.waits_no_more(worker_.loop().now());
+    traffic_.waits_no_more(services_.runtime.loop().now());
   }
   if (whole) {
-    worker_.rows().publish_session(*this);
+    publish();
   } else if (!quietly) {
-    worker_.rows().publish_phase(*this);
+    publish_phase();
   }
 }
 
-void ClientSession::welcome(ClientIdentity identity, SessionState::Parameters startup,
-                            std::optional<auth::Secret> secret, LoginInfo& info,
-                            const ParameterList& reported) {
-  identity_ = std::move(identity);
-  secret_ = std::move(secret);
-  info_ = &info;
-  state_of_session_.set_startup_parameters(std::move(startup));
+void ClientSession::welcome(LoginResult& login) {
+  if (login.console != ConsoleAccess::None)
+    return welcome_to_console(std::move(login.identity), login.console);
+  if (login.backend != nullptr) hold(std::move(login.backend));
+  identity_ = std::move(login.identity);
+  secret_ = std::move(login.secret);
+  info_ = std::move(login.info);
+  const LoginInfo& info = *info_;
+  state_of_session_.set_startup_parameters(std::move(login.startup));
   login_change_ = info.checked_change;
   routing_.database = identity_.database;
   routing_.replication = identity_.is_replication();
   routing_.unusual_isolation = info.unusual_isolation;
   routing_.serializable_default = info.serializable_default;
   if (!identity_.is_replication())
-    pool_mode_ =
-        config::effective_pool(worker_.config(), identity_.key.database, identity_.key.user)
-            .pool_mode;
-  const config::EffectiveClient allowed =
-      config::effective_client(worker_.config(), identity_.database, identity_.user,
-                               worker_.leases().overrides_for(identity_.database, identity_.user));
-  if (auto error = beyond_limits(worker_, *this, allowed)) return fail(std::move(*error));
-  told_ = reported;
-  traffic_.begin(
-      worker_.context().mapping->databases(worker_.context().slot).row_of(identity_.database));
+    pool_mode_ = config::effective_pool(services_.runtime.config(), identity_.key.database,
+                                        identity_.key.user)
+                     .pool_mode;
+  const config::EffectiveClient allowed = config::effective_client(
+      services_.runtime.config(), identity_.database, identity_.user,
+      services_.backends.leases().overrides_for(identity_.database, identity_.user));
+  if (auto error = beyond_limits(services_, *this, allowed)) return fail(std::move(*error));
+  told_ = std::move(login.reported);
+  traffic_.begin(services_.runtime.context()
+                     .mapping->databases(services_.runtime.context().slot)
+                     .row_of(identity_.database));
   refresh_routing();
 
   std::string out;
@@ -159,26 +173,26 @@ void ClientSession::welcome(ClientIdentity identity, SessionState::Parameters st
   wire::encode_ready_for_query(out, 'I');
   stream_.write(out);
   stream_.uncork();
-  worker_.loop().destroy_later(std::move(login_));
-  active_at_ = worker_.loop().now();
+  services_.runtime.loop().destroy_later(std::move(login_));
+  active_at_ = services_.runtime.loop().now();
   set_state(ClientState::Idle);
   expect_times();
   give_back();
   if (set_.empty() && pool_mode_ != PoolMode::Session) ordinary_ = is_ordinary();
-  worker_.may_sleep_soon();
+  services_.host.on_idle();
   if (!in_.empty()) schedule_pump();
-  if (worker_.config().log_connections) {
+  if (services_.runtime.config().log_connections) {
     log::print(log::Level::Log, log_context(), "connection received: host={} port={}",
                identity_.peer, identity_.peer_port);
   }
 }
 
 const config::Config& ClientSession::config() const {
-  return settings_.config() != nullptr ? *settings_.config() : worker_.config();
+  return settings_.config() != nullptr ? *settings_.config() : services_.runtime.config();
 }
 
 void ClientSession::config_changed() {
-  settings_.rebase(worker_.config());
+  settings_.rebase(services_.runtime.config());
   ordinary_ = false;
 }
 
@@ -195,7 +209,7 @@ log::Context ClientSession::log_context() const {
 void ClientSession::hold(std::unique_ptr<Backend> backend) {
   backend->set_user(this);
   backend->resume_reading();
-  traffic_.holds(worker_.loop().now(), set_.empty());
+  traffic_.holds(services_.runtime.loop().now(), set_.empty());
   Backend& held = *backend;
   set_.push_back(std::move(backend));
   held.poke(); // what the server said unasked is not the answer to a question that is still to come
@@ -222,7 +236,7 @@ void ClientSession::fail(Error error) {
 
 void ClientSession::end(std::string_view why) {
   if (state_ == ClientState::Closing) return;
-  if (info_ != nullptr && worker_.config().log_disconnections) {
+  if (info_ != nullptr && services_.runtime.config().log_disconnections) {
     log::print(log::Level::Log, log_context(),
                "disconnection: user={} database={} host={} port={}: {}", identity_.user,
                identity_.database, identity_.peer, identity_.peer_port, why);
@@ -230,7 +244,7 @@ void ClientSession::end(std::string_view why) {
   set_state(ClientState::Closing);
   publish_login_change();
   stop_listening();
-  worker_.backends().withdraw(*this);
+  services_.backends.withdraw(*this);
   if (login_) login_->abandon();
   if (console_) console_->abandon();
   forget_doubt();
@@ -251,14 +265,15 @@ void ClientSession::end(std::string_view why) {
     const bool clean = !abandoned && backend->state() == BackendState::Busy &&
                        !(busy && backend.get() == active_) && backend.get() != asked;
     if (clean) {
-      worker_.backends().release(std::move(backend));
+      services_.backends.release(std::move(backend));
     } else {
-      worker_.backends().discard(std::move(backend));
+      services_.backends.discard(std::move(backend));
     }
   }
   active_ = nullptr;
   stream_.close();
-  worker_.session_ended(*this);
+  services_.waiters.remove(*this);
+  services_.host.on_closed(slot_);
 }
 
 // ----------------------------------------------------------------------------------------------------------------
@@ -278,7 +293,7 @@ void ClientSession::cancel(std::int64_t received_ms, bool has_read) {
   if (state_ == ClientState::Closing) return;
   if (!has_read && tracker_.idle() && in_.empty() && stream_.reading()) {
     // The client has asked before it took that back, but of two sockets either may be read first.
-    worker_.loop().defer([this, received_ms, alive = std::weak_ptr<char>(alive_)] {
+    services_.runtime.loop().defer([this, received_ms, alive = std::weak_ptr<char>(alive_)] {
       if (alive.expired() || state_ == ClientState::Closing) return;
       if (stream_.reading()) read_client();
       if (!alive.expired()) cancel(received_ms, true);
@@ -287,16 +302,16 @@ void ClientSession::cancel(std::int64_t received_ms, bool has_read) {
   }
   // what it means may have come, and is about to be looked at
   if (read_scheduled_ || pump_scheduled_) {
-    worker_.loop().defer([this, received_ms, alive = std::weak_ptr<char>(alive_)] {
+    services_.runtime.loop().defer([this, received_ms, alive = std::weak_ptr<char>(alive_)] {
       if (!alive.expired()) cancel(received_ms, true);
     });
     return;
   }
   if (received_ms + kCancelPatienceMs < monotonic_milliseconds(asked_at_)) return;
   if (state_ == ClientState::AwaitBackend || state_ == ClientState::AwaitPrimary) {
-    worker_.backends().withdraw(*this);
+    services_.backends.withdraw(*this);
     acquiring_ = false;
-    worker_.unpark(*this);
+    services_.waiters.remove(*this);
     if (in_doubt_ != nullptr) return outcome_known({});
     return refuse_batch(
         make_error(sqlstate::kQueryCanceled, "canceling statement due to user request"));
@@ -315,9 +330,9 @@ void ClientSession::ask_to_cancel(int tries) {
   constexpr int kMostTries = 5;
   static constexpr Milliseconds kAgain{20};
   cancel_ =
-      CancelRequest::start(worker_, active_->node(), active_->pid, active_->cancel_key,
+      CancelRequest::start(services_, active_->node(), active_->pid, active_->cancel_key,
                            [this, meant = active_, ends = exchanges_ended_, tries](bool told) {
-                             worker_.loop().destroy_later(std::move(cancel_));
+                             services_.runtime.loop().destroy_later(std::move(cancel_));
                              // Whoever had the connection next could be the one who is cancelled.
                              if (!told && active_ == meant) active_->tainted = true;
                              const auto still = [this, meant, ends] {
@@ -327,7 +342,7 @@ void ClientSession::ask_to_cancel(int tries) {
                              if (told && tries < kMostTries && still()) {
                                // A server process that has not read the statement yet has nothing
                                // to cancel, and forgets the request.
-                               cancel_again_.set(worker_.loop(), [this, still, tries] {
+                               cancel_again_.set(services_.runtime.loop(), [this, still, tries] {
                                  if (cancel_ == nullptr && still()) ask_to_cancel(tries + 1);
                                });
                                cancel_again_.arm(kAgain * (1 << tries));
@@ -341,7 +356,7 @@ void ClientSession::shut_down() {
   // A server notices that its client is gone only when it next writes: a long statement would go on
   // for nobody.
   if (active_ != nullptr && cancel_ == nullptr && !tracker_.idle())
-    worker_.cancel_before_exit(active_->node(), active_->pid, active_->cancel_key);
+    services_.detached_cancels.start(active_->node(), active_->pid, active_->cancel_key);
   fail(make_fatal(sqlstate::kAdminShutdown, "terminating connection due to administrator command"));
 }
 

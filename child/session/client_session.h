@@ -35,6 +35,7 @@
 #include "child/backend/backend.h"
 #include "child/console/console.h"
 #include "child/console/console_runner.h"
+#include "child/login/login_result.h"
 #include "child/notify/subscriptions.h"
 #include "child/pool/backend_cache.h"
 #include "child/protocol/batch.h"
@@ -47,7 +48,9 @@
 #include "child/routing/code_traces.h"
 #include "child/routing/resolver.h"
 #include "child/routing/show_route.h"
+#include "child/runtime/client_connection.h"
 #include "child/runtime/session_traffic.h"
+#include "child/session/session_services.h"
 #include "child/state/login_info.h"
 #include "child/state/replay_messages.h"
 #include "child/state/session_settings.h"
@@ -79,7 +82,6 @@ class ConsoleClient;
 struct SharedListening;
 class InternalQuery;
 struct InternalResult;
-class Worker;
 struct Findings;
 enum class Limit : std::uint8_t;
 
@@ -98,25 +100,17 @@ BOOST_DESCRIBE_ENUM(ClientState, Startup, Idle, AwaitBackend, AwaitPrimary, Prep
 // When a server connection is given back. Replication connections are always of Session.
 using config::PoolMode;
 
-// Who the client is.
-struct ClientIdentity {
-  std::string user;
-  std::string database;
-  std::string application_name;
-  std::string peer; // numeric address, or "[local]"
-  int peer_port = 0;
-  BackendKey key;
-  bool is_replication() const { return !key.replication.empty(); }
-};
-
 class ClientSession final : private StreamHandler,
+                            private ClientConnection,
+                            private Waiter,
                             private BackendUser,
                             private BackendWaiter,
                             private Subscriber {
 public:
-  ClientSession(Worker& worker, int slot, UniqueFd fd, std::string peer, int peer_port);
+  ClientSession(const SessionServices& services, int slot, UniqueFd fd, std::string peer,
+                int peer_port);
   // A client that was asleep, or came from another process: idle, with FD to its client.
-  ClientSession(Worker& worker, int slot, UniqueFd fd, SessionSnapshot snapshot,
+  ClientSession(const SessionServices& services, int slot, UniqueFd fd, SessionSnapshot snapshot,
                 Monotonic active_at);
   ~ClientSession();
   ClientSession(const ClientSession&) = delete;
@@ -131,32 +125,16 @@ public:
   // The configuration with what the session has set by PGPOOL SET.
   const config::Config& config() const;
 
-  // --- used by ClientLogin
-  void write(std::string_view bytes) { stream_.write(bytes); }
-  // What is written from now on leaves with the welcome, or at send_gathered(): one system call,
-  // and the client wakes once.
-  void gather() { stream_.cork(); }
-  void send_gathered() { stream_.uncork(); }
   // ERROR or FATAL to the client (always as FATAL before the login is done), then the end.
-  void fail(Error error);
-  void end(std::string_view why);
-  // The login is done: SECRET is what servers may be told, HELD a backend that the login has
-  // opened.
-  void welcome(ClientIdentity identity, SessionState::Parameters startup,
-               std::optional<auth::Secret> secret, LoginInfo& info, const ParameterList& reported);
-  void hold(std::unique_ptr<Backend> backend);
-  SessionState& session_state() { return state_of_session_; }
+  void fail(Error error) override;
+  void end(std::string_view why) override;
+  // Update the session's row in shared memory: all of it, or only its state and transaction status.
+  void publish() const;
+  void publish_phase() const;
   // INFO is about to tell other parameters than its clients were told.
   void keep_told(const LoginInfo& info);
-  // What ends the session, if it is there still.
-  std::function<void()> ending(std::string why);
 
   // --- the admin console (session_tell.cc)
-  // The login is done, and the client talks to the console and never to a server.
-  void welcome_to_console(ClientIdentity identity, ConsoleAccess access);
-  // A command that took its time has been answered.
-  void console_answered();
-  void count_console_query() { traffic_.count(shmem::Traffic::Queries); }
   // What it tells of itself.
   admin::SocketFacts facts() const;
   bool waits() const;
@@ -171,7 +149,7 @@ public:
   // A cancel request for this client has come (rule 24) at RECEIVED_MS of the monotonic clock.
   void cancel(std::int64_t received_ms, bool has_read = false);
   // The nodes have changed or time has passed: try again.
-  void resume_parked();
+  void resume_parked() override;
   // GROWN: a node can be used that could not.
   void nodes_changed(bool grown);
   // Something of it is under way on the primary, or a transaction is open there.
@@ -215,6 +193,13 @@ private:
     std::size_t next = 0; // row
   };
 
+  void welcome(LoginResult& login);
+  void welcome_to_console(ClientIdentity identity, ConsoleAccess access);
+  void hold(std::unique_ptr<Backend> backend);
+
+  // ClientConnection
+  Stream& stream() override { return stream_; }
+  void resume_input() override;
   // StreamHandler
   void on_readable() override;
   void on_drained() override;
@@ -591,7 +576,7 @@ private:
     bool streams = false; // its text is still being looked at: no answer can have come
   };
 
-  Worker& worker_;
+  const SessionServices& services_;
   const int slot_;
   Stream stream_;
   ClientState state_ = ClientState::Startup;

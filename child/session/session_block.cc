@@ -8,7 +8,6 @@
 #include "child/backend/internal_query.h"
 #include "child/protocol/retry.h"
 #include "child/session/client_session.h"
-#include "child/worker.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
@@ -51,9 +50,10 @@ bool begins_with_rollback(const Batch& batch) {
 bool ClientSession::may_hold(const parser::Statement& begin) const {
   if (status_ != 'I' || pool_mode_ == PoolMode::Statement) return false;
   if (batch_.begins_anywhere) return true;
-  return lb::may_hold(begin, routing_, worker_.policy()) &&
-         lb::choose(worker_.nodes(),
-                    lb::eligible(worker_.nodes(), lb::Candidates::Standbys) & ~avoided(), 0.5) >= 0;
+  return lb::may_hold(begin, routing_, services_.runtime.policy()) &&
+         lb::choose(services_.cluster.nodes(),
+                    lb::eligible(services_.cluster.nodes(), lb::Candidates::Standbys) & ~avoided(),
+                    0.5) >= 0;
 }
 
 // The answer to one statement, appended to OUT; what it does to the session is noted, and done by
@@ -227,7 +227,7 @@ void ClientSession::finish_block_answer(std::string& out) {
   for (const auto& [facts, tag] : block_answer_.done) {
     const parser::Statement& statement = facts->facts.statements.front();
     state_of_session_.on_completed(statement, tag);
-    if (worker_.config().log_statement)
+    if (services_.runtime.config().log_statement)
       log::print(log::Level::Log, log_context(), "statement: {} (no server needed)", tag);
   }
   status_ = !block_answer_.in_block ? 'I' : (block_answer_.held == HeldBlock::Aborted ? 'E' : 'T');
@@ -239,7 +239,7 @@ void ClientSession::finish_block_answer(std::string& out) {
   }
   const bool ready = batch_.kind != Batch::Kind::Extended || batch_.end == Batch::End::Complete;
   if (ready) wire::encode_ready_for_query(out, status_);
-  active_at_ = worker_.loop().now();
+  active_at_ = services_.runtime.loop().now();
   query_ends();
   stream_.write_soon(as_bytes(out));
 }
@@ -283,7 +283,7 @@ bool ClientSession::open_block(Backend& backend, bool failed) {
   }
   start_internal(
       backend, std::move(messages), ready, [this, failed, raw = &backend](InternalResult& result) {
-        const bool standby = raw->node() != worker_.nodes().primary;
+        const bool standby = raw->node() != services_.cluster.nodes().primary;
         const bool opened = failed ? result.status == 'E' && result.error &&
                                          result.error->sqlstate == sqlstate::kInvalidSavepoint
                                    : !result.error;
@@ -380,7 +380,8 @@ bool ClientSession::move_block(Backend& primary) {
 void ClientSession::leave_promoted_block() {
   if (status_ != 'T' || !block_can_move()) return;
   Backend* backend = backend_at(block_node_);
-  if (backend == nullptr || (block_node_ != worker_.nodes().primary && !primary_backend(*backend)))
+  if (backend == nullptr ||
+      (block_node_ != services_.cluster.nodes().primary && !primary_backend(*backend)))
     return;
   hold_block_again();
   remove_backend(*backend);
@@ -403,7 +404,7 @@ void ClientSession::roll_back_left_blocks() {
     std::string rollback;
     wire::encode_query(rollback, "ROLLBACK");
     InternalQuery* query = InternalQuery::start(
-        worker_, *backend, std::move(rollback), 1,
+        services_, *backend, std::move(rollback), 1,
         [this, raw = backend.get()](InternalResult& result) {
           std::erase_if(abandoned_, [raw](const Abandoned& one) { return one.backend == raw; });
           if (result.lost || result.status != 'I') {

@@ -7,7 +7,6 @@
 #include "child/console/console.h"
 #include "child/routing/show_route.h"
 #include "child/session/client_session.h"
-#include "child/worker.h"
 #include "common/admin/pgpool_command.h"
 #include "common/admin/show_parameters.h"
 #include "common/base/sqlstate.h"
@@ -82,7 +81,7 @@ Result<LocalAnswer> ClientSession::run_local(const parser::Statement& statement)
   if (is_route(statement))
     return LocalAnswer{show_route(explain_route(statement.argument)), {}, {}};
   if (is_pgpool(statement)) return run_pgpool(statement.argument);
-  Result<admin::Rowset> rows = run_show(worker_, statement.identifier, reader_node_);
+  Result<admin::Rowset> rows = run_show(services_.console, statement.identifier, reader_node_);
   if (!rows) return weir::fail(rows.error());
   return LocalAnswer{std::move(*rows), {}, {}};
 }
@@ -118,8 +117,8 @@ Result<LocalAnswer> ClientSession::run_pgpool(std::string_view words) {
   const auto parameter = settable(command->name);
   if (!parameter) return weir::fail(parameter.error());
   const bool set = command->kind == Kind::Set;
-  WEIR_TRY(set ? settings_.set(worker_.config(), **parameter, command->value)
-               : settings_.reset(worker_.config(), **parameter));
+  WEIR_TRY(set ? settings_.set(services_.runtime.config(), **parameter, command->value)
+               : settings_.reset(services_.runtime.config(), **parameter));
   expect_times();
   LocalAnswer answer{{}, "SET", {}};
   if (auto warning = without_effect(**parameter); warning && set)
@@ -135,7 +134,7 @@ void ClientSession::keep_within_delay(bool prefer_standby, std::vector<int>& nod
   for (int& node : nodes) {
     inputs.kept = node;
     const int instead = lb::choose_reader(inputs).node;
-    node = instead >= 0 ? instead : worker_.nodes().primary;
+    node = instead >= 0 ? instead : services_.cluster.nodes().primary;
   }
   std::sort(nodes.begin(), nodes.end());
   nodes.erase(std::unique(nodes.begin(), nodes.end()), nodes.end());
@@ -144,16 +143,17 @@ void ClientSession::keep_within_delay(bool prefer_standby, std::vector<int>& nod
 // The decision as it would be made now. Nothing is sent but, at most, the question what the names
 // of TEXT are, and nothing that TEXT would do to the session counts.
 RouteAnswer ClientSession::explain_route(std::string_view text) {
-  Resolver& resolver = worker_.resolver();
+  Resolver& resolver = services_.resolver;
   resolver.refresh();
   const FactsPtr facts = facts_of(text);
   const Resolution& resolution = resolver.resolve(facts, context_);
   routing_.transaction_status = status_;
   routing_.reads_aside = may_read_aside();
   verify_writes();
-  const std::array items{route_item(resolution, worker_.policy().matches_primary_pattern(text))};
+  const std::array items{
+      route_item(resolution, services_.runtime.policy().matches_primary_pattern(text))};
   RouteAnswer answer;
-  answer.target = lb::route(items, routing_, worker_.policy());
+  answer.target = lb::route(items, routing_, services_.runtime.policy());
   const auto& statements = facts->facts.statements;
   if (statements.size() == 1 && may_hold(statements.front())) {
     answer.target.scope = lb::Scope::Local;
@@ -165,15 +165,16 @@ RouteAnswer ClientSession::explain_route(std::string_view text) {
   const int hinted = answer.target.scope == lb::Scope::Node ? answer.target.node : -1;
   if (hinted >= 0 && !lb::may_read(reader_inputs(lb::Candidates::Readable), hinted))
     excluded.set(static_cast<std::size_t>(hinted));
-  answer.nodes = route_nodes(answer.target, worker_.nodes(), held, reader, excluded);
-  const lb::Redirect redirect =
-      worker_.policy().redirect(identity_.application_name, identity_.database, identity_.user);
+  answer.nodes = route_nodes(answer.target, services_.cluster.nodes(), held, reader, excluded);
+  const lb::Redirect redirect = services_.runtime.policy().redirect(
+      identity_.application_name, identity_.database, identity_.user);
   if (redirect.to != lb::Redirect::To::None && answer.target.scope == lb::Scope::AnyReadable &&
       reader < 0) {
     const auto candidates =
         answer.target.prefer_standby ? lb::Candidates::Standbys : lb::Candidates::Readable;
-    answer.nodes = redirected_nodes(redirect, worker_.nodes(),
-                                    lb::eligible(worker_.nodes(), candidates) & ~excluded);
+    answer.nodes =
+        redirected_nodes(redirect, services_.cluster.nodes(),
+                         lb::eligible(services_.cluster.nodes(), candidates) & ~excluded);
   }
   if (answer.target.scope == lb::Scope::AnyReadable)
     keep_within_delay(answer.target.prefer_standby, answer.nodes);
@@ -181,11 +182,13 @@ RouteAnswer ClientSession::explain_route(std::string_view text) {
   if (answer.statements == 1 &&
       facts->facts.statements.front().kind == parser::StatementKind::Empty)
     answer.statements = 0;
-  answer.names = lb::explain_names(facts->facts, resolver.input(context_), worker_.policy(),
-                                   resolver.catalog(), kMaxNamesTold + 1);
+  answer.names =
+      lb::explain_names(facts->facts, resolver.input(context_), services_.runtime.policy(),
+                        resolver.catalog(), kMaxNamesTold + 1);
   if (items.front().executed != nullptr) {
-    for (auto& name : lb::explain_names(*items.front().executed, resolver.input(context_),
-                                        worker_.policy(), resolver.catalog(), kMaxNamesTold + 1)) {
+    for (auto& name :
+         lb::explain_names(*items.front().executed, resolver.input(context_),
+                           services_.runtime.policy(), resolver.catalog(), kMaxNamesTold + 1)) {
       if (answer.names.size() <= kMaxNamesTold) answer.names.push_back(std::move(name));
     }
   }

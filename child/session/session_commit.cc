@@ -13,7 +13,6 @@
 #include "child/protocol/commit_outcome.h"
 #include "child/session/client_session.h"
 #include "child/state/overruled_state.h"
-#include "child/worker.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
@@ -30,7 +29,7 @@ constexpr std::string_view kXidQuestion = "SELECT pg_catalog.txid_current_if_ass
 
 // Nothing but the end of a block on the primary, all of whose answer pgweir can give itself.
 bool ClientSession::asks_xid(const Backend& backend) const {
-  if (!worker_.config().resolve_commit || status_ != 'T' || held_ != HeldBlock::None ||
+  if (!services_.runtime.config().resolve_commit || status_ != 'T' || held_ != HeldBlock::None ||
       block_node_ != backend.node() || block_on_standby())
     return false;
   if (batch_.end != Batch::End::Complete || batch_.aside || !tracker_.idle() ||
@@ -90,21 +89,21 @@ bool ClientSession::await_outcome(int node, const Error& told) {
     default: return false;
     }
   }
-  in_doubt_ = std::make_unique<CommitInDoubt>(
-      CommitInDoubt{xid, node, worker_.loop().now(), running_.back().facts, std::move(done), told});
+  in_doubt_ = std::make_unique<CommitInDoubt>(CommitInDoubt{
+      xid, node, services_.runtime.loop().now(), running_.back().facts, std::move(done), told});
   return true;
 }
 
 // Called whenever the nodes have changed, and now and then, until it is known.
 void ClientSession::ask_outcome() {
-  const shmem::NodeView& nodes = worker_.nodes();
-  const Monotonic now = worker_.loop().now();
+  const shmem::NodeView& nodes = services_.cluster.nodes();
+  const Monotonic now = services_.runtime.loop().now();
   switch (whom_to_ask(nodes, in_doubt_->node, in_doubt_->xid,
                       std::chrono::duration_cast<Milliseconds>(now - in_doubt_->since),
                       wait_deadline() <= now)) {
   case AskOutcome::Wait:
     if (state_ != ClientState::AwaitPrimary) set_state(ClientState::AwaitPrimary);
-    return worker_.park(*this);
+    return services_.waiters.wait(*this);
   case AskOutcome::GiveUp: return outcome_known({});
   case AskOutcome::Primary: break;
   }
@@ -137,7 +136,7 @@ void ClientSession::outcome_known(std::string_view status) {
              "transaction {}, whose COMMIT was under way when node {} was lost: {}", doubt->xid,
              doubt->node, status.empty() ? "it is not known whether it was carried out" : status);
   deadline_.reset();
-  worker_.unpark(*this);
+  services_.waiters.remove(*this);
   if (status == "committed") {
     state_of_session_.on_completed(doubt->facts->facts.statements.front(), "COMMIT", {});
     wire::encode_ready_for_query(doubt->done, 'I');

@@ -9,7 +9,6 @@
 #include "child/session/client_session.h"
 #include "child/state/overruled_state.h"
 #include "child/state/replay_messages.h"
-#include "child/worker.h"
 #include "common/base/byte_reader.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
@@ -121,10 +120,10 @@ void ClientSession::clear_route_plan() {
 
 lb::Target ClientSession::route_batch(Bytes bytes) {
   clear_route_plan();
-  worker_.resolver().refresh();
+  services_.resolver.refresh();
   bool known = true;
   const auto add = [&](const FactsPtr& facts, bool primary_pattern) {
-    const Resolution& resolution = worker_.resolver().resolve(facts, context_);
+    const Resolution& resolution = services_.resolver.resolve(facts, context_);
     for (const Resolution* other : resolutions_) {
       if (other == &resolution) return;
     }
@@ -178,7 +177,7 @@ lb::Target ClientSession::route_batch(Bytes bytes) {
     }
   }
   if (known && !route_items_.empty())
-    return decided(lb::route(route_items_, routing_, worker_.policy()));
+    return decided(lb::route(route_items_, routing_, services_.runtime.policy()));
   // Only Sync, Close or unknown names: wherever the session is.
   lb::Target target;
   target.reason = target.cause =
@@ -239,11 +238,11 @@ std::optional<ClientSession::Dispatch> ClientSession::place_batch(const lb::Targ
   if (!tracker_.idle()) {
     // Nothing is known yet of what the exchange under way will change. On the primary everything
     // may follow; a standby's answer is awaited, since it may have to be run again.
-    const bool follows = !worker_.nodes().held && !startup_in_doubt_ && !begins_behind_injected_ &&
-                         !names_under_way_ && !state_of_session_.leaves_out() &&
-                         active_ != nullptr && active_->node() == worker_.nodes().primary &&
-                         !block_on_standby() && !needs_own_round() &&
-                         !sequences_are_anothers(*active_);
+    const bool follows =
+        !services_.cluster.nodes().held && !startup_in_doubt_ && !begins_behind_injected_ &&
+        !names_under_way_ && !state_of_session_.leaves_out() && active_ != nullptr &&
+        active_->node() == services_.cluster.nodes().primary && !block_on_standby() &&
+        !needs_own_round() && !sequences_are_anothers(*active_);
     if (!follows) return await_replies();
     batch_.node = active_->node();
     if (spreads(target)) batch_.forced = lb::Reason::FollowsExchange;
@@ -287,7 +286,7 @@ ClientSession::Dispatch ClientSession::dispatch(Bytes bytes) {
     return state_ == ClientState::Closing ? Dispatch::Ended : Dispatch::Sent;
   const lb::Target target = route_batch(bytes);
   if (listening_ != nullptr ||
-      (pool_mode_ != PoolMode::Session && worker_.config().shared_listen)) {
+      (pool_mode_ != PoolMode::Session && services_.runtime.config().shared_listen)) {
     if (const auto waits = subscribe_first()) return *waits;
   }
   if (const auto waits = place_batch(target)) return *waits;
@@ -371,7 +370,7 @@ bool ClientSession::is_balanced_read() const {
   const bool read =
       last_target_.scope == lb::Scope::AnyReadable && last_target_.reason == lb::Reason::PlainRead;
   return read && status_ == 'I' && batch_.end == Batch::End::Complete && !batch_.primary_only &&
-         worker_.nodes().count > 1;
+         services_.cluster.nodes().count > 1;
 }
 
 // A batch that is run again begins with the names that there were before it.
@@ -452,9 +451,9 @@ void ClientSession::use_startup_packet() {
   for (auto& backend : set) {
     if (is_abandoned(*backend)) {
       forget_abandoned(*backend);
-      worker_.backends().discard(std::move(backend));
+      services_.backends.discard(std::move(backend));
     } else {
-      worker_.backends().release(std::move(backend));
+      services_.backends.release(std::move(backend));
     }
   }
 }

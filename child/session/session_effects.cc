@@ -5,7 +5,6 @@
 #include "child/routing/catalog_lookup.h"
 #include "child/session/client_session.h"
 #include "child/state/search_path.h"
-#include "child/worker.h"
 #include "common/base/ascii.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
@@ -16,11 +15,12 @@ namespace weir::child {
 namespace {
 
 // The catalogue was asked before somebody else made it: it is being asked again.
-bool may_be_new(Worker& worker, const std::string& database, const lb::Unverified& use) {
+bool may_be_new(const SessionServices& services, const std::string& database,
+                const lb::Unverified& use) {
   const bool relation = use.use == lb::NameUse::Read || use.use == lb::NameUse::Written;
   if ((!relation && use.use != lb::NameUse::Function) || use.name.schema.starts_with("pg_temp"))
     return false;
-  return worker.catalog_lookup().ask_again(
+  return services.catalog_lookup.ask_again(
       database, {relation ? shmem::FactKind::Relation : shmem::FactKind::Function,
                  std::string(use.name.name)});
 }
@@ -95,7 +95,7 @@ void ClientSession::note_execution(const Resolution& prepared) {
 
 // disable_load_balance_on_write
 void ClientSession::note_write(const Resolution& resolution, bool executed) {
-  const lb::WriteKeeps keeps = worker_.policy().write_keeps();
+  const lb::WriteKeeps keeps = services_.runtime.policy().write_keeps();
   if (keeps == lb::WriteKeeps::Transaction) return;
   // An EXECUTE of something known counts as that.
   if (std::any_of(executed_.begin(), executed_.end(),
@@ -274,7 +274,7 @@ void ClientSession::refresh_routing() {
           ? !is(strings, "on") && !is(strings, "true") && !is(strings, "1")
           : strings && !is(strings, "on");
   routing_.session_parameters = state_of_session_.known_parameters();
-  context_ = worker_.resolver().context(std::move(context));
+  context_ = services_.resolver.context(std::move(context));
   last_unnamed_.reset();
 }
 
@@ -296,13 +296,13 @@ void ClientSession::verify_writes() {
   routing_.unverified_effects = false;
   for (auto* list : {&unverified_, &unverified_now_}) {
     std::erase_if(*list, [&](const lb::Unverified& use) {
-      lb::Verified verdict = worker_.resolver().verify(use, context_);
+      lb::Verified verdict = services_.resolver.verify(use, context_);
       if (verdict.effect == lb::Verification::Unknown && is_known_temp(use))
         verdict = {lb::Verification::Harmless, true};
       // It was there when it was used, or nothing has run. If it is gone, nobody can tell any more
       // what it did to the session.
       if (verdict.absent && status_ == 'I' && tracker_.idle() &&
-          !may_be_new(worker_, identity_.database, use))
+          !may_be_new(services_, identity_.database, use))
         verdict.effect = lb::Verification::Opaque;
       if (verdict.effect == lb::Verification::Opaque && !routing_.opaque_state &&
           log::enabled(log::Level::Debug1)) {
@@ -321,7 +321,7 @@ void ClientSession::verify_writes() {
   }
   if (opaque) routing_.opaque_state = catalog_suspect_ = true;
   if (opaque && lost_unverified_) {
-    worker_.loop().defer([this, alive = std::weak_ptr<char>(alive_)] {
+    services_.runtime.loop().defer([this, alive = std::weak_ptr<char>(alive_)] {
       if (!alive.expired())
         fail(make_fatal(sqlstate::kAdminShutdown, "the connection to the server was lost",
                         "A trigger or view may have changed the session's state there."));

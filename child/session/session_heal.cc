@@ -6,7 +6,6 @@
 
 #include "child/runtime/shared_rows.h"
 #include "child/session/client_session.h"
-#include "child/worker.h"
 #include "common/base/byte_reader.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
@@ -90,7 +89,7 @@ bool ClientSession::heals(const Backend& backend) {
       log::Level::Info, log_context(),
       "node {} has lost a prepared statement, or its result is of other types now: it is prepared again",
       backend.node());
-  worker_.rows().counts(backend.node()).count(shmem::ErrorClass::Error);
+  services_.rows.counts(backend.node()).count(shmem::ErrorClass::Error);
   discarding_ = healing_ = true;
   hold_.clear();
   instead_.clear();
@@ -132,7 +131,8 @@ std::string ClientSession::error_for_client(Bytes message, const Progress& progr
   } else {
     name = names_.name_of_shared(progress.label);
   }
-  return rename_in_error(message, worker_.statements().server_name(progress.label), name);
+  return rename_in_error(message, services_.backends.statements().server_name(progress.label),
+                         name);
 }
 
 } // namespace weir::child

@@ -12,7 +12,6 @@
 #include "child/routing/code_words.h"
 #include "child/routing/reached_code.h"
 #include "child/session/client_session.h"
-#include "child/worker.h"
 
 namespace weir::child {
 
@@ -23,10 +22,10 @@ bool ClientSession::may_tell_statements(const Resolution& resolution) const {
   if (!std::all_of(statements.begin(), statements.end(), names_tell_all)) return true;
   std::set<std::string> words;
   for (const parser::Statement& statement : statements) add_code_words(statement, words);
-  if (!worker_.reached_code().tells_no_statements(identity_.key.database, words,
-                                                  worker_.resolver().catalog().epoch()))
+  if (!services_.reached_code.tells_no_statements(identity_.key.database, words,
+                                                  services_.resolver.catalog().epoch()))
     return true;
-  worker_.resolver().tells_no_statements(resolution.facts, context_);
+  services_.resolver.tells_no_statements(resolution.facts, context_);
   return false;
 }
 

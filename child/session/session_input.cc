@@ -6,8 +6,6 @@
 #include "child/console/console_client.h"
 #include "child/login/client_login.h"
 #include "child/session/client_session.h"
-#include "child/time_sweep.h"
-#include "child/worker.h"
 #include "common/base/byte_reader.h"
 #include "common/base/clock.h"
 #include "common/base/sqlstate.h"
@@ -46,29 +44,30 @@ void ClientSession::keep_input(Bytes bytes) {
 void ClientSession::on_readable() {
   const bool will_borrow =
       set_.empty() && pool_mode_ != PoolMode::Session && login_ == nullptr && console_ == nullptr;
-  if (!will_borrow || worker_.loop().events_are_done()) return read_client();
+  if (!will_borrow || services_.runtime.loop().events_are_done()) return read_client();
   if (std::exchange(read_scheduled_, true)) return;
-  worker_.loop().defer([this] { // runs before anything that ends in this turn is destroyed
-    read_scheduled_ = false;
-    if (state_ != ClientState::Closing && stream_.reading()) read_client();
-  });
+  services_.runtime.loop().defer(
+      [this] { // runs before anything that ends in this turn is destroyed
+        read_scheduled_ = false;
+        if (state_ != ClientState::Closing && stream_.reading()) read_client();
+      });
 }
 
 void ClientSession::read_client() {
-  std::span<std::byte> scratch = worker_.scratch();
-  const Stream::ReadResult got = stream_.read(scratch.first(Worker::kReadSize));
+  std::span<std::byte> scratch = services_.runtime.scratch();
+  const Stream::ReadResult got = stream_.read(scratch.first(Runtime::kReadSize));
   if (got.outcome == Stream::Outcome::WouldBlock) return;
   if (got.outcome == Stream::Outcome::Closed && answers_owed()) {
     // The client has closed its side only: what it asked for is answered first, as a server does.
     input_ended_ = true;
-    input_ended_at_ = worker_.loop().now();
-    if (waits_for_server()) worker_.times().expect(input_ended_at_ + kStaysInLine);
+    input_ended_at_ = services_.runtime.loop().now();
+    if (waits_for_server()) services_.host.set_deadline(input_ended_at_ + kStaysInLine);
     stream_.pause_reading();
     return;
   }
   if (got.outcome != Stream::Outcome::Data)
     return end("the client closed the connection without saying goodbye");
-  active_at_ = worker_.loop().now();
+  active_at_ = services_.runtime.loop().now();
   traffic_.count(shmem::Traffic::Received, got.count);
   const Bytes bytes(scratch.data(), got.count);
   if (!in_.empty()) {
@@ -176,7 +175,7 @@ std::size_t ClientSession::process(Bytes bytes) {
       }
       if (!collect(rest)) break;
       if (state_ == ClientState::Closing) break;
-      if (tracker_.idle()) asked_at_ = worker_.loop().now();
+      if (tracker_.idle()) asked_at_ = services_.runtime.loop().now();
     }
     const std::size_t length = batch_.length;
     more_follows_ = rest.size() > length;
@@ -293,7 +292,7 @@ bool ClientSession::collect_message(Bytes message, char tag, std::size_t total) 
     BatchItem item{Sent::Query, 0, total, {}, nullptr, facts_of(query->text), false};
     batch_.kind = Batch::Kind::Simple;
     batch_.items.push_back(std::move(item));
-    batch_.pattern = worker_.policy().matches_primary_pattern(query->text);
+    batch_.pattern = services_.runtime.policy().matches_primary_pattern(query->text);
     batch_.length = total;
     batch_.end = Batch::End::Complete;
     return true;
@@ -380,10 +379,10 @@ FactsPtr ClientSession::facts_of(std::string_view text) {
   // What standard_conforming_strings means for a text is what its backslashes mean.
   if ((routing_.nonstandard_strings && text.find('\\') != std::string_view::npos) ||
       routing_.unsafe_encoding) {
-    const FactsPtr own = worker_.resolver().own_command(text);
-    return own != nullptr ? own : worker_.resolver().unclassified();
+    const FactsPtr own = services_.resolver.own_command(text);
+    return own != nullptr ? own : services_.resolver.unclassified();
   }
-  return worker_.resolver().facts(text);
+  return services_.resolver.facts(text);
 }
 
 PreparedPtr ClientSession::new_statement(std::string_view name, Bytes message,
@@ -405,12 +404,12 @@ PreparedPtr ClientSession::new_statement(std::string_view name, Bytes message,
   unread_settings_ = unread_settings_ || (!name.empty() && !statement->settings &&
                                           routing_.opaque_state && status_ == 'T');
   if (!name.empty() && renames()) statement->shared = share(message, text, statement->settings);
-  if (name.empty() && keeps_unnamed() && worker_.statements().seen_before(message)) {
+  if (name.empty() && keeps_unnamed() && services_.backends.statements().seen_before(message)) {
     statement->shared = share_unnamed(message, text, statement->facts);
     statement->never_kept = statement->shared == nullptr;
   }
   statement->under = prepared_under();
-  statement->primary_pattern = worker_.policy().matches_primary_pattern(text);
+  statement->primary_pattern = services_.runtime.policy().matches_primary_pattern(text);
   if (name.empty()) last_unnamed_ = statement;
   return statement;
 }

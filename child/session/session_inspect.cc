@@ -10,7 +10,6 @@
 #include "child/routing/reached_code.h"
 #include "child/session/client_session.h"
 #include "child/state/session_findings.h"
-#include "child/worker.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
@@ -183,8 +182,8 @@ void ClientSession::forget_doubt() {
     const std::string words = joined(doubt_->words);
     const CodeTraces* reached =
         doubt_->reached ? &*doubt_->reached
-                        : worker_.reached_code().find(identity_.key.database, words,
-                                                      worker_.resolver().catalog().epoch());
+                        : services_.reached_code.find(identity_.key.database, words,
+                                                      services_.resolver.catalog().epoch());
     // With pooling by session nothing is asked at the end, and most code leaves nothing: but for a
     // new function DISCARD ALL has to do.
     const bool unknown =
@@ -232,13 +231,13 @@ void ClientSession::judge_lost_state(bool with_transaction) {
 void ClientSession::judge_unverified() {
   if (unverified_.empty()) return;
   verify_writes(); // an answer may have come since, and most are harmless
-  const config::Config& settings = worker_.config();
+  const config::Config& settings = services_.runtime.config();
   const bool asked = !settings.sr_check_user.empty() || !settings.health_check_user.empty();
-  const Resolver& resolver = worker_.resolver();
+  const Resolver& resolver = services_.resolver;
   const auto known = std::erase_if(unverified_, [&](const lb::Unverified& use) {
     std::vector<lb::Missing> missing;
-    const lb::Verified verdict =
-        lb::verify(use, resolver.input(context_), worker_.policy(), resolver.catalog(), &missing);
+    const lb::Verified verdict = lb::verify(
+        use, resolver.input(context_), services_.runtime.policy(), resolver.catalog(), &missing);
     return !asked || (verdict.effect == lb::Verification::Unknown && missing.empty());
   });
   if (known == 0) return;
@@ -259,8 +258,8 @@ std::optional<CodeTraces> ClientSession::traces_in_doubt(Backend& primary) {
     traces.bound_names = false;
     if (const std::string words = joined(doubt_->words); !words.empty()) {
       if (!doubt_->reached) {
-        const CodeTraces* known = worker_.reached_code().find(identity_.key.database, words,
-                                                              worker_.resolver().catalog().epoch());
+        const CodeTraces* known = services_.reached_code.find(identity_.key.database, words,
+                                                              services_.resolver.catalog().epoch());
         if (known == nullptr) {
           ask_what_is_reached(primary, words);
           return std::nullopt;
@@ -367,7 +366,7 @@ bool ClientSession::asks_what_is_left() {
 }
 
 void ClientSession::ask_what_is_reached(Backend& backend, const std::string& words) {
-  const std::uint64_t epoch = worker_.resolver().catalog().epoch();
+  const std::uint64_t epoch = services_.resolver.catalog().epoch();
   backend.prepared.erase(std::string());
   start_internal(backend, ask_reached_code(words), 1,
                  [this, raw = &backend, words, epoch](InternalResult& result) {
@@ -380,10 +379,10 @@ void ClientSession::ask_what_is_reached(Backend& backend, const std::string& wor
                                 result.error ? result.error->one_line() : "unexpected rows");
                      traces.emplace().unclear_names = true;
                    }
-                   if (!result.error && worker_.resolver().catalog().epoch() == epoch) {
+                   if (!result.error && services_.resolver.catalog().epoch() == epoch) {
                      if (doubt_ != nullptr && !traces->may_tell_statements())
-                       worker_.reached_code().learn_silent(identity_.key.database, doubt_->words);
-                     worker_.reached_code().learn(identity_.key.database, words, *traces);
+                       services_.reached_code.learn_silent(identity_.key.database, doubt_->words);
+                     services_.reached_code.learn(identity_.key.database, words, *traces);
                    }
                    if (doubt_ != nullptr) doubt_->reached = std::move(traces);
                    give_back();

@@ -5,7 +5,6 @@
 
 #include "child/pool/leases.h"
 #include "child/session/client_session.h"
-#include "child/worker.h"
 #include "common/config/config.h"
 
 namespace weir::child {
@@ -36,15 +35,15 @@ void ClientSession::count_pin() {
 }
 
 bool ClientSession::part_with_surplus(Backend& backend) {
-  worker_.backends().notice_limits();
-  if (!worker_.leases().is_evicted(backend)) return true;
-  const Monotonic now = worker_.loop().now();
+  services_.backends.notice_limits();
+  if (!services_.backends.leases().is_evicted(backend)) return true;
+  const Monotonic now = services_.runtime.loop().now();
   // What is looked up is known soon, or never.
   if (!unverified_.empty() &&
       (surplus_since_ == Monotonic{} || now - surplus_since_ < kLookUpPatience)) {
     if (surplus_since_ == Monotonic{}) surplus_since_ = now;
     set_state(ClientState::AwaitPrimary);
-    worker_.park(*this);
+    services_.waiters.wait(*this);
     return false;
   }
   surplus_since_ = {};
@@ -55,8 +54,8 @@ bool ClientSession::part_with_surplus(Backend& backend) {
 // Between two transactions no backend is the session's, those excepted that hold what cannot be
 // replayed.
 void ClientSession::give_back() {
-  if (pool_mode_ == PoolMode::Session && !unverified_.empty() && worker_.knows_roles())
-    worker_.park(*this);
+  if (pool_mode_ == PoolMode::Session && !unverified_.empty() && services_.cluster.knows_roles())
+    services_.waiters.wait(*this);
   if (pool_mode_ == PoolMode::Session) return settle_quiet_code();
   if (set_.empty() || state_ != ClientState::Idle || status_ != 'I' || held_ != HeldBlock::None)
     return;
@@ -73,7 +72,7 @@ void ClientSession::give_back() {
                      std::any_of(set_.begin(), set_.end(),
                                  [this](const auto& backend) { return keeps_sequences(*backend); });
   // What the catalogue says of the names that were used is on its way.
-  if (keeps && !unverified_.empty()) worker_.park(*this);
+  if (keeps && !unverified_.empty()) services_.waiters.wait(*this);
   for (std::size_t i = set_.size(); i-- > 0;) {
     if ((keeps && primary_backend(*set_[i])) || is_abandoned(*set_[i])) continue;
     std::unique_ptr<Backend> backend = std::move(set_[i]);
@@ -84,21 +83,21 @@ void ClientSession::give_back() {
   if (keeps || counted_pin_ != admin::Pin::None) count_pin();
   if (!set_.empty()) return;
   ordinary_ = is_ordinary();
-  worker_.may_sleep_soon();
-  if (move_to_ >= 0) worker_.move_soon(*this);
+  services_.host.on_idle();
+  if (move_to_ >= 0) services_.host.migrate_soon(slot_);
 }
 
 // BACKEND is in no list any more.
 void ClientSession::part_with(std::unique_ptr<Backend> backend) {
   if (backend->status != 'I' || !backend->alive())
-    return worker_.backends().discard(std::move(backend));
+    return services_.backends.discard(std::move(backend));
   if (backend->applied != state_of_session_.version() || has_named(*backend))
-    return worker_.backends().release(std::move(backend));
+    return services_.backends.release(std::move(backend));
   // Whoever comes next has not prepared the unnamed statement, if there is one.
   if (!backend->prepared.empty()) backend->prepared.begin()->second = 0;
   if (backend->image != state_image()) backend->image = state_image();
   backend->applied = Backend::kAsImage;
-  worker_.backends().give_back(std::move(backend));
+  services_.backends.give_back(std::move(backend));
 }
 
 } // namespace weir::child

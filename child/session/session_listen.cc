@@ -10,7 +10,6 @@
 #include "child/backend/internal_query.h"
 #include "child/notify/shared_listening.h"
 #include "child/session/client_session.h"
-#include "child/worker.h"
 #include "common/base/ascii.h"
 #include "common/base/byte_reader.h"
 #include "common/base/log.h"
@@ -130,7 +129,7 @@ std::optional<ClientSession::Dispatch> ClientSession::subscribe_first() {
   }
   if (!all) {
     set_state(ClientState::AwaitPrimary);
-    worker_.park(*this);
+    services_.waiters.wait(*this);
     return Dispatch::Waiting;
   }
   if (listening_ == nullptr) return std::nullopt;
@@ -154,11 +153,11 @@ bool ClientSession::catch_up() {
     return true;
   }
   if (std::exchange(listening_->caught_up, CaughtUp::Asked) == CaughtUp::Asked) return false;
-  worker_.shared_listener().catch_up(listening_->place,
+  services_.shared_listener.catch_up(listening_->place,
                                      [this, alive = std::weak_ptr<char>(alive_)] {
                                        if (alive.expired() || listening_ == nullptr) return;
                                        listening_->caught_up = CaughtUp::Yes;
-                                       worker_.wake_parked_soon();
+                                       services_.waiters.wake_soon();
                                      });
   return false;
 }
@@ -197,15 +196,15 @@ bool ClientSession::subscribe(std::string_view channel) {
   if (listening_ == nullptr) {
     listening_ = std::make_unique<SharedListening>(
         SharedListener::Place(identity_.key.database, encoding),
-        static_cast<std::size_t>(worker_.config().shared_listen_buffer));
+        static_cast<std::size_t>(services_.runtime.config().shared_listen_buffer));
   }
   ClientChannels& channels = listening_->channels;
-  const Answer answer = worker_.shared_listener().subscribe(listening_->place, channel, *this);
+  const Answer answer = services_.shared_listener.subscribe(listening_->place, channel, *this);
   if (answer != Answer::Never) channels.reserve(channel);
   if (answer == Answer::Listens) return true;
-  const bool too_late = answer == Answer::Soon && wait_deadline() <= worker_.loop().now();
+  const bool too_late = answer == Answer::Soon && wait_deadline() <= services_.runtime.loop().now();
   if (answer == Answer::Soon && !too_late) return false;
-  if (too_late) worker_.shared_listener().give_up(listening_->place, channel, *this);
+  if (too_late) services_.shared_listener.give_up(listening_->place, channel, *this);
   channels.drop(channel); // it stays with the connection that runs it
   return true;
 }
@@ -231,7 +230,7 @@ void ClientSession::pass_on(const std::vector<std::string>& notifications) {
 // An exchange on BACKEND ends with ready_status_, and the client does not know yet.
 void ClientSession::settle_listening(const Backend& backend) {
   for (const std::string& channel : listening_->channels.on_ready(ready_status_, failed_)) {
-    worker_.shared_listener().give_up(listening_->place, channel, *this);
+    services_.shared_listener.give_up(listening_->place, channel, *this);
   }
   if (ready_status_ != 'I') return;
   if (listening_->channels.has_left_behind()) listening_->left_on = &backend;
@@ -256,7 +255,7 @@ void ClientSession::unlisten() {
   std::string query;
   wire::encode_query(query, sql);
   InternalQuery* running = InternalQuery::start(
-      worker_, backend, std::move(query), 1, [this, raw = &backend](InternalResult& result) {
+      services_, backend, std::move(query), 1, [this, raw = &backend](InternalResult& result) {
         std::erase_if(abandoned_, [raw](const Abandoned& one) { return one.backend == raw; });
         if (!result.lost && !result.error) {
           raw->set_user(this);
@@ -290,7 +289,7 @@ void ClientSession::on_notification(const NotificationPtr& notification) {
   listening.waiting.add(readable ? notification : unreadable(*notification));
   if (std::exchange(listening.will_notify, true)) return;
   // All that has arrived in this turn leaves in one write.
-  worker_.loop().defer([this, alive = std::weak_ptr<char>(alive_)] {
+  services_.runtime.loop().defer([this, alive = std::weak_ptr<char>(alive_)] {
     if (alive.expired() || listening_ == nullptr) return;
     listening_->will_notify = false;
     notify();
@@ -314,7 +313,7 @@ void ClientSession::notify() {
 }
 
 void ClientSession::write_notifications() {
-  std::string& room = worker_.message_room();
+  std::string& room = services_.runtime.message_room();
   while (!listening_->waiting.empty() && stream_.pending() < kOutputHighMark) {
     room.clear();
     listening_->waiting.take(room, kWriteSize);
@@ -327,7 +326,7 @@ void ClientSession::write_notifications() {
 // client's own notifications come before that. True: they are still awaited, and the ReadyForQuery
 // will follow them.
 bool ClientSession::await_own_notifications() {
-  worker_.shared_listener().look(listening_->place);
+  services_.shared_listener.look(listening_->place);
   const bool notifies =
       std::exchange(listening_->notifies, false) && listening_->channels.listens();
   if (!notifies || !tracker_.idle() || state_of_session_.owes_startup()) {
@@ -335,7 +334,7 @@ bool ClientSession::await_own_notifications() {
     return false;
   }
   listening_->owes_ready = true;
-  worker_.shared_listener().catch_up(
+  services_.shared_listener.catch_up(
       listening_->place, [this, alive = std::weak_ptr<char>(alive_)] {
         if (alive.expired() || listening_ == nullptr || state_ == ClientState::Closing) return;
         write_notifications();
@@ -355,7 +354,7 @@ bool ClientSession::owes_ready() const {
 void ClientSession::stop_listening() {
   if (listening_ == nullptr) return;
   for (const std::string& channel : listening_->channels.reserved())
-    worker_.shared_listener().give_up(listening_->place, channel, *this);
+    services_.shared_listener.give_up(listening_->place, channel, *this);
   listening_.reset();
 }
 

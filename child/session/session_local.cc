@@ -3,7 +3,6 @@
 
 #include "child/console/console.h"
 #include "child/session/client_session.h"
-#include "child/worker.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/encode.h"
 #include "common/wire/frontend.h"

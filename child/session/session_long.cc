@@ -5,7 +5,6 @@
 #include <algorithm>
 
 #include "child/session/client_session.h"
-#include "child/worker.h"
 #include "common/base/byte_reader.h"
 #include "common/base/sqlstate.h"
 
@@ -33,7 +32,7 @@ void ClientSession::look_at_long_text(Bytes bytes) {
   long_text_->feed(text);
   long_text_over_ = long_text_over_ || text.size() < rest.size();
   if (stream_left_ > 0) return;
-  const FactsPtr facts = worker_.resolver().long_facts(long_text_->finish());
+  const FactsPtr facts = services_.resolver.long_facts(long_text_->finish());
   long_text_.reset();
   long_text_over_ = false;
   const auto statement = std::exchange(long_statement_, nullptr);
@@ -42,14 +41,14 @@ void ClientSession::look_at_long_text(Bytes bytes) {
   // after an error.
   Running* running = !running_.empty() && running_.back().streams ? &running_.back() : nullptr;
   if (running != nullptr) running->streams = false;
-  if (facts == worker_.resolver().unclassified()) return note_code_of({}, facts->facts);
+  if (facts == services_.resolver.unclassified()) return note_code_of({}, facts->facts);
   fears(long_before_);
   if (statement != nullptr) {
     statement->facts = facts; // its effects count when it is executed
     return;
   }
   if (running != nullptr) running->facts = facts;
-  const Resolution& resolution = worker_.resolver().resolve_once(facts, context_);
+  const Resolution& resolution = services_.resolver.resolve_once(facts, context_);
   note_effects(resolution);
   if (resolution.effects.opaque_state || !resolution.effects.unverified.empty())
     note_code_of({}, facts->facts);
@@ -87,14 +86,14 @@ bool ClientSession::collect_oversize(Bytes rest, char tag, std::size_t total) {
     }
     batch_.kind = tag == 'Q' ? Batch::Kind::Simple : Batch::Kind::Function;
     item.what = tag == 'Q' ? Sent::Query : Sent::FunctionCall;
-    item.facts = worker_.resolver().unclassified();
+    item.facts = services_.resolver.unclassified();
     break;
   case 'P': {
     const auto nul = text_end(prefix);
     if (nul == prefix.end()) return protocol_error("invalid Parse message"), true;
     auto statement = std::make_shared<PreparedStatement>();
     statement->name = as_text(Bytes(prefix.begin(), nul));
-    statement->facts = worker_.resolver().unclassified();
+    statement->facts = services_.resolver.unclassified();
     statement->generation = ++generation_;
     statement->primary_pattern = true;
     long_statement_ = statement;

@@ -10,7 +10,6 @@
 #include "child/protocol/lost_exchange.h"
 #include "child/protocol/retry.h"
 #include "child/session/client_session.h"
-#include "child/worker.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/encode.h"
@@ -81,7 +80,7 @@ void ClientSession::retry_elsewhere(Backend& backend) {
   excluded_.set(static_cast<std::size_t>(backend.node()));
   batch_.forced = lb::Reason::RunAgain;
   if (block_on_standby()) hold_block_again();
-  batch_.node = retry_on_primary_ ? worker_.nodes().primary : -1;
+  batch_.node = retry_on_primary_ ? services_.cluster.nodes().primary : -1;
   if (retry_on_primary_) batch_.primary_only = true;
   if (std::exchange(batch_.aside, false)) { // into the block
     batch_.node = block_node_;
@@ -112,12 +111,12 @@ void ClientSession::remove_backend(Backend& backend) {
     names_.drop_pending();
   }
   if (reader_node_ == owned->node()) reader_node_ = -1;
-  worker_.backends().discard(std::move(owned));
+  services_.backends.discard(std::move(owned));
 }
 
 void ClientSession::on_backend_lost(Backend& backend, const Error& error) {
   if (state_ == ClientState::Closing) return;
-  worker_.suspect(backend.node());
+  services_.cluster.suspect(backend.node());
   const bool under_way = &backend == active_ && (!tracker_.idle() || tracker_.unsynced());
   if (primary_backend(backend)) judge_lost_state(under_way || backend.node() == block_node_);
   if (under_way) return lose_exchange(backend, error);
@@ -160,7 +159,8 @@ void ClientSession::on_backend_lost(Backend& backend, const Error& error) {
 // a standby beside a primary.
 bool ClientSession::primary_backend(const Backend& backend) const {
   if (const auto standby = backend.parameters.standby()) return !*standby;
-  return worker_.nodes().primary < 0 || backend.node() == worker_.nodes().primary;
+  return services_.cluster.nodes().primary < 0 ||
+         backend.node() == services_.cluster.nodes().primary;
 }
 
 // What cannot be set up again has died with BACKEND.
@@ -176,7 +176,7 @@ void ClientSession::fail_without(const Backend& backend, const Error& error) {
 
 // The server is gone in the middle of an exchange.
 void ClientSession::lose_exchange(Backend& backend, const Error& error) {
-  worker_.suspect(backend.node());
+  services_.cluster.suspect(backend.node());
   const bool standby = !primary_backend(backend);
   if (standby && batch_.retained && !batch_.for_healing &&
       (block_node_ < 0 || block_can_move() || batch_.aside) && server_left_ == 0) {
@@ -225,7 +225,7 @@ std::vector<LostExchange> ClientSession::lost_exchanges() {
   std::size_t next = running_head_;
   const auto runs = [&] {
     const FactsPtr& facts = running_[next++].facts;
-    if (facts != nullptr && worker_.resolver().resolve(facts, context_).plain) return;
+    if (facts != nullptr && services_.resolver.resolve(facts, context_).plain) return;
     add_what_was_done(facts != nullptr ? &facts->facts : nullptr, all.back().did);
   };
   // What was answered of the first one is done only with its end. Its block may have ended there,
@@ -373,7 +373,7 @@ void ClientSession::forget_exchanges() {
   begun_ = failed_ = discarding_ = healing_ = completed_any_ = begins_behind_injected_ =
       startup_in_doubt_ = names_under_way_ = false;
   lost_block_ = Error{};
-  if (std::exchange(catalog_changed_, false)) worker_.resolver().catalog_changed();
+  if (std::exchange(catalog_changed_, false)) services_.resolver.catalog_changed();
 }
 
 // After an error in the middle of a batch the rest of it is thrown away, as a server does: up to

@@ -8,7 +8,6 @@
 #include "child/backend/internal_query.h"
 #include "child/session/client_session.h"
 #include "child/state/parse_settings.h"
-#include "child/worker.h"
 #include "common/base/log.h"
 #include "common/config/config.h"
 #include "common/wire/encode.h"
@@ -71,7 +70,7 @@ struct ClientSession::NameMessages {
 };
 
 PreparedUnder ClientSession::prepared_under() const {
-  return {state_of_session_.version(), worker_.resolver().catalog().epoch(),
+  return {state_of_session_.version(), services_.resolver.catalog().epoch(),
           state_of_session_.has_local()};
 }
 
@@ -108,7 +107,7 @@ lb::RouteItem ClientSession::route_item(const Resolution& resolution, bool prima
     return item;
   const PreparedPtr prepared = names_.find(statements.front().identifier);
   if (prepared == nullptr || prepared->facts == nullptr) return item;
-  const Resolution& meant = worker_.resolver().resolve(prepared->facts, context_);
+  const Resolution& meant = services_.resolver.resolve(prepared->facts, context_);
   executed_.push_back({&resolution, &meant});
   item.primary_pattern = item.primary_pattern || prepared->primary_pattern;
   if (!item.kept_by_write) item.kept_by_write = kept_by_write(meant);
@@ -292,9 +291,11 @@ ClientSession::NameMessages ClientSession::name_messages(const Backend& backend)
   if (batch_.shows_prepared) { // the client's own names, and nobody else's
     if (!backend.shared.empty() || !backend.unusable.empty()) {
       for (const auto& [number, what] : backend.shared)
-        wire::encode_close(messages.bytes, 'S', worker_.statements().server_name(number));
+        wire::encode_close(messages.bytes, 'S',
+                           services_.backends.statements().server_name(number));
       for (const std::uint64_t number : backend.unusable)
-        wire::encode_close(messages.bytes, 'S', worker_.statements().server_name(number));
+        wire::encode_close(messages.bytes, 'S',
+                           services_.backends.statements().server_name(number));
       wire::encode_sync(messages.bytes);
       messages.ready = 1;
       messages.forgets = true;
@@ -338,7 +339,7 @@ bool ClientSession::names_are_there(const Backend& backend) {
 void ClientSession::leave_to_primary(lb::Reason reason) {
   batch_.primary_only = true;
   batch_.forced = reason;
-  batch_.node = worker_.nodes().primary;
+  batch_.node = services_.cluster.nodes().primary;
 }
 
 // Prepares on BACKEND what SQL in the batch names and it lacks; true if there is nothing (left) to
@@ -364,7 +365,7 @@ bool ClientSession::give_names(Backend& backend) {
                      if (!result.error)
                        raw->shared.insert_or_assign(
                            number, Backend::SharedStatement{++raw->shared_uses,
-                                                            worker_.resolver().catalog().epoch()});
+                                                            services_.resolver.catalog().epoch()});
                    }
                    names_given(*raw, result);
                  });
@@ -408,7 +409,8 @@ void ClientSession::note_prepared(const Statement& statement, const parser::Stat
   // staying.
   if (!statement.argument.empty() && text.hint.kind == parser::Hint::Kind::None)
     prepared->facts = facts_of(statement.argument);
-  prepared->primary_pattern = worker_.policy().matches_primary_pattern(statement.argument);
+  prepared->primary_pattern =
+      services_.runtime.policy().matches_primary_pattern(statement.argument);
   // All of the text was read as the session was before it.
   if (std::none_of(text.statements.begin(), text.statements.end(), changes_session))
     prepared->prepare_text = statement.argument;

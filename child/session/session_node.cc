@@ -5,7 +5,6 @@
 #include <memory>
 
 #include "child/session/client_session.h"
-#include "child/worker.h"
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
 #include "lb/reader.h"
@@ -24,52 +23,53 @@ lb::NodeSet ClientSession::avoided() const {
   }
   for (const Abandoned& one : abandoned_) nodes.set(static_cast<std::size_t>(one.backend->node()));
   // reads need not wait
-  if (worker_.nodes().held && worker_.nodes().primary >= 0)
-    nodes.set(static_cast<std::size_t>(worker_.nodes().primary));
+  if (services_.cluster.nodes().held && services_.cluster.nodes().primary >= 0)
+    nodes.set(static_cast<std::size_t>(services_.cluster.nodes().primary));
   return nodes;
 }
 
 lb::ReaderInputs ClientSession::reader_inputs(lb::Candidates candidates) {
-  return {.view = worker_.nodes(),
-          .policy = worker_.policy(),
+  return {.view = services_.cluster.nodes(),
+          .policy = services_.runtime.policy(),
           .candidates = candidates,
           .excluded = excluded_ | avoided(),
-          .delays = worker_.delays(),
-          .now = monotonic_milliseconds(worker_.loop().now())};
+          .delays = services_.cluster.delays(),
+          .now = monotonic_milliseconds(services_.runtime.loop().now())};
 }
 
 int ClientSession::pick_reader(bool standby_only) {
-  const lb::Policy& policy = worker_.policy();
+  const lb::Policy& policy = services_.runtime.policy();
   // A node that is back gets its share of old sessions too.
-  if (block_node_ < 0 && reader_since_ <= worker_.nodes_grown_at()) reader_node_ = -1;
+  if (block_node_ < 0 && reader_since_ <= services_.cluster.nodes_grown_at()) reader_node_ = -1;
   if (!redirect_)
     redirect_ = policy.redirect(identity_.application_name, identity_.database, identity_.user);
   if (redirect_unit_ < 0 || config().statement_level_load_balance)
-    redirect_unit_ = worker_.random().unit();
+    redirect_unit_ = services_.runtime.random().unit();
   lb::ReaderInputs inputs =
       reader_inputs(standby_only ? lb::Candidates::Standbys : lb::Candidates::Readable);
   inputs.kept = config().statement_level_load_balance ? -1 : reader_node_;
   inputs.redirect = *redirect_;
-  inputs.loads = worker_.loads();
+  inputs.loads = services_.cluster.loads();
   inputs.redirect_unit = redirect_unit_;
-  inputs.random_unit = worker_.random().unit();
+  inputs.random_unit = services_.runtime.random().unit();
   // Where the primary is in doubt, who has no connection to it waits; a standby says at once that
   // it has none to give.
-  const int primary = worker_.nodes().primary;
-  if (primary >= 0 && !worker_.node_accepts(primary) &&
-      (lb::eligible(worker_.nodes(), lb::Candidates::Standbys) & ~inputs.excluded).any()) {
+  const int primary = services_.cluster.nodes().primary;
+  if (primary >= 0 && !services_.cluster.node_accepts(primary) &&
+      (lb::eligible(services_.cluster.nodes(), lb::Candidates::Standbys) & ~inputs.excluded)
+          .any()) {
     inputs.excluded.set(static_cast<std::size_t>(primary));
   }
   const lb::Reader reader = lb::choose_reader(inputs);
-  if (reader.drawn >= 0 && !standby_only && excluded_.none() && !worker_.nodes().held) {
+  if (reader.drawn >= 0 && !standby_only && excluded_.none() && !services_.cluster.nodes().held) {
     reader_node_ = reader.drawn;
-    reader_since_ = worker_.loop().now();
+    reader_since_ = services_.runtime.loop().now();
   }
-  return reader.node >= 0 ? reader.node : worker_.nodes().primary;
+  return reader.node >= 0 ? reader.node : services_.cluster.nodes().primary;
 }
 
 int ClientSession::choose_node(const lb::Target& target) {
-  const shmem::NodeView& nodes = worker_.nodes();
+  const shmem::NodeView& nodes = services_.cluster.nodes();
   if (target.aside) return choose_aside(target);
   switch (target.scope) {
   case lb::Scope::SameNode:
@@ -116,13 +116,13 @@ bool ClientSession::leave_moved_nodes() {
 // It can be written to, and another is the primary. Nothing must be committed there any more: it
 // would be lost.
 bool ClientSession::is_demoted(const Backend& backend) const {
-  const shmem::NodeView& nodes = worker_.nodes();
+  const shmem::NodeView& nodes = services_.cluster.nodes();
   return nodes.primary >= 0 && backend.node() != nodes.primary &&
-         !backend.parameters.standby().value_or(true) && worker_.knows_roles();
+         !backend.parameters.standby().value_or(true) && services_.cluster.knows_roles();
 }
 
 bool ClientSession::works_on_primary() const {
-  const shmem::NodeView& nodes = worker_.nodes();
+  const shmem::NodeView& nodes = services_.cluster.nodes();
   if (identity_.is_replication()) return false; // its stream has no end
   return std::any_of(set_.begin(), set_.end(), [&](const auto& backend) {
     const bool busy = backend.get() == active_ && (!tracker_.idle() || tracker_.unsynced() ||
@@ -139,7 +139,7 @@ void ClientSession::nodes_changed(bool grown) {
   // drawn again: a node that is back gets its share of old sessions too
   if (grown && block_node_ < 0) reader_node_ = -1;
   if (set_.empty()) return;
-  const shmem::NodeView& nodes = worker_.nodes();
+  const shmem::NodeView& nodes = services_.cluster.nodes();
   for (auto& backend : set_) {
     // A frozen or cut off server never says that it is gone.
     const bool frozen = backend->node() < nodes.count &&
@@ -149,7 +149,7 @@ void ClientSession::nodes_changed(bool grown) {
                                 fmt::format("node {} {} any more", backend->node(),
                                             frozen ? "does not answer" : "is not the primary")));
     // The set has changed, and its order: once more, when this turn is over.
-    worker_.loop().defer([this, alive = std::weak_ptr<char>(alive_)] {
+    services_.runtime.loop().defer([this, alive = std::weak_ptr<char>(alive_)] {
       if (!alive.expired()) nodes_changed(false);
     });
     return;

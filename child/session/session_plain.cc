@@ -9,7 +9,6 @@
 #include "child/pool/leases.h"
 #include "child/runtime/shared_rows.h"
 #include "child/session/client_session.h"
-#include "child/worker.h"
 #include "common/base/byte_reader.h"
 #include "common/config/config.h"
 #include "common/wire/frame.h"
@@ -94,7 +93,8 @@ bool ClientSession::is_ordinary() const {
                             !state_of_session_.leaves_out() && portals_.empty();
   const bool itself = listening_ == nullptr && console_ == nullptr && login_ == nullptr &&
                       settings_.config() == nullptr && counted_pin_ == admin::Pin::None;
-  return usual_texts && nothing_kept && nothing_open && itself && worker_.lets_reads_through();
+  return usual_texts && nothing_kept && nothing_open && itself &&
+         services_.runtime.lets_reads_through();
 }
 
 // Of an extended batch that runs one statement to its end and no more: the unnamed one that it
@@ -130,8 +130,8 @@ const Resolution* ClientSession::plain_read(Bytes bytes) {
       item.statement = statement;
   }
   if (*facts == nullptr) return nullptr;
-  worker_.resolver().refresh();
-  const Resolution& resolution = worker_.resolver().resolve(*facts, context_);
+  services_.resolver.refresh();
+  const Resolution& resolution = services_.resolver.resolve(*facts, context_);
   return resolution.plain ? &resolution : nullptr;
 }
 
@@ -150,7 +150,7 @@ std::optional<ClientSession::Dispatch> ClientSession::dispatch_plain(Bytes bytes
     batch_.node = node;
     query_begins();
     if (const Dispatch acquired = acquire(node); acquired != Dispatch::Sent) return acquired;
-  } else if (set_.front()->has_moved() || worker_.leases().is_evicted(*set_.front())) {
+  } else if (set_.front()->has_moved() || services_.backends.leases().is_evicted(*set_.front())) {
     return std::nullopt;
   }
   if (set_.size() != 1 || set_.front()->node() != node) return std::nullopt;
@@ -173,9 +173,9 @@ void ClientSession::send_plain(Backend& backend, Bytes bytes) {
   active_ = &backend;
   before_ = fears();
   drawn_at_start_ = backend.drawn_by;
-  traffic_.asks(worker_.loop().now(), false, false);
+  traffic_.asks(services_.runtime.loop().now(), false, false);
   count_batch(backend);
-  if (worker_.tells_statements()) log_statement(backend, bytes);
+  if (services_.runtime.tells_statements()) log_statement(backend, bytes);
   if (batch_.kind == Batch::Kind::Extended) {
     bytes = note_plain_extended(bytes);
   } else {
@@ -210,7 +210,7 @@ Bytes ClientSession::note_plain_extended(Bytes bytes) {
   renamed_batch_ = true;
   for (const BatchItem& item : batch_.items)
     tracker_.sent(item.what, false, &item == &first ? first.statement->shared->number : 0);
-  std::string& room = worker_.message_room();
+  std::string& room = services_.runtime.message_room();
   room.clear();
   append_renamed(room, bytes, {});
   return as_bytes(room);
@@ -224,7 +224,7 @@ bool ClientSession::take_plain_answer(Backend& backend, Bytes bytes) {
                            cancel_ == nullptr && tracker_.exchanges() == 1 &&
                            stream_.pending() == 0 && set_.size() == 1;
   if (!undisturbed || !is_whole_answer(bytes, before)) return false;
-  const Monotonic now = worker_.loop().now();
+  const Monotonic now = services_.runtime.loop().now();
   stream_.write_soon(bytes);
   traffic_.count(shmem::Traffic::Sent, bytes.size());
   if (!names_.nothing_pending()) names_.unnamed_succeeded(backend);
@@ -244,8 +244,8 @@ bool ClientSession::take_plain_answer(Backend& backend, Bytes bytes) {
   set_.clear();
   active_ = nullptr;
   part_with(std::move(lent));
-  worker_.may_sleep_soon();
-  if (move_to_ >= 0) worker_.move_soon(*this);
+  services_.host.on_idle();
+  if (move_to_ >= 0) services_.host.migrate_soon(slot_);
   return true;
 }
 

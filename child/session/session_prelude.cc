@@ -8,7 +8,6 @@
 
 #include "child/session/client_session.h"
 #include "child/state/replay_messages.h"
-#include "child/worker.h"
 #include "common/base/sqlstate.h"
 
 namespace weir::child {

@@ -5,7 +5,6 @@
 #include "child/session/client_session.h"
 #include "child/state/overruled_state.h"
 #include "child/state/replay_messages.h"
-#include "child/worker.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/encode.h"
@@ -23,7 +22,8 @@ Replay ClientSession::lacking(const Backend& backend, bool before_block) {
   if (backend.applied != Backend::kAsImage)
     return state_of_session_.difference(backend.applied, before_block);
   const StateImagePtr wanted =
-      before_block ? worker_.images().intern(state_of_session_.image(true)) : state_image();
+      before_block ? services_.backends.images().intern(state_of_session_.image(true))
+                   : state_image();
   return difference(backend.image.get(), wanted.get());
 }
 
@@ -53,7 +53,7 @@ bool ClientSession::prepare(Backend& backend) {
         if (result.lost) {
           remove_backend(*raw);
           batch_.node = -1;
-        } else if (result.error && raw->node() != worker_.nodes().primary &&
+        } else if (result.error && raw->node() != services_.cluster.nodes().primary &&
                    (block_node_ < 0 || batch_.aside)) {
           // The session's state may be such as a standby does not take: its primary does.
           log::print(log::Level::Info, log_context(),
@@ -125,7 +125,7 @@ bool ClientSession::prepare_without_overruled(Backend& backend, bool before_bloc
 // What a connection holds that has caught up with the session. Outside of blocks only.
 const StateImagePtr& ClientSession::state_image() {
   if (image_version_ != state_of_session_.version()) {
-    image_ = worker_.images().intern(state_of_session_.image());
+    image_ = services_.backends.images().intern(state_of_session_.image());
     image_version_ = state_of_session_.version();
   }
   return image_;
@@ -136,7 +136,7 @@ void ClientSession::start_internal(Backend& backend, std::string messages, int r
   set_state(ClientState::Preparing);
   internal_backend_ = &backend;
   internal_ =
-      InternalQuery::start(worker_, backend, std::move(messages), ready,
+      InternalQuery::start(services_, backend, std::move(messages), ready,
                            [this, raw = &backend, then = std::move(done)](InternalResult& result) {
                              internal_ = nullptr;
                              internal_backend_ = nullptr;

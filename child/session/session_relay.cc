@@ -7,7 +7,6 @@
 #include "child/protocol/retry.h"
 #include "child/runtime/shared_rows.h"
 #include "child/session/client_session.h"
-#include "child/worker.h"
 #include "common/base/byte_reader.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
@@ -86,7 +85,7 @@ std::size_t ClientSession::on_backend_bytes(Backend& backend, Bytes bytes) {
   }
   if (read_sent_) {
     const Monotonic sent = *std::exchange(read_sent_, std::nullopt);
-    worker_.rows().note_latency(backend.node(), monotonic_microseconds(monotonic_now()) -
+    services_.rows.note_latency(backend.node(), monotonic_microseconds(monotonic_now()) -
                                                     monotonic_microseconds(sent));
   }
   const std::size_t taken = relay(backend, bytes);
@@ -104,7 +103,7 @@ std::size_t ClientSession::on_backend_bytes(Backend& backend, Bytes bytes) {
     give_back();
   } else if (tracker_.idle() && !set_.empty()) {
     // The beginning of something that nobody has asked for: the rest may never come.
-    worker_.loop().defer([this, alive = std::weak_ptr<char>(alive_)] {
+    services_.runtime.loop().defer([this, alive = std::weak_ptr<char>(alive_)] {
       if (!alive.expired()) give_back();
     });
   }
@@ -223,7 +222,7 @@ std::size_t ClientSession::relay(Backend& backend, Bytes bytes) {
     }
   }
   flush(pos);
-  if (tracker_.unsynced()) active_at_ = worker_.loop().now();
+  if (tracker_.unsynced()) active_at_ = services_.runtime.loop().now();
   // the replies of an unfinished batch are all there
   if (tracker_.idle() && (!in_.empty() || input_ended_)) schedule_pump();
   return pos;
@@ -298,7 +297,7 @@ bool ClientSession::on_reply(Backend& backend, char tag, Bytes message) {
     // Before the client hears of it: what it does next, wherever, is to see it.
     if (*status == 'I') publish_login_change();
     if (*status == 'I' && std::exchange(catalog_changed_, false))
-      worker_.resolver().catalog_changed();
+      services_.resolver.catalog_changed();
     if (*status == 'I' && !batch_.aside) forget_written();
     if (listening_ != nullptr && !discarding_ && !batch_.aside) settle_listening(backend);
     if (!discarding_) begin_answer();
@@ -330,11 +329,10 @@ bool ClientSession::on_error_reply(Backend& backend, Bytes message, const Progre
   const bool ran = !failed_early_ || completed_any_;
   if (ran && routing_.opaque_state && !before_.opaque_state && !names_.empty())
     names_in_doubt_ = stirred_ = true;
-  worker_.rows()
-      .counts(backend.node())
+  services_.rows.counts(backend.node())
       .count(error_class(fields ? fields->severity : std::string_view()));
   if (discarding_) return instead_.clear(), false;
-  const bool primary = backend.node() == worker_.nodes().primary;
+  const bool primary = backend.node() == services_.cluster.nodes().primary;
   // A block that a standby does not take is opened elsewhere, whatever its reason.
   const bool unopened = opening_left_ > 0 && retries_ < kMaxRetries;
   const bool again =
@@ -384,7 +382,7 @@ bool ClientSession::on_error_reply(Backend& backend, Bytes message, const Progre
 void ClientSession::schedule_pump() {
   if (pump_scheduled_) return;
   pump_scheduled_ = true;
-  worker_.loop().defer([this, alive = std::weak_ptr<char>(alive_)] {
+  services_.runtime.loop().defer([this, alive = std::weak_ptr<char>(alive_)] {
     if (alive.expired()) return;
     pump_scheduled_ = false;
     pump();
@@ -419,9 +417,9 @@ std::size_t ClientSession::relay_idle(Backend& backend, Bytes bytes) {
       return bytes.size();
     }
     const Bytes message = rest.first(header.total());
-    const bool told = header.tag == 'A'
-                          ? !is_heard_twice(header.tag, message)
-                          : header.tag == 'N' && backend.node() == worker_.nodes().primary;
+    const bool told = header.tag == 'A' ? !is_heard_twice(header.tag, message)
+                                        : header.tag == 'N' &&
+                                              backend.node() == services_.cluster.nodes().primary;
     if (told) stream_.write(message);
     if (header.tag == 'S' && on_parameter(backend, message)) stream_.write(message);
     pos += message.size();

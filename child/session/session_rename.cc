@@ -4,7 +4,6 @@
 #include <algorithm>
 
 #include "child/session/client_session.h"
-#include "child/worker.h"
 #include "common/config/config.h"
 #include "common/wire/encode.h"
 
@@ -21,7 +20,7 @@ bool is_parse(const BatchItem& item) {
 } // namespace
 
 bool ClientSession::renames() const {
-  return pool_mode_ != PoolMode::Session && worker_.config().max_prepared_statements > 0;
+  return pool_mode_ != PoolMode::Session && services_.runtime.config().max_prepared_statements > 0;
 }
 
 // Decides for each message of the batch how the name in it goes to BACKEND.
@@ -103,7 +102,7 @@ bool ClientSession::may_answer_parse(const Backend& backend, std::size_t index) 
   // What the client's own open block has changed nobody else knows yet.
   if (catalog_changed_ || catalog_suspect_) return false;
   return backend.status != 'E' && tracker_.exchanges() == 0 &&
-         there->second.catalog == worker_.resolver().catalog().epoch();
+         there->second.catalog == services_.resolver.catalog().epoch();
 }
 
 // The shared statement of the item is on BACKEND, or will be when the item gets there.
@@ -145,13 +144,14 @@ void ClientSession::inject_shared(Backend& backend, std::size_t at, bool may_evi
     encode_renamed(out, as_bytes(item.statement->parse_message),
                    item.statement->shared->server_name);
     tracker_.sent(Sent::Parse, true, number);
-    names_.shared_parse_sent(item.statement, true, worker_.resolver().catalog().epoch());
+    names_.shared_parse_sent(item.statement, true, services_.resolver.catalog().epoch());
   }
 }
 
 // Which one has to go so that there is room for another; 0: none, or the batch needs them all.
 std::uint64_t ClientSession::statement_to_evict(const Backend& backend) const {
-  if (backend.shared.size() < static_cast<std::size_t>(worker_.config().max_prepared_statements))
+  if (backend.shared.size() <
+      static_cast<std::size_t>(services_.runtime.config().max_prepared_statements))
     return 0;
   auto oldest = backend.shared.end();
   for (auto it = backend.shared.begin(); it != backend.shared.end(); ++it) {
@@ -163,7 +163,7 @@ std::uint64_t ClientSession::statement_to_evict(const Backend& backend) const {
 }
 
 void ClientSession::close_shared(Backend& backend, std::uint64_t number, std::string& out) {
-  wire::encode_close(out, 'S', worker_.statements().server_name(number));
+  wire::encode_close(out, 'S', services_.backends.statements().server_name(number));
   tracker_.sent(Sent::Close, true);
   names_.close_sent("\x01shared", true);
   backend.shared.erase(number);

@@ -5,7 +5,6 @@
 #include "child/backend/internal_query.h"
 #include "child/session/client_session.h"
 #include "child/state/replay_messages.h"
-#include "child/worker.h"
 #include "common/base/log.h"
 #include "common/wire/backend.h"
 #include "common/wire/encode.h"
@@ -42,7 +41,7 @@ bool ClientSession::note_parameter(const Backend& backend, std::string_view name
   static constexpr std::string_view kPrimarys[] = {"in_hot_standby", "server_version",
                                                    "server_encoding", "integer_datetimes",
                                                    "default_transaction_read_only"};
-  const bool primary = backend.node() == worker_.nodes().primary;
+  const bool primary = backend.node() == services_.cluster.nodes().primary;
   if (!primary &&
       std::find(std::begin(kPrimarys), std::end(kPrimarys), name) != std::end(kPrimarys))
     return false;

@@ -6,7 +6,6 @@
 #include "child/runtime/shared_rows.h"
 #include "child/session/client_session.h"
 #include "child/state/parse_settings.h"
-#include "child/worker.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
@@ -152,7 +151,7 @@ void ClientSession::note_sent(const BatchItem& item, bool opening) {
     if (item.naming != Naming::AlreadyThere) traffic_.count(shmem::Traffic::ServerParses);
     if (item.naming == Naming::AsSent) names_.parse_sent(item.statement, false);
     if (item.naming != Naming::AsSent)
-      names_.shared_parse_sent(item.statement, false, worker_.resolver().catalog().epoch());
+      names_.shared_parse_sent(item.statement, false, services_.resolver.catalog().epoch());
     break;
   case Sent::Close:
     names_.close_sent(item.of_statement ? std::string(item.name) : std::string("\x01portal"),
@@ -235,7 +234,8 @@ void ClientSession::send_batch(Backend& backend, Bytes bytes) {
   read_sent_.reset();
   // The loop's time is that of before it waited: too coarse for this, and a clock call is made for
   // this algorithm alone.
-  if (balanced && tracker_.idle() && worker_.policy().algorithm() == lb::Algorithm::LeastLatency)
+  if (balanced && tracker_.idle() &&
+      services_.runtime.policy().algorithm() == lb::Algorithm::LeastLatency)
     read_sent_ = monotonic_now();
   if (tracker_.idle() && status_ == 'I' && !batch_.retried) before_ = fears();
   if (tracker_.idle() && !tracker_.unsynced())
@@ -252,7 +252,7 @@ void ClientSession::send_batch(Backend& backend, Bytes bytes) {
     backend.tainted = true;
   // Before a BEGIN of pgweir's own goes out with it.
   if (tracker_.idle() && !tracker_.unsynced())
-    traffic_.asks(worker_.loop().now(), status_ != 'I', batch_.retried);
+    traffic_.asks(services_.runtime.loop().now(), status_ != 'I', batch_.retried);
   note_startup_taken_back();
   names_under_way_ = names_under_way_ || changes_names(resolutions_) || parses_known_name() ||
                      leaves_names_open(batch_);
@@ -274,7 +274,7 @@ void ClientSession::write_batch(Backend& backend, Bytes bytes) {
   const bool opening = std::exchange(opening_, false);
   const bool with_xid = !opening && asks_xid(backend);
   commit_xid_ = 0;
-  std::string& out = worker_.message_room();
+  std::string& out = services_.runtime.message_room();
   out.clear();
   hide_statements(backend, out);
   const std::size_t hides = out.size();
@@ -323,7 +323,7 @@ void ClientSession::note_startup_taken_back() {
 
 // Each statement that the batch executes, and the decision that sent it there.
 void ClientSession::count_batch(const Backend& backend) {
-  SharedRows& rows = worker_.rows();
+  SharedRows& rows = services_.rows;
   rows.use_node(backend.node());
   shmem::NodeCounts& counts = rows.counts(backend.node());
   for (const BatchItem& item : batch_.items) {
@@ -349,10 +349,12 @@ void ClientSession::count_batch(const Backend& backend) {
 // Why the batch goes where it goes, which may be for another reason than its text's.
 lb::Reason ClientSession::sent_reason(const Backend& backend) const {
   if (batch_.forced) return *batch_.forced;
-  if (last_target_.scope != lb::Scope::AnyReadable || backend.node() != worker_.nodes().primary)
+  if (last_target_.scope != lb::Scope::AnyReadable ||
+      backend.node() != services_.cluster.nodes().primary)
     return last_target_.reason;
-  const bool drawn = !last_target_.prefer_standby &&
-                     worker_.nodes().nodes[static_cast<std::size_t>(backend.node())].weight > 0;
+  const bool drawn =
+      !last_target_.prefer_standby &&
+      services_.cluster.nodes().nodes[static_cast<std::size_t>(backend.node())].weight > 0;
   return drawn ? last_target_.reason : lb::Reason::NoReader;
 }
 

@@ -5,7 +5,6 @@
 
 #include "child/backend/internal_query.h"
 #include "child/session/client_session.h"
-#include "child/worker.h"
 #include "common/base/log.h"
 #include "common/wire/encode.h"
 #include "lb/sequence_use.h"

@@ -6,7 +6,6 @@
 #include "child/routing/catalog_lookup.h"
 #include "child/session/client_session.h"
 #include "child/state/login_defaults.h"
-#include "child/worker.h"
 #include "common/wire/encode.h"
 
 namespace weir::child {
@@ -122,7 +121,7 @@ void ClientSession::completed(const parser::Statement& statement,
     // What runs behind it in its batch.
     for (std::size_t i = running_head_ + 1; i < running_.size(); ++i) {
       if (running_[i].facts != nullptr)
-        note_effects(worker_.resolver().resolve(running_[i].facts, context_));
+        note_effects(services_.resolver.resolve(running_[i].facts, context_));
     }
     break;
   case StatementKind::Deallocate:
@@ -181,7 +180,7 @@ bool ClientSession::changes_state(const parser::Statement& statement) {
 // Before the client knows that its statement is done: whoever logs in from then on gets what is
 // new. What was rolled back costs a question for nothing.
 void ClientSession::publish_login_change() {
-  if (std::exchange(login_changed_, false)) worker_.count_login_change();
+  if (std::exchange(login_changed_, false)) services_.logins.invalidate();
 }
 
 // An exchange is done.
@@ -219,9 +218,9 @@ void ClientSession::settle(Backend& backend) {
     portals_.clear();
     if (nothing_ran) fears(before_);
     if (!hold_cursor_) routing_.open_cursor = false;
-    if (std::exchange(catalog_changed_, false)) worker_.resolver().catalog_changed();
+    if (std::exchange(catalog_changed_, false)) services_.resolver.catalog_changed();
     if (std::exchange(catalog_suspect_, false))
-      worker_.catalog_lookup().suspect(identity_.database);
+      services_.catalog_lookup.suspect(identity_.database);
   } else if (block_node_ < 0) {
     block_node_ = backend.node();
     routing_.block_on_standby = !primary_backend(backend);
@@ -250,7 +249,7 @@ void ClientSession::settle(Backend& backend) {
   query_ends();
   if (tracker_.idle()) {
     startup_in_doubt_ = names_under_way_ = false;
-    active_at_ = worker_.loop().now();
+    active_at_ = services_.runtime.loop().now();
     traffic_.answered(active_at_, ready_status_ == 'I');
     set_state(ClientState::Idle);
     finish_retained();

@@ -7,7 +7,6 @@
 #include "child/backend/internal_query.h"
 #include "child/session/client_session.h"
 #include "child/state/parse_settings.h"
-#include "child/worker.h"
 #include "common/wire/encode.h"
 
 namespace weir::child {
@@ -111,7 +110,7 @@ bool ClientSession::ask_shapes(Backend& backend) {
   const std::uint64_t number = statement.shared->number;
   std::string messages;
   for (std::uint64_t goes = number; goes != 0; goes = statement_to_evict(backend)) {
-    wire::encode_close(messages, 'S', worker_.statements().server_name(goes));
+    wire::encode_close(messages, 'S', services_.backends.statements().server_name(goes));
     backend.shared.erase(goes);
     std::erase(backend.unusable, goes);
   }
@@ -139,7 +138,7 @@ bool ClientSession::ask_shapes(Backend& backend) {
         if (!result.error)
           raw->shared.insert_or_assign(
               number, Backend::SharedStatement{++raw->shared_uses,
-                                               worker_.resolver().catalog().epoch(), result.shape});
+                                               services_.resolver.catalog().epoch(), result.shape});
         pump();
       });
   return false;

@@ -6,7 +6,6 @@
 #include "child/backend/internal_query.h"
 #include "child/session/client_session.h"
 #include "child/state/parse_settings.h"
-#include "child/worker.h"
 #include "common/config/config.h"
 
 namespace weir::child {
@@ -32,7 +31,7 @@ bool is_worth_keeping(const parser::StatementFacts& facts) {
 } // namespace
 
 bool ClientSession::keeps_unnamed() const {
-  return worker_.config().plan_unnamed && renames();
+  return services_.runtime.config().plan_unnamed && renames();
 }
 
 // The batch that is being collected names STATEMENT.
@@ -102,8 +101,9 @@ bool ClientSession::ask_parse_settings(Backend& backend) {
 
 SharedStatementPtr ClientSession::share(Bytes message, std::string_view text,
                                         const std::optional<std::string>& settings) const {
-  return settings && !names_a_moment(text) ? worker_.statements().intern(message, *settings)
-                                           : worker_.statements().alone(message);
+  return settings && !names_a_moment(text)
+             ? services_.backends.statements().intern(message, *settings)
+             : services_.backends.statements().alone(message);
 }
 
 // Null: it stays without a name.
@@ -111,7 +111,7 @@ SharedStatementPtr ClientSession::share_unnamed(Bytes message, std::string_view 
                                                 const FactsPtr& facts) const {
   if (facts == nullptr || !is_worth_keeping(facts->facts) || names_a_moment(text)) return nullptr;
   const auto settings = parse_settings();
-  return settings ? worker_.statements().intern(message, *settings) : nullptr;
+  return settings ? services_.backends.statements().intern(message, *settings) : nullptr;
 }
 
 } // namespace weir::child

@@ -5,7 +5,6 @@
 #include "child/backend/internal_query.h"
 #include "child/routing/recent_tables.h"
 #include "child/session/client_session.h"
-#include "child/worker.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/encode.h"
@@ -25,7 +24,7 @@ constexpr std::string_view kFailBlock =
 // Notes what the exchange at hand may write, before it is sent. EXECUTED: by EXECUTE of what the
 // text has prepared.
 void ClientSession::note_written(const Resolution& resolution, bool executed) {
-  const lb::Policy& policy = worker_.policy();
+  const lb::Policy& policy = services_.runtime.policy();
   if (policy.write_keeps() == lb::WriteKeeps::Nothing) {
     // What a name means may have changed, and no standby knows it.
     if (resolution.effects.changes_catalog) written_.add_everything();
@@ -49,17 +48,18 @@ void ClientSession::note_written_unseen() {
 // children know what was written. Nothing of it counts any more for this session once nothing is
 // under way that may have written already.
 void ClientSession::forget_written() {
-  if (worker_.policy().write_keeps() == lb::WriteKeeps::RecentTables)
-    RecentTables(worker_).note(identity_.database, written_);
+  if (services_.runtime.policy().write_keeps() == lb::WriteKeeps::RecentTables)
+    RecentTables(services_).note(identity_.database, written_);
   if (tracker_.exchanges() == 0 && !tracker_.unsynced()) written_.clear();
 }
 
 // What was written keeps its readers on the primary.
 std::optional<lb::Reason> ClientSession::kept_by_write(const Resolution& resolution) const {
-  const lb::WriteKeeps keeps = worker_.policy().write_keeps();
+  const lb::WriteKeeps keeps = services_.runtime.policy().write_keeps();
   const parser::StatementFacts& facts = resolution.facts->facts;
   if (keeps == lb::WriteKeeps::RecentTables) {
-    const bool recent = RecentTables(worker_).meets(identity_.database, facts, resolution.resolved);
+    const bool recent =
+        RecentTables(services_).meets(identity_.database, facts, resolution.resolved);
     return recent ? std::optional(lb::Reason::RecentlyWritten) : std::nullopt;
   }
   if (keeps != lb::WriteKeeps::Tables || !lb::reads_written(facts, resolution.resolved, written_))
@@ -71,7 +71,7 @@ std::optional<lb::Reason> ClientSession::kept_by_write(const Resolution& resolut
 // outside of it. READ COMMITTED only: every statement has a snapshot of its own there.
 bool ClientSession::may_read_aside() const {
   using Level = parser::TransactionModes::Isolation;
-  const lb::WriteKeeps keeps = worker_.policy().write_keeps();
+  const lb::WriteKeeps keeps = services_.runtime.policy().write_keeps();
   if (keeps != lb::WriteKeeps::Nothing && keeps != lb::WriteKeeps::Tables) return false;
   if (status_ != 'T' || held_ != HeldBlock::None || block_node_ < 0 || block_on_standby())
     return false;
@@ -121,7 +121,7 @@ int ClientSession::choose_aside(const lb::Target& target) {
   } else if (lb::may_read(reader_inputs(lb::Candidates::Standbys), target.node)) {
     node = target.node;
   }
-  return node < 0 || node == worker_.nodes().primary ? block_node_ : node;
+  return node < 0 || node == services_.cluster.nodes().primary ? block_node_ : node;
 }
 
 // Before its answer has begun everything but the client's own cancel is left to the block: there it
@@ -170,7 +170,7 @@ void ClientSession::finish_aside() {
   failed_ = false;
   excluded_.reset();
   retries_ = 0;
-  active_at_ = worker_.loop().now();
+  active_at_ = services_.runtime.loop().now();
   traffic_.answered(active_at_, false);
   query_ends();
   set_state(ClientState::Idle);

@@ -8,7 +8,6 @@
 #include "child/login/login_pair.h"
 #include "child/notify/shared_listening.h"
 #include "child/session/client_session.h"
-#include "child/worker.h"
 #include "common/auth/verifier.h"
 #include "common/base/check.h"
 #include "common/config/config.h"
@@ -41,11 +40,12 @@ void save_secret(SessionSnapshot& snapshot, const auth::Secret& secret,
   snapshot.secret = text_of(secret);
 }
 
-std::optional<auth::Secret> restore_secret(SessionSnapshot& snapshot, const Worker& worker) {
+std::optional<auth::Secret> restore_secret(SessionSnapshot& snapshot,
+                                           const SessionServices& services) {
   std::optional<auth::Secret> secret;
   switch (snapshot.secret_from) {
   case SecretFrom::None: return std::nullopt;
-  case SecretFrom::File: secret = worker.secret_of(snapshot.user); break;
+  case SecretFrom::File: secret = services.credentials.find(snapshot.user); break;
   case SecretFrom::Plain: secret = auth::Secret::from_plain(snapshot.secret); break;
   case SecretFrom::Stored: secret = auth::Secret::from_stored(snapshot.secret); break;
   }
@@ -112,7 +112,7 @@ std::optional<std::string> ClientSession::snapshot(For whom) const {
   snapshot.cancel_secret = cancel_key_.secret;
   snapshot.number = whom == For::ThisProcess ? number_ : 0;
   snapshot.pool_mode = pool_mode_;
-  if (secret_) save_secret(snapshot, *secret_, worker_.secret_of(identity_.user));
+  if (secret_) save_secret(snapshot, *secret_, services_.credentials.find(identity_.user));
   snapshot.told = told_;
   for (const auto& [name, statement] : names_.known()) {
     snapshot.statements.push_back({name, statement->parse_message, statement->under,
@@ -134,17 +134,18 @@ std::optional<std::string> ClientSession::snapshot(For whom) const {
 
 UniqueFd ClientSession::leave() {
   WEIR_CHECK(set_.empty());
+  services_.waiters.remove(*this);
   return stream_.release().socket;
 }
 
-ClientSession::ClientSession(Worker& worker, int slot, UniqueFd fd, SessionSnapshot snapshot,
-                             Monotonic active_at)
-    : worker_(worker), slot_(slot), stream_(worker.loop(), std::move(fd), *this),
+ClientSession::ClientSession(const SessionServices& services, int slot, UniqueFd fd,
+                             SessionSnapshot snapshot, Monotonic active_at)
+    : services_(services), slot_(slot), stream_(services.runtime.loop(), std::move(fd), *this),
       state_(ClientState::Idle), cancel_key_{snapshot.cancel_pid, snapshot.cancel_secret},
       connected_epoch_(snapshot.connected_epoch), active_at_(active_at),
-      number_(snapshot.number != 0 ? snapshot.number : worker.next_session_number()),
+      number_(snapshot.number != 0 ? snapshot.number : services.host.next_session_number()),
       pool_mode_(snapshot.pool_mode) {
-  secret_ = restore_secret(snapshot, worker);
+  secret_ = restore_secret(snapshot, services);
   identity_.user = std::move(snapshot.user);
   identity_.database = std::move(snapshot.database);
   identity_.application_name = std::move(snapshot.application_name);
@@ -153,18 +154,20 @@ ClientSession::ClientSession(Worker& worker, int slot, UniqueFd fd, SessionSnaps
   identity_.key.database = std::move(snapshot.server_database);
   identity_.key.user = std::move(snapshot.server_user);
   identity_.key.fixed = std::move(snapshot.fixed);
-  LoginInfo& info = worker.login_info(identity_.database, identity_.user);
+  LoginInfo& info = services.logins.entry(identity_.database, identity_.user);
   info_ = &info;
-  traffic_.resume(
-      worker.context().mapping->databases(worker.context().slot).row_of(identity_.database));
+  traffic_.resume(services.runtime.context()
+                      .mapping->databases(services.runtime.context().slot)
+                      .row_of(identity_.database));
   state_of_session_.restore_saved(std::move(snapshot.state));
   told_ = std::move(snapshot.told);
   if (snapshot.pair)
-    follow_change(worker, identity_.key.database, identity_.key.user, info, *snapshot.pair);
+    follow_change(services.logins, services.backends, identity_.key.database, identity_.key.user,
+                  info, *snapshot.pair);
   if (snapshot.pair) learn_pair(info, std::move(*snapshot.pair), told_);
   // else as nodes_changed() has it
-  if (active_at >= worker.nodes_grown_at()) reader_node_ = snapshot.reader_node;
-  reader_since_ = worker.loop().now();
+  if (active_at >= services.cluster.nodes_grown_at()) reader_node_ = snapshot.reader_node;
+  reader_since_ = services.runtime.loop().now();
   redirect_unit_ = snapshot.redirect_unit;
   routing_.database = identity_.database;
   routing_.unusual_isolation = snapshot.unusual_isolation;
@@ -181,7 +184,8 @@ ClientSession::ClientSession(Worker& worker, int slot, UniqueFd fd, SessionSnaps
     statement->under = kept.under;
     statement->generation = kept.generation;
     statement->shape = kept.shape;
-    statement->primary_pattern = worker.policy().matches_primary_pattern(statement->text());
+    statement->primary_pattern =
+        services.runtime.policy().matches_primary_pattern(statement->text());
     statement->settings = std::move(kept.settings);
     if (!statement->name.empty() && renames())
       statement->shared =

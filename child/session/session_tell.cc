@@ -5,7 +5,6 @@
 #include "child/login/client_login.h"
 #include "child/runtime/shared_rows.h"
 #include "child/session/client_session.h"
-#include "child/worker.h"
 #include "common/admin/show_version.h"
 #include "common/base/log.h"
 #include "common/config/config.h"
@@ -82,9 +81,11 @@ admin::SocketFacts ClientSession::facts() const {
 
 void ClientSession::welcome_to_console(ClientIdentity identity, ConsoleAccess access) {
   identity_ = std::move(identity);
-  traffic_.begin(
-      worker_.context().mapping->databases(worker_.context().slot).row_of(identity_.database));
-  console_ = std::make_unique<ConsoleClient>(worker_, *this, access);
+  traffic_.begin(services_.runtime.context()
+                     .mapping->databases(services_.runtime.context().slot)
+                     .row_of(identity_.database));
+  console_ = std::make_unique<ConsoleClient>(
+      services_.console, static_cast<ClientConnection&>(*this), traffic_, access);
   std::string out;
   wire::encode_parameter_status(out, "server_version", admin::kConsoleVersion);
   wire::encode_parameter_status(out, "client_encoding", "UTF8");
@@ -97,19 +98,19 @@ void ClientSession::welcome_to_console(ClientIdentity identity, ConsoleAccess ac
   wire::encode_backend_key_data(out, cancel_key_.pid, cancel_key_.secret);
   wire::encode_ready_for_query(out, 'I');
   stream_.write(out);
-  worker_.loop().destroy_later(std::move(login_));
-  active_at_ = worker_.loop().now();
+  services_.runtime.loop().destroy_later(std::move(login_));
+  active_at_ = services_.runtime.loop().now();
   set_state(ClientState::Idle);
   if (!in_.empty()) schedule_pump();
-  if (worker_.config().log_connections) {
+  if (services_.runtime.config().log_connections) {
     log::print(log::Level::Log, log_context(), "connection received: host={} port={}",
                identity_.peer, identity_.peer_port);
   }
 }
 
-void ClientSession::console_answered() {
+void ClientSession::resume_input() {
   if (state_ == ClientState::Closing) return;
-  active_at_ = worker_.loop().now();
+  active_at_ = services_.runtime.loop().now();
   schedule_pump();
 }
 

@@ -4,8 +4,6 @@
 #include "child/backend/cancel.h"
 #include "child/backend/internal_query.h"
 #include "child/session/client_session.h"
-#include "child/time_sweep.h"
-#include "child/worker.h"
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
 #include "common/wire/encode.h"
@@ -20,7 +18,7 @@ constexpr Milliseconds kLookAgain{333};
 TimeLimits ClientSession::time_limits() const {
   TimeLimits limits = info_->limits;
   const config::Config* own = settings_.config();
-  if (own != nullptr && own->client_idle_limit != worker_.config().client_idle_limit)
+  if (own != nullptr && own->client_idle_limit != services_.runtime.config().client_idle_limit)
     limits.client_idle = std::chrono::seconds(own->client_idle_limit);
   if (identity_.is_replication())
     limits.query = limits.transaction = limits.idle_transaction = std::chrono::seconds(0);
@@ -29,7 +27,8 @@ TimeLimits ClientSession::time_limits() const {
 
 // A limit has come, has changed or is gone.
 void ClientSession::expect_times() {
-  if (info_ != nullptr) worker_.times().expect(earliest_end(time_limits(), worker_.loop().now()));
+  if (info_ != nullptr)
+    services_.host.set_deadline(earliest_end(time_limits(), services_.runtime.loop().now()));
 }
 
 Monotonic ClientSession::idle_until() const {
@@ -39,13 +38,13 @@ Monotonic ClientSession::idle_until() const {
 
 void ClientSession::query_begins() {
   if (query_since_ != Monotonic{}) return;
-  query_since_ = worker_.loop().now();
+  query_since_ = services_.runtime.loop().now();
   if (transaction_since_ == Monotonic{}) transaction_since_ = query_since_;
 }
 
 // What was asked first is answered; of a pipeline the next one begins.
 void ClientSession::query_ends() {
-  query_since_ = tracker_.idle() ? Monotonic{} : worker_.loop().now();
+  query_since_ = tracker_.idle() ? Monotonic{} : services_.runtime.loop().now();
   if (status_ == 'I') transaction_since_ = query_since_;
   wait_notified_ = false;
 }
@@ -81,7 +80,7 @@ Monotonic ClientSession::check_times(Monotonic now) {
   const TimeVerdict verdict = judge_time(state, limits, now);
   if (verdict.over != TimeOver::Nothing) time_is_over(verdict.over, limits);
   if (state_ == ClientState::Closing) return Monotonic::max();
-  if (!worker_.config().server_fast_close || pool_mode_ != PoolMode::Session)
+  if (!services_.runtime.config().server_fast_close || pool_mode_ != PoolMode::Session)
     return std::min(verdict.next, earliest_end(limits, now));
   const bool out_of_date = std::any_of(set_.begin(), set_.end(), [](const auto& backend) {
     return BackendCache::is_out_of_date(*backend);
@@ -110,7 +109,7 @@ void ClientSession::time_is_over(TimeOver over, const TimeLimits& limits) {
   const Backend* at_work = internal_ != nullptr ? internal_backend_ : active_;
   const bool works = internal_ != nullptr || !tracker_.idle() || tracker_.unsynced();
   if (works && at_work != nullptr)
-    worker_.cancel_before_exit(at_work->node(), at_work->pid, at_work->cancel_key);
+    services_.detached_cancels.start(at_work->node(), at_work->pid, at_work->cancel_key);
   fail(std::move(error));
 }
 

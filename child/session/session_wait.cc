@@ -9,7 +9,6 @@
 #include "child/protocol/retry.h"
 #include "child/runtime/isolation.h"
 #include "child/session/client_session.h"
-#include "child/worker.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
@@ -26,8 +25,8 @@ constexpr Milliseconds kLookUpTime{5000};
 Monotonic ClientSession::wait_deadline() {
   if (!deadline_) {
     const std::chrono::seconds limit = info_->limits.query_wait;
-    deadline_ =
-        worker_.loop().now() + (limit.count() > 0 ? limit : std::chrono::seconds(86400 * 365));
+    deadline_ = services_.runtime.loop().now() +
+                (limit.count() > 0 ? limit : std::chrono::seconds(86400 * 365));
   }
   return *deadline_;
 }
@@ -38,7 +37,7 @@ ClientSession::Dispatch ClientSession::acquire(int node) {
   request.key = &identity_.key;
   request.node = node;
   request.secret = &secret_;
-  request.may_wait = node == worker_.nodes().primary;
+  request.may_wait = node == services_.cluster.nodes().primary;
   request.deadline = wait_deadline();
   request.lent = pool_mode_ != PoolMode::Session;
   if (request.lent) request.image = state_image();
@@ -46,7 +45,7 @@ ClientSession::Dispatch ClientSession::acquire(int node) {
   if (info_->groups.size() <= index) info_->groups.resize(index + 1);
   request.group = &info_->groups[index];
   acquiring_ = true;
-  BackendCache::Acquired acquired = worker_.backends().acquire(std::move(request), *this);
+  BackendCache::Acquired acquired = services_.backends.acquire(std::move(request), *this);
   if (acquired.backend != nullptr) {
     acquiring_ = false;
     hold(std::move(acquired.backend));
@@ -83,16 +82,16 @@ void ClientSession::on_backend_failed(int node, const AcquireFailure& failure) {
   if (state_ == ClientState::Closing) return;
   if (in_doubt_ != nullptr) { // it is tried again while there is time
     set_state(ClientState::AwaitPrimary);
-    return worker_.park(*this);
+    return services_.waiters.wait(*this);
   }
   set_state(ClientState::Idle);
-  const bool primary = node == worker_.nodes().primary;
+  const bool primary = node == services_.cluster.nodes().primary;
   if (failure.kind == AcquireFailure::Kind::Timeout ||
       (primary && failure.kind == AcquireFailure::Kind::Full)) {
     const ledger::PoolName pool{identity_.key.database, identity_.key.user, node};
     return refuse_batch(
-        no_connection_in_time(failure.limit, pool, worker_.config(),
-                              worker_.leases().overrides_for(pool.database, pool.user),
+        no_connection_in_time(failure.limit, pool, services_.runtime.config(),
+                              services_.backends.leases().overrides_for(pool.database, pool.user),
                               info_->limits.query_wait.count()));
   }
   if (failure.kind == AcquireFailure::Kind::NoRoom) return refuse_batch(no_room_in_ledger());
@@ -110,25 +109,25 @@ void ClientSession::on_backend_failed(int node, const AcquireFailure& failure) {
   case LoginFailure::Kind::NotUsable:
   case LoginFailure::Kind::Timeout:
     batch_.node = -1;
-    if (failure.give_up || wait_deadline() <= worker_.loop().now())
+    if (failure.give_up || wait_deadline() <= services_.runtime.loop().now())
       return refuse_batch(login.error);
     set_state(ClientState::AwaitPrimary);
-    worker_.park(*this);
+    services_.waiters.wait(*this);
     return;
   default: return refuse_batch(login.error);
   }
 }
 
 ClientSession::Dispatch ClientSession::wait_for_primary() {
-  if (worker_.isolation().refuses_writes()) {
+  if (services_.cluster.isolation().refuses_writes()) {
     refuse_batch(is_isolated());
     return Dispatch::Ended;
   }
-  if (worker_.nothing_reachable()) {
+  if (services_.cluster.nothing_reachable()) {
     refuse_batch(nothing_is_reachable());
     return Dispatch::Ended;
   }
-  if (wait_deadline() <= worker_.loop().now()) {
+  if (wait_deadline() <= services_.runtime.loop().now()) {
     refuse_batch(make_error(
         sqlstate::kCannotConnectNow, "query_wait_timeout: no primary server was found in time",
         "No node is known to be the primary and reachable.",
@@ -137,7 +136,7 @@ ClientSession::Dispatch ClientSession::wait_for_primary() {
   }
   if (state_ != ClientState::AwaitPrimary) {
     set_state(ClientState::AwaitPrimary);
-    worker_.park(*this);
+    services_.waiters.wait(*this);
   }
   return Dispatch::Waiting;
 }
@@ -146,12 +145,13 @@ ClientSession::Dispatch ClientSession::wait_for_primary() {
 // Where other pgweirs may have replaced it already, an open transaction does not go on either: what
 // it commits would be lost.
 bool ClientSession::begins_on_held(int node) const {
-  const shmem::NodeView& nodes = worker_.nodes();
+  const shmem::NodeView& nodes = services_.cluster.nodes();
   if (node < 0 || !tracker_.idle() || tracker_.unsynced()) return false;
   if (node != block_node_)
-    return node == nodes.primary && (nodes.held || worker_.is_out_of_touch());
-  if (status_ != 'T' || block_on_standby() || !worker_.config().use_watchdog) return false;
-  return worker_.is_out_of_touch() ||
+    return node == nodes.primary && (nodes.held || services_.cluster.is_out_of_touch());
+  if (status_ != 'T' || block_on_standby() || !services_.runtime.config().use_watchdog)
+    return false;
+  return services_.cluster.is_out_of_touch() ||
          nodes.nodes[static_cast<std::size_t>(node)].status == shmem::NodeStatus::Down;
 }
 
@@ -159,11 +159,11 @@ bool ClientSession::begins_on_held(int node) const {
 // news.
 bool ClientSession::doubts_role(const Backend& backend, const lb::Target& target) const {
   const bool reads = target.scope == lb::Scope::AnyReadable || target.scope == lb::Scope::Node;
-  const shmem::NodeView& nodes = worker_.nodes();
+  const shmem::NodeView& nodes = services_.cluster.nodes();
   if (reads || backend.node() != nodes.primary || block_node_ == backend.node() ||
       !backend.parameters.standby().value_or(false))
     return false;
-  return worker_.knows_roles() &&
+  return services_.cluster.knows_roles() &&
          !nodes.nodes[static_cast<std::size_t>(backend.node())].always_primary;
 }
 
@@ -178,7 +178,7 @@ void ClientSession::ask_role(Backend& backend) {
     if (result.lost) {
       remove_backend(*raw);
     } else if (raw->parameters.standby().value_or(false)) {
-      worker_.suspect(raw->node());
+      services_.cluster.suspect(raw->node());
       if (wait_for_primary() == Dispatch::Waiting) return;
     }
     pump();
@@ -188,8 +188,8 @@ void ClientSession::ask_role(Backend& backend) {
 void ClientSession::resume_parked() {
   if (state_ != ClientState::AwaitPrimary) {
     if (unverified_.empty() ||
-        (pool_mode_ == PoolMode::Session && idle_for(worker_.loop().now(), kLookUpTime)))
-      return worker_.unpark(*this);
+        (pool_mode_ == PoolMode::Session && idle_for(services_.runtime.loop().now(), kLookUpTime)))
+      return services_.waiters.remove(*this);
     if (state_ != ClientState::Idle) return;
     verify_writes();
     return give_back();
@@ -197,7 +197,7 @@ void ClientSession::resume_parked() {
   if (in_doubt_ != nullptr) return ask_outcome();
   set_state(ClientState::Idle);
   pump();
-  if (state_ != ClientState::AwaitPrimary) worker_.unpark(*this);
+  if (state_ != ClientState::AwaitPrimary) services_.waiters.remove(*this);
 }
 
 // The open transaction has waited in vain to go on: it ends with its connection, and the batch is

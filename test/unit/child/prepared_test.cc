@@ -8,11 +8,6 @@
 #include <vector>
 
 #include "child/protocol/batch.h"
-#include "child/worker.h"
-#include "common/base/wake.h"
-#include "common/config/config.h"
-#include "common/ledger/ledger.h"
-#include "common/shmem/mapping.h"
 #include "common/wire/encode.h"
 
 namespace weir::child {
@@ -27,23 +22,8 @@ PreparedPtr statement(const std::string& name, std::uint64_t generation = 1,
   return made;
 }
 
-// A backend that is connected to nothing, and what it takes to have one.
 class Prepared : public ::testing::Test {
 protected:
-  Prepared() {
-    context_.config = std::make_shared<config::Config>();
-    auto mapping = shmem::Mapping::create({1, 4, 4, 1U << 20U});
-    if (!mapping) std::abort();
-    mapping_ = std::move(*mapping);
-    context_.mapping = mapping_.get();
-    context_.ledger = &ledger_;
-    context_.slot = 0;
-    context_.sockets = &sockets_;
-    context_.wakes = &wakes_;
-    worker_ = std::make_unique<Worker>(context_);
-    backend_ = std::make_unique<Backend>(*worker_, 0, BackendKey{});
-  }
-
   // The generation that the backend has under NAME; 0: none.
   std::uint64_t there(std::string_view name) const {
     const auto it = backend_->prepared.find(name);
@@ -51,15 +31,7 @@ protected:
   }
   void succeed() { names_.succeeded(*backend_); }
 
-  static constexpr ledger::LedgerPlan kLedgerPlan = {1, 4};
-  std::unique_ptr<shmem::Mapping> mapping_;
-  std::vector<std::byte> books_ = std::vector<std::byte>(ledger::Ledger::bytes(kLedgerPlan));
-  ledger::Ledger ledger_ = ledger::Ledger::create(books_, kLedgerPlan);
-  std::vector<process::ListenSocket> sockets_;
-  std::vector<Wake> wakes_;
-  process::RoleContext context_;
-  std::unique_ptr<Worker> worker_;
-  std::unique_ptr<Backend> backend_;
+  std::unique_ptr<ServerStatements> backend_ = std::make_unique<ServerStatements>();
   StatementNames names_;
 };
 

@@ -28,14 +28,6 @@ std::map<std::string, Rule> with_child_folders(std::map<std::string, Rule> table
   for (const std::string name : {"protocol", "state", "runtime", "backend", "pool", "routing",
                                  "notify", "console", "login", "session"}) {
     table["child/" + name] = child;
-    // Upward includes that remain to be cut. This list may only shrink.
-    table["child/" + name].headers = {"child/backend/backend.h",
-                                      "child/cancel_desk.h",
-                                      "child/census.h",
-                                      "child/pool/leases.h",
-                                      "child/session/client_session.h",
-                                      "child/time_sweep.h",
-                                      "child/worker.h"};
     child.folders.push_back("child/" + name);
   }
   return table;

@@ -1,0 +1,77 @@
+#include "child/backend/backend_rows.h"
+
+#include "child/backend/backend.h"
+#include "common/shmem/mapping.h"
+#include <utility>
+
+namespace weir::child {
+
+void BackendRows::register_backend(Backend& backend) {
+  if (!free_rows_.empty()) {
+    backend.row = free_rows_.back();
+    free_rows_.pop_back();
+  } else if (next_row_ < context_.mapping->plan().backends_per_child) {
+    backend.row = next_row_++;
+    context_.mapping->child_row(context_.slot)
+        .backend_slots.store(static_cast<std::uint32_t>(next_row_), std::memory_order_relaxed);
+  }
+  if (backend.row < 0) return;
+  backends_.resize(static_cast<std::size_t>(next_row_));
+  backends_[static_cast<std::size_t>(backend.row)] = &backend;
+  count_connection(backend, true);
+}
+
+void BackendRows::count_connection(Backend& backend, bool in_use) {
+  if (backend.counted == in_use) return;
+  backend.counted = in_use;
+  auto& count = context_.mapping->child_row(context_.slot)
+                    .connections.at(static_cast<std::size_t>(backend.node()));
+  const std::uint32_t before = count.load(std::memory_order_relaxed);
+  count.store(in_use ? before + 1 : before - 1, std::memory_order_relaxed);
+}
+
+void BackendRows::publish_backend(Backend& backend) {
+  if (backend.row < 0) return;
+  count_connection(backend, backend.state() != BackendState::Idle &&
+                                backend.state() != BackendState::Closing);
+  auto& slot = context_.mapping->backend_row(context_.slot, backend.row);
+  shmem::BackendRow row;
+  slot.read(row);
+  const bool was_busy = row.in_use && row.client_connected;
+  if (!row.in_use) row.created_at = epoch_seconds(wall_now());
+  row.in_use = true;
+  row.node = backend.node();
+  row.pid = backend.pid;
+  row.uses = backend.uses;
+  row.client_connected = backend.state() == BackendState::Busy;
+  if (row.client_connected && !was_busy) row.client_since = epoch_seconds(wall_now());
+  if (!row.client_connected && was_busy) row.client_until = epoch_seconds(wall_now());
+  row.database.assign(backend.key().database);
+  row.user.assign(backend.key().user);
+  slot.publish(row);
+}
+
+void BackendRows::note_lent(Backend& backend) {
+  count_connection(backend, backend.state() == BackendState::Busy);
+  if (!std::exchange(backend.row_is_old, true)) old_rows_.push_back(&backend);
+}
+
+void BackendRows::publish_old_rows() {
+  for (Backend* backend : old_rows_) {
+    backend->row_is_old = false;
+    publish_backend(*backend);
+  }
+  old_rows_.clear();
+}
+
+void BackendRows::forget_backend(Backend& backend) {
+  if (std::exchange(backend.row_is_old, false)) std::erase(old_rows_, &backend);
+  if (backend.row < 0) return;
+  count_connection(backend, false);
+  context_.mapping->backend_row(context_.slot, backend.row).publish(shmem::BackendRow{});
+  backends_[static_cast<std::size_t>(backend.row)] = nullptr;
+  free_rows_.push_back(backend.row);
+  backend.row = -1;
+}
+
+} // namespace weir::child

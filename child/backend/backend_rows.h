@@ -1,0 +1,35 @@
+// Publishes this child's pooled server connections in shared memory, for SHOW and load balancing.
+#pragma once
+
+#include "common/process/role_context.h"
+#include <span>
+#include <vector>
+
+namespace weir::child {
+
+class Backend;
+
+class BackendRows {
+public:
+  explicit BackendRows(process::RoleContext& context) : context_(context) {}
+
+  void register_backend(Backend& backend);
+  void publish_backend(Backend& backend);
+  // For each transaction: updates the load at once, and the row at the next publish_old_rows().
+  void note_lent(Backend& backend);
+  void publish_old_rows();
+  void forget_backend(Backend& backend);
+  // By row; null for a free row.
+  std::span<Backend* const> backends() const { return backends_; }
+
+private:
+  void count_connection(Backend& backend, bool in_use);
+
+  process::RoleContext& context_;
+  std::vector<Backend*> backends_;
+  std::vector<Backend*> old_rows_;
+  std::vector<int> free_rows_;
+  int next_row_ = 0;
+};
+
+} // namespace weir::child

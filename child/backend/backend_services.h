@@ -1,0 +1,18 @@
+// The components that a server connection uses. They outlive it.
+#pragma once
+
+#include "child/backend/backend_rows.h"
+#include "child/runtime/cluster.h"
+#include "child/runtime/credential_store.h"
+#include "child/runtime/runtime.h"
+
+namespace weir::child {
+
+struct BackendServices {
+  Runtime& runtime;
+  Cluster& cluster;
+  CredentialStore& credentials;
+  BackendRows& backend_rows;
+};
+
+} // namespace weir::child

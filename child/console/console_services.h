@@ -1,0 +1,21 @@
+// The components that SHOW commands and the admin console use.
+#pragma once
+
+#include "child/runtime/cluster.h"
+#include "child/runtime/runtime.h"
+
+namespace weir::child {
+
+class Leases;
+class NodeAsker;
+class Survey;
+
+struct ConsoleServices {
+  Runtime& runtime;
+  Cluster& cluster;
+  Leases& leases;
+  Survey& survey;
+  NodeAsker& node_asker;
+};
+
+} // namespace weir::child

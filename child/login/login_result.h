@@ -1,0 +1,35 @@
+// What a successful login hands to the session.
+#pragma once
+
+#include "child/backend/backend.h"
+#include "child/console/console_runner.h"
+#include "child/state/login_info.h"
+#include "child/state/session_state.h"
+#include "common/auth/verifier.h"
+#include <memory>
+#include <optional>
+
+namespace weir::child {
+
+// Who the client is.
+struct ClientIdentity {
+  std::string user;
+  std::string database;
+  std::string application_name;
+  std::string peer; // numeric address, or "[local]"
+  int peer_port = 0;
+  BackendKey key;
+  bool is_replication() const { return !key.replication.empty(); }
+};
+
+struct LoginResult {
+  ClientIdentity identity;
+  ConsoleAccess console = ConsoleAccess::None; // otherwise the remaining fields are not used
+  SessionState::Parameters startup;
+  std::optional<auth::Secret> secret; // for server logins
+  LoginInfo* info = nullptr;
+  ParameterList reported;           // ParameterStatus values that differ from the pair's
+  std::unique_ptr<Backend> backend; // a connection opened with this client's startup parameters
+};
+
+} // namespace weir::child

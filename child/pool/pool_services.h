@@ -1,0 +1,19 @@
+// The components that the connection pool uses. They outlive it.
+#pragma once
+
+#include "child/backend/backend_services.h"
+#include "child/backend/detached_cancels.h"
+#include "child/runtime/login_cache.h"
+#include "child/runtime/shared_rows.h"
+#include "child/runtime/siblings.h"
+
+namespace weir::child {
+
+struct PoolServices : BackendServices {
+  SharedRows& rows;
+  LoginCache& logins;
+  Siblings& siblings;
+  DetachedCancels& detached_cancels;
+};
+
+} // namespace weir::child

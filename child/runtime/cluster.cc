@@ -1,0 +1,142 @@
+#include "child/runtime/cluster.h"
+
+#include "common/shmem/mapping.h"
+#include <algorithm>
+#include <fmt/format.h>
+
+namespace weir::child {
+namespace {
+
+constexpr std::chrono::seconds kBetweenRecalls{1};
+constexpr int kMovedPrimary = -2; // the last primary has a new address and may be another server
+
+std::uint64_t place_of(const shmem::Node& node) {
+  return std::hash<std::string>()(fmt::format("{}:{}", node.hostname.view(), node.port));
+}
+
+} // namespace
+
+Cluster::Cluster(Runtime& runtime, SharedRows& rows, std::function<void()> on_isolation)
+    : runtime_(runtime), rows_(rows),
+      isolation_(runtime.loop(), *runtime.context().mapping, std::move(on_isolation)) {}
+
+bool Cluster::is_outdated() const {
+  return runtime_.context().mapping->node_table().epoch() != nodes_.epoch;
+}
+
+TopologyChange Cluster::refresh() {
+  const auto old = std::make_unique<shmem::NodeView>(nodes_);
+  for (int i = 0; i < 100 && !runtime_.context().mapping->node_table().read(nodes_); ++i) {
+  }
+  let_through(nodes_, isolation_.passage());
+  TopologyChange change;
+  for (int id = nodes_.count; id < old->count; ++id) change.lost.set(static_cast<std::size_t>(id));
+  bool any = false;
+  for (int id = 0; id < nodes_.count; ++id) {
+    compare_node(id, *old, change);
+    any = any || keeps_connections(id);
+  }
+  change.grown = change.recovered.any() && old->count > 0;
+  if (change.grown) draw_readers_anew();
+  if (any) no_node_since_.reset();
+  if (!any && !no_node_since_) no_node_since_ = runtime_.loop().now();
+  change.primary_changed = nodes_.primary != old->primary;
+  // A frozen primary completes pending logins when it resumes, and must not receive writes then.
+  if (change.primary_changed && old->primary >= 0 && !node_accepts(old->primary))
+    change.lost.set(static_cast<std::size_t>(old->primary));
+  if (node_accepts(nodes_.primary) && nodes_.primary != last_primary_)
+    change.primary_replaced = std::exchange(last_primary_, nodes_.primary) != -1;
+  return change;
+}
+
+void Cluster::compare_node(int id, const shmem::NodeView& old, TopologyChange& change) {
+  const auto index = static_cast<std::size_t>(id);
+  const std::uint64_t place = place_of(nodes_.nodes[index]);
+  const bool moved = std::exchange(places_[index], place) != place && id < old.count;
+  const bool same = !moved && id < old.count;
+  const bool accepted = same && old.nodes[index].usable();
+  if (!nodes_.nodes[index].seen_connected) rows_.not_seen(id);
+  if (moved && id == last_primary_) last_primary_ = kMovedPrimary;
+  change.moved[index] = moved;
+  change.lost[index] = same && old.nodes[index].keeps_connections() && !keeps_connections(id);
+  change.no_logins[index] = accepted && keeps_connections(id) && !node_accepts(id);
+  change.recovered[index] = !accepted && node_accepts(id);
+}
+
+Endpoint Cluster::endpoint(int node) const {
+  const shmem::Node& row = nodes_.nodes.at(static_cast<std::size_t>(node));
+  const std::string_view host = row.hostname.view();
+  return {host, row.address.view().empty() ? host : row.address.view(), row.port};
+}
+
+bool Cluster::knows_roles() const {
+  return runtime_.config().backend_clustering_mode == "streaming_replication" &&
+         (!runtime_.config().sr_check_user.empty() || !runtime_.config().health_check_user.empty());
+}
+
+bool Cluster::nothing_reachable() const {
+  // At the start health has not looked at any yet.
+  return no_node_since_ &&
+         runtime_.loop().now() - *no_node_since_ >=
+             std::chrono::seconds(std::max<std::int64_t>(runtime_.config().server_login_retry, 1));
+}
+
+bool Cluster::is_out_of_touch() const {
+  return runtime_.config().use_watchdog &&
+         passage_at(runtime_.context().mapping->watchdog(),
+                    monotonic_milliseconds(runtime_.loop().now())) != shmem::Passage::All;
+}
+
+void Cluster::draw_readers_anew() {
+  nodes_grown_at_ = runtime_.loop().now();
+}
+
+std::span<const shmem::ReplicationDelay> Cluster::delays() {
+  const auto count = static_cast<std::size_t>(nodes_.count);
+  if (runtime_.policy().delay_limit().set() ||
+      runtime_.policy().write_keeps() == lb::WriteKeeps::RecentTables) {
+    for (std::size_t id = 0; id < count; ++id)
+      runtime_.context().mapping->observations().read_delay(static_cast<int>(id), delays_[id]);
+  }
+  return {delays_.data(), count};
+}
+
+const lb::NodeLoads* Cluster::loads() {
+  if (runtime_.policy().algorithm() == lb::Algorithm::Weighted) return nullptr;
+  if (loads_at_ != runtime_.loop().now()) { // once a turn of the loop
+    loads_at_ = runtime_.loop().now();
+    rows_.read_loads(nodes_.count, loads_);
+  }
+  return &loads_;
+}
+
+std::int64_t Cluster::connect_timeout(int node) const {
+  if (node >= 0 && static_cast<std::size_t>(node) < runtime_.config().backends.size())
+    return runtime_.config().backends[static_cast<std::size_t>(node)].connect_timeout;
+  return runtime_.config().connect_timeout;
+}
+
+void Cluster::suspect(int node) {
+  runtime_.context().mapping->suspicions().add(node);
+  runtime_.context().wakes->at(process::RoleContext::kHealthWake).notify();
+}
+
+void Cluster::recall_idle(int node) {
+  Monotonic& last = recalled_.at(static_cast<std::size_t>(node));
+  if (last != Monotonic{} && runtime_.loop().now() - last < kBetweenRecalls) return;
+  last = runtime_.loop().now();
+  runtime_.context().mapping->idle_recalls().add(node);
+  runtime_.wake_children();
+}
+
+NodeMask Cluster::take_recalls() {
+  NodeMask recalled;
+  for (int node = 0; node < nodes_.count; ++node) {
+    const auto index = static_cast<std::size_t>(node);
+    const std::uint64_t count = runtime_.context().mapping->idle_recalls().count(node);
+    recalled[index] = std::exchange(recalls_seen_[index], count) != count;
+  }
+  return recalled;
+}
+
+} // namespace weir::child

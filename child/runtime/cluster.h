@@ -1,0 +1,103 @@
+// A child's view of the backend nodes: roles, addresses, replication lag and load.
+#pragma once
+
+#include "child/runtime/isolation.h"
+#include "child/runtime/runtime.h"
+#include "child/runtime/shared_rows.h"
+#include "common/shmem/node_view.h"
+#include "common/shmem/replication_delay.h"
+#include "lb/choose.h"
+#include <array>
+#include <bitset>
+#include <functional>
+#include <optional>
+#include <span>
+
+namespace weir::child {
+
+using NodeMask = std::bitset<shmem::kMaxNodes>;
+
+struct TopologyChange {
+  NodeMask moved;                // has a different address
+  NodeMask lost;                 // its connections must be closed
+  NodeMask no_logins;            // keeps its connections but takes no new ones
+  NodeMask recovered;            // takes new connections again
+  bool grown = false;            // sessions have a new node to read from
+  bool primary_changed = false;  // includes losing or regaining the primary
+  bool primary_replaced = false; // the primary is a different server than the last one
+};
+
+// The views are valid until the next Cluster::refresh().
+struct Endpoint {
+  std::string_view host;    // as configured
+  std::string_view address; // numeric, or a socket directory
+  int port = 0;
+};
+
+class Cluster {
+public:
+  // `on_isolation` is called when the watchdog's state requires a refresh().
+  Cluster(Runtime& runtime, SharedRows& rows, std::function<void()> on_isolation);
+
+  bool is_outdated() const;
+  // Reads the shared node table. The caller applies the result to connections and sessions.
+  TopologyChange refresh();
+
+  const shmem::NodeView& nodes() const { return nodes_; }
+  Endpoint endpoint(int node) const;
+  // A hash of the node's configured address, equal in all children.
+  std::uint64_t place(int node) const { return places_.at(static_cast<std::size_t>(node)); }
+  std::int64_t connect_timeout(int node) const; // ms
+  bool node_accepts(int node) const {
+    return node >= 0 && node < nodes_.count &&
+           nodes_.nodes[static_cast<std::size_t>(node)].usable();
+  }
+  // Also true for a suspected node, which still serves its open connections.
+  bool keeps_connections(int node) const {
+    return node >= 0 && node < nodes_.count &&
+           nodes_.nodes[static_cast<std::size_t>(node)].keeps_connections();
+  }
+  // Health checks report the roles of the nodes.
+  bool knows_roles() const;
+  // No node has been reachable for server_login_retry.
+  bool nothing_reachable() const;
+
+  Isolation& isolation() { return isolation_; }
+  // Judged by the clock, because a process that was frozen reads its clients before its timers.
+  bool is_out_of_touch() const;
+
+  // Sessions that chose their read node before this time choose again.
+  Monotonic nodes_grown_at() const { return nodes_grown_at_; }
+  void draw_readers_anew();
+  // Replication lag by node; unknown unless a setting needs it.
+  std::span<const shmem::ReplicationDelay> delays();
+  // Load by node over all children; null unless the balancing algorithm needs it.
+  const lb::NodeLoads* loads();
+
+  // Requests an early health check.
+  void suspect(int node);
+  // The node is out of slots: asks all children to close their idle connections to it, at most once
+  // a second.
+  void recall_idle(int node);
+  // The nodes for which any child called recall_idle() since the last call.
+  NodeMask take_recalls();
+
+private:
+  void compare_node(int id, const shmem::NodeView& old, TopologyChange& change);
+
+  Runtime& runtime_;
+  SharedRows& rows_;
+  Isolation isolation_;
+  shmem::NodeView nodes_;
+  Monotonic nodes_grown_at_{};
+  std::optional<Monotonic> no_node_since_;
+  int last_primary_ = -1;
+  std::array<std::uint64_t, shmem::kMaxNodes> places_{};
+  std::array<shmem::ReplicationDelay, shmem::kMaxNodes> delays_{};
+  lb::NodeLoads loads_;
+  Monotonic loads_at_{};
+  std::array<Monotonic, shmem::kMaxNodes> recalled_{};
+  std::array<std::uint64_t, shmem::kMaxNodes> recalls_seen_{};
+};
+
+} // namespace weir::child

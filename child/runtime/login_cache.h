@@ -1,0 +1,41 @@
+// What a child knows about each (database, user) pair from earlier logins.
+#pragma once
+
+#include "child/runtime/runtime.h"
+#include "child/state/login_info.h"
+#include <functional>
+#include <map>
+#include <string>
+
+namespace weir::child {
+
+class LoginCache {
+public:
+  // Called before the reported parameters of an entry change, so that its sessions can keep the
+  // values that their clients have seen.
+  using BeforeUpdate = std::function<void(const LoginInfo&)>;
+
+  LoginCache(Runtime& runtime, BeforeUpdate before_update)
+      : runtime_(runtime), before_update_(std::move(before_update)) {}
+
+  // Creates the entry if there is none.
+  LoginInfo& entry(const std::string& database, const std::string& user);
+  const LoginInfo* find(const std::string& database, const std::string& user) const;
+  void update(LoginInfo& info, ParameterList parameters);
+  void config_changed();
+
+  // The number of statements, over all children, that may have changed login defaults.
+  std::uint64_t changes() const;
+  // Makes all entries of all children stale.
+  void invalidate();
+  bool is_stale(const LoginInfo& info) const {
+    return info.check_again || info.checked_change < changes();
+  }
+
+private:
+  Runtime& runtime_;
+  BeforeUpdate before_update_;
+  std::map<std::pair<std::string, std::string>, std::unique_ptr<LoginInfo>> logins_;
+};
+
+} // namespace weir::child

@@ -1,0 +1,42 @@
+#include "child/runtime/runtime.h"
+
+#include "common/base/log.h"
+#include "common/config/effective.h"
+#include "common/config/log_settings.h"
+#include "common/shmem/mapping.h"
+
+namespace weir::child {
+
+Runtime::Runtime(process::RoleContext& context)
+    : context_(context), random_(secure_random_u64()), scratch_(3 * kReadSize) {
+  configure(context.config);
+}
+
+void Runtime::configure(std::shared_ptr<const config::Config> config) {
+  config_ = std::move(config);
+  log::configure(config::log_settings(*config_));
+  if (auto policy = lb::compile_policy(*config_)) {
+    policy_ = std::move(*policy);
+  } else {
+    log::error("the routing settings are not used: {}", policy.error().one_line());
+  }
+  lends_ = config::lends_connections(*config_);
+  tells_statements_ = config_->log_statement || config_->log_per_node_statement ||
+                      config_->notice_per_node_statement;
+  lets_reads_through_ = !config_->routing_dry_run &&
+                        policy_.algorithm() != lb::Algorithm::LeastLatency &&
+                        policy_.write_keeps() != lb::WriteKeeps::RecentTables;
+}
+
+void Runtime::wake_child(int slot) const {
+  context_.wakes->at(process::RoleContext::kFirstChildWake + static_cast<std::size_t>(slot))
+      .notify();
+}
+
+void Runtime::wake_children() const {
+  for (int slot = 0; slot < context_.mapping->children(); ++slot) {
+    if (context_.mapping->child_row(slot).pid != 0) wake_child(slot);
+  }
+}
+
+} // namespace weir::child

@@ -1,0 +1,66 @@
+// The event loop, the current configuration and the buffers that a child's components share.
+// Runtime never returns another component.
+#pragma once
+
+#include "common/base/event_loop.h"
+#include "common/base/random.h"
+#include "common/config/config.h"
+#include "common/process/role_context.h"
+#include "lb/policy.h"
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+namespace weir::child {
+
+class Runtime {
+public:
+  static constexpr std::size_t kReadSize = 64U << 10U; // one read of a socket
+  // In order: a child never returns to an earlier phase. Draining: only this child ends.
+  enum class Phase : std::uint8_t { Serving, Draining, SmartStop, FastStop };
+
+  explicit Runtime(process::RoleContext& context);
+
+  // Invalidates references to the previous configuration and policy.
+  void configure(std::shared_ptr<const config::Config> config);
+  const config::Config& config() const { return *config_; }
+  const lb::Policy& policy() const { return policy_; }
+  // Some pool uses transaction or statement pooling.
+  bool lends() const { return lends_; }
+  // Plain reads may take the fast path.
+  bool lets_reads_through() const { return lets_reads_through_; }
+  // Statements are logged or reported in notices, unless a session overrides that.
+  bool tells_statements() const { return tells_statements_; }
+
+  EventLoop& loop() { return loop_; }
+  process::RoleContext& context() const { return context_; }
+  Random& random() { return random_; }
+  // The buffer for socket reads. Its contents are valid until the next read.
+  std::span<std::byte> scratch() { return scratch_; }
+  // A reusable buffer for assembling outgoing messages.
+  std::string& message_room() { return message_room_; }
+
+  void enter(Phase phase) { phase_ = std::max(phase_, phase); }
+  Phase phase() const { return phase_; }
+  bool draining() const { return phase_ >= Phase::Draining; }
+  bool stopping() const { return phase_ >= Phase::SmartStop; }
+
+  void wake_child(int slot) const;
+  void wake_children() const;
+
+private:
+  process::RoleContext& context_;
+  EventLoop loop_;
+  std::shared_ptr<const config::Config> config_;
+  lb::Policy policy_;
+  bool lends_ = false;
+  bool lets_reads_through_ = false;
+  bool tells_statements_ = false;
+  Phase phase_ = Phase::Serving;
+  Random random_;
+  std::vector<std::byte> scratch_;
+  std::string message_room_;
+};
+
+} // namespace weir::child

@@ -1,0 +1,33 @@
+#include "child/runtime/wait_queue.h"
+
+#include <vector>
+
+namespace weir::child {
+
+WaitQueue::WaitQueue(EventLoop& loop) : loop_(loop) {
+  retry_.set(loop, [this] { wake(); });
+}
+
+void WaitQueue::wait(Waiter& waiter) {
+  if (!waiter.is_linked()) waiters_.push_back(waiter);
+  arm();
+}
+
+void WaitQueue::wake() {
+  std::vector<Waiter*> queued;
+  for (Waiter& waiter : waiters_) queued.push_back(&waiter);
+  for (Waiter* waiter : queued) {
+    if (waiter->is_linked()) waiter->resume_parked();
+  }
+  arm();
+}
+
+void WaitQueue::wake_soon() {
+  if (!waiters_.empty()) loop_.defer([this] { wake(); });
+}
+
+void WaitQueue::arm() {
+  if (!waiters_.empty() && !retry_.armed()) retry_.arm(Milliseconds(250));
+}
+
+} // namespace weir::child

@@ -1,0 +1,40 @@
+// Sessions that wait for a primary, a catalog lookup or a shared LISTEN. Each is retried, in order
+// of arrival, at wake() and every 250 ms until it removes itself.
+#pragma once
+
+#include "common/base/event.h"
+#include <boost/intrusive/list.hpp>
+
+namespace weir::child {
+
+// Leaves its queue when it is destroyed.
+class Waiter : public boost::intrusive::list_base_hook<
+                   boost::intrusive::link_mode<boost::intrusive::auto_unlink>> {
+public:
+  // May add and remove any waiter, but must destroy none before the end of the turn.
+  virtual void resume_parked() = 0;
+
+protected:
+  ~Waiter() = default;
+};
+
+class WaitQueue {
+public:
+  explicit WaitQueue(EventLoop& loop);
+
+  // A waiter that is already queued keeps its place.
+  void wait(Waiter& waiter);
+  void remove(Waiter& waiter) { waiter.unlink(); }
+  void wake();
+  // Calls wake() at the end of this turn of the loop.
+  void wake_soon();
+
+private:
+  void arm();
+
+  EventLoop& loop_;
+  boost::intrusive::list<Waiter, boost::intrusive::constant_time_size<false>> waiters_;
+  Timer retry_;
+};
+
+} // namespace weir::child

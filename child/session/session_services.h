@@ -1,0 +1,24 @@
+// The components that all sessions of a child share. They outlive the sessions.
+#pragma once
+
+#include "child/console/console_services.h"
+#include "child/login/login_services.h"
+#include "child/runtime/wait_queue.h"
+
+namespace weir::child {
+
+class CatalogLookup;
+class ReachedCode;
+class Resolver;
+class SharedListener;
+
+struct SessionServices : LoginServices {
+  WaitQueue& waiters;
+  Resolver& resolver;
+  CatalogLookup& catalog_lookup;
+  ReachedCode& reached_code;
+  SharedListener& shared_listener;
+  ConsoleServices console;
+};
+
+} // namespace weir::child

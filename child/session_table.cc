@@ -1,0 +1,255 @@
+#include "child/session_table.h"
+
+#include "common/base/check.h"
+#include "common/base/log.h"
+#include "common/shmem/mapping.h"
+#include <algorithm>
+#include <utility>
+
+namespace weir::child {
+namespace {
+
+// Idle sessions become snapshots after kSleepAfter; if more than kAwake are idle, after
+// kSuspendCheck.
+constexpr Milliseconds kSleepAfter{1000};
+constexpr std::size_t kAwake = 128;
+// A client that has said something within that time is moved with its load.
+constexpr std::chrono::seconds kActive{1};
+// A session of which the snapshot has more bytes stays as it is.
+constexpr std::size_t kLargest = 16U << 10U;
+
+} // namespace
+
+SessionTable::SessionTable(const SessionServices& services, std::function<void()> on_removed)
+    : services_(services), runtime_(services.runtime), rows_(services.rows),
+      on_removed_(std::move(on_removed)),
+      sleepers_(runtime_.loop(), [this](int slot) { resume(slot); }) {}
+
+int SessionTable::take_slot() {
+  int slot = static_cast<int>(sessions_.size());
+  if (!free_slots_.empty()) {
+    slot = free_slots_.back();
+    free_slots_.pop_back();
+  } else {
+    sessions_.emplace_back();
+  }
+  ++session_count_;
+  rows_.set_clients(session_count_);
+  return slot;
+}
+
+void SessionTable::free_slot(int slot) {
+  rows_.forget_session(slot);
+  free_slots_.push_back(slot);
+  --session_count_;
+  rows_.set_clients(session_count_);
+  on_removed_();
+}
+
+void SessionTable::add(UniqueFd socket, std::string peer, int peer_port) {
+  const int slot = take_slot();
+  make_room_for_newcomer(slot);
+  ++served_;
+  rows_.count_served();
+  sessions_[static_cast<std::size_t>(slot)] = std::make_unique<ClientSession>(
+      services_, slot, std::move(socket), std::move(peer), peer_port);
+}
+
+void SessionTable::remove(int slot) {
+  auto& session = sessions_[static_cast<std::size_t>(slot)];
+  if (session == nullptr || session->state() != ClientState::Closing) return;
+  forget_moved(*session);
+  runtime_.loop().destroy_later(std::move(session));
+  free_slot(slot);
+}
+
+void SessionTable::suspend_idle() {
+  const Monotonic now = runtime_.loop().now();
+  const auto may = [&](const std::unique_ptr<ClientSession>& session) {
+    return session != nullptr && !session->is_too_large() &&
+           session->idle_for(now, kSuspendCheck) && session->can_sleep();
+  };
+  const auto idle =
+      static_cast<std::size_t>(std::count_if(sessions_.begin(), sessions_.end(), may));
+  const Milliseconds after = idle > kAwake ? kSuspendCheck : kSleepAfter;
+  for (auto& session : sessions_) {
+    if (session == nullptr) continue;
+    if (!session->keeps_its_set() && !session->is_too_large()) services_.host.on_idle();
+    if (session->idle_for(now, after) && may(session)) suspend(session);
+  }
+  rows_.set_asleep(sleepers_.count());
+}
+
+void SessionTable::suspend(std::unique_ptr<ClientSession>& session) {
+  const std::optional<std::string> snapshot = session->snapshot(ClientSession::For::ThisProcess);
+  if (!snapshot || snapshot->size() > kLargest) {
+    session->note_too_large();
+    return;
+  }
+  Sleepers::Asleep asleep{session->leave(), std::make_unique<char[]>(snapshot->size()),
+                          snapshot->size(), session->active_at(), session->idle_until()};
+  std::copy(snapshot->begin(), snapshot->end(), asleep.snapshot.get());
+  const int slot = session->slot();
+  runtime_.loop().destroy_later(std::move(session));
+  if (!sleepers_.add(slot, asleep)) restore(slot, std::move(asleep));
+}
+
+// Thousands may come between two looks, and the heap would stay as large as all of them were awake.
+void SessionTable::make_room_for_newcomer(int slot) {
+  const int earlier = std::exchange(newcomers_[served_ % newcomers_.size()], slot);
+  const ClientSession* session = at(earlier);
+  if (session == nullptr || session_count_ <= kAwake ||
+      !session->idle_for(runtime_.loop().now(), Milliseconds(1)))
+    return;
+  if (!session->is_too_large() && session->can_sleep())
+    suspend(sessions_[static_cast<std::size_t>(earlier)]);
+}
+
+void SessionTable::resume(int slot) {
+  Sleepers::Asleep asleep = sleepers_.take(slot);
+  if (!asleep.valid()) return;
+  restore(slot, std::move(asleep)).wake();
+  rows_.set_asleep(sleepers_.count());
+  services_.host.on_idle();
+}
+
+void SessionTable::resume_all() {
+  for (std::size_t slot = 0; sleepers_.count() > 0 && slot < sessions_.size(); ++slot) {
+    if (Sleepers::Asleep asleep = sleepers_.take(static_cast<int>(slot)); asleep.valid())
+      restore(static_cast<int>(slot), std::move(asleep));
+  }
+}
+
+ClientSession& SessionTable::restore(int slot, Sleepers::Asleep asleep) {
+  std::optional<SessionSnapshot> snapshot = decode_snapshot(as_bytes(asleep.bytes()));
+  WEIR_CHECK(snapshot.has_value()); // as this process has made it
+  auto& session = sessions_[static_cast<std::size_t>(slot)];
+  session = std::make_unique<ClientSession>(services_, slot, std::move(asleep.socket),
+                                            std::move(*snapshot), asleep.active_at);
+  return *session;
+}
+
+Monotonic SessionTable::check_times(Monotonic now) {
+  std::vector<int> over;
+  Monotonic next = Monotonic::max();
+  sleepers_.for_each([&](int slot, const Sleepers::Asleep& asleep) {
+    if (asleep.until <= now) over.push_back(slot);
+    next = std::min(next, asleep.until > now ? asleep.until : Monotonic::max());
+  });
+  for (const int slot : over) restore(slot, sleepers_.take(slot)).check_times(now);
+  for_each([&](ClientSession& session) { next = std::min(next, session.check_times(now)); });
+  return next;
+}
+
+void SessionTable::migrate_soon(int slot) {
+  // Not here: the session is in the middle of its work.
+  runtime_.loop().defer([this, slot, key = at(slot)->cancel_key()] {
+    ClientSession* still = at(slot);
+    if (still != nullptr && still->cancel_key() == key && still->move_to() >= 0)
+      migrate(*still, still->move_to());
+  });
+}
+
+void SessionTable::migrate_share(int child, int thousandths) {
+  std::vector<ClientSession*> active;
+  for (auto& session : sessions_) {
+    if (session == nullptr) continue;
+    session->should_move(-1);
+    if (session->may_move() && runtime_.loop().now() - session->active_at() < kActive)
+      active.push_back(session.get());
+  }
+  if (child < 0) return;
+  const std::size_t count = (active.size() * static_cast<std::size_t>(thousandths) + 999) / 1000;
+  for (std::size_t i = 0; i < std::min(count, active.size()); ++i) {
+    active[i]->should_move(child);
+    migrate(*active[i], child);
+  }
+}
+
+bool SessionTable::migrate(ClientSession& session, int child) {
+  runtime_.loop().outbox().send(); // its last answer, before another process can give the next
+  if (runtime_.stopping() || !session.can_sleep()) return false;
+  const std::optional<std::string> snapshot = session.snapshot(ClientSession::For::Another);
+  if (!snapshot) return false;
+  const int slot = session.slot();
+  if (!services_.siblings.send(child, Siblings::Kind::Client, *snapshot, session.socket()))
+    return false;
+  forget_moved(session);
+  session.leave();
+  rows_.count_moved();
+  runtime_.loop().destroy_later(std::move(sessions_[static_cast<std::size_t>(slot)]));
+  free_slot(slot);
+  return true;
+}
+
+// This child ends, and its clients go on: those that are idle with the others, in turn. The rest
+// follows when it is.
+void SessionTable::migrate_idle() {
+  if (runtime_.stopping()) return;
+  std::vector<int> others;
+  for (int slot = 0; slot < runtime_.context().mapping->children(); ++slot) {
+    if (slot != runtime_.context().slot && runtime_.context().mapping->child_row(slot).running())
+      others.push_back(slot);
+  }
+  if (others.empty()) return;
+  resume_all();
+  std::size_t next = 0;
+  for (std::size_t i = 0; i < sessions_.size(); ++i) {
+    ClientSession* session = at(static_cast<int>(i));
+    if (session == nullptr || !session->may_move() || !session->can_sleep()) continue;
+    migrate(*session, others[next++ % others.size()]);
+  }
+  rows_.set_asleep(sleepers_.count());
+}
+
+void SessionTable::forget_moved(const ClientSession& session) {
+  for (auto [it, end] = moved_here_.equal_range(session.cancel_key().pid); it != end; ++it) {
+    if (it->second != session.slot()) continue;
+    moved_here_.erase(it);
+    return;
+  }
+}
+
+void SessionTable::adopt(Bytes bytes, UniqueFd socket) {
+  std::optional<SessionSnapshot> snapshot = decode_snapshot(bytes);
+  if (!snapshot || !socket.valid()) {
+    log::error("a client that came from another child is not understood, and is cut off");
+    return;
+  }
+  snapshot->number = 0;
+  const int slot = take_slot();
+  const std::uint32_t pid = snapshot->cancel_pid;
+  auto& session = sessions_[static_cast<std::size_t>(slot)];
+  session = std::make_unique<ClientSession>(services_, slot, std::move(socket),
+                                            std::move(*snapshot), runtime_.loop().now());
+  moved_here_.emplace(pid, slot);
+  session->publish();
+  if (runtime_.phase() == Runtime::Phase::FastStop) return session->shut_down();
+  services_.host.on_idle();
+}
+
+ClientSession* SessionTable::at(int slot) {
+  return slot >= 0 && static_cast<std::size_t>(slot) < sessions_.size()
+             ? sessions_[static_cast<std::size_t>(slot)].get()
+             : nullptr;
+}
+
+ClientSession* SessionTable::find(CancelKey key) {
+  if (runtime_.config().peer_id != 0) { // such a key tells no place
+    const auto it = std::find_if(sessions_.begin(), sessions_.end(), [&](const auto& session) {
+      return session != nullptr && is_same_client(session->cancel_key(), key);
+    });
+    return it != sessions_.end() ? it->get() : nullptr;
+  }
+  const auto in = [&](int slot) {
+    ClientSession* session = at(slot);
+    return session != nullptr && session->cancel_key() == key ? session : nullptr;
+  };
+  if (ClientSession* session = in(static_cast<int>((key.pid - 1) & 0xfffffU))) return session;
+  for (auto [it, end] = moved_here_.equal_range(key.pid); it != end; ++it) {
+    if (ClientSession* session = in(it->second)) return session;
+  }
+  return nullptr;
+}
+
+} // namespace weir::child

@@ -1,0 +1,81 @@
+// Owns the client sessions of a child, by slot. An idle session is suspended to a snapshot and
+// resumed when its client sends something, and can migrate to another child.
+#pragma once
+
+#include "child/session/client_session.h"
+#include "child/sleepers.h"
+#include <array>
+#include <functional>
+#include <map>
+#include <memory>
+#include <vector>
+
+namespace weir::child {
+
+class SessionTable {
+public:
+  // `on_removed` is called after a session has ended or migrated.
+  SessionTable(const SessionServices& services, std::function<void()> on_removed);
+
+  void add(UniqueFd socket, std::string peer, int peer_port);
+  // Takes over a client from another child. `bytes` is its snapshot.
+  void adopt(Bytes bytes, UniqueFd socket);
+  void remove(int slot);
+
+  std::size_t size() const { return session_count_; }
+  // Clients accepted since the child started.
+  std::uint64_t served() const { return served_; }
+  std::uint64_t next_number() { return ++session_numbers_; }
+
+  // These do not see suspended sessions.
+  ClientSession* at(int slot);
+  ClientSession* find(CancelKey key);
+  std::span<const std::unique_ptr<ClientSession>> sessions() const { return sessions_; }
+  // `each` may end sessions but must not add any.
+  template <typename Each> void for_each(Each each) {
+    for (const auto& session : sessions_) {
+      if (session != nullptr) each(*session);
+    }
+  }
+  const Sleepers& sleepers() const { return sleepers_; }
+
+  // To be called kSuspendCheck after a session became idle.
+  static constexpr Milliseconds kSuspendCheck{100};
+  void suspend_idle();
+  void resume_all();
+  // Ends sessions that exceeded a time limit. Returns the next deadline.
+  Monotonic check_times(Monotonic now);
+
+  // Assigns that share of the active sessions to `child`; each migrates when it is next idle. Child
+  // -1 cancels the assignments.
+  void migrate_share(int child, int thousandths);
+  void migrate_soon(int slot);
+  // For a draining child: distributes the idle sessions over the other children.
+  void migrate_idle();
+
+private:
+  int take_slot();
+  void free_slot(int slot);
+  void forget_moved(const ClientSession& session);
+  bool migrate(ClientSession& session, int child);
+  void suspend(std::unique_ptr<ClientSession>& session);
+  void make_room_for_newcomer(int slot);
+  void resume(int slot);
+  ClientSession& restore(int slot, Sleepers::Asleep asleep);
+
+  const SessionServices& services_;
+  Runtime& runtime_;
+  SharedRows& rows_;
+  std::function<void()> on_removed_;
+  Sleepers sleepers_;
+  std::vector<std::unique_ptr<ClientSession>> sessions_; // null: free or suspended
+  std::vector<int> free_slots_;
+  std::array<int, 128> newcomers_{}; // slots of the most recent clients
+  // Slots of adopted sessions by the pid in their cancel key, which is not unique.
+  std::multimap<std::uint32_t, int> moved_here_;
+  std::size_t session_count_ = 0;
+  std::uint64_t session_numbers_ = 0;
+  std::uint64_t served_ = 0;
+};
+
+} // namespace weir::child
