@@ -8,6 +8,8 @@
 namespace weir::child {
 namespace {
 
+using record::is_name;
+
 constexpr std::uint32_t kMagic = 0x57504331; // of this very build's children: no versions
 constexpr std::size_t kMaxSettings = 1000;
 
