@@ -114,7 +114,11 @@ void RecentWrites::note(std::uint64_t key, std::int64_t now, std::int64_t keep) 
     room->first.store(word, std::memory_order_release);
     return;
   }
-  header_->lost_at.store(now, std::memory_order_release);
+  // A writer that was delayed must not hide a later write that also found no room.
+  std::int64_t lost = header_->lost_at.load(std::memory_order_acquire);
+  while (lost < now) {
+    if (header_->lost_at.compare_exchange_weak(lost, now, std::memory_order_acq_rel)) break;
+  }
 }
 
 bool RecentWrites::find(std::uint64_t key, std::int64_t now, std::int64_t keep,

@@ -71,6 +71,16 @@ TEST(RecentWrites, OldOnesMakeRoomAndNoneIsLostUnseen) {
   EXPECT_FALSE(memory.table.find(key(3), 5200, 100, written));
 }
 
+TEST(RecentWrites, ADelayedWriterDoesNotHideALaterOverflow) {
+  Memory memory(16);
+  for (int n = 0; n < 16; ++n) memory.table.note(key(n), 5000, 100);
+  memory.table.note(key(16), 5090, 100);
+  memory.table.note(key(17), 5010, 100);
+  RecentWrites::Written written;
+  ASSERT_TRUE(memory.table.find(key(16), 5150, 100, written));
+  EXPECT_EQ(written.last, 5090);
+}
+
 TEST(RecentWrites, WithoutATableEverythingWasWritten) {
   RecentWrites::Written written;
   EXPECT_TRUE(RecentWrites().find(key(1), 777, 100, written));
@@ -83,19 +93,22 @@ TEST(RecentWrites, WithoutATableEverythingWasWritten) {
   EXPECT_FALSE(RecentWrites::attach(std::as_writable_bytes(std::span(zeros))).valid());
 }
 
-// What one thread has noted the others find, whatever they write meanwhile.
+// A write is found until it expires, whatever other threads write. The threads share one clock, as
+// processes do: a thread that is preempted for long enough may find its entry expired.
 TEST(RecentWrites, ManyWriters) {
   Memory memory(256);
   std::atomic<int> missed{0};
+  std::atomic<std::int64_t> ticks{40'000};
   std::vector<std::thread> threads;
   for (int thread = 0; thread < 4; ++thread) {
     threads.emplace_back([&, thread] {
       RecentWrites::Written written;
       for (int i = 0; i < 20000; ++i) {
-        const std::int64_t now = 10'000 + i / 4;
+        const std::int64_t now = ++ticks / 4;
         const std::uint64_t mine = key(thread * 1000 + i % 50);
         memory.table.note(mine, now, 20);
-        if (!memory.table.find(mine, now, 20, written)) ++missed;
+        const bool found = memory.table.find(mine, now, 20, written) && written.last == now;
+        if (!found && ticks / 4 - now <= 20) ++missed;
       }
     });
   }
