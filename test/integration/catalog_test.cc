@@ -21,9 +21,6 @@ protected:
   // A database of its own, since the objects take everyday names.
   static void SetUpTestSuite() {
     Cluster& cluster = Cluster::shared();
-    // The database is made anew by each process that runs one of these tests: one after the other.
-    turn_ = std::make_unique<Connection>(cluster.conninfo(0, "postgres", "postgres"));
-    turn_->must("SELECT pg_advisory_lock(4715)");
     Connection super(cluster.conninfo(0, "postgres", "postgres"));
     super.exec(std::string("DROP DATABASE IF EXISTS ") + kDatabase + " WITH (FORCE)");
     super.must(std::string("CREATE DATABASE ") + kDatabase);
@@ -41,18 +38,11 @@ protected:
                "GRANT ALL ON SCHEMA public, a, b, c TO app;"
                "GRANT ALL ON ALL TABLES IN SCHEMA public, a, b, c TO app;"
                "GRANT ALL ON ALL SEQUENCES IN SCHEMA public TO app");
-    const std::string lsn = maker.value("SELECT pg_current_wal_insert_lsn()");
-    for (int node = 1; node < kNodes; ++node) {
-      Connection standby(cluster.conninfo(node, "postgres", "postgres"));
-      expect_soon("replay", [&] {
-        return standby.value("SELECT pg_last_wal_replay_lsn() >= '" + lsn + "'") == "t";
-      });
-    }
+    cluster.wait_replayed();
   }
   static void TearDownTestSuite() {
     Connection super(Cluster::shared().conninfo(0, "postgres", "postgres"));
     super.exec(std::string("DROP DATABASE IF EXISTS ") + kDatabase + " WITH (FORCE)");
-    turn_.reset();
   }
 
   std::string conninfo() const { return weir_.conninfo("app", kDatabase); }
@@ -66,7 +56,6 @@ protected:
   }
 
   Pgweir weir_{Cluster::shared()};
-  static inline std::unique_ptr<Connection> turn_;
 };
 
 // The catalogue was asked before somebody else made the table. What the client has written there is
@@ -155,13 +144,7 @@ TEST_F(CatalogTest, what_a_stable_function_sets) {
       "CREATE DOMAIN sets.checked AS int CHECK (sets.path() = VALUE);"
       "CREATE TABLE a.whose AS SELECT 'a' AS v; CREATE TABLE b.whose AS SELECT 'b' AS v;"
       "GRANT SELECT ON sets.seen, a.whose, b.whose TO app");
-  const std::string lsn = super.value("SELECT pg_current_wal_insert_lsn()");
-  for (int node = 1; node < kNodes; ++node) {
-    Connection standby(Cluster::shared().conninfo(node, "postgres", "postgres"));
-    expect_soon("replay", [&] {
-      return standby.value("SELECT pg_last_wal_replay_lsn() >= '" + lsn + "'") == "t";
-    });
-  }
+  Cluster::shared().wait_replayed();
   Pgweir lending(Cluster::shared(), {{"pool_mode", "'transaction'"}, {"num_init_children", "1"}});
   for (const std::string how :
        {"SELECT sets.path()", "SELECT sets.negated(0)", "SELECT sets.by_default()",

@@ -1,6 +1,9 @@
 #include "test/support/cluster.h"
 
+#include <fcntl.h>
 #include <gtest/gtest.h>
+#include <sys/file.h>
+#include <sys/shm.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -9,8 +12,10 @@
 #include <filesystem>
 #include <fstream>
 #include <memory>
+#include <sstream>
 #include <stdexcept>
 
+#include "common/base/unique_fd.h"
 #include "test/support/connection.h"
 #include "test/support/paths.h"
 #include "test/support/wait.h"
@@ -26,6 +31,8 @@ shared_buffers = 64MB
 max_wal_size = 2GB
 wal_keep_size = 256MB
 wal_level = logical
+dynamic_shared_memory_type = mmap
+wal_init_zero = off
 fsync = off
 full_page_writes = off
 synchronous_commit = local
@@ -63,23 +70,35 @@ void must_run(std::vector<std::string> argv, const std::string& folder) {
   if (output.code != 0) throw std::runtime_error(options.argv[0] + " failed:\n" + output.out);
 }
 
-// What a ctest run shares: where the template is, and folder and ports of the shared cluster.
+// What a ctest run shares: the path of the template folder.
 std::string state_file() {
   const char* set = std::getenv("PGWEIR_TEST_CLUSTER");
   return set != nullptr ? set : test::binary_dir() + "/test-cluster";
 }
 
-struct SharedState {
-  std::string template_folder;
-  std::string folder;
-  std::array<int, kNodes> ports{};
-};
+// Empty if start_shared() has not run.
+std::string shared_template() {
+  const std::string text = read_file(state_file());
+  const std::string folder = text.substr(0, text.find('\n'));
+  return fs::exists(folder) ? folder : "";
+}
 
-bool read_state(SharedState& state) {
-  std::ifstream file(state_file());
-  file >> state.template_folder >> state.folder;
-  for (int& port : state.ports) file >> port;
-  return static_cast<bool>(file) && fs::exists(state.template_folder);
+// A slot file holds the folder and the ports of one reusable cluster.
+std::string slot_file(const std::string& template_folder, int slot) {
+  return template_folder + "/slot" + std::to_string(slot);
+}
+
+// Locks the first free slot until this process ends, and returns its file.
+std::string lock_free_slot(const std::string& template_folder) {
+  for (int slot = 0;; ++slot) {
+    std::string file = slot_file(template_folder, slot);
+    UniqueFd lock(open(file.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+    if (lock.valid() && flock(lock.get(), LOCK_EX | LOCK_NB) == 0) {
+      (void)lock.release();
+      return file;
+    }
+    if (errno != EWOULDBLOCK) throw std::runtime_error("cannot lock " + file);
+  }
 }
 
 // A cleanly stopped cluster with all objects, to be copied: n0, and standbys that differ by
@@ -89,13 +108,13 @@ std::string make_template() {
   const std::string n0 = node_folder(folder, 0);
   const std::string& bin = postgres_bin();
   must_run({bin + "/initdb", "-D", n0, "-U", "postgres", "-A", "trust", "-E", "UTF8",
-            "--locale=C.UTF-8", "--no-sync"},
+            "--locale=C.UTF-8", "--no-sync", "--wal-segsize=4"},
            folder);
   std::ofstream(n0 + "/postgresql.conf", std::ios::app) << kSettings;
   write_file(n0 + "/pg_hba.conf", kHba);
   const std::string port = std::to_string(reserve_port());
   must_run({bin + "/pg_ctl", "-s", "-w", "-D", n0, "-l", folder + "/log", "-o",
-            "-p " + port + " -k " + folder, "start"},
+            "-p " + port + " -k " + folder + " -c wal_keep_size=0 -c wal_recycle=off", "start"},
            folder);
   // The servers' user may not be let into the folder of the sources.
   write_file(folder + "/objects.sql", read_file(test::source_dir() + "/test/support/objects.sql"));
@@ -106,9 +125,58 @@ std::string make_template() {
   return folder;
 }
 
-bool process_of_pid_file_runs(const std::string& data_folder) {
+// Most files of a used data folder still equal the template's, so restoring one is much cheaper
+// than a new copy. No process may be using DATA_FOLDER.
+void keep_as_spare(const std::string& data_folder) {
+  const std::string template_folder = shared_template();
+  if (template_folder.empty()) return;
+  const std::string spare = template_folder + "/spare";
+  std::string name = data_folder;
+  std::replace(name.begin(), name.end(), '/', '_');
+  std::error_code ignored;
+  fs::create_directory(spare, ignored);
+  fs::rename(data_folder, spare + "/" + name, ignored);
+}
+
+void make_data_folder(const std::string& template_folder, const std::string& data_folder) {
+  std::error_code error;
+  for (const auto& spare : fs::directory_iterator(template_folder + "/spare", error)) {
+    fs::rename(spare.path(), data_folder, error); // fails if another test took it first
+    if (!error) break;
+  }
+  // A negative window compares modification times to the nanosecond.
+  must_run({"/usr/bin/rsync", "-a", "--delete", "--inplace", "--modify-window=-1",
+            node_folder(template_folder, 0) + "/", data_folder},
+           template_folder);
+}
+
+// The postmaster that serves DATA_FOLDER, or 0.
+pid_t postmaster_of(const std::string& data_folder) {
   const int pid = std::atoi(read_file(data_folder + "/postmaster.pid").c_str());
-  return pid > 0 && process_exists(pid);
+  return pid > 0 && command_line(pid).find(data_folder) != std::string::npos ? pid : 0;
+}
+
+void remove_cluster_of_slot(const std::string& slot) {
+  std::string folder;
+  if (!(std::ifstream(slot) >> folder)) return;
+  for (int node = 0; node < kNodes; ++node) {
+    const pid_t pid = postmaster_of(node_folder(folder, node));
+    if (pid == 0) continue;
+    ::kill(pid, SIGQUIT);
+    wait_until([&] { return !process_exists(pid); });
+  }
+  remove_folder(folder);
+}
+
+// A killed server leaves its System V segment behind, and the kernel allows only 4096 of them.
+void remove_shared_memory(const std::string& data_folder) {
+  constexpr int kSegmentLine = 7;
+  std::ifstream file(data_folder + "/postmaster.pid");
+  std::string line;
+  for (int n = 0; n < kSegmentLine; ++n) std::getline(file, line);
+  unsigned long key = 0;
+  int id = 0;
+  if (file && std::istringstream(line) >> key >> id) shmctl(id, IPC_RMID, nullptr);
 }
 
 } // namespace
@@ -131,27 +199,24 @@ const std::string& postgres_bin() {
 
 Cluster& Cluster::shared() {
   static const std::unique_ptr<Cluster> cluster = [] {
-    SharedState state;
-    if (!read_state(state)) {
-      auto own = std::make_unique<Cluster>();
-      return own;
-    }
+    const std::string from = shared_template();
+    if (from.empty()) return std::make_unique<Cluster>();
     std::unique_ptr<Cluster> attached(new Cluster(Attached{}));
-    attached->folder_ = state.folder;
-    attached->ports_ = state.ports;
+    const std::string slot = lock_free_slot(from);
+    if (!attached->attach(slot)) attached->start_in_slot(from, slot);
     return attached;
   }();
   return *cluster;
 }
 
 Cluster::Cluster() : owner_(true) {
-  SharedState state;
-  if (!read_state(state)) {
+  std::string from = shared_template();
+  if (from.empty()) {
     template_ = make_template();
-    state.template_folder = template_;
+    from = template_;
     synchronous_ = true; // run by hand without the fixtures: may have to stand for the shared one
   }
-  copy_template(state.template_folder);
+  copy_template(from);
   for (int node = 0; node < kNodes; ++node) launch(node);
   for (int node = 0; node < kNodes; ++node) start(node);
   wait_streaming();
@@ -160,7 +225,9 @@ Cluster::Cluster() : owner_(true) {
 Cluster::~Cluster() {
   if (!owner_) return;
   for (int node = kNodes - 1; node >= 0; --node) {
-    if (servers_.at(static_cast<std::size_t>(node)).running()) kill_hard(node);
+    if (!servers_.at(static_cast<std::size_t>(node)).running()) continue;
+    kill_hard(node);
+    keep_as_spare(node_folder(folder_, node));
   }
   if (::testing::Test::HasFailure()) {
     std::printf("logs of the test's servers: %s\n", folder_.c_str());
@@ -175,8 +242,7 @@ void Cluster::copy_template(const std::string& from) {
   folder_ = make_folder("c");
   for (int node = 0; node < kNodes; ++node) {
     ports_.at(static_cast<std::size_t>(node)) = reserve_port();
-    must_run({"/bin/cp", "-a", "--reflink=auto", node_folder(from, 0), node_folder(folder_, node)},
-             folder_);
+    make_data_folder(from, node_folder(folder_, node));
     if (node != 0) write_file(node_folder(folder_, node) + "/standby.signal", "");
   }
   for (int node = 0; node < kNodes; ++node) point_to(node, 0);
@@ -238,7 +304,7 @@ void Cluster::launch(int node) {
   options.folder = folder_;
   options.environment = {{"LC_ALL", "C.UTF-8"}};
   options.output = folder_ + "/log" + std::to_string(node);
-  options.death_signal = SIGQUIT; // immediate shutdown
+  options.death_signal = owner_ ? SIGQUIT : 0; // immediate shutdown
   server = ChildProcess(options);
 }
 
@@ -267,6 +333,7 @@ void Cluster::kill_hard(int node) {
   for (const pid_t pid : tree) ::kill(pid, SIGKILL);
   server.wait();
   wait_until([&] { return std::none_of(tree.begin(), tree.end(), process_exists); });
+  remove_shared_memory(node_folder(folder_, node));
   std::error_code ignored;
   fs::remove(node_folder(folder_, node) + "/postmaster.pid", ignored);
 }
@@ -303,7 +370,9 @@ void Cluster::wait_streaming(int standbys) const {
 
 void Cluster::wait_replayed() const {
   Connection primary(conninfo(0, "postgres", "postgres"));
-  const std::string lsn = primary.value("SELECT pg_current_wal_insert_lsn()");
+  // An idle primary does not send WAL that no commit has flushed, so commit a marker.
+  primary.must("SET synchronous_commit = local");
+  const std::string lsn = primary.value("SELECT pg_logical_emit_message(true, 'test', '')");
   for (int node = 1; node < kNodes; ++node) {
     Connection standby(conninfo(node, "postgres", "postgres"));
     expect_soon("node " + std::to_string(node) + " replays", [&] {
@@ -312,50 +381,43 @@ void Cluster::wait_replayed() const {
   }
 }
 
+bool Cluster::attach(const std::string& slot) {
+  std::ifstream file(slot);
+  file >> folder_;
+  for (int node = 0; node < kNodes; ++node) {
+    file >> ports_.at(static_cast<std::size_t>(node));
+    if (!file || postmaster_of(node_folder(folder_, node)) == 0) return false;
+  }
+  return true;
+}
+
+void Cluster::start_in_slot(const std::string& from, const std::string& slot) {
+  remove_cluster_of_slot(slot);
+  synchronous_ = true;
+  copy_template(from);
+  std::string record = folder_;
+  for (const int port : ports_) record += "\n" + std::to_string(port);
+  write_file(slot, record);
+  for (int node = 0; node < kNodes; ++node) start(node);
+  wait_streaming();
+  for (ChildProcess& server : servers_) server.detach();
+}
+
 // --- the programs of the fixtures
 
 int Cluster::start_shared() {
   stop_shared();
-  SharedState state;
-  state.template_folder = make_template();
-  Cluster cluster(Attached{});
-  cluster.synchronous_ = true;
-  cluster.copy_template(state.template_folder);
-  for (int node = 0; node < kNodes; ++node) {
-    SpawnOptions options;
-    options.argv = cluster.server_command(node);
-    options.folder = cluster.folder_;
-    options.environment = {{"LC_ALL", "C.UTF-8"}};
-    options.output = cluster.folder_ + "/log" + std::to_string(node);
-    options.death_signal = 0;
-    // A servant of nobody: outlives this program until stop_shared().
-    // Never destroyed, since that would kill it; still reachable, so that it counts as no leak.
-    static auto& kept = *new std::vector<ChildProcess*>; // NOLINT
-    auto* server = kept.emplace_back(new ChildProcess(options));
-    if (!wait_until([&] { return cluster.answers(node); }) || !server->running()) {
-      throw std::runtime_error("server does not start:\n" + cluster.log(node));
-    }
-  }
-  cluster.wait_streaming();
   std::ofstream file(state_file());
-  file << state.template_folder << '\n' << cluster.folder_ << '\n';
-  for (const int port : cluster.ports_) file << port << '\n';
+  file << make_template() << std::endl;
   return file ? 0 : 1;
 }
 
 int Cluster::stop_shared() {
-  SharedState state;
-  if (!read_state(state)) return 0;
-  for (int node = 0; node < kNodes; ++node) {
-    const std::string data = node_folder(state.folder, node);
-    const int pid = std::atoi(read_file(data + "/postmaster.pid").c_str());
-    if (!process_of_pid_file_runs(data) || command_line(pid).find(data) == std::string::npos)
-      continue;
-    ::kill(pid, SIGQUIT);
-    wait_until([&] { return !process_exists(pid); });
-  }
-  remove_folder(state.folder);
-  remove_folder(state.template_folder);
+  const std::string folder = shared_template();
+  if (folder.empty()) return 0;
+  for (int slot = 0; fs::exists(slot_file(folder, slot)); ++slot)
+    remove_cluster_of_slot(slot_file(folder, slot));
+  remove_folder(folder);
   fs::remove(state_file());
   return 0;
 }

@@ -1,8 +1,8 @@
 // A PostgreSQL primary (node 0) and two streaming standbys (nodes 1, 2) on 127.0.0.1.
 //
-// One cluster is shared by the tests of a ctest run (started and stopped by ctest fixtures); a test
-// that breaks a node makes a cluster of its own, a copy that starts in well under a second. Both
-// hold the objects of objects.sql.
+// The tests of a ctest run reuse a pool of clusters, each of which serves one test at a time. A
+// test that breaks a node makes a cluster of its own. All are copies of one template and hold the
+// objects of objects.sql.
 #pragma once
 
 #include <array>
@@ -20,8 +20,8 @@ const std::string& postgres_bin();
 
 class Cluster {
 public:
-  // What is alike in all tests of a run: attaches to the shared cluster, or makes one for this
-  // process.
+  // A reusable cluster, which no other process uses until this one ends. Later tests see what is
+  // left in it.
   static Cluster& shared();
   // One of the test's own, started, with empty synchronous_standby_names.
   Cluster();
@@ -52,14 +52,16 @@ public:
   void wait_replayed() const;
   void wait_streaming(int standbys = kNodes - 1) const;
 
-  // For the programs that ctest's fixtures run: makes the template and starts the shared cluster;
-  // stops it.
+  // For the programs that ctest's fixtures run: makes the template; stops the reusable clusters and
+  // removes the template.
   static int start_shared();
   static int stop_shared();
 
 private:
   struct Attached {};
   explicit Cluster(Attached) {}
+  bool attach(const std::string& slot); // false unless all servers of the slot run
+  void start_in_slot(const std::string& from, const std::string& slot);
   void copy_template(const std::string& from);
   void point_to(int node, int primary) const;
   std::vector<std::string> server_command(int node) const;

@@ -69,6 +69,7 @@ private:
       if (!answer.ok()) return;
       take(answer);
       ++samples_;
+      std::this_thread::sleep_for(std::chrono::milliseconds(3)); // leaves CPU for the load
     }
   }
   void take(const Answer& answer) {

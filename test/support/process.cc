@@ -200,14 +200,15 @@ std::string proc_file(pid_t pid, const char* name) {
   return read_file("/proc/" + std::to_string(pid) + "/" + name);
 }
 
-// Fields of /proc/PID/stat after the command in brackets: [0] is the state, [1] the parent.
-std::vector<std::string> stat_fields(pid_t pid) {
+// The first COUNT fields of /proc/PID/stat after the command in brackets: [0] is the state, [1] the
+// parent.
+std::vector<std::string> stat_fields(pid_t pid, std::size_t count = 2) {
   const std::string text = proc_file(pid, "stat");
   const std::size_t end = text.rfind(')');
   std::vector<std::string> fields;
   if (end == std::string::npos) return fields;
   std::istringstream rest(text.substr(end + 1));
-  for (std::string field; rest >> field;) fields.push_back(field);
+  for (std::string field; fields.size() < count && rest >> field;) fields.push_back(field);
   return fields;
 }
 
@@ -260,7 +261,7 @@ long anonymous_memory_kib(pid_t pid) {
 }
 
 long cpu_ticks(pid_t pid) {
-  const auto fields = stat_fields(pid);
+  const auto fields = stat_fields(pid, 13);
   return fields.size() > 12 ? std::stol(fields[11]) + std::stol(fields[12]) : 0;
 }
 

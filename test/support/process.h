@@ -54,6 +54,7 @@ public:
   // Waits for the end; nullopt if it did not come.
   std::optional<int> wait();
   void signal(int number) const;
+  void detach() { pid_ = -1; } // the process outlives this object
   void kill_and_reap();
 
 private:
