@@ -87,17 +87,12 @@ std::string psql() {
 
 TEST(clients, psql) {
   compare({psql(), "-X", "-a", "-f", kClients + "regress.sql"});
-}
-
-TEST(clients, psql_extended) {
   SpawnOptions version;
   version.argv = {psql(), "--version"};
   const std::string text = run(version).out; // psql (PostgreSQL) 15.20 (Debian …)
-  if (std::atoi(text.substr(text.find(") ") + 2).c_str()) < 16) {
-    std::printf("psql has no \\bind before version 16; the drivers cover the extended protocol\n");
-    return;
-  }
-  compare({psql(), "-X", "-a", "-f", kClients + "bind.sql"});
+  // psql has \bind from version 16. The driver tests cover the extended protocol everywhere.
+  if (std::atoi(text.substr(text.find(") ") + 2).c_str()) >= 16)
+    compare({psql(), "-X", "-a", "-f", kClients + "bind.sql"});
 }
 
 TEST(clients, psycopg) {

@@ -363,22 +363,28 @@ TEST_F(PoolingTest, cancel_arrives_at_any_child) {
   sleeper.login("app", "app2");
   RawClient bystander(weir.port());
   bystander.login("app", "app2");
-  for (int round = 0; round < 6; ++round) {
-    sleeper.send(query("SELECT pg_sleep(60)"));
-    bystander.send(query("SELECT pg_sleep(1)"));
-    // A wrong key does nothing.
-    RawClient(weir.port()).send(cancel_request(sleeper.backend_pid, "xxxx"));
-    pollfd what{sleeper.fd(), POLLIN, 0};
-    EXPECT_TRUE(wait_until([&] {
-      RawClient canceller(weir.port());
-      canceller.send(cancel_request(sleeper.backend_pid, sleeper.backend_secret));
-      EXPECT_TRUE(canceller.wait_closed());
-      return ::poll(&what, 1, 300) > 0;
-    }));
-    EXPECT_EQ(outline(sleeper.read_to_ready()), "T E:57014 Z:I");
+  Connection super(cluster_.conninfo(0, "postgres", "app2"));
+  const auto blocked = [&] {
+    return super.value("SELECT count(*) FROM pg_locks WHERE NOT granted");
+  };
+  const auto cancel = [&](const RawClient& client, const std::string& secret) {
+    RawClient canceller(weir.port());
+    canceller.send(cancel_request(client.backend_pid, secret));
+    EXPECT_TRUE(canceller.wait_closed());
+  };
+  for (int round = 0; round < 12; ++round) {
+    super.must("SELECT pg_advisory_lock(1)");
+    sleeper.send(query("SELECT pg_advisory_xact_lock(1)"));
+    bystander.send(query("SELECT pg_advisory_xact_lock(1)"));
+    ASSERT_TRUE(wait_until([&] { return blocked() == "2"; }));
+    std::string wrong_secret = bystander.backend_secret;
+    wrong_secret.front() ^= 1;
+    cancel(bystander, wrong_secret);
+    cancel(sleeper, sleeper.backend_secret);
+    ASSERT_EQ(outline(sleeper.read_to_ready()), "T E:57014 Z:I");
+    super.must("SELECT pg_advisory_unlock(1)");
     EXPECT_EQ(outline(bystander.read_to_ready()), "T D: C:SELECT 1 Z:I");
-    // A late cancel may hit the next statement, never one after it has been answered for long.
-    wait_until([&] { return outline(sleeper.ask(query("SELECT 1"))) == "T D:1 C:SELECT 1 Z:I"; });
+    EXPECT_EQ(outline(sleeper.ask(query("SELECT 1"))), "T D:1 C:SELECT 1 Z:I");
   }
 }
 

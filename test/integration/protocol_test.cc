@@ -440,7 +440,8 @@ TEST_F(ProtocolTest, clients_that_vanish_while_they_are_answered) {
   {
     RawClient client(weir_.port());
     client.login();
-    client.send(query("SELECT repeat('vanished', 1000) FROM generate_series(1, 100000000)"));
+    client.send(query(
+        "/*NO LOAD BALANCE*/ SELECT repeat('vanished', 1000), generate_series(1, 100000000)"));
     ASSERT_TRUE(client.read().has_value());
   }
   Connection super(Cluster::shared().conninfo(0, "postgres", "postgres"));

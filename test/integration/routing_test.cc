@@ -71,8 +71,7 @@ TEST_F(RoutingTest, table_of_statements) {
       return nodes.empty() ? -1 : nodes.back();
     };
     if (where == "standby") {
-      EXPECT_TRUE(wait_until([&] { return node() > 0; }, std::chrono::seconds(3)))
-          << "never on a standby: " << sql;
+      EXPECT_TRUE(wait_until([&] { return node() > 0; })) << "never on a standby: " << sql;
     } else if (where == "primary") {
       for (int i = 0; i < 3; ++i) {
         EXPECT_EQ(node(), 0) << sql;
@@ -80,8 +79,7 @@ TEST_F(RoutingTest, table_of_statements) {
             std::chrono::milliseconds(20)); // nothing tells when facts have arrived
       }
     } else {
-      EXPECT_TRUE(wait_until([&] { return "node " + std::to_string(node()) == where; },
-                             std::chrono::seconds(3)))
+      EXPECT_TRUE(wait_until([&] { return "node " + std::to_string(node()) == where; }))
           << where << ": " << sql;
     }
   }

@@ -35,10 +35,11 @@ INSTANTIATE_TEST_SUITE_P(seeds, Simulation, testing::Range<std::uint64_t>(1, kSh
 
 TEST(simulation, tells_a_story) {
   const char* seed = std::getenv("WEIR_SIM_SEED");
-  if (seed == nullptr) GTEST_SKIP() << "WEIR_SIM_SEED is not set";
+  if (seed == nullptr) seed = "1";
   World world(std::strtoull(seed, nullptr, 10), plan_of(std::strtoull(seed, nullptr, 10)));
   const std::string wrong = world.run();
   for (const std::string& line : world.story()) std::printf("%s\n", line.c_str());
+  EXPECT_FALSE(world.story().empty());
   EXPECT_EQ(wrong, "");
 }
 
