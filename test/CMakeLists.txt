@@ -37,7 +37,9 @@ function(unit_tests folder)
   endif()
   string(REPLACE "/" "_" target unit_${folder})
   test_program(${target} PRECOMPILED weir_test_headers SOURCES ${sources} LINKS ${ARGN} weir_test_paths rapidcheck)
-  gtest_discover_tests(${target} TEST_PREFIX "${WEIR_TEST_PREFIX}unit." PROPERTIES LABELS unit TIMEOUT 120 DISCOVERY_TIMEOUT 60)
+  # CatalogServer needs a database: integration.CatalogTest.table_of_facts runs it.
+  gtest_discover_tests(${target} TEST_PREFIX "${WEIR_TEST_PREFIX}unit." TEST_FILTER -CatalogServer.*
+    PROPERTIES LABELS unit TIMEOUT 120 DISCOVERY_TIMEOUT 60)
 endfunction()
 
 # The watchdog under virtual time.
@@ -67,13 +69,14 @@ function(fuzz_target name)
 endfunction()
 
 if(NOT WEIR_FUZZ)
+  add_subdirectory(support)
   unit_tests(base weir_base)
   unit_tests(wire weir_wire)
   unit_tests(config weir_config)
   unit_tests(shmem weir_shmem)
   unit_tests(ledger weir_ledger)
   unit_tests(command weir_command)
-  unit_tests(auth weir_auth)
+  unit_tests(auth weir_auth $<LINK_ONLY:weir_test_support>)
   unit_tests(security weir_security)
   unit_tests(admin weir_admin)
   unit_tests(parser weir_parser)
@@ -89,6 +92,8 @@ if(NOT WEIR_FUZZ)
   set_tests_properties(${WEIR_TEST_PREFIX}unit.scripts.recovery PROPERTIES LABELS unit TIMEOUT 120)
   add_test(NAME ${WEIR_TEST_PREFIX}unit.tree.format COMMAND sh ${PROJECT_SOURCE_DIR}/cmake/format.sh --check)
   set_tests_properties(${WEIR_TEST_PREFIX}unit.tree.format PROPERTIES LABELS unit SKIP_RETURN_CODE 77)
+  add_test(NAME lint COMMAND ${PROJECT_SOURCE_DIR}/cmake/lint.py)
+  set_tests_properties(lint PROPERTIES LABELS lint TIMEOUT 1200 COST 1000)
 endif()
 
 # Each folder's fuzz targets: fuzz/FOLDER.cmake calls fuzz_target(...).
@@ -101,7 +106,6 @@ add_subdirectory(bench)
 add_subdirectory(regress)
 
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/integration/CMakeLists.txt AND WEIR_INTEGRATION_TESTS AND NOT WEIR_FUZZ)
-  add_subdirectory(support)
   add_subdirectory(integration)
   add_subdirectory(network)
   add_subdirectory(compare)

@@ -1,13 +1,21 @@
-# Tests against real servers. They share one cluster, which two fixtures start and stop; a test that breaks a node makes its own.
+# Tests against real servers. They drive the binary that PGWEIR_TEST_BINARY names, or the pgweir of this build tree.
 add_test(NAME integration.cluster.start COMMAND test_cluster start)
 add_test(NAME integration.cluster.stop COMMAND test_cluster stop)
 set_tests_properties(integration.cluster.start PROPERTIES FIXTURES_SETUP integration.cluster TIMEOUT 120)
 set_tests_properties(integration.cluster.stop PROPERTIES FIXTURES_CLEANUP integration.cluster TIMEOUT 120)
 
+add_link_options(-fno-sanitize=all)
 file(GLOB tests CONFIGURE_DEPENDS *_test.cc)
 test_program(integration PRECOMPILED weir_harness_headers SOURCES ${tests} LINKS weir_test_support)
-gtest_discover_tests(integration TEST_PREFIX integration. DISCOVERY_TIMEOUT 60
-  PROPERTIES LABELS integration TIMEOUT 900 FIXTURES_REQUIRED integration.cluster)
+add_dependencies(integration_catalog unit_lb)
+
+set(test_list ${CMAKE_CURRENT_BINARY_DIR}/tests.cmake)
+add_custom_command(OUTPUT ${test_list} DEPENDS integration register_tests.py VERBATIM
+  COMMAND ${PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/register_tests.py $<TARGET_FILE:integration> ${test_list}
+          --sanitizer-prefix=${WEIR_TEST_PREFIX})
+add_custom_target(integration_test_list ALL DEPENDS ${test_list})
+file(CONFIGURE OUTPUT include_tests.cmake CONTENT "include(\"${test_list}\" OPTIONAL)")
+set_property(DIRECTORY APPEND PROPERTY TEST_INCLUDE_FILES ${CMAKE_CURRENT_BINARY_DIR}/include_tests.cmake)
 
 # Clients that vanish at random points, for ten minutes: cmake --build build/dev --target soak
 add_custom_target(soak

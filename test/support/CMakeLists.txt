@@ -2,7 +2,6 @@
 # without the product and needs no sanitizer.
 add_library(weir_unsanitized INTERFACE)
 target_compile_options(weir_unsanitized INTERFACE -fno-sanitize=all)
-target_link_options(weir_unsanitized INTERFACE $<$<NOT:$<BOOL:$<TARGET_PROPERTY:WEIR_LINKS_PRODUCT>>>:-fno-sanitize=all>)
 
 set(libraries weir_unsanitized fmt::fmt tl::expected Boost::headers GTest::gtest PkgConfig::LIBPQ OpenSSL::SSL OpenSSL::Crypto)
 precompiled_headers(weir_harness_headers ${libraries} HEADERS ${weir_test_header_list})
@@ -15,4 +14,5 @@ use_precompiled(weir_test_support weir_harness_headers)
 
 add_executable(test_cluster cluster_main.cc)
 target_link_libraries(test_cluster PRIVATE weir_test_support weir_warnings)
+target_link_options(test_cluster PRIVATE -fno-sanitize=all)
 use_precompiled(test_cluster weir_harness_headers)

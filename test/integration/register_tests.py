@@ -1,0 +1,68 @@
+"""Writes the ctest definitions of the integration tests.
+
+Unlike gtest_discover_tests, this sets properties by source file. Each test
+has its file's name as a label, so `ctest -L pooling_test` runs one file.
+"""
+import argparse
+import json
+import subprocess
+import tempfile
+from pathlib import Path
+
+# In a sanitized build tree, these files run a second time against the
+# pgweir of that tree, whatever PGWEIR_TEST_BINARY says.
+SANITIZED_FILES = {
+    "access_test", "authentication_test", "hostile_test", "lending_test",
+    "libpq_test", "login_test", "pooling_test", "protocol_test",
+    "shared_statements_test", "startup_test", "tls_test",
+}
+
+
+def list_tests(program):
+    """Yields the name and the source file's stem of each test."""
+    with tempfile.NamedTemporaryFile(suffix=".json") as listing:
+        subprocess.run([program, "--gtest_list_tests",
+                        f"--gtest_output=json:{listing.name}"],
+                       stdout=subprocess.DEVNULL, check=True)
+        suites = json.load(listing)["testsuites"]
+    for suite in suites:
+        for test in suite["testsuite"]:
+            yield f"{suite['name']}.{test['name']}", Path(test["file"]).stem
+
+
+def properties_of(test, file):
+    return {
+        "LABELS": f"integration;{file}",
+        "FIXTURES_REQUIRED": "integration.cluster",
+        "SKIP_REGULAR_EXPRESSION": r"\[  SKIPPED \]",
+        "TIMEOUT": 900 if file == "failover_soak_test" else 300,
+    }
+
+
+def definition(program, prefix, test, properties):
+    name = f"{prefix}integration.{test}"
+    pairs = " ".join(f"{k} [=[{v}]=]" for k, v in properties.items())
+    return (f'add_test({name} "{program}" --gtest_filter={test})\n'
+            f"set_tests_properties({name} PROPERTIES {pairs})\n")
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("program")
+    parser.add_argument("output", type=Path)
+    parser.add_argument("--sanitizer-prefix", dest="prefix", default="")
+    args = parser.parse_args()
+    text = ""
+    for test, file in list_tests(args.program):
+        properties = properties_of(test, file)
+        text += definition(args.program, "", test, properties)
+        if args.prefix and file in SANITIZED_FILES:
+            properties["LABELS"] += ";sanitized"
+            properties["ENVIRONMENT_MODIFICATION"] = (
+                "PGWEIR_TEST_BINARY=unset:")
+            text += definition(args.program, args.prefix, test, properties)
+    args.output.write_text(text)
+
+
+if __name__ == "__main__":
+    main()
