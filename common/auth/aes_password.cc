@@ -78,7 +78,9 @@ std::optional<std::string> decrypt(std::string_view sealed, std::string_view key
 } // namespace
 
 Result<std::string> encrypt_aes_password(std::string_view password, std::string_view key) {
-  const auto sealed = key.empty() ? std::nullopt : run_cipher(Direction::Encrypt, password, key);
+  if (key.empty())
+    return fail(make_error(sqlstate::kInvalidParameterValue, "encryption key not provided"));
+  const auto sealed = run_cipher(Direction::Encrypt, password, key);
   if (!sealed) return fail(make_error(sqlstate::kInternalError, "unable to encrypt the password"));
   return base64_encode(*sealed);
 }

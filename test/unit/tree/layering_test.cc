@@ -89,6 +89,7 @@ const std::map<std::string, Rule>& rules() {
         {},
         {"boost/json", "boost/describe", "boost/mp11", "event2/", "openssl/", "fmt/", "tl/",
          "bsd/"}}},
+      {"tools", {{"common/base", "common/config", "common/auth"}, {}, {}}},
       {"parent",
        {{"common/base", "common/config", "common/shmem", "common/ledger", "common/process",
          "common/command", "common/security"},
