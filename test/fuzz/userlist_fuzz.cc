@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 
+#include "common/auth/password_file.h"
 #include "common/base/check.h"
 #include "common/config/userlist.h"
 
@@ -11,11 +12,14 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   using namespace weir::config;
   const std::string text(reinterpret_cast<const char*>(data), size);
   const UserList list = parse_userlist(text);
+  const auto file = weir::auth::parse_password_file("file", text, "key ");
+  WEIR_CHECK(file && file->warnings.size() >= list.errors.size());
   std::size_t bytes = 0;
-  for (const auto& [user, secret] : list.users) {
+  for (const auto& [line, user, secret, quoted] : list.entries) {
     const std::string both = user + secret;
-    WEIR_CHECK(!secret.empty() && both.find('\0') == std::string::npos &&
+    WEIR_CHECK(file->contains(user) && both.find('\0') == std::string::npos &&
                both.find('\n') == std::string::npos);
+    WEIR_CHECK(file->find_untrimmed(user) == nullptr || file->find(user) != nullptr);
     bytes += both.size();
   }
   WEIR_CHECK(bytes <= size);
