@@ -396,5 +396,75 @@ TEST(BackendAuth, AServerThatDoesNotKnowThePassword) {
   EXPECT_FALSE(client.done());
 }
 
+TEST(channel_binding, both_sides_must_see_the_same_certificate) {
+  struct Row {
+    const char* server;
+    const char* client;
+    std::string error;
+  };
+  const Secret secret = Secret::from_plain("pw");
+  KeyCache cache;
+  for (const Row& row : {Row{"hash", "hash", ""}, Row{"hash", "", ""}, Row{"", "hash", ""},
+                         Row{"hash", "other", "SCRAM channel binding check failed"}}) {
+    ClientAuth server(Method::ScramSha256, "ann", secret, cache, row.server);
+    BackendAuth client("ann", secret, cache, row.client);
+    const Login login = play(server, client);
+    EXPECT_EQ(login.last.error.message, row.error);
+    EXPECT_EQ(login.done, row.error.empty());
+  }
+}
+
+TEST(channel_binding, a_removed_offer_is_detected) {
+  KeyCache cache;
+  ClientAuth server(Method::ScramSha256, "ann", Secret::from_plain("pw"), cache, "hash");
+  BackendAuth client("ann", Secret::from_plain("pw"), cache, "hash");
+  const std::string offer = server.begin();
+  auto request = *wire::parse_authentication(as_bytes(offer).subspan(wire::kHeaderSize));
+  ASSERT_EQ(std::erase(request.mechanisms, kScramPlusMechanism), 1U);
+  const std::string answer = client.step(request).value();
+  EXPECT_EQ(server.step(as_bytes(answer).subspan(wire::kHeaderSize)).error.message,
+            "SCRAM channel binding negotiation error");
+}
+
+TEST(channel_binding, the_flag_must_match_the_mechanism) {
+  KeyCache cache;
+  for (const std::string& body :
+       {sasl_initial("SCRAM-SHA-256-PLUS", "n,,n=,r=x"),
+        sasl_initial("SCRAM-SHA-256-PLUS", "y,,n=,r=x"),
+        sasl_initial("SCRAM-SHA-256-PLUS", "p=tls-unique,,n=,r=x"),
+        sasl_initial("SCRAM-SHA-256", "p=tls-server-end-point,,n=,r=x")}) {
+    ClientAuth server(Method::ScramSha256, "ann", std::nullopt, cache, "hash");
+    server.begin();
+    EXPECT_EQ(server.step(as_bytes(body)).error.sqlstate, "08P01") << body;
+  }
+}
+
+TEST(channel_binding, an_unknown_user_looks_like_a_wrong_password) {
+  KeyCache cache;
+  cache.set_iterations(7);
+  EXPECT_EQ(cache.mock("ann").iterations, 7);
+  EXPECT_EQ(cache.verifier("ann", "pw").iterations, 7);
+  for (const auto& stored : {std::optional<Secret>(), std::optional(Secret::from_plain("pw"))}) {
+    ClientAuth server(Method::ScramSha256, "ann", stored, cache, "hash");
+    BackendAuth client("ann", Secret::from_plain("wrong"), cache, "hash");
+    EXPECT_EQ(play(server, client).last.error,
+              make_fatal("28P01", "password authentication failed for user \"ann\""));
+  }
+}
+
+TEST(alternative_password, either_spelling_passes_and_no_other) {
+  KeyCache cache;
+  for (const Method method : {Method::Cleartext, Method::Md5, Method::ScramSha256}) {
+    for (const std::string typed : {"pw", "pw ", "pw  "}) {
+      ClientAuth server(method, "ann", Secret::from_plain("pw"), cache);
+      server.also_accept(Secret::from_plain("pw "));
+      BackendAuth client("ann", Secret::from_plain(typed), cache);
+      const Login login = play(server, client);
+      EXPECT_EQ(login.done, typed != "pw  ");
+      EXPECT_EQ(login.last.clear_text == "pw ", typed == "pw ");
+    }
+  }
+}
+
 } // namespace
 } // namespace weir::auth

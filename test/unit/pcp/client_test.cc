@@ -112,6 +112,7 @@ TEST(PcpPassFile, the_first_line_that_fits) {
   EXPECT_EQ(password_in(text, "x", 9898, "a:b"), "two");
   EXPECT_EQ(password_in(text, "localhost", 5, "who"), "last:with:colons");
   EXPECT_FALSE(password_in(text, "x", 5, "who"));
+  EXPECT_EQ(password_in("\xEF\xBB\xBFhost:1:op:one\r\n", "host", 1, "op"), "one");
   EXPECT_FALSE(password_in("", "x", 5, "who"));
 }
 

@@ -13,6 +13,7 @@ TEST(PcpCredentials, the_file) {
           "# op:0\n\nother:x\nOP:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA\nop:5EBE2294ecd0e0f08eab7690d2a6ee69 \r\nop:") +
       std::string(32, 'a') + "\nshort:5ebe";
   EXPECT_EQ(stored_hash(text, "op"), kHash);
+  EXPECT_EQ(stored_hash(std::string("\xEF\xBB\xBFop:").append(kHash) + " \t\r\n", "op"), kHash);
   EXPECT_EQ(stored_hash(text, "OP"), std::string(32, 'a'));
   for (const char* nobody : {"other", "short", "", "# op", "o", "op:5"})
     EXPECT_FALSE(stored_hash(text, nobody)) << nobody;

@@ -1,0 +1,75 @@
+#include "common/auth/password_file.h"
+
+#include <gtest/gtest.h>
+
+#include "common/auth/aes_password.h"
+#include "common/auth/key_cache.h"
+#include "common/auth/service_password.h"
+
+namespace weir::auth {
+namespace {
+
+PasswordFile passwords_of(const std::string& text) {
+  return parse_password_file("file", text, "key").value();
+}
+
+TEST(PasswordFileText, EditorsChangeNothing) {
+  const std::string lines[] = {"ann:pw",
+                               "ann:TEXTpw",
+                               "\"ann\"\t\"pw \"",
+                               "ann:AESBrB6aW8fhpbccA6713CSVw==",
+                               "ann:md5b350798a23d7544eb353a6f8dca231c2",
+                               "ann:" + format_scram_verifier(KeyCache().mock("ann"))};
+  for (const std::string& line : lines) {
+    const PasswordFile saved = passwords_of("\xEF\xBB\xBF" + line + " \t\r\n \r\n");
+    ASSERT_TRUE(saved.find("ann")) << line;
+    EXPECT_EQ(*saved.find("ann"), passwords_of(line).users.at("ann").secret) << line;
+    EXPECT_EQ(saved.find_untrimmed("ann") != nullptr, line.ends_with("pw")) << line;
+  }
+}
+
+TEST(PasswordFileText, PasswordThatEndsInABlank) {
+  EXPECT_EQ(passwords_of("ann:TEXTpw ").users.at("ann").untrimmed, Secret::from_plain("pw "));
+  EXPECT_EQ(service_password(passwords_of(R"("ann" "pw ")"), "ann", "", ""), "pw ");
+}
+
+TEST(PasswordFileText, DuplicateAndUnusableEntries) {
+  const PasswordFile file = passwords_of("ann:old\nann:new\nann:\n\"bob\" \"\"\ncy:old\ncy:AESx\n");
+  EXPECT_EQ(service_password(file, "ann", "", ""), "new");
+  EXPECT_EQ(service_password(file, "ann", "own", ""), "own");
+  EXPECT_EQ(service_password(file, "eve", "", ""), "");
+  EXPECT_FALSE(service_password(file, "cy", "", ""));
+  EXPECT_TRUE(file.contains("bob"));
+  EXPECT_FALSE(file.contains("eve"));
+  EXPECT_FALSE(file.find("bob"));
+  EXPECT_FALSE(file.find("cy"));
+}
+
+TEST(PasswordFileText, WarningsNameTheLineButNoSecret) {
+  for (const std::string line :
+       {"hunter2", "a:AEShunter2", "a:hunter2 ", "a: hunter2", "\ta:hunter2", "ann:hunter2",
+        "a:SCRAM-SHA-256$hunter2", "a:hunter2\rb:x"}) {
+    const PasswordFile file = passwords_of("ann:pw\n" + line);
+    ASSERT_EQ(file.warnings.size(), 1U) << line;
+    EXPECT_TRUE(file.warnings[0].starts_with("file:2: "));
+    EXPECT_EQ(file.warnings[0].find("hunter2"), std::string::npos);
+  }
+}
+
+TEST(PasswordFileText, KeySpellings) {
+  const char* const rows[][2] = {{"key", "\xEF\xBB\xBFkey \t"},
+                                 {"key ", "key "},
+                                 {"\xEF\xBB\xBFkey", "\xEF\xBB\xBFkey"},
+                                 {"key\r", "key"}};
+  // Enough passwords for a wrong spelling to yield valid padding.
+  for (int i = 0; i < 1000; ++i) {
+    const std::string password = "pä" + std::to_string(i);
+    for (const auto& [written, read] : rows)
+      ASSERT_EQ(decrypt_aes_password(encrypt_aes_password(password, written).value(), read),
+                password);
+  }
+  EXPECT_EQ(decrypt_aes_password(encrypt_aes_password("\xff\t", "key ").value(), "key "), "\xff\t");
+}
+
+} // namespace
+} // namespace weir::auth
