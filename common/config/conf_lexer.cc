@@ -19,6 +19,21 @@ std::string_view skip_blanks(std::string_view line) {
   return line;
 }
 
+// Text copied from a web page often has no-break spaces. Within a quoted value they stay.
+std::string with_plain_spaces(std::string_view line, bool backslash_escapes) {
+  constexpr std::string_view kNoBreakSpace = "\xc2\xa0";
+  std::string out;
+  for (bool in_quotes = false; !line.empty();) {
+    const bool space = !in_quotes && line.starts_with(kNoBreakSpace);
+    const bool escape = in_quotes && backslash_escapes && line.front() == '\\';
+    if (line.front() == '\'') in_quotes = !in_quotes;
+    const std::string_view piece = line.substr(0, space || escape ? 2 : 1);
+    out += space ? " " : piece;
+    line.remove_prefix(piece.size());
+  }
+  return out;
+}
+
 // A value in single quotes, taken off LINE; false: it does not end.
 bool quoted(std::string_view& line, ConfEntry& entry) {
   for (std::size_t i = 1; i < line.size(); ++i) {
@@ -84,6 +99,7 @@ void parameter_line(std::string_view line, int number, ConfText& out) {
     if (!quoted(line, entry)) return error("a quoted value does not end on its line");
   } else {
     entry.value = entry.list_value = bare(line);
+    entry.double_quoted = entry.value.starts_with('"') && entry.value.ends_with('"');
     if (entry.value.empty())
       return error("parameter \"" + entry.name + "\" has no value (write '' for an empty one)");
   }
@@ -141,7 +157,8 @@ ConfText lex_conf(std::string_view text) {
       continue;
     }
     if (number == 1 && line.starts_with("\xef\xbb\xbf")) line.remove_prefix(3);
-    line = skip_blanks(line);
+    const std::string spaced = with_plain_spaces(line, section.empty());
+    line = skip_blanks(spaced);
     if (line.empty() || line.front() == '#' || (!section.empty() && line.front() == ';')) continue;
     if (line.front() == '[') {
       const std::size_t close = line.find(']');

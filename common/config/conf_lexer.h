@@ -16,6 +16,7 @@ struct ConfEntry {
   // the same with the backslash kept before , ; and ': what a list is split from
   std::string list_value;
   int line = 0;
+  bool double_quoted = false; // the quotes are part of the value
 };
 
 struct ConfError {

@@ -113,7 +113,14 @@ private:
     open_files_.pop_back();
   }
 
+  void warn_of_quotes(const std::string& path, int line, const std::string& name) {
+    if (outcome_.warnings.size() >= kMaxErrors) return;
+    outcome_.warnings.push_back(
+        {path, line, name + ": the double quotes are part of the value; use single quotes"});
+  }
+
   void file_entry(const std::string& path, const ConfEntry& entry) {
+    if (entry.double_quoted) warn_of_quotes(path, entry.line, entry.name);
     if (!entry.section.empty()) {
       std::string message;
       if (!is_section(entry.section, message)) return; // told once, at its first line
@@ -137,8 +144,13 @@ private:
     const SettingPairs& line = config_.sections.at(entry.section).at(entry.name);
     for (std::string& wrong : add_settings(config_.settings, entry.section, entry.name, line))
       error(path, entry.line, std::move(wrong));
+    config_.sources.insert_or_assign(fmt::format("[{}] {}", entry.section, entry.name),
+                                     fmt::format("{}:{}", path, entry.line));
     auto& said = keys_said_[entry.section];
-    for (const auto& [key, value] : line) said.insert(key);
+    for (const auto& [key, value] : line) {
+      said.insert(key);
+      if (value.starts_with('"') && value.ends_with('"')) warn_of_quotes(path, entry.line, key);
+    }
   }
 
   void environment(const std::string& name, const std::string& value) {
