@@ -16,8 +16,6 @@
 
 namespace weir::security {
 
-class LibpqTls;
-
 enum class SslMode : std::uint8_t { Disable, Allow, Prefer, Require, VerifyCa, VerifyFull };
 
 // TLS towards clients or towards servers. It never applies to Unix sockets.
@@ -34,13 +32,13 @@ struct Settings {
   TlsSide client_tls;
   TlsSide server_tls;
   TlsOptions server_tls_options;
-  std::shared_ptr<const LibpqTls> libpq; // null if server TLS is not configured at all
 
   std::optional<auth::Hba> hba; // with enable_pool_hba = on or auth_type = hba
   auth::IdentMaps ident;
   auth::PasswordFile passwords;
   std::optional<auth::LdapOptions> ldap; // with auth_type = ldap
   std::string password_key;              // decrypts AES secrets
+  std::string pcp_users;                 // the text of pcp.conf
 
   std::vector<std::string> warnings; // the parent logs them
 };

@@ -1,0 +1,185 @@
+#include "common/security/policy.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+
+#include "common/base/sqlstate.h"
+#include "common/config/parameter.h"
+
+namespace weir::security {
+namespace {
+
+using config::Config;
+
+constexpr std::array<std::string_view, 6> kSslModeNames{"disable", "allow",     "prefer",
+                                                        "require", "verify-ca", "verify-full"};
+
+// The configuration loader has checked NAME.
+SslMode ssl_mode_named(std::string_view name) {
+  return static_cast<SslMode>(std::find(kSslModeNames.begin(), kSslModeNames.end(), name) -
+                              kSslModeNames.begin());
+}
+
+// The first parameter with PREFIX, other than a mode, that differs from its default; else empty.
+std::string first_changed(const Config& config, std::string_view prefix) {
+  for (const config::Parameter& parameter : config::parameters()) {
+    if (parameter.name.starts_with(prefix) && !parameter.name.ends_with("_sslmode") &&
+        config::show_parameter(config, parameter) != parameter.default_text)
+      return std::string(parameter.name);
+  }
+  return {};
+}
+
+bool has_shared_ca(const Config& config) {
+  return !config.ssl_ca_cert.empty() || !config.ssl_ca_cert_dir.empty();
+}
+
+struct Conflict {
+  bool present;
+  std::string parameter;
+  std::string_view cause;
+};
+
+std::vector<Conflict> client_tls_conflicts(const Config& config) {
+  const SslMode mode = client_ssl_mode(config);
+  const bool on = mode != SslMode::Disable;
+  const bool has_ca = has_shared_ca(config) || !config.client_tls_ca_file.empty();
+  const std::string changed = first_changed(config, "client_tls");
+  const bool decided = !config.client_tls_sslmode.empty() || config.sources.contains("ssl");
+  return {
+      {on && (config.ssl_cert.empty() || config.ssl_key.empty()),
+       config.client_tls_sslmode.empty() ? "ssl" : "client_tls_sslmode",
+       "TLS for clients requires ssl_cert and ssl_key (client_tls_cert_file and client_tls_key_file)"},
+      {mode >= SslMode::VerifyCa && !has_ca, "client_tls_sslmode",
+       "verifying clients requires client_tls_ca_file or ssl_ca_cert"},
+      {on && !config.ssl_crl_file.empty() && !has_ca, "ssl_crl_file",
+       "requires client_tls_ca_file or ssl_ca_cert"},
+      {!on && !decided && !changed.empty(), changed, "requires client_tls_sslmode or ssl = on"},
+      {config.auth_type == "cert" && !(on && has_ca), "auth_type",
+       "cert requires TLS for clients, and client_tls_ca_file or ssl_ca_cert"}};
+}
+
+std::vector<Conflict> server_tls_conflicts(const Config& config) {
+  const SslMode mode = server_ssl_mode(config);
+  if (mode == SslMode::Disable) return {};
+  const bool has_ca = !config.server_tls_ca_file.empty() || (config.ssl && has_shared_ca(config));
+  const bool has_certificate = !config.server_tls_cert_file.empty();
+  const bool has_key = !config.server_tls_key_file.empty();
+  return {{mode >= SslMode::VerifyCa && !has_ca, "server_tls_sslmode",
+           "verifying servers requires server_tls_ca_file"},
+          {!config.server_tls_crl_file.empty() && !has_ca, "server_tls_crl_file",
+           "requires server_tls_ca_file"},
+          {has_certificate && !has_key, "server_tls_cert_file", "requires server_tls_key_file"},
+          {has_key && !has_certificate, "server_tls_key_file", "requires server_tls_cert_file"}};
+}
+
+std::vector<Conflict> authentication_conflicts(const Config& config) {
+  const std::string& type = config.auth_type;
+  const bool decided = !type.empty() || config.sources.contains("enable_pool_hba");
+  // Start scripts written for Pgpool-II pass -a whether or not the file is used.
+  const bool names_hba_file = !config.auth_hba_file.empty() &&
+                              config.sources.contains("auth_hba_file") &&
+                              !config.overrides.contains("auth_hba_file");
+  constexpr std::string_view kNeedsHba = "requires enable_pool_hba = on or auth_type = hba";
+  return {{type == "any", "auth_type", "any requires forced users, which are not supported"},
+          {config.enable_pool_hba && !type.empty() && type != "hba", "auth_type",
+           "contradicts enable_pool_hba = on; remove one of them"},
+          {uses_hba(config) && config.auth_hba_file.empty(), "auth_hba_file",
+           "must not be empty when HBA is enabled"},
+          {!decided && names_hba_file, "auth_hba_file", kNeedsHba},
+          {!decided && !config.auth_ident_file.empty(), "auth_ident_file", kNeedsHba},
+          {type == "ldap" && config.auth_ldap_options.empty(), "auth_type",
+           "ldap requires auth_ldap_options"},
+          {type != "ldap" && !config.auth_ldap_options.empty(), "auth_ldap_options",
+           "requires auth_type = ldap; an HBA rule carries its own options"},
+          {config.auth_pam_service.empty(), "auth_pam_service", "must not be empty"},
+          {!config.auth_user.empty() && config.auth_query.empty(), "auth_query",
+           "must not be empty when auth_user is set"},
+          {config.auth_dbname == "pgweir" || config.auth_dbname == "pgbouncer", "auth_dbname",
+           "the admin console cannot run auth_query"}};
+}
+
+std::vector<Conflict> database_conflicts(const Config& config) {
+  std::vector<Conflict> conflicts;
+  for (const auto& [name, entry] : config.settings.databases) {
+    conflicts.push_back({entry.user || entry.password, "[databases] " + name,
+                         "a forced user (user=, password=) is not supported"});
+  }
+  return conflicts;
+}
+
+bool has_auth_user(const Config& config) {
+  const auto& entries = config.settings.databases;
+  return !config.auth_user.empty() || std::any_of(entries.begin(), entries.end(), [](auto& entry) {
+    return entry.second.auth_user.has_value();
+  });
+}
+
+} // namespace
+
+std::string_view ssl_mode_name(SslMode mode) {
+  return kSslModeNames.at(static_cast<std::size_t>(mode));
+}
+
+SslMode client_ssl_mode(const Config& config) {
+  if (!config.client_tls_sslmode.empty()) return ssl_mode_named(config.client_tls_sslmode);
+  return config.ssl ? SslMode::Prefer : SslMode::Disable;
+}
+
+SslMode server_ssl_mode(const Config& config) {
+  if (!config.server_tls_sslmode.empty()) return ssl_mode_named(config.server_tls_sslmode);
+  const bool implied = config.ssl || client_ssl_mode(config) != SslMode::Disable ||
+                       !first_changed(config, "server_tls").empty();
+  return implied ? SslMode::Prefer : SslMode::Disable;
+}
+
+bool uses_hba(const Config& config) {
+  return config.enable_pool_hba || config.auth_type == "hba";
+}
+
+Error setting_error(const Config& config, const std::string& name, std::string_view cause) {
+  const auto source = config.sources.find(name);
+  const std::string& place = source != config.sources.end() ? source->second : config.file;
+  return make_error(sqlstate::kInvalidParameterValue,
+                    fmt::format("{}: {}: {}", place, name, cause));
+}
+
+Status check_policy(const Config& config) {
+  for (const auto conflicts :
+       {client_tls_conflicts, server_tls_conflicts, authentication_conflicts, database_conflicts}) {
+    for (const Conflict& conflict : conflicts(config)) {
+      if (conflict.present) return fail(setting_error(config, conflict.parameter, conflict.cause));
+    }
+  }
+  return {};
+}
+
+std::vector<std::string> policy_warnings(const Config& config) {
+  std::vector<std::string> warnings;
+  const auto warn = [&](std::initializer_list<std::string_view> prefixes, std::string_view cause) {
+    for (const std::string_view prefix : prefixes) {
+      if (const std::string name = first_changed(config, prefix); !name.empty())
+        warnings.push_back(setting_error(config, name, cause).message);
+    }
+  };
+  if (client_ssl_mode(config) == SslMode::Disable)
+    warn({"ssl_cert", "ssl_crl_file", "client_tls"}, "not used, because TLS for clients is off");
+  if (client_ssl_mode(config) == SslMode::Disable && !config.ssl)
+    warn({"ssl_ca_cert"}, "not used, because ssl is off");
+  if (server_ssl_mode(config) == SslMode::Disable) {
+    warn({"server_tls"}, "not used, because server_tls_sslmode is disable");
+  } else {
+    warn(
+        {"server_tls_ciphers", "server_tls13_ciphers"},
+        "health checks, failover and recovery use libpq, which takes its cipher suites from openssl.cnf");
+  }
+  if (!uses_hba(config))
+    warn({"auth_hba_file", "auth_ident_file"}, "not used, because enable_pool_hba is off");
+  if (!has_auth_user(config))
+    warn({"auth_query", "auth_dbname"}, "not used, because auth_user is not set");
+  return warnings;
+}
+
+} // namespace weir::security
