@@ -10,8 +10,28 @@
 #include <thread>
 
 #include "parent/pid_file.h"
+#include "parent/reload_file.h"
 
 namespace weir::parent {
+namespace {
+
+int await_reload(const std::string& path, pid_t pid, std::uint64_t attempt) {
+  // Long enough for two runs of ssl_passphrase_command.
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(70);
+  while (is_alive(pid) && std::chrono::steady_clock::now() < deadline) {
+    if (const auto state = read_reload_file(path); state && state->ended >= attempt) {
+      if (state->error.empty()) return 0;
+      std::fprintf(stderr, "pgweir: reload failed, nothing is changed: %s\n", state->error.c_str());
+      return 1;
+    }
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+  std::fprintf(stderr, "pgweir: process %d did not confirm the reload; see its log\n",
+               static_cast<int>(pid));
+  return 1;
+}
+
+} // namespace
 
 int control(const config::Config& config, const Options& options) {
   const std::string file = config.resolve_path(config.pid_file_name);
@@ -25,12 +45,14 @@ int control(const config::Config& config, const Options& options) {
                      : options.stop_mode == 's' ? SIGTERM
                      : options.stop_mode == 'f' ? SIGINT
                                                 : SIGQUIT;
+  const std::string reload_file = reload_file_path(config);
+  const auto before = read_reload_file(reload_file); // a witness has none
   if (::kill(pid, signal) != 0) {
     std::fprintf(stderr, "pgweir: cannot signal process %d: %s\n", static_cast<int>(pid),
                  std::strerror(errno));
     return 1;
   }
-  if (reload) return 0;
+  if (reload) return before ? await_reload(reload_file, pid, before->begun + 1) : 0;
   std::printf("stop request sent to pgweir (pid: %d). waiting for termination...",
               static_cast<int>(pid));
   std::fflush(stdout);

@@ -35,7 +35,7 @@ bool streaming(const config::Config& config) {
 } // namespace
 
 NodeAddress node_address(const config::Config& config, const shmem::NodeView& view, int id,
-                         std::string_view password_key) {
+                         const ServiceCredentials& credentials) {
   const shmem::Node& node = view.nodes.at(static_cast<std::size_t>(id));
   const config::BackendConfig& backend = config.backends.at(static_cast<std::size_t>(id));
   NodeAddress made;
@@ -44,6 +44,8 @@ NodeAddress node_address(const config::Config& config, const shmem::NodeView& vi
   made.port = node.port;
   made.login.address = std::string(node.address.view());
   made.login.port = node.port;
+  made.login.host = backend.hostname;
+  made.login.tls = credentials.tls;
   std::string own;
   if (!config.recovery_user.empty()) {
     made.login.user = config.recovery_user;
@@ -59,15 +61,17 @@ NodeAddress node_address(const config::Config& config, const shmem::NodeView& vi
     own = backend.health_check_password;
   }
   // One that cannot be used is none: the server's refusal is told then.
-  made.login.password =
-      auth::service_password(config, made.login.user, own, password_key).value_or("");
+  made.login.password = auth::service_password(credentials.settings->passwords, made.login.user,
+                                               own, credentials.settings->password_key)
+                            .value_or("");
   return made;
 }
 
 Failover::Failover(EventLoop& loop, shmem::Mapping& mapping, const Wake& health,
-                   NodeTableWriter& nodes, std::function<void()> publish, std::string password_key)
+                   NodeTableWriter& nodes, std::function<void()> publish,
+                   const ServiceCredentials& credentials)
     : loop_(loop), mapping_(mapping), health_(health), nodes_(nodes), publish_(std::move(publish)),
-      password_key_(std::move(password_key)), rights_(loop) {
+      credentials_(credentials), rights_(loop) {
   next_.set(loop_, [this] { look(config_); });
 }
 
@@ -208,7 +212,7 @@ void Failover::run_promotion(int candidate) {
     });
     return;
   }
-  const ServerLogin login = node_address(*config_, nodes_.view(), candidate, password_key_).login;
+  const ServerLogin login = node_address(*config_, nodes_.view(), candidate, credentials_).login;
   promotion_ = std::make_unique<Promotion>(
       loop_, login, std::chrono::seconds(config_->promote_timeout),
       [this, candidate](const Status& ended) {
@@ -267,10 +271,9 @@ void Failover::repoint(int primary) {
 void Failover::run_repointing(int primary, const std::vector<int>& standbys) {
   const shmem::NodeView& view = nodes_.view();
   std::vector<NodeAddress> addresses;
-  for (const int id : standbys)
-    addresses.push_back(node_address(*config_, view, id, password_key_));
+  for (const int id : standbys) addresses.push_back(node_address(*config_, view, id, credentials_));
   repointing_ = std::make_unique<Repointing>(
-      loop_, mapping_, health_, node_address(*config_, view, primary, password_key_),
+      loop_, mapping_, health_, node_address(*config_, view, primary, credentials_),
       std::move(addresses), kRepointLimit,
       [this](const std::vector<Repointing::Outcome>& outcomes) { repointed(outcomes); });
 }
@@ -308,7 +311,7 @@ void Failover::look_after_overtaken() {
     const bool wanted =
         config_->auto_promote && !(hooks_.has_promote && hooks_.has_promote(*config_));
     if (node.status == shmem::NodeStatus::Up)
-      rights_.look(id, node_address(*config_, view, id, password_key_).login, wanted);
+      rights_.look(id, node_address(*config_, view, id, credentials_).login, wanted);
   }
   changed = undo_abandoned_change(seen) || changed;
   changed = mark_standing_still(seen) || changed;
@@ -330,7 +333,7 @@ bool Failover::undo_abandoned_change(const std::vector<shmem::Observation>& seen
   if (abandoned_since_ms_ == 0) {
     abandoned_since_ms_ = now;
     // it may have been made read-only
-    rights_.look_again(lost, node_address(*config_, view, lost, password_key_).login);
+    rights_.look_again(lost, node_address(*config_, view, lost, credentials_).login);
   }
   if (seen[static_cast<std::size_t>(candidate)].asked_at_ms < abandoned_since_ms_ + kReopeningMs)
     return false;

@@ -13,6 +13,7 @@
 #include "common/base/event.h"
 #include "common/base/wake.h"
 #include "common/config/config.h"
+#include "common/security/libpq_tls.h"
 #include "common/shmem/mapping.h"
 #include "parent/failover_step.h"
 #include "parent/node_table_writer.h"
@@ -22,11 +23,17 @@
 
 namespace weir::parent {
 
+// The passwords and TLS settings of the parent's own connections.
+struct ServiceCredentials {
+  std::shared_ptr<const security::Settings> settings;
+  std::shared_ptr<const security::LibpqTls> tls;
+};
+
 // How pgweir logs in to NODE to promote it or to have it follow another: recovery_user, else
 // sr_check_user, else health_check_user. An empty user: there is none. Also for a planned change of
 // the primary.
 NodeAddress node_address(const config::Config& config, const shmem::NodeView& view, int node,
-                         std::string_view password_key);
+                         const ServiceCredentials& credentials);
 
 // An operator's commands, in place of pgweir's own way.
 struct FailoverHooks {
@@ -52,7 +59,7 @@ class Failover {
 public:
   // PUBLISH: makes what was changed in NODES known to everybody, at once.
   Failover(EventLoop& loop, shmem::Mapping& mapping, const Wake& health, NodeTableWriter& nodes,
-           std::function<void()> publish, std::string password_key);
+           std::function<void()> publish, const ServiceCredentials& credentials);
 
   void set_hooks(FailoverHooks hooks) { hooks_ = std::move(hooks); }
   // Whenever the node table has changed, and once a second.
@@ -91,7 +98,7 @@ private:
   const Wake& health_;
   NodeTableWriter& nodes_;
   std::function<void()> publish_;
-  std::string password_key_;
+  const ServiceCredentials& credentials_; // the owner replaces them at a reload
   std::shared_ptr<const config::Config> config_;
   FailoverHooks hooks_;
   FailoverMemory memory_;

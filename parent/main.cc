@@ -7,13 +7,15 @@
 #include <system_error>
 
 #include "common/base/log.h"
+#include "common/config/listing.h"
 #include "common/config/loader.h"
-#include "common/config/parameter.h"
 #include "parent/control.h"
 #include "parent/daemonize.h"
 #include "parent/options.h"
+#include "parent/passphrase.h"
 #include "parent/password_key.h"
 #include "parent/pid_file.h"
+#include "parent/reloader.h"
 #include "parent/server.h"
 #include "watchdog/watchdog_main.h"
 #include "watchdog/witness.h"
@@ -23,56 +25,70 @@ namespace {
 using weir::parent::Options;
 
 int show_config(const weir::config::Config& config) {
-  for (const auto& parameter : weir::config::parameters()) {
-    const auto source = config.sources.find(std::string(parameter.name));
-    std::printf("%s = '%s'  # %s\n", std::string(parameter.name).c_str(),
-                weir::config::show_parameter(config, parameter).c_str(),
-                source == config.sources.end() ? "default" : source->second.c_str());
-  }
+  std::fputs(weir::config::config_listing(config).c_str(), stdout);
   return 0;
 }
 
 void print_errors(const weir::config::LoadOutcome& outcome) {
-  for (const auto& error : outcome.errors) {
-    const std::string where =
-        error.line > 0 ? fmt::format("{}:{}", error.file, error.line) : error.file;
-    std::fprintf(stderr, "%s: %s\n", where.c_str(), error.message.c_str());
-  }
+  for (const auto& error : outcome.errors)
+    std::fprintf(stderr, "%s\n", weir::parent::conf_error_text(error).c_str());
+}
+
+weir::Result<weir::parent::Accepted> load_security(const weir::config::LoadOutcome& outcome,
+                                                   weir::security::Inputs& inputs,
+                                                   const Options& options) {
+  const auto key = weir::parent::read_password_key(options.key_file);
+  if (!key) return weir::fail(key.error());
+  WEIR_TRY(weir::parent::await_passphrase(*outcome.config, inputs));
+  return weir::parent::accept_config(outcome.config, inputs, *key, nullptr);
 }
 
 bool is_witness(const weir::config::Config& config) {
   return config.use_watchdog && config.wd_role == "witness";
 }
 
-int check_config(weir::config::LoadOutcome outcome) {
+int check_config(weir::config::LoadOutcome outcome, weir::security::Inputs& inputs,
+                 const Options& options) {
   for (const std::string& notice : outcome.notices)
     std::fprintf(stderr, "%s: notice: %s\n", outcome.config->file.c_str(), notice.c_str());
-  if (const auto error = weir::config::nothing_to_serve(*outcome.config);
-      error && !is_witness(*outcome.config)) {
+  for (const auto& warning : outcome.warnings)
+    std::fprintf(stderr, "warning: %s\n", weir::parent::conf_error_text(warning).c_str());
+  if (is_witness(*outcome.config)) return 0;
+  if (const auto error = weir::config::nothing_to_serve(*outcome.config)) {
     outcome.errors.push_back(*error);
     print_errors(outcome);
     return 1;
   }
+  const auto accepted = load_security(outcome, inputs, options);
+  if (!accepted) {
+    std::fprintf(stderr, "%s\n", accepted.error().one_line().c_str());
+    return 1;
+  }
+  for (const std::string& warning : accepted->security->warnings)
+    std::fprintf(stderr, "warning: %s\n", warning.c_str());
   return 0;
 }
 
-int run(std::shared_ptr<const weir::config::Config> config,
-        const weir::config::LoadOutcome& outcome, const Options& options) {
-  const auto key = weir::parent::read_password_key(options.key_file);
-  if (!key) {
-    std::fprintf(stderr, "pgweir: %s\n", key.error().one_line().c_str());
+int run(const weir::config::LoadOutcome& outcome, weir::security::Inputs& inputs,
+        const Options& options) {
+  auto accepted = load_security(outcome, inputs, options);
+  if (!accepted) {
+    std::fprintf(stderr, "pgweir: %s\n", accepted.error().one_line().c_str());
     return 1;
   }
   const int ready_pipe = options.foreground ? -1 : weir::parent::daemonize();
-  weir::parent::Server server(std::move(config), ready_pipe, *key, options.discard_status);
-  if (const weir::Status prepared = server.prepare(); !prepared) {
+  auto settings = accepted->security;
+  weir::parent::Server server(*std::move(accepted), ready_pipe, options.discard_status);
+  if (const weir::Status prepared = server.prepare(inputs); !prepared) {
     std::fprintf(stderr, "pgweir: %s\n", prepared.error().one_line().c_str());
     return 1;
   }
+  weir::parent::log_load_messages(outcome, *settings);
+  settings.reset(); // old keys and passwords must not outlive a reload
+  inputs = {};
   // From here on nobody may be left to read what a detached process writes: its log goes to syslog,
   // or use -n.
   if (!options.foreground) weir::parent::release_standard_error();
-  for (const std::string& notice : outcome.notices) weir::log::info("{}", notice);
   return server.run();
 }
 
@@ -119,20 +135,22 @@ int main(int argc, char** argv, char** envp) {
   // Whoever is detached leaves the folder that a relative name is meant in.
   std::error_code ignored;
   const auto whole = std::filesystem::absolute(options.config_file, ignored);
-  const auto outcome =
-      weir::config::load({ignored ? options.config_file : whole.string(),
-                          weir::config::pgweir_environment(), weir::parent::overrides_of(options)});
+  weir::security::Inputs inputs;
+  const auto outcome = weir::config::load_with({ignored ? options.config_file : whole.string(),
+                                                weir::config::pgweir_environment(),
+                                                weir::parent::overrides_of(options)},
+                                               inputs.reader());
   if (outcome.config == nullptr) {
     print_errors(outcome);
     return 1;
   }
   switch (options.action) {
-  case Options::Action::CheckConfig: return check_config(outcome);
+  case Options::Action::CheckConfig: return check_config(outcome, inputs, options);
   case Options::Action::ShowConfig: return show_config(*outcome.config);
   case Options::Action::Stop:
   case Options::Action::Reload: return weir::parent::control(*outcome.config, options);
   default:
     return is_witness(*outcome.config) ? run_witness(*outcome.config, options)
-                                       : run(outcome.config, outcome, options);
+                                       : run(outcome, inputs, options);
   }
 }

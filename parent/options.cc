@@ -32,7 +32,7 @@ void declare(CLI::App& app, Options& options, Words& words) {
   app.add_option("-f,--config-file", options.config_file, "configuration file")
       ->type_name("FILE")
       ->capture_default_str();
-  app.add_option("-a,--hba-file", options.hba_file, "pool_hba.conf (comes later)")
+  app.add_option("-a,--hba-file", options.hba_file, "client authentication rules (pool_hba.conf)")
       ->type_name("FILE");
   app.add_option("-F,--pcp-file", options.pcp_file, "users of PCP")->type_name("FILE");
   app.add_option("-k,--key-file", options.key_file,
@@ -158,6 +158,8 @@ std::map<std::string, std::string> overrides_of(const Options& options) {
     overrides.emplace("pool_passwd", options.key_file);
   if (!options.pcp_file.empty())
     overrides.emplace("pcp_conf_file", std::filesystem::absolute(options.pcp_file).string());
+  if (!options.hba_file.empty())
+    overrides.emplace("auth_hba_file", std::filesystem::absolute(options.hba_file).string());
   if (options.debug) overrides.emplace("log_min_messages", "debug1");
   return overrides;
 }

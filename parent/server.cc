@@ -11,8 +11,6 @@
 #include "common/base/log.h"
 #include "common/base/random.h"
 #include "common/base/sqlstate.h"
-#include "common/config/diff.h"
-#include "common/config/loader.h"
 #include "common/config/log_settings.h"
 #include "parent/node_decision.h"
 #include "parent/pid_file.h"
@@ -29,10 +27,10 @@ constexpr int kMaxBackends = 4096; // of a child
 
 } // namespace
 
-Server::Server(std::shared_ptr<const config::Config> config, int ready_pipe,
-               std::string password_key, bool discard_status)
-    : config_(std::move(config)), ready_pipe_(ready_pipe), discard_status_(discard_status) {
-  context_.password_key = std::move(password_key);
+Server::Server(Accepted accepted, int ready_pipe, bool discard_status)
+    : ready_pipe_(ready_pipe), discard_status_(discard_status) {
+  adopt(std::move(accepted));
+  context_.password_key = context_.security->password_key;
   context_.salt_seed = std::to_string(secure_random_u64()) + std::to_string(secure_random_u64());
 }
 
@@ -40,8 +38,7 @@ std::string Server::pid_file() const {
   return config_->resolve_path(config_->pid_file_name);
 }
 
-Status Server::prepare() {
-  log::configure(config::log_settings(*config_));
+Status Server::prepare(const security::Inputs& inputs) {
   bool any = false;
   for (const config::BackendConfig& backend : config_->backends) any = any || backend.port != 0;
   if (!any)
@@ -66,7 +63,9 @@ Status Server::prepare() {
   // a child that drains has its successor beside it
   plan.children = 2 * static_cast<int>(config_->num_init_children);
   plan.sessions_per_child = static_cast<int>(std::min<std::int64_t>(
-      config_->max_client_conn > 0 ? config_->max_client_conn + 64 : kMaxSessions, kMaxSessions));
+      config_->max_client_conn > 0 ? config_->max_client_conn + config_->max_pending_logins + 64
+                                   : kMaxSessions,
+      kMaxSessions));
   plan.backends_per_child = kMaxBackends;
   const ledger::LedgerPlan leases{plan.children, kMaxBackends};
   plan.ledger_bytes = ledger::Ledger::bytes(leases);
@@ -89,7 +88,11 @@ Status Server::prepare() {
     }
     parcels_.push_back({UniqueFd(pair[0]), UniqueFd(pair[1])});
   }
-  context_.config = config_;
+  auto reloads = security::ReloadChannel::create();
+  if (!reloads) return fail(reloads.error());
+  reloads_ = std::move(*reloads);
+  WEIR_TRY(reloads_->publish(inputs));
+  context_.reloads = reloads_.get();
   context_.mapping = mapping_.get();
   context_.ledger = ledger_.get();
   context_.sockets = &sockets_.sockets();
@@ -115,29 +118,26 @@ Status Server::prepare() {
                           [this] { return switchover_->active() || consent_->switches(); }});
   recovery_ = std::make_unique<Recovery>(
       loop_, *mapping_, *nodes_,
-      [this](int node) {
-        return node_address(*config_, nodes_->view(), node, context_.password_key).login;
-      },
+      [this](int node) { return node_address(*config_, nodes_->view(), node, credentials_).login; },
       [this] { draining_.arm(Milliseconds::zero()); });
   node_commands_ = std::make_unique<NodeCommands>(loop_);
   switchover_ = std::make_unique<Switchover>(
       loop_, *mapping_, *nodes_,
-      Switchover::Owner{
-          [this](int node) {
-            return node_address(*config_, nodes_->view(), node, context_.password_key).login;
-          },
-          [this] { publish_nodes(); },
-          [this](int node) {
-            mapping_->looks().add(node);
-            wakes_[process::RoleContext::kHealthWake].notify();
-          },
-          [this](int primary) { switched_over(primary); }});
+      Switchover::Owner{[this](int node) {
+                          return node_address(*config_, nodes_->view(), node, credentials_).login;
+                        },
+                        [this] { publish_nodes(); },
+                        [this](int node) {
+                          mapping_->looks().add(node);
+                          wakes_[process::RoleContext::kHealthWake].notify();
+                        },
+                        [this](int primary) { switched_over(primary); }});
   status_file_ =
       std::make_unique<StatusFile>(config_->resolve_path(config_->work_dir) + "/pgpool_status");
   connection_reporter_ = std::make_unique<ConnectionReporter>(*mapping_);
   failover_ = std::make_unique<Failover>(
       loop_, *mapping_, wakes_[process::RoleContext::kHealthWake], *nodes_,
-      [this] { publish_nodes(); }, context_.password_key);
+      [this] { publish_nodes(); }, credentials_);
   failover_->set_hooks(failover_hooks());
   supervisor_ = std::make_unique<Supervisor>(loop_, context_);
   if (consent_->used())
@@ -148,6 +148,8 @@ Status Server::prepare() {
 
 int Server::run() {
   log::set_process_name("main");
+  reloader_ = std::make_unique<Reloader>(
+      loop_, context_, [this](Accepted accepted) { reloaded(std::move(accepted)); });
   watch_signals();
   nodes_->update(*config_);
   remember_detached();
@@ -159,6 +161,7 @@ int Server::run() {
   loop_.run();
   sockets_.unlink_files();
   pcp_sockets_.unlink_files(); // until now, so that a smart stop can be made a fast one
+  ::unlink(reload_file_path(*config_).c_str());
   if (ready_) ::unlink(pid_file().c_str());
   log::info("pgweir has stopped");
   return exit_code_;
@@ -170,7 +173,7 @@ void Server::watch_signals() {
   on_term_.watch(loop_, SIGTERM, [this] { stop(StopMode::Smart); });
   on_int_.watch(loop_, SIGINT, [this] { stop(StopMode::Fast); });
   on_quit_.watch(loop_, SIGQUIT, [this] { stop(StopMode::Immediate); });
-  on_hup_.watch(loop_, SIGHUP, [this] { reload(); });
+  on_hup_.watch(loop_, SIGHUP, [this] { reloader_->request(); });
   on_usr1_.watch(loop_, SIGUSR1, [this] { supervisor_->signal_all(SIGUSR1); });
   on_usr2_.watch(loop_, SIGUSR2,
                  [] { log::warning("SIGUSR2: an upgrade without a stop comes later"); });
@@ -387,42 +390,19 @@ void Server::stop(StopMode mode) {
   supervisor_->stop(mode);
 }
 
-void Server::reload() {
-  const config::LoadOutcome outcome = config::reload(*config_);
-  if (outcome.config == nullptr) {
-    for (const config::ConfError& error : outcome.errors)
-      log::error("{}:{}: {}", error.file, error.line, error.message);
-    log::error("reload: the configuration has errors, nothing is changed");
-    return;
-  }
-  if (const auto error = config::nothing_to_serve(*outcome.config)) {
-    log::error("{}: {}", error->file, error->message);
-    log::error("reload: nothing is changed");
-    return;
-  }
-  if (context_.pgweir_id >= 0 && !watchdog::is_listed(context_.pgweir_id, *outcome.config)) {
-    log::error(
-        "reload: nothing is changed: this pgweir is number {}, and the list has none of that number any more; stop it before you take it off",
-        context_.pgweir_id);
-    return;
-  }
-  for (const config::Change& change : config::diff(*config_, *outcome.config)) {
-    if (change.needs_restart) {
-      log::warning("reload: {} stays \"{}\": a change to \"{}\" needs a restart", change.name,
-                   change.before, change.after);
-    } else {
-      log::info("reload: {} is \"{}\" now, was \"{}\"", change.name, change.after, change.before);
-    }
-  }
-  for (const std::string& notice : outcome.notices) log::info("{}", notice);
-  config_ = std::make_shared<const config::Config>(
-      config::keep_startup_parameters(*config_, *outcome.config));
-  context_.config = config_;
+void Server::adopt(Accepted accepted) {
+  context_.config = config_ = std::move(accepted.config);
+  context_.security = std::move(accepted.security);
+  credentials_ = {context_.security, std::move(accepted.libpq_tls)};
+  security::export_libpq_environment(*context_.security);
   log::configure(config::log_settings(*config_));
+}
+
+void Server::reloaded(Accepted accepted) {
+  adopt(std::move(accepted));
   context_.config_generation = mapping_->status().config_generation.fetch_add(1) + 1;
   supervisor_->signal_all(SIGHUP);
   if (nodes_->update(*config_)) nodes_changed();
-  log::info("reload: done");
 }
 
 } // namespace weir::parent

@@ -10,6 +10,7 @@
 #include "common/config/config.h"
 #include "common/ledger/ledger.h"
 #include "common/process/role_context.h"
+#include "common/security/reload_channel.h"
 #include "common/shmem/mapping.h"
 #include "parent/connection_report.h"
 #include "parent/consent.h"
@@ -20,6 +21,7 @@
 #include "parent/node_requests.h"
 #include "parent/node_table_writer.h"
 #include "parent/recovery.h"
+#include "parent/reloader.h"
 #include "parent/status_file.h"
 #include "parent/supervisor.h"
 #include "parent/switchover.h"
@@ -28,12 +30,10 @@ namespace weir::parent {
 
 class Server {
 public:
-  // PASSWORD_KEY decrypts AES secrets; empty: there is none.
   // DISCARD_STATUS: what was detached before the last stop is not.
-  Server(std::shared_ptr<const config::Config> config, int ready_pipe, std::string password_key,
-         bool discard_status);
-  // Everything that can go wrong at a start.
-  Status prepare();
+  Server(Accepted accepted, int ready_pipe, bool discard_status);
+  // Everything that can go wrong at a start. INPUTS: what the configuration was loaded from.
+  Status prepare(const security::Inputs& inputs);
   // Until it is stopped; the exit code.
   int run();
 
@@ -42,7 +42,8 @@ private:
   void on_wake();
   void tick();
   void stop(StopMode mode);
-  void reload();
+  void adopt(Accepted accepted);
+  void reloaded(Accepted accepted);
   void nodes_changed();
   void publish_nodes();
   FailoverHooks failover_hooks();
@@ -56,6 +57,7 @@ private:
   std::string pid_file() const;
 
   std::shared_ptr<const config::Config> config_;
+  ServiceCredentials credentials_;
   int ready_pipe_;
   EventLoop loop_;
   std::unique_ptr<shmem::Mapping> mapping_;
@@ -79,6 +81,8 @@ private:
   std::array<Monotonic, shmem::kMaxNodes> failed_back_{}; // when that was last done, by node
   bool discard_status_;
   std::unique_ptr<Supervisor> supervisor_;
+  std::unique_ptr<security::ReloadChannel> reloads_;
+  std::unique_ptr<Reloader> reloader_;
   SignalEvent on_chld_, on_term_, on_int_, on_quit_, on_hup_, on_usr1_, on_usr2_;
   FdEvent on_wake_;
   Timer tick_;

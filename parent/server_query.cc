@@ -65,23 +65,8 @@ void ServerQuery::ask(std::string sql, Milliseconds limit, Done done) {
 }
 
 void ServerQuery::connect() {
-  const bool local = login_.address.empty() || login_.address.front() == '/';
-  const std::string port = std::to_string(login_.port);
-  // No TLS: the parent forks, and a session of that kind must not be in two processes.
-  const char* keys[] = {
-      local ? "host" : "hostaddr", "port",    "user",       "password",        "dbname",
-      "application_name",          "sslmode", "gssencmode", "client_encoding", nullptr};
-  const char* values[] = {login_.address.c_str(),
-                          port.c_str(),
-                          login_.user.c_str(),
-                          login_.password.empty() ? nullptr : login_.password.c_str(),
-                          login_.database.c_str(),
-                          "pgweir service",
-                          "disable",
-                          "disable",
-                          "UTF8",
-                          nullptr};
-  connection_.reset(PQconnectStartParams(keys, values, 0));
+  // A forked process inherits the TLS session, but neither uses nor closes it.
+  connection_.reset(PQconnectStart(security::service_conninfo(login_).c_str()));
   if (connection_ == nullptr || PQstatus(connection_.get()) == CONNECTION_BAD)
     return failed("it cannot be reached");
   PQsetNoticeProcessor(
@@ -91,9 +76,10 @@ void ServerQuery::connect() {
 }
 
 void ServerQuery::connecting() {
-  const PostgresPollingStatusType state = PQconnectPoll(connection_.get());
+  // First, because libpq replaces the socket when it retries with or without TLS.
   read_.release();
   write_.release();
+  const PostgresPollingStatusType state = PQconnectPoll(connection_.get());
   const int fd = PQsocket(connection_.get());
   switch (state) {
   case PGRES_POLLING_READING: return read_.watch_read(loop_, fd, [this] { connecting(); });

@@ -12,17 +12,12 @@
 
 #include "common/base/event.h"
 #include "common/base/result.h"
+#include "common/security/libpq_tls.h"
 
 namespace weir::parent {
 
 // Where and as whom.
-struct ServerLogin {
-  std::string address; // numeric, or the directory of the Unix socket
-  int port = 0;
-  std::string user;
-  std::string password; // clear text; empty: none is sent
-  std::string database;
-};
+using ServerLogin = security::ServiceLogin;
 
 using SqlRow = std::vector<std::optional<std::string>>; // nothing: NULL
 using SqlRows = std::vector<SqlRow>;

@@ -9,9 +9,10 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
-#include "common/config/diff.h"
-#include "common/config/loader.h"
 #include "common/config/log_settings.h"
+#include "common/security/reload.h"
+#include "common/security/reload_channel.h"
+#include "common/security/settings.h"
 #include "common/shmem/mapping.h"
 #include "pcp/answers.h"
 #include "pcp/health_checks.h"
@@ -55,11 +56,14 @@ int stop_signal(char mode) {
 
 } // namespace
 
+CommandRunner::CommandRunner(process::RoleContext& context)
+    : context_(context), config_(context.config), users_(context.security->pcp_users) {}
+
 void CommandRunner::reload() {
-  const config::LoadOutcome outcome = config::reload(*config_);
-  if (outcome.config == nullptr || config::nothing_to_serve(*outcome.config)) return;
-  config_ = std::make_shared<const config::Config>(
-      config::keep_startup_parameters(*config_, *outcome.config));
+  const auto reloaded = security::reload(*context_.reloads, *config_, *context_.security);
+  if (!reloaded) return log::error("reload failed: {}", reloaded.error().one_line());
+  config_ = reloaded->config;
+  users_ = UserFile(reloaded->security->pcp_users);
   log::configure(config::log_settings(*config_));
 }
 
@@ -116,9 +120,8 @@ Status CommandRunner::answer(const Request& request, Outcome& outcome) {
     add_done(out, request.command);
     return {};
   case Command::ReloadConfig:
-    if (const Status sound = check_configuration(); !sound) return sound;
+    outcome.awaits = context_.reloads->next_attempt();
     outcome.signal = SIGHUP;
-    add_done(out, request.command);
     return {};
   case Command::SetParameter: add_done(out, request.command); return {};
   case Command::RotateLog:
@@ -156,19 +159,17 @@ Status CommandRunner::node_info(const Request& request, std::string& out) {
                        answer_form(config_->pcp_compat_version));
 }
 
-// The parent will read it again; the operator is told now what is wrong with it.
-Status CommandRunner::check_configuration() const {
-  const config::LoadOutcome outcome = config::reload(*config_);
-  std::optional<config::ConfError> error;
-  if (outcome.config == nullptr) {
-    error = outcome.errors.empty() ? config::ConfError{} : outcome.errors.front();
+std::optional<std::string> CommandRunner::answer_of_reload(std::uint64_t attempt) {
+  const std::optional<Status> outcome = context_.reloads->outcome_of(attempt);
+  if (!outcome) return std::nullopt;
+  std::string out;
+  if (outcome->has_value()) {
+    add_done(out, Command::ReloadConfig);
   } else {
-    error = config::nothing_to_serve(*outcome.config);
+    add_error(out, make_error(sqlstate::kInternalError, "process reload config request failed",
+                              outcome->error().message + "; nothing is changed"));
   }
-  if (!error) return {};
-  return command_refused(
-      "process reload config request failed",
-      fmt::format("{}:{}: {}; nothing is changed", error->file, error->line, error->message));
+  return out;
 }
 
 Status CommandRunner::ask_parent(const Request& request, const std::string& user,
@@ -186,9 +187,10 @@ Status CommandRunner::ask_parent(const Request& request, const std::string& user
   return {};
 }
 
-std::optional<std::string> CommandRunner::answer_of(const Request& request,
-                                                    shmem::NodeRequestDesk::Ticket ticket) {
-  const auto outcome = context_.mapping->node_requests().outcome(ticket);
+std::optional<std::string> CommandRunner::answer_of(const Request& request, Ticket ticket) {
+  if (const auto* attempt = std::get_if<std::uint64_t>(&ticket)) return answer_of_reload(*attempt);
+  const auto outcome =
+      context_.mapping->node_requests().outcome(std::get<shmem::NodeRequestDesk::Ticket>(ticket));
   if (!outcome) return std::nullopt;
   std::string out;
   if (outcome->accepted) {

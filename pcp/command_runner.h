@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <variant>
 
 #include "common/base/result.h"
 #include "common/config/config.h"
@@ -12,41 +13,44 @@
 #include "common/shmem/node_request.h"
 #include "common/shmem/node_view.h"
 #include "pcp/pcp_protocol.h"
+#include "pcp/user_file.h"
 
 namespace weir::pcp {
 
 class CommandRunner {
 public:
-  explicit CommandRunner(process::RoleContext& context)
-      : context_(context), config_(context.config) {}
+  explicit CommandRunner(process::RoleContext& context);
 
   const config::Config& config() const { return *config_; }
-  // Takes the configuration anew, if it is without errors.
+  const std::string& users() { return users_.read(config_->resolve_path(config_->pcp_conf_file)); }
+  // Adopts the configuration that the parent has accepted.
   void reload();
 
+  // Of a node request, or the number of a reload attempt.
+  using Ticket = std::variant<std::uint64_t, shmem::NodeRequestDesk::Ticket>;
   struct Outcome {
     std::string answer; // packets
     // the parent's answer instead: ask answer_of()
-    std::optional<shmem::NodeRequestDesk::Ticket> awaits;
+    std::optional<Ticket> awaits;
     int signal = 0; // for the parent, when the answer is on its way
   };
   // USER: who asks, for the log. A request that is about logging in is not for here.
   Outcome run(const Request& request, const std::string& user);
   // What the parent has decided about REQUEST, as packets; nothing: it has not yet.
-  std::optional<std::string> answer_of(const Request& request,
-                                       shmem::NodeRequestDesk::Ticket ticket);
+  std::optional<std::string> answer_of(const Request& request, Ticket ticket);
   void signal_parent(int signal) const;
 
 private:
   Status answer(const Request& request, Outcome& outcome);
   Status ask_parent(const Request& request, const std::string& user, Outcome& outcome);
   Status node_info(const Request& request, std::string& out);
-  Status check_configuration() const;
+  std::optional<std::string> answer_of_reload(std::uint64_t attempt);
   const shmem::NodeView& nodes();
   bool streaming() const { return config_->backend_clustering_mode == "streaming_replication"; }
 
   process::RoleContext& context_;
   std::shared_ptr<const config::Config> config_;
+  UserFile users_;
   shmem::NodeView nodes_;
 };
 

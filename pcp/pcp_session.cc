@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <cstring>
-#include <fstream>
 #include <iterator>
 #include <span>
 #include <utility>
@@ -21,7 +20,6 @@ namespace {
 constexpr std::chrono::seconds kRefusalDelay{1};   // for those who try passwords
 constexpr std::chrono::seconds kDrainPatience{60}; // with who does not read its answer
 constexpr std::uint32_t kSaltLength = 4;
-constexpr std::size_t kLongestUsersFile = 1U << 20U;
 
 // Without zeros: old clients may take it for a text.
 std::string new_salt() {
@@ -31,15 +29,6 @@ std::string new_salt() {
     if (byte != '\0') salt += byte;
   }
   return salt;
-}
-
-std::optional<std::string> text_of_file(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  if (!file) return std::nullopt;
-  std::string text(kLongestUsersFile, '\0');
-  file.read(text.data(), static_cast<std::streamsize>(text.size()));
-  text.resize(static_cast<std::size_t>(file.gcount()));
-  return text;
 }
 
 } // namespace
@@ -149,13 +138,7 @@ void PcpSession::handle_login(const Request& request) {
 
 bool PcpSession::knows_password(const Request& login) const {
   if (salt_.empty() || login.first.empty()) return false;
-  const std::string path = commands_.config().resolve_path(commands_.config().pcp_conf_file);
-  const auto text = text_of_file(path);
-  if (!text) {
-    log::warning("PCP: nobody can log in: \"{}\" cannot be read", path);
-    return false;
-  }
-  const auto hash = stored_hash(*text, login.first);
+  const auto hash = stored_hash(commands_.users(), login.first);
   const auto expected = hash ? login_digest(*hash, login.first, salt_) : std::nullopt;
   return expected && same_digest(*expected, login.second);
 }
@@ -166,9 +149,9 @@ void PcpSession::run(const Request& request) {
     request_ = request;
     ticket_ = *outcome.awaits;
     state_ = State::Awaiting;
-    return;
+  } else {
+    send(outcome.answer);
   }
-  send(outcome.answer);
   if (outcome.signal != 0) commands_.signal_parent(outcome.signal);
 }
 

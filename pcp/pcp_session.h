@@ -74,7 +74,7 @@ private:
   std::string salt_; // empty: none was asked for, or it was used
   std::string user_;
   Request request_; // Awaiting: whose outcome
-  shmem::NodeRequestDesk::Ticket ticket_;
+  CommandRunner::Ticket ticket_;
 };
 
 } // namespace weir::pcp

@@ -19,6 +19,8 @@
 
 #include "common/config/loader.h"
 #include "common/process/role_context.h"
+#include "common/security/reload_channel.h"
+#include "common/security/settings.h"
 #include "common/shmem/mapping.h"
 #include "pcp/client/client.h"
 #include "pcp/credentials.h"
@@ -123,6 +125,8 @@ protected:
     ASSERT_EQ(::listen(fd.get(), 128), 0);
     sockets_.push_back({std::move(fd), true});
     context_.config = loaded.config;
+    context_.security = std::make_shared<security::Settings>();
+    context_.reloads = reloads_.get();
     context_.mapping = mapping_.get();
     context_.pcp_sockets = &sockets_;
     context_.wakes = &wakes_;
@@ -199,9 +203,20 @@ private:
     for (const int each : {SIGHUP, SIGINT, SIGTERM, SIGQUIT}) sigaddset(&all, each);
     sigprocmask(SIG_BLOCK, &all, nullptr);
     *ready_ = true;
-    for (int got = 0; sigwait(&all, &got) == 0;) *signal_ = got;
+    for (int got = 0; sigwait(&all, &got) == 0;) {
+      *signal_ = got;
+      if (got == SIGHUP) answer_reload();
+    }
+  }
+  void answer_reload() const {
+    reloads_->begin_attempt();
+    const auto loaded = config::load({folder_ + "/pgweir.conf", {}, {}});
+    reloads_->end_attempt(loaded.config ? Status()
+                                        : fail(make_error("F0000", loaded.errors.at(0).message)));
+    wakes_[process::RoleContext::kPcpWake].notify();
   }
 
+  std::unique_ptr<security::ReloadChannel> reloads_ = security::ReloadChannel::create().value();
   shmem::Shared<std::atomic<int>> signal_;
   shmem::Shared<std::atomic<bool>> ready_;
   std::vector<process::ListenSocket> sockets_;
@@ -250,6 +265,14 @@ TEST_F(PcpServerTest, users_are_read_at_each_login) {
   EXPECT_TRUE(client("secret", "new"));
   std::filesystem::remove(folder_ + "/pcp.conf");
   EXPECT_FALSE(client("secret", "new"));
+}
+
+TEST_F(PcpServerTest, an_unreadable_file_keeps_its_users) {
+  start();
+  EXPECT_TRUE(client());
+  std::filesystem::remove(folder_ + "/pcp.conf");
+  std::filesystem::create_directory(folder_ + "/pcp.conf"); // unreadable even for root
+  EXPECT_TRUE(client());
 }
 
 TEST_F(PcpServerTest, rules_broken) {
@@ -368,10 +391,11 @@ TEST_F(PcpServerTest, signals_for_the_parent) {
         "backend_hostname0 = '127.0.0.1'\nbackend_port0 = 5432\nno_such_thing = 1\n");
   const auto refused = operator_->ask(request(Command::ReloadConfig, 0, 'l'));
   ASSERT_FALSE(refused);
-  EXPECT_NE(refused.error().detail.find("pgweir.conf:3: "), std::string::npos)
+  EXPECT_NE(refused.error().detail.find("no_such_thing"), std::string::npos)
       << refused.error().detail;
+  EXPECT_EQ(signalled(), SIGHUP);
   EXPECT_TRUE(operator_->ask(request(Command::Stop, 0, 'f')));
-  EXPECT_EQ(signalled(), SIGINT) << "and no SIGHUP before it";
+  EXPECT_EQ(signalled(), SIGINT);
 }
 
 } // namespace

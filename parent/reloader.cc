@@ -1,0 +1,121 @@
+#include "parent/reloader.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "common/base/log.h"
+#include "common/base/sqlstate.h"
+#include "common/config/diff.h"
+#include "common/security/load.h"
+#include "common/security/reload_channel.h"
+#include "parent/passphrase.h"
+#include "watchdog/watchdog_main.h"
+
+namespace weir::parent {
+
+Result<Accepted> accept_config(std::shared_ptr<const config::Config> config,
+                               security::Inputs& inputs, const std::string& password_key,
+                               const security::Settings* running) {
+  auto settings = security::load(*config, inputs, password_key, running);
+  if (!settings) return fail(settings.error());
+  auto libpq_tls = security::LibpqTls::create(**settings);
+  if (!libpq_tls) return fail(libpq_tls.error());
+  return Accepted{std::move(config), *std::move(settings), *std::move(libpq_tls)};
+}
+
+std::string conf_error_text(const config::ConfError& error) {
+  return error.line > 0 ? fmt::format("{}:{}: {}", error.file, error.line, error.message)
+                        : fmt::format("{}: {}", error.file, error.message);
+}
+
+void log_load_messages(const config::LoadOutcome& outcome, const security::Settings& settings) {
+  for (const std::string& notice : outcome.notices) log::info("{}", notice);
+  for (const config::ConfError& warning : outcome.warnings)
+    log::warning("{}", conf_error_text(warning));
+  for (const std::string& warning : settings.warnings) log::warning("{}", warning);
+}
+
+Reloader::Reloader(EventLoop& loop, const process::RoleContext& context, Apply apply)
+    : loop_(loop), context_(context), apply_(std::move(apply)), passphrase_command_(loop) {
+  report();
+}
+
+void Reloader::request() {
+  requested_again_ = state_.begun != state_.ended;
+  if (requested_again_) return;
+  state_.begun = context_.reloads->begin_attempt();
+  report();
+  if (const Status read = read_config(); !read) return finish(read);
+  fetch_passphrase(passphrase_command_, *loaded_.config, inputs_,
+                   [this](const Status& fetched) { finish(fetched ? accept() : fetched); });
+}
+
+Status Reloader::read_config() {
+  const auto refuse = [](std::string message) {
+    return fail(make_error(sqlstate::kInvalidParameterValue, std::move(message)));
+  };
+  const config::Config& running = *context_.config;
+  loaded_ = config::load_with({running.file, config::pgweir_environment(), running.overrides},
+                              inputs_.reader());
+  if (loaded_.config == nullptr) {
+    for (const config::ConfError& error : loaded_.errors) log::error("{}", conf_error_text(error));
+    return refuse(conf_error_text(loaded_.errors.at(0)));
+  }
+  if (const auto error = config::nothing_to_serve(*loaded_.config))
+    return refuse(conf_error_text(*error));
+  if (context_.pgweir_id >= 0 && !watchdog::is_listed(context_.pgweir_id, *loaded_.config)) {
+    return refuse(fmt::format("this pgweir is number {}, which the member list no longer has; stop "
+                              "it before you remove it",
+                              context_.pgweir_id));
+  }
+  return {};
+}
+
+Status Reloader::accept() {
+  Result<Accepted> accepted =
+      accept_config(std::make_shared<const config::Config>(
+                        config::keep_startup_parameters(*context_.config, *loaded_.config)),
+                    inputs_, context_.security->password_key, context_.security.get());
+  if (!accepted) return fail(accepted.error());
+  WEIR_TRY(context_.reloads->publish(inputs_));
+  log_changes();
+  log_load_messages(loaded_, *accepted->security);
+  apply_(*std::move(accepted));
+  return {};
+}
+
+void Reloader::log_changes() const {
+  for (const config::Change& change : config::diff(*context_.config, *loaded_.config)) {
+    if (change.needs_restart) {
+      log::warning("reload: {} stays \"{}\": a change to \"{}\" needs a restart", change.name,
+                   change.before, change.after);
+    } else {
+      log::info("reload: {} is \"{}\" now, was \"{}\"", change.name, change.after, change.before);
+    }
+  }
+}
+
+void Reloader::finish(const Status& outcome) {
+  state_.ended = state_.begun;
+  state_.error = outcome ? "" : outcome.error().one_line();
+  if (outcome) {
+    log::info("reload: done");
+  } else {
+    log::error("reload failed, nothing is changed: {}", state_.error);
+  }
+  inputs_ = {};
+  loaded_ = {};
+  report();
+  context_.reloads->end_attempt(outcome);
+  context_.wakes->at(process::RoleContext::kPcpWake).notify();
+  if (requested_again_) loop_.defer([this] { request(); });
+}
+
+void Reloader::report() const {
+  const std::string path = reload_file_path(*context_.config);
+  if (!write_reload_file(path, state_))
+    log::warning("could not write \"{}\": \"pgweir reload\" cannot report its outcome", path);
+}
+
+} // namespace weir::parent

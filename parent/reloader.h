@@ -1,0 +1,61 @@
+// The parent's side of a reload. It loads the configuration and every security file, and applies
+// all of them or none. The loop keeps running while ssl_passphrase_command does.
+#pragma once
+
+#include <functional>
+#include <memory>
+
+#include "common/base/event_loop.h"
+#include "common/command/command.h"
+#include "common/config/loader.h"
+#include "common/process/role_context.h"
+#include "common/security/inputs.h"
+#include "common/security/libpq_tls.h"
+#include "parent/reload_file.h"
+
+namespace weir::parent {
+
+// A configuration that has passed every check.
+struct Accepted {
+  std::shared_ptr<const config::Config> config;
+  std::shared_ptr<const security::Settings> security;
+  std::shared_ptr<const security::LibpqTls> libpq_tls;
+};
+
+// security::load(), and what the parent's own connections need.
+Result<Accepted> accept_config(std::shared_ptr<const config::Config> config,
+                               security::Inputs& inputs, const std::string& password_key,
+                               const security::Settings* running);
+
+// "file:line: message".
+std::string conf_error_text(const config::ConfError& error);
+void log_load_messages(const config::LoadOutcome& outcome, const security::Settings& settings);
+
+class Reloader {
+public:
+  // CONTEXT holds the running settings. APPLY replaces them and signals the other processes.
+  using Apply = std::function<void(Accepted)>;
+  Reloader(EventLoop& loop, const process::RoleContext& context, Apply apply);
+
+  // A request during an attempt starts another one afterwards.
+  void request();
+
+private:
+  Status read_config();
+  Status accept();
+  void log_changes() const;
+  void finish(const Status& outcome);
+  void report() const;
+
+  EventLoop& loop_;
+  const process::RoleContext& context_;
+  Apply apply_;
+  ReloadState state_;
+  bool requested_again_ = false;
+  // Of the current attempt.
+  security::Inputs inputs_;
+  config::LoadOutcome loaded_;
+  command::Command passphrase_command_;
+};
+
+} // namespace weir::parent
