@@ -8,9 +8,9 @@
 #include "common/base/host_resolver.h"
 #include "common/base/log.h"
 #include "common/config/config.h"
-#include "common/config/diff.h"
-#include "common/config/loader.h"
 #include "common/config/log_settings.h"
+#include "common/security/reload.h"
+#include "common/security/settings.h"
 #include "common/shmem/mapping.h"
 #include "health/node_watch.h"
 #include "health/orphans.h"
@@ -32,6 +32,10 @@ public:
 
   int run() {
     log::configure(config::log_settings(*config_));
+    if (const Status adopted = adopt(context_.security); !adopted) {
+      log::error("{}", adopted.error().one_line());
+      return 1;
+    }
     on_term_.watch(loop_, SIGTERM, [this] { loop_.stop(); });
     on_int_.watch(loop_, SIGINT, [this] { loop_.stop(); });
     on_hup_.watch(loop_, SIGHUP, [this] { reload(); });
@@ -57,11 +61,23 @@ private:
     Others others;
   };
 
+  // A new tls_ makes the probes reconnect, so it is replaced only if it differs.
+  Status adopt(const std::shared_ptr<const security::Settings>& settings) {
+    if (security_ == nullptr || security::server_tls_differs(*security_, *settings)) {
+      auto tls = security::LibpqTls::create(*settings);
+      if (!tls) return fail(tls.error());
+      tls_ = *std::move(tls);
+      security::export_libpq_environment(*settings);
+    }
+    security_ = settings;
+    return {};
+  }
+
   void reload() {
-    const config::LoadOutcome outcome = config::reload(*config_);
-    if (outcome.config == nullptr) return;
-    config_ = std::make_shared<const config::Config>(
-        config::keep_startup_parameters(*config_, *outcome.config));
+    const auto reloaded = security::reload(*context_.reloads, *config_, *security_);
+    const Status adopted = reloaded ? adopt(reloaded->security) : fail(reloaded.error());
+    if (!adopted) return log::error("reload failed: {}", adopted.error().one_line());
+    config_ = reloaded->config;
     log::configure(config::log_settings(*config_));
     tick();
     for (Watched& node : nodes_) {
@@ -146,6 +162,7 @@ private:
     ProbeTarget& kept = targets.kept;
     kept.host = backend.hostname;
     kept.address = backend.hostname.empty() ? "/tmp" : resolver_.address(backend.hostname);
+    kept.tls = tls_;
     kept.port = static_cast<int>(backend.port);
     if (backend.connect_timeout > 0) kept.connect_timeout = Milliseconds(backend.connect_timeout);
     if (backend.health_check_timeout > 0)
@@ -192,7 +209,7 @@ private:
   }
 
   std::string password(const std::string& user, const std::string& own) const {
-    auto secret = auth::service_password(*config_, user, own, context_.password_key);
+    auto secret = auth::service_password(security_->passwords, user, own, security_->password_key);
     if (secret) return *std::move(secret);
     if (!std::exchange(warned_secret_, true))
       log::warning("the password of the checks cannot be used: {}", secret.error().one_line());
@@ -216,6 +233,8 @@ private:
   process::RoleContext& context_;
   EventLoop loop_;
   std::shared_ptr<const config::Config> config_;
+  std::shared_ptr<const security::Settings> security_;
+  std::shared_ptr<const security::LibpqTls> tls_;
   HostResolver resolver_;
   Replication replication_;
   Orphans orphans_;

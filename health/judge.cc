@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <cstring>
 #include <string_view>
 
 namespace weir::health {
@@ -137,6 +139,21 @@ shmem::Answer answer_of_sqlstate(const char* sqlstate) {
   if (state.starts_with("28") || state.starts_with("3D") || state.starts_with("42"))
     return shmem::Answer::BadCredentials;
   return shmem::Answer::Starting;
+}
+
+std::string_view libpq_cause(std::string_view message) {
+  constexpr std::string_view kPrefixEnd = " failed: ";
+  const std::size_t at = message.find(kPrefixEnd);
+  return at == std::string_view::npos ? message : message.substr(at + kPrefixEnd.size());
+}
+
+bool is_tls_failure(std::string_view message, bool begun) {
+  const auto has = [cause = libpq_cause(message)](std::string_view words) {
+    return cause.find(words) != std::string_view::npos;
+  };
+  if (has(std::strerror(ECONNREFUSED))) return false;
+  return begun || has("SSL error") || has("SSL SYSCALL") || has("does not support SSL") ||
+         has("SSL context") || has("SSL protocol") || has("certificate ") || has("private key");
 }
 
 } // namespace weir::health

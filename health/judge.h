@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "common/shmem/observations.h"
 
@@ -67,5 +68,11 @@ const char* answer_text(shmem::Answer answer);
 
 // SQLSTATE of a refused login -> the kind of answer.
 shmem::Answer answer_of_sqlstate(const char* sqlstate);
+
+// A connection error of libpq without its prefix, which names the server.
+std::string_view libpq_cause(std::string_view message);
+// Whether that error comes from TLS with a live server. BEGUN: the server had agreed to TLS. Then a
+// reset counts too, because it can overtake the alert that rejects a client certificate.
+bool is_tls_failure(std::string_view message, bool begun);
 
 } // namespace weir::health

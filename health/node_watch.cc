@@ -1,4 +1,5 @@
 #include "health/node_watch.h"
+#include "common/base/log.h"
 
 #include <fmt/format.h>
 
@@ -156,6 +157,9 @@ void NodeWatch::fresh_answered(const ProbeAnswer& answer) {
 
 void NodeWatch::learn(Kept kept, const ProbeAnswer* fresh, std::optional<Monotonic> asked) {
   if (fresh != nullptr) {
+    if (fresh->tls_failed && !last_text_.starts_with("TLS failed"))
+      log::warning("node {}: health check: {}; the server is running, so this causes no failover",
+                   node_, fresh->text);
     last_fresh_ = fresh->answer;
     last_text_ = fresh->text;
     fresh_at_ = loop_.now();

@@ -130,7 +130,8 @@ void Probe::close() {
 void Probe::ask(const ProbeTarget& target) {
   if (state_ == State::Connecting || state_ == State::Asking || state_ == State::Bare) return;
   const bool same = target.address == target_.address && target.port == target_.port &&
-                    target.user == target_.user && target.database == target_.database;
+                    target.user == target_.user && target.database == target_.database &&
+                    target.tls == target_.tls;
   target_ = target;
   if (state_ == State::Idle && same) {
     reused_ = true;
@@ -142,27 +143,12 @@ void Probe::ask(const ProbeTarget& target) {
 
 void Probe::connect() {
   reused_ = false;
-  reached_ = false;
+  reached_ = tls_begun_ = false;
   begun_ = asked_ = monotonic_now();
   if (target_.user.empty()) return connect_bare();
-  const bool local = target_.address.empty() || target_.address.front() == '/';
-  const std::string port = std::to_string(target_.port);
-  const char* keys[] = {
-      local ? "host" : "hostaddr", "port",    "user",       "password",        "dbname",
-      "application_name",          "sslmode", "gssencmode", "client_encoding", nullptr};
-  const char* values[] = {target_.address.c_str(),
-                          port.c_str(),
-                          target_.user.c_str(),
-                          target_.password.empty() ? nullptr : target_.password.c_str(),
-                          target_.database.c_str(),
-                          "pgweir service",
-                          "disable",
-                          "disable",
-                          "UTF8",
-                          nullptr};
   state_ = State::Connecting;
   deadline_.arm(target_.connect_timeout);
-  connection_.reset(PQconnectStartParams(keys, values, 0));
+  connection_.reset(PQconnectStart(security::service_conninfo(target_).c_str()));
   if (connection_ == nullptr || PQstatus(connection_.get()) == CONNECTION_BAD)
     return connect_failed();
   PQsetErrorVerbosity(connection_.get(), PQERRORS_SQLSTATE);
@@ -183,6 +169,7 @@ void Probe::watch(bool write) {
 }
 
 void Probe::poll() {
+  tls_begun_ = tls_begun_ || PQsslInUse(connection_.get()) != 0;
   switch (PQconnectPoll(connection_.get())) {
   // it waits for the server's first word
   case PGRES_POLLING_READING: reached_ = true; return watch(false);
@@ -216,13 +203,20 @@ void Probe::connect_failed() {
     answer.answer = shmem::Answer::BadCredentials;
   } else if (!sqlstate.empty()) {
     answer.answer = answer_of_sqlstate(sqlstate.c_str());
-    if (answer.answer == shmem::Answer::BadCredentials)
-      answer.text = "the server answers with SQLSTATE " + sqlstate;
+    const bool refused = answer.answer == shmem::Answer::BadCredentials;
+    // With sslmode=prefer this may be the answer to a second attempt, without TLS.
+    answer.tls_failed = refused && is_tls_failure(answer.text, false);
+    if (refused && !answer.tls_failed) answer.text = "the server answers with SQLSTATE " + sqlstate;
+  } else if (target_.tls != nullptr && reached_ && !is_unreachable(answer.text) &&
+             is_tls_failure(answer.text, tls_begun_)) {
+    answer.answer = shmem::Answer::BadCredentials; // the server is alive: no failover
+    answer.tls_failed = true;
   } else {
     answer.answer = is_unreachable(answer.text) ? shmem::Answer::Silent
                     : reached_                  ? shmem::Answer::Garbled
                                                 : shmem::Answer::Refused;
   }
+  if (answer.tls_failed) answer.text = "TLS failed: " + std::string(libpq_cause(answer.text));
   close();
   finish(std::move(answer));
 }

@@ -13,17 +13,13 @@
 
 #include "common/base/event.h"
 #include "common/base/unique_fd.h"
+#include "common/security/libpq_tls.h"
 #include "common/shmem/observations.h"
 
 namespace weir::health {
 
-struct ProbeTarget {
-  std::string host;    // as configured
-  std::string address; // numeric, or the socket directory
-  int port = 0;
-  std::string user; // empty: only the TCP or Unix connect is tried
-  std::string password;
-  std::string database;
+// Without a user only the TCP or Unix connect is tried.
+struct ProbeTarget : security::ServiceLogin {
   Milliseconds connect_timeout{10000};
   Milliseconds query_timeout{20000};
   bool login_only = false;        // nothing is asked, and the connection is closed
@@ -44,8 +40,9 @@ struct ReplicationRow {
 
 struct ProbeAnswer {
   shmem::Answer answer = shmem::Answer::None;
-  std::string text;   // the server's or libpq's words
-  bool fresh = false; // of a new connection: only that proves the postmaster
+  std::string text;        // the server's or libpq's words
+  bool fresh = false;      // of a new connection: only that proves the postmaster
+  bool tls_failed = false; // the cause of BadCredentials
   int in_recovery = -1;
   std::uint64_t lsn = 0; // writable: current position; standby: greatest of received and replayed
   std::uint64_t replayed = 0; // of a standby
@@ -122,8 +119,9 @@ private:
   Timer deadline_;
   Monotonic begun_;
   Monotonic asked_;
-  bool reached_ = false; // somebody took the connection
-  bool reused_ = false;  // the question goes over the kept connection: its failure proves nothing
+  bool reached_ = false;   // somebody took the connection
+  bool tls_begun_ = false; // the server has agreed to TLS
+  bool reused_ = false;    // the question goes over the kept connection: its failure proves nothing
 };
 
 } // namespace weir::health
