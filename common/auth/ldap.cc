@@ -113,7 +113,9 @@ private:
     } catch (const std::exception&) {
       return -1;
     }
-    return 0;
+    // With a network timeout, libldap 2.5 busy-waits during the TLS handshake.
+    const timeval no_timeout{-1, 0};
+    return self.set(LDAP_OPT_NETWORK_TIMEOUT, &no_timeout) ? 0 : -1;
   }
 
   bool set(int option, const void* value) {

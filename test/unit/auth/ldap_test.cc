@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
+#include <ctime>
 #include <thread>
 
 #include "test/support/ldap_server.h"
@@ -116,6 +117,14 @@ TEST_F(LdapCheck, FrozenServerTimesOut) {
   server.freeze();
   for (const std::string& options : modes())
     EXPECT_EQ(login(options, "ann", "secret", 200ms), "08006");
+}
+
+TEST_F(LdapCheck, StalledHandshakeDoesNotBusyWait) {
+  ASSERT_EQ(login(ldaps(server.ca_file())), "ok");
+  server.freeze();
+  const std::clock_t before = std::clock();
+  EXPECT_EQ(login(ldaps(server.ca_file()), "ann", "secret", 1s), "08006");
+  EXPECT_LT(std::clock() - before, CLOCKS_PER_SEC / 5);
 }
 
 TEST_F(LdapCheck, NextServerOnlyIfTheFirstIsUnavailable) {
