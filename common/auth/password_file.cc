@@ -31,8 +31,11 @@ std::string entry_warning(const config::UserListEntry& line, const PasswordFile:
   if (!entry.secret) return {};
   if (entry.secret->kind() == Secret::Kind::Plain && line.secret.starts_with("SCRAM-SHA-256$"))
     return "the SCRAM verifier is malformed and counts as a clear-text password";
-  if (!line.quoted &&
-      (is_space(line.user.front()) || is_space(line.user.back()) || is_space(line.secret.front())))
+  if (line.quoted) return {};
+  if (line.secret.find(" #") != std::string::npos || line.secret.find("\t#") != std::string::npos ||
+      (line.secret.starts_with('"') && line.secret.ends_with('"')))
+    return "quotes and comments after the colon are part of the password";
+  if (is_space(line.user.front()) || is_space(line.user.back()) || is_space(line.secret.front()))
     return "blanks at the start of the line or around the colon are part of the name or password";
   return {};
 }

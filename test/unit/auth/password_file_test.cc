@@ -48,7 +48,7 @@ TEST(PasswordFileText, DuplicateAndUnusableEntries) {
 TEST(PasswordFileText, WarningsNameTheLineButNoSecret) {
   for (const std::string line :
        {"hunter2", "a:AEShunter2", "a:hunter2 ", "a: hunter2", "\ta:hunter2", "ann:hunter2",
-        "a:SCRAM-SHA-256$hunter2", "a:hunter2\rb:x"}) {
+        "a:hunter2 # note", "a:\"hunter2\"", "a:SCRAM-SHA-256$hunter2", "a:hunter2\rb:x"}) {
     const PasswordFile file = passwords_of("ann:pw\n" + line);
     ASSERT_EQ(file.warnings.size(), 1U) << line;
     EXPECT_TRUE(file.warnings[0].starts_with("file:2: "));
