@@ -10,6 +10,7 @@
 #include <sstream>
 #include <string>
 
+#include "common/base/text_lines.h"
 #include "pcp/client/client.h"
 #include "pcp/client/options.h"
 #include "pcp/client/pass_file.h"
@@ -59,7 +60,15 @@ Result<std::string> run(pcp::ClientOptions options) {
   if (options.user.empty()) options.user = own_name();
   pcp::Client client(options.debug);
   WEIR_TRY(client.connect(options.host, options.port));
-  WEIR_TRY(client.login(options.user, password_for(options)));
+  const std::string password = password_for(options);
+  if (const Status login = client.login(options.user, password); !login) {
+    // Blanks at the end of a .pcppass line may or may not belong to the password.
+    const std::string_view trimmed = without_trailing_blanks(password);
+    if (trimmed == password) return fail(login.error());
+    client = pcp::Client(options.debug);
+    WEIR_TRY(client.connect(options.host, options.port));
+    WEIR_TRY(client.login(options.user, trimmed));
+  }
   const auto reply = client.ask(options.request);
   client.leave();
   return reply ? pcp::print_reply(options, *reply) : fail(reply.error());
