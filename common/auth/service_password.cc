@@ -2,9 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <fstream>
-#include <sstream>
-
 #include "common/auth/verifier.h"
 #include "common/base/sqlstate.h"
 
@@ -21,15 +18,6 @@ Result<std::string> clear_text(const Secret& secret, std::string_view where) {
 }
 
 } // namespace
-
-Result<std::string> service_password(const config::Config& config, const std::string& user,
-                                     const std::string& own, std::string_view key) {
-  std::ifstream file(config.resolve_path(config.pool_passwd));
-  std::ostringstream text;
-  if (file) text << file.rdbuf();
-  const auto parsed = parse_password_file(config.pool_passwd, text.str(), key);
-  return parsed ? service_password(*parsed, user, own, key) : fail(parsed.error());
-}
 
 Result<std::string> service_password(const PasswordFile& file, const std::string& user,
                                      const std::string& own, std::string_view key) {
