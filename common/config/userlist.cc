@@ -21,6 +21,15 @@ bool read_quoted(std::string_view& line, std::string& out) {
   return false;
 }
 
+bool has_stray_return(std::string_view line) {
+  bool in_quotes = false;
+  for (const char c : without_trailing_blanks(line)) {
+    if (c == '"') in_quotes = !in_quotes;
+    if (c == '\r' && !in_quotes) return true;
+  }
+  return false;
+}
+
 } // namespace
 
 UserList parse_userlist(std::string_view text) {
@@ -28,8 +37,7 @@ UserList parse_userlist(std::string_view text) {
   int number = 0;
   for (std::string_view line : text_lines(text)) {
     ++number;
-    if (line.find('\0') == std::string_view::npos &&
-        without_trailing_blanks(line).find('\r') != std::string_view::npos)
+    if (line.find('\0') == std::string_view::npos && has_stray_return(line))
       list.errors.push_back(
           {number, "the line contains a carriage return; end lines with LF or CRLF"});
     const std::size_t first = line.find_first_not_of(" \t");
