@@ -180,7 +180,7 @@ void TlsSession::note_read_failure() {
   const SSL* ssl = engine_->ssl.get();
   if (engine_->socket_error != 0) {
     error_ = std::strerror(engine_->socket_error);
-  } else if (SSL_want_read(ssl)) {
+  } else if (SSL_want_read(ssl) && BIO_should_read(SSL_get_rbio(ssl)) != 0) {
     return;
   } else if ((SSL_get_shutdown(ssl) & SSL_RECEIVED_SHUTDOWN) != 0 && SSL_in_init(ssl) == 0) {
     engine_->input_ended = true; // close_notify; a fatal alert also sets "in init"
@@ -195,6 +195,7 @@ TlsSession::Input TlsSession::read(std::span<std::byte> into) {
   // A read of buffered input leaves the socket alone. Otherwise a fast sender could keep its stream
   // signalling itself, and the event loop would never finish its turn.
   engine_->may_receive = !std::exchange(buffered_input_, false);
+  if (!failed()) BIO_clear_retry_flags(SSL_get_rbio(engine_->ssl.get()));
   if (!established_ && !failed()) handshake();
   std::size_t count = 0;
   if (established_ && !failed() && !engine_->input_ended) {
