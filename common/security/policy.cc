@@ -110,6 +110,18 @@ std::vector<Conflict> database_conflicts(const Config& config) {
   return conflicts;
 }
 
+std::vector<Conflict> etcd_conflicts(const Config& config) {
+  const auto& endpoints = config.wd_etcd_endpoints;
+  const bool plain = config.use_watchdog && config.wd_etcd == "external" &&
+                     std::all_of(endpoints.begin(), endpoints.end(), [&](const std::string& url) {
+                       return url.starts_with("http://") ||
+                              (config.wd_etcd_ca_file.empty() && !url.starts_with("https://"));
+                     });
+  constexpr std::string_view kNeedsHttps = "requires https:// in wd_etcd_endpoints";
+  return {{plain && !config.wd_etcd_ca_file.empty(), "wd_etcd_ca_file", kNeedsHttps},
+          {plain && !config.wd_etcd_cert_file.empty(), "wd_etcd_cert_file", kNeedsHttps}};
+}
+
 bool has_auth_user(const Config& config) {
   const auto& entries = config.settings.databases;
   return !config.auth_user.empty() || std::any_of(entries.begin(), entries.end(), [](auto& entry) {
@@ -147,8 +159,8 @@ Error setting_error(const Config& config, const std::string& name, std::string_v
 }
 
 Status check_policy(const Config& config) {
-  for (const auto conflicts :
-       {client_tls_conflicts, server_tls_conflicts, authentication_conflicts, database_conflicts}) {
+  for (const auto conflicts : {client_tls_conflicts, server_tls_conflicts, authentication_conflicts,
+                               database_conflicts, etcd_conflicts}) {
     for (const Conflict& conflict : conflicts(config)) {
       if (conflict.present) return fail(setting_error(config, conflict.parameter, conflict.cause));
     }
@@ -179,6 +191,9 @@ std::vector<std::string> policy_warnings(const Config& config) {
     warn({"auth_hba_file", "auth_ident_file"}, "not used, because enable_pool_hba is off");
   if (!has_auth_user(config))
     warn({"auth_query", "auth_dbname"}, "not used, because auth_user is not set");
+  if (config.use_watchdog && config.wd_etcd != "external")
+    warn({"wd_etcd_ca_file", "wd_etcd_cert_file", "wd_etcd_user"},
+         "not used, because wd_etcd is not external");
   return warnings;
 }
 
