@@ -229,7 +229,7 @@ TEST(LongText, PiecesDoNotMatter) {
       EXPECT_EQ(shown(look(text, piece)), row.facts) << row.text << " by " << piece;
   }
   for (const Row& row : kWords) {
-    for (std::size_t piece : {1, 2, 3, 7, 1000})
+    for (std::size_t piece : {1U, 2U, 3U, 7U, 1000U})
       EXPECT_EQ(shown(look(with_filler(row.text), piece)), row.facts)
           << row.text << " by " << piece;
   }
