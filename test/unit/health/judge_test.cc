@@ -197,5 +197,17 @@ TEST(AnswerOfSqlstate, Table) {
   }
 }
 
+TEST(TlsFailure, is_distinguished_from_a_dead_server) {
+  const std::string prefix = "connection to server at \"127.0.0.1\", port 1 failed: ";
+  for (const char* cause : {"SSL error: certificate verify failed",
+                            "server does not support SSL, but SSL was required"})
+    EXPECT_TRUE(is_tls_failure(prefix + cause, false)) << cause;
+  for (const char* cause : {"server closed the connection unexpectedly",
+                            "received invalid response to SSL negotiation: H"})
+    EXPECT_FALSE(is_tls_failure(prefix + cause, false)) << cause;
+  EXPECT_TRUE(is_tls_failure(prefix + "server closed the connection unexpectedly", true));
+  EXPECT_FALSE(is_tls_failure(prefix + "SSL error " + prefix + "Connection refused", true));
+}
+
 } // namespace
 } // namespace weir::health

@@ -1,0 +1,1 @@
+fuzz_target(pem weir_base)
