@@ -98,7 +98,7 @@ std::string options_manual() {
   }
   out +=
       ".SH COMMANDS\n.TP\n.B stop\nEnds the pgweir that runs with this configuration, and waits for its end.\n.TP\n.B reload\n"
-      "Makes it read its configuration again: everything takes effect, or nothing.\n"
+      "Makes it read its configuration again: everything takes effect, or nothing. Exits with status 1 if the reload fails.\n"
       ".SH SIGNALS\nTERM stops smartly, INT fast, QUIT immediately; HUP reloads.\n"
       ".SH ENVIRONMENT\n.TP\n.B PGWEIR_NAME\nSets the parameter NAME, over the file.\n.TP\n.B PGPOOLKEYFILE\nKey file, if \\-k is not given.\n"
       ".SH SEE ALSO\n.BR pgweir.conf (5)\n";
