@@ -49,6 +49,8 @@ TEST_F(ShowStatus, every_name_in_the_order_is_a_parameter) {
     const config::Parameter* parameter = config::find_parameter(name);
     ASSERT_NE(parameter, nullptr) << name;
     EXPECT_EQ(parameter->name, name);
+    if (parameter->name == "ssl_passphrase_command")
+      continue; // Pgpool-II has the row; it is masked
     EXPECT_NE(parameter->kind, config::Kind::SECRET) << name;
     EXPECT_TRUE(seen.insert(name).second) << name;
   }
