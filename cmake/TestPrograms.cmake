@@ -17,6 +17,10 @@ function(test_program name)
     add_custom_command(OUTPUT ${copy} DEPENDS ${source} ${isolate} VERBATIM
       COMMAND sed -e "1i #line 1 \"${source}\"" -f ${isolate} ${source} > ${copy})
     target_sources(${name} PRIVATE ${copy})
+    file(READ ${source} text)
+    if(NOT text MATCHES "\nnamespace weir[a-z_:]* {\nnamespace {\n") # isolate_test.sed leaves it as it is
+      set_source_files_properties(${copy} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+    endif()
 
     string(REGEX REPLACE "_test$" "" stem ${stem})
     add_executable(${name}_${stem} EXCLUDE_FROM_ALL ${source})
