@@ -38,14 +38,17 @@ TEST(generated, files_are_those_of_the_table) {
 }
 
 TEST(generated, every_parameter_is_in_each_text) {
+  const std::string sample = sample_conf();
+  const std::string page = parameters_page();
+  const std::string manual = manual_page();
   for (const Parameter& parameter : parameters()) {
     const std::string name(parameter.name);
-    EXPECT_NE(sample_conf().find("\n#" + name + " = "), std::string::npos) << name;
-    EXPECT_NE(parameters_page().find("| `" + name + "`"), std::string::npos) << name;
-    EXPECT_NE(manual_page().find("\n.BR " + name + " "), std::string::npos) << name;
+    EXPECT_NE(sample.find("\n#" + name + " = "), std::string::npos) << name;
+    EXPECT_NE(page.find("| `" + name + "`"), std::string::npos) << name;
+    EXPECT_NE(manual.find("\n.BR " + name + " "), std::string::npos) << name;
   }
   for (const NumberedParameter& numbered : numbered_parameters()) {
-    EXPECT_NE(sample_conf().find("\n#" + std::string(numbered.name) + "0 = "), std::string::npos)
+    EXPECT_NE(sample.find("\n#" + std::string(numbered.name) + "0 = "), std::string::npos)
         << numbered.name;
   }
 }
