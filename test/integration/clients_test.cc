@@ -105,7 +105,8 @@ TEST(clients, asyncpg) {
   compare({"/usr/bin/python3", kClients + "asyncpg_client.py"});
 }
 TEST(clients, jdbc) {
-  compare({"/usr/bin/java", "-cp", "/usr/share/java/postgresql.jar", kClients + "Jdbc.java"});
+  compare({"/usr/bin/java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp",
+           "/usr/share/java/postgresql.jar", kClients + "Jdbc.java"});
 }
 TEST(clients, node_postgres) {
   const char* paths[] = {"/usr/bin/node", "/usr/bin/nodejs", "/usr/local/bin/node"};

@@ -17,6 +17,22 @@ SANITIZED_FILES = {
     "shared_statements_test", "startup_test", "tls_test",
 }
 
+# These files keep the CPU busy. Their tests start first and take several of
+# ctest's job slots; ./check has three slots for each core.
+BUSY_FILES = {
+    "clients_test": 2, "drill_test": 3, "failover_soak_test": 2,
+    "large_test": 2, "limits_test": 2, "pgbench_test": 2,
+    "runtime_limits_test": 2, "session_state_test": 2,
+}
+
+# These tests have a deadline of about a second, so they run alone.
+SERIAL_TESTS = (
+    "FollowTest.a_promotion_by_others_is_followed_within_a_second",
+    "LentLimitsTest.zero_blocks_at_once",
+    "LoginPoolTest.siblings_that_do_not_answer",
+    "cancel.those_who_have_gone_and_who_do_nothing",
+)
+
 
 def list_tests(program):
     """Yields the name and the source file's stem of each test."""
@@ -35,6 +51,9 @@ def properties_of(test, file):
         "LABELS": f"integration;{file}",
         "FIXTURES_REQUIRED": "integration.cluster",
         "SKIP_REGULAR_EXPRESSION": r"\[  SKIPPED \]",
+        "PROCESSORS": BUSY_FILES.get(file, 1),
+        "COST": 1000 * BUSY_FILES.get(file, 0),
+        "RUN_SERIAL": any(name in test for name in SERIAL_TESTS),
         "TIMEOUT": 900 if file == "failover_soak_test" else 300,
     }
 

@@ -91,6 +91,8 @@ bool keep_network_rights() {
   }
   if (options.death_signal != 0) prctl(PR_SET_PDEATHSIG, options.death_signal);
   if (chdir(options.folder.c_str()) != 0) _exit(126);
+  // A server that outlives the test must not hold a pipe on which ctest waits.
+  if (options.death_signal == 0) closefrom(STDERR_FILENO + 1);
   execve(argv[0], argv, env);
   _exit(127);
 }
