@@ -13,7 +13,11 @@ namespace weir::sim {
 namespace {
 
 constexpr std::uint64_t kShards = 4;
+#ifdef __OPTIMIZE__
 constexpr std::uint64_t kSeeds = 1000;
+#else
+constexpr std::uint64_t kSeeds = 35; // every plan of plan_of()
+#endif
 
 class Simulation : public testing::TestWithParam<std::uint64_t> {};
 
