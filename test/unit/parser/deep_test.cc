@@ -187,17 +187,26 @@ double processor_seconds() {
   return seconds(usage.ru_utime) + seconds(usage.ru_stime);
 }
 
+// Under clang's ASan flat texts take over a second, and a sum without the estimate far longer.
+constexpr double slowdown() {
+#ifdef __has_feature
+  return __has_feature(address_sanitizer) ? 6 : 1;
+#else
+  return 1;
+#endif
+}
+
 // Without the estimate a sum of 64 KB costs more than a second.
 TEST(Deep, NoTextHoldsUpItsProcess) {
   for (const Shape& shape : shapes()) {
     const std::string text = text_of_size(shape, kMaxText);
     double best = 100;
-    for (int attempt = 0; attempt < 3 && best > 0.5; ++attempt) {
+    for (int attempt = 0; attempt < 3 && best > 0.5 * slowdown(); ++attempt) {
       const double before = processor_seconds();
       classify(text);
       best = std::min(best, processor_seconds() - before);
     }
-    EXPECT_LT(best, 0.8) << shape.name;
+    EXPECT_LT(best, 0.8 * slowdown()) << shape.name;
   }
 }
 
