@@ -73,6 +73,10 @@ void name_ends(int fd, std::int32_t port, admin::SocketFacts& facts) {
     facts.remote_pid = peer.pid;
 }
 
+std::string describe_tls(const TlsSession* tls) {
+  return tls != nullptr ? tls->description() : "";
+}
+
 std::string_view replication_text(const BackendKey& key) {
   if (key.replication.empty()) return "none";
   return key.replication == "database" ? "logical" : "physical";
@@ -213,6 +217,7 @@ private:
     facts.replication = replication_text(backend.key());
     facts.state = state_of(backend);
     facts.connected_at = epoch_of(backend.connected_at);
+    facts.tls = describe_tls(backend.tls());
     facts.close_needed = backend.tainted;
     facts.self = server_number(services_, backend);
     facts.remote_pid = backend.pid;

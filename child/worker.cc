@@ -4,8 +4,7 @@
 #include "child/pool/hand_over.h"
 #include "child/pool/leases.h"
 #include "common/base/log.h"
-#include "common/config/diff.h"
-#include "common/config/loader.h"
+#include "common/security/reload.h"
 #include "common/shmem/mapping.h"
 #include <algorithm>
 #include <csignal>
@@ -76,20 +75,18 @@ void Worker::watch_signals() {
 }
 
 void Worker::reload() {
-  const config::LoadOutcome outcome = config::reload(runtime_.config());
-  if (outcome.config == nullptr) {
-    // the parent lists them
-    log::error("reload: the configuration has errors, the old one stays in effect");
-    return;
-  }
-  runtime_.configure(std::make_shared<const config::Config>(
-      config::keep_startup_parameters(runtime_.config(), *outcome.config)));
+  Result<security::Reloaded> next =
+      security::reload(*context_.reloads, runtime_.config(), runtime_.security());
+  if (!next) return log::error("reload failed in this process: {}", next.error().one_line());
+  const bool reconnect = security::server_tls_differs(runtime_.security(), *next->security);
+  // Snapshots refer to the old password file, and their time limits may change.
+  sessions_.resume_all();
+  runtime_.configure(std::move(next->config), std::move(next->security));
   credentials_.reload();
   resolver_.forget();
   logins_.config_changed();
   backends_.leases().limits_changed();
-  backends_.config_changed();
-  sessions_.resume_all(); // their times may have changed
+  backends_.config_changed(reconnect);
   on_idle();
   sessions_.for_each([](ClientSession& session) { session.config_changed(); });
   times_.expect(loop().now());

@@ -171,6 +171,18 @@ void Backend::lost(Error error, bool by_server) {
   if (user_ != nullptr) user_->on_backend_lost(*this, error);
 }
 
+void Backend::read_failed(Stream::Outcome outcome) {
+  Error error =
+      make_error(sqlstate::kConnectionFailure,
+                 fmt::format("server closed the connection unexpectedly (node {})", node_));
+  if (outcome == Stream::Outcome::Failed && tls() != nullptr &&
+      state_ == BackendState::Authenticating) {
+    error.message = fmt::format("TLS connection to node {} failed: {}", node_, tls()->error());
+    if (tls()->rejected()) error.sqlstate = sqlstate::kConnectionException;
+  }
+  lost(std::move(error), true);
+}
+
 void Backend::on_readable() {
   std::span<std::byte> scratch = services_.runtime.scratch();
   const std::size_t kept = left_over_.size();
@@ -183,10 +195,7 @@ void Backend::on_readable() {
   const Stream::ReadResult got = stream_->read(scratch.subspan(kept, Runtime::kReadSize));
   if (got.outcome == Stream::Outcome::WouldBlock) return;
   if (got.outcome != Stream::Outcome::Data) {
-    return lost(
-        make_error(sqlstate::kConnectionFailure,
-                   fmt::format("server closed the connection unexpectedly (node {})", node_)),
-        true);
+    return read_failed(got.outcome);
   }
   const Bytes bytes(scratch.data(), kept + got.count);
   const std::size_t taken = user_ != nullptr ? user_->on_backend_bytes(*this, bytes) : bytes.size();
@@ -208,9 +217,7 @@ bool Backend::look() {
     left_over_.append(as_text(Bytes(bytes.data(), got.count)));
     poke();
   } else {
-    lost(make_error(sqlstate::kConnectionFailure,
-                    fmt::format("server closed the connection unexpectedly (node {})", node_)),
-         true);
+    read_failed(got.outcome);
   }
   return true;
 }

@@ -122,6 +122,13 @@ public:
   }
   std::size_t pending() const { return stream_ ? stream_->pending() : 0; }
   int connect_error() const { return stream_ ? stream_->connect_error() : 0; }
+  // Only while alive().
+  Stream& stream() { return *stream_; }
+  const TlsSession* tls() const { return stream_ ? stream_->tls() : nullptr; }
+  // A reload has changed the TLS settings since this connection was opened.
+  bool has_old_tls_settings() const {
+    return tls_version_ != services_.runtime.server_tls_version();
+  }
   int fd() const { return stream_ ? stream_->fd() : -1; }
   void start_reading() {
     if (stream_) stream_->resume_reading();
@@ -186,10 +193,12 @@ private:
   void on_drained() override;
   void lost(Error error, bool by_server = false);
   void let_go(bool over);
+  void read_failed(Stream::Outcome outcome);
 
   const BackendServices& services_;
   const int node_;
   const std::uint64_t place_;
+  const std::uint32_t tls_version_ = services_.runtime.server_tls_version();
   const BackendKey key_;
   BackendState state_ = BackendState::Connecting;
   BackendUser* user_ = nullptr;

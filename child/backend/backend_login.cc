@@ -13,15 +13,14 @@ namespace weir::child {
 
 BackendLogin::BackendLogin(const BackendServices& services, Backend& backend,
                            std::optional<auth::Secret> secret, Done done)
-    : services_(services), backend_(backend), has_secret_(secret.has_value()),
-      auth_(backend.key().user, std::move(secret), services.credentials.keys()),
-      done_(std::move(done)) {}
+    : services_(services), backend_(backend), secret_(std::move(secret)), done_(std::move(done)) {}
 
 BackendLogin::~BackendLogin() = default;
 
 void BackendLogin::start() {
   const Endpoint endpoint = services_.cluster.endpoint(backend_.node());
   const Milliseconds timeout(services_.cluster.connect_timeout(backend_.node()));
+  tls_ = TlsNegotiation(services_.runtime.security().server_tls, endpoint);
   backend_.set_user(this);
   deadline_.set(services_.runtime.loop(), [this] {
     LoginFailure failure;
@@ -55,18 +54,31 @@ void BackendLogin::on_backend_drained(Backend& backend) {
   }
   connected_ = true;
   backend.set_state(BackendState::Authenticating);
+  backend.start_reading();
+  tls_.start(backend.stream());
+  if (!tls_.pending()) send_startup();
+}
+
+void BackendLogin::send_startup() {
   std::vector<std::pair<std::string, std::string>> parameters = {
-      {"user", backend.key().user}, {"database", backend.key().database}};
-  if (!backend.key().replication.empty())
-    parameters.emplace_back("replication", backend.key().replication);
-  parameters.insert(parameters.end(), backend.key().fixed.begin(), backend.key().fixed.end());
+      {"user", backend_.key().user}, {"database", backend_.key().database}};
+  if (!backend_.key().replication.empty())
+    parameters.emplace_back("replication", backend_.key().replication);
+  parameters.insert(parameters.end(), backend_.key().fixed.begin(), backend_.key().fixed.end());
   std::string out;
   wire::encode_startup(out, parameters);
-  backend.send(out);
-  backend.start_reading();
+  backend_.send(out);
 }
 
 std::size_t BackendLogin::on_backend_bytes(Backend&, Bytes bytes) {
+  if (tls_.pending()) {
+    if (const Status agreed = tls_.finish(backend_.stream(), bytes)) {
+      send_startup();
+    } else {
+      on_backend_lost(backend_, agreed.error());
+    }
+    return bytes.size();
+  }
   std::size_t taken = 0;
   while (!finished_) {
     const Bytes rest = bytes.subspan(taken);
@@ -116,7 +128,7 @@ bool BackendLogin::take(char tag, Bytes body) {
   }
   case 'E': on_error(body); return true;
   case 'Z':
-    if (!auth_.done()) return false;
+    if (!auth_ || !auth_->done()) return false;
     finish(nullptr);
     return true;
   case 'N':
@@ -135,10 +147,16 @@ void BackendLogin::on_authentication(Bytes body) {
                    fmt::format("node {} sent an invalid authentication request", backend_.node()));
     return fail(std::move(failure));
   }
-  const Result<std::string> answer = auth_.step(*request);
+  if (!auth_) {
+    auth_.emplace(backend_.key().user, secret_, services_.credentials.keys(),
+                  backend_.tls() != nullptr ? backend_.tls()->channel_binding() : "");
+  }
+  const Result<std::string> answer = auth_->step(*request);
   if (!answer) {
-    failure.kind = has_secret_ ? LoginFailure::Kind::Refused : LoginFailure::Kind::NeedPassword;
-    failure.method = auth_.asked();
+    failure.kind = secret_ || method() == auth::AskedMethod::Unknown
+                       ? LoginFailure::Kind::Refused
+                       : LoginFailure::Kind::NeedPassword;
+    failure.method = method();
     failure.error = answer.error();
     return fail(std::move(failure));
   }
@@ -148,7 +166,7 @@ void BackendLogin::on_authentication(Bytes body) {
 void BackendLogin::on_error(Bytes body) {
   LoginFailure failure;
   failure.kind = LoginFailure::Kind::Refused;
-  failure.method = auth_.asked();
+  failure.method = method();
   const auto fields = wire::parse_error_fields(body);
   failure.error = fields ? fields->to_error()
                          : make_error(sqlstate::kConnectionFailure, "the server refused the login");
@@ -161,6 +179,10 @@ void BackendLogin::on_error(Bytes body) {
 
 void BackendLogin::on_backend_lost(Backend&, const Error& error) {
   LoginFailure failure;
+  // A server that fails TLS negotiation is alive, and waiting for it does not help.
+  if (error.sqlstate == sqlstate::kConnectionException ||
+      error.sqlstate == sqlstate::kProtocolViolation)
+    failure.kind = LoginFailure::Kind::Refused;
   failure.error = error;
   fail(std::move(failure));
 }

@@ -1,4 +1,4 @@
-// One attempt to open a server connection: connect, startup packet, authentication, until
+// One attempt to open a server connection: connect, TLS, startup packet, authentication, until
 // ReadyForQuery.
 #pragma once
 
@@ -12,6 +12,7 @@
 
 #include "child/backend/backend.h"
 #include "child/backend/backend_services.h"
+#include "child/backend/tls_negotiation.h"
 #include "common/auth/backend_auth.h"
 #include "common/base/event.h"
 
@@ -41,12 +42,13 @@ public:
   ~BackendLogin();
   // Starts the connect to the node's address.
   void start();
-  auth::AskedMethod method() const { return auth_.asked(); }
+  auth::AskedMethod method() const { return auth_ ? auth_->asked() : auth::AskedMethod::Unknown; }
 
 private:
   std::size_t on_backend_bytes(Backend& backend, Bytes bytes) override;
   void on_backend_drained(Backend& backend) override;
   void on_backend_lost(Backend& backend, const Error& error) override;
+  void send_startup();
   bool take(char tag, Bytes body);
   void on_authentication(Bytes body);
   void on_error(Bytes body);
@@ -56,8 +58,9 @@ private:
 
   const BackendServices& services_;
   Backend& backend_;
-  bool has_secret_;
-  auth::BackendAuth auth_;
+  std::optional<auth::Secret> secret_;
+  TlsNegotiation tls_;
+  std::optional<auth::BackendAuth> auth_; // after the handshake, which gives the channel binding
   Done done_;
   Timer deadline_;
   bool connected_ = false;

@@ -13,9 +13,9 @@ std::unique_ptr<CancelRequest> CancelRequest::start(const BackendServices& servi
   if (!fd.valid()) return nullptr;
   std::string packet;
   wire::encode_cancel_request(packet, pid, as_bytes(key));
-  return std::unique_ptr<CancelRequest>(
-      new CancelRequest(services, std::move(fd), std::move(packet),
-                        [over = std::move(done)](End how) { over(how != End::InDoubt); }));
+  return std::unique_ptr<CancelRequest>(new CancelRequest(
+      services, std::move(fd), {services.runtime.security().server_tls, endpoint},
+      std::move(packet), [over = std::move(done)](End how) { over(how != End::InDoubt); }));
 }
 
 std::unique_ptr<CancelRequest> CancelRequest::start_at(const BackendServices& services,
@@ -27,24 +27,29 @@ std::unique_ptr<CancelRequest> CancelRequest::start_at(const BackendServices& se
   std::string packet;
   wire::encode_cancel_request(packet, pid, as_bytes(key));
   return std::unique_ptr<CancelRequest>(
-      new CancelRequest(services, std::move(fd), std::move(packet),
+      new CancelRequest(services, std::move(fd), {}, std::move(packet),
                         [over = std::move(done)](End how) { over(how == End::Delivered); }));
 }
 
-CancelRequest::CancelRequest(const BackendServices& services, UniqueFd fd, std::string packet,
-                             std::function<void(End)> done)
-    : packet_(std::move(packet)), done_(std::move(done)),
+CancelRequest::CancelRequest(const BackendServices& services, UniqueFd fd, TlsNegotiation tls,
+                             std::string packet, std::function<void(End)> done)
+    : tls_(std::move(tls)), packet_(std::move(packet)), done_(std::move(done)),
       stream_(services.runtime.loop(), std::move(fd), *this) {
   stream_.await_connect();
-  deadline_.set(services.runtime.loop(), [this] { finish(sent_ ? End::InDoubt : End::NotSent); });
+  deadline_.set(services.runtime.loop(), [this] { finish(End::InDoubt); });
   deadline_.arm(std::chrono::seconds(10));
 }
 
 void CancelRequest::on_drained() {
-  if (sent_) return;
+  if (connected_) return;
   if (stream_.connect_error() != 0) return finish(End::NotSent);
-  sent_ = true;
+  connected_ = true;
   stream_.resume_reading();
+  tls_.start(stream_);
+  if (!tls_.pending()) send();
+}
+
+void CancelRequest::send() {
   if (!stream_.write(packet_)) finish(End::InDoubt);
 }
 
@@ -53,10 +58,14 @@ void CancelRequest::on_readable() {
   std::array<std::byte, 64> bytes;
   const Stream::ReadResult got = stream_.read(bytes);
   if (got.outcome == Stream::Outcome::WouldBlock) return;
+  if (tls_.pending())
+    return tls_.finish(stream_, Bytes(bytes).first(got.count)) ? send() : finish(End::NotSent);
   finish(got.outcome == Stream::Outcome::Closed ? End::Delivered : End::InDoubt);
 }
 
 void CancelRequest::finish(End how) {
+  const TlsSession* tls = stream_.tls();
+  if (!connected_ || tls_.pending() || (tls != nullptr && !tls->established())) how = End::NotSent;
   deadline_.disarm();
   stream_.close();
   auto done = std::move(done_);

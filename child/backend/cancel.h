@@ -9,6 +9,7 @@
 #include <string>
 
 #include "child/backend/backend_services.h"
+#include "child/backend/tls_negotiation.h"
 #include "common/base/event.h"
 #include "common/base/stream.h"
 
@@ -33,17 +34,19 @@ public:
 
 private:
   enum class End : std::uint8_t { NotSent, Delivered, InDoubt };
-  CancelRequest(const BackendServices& services, UniqueFd fd, std::string packet,
-                std::function<void(End)> done);
+  CancelRequest(const BackendServices& services, UniqueFd fd, TlsNegotiation tls,
+                std::string packet, std::function<void(End)> done);
   void on_readable() override;
   void on_drained() override;
+  void send();
   void finish(End how);
 
+  TlsNegotiation tls_;
   std::string packet_;
   std::function<void(End)> done_;
   Stream stream_;
   Timer deadline_;
-  bool sent_ = false;
+  bool connected_ = false;
 };
 
 } // namespace weir::child

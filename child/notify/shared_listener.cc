@@ -72,6 +72,9 @@ public:
 
   void look_at_nodes() {
     if (backend_ == nullptr) return;
+    // Reconnecting may lose notifications, so an encrypted connection outlives a new certificate.
+    if (backend_->tls() == nullptr && backend_->has_old_tls_settings())
+      return lose(make_error(sqlstate::kConnectionFailure, "the server TLS settings changed"));
     const int primary = services_.cluster.nodes().primary;
     if (services_.cluster.node_accepts(backend_->node()) && !backend_->has_moved() &&
         (primary < 0 || primary == backend_->node()))

@@ -160,7 +160,8 @@ public:
   // connection_life_time and connection_max_age; once a second.
   void sweep(Monotonic now);
   // What was opened by settings that have changed since is not used again.
-  void config_changed();
+  // With `reconnect`, that applies to all connections.
+  void config_changed(bool reconnect);
   // Health has found the node usable again: no pause any more.
   void node_is_back(int node);
   // BACKEND, which is handed out, was opened by settings that have changed since.

@@ -66,11 +66,11 @@ void BackendCache::sweep(Monotonic now) {
   }
 }
 
-void BackendCache::config_changed() {
+void BackendCache::config_changed(bool reconnect) {
   const config::Config& config = services_.runtime.config();
   for (auto& [key, group] : groups_) {
     ConnectionTimes times = connection_times(config, std::get<0>(key), std::get<1>(key));
-    const bool out_of_date = times.connect_query != group->times.connect_query;
+    const bool out_of_date = reconnect || times.connect_query != group->times.connect_query;
     group->times = std::move(times);
     if (!out_of_date) continue;
     ++group->generation;

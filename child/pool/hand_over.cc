@@ -38,9 +38,10 @@ void HandOver::start() {
 bool HandOver::may_give(const Backend& backend) const {
   const bool named =
       backend.prepared.size() > (backend.prepared.contains(std::string_view()) ? 1U : 0U);
-  return backend.alive() && backend.quiet() && backend.lease >= 0 && backend.pid > 0 &&
-         backend.state() == BackendState::Idle && backend.status == 'I' && !backend.tainted &&
-         !named && backend.key().replication.empty() && backend.key().fixed.empty();
+  return backend.alive() && backend.tls() == nullptr && backend.quiet() && backend.lease >= 0 &&
+         backend.pid > 0 && backend.state() == BackendState::Idle && backend.status == 'I' &&
+         !backend.tainted && !named && backend.key().replication.empty() &&
+         backend.key().fixed.empty();
 }
 
 bool HandOver::give(std::unique_ptr<Backend>& backend, const ledger::CallIn& call) {

@@ -45,8 +45,7 @@ public:
         owner_(owner), pid_(backend.pid), key_(backend.cancel_key), stream_(std::move(stream)) {
     stream_->set_handler(*this);
     stream_->uncork();
-    stream_->send_queued();
-    if (stream_->pending() == 0) say_end();
+    stream_->shutdown_write();
     stream_->resume_reading();
   }
   ~Ending() {
@@ -63,8 +62,7 @@ public:
   const Monotonic since;
 
 private:
-  void say_end() { ::shutdown(stream_->fd(), SHUT_WR); }
-  void on_drained() override { say_end(); }
+  void on_drained() override {}
   void on_readable() override {
     const Stream::ReadResult got =
         stream_->read(owner_.services_.runtime.scratch().first(Runtime::kReadSize));

@@ -108,7 +108,8 @@ void CatalogLookup::run(Connection& connection) {
       connection.suspect && services_.runtime.loop().now() >= connection.compare_at;
   if (connection.busy || (connection.wanted.empty() && !compares)) return;
   if (connection.backend != nullptr && connection.login == nullptr &&
-      (!connection.backend->alive() || connection.backend->has_moved())) {
+      (!connection.backend->alive() || connection.backend->has_moved() ||
+       connection.backend->has_old_tls_settings())) {
     services_.runtime.loop().destroy_later(std::move(connection.backend));
   }
   if (connection.backend != nullptr && connection.login == nullptr) {

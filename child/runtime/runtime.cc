@@ -9,10 +9,14 @@ namespace weir::child {
 
 Runtime::Runtime(process::RoleContext& context)
     : context_(context), random_(secure_random_u64()), scratch_(3 * kReadSize) {
-  configure(context.config);
+  configure(context.config, context.security);
 }
 
-void Runtime::configure(std::shared_ptr<const config::Config> config) {
+void Runtime::configure(std::shared_ptr<const config::Config> config,
+                        std::shared_ptr<const security::Settings> security) {
+  if (security_ != nullptr && security::server_tls_differs(*security_, *security))
+    ++server_tls_version_;
+  security_ = std::move(security);
   config_ = std::move(config);
   log::configure(config::log_settings(*config_));
   if (auto policy = lb::compile_policy(*config_)) {

@@ -6,6 +6,7 @@
 #include "common/base/random.h"
 #include "common/config/config.h"
 #include "common/process/role_context.h"
+#include "common/security/settings.h"
 #include "lb/policy.h"
 #include <memory>
 #include <span>
@@ -22,9 +23,13 @@ public:
 
   explicit Runtime(process::RoleContext& context);
 
-  // Invalidates references to the previous configuration and policy.
-  void configure(std::shared_ptr<const config::Config> config);
+  // Invalidates references to the previous configuration, security settings and policy.
+  void configure(std::shared_ptr<const config::Config> config,
+                 std::shared_ptr<const security::Settings> security);
   const config::Config& config() const { return *config_; }
+  const security::Settings& security() const { return *security_; }
+  // Increases whenever a reload changes the TLS settings for servers.
+  std::uint32_t server_tls_version() const { return server_tls_version_; }
   const lb::Policy& policy() const { return policy_; }
   // Some pool uses transaction or statement pooling.
   bool lends() const { return lends_; }
@@ -53,6 +58,8 @@ private:
   process::RoleContext& context_;
   EventLoop loop_;
   std::shared_ptr<const config::Config> config_;
+  std::shared_ptr<const security::Settings> security_;
+  std::uint32_t server_tls_version_ = 0;
   lb::Policy policy_;
   bool lends_ = false;
   bool lets_reads_through_ = false;

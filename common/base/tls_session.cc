@@ -175,6 +175,10 @@ void TlsSession::handshake() {
   }
 }
 
+bool TlsSession::rejected() const {
+  return failed() && engine_->socket_error == 0 && !engine_->input_ended;
+}
+
 // Avoids SSL_get_error(), which would require clearing the error queue before every read.
 void TlsSession::note_read_failure() {
   const SSL* ssl = engine_->ssl.get();

@@ -41,6 +41,8 @@ public:
   // The handshake has completed and the peer has passed verification.
   bool established() const { return established_; }
   bool failed() const { return !error_.empty(); }
+  // It failed in TLS itself, for example on a certificate, and not because the socket broke.
+  bool rejected() const;
   const std::string& error() const { return error_; }
   // For example "TLSv1.3/TLS_AES_256_GCM_SHA384/ECDH=X25519". Empty until established.
   std::string description() const;
