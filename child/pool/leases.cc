@@ -154,6 +154,8 @@ Leases::Answer Leases::ask(BackendGroup& group, Monotonic since, bool may_wait,
     request.pool = {std::get<0>(group.key), std::get<1>(group.key), std::get<2>(group.key)};
     request.limits = limits(group);
     request.overrides_epoch = epoch_;
+    request.limits.tls = services_.runtime.security().server_tls.enabled() &&
+                         !plain_nodes_[static_cast<std::size_t>(request.pool.node)];
     request.since_ms = monotonic_milliseconds(since);
     request.demand = demand(group);
     // who asks is in no queue yet
@@ -226,6 +228,7 @@ void Leases::bind(Backend& backend) {
   if (backends_.size() <= index) backends_.resize(index + 1);
   backends_[index] = &backend;
   backend.observer = this;
+  if (backend.alive()) plain_nodes_.set(static_cast<std::size_t>(backend.node())); // handed over
 }
 
 void Leases::unbind(ledger::LeaseId lease) {
@@ -296,6 +299,7 @@ void Leases::note_in_use(const Backend& backend) {
 
 void Leases::on_pid(const Backend& backend) {
   if (backend.lease < 0) return;
+  plain_nodes_[static_cast<std::size_t>(backend.node())] = backend.tls() == nullptr;
   ledger_.set_backend_pid(slot_, backend.lease, backend.pid);
   ledger_.mark_ready(slot_, backend.lease, now_ms());
 }

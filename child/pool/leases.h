@@ -132,6 +132,7 @@ private:
   std::uint64_t epoch_ = 0;
   std::uint64_t version_ = 1; // of what limits are computed from
   bool surplus_due_ = false;
+  NodeMask plain_nodes_; // the latest connection to the node did not use TLS
 };
 
 } // namespace weir::child

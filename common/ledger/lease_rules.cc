@@ -214,7 +214,8 @@ std::optional<std::size_t> unused(std::span<const Held> held, const Waiter& me, 
     const std::int32_t more = pools[party_key(held[i].pool)].held - me.counts.pool;
     const bool spares_it =
         held[i].pool == me.pool || more > 1 || (more == 1 && me.counts.pool == 0);
-    const std::int64_t free_at = held[i].since_ms + (spares_it ? kUnusedMs : kForgottenMs);
+    std::int64_t free_at = held[i].since_ms + (spares_it ? kUnusedMs : kForgottenMs);
+    if (me.limits.tls) free_at = std::max(free_at, held[i].gained_ms + kReconnectSliceMs / 2);
     if (now_ms < free_at) {
       later(victim, free_at);
     } else if (!longest || held[i].since_ms < held[*longest].since_ms) {
@@ -305,6 +306,10 @@ Victim choose_victim(const Waiter& me, Limit limit, std::span<const Held> held,
   most = nullptr;
   for (const auto& [child, party] : children) {
     if (child == me.child || !party.lease) continue;
+    if (me.limits.tls && now_ms < party.gained_ms + kReconnectSliceMs) {
+      later(victim, party.gained_ms + kReconnectSliceMs);
+      continue;
+    }
     if (most == nullptr || std::int64_t{party.held} * std::max(most->clients, 1) >
                                std::int64_t{most->held} * std::max(party.clients, 1))
       most = &party;

@@ -48,6 +48,9 @@ inline constexpr std::int64_t kEvenOutMs = 250;
 // How long a child keeps its only lease of a pool, while another that has as many clients has none:
 // it goes from hand to hand without a login.
 inline constexpr std::int64_t kChildSliceMs = 10;
+// A TLS connection cannot be handed over: its lease moves by a close and a new login. So it stays
+// with its child at least this long after the login, or for half of that if it is unused.
+inline constexpr std::int64_t kReconnectSliceMs = 200;
 inline constexpr std::int64_t kOfferPatienceMs = 100;
 // A child that was called in and did not give anything is left alone for so long, and another is
 // called.
@@ -68,6 +71,7 @@ struct Limits {
   std::int32_t database = kNoLimit;
   std::int32_t user = kNoLimit;
   std::int32_t node = kNoLimit;
+  bool tls = false; // see kReconnectSliceMs
   bool operator==(const Limits&) const = default;
 };
 

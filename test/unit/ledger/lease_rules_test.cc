@@ -524,5 +524,22 @@ RC_GTEST_PROP(lease_rules_property, what_is_left_is_within_every_limit_and_nothi
   }
 }
 
+TEST(TlsLease, StaysWithItsChildUntilTheLoginHasPaidOff) {
+  constexpr std::int64_t kGained = 1000;
+  for (const bool idle : {false, true}) {
+    Waiter me;
+    me.child = 1;
+    me.limits.pool_size = me.counts.pool = 1;
+    const std::vector<Held> leases{{0, me.pool, idle, false, kGained, kGained, kGained}};
+    const std::int64_t due = kGained + (idle ? kReconnectSliceMs / 2 : kReconnectSliceMs);
+    EXPECT_TRUE(choose_victim(me, Limit::Pool, leases, {}, due - 1).lease);
+    me.limits.tls = true;
+    const Victim early = choose_victim(me, Limit::Pool, leases, {}, due - 1);
+    EXPECT_FALSE(early.lease);
+    EXPECT_EQ(early.ask_again_ms, due);
+    EXPECT_TRUE(choose_victim(me, Limit::Pool, leases, {}, due).lease);
+  }
+}
+
 } // namespace
 } // namespace weir::ledger
