@@ -122,6 +122,7 @@ public:
         facts.link = backend->row >= 0 ? server_number(services_, *backend) : 0;
         facts.node = backend->node();
       }
+      facts.tls = describe_tls(session->tls());
       name_ends(session->fd(), static_cast<std::int32_t>(services_.runtime.config().port), facts);
       into_.clients.push_back(std::move(facts));
     }
@@ -151,7 +152,8 @@ private:
     facts.id = static_cast<std::int32_t>(snapshot->cancel_pid);
     facts.self = client_number(services_, slot);
     facts.child = getpid();
-    name_ends(asleep.socket.get(), static_cast<std::int32_t>(services_.runtime.config().port),
+    facts.tls = describe_tls(asleep.socket.tls.get());
+    name_ends(asleep.socket.fd(), static_cast<std::int32_t>(services_.runtime.config().port),
               facts);
     into_.clients.push_back(std::move(facts));
   }

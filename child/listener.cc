@@ -76,7 +76,9 @@ void Listener::stop() {
 
 bool Listener::may_accept() {
   pause_ = kPause;
-  if (services_.runtime.config().pool_mode != "session") {
+  // TLS clients cannot migrate when the load grows, so they are spread from the start.
+  if (services_.runtime.config().pool_mode != "session" &&
+      !services_.runtime.security().client_tls.enabled()) {
     read_loads(*services_.runtime.context().mapping, services_.runtime.loop().now(), most_clients_,
                loads_);
     const NewClient whose = whose_new_client(services_.runtime.context().slot, loads_);

@@ -25,7 +25,7 @@ bool Sleepers::add(int slot, Asleep& asleep) {
   epoll_event event{};
   event.events = EPOLLIN | EPOLLRDHUP;
   event.data.u32 = static_cast<std::uint32_t>(slot);
-  if (!epoll_.valid() || ::epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, asleep.socket.get(), &event) != 0)
+  if (!epoll_.valid() || ::epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, asleep.socket.fd(), &event) != 0)
     return false;
   if (slots_.size() <= static_cast<std::size_t>(slot))
     slots_.resize(static_cast<std::size_t>(slot) + 1);
@@ -38,7 +38,7 @@ Sleepers::Asleep Sleepers::take(int slot) {
   if (!has(slot)) return {};
   Asleep asleep = std::exchange(slots_[static_cast<std::size_t>(slot)], {});
   --count_;
-  ::epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, asleep.socket.get(), nullptr);
+  ::epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, asleep.socket.fd(), nullptr);
   return asleep;
 }
 

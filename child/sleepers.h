@@ -11,6 +11,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/event.h"
+#include "common/base/transport.h"
 #include "common/base/unique_fd.h"
 
 namespace weir::child {
@@ -19,7 +20,7 @@ class Sleepers {
 public:
   // What is needed to have the session again.
   struct Asleep {
-    UniqueFd socket;
+    Transport socket;
     std::unique_ptr<char[]> snapshot;
     std::size_t size = 0;
     Monotonic active_at{};              // the client's last sign of life

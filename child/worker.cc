@@ -182,7 +182,10 @@ void Worker::tick() {
   tick_.arm(kTick);
   const Monotonic now = loop().now();
   backend_rows_.publish_old_rows();
-  sessions_.for_each([](ClientSession& session) { session.publish_phase(); });
+  sessions_.for_each([now](ClientSession& session) {
+    session.publish_phase();
+    if (session.tls() != nullptr && session.idle_for(now, kTick)) session.trim_buffers();
+  });
   backends_.sweep(now);
   backends_.leases().sweep();
   survey_.sweep();

@@ -84,26 +84,42 @@ std::size_t ClientLogin::take(Bytes bytes) {
   return 0;
 }
 
+bool ClientLogin::offers_tls() const {
+  return services_.runtime.security().client_tls.enabled() && !identity_.is_local() &&
+         session_.stream().tls() == nullptr;
+}
+
+void ClientLogin::answer_encryption_request(bool for_tls, bool more_input) {
+  if (more_input) {
+    // What was sent ahead of the answer could be taken for encrypted later on.
+    return fail(make_fatal(
+        sqlstate::kProtocolViolation, "received unencrypted data after a request for encryption",
+        "This could be either a client-software bug or evidence of an attempted man-in-the-middle attack."));
+  }
+  if (++requests_ > 2 || session_.stream().tls() != nullptr)
+    return fail(make_fatal(sqlstate::kProtocolViolation, "encryption was asked for too often"));
+  if (!for_tls || !offers_tls()) return session_.write("N");
+  session_.write("S");
+  session_.stream().start_tls(
+      TlsSession::accept(services_.runtime.security().client_tls.context, false));
+}
+
 std::size_t ClientLogin::take_startup(Bytes bytes) {
+  constexpr std::byte kTlsHandshakeRecord{0x16};
+  if (bytes.front() == kTlsHandshakeRecord && requests_ == 0 && offers_tls()) {
+    session_.stream().start_tls(
+        TlsSession::accept(services_.runtime.security().client_tls.context, true), bytes);
+    return bytes.size();
+  }
   const wire::StartupResult result = wire::parse_startup(bytes);
   switch (result.kind) {
   case wire::StartupResult::Kind::NeedMore: return 0;
   case wire::StartupResult::Kind::Violation: fail(result.error); return bytes.size();
   case wire::StartupResult::Kind::SslRequest:
   case wire::StartupResult::Kind::GssRequest:
-    if (bytes.size() > result.size) {
-      // What was sent ahead of the answer could be taken for encrypted later on.
-      fail(make_fatal(
-          sqlstate::kProtocolViolation, "received unencrypted data after a request for encryption",
-          "This could be either a client-software bug or evidence of an attempted man-in-the-middle attack."));
-      return bytes.size();
-    }
-    if (++requests_ > 2) {
-      fail(make_fatal(sqlstate::kProtocolViolation, "encryption was asked for too often"));
-      return bytes.size();
-    }
-    session_.write("N");
-    return result.size;
+    answer_encryption_request(result.kind == wire::StartupResult::Kind::SslRequest,
+                              bytes.size() > result.size);
+    return bytes.size();
   case wire::StartupResult::Kind::CancelRequest:
     phase_ = Phase::Over;
     if (result.cancel.key.size() == 4) {
@@ -132,6 +148,8 @@ void ClientLogin::on_startup(const wire::StartupMessage& startup) {
     wire::encode_negotiate_protocol_version(out, 0, startup.unknown_options);
     session_.write(out);
   }
+  if (services_.runtime.security().client_tls.required() && offers_tls())
+    return fail(make_fatal(sqlstate::kInvalidAuthorization, "SSL required"));
   if (!read_parameters(startup) || begin_console() || !admit()) return;
   info_ = &services_.logins.entry(identity_.database, identity_.user);
   secret_ = services_.credentials.find(identity_.user);

@@ -40,6 +40,8 @@ public:
 private:
   enum class Phase { Startup, Server, Password, Over };
 
+  bool offers_tls() const;
+  void answer_encryption_request(bool for_tls, bool more_input);
   std::size_t take_startup(Bytes bytes);
   std::size_t take_password(Bytes bytes);
   void on_startup(const wire::StartupMessage& startup);

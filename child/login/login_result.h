@@ -19,6 +19,7 @@ struct ClientIdentity {
   std::string peer; // numeric address, or "[local]"
   int peer_port = 0;
   BackendKey key;
+  bool is_local() const { return peer == "[local]"; }
   bool is_replication() const { return !key.replication.empty(); }
 };
 

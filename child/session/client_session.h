@@ -109,9 +109,9 @@ class ClientSession final : private StreamHandler,
 public:
   ClientSession(const SessionServices& services, int slot, UniqueFd fd, std::string peer,
                 int peer_port);
-  // A client that was asleep, or came from another process: idle, with FD to its client.
-  ClientSession(const SessionServices& services, int slot, UniqueFd fd, SessionSnapshot snapshot,
-                Monotonic active_at);
+  // A client that was asleep, or came from another process: idle, with TRANSPORT to its client.
+  ClientSession(const SessionServices& services, int slot, Transport transport,
+                SessionSnapshot snapshot, Monotonic active_at);
   ~ClientSession();
   ClientSession(const ClientSession&) = delete;
   ClientSession& operator=(const ClientSession&) = delete;
@@ -144,6 +144,8 @@ public:
   std::span<const std::unique_ptr<Backend>> held() const { return set_; }
   const Backend* linked() const;
   int fd() const { return stream_.fd(); }
+  const TlsSession* tls() const { return stream_.tls(); }
+  void trim_buffers() { stream_.trim(); }
 
   // --- used by the worker
   // A cancel request for this client has come (rule 24) at RECEIVED_MS of the monotonic clock.
@@ -170,10 +172,10 @@ public:
   bool is_too_large() const { return too_large_at_ == active_at_ || listening_ != nullptr; }
   enum class For : std::uint8_t { ThisProcess, Another };
   std::optional<std::string> snapshot(For whom) const;
-  UniqueFd leave();
+  Transport leave();
   int socket() const { return stream_.fd(); }
   void wake();
-  bool may_move() const { return pool_mode_ != PoolMode::Session; }
+  bool may_move() const { return pool_mode_ != PoolMode::Session && tls() == nullptr; }
   // It is to go to another child as soon as nothing of it is under way; -1: it stays.
   void should_move(int child) { move_to_ = child; }
   int move_to() const { return move_to_; }

@@ -65,6 +65,9 @@ void ClientSession::read_client() {
     stream_.pause_reading();
     return;
   }
+  if (got.outcome == Stream::Outcome::Failed && tls() != nullptr && tls()->rejected())
+    log::print(log::Level::Log, log_context(), "TLS connection from client failed: {}",
+               tls()->error());
   if (got.outcome != Stream::Outcome::Data)
     return end("the client closed the connection without saying goodbye");
   active_at_ = services_.runtime.loop().now();

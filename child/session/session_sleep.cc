@@ -80,7 +80,7 @@ bool ClientSession::can_sleep() const {
     return false;
   if (listening_ != nullptr) return false;
   if (!in_.empty() || input_ended_ || stream_left_ > 0 || stream_.pending() > 0 ||
-      stream_.broken() || !stream_.reading())
+      stream_.broken() || stream_.has_buffered_input() || !stream_.reading())
     return false;
   if (batch_.retained || long_text_ != nullptr || !local_portals_.empty() || local_failed_ ||
       block_answer_.skip || skips_input_)
@@ -132,15 +132,16 @@ std::optional<std::string> ClientSession::snapshot(For whom) const {
   return bytes;
 }
 
-UniqueFd ClientSession::leave() {
+Transport ClientSession::leave() {
   WEIR_CHECK(set_.empty());
   services_.waiters.remove(*this);
-  return stream_.release().socket;
+  return stream_.release();
 }
 
-ClientSession::ClientSession(const SessionServices& services, int slot, UniqueFd fd,
+ClientSession::ClientSession(const SessionServices& services, int slot, Transport transport,
                              SessionSnapshot snapshot, Monotonic active_at)
-    : services_(services), slot_(slot), stream_(services.runtime.loop(), std::move(fd), *this),
+    : services_(services), slot_(slot),
+      stream_(services.runtime.loop(), std::move(transport), *this),
       state_(ClientState::Idle), cancel_key_{snapshot.cancel_pid, snapshot.cancel_secret},
       connected_epoch_(snapshot.connected_epoch), active_at_(active_at),
       number_(snapshot.number != 0 ? snapshot.number : services.host.next_session_number()),
