@@ -59,7 +59,7 @@ private:
   SharedRows rows_{context_};
   Siblings siblings_{context_};
   Cluster cluster_{runtime_, rows_, [this] { refresh_nodes(); }};
-  CredentialStore credentials_{runtime_};
+  CredentialStore credentials_{runtime_, siblings_};
   LoginCache logins_{runtime_, [this](const LoginInfo& info) { keep_reported_parameters(info); }};
   WaitQueue waiters_{runtime_.loop()};
   BackendRows backend_rows_{context_};

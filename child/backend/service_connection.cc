@@ -12,21 +12,13 @@ ServiceOpening open_service_connection(const BackendServices& services, int node
                                        const std::string& database,
                                        std::vector<std::pair<std::string, std::string>> parameters,
                                        ServiceConnection& connection, BackendLogin::Done done) {
-  const auto& config = services.runtime.config();
-  const std::string& user =
-      config.sr_check_user.empty() ? config.health_check_user : config.sr_check_user;
-  const std::string& password =
-      config.sr_check_user.empty() ? config.health_check_password : config.sr_check_password;
+  const std::string& user = services.credentials.service_user();
   if (node_id < 0) return ServiceOpening::NoPrimary;
   if (user.empty()) return ServiceOpening::NoUser;
-  std::optional<auth::Secret> secret;
-  if (password.empty()) {
-    secret = services.credentials.find(user);
-  } else if (auto parsed = auth::Secret::parse(password, services.runtime.context().password_key)) {
-    secret = std::move(*parsed);
-  } else {
+  auto secret = services.credentials.for_service(user);
+  if (!secret) {
     log::warning("the password of the service connection cannot be used: {}",
-                 parsed.error().one_line());
+                 secret.error().one_line());
     return ServiceOpening::BadPassword;
   }
   BackendKey key;
@@ -37,7 +29,7 @@ ServiceOpening open_service_connection(const BackendServices& services, int node
   std::sort(key.fixed.begin(), key.fixed.end());
   connection.backend = std::make_unique<Backend>(services, node_id, std::move(key));
   connection.login = std::make_unique<BackendLogin>(services, *connection.backend,
-                                                    std::move(secret), std::move(done));
+                                                    std::move(*secret), std::move(done));
   connection.login->start();
   return ServiceOpening::Begun;
 }

@@ -286,6 +286,8 @@ void BackendCache::open(Group& group, Waiting waiting, ledger::LeaseId lease) {
   Attempt* raw = attempt.get();
   ++group.total;
   attempt->group = &group;
+  if (!waiting.request.fresh)
+    waiting.secret = services_.credentials.for_server(waiting.key.user, waiting.secret);
   attempt->waiting = std::move(waiting);
   attempt->backend =
       std::make_unique<Backend>(services_, std::get<2>(group.key), attempt->waiting.key);

@@ -1,37 +1,119 @@
 #include "child/runtime/credential_store.h"
 
-#include "common/base/log.h"
-#include "common/config/userlist.h"
-#include <fstream>
-#include <sstream>
+#include "child/state/record_fields.h"
+#include "common/shmem/mapping.h"
+#include <algorithm>
 
 namespace weir::child {
 
-void CredentialStore::reload() {
-  secrets_.clear();
-  const std::string path = runtime_.config().resolve_path(runtime_.config().pool_passwd);
-  if (path.empty()) return;
-  std::ifstream file(path);
-  if (!file) return; // rule 28: only an error once something needs it
-  std::ostringstream text;
-  text << file.rdbuf();
-  const config::UserList list = config::parse_userlist(text.str());
-  for (const auto& error : list.errors) log::warning("{}:{}: {}", path, error.line, error.message);
-  for (const auto& [user, text_of_secret] : list.users) {
-    if (auto secret = auth::Secret::parse(text_of_secret, runtime_.context().password_key)) {
-      secrets_.insert_or_assign(user, std::move(*secret));
-    } else {
-      secrets_.erase(user);
-      log::warning("{}: the secret of user \"{}\" cannot be used: {}", path, user,
-                   secret.error().one_line());
-    }
+std::string stored_form(const auth::Secret& secret) {
+  if (secret.kind() == auth::Secret::Kind::Plain) return "TEXT" + secret.plain();
+  return secret.kind() == auth::Secret::Kind::Md5 ? secret.md5_hash()
+                                                  : auth::format_scram_verifier(secret.scram());
+}
+
+const auth::Secret& current_secret(const auth::Secret& own, const auth::Secret* latest,
+                                   const auth::Secret* stored) {
+  using Kind = auth::Secret::Kind;
+  for (const auth::Secret* newer : {latest, stored}) {
+    if (newer == nullptr || (newer->kind() == Kind::Scram && newer->client_key().empty())) continue;
+    // A password works with every method of the server, a hash with only one.
+    if (newer->kind() == Kind::Plain || own.kind() != Kind::Plain) return *newer;
   }
+  return own;
+}
+
+CredentialStore::CredentialStore(Runtime& runtime, Siblings& siblings)
+    : runtime_(runtime), siblings_(siblings), keys_(runtime.context().salt_seed) {
+  siblings.take(Siblings::Kind::Credential, [this](Bytes message, UniqueFd) { receive(message); });
+  reload();
+}
+
+void CredentialStore::reload() {
+  keys_.set_iterations(static_cast<int>(runtime_.config().scram_iterations));
+  std::erase_if(accepted_,
+                [this](const auto& entry) { return entry.second.stored != find(entry.first); });
+  const auto& users = runtime_.security().passwords.users;
+  const auto verifiers = std::ranges::count_if(users, [](const auto& entry) {
+    return entry.second.secret && entry.second.secret->kind() == auth::Secret::Kind::Scram;
+  });
+  mostly_scram_ = 2 * verifiers >= std::ssize(users);
 }
 
 std::optional<auth::Secret> CredentialStore::find(const std::string& user) const {
-  const auto it = secrets_.find(user);
-  if (it == secrets_.end()) return std::nullopt;
-  return it->second;
+  const auth::Secret* secret = runtime_.security().passwords.find(user);
+  return secret != nullptr ? std::optional(*secret) : std::nullopt;
+}
+
+const std::string& CredentialStore::service_user() const {
+  const config::Config& config = runtime_.config();
+  return config.sr_check_user.empty() ? config.health_check_user : config.sr_check_user;
+}
+
+Result<std::optional<auth::Secret>> CredentialStore::for_service(const std::string& user) const {
+  const config::Config& config = runtime_.config();
+  std::string_view password;
+  if (user == config.health_check_user) password = config.health_check_password;
+  if (user == config.sr_check_user) password = config.sr_check_password;
+  if (password.empty()) return find(user);
+  Result<auth::Secret> secret = auth::Secret::parse(password, runtime_.security().password_key);
+  if (!secret) return fail(secret.error());
+  return std::optional(std::move(*secret));
+}
+
+std::optional<auth::Secret>
+CredentialStore::for_server(const std::string& user, const std::optional<auth::Secret>& own) const {
+  if (!own) return std::nullopt;
+  return current_secret(*own, latest(user), runtime_.security().passwords.find(user));
+}
+
+const auth::Secret* CredentialStore::latest(const std::string& user) const {
+  const auto it = accepted_.find(user);
+  return it != accepted_.end() ? &it->second.secret : nullptr;
+}
+
+// True if the secret is new.
+bool CredentialStore::remember(const std::string& user, const auth::Secret& secret,
+                               std::int64_t when_us) {
+  Accepted& known = accepted_[user];
+  if (when_us <= known.when_us) return false;
+  const bool changed = known.secret != secret;
+  known = {secret, when_us, find(user)};
+  return changed;
+}
+
+void CredentialStore::accepted(const std::string& user, const auth::Secret& secret,
+                               Monotonic when) {
+  const std::int64_t when_us = monotonic_microseconds(when);
+  if (!remember(user, secret, when_us) || secret == find(user)) return;
+  std::string message;
+  record::Writer writer(message);
+  for (const std::string& text : {user, stored_form(secret), secret.client_key()})
+    record::field(writer, text);
+  record::field(writer, when_us);
+  const process::RoleContext& context = runtime_.context();
+  for (int slot = 0; slot < context.mapping->children(); ++slot) {
+    if (slot != context.slot && context.mapping->child_row(slot).pid != 0)
+      siblings_.send(slot, Siblings::Kind::Credential, message);
+  }
+}
+
+void CredentialStore::receive(Bytes message) {
+  std::string user;
+  std::string stored;
+  std::string client_key;
+  std::int64_t when_us = 0;
+  record::Reader reader(message);
+  for (std::string* text : {&user, &stored, &client_key}) record::field(reader, *text);
+  record::field(reader, when_us);
+  if (!reader.done()) return;
+  auth::Secret secret = auth::Secret::from_stored(stored);
+  secret.set_client_key(std::move(client_key));
+  remember(user, secret, when_us);
+}
+
+void CredentialStore::forget_unless(const std::function<bool(const std::string&)>& in_use) {
+  std::erase_if(accepted_, [&](const auto& entry) { return !in_use(entry.first); });
 }
 
 } // namespace weir::child

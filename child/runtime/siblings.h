@@ -19,7 +19,13 @@ class Siblings {
 public:
   // A client with its session; a server connection with its lease; what is known of a (database,
   // user) (pair_questions.h).
-  enum class Kind : std::uint8_t { Client = 'C', Connection = 'S', Question = 'Q', Answer = 'A' };
+  enum class Kind : std::uint8_t {
+    Client = 'C',
+    Connection = 'S',
+    Question = 'Q',
+    Answer = 'A',
+    Credential = 'K'
+  };
   // BYTES live during the call; the descriptor is not valid if not exactly one came.
   using OnArrival = std::function<void(Bytes bytes, UniqueFd fd)>;
 
