@@ -167,6 +167,7 @@ void BackendLogin::on_error(Bytes body) {
   LoginFailure failure;
   failure.kind = LoginFailure::Kind::Refused;
   failure.method = method();
+  failure.authenticated = auth_ && auth_->done();
   const auto fields = wire::parse_error_fields(body);
   failure.error = fields ? fields->to_error()
                          : make_error(sqlstate::kConnectionFailure, "the server refused the login");

@@ -29,6 +29,10 @@ struct LoginFailure {
   } kind = Kind::Unreachable;
   auth::AskedMethod method = auth::AskedMethod::Unknown;
   Error error;
+  bool authenticated = false; // the server sent AuthenticationOk before the error
+
+  // The server has refused these credentials. Other failures are temporary.
+  bool is_refusal() const { return kind == Kind::Refused || kind == Kind::NeedPassword; }
 };
 
 class BackendLogin final : public BackendUser {

@@ -63,6 +63,14 @@ void Cluster::compare_node(int id, const shmem::NodeView& old, TopologyChange& c
   change.recovered[index] = !accepted && node_accepts(id);
 }
 
+int Cluster::login_node() const {
+  if (node_accepts(nodes_.primary)) return nodes_.primary;
+  for (int id = 0; id < nodes_.count; ++id) {
+    if (node_accepts(id)) return id;
+  }
+  return -1;
+}
+
 Endpoint Cluster::endpoint(int node) const {
   const shmem::Node& row = nodes_.nodes.at(static_cast<std::size_t>(node));
   const std::string_view host = row.hostname.view();

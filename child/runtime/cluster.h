@@ -57,6 +57,9 @@ public:
     return node >= 0 && node < nodes_.count &&
            nodes_.nodes[static_cast<std::size_t>(node)].keeps_connections();
   }
+  // Where to ask about roles and passwords: the primary, or while it is unusable a standby; -1 if
+  // there is neither.
+  int login_node() const;
   // Health checks report the roles of the nodes.
   bool knows_roles() const;
   // No node has been reachable for server_login_retry.

@@ -1,0 +1,60 @@
+#include "child/backend/unpooled_connection.h"
+
+#include "common/wire/encode.h"
+#include <utility>
+
+namespace weir::child {
+
+UnpooledConnection::UnpooledConnection(const BackendServices& services, int node, BackendKey key,
+                                       std::optional<auth::Secret> secret,
+                                       BackendLogin::Done logged_in)
+    : services_(services) {
+  key.fixed.emplace_back("application_name", "pgweir service");
+  backend_ = std::make_unique<Backend>(services, node, std::move(key));
+  auto done = [this, logged_in = std::move(logged_in)](const LoginFailure* failure) {
+    backend_->set_user(this);
+    if (failure == nullptr) backend_->set_state(BackendState::Busy);
+    logged_in(failure);
+  };
+  login_ = std::make_unique<BackendLogin>(services, *backend_, std::move(secret),
+                                          guard_.wrap(std::move(done)));
+  login_->start();
+}
+
+UnpooledConnection::~UnpooledConnection() {
+  if (query_ != nullptr) query_->abandon();
+  backend_->set_user(nullptr);
+  backend_->close();
+  services_.runtime.loop().destroy_later(std::move(login_));
+  services_.runtime.loop().destroy_later(std::move(backend_));
+}
+
+void UnpooledConnection::query(std::string_view sql, const std::vector<std::string>& parameters,
+                               InternalQuery::Done done) {
+  std::string messages;
+  wire::encode_parse(messages, "", sql);
+  wire::encode_bind(messages, "", "",
+                    std::vector<wire::TextValue>(parameters.begin(), parameters.end()));
+  wire::encode_execute(messages, "", 0);
+  wire::encode_sync(messages);
+  auto finished = [this, done = std::move(done)](InternalResult& result) {
+    query_ = nullptr;
+    backend_->set_user(this);
+    done(result);
+  };
+  query_ = InternalQuery::start(services_, *backend_, std::move(messages), 1, std::move(finished));
+}
+
+void UnpooledConnection::terminate(std::function<void()> closed) {
+  if (!backend_->alive()) return closed();
+  closed_ = std::move(closed);
+  std::string message;
+  wire::encode_terminate(message);
+  backend_->send(message);
+}
+
+void UnpooledConnection::on_backend_lost(Backend&, const Error&) {
+  if (closed_) std::exchange(closed_, nullptr)();
+}
+
+} // namespace weir::child
