@@ -86,8 +86,9 @@ void SessionTable::suspend(std::unique_ptr<ClientSession>& session) {
     session->note_too_large();
     return;
   }
-  Sleepers::Asleep asleep{session->leave(), std::make_unique<char[]>(snapshot->size()),
-                          snapshot->size(), session->active_at(), session->idle_until()};
+  Sleepers::Asleep asleep{session->leave(),      std::make_unique<char[]>(snapshot->size()),
+                          snapshot->size(),      session->active_at(),
+                          session->idle_until(), session->login_info()};
   std::copy(snapshot->begin(), snapshot->end(), asleep.snapshot.get());
   const int slot = session->slot();
   runtime_.loop().destroy_later(std::move(session));

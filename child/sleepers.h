@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "child/state/login_info.h"
 #include "common/base/clock.h"
 #include "common/base/event.h"
 #include "common/base/transport.h"
@@ -25,6 +26,7 @@ public:
     std::size_t size = 0;
     Monotonic active_at{};              // the client's last sign of life
     Monotonic until = Monotonic::max(); // when its time is over (client_idle_timeout)
+    LoginInfoPtr login;
     bool valid() const { return socket.valid(); }
     std::string_view bytes() const { return {snapshot.get(), size}; }
   };

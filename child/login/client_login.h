@@ -94,7 +94,7 @@ private:
   SessionState::Parameters parameters_; // startup parameters that are state
   // ... as a key of LoginInfo::startup_sets; empty: the server need not be asked
   std::string startup_set_;
-  LoginInfo* info_ = nullptr;
+  LoginInfoPtr info_;
   std::optional<auth::Secret> secret_;
   std::unique_ptr<auth::ClientAuth> auth_;
   std::unique_ptr<Backend> backend_;

@@ -28,7 +28,7 @@ struct LoginResult {
   ConsoleAccess console = ConsoleAccess::None; // otherwise the remaining fields are not used
   SessionState::Parameters startup;
   std::optional<auth::Secret> secret; // for server logins
-  LoginInfo* info = nullptr;
+  LoginInfoPtr info;
   ParameterList reported;           // ParameterStatus values that differ from the pair's
   std::unique_ptr<Backend> backend; // a connection opened with this client's startup parameters
 };

@@ -72,7 +72,7 @@ struct AcquireRequest {
   Monotonic deadline{}; // of waiting
 };
 
-// The connections of one database and user to one node. They live as long as the cache.
+// The connections of one database and user to one node. They live as long as the pair's LoginInfo.
 struct BackendGroup {
   using Key = std::tuple<std::string, std::string, int>; // database, user, node
   struct Waiting {
@@ -154,6 +154,8 @@ public:
   // NODE takes no new connections: nobody waits for one there.
   void give_up_logins(int node);
   void drop_idle();
+  // Removes the pair's groups, unless one has a connection or a waiter (false).
+  bool forget_pair(const std::string& database, const std::string& user);
   // NODE is another server now: none of its connections is used again, and none that is being
   // opened.
   void node_has_moved(int node);

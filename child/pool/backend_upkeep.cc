@@ -7,6 +7,7 @@
 
 #include "child/backend/internal_query.h"
 #include "child/pool/backend_cache.h"
+#include "child/pool/hand_over.h"
 #include "child/pool/leases.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
@@ -64,6 +65,18 @@ void BackendCache::sweep(Monotonic now) {
       --group->total;
     }
   }
+}
+
+bool BackendCache::forget_pair(const std::string& database, const std::string& user) {
+  const auto first = groups_.lower_bound({database, user, -1});
+  const auto last = groups_.lower_bound({database, user, shmem::kMaxNodes});
+  const bool in_use = std::any_of(first, last, [](const auto& entry) {
+    const Group& group = *entry.second;
+    return group.total > 0 || group.ending > 0 || group.wait >= 0 || !group.waiters.empty();
+  });
+  if (in_use || hand_over_->busy()) return false;
+  groups_.erase(first, last);
+  return true;
 }
 
 void BackendCache::config_changed(bool reconnect) {

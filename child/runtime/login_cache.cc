@@ -6,16 +6,17 @@
 namespace weir::child {
 
 LoginInfo& LoginCache::entry(const std::string& database, const std::string& user) {
-  auto& slot = logins_[{database, user}];
+  auto& slot = logins_[{user, database}];
   if (slot == nullptr) {
-    slot = std::make_unique<LoginInfo>();
+    slot = LoginInfoPtr(new LoginInfo);
     slot->limits = time_limits(runtime_.config(), database, user);
   }
+  slot->used_at = runtime_.loop().now();
   return *slot;
 }
 
 const LoginInfo* LoginCache::find(const std::string& database, const std::string& user) const {
-  const auto it = logins_.find({database, user});
+  const auto it = logins_.find({user, database});
   return it != logins_.end() ? it->second.get() : nullptr;
 }
 
@@ -34,9 +35,26 @@ void LoginCache::update(LoginInfo& info, ParameterList parameters) {
   info.parameters = std::move(parameters);
 }
 
+bool LoginCache::has_user(const std::string& user) const {
+  const auto it = logins_.lower_bound({user, ""});
+  return it != logins_.end() && it->first.first == user;
+}
+
+void LoginCache::expire(Monotonic now, const Release& release) {
+  std::erase_if(logins_, [&](const auto& entry) {
+    LoginInfo& info = *entry.second;
+    if (info.use_count() > 1) {
+      info.used_at = now;
+      return false;
+    }
+    return (now - info.used_at >= kUnusedLifetime || logins_.size() > kMaxEntries) &&
+           release(entry.first.second, entry.first.first);
+  });
+}
+
 void LoginCache::config_changed() {
   for (auto& [pair, info] : logins_)
-    info->limits = time_limits(runtime_.config(), pair.first, pair.second);
+    info->limits = time_limits(runtime_.config(), pair.second, pair.first);
 }
 
 } // namespace weir::child

@@ -23,6 +23,14 @@ public:
   const LoginInfo* find(const std::string& database, const std::string& user) const;
   void update(LoginInfo& info, ParameterList parameters);
   void config_changed();
+  bool has_user(const std::string& user) const;
+
+  static constexpr std::chrono::minutes kUnusedLifetime{5};
+  static constexpr std::size_t kMaxEntries = 10000;
+  // Removes entries that have had no client for kUnusedLifetime, or at once beyond kMaxEntries, if
+  // `release` agrees.
+  using Release = std::function<bool(const std::string& database, const std::string& user)>;
+  void expire(Monotonic now, const Release& release);
 
   // The number of statements, over all children, that may have changed login defaults.
   std::uint64_t changes() const;
@@ -35,7 +43,7 @@ public:
 private:
   Runtime& runtime_;
   BeforeUpdate before_update_;
-  std::map<std::pair<std::string, std::string>, std::unique_ptr<LoginInfo>> logins_;
+  std::map<std::pair<std::string, std::string>, LoginInfoPtr> logins_; // by user and database
 };
 
 } // namespace weir::child

@@ -173,6 +173,7 @@ public:
   enum class For : std::uint8_t { ThisProcess, Another };
   std::optional<std::string> snapshot(For whom) const;
   Transport leave();
+  const LoginInfoPtr& login_info() const { return info_; }
   int socket() const { return stream_.fd(); }
   void wake();
   bool may_move() const { return pool_mode_ != PoolMode::Session && tls() == nullptr; }
@@ -586,7 +587,7 @@ private:
   std::unique_ptr<ClientLogin> login_;
   std::unique_ptr<ConsoleClient> console_;
   SessionTraffic traffic_;
-  LoginInfo* info_ = nullptr;
+  LoginInfoPtr info_;
   std::optional<auth::Secret> secret_;
   CancelKey cancel_key_;
   Monotonic asked_at_{}; // when the exchange under way, or waited for, was asked for

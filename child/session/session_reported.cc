@@ -18,7 +18,7 @@ void ClientSession::tell_new_defaults(const Backend& backend) {
 }
 
 void ClientSession::keep_told(const LoginInfo& info) {
-  if (info_ != &info || state_ == ClientState::Closing) return;
+  if (info_.get() != &info || state_ == ClientState::Closing) return;
   for (const auto& parameter : info.parameters) {
     const bool own = std::any_of(told_.begin(), told_.end(),
                                  [&](const auto& told) { return told.first == parameter.first; });

@@ -4,6 +4,8 @@
 // without touching one.
 #pragma once
 
+#include <boost/smart_ptr/intrusive_ptr.hpp>
+#include <boost/smart_ptr/intrusive_ref_counter.hpp>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -20,7 +22,8 @@ using ParameterList = std::vector<std::pair<std::string, std::string>>;
 
 struct BackendGroup;
 
-struct LoginInfo {
+struct LoginInfo : boost::intrusive_ref_counter<LoginInfo, boost::thread_unsafe_counter> {
+  Monotonic used_at{};               // see LoginCache::expire()
   std::vector<BackendGroup*> groups; // the cache's, by node, as far as they were asked for
   TimeLimits limits;                 // of its clients; the configuration's
   auth::AskedMethod method = auth::AskedMethod::Unknown;
@@ -51,6 +54,9 @@ struct LoginInfo {
 
   bool ready() const { return !parameters.empty() && method != auth::AskedMethod::Unknown; }
 };
+
+// Keeps an entry of LoginCache from expiring.
+using LoginInfoPtr = boost::intrusive_ptr<LoginInfo>;
 
 inline constexpr std::size_t kMaxStartupSets = 256;
 
