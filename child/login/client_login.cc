@@ -6,6 +6,7 @@
 #include <cctype>
 
 #include "child/backend/internal_query.h"
+#include "child/login/startup_request.h"
 #include "child/pool/leases.h"
 #include "child/pool/limit_errors.h"
 #include "child/runtime/shared_rows.h"
@@ -27,18 +28,6 @@ namespace {
 constexpr Milliseconds kSoon{1};
 constexpr Milliseconds kDefaultsWithin{500};
 constexpr Milliseconds kRetryDelay{200};
-
-// Parameters that SET cannot change (PGC_BACKEND, PGC_SU_BACKEND) and the two preload lists: part
-// of a backend's key.
-bool is_fixed(std::string_view name) {
-  static constexpr std::string_view kFixed[] = {
-      "ignore_system_indexes", "post_auth_delay", "jit_debugging_support", "jit_profiling_support",
-      "log_connections", "log_disconnections", "session_preload_libraries",
-      "local_preload_libraries",
-      // RESET and DISCARD bring its rights back in ways that only a server knows.
-      "role"};
-  return std::find(std::begin(kFixed), std::end(kFixed), name) != std::end(kFixed);
-}
 
 } // namespace
 
@@ -157,100 +146,18 @@ void ClientLogin::on_startup(const wire::StartupMessage& startup) {
   proceed();
 }
 
-// As in a server, what the packet says by name wins over the switches in "options".
-bool ClientLogin::read_options(const wire::StartupMessage& startup) {
-  for (const auto& [raw_name, value] : startup.params) {
-    if (raw_name != "options") continue;
-    const auto options = wire::parse_options(value);
-    if (!options) {
-      fail(options.error());
-      return false;
-    }
-    for (const auto& [option, setting] : *options) {
-      const std::string name = lower(option);
-      if (name == "session_authorization") {
-        identity_.key.fixed.emplace_back(name, setting); // the server knows who may
-      } else if (!add_parameter(name, setting)) {
-        return false;
-      }
-    }
-  }
-  return true;
-}
-
 bool ClientLogin::read_parameters(const wire::StartupMessage& startup) {
-  if (!read_options(startup)) return false;
-  for (const auto& [raw_name, value] : startup.params) {
-    const std::string name = lower(raw_name);
-    // The server knows these four in small letters only.
-    if (raw_name == "user") {
-      identity_.user = value;
-    } else if (raw_name == "database") {
-      identity_.database = value;
-    } else if (raw_name == "replication") {
-      if (!read_replication(value)) return false;
-    } else if (raw_name == "options") {
-      continue;
-    } else if (!add_parameter(name, value)) {
-      return false;
-    }
-  }
-  if (identity_.user.empty()) {
-    fail(make_fatal(sqlstate::kInvalidAuthorization,
-                    "no PostgreSQL user name specified in startup packet"));
+  Result<StartupRequest> request = read_startup_request(startup);
+  if (!request) {
+    fail(request.error());
     return false;
   }
-  if (identity_.database.empty()) identity_.database = identity_.user;
-  identity_.key.database = identity_.database;
-  identity_.key.user = identity_.user;
-  std::sort(identity_.key.fixed.begin(), identity_.key.fixed.end());
+  identity_.key = std::move(request->key);
+  identity_.user = identity_.key.user;
+  identity_.database = identity_.key.database;
+  identity_.application_name = std::move(request->application_name);
+  parameters_ = std::move(request->settings);
   note_startup_set();
-  return true;
-}
-
-// PostgreSQL: "database", or a boolean as its parse_bool() takes it.
-bool ClientLogin::read_replication(std::string_view value) {
-  const std::string word = lower(value);
-  const auto begins = [&](std::string_view whole, std::size_t least) {
-    return word.size() >= least && whole.starts_with(word);
-  };
-  if (value == "database") {
-    identity_.key.replication = "database";
-  } else if (begins("true", 1) || begins("yes", 1) || begins("on", 2) || word == "1") {
-    identity_.key.replication = "true";
-  } else if (!begins("false", 1) && !begins("no", 1) && !begins("off", 2) && word != "0") {
-    fail(make_fatal(sqlstate::kInvalidParameterValue,
-                    fmt::format("invalid value for parameter \"replication\": \"{}\"", value), {},
-                    "Valid values are: \"false\", 0, \"true\", 1, \"database\"."));
-    return false;
-  }
-  return true;
-}
-
-bool ClientLogin::add_parameter(std::string_view name, std::string_view given) {
-  if (name.empty() || name.size() > 255) {
-    fail(make_fatal(sqlstate::kProtocolViolation,
-                    name.empty() ? "invalid startup packet: a parameter has no name"
-                                 : "invalid startup packet: the name of a parameter is too long"));
-    return false;
-  }
-  if (name == "session_authorization") return true; // as a server: it is the user of the packet
-  std::string value(given);
-  if (name == "application_name") {
-    // The server takes no byte but printable ASCII here, in whatever encoding they are.
-    for (char& c : value) {
-      if (c < ' ' || c > '~') c = '?';
-    }
-    identity_.application_name = value;
-  }
-  auto& list = is_fixed(name) || identity_.is_replication() ? identity_.key.fixed : parameters_;
-  for (auto& [known, last] : list) {
-    if (known == name) {
-      last = value; // the last one counts
-      return true;
-    }
-  }
-  list.emplace_back(name, value);
   return true;
 }
 

@@ -45,10 +45,7 @@ private:
   std::size_t take_startup(Bytes bytes);
   std::size_t take_password(Bytes bytes);
   void on_startup(const wire::StartupMessage& startup);
-  bool read_replication(std::string_view value);
-  bool read_options(const wire::StartupMessage& startup);
   bool read_parameters(const wire::StartupMessage& startup);
-  bool add_parameter(std::string_view name, std::string_view value);
   void note_startup_set();
   bool admit();
 

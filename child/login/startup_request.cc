@@ -1,0 +1,120 @@
+#include "child/login/startup_request.h"
+
+#include "common/base/ascii.h"
+#include "common/base/sqlstate.h"
+#include <algorithm>
+#include <fmt/format.h>
+
+namespace weir::child {
+namespace {
+
+// The server truncates longer names, so rules must be matched against the truncated ones.
+constexpr std::size_t kMaxIdentifier = 63;
+
+// Parameters that SET cannot change (PGC_BACKEND, PGC_SU_BACKEND) and the two preload lists: part
+// of a backend's key.
+bool is_fixed(std::string_view name) {
+  static constexpr std::string_view kFixed[] = {
+      "ignore_system_indexes", "post_auth_delay", "jit_debugging_support", "jit_profiling_support",
+      "log_connections", "log_disconnections", "session_preload_libraries",
+      "local_preload_libraries",
+      // RESET and DISCARD bring its rights back in ways that only a server knows.
+      "role"};
+  return std::find(std::begin(kFixed), std::end(kFixed), name) != std::end(kFixed);
+}
+
+// Accepts "database" or a boolean. Empty means no replication.
+Result<std::string> replication_mode(std::string_view value) {
+  const std::string word = lower(value);
+  const auto begins = [&](std::string_view whole, std::size_t least) {
+    return word.size() >= least && whole.starts_with(word);
+  };
+  if (value == "database") return "database";
+  if (begins("true", 1) || begins("yes", 1) || begins("on", 2) || word == "1") return "true";
+  if (begins("false", 1) || begins("no", 1) || begins("off", 2) || word == "0") return "";
+  return fail(make_fatal(sqlstate::kInvalidParameterValue,
+                         fmt::format("invalid value for parameter \"replication\": \"{}\"", value),
+                         {}, "Valid values are: \"false\", 0, \"true\", 1, \"database\"."));
+}
+
+bool is_packet_field(std::string_view name) {
+  return name == "user" || name == "database" || name == "replication" || name == "options";
+}
+
+Status add_startup_setting(StartupRequest& request, const std::string& name, std::string value) {
+  if (name.empty() || name.size() > 255) {
+    return fail(make_fatal(sqlstate::kProtocolViolation,
+                           name.empty()
+                               ? "invalid startup packet: a parameter has no name"
+                               : "invalid startup packet: the name of a parameter is too long"));
+  }
+  // In the server's startup packet, "USER" or "-c user=" would replace the authenticated user.
+  if (is_packet_field(name))
+    return fail(make_fatal(sqlstate::kUndefinedObject,
+                           fmt::format("unrecognized configuration parameter \"{}\"", name)));
+  if (name == "application_name") {
+    std::ranges::replace_if(
+        value, [](char c) { return c < ' ' || c > '~'; }, '?');
+    request.application_name = value;
+  }
+  const bool fixed =
+      is_fixed(name) || name == "session_authorization" || !request.key.replication.empty();
+  auto& list = fixed ? request.key.fixed : request.settings;
+  const auto known = std::ranges::find_if(list, [&](const auto& one) { return one.first == name; });
+  if (known != list.end()) {
+    known->second = std::move(value);
+  } else {
+    list.emplace_back(name, std::move(value));
+  }
+  return {};
+}
+
+Status add_startup_options(StartupRequest& request, std::string_view text) {
+  const auto options = wire::parse_options(text);
+  if (!options) return fail(options.error());
+  for (const auto& [name, value] : *options)
+    WEIR_TRY(add_startup_setting(request, lower(name), value));
+  return {};
+}
+
+Status read_login_target(const wire::StartupMessage& startup, BackendKey& key) {
+  for (const auto& [name, value] : startup.params) {
+    if (name == "user") key.user = value.substr(0, kMaxIdentifier);
+    if (name == "database") key.database = value.substr(0, kMaxIdentifier);
+    if (name != "replication") continue;
+    Result<std::string> mode = replication_mode(value);
+    if (!mode) return fail(mode.error());
+    key.replication = std::move(*mode);
+  }
+  if (key.user.empty())
+    return fail(make_fatal(sqlstate::kInvalidAuthorization,
+                           "no PostgreSQL user name specified in startup packet"));
+  if (key.database.empty()) key.database = key.user;
+  return {};
+}
+
+// Named parameters override "options", whatever their order in the packet.
+Status read_startup_settings(const wire::StartupMessage& startup, StartupRequest& request) {
+  for (const auto& [name, value] : startup.params) {
+    const Status added = name == "options" ? add_startup_options(request, value) : Status();
+    if (!added) return fail(added.error());
+  }
+  for (const auto& [raw_name, value] : startup.params) {
+    const std::string name = lower(raw_name);
+    if (is_packet_field(raw_name) || name == "session_authorization") continue;
+    WEIR_TRY(add_startup_setting(request, name, std::string(value)));
+  }
+  return {};
+}
+
+} // namespace
+
+Result<StartupRequest> read_startup_request(const wire::StartupMessage& startup) {
+  StartupRequest request;
+  WEIR_TRY(read_login_target(startup, request.key));
+  WEIR_TRY(read_startup_settings(startup, request));
+  std::ranges::sort(request.key.fixed);
+  return request;
+}
+
+} // namespace weir::child
