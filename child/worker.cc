@@ -83,6 +83,7 @@ void Worker::reload() {
   sessions_.resume_all();
   runtime_.configure(std::move(next->config), std::move(next->security));
   credentials_.reload();
+  access_.invalidate();
   resolver_.forget();
   logins_.config_changed();
   backends_.leases().limits_changed();

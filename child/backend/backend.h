@@ -15,6 +15,7 @@
 #include "child/protocol/result_shape.h"
 #include "child/protocol/server_statements.h"
 #include "child/state/session_state.h"
+#include "common/auth/backend_auth.h"
 #include "common/base/clock.h"
 #include "common/base/enum_text.h"
 #include "common/base/error.h"
@@ -154,6 +155,7 @@ public:
   void poke();
 
   // Facts of the login.
+  auth::AskedMethod auth_method = auth::AskedMethod::Unknown;
   std::int32_t pid = 0;
   std::string cancel_key; // as the server sent it; never leaves this process
   ReportedParameters parameters;

@@ -195,6 +195,7 @@ void BackendLogin::fail(LoginFailure failure) {
 void BackendLogin::finish(const LoginFailure* failure) {
   if (finished_) return;
   finished_ = true;
+  backend_.auth_method = method();
   deadline_.disarm();
   Done done = std::move(done_);
   done(failure);

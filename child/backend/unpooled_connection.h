@@ -17,7 +17,6 @@ public:
   UnpooledConnection& operator=(const UnpooledConnection&) = delete;
 
   const Backend& backend() const { return *backend_; }
-  auth::AskedMethod method() const { return login_->method(); }
 
   // Runs one statement with text parameters.
   void query(std::string_view sql, const std::vector<std::string>& parameters,

@@ -313,7 +313,7 @@ void BackendCache::open(Group& group, Waiting waiting, ledger::LeaseId lease) {
 void BackendCache::attempt_done(Attempt* attempt, const LoginFailure* failure) {
   std::unique_ptr<Attempt> done = take_attempt(attempt);
   if (done == nullptr) return;
-  done->method = done->login->method();
+  services_.access.record(done->waiting.key, done->waiting.secret, *done->backend, failure);
   services_.runtime.loop().destroy_later(std::move(done->login));
   note_login(done->backend->node(), failure);
   if (failure != nullptr) return login_failed(std::move(done), *failure);

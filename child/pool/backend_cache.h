@@ -212,7 +212,7 @@ private:
     std::unique_ptr<Backend> backend;
     // null: it is asked something before it is used (ask_first)
     std::unique_ptr<BackendLogin> login;
-    auth::AskedMethod method = auth::AskedMethod::Unknown;
+
     InternalQuery* query = nullptr;
     Timer deadline;
   };

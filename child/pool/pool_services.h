@@ -1,6 +1,7 @@
 // The components that the connection pool uses. They outlive it.
 #pragma once
 
+#include "child/backend/access_cache.h"
 #include "child/backend/backend_services.h"
 #include "child/backend/detached_cancels.h"
 #include "child/runtime/login_cache.h"
@@ -12,6 +13,7 @@ namespace weir::child {
 struct PoolServices : BackendServices {
   SharedRows& rows;
   LoginCache& logins;
+  AccessCache& access;
   Siblings& siblings;
   DetachedCancels& detached_cancels;
 };

@@ -51,6 +51,7 @@
 #include "child/runtime/client_connection.h"
 #include "child/runtime/session_traffic.h"
 #include "child/session/session_services.h"
+#include "child/state/login_defaults.h"
 #include "child/state/login_info.h"
 #include "child/state/replay_messages.h"
 #include "child/state/session_settings.h"
@@ -692,7 +693,8 @@ private:
   char ready_status_ = 'I';     // of the ReadyForQuery just seen
   bool catalog_changed_ = false;
   bool catalog_suspect_ = false; // ... or may have, by what user-defined code has done
-  bool login_changed_ = false;   // ... and so may what logins give (login_defaults.h)
+  LoginChange login_changed_ =
+      LoginChange::None; // ... and so may what logins give (login_defaults.h)
   bool state_changed_ = false;
   bool failed_early_ = false;   // ... has failed before it ran
   bool failed_in_text_ = false; // ... for a word in its text, and so certainly

@@ -86,11 +86,11 @@ bool ClientSession::is_ordinary() const {
   const bool nothing_kept = !r.may_have_temp && !r.opaque_state && !r.open_cursor && !r.listening &&
                             !r.shared_listening && !r.reads_kept && !r.pinned &&
                             !r.unverified_effects && r.unverified_writes.empty() && written_.none();
-  const bool nothing_open = unverified_.empty() && unverified_now_.empty() && doubt_ == nullptr &&
-                            !drawn_before_ && !asks_sequences_ && !names_in_doubt_ &&
-                            !catalog_changed_ && !catalog_suspect_ && !login_changed_ &&
-                            !startup_in_doubt_ && !names_under_way_ && !unread_settings_ &&
-                            !state_of_session_.leaves_out() && portals_.empty();
+  const bool nothing_open =
+      unverified_.empty() && unverified_now_.empty() && doubt_ == nullptr && !drawn_before_ &&
+      !asks_sequences_ && !names_in_doubt_ && !catalog_changed_ && !catalog_suspect_ &&
+      login_changed_ == LoginChange::None && !startup_in_doubt_ && !names_under_way_ &&
+      !unread_settings_ && !state_of_session_.leaves_out() && portals_.empty();
   const bool itself = listening_ == nullptr && console_ == nullptr && login_ == nullptr &&
                       settings_.config() == nullptr && counted_pin_ == admin::Pin::None;
   return usual_texts && nothing_kept && nothing_open && itself &&

@@ -44,7 +44,7 @@ void ClientSession::on_statement_done(Bytes message, char tag) {
   completed_any_ = true;
   std::string_view completion = as_text(message.subspan(5));
   completion = completion.substr(0, completion.find('\0'));
-  if (tag == 'C' && may_change_login(completion)) login_changed_ = true;
+  if (tag == 'C') login_changed_ = std::max(login_changed_, login_change_of(completion));
   if (running_head_ >= running_.size()) return;
   Running& running = running_[running_head_];
   if (running.facts == nullptr) note_tag(completion);
@@ -180,7 +180,13 @@ bool ClientSession::changes_state(const parser::Statement& statement) {
 // Before the client knows that its statement is done: whoever logs in from then on gets what is
 // new. What was rolled back costs a question for nothing.
 void ClientSession::publish_login_change() {
-  if (std::exchange(login_changed_, false)) services_.logins.invalidate();
+  const LoginChange change = std::exchange(login_changed_, LoginChange::None);
+  if (change == LoginChange::Defaults) services_.logins.invalidate();
+  if (change >= LoginChange::Access) {
+    services_.access.invalidate();
+  } else if (change == LoginChange::Indirect || catalog_suspect_) {
+    services_.access.invalidate_soon();
+  }
 }
 
 // An exchange is done.

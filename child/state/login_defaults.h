@@ -7,14 +7,20 @@
 // fingerprint: it may not have replayed the change yet. Pure.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 
 namespace weir::child {
 
-// TAG: of CommandComplete. True of ALTER ROLE, ALTER DATABASE and DROP ROLE of all kinds (one of
-// that name may come again).
-bool may_change_login(std::string_view tag);
+// What a statement may have changed about later logins. Each value includes those before it.
+enum class LoginChange : std::uint8_t {
+  None,
+  Indirect, // it ran code that could change roles, and such statements can be frequent
+  Access,   // which roles may log in
+  Defaults, // the settings of a new session, or which role has a name
+};
+LoginChange login_change_of(std::string_view command_tag);
 
 // An SQL expression: a text that tells the settings of USER in the database of the connection, and
 // which role USER is. The same on all nodes that have replayed the same.

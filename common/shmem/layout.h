@@ -44,6 +44,7 @@
 #include "common/shmem/cancel_mailbox.h"
 #include "common/shmem/child_rows.h"
 #include "common/shmem/database_counts.h"
+#include "common/shmem/login_verdicts.h"
 #include "common/shmem/node_request.h"
 #include "common/shmem/node_table.h"
 #include "common/shmem/observations.h"
@@ -80,6 +81,7 @@ struct Head {
   WatchdogBoard watchdog;
   std::atomic<std::uint64_t> wishes;    // made on desks: the number of the last one
   std::atomic<std::uint64_t> announced; // counts those that lie there
+  LoginVerdicts login_verdicts;
 };
 
 // The fixed part of a child; its rows follow behind.

@@ -1,0 +1,84 @@
+#include "child/backend/access_cache.h"
+
+#include "common/auth/scram.h"
+#include "common/shmem/mapping.h"
+#include <cstring>
+
+namespace weir::child {
+
+AccessCache::AccessCache(Runtime& runtime, const Cluster& cluster)
+    : runtime_(runtime), cluster_(cluster), table_(runtime.context().mapping->login_verdicts()) {}
+
+AccessCache::Id AccessCache::id(const BackendKey& key,
+                                const std::optional<auth::Secret>& secret) const {
+  std::string text;
+  text.reserve(256);
+  // Only the last part can contain a zero byte, and no parameter name is empty.
+  const auto add = [&text](const std::string& part) { text.append(part.c_str(), part.size() + 1); };
+  for (const std::string* part :
+       {&std::as_const(runtime_.context().salt_seed), &key.database, &key.user, &key.replication})
+    add(*part);
+  for (const auto& [name, value] : key.fixed) {
+    add(name);
+    add(value);
+  }
+  if (secret) {
+    text += {'\0', static_cast<char>(secret->kind())};
+    if (secret->kind() == auth::Secret::Kind::Plain) text += secret->plain();
+    if (secret->kind() == auth::Secret::Kind::Md5) text += secret->md5_hash();
+    text += secret->client_key();
+  }
+  const std::string digest = auth::sha256(text);
+  Id result;
+  std::memcpy(&result.bucket, digest.data(), sizeof result.bucket);
+  std::memcpy(&result.tag, digest.data() + sizeof result.bucket, sizeof result.tag);
+  return result;
+}
+
+std::optional<AccessVerdict> AccessCache::find(Id id) const {
+  const auto found = table_.find(id);
+  const Monotonic now = runtime_.loop().now();
+  if (!found || !table_.is_current(*found, now) ||
+      now - found->began >= Milliseconds(runtime_.config().login_cache_ttl))
+    return std::nullopt;
+  return AccessVerdict{found->accepted, static_cast<auth::AskedMethod>(found->method),
+                       found->began};
+}
+
+std::optional<AccessVerdict> AccessCache::record(const BackendKey& key,
+                                                 const std::optional<auth::Secret>& secret,
+                                                 const Backend& backend,
+                                                 const LoginFailure* failure) {
+  const int primary = cluster_.nodes().primary;
+  if (backend.node() != primary && cluster_.node_accepts(primary)) return std::nullopt;
+  if (failure != nullptr && failure->kind != LoginFailure::Kind::NeedPassword) {
+    if (failure->is_refusal()) table_.erase(id(key, secret));
+    return std::nullopt;
+  }
+  const bool trusted = backend.auth_method == auth::AskedMethod::Trust;
+  const Id anonymous = id({key.database, key.user, key.replication, {}}, std::nullopt);
+  if (trusted && backend.node() != primary) {
+    // A lax standby must not open the primary's pooled connections to a client without a password.
+    const auto earlier = table_.find(anonymous);
+    if (earlier && !earlier->accepted) return std::nullopt;
+  }
+  const auto method = static_cast<std::uint8_t>(backend.auth_method);
+  if (failure == nullptr || !key.fixed.empty())
+    table_.store(id(key, secret), {backend.connected_at, method, failure == nullptr});
+  table_.store(anonymous, {backend.connected_at, method, trusted});
+  return AccessVerdict{failure == nullptr, backend.auth_method, backend.connected_at};
+}
+
+std::shared_ptr<void> AccessCache::claim_probe(Id id, bool overdue) {
+  constexpr int kMaxProbes = 4;
+  if (probes_ >= kMaxProbes) return nullptr;
+  const bool claimed = table_.claim(id, runtime_.loop().now());
+  if (!claimed && !overdue && runtime_.config().login_cache_ttl > 0) return nullptr;
+  ++probes_;
+  return {this, [id, claimed](AccessCache* self) {
+            --self->probes_;
+            if (claimed) self->table_.release(id);
+          }};
+}
+
+} // namespace weir::child
