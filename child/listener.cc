@@ -119,6 +119,10 @@ void Listener::accept_from(std::size_t index) {
   if (stopped_) return;
   if (!overdue_ && !may_accept()) return pause(pause_);
   overdue_ = false;
+  const auto most_pending = std::min(
+      static_cast<std::size_t>(services_.runtime.config().max_pending_logins), most_clients_);
+  if (!services_.pending_logins.make_room(most_pending, services_.runtime.loop().now()))
+    return pause(kPause);
   auto& socket = services_.runtime.context().sockets->at(index);
   sockaddr_storage address{};
   socklen_t size = sizeof address;

@@ -72,7 +72,12 @@ private:
   BackendCache backends_{pool_services_};
 
   PairQuestions pair_questions_{pool_services_, backends_};
-  const LoginServices login_services_{pool_services_, backends_, pair_questions_, *this};
+  ServiceClient service_client_{backend_services_};
+  AuthThreads auth_threads_{ThreadPool(loop()), ThreadPool(loop()), ThreadPool(loop())};
+  PendingLogins pending_logins_{rows_};
+  const LoginServices login_services_{
+      pool_services_,  backends_, pair_questions_, service_client_, auth_threads_,
+      pending_logins_, *this};
 
   CatalogLookup catalog_lookup_{backend_services_, waiters_};
   Resolver resolver_{runtime_, catalog_lookup_};

@@ -7,18 +7,14 @@
 
 #include "child/backend/internal_query.h"
 #include "child/login/startup_request.h"
-#include "child/pool/leases.h"
-#include "child/pool/limit_errors.h"
 #include "child/runtime/shared_rows.h"
 #include "child/state/login_defaults.h"
 #include "child/state/search_path.h"
-#include "common/auth/digest.h"
-#include "common/base/ascii.h"
+#include "common/admin/console_view.h"
 #include "common/base/byte_reader.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
-#include "common/config/effective.h"
 #include "common/wire/encode.h"
 #include "common/wire/frame.h"
 
@@ -27,13 +23,14 @@ namespace {
 
 constexpr Milliseconds kSoon{1};
 constexpr Milliseconds kDefaultsWithin{500};
-constexpr Milliseconds kRetryDelay{200};
 
 } // namespace
 
 ClientLogin::ClientLogin(const LoginServices& services, ClientConnection& session,
-                         ClientIdentity peer, Done done)
-    : services_(services), session_(session), done_(std::move(done)), identity_(std::move(peer)) {
+                         ClientIdentity& identity, Done done)
+    : services_(services), session_(session), done_(std::move(done)),
+      pending_(services.pending_logins.add(session, services.runtime.loop().now())),
+      identity_(identity) {
   deadline_.set(services.runtime.loop(), [this] {
     fail(make_fatal(sqlstate::kQueryCanceled, "canceling authentication due to timeout", {},
                     fmt::format("authentication_timeout is {} s.",
@@ -41,18 +38,19 @@ ClientLogin::ClientLogin(const LoginServices& services, ClientConnection& sessio
   });
   if (services.runtime.config().authentication_timeout > 0)
     deadline_.arm(std::chrono::seconds(services.runtime.config().authentication_timeout));
-  retry_.set(services.runtime.loop(), [this] { proceed(); });
 }
 
 ClientLogin::~ClientLogin() = default;
 
 void ClientLogin::abandon() {
-  alive_.reset();
+  guard_.cancel();
+  leave_pending();
+  if (authenticator_) authenticator_->abandon();
   phase_ = Phase::Over;
   deadline_.disarm();
   retry_.disarm();
   forget_siblings();
-  services_.backends.withdraw(*this);
+  request_.reset();
   if (internal_ != nullptr) internal_->abandon();
   internal_ = nullptr;
   if (backend_ != nullptr) services_.backends.discard(std::move(backend_));
@@ -63,10 +61,18 @@ void ClientLogin::fail(Error error) {
   session_.fail(std::move(error)); // calls abandon()
 }
 
+void ClientLogin::leave_pending() {
+  if (pending_) services_.pending_logins.remove(*std::exchange(pending_, std::nullopt));
+}
+
+std::size_t ClientLogin::input_limit() const {
+  return std::max(wire::kMaxStartupPacket, authenticator_ ? authenticator_->expected_size() : 0);
+}
+
 std::size_t ClientLogin::take(Bytes bytes) {
   switch (phase_) {
   case Phase::Startup: return bytes.empty() ? 0 : take_startup(bytes);
-  case Phase::Password: return bytes.empty() ? 0 : take_password(bytes);
+  case Phase::Authentication: return bytes.empty() ? 0 : take_password(bytes);
   case Phase::Server:
   case Phase::Over: return 0;
   }
@@ -113,11 +119,9 @@ std::size_t ClientLogin::take_startup(Bytes bytes) {
     phase_ = Phase::Over;
     if (result.cancel.key.size() == 4) {
       ByteReader key(result.cancel.key);
-      alive_ = std::make_shared<char>();
+
       services_.host.route_cancel({static_cast<std::uint32_t>(result.cancel.pid), key.u32()},
-                                  [this, alive = std::weak_ptr(alive_)] {
-                                    if (!alive.expired()) session_.end("a cancel request");
-                                  });
+                                  guard_.wrap([this] { session_.end("a cancel request"); }));
     } else {
       session_.end("a cancel request");
     }
@@ -137,11 +141,46 @@ void ClientLogin::on_startup(const wire::StartupMessage& startup) {
     wire::encode_negotiate_protocol_version(out, 0, startup.unknown_options);
     session_.write(out);
   }
-  if (services_.runtime.security().client_tls.required() && offers_tls())
-    return fail(make_fatal(sqlstate::kInvalidAuthorization, "SSL required"));
-  if (!read_parameters(startup) || begin_console() || !admit()) return;
+  if (!read_parameters(startup) || !admit()) return;
+  if (identity_.is_replication() && admin::is_console(identity_.database))
+    return fail(make_fatal(sqlstate::kFeatureNotSupported, "the console has nothing to replicate"));
+  phase_ = Phase::Authentication;
+  authenticator_.emplace(
+      services_, session_.stream(), identity_,
+      [this](Result<Authenticated> result) { authenticated(std::move(result)); });
+  // A client may send its password without waiting for the request.
+  authenticator_->start([this] { session_.resume_input(); });
+}
+
+std::size_t ClientLogin::take_password(Bytes bytes) {
+  const std::size_t limit = authenticator_->expected_size();
+  const wire::FrameHeader header = wire::peek_frame(wire::Direction::FromClient, bytes);
+  if (limit == 0 || header.status == wire::FrameStatus::NeedMore) return 0;
+  if (header.status == wire::FrameStatus::Ok && header.tag == 'X') {
+    session_.end("the client gave up while it was asked for a password");
+    return bytes.size();
+  }
+  if (header.status != wire::FrameStatus::Ok || header.tag != 'p' || header.total() > limit) {
+    fail(make_fatal(sqlstate::kProtocolViolation, "expected password response"));
+    return bytes.size();
+  }
+  if (header.total() > bytes.size()) return 0;
+  authenticator_->take(bytes.subspan(5, header.total() - 5));
+  return header.total();
+}
+
+void ClientLogin::authenticated(Result<Authenticated> result) {
+  if (!result) return fail(std::move(result.error()));
+  leave_pending();
+  if (!admit()) return;
+  auth_reply_ = std::move(result->reply);
+  if (result->console != ConsoleAccess::None) {
+    LoginResult console;
+    console.console = result->console;
+    return finish(std::move(console));
+  }
+  secret_ = std::move(result->secret);
   info_ = &services_.logins.entry(identity_.database, identity_.user);
-  secret_ = services_.credentials.find(identity_.user);
   phase_ = Phase::Server;
   proceed();
 }
@@ -169,8 +208,8 @@ bool ClientLogin::admit() {
   }
   const auto& config = services_.runtime.config();
   const std::int64_t allowed = config.max_client_conn - config.reserved_connections;
-  if (config.max_client_conn <= 0 ||
-      static_cast<std::int64_t>(services_.rows.total_clients()) <= allowed)
+  if (config.max_client_conn <= 0 || admin::is_console(identity_.database) ||
+      services_.rows.authenticated_clients() + (pending_ ? 1 : 0) <= allowed)
     return true;
   fail(make_fatal(sqlstate::kTooManyConnections, "Sorry, too many clients already",
                   fmt::format("max_client_conn is {}, reserved_connections is {}.",
@@ -180,15 +219,12 @@ bool ClientLogin::admit() {
 
 // Goes on from wherever the login is.
 void ClientLogin::proceed() {
-  if (phase_ == Phase::Over || internal_ != nullptr || awaits_siblings_) return;
+  if (phase_ == Phase::Over || internal_ != nullptr || request_ != nullptr || awaits_siblings_)
+    return;
   if (asks_siblings()) return;
-  if (console_access_ != ConsoleAccess::None) return proceed_to_console();
+
   if (identity_.is_replication() && backend_ == nullptr) return open_backend(true);
-  if (!info_->ready() && backend_ == nullptr && info_->method == auth::AskedMethod::Unknown)
-    return open_backend(false);
   if (got_a_used_one()) return open_backend(true);
-  if (!authenticated_) return begin_authentication(info_->method);
-  if (verify_on_server_) return open_backend(true);
   if ((!info_->ready() || !identity_.key.fixed.empty()) && backend_ == nullptr)
     return open_backend(false);
   if (!info_->defaults_known && !asked_defaults_ && backend_ != nullptr &&
@@ -200,16 +236,17 @@ void ClientLogin::proceed() {
       info_->defaults_asked_at != Monotonic{} &&
       services_.runtime.loop().now() - info_->defaults_asked_at < kDefaultsWithin;
   if (!info_->defaults_known && being_asked && !asked_defaults_ && identity_.key.fixed.empty() &&
-      !identity_.is_replication())
+      !identity_.is_replication()) {
+    if (!retry_.assigned()) retry_.set(services_.runtime.loop(), [this] { proceed(); });
     return retry_.arm(kSoon);
+  }
   if (!defaults_checked_ && !identity_.is_replication() && services_.logins.is_stale(*info_))
     return check_defaults();
   if (!startup_checked_ && !identity_.is_replication()) return check_startup_set();
   welcome();
 }
 
-// One that a sibling's clients have used tells neither how the server asks for passwords nor what
-// it reports at a login.
+// One that a sibling's clients have used does not tell what the server reports at a login.
 bool ClientLogin::got_a_used_one() {
   if (backend_ == nullptr || info_->ready() || opened_fresh_ || !identity_.key.fixed.empty() ||
       identity_.is_replication())
@@ -220,82 +257,16 @@ bool ClientLogin::got_a_used_one() {
 
 void ClientLogin::open_backend(bool fresh) {
   opened_fresh_ = fresh;
-  const shmem::NodeView& nodes = services_.cluster.nodes();
-  int node = nodes.primary;
-  // Without a primary any node can tell what it takes to log in; replication needs the primary.
-  for (int id = 0; node < 0 && id < nodes.count && !identity_.is_replication(); ++id) {
-    if (nodes.nodes[static_cast<std::size_t>(id)].usable()) node = id;
-  }
-  if (node < 0 && services_.cluster.nothing_reachable()) return fail(nothing_is_reachable());
-  if (node < 0)
-    return wait_for_node(make_fatal(sqlstate::kCannotConnectNow, "no server can be reached",
-                                    "No node is known to be usable."));
-  AcquireRequest request;
-  request.key = &identity_.key;
-  request.node = node;
-  request.secret = &secret_;
-  request.fresh = fresh;
-  request.may_wait = true;
-  const auto limit =
-      config::effective_client(services_.runtime.config(), identity_.database, identity_.user)
-          .query_wait_timeout;
-  request.deadline =
-      services_.runtime.loop().now() + std::chrono::seconds(limit > 0 ? limit : 86400);
-  BackendCache::Acquired acquired = services_.backends.acquire(request, *this);
-  if (acquired.failure) return on_backend_failed(node, *acquired.failure);
-  if (acquired.backend != nullptr) on_backend(std::move(acquired.backend));
-}
-
-// Tries again in a moment, up to query_wait_timeout; then the client is told REASON.
-void ClientLogin::wait_for_node(Error reason) {
-  const auto limit = services_.runtime.config().query_wait_timeout;
-  if (!give_up_at_)
-    give_up_at_ = services_.runtime.loop().now() + std::chrono::seconds(limit > 0 ? limit : 86400);
-  if (services_.runtime.loop().now() < *give_up_at_) return retry_.arm(kRetryDelay);
-  reason.sqlstate = sqlstate::kCannotConnectNow;
-  if (reason.hint.empty())
-    reason.hint = "The log of pgweir tells the state of each node and its reason.";
-  fail(std::move(reason));
-}
-
-void ClientLogin::on_backend(std::unique_ptr<Backend> backend) {
-  if (backend_ != nullptr) services_.backends.release(std::move(backend_));
-  backend_ = std::move(backend);
-  backend_->set_user(this);
-  backend_->resume_reading();
-  if (verify_on_server_) {
-    verify_on_server_ = false;
-    info_->accepted_change = backend_->login_change;
-    if (secret_)
-      auth::remember_password(info_->accepted_salt, info_->accepted_digest, secret_->plain());
-  }
-  proceed();
-}
-
-void ClientLogin::on_backend_failed(int node, const AcquireFailure& failure) {
-  if (phase_ == Phase::Over) return;
-  if (failure.kind != AcquireFailure::Kind::Login) {
-    if (failure.kind == AcquireFailure::Kind::NoRoom) return fail(no_room_in_ledger());
-    return fail(no_connection_in_time(
-        failure.limit, {identity_.key.database, identity_.key.user, node},
-        services_.runtime.config(),
-        services_.backends.leases().overrides_for(identity_.key.database, identity_.key.user),
-        config::effective_client(services_.runtime.config(), identity_.database, identity_.user)
-            .query_wait_timeout));
-  }
-  const LoginFailure& login = failure.login;
-  switch (login.kind) {
-  case LoginFailure::Kind::NeedPassword:
-    info_->method = login.method;
-    if (authenticated_) return fail(login.error);
-    return begin_authentication(login.method);
-  case LoginFailure::Kind::Unreachable:
-  case LoginFailure::Kind::NotUsable:
-  case LoginFailure::Kind::Timeout:
-    return failure.give_up ? fail(login.error) : wait_for_node(login.error);
-  case LoginFailure::Kind::Refused:
-  case LoginFailure::Kind::Saturated: return fail(login.error);
-  }
+  auto done = [this](std::unique_ptr<Backend> backend, const LoginFailure& failure) {
+    request_.reset();
+    if (backend == nullptr) return fail(failure.error);
+    backend_ = std::move(backend);
+    backend_->set_user(this);
+    backend_->resume_reading();
+    proceed();
+  };
+  request_ = std::make_unique<PoolRequest>(services_, identity_.key, secret_, fresh, done);
+  request_->start();
 }
 
 void ClientLogin::on_backend_lost(Backend&, const Error& error) {
@@ -304,73 +275,6 @@ void ClientLogin::on_backend_lost(Backend&, const Error& error) {
   services_.backends.discard(std::move(lost));
   static_cast<void>(error);
   if (phase_ == Phase::Server) proceed();
-}
-
-void ClientLogin::begin_authentication(auth::AskedMethod asked) {
-  if (asked == auth::AskedMethod::Trust) return authenticated();
-  auth::Method method = auth::method_for(asked, secret_);
-  if (!secret_) {
-    if (!services_.runtime.config().allow_clear_text_frontend_auth) {
-      return fail(make_fatal(
-          sqlstate::kInvalidPassword,
-          fmt::format("password authentication failed for user \"{}\"", identity_.user),
-          "The server asks for a password, and pgweir has none for this user.",
-          "Add the user to the file of pool_passwd, or set allow_clear_text_frontend_auth = on."));
-    }
-    method = auth::Method::Cleartext;
-  }
-  auth_ = std::make_unique<auth::ClientAuth>(method, identity_.user, secret_,
-                                             services_.credentials.keys());
-  phase_ = Phase::Password;
-  session_.write(auth_->begin());
-}
-
-std::size_t ClientLogin::take_password(Bytes bytes) {
-  const wire::FrameHeader header = wire::peek_frame(wire::Direction::FromClient, bytes);
-  if (header.status == wire::FrameStatus::NeedMore) return 0;
-  if (header.status == wire::FrameStatus::Ok && header.tag == 'X') {
-    session_.end("the client gave up while it was asked for a password");
-    return bytes.size();
-  }
-  if (header.status != wire::FrameStatus::Ok || header.tag != 'p' || header.total() > 65536) {
-    fail(make_fatal(sqlstate::kProtocolViolation, "expected password response"));
-    return bytes.size();
-  }
-  if (header.total() > bytes.size()) return 0;
-  const auth::ClientAuthStep step = auth_->step(bytes.subspan(5, header.total() - 5));
-  if (step.outcome == auth::ClientAuthStep::Outcome::Refuse) {
-    fail(step.error);
-    return bytes.size();
-  }
-  const bool more = step.outcome == auth::ClientAuthStep::Outcome::More;
-  if (!more) session_.stream().cork();
-  if (!step.send.empty()) session_.write(step.send);
-  if (more) return header.total();
-  phase_ = Phase::Server;
-  ok_sent_ = !step.send.empty();
-  if (!secret_) {
-    secret_ = auth::Secret::from_plain(step.clear_text);
-    verify_on_server_ = !accepted_before(step.clear_text);
-  } else if (!step.clear_text.empty()) {
-    // better than the hash that it was judged by
-    secret_ = auth::Secret::from_plain(step.clear_text);
-  } else if (!step.client_key.empty()) {
-    secret_->set_client_key(step.client_key);
-  }
-  authenticated();
-  session_.stream().uncork(); // unless it has been welcomed
-  return header.total();
-}
-
-bool ClientLogin::accepted_before(std::string_view password) const {
-  return info_->ready() && info_->accepted_change == services_.logins.changes() &&
-         auth::same_password(info_->accepted_salt, info_->accepted_digest, password);
-}
-
-void ClientLogin::authenticated() {
-  authenticated_ = true;
-  phase_ = Phase::Server;
-  proceed();
 }
 
 // What names mean for this user in this database, and which kind of transaction it gets by default.
@@ -453,13 +357,6 @@ void ClientLogin::defaults_have_changed(std::uint64_t changes) {
 
 void ClientLogin::welcome() {
   phase_ = Phase::Over;
-  deadline_.disarm();
-  if (!ok_sent_) {
-    std::string out;
-    wire::encode_authentication_ok(out);
-    session_.stream().cork();
-    session_.write(out);
-  }
   const auto application = std::find_if(parameters_.begin(), parameters_.end(), [](const auto& p) {
     return p.first == "application_name";
   });
@@ -475,9 +372,16 @@ void ClientLogin::welcome() {
     services_.pair_questions.found_out(identity_.key.database, identity_.key.user);
     give_backend_back();
   }
-  LoginResult result{
-      std::move(identity_), ConsoleAccess::None, std::move(parameters_), std::move(secret_), info_,
-      std::move(reported_), std::move(backend_)};
+  finish({ConsoleAccess::None, std::move(parameters_), std::move(secret_), info_,
+          std::move(reported_), std::move(backend_)});
+}
+
+// The session uncorks the stream, so that the whole welcome takes one write.
+void ClientLogin::finish(LoginResult result) {
+  phase_ = Phase::Over;
+  deadline_.disarm();
+  session_.stream().cork();
+  session_.write(auth_reply_);
   done_(result);
 }
 

@@ -16,9 +16,6 @@ namespace weir::child {
 // A connection of its own, for which it might have to wait, would tell it something that a sibling
 // may know as well.
 bool ClientLogin::lacks_facts() const {
-  if (console_access_ != ConsoleAccess::None)
-    return !authenticated_ && !secret_ && !info_->ready() &&
-           info_->method == auth::AskedMethod::Unknown;
   if (!info_->ready() || !info_->defaults_known) return true;
   if (!defaults_checked_ && info_->checked_change < services_.logins.changes()) return true;
   return !startup_checked_ && !startup_set_.empty() && !info_->startup_sets.contains(startup_set_);
@@ -33,8 +30,7 @@ bool ClientLogin::asks_siblings() {
   PairQuestion question;
   question.database = identity_.key.database;
   question.user = identity_.key.user;
-  question.for_console = console_access_ != ConsoleAccess::None;
-  if (!question.for_console) question.startup_set = startup_set_;
+  question.startup_set = startup_set_;
   awaits_siblings_ = services_.pair_questions.ask(question, *this);
   return awaits_siblings_;
 }
@@ -43,11 +39,10 @@ void ClientLogin::on_pair_news() {
   if (std::exchange(awaits_siblings_, false)) return proceed();
   // It waits for a connection now, unless it has one: if that was for what is known by now, it need
   // not.
-  if (phase_ != Phase::Server || internal_ != nullptr || backend_ != nullptr || verify_on_server_ ||
-      lacks_facts())
+  if (phase_ != Phase::Server || internal_ != nullptr || backend_ != nullptr || lacks_facts())
     return;
   retry_.disarm();
-  services_.backends.withdraw(*this);
+  request_.reset();
   proceed();
 }
 

@@ -24,7 +24,7 @@ struct ClientIdentity {
 };
 
 struct LoginResult {
-  ClientIdentity identity;
+
   ConsoleAccess console = ConsoleAccess::None; // otherwise the remaining fields are not used
   SessionState::Parameters startup;
   std::optional<auth::Secret> secret; // for server logins

@@ -51,8 +51,18 @@ void SharedRows::count_moved() {
   context_.mapping->child_row(context_.slot).moved_away.fetch_add(1, std::memory_order_relaxed);
 }
 
-std::uint32_t SharedRows::total_clients() const {
-  return context_.mapping->total_clients();
+void SharedRows::set_unauthenticated(std::size_t clients) {
+  context_.mapping->child_row(context_.slot).unauthenticated = static_cast<std::uint32_t>(clients);
+}
+
+std::int64_t SharedRows::authenticated_clients() const {
+  std::int64_t sum = 0;
+  for (int slot = 0; slot < context_.mapping->children(); ++slot) {
+    const shmem::ChildRow& row = context_.mapping->child_row(slot);
+    const std::int64_t unauthenticated = row.unauthenticated;
+    sum += row.clients - unauthenticated;
+  }
+  return sum;
 }
 
 double SharedRows::siblings_mean(bool& sibling_has_room) const {

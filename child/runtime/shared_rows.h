@@ -25,7 +25,9 @@ public:
   void set_asleep(std::size_t asleep);
   // A client was given to another child.
   void count_moved();
-  std::uint32_t total_clients() const;
+  void set_unauthenticated(std::size_t clients);
+  // Over all children.
+  std::int64_t authenticated_clients() const;
   // Clients of the other running children on average, and whether one of them has nobody waiting.
   double siblings_mean(bool& sibling_has_room) const;
 

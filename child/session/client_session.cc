@@ -128,10 +128,9 @@ void ClientSession::set_state(ClientState state) {
 }
 
 void ClientSession::welcome(LoginResult& login) {
-  if (login.console != ConsoleAccess::None)
-    return welcome_to_console(std::move(login.identity), login.console);
+  if (login.console != ConsoleAccess::None) return welcome_to_console(login.console);
   if (login.backend != nullptr) hold(std::move(login.backend));
-  identity_ = std::move(login.identity);
+
   secret_ = std::move(login.secret);
   info_ = std::move(login.info);
   const LoginInfo& info = *info_;

@@ -198,7 +198,7 @@ private:
   };
 
   void welcome(LoginResult& login);
-  void welcome_to_console(ClientIdentity identity, ConsoleAccess access);
+  void welcome_to_console(ConsoleAccess access);
   void hold(std::unique_ptr<Backend> backend);
 
   // ClientConnection
@@ -258,6 +258,7 @@ private:
   void protocol_error(std::string message);
   void invalid_frame(const wire::FrameHeader& header);
   void keep_input(Bytes bytes);
+  std::size_t input_limit() const;
   FactsPtr facts_of(std::string_view text);
   PreparedPtr new_statement(std::string_view name, Bytes message, std::string_view text);
   bool output_full() const;

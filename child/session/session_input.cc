@@ -21,6 +21,7 @@ constexpr std::size_t kInputHighMark = 2 * Batch::kLimit;
 // A prefix of an oversize message that must have arrived before it is looked at: names are far
 // shorter.
 constexpr std::size_t kOversizePrefix = 1024;
+constexpr std::size_t kLoginReadSize = 4096;
 constexpr std::size_t kFlushSize = 5;
 
 // The functions of large objects that drivers call, by their fixed oids. What they open ends with
@@ -34,9 +35,13 @@ bool calls_large_object(Bytes message) {
 
 } // namespace
 
+std::size_t ClientSession::input_limit() const {
+  return login_ != nullptr ? login_->input_limit() : kInputHighMark;
+}
+
 void ClientSession::keep_input(Bytes bytes) {
   in_.append(as_text(bytes));
-  if (in_.size() > kInputHighMark) stream_.pause_reading();
+  if (in_.size() > input_limit()) stream_.pause_reading();
 }
 
 // Last in its turn: what servers have said by now is heard first, and what they have answered gives
@@ -55,7 +60,8 @@ void ClientSession::on_readable() {
 
 void ClientSession::read_client() {
   std::span<std::byte> scratch = services_.runtime.scratch();
-  const Stream::ReadResult got = stream_.read(scratch.first(Runtime::kReadSize));
+  const Stream::ReadResult got =
+      stream_.read(scratch.first(login_ != nullptr ? kLoginReadSize : Runtime::kReadSize));
   if (got.outcome == Stream::Outcome::WouldBlock) return;
   if (got.outcome == Stream::Outcome::Closed && answers_owed()) {
     // The client has closed its side only: what it asked for is answered first, as a server does.
@@ -124,7 +130,7 @@ void ClientSession::pump() {
       end("the client closed the connection without saying goodbye");
     return;
   }
-  if (in_.size() <= kInputHighMark && !output_full()) stream_.resume_reading();
+  if (in_.size() <= input_limit() && !output_full()) stream_.resume_reading();
   if (listening_ != nullptr) notify();
 }
 

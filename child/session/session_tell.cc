@@ -79,8 +79,8 @@ admin::SocketFacts ClientSession::facts() const {
   return facts;
 }
 
-void ClientSession::welcome_to_console(ClientIdentity identity, ConsoleAccess access) {
-  identity_ = std::move(identity);
+void ClientSession::welcome_to_console(ConsoleAccess access) {
+
   traffic_.begin(services_.runtime.context()
                      .mapping->databases(services_.runtime.context().slot)
                      .row_of(identity_.database));
@@ -98,6 +98,7 @@ void ClientSession::welcome_to_console(ClientIdentity identity, ConsoleAccess ac
   wire::encode_backend_key_data(out, cancel_key_.pid, cancel_key_.secret);
   wire::encode_ready_for_query(out, 'I');
   stream_.write(out);
+  stream_.uncork();
   services_.runtime.loop().destroy_later(std::move(login_));
   active_at_ = services_.runtime.loop().now();
   set_state(ClientState::Idle);

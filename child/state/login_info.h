@@ -46,12 +46,6 @@ struct LoginInfo : boost::intrusive_ref_counter<LoginInfo, boost::thread_unsafe_
   bool check_again = false;        // a standby has told another one
   std::uint64_t oldest_change = 0; // connections that were opened before it have other defaults
 
-  // A clear text password that a server accepted, as a salted digest; for users that pool_passwd
-  // does not have.
-  std::string accepted_salt;
-  std::string accepted_digest;
-  std::uint64_t accepted_change = 0; // of logins: the next one may be of the password
-
   bool ready() const { return !parameters.empty() && method != auth::AskedMethod::Unknown; }
 };
 

@@ -18,11 +18,12 @@ struct ChildRow {
   std::atomic<ChildState> state{ChildState::Empty};
   // listens for clients now: not paused for being busier than the others
   std::atomic<bool> accepting{false};
-  std::atomic<std::int64_t> started_at{0};     // epoch seconds
-  std::atomic<std::uint32_t> clients{0};       // connected now
-  std::atomic<std::uint64_t> served{0};        // clients since the child started
-  std::atomic<std::uint32_t> waiting{0};       // clients that wait for a server connection
-  std::atomic<std::uint32_t> session_slots{0}; // rows ever used: those beyond were never touched
+  std::atomic<std::int64_t> started_at{0};       // epoch seconds
+  std::atomic<std::uint32_t> clients{0};         // connected now
+  std::atomic<std::uint32_t> unauthenticated{0}; // of those clients
+  std::atomic<std::uint64_t> served{0};          // clients since the child started
+  std::atomic<std::uint32_t> waiting{0};         // clients that wait for a server connection
+  std::atomic<std::uint32_t> session_slots{0};   // rows ever used: those beyond were never touched
   std::atomic<std::uint32_t> backend_slots{0};
   std::atomic<std::uint32_t> busy{0}; // thousandths of the time that it uses a processor
   // when that was measured, by the monotonic clock; 0: never
@@ -49,6 +50,7 @@ struct ChildRow {
     accepting = false;
     started_at = 0;
     clients = 0;
+    unauthenticated = 0;
     served = 0;
     waiting = 0;
     busy = 0;

@@ -1,0 +1,96 @@
+#include "child/login/auth_policy.h"
+
+#include "common/base/sqlstate.h"
+#include <algorithm>
+#include <fmt/format.h>
+
+namespace weir::child {
+namespace {
+
+tl::unexpected<Error> unauthorized(std::string message, std::string detail, std::string hint = {}) {
+  return fail(make_fatal(sqlstate::kInvalidAuthorization, std::move(message), std::move(detail),
+                         std::move(hint)));
+}
+
+auth::HbaRule rule_of_auth_type(std::string_view type, const security::Settings& settings) {
+  using enum auth::HbaMethod;
+  auth::HbaRule rule;
+  for (const auth::HbaMethod method : {Trust, Md5, ScramSha256, Cert, Ldap, Pam}) {
+    if (type == auth::hba_method_name(method)) rule.method = method;
+  }
+  if (type == "plain") rule.method = Password;
+  if (rule.method == Cert) rule.client_cert = auth::ClientCert::VerifyFull;
+  if (settings.ldap) rule.ldap = *settings.ldap;
+  return rule;
+}
+
+} // namespace
+
+Result<std::optional<auth::HbaRule>> select_auth_rule(const config::Config& config,
+                                                      const security::Settings& settings,
+                                                      const ClientIdentity& client, bool tls) {
+  if (settings.client_tls.required() && !tls && !client.is_local())
+    return unauthorized("SSL required",
+                        "client_tls_sslmode does not allow unencrypted connections.");
+  if (!settings.hba) {
+    if (config.auth_type.empty()) return std::nullopt;
+    return rule_of_auth_type(config.auth_type, settings);
+  }
+  const bool physical = client.key.replication == "true";
+  const std::string_view address = client.is_local() ? std::string_view() : client.peer;
+  const auth::HbaRule* rule =
+      settings.hba->match({address, tls, client.database, client.user, physical});
+  if (rule != nullptr && rule->method != auth::HbaMethod::Reject) return *rule;
+  const std::string who =
+      fmt::format("host \"{}\", user \"{}\", database \"{}\", SSL {}", client.peer, client.user,
+                  physical ? "replication" : client.database, tls ? "on" : "off");
+  // Scripts match the messages of the program whose parameter is in use.
+  const char* message = config.enable_pool_hba ? "client authentication failed"
+                        : rule != nullptr      ? "login rejected"
+                                               : "no authentication method is found";
+  return unauthorized(message, rule != nullptr ? "pool_hba.conf rejects connection for " + who
+                                               : "no pool_hba.conf entry for " + who);
+}
+
+Status check_client_certificate(const auth::HbaRule& rule, const auth::IdentMaps& maps,
+                                const std::optional<PeerCertificate>& certificate,
+                                const std::string& user) {
+  if (rule.client_cert == auth::ClientCert::Off) return {};
+  const auto refuse = [&](std::string detail) {
+    return unauthorized(fmt::format("certificate authentication failed for user \"{}\"", user),
+                        std::move(detail));
+  };
+  if (!certificate) return refuse("TLS client certificate required.");
+  if (rule.client_cert == auth::ClientCert::VerifyCa) return {};
+  const auto allowed = [&](const std::string& name) {
+    return !name.empty() && maps.allows(rule.map, name, user);
+  };
+  const bool by_subject = rule.client_name == auth::ClientName::DistinguishedName;
+  const std::string& name = by_subject ? certificate->subject : certificate->common_name;
+  if (allowed(name) || (!by_subject && std::ranges::any_of(certificate->dns_names, allowed)))
+    return {};
+  return refuse(
+      fmt::format("TLS certificate name mismatch: \"{}\" may not log in as this user.", name));
+}
+
+auth::Method password_exchange(auth::HbaMethod method, const std::optional<auth::Secret>& secret,
+                               bool mostly_scram) {
+  if (method == auth::HbaMethod::Password) return auth::Method::Cleartext;
+  const bool verifier = secret ? secret->kind() == auth::Secret::Kind::Scram : mostly_scram;
+  return method == auth::HbaMethod::Md5 && !verifier ? auth::Method::Md5
+                                                     : auth::Method::ScramSha256;
+}
+
+bool trust_needs_known_user(const config::Config& config, bool has_auth_query) {
+  const bool has_file = !config.pool_passwd.empty() && config.sources.contains("pool_passwd");
+  return !config.enable_pool_hba && (has_file || has_auth_query);
+}
+
+Result<ConsoleAccess> console_access(const config::Config& config, const std::string& user) {
+  if (std::ranges::count(config.admin_users, user) > 0) return ConsoleAccess::Admin;
+  if (std::ranges::count(config.stats_users, user) > 0) return ConsoleAccess::Stats;
+  return unauthorized("not allowed", fmt::format("User \"{}\" may not use the console.", user),
+                      "admin_users and stats_users name those who may.");
+}
+
+} // namespace weir::child

@@ -1,0 +1,306 @@
+#include "child/login/authenticator.h"
+
+#include "child/login/auth_policy.h"
+#include "common/admin/console_view.h"
+#include "common/auth/pam.h"
+#include "common/base/sqlstate.h"
+#include "common/wire/encode.h"
+#include <fmt/format.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+namespace weir::child {
+namespace {
+
+constexpr std::chrono::seconds kLdapTimeout{10};
+constexpr std::size_t kMaxClearTextMessage = 65536; // a password can be an access token
+
+std::optional<uid_t> peer_uid(const ClientIdentity& client, int fd) {
+  ucred peer{};
+  socklen_t size = sizeof peer;
+  if (!client.is_local() || ::getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) != 0)
+    return std::nullopt;
+  return peer.uid;
+}
+
+Error method_failed(std::string_view method, const std::string& user) {
+  return make_fatal(sqlstate::kInvalidAuthorization,
+                    fmt::format("{} authentication failed for user \"{}\"", method, user));
+}
+
+} // namespace
+
+bool Authenticator::is_console() const {
+  return admin::is_console(client_.database);
+}
+
+bool Authenticator::is_external() const {
+  return rule_ && (rule_->method == auth::HbaMethod::Ldap || rule_->method == auth::HbaMethod::Pam);
+}
+
+BackendKey Authenticator::server_key() const {
+  if (is_console()) return {services_.runtime.config().sr_check_database, client_.user, {}, {}};
+  // A replication client's settings are checked when its own connection opens.
+  if (client_.is_replication())
+    return {client_.key.database, client_.key.user, client_.key.replication, {}};
+  return client_.key;
+}
+
+log::Context Authenticator::log_context() const {
+  log::Context context;
+  context.client = client_.peer;
+  context.database = client_.database;
+  context.user = client_.user;
+  return context;
+}
+
+void Authenticator::start(std::function<void()> on_prompt) {
+  if (is_console() && admin::is_console(client_.user) &&
+      peer_uid(client_, stream_.fd()) == ::geteuid()) {
+    result_.console = ConsoleAccess::Admin;
+    return accept();
+  }
+  const security::Settings& settings = services_.runtime.security();
+  const TlsSession* tls = stream_.tls();
+  auto rule = select_auth_rule(services_.runtime.config(), settings, client_, tls != nullptr);
+  if (!rule) return refuse(rule.error());
+  rule_ = std::move(*rule);
+  if (rule_ && rule_->client_cert != auth::ClientCert::Off) {
+    const Status valid = check_client_certificate(
+        *rule_, settings.ident, tls != nullptr ? tls->peer_certificate() : std::nullopt,
+        client_.user);
+    if (!valid) return refuse(valid.error());
+  }
+  if (rule_) {
+    look_up_secret();
+  } else {
+    start_without_rule();
+  }
+  on_prompt_ = std::move(on_prompt);
+}
+
+void Authenticator::start_without_rule() {
+  if (!is_console()) return ask_server();
+  if (const auto access = console_access(services_.runtime.config(), client_.user); !access)
+    return refuse(access.error());
+  // A console user in the password file needs no server, so the console works during an outage.
+  if (services_.credentials.find(client_.user)) return look_up_secret();
+  ask_server();
+}
+
+void Authenticator::look_up_secret() {
+  StoredUser stored{services_.runtime.security().passwords.contains(client_.user),
+                    services_.credentials.find(client_.user),
+                    {}};
+  if (stored.secret || is_external()) return run_method(std::move(stored));
+  const config::Config& config = services_.runtime.config();
+  // A physical replication connection has no database either.
+  const bool no_database = is_console() || client_.key.replication == "true";
+  const config::EffectiveAuthQuery lookup = config::effective_auth_query(
+      config, no_database ? config.sr_check_database : client_.database);
+  const bool console_by_identity =
+      is_console() && rule_ &&
+      (rule_->method == auth::HbaMethod::Peer || rule_->method == auth::HbaMethod::Cert);
+  if (lookup.user.empty() || console_by_identity) {
+    stored.problem = "the user has no password in pool_passwd, and auth_user is not set";
+    return run_method(std::move(stored));
+  }
+  queried_ = true;
+  auto answered = [this, listed = stored.exists](const Result<QueryRows>& rows) {
+    Result<StoredUser> found = read_auth_query(rows, client_.user);
+    if (!found) {
+      log::print(log::Level::Error, log_context(), "error in auth_query: {}",
+                 found.error().one_line());
+      return refuse(make_fatal(sqlstate::kCannotConnectNow, "could not look up the user's password",
+                               "auth_query failed.", "The log of pgweir has the cause."));
+    }
+    found->exists = found->exists || listed;
+    run_method(std::move(*found));
+  };
+  services_.service_client.run(make_auth_query(lookup, client_.user), guard_, answered);
+}
+
+void Authenticator::run_method(StoredUser stored) {
+  stored_ = std::move(stored);
+  if (!rule_) return run_server_method();
+  using enum auth::HbaMethod;
+  switch (rule_->method) {
+  case Reject: return refuse(make_fatal(sqlstate::kInvalidAuthorization, "login rejected"));
+  case Trust:
+    if (!stored_.exists && trust_needs_known_user(services_.runtime.config(), queried_))
+      return refuse(method_failed("\"trust\"", client_.user), stored_.problem);
+    return use_stored_secret();
+  case Cert: return use_stored_secret();
+  case Peer: return check_peer();
+  case Ldap:
+  case Pam: return prompt(auth::Method::Cleartext, std::nullopt);
+  case Password:
+  case Md5:
+  case ScramSha256: break;
+  }
+  const auth::Method method = password_exchange(rule_->method, stored_.secret,
+                                                queried_ || services_.credentials.mostly_scram());
+  if (stored_.secret && stored_.secret->kind() == auth::Secret::Kind::Md5 &&
+      method == auth::Method::ScramSha256)
+    stored_.problem = "SCRAM authentication failed: user has MD5 secret";
+  if (stored_.secret || method != auth::Method::Cleartext) return prompt(method, stored_.secret);
+  // Without a secret the exchange would accept any password. This one matches none.
+  prompt(method, auth::Secret::from_stored(
+                     auth::format_scram_verifier(services_.credentials.keys().mock(client_.user))));
+}
+
+void Authenticator::run_server_method() {
+  if (stored_.secret)
+    return prompt(auth::method_for(server_method_, stored_.secret), stored_.secret);
+  if (services_.runtime.config().allow_clear_text_frontend_auth)
+    return prompt(auth::Method::Cleartext, std::nullopt);
+  if (queried_) return prompt(auth::Method::ScramSha256, std::nullopt);
+  refuse(make_fatal(
+      sqlstate::kInvalidPassword,
+      fmt::format("password authentication failed for user \"{}\"", client_.user),
+      "The server asks for a password, and pgweir has none for this user.",
+      "Add the user to the file of pool_passwd, or set auth_user or allow_clear_text_frontend_auth."));
+}
+
+void Authenticator::prompt(auth::Method method, std::optional<auth::Secret> expected) {
+  const auth::Secret* untrimmed =
+      expected ? services_.runtime.security().passwords.find_untrimmed(client_.user) : nullptr;
+  const TlsSession* tls = stream_.tls();
+  exchange_ = std::make_unique<auth::ClientAuth>(method, client_.user, std::move(expected),
+                                                 services_.credentials.keys(),
+                                                 tls != nullptr ? tls->channel_binding() : "");
+  if (untrimmed != nullptr) exchange_->also_accept(*untrimmed);
+  message_limit_ =
+      method == auth::Method::Cleartext ? kMaxClearTextMessage : auth::kMaxScramMessage;
+  stream_.write_soon(as_bytes(exchange_->begin()));
+  if (on_prompt_) on_prompt_();
+}
+
+void Authenticator::take(Bytes body) {
+  auth::ClientAuthStep step = exchange_->step(body);
+  if (step.outcome == auth::ClientAuthStep::Outcome::More)
+    return stream_.write_soon(as_bytes(step.send));
+  exchange_.reset();
+  if (step.outcome == auth::ClientAuthStep::Outcome::Refuse)
+    return refuse(step.error, stored_.problem);
+  on_password(step);
+}
+
+void Authenticator::on_password(auth::ClientAuthStep& step) {
+  if (is_external()) return check_external(step.clear_text);
+  result_.reply = std::move(step.send);
+  result_.secret =
+      step.clear_text.empty() ? stored_.secret : auth::Secret::from_plain(step.clear_text);
+  if (!step.client_key.empty()) result_.secret->set_client_key(std::move(step.client_key));
+  // Only the server can check a password for which nothing is stored.
+  if (!stored_.secret) return ask_server();
+  method_passed();
+}
+
+void Authenticator::check_peer() {
+  const std::optional<uid_t> uid = peer_uid(client_, stream_.fd());
+  if (!uid)
+    return refuse(method_failed("Peer", client_.user), "the client does not use a Unix socket");
+  auto named = [this](const Result<std::string>& name) {
+    if (name && services_.runtime.security().ident.allows(rule_->map, *name, client_.user))
+      return use_stored_secret();
+    refuse(method_failed("Peer", client_.user),
+           name ? fmt::format("system user \"{}\" may not log in as this user", *name)
+                : name.error().one_line());
+  };
+  services_.threads.peer.run([uid] { return auth::system_user_name(*uid); }, guard_, named);
+}
+
+void Authenticator::check_external(const std::string& password) {
+  const bool ldap = rule_->method == auth::HbaMethod::Ldap;
+  if (rule_->pam_service.empty()) rule_->pam_service = services_.runtime.config().auth_pam_service;
+  auto job = [ldap, password, rule = *rule_, user = client_.user,
+              host = client_.is_local() ? "" : client_.peer]() -> Result<std::string> {
+    const Status valid = ldap ? auth::check_ldap(rule.ldap, user, password, kLdapTimeout)
+                              : auth::check_pam(rule.pam_service, user, password, host);
+    if (!valid) return fail(valid.error());
+    return password;
+  };
+  auto checked = [this, ldap](const Result<std::string>& valid) {
+    if (!valid)
+      return refuse(method_failed(ldap ? "LDAP" : "PAM", client_.user), valid.error().one_line());
+    const bool stored = stored_.secret && stored_.secret->kind() != auth::Secret::Kind::Scram &&
+                        !rule_->ldap.backend_use_passwd;
+    result_.secret = stored ? *stored_.secret : auth::Secret::from_plain(*valid);
+    method_passed();
+  };
+  (ldap ? services_.threads.ldap : services_.threads.pam).run(std::move(job), guard_, checked);
+}
+
+// For the methods without a password. A verifier opens a server only with the key from another
+// client's SCRAM login.
+void Authenticator::use_stored_secret() {
+  result_.secret = stored_.secret;
+  const auth::Secret* latest = services_.credentials.latest(client_.user);
+  if (stored_.secret && latest != nullptr && stored_form(*latest) == stored_form(*stored_.secret))
+    result_.secret = *latest;
+  method_passed();
+}
+
+void Authenticator::method_passed() {
+  if (is_console()) return accept();
+  ask_server();
+}
+
+void Authenticator::ask_server() {
+  BackendKey key = server_key();
+  if (const auto known = services_.access.find(services_.access.id(key, result_.secret)))
+    return on_verdict(*known);
+  check_ = std::make_unique<AccessCheck>(
+      services_, std::move(key), result_.secret,
+      [this](const Result<AccessVerdict>& verdict) { on_verdict(verdict); });
+}
+
+void Authenticator::on_verdict(const Result<AccessVerdict>& verdict) {
+  check_.reset();
+  if (!verdict) return refuse(verdict.error());
+  if (!verdict->accepted && !rule_ && !result_.secret) {
+    server_method_ = verdict->method;
+    return look_up_secret();
+  }
+  if (!verdict->accepted) {
+    return refuse(
+        make_fatal(sqlstate::kInvalidPassword,
+                   fmt::format("cannot log in to the server as user \"{}\"", client_.user),
+                   "The server asks for a password, and pgweir has none for this user.",
+                   "Add the password to pool_passwd, or use a password method for this client."));
+  }
+  if (verdict->method != auth::AskedMethod::Trust) {
+    services_.credentials.accepted(client_.user, *result_.secret, verdict->began);
+  } else if (!rule_ && !stored_.secret) {
+    result_.secret.reset(); // neither pgweir nor the server has checked it
+  }
+  accept();
+}
+
+void Authenticator::accept() {
+  if (is_console() && result_.console == ConsoleAccess::None) {
+    const Result<ConsoleAccess> access = console_access(services_.runtime.config(), client_.user);
+    if (!access) return refuse(access.error());
+    result_.console = *access;
+  }
+  if (result_.reply.empty()) wire::encode_authentication_ok(result_.reply);
+  done_(std::move(result_));
+}
+
+// `cause` goes only to the log, since it could reveal which users exist.
+void Authenticator::refuse(Error error, std::string_view cause) {
+  const std::string rule =
+      rule_ && rule_->line > 0 ? fmt::format(" (rule at {}:{})", rule_->file, rule_->line) : "";
+  if (!cause.empty() || !rule.empty())
+    log::print(log::Level::Log, log_context(), "login failed: {}{}",
+               cause.empty() ? error.message : cause, rule);
+  done_(fail(std::move(error)));
+}
+
+void Authenticator::abandon() {
+  guard_.cancel();
+  check_.reset();
+}
+
+} // namespace weir::child

@@ -1,0 +1,79 @@
+// Decides whether one client may log in:
+//
+//   select the rule -> check the certificate -> look up the secret -> run the method -> ask the
+//   server
+//
+// Without a rule, a server login without a password comes first and selects the method. A stored
+// secret reaches a server only after the client has passed the method.
+#pragma once
+
+#include "child/login/access_check.h"
+#include "child/login/auth_query.h"
+#include "child/login/login_result.h"
+#include "common/auth/client_auth.h"
+#include "common/base/log.h"
+
+namespace weir::child {
+
+struct Authenticated {
+  std::optional<auth::Secret> secret; // for server logins
+  ConsoleAccess console = ConsoleAccess::None;
+  std::string reply; // still to be sent; ends with AuthenticationOk
+};
+
+class Authenticator {
+public:
+  // An error is for the client. Called once, possibly from inside start() or take().
+  using Done = std::function<void(Result<Authenticated>)>;
+
+  // `client` must not change until `done` is called.
+  Authenticator(const LoginServices& services, Stream& stream, const ClientIdentity& client,
+                Done done)
+      : services_(services), stream_(stream), client_(client), done_(std::move(done)) {}
+
+  // `on_prompt` is called whenever an exchange begins after waiting for a server.
+  void start(std::function<void()> on_prompt);
+  // The largest password message that take() accepts now; 0 if none is expected.
+  std::size_t expected_size() const { return exchange_ != nullptr ? message_limit_ : 0; }
+  void take(Bytes body);
+  // Releases everything. No callback follows.
+  void abandon();
+
+private:
+  bool is_console() const;
+  bool is_external() const;
+  BackendKey server_key() const;
+  log::Context log_context() const;
+
+  void start_without_rule();
+  void look_up_secret();
+  void run_method(StoredUser stored);
+  void run_server_method();
+  void prompt(auth::Method method, std::optional<auth::Secret> expected);
+  void on_password(auth::ClientAuthStep& step);
+  void check_peer();
+  void check_external(const std::string& password);
+  void use_stored_secret();
+  void method_passed();
+  void ask_server();
+  void on_verdict(const Result<AccessVerdict>& verdict);
+  void accept();
+  void refuse(Error error, std::string_view cause = {});
+
+  const LoginServices& services_;
+  Stream& stream_;
+  const ClientIdentity& client_;
+  Done done_;
+  std::function<void()> on_prompt_;
+  std::optional<auth::HbaRule> rule_;
+  auth::AskedMethod server_method_ = auth::AskedMethod::Unknown; // without a rule
+  bool queried_ = false;                                         // auth_query has run
+  StoredUser stored_;
+  std::unique_ptr<auth::ClientAuth> exchange_;
+  std::size_t message_limit_ = 0;
+  std::unique_ptr<AccessCheck> check_;
+  Authenticated result_;
+  CallbackGuard guard_;
+};
+
+} // namespace weir::child

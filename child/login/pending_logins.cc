@@ -1,0 +1,26 @@
+#include "child/login/pending_logins.h"
+
+#include "common/base/sqlstate.h"
+
+namespace weir::child {
+
+PendingLogins::Ticket PendingLogins::add(ClientConnection& client, Monotonic now) {
+  rows_.set_unauthenticated(pending_.size() + 1);
+  return pending_.insert(pending_.end(), {&client, now});
+}
+
+void PendingLogins::remove(Ticket ticket) {
+  pending_.erase(ticket);
+  rows_.set_unauthenticated(pending_.size());
+}
+
+bool PendingLogins::make_room(std::size_t limit, Monotonic now) {
+  if (pending_.size() < limit || pending_.empty()) return true;
+  if (now - pending_.front().since < kGrace) return false;
+  pending_.front().client->fail(make_fatal(sqlstate::kTooManyConnections,
+                                           "too many clients are logging in", {},
+                                           "See max_pending_logins."));
+  return true;
+}
+
+} // namespace weir::child

@@ -1,0 +1,74 @@
+#include "child/login/pool_request.h"
+
+#include "child/pool/leases.h"
+#include "child/pool/limit_errors.h"
+#include "common/base/sqlstate.h"
+#include <utility>
+
+namespace weir::child {
+
+PoolRequest::PoolRequest(const LoginServices& services, const BackendKey& key,
+                         const std::optional<auth::Secret>& secret, bool fresh, Done done)
+    : services_(services), key_(key), secret_(secret), fresh_(fresh), done_(std::move(done)),
+      timeout_(config::effective_client(services.runtime.config(), key.database, key.user)
+                   .query_wait_timeout),
+      deadline_(services.runtime.loop().now() +
+                std::chrono::seconds(timeout_ > 0 ? timeout_ : 86400)) {
+  retry_.set(services.runtime.loop(), [this] { start(); });
+}
+
+PoolRequest::~PoolRequest() {
+  if (done_) services_.backends.withdraw(*this);
+}
+
+void PoolRequest::start() {
+  int node = services_.cluster.nodes().primary;
+  if (node < 0 && key_.replication.empty()) node = services_.cluster.login_node();
+  if (node < 0 && services_.cluster.nothing_reachable()) return fail(nothing_is_reachable());
+  if (node < 0)
+    return wait_for_node(make_fatal(sqlstate::kCannotConnectNow, "no server can be reached",
+                                    "No node is known to be usable."));
+  AcquireRequest request;
+  request.key = &key_;
+  request.node = node;
+  request.secret = &secret_;
+  request.fresh = fresh_;
+  request.may_wait = true;
+  request.deadline = deadline_;
+  BackendCache::Acquired acquired = services_.backends.acquire(request, *this);
+  if (acquired.failure) return on_backend_failed(node, *acquired.failure);
+  if (acquired.backend != nullptr) on_backend(std::move(acquired.backend));
+}
+
+void PoolRequest::wait_for_node(Error reason) {
+  if (services_.runtime.loop().now() < deadline_) return retry_.arm(Milliseconds(200));
+  reason.sqlstate = sqlstate::kCannotConnectNow;
+  if (reason.hint.empty())
+    reason.hint = "The log of pgweir tells the state of each node and its reason.";
+  fail(std::move(reason));
+}
+
+void PoolRequest::on_backend(std::unique_ptr<Backend> backend) {
+  std::exchange(done_, nullptr)(std::move(backend), {});
+}
+
+void PoolRequest::on_backend_failed(int node, const AcquireFailure& failure) {
+  if (failure.kind == AcquireFailure::Kind::NoRoom) return fail(no_room_in_ledger());
+  if (failure.kind != AcquireFailure::Kind::Login) {
+    return fail(no_connection_in_time(
+        failure.limit, {key_.database, key_.user, node}, services_.runtime.config(),
+        services_.backends.leases().overrides_for(key_.database, key_.user), timeout_));
+  }
+  const LoginFailure& login = failure.login;
+  if (!login.is_refusal() && login.kind != LoginFailure::Kind::Saturated && !failure.give_up)
+    return wait_for_node(login.error);
+  std::exchange(done_, nullptr)(nullptr, login);
+}
+
+void PoolRequest::fail(Error error) {
+  LoginFailure failure;
+  failure.error = std::move(error);
+  std::exchange(done_, nullptr)(nullptr, failure);
+}
+
+} // namespace weir::child
