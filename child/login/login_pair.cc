@@ -6,16 +6,9 @@
 namespace weir::child {
 
 SessionSnapshot::Pair facts_of_pair(const LoginInfo& info) {
-  return {info.method,
-          info.from_primary,
-          info.parameters,
-          info.defaults_known,
-          info.search_path,
-          info.serializable_default,
-          info.unusual_isolation,
-          info.foreign_role_settings,
-          info.checked_change,
-          info.fingerprint};
+  return {info.from_primary,          info.parameters,           info.defaults_known,
+          info.search_path,           info.serializable_default, info.unusual_isolation,
+          info.foreign_role_settings, info.checked_change,       info.fingerprint};
 }
 
 void follow_change(LoginCache& logins, BackendCache& backends, const std::string& database,
@@ -37,7 +30,6 @@ void learn_pair(LoginInfo& info, SessionSnapshot::Pair pair, ParameterList& told
     if (!same && std::none_of(told.begin(), told.end(), is_name)) told.emplace_back(name, value);
   }
   if (!info.ready()) {
-    info.method = pair.method;
     info.from_primary = pair.from_primary;
     info.parameters = std::move(pair.parameters);
   }

@@ -16,7 +16,6 @@ void question_fields(Codec& codec, Question& question) {
   field(codec, question.number);
   for (auto* text : {&question.database, &question.user, &question.startup_set})
     field(codec, *text);
-  field(codec, question.for_console);
 }
 
 template <typename Codec, typename Answer> void answer_fields(Codec& codec, Answer& answer) {
@@ -68,9 +67,7 @@ std::optional<PairAnswer> decode_answer(Bytes bytes) {
   answer_fields(reader, answer);
   if (!reader.done() || !may_be_told(answer.startup_set)) return std::nullopt;
   // Who knows the pair knows these two.
-  if (answer.pair &&
-      (answer.pair->method == auth::AskedMethod::Unknown || answer.pair->parameters.empty()))
-    return std::nullopt;
+  if (answer.pair && answer.pair->parameters.empty()) return std::nullopt;
   if (answer.pair && !may_be_told(answer.pair->parameters)) return std::nullopt;
   return answer;
 }

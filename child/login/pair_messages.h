@@ -16,8 +16,7 @@ struct PairQuestion {
   std::uint64_t number = 0; // comes back with the answer
   std::string database;
   std::string user;
-  std::string startup_set;  // a key of LoginInfo::startup_sets; empty: none is asked for
-  bool for_console = false; // how the server asks for passwords is enough
+  std::string startup_set; // a key of LoginInfo::startup_sets; empty: none is asked for
   bool operator==(const PairQuestion&) const = default;
 };
 

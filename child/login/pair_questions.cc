@@ -22,7 +22,7 @@ constexpr std::chrono::seconds kAgain{1};
 
 bool is_same(const PairQuestion& one, const PairQuestion& other) {
   return one.database == other.database && one.user == other.user &&
-         one.startup_set == other.startup_set && one.for_console == other.for_console;
+         one.startup_set == other.startup_set;
 }
 
 } // namespace
@@ -142,8 +142,7 @@ bool PairQuestions::make_answer(const PairQuestion& question, PairAnswer& answer
   answer.number = question.number;
   const LoginInfo* info = services_.logins.find(question.database, question.user);
   if (info == nullptr || !info->ready()) return false;
-  if (!question.for_console && (!info->defaults_known || services_.logins.is_stale(*info)))
-    return false;
+  if (!info->defaults_known || services_.logins.is_stale(*info)) return false;
   answer.pair = facts_of_pair(*info);
   answer.oldest_change = info->oldest_change;
   if (question.startup_set.empty()) return true;

@@ -46,7 +46,7 @@ public:
   ~PairQuestions();
   void start();
 
-  // Of QUESTION the last four are given. True: ASKER has to wait for an answer. False: there is
+  // Of QUESTION the last three are given. True: ASKER has to wait for an answer. False: there is
   // nobody to ask, or all have said no. Either way it is told of later answers.
   bool ask(const PairQuestion& question, PairAsker& asker);
   void withdraw(PairAsker& asker);

@@ -177,7 +177,7 @@ public:
                          std::uint64_t change);
 
   // Takes the pair's login facts from a sibling's unused connection, if none are known yet.
-  void learn_from_sibling(Backend& backend, auth::AskedMethod method);
+  void learn_from_sibling(Backend& backend);
 
   // Gives up what other children or lowered limits ask for, and serves those who wait for the
   // ledger.
@@ -268,7 +268,7 @@ private:
   void note_taken(Group& group);
   void ask_refusing(Monotonic now);
   // (backend_defaults.cc)
-  void learn_login(Backend& backend, auth::AskedMethod method);
+  void learn_login(Backend& backend);
   bool must_compare(const Attempt& attempt) const;
   void compare_defaults(std::unique_ptr<Attempt> attempt);
   void attempt_ready(std::unique_ptr<Attempt> attempt);

@@ -13,24 +13,19 @@ constexpr std::chrono::seconds kBehindPause{1};
 
 } // namespace
 
-void BackendCache::learn_login(Backend& backend, auth::AskedMethod method) {
+void BackendCache::learn_login(Backend& backend) {
   LoginInfo& info = services_.logins.entry(backend.key().database, backend.key().user);
   const bool primary = backend.node() == services_.cluster.nodes().primary;
   if (info.from_primary && !primary) return;
   // its parameters are its client's own
-  if (!backend.key().replication.empty() || !backend.key().fixed.empty()) {
-    info.method = method;
-    return;
-  }
-  info.method = method;
+  if (!backend.key().replication.empty() || !backend.key().fixed.empty()) return;
   info.from_primary = primary;
   services_.logins.update(info, {backend.parameters.begin(), backend.parameters.end()});
 }
 
-void BackendCache::learn_from_sibling(Backend& backend, auth::AskedMethod method) {
+void BackendCache::learn_from_sibling(Backend& backend) {
   const LoginInfo& info = services_.logins.entry(backend.key().database, backend.key().user);
-  if (!info.ready() && method != auth::AskedMethod::Unknown && backend.applied == 0)
-    learn_login(backend, method);
+  if (!info.ready() && backend.applied == 0) learn_login(backend);
 }
 
 void BackendCache::login_has_changed(LoginInfo& info, const std::string& database,

@@ -195,7 +195,7 @@ void BackendCache::attempt_ready(std::unique_ptr<Attempt> attempt) {
   if (must_compare(*attempt)) return compare_defaults(std::move(attempt));
   Backend& backend = *attempt->backend;
   note_taken(*attempt->group);
-  learn_login(backend, backend.auth_method);
+  learn_login(backend);
   backend.set_user(nullptr);
   if (attempt->waiting.waiter == nullptr) {
     backend.set_state(BackendState::Idle);

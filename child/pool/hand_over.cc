@@ -57,7 +57,6 @@ bool HandOver::give(std::unique_ptr<Backend>& backend, const ledger::CallIn& cal
   parcel.user = backend->key().user;
   parcel.backend_pid = backend->pid;
   parcel.cancel_key = backend->cancel_key;
-  parcel.method = services_.logins.entry(parcel.database, parcel.user).method;
   parcel.has_statements = !backend->shared.empty() || !backend->unusable.empty();
   parcel.has_drawn = backend->drawn_by != 0;
   parcel.connected_ms = monotonic_milliseconds(backend->connected_at);
@@ -153,7 +152,7 @@ bool HandOver::adopt(Arrived& arrived) {
   backend->applied = backend->image != nullptr ? Backend::kAsImage : 0;
   backend->take_over(std::move(arrived.fd));
   cache_.leases().bind(*backend);
-  cache_.learn_from_sibling(*backend, parcel.method);
+  cache_.learn_from_sibling(*backend);
   cache_.take_in(std::move(backend), parcel.has_statements);
   return true;
 }

@@ -39,7 +39,6 @@ struct Parcel {
   std::string user;
   std::int32_t backend_pid = 0;
   std::string cancel_key;
-  auth::AskedMethod method = auth::AskedMethod::Unknown;
   bool has_statements = false;   // prepared under names that only the giver knows
   bool has_drawn = false;        // somebody may have drawn from sequences there
   std::int64_t connected_ms = 0; // monotonic, as is the next

@@ -50,7 +50,6 @@ std::string encode_parcel(const Parcel& parcel) {
   put(out, parcel.user);
   put(out, static_cast<std::uint32_t>(parcel.backend_pid), 4);
   put(out, parcel.cancel_key);
-  put(out, static_cast<std::uint64_t>(parcel.method), 1);
   put(out, (parcel.has_statements ? 1U : 0U) | (parcel.has_drawn ? 2U : 0U), 1);
   put(out, static_cast<std::uint64_t>(parcel.connected_ms), 8);
   put(out, static_cast<std::uint64_t>(parcel.sent_ms), 8);
@@ -81,15 +80,12 @@ std::optional<Parcel> decode_parcel(Bytes bytes) {
   parcel.user = read_text(reader);
   parcel.backend_pid = reader.i32();
   parcel.cancel_key = read_text(reader);
-  const std::uint8_t method = reader.u8();
   const std::uint8_t flags = reader.u8();
   parcel.connected_ms = static_cast<std::int64_t>(read_u64(reader));
   parcel.sent_ms = static_cast<std::int64_t>(read_u64(reader));
   parcel.uses = read_u64(reader);
   parcel.login_change = read_u64(reader);
-  if (!reader.ok() || method > static_cast<std::uint8_t>(auth::AskedMethod::Scram) || flags > 3)
-    return std::nullopt;
-  parcel.method = static_cast<auth::AskedMethod>(method);
+  if (!reader.ok() || flags > 3) return std::nullopt;
   parcel.has_statements = (flags & 1U) != 0;
   parcel.has_drawn = (flags & 2U) != 0;
   const std::uint32_t parameters = reader.u32();

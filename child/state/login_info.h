@@ -1,5 +1,5 @@
-// What is known of a (database, user) pair from the servers: how the primary asked for a password,
-// what it reports at login, and the defaults that routing needs. Learnt at the first login, or of a
+// What is known of a (database, user) pair from the servers: what the primary
+// reports at login, and the defaults that routing needs. Learnt at the first login, or of a
 // sibling (pair_questions.h), and refreshed by each new login to a server; later sessions log in
 // without touching one.
 #pragma once
@@ -26,7 +26,6 @@ struct LoginInfo : boost::intrusive_ref_counter<LoginInfo, boost::thread_unsafe_
   Monotonic used_at{};               // see LoginCache::expire()
   std::vector<BackendGroup*> groups; // the cache's, by node, as far as they were asked for
   TimeLimits limits;                 // of its clients; the configuration's
-  auth::AskedMethod method = auth::AskedMethod::Unknown;
   bool from_primary = false;
   ParameterList parameters; // ParameterStatus of a fresh connection, in the server's order
   // What the server makes of startup parameters that clients sent, by their encoded list: the
@@ -46,7 +45,7 @@ struct LoginInfo : boost::intrusive_ref_counter<LoginInfo, boost::thread_unsafe_
   bool check_again = false;        // a standby has told another one
   std::uint64_t oldest_change = 0; // connections that were opened before it have other defaults
 
-  bool ready() const { return !parameters.empty() && method != auth::AskedMethod::Unknown; }
+  bool ready() const { return !parameters.empty(); }
 };
 
 // Keeps an entry of LoginCache from expiring.

@@ -151,7 +151,6 @@ inline constexpr auto kPair = [](auto& codec, auto& pair) { pair_fields(codec, p
 
 // SessionSnapshot::Pair.
 template <typename Codec, typename Pair> void facts_of_pair(Codec& codec, Pair& pair) {
-  choice(codec, pair.method, auth::AskedMethod::Scram);
   field(codec, pair.from_primary);
   list(codec, pair.parameters, kPair);
   field(codec, pair.defaults_known);

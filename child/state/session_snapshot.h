@@ -19,7 +19,6 @@ namespace weir::child {
 
 // What is known of a (database, user), for a process that may not know it: see LoginInfo.
 struct PairFacts {
-  auth::AskedMethod method = auth::AskedMethod::Unknown;
   bool from_primary = false;
   ParameterList parameters;
   bool defaults_known = false;

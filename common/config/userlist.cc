@@ -74,8 +74,6 @@ UserList parse_userlist(std::string_view text) {
       secret = line.substr(colon + 1);
     }
     list.entries.push_back({number, user, secret, quoted});
-    if (secret.empty()) continue; // such a user cannot log in by password
-    list.users.emplace_back(std::move(user), std::move(secret));
   }
   return list;
 }

@@ -21,8 +21,6 @@ struct UserListEntry {
 };
 struct UserList {
   std::vector<UserListEntry> entries; // in the order of the file
-  // in the order of the file; a later line replaces an earlier
-  std::vector<std::pair<std::string, std::string>> users;
   std::vector<UserListError> errors;
 };
 

@@ -30,8 +30,7 @@ void check_answer(Bytes bytes) {
   };
   WEIR_CHECK(std::all_of(answer->startup_set.begin(), answer->startup_set.end(), may_be_told));
   WEIR_CHECK(answer->startup_set.size() <= child::ReportedParameters::kMaxNames);
-  WEIR_CHECK(!answer->pair || (!answer->pair->parameters.empty() &&
-                               answer->pair->method != auth::AskedMethod::Unknown));
+  WEIR_CHECK(!answer->pair || (!answer->pair->parameters.empty()));
   WEIR_CHECK(!answer->pair || std::all_of(answer->pair->parameters.begin(),
                                           answer->pair->parameters.end(), may_be_told));
   const auto again = child::decode_answer(as_bytes(child::encode_answer(*answer)));

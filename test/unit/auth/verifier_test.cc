@@ -4,7 +4,6 @@
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
 
-#include "common/auth/digest.h"
 #include "common/auth/key_cache.h"
 #include "common/auth/md5_password.h"
 #include "common/auth/scram.h"
@@ -191,19 +190,6 @@ TEST(KeyCache, OwnVerifiersAndMocksLookAlike) {
   EXPECT_EQ(KeyCache("seed").mock("alice").salt, mock.salt);
   EXPECT_NE(KeyCache("other").mock("alice").salt, mock.salt);
   EXPECT_NE(KeyCache().mock("alice").salt, KeyCache().mock("alice").salt);
-}
-
-TEST(Digest, RemembersWithoutKeeping) {
-  std::string salt;
-  std::string digest;
-  EXPECT_FALSE(same_password(salt, digest, ""));
-  remember_password(salt, digest, "secret");
-  EXPECT_TRUE(same_password(salt, digest, "secret"));
-  EXPECT_FALSE(same_password(salt, digest, "secreT"));
-  EXPECT_FALSE(same_password(salt, digest, ""));
-  const std::string before = digest;
-  remember_password(salt, digest, "secret");
-  EXPECT_NE(digest, before);
 }
 
 } // namespace

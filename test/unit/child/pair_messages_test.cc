@@ -9,14 +9,13 @@ namespace weir::child {
 namespace {
 
 PairQuestion question() {
-  return {3, ~std::uint64_t{0}, "app", "anna", std::string("datestyle\x01German\x02"), true};
+  return {3, ~std::uint64_t{0}, "app", "anna", std::string("datestyle\x01German\x02")};
 }
 
 PairAnswer answer() {
   PairAnswer answer;
   answer.number = 1234567890123;
   SessionSnapshot::Pair& pair = answer.pair.emplace();
-  pair.method = auth::AskedMethod::Scram;
   pair.from_primary = true;
   pair.parameters = {{"DateStyle", "ISO, MDY"}, {"application_name", ""}};
   pair.defaults_known = true;
@@ -32,7 +31,7 @@ PairAnswer answer() {
 }
 
 TEST(PairMessages, come_out_as_they_went_in) {
-  for (const PairQuestion& one : {question(), PairQuestion{0, 1, "d", "u", "", false}}) {
+  for (const PairQuestion& one : {question(), PairQuestion{0, 1, "d", "u", ""}}) {
     const auto back = decode_question(as_bytes(encode_question(one)));
     ASSERT_TRUE(back);
     EXPECT_EQ(*back, one);
@@ -79,7 +78,6 @@ TEST(PairMessages, an_answer_that_cannot_be_is_refused) {
     const char* what;
     std::function<void(PairAnswer&)> change;
   } kCases[] = {
-      {"no method", [](PairAnswer& one) { one.pair->method = auth::AskedMethod::Unknown; }},
       {"no parameters", [](PairAnswer& one) { one.pair->parameters.clear(); }},
       {"a parameter without a name",
        [](PairAnswer& one) { one.pair->parameters[0].first.clear(); }},

@@ -17,7 +17,6 @@ Parcel full() {
   parcel.user = "somebody";
   parcel.backend_pid = 4711;
   parcel.cancel_key = std::string("\0\1\2\3", 4);
-  parcel.method = auth::AskedMethod::Scram;
   parcel.has_statements = true;
   parcel.connected_ms = 123456789;
   parcel.sent_ms = 123999999;
@@ -39,7 +38,6 @@ TEST(parcel, comes_out_as_it_went_in) {
   EXPECT_EQ(again->user, "somebody");
   EXPECT_EQ(again->backend_pid, 4711);
   EXPECT_EQ(again->cancel_key, full().cancel_key);
-  EXPECT_EQ(again->method, auth::AskedMethod::Scram);
   EXPECT_TRUE(again->has_statements);
   EXPECT_FALSE(again->has_drawn);
   EXPECT_EQ(again->connected_ms, 123456789);
@@ -71,8 +69,6 @@ TEST(parcel, what_cannot_be_is_refused) {
       {"a name with a NUL", [](Parcel& p) { p.user = std::string("a\0b", 3); }},
       {"no process", [](Parcel& p) { p.backend_pid = 0; }},
       {"connected before time began", [](Parcel& p) { p.connected_ms = -1; }},
-      {"a method that there is not",
-       [](Parcel& p) { p.method = static_cast<auth::AskedMethod>(77); }},
       {"a setting without a name", [](Parcel& p) { p.image.settings[0].parameter.clear(); }},
       {"too many parameters",
        [](Parcel& p) {
