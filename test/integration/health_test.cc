@@ -58,8 +58,12 @@ TEST_F(HealthTest, a_full_standby_is_no_dead_one) {
     others.push_back(std::make_unique<Connection>(cluster_.conninfo(1)));
   } while (others.back()->ok() && others.size() < 250);
   ASSERT_LT(others.size(), 250U);
-  expect_soon("it is known to be full",
-              [&] { return shown(weir, 1, "reason") == "all its connection slots are taken"; });
+  expect_soon("it is known to be full", [&] {
+    // A health check may have held a slot while the others were being filled.
+    if (auto one = std::make_unique<Connection>(cluster_.conninfo(1)); one->ok())
+      others.push_back(std::move(one));
+    return shown(weir, 1, "reason") == "all its connection slots are taken";
+  });
   EXPECT_NE(shown(weir, 1, "status"), "down");
   EXPECT_EQ(shown(weir, 1, "pg_status"), "up");
   EXPECT_EQ(shown(weir, 1, "pg_role"), "standby") << "the open check connection goes on";
