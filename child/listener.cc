@@ -100,12 +100,12 @@ void Listener::pause(Milliseconds time) {
   retry_.arm(time);
 }
 
-void Listener::exhausted(int error) {
+void Listener::exhausted(std::string_view cause, Milliseconds time) {
   if (const auto failures = failures_.happened(services_.runtime.loop().now())) {
-    log::warning("cannot accept a client: {} ({} failed attempts since this was last said)",
-                 std::strerror(error), *failures);
+    log::warning("cannot accept a client: {} ({} failed attempts since this was last said)", cause,
+                 *failures);
   }
-  pause(kExhaustedPause);
+  pause(time);
 }
 
 void Listener::reconsider() {
@@ -122,7 +122,7 @@ void Listener::accept_from(std::size_t index) {
   const auto most_pending = std::min(
       static_cast<std::size_t>(services_.runtime.config().max_pending_logins), most_clients_);
   if (!services_.pending_logins.make_room(most_pending, services_.runtime.loop().now()))
-    return pause(kPause);
+    return exhausted("too many clients are logging in, see max_pending_logins", kPause);
   auto& socket = services_.runtime.context().sockets->at(index);
   sockaddr_storage address{};
   socklen_t size = sizeof address;
@@ -130,7 +130,7 @@ void Listener::accept_from(std::size_t index) {
                         SOCK_NONBLOCK | SOCK_CLOEXEC));
   if (!fd.valid()) {
     if (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS) {
-      exhausted(errno);
+      exhausted(std::strerror(errno), kExhaustedPause);
     }
     return;
   }

@@ -27,8 +27,8 @@ private:
   bool may_accept();
   void accept_from(std::size_t index);
   void pause(Milliseconds time);
-  // The system has no descriptor or memory left for another client.
-  void exhausted(int error);
+  // There is no descriptor, memory or login slot left for another client.
+  void exhausted(std::string_view cause, Milliseconds time);
 
   const LoginServices& services_;
   SessionTable& sessions_;
