@@ -213,8 +213,10 @@ TEST_F(ProcessTest, smart_stop_waits_for_clients) {
   RawClient client(weir.port());
   client.login();
   weir.signal(SIGTERM);
-  expect_soon("no new clients",
-              [&] { return !Connection(weir.conninfo() + " connect_timeout=2").ok(); });
+  expect_soon("no new clients", [&] {
+    return Connection(weir.conninfo() + " connect_timeout=2").error().find("refused") !=
+           std::string::npos;
+  });
   for (const std::string& where : {weir.conninfo(), weir.socket_conninfo()}) {
     const auto before = std::chrono::steady_clock::now();
     EXPECT_FALSE(Connection(where + " connect_timeout=20").ok());
@@ -254,12 +256,15 @@ TEST_F(ProcessTest, out_of_descriptors_is_a_line_a_second_and_passes) {
   ASSERT_EQ(::getrlimit(RLIMIT_NOFILE, &wide), 0);
   const rlimit tight{100, wide.rlim_max};
   ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &tight), 0); // for what is started now
-  Pgweir weir(cluster_, {{"num_init_children", "1"}});
+  Pgweir weir(cluster_, {{"num_init_children", "1"}, {"login_cache_ttl", "1h"}});
   ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &wide), 0);
   ASSERT_TRUE(serves(weir));
   const pid_t child = weir.processes_named("child").at(0);
   std::vector<std::unique_ptr<RawClient>> crowd;
-  for (int i = 0; i < 110; ++i) crowd.push_back(std::make_unique<RawClient>(weir.port()));
+  for (int i = 0; i < 110; ++i) {
+    crowd.push_back(std::make_unique<RawClient>(weir.port()));
+    crowd.back()->send(msg::startup({{"user", "app"}}));
+  }
   const auto lines = [&] {
     const std::string log = weir.log();
     std::size_t count = 0;

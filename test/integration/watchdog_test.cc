@@ -208,9 +208,9 @@ TEST_F(WatchdogTest, the_list_changes) {
   }
   // Nobody can be taken off its own list.
   weirs_[0]->set("hostname0", "''");
-  weirs_[0]->reload();
+  weirs_[0]->reload(1);
   expect_soon("that is refused",
-              [this] { return weirs_[0]->logged("stop it before you take it off"); });
+              [this] { return weirs_[0]->logged("stop it before you remove it"); });
 }
 
 // The other two machines stand still: nobody can tell what they are up to.

@@ -173,12 +173,12 @@ std::string Pgweir::socket_conninfo(const std::string& user, const std::string& 
          " dbname=" + database + " connect_timeout=60";
 }
 
-void Pgweir::reload() {
+void Pgweir::reload(int expected_status) {
   write_config();
   SpawnOptions options;
   options.argv = {binary_, "-f", config_file(), "reload"};
   const Output output = run(options);
-  EXPECT_EQ(output.code, 0) << output.out;
+  EXPECT_EQ(output.code, expected_status) << output.out;
 }
 
 std::vector<pid_t> Pgweir::processes_named(const std::string& word) const {

@@ -69,7 +69,7 @@ public:
            const std::string& value); // in the file; takes effect by reload() or start
   void add_file(const std::string& name,
                 const std::string& text) const; // beside the configuration, mode 600
-  void reload();
+  void reload(int expected_status = 0);
 
   // --- processes
   pid_t pid() const { return process_.pid(); }
