@@ -20,6 +20,7 @@ foreach(folder common/base common/wire common/config common/shmem common/ledger 
         parser lb child health pcp watchdog parent tools)
   add_subdirectory(${folder})
 endforeach()
+include(ColdCode)
 if(WEIR_TESTS)
   add_subdirectory(test)
 else()

@@ -1,6 +1,11 @@
-# The files of a folder need the same templates, which are then compiled once for a dozen of them. So names that are local to a
+# The files of a folder need the same templates, which are then compiled once for many of them. So names that are local to a
 # file differ within its folder.
 option(WEIR_UNITY "compile several files of a folder as one" ON)
+# Large batches shorten a whole build, small ones the rebuild after an edit.
+set(weir_unity_batch 32)
+if(CMAKE_BUILD_TYPE STREQUAL "Debug")
+  set(weir_unity_batch 12)
+endif()
 
 # Test builds link dozens of large programs, which lld does much faster than the default linker.
 find_program(WEIR_LLD ld.lld)
@@ -25,7 +30,7 @@ function(weir_library name)
   if(sources)
     add_library(${name} STATIC ${sources})
     set(scope PUBLIC)
-    set_target_properties(${name} PROPERTIES UNITY_BUILD ${WEIR_UNITY} UNITY_BUILD_BATCH_SIZE 12)
+    set_target_properties(${name} PROPERTIES UNITY_BUILD ${WEIR_UNITY} UNITY_BUILD_BATCH_SIZE ${weir_unity_batch})
     target_link_libraries(${name} PRIVATE weir_warnings)
     if(ARG_PRECOMPILE AND WEIR_PRECOMPILE)
       target_precompile_headers(${name} PRIVATE ${weir_common_headers} ${ARG_PRECOMPILE})

@@ -1,0 +1,10 @@
+# Code that no query passes through is optimized less in release builds, which shortens the build.
+if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
+  foreach(target weir_command weir_health weir_parent weir_pcp weir_pcp_client weir_tools weir_watchdog)
+    target_compile_options(${target} PRIVATE -Og)
+  endforeach()
+  # The linker keeps the first copy of a template instance, so the fully optimized objects go first.
+  foreach(target weir_child weir_lb weir_parser weir_base weir_wire weir_auth weir_ledger weir_shmem)
+    target_sources(pgweir PRIVATE $<TARGET_OBJECTS:${target}>)
+  endforeach()
+endif()
