@@ -36,7 +36,8 @@ public:
     sql(0, "CREATE TABLE kept (id text); ALTER TABLE kept OWNER TO app");
     cluster_.wait_replayed();
     weir_ = std::make_unique<Pgweir>(cluster_,
-                                     Settings{{"pool_mode", std::string("'") + GetParam() + "'"},
+                                     Settings{{"login_cache_ttl", "1s"},
+                                              {"pool_mode", std::string("'") + GetParam() + "'"},
                                               {"auto_promote", "on"},
                                               {"recovery_user", "'postgres'"},
                                               {"admin_users", "'postgres'"},

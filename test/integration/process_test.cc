@@ -256,7 +256,7 @@ TEST_F(ProcessTest, out_of_descriptors_is_a_line_a_second_and_passes) {
   ASSERT_EQ(::getrlimit(RLIMIT_NOFILE, &wide), 0);
   const rlimit tight{100, wide.rlim_max};
   ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &tight), 0); // for what is started now
-  Pgweir weir(cluster_, {{"num_init_children", "1"}, {"login_cache_ttl", "1h"}});
+  Pgweir weir(cluster_, {{"num_init_children", "1"}});
   ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &wide), 0);
   ASSERT_TRUE(serves(weir));
   const pid_t child = weir.processes_named("child").at(0);

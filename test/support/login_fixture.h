@@ -47,7 +47,7 @@ struct LoginFixture : testing::Test {
   // Verdicts do not expire unless the test sets login_cache_ttl.
   void start(Settings settings,
              const std::map<std::string, std::string>& files = {{"pool_passwd", "ann:first\n"}}) {
-    settings.insert({{"pool_mode", "transaction"}, {"login_cache_ttl", "'1h'"}});
+    settings.insert({"pool_mode", "transaction"});
     weir.reset();
     weir = std::make_unique<Pgweir>(cluster, settings, Pgweir::Unstarted{});
     for (const auto& [name, text] : files) weir->add_file(name, text);

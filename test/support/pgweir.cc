@@ -52,6 +52,8 @@ Settings default_settings(const Cluster& cluster, const std::string& folder, int
       {"health_check_database", "'app'"},
       {"health_check_period", "1"},
       {"auto_promote", "off"}, // the shared servers keep their roles
+      // Otherwise a login during an outage would depend on how long the test has run.
+      {"login_cache_ttl", "1h"},
       {"log_per_node_statement", "on"},
       {"log_line_prefix", "'%m [%p] %P '"},
   };
