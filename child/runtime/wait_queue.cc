@@ -9,7 +9,7 @@ WaitQueue::WaitQueue(EventLoop& loop) : loop_(loop) {
 }
 
 void WaitQueue::wait(Waiter& waiter) {
-  if (!waiter.is_linked()) waiters_.push_back(waiter);
+  if (!waiter.hook_.is_linked()) waiters_.push_back(waiter);
   arm();
 }
 
@@ -17,7 +17,7 @@ void WaitQueue::wake() {
   std::vector<Waiter*> queued;
   for (Waiter& waiter : waiters_) queued.push_back(&waiter);
   for (Waiter* waiter : queued) {
-    if (waiter->is_linked()) waiter->resume_parked();
+    if (waiter->hook_.is_linked()) waiter->resume_parked();
   }
   arm();
 }

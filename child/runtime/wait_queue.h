@@ -8,14 +8,19 @@
 namespace weir::child {
 
 // Leaves its queue when it is destroyed.
-class Waiter : public boost::intrusive::list_base_hook<
-                   boost::intrusive::link_mode<boost::intrusive::auto_unlink>> {
+class Waiter {
 public:
   // May add and remove any waiter, but must destroy none before the end of the turn.
   virtual void resume_parked() = 0;
 
 protected:
   ~Waiter() = default;
+
+private:
+  friend class WaitQueue;
+  using Hook = boost::intrusive::list_member_hook<
+      boost::intrusive::link_mode<boost::intrusive::auto_unlink>>;
+  Hook hook_;
 };
 
 class WaitQueue {
@@ -24,7 +29,7 @@ public:
 
   // A waiter that is already queued keeps its place.
   void wait(Waiter& waiter);
-  void remove(Waiter& waiter) { waiter.unlink(); }
+  void remove(Waiter& waiter) { waiter.hook_.unlink(); }
   void wake();
   // Calls wake() at the end of this turn of the loop.
   void wake_soon();
@@ -33,7 +38,10 @@ private:
   void arm();
 
   EventLoop& loop_;
-  boost::intrusive::list<Waiter, boost::intrusive::constant_time_size<false>> waiters_;
+  boost::intrusive::list<Waiter,
+                         boost::intrusive::member_hook<Waiter, Waiter::Hook, &Waiter::hook_>,
+                         boost::intrusive::constant_time_size<false>>
+      waiters_;
   Timer retry_;
 };
 
