@@ -184,7 +184,7 @@ void ClientSession::publish_login_change() {
   if (change == LoginChange::Defaults) services_.logins.invalidate();
   if (change >= LoginChange::Access) {
     services_.access.invalidate();
-  } else if (change == LoginChange::Indirect || catalog_suspect_) {
+  } else if (change == LoginChange::Indirect || catalog_suspect_ || has_called_unknown()) {
     services_.access.invalidate_soon();
   }
 }

@@ -46,6 +46,14 @@ TEST_F(AccessTest, a_change_through_pgweir_applies_at_once) {
   }
 }
 
+TEST_F(AccessTest, the_first_call_of_a_function_counts_as_a_change) {
+  admin.must("CREATE FUNCTION offboard() RETURNS void LANGUAGE sql AS 'ALTER ROLE ann NOLOGIN'");
+  start({{"pool_mode", "session"}, {"num_init_children", "1"}});
+  ASSERT_EQ(login(as_ann()), kAdmitted);
+  Connection(weir->conninfo("postgres")).must("SELECT offboard()");
+  expect_soon("the refusal", [&] { return !Connection(as_ann()).ok(); });
+}
+
 TEST_F(AccessTest, a_change_on_the_server_applies_after_the_ttl) {
   start({{"login_cache_ttl", "100ms"}});
   const std::string ann = as_ann() + "dbname=app2";
