@@ -8,6 +8,7 @@
 #include "child/backend/service_connection.h"
 #include "child/routing/resolver.h"
 #include "common/base/log.h"
+#include "common/base/sqlstate.h"
 #include "common/config/config.h"
 #include "common/shmem/catalog_facts.h"
 #include "common/shmem/mapping.h"
@@ -156,6 +157,7 @@ void CatalogLookup::logged_in(const std::string& database, const LoginFailure* f
   }
   log::warning("the catalogue of database \"{}\" cannot be read, reads stay on the primary: {}",
                database, failure->error.one_line());
+  if (failure->error.sqlstate == sqlstate::kInvalidCatalogName) connection.suspect = false;
   close(connection);
 }
 

@@ -225,7 +225,7 @@ void ClientSession::settle(Backend& backend) {
     if (nothing_ran) fears(before_);
     if (!hold_cursor_) routing_.open_cursor = false;
     if (std::exchange(catalog_changed_, false)) services_.resolver.catalog_changed();
-    if (std::exchange(catalog_suspect_, false))
+    if (std::exchange(catalog_suspect_, false) && identity_.key.replication != "true")
       services_.catalog_lookup.suspect(identity_.database);
   } else if (block_node_ < 0) {
     block_node_ = backend.node();

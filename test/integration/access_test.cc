@@ -81,6 +81,7 @@ TEST_F(AccessTest, a_reload_forgets_that_the_server_trusted) {
 TEST_F(AccessTest, a_replication_login_opens_nothing_else) {
   start({{"num_init_children", "1"}});
   ASSERT_EQ(login(as_ann()), kAdmitted);
+  Connection(as_ann("wrong") + "replication=true dbname=replication").must("IDENTIFY_SYSTEM");
   Connection(as_ann("wrong") + "replication=true").must("IDENTIFY_SYSTEM");
   EXPECT_TRUE(mentions(login(as_ann("wrong")), kWrongPassword));
 
@@ -90,6 +91,7 @@ TEST_F(AccessTest, a_replication_login_opens_nothing_else) {
   EXPECT_EQ(outline(other_user.ask(
                 msg::startup({{"user", "ann"}, {"replication", "true"}, {"USER", "postgres"}}))),
             "E:42704");
+  EXPECT_FALSE(weir->logged("database \"replication\" does not exist"));
 }
 
 TEST_F(AccessTest, connected_clients_survive_a_password_change) {
