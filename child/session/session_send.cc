@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "child/protocol/password_redaction.h"
 #include "child/runtime/shared_rows.h"
 #include "child/session/client_session.h"
 #include "child/state/parse_settings.h"
@@ -388,15 +389,17 @@ void ClientSession::log_statement(const Backend& backend, Bytes bytes) {
   const config::Config& settings = config();
   log::Context context = log_context();
   context.node = backend.node();
-  const auto print = [&](std::string_view what, std::string_view text) {
+  const auto print = [&](std::string_view what, std::string_view whole) {
+    const std::string_view text = before_password(whole);
+    const std::string_view cut = text.size() < whole.size() ? " [redacted]" : "";
     if (settings.log_statement)
-      log::print(log::Level::Log, log_context(), "statement: {}{}", what, text);
+      log::print(log::Level::Log, log_context(), "statement: {}{}{}", what, text, cut);
     if (settings.log_per_node_statement) {
-      log::print(log::Level::Log, context, "DB node id: {} backend pid: {} statement: {}{} ({})",
-                 backend.node(), backend.pid, what, text, why(backend));
+      log::print(log::Level::Log, context, "DB node id: {} backend pid: {} statement: {}{}{} ({})",
+                 backend.node(), backend.pid, what, text, cut, why(backend));
     }
     if (settings.notice_per_node_statement)
-      notify_of_node(backend, fmt::format("{}{}", what, text));
+      notify_of_node(backend, fmt::format("{}{}", what, whole));
   };
   for (const BatchItem& item : batch_.items) {
     switch (item.what) {

@@ -44,6 +44,7 @@ TEST_F(AccessTest, a_change_through_pgweir_applies_at_once) {
     EXPECT_EQ(connected.value("SELECT 1"), "1");
     operator_session.must(change.undo);
   }
+  EXPECT_FALSE(weir->logged("'other'"));
 }
 
 TEST_F(AccessTest, the_first_call_of_a_function_counts_as_a_change) {
