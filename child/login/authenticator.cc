@@ -292,9 +292,9 @@ void Authenticator::accept() {
 void Authenticator::refuse(Error error, std::string_view cause) {
   const std::string rule =
       rule_ && rule_->line > 0 ? fmt::format(" (rule at {}:{})", rule_->file, rule_->line) : "";
-  if (!cause.empty() || !rule.empty())
-    log::print(log::Level::Log, log_context(), "login failed: {}{}",
-               cause.empty() ? error.message : cause, rule);
+
+  log::print(log::Level::Log, log_context(), "login failed: {}{}",
+             cause.empty() ? error.message : cause, rule);
   done_(fail(std::move(error)));
 }
 

@@ -16,8 +16,9 @@ namespace {
 constexpr std::string_view kSha1 = "SHA1";
 
 tl::unexpected<Error> undecryptable(std::string detail) {
-  return fail(make_error(sqlstate::kInvalidPassword, "unable to decrypt the password",
-                         std::move(detail), "Verify the key file (pool_key)."));
+  return fail(
+      make_error(sqlstate::kInvalidPassword, "unable to decrypt the password", std::move(detail),
+                 "Check the key file (-k, $PGPOOLKEYFILE or ~/.pgpoolkey) and restart pgweir."));
 }
 
 enum class Direction { Decrypt = 0, Encrypt = 1 };

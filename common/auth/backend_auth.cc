@@ -45,8 +45,7 @@ tl::unexpected<Error> BackendAuth::unfit(std::string_view asked) const {
   return fail(make_fatal(
       sqlstate::kInvalidPassword, "cannot log in to the server as user \"" + user_ + "\"",
       "The server asks for " + std::string(asked) + "; " + std::string(what_there_is(secret_)),
-      "Put the password into the file of pool_passwd, set auth_user to look it up with "
-      "auth_query, or set allow_clear_text_frontend_auth = on."));
+      "Store the password in pool_passwd with pg_enc. A verifier, also from auth_query, works only for clients that send the password."));
 }
 
 Result<std::string> BackendAuth::step(const wire::Authentication& request) {

@@ -53,7 +53,7 @@ Result<std::string> ScramClient::keys_for(const std::string& salt, int iteration
     return fail(make_fatal(
         sqlstate::kInvalidPassword, "the stored SCRAM verifier is not the one that the server has",
         "Salt or iteration count differ.",
-        "Copy the verifier from pg_authid of the server, or store the password itself."));
+        "If the password has changed, log in once with the new one. A verifier in pool_passwd must be a copy from pg_authid."));
   }
   server_key_ = secret_.scram().server_key;
   return secret_.client_key();
