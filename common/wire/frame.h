@@ -58,7 +58,8 @@ inline constexpr std::array<Shape, 256> kFromServer = shapes(Direction::FromServ
 } // namespace detail
 
 // The header at the start of BYTES.
-inline FrameHeader peek_frame(Direction direction, Bytes bytes) {
+// Forced inline: in a large unity batch g++ stops inlining it, at a cost to every query.
+[[gnu::always_inline]] inline FrameHeader peek_frame(Direction direction, Bytes bytes) {
   FrameHeader header;
   if (bytes.size() < kHeaderSize) return header;
   const auto octet = [&](std::size_t i) { return std::to_integer<std::uint32_t>(bytes[i]); };
