@@ -1,10 +1,11 @@
 #include "child/session_table.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/shmem/mapping.h"
-#include <algorithm>
-#include <utility>
 
 namespace weir::child {
 namespace {

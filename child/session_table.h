@@ -2,13 +2,14 @@
 // resumed when its client sends something, and can migrate to another child.
 #pragma once
 
-#include "child/session/client_session.h"
-#include "child/sleepers.h"
 #include <array>
 #include <functional>
 #include <map>
 #include <memory>
 #include <vector>
+
+#include "child/session/client_session.h"
+#include "child/sleepers.h"
 
 namespace weir::child {
 

@@ -1,14 +1,15 @@
 #include "child/worker.h"
 
+#include <algorithm>
+#include <csignal>
+#include <utility>
+
 #include "child/census.h"
 #include "child/pool/hand_over.h"
 #include "child/pool/leases.h"
 #include "common/base/log.h"
 #include "common/security/reload.h"
 #include "common/shmem/mapping.h"
-#include <algorithm>
-#include <csignal>
-#include <utility>
 
 namespace weir::child {
 namespace {

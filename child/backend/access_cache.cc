@@ -1,8 +1,9 @@
 #include "child/backend/access_cache.h"
 
+#include <cstring>
+
 #include "common/auth/scram.h"
 #include "common/shmem/mapping.h"
-#include <cstring>
 
 namespace weir::child {
 

@@ -1,8 +1,9 @@
 #include "child/backend/backend_rows.h"
 
+#include <utility>
+
 #include "child/backend/backend.h"
 #include "common/shmem/mapping.h"
-#include <utility>
 
 namespace weir::child {
 

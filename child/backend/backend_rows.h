@@ -1,9 +1,10 @@
 // Publishes this child's pooled server connections in shared memory, for SHOW and load balancing.
 #pragma once
 
-#include "common/process/role_context.h"
 #include <span>
 #include <vector>
+
+#include "common/process/role_context.h"
 
 namespace weir::child {
 

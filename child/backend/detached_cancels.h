@@ -2,8 +2,9 @@
 // finish.
 #pragma once
 
-#include "child/backend/cancel.h"
 #include <list>
+
+#include "child/backend/cancel.h"
 
 namespace weir::child {
 

@@ -1,8 +1,9 @@
 #include "child/backend/service_client.h"
 
-#include "common/base/sqlstate.h"
 #include <algorithm>
 #include <utility>
+
+#include "common/base/sqlstate.h"
 
 namespace weir::child {
 namespace {

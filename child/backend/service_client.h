@@ -2,9 +2,10 @@
 // connections, are retried across lost connections and a failover, and have a deadline.
 #pragma once
 
-#include "child/backend/unpooled_connection.h"
 #include <array>
 #include <list>
+
+#include "child/backend/unpooled_connection.h"
 
 namespace weir::child {
 

@@ -1,8 +1,9 @@
 #include "child/backend/tls_negotiation.h"
 
+#include <utility>
+
 #include "common/base/sqlstate.h"
 #include "common/wire/encode.h"
-#include <utility>
 
 namespace weir::child {
 

@@ -1,10 +1,11 @@
 // The SSLRequest exchange that precedes the first packet of every connection to a server.
 #pragma once
 
+#include <string>
+
 #include "child/runtime/cluster.h"
 #include "common/base/stream.h"
 #include "common/security/settings.h"
-#include <string>
 
 namespace weir::child {
 

@@ -1,7 +1,8 @@
 #include "child/backend/unpooled_connection.h"
 
-#include "common/wire/encode.h"
 #include <utility>
+
+#include "common/wire/encode.h"
 
 namespace weir::child {
 

@@ -1,9 +1,10 @@
 #include "child/login/access_check.h"
 
-#include "child/state/login_defaults.h"
-#include "common/base/sqlstate.h"
 #include <algorithm>
 #include <utility>
+
+#include "child/state/login_defaults.h"
+#include "common/base/sqlstate.h"
 
 namespace weir::child {
 namespace {

@@ -1,8 +1,10 @@
 #include "child/login/auth_policy.h"
 
-#include "common/base/sqlstate.h"
-#include <algorithm>
 #include <fmt/format.h>
+
+#include <algorithm>
+
+#include "common/base/sqlstate.h"
 
 namespace weir::child {
 namespace {

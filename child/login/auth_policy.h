@@ -1,10 +1,11 @@
 // The decisions of client authentication. Pure; errors are FATAL and meant for the client.
 #pragma once
 
+#include <optional>
+
 #include "child/login/login_result.h"
 #include "common/auth/client_auth.h"
 #include "common/security/settings.h"
-#include <optional>
 
 namespace weir::child {
 

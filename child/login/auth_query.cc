@@ -1,8 +1,9 @@
 #include "child/login/auth_query.h"
 
+#include <fmt/format.h>
+
 #include "common/base/sqlstate.h"
 #include "common/config/parameter.h"
-#include <fmt/format.h>
 
 namespace weir::child {
 

@@ -1,13 +1,14 @@
 #include "child/login/authenticator.h"
 
+#include <fmt/format.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
 #include "child/login/auth_policy.h"
 #include "common/admin/console_view.h"
 #include "common/auth/pam.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/encode.h"
-#include <fmt/format.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 namespace weir::child {
 namespace {

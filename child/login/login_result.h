@@ -1,13 +1,14 @@
 // What a successful login hands to the session.
 #pragma once
 
+#include <memory>
+#include <optional>
+
 #include "child/backend/backend.h"
 #include "child/console/console_runner.h"
 #include "child/state/login_info.h"
 #include "child/state/session_state.h"
 #include "common/auth/verifier.h"
-#include <memory>
-#include <optional>
 
 namespace weir::child {
 

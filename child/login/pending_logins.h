@@ -2,9 +2,10 @@
 // towards max_client_conn, so connections that stay silent cannot lock users out.
 #pragma once
 
+#include <list>
+
 #include "child/runtime/client_connection.h"
 #include "child/runtime/shared_rows.h"
-#include <list>
 
 namespace weir::child {
 

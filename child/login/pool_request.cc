@@ -1,9 +1,10 @@
 #include "child/login/pool_request.h"
 
+#include <utility>
+
 #include "child/pool/leases.h"
 #include "child/pool/limit_errors.h"
 #include "common/base/sqlstate.h"
-#include <utility>
 
 namespace weir::child {
 

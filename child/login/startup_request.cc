@@ -1,9 +1,11 @@
 #include "child/login/startup_request.h"
 
+#include <fmt/format.h>
+
+#include <algorithm>
+
 #include "common/base/ascii.h"
 #include "common/base/sqlstate.h"
-#include <algorithm>
-#include <fmt/format.h>
 
 namespace weir::child {
 namespace {

@@ -1,8 +1,9 @@
 #include "child/protocol/password_redaction.h"
 
-#include "common/base/ascii.h"
 #include <algorithm>
 #include <string>
+
+#include "common/base/ascii.h"
 
 namespace weir::child {
 

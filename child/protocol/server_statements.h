@@ -1,10 +1,11 @@
 // The prepared statements that exist on one server connection.
 #pragma once
 
-#include "child/protocol/reported_parameters.h"
-#include "child/protocol/result_shape.h"
 #include <cstdint>
 #include <vector>
+
+#include "child/protocol/reported_parameters.h"
+#include "child/protocol/result_shape.h"
 
 namespace weir::child {
 

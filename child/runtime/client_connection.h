@@ -1,9 +1,10 @@
 // A client's connection, as the login and the admin console use it.
 #pragma once
 
+#include <string_view>
+
 #include "common/base/error.h"
 #include "common/base/stream.h"
-#include <string_view>
 
 namespace weir::child {
 

@@ -1,8 +1,10 @@
 #include "child/runtime/cluster.h"
 
-#include "common/shmem/mapping.h"
-#include <algorithm>
 #include <fmt/format.h>
+
+#include <algorithm>
+
+#include "common/shmem/mapping.h"
 
 namespace weir::child {
 namespace {

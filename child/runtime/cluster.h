@@ -1,17 +1,18 @@
 // A child's view of the backend nodes: roles, addresses, replication lag and load.
 #pragma once
 
+#include <array>
+#include <bitset>
+#include <functional>
+#include <optional>
+#include <span>
+
 #include "child/runtime/isolation.h"
 #include "child/runtime/runtime.h"
 #include "child/runtime/shared_rows.h"
 #include "common/shmem/node_view.h"
 #include "common/shmem/replication_delay.h"
 #include "lb/choose.h"
-#include <array>
-#include <bitset>
-#include <functional>
-#include <optional>
-#include <span>
 
 namespace weir::child {
 

@@ -1,8 +1,9 @@
 #include "child/runtime/credential_store.h"
 
+#include <algorithm>
+
 #include "child/state/record_fields.h"
 #include "common/shmem/mapping.h"
-#include <algorithm>
 
 namespace weir::child {
 

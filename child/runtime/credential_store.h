@@ -1,12 +1,13 @@
 // The secrets with which a child checks clients and logs in to servers.
 #pragma once
 
-#include "child/runtime/runtime.h"
-#include "child/runtime/siblings.h"
-#include "common/auth/key_cache.h"
 #include <functional>
 #include <map>
 #include <optional>
+
+#include "child/runtime/runtime.h"
+#include "child/runtime/siblings.h"
+#include "common/auth/key_cache.h"
 
 namespace weir::child {
 

@@ -1,7 +1,8 @@
 #include "child/runtime/login_cache.h"
 
-#include "common/shmem/mapping.h"
 #include <algorithm>
+
+#include "common/shmem/mapping.h"
 
 namespace weir::child {
 

@@ -1,11 +1,12 @@
 // What a child knows about each (database, user) pair from earlier logins.
 #pragma once
 
-#include "child/runtime/runtime.h"
-#include "child/state/login_info.h"
 #include <functional>
 #include <map>
 #include <string>
+
+#include "child/runtime/runtime.h"
+#include "child/state/login_info.h"
 
 namespace weir::child {
 

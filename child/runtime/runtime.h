@@ -2,16 +2,17 @@
 // Runtime never returns another component.
 #pragma once
 
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
 #include "common/base/event_loop.h"
 #include "common/base/random.h"
 #include "common/config/config.h"
 #include "common/process/role_context.h"
 #include "common/security/settings.h"
 #include "lb/policy.h"
-#include <memory>
-#include <span>
-#include <string>
-#include <vector>
 
 namespace weir::child {
 

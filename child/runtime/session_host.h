@@ -1,9 +1,10 @@
 // What a session needs from the process that runs it. Sessions are identified by their slot.
 #pragma once
 
+#include <functional>
+
 #include "child/protocol/cancel_key.h"
 #include "common/base/clock.h"
-#include <functional>
 
 namespace weir::child {
 

@@ -1,12 +1,14 @@
 #include "child/runtime/thread_pool.h"
 
-#include "common/base/sqlstate.h"
-#include "common/base/unique_fd.h"
+#include <sys/eventfd.h>
+
 #include <csignal>
 #include <list>
 #include <mutex>
-#include <sys/eventfd.h>
 #include <thread>
+
+#include "common/base/sqlstate.h"
+#include "common/base/unique_fd.h"
 
 namespace weir::child {
 

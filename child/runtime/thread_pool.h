@@ -1,12 +1,13 @@
 // Runs blocking calls off the event loop. Threads start on demand and end when the queue is empty.
 #pragma once
 
-#include "child/runtime/callback_guard.h"
-#include "common/base/event.h"
-#include "common/base/result.h"
 #include <functional>
 #include <map>
 #include <memory>
+
+#include "child/runtime/callback_guard.h"
+#include "common/base/event.h"
+#include "common/base/result.h"
 
 namespace weir::child {
 

@@ -2,8 +2,9 @@
 // of arrival, at wake() and every 250 ms until it removes itself.
 #pragma once
 
-#include "common/base/event.h"
 #include <boost/intrusive/list.hpp>
+
+#include "common/base/event.h"
 
 namespace weir::child {
 

@@ -1,7 +1,7 @@
 // What is known of a (database, user) pair from the servers: what the primary
 // reports at login, and the defaults that routing needs. Learnt at the first login, or of a
 // sibling (pair_questions.h), and refreshed by each new login to a server; later sessions log in
-// without touching one.
+// without a pooled connection.
 #pragma once
 
 #include <boost/smart_ptr/intrusive_ptr.hpp>

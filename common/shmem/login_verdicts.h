@@ -3,11 +3,12 @@
 // no name or secret. All zeros is an empty table.
 #pragma once
 
-#include "common/base/clock.h"
 #include <array>
 #include <atomic>
 #include <cstdint>
 #include <optional>
+
+#include "common/base/clock.h"
 
 namespace weir::shmem {
 

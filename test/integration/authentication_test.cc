@@ -1,12 +1,13 @@
 // HBA rules, auth_type and auth_query, with real servers, slapd and PAM.
 #include <gtest/gtest.h>
 
+#include <pwd.h>
+
 #include "test/support/ldap_server.h"
 #include "test/support/login_fixture.h"
 #include "test/support/pam_service.h"
 #include "test/support/raw_client.h"
 #include "test/support/tls_files.h"
-#include <pwd.h>
 
 namespace weir::test {
 namespace {

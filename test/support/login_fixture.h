@@ -1,9 +1,10 @@
 // A cluster whose roles and pg_hba.conf a test may change, and a pgweir in front of it.
 #pragma once
 
+#include <gtest/gtest.h>
+
 #include "test/support/paths.h"
 #include "test/support/pgweir.h"
-#include <gtest/gtest.h>
 
 namespace weir::test {
 

@@ -1,11 +1,12 @@
 // A child process without a parent or servers. Its clients are socket pairs.
 #pragma once
 
+#include <gtest/gtest.h>
+#include <sys/socket.h>
+
 #include "child/worker.h"
 #include "common/config/loader.h"
 #include "common/shmem/mapping.h"
-#include <gtest/gtest.h>
-#include <sys/socket.h>
 
 namespace weir::child {
 

@@ -1,8 +1,9 @@
 // The shared cache of server logins.
 #include <gtest/gtest.h>
 
-#include "common/shmem/login_verdicts.h"
 #include <memory>
+
+#include "common/shmem/login_verdicts.h"
 
 namespace weir::shmem {
 namespace {
