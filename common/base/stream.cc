@@ -56,8 +56,16 @@ void Stream::signal_buffered_input() {
 
 Stream::ReadResult Stream::read_tls(std::span<std::byte> into) {
   if (!fd_.valid()) return {Outcome::Failed, 0};
+  const bool in_handshake = !tls_->established();
   const TlsSession::Input input = tls_->read(into);
-  if (!input.reply.empty()) write_raw(input.reply);
+  if (!input.reply.empty()) {
+    write_raw(input.reply);
+  } else if (in_handshake && input.count == 0) {
+    // Nothing answers the end of a TLS 1.3 handshake. A client without TCP_NODELAY would hold its
+    // startup packet for the 40 ms of a delayed acknowledgement.
+    const int on = 1;
+    setsockopt(fd_.get(), IPPROTO_TCP, TCP_QUICKACK, &on, sizeof on);
+  }
   if (tls_->failed()) {
     broken_ = true;
   } else if (!tls_->held().empty() && tls_->established() && !corked_) {
