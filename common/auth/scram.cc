@@ -2,6 +2,7 @@
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
+#include <unistd.h>
 
 #include <array>
 #include <memory>
@@ -9,7 +10,6 @@
 
 #include "common/auth/saslprep.h"
 #include "common/base/check.h"
-#include "common/base/random.h"
 #include "common/base/sqlstate.h"
 
 namespace weir::auth {
@@ -124,7 +124,8 @@ bool same_secret(std::string_view a, std::string_view b) {
 
 std::string scram_nonce() {
   std::string raw(18, '\0');
-  secure_random(std::as_writable_bytes(std::span(raw.data(), raw.size())));
+  // OpenSSL's generator also makes a system call, getpid(), on top of its own work.
+  WEIR_CHECK(::getentropy(raw.data(), raw.size()) == 0);
   return base64_encode(raw);
 }
 
