@@ -2,6 +2,7 @@
 
 #include <pwd.h>
 #include <security/pam_appl.h>
+#include <unistd.h>
 
 #include <chrono>
 #include <cstdlib>
@@ -83,6 +84,10 @@ Status check_pam(const std::string& service, const std::string& user, const std:
                  const std::string& remote_host) {
   if (user.empty() || password.empty())
     return fail(make_error(sqlstate::kInvalidPassword, "empty user name or password"));
+  // libpam leaks memory each time that it cannot read the service file.
+  if (service.starts_with('/') && ::access(service.c_str(), R_OK) != 0)
+    return fail(
+        make_error(sqlstate::kInvalidPassword, "cannot read the PAM service \"" + service + "\""));
   PamExchange exchange{password};
   Status result = run_pam_stacks(service, user, remote_host, exchange);
   // Outside the lock, so that a wrong password does not delay other threads.
