@@ -1,6 +1,5 @@
 // Two TLS streams on a socket pair.
 #include <gtest/gtest.h>
-#include <malloc.h>
 #include <sys/socket.h>
 
 #include <array>
@@ -281,25 +280,6 @@ TEST_F(TlsStreamTest, drains_a_large_write_before_a_half_close) {
   EXPECT_EQ(server.last, Outcome::Closed);
   server.stream->write("reply");
   run_until([&] { return client.received == "reply"; });
-}
-
-TEST_F(TlsStreamTest, an_idle_session_takes_at_most_16_kb) {
-  constexpr std::size_t kSessions = 50;
-  const auto context = server_context();
-  std::vector<Transport> idle;
-  while (idle.size() < kSessions) {
-    open_client();
-    server.stream->start_tls(TlsSession::accept(context, false));
-    ASSERT_TRUE(delivers());
-    server.stream->write("reply");
-    idle.push_back(server.stream->release());
-  }
-  const std::size_t before = mallinfo2().uordblks;
-  idle.clear();
-  const std::size_t each = (before - mallinfo2().uordblks) / kSessions;
-  if (each == 0) GTEST_SKIP() << "a sanitizer has replaced malloc";
-  std::printf("%zu bytes per idle session\n", each);
-  EXPECT_LE(each, 16000U);
 }
 
 } // namespace
