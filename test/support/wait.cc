@@ -7,10 +7,13 @@
 namespace weir::test {
 
 bool wait_until(const std::function<bool()>& condition, std::chrono::milliseconds patience) {
-  const auto deadline = std::chrono::steady_clock::now() + patience;
+  using namespace std::chrono_literals;
+  const auto began = std::chrono::steady_clock::now();
   while (!condition()) {
-    if (std::chrono::steady_clock::now() > deadline) return false;
-    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    const auto waited = std::chrono::steady_clock::now() - began;
+    if (waited > patience) return false;
+    // Many conditions open a connection, which takes CPU time from the other tests.
+    std::this_thread::sleep_for(waited < 500ms ? 10ms : 50ms);
   }
   return true;
 }

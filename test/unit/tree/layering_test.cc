@@ -120,7 +120,7 @@ std::vector<Include> includes_of(const std::string& folder) {
     std::ifstream file(entry.path());
     for (std::string line; std::getline(file, line);) {
       std::smatch match;
-      if (std::regex_search(line, match, pattern)) {
+      if (line.find('#') != std::string::npos && std::regex_search(line, match, pattern)) {
         result.push_back(
             {folder + "/" + entry.path().filename().string(), match[2], match[1] == "<"});
       }
