@@ -270,7 +270,8 @@ TEST_F(HostileTest, deep_statements) {
           std::string("SELECT '") + std::string(static_cast<std::size_t>(n), '('),
           chain("SELECT 1", ",1", n), chain("SELECT 1", ";SELECT 1", n / 100)}) {
       const std::string expected = outline(direct.ask(query(sql)));
-      EXPECT_EQ(outline(through.ask(query(sql))), expected)
+      through.send(query(sql));
+      EXPECT_EQ(outline(through.read_to_ready(4 * kPatience)), expected)
           << sql.substr(0, 60) << " … " << sql.size() << " bytes";
       if (n <= 5000) {
         const std::string batch = parse("", sql) + bind("", "") + execute("") + sync();

@@ -17,6 +17,10 @@ SANITIZED_FILES = {
     "shared_statements_test", "startup_test", "tls_test",
 }
 
+# This takes up to two minutes when instrumented. The unit tests Deep.* parse
+# such statements under the sanitizers.
+UNSANITIZED_TESTS = {"HostileTest.deep_statements"}
+
 # These files keep the CPU busy and judge throughput or fairness. Their tests
 # take several of ctest's job slots; ./check has three slots for each core.
 BUSY_FILES = {"drill_test": 3, "limits_test": 2, "runtime_limits_test": 2}
@@ -78,7 +82,8 @@ def main():
     for test, file in list_tests(args.program):
         properties = properties_of(test, file)
         text += definition(args.program, "", test, properties)
-        if args.prefix and file in SANITIZED_FILES:
+        if (args.prefix and file in SANITIZED_FILES
+                and test not in UNSANITIZED_TESTS):
             properties["LABELS"] += ";sanitized"
             properties["ENVIRONMENT_MODIFICATION"] = (
                 "PGWEIR_TEST_BINARY=unset:")
