@@ -21,14 +21,12 @@ SANITIZED_FILES = {
 # such statements under the sanitizers.
 UNSANITIZED_TESTS = {"HostileTest.deep_statements"}
 
-# These files keep the CPU busy and judge throughput or fairness. Their tests
-# take several of ctest's job slots; ./check has three slots for each core.
-BUSY_FILES = {"drill_test": 3, "limits_test": 2, "runtime_limits_test": 2}
-
-# These files are long. They start first and run one test at a time.
-LONG_FILES = {
-    "clients_test", "failover_soak_test", "large_test", "pgbench_test",
-    "session_state_test",
+# These files keep the CPU busy. Their tests take several of
+# ctest's job slots; ./check has three slots for each core.
+BUSY_FILES = {
+    "clients_test": 2, "drill_test": 3, "failover_soak_test": 2,
+    "large_test": 2, "limits_test": 2, "pgbench_test": 2,
+    "runtime_limits_test": 2, "session_state_test": 2,
 }
 
 # These tests have a deadline of about a second, so they run alone.
@@ -58,8 +56,7 @@ def properties_of(test, file):
         "FIXTURES_REQUIRED": "integration.cluster",
         "SKIP_REGULAR_EXPRESSION": r"\[  SKIPPED \]",
         "PROCESSORS": BUSY_FILES.get(file, 1),
-        "COST": 2000 if file in LONG_FILES else 0,
-        **({"RESOURCE_LOCK": "long"} if file in LONG_FILES else {}),
+        "COST": 1000 * BUSY_FILES.get(file, 0),
         "RUN_SERIAL": any(name in test for name in SERIAL_TESTS),
         "TIMEOUT": 900 if file == "failover_soak_test" else 300,
     }
