@@ -7,6 +7,7 @@
 
 #include <csignal>
 #include <cstdlib>
+#include <fstream>
 #include <string>
 
 #include "test/unit/parent/scratch_file.h"
@@ -27,8 +28,11 @@ public:
     }
     ::close(started[1]);
     char end = 0;
-    if (::read(started[0], &end, 1) != 0) std::abort(); // closed by exec: the name is there
+    if (::read(started[0], &end, 1) != 0) std::abort(); // closed by exec
     ::close(started[0]);
+    // exec closes descriptors before it sets the new command line.
+    const std::string cmdline = "/proc/" + std::to_string(pid_) + "/cmdline";
+    while (is_alive(pid_) && std::ifstream(cmdline).peek() == EOF) ::usleep(1000);
   }
   ~Sleeper() { end(); }
   Sleeper(const Sleeper&) = delete;
