@@ -63,12 +63,12 @@ private:
   LoginCache logins_{runtime_, [this](const LoginInfo& info) { keep_reported_parameters(info); }};
   WaitQueue waiters_{runtime_.loop()};
   BackendRows backend_rows_{context_};
-  const BackendServices backend_services_{runtime_, cluster_, credentials_, backend_rows_};
+  const BackendServices backend_services_{runtime_, cluster_, credentials_, backend_rows_,
+                                          detached_cancels_};
 
   AccessCache access_{runtime_, cluster_};
   DetachedCancels detached_cancels_{backend_services_, [this] { maybe_exit(); }};
-  const PoolServices pool_services_{backend_services_, rows_,     logins_,
-                                    access_,           siblings_, detached_cancels_};
+  const PoolServices pool_services_{backend_services_, rows_, logins_, access_, siblings_};
   BackendCache backends_{pool_services_};
 
   PairQuestions pair_questions_{pool_services_, backends_};

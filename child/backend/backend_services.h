@@ -8,11 +8,14 @@
 
 namespace weir::child {
 
+class DetachedCancels;
+
 struct BackendServices {
   Runtime& runtime;
   Cluster& cluster;
   CredentialStore& credentials;
   BackendRows& backend_rows;
+  DetachedCancels& detached_cancels;
 };
 
 } // namespace weir::child

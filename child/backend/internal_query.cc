@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "child/backend/detached_cancels.h"
 #include "common/base/clock.h"
+#include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/backend.h"
 #include "common/wire/frame.h"
@@ -17,10 +19,17 @@ InternalQuery::InternalQuery(const BackendServices& services, Backend& backend,
       started_ms_(monotonic_milliseconds(monotonic_now())), done_(std::move(done)) {}
 
 InternalQuery* InternalQuery::start(const BackendServices& services, Backend& backend,
-                                    std::string messages, int ready_expected, Done done) {
+                                    std::string messages, int ready_expected, Done done,
+                                    Milliseconds timeout) {
   // owns itself: see finish()
   auto* query =
       new InternalQuery(services, backend, std::move(messages), ready_expected, std::move(done));
+  if (timeout == Milliseconds::zero())
+    timeout = Milliseconds(services.runtime.config().internal_query_timeout);
+  if (timeout != kNoTimeout) {
+    query->deadline_.set(services.runtime.loop(), [query, timeout] { query->time_out(timeout); });
+    query->deadline_.arm(timeout);
+  }
   backend.set_user(query);
   backend.resume_reading();
   backend.send(query->messages_); // a broken connection shows at the next read
@@ -151,6 +160,27 @@ void InternalQuery::on_backend_lost(Backend&, const Error& error) {
     why.message = result_.error->message;
   result_.error = std::move(why);
   finish();
+}
+
+void InternalQuery::time_out(Milliseconds timeout) {
+  if (backend_ == nullptr) return;
+  Backend& backend = *backend_;
+  const Error error =
+      make_error(sqlstate::kConnectionFailure,
+                 fmt::format("node {} did not answer an internal query within {} ms",
+                             backend.node(), timeout.count()),
+                 {},
+                 timeout.count() == services_.runtime.config().internal_query_timeout
+                     ? "See internal_query_timeout."
+                     : "");
+  log::warning("{}: closing the connection to database \"{}\" (pid {})", error.message,
+               backend.key().database, backend.pid);
+  result_.timed_out = true;
+  if (!backend.alive()) return on_backend_lost(backend, error);
+  // A server that waits for a lock does not notice that the connection is closed.
+  if (!backend.has_moved())
+    services_.detached_cancels.start(backend.node(), backend.pid, backend.cancel_key);
+  backend.give_up(error);
 }
 
 void InternalQuery::finish() {

@@ -23,6 +23,7 @@ namespace weir::child {
 struct InternalResult {
   std::optional<Error> error; // the first one
   bool lost = false;          // the connection ended; the backend is closed
+  bool timed_out = false;     // lost because the time limit was reached
   char status = 'I';
   ResultShape shape = 0; // of the last RowDescription
   std::vector<std::vector<std::optional<std::string>>> rows;
@@ -36,12 +37,16 @@ public:
   // Rows beyond this many bytes are dropped: pgweir asks for little.
   static constexpr std::size_t kMaxBytes = 4U << 20U;
   static constexpr int kMaxTries = 10;
+  // For work that belongs to a client's statement and is bounded by that statement's limits.
+  static constexpr Milliseconds kNoTimeout = Milliseconds::max();
 
   // Becomes the backend's user until DONE is called; the object destroys itself afterwards. DONE
   // may hand the backend to another user. A query that is no longer wanted is given up with
-  // abandon().
+  // abandon(). After `timeout` (zero: internal_query_timeout) the query is cancelled on the server,
+  // the backend is closed and the result is `lost`.
   static InternalQuery* start(const BackendServices& services, Backend& backend,
-                              std::string messages, int ready_expected, Done done);
+                              std::string messages, int ready_expected, Done done,
+                              Milliseconds timeout = {});
   // DONE will not be called; the owner must close the backend.
   void abandon();
 
@@ -55,6 +60,7 @@ private:
   // False if the server broke the protocol.
   bool take(Backend& backend, char tag, Bytes body);
   bool sends_again();
+  void time_out(Milliseconds timeout);
   void finish();
 
   const BackendServices& services_;
@@ -64,6 +70,7 @@ private:
   int ready_expected_;
   int tries_ = 1;
   std::int64_t started_ms_;
+  Timer deadline_;
   Done done_;
   InternalResult result_;
   std::size_t bytes_ = 0;

@@ -15,7 +15,6 @@ struct PoolServices : BackendServices {
   LoginCache& logins;
   AccessCache& access;
   Siblings& siblings;
-  DetachedCancels& detached_cancels;
 };
 
 } // namespace weir::child
