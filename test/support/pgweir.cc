@@ -127,7 +127,8 @@ void Pgweir::set(const std::string& name, const std::string& value) {
 void Pgweir::write_config() const {
   std::string text;
   for (const auto& [name, value] : settings_) text += name + " = " + value + "\n";
-  write_file(config_file(), text);
+  write_file(config_file() + ".new", text); // a running reload must not read half a file
+  fs::rename(config_file() + ".new", config_file());
 }
 
 void Pgweir::add_file(const std::string& name, const std::string& text) const {
