@@ -12,9 +12,9 @@ from pathlib import Path
 # In a sanitized build tree, these files run a second time against the
 # pgweir of that tree, whatever PGWEIR_TEST_BINARY says.
 SANITIZED_FILES = {
-    "access_test", "authentication_test", "hostile_test", "lending_test",
-    "libpq_test", "login_test", "pooling_test", "protocol_test",
-    "shared_statements_test", "startup_test", "tls_test",
+    "access_test", "authentication_test", "hostile_test", "interleaving_test",
+    "lending_test", "libpq_test", "login_test", "pooling_test",
+    "protocol_test", "shared_statements_test", "startup_test", "tls_test",
 }
 
 # This takes up to two minutes when instrumented. The unit tests Deep.* parse
@@ -25,8 +25,8 @@ UNSANITIZED_TESTS = {"HostileTest.deep_statements"}
 # ctest's job slots; ./check has three slots for each core.
 BUSY_FILES = {
     "clients_test": 2, "drill_test": 3, "failover_soak_test": 2,
-    "large_test": 2, "limits_test": 2, "pgbench_test": 2,
-    "runtime_limits_test": 2, "session_state_test": 2,
+    "interleaving_test": 2, "large_test": 2, "limits_test": 2,
+    "pgbench_test": 2, "runtime_limits_test": 2, "session_state_test": 2,
 }
 
 # These tests have a deadline of about a second, so they run alone.
