@@ -190,9 +190,8 @@ void Worker::tick() {
   });
   backends_.sweep(now);
   backends_.leases().sweep();
-  logins_.expire(now, [this](const std::string& database, const std::string& user) {
-    return backends_.forget_pair(database, user);
-  });
+  logins_.expire(now,
+                 [this](const DatabaseTarget& target) { return backends_.forget_pair(target); });
   credentials_.forget_unless([this](const std::string& user) { return logins_.has_user(user); });
   survey_.sweep();
   cancels_.sweep(now);

@@ -14,6 +14,7 @@
 #include "child/protocol/reported_parameters.h"
 #include "child/protocol/result_shape.h"
 #include "child/protocol/server_statements.h"
+#include "child/state/database_target.h"
 #include "child/state/session_state.h"
 #include "common/auth/backend_auth.h"
 #include "common/base/clock.h"
@@ -35,6 +36,16 @@ struct BackendKey {
   std::string user;
   std::string replication; // value of the startup parameter, empty: an ordinary connection
   std::vector<std::pair<std::string, std::string>> fixed;
+  int cluster = 0;
+
+  DatabaseTarget target() const { return {cluster, database, user}; }
+  void set_target(const DatabaseTarget& target) {
+    cluster = target.cluster;
+    database = target.database;
+    user = target.user;
+  }
+  // Whether the startup packet names only the database and the user.
+  bool is_default() const { return replication.empty() && fixed.empty(); }
   bool operator==(const BackendKey&) const = default;
 };
 

@@ -64,7 +64,7 @@ void AccessCheck::on_probe_login(const LoginFailure* failure) {
 // A role that was dropped and created again on the server logs in, but the pooled connections still
 // belong to the old role.
 void AccessCheck::compare_defaults() {
-  const LoginInfo* info = services_.logins.find(key_.database, key_.user);
+  const LoginInfo* info = services_.logins.find(key_.target());
   if (info == nullptr || info->fingerprint.empty() || services_.logins.is_stale(*info) ||
       !key_.replication.empty() || asked_node_ != services_.cluster.nodes().primary)
     return close_probe();

@@ -41,10 +41,10 @@ bool Authenticator::is_external() const {
 
 BackendKey Authenticator::server_key() const {
   if (is_console()) return {services_.runtime.config().sr_check_database, client_.user, {}, {}};
+  BackendKey key = client_.key;
   // A replication client's settings are checked when its own connection opens.
-  if (client_.is_replication())
-    return {client_.key.database, client_.key.user, client_.key.replication, {}};
-  return client_.key;
+  if (client_.is_replication()) key.fixed.clear();
+  return key;
 }
 
 log::Context Authenticator::log_context() const {

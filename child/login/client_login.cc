@@ -180,7 +180,7 @@ void ClientLogin::authenticated(Result<Authenticated> result) {
     return finish(std::move(console));
   }
   secret_ = std::move(result->secret);
-  info_ = &services_.logins.entry(identity_.database, identity_.user);
+  info_ = &services_.logins.entry(identity_.key.target());
   phase_ = Phase::Server;
   proceed();
 }
@@ -194,6 +194,7 @@ bool ClientLogin::read_parameters(const wire::StartupMessage& startup) {
   identity_.key = std::move(request->key);
   identity_.user = identity_.key.user;
   identity_.database = identity_.key.database;
+  identity_.key.set_target(look_up_database(identity_.database, identity_.user));
   identity_.application_name = std::move(request->application_name);
   parameters_ = std::move(request->settings);
   note_startup_set();

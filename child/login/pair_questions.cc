@@ -120,7 +120,7 @@ void PairQuestions::on_answer(Bytes bytes) {
     return;
   }
   const PairQuestion& question = open.question;
-  LoginInfo& info = services_.logins.entry(question.database, question.user);
+  LoginInfo& info = services_.logins.entry({0, question.database, question.user});
   const std::uint64_t as_of = answer->pair->checked_change;
   const bool learnt =
       learn_of_siblings(services_.logins, backends_, question.database, question.user, info,
@@ -140,7 +140,7 @@ void PairQuestions::on_answer(Bytes bytes) {
 // Only what is certain: who hears of what may have changed would have to ask a server all the same.
 bool PairQuestions::make_answer(const PairQuestion& question, PairAnswer& answer) const {
   answer.number = question.number;
-  const LoginInfo* info = services_.logins.find(question.database, question.user);
+  const LoginInfo* info = services_.logins.find({0, question.database, question.user});
   if (info == nullptr || !info->ready()) return false;
   if (!info->defaults_known || services_.logins.is_stale(*info)) return false;
   answer.pair = facts_of_pair(*info);

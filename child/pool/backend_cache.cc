@@ -107,13 +107,13 @@ BackendCache::BackendCache(const PoolServices& services)
 BackendCache::~BackendCache() = default;
 
 BackendGroup& BackendCache::group(const BackendKey& key, int node) {
-  Group::Key group_key(key.database, key.user, node);
+  PoolKey group_key{key.target(), node};
   auto& slot = groups_[group_key];
   if (!slot) {
     slot = std::make_unique<Group>();
     slot->key = std::move(group_key);
     slot->times = connection_times(services_.runtime.config(), key.database, key.user);
-    slot->oldest_change = services_.logins.entry(key.database, key.user).oldest_change;
+    slot->oldest_change = services_.logins.entry(slot->key.target).oldest_change;
   }
   return *slot;
 }
@@ -142,7 +142,10 @@ BackendCache::best_idle(Group& group, const BackendKey& key, const AcquireReques
     const auto it = group.idle.begin() + (oldest_first ? i : count - 1 - i);
     // Half of a message that nobody has asked for is nobody's: the rest of it would be taken for an
     // answer.
-    if ((*it)->key() != key || !(*it)->quiet() || leases_->is_evicted(**it)) continue;
+    const BackendKey& has = (*it)->key(); // its target is the group's
+    if (has.fixed != key.fixed || has.replication != key.replication || !(*it)->quiet() ||
+        leases_->is_evicted(**it))
+      continue;
     if ((*it)->image == request.image) return it;
     // Of those with a state of their own the one that was not used for longest, a fresh one before
     // them.
@@ -252,7 +255,7 @@ BackendCache::Opening BackendCache::may_open(Group& group, const AcquireRequest&
     group.refused_by = ledger::Limit::None;
     return Opening::Wait;
   }
-  if (!may_login(std::get<2>(group.key))) return Opening::Wait;
+  if (!may_login(group.key.node)) return Opening::Wait;
   switch (leases_->ask(group, since, in_line, lease)) {
   case Leases::Answer::Granted: return Opening::Open;
   case Leases::Answer::NoRoom: return Opening::NoRoom;
@@ -273,7 +276,7 @@ BackendCache::Opening BackendCache::may_open(Group& group, const AcquireRequest&
 bool BackendCache::evict_on_node(int node) {
   Group* victim = nullptr;
   for (auto& [key, group] : groups_) {
-    if (std::get<2>(key) != node || group->idle.empty()) continue;
+    if (key.node != node || group->idle.empty()) continue;
     if (victim == nullptr || group->idle.front()->released_at < victim->idle.front()->released_at)
       victim = group.get();
   }
@@ -289,8 +292,7 @@ void BackendCache::open(Group& group, Waiting waiting, ledger::LeaseId lease) {
   if (!waiting.request.fresh)
     waiting.secret = services_.credentials.for_server(waiting.key.user, waiting.secret);
   attempt->waiting = std::move(waiting);
-  attempt->backend =
-      std::make_unique<Backend>(services_, std::get<2>(group.key), attempt->waiting.key);
+  attempt->backend = std::make_unique<Backend>(services_, group.key.node, attempt->waiting.key);
   attempt->backend->home = &group;
   attempt->backend->generation = group.generation;
   attempt->backend->login_change = services_.logins.changes();
@@ -301,7 +303,7 @@ void BackendCache::open(Group& group, Waiting waiting, ledger::LeaseId lease) {
     group.secret = attempt->waiting.secret;
     group.secret_known = true;
   }
-  gates_.at(static_cast<std::size_t>(std::get<2>(group.key))).begun(services_.runtime.loop().now());
+  gates_.at(static_cast<std::size_t>(group.key.node)).begun(services_.runtime.loop().now());
   services_.backend_rows.register_backend(*attempt->backend);
   attempt->login = std::make_unique<BackendLogin>(
       services_, *attempt->backend, attempt->waiting.secret,
@@ -321,7 +323,7 @@ void BackendCache::attempt_done(Attempt* attempt, const LoginFailure* failure) {
 }
 
 void BackendCache::attempt_failed(Group& group, Waiting waiting, const LoginFailure& failure) {
-  const int node = std::get<2>(group.key);
+  const int node = group.key.node;
   AcquireFailure told{AcquireFailure::Kind::Login, failure};
   told.give_up = gates_.at(static_cast<std::size_t>(node))
                      .gives_up(services_.runtime.loop().now(),
@@ -452,7 +454,7 @@ void BackendCache::give_up_attempts(int node, bool logins, const Error& why) {
 
 void BackendCache::node_has_moved(int node) {
   for (auto& [key, group] : groups_) {
-    if (std::get<2>(key) == node) ++group->generation;
+    if (key.node == node) ++group->generation;
   }
   give_up_attempts(node, false,
                    make_error(sqlstate::kConnectionFailure,
@@ -470,7 +472,7 @@ void BackendCache::give_up_logins(int node) {
 void BackendCache::drop_node(int node) {
   give_up_logins(node);
   for (auto& [key, group] : groups_) {
-    if (std::get<2>(key) != node) continue;
+    if (key.node != node) continue;
     while (make_room(*group)) {
     }
   }
@@ -491,7 +493,7 @@ bool BackendCache::has_idle() const {
 void BackendCache::each_closing(
     const std::function<void(const std::string&, const std::string&, int)>& tell) const {
   for (const auto& [key, group] : groups_) {
-    if (group->ending > 0) tell(std::get<0>(key), std::get<1>(key), group->ending);
+    if (group->ending > 0) tell(key.target.database, key.target.user, group->ending);
   }
 }
 

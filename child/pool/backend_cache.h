@@ -11,7 +11,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <vector>
 
 #include "child/backend/backend.h"
@@ -72,9 +71,18 @@ struct AcquireRequest {
   Monotonic deadline{}; // of waiting
 };
 
+// The pools of one target sort next to each other.
+struct PoolKey {
+  DatabaseTarget target;
+  int node = -1;
+
+  // The name under which limits apply. It refers to this key.
+  ledger::PoolName name() const { return {target.database, target.user, node}; }
+  std::strong_ordering operator<=>(const PoolKey&) const = default;
+};
+
 // The connections of one database and user to one node. They live as long as the pair's LoginInfo.
 struct BackendGroup {
-  using Key = std::tuple<std::string, std::string, int>; // database, user, node
   struct Waiting {
     AcquireRequest request;
     BackendKey key;
@@ -83,7 +91,7 @@ struct BackendGroup {
     Monotonic since{};    // when it asked
     bool no_room = false; // the ledger is full: told at once
   };
-  Key key;
+  PoolKey key;
   int total = 0;                              // idle, handed out, resetting and connecting
   std::vector<std::unique_ptr<Backend>> idle; // most recently used last
   std::deque<Waiting> waiters;
@@ -155,7 +163,7 @@ public:
   void give_up_logins(int node);
   void drop_idle();
   // Removes the pair's groups, unless one has a connection or a waiter (false).
-  bool forget_pair(const std::string& database, const std::string& user);
+  bool forget_pair(const DatabaseTarget& target);
   // NODE is another server now: none of its connections is used again, and none that is being
   // opened.
   void node_has_moved(int node);
@@ -285,7 +293,7 @@ private:
   StatementRegistry statements_;
   std::unique_ptr<Leases> leases_;
   std::unique_ptr<HandOver> hand_over_;
-  std::map<Group::Key, std::unique_ptr<Group>> groups_;
+  std::map<PoolKey, std::unique_ptr<Group>> groups_;
   std::vector<std::unique_ptr<Attempt>> attempts_;
   std::array<LoginGate, shmem::kMaxNodes> gates_; // by node
   std::vector<std::unique_ptr<Backend>> resetting_;

@@ -14,7 +14,7 @@ constexpr std::chrono::seconds kBehindPause{1};
 } // namespace
 
 void BackendCache::learn_login(Backend& backend) {
-  LoginInfo& info = services_.logins.entry(backend.key().database, backend.key().user);
+  LoginInfo& info = services_.logins.entry(backend.key().target());
   const bool primary = backend.node() == services_.cluster.nodes().primary;
   if (info.from_primary && !primary) return;
   // its parameters are its client's own
@@ -24,7 +24,7 @@ void BackendCache::learn_login(Backend& backend) {
 }
 
 void BackendCache::learn_from_sibling(Backend& backend) {
-  const LoginInfo& info = services_.logins.entry(backend.key().database, backend.key().user);
+  const LoginInfo& info = services_.logins.entry(backend.key().target());
   if (!info.ready() && backend.applied == 0) learn_login(backend);
 }
 
@@ -33,9 +33,9 @@ void BackendCache::login_has_changed(LoginInfo& info, const std::string& databas
   info.defaults_known = false;
   info.startup_sets.clear();
   info.oldest_change = std::max(info.oldest_change, change);
-  for (auto it = groups_.lower_bound({database, user, -1}); it != groups_.end(); ++it) {
+  for (auto it = groups_.lower_bound({info.target, -1}); it != groups_.end(); ++it) {
     auto& [key, group] = *it;
-    if (std::get<0>(key) != database || std::get<1>(key) != user) break;
+    if (key.target.database != database || key.target.user != user) break;
     ++group->generation;
     group->oldest_change = change;
     group->compared_change = 0;
@@ -53,7 +53,7 @@ bool BackendCache::must_compare(const Attempt& attempt) const {
   if (changes == 0 || primary < 0 || backend.node() == primary ||
       attempt.group->compared_change == changes)
     return false;
-  const LoginInfo& info = services_.logins.entry(backend.key().database, backend.key().user);
+  const LoginInfo& info = services_.logins.entry(backend.key().target());
   if (info.checked_change == changes) return !info.fingerprint.empty();
   // Nobody knows yet what the pair's should be. Whoever finds out that it is another than before
   // will not use this one.
@@ -71,8 +71,7 @@ void BackendCache::compare_defaults(std::unique_ptr<Attempt> attempt) {
               if (result == nullptr || result->lost)
                 return lost_while_asked(done, result != nullptr, "a question for its defaults");
               Group& group = *done->group;
-              LoginInfo& info =
-                  services_.logins.entry(std::get<0>(group.key), std::get<1>(group.key));
+              LoginInfo& info = services_.logins.entry(group.key.target);
               const bool same = result->rows.size() == 1 && result->rows[0].size() == 1 &&
                                 result->rows[0][0] == info.fingerprint;
               if (same) {
@@ -86,7 +85,7 @@ void BackendCache::compare_defaults(std::unique_ptr<Attempt> attempt) {
               if (waiting.waiter == nullptr) return;
               --waiting_;
               services_.rows.set_waiting(waiting_);
-              waiting.waiter->on_backend_failed(std::get<2>(group.key), {});
+              waiting.waiter->on_backend_failed(group.key.node, {});
             });
 }
 

@@ -16,10 +16,10 @@ constexpr Milliseconds kLongestPause{20000};
 
 log::Context about(const BackendGroup& group) {
   return {.client = {},
-          .database = std::get<0>(group.key),
-          .user = std::get<1>(group.key),
+          .database = group.key.target.database,
+          .user = group.key.target.user,
           .application = {},
-          .node = std::get<2>(group.key)};
+          .node = group.key.node};
 }
 
 } // namespace
@@ -27,7 +27,7 @@ log::Context about(const BackendGroup& group) {
 // USUAL: the client's own startup parameters had no part in it.
 void BackendCache::note_refusal(Group& group, const std::optional<auth::Secret>& secret, bool usual,
                                 const LoginFailure& failure) {
-  const auto& [database, user, node] = group.key;
+  const auto [database, user, node] = group.key.name();
   // One that is full is another matter, and so is the primary, for which clients wait.
   if (failure.kind == LoginFailure::Kind::Saturated || node == services_.cluster.nodes().primary)
     return;
@@ -55,7 +55,7 @@ void BackendCache::note_refusal(Group& group, const std::optional<auth::Secret>&
 
 void BackendCache::note_taken(Group& group) {
   if (!group.refusal) return;
-  const auto& [database, user, node] = group.key;
+  const auto [database, user, node] = group.key.name();
   if (group.refusal->told)
     log::print(log::Level::Log, about(group),
                "node {} takes connections of user \"{}\" to database \"{}\" again", node, user,
@@ -68,7 +68,7 @@ void BackendCache::note_taken(Group& group) {
 void BackendCache::ask_refusing(Monotonic now) {
   if (services_.runtime.draining()) return;
   for (auto& [key, group] : groups_) {
-    const int node = std::get<2>(key);
+    const int node = key.node;
     if (!group->refuses() || now < group->refusal->ask_at ||
         !services_.cluster.node_accepts(node) || !may_login(node))
       continue;
@@ -83,8 +83,7 @@ void BackendCache::ask_refusing(Monotonic now) {
     ledger::LeaseId lease = -1;
     if (under_way || leases_->ask(*group, now, false, lease) != Leases::Answer::Granted) continue;
     Waiting nobody;
-    nobody.key.database = std::get<0>(key);
-    nobody.key.user = std::get<1>(key);
+    nobody.key.set_target(key.target);
     nobody.secret = group->refusal->secret;
     open(*group, std::move(nobody), lease);
   }

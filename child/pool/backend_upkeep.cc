@@ -67,9 +67,9 @@ void BackendCache::sweep(Monotonic now) {
   }
 }
 
-bool BackendCache::forget_pair(const std::string& database, const std::string& user) {
-  const auto first = groups_.lower_bound({database, user, -1});
-  const auto last = groups_.lower_bound({database, user, shmem::kMaxNodes});
+bool BackendCache::forget_pair(const DatabaseTarget& target) {
+  const auto first = groups_.lower_bound({target, -1});
+  const auto last = groups_.lower_bound({target, shmem::kMaxNodes});
   const bool in_use = std::any_of(first, last, [](const auto& entry) {
     const Group& group = *entry.second;
     return group.total > 0 || group.ending > 0 || group.wait >= 0 || !group.waiters.empty();
@@ -82,7 +82,7 @@ bool BackendCache::forget_pair(const std::string& database, const std::string& u
 void BackendCache::config_changed(bool reconnect) {
   const config::Config& config = services_.runtime.config();
   for (auto& [key, group] : groups_) {
-    ConnectionTimes times = connection_times(config, std::get<0>(key), std::get<1>(key));
+    ConnectionTimes times = connection_times(config, key.target.database, key.target.user);
     const bool out_of_date = reconnect || times.connect_query != group->times.connect_query;
     group->times = std::move(times);
     if (!out_of_date) continue;
@@ -133,12 +133,12 @@ void BackendCache::note_login(int node, const LoginFailure* failure) {
 void BackendCache::node_is_back(int node) {
   gates_.at(static_cast<std::size_t>(node)).succeeded();
   for (auto& [key, group] : groups_) {
-    if (std::get<2>(key) == node) group->refusal.reset();
+    if (key.node == node) group->refusal.reset();
   }
 }
 
 std::optional<AcquireFailure> BackendCache::refused_by_gate(const Group& group) const {
-  const LoginGate& gate = gates_.at(static_cast<std::size_t>(std::get<2>(group.key)));
+  const LoginGate& gate = gates_.at(static_cast<std::size_t>(group.key.node));
   if (!gate.failing()) return std::nullopt;
   const LoginGate::Answer answer =
       gate.ask(services_.runtime.loop().now(),
@@ -160,7 +160,7 @@ void BackendCache::tell_waiters(int node, const LoginFailure& failure) {
   if (told.give_up) told.login.error = login_has_been_failing(failure.error);
   std::vector<BackendWaiter*> waiters;
   for (auto& [key, group] : groups_) {
-    if (std::get<2>(key) != node || group->total > 0 || group->waiters.empty()) continue;
+    if (key.node != node || group->total > 0 || group->waiters.empty()) continue;
     for (const Waiting& waiting : group->waiters) waiters.push_back(waiting.waiter);
     group->waiters.clear();
     leases_->waiters_changed(*group);
@@ -179,7 +179,7 @@ void BackendCache::login_failed(std::unique_ptr<Attempt> attempt, const LoginFai
   services_.runtime.loop().destroy_later(std::move(attempt->backend));
   --group.total;
   Waiting waiting = std::move(attempt->waiting);
-  const int node = std::get<2>(group.key);
+  const int node = group.key.node;
   note_refusal(group, waiting.secret, waiting.key.fixed.empty() && waiting.key.replication.empty(),
                failure);
   if (waiting.waiter == nullptr) {
@@ -221,7 +221,7 @@ void BackendCache::attempt_too_late(std::unique_ptr<Attempt> attempt) {
   discard(std::move(attempt->backend));
   --waiting_;
   services_.rows.set_waiting(waiting_);
-  waiting.waiter->on_backend_failed(std::get<2>(group.key), {});
+  waiting.waiter->on_backend_failed(group.key.node, {});
 }
 
 // ------------------------------------------------------------------------------------------- asked
@@ -333,7 +333,7 @@ void BackendCache::checked(std::unique_ptr<Attempt>& attempt, bool good) {
   --waiting_;
   services_.rows.set_waiting(waiting_);
   if (good) return waiting.waiter->on_backend(std::move(backend));
-  waiting.waiter->on_backend_failed(std::get<2>(group.key), {});
+  waiting.waiter->on_backend_failed(group.key.node, {});
 }
 
 } // namespace weir::child

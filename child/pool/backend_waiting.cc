@@ -145,7 +145,7 @@ void BackendCache::close_evicted() {
 void BackendCache::keep_minimum(Monotonic now) {
   if (services_.runtime.draining()) return;
   for (auto& [key, group] : groups_) {
-    const int node = std::get<2>(key);
+    const int node = key.node;
     if (!group->secret_known || !group->waiters.empty() || now < group->saturated_until ||
         !services_.cluster.node_accepts(node))
       continue;
@@ -153,8 +153,7 @@ void BackendCache::keep_minimum(Monotonic now) {
     ledger::LeaseId lease = -1;
     if (minimum <= 0 || !leases_->ask_minimum(*group, minimum, lease)) continue;
     Waiting nobody;
-    nobody.key.database = std::get<0>(key);
-    nobody.key.user = std::get<1>(key);
+    nobody.key.set_target(key.target);
     nobody.secret = group->secret;
     open(*group, std::move(nobody), lease);
   }
@@ -224,7 +223,7 @@ void BackendCache::check_deadlines() {
       if (it->request.deadline <= now) {
         expired.push_back(
             {it->waiter,
-             std::get<2>(key),
+             key.node,
              {it->no_room ? AcquireFailure::Kind::NoRoom : AcquireFailure::Kind::Timeout,
               {},
               group->refused_by}});

@@ -32,7 +32,7 @@ constexpr Milliseconds kReadsAskAgain{200};
 
 // Who asks there for a connection does not wait for it.
 bool is_read_only(const PoolServices& services, const BackendGroup& group) {
-  return group.waiters.empty() && std::get<2>(group.key) != services.cluster.nodes().primary;
+  return group.waiters.empty() && group.key.node != services.cluster.nodes().primary;
 }
 
 } // namespace
@@ -129,8 +129,7 @@ config::RuntimeOverrides Leases::overrides_for(std::string_view database, std::s
 const ledger::Limits& Leases::limits(BackendGroup& group) {
   if (group.limits_version != version_) {
     group.limits_version = version_;
-    group.limits =
-        limits_for({std::get<0>(group.key), std::get<1>(group.key), std::get<2>(group.key)});
+    group.limits = limits_for(group.key.name());
   }
   return group.limits;
 }
@@ -151,7 +150,7 @@ Leases::Answer Leases::ask(BackendGroup& group, Monotonic since, bool may_wait,
                            ledger::LeaseId& lease) {
   for (int i = 0; i < kAsks; ++i) {
     ledger::AcquireRequest request;
-    request.pool = {std::get<0>(group.key), std::get<1>(group.key), std::get<2>(group.key)};
+    request.pool = group.key.name();
     request.limits = limits(group);
     request.overrides_epoch = epoch_;
     request.limits.tls = services_.runtime.security().server_tls.enabled() &&
@@ -189,7 +188,7 @@ Leases::Answer Leases::ask(BackendGroup& group, Monotonic since, bool may_wait,
 
 bool Leases::ask_minimum(BackendGroup& group, std::int32_t min, ledger::LeaseId& lease) {
   ledger::AcquireRequest request;
-  request.pool = {std::get<0>(group.key), std::get<1>(group.key), std::get<2>(group.key)};
+  request.pool = group.key.name();
   request.limits = limits(group);
   request.limits.pool_size = std::min(request.limits.pool_size, min);
   request.limits.reserve_pool_size = 0;
@@ -205,8 +204,7 @@ bool Leases::ask_minimum(BackendGroup& group, std::int32_t min, ledger::LeaseId&
 }
 
 std::int32_t Leases::minimum(const BackendGroup& group) const {
-  const ledger::PoolName pool{std::get<0>(group.key), std::get<1>(group.key),
-                              std::get<2>(group.key)};
+  const ledger::PoolName pool = group.key.name();
   return config::effective_pool(services_.runtime.config(), pool.database, pool.user,
                                 overrides_for(pool))
       .min_pool_size;
@@ -216,8 +214,8 @@ std::size_t Leases::may_retire(const BackendGroup& group, std::size_t count) con
   const std::int32_t min = count > 0 ? minimum(group) : 0;
   if (min <= 0) return count;
   for (const ledger::PoolRow& pool : ledger_.pools()) {
-    if (pool.database == std::get<0>(group.key) && pool.user == std::get<1>(group.key) &&
-        pool.node == std::get<2>(group.key))
+    if (pool.database == group.key.target.database && pool.user == group.key.target.user &&
+        pool.node == group.key.node)
       return pool.leased > min ? 1 : 0;
   }
   return 0; // somebody is at the ledger: in a second
@@ -409,8 +407,7 @@ bool Leases::take_back(const Backend& backend) {
 
 Leases::Answer Leases::adopt(int giver, ledger::LeaseId given, BackendGroup& group,
                              ledger::LeaseId& lease) {
-  const ledger::PoolName pool{std::get<0>(group.key), std::get<1>(group.key),
-                              std::get<2>(group.key)};
+  const ledger::PoolName pool = group.key.name();
   notice_limits();
   for (int i = 0; i < kAsks; ++i) {
     const ledger::AcquireResult result =

@@ -6,18 +6,19 @@
 
 namespace weir::child {
 
-LoginInfo& LoginCache::entry(const std::string& database, const std::string& user) {
-  auto& slot = logins_[{user, database}];
+LoginInfo& LoginCache::entry(const DatabaseTarget& target) {
+  auto& slot = logins_[target];
   if (slot == nullptr) {
     slot = LoginInfoPtr(new LoginInfo);
-    slot->limits = time_limits(runtime_.config(), database, user);
+    slot->target = target;
+    slot->limits = time_limits(runtime_.config(), target.database, target.user);
   }
   slot->used_at = runtime_.loop().now();
   return *slot;
 }
 
-const LoginInfo* LoginCache::find(const std::string& database, const std::string& user) const {
-  const auto it = logins_.find({user, database});
+const LoginInfo* LoginCache::find(const DatabaseTarget& target) const {
+  const auto it = logins_.find(target);
   return it != logins_.end() ? it->second.get() : nullptr;
 }
 
@@ -37,8 +38,8 @@ void LoginCache::update(LoginInfo& info, ParameterList parameters) {
 }
 
 bool LoginCache::has_user(const std::string& user) const {
-  const auto it = logins_.lower_bound({user, ""});
-  return it != logins_.end() && it->first.first == user;
+  const auto it = logins_.lower_bound({0, "", user});
+  return it != logins_.end() && it->first.user == user;
 }
 
 void LoginCache::expire(Monotonic now, const Release& release) {
@@ -49,13 +50,13 @@ void LoginCache::expire(Monotonic now, const Release& release) {
       return false;
     }
     return (now - info.used_at >= kUnusedLifetime || logins_.size() > kMaxEntries) &&
-           release(entry.first.second, entry.first.first);
+           release(entry.first);
   });
 }
 
 void LoginCache::config_changed() {
-  for (auto& [pair, info] : logins_)
-    info->limits = time_limits(runtime_.config(), pair.second, pair.first);
+  for (auto& [target, info] : logins_)
+    info->limits = time_limits(runtime_.config(), target.database, target.user);
 }
 
 } // namespace weir::child

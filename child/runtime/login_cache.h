@@ -20,8 +20,8 @@ public:
       : runtime_(runtime), before_update_(std::move(before_update)) {}
 
   // Creates the entry if there is none.
-  LoginInfo& entry(const std::string& database, const std::string& user);
-  const LoginInfo* find(const std::string& database, const std::string& user) const;
+  LoginInfo& entry(const DatabaseTarget& target);
+  const LoginInfo* find(const DatabaseTarget& target) const;
   void update(LoginInfo& info, ParameterList parameters);
   void config_changed();
   bool has_user(const std::string& user) const;
@@ -30,7 +30,7 @@ public:
   static constexpr std::size_t kMaxEntries = 10000;
   // Removes entries that have had no client for kUnusedLifetime, or at once beyond kMaxEntries, if
   // `release` agrees.
-  using Release = std::function<bool(const std::string& database, const std::string& user)>;
+  using Release = std::function<bool(const DatabaseTarget& target)>;
   void expire(Monotonic now, const Release& release);
 
   // The number of statements, over all children, that may have changed login defaults.
@@ -42,9 +42,15 @@ public:
   }
 
 private:
+  struct UserFirst {
+    bool operator()(const DatabaseTarget& a, const DatabaseTarget& b) const {
+      return a.user != b.user ? a.user < b.user : a < b;
+    }
+  };
+
   Runtime& runtime_;
   BeforeUpdate before_update_;
-  std::map<std::pair<std::string, std::string>, LoginInfoPtr> logins_; // by user and database
+  std::map<DatabaseTarget, LoginInfoPtr, UserFirst> logins_;
 };
 
 } // namespace weir::child

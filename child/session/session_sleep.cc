@@ -155,7 +155,7 @@ ClientSession::ClientSession(const SessionServices& services, int slot, Transpor
   identity_.key.database = std::move(snapshot.server_database);
   identity_.key.user = std::move(snapshot.server_user);
   identity_.key.fixed = std::move(snapshot.fixed);
-  LoginInfo& info = services.logins.entry(identity_.database, identity_.user);
+  LoginInfo& info = services.logins.entry(identity_.key.target());
   info_ = &info;
   traffic_.resume(services.runtime.context()
                       .mapping->databases(services.runtime.context().slot)

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "child/state/database_target.h"
 #include "child/state/time_limits.h"
 #include "common/auth/backend_auth.h"
 
@@ -23,6 +24,7 @@ using ParameterList = std::vector<std::pair<std::string, std::string>>;
 struct BackendGroup;
 
 struct LoginInfo : boost::intrusive_ref_counter<LoginInfo, boost::thread_unsafe_counter> {
+  DatabaseTarget target;
   Monotonic used_at{};               // see LoginCache::expire()
   std::vector<BackendGroup*> groups; // the cache's, by node, as far as they were asked for
   TimeLimits limits;                 // of its clients; the configuration's
