@@ -44,6 +44,7 @@
 #include "common/shmem/cancel_mailbox.h"
 #include "common/shmem/child_rows.h"
 #include "common/shmem/database_counts.h"
+#include "common/shmem/login_facts.h"
 #include "common/shmem/login_verdicts.h"
 #include "common/shmem/node_request.h"
 #include "common/shmem/node_table.h"
@@ -82,6 +83,7 @@ struct Head {
   std::atomic<std::uint64_t> wishes;    // made on desks: the number of the last one
   std::atomic<std::uint64_t> announced; // counts those that lie there
   LoginVerdicts login_verdicts;
+  LoginFacts login_facts;
 };
 
 // The fixed part of a child; its rows follow behind.

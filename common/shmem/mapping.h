@@ -35,6 +35,7 @@ public:
   std::size_t bytes() const { return size_; }
 
   ServerStatus& status() { return head().status; }
+  LoginFacts& login_facts() { return head().login_facts; }
   LoginVerdicts& login_verdicts() { return head().login_verdicts; }
   NodeTable& node_table() { return head().nodes; }
   Observations& observations() { return head().observations; }
