@@ -60,7 +60,6 @@ int Worker::run() {
   tick_.arm(kTick);
   siblings_.start(loop());
   backends_.hand_over().start();
-  pair_questions_.start();
   listener_.start();
   rows_.started();
   context_.wakes->at(process::RoleContext::kParentWake).notify();

@@ -7,7 +7,6 @@
 #include "child/console/node_asker.h"
 #include "child/console/survey.h"
 #include "child/listener.h"
-#include "child/login/pair_questions.h"
 #include "child/notify/shared_listener.h"
 #include "child/routing/catalog_lookup.h"
 #include "child/routing/reached_code.h"
@@ -60,7 +59,8 @@ private:
   Siblings siblings_{context_};
   Cluster cluster_{runtime_, rows_, [this] { refresh_nodes(); }};
   CredentialStore credentials_{runtime_, siblings_};
-  LoginCache logins_{runtime_, [this](const LoginInfo& info) { keep_reported_parameters(info); }};
+  LoginCache logins_{runtime_, [this](const LoginInfo& info) { keep_reported_parameters(info); },
+                     [this](const LoginInfo& info) { backends_.login_has_changed(info); }};
   WaitQueue waiters_{runtime_.loop()};
   BackendRows backend_rows_{context_};
   const BackendServices backend_services_{runtime_, cluster_, credentials_, backend_rows_,
@@ -71,13 +71,11 @@ private:
   const PoolServices pool_services_{backend_services_, rows_, logins_, access_, siblings_};
   BackendCache backends_{pool_services_};
 
-  PairQuestions pair_questions_{pool_services_, backends_};
   ServiceClient service_client_{backend_services_};
   AuthThreads auth_threads_{ThreadPool(loop()), ThreadPool(loop()), ThreadPool(loop())};
   PendingLogins pending_logins_{rows_};
-  const LoginServices login_services_{
-      pool_services_,  backends_, pair_questions_, service_client_, auth_threads_,
-      pending_logins_, *this};
+  const LoginServices login_services_{pool_services_, backends_,       service_client_,
+                                      auth_threads_,  pending_logins_, *this};
 
   CatalogLookup catalog_lookup_{backend_services_, waiters_};
   Resolver resolver_{runtime_, catalog_lookup_};

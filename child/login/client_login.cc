@@ -49,7 +49,6 @@ void ClientLogin::abandon() {
   phase_ = Phase::Over;
   deadline_.disarm();
   retry_.disarm();
-  forget_siblings();
   request_.reset();
   if (internal_ != nullptr) internal_->abandon();
   internal_ = nullptr;
@@ -220,27 +219,24 @@ bool ClientLogin::admit() {
 
 // Goes on from wherever the login is.
 void ClientLogin::proceed() {
-  if (phase_ == Phase::Over || internal_ != nullptr || request_ != nullptr || awaits_siblings_)
-    return;
-  if (asks_siblings()) return;
+  if (phase_ == Phase::Over || internal_ != nullptr || request_ != nullptr) return;
+  const bool needs_fresh = got_a_used_one();
+  load_shared_facts();
 
   if (identity_.is_replication() && backend_ == nullptr) return open_backend(true);
-  if (got_a_used_one()) return open_backend(true);
+  if (needs_fresh && !info_->ready()) return open_backend(true);
   if ((!info_->ready() || !identity_.key.fixed.empty()) && backend_ == nullptr)
     return open_backend(false);
   if (!info_->defaults_known && !asked_defaults_ && backend_ != nullptr &&
-      identity_.key.fixed.empty() && !identity_.is_replication())
+      identity_.key.is_default())
     return ask_defaults();
   // Whoever has logged in first is being told them: without a path all names would be doubtful to
   // this session.
   const bool being_asked =
       info_->defaults_asked_at != Monotonic{} &&
       services_.runtime.loop().now() - info_->defaults_asked_at < kDefaultsWithin;
-  if (!info_->defaults_known && being_asked && !asked_defaults_ && identity_.key.fixed.empty() &&
-      !identity_.is_replication()) {
-    if (!retry_.assigned()) retry_.set(services_.runtime.loop(), [this] { proceed(); });
-    return retry_.arm(kSoon);
-  }
+  if (!info_->defaults_known && being_asked && !asked_defaults_ && identity_.key.is_default())
+    return poll_facts_after(kSoon);
   if (!defaults_checked_ && !identity_.is_replication() && services_.logins.is_stale(*info_))
     return check_defaults();
   if (!startup_checked_ && !identity_.is_replication()) return check_startup_set();
@@ -249,8 +245,7 @@ void ClientLogin::proceed() {
 
 // One that a sibling's clients have used does not tell what the server reports at a login.
 bool ClientLogin::got_a_used_one() {
-  if (backend_ == nullptr || info_->ready() || opened_fresh_ || !identity_.key.fixed.empty() ||
-      identity_.is_replication())
+  if (backend_ == nullptr || info_->ready() || opened_fresh_ || !identity_.key.is_default())
     return false;
   services_.backends.release(std::move(backend_));
   return true;
@@ -260,6 +255,7 @@ void ClientLogin::open_backend(bool fresh) {
   opened_fresh_ = fresh;
   auto done = [this](std::unique_ptr<Backend> backend, const LoginFailure& failure) {
     request_.reset();
+    retry_.disarm();
     if (backend == nullptr) return fail(failure.error);
     backend_ = std::move(backend);
     backend_->set_user(this);
@@ -267,6 +263,7 @@ void ClientLogin::open_backend(bool fresh) {
     proceed();
   };
   request_ = std::make_unique<PoolRequest>(services_, identity_.key, secret_, fresh, done);
+  if (identity_.key.is_default()) poll_facts_after(kSoon);
   request_->start();
 }
 
@@ -350,7 +347,7 @@ void ClientLogin::check_defaults() {
 }
 
 void ClientLogin::defaults_have_changed(std::uint64_t changes) {
-  services_.backends.login_has_changed(*info_, identity_.key.database, identity_.key.user, changes);
+  services_.logins.forget_defaults(*info_, changes);
   if (BackendCache::is_out_of_date(*backend_)) services_.backends.release(std::move(backend_));
   if (backend_ == nullptr) return open_backend(true);
   proceed();
@@ -363,14 +360,13 @@ void ClientLogin::welcome() {
   });
   if (application != parameters_.end())
     reported_.emplace_back("application_name", application->second);
-  if ((identity_.is_replication() || !identity_.key.fixed.empty()) && backend_ != nullptr) {
+  if (!identity_.key.is_default() && backend_ != nullptr) {
     // Such a connection has parameters of its own, and a walsender reports other ones than a
     // session without a database.
     reported_.assign(backend_->parameters.begin(), backend_->parameters.end());
   }
-  forget_siblings();
-  if (backend_ != nullptr && !identity_.is_replication() && identity_.key.fixed.empty()) {
-    services_.pair_questions.found_out(identity_.key.database, identity_.key.user);
+  if (backend_ != nullptr && identity_.key.is_default()) {
+    services_.logins.share(*info_);
     give_backend_back();
   }
   finish({ConsoleAccess::None, std::move(parameters_), std::move(secret_), info_,

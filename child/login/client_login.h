@@ -11,7 +11,6 @@
 #include "child/login/authenticator.h"
 #include "child/login/login_result.h"
 #include "child/login/login_services.h"
-#include "child/login/pair_questions.h"
 #include "child/pool/backend_cache.h"
 #include "child/runtime/client_connection.h"
 #include "child/state/login_info.h"
@@ -20,7 +19,7 @@
 
 namespace weir::child {
 
-class ClientLogin final : private BackendUser, private PairAsker {
+class ClientLogin final : private BackendUser {
 public:
   // Called once if the login succeeds. A failure closes the connection instead.
   using Done = std::function<void(LoginResult&)>;
@@ -66,16 +65,15 @@ private:
   void finish(LoginResult result);
   void give_backend_back();
   // (login_facts.cc)
-  bool asks_siblings();
   bool lacks_facts() const;
-  void forget_siblings();
+  void load_shared_facts();
+  void poll_facts_after(Milliseconds delay);
 
   void fail(Error error);
 
   std::size_t on_backend_bytes(Backend&, Bytes bytes) override { return bytes.size(); }
   void on_backend_drained(Backend&) override {}
   void on_backend_lost(Backend& backend, const Error& error) override;
-  void on_pair_news() override;
 
   const LoginServices& services_;
   ClientConnection& session_;
@@ -98,9 +96,7 @@ private:
   Timer deadline_;
   Timer retry_;
   ParameterList reported_;
-  int requests_ = 0; // SSLRequest and GSSENCRequest seen
-  bool asked_siblings_ = false;
-  bool awaits_siblings_ = false;
+  int requests_ = 0;          // SSLRequest and GSSENCRequest seen
   bool opened_fresh_ = false; // what was asked for last is a login of its own
   bool asked_defaults_ = false;
   bool defaults_checked_ = false; // ... or cannot be now

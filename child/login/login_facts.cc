@@ -17,39 +17,25 @@ namespace weir::child {
 // may know as well.
 bool ClientLogin::lacks_facts() const {
   if (!info_->ready() || !info_->defaults_known) return true;
-  if (!defaults_checked_ && info_->checked_change < services_.logins.changes()) return true;
+  if (!defaults_checked_ && services_.logins.is_stale(*info_)) return true;
   return !startup_checked_ && !startup_set_.empty() && !info_->startup_sets.contains(startup_set_);
 }
 
-// True: it waits for an answer. Each login asks once.
-bool ClientLogin::asks_siblings() {
-  if (asked_siblings_ || backend_ != nullptr || identity_.is_replication() ||
-      !identity_.key.fixed.empty() || !lacks_facts())
-    return false;
-  asked_siblings_ = true;
-  PairQuestion question;
-  question.database = identity_.key.database;
-  question.user = identity_.key.user;
-  question.startup_set = startup_set_;
-  awaits_siblings_ = services_.pair_questions.ask(question, *this);
-  return awaits_siblings_;
+void ClientLogin::load_shared_facts() {
+  if (backend_ == nullptr && identity_.key.is_default() && lacks_facts())
+    services_.logins.load_shared(*info_, startup_set_);
 }
 
-void ClientLogin::on_pair_news() {
-  if (std::exchange(awaits_siblings_, false)) return proceed();
-  // It waits for a connection now, unless it has one: if that was for what is known by now, it need
-  // not.
-  if (phase_ != Phase::Server || internal_ != nullptr || backend_ != nullptr || lacks_facts())
-    return;
-  retry_.disarm();
-  request_.reset();
-  proceed();
-}
-
-void ClientLogin::forget_siblings() {
-  if (!asked_siblings_) return;
-  awaits_siblings_ = false;
-  services_.pair_questions.withdraw(*this);
+// A login stops waiting for a connection once another login has obtained the facts.
+void ClientLogin::poll_facts_after(Milliseconds delay) {
+  retry_.set(services_.runtime.loop(), [this, delay] {
+    load_shared_facts();
+    if (request_ != nullptr && lacks_facts())
+      return poll_facts_after(std::min(2 * delay, Milliseconds(100)));
+    request_.reset();
+    proceed();
+  });
+  retry_.arm(delay);
 }
 
 // -------------------------------------------------------------------------------------------------

@@ -9,8 +9,6 @@
 
 namespace weir::child {
 
-class PairQuestions;
-
 // Separate, so that a directory that hangs does not delay the other methods.
 struct AuthThreads {
   ThreadPool ldap;
@@ -20,7 +18,6 @@ struct AuthThreads {
 
 struct LoginServices : PoolServices {
   BackendCache& backends;
-  PairQuestions& pair_questions;
   ServiceClient& service_client;
   AuthThreads& threads;
   PendingLogins& pending_logins;

@@ -179,10 +179,8 @@ public:
     return backend.generation != backend.home->generation ||
            backend.login_change < backend.home->oldest_change;
   }
-  // What a login of DATABASE and USER gives is another since CHANGE: no new session gets a
-  // connection that is open now.
-  void login_has_changed(LoginInfo& info, const std::string& database, const std::string& user,
-                         std::uint64_t change);
+  // The login defaults have changed: no new session gets a connection that is open now.
+  void login_has_changed(const LoginInfo& info);
 
   // Takes the pair's login facts from a sibling's unused connection, if none are known yet.
   void learn_from_sibling(Backend& backend);

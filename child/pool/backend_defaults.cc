@@ -28,16 +28,12 @@ void BackendCache::learn_from_sibling(Backend& backend) {
   if (!info.ready() && backend.applied == 0) learn_login(backend);
 }
 
-void BackendCache::login_has_changed(LoginInfo& info, const std::string& database,
-                                     const std::string& user, std::uint64_t change) {
-  info.defaults_known = false;
-  info.startup_sets.clear();
-  info.oldest_change = std::max(info.oldest_change, change);
+void BackendCache::login_has_changed(const LoginInfo& info) {
   for (auto it = groups_.lower_bound({info.target, -1}); it != groups_.end(); ++it) {
     auto& [key, group] = *it;
-    if (key.target.database != database || key.target.user != user) break;
+    if (key.target != info.target) break;
     ++group->generation;
-    group->oldest_change = change;
+    group->oldest_change = info.oldest_change;
     group->compared_change = 0;
     while (make_room(*group)) {
     }

@@ -30,9 +30,9 @@ RecentTables::RecentTables(const BackendServices& services)
 // An entry is of no use to anybody after this; longer than the time to live now, since that may
 // grow.
 std::int64_t RecentTables::keep() const {
-  constexpr std::int64_t kLongest = 24LL * 3600 * 1000; // far from where the table's clock wraps
+  constexpr std::int64_t kOneDay = 24LL * 3600 * 1000; // far from where the table's clock wraps
   constexpr std::int64_t kLeast = 1000;
-  return std::clamp(ttl_, kLeast, kLongest);
+  return std::clamp(ttl_, kLeast, kOneDay);
 }
 
 void RecentTables::note(std::string_view database, const lb::WrittenTables& written) const {

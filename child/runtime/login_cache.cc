@@ -1,10 +1,46 @@
 #include "child/runtime/login_cache.h"
 
 #include <algorithm>
+#include <cstring>
 
+#include "common/auth/scram.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
+namespace {
+
+// The key includes the change counter, so invalidate() hides all earlier records. No part but the
+// last contains a zero byte.
+shmem::LoginFacts::Key shared_facts_key(const Runtime& runtime, const LoginInfo& info,
+                                        std::uint64_t change, const std::string& startup_set) {
+  std::string text = std::to_string(change) + '/' + std::to_string(info.target.cluster) + '\0' +
+                     info.target.database + '\0' + info.target.user;
+  if (!startup_set.empty()) text += '\0' + startup_set + '\0' + info.fingerprint;
+  shmem::LoginFacts::Key key;
+  std::memcpy(key.data(), auth::sha256(runtime.context().salt_seed + text).data(), sizeof key);
+  return key;
+}
+
+std::string encode_facts(PairFacts facts) {
+  SessionSnapshot carrier;
+  carrier.pair = std::move(facts);
+  std::string bytes;
+  encode_snapshot(bytes, carrier);
+  return bytes;
+}
+
+std::optional<PairFacts> decode_facts(const std::optional<shmem::LoginFacts::Record>& record) {
+  const auto carrier = record ? decode_snapshot(as_bytes(record->facts)) : std::nullopt;
+  return carrier ? carrier->pair : std::nullopt;
+}
+
+} // namespace
+
+PairFacts facts_of_pair(const LoginInfo& info) {
+  return {info.from_primary,          info.parameters,           info.defaults_known,
+          info.search_path,           info.serializable_default, info.unusual_isolation,
+          info.foreign_role_settings, info.checked_change,       info.fingerprint};
+}
 
 LoginInfo& LoginCache::entry(const DatabaseTarget& target) {
   auto& slot = logins_[target];
@@ -35,6 +71,78 @@ void LoginCache::update(LoginInfo& info, ParameterList parameters) {
   if (parameters == info.parameters) return;
   if (!info.parameters.empty()) before_update_(info);
   info.parameters = std::move(parameters);
+  info.shared_at = {};
+}
+
+void LoginCache::forget_defaults(LoginInfo& info, std::uint64_t change) {
+  info.defaults_known = false;
+  info.startup_sets.clear();
+  info.oldest_change = std::max(info.oldest_change, change);
+  on_new_defaults_(info);
+}
+
+void LoginCache::share(LoginInfo& info) {
+  if (!info.ready() || !info.defaults_known || is_stale(info)) return;
+  info.shared_at = runtime_.loop().now();
+  const auto store = [&](const std::string& startup_set, const PairFacts& facts) {
+    runtime_.context().mapping->login_facts().store(
+        shared_facts_key(runtime_, info, info.checked_change, startup_set),
+        {info.oldest_change, encode_facts(facts)}, info.shared_at);
+  };
+  store({}, facts_of_pair(info));
+  PairFacts of_set;
+  for (const auto& [startup_set, reported] : info.startup_sets) {
+    of_set.parameters = reported;
+    store(startup_set, of_set);
+  }
+}
+
+void LoginCache::load_shared(LoginInfo& info, const std::string& startup_set) {
+  if (info.check_again) return; // the shared facts are in doubt too; only the primary can tell
+  const auto find_record = [&, change = changes()](const std::string& set) {
+    return runtime_.context().mapping->login_facts().find(
+        shared_facts_key(runtime_, info, change, set), runtime_.loop().now());
+  };
+  const auto record = find_record({});
+  const std::optional<PairFacts> facts = decode_facts(record);
+  if (!facts) return;
+  if (!info.ready()) {
+    // There is no fingerprint to compare. Connections opened since the last change remain valid.
+    if (record->oldest_change > info.oldest_change) forget_defaults(info, record->oldest_change);
+    info.fingerprint = facts->fingerprint;
+    info.checked_change = facts->checked_change;
+  }
+  ParameterList unused;
+  merge(info, *facts, unused);
+  if (startup_set.empty() || info.startup_sets.size() >= kMaxStartupSets) return;
+  if (const auto of_set = decode_facts(find_record(startup_set)))
+    info.startup_sets.emplace(startup_set, of_set->parameters);
+}
+
+void LoginCache::merge(LoginInfo& info, const PairFacts& facts, ParameterList& reported) {
+  if (facts.checked_change > info.checked_change) {
+    if (facts.fingerprint != info.fingerprint) {
+      forget_defaults(info, facts.checked_change);
+      if (facts.from_primary) update(info, facts.parameters);
+    }
+    info.fingerprint = facts.fingerprint;
+    info.checked_change = facts.checked_change;
+  }
+  if (!info.ready()) {
+    info.from_primary = facts.from_primary;
+    info.parameters = facts.parameters;
+  }
+  for (const auto& parameter : facts.parameters) {
+    if (std::ranges::count(info.parameters, parameter) == 0 &&
+        std::ranges::count(reported, parameter.first, &ParameterList::value_type::first) == 0)
+      reported.push_back(parameter);
+  }
+  if (info.defaults_known || !facts.defaults_known) return;
+  info.defaults_known = true;
+  info.search_path = facts.search_path;
+  info.serializable_default = facts.serializable_default;
+  info.unusual_isolation = facts.unusual_isolation;
+  info.foreign_role_settings = facts.foreign_role_settings;
 }
 
 bool LoginCache::has_user(const std::string& user) const {
@@ -45,6 +153,7 @@ bool LoginCache::has_user(const std::string& user) const {
 void LoginCache::expire(Monotonic now, const Release& release) {
   std::erase_if(logins_, [&](const auto& entry) {
     LoginInfo& info = *entry.second;
+    if (now - info.shared_at >= shmem::LoginFacts::kLifetime / 2) share(info);
     if (info.use_count() > 1) {
       info.used_at = now;
       return false;

@@ -1,4 +1,5 @@
-// What a child knows about each (database, user) pair from earlier logins.
+// What a child knows about each (database, user) pair from earlier logins, its own and those of
+// other children (shmem::LoginFacts). Authentication does not depend on it.
 #pragma once
 
 #include <functional>
@@ -7,17 +8,22 @@
 
 #include "child/runtime/runtime.h"
 #include "child/state/login_info.h"
+#include "child/state/session_snapshot.h"
 
 namespace weir::child {
 
+PairFacts facts_of_pair(const LoginInfo& info);
+
 class LoginCache {
 public:
-  // Called before the reported parameters of an entry change, so that its sessions can keep the
-  // values that their clients have seen.
-  using BeforeUpdate = std::function<void(const LoginInfo&)>;
+  using Callback = std::function<void(const LoginInfo&)>;
 
-  LoginCache(Runtime& runtime, BeforeUpdate before_update)
-      : runtime_(runtime), before_update_(std::move(before_update)) {}
+  // `before_update` is called before the reported parameters of an entry change, so that its
+  // sessions can keep the values that their clients have seen. `on_new_defaults` is called when its
+  // open connections must not serve new sessions.
+  LoginCache(Runtime& runtime, Callback before_update, Callback on_new_defaults)
+      : runtime_(runtime), before_update_(std::move(before_update)),
+        on_new_defaults_(std::move(on_new_defaults)) {}
 
   // Creates the entry if there is none.
   LoginInfo& entry(const DatabaseTarget& target);
@@ -26,10 +32,21 @@ public:
   void config_changed();
   bool has_user(const std::string& user) const;
 
+  // Publishes the entry and its startup sets, unless it is incomplete or stale.
+  void share(LoginInfo& info);
+  // Adds the facts, and the given startup set, that any child has published since the last
+  // invalidate().
+  void load_shared(LoginInfo& info, const std::string& startup_set);
+  // Adds the facts that came with a migrated session. Appends to `reported` the parameters for
+  // which its client has seen a different value than the entry's.
+  void merge(LoginInfo& info, const PairFacts& facts, ParameterList& reported);
+  // Discards the defaults and startup sets: they are different since `change`.
+  void forget_defaults(LoginInfo& info, std::uint64_t change);
+
   static constexpr std::chrono::minutes kUnusedLifetime{5};
   static constexpr std::size_t kMaxEntries = 10000;
   // Removes entries that have had no client for kUnusedLifetime, or at once beyond kMaxEntries, if
-  // `release` agrees.
+  // `release` agrees. Renews the shared records of the others.
   using Release = std::function<bool(const DatabaseTarget& target)>;
   void expire(Monotonic now, const Release& release);
 
@@ -49,7 +66,8 @@ private:
   };
 
   Runtime& runtime_;
-  BeforeUpdate before_update_;
+  Callback before_update_;
+  Callback on_new_defaults_;
   std::map<DatabaseTarget, LoginInfoPtr, UserFirst> logins_;
 };
 

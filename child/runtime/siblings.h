@@ -1,5 +1,5 @@
 // Datagrams between the children of one parent: what one gives away, with a descriptor, and another
-// goes on with; and questions. The first byte tells the kind; the rest is the business of who takes
+// goes on with. The first byte tells the kind; the rest is the business of who takes
 // it. A datagram for a child that has died waits for the one that follows it.
 #pragma once
 
@@ -17,15 +17,8 @@ namespace weir::child {
 
 class Siblings {
 public:
-  // A client with its session; a server connection with its lease; what is known of a (database,
-  // user) (pair_questions.h).
-  enum class Kind : std::uint8_t {
-    Client = 'C',
-    Connection = 'S',
-    Question = 'Q',
-    Answer = 'A',
-    Credential = 'K'
-  };
+  // A client with its session; a server connection with its lease; an accepted secret.
+  enum class Kind : std::uint8_t { Client = 'C', Connection = 'S', Credential = 'K' };
   // BYTES live during the call; the descriptor is not valid if not exactly one came.
   using OnArrival = std::function<void(Bytes bytes, UniqueFd fd)>;
 

@@ -5,7 +5,6 @@
 #include "child/backend/cancel.h"
 #include "child/console/console_client.h"
 #include "child/login/client_login.h"
-#include "child/login/login_pair.h"
 #include "child/notify/shared_listening.h"
 #include "child/session/client_session.h"
 #include "common/auth/verifier.h"
@@ -162,10 +161,7 @@ ClientSession::ClientSession(const SessionServices& services, int slot, Transpor
                       .row_of(identity_.database));
   state_of_session_.restore_saved(std::move(snapshot.state));
   told_ = std::move(snapshot.told);
-  if (snapshot.pair)
-    follow_change(services.logins, services.backends, identity_.key.database, identity_.key.user,
-                  info, *snapshot.pair);
-  if (snapshot.pair) learn_pair(info, std::move(*snapshot.pair), told_);
+  if (snapshot.pair) services.logins.merge(info, *snapshot.pair, told_);
   // else as nodes_changed() has it
   if (active_at >= services.cluster.nodes_grown_at()) reader_node_ = snapshot.reader_node;
   reader_since_ = services.runtime.loop().now();

@@ -1,6 +1,6 @@
 // What is known of a (database, user) pair from the servers: what the primary
 // reports at login, and the defaults that routing needs. Learnt at the first login, or of a
-// sibling (pair_questions.h), and refreshed by each new login to a server; later sessions log in
+// sibling (login_cache.h), and refreshed by each new login to a server; later sessions log in
 // without a pooled connection.
 #pragma once
 
@@ -25,6 +25,7 @@ struct BackendGroup;
 
 struct LoginInfo : boost::intrusive_ref_counter<LoginInfo, boost::thread_unsafe_counter> {
   DatabaseTarget target;
+  Monotonic shared_at{};             // see LoginCache::share()
   Monotonic used_at{};               // see LoginCache::expire()
   std::vector<BackendGroup*> groups; // the cache's, by node, as far as they were asked for
   TimeLimits limits;                 // of its clients; the configuration's

@@ -1,5 +1,4 @@
 fuzz_target(snapshot weir_child)
 fuzz_target(parcel weir_child)
-fuzz_target(pair weir_child)
 fuzz_target(findings weir_child)
 fuzz_target(prelude weir_child)

@@ -40,7 +40,8 @@ TEST_F(WorkerTest, AnOversizePasswordIsRefusedFromItsHeader) {
 
 TEST_F(WorkerTest, LoginFactsExpireOnlyWithoutClientsAndConnections) {
   Runtime runtime(configure(""));
-  LoginCache cache(runtime, [](const LoginInfo&) {});
+  LoginCache cache(
+      runtime, [](const LoginInfo&) {}, [](const LoginInfo&) {});
   const LoginInfoPtr client(&cache.entry({0, "db", "connected"}));
   cache.entry({0, "db", "pooled"});
   cache.entry({0, "db", "unused"});
