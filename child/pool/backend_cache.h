@@ -3,25 +3,12 @@
 // query path.
 #pragma once
 
-#include <array>
-#include <cstdint>
-#include <deque>
 #include <functional>
 #include <map>
-#include <memory>
-#include <optional>
-#include <string>
-#include <vector>
 
-#include "child/backend/backend.h"
-#include "child/backend/backend_login.h"
+#include "child/pool/backend_group.h"
 #include "child/pool/pool_services.h"
-#include "child/pool/upkeep.h"
 #include "child/protocol/statement_registry.h"
-#include "common/auth/verifier.h"
-#include "common/base/event.h"
-#include "common/ledger/ledger.h"
-#include "common/shmem/node_view.h"
 
 namespace weir::child {
 
@@ -29,105 +16,6 @@ class HandOver;
 class InternalQuery;
 class Leases;
 struct InternalResult;
-
-struct AcquireFailure {
-  enum class Kind {
-    // max_pool or the server (53300, see `login`) allows no more, and the request may not wait
-    Full,
-    Timeout, // ... and none came free in time
-    Login,   // see `login`
-    NoRoom,  // more connections than pgweir can keep account of
-  } kind = Kind::Full;
-  LoginFailure login;
-  // Timeout: which one; None: max_pool, or the server's answer
-  ledger::Limit limit = ledger::Limit::None;
-  bool give_up = false; // Login: it has failed for server_login_retry, and nobody shall wait
-};
-
-// One who asked for a backend. Told exactly once, unless it withdraws.
-class BackendWaiter {
-public:
-  virtual void on_backend(std::unique_ptr<Backend> backend) = 0;
-  virtual void on_backend_failed(int node, const AcquireFailure& failure) = 0;
-
-protected:
-  ~BackendWaiter() = default;
-};
-
-struct BackendGroup;
-
-struct AcquireRequest {
-  const BackendKey* key = nullptr;
-  // where the cache may keep what it has found for this database, user and node
-  BackendGroup** group = nullptr;
-  int node = -1;
-  // for a login, if the server asks; copied where it is waited
-  const std::optional<auth::Secret>* secret = nullptr;
-  bool may_wait = false; // only for the primary: rule 12
-  bool lent = false;     // for a transaction: it will be given back
-  bool fresh = false;    // a new login, not a cached connection (to verify a password)
-  // the state that is wanted: a connection that has it is taken before all others
-  StateImagePtr image;
-  Monotonic deadline{}; // of waiting
-};
-
-// The pools of one target sort next to each other.
-struct PoolKey {
-  DatabaseTarget target;
-  int node = -1;
-
-  // The name under which limits apply. It refers to this key.
-  ledger::PoolName name() const { return {target.database, target.user, node}; }
-  std::strong_ordering operator<=>(const PoolKey&) const = default;
-};
-
-// The connections of one database and user to one node. They live as long as the pair's LoginInfo.
-struct BackendGroup {
-  struct Waiting {
-    AcquireRequest request;
-    BackendKey key;
-    BackendWaiter* waiter = nullptr;
-    std::optional<auth::Secret> secret;
-    Monotonic since{};    // when it asked
-    bool no_room = false; // the ledger is full: told at once
-  };
-  PoolKey key;
-  int total = 0;                              // idle, handed out, resetting and connecting
-  std::vector<std::unique_ptr<Backend>> idle; // most recently used last
-  std::deque<Waiting> waiters;
-  // What Leases knows of it.
-  ledger::Limits limits;
-  std::uint64_t limits_version = 0;
-  ledger::WaitId wait = -1;
-  ledger::Limit refused_by = ledger::Limit::None; // by which limit it was last told to wait
-  std::int64_t gained_ms = 0;                     // when it last got a lease
-  std::int64_t ask_again_ms = 0; // when the ledger will have another answer; 0: it is not known
-  Monotonic ask_at{};            // not before this moment, if there is no news
-  std::optional<auth::Secret> secret; // of the last login that a client asked for, if
-  bool secret_known = false;          // there was one: min_pool_size has no other
-  int ending = 0;                     // closed connections that the server has not ended yet
-  // the server had no slot: till then only those who may wait ask again
-  Monotonic saturated_until{};
-  // A standby that takes no logins of this database and user: reads go elsewhere until it does
-  // (backend_refusals.cc).
-  struct Refusal {
-    Monotonic ask_at{};   // when it is tried again
-    Milliseconds pause{}; // ... and how long after that, if it still refuses
-    std::optional<auth::Secret> secret;
-    // without a secret to ask with: clients are let there again, who may have one
-    bool may_try = false;
-    bool told = false; // the log has it
-  };
-  std::optional<Refusal> refusal;
-  bool refuses() const { return refusal && !refusal->may_try; }
-  // Upkeep of its connections (backend_upkeep.cc).
-  ConnectionTimes times;
-  Monotonic last_aged{};        // when one was last closed for its age
-  std::uint32_t generation = 1; // older connections are not used again
-  // (login_defaults.h)
-  std::uint64_t oldest_change = 0;   // ... nor those that were opened before this change of logins
-  std::uint64_t compared_change = 0; // a standby: it was seen to have replayed that one
-};
 
 class BackendCache {
 public:
