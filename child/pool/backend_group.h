@@ -4,6 +4,7 @@
 #include <deque>
 
 #include "child/backend/backend_login.h"
+#include "child/pool/refusal_backoff.h"
 #include "child/pool/upkeep.h"
 
 namespace weir::child {
@@ -84,18 +85,8 @@ struct BackendGroup {
   int ending = 0;                     // closed connections that the server has not ended yet
   // the server had no slot: till then only those who may wait ask again
   Monotonic saturated_until{};
-  // A standby that takes no logins of this database and user: reads go elsewhere until it does
-  // (backend_refusals.cc).
-  struct Refusal {
-    Monotonic ask_at{};   // when it is tried again
-    Milliseconds pause{}; // ... and how long after that, if it still refuses
-    std::optional<auth::Secret> secret;
-    // without a secret to ask with: clients are let there again, who may have one
-    bool may_try = false;
-    bool told = false; // the log has it
-  };
-  std::optional<Refusal> refusal;
-  bool refuses() const { return refusal && !refusal->may_try; }
+  std::optional<RefusalBackoff> refusal;
+  bool refuses() const { return refusal && refusal->blocks_reads(); }
   // Upkeep of its connections (backend_upkeep.cc).
   ConnectionTimes times;
   Monotonic last_aged{};        // when one was last closed for its age

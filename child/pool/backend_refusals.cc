@@ -11,9 +11,6 @@
 namespace weir::child {
 namespace {
 
-constexpr Milliseconds kFirstRefusalPause{5000};
-constexpr Milliseconds kLongestPause{20000};
-
 log::Context about(const BackendGroup& group) {
   return {.client = {},
           .database = group.key.target.database,
@@ -31,22 +28,13 @@ void BackendCache::note_refusal(Group& group, const std::optional<auth::Secret>&
   // One that is full is another matter, and so is the primary, for which clients wait.
   if (failure.kind == LoginFailure::Kind::Saturated || node == services_.cluster.nodes().primary)
     return;
-  const Monotonic now = services_.runtime.loop().now();
-  const bool again = group.refusal && group.refusal->ask_at <= now;
-  if (!group.refusal) group.refusal = BackendGroup::Refusal{};
-  BackendGroup::Refusal& refusal = *group.refusal;
-  if (secret) refusal.secret = secret;
-  if (refusal.ask_at <= now) {
-    refusal.pause = std::clamp(2 * refusal.pause, kFirstRefusalPause, kLongestPause);
-    refusal.ask_at = now + refusal.pause;
-    refusal.may_try = false;
-  }
+  RefusalBackoff& refusal = group.refusal ? *group.refusal : group.refusal.emplace();
+  const bool again = refusal.on_failure(services_.runtime.loop().now(), secret);
   // What concerns the whole server health sees as well, and says so: here only if it does not.
-  const bool of_login = failure.kind == LoginFailure::Kind::Refused ||
-                        failure.kind == LoginFailure::Kind::NeedPassword;
-  if (refusal.told || !usual || (!of_login && !again) || !services_.cluster.node_accepts(node))
+  if (refusal.logged() || !usual || (!failure.is_refusal() && !again) ||
+      !services_.cluster.node_accepts(node))
     return;
-  refusal.told = true;
+  refusal.set_logged();
   log::print(
       log::Level::Warning, about(group),
       "node {} takes no connection of user \"{}\" to database \"{}\", and is not read by it meanwhile: {}",
@@ -56,7 +44,7 @@ void BackendCache::note_refusal(Group& group, const std::optional<auth::Secret>&
 void BackendCache::note_taken(Group& group) {
   if (!group.refusal) return;
   const auto [database, user, node] = group.key.name();
-  if (group.refusal->told)
+  if (group.refusal->logged())
     log::print(log::Level::Log, about(group),
                "node {} takes connections of user \"{}\" to database \"{}\" again", node, user,
                database);
@@ -69,11 +57,11 @@ void BackendCache::ask_refusing(Monotonic now) {
   if (services_.runtime.draining()) return;
   for (auto& [key, group] : groups_) {
     const int node = key.node;
-    if (!group->refuses() || now < group->refusal->ask_at ||
+    if (!group->refusal || !group->refusal->retry_is_due(now) ||
         !services_.cluster.node_accepts(node) || !may_login(node))
       continue;
-    if (!group->refusal->secret) {
-      group->refusal->may_try = true;
+    if (!group->refusal->secret()) {
+      group->refusal->let_clients_retry();
       services_.cluster.draw_readers_anew();
       continue;
     }
@@ -84,7 +72,7 @@ void BackendCache::ask_refusing(Monotonic now) {
     if (under_way || leases_->ask(*group, now, false, lease) != Leases::Answer::Granted) continue;
     Waiting nobody;
     nobody.key.set_target(key.target);
-    nobody.secret = group->refusal->secret;
+    nobody.secret = group->refusal->secret();
     open(*group, std::move(nobody), lease);
   }
 }
