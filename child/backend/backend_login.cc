@@ -30,7 +30,7 @@ void BackendLogin::start() {
                                "See connect_timeout.");
     fail(std::move(failure));
   });
-  deadline_.arm(timeout.count() > 0 ? timeout : Milliseconds(10000));
+  deadline_.arm(timeout.count() > 0 ? timeout : kDefaultTimeout);
   if (backend_.connect(endpoint.address, endpoint.port)) return;
   const int error = errno;
   services_.runtime.loop().defer([this, error, alive = std::weak_ptr<char>(alive_)] {

@@ -33,6 +33,8 @@ struct LoginFailure {
 
   // The server has refused these credentials. Other failures are temporary.
   bool is_refusal() const { return kind == Kind::Refused || kind == Kind::NeedPassword; }
+  // The failure concerns every login to the server.
+  bool is_outage() const { return !is_refusal() && kind != Kind::Saturated; }
 };
 
 class BackendLogin final : public BackendUser {
@@ -40,6 +42,7 @@ public:
   // FAILURE is null on success; then the backend is ready. Called once, never from inside the
   // constructor.
   using Done = std::function<void(const LoginFailure* failure)>;
+  static constexpr Milliseconds kDefaultTimeout{10000}; // if connect_timeout is 0
 
   BackendLogin(const BackendServices& services, Backend& backend,
                std::optional<auth::Secret> secret, Done done);

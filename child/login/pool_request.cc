@@ -61,8 +61,7 @@ void PoolRequest::on_backend_failed(int node, const AcquireFailure& failure) {
         services_.backends.leases().overrides_for(key_.database, key_.user), timeout_));
   }
   const LoginFailure& login = failure.login;
-  if (!login.is_refusal() && login.kind != LoginFailure::Kind::Saturated && !failure.give_up)
-    return wait_for_node(login.error);
+  if (login.is_outage() && !failure.give_up) return wait_for_node(login.error);
   std::exchange(done_, nullptr)(nullptr, login);
 }
 

@@ -1,7 +1,5 @@
 #include "child/pool/backend_cache.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
 #include "child/backend/internal_query.h"
@@ -9,7 +7,6 @@
 #include "child/pool/leases.h"
 #include "common/base/ascii.h"
 #include "common/base/log.h"
-#include "common/base/sqlstate.h"
 #include "common/config/config.h"
 #include "common/wire/backend.h"
 #include "common/wire/encode.h"
@@ -18,7 +15,6 @@
 namespace weir::child {
 namespace {
 
-constexpr std::chrono::seconds kSaturatedPause{1};
 // At idle connections of which the server has something to say, before one is opened instead.
 constexpr int kLooks = 16;
 
@@ -76,21 +72,12 @@ private:
   void on_backend_lost(Backend& backend, const Error&) override { drop(backend); }
 
   void drop(Backend& backend) {
-    for (auto& [key, group] : cache_.groups_) {
-      for (auto it = group->idle.begin(); it != group->idle.end(); ++it) {
-        if (it->get() != &backend) continue;
-        std::unique_ptr<Backend> dead = std::move(*it);
-        group->idle.erase(it);
-        dead->close();
-        cache_.services_.runtime.loop().destroy_later(std::move(dead));
-        if (cache_.looking_) {
-          --group->total;
-        } else {
-          cache_.gone(*group);
-        }
-        return;
-      }
-    }
+    Group& group = *backend.home;
+    const auto it =
+        std::ranges::find_if(group.idle, [&](auto& one) { return one.get() == &backend; });
+    if (it == group.idle.end()) return;
+    cache_.close(take_out(group, it));
+    if (!cache_.looking_) cache_.serve_waiters(group);
   }
 
   BackendCache& cache_;
@@ -98,8 +85,10 @@ private:
 
 BackendCache::BackendCache(const PoolServices& services)
     : services_(services), statements_(secure_random_u32()),
-      leases_(std::make_unique<Leases>(services, *this)),
+      leases_(std::make_unique<Leases>(services, [this] { serve_later(); })),
       hand_over_(std::make_unique<HandOver>(services, *this)),
+      connector_(services, std::bind_front(&BackendCache::on_connector_done, this),
+                 [this] { serve_later(); }),
       idle_watch_(std::make_unique<IdleWatch>(*this)) {
   deadline_timer_.set(services.runtime.loop(), [this] { check_deadlines(); });
 }
@@ -195,7 +184,8 @@ BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWait
       !check_is_due(services_.runtime.config(), idle->released_at, services_.runtime.loop().now()))
     return {std::move(idle)};
   if (idle == nullptr) {
-    if (auto refused = refused_by_gate(wanted)) {
+    if (auto refused = connector_.cached_failure(request.node)) {
+      if (wanted.total > 0) refused->give_up = false;
       note_refusal(wanted, request.secret != nullptr ? *request.secret : std::nullopt, true,
                    refused->login);
       return {nullptr, false, std::move(refused)};
@@ -212,9 +202,8 @@ BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWait
   if (!request.may_wait && saturated) return {nullptr, true};
   waiting.since = services_.runtime.loop().now();
   if (idle != nullptr) {
-    ++waiting_;
-    check(wanted, std::move(waiting), std::move(idle));
-    services_.rows.set_waiting(waiting_);
+    set_waiting(waiting_ + 1);
+    connector_.check({std::move(idle), std::move(waiting)});
     return {};
   }
   ledger::LeaseId lease = -1;
@@ -237,38 +226,12 @@ BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWait
 // A connection of other startup parameters that lies idle in a full group makes room.
 bool BackendCache::make_room(Group& group) {
   if (group.idle.empty()) return false;
-  std::unique_ptr<Backend> oldest = take_out(group, group.idle.begin());
-  oldest->close();
-  services_.runtime.loop().destroy_later(std::move(oldest));
-  --group.total;
+  close(take_out(group, group.idle.begin()));
   return true;
 }
 
-// Whether a connection may be opened now, with the LEASE for it.
-BackendCache::Opening BackendCache::may_open(Group& group, const AcquireRequest& request,
-                                             Monotonic since, ledger::LeaseId& lease) {
-  // A read of a standby goes elsewhere instead of waiting (rule 12), but its pool is in the line:
-  // otherwise whoever came first would keep all that a limit allows there.
-  const bool in_line = request.may_wait || services_.runtime.loop().now() >= group.ask_at;
-  if (in_line) group.ask_at = services_.runtime.loop().now() + kLedgerRetry;
-  if (group.total >= limit() && !make_room(group)) {
-    group.refused_by = ledger::Limit::None;
-    return Opening::Wait;
-  }
-  if (!may_login(group.key.node)) return Opening::Wait;
-  switch (leases_->ask(group, since, in_line, lease)) {
-  case Leases::Answer::Granted: return Opening::Open;
-  case Leases::Answer::NoRoom: return Opening::NoRoom;
-  case Leases::Answer::Wait: break;
-  }
-  if (group.ask_again_ms != 0) {
-    const Milliseconds later(std::max<std::int64_t>(
-        group.ask_again_ms - monotonic_milliseconds(services_.runtime.loop().now()), 1));
-    group.ask_at = std::min(group.ask_at, services_.runtime.loop().now() + later);
-  }
-  // What lies idle here does not fit: its place is free when the server has ended it.
-  if (group.ending == 0) make_room(group);
-  return Opening::Wait;
+void BackendCache::close_idle(Group& group) {
+  while (!group.idle.empty()) make_room(group);
 }
 
 // The least recently used idle connection to NODE, of whomever, is closed: the server has no slot
@@ -282,71 +245,6 @@ bool BackendCache::evict_on_node(int node) {
   }
   if (victim == nullptr) return false;
   return make_room(*victim);
-}
-
-void BackendCache::open(Group& group, Waiting waiting, ledger::LeaseId lease) {
-  auto attempt = std::make_unique<Attempt>();
-  Attempt* raw = attempt.get();
-  ++group.total;
-  attempt->group = &group;
-  if (!waiting.request.fresh)
-    waiting.secret = services_.credentials.for_server(waiting.key.user, waiting.secret);
-  attempt->waiting = std::move(waiting);
-  attempt->backend = std::make_unique<Backend>(services_, group.key.node, attempt->waiting.key);
-  attempt->backend->home = &group;
-  attempt->backend->generation = group.generation;
-  attempt->backend->login_change = services_.logins.changes();
-  attempt->backend->lease = lease;
-  leases_->bind(*attempt->backend);
-  if (attempt->waiting.waiter != nullptr && attempt->waiting.key.fixed.empty() &&
-      attempt->waiting.key.replication.empty()) {
-    group.secret = attempt->waiting.secret;
-    group.secret_known = true;
-  }
-  gates_.at(static_cast<std::size_t>(group.key.node)).begun(services_.runtime.loop().now());
-  services_.backend_rows.register_backend(*attempt->backend);
-  attempt->login = std::make_unique<BackendLogin>(
-      services_, *attempt->backend, attempt->waiting.secret,
-      [this, raw](const LoginFailure* failure) { attempt_done(raw, failure); });
-  attempts_.push_back(std::move(attempt));
-  raw->login->start();
-}
-
-void BackendCache::attempt_done(Attempt* attempt, const LoginFailure* failure) {
-  std::unique_ptr<Attempt> done = take_attempt(attempt);
-  if (done == nullptr) return;
-  services_.access.record(done->waiting.key, done->waiting.secret, *done->backend, failure);
-  services_.runtime.loop().destroy_later(std::move(done->login));
-  note_login(done->backend->node(), failure);
-  if (failure != nullptr) return login_failed(std::move(done), *failure);
-  run_connect_query(std::move(done));
-}
-
-void BackendCache::attempt_failed(Group& group, Waiting waiting, const LoginFailure& failure) {
-  const int node = group.key.node;
-  AcquireFailure told{AcquireFailure::Kind::Login, failure};
-  told.give_up = gates_.at(static_cast<std::size_t>(node))
-                     .gives_up(services_.runtime.loop().now(),
-                               std::chrono::seconds(services_.runtime.config().server_login_retry));
-  if (told.give_up) told.login.error = login_has_been_failing(failure.error);
-  if (failure.kind == LoginFailure::Kind::Saturated) {
-    // A slot that is given up is free only once the server has noticed: whoever may wait tries
-    // again shortly.
-    evict_on_node(node);
-    group.saturated_until = services_.runtime.loop().now() + kSaturatedPause;
-    if (waiting.request.may_wait && waiting.request.deadline > services_.runtime.loop().now()) {
-      services_.cluster.recall_idle(node);
-      group.waiters.push_front(std::move(waiting));
-      group.ask_at = services_.runtime.loop().now() + kSaturatedRetry;
-      leases_->waiters_changed(group);
-      return arm_deadlines(group);
-    }
-    if (!waiting.request.may_wait) told.kind = AcquireFailure::Kind::Full;
-  }
-  --waiting_;
-  services_.rows.set_waiting(waiting_);
-  waiting.waiter->on_backend_failed(node, told);
-  serve_waiters(group);
 }
 
 bool BackendCache::may_keep(const Backend& backend) const {
@@ -383,12 +281,16 @@ void BackendCache::reset(std::unique_ptr<Backend> backend) {
     wire::encode_query(messages, made_by);
     ++queries;
   }
-  backend->set_state(BackendState::Resetting);
   backend->applied = 0;
   backend->image = nullptr;
   backend->drawn_by = 0;
   backend->was_reset = false;
   backend->forget_statements();
+  run_reset(std::move(backend), std::move(messages), queries);
+}
+
+void BackendCache::run_reset(std::unique_ptr<Backend> backend, std::string messages, int queries) {
+  backend->set_state(BackendState::Resetting);
   Backend* raw = backend.get();
   resetting_.push_back(std::move(backend));
   if (queries == 0) return reset_done(raw, raw->status == 'I');
@@ -431,63 +333,15 @@ void BackendCache::store(Group& group, std::unique_ptr<Backend> backend) {
 
 void BackendCache::discard(std::unique_ptr<Backend> backend) {
   Group& owner = *backend->home;
+  close(std::move(backend));
+  serve_waiters(owner);
+}
+
+void BackendCache::close(std::unique_ptr<Backend> backend) {
+  --backend->home->total;
   backend->set_user(nullptr);
   backend->close();
   services_.runtime.loop().destroy_later(std::move(backend));
-  gone(owner);
-}
-
-// LOGINS: not those that are asked something before they are used.
-void BackendCache::give_up_attempts(int node, bool logins, const Error& why) {
-  std::vector<Backend*> connecting;
-  for (const auto& attempt : attempts_) {
-    if ((!logins || attempt->login != nullptr) && attempt->backend->node() == node)
-      connecting.push_back(attempt->backend.get());
-  }
-  for (Backend* backend : connecting) {
-    const bool still =
-        std::any_of(attempts_.begin(), attempts_.end(),
-                    [backend](const auto& attempt) { return attempt->backend.get() == backend; });
-    if (still) backend->give_up(why);
-  }
-}
-
-void BackendCache::node_has_moved(int node) {
-  for (auto& [key, group] : groups_) {
-    if (key.node == node) ++group->generation;
-  }
-  give_up_attempts(node, false,
-                   make_error(sqlstate::kConnectionFailure,
-                              fmt::format("node {} has another address now", node)));
-  drop_node(node);
-}
-
-// Whoever waits for a new connection there would wait for all of connect_timeout.
-void BackendCache::give_up_logins(int node) {
-  give_up_attempts(node, true,
-                   make_error(sqlstate::kConnectionFailure,
-                              fmt::format("node {} is not usable any more", node)));
-}
-
-void BackendCache::drop_node(int node) {
-  give_up_logins(node);
-  for (auto& [key, group] : groups_) {
-    if (key.node != node) continue;
-    while (make_room(*group)) {
-    }
-  }
-}
-
-void BackendCache::drop_idle() {
-  for (auto& [key, group] : groups_) {
-    while (make_room(*group)) {
-    }
-  }
-}
-
-bool BackendCache::has_idle() const {
-  return std::any_of(groups_.begin(), groups_.end(),
-                     [](const auto& g) { return !g.second->idle.empty(); });
 }
 
 void BackendCache::each_closing(
@@ -495,6 +349,10 @@ void BackendCache::each_closing(
   for (const auto& [key, group] : groups_) {
     if (group->ending > 0) tell(key.target.database, key.target.user, group->ending);
   }
+}
+
+void BackendCache::notice_limits() {
+  if (leases_->notice_limits()) close_evicted();
 }
 
 } // namespace weir::child

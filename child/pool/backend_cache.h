@@ -6,8 +6,7 @@
 #include <functional>
 #include <map>
 
-#include "child/pool/backend_group.h"
-#include "child/pool/pool_services.h"
+#include "child/pool/connector.h"
 #include "child/protocol/statement_registry.h"
 
 namespace weir::child {
@@ -15,7 +14,6 @@ namespace weir::child {
 class HandOver;
 class InternalQuery;
 class Leases;
-struct InternalResult;
 
 class BackendCache {
 public:
@@ -70,16 +68,11 @@ public:
   // The login defaults have changed: no new session gets a connection that is open now.
   void login_has_changed(const LoginInfo& info);
 
-  // Takes the pair's login facts from a sibling's unused connection, if none are known yet.
-  void learn_from_sibling(Backend& backend);
-
   // Gives up what other children or lowered limits ask for, and serves those who wait for the
   // ledger.
   void obey_ledger();
   // Limits that were set at run time since hold for what is idle from now on.
   void notice_limits();
-  // A connection of GROUP is not counted any more.
-  void lease_is_back(BackendGroup& group);
 
   BackendGroup& group_for(const Backend& backend);
   // A connection that a sibling has handed over, Busy; with prepared statements that this process
@@ -89,7 +82,6 @@ public:
   void handed_away(std::unique_ptr<Backend> backend);
 
   std::size_t waiting() const { return waiting_; }
-  bool has_idle() const;
   // Tells, by database and user, of closed connections that their server has not ended yet.
   void
   each_closing(const std::function<void(const std::string&, const std::string&, int)>& tell) const;
@@ -100,16 +92,6 @@ private:
 
   using Group = BackendGroup;
   using Waiting = BackendGroup::Waiting;
-  struct Attempt {
-    Group* group = nullptr;
-    Waiting waiting; // whose attempt it is; waiter null: withdrawn
-    std::unique_ptr<Backend> backend;
-    // null: it is asked something before it is used (ask_first)
-    std::unique_ptr<BackendLogin> login;
-
-    InternalQuery* query = nullptr;
-    Timer deadline;
-  };
   class IdleWatch;
 
   Group& group(const BackendKey& key, int node);
@@ -121,58 +103,49 @@ private:
   static std::unique_ptr<Backend> take_out(Group& group,
                                            std::vector<std::unique_ptr<Backend>>::iterator which);
   bool may_keep(const Backend& backend) const; // asked when it is given back
+  void store(Group& group, std::unique_ptr<Backend> backend);
+  void reset(std::unique_ptr<Backend> backend);
+  void run_reset(std::unique_ptr<Backend> backend, std::string messages, int queries);
+  void reset_done(Backend* backend, bool clean);
+  // Unlike discard(), it does not serve the waiters.
+  void close(std::unique_ptr<Backend> backend);
   bool make_room(Group& group);
+  void close_idle(Group& group);
+  bool evict_on_node(int node);
+
+  // (backend_waiting.cc)
   enum class Opening { Open, Wait, NoRoom };
   Opening may_open(Group& group, const AcquireRequest& request, Monotonic since,
                    ledger::LeaseId& lease);
-  void refuse_at_once(Waiting& waiting);
-  bool evict_on_node(int node);
-  void give_up_attempts(int node, bool logins, const Error& why);
-  void close_evicted();
   void open(Group& group, Waiting waiting, ledger::LeaseId lease);
-  void attempt_done(Attempt* attempt, const LoginFailure* failure);
+  void on_connector_done(Connector::Job job, Connector::Outcome outcome,
+                         const LoginFailure& failure);
+  void deliver(Connector::Job job);
+  void reject(Connector::Job job, bool requeue);
+  void login_failed(Connector::Job job, const LoginFailure& failure);
   void attempt_failed(Group& group, Waiting waiting, const LoginFailure& failure);
-  void store(Group& group, std::unique_ptr<Backend> backend);
-  void reset(std::unique_ptr<Backend> backend);
-  void reset_done(Backend* backend, bool clean);
+  void tell_waiters(int node, const LoginFailure& failure);
+  void refuse_at_once(Waiting& waiting);
   // ASK: there is news from the ledger.
   void serve_waiters(Group& group, bool ask = false);
-  void part_with(std::unique_ptr<Backend> backend, const std::optional<ledger::CallIn>& call);
+  void serve_later();
   void serve_all();
-  void gone(Group& group);
-  void keep_minimum(Monotonic now);
   void arm_deadlines(const Group& group);
   void check_deadlines();
+  void set_waiting(std::size_t count) { services_.rows.set_waiting(waiting_ = count); }
 
   // (backend_upkeep.cc)
   // The connection's time is over: it is closed now, which puts off the others.
   static bool retires(const Backend& backend, Monotonic now);
-  std::unique_ptr<Attempt> take_attempt(Attempt* attempt);
-  bool may_login(int node) const;
-  void note_login(int node, const LoginFailure* failure);
-  std::optional<AcquireFailure> refused_by_gate(const Group& group) const;
-  void tell_waiters(int node, const LoginFailure& failure);
-  void ask_first(std::unique_ptr<Attempt> attempt, std::string_view text,
-                 std::function<void(std::unique_ptr<Attempt>&, InternalResult*)> then);
-  void run_connect_query(std::unique_ptr<Attempt> attempt);
-  void lost_while_asked(std::unique_ptr<Attempt>& attempt, bool answered, std::string_view what);
-  // (backend_refusals.cc)
+  void open_spare(Group& group, const std::optional<auth::Secret>& secret, ledger::LeaseId lease);
+  void keep_minimum(Monotonic now);
   void note_refusal(Group& group, const std::optional<auth::Secret>& secret, bool usual,
                     const LoginFailure& failure);
   void note_taken(Group& group);
   void ask_refusing(Monotonic now);
-  // (backend_defaults.cc)
   void learn_login(Backend& backend);
-  bool must_compare(const Attempt& attempt) const;
-  void compare_defaults(std::unique_ptr<Attempt> attempt);
-  void attempt_ready(std::unique_ptr<Attempt> attempt);
-  // What ATTEMPT has opened is over a limit that was lowered meanwhile: whoever it was for waits
-  // again.
-  void attempt_too_late(std::unique_ptr<Attempt> attempt);
-  void login_failed(std::unique_ptr<Attempt> attempt, const LoginFailure& failure);
-  void check(Group& group, Waiting waiting, std::unique_ptr<Backend> backend);
-  void checked(std::unique_ptr<Attempt>& attempt, bool good);
-  void serve_later();
+  void close_evicted();
+  void part_with(std::unique_ptr<Backend> backend, const std::optional<ledger::CallIn>& call);
 
   const PoolServices& services_;
   StateImages images_;
@@ -180,8 +153,7 @@ private:
   std::unique_ptr<Leases> leases_;
   std::unique_ptr<HandOver> hand_over_;
   std::map<PoolKey, std::unique_ptr<Group>> groups_;
-  std::vector<std::unique_ptr<Attempt>> attempts_;
-  std::array<LoginGate, shmem::kMaxNodes> gates_; // by node
+  Connector connector_;
   std::vector<std::unique_ptr<Backend>> resetting_;
   std::unique_ptr<IdleWatch> idle_watch_;
   Timer deadline_timer_;

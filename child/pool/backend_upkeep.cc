@@ -1,11 +1,10 @@
-// Upkeep of server connections: what is asked of them before they are used, how long they are kept,
-// and when a server that cannot be reached is tried again: see backend_cache.h and upkeep.h.
+// Upkeep of the pools: lifetimes, min_pool_size, refusing standbys, changes of nodes and settings,
+// and the demands of other children. See backend_cache.h.
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
-#include "child/backend/internal_query.h"
 #include "child/pool/backend_cache.h"
 #include "child/pool/hand_over.h"
 #include "child/pool/leases.h"
@@ -17,21 +16,15 @@
 namespace weir::child {
 namespace {
 
-// Logins under way to one node, of one child: more at a time would only take the server's cores
-// from each other.
-constexpr std::ptrdiff_t kMaxLogins = 16;
-constexpr Milliseconds kUsualTimeout{10000};
-
-bool says_nothing_of_the_server(const LoginFailure& failure) {
-  return failure.kind != LoginFailure::Kind::Unreachable &&
-         failure.kind != LoginFailure::Kind::Timeout &&
-         failure.kind != LoginFailure::Kind::NotUsable;
+log::Context about(const BackendGroup& group) {
+  return {.client = {},
+          .database = group.key.target.database,
+          .user = group.key.target.user,
+          .application = {},
+          .node = group.key.node};
 }
 
 } // namespace
-
-// -------------------------------------------------------------------------------------------------------------
-// lifetimes
 
 bool BackendCache::retires(const Backend& backend, Monotonic now) {
   Group& group = *backend.home;
@@ -59,10 +52,8 @@ void BackendCache::sweep(Monotonic now) {
         ++it;
         continue;
       }
-      (*it)->close();
-      services_.runtime.loop().destroy_later(std::move(*it));
+      close(std::move(*it));
       it = group->idle.erase(it);
-      --group->total;
     }
   }
 }
@@ -87,253 +78,209 @@ void BackendCache::config_changed(bool reconnect) {
     group->times = std::move(times);
     if (!out_of_date) continue;
     ++group->generation;
-    while (make_room(*group)) {
-    }
+    close_idle(*group);
   }
   serve_later();
 }
 
-// ----------------------------------------------------------------------------------------------------------------
-// logins
-
-std::unique_ptr<BackendCache::Attempt> BackendCache::take_attempt(Attempt* attempt) {
-  const auto it = std::find_if(attempts_.begin(), attempts_.end(),
-                               [&](const auto& a) { return a.get() == attempt; });
-  if (it == attempts_.end()) return nullptr;
-  std::unique_ptr<Attempt> taken = std::move(*it);
-  attempts_.erase(it);
-  return taken;
-}
-
-bool BackendCache::may_login(int node) const {
-  const LoginGate& gate = gates_.at(static_cast<std::size_t>(node));
-  const std::chrono::seconds retry(services_.runtime.config().server_login_retry);
-  if (gate.failing() && gate.ask(services_.runtime.loop().now(), retry) != LoginGate::Answer::Open)
-    return false;
-  return std::count_if(attempts_.begin(), attempts_.end(), [&](const auto& one) {
-           return one->login != nullptr && one->backend->node() == node;
-         }) < kMaxLogins;
-}
-
-// A login to NODE is over. FAILURE may be one of the login alone: then the server was reached.
-void BackendCache::note_login(int node, const LoginFailure* failure) {
-  LoginGate& gate = gates_.at(static_cast<std::size_t>(node));
-  if (failure == nullptr || says_nothing_of_the_server(*failure)) {
-    if (gate.failing()) gate.succeeded();
-    if (waiting_ > 0) serve_later();
-    return;
-  }
-  const std::chrono::seconds retry(services_.runtime.config().server_login_retry);
-  gate.failed(failure->error, failure->kind == LoginFailure::Kind::NotUsable,
-              services_.runtime.loop().now(), retry, services_.runtime.random().unit());
-  // One that does not answer is left alone by the others meanwhile.
-  if (failure->kind != LoginFailure::Kind::NotUsable) services_.cluster.suspect(node);
-}
-
 void BackendCache::node_is_back(int node) {
-  gates_.at(static_cast<std::size_t>(node)).succeeded();
+  connector_.end_pause(node);
   for (auto& [key, group] : groups_) {
     if (key.node == node) group->refusal.reset();
   }
 }
 
-std::optional<AcquireFailure> BackendCache::refused_by_gate(const Group& group) const {
-  const LoginGate& gate = gates_.at(static_cast<std::size_t>(group.key.node));
-  if (!gate.failing()) return std::nullopt;
-  const LoginGate::Answer answer =
-      gate.ask(services_.runtime.loop().now(),
-               std::chrono::seconds(services_.runtime.config().server_login_retry));
-  if (answer == LoginGate::Answer::Open) return std::nullopt;
-  AcquireFailure failure;
-  failure.kind = AcquireFailure::Kind::Login;
-  failure.login.error = login_has_been_failing(gate.last_error());
-  failure.give_up = answer == LoginGate::Answer::Fail && group.total == 0;
-  return failure;
-}
-
-// Those who wait for a connection to NODE that nobody has: they ask again, or go elsewhere.
-void BackendCache::tell_waiters(int node, const LoginFailure& failure) {
-  AcquireFailure told{AcquireFailure::Kind::Login, failure};
-  const LoginGate& gate = gates_.at(static_cast<std::size_t>(node));
-  told.give_up = gate.gives_up(services_.runtime.loop().now(),
-                               std::chrono::seconds(services_.runtime.config().server_login_retry));
-  if (told.give_up) told.login.error = login_has_been_failing(failure.error);
-  std::vector<BackendWaiter*> waiters;
+void BackendCache::node_has_moved(int node) {
   for (auto& [key, group] : groups_) {
-    if (key.node != node || group->total > 0 || group->waiters.empty()) continue;
-    for (const Waiting& waiting : group->waiters) waiters.push_back(waiting.waiter);
-    group->waiters.clear();
-    leases_->waiters_changed(*group);
+    if (key.node == node) ++group->generation;
   }
-  waiting_ -= waiters.size();
-  services_.rows.set_waiting(waiting_);
-  for (BackendWaiter* waiter : waiters) waiter->on_backend_failed(node, told);
+  connector_.abort(node, false,
+                   make_error(sqlstate::kConnectionFailure,
+                              fmt::format("node {} has another address now", node)));
+  drop_node(node);
 }
 
-void BackendCache::login_failed(std::unique_ptr<Attempt> attempt, const LoginFailure& failure) {
-  Group& group = *attempt->group;
-  if (failure.kind == LoginFailure::Kind::NeedPassword ||
-      failure.kind == LoginFailure::Kind::Refused)
-    group.secret_known = false;
-  attempt->backend->close();
-  services_.runtime.loop().destroy_later(std::move(attempt->backend));
-  --group.total;
-  Waiting waiting = std::move(attempt->waiting);
-  const int node = group.key.node;
-  note_refusal(group, waiting.secret, waiting.key.fixed.empty() && waiting.key.replication.empty(),
-               failure);
-  if (waiting.waiter == nullptr) {
-    serve_waiters(group);
-  } else {
-    attempt_failed(group, std::move(waiting), failure);
+// Whoever waits for a new connection there would wait for all of connect_timeout.
+void BackendCache::give_up_logins(int node) {
+  connector_.abort(node, true,
+                   make_error(sqlstate::kConnectionFailure,
+                              fmt::format("node {} is not usable any more", node)));
+}
+
+void BackendCache::drop_node(int node) {
+  give_up_logins(node);
+  for (auto& [key, group] : groups_) {
+    if (key.node == node) close_idle(*group);
   }
-  if (!says_nothing_of_the_server(failure)) tell_waiters(node, failure);
 }
 
-// A connection that was just opened is somebody's, or is cached for the next one.
-void BackendCache::attempt_ready(std::unique_ptr<Attempt> attempt) {
-  if (must_compare(*attempt)) return compare_defaults(std::move(attempt));
-  Backend& backend = *attempt->backend;
-  note_taken(*attempt->group);
-  learn_login(backend);
-  backend.set_user(nullptr);
-  if (attempt->waiting.waiter == nullptr) {
-    backend.set_state(BackendState::Idle);
-    return store(*attempt->group, std::move(attempt->backend));
+void BackendCache::drop_idle() {
+  for (auto& [key, group] : groups_) close_idle(*group);
+}
+
+void BackendCache::learn_login(Backend& backend) {
+  LoginInfo& info = services_.logins.entry(backend.key().target());
+  const bool primary = backend.node() == services_.cluster.nodes().primary;
+  if (info.from_primary && !primary) return;
+  // its parameters are its client's own
+  if (!backend.key().is_default()) return;
+  info.from_primary = primary;
+  services_.logins.update(info, {backend.parameters.begin(), backend.parameters.end()});
+}
+
+void BackendCache::login_has_changed(const LoginInfo& info) {
+  for (auto it = groups_.lower_bound({info.target, -1}); it != groups_.end(); ++it) {
+    auto& [key, group] = *it;
+    if (key.target != info.target) break;
+    ++group->generation;
+    group->oldest_change = info.oldest_change;
+    group->compared_change = 0;
+    close_idle(*group);
   }
-  notice_limits();
-  if (leases_->is_evicted(backend)) return attempt_too_late(std::move(attempt));
-  --waiting_;
-  services_.rows.set_waiting(waiting_);
-  backend.set_state(BackendState::Busy);
-  ++backend.uses;
-  attempt->waiting.waiter->on_backend(std::move(attempt->backend));
+  serve_later();
 }
 
-void BackendCache::attempt_too_late(std::unique_ptr<Attempt> attempt) {
-  Group& group = *attempt->group;
-  Waiting waiting = std::move(attempt->waiting);
-  if (waiting.request.may_wait) {
-    group.waiters.push_front(std::move(waiting));
-    arm_deadlines(group);
-    return discard(std::move(attempt->backend));
+void BackendCache::open_spare(Group& group, const std::optional<auth::Secret>& secret,
+                              ledger::LeaseId lease) {
+  Waiting no_client;
+  no_client.key.set_target(group.key.target);
+  no_client.secret = secret;
+  open(group, std::move(no_client), lease);
+}
+
+// min_pool_size, one login a second and pool, of those whose user has logged in here before.
+void BackendCache::keep_minimum(Monotonic now) {
+  if (services_.runtime.draining()) return;
+  for (auto& [key, group] : groups_) {
+    const int node = key.node;
+    if (!group->secret_known || !group->waiters.empty() || now < group->saturated_until ||
+        !services_.cluster.node_accepts(node))
+      continue;
+    const std::int32_t minimum = leases_->minimum(*group);
+    ledger::LeaseId lease = -1;
+    if (minimum <= 0 || !leases_->ask_minimum(*group, minimum, lease)) continue;
+    open_spare(*group, group->secret, lease);
   }
-  discard(std::move(attempt->backend));
-  --waiting_;
-  services_.rows.set_waiting(waiting_);
-  waiting.waiter->on_backend_failed(group.key.node, {});
 }
 
-// ------------------------------------------------------------------------------------------- asked
-// before they are used
-
-// Runs TEXT on the attempt's connection; THEN gets the result, null if there was none in the time
-// that a login may take.
-void BackendCache::ask_first(std::unique_ptr<Attempt> attempt, std::string_view text,
-                             std::function<void(std::unique_ptr<Attempt>&, InternalResult*)> then) {
-  Attempt* raw = attempt.get();
-  attempts_.push_back(std::move(attempt));
-  const auto finish = [this, raw, then = std::move(then)](InternalResult* result) {
-    std::unique_ptr<Attempt> done = take_attempt(raw);
-    if (done == nullptr) return;
-    done->query = nullptr;
-    done->deadline.disarm();
-    then(done, result);
-    // its timer may be what calls
-    if (done != nullptr) services_.runtime.loop().destroy_later(std::move(done));
-  };
-  raw->deadline.set(services_.runtime.loop(), [raw, finish] {
-    raw->query->abandon();
-    finish(nullptr);
-  });
-  const Milliseconds limit(services_.cluster.connect_timeout(raw->backend->node()));
-  raw->deadline.arm(limit.count() > 0 ? limit : kUsualTimeout);
-  std::string message;
-  wire::encode_query(message, text);
-  raw->query = InternalQuery::start(services_, *raw->backend, std::move(message), 1,
-                                    [finish](InternalResult& result) { finish(&result); });
+// USUAL: the client's own startup parameters had no part in it.
+void BackendCache::note_refusal(Group& group, const std::optional<auth::Secret>& secret, bool usual,
+                                const LoginFailure& failure) {
+  const auto [database, user, node] = group.key.name();
+  // One that is full is another matter, and so is the primary, for which clients wait.
+  if (failure.kind == LoginFailure::Kind::Saturated || node == services_.cluster.nodes().primary)
+    return;
+  RefusalBackoff& refusal = group.refusal ? *group.refusal : group.refusal.emplace();
+  const bool again = refusal.on_failure(services_.runtime.loop().now(), secret);
+  // What concerns the whole server health sees as well, and says so: here only if it does not.
+  if (refusal.logged() || !usual || (!failure.is_refusal() && !again) ||
+      !services_.cluster.node_accepts(node))
+    return;
+  refusal.set_logged();
+  log::print(
+      log::Level::Warning, about(group),
+      "node {} takes no connection of user \"{}\" to database \"{}\", and is not read by it meanwhile: {}",
+      node, user, database, failure.error.one_line());
 }
 
-void BackendCache::lost_while_asked(std::unique_ptr<Attempt>& attempt, bool answered,
-                                    std::string_view what) {
-  LoginFailure failure;
-  failure.kind = answered ? LoginFailure::Kind::Unreachable : LoginFailure::Kind::Timeout;
-  failure.error =
-      make_error(sqlstate::kConnectionFailure,
-                 fmt::format("node {} {} {}", attempt->backend->node(),
-                             answered ? "closed the connection at" : "did not answer", what));
-  note_login(attempt->backend->node(), &failure);
-  login_failed(std::move(attempt), failure);
+void BackendCache::note_taken(Group& group) {
+  if (!group.refusal) return;
+  const auto [database, user, node] = group.key.name();
+  if (group.refusal->logged())
+    log::print(log::Level::Log, about(group),
+               "node {} takes connections of user \"{}\" to database \"{}\" again", node, user,
+               database);
+  group.refusal.reset();
+  services_.cluster.draw_readers_anew();
 }
 
-// connect_query of the database. Its error is nobody's; a transaction that it leaves open is rolled
-// back.
-void BackendCache::run_connect_query(std::unique_ptr<Attempt> attempt) {
-  const std::string& text = attempt->group->times.connect_query;
-  if (text.empty() || !attempt->backend->key().replication.empty())
-    return attempt_ready(std::move(attempt));
-  const auto lost = [this](std::unique_ptr<Attempt>& done, const InternalResult* result) {
-    lost_while_asked(done, result != nullptr, "connect_query");
-  };
-  ask_first(std::move(attempt), text,
-            [this, lost](std::unique_ptr<Attempt>& done, InternalResult* result) {
-              if (result != nullptr && result->error && !result->lost) {
-                log::warning("connect_query of database \"{}\" failed on node {}: {}",
-                             done->backend->key().database, done->backend->node(),
-                             result->error->one_line());
-              }
-              if (result == nullptr || result->lost) return lost(done, result);
-              if (result->status == 'I') return attempt_ready(std::move(done));
-              ask_first(std::move(done), "ROLLBACK",
-                        [this, lost](std::unique_ptr<Attempt>& again, InternalResult* end) {
-                          if (end == nullptr || end->lost || end->status != 'I')
-                            return lost(again, end);
-                          attempt_ready(std::move(again));
-                        });
-            });
-}
-
-// server_check_query, for somebody who is to get BACKEND.
-void BackendCache::check(Group& group, Waiting waiting, std::unique_ptr<Backend> backend) {
-  auto attempt = std::make_unique<Attempt>();
-  attempt->group = &group;
-  attempt->waiting = std::move(waiting);
-  attempt->backend = std::move(backend);
-  ask_first(std::move(attempt), check_query(services_.runtime.config()),
-            [this](std::unique_ptr<Attempt>& done, InternalResult* result) {
-              const bool good =
-                  result != nullptr && !result->lost && !result->error && result->status == 'I';
-              if (!good) {
-                log::info("a connection to node {} is closed: server_check_query {}",
-                          done->backend->node(),
-                          result == nullptr ? "was not answered"
-                          : result->error   ? result->error->one_line()
-                                            : "left a transaction open");
-                services_.cluster.suspect(done->backend->node());
-              }
-              checked(done, good);
-            });
-}
-
-void BackendCache::checked(std::unique_ptr<Attempt>& attempt, bool good) {
-  Group& group = *attempt->group;
-  std::unique_ptr<Backend> backend = std::move(attempt->backend);
-  Waiting waiting = std::move(attempt->waiting);
-  if (good && waiting.waiter == nullptr) {
-    backend->set_state(BackendState::Idle);
-    return store(group, std::move(backend));
+// Once a second.
+void BackendCache::ask_refusing(Monotonic now) {
+  if (services_.runtime.draining()) return;
+  for (auto& [key, group] : groups_) {
+    const int node = key.node;
+    if (!group->refusal || !group->refusal->retry_is_due(now) ||
+        !services_.cluster.node_accepts(node) || !connector_.may_login(node))
+      continue;
+    if (!group->refusal->secret()) {
+      group->refusal->let_clients_retry();
+      services_.cluster.draw_readers_anew();
+      continue;
+    }
+    ledger::LeaseId lease = -1;
+    if (connector_.has_job(*group) ||
+        leases_->ask(*group, now, false, lease) != Leases::Answer::Granted)
+      continue;
+    open_spare(*group, group->refusal->secret(), lease);
   }
-  if (!good && waiting.waiter != nullptr && waiting.request.may_wait) {
-    group.waiters.push_front(std::move(waiting));
-    arm_deadlines(group);
+}
+
+void BackendCache::obey_ledger() {
+  Leases& leases = *leases_;
+  leases.look();
+  // Copies: what is given changes the lists.
+  for (const ledger::CallIn& call : std::vector<ledger::CallIn>(leases.calls())) {
+    Group* group = leases.group_of(call.lease);
+    if (group == nullptr || group->idle.empty()) continue;
+    auto which = std::find_if(group->idle.begin(), group->idle.end(),
+                              [&](const auto& backend) { return backend->lease == call.lease; });
+    if (which == group->idle.end()) which = group->idle.begin();
+    leases.fulfil(call);
+    part_with(take_out(*group, which), call);
+  }
+  close_evicted();
+  serve_all();
+}
+
+void BackendCache::close_evicted() {
+  Leases& leases = *leases_;
+  for (const ledger::Eviction& eviction : std::vector<ledger::Eviction>(leases.evictions())) {
+    Group* group = leases.group_of(eviction.lease);
+    if (group == nullptr) continue;
+    const auto it = std::find_if(group->idle.begin(), group->idle.end(), [&](const auto& backend) {
+      return backend->lease == eviction.lease;
+    });
+    if (it == group->idle.end() || !leases.is_evicted(**it)) continue;
+    std::iter_swap(group->idle.begin(), it);
+    make_room(*group);
+  }
+}
+
+// BACKEND is in no list any more. CALL: of the sibling that it is for; nothing: nobody's.
+void BackendCache::part_with(std::unique_ptr<Backend> backend,
+                             const std::optional<ledger::CallIn>& call) {
+  Group& owner = *backend->home;
+  if (backend->state() != BackendState::Idle || !call || !hand_over_->give(backend, *call))
+    return discard(std::move(backend));
+  --owner.total;
+  if (!owner.waiters.empty()) serve_waiters(owner);
+}
+
+void BackendCache::handed_away(std::unique_ptr<Backend> backend) {
+  if (backend->alive()) { // nobody took it
+    ++backend->home->total;
     return discard(std::move(backend));
   }
-  if (!good) discard(std::move(backend));
-  if (waiting.waiter == nullptr) return;
-  --waiting_;
-  services_.rows.set_waiting(waiting_);
-  if (good) return waiting.waiter->on_backend(std::move(backend));
-  waiting.waiter->on_backend_failed(group.key.node, {});
+  services_.runtime.loop().destroy_later(std::move(backend));
+}
+
+BackendGroup& BackendCache::group_for(const Backend& backend) {
+  return group(backend.key(), backend.node());
+}
+
+void BackendCache::take_in(std::unique_ptr<Backend> backend, bool has_statements) {
+  Group& owner = group_for(*backend);
+  backend->home = &owner;
+  ++owner.total;
+  if (backend->applied == 0 && !services_.logins.entry(owner.key.target).ready())
+    learn_login(*backend);
+  if (!has_statements) {
+    backend->set_state(BackendState::Idle);
+    return store(owner, std::move(backend));
+  }
+  std::string message;
+  wire::encode_query(message, "DEALLOCATE ALL");
+  run_reset(std::move(backend), std::move(message), 1);
 }
 
 } // namespace weir::child

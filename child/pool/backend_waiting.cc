@@ -1,28 +1,21 @@
-// Those who wait for a connection of the cache, and connections that go to other children: see
+// Those who wait for a connection of the cache, and connections that are opened for them: see
 // backend_cache.h.
 #include <algorithm>
 
-#include "child/backend/internal_query.h"
 #include "child/pool/backend_cache.h"
-#include "child/pool/hand_over.h"
 #include "child/pool/leases.h"
-#include "common/wire/encode.h"
 
 namespace weir::child {
 namespace {
 
 // Timers are not exact, and many who wait share one.
 constexpr Milliseconds kShortest{1};
+constexpr std::chrono::seconds kSaturatedPause{1};
 
 } // namespace
 
 void BackendCache::withdraw(BackendWaiter& waiter) {
-  for (auto& attempt : attempts_) {
-    if (attempt->waiting.waiter == &waiter) {
-      attempt->waiting.waiter = nullptr; // the login goes on: the connection will be cached
-      --waiting_;
-    }
-  }
+  waiting_ -= connector_.withdraw(waiter); // the login goes on: the connection will be cached
   for (auto& [key, group] : groups_) {
     const auto gone =
         std::erase_if(group->waiters, [&](const Waiting& w) { return w.waiter == &waiter; });
@@ -53,11 +46,10 @@ void BackendCache::serve_waiters(Group& group, bool ask) {
       group.waiters.erase(group.waiters.begin() + static_cast<std::ptrdiff_t>(i));
       if (check_is_due(services_.runtime.config(), backend->released_at,
                        services_.runtime.loop().now())) {
-        check(group, std::move(waiting), std::move(backend));
+        connector_.check({std::move(backend), std::move(waiting)});
         continue;
       }
-      --waiting_;
-      services_.rows.set_waiting(waiting_);
+      set_waiting(waiting_ - 1);
       waiting.waiter->on_backend(std::move(backend));
       continue;
     }
@@ -80,15 +72,6 @@ void BackendCache::serve_waiters(Group& group, bool ask) {
   if (!group.waiters.empty()) arm_deadlines(group);
 }
 
-void BackendCache::gone(Group& group) {
-  --group.total;
-  serve_waiters(group);
-}
-
-void BackendCache::lease_is_back(Group& group) {
-  if (!group.waiters.empty()) serve_later();
-}
-
 void BackendCache::serve_later() {
   // Not here: the one who closed it may be in the middle of its work.
   if (!serve_soon_)
@@ -104,100 +87,6 @@ void BackendCache::serve_all() {
   for (auto& [key, group] : groups_) {
     if (!group->waiters.empty()) serve_waiters(*group, true);
   }
-}
-
-void BackendCache::obey_ledger() {
-  Leases& leases = *leases_;
-  leases.look();
-  // Copies: what is given changes the lists.
-  for (const ledger::CallIn& call : std::vector<ledger::CallIn>(leases.calls())) {
-    Group* group = leases.group_of(call.lease);
-    if (group == nullptr || group->idle.empty()) continue;
-    auto which = std::find_if(group->idle.begin(), group->idle.end(),
-                              [&](const auto& backend) { return backend->lease == call.lease; });
-    if (which == group->idle.end()) which = group->idle.begin();
-    leases.fulfil(call);
-    part_with(take_out(*group, which), call);
-  }
-  close_evicted();
-  serve_all();
-}
-
-void BackendCache::notice_limits() {
-  if (leases_->notice_limits()) close_evicted();
-}
-
-void BackendCache::close_evicted() {
-  Leases& leases = *leases_;
-  for (const ledger::Eviction& eviction : std::vector<ledger::Eviction>(leases.evictions())) {
-    Group* group = leases.group_of(eviction.lease);
-    if (group == nullptr) continue;
-    const auto it = std::find_if(group->idle.begin(), group->idle.end(), [&](const auto& backend) {
-      return backend->lease == eviction.lease;
-    });
-    if (it == group->idle.end() || !leases.is_evicted(**it)) continue;
-    std::iter_swap(group->idle.begin(), it);
-    make_room(*group);
-  }
-}
-
-// min_pool_size, one login a second and pool, of those whose user has logged in here before.
-void BackendCache::keep_minimum(Monotonic now) {
-  if (services_.runtime.draining()) return;
-  for (auto& [key, group] : groups_) {
-    const int node = key.node;
-    if (!group->secret_known || !group->waiters.empty() || now < group->saturated_until ||
-        !services_.cluster.node_accepts(node))
-      continue;
-    const std::int32_t minimum = leases_->minimum(*group);
-    ledger::LeaseId lease = -1;
-    if (minimum <= 0 || !leases_->ask_minimum(*group, minimum, lease)) continue;
-    Waiting nobody;
-    nobody.key.set_target(key.target);
-    nobody.secret = group->secret;
-    open(*group, std::move(nobody), lease);
-  }
-}
-
-// BACKEND is in no list any more. CALL: of the sibling that it is for; nothing: nobody's.
-void BackendCache::part_with(std::unique_ptr<Backend> backend,
-                             const std::optional<ledger::CallIn>& call) {
-  Group& owner = *backend->home;
-  if (backend->state() != BackendState::Idle || !call || !hand_over_->give(backend, *call))
-    return discard(std::move(backend));
-  --owner.total;
-  if (!owner.waiters.empty()) serve_waiters(owner);
-}
-
-void BackendCache::handed_away(std::unique_ptr<Backend> backend) {
-  if (backend->alive()) { // nobody took it
-    ++backend->home->total;
-    return discard(std::move(backend));
-  }
-  services_.runtime.loop().destroy_later(std::move(backend));
-}
-
-BackendGroup& BackendCache::group_for(const Backend& backend) {
-  return group(backend.key(), backend.node());
-}
-
-void BackendCache::take_in(std::unique_ptr<Backend> backend, bool has_statements) {
-  Group& owner = group_for(*backend);
-  backend->home = &owner;
-  ++owner.total;
-  if (!has_statements) {
-    backend->set_state(BackendState::Idle);
-    return store(owner, std::move(backend));
-  }
-  std::string message;
-  wire::encode_query(message, "DEALLOCATE ALL");
-  backend->set_state(BackendState::Resetting);
-  Backend* raw = backend.get();
-  resetting_.push_back(std::move(backend));
-  InternalQuery::start(services_, *raw, std::move(message), 1, [this, raw](InternalResult& result) {
-    reset_done(raw, !result.lost && !result.error && result.status == 'I');
-  });
-  raw->resume_reading();
 }
 
 void BackendCache::arm_deadlines(const Group& group) {
@@ -239,6 +128,151 @@ void BackendCache::check_deadlines() {
   }
   services_.rows.set_waiting(waiting_);
   for (const Expired& one : expired) one.waiter->on_backend_failed(one.node, one.failure);
+}
+
+// Whether a connection may be opened now, with the LEASE for it.
+BackendCache::Opening BackendCache::may_open(Group& group, const AcquireRequest& request,
+                                             Monotonic since, ledger::LeaseId& lease) {
+  // A read of a standby goes elsewhere instead of waiting (rule 12), but its pool is in the line:
+  // otherwise whoever came first would keep all that a limit allows there.
+  const bool in_line = request.may_wait || services_.runtime.loop().now() >= group.ask_at;
+  if (in_line) group.ask_at = services_.runtime.loop().now() + kLedgerRetry;
+  if (group.total >= limit() && !make_room(group)) {
+    group.refused_by = ledger::Limit::None;
+    return Opening::Wait;
+  }
+  if (!connector_.may_login(group.key.node)) return Opening::Wait;
+  switch (leases_->ask(group, since, in_line, lease)) {
+  case Leases::Answer::Granted: return Opening::Open;
+  case Leases::Answer::NoRoom: return Opening::NoRoom;
+  case Leases::Answer::Wait: break;
+  }
+  if (group.ask_again_ms != 0) {
+    const Milliseconds later(std::max<std::int64_t>(
+        group.ask_again_ms - monotonic_milliseconds(services_.runtime.loop().now()), 1));
+    group.ask_at = std::min(group.ask_at, services_.runtime.loop().now() + later);
+  }
+  // What lies idle here does not fit: its place is free when the server has ended it.
+  if (group.ending == 0) make_room(group);
+  return Opening::Wait;
+}
+
+void BackendCache::open(Group& group, Waiting waiting, ledger::LeaseId lease) {
+  ++group.total;
+  if (!waiting.request.fresh)
+    waiting.secret = services_.credentials.for_server(waiting.key.user, waiting.secret);
+  if (waiting.waiter != nullptr && waiting.key.is_default()) {
+    group.secret = waiting.secret;
+    group.secret_known = true;
+  }
+  auto backend = std::make_unique<Backend>(services_, group.key.node, waiting.key);
+  backend->home = &group;
+  backend->generation = group.generation;
+  backend->login_change = services_.logins.changes();
+  backend->lease = lease;
+  leases_->bind(*backend);
+  services_.backend_rows.register_backend(*backend);
+  connector_.open({std::move(backend), std::move(waiting)});
+}
+
+void BackendCache::on_connector_done(Connector::Job job, Connector::Outcome outcome,
+                                     const LoginFailure& failure) {
+  using enum Connector::Outcome;
+  Group& group = *job.backend->home;
+  switch (outcome) {
+  case LoginFailed: return login_failed(std::move(job), failure);
+  case CheckPassed: return deliver(std::move(job));
+  case CheckFailed: return reject(std::move(job), true);
+  case DefaultsDiffer:
+    group.saturated_until = services_.runtime.loop().now() + kSaturatedPause;
+    [[fallthrough]];
+  case DefaultsMatch: return reject(std::move(job), false); // the client reads on another node
+  case Opened: break;
+  }
+  note_taken(group);
+  learn_login(*job.backend);
+  if (job.waiting.waiter != nullptr) {
+    notice_limits(); // one may have been lowered during the login
+    if (leases_->is_evicted(*job.backend)) return reject(std::move(job), true);
+    job.backend->set_state(BackendState::Busy);
+    ++job.backend->uses;
+  }
+  deliver(std::move(job));
+}
+
+// Gives the connection to its waiter, or caches it if there is none.
+void BackendCache::deliver(Connector::Job job) {
+  Group& group = *job.backend->home;
+  if (job.waiting.waiter == nullptr) {
+    job.backend->set_state(BackendState::Idle);
+    return store(group, std::move(job.backend));
+  }
+  set_waiting(waiting_ - 1);
+  job.waiting.waiter->on_backend(std::move(job.backend));
+}
+
+// Closes the connection. With `requeue`, a request that may wait returns to the head of the queue.
+void BackendCache::reject(Connector::Job job, bool requeue) {
+  Group& group = *job.backend->home;
+  BackendWaiter* waiter = job.waiting.waiter;
+  if (waiter != nullptr && requeue && job.waiting.request.may_wait) {
+    group.waiters.push_front(std::move(job.waiting));
+    arm_deadlines(group);
+    waiter = nullptr;
+  }
+  discard(std::move(job.backend));
+  if (waiter == nullptr) return;
+  set_waiting(waiting_ - 1);
+  waiter->on_backend_failed(group.key.node, {});
+}
+
+void BackendCache::login_failed(Connector::Job job, const LoginFailure& failure) {
+  Group& group = *job.backend->home;
+  if (failure.is_refusal()) group.secret_known = false;
+  close(std::move(job.backend));
+  note_refusal(group, job.waiting.secret, job.waiting.key.is_default(), failure);
+  if (job.waiting.waiter == nullptr) {
+    serve_waiters(group);
+  } else {
+    attempt_failed(group, std::move(job.waiting), failure);
+  }
+  if (failure.is_outage()) tell_waiters(group.key.node, failure);
+}
+
+void BackendCache::attempt_failed(Group& group, Waiting waiting, const LoginFailure& failure) {
+  const int node = group.key.node;
+  AcquireFailure told = connector_.failure_for(node, failure);
+  if (failure.kind == LoginFailure::Kind::Saturated) {
+    // A slot that is given up is free only once the server has noticed: whoever may wait tries
+    // again shortly.
+    evict_on_node(node);
+    group.saturated_until = services_.runtime.loop().now() + kSaturatedPause;
+    if (waiting.request.may_wait && waiting.request.deadline > services_.runtime.loop().now()) {
+      services_.cluster.recall_idle(node);
+      group.waiters.push_front(std::move(waiting));
+      group.ask_at = services_.runtime.loop().now() + kSaturatedRetry;
+      leases_->waiters_changed(group);
+      return arm_deadlines(group);
+    }
+    if (!waiting.request.may_wait) told.kind = AcquireFailure::Kind::Full;
+  }
+  set_waiting(waiting_ - 1);
+  waiting.waiter->on_backend_failed(node, told);
+  serve_waiters(group);
+}
+
+// Those who wait for a connection to NODE that nobody has: they ask again, or go elsewhere.
+void BackendCache::tell_waiters(int node, const LoginFailure& failure) {
+  const AcquireFailure told = connector_.failure_for(node, failure);
+  std::vector<BackendWaiter*> waiters;
+  for (auto& [key, group] : groups_) {
+    if (key.node != node || group->total > 0 || group->waiters.empty()) continue;
+    for (const Waiting& waiting : group->waiters) waiters.push_back(waiting.waiter);
+    group->waiters.clear();
+    leases_->waiters_changed(*group);
+  }
+  set_waiting(waiting_ - waiters.size());
+  for (BackendWaiter* waiter : waiters) waiter->on_backend_failed(node, told);
 }
 
 } // namespace weir::child

@@ -40,8 +40,7 @@ bool HandOver::may_give(const Backend& backend) const {
       backend.prepared.size() > (backend.prepared.contains(std::string_view()) ? 1U : 0U);
   return backend.alive() && backend.tls() == nullptr && backend.quiet() && backend.lease >= 0 &&
          backend.pid > 0 && backend.state() == BackendState::Idle && backend.status == 'I' &&
-         !backend.tainted && !named && backend.key().replication.empty() &&
-         backend.key().fixed.empty();
+         !backend.tainted && !named && backend.key().is_default();
 }
 
 bool HandOver::give(std::unique_ptr<Backend>& backend, const ledger::CallIn& call) {
@@ -152,7 +151,6 @@ bool HandOver::adopt(Arrived& arrived) {
   backend->applied = backend->image != nullptr ? Backend::kAsImage : 0;
   backend->take_over(std::move(arrived.fd));
   cache_.leases().bind(*backend);
-  cache_.learn_from_sibling(*backend);
   cache_.take_in(std::move(backend), parcel.has_statements);
   return true;
 }

@@ -85,9 +85,9 @@ private:
   bool cancelled_ = false;
 };
 
-Leases::Leases(const PoolServices& services, BackendCache& cache)
-    : services_(services), cache_(cache), ledger_(*services.runtime.context().ledger),
-      slot_(services.runtime.context().slot) {}
+Leases::Leases(const PoolServices& services, std::function<void()> on_lease_free)
+    : services_(services), on_lease_free_(std::move(on_lease_free)),
+      ledger_(*services.runtime.context().ledger), slot_(services.runtime.context().slot) {}
 
 Leases::~Leases() = default;
 
@@ -308,7 +308,7 @@ void Leases::on_closed(Backend& backend) {
   unbind(lease);
   BackendGroup* group = group_of(lease);
   give_back(lease);
-  if (group != nullptr) cache_.lease_is_back(*group);
+  if (group != nullptr && !group->waiters.empty()) on_lease_free_();
 }
 
 void Leases::give_back(ledger::LeaseId lease) {
@@ -337,7 +337,7 @@ void Leases::end(Ending& ending) {
   give_back(lease);
   if (group == nullptr) return;
   --group->ending;
-  cache_.lease_is_back(*group);
+  if (!group->waiters.empty()) on_lease_free_();
 }
 
 // ------------------------------------------------------------------------------------------------

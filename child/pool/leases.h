@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "child/pool/backend_cache.h"
+#include "child/pool/backend_group.h"
 #include "child/pool/pool_services.h"
 #include "common/base/clock.h"
 #include "common/base/stream.h"
@@ -20,7 +20,8 @@ namespace weir::child {
 
 class Leases final : private BackendObserver {
 public:
-  Leases(const PoolServices& services, BackendCache& cache);
+  // `on_lease_free` is called when a pool with waiters has returned a lease.
+  Leases(const PoolServices& services, std::function<void()> on_lease_free);
   ~Leases();
   Leases(const Leases&) = delete;
   Leases& operator=(const Leases&) = delete;
@@ -115,7 +116,7 @@ private:
   static ledger::Demand demand(const BackendGroup& group);
 
   const PoolServices& services_;
-  BackendCache& cache_;
+  std::function<void()> on_lease_free_;
   ledger::Ledger& ledger_;
   const int slot_;
   std::vector<BackendGroup*> groups_; // by lease

@@ -1,0 +1,178 @@
+#include "child/pool/connector.h"
+
+#include <algorithm>
+
+#include "child/backend/internal_query.h"
+#include "child/state/login_defaults.h"
+#include "common/base/log.h"
+#include "common/base/sqlstate.h"
+#include "common/wire/encode.h"
+
+namespace weir::child {
+
+void Connector::open(Job job) {
+  Attempt& attempt = attempts_.emplace_back(Attempt{std::move(job), nullptr});
+  gate(attempt.backend->node()).begun(now());
+  attempt.login = std::make_unique<BackendLogin>(
+      services_, *attempt.backend, attempt.waiting.secret,
+      [this, &attempt](const LoginFailure* failure) { on_login(attempt, failure); });
+  attempt.login->start();
+}
+
+void Connector::on_login(Attempt& attempt, const LoginFailure* failure) {
+  const Backend& backend = *attempt.backend;
+  services_.access.record(backend.key(), attempt.waiting.secret, backend, failure);
+  services_.runtime.loop().destroy_later(std::move(attempt.login));
+  update_gate(backend.node(), failure);
+  if (failure != nullptr) return finish(attempt, Outcome::LoginFailed, *failure);
+  run_connect_query(attempt);
+}
+
+// An error is only logged. A transaction that the query leaves open is rolled back.
+void Connector::run_connect_query(Attempt& attempt) {
+  const std::string& sql = attempt.backend->home->times.connect_query;
+  if (sql.empty() || !attempt.backend->key().replication.empty()) return compare_defaults(attempt);
+  query(attempt, sql, [this, &attempt](const InternalResult& result) {
+    if (result.lost) return query_lost(attempt, result, "connect_query");
+    if (result.error) {
+      log::warning("connect_query of database \"{}\" failed on node {}: {}",
+                   attempt.backend->key().database, attempt.backend->node(),
+                   result.error->one_line());
+    }
+    if (result.status == 'I') return compare_defaults(attempt);
+    query(attempt, "ROLLBACK", [this, &attempt](const InternalResult& end) {
+      if (end.lost || end.status != 'I') return query_lost(attempt, end, "connect_query");
+      compare_defaults(attempt);
+    });
+  });
+}
+
+// A standby may not have replayed the latest ALTER ROLE or ALTER DATABASE: see login_defaults.h.
+void Connector::compare_defaults(Attempt& attempt) {
+  Backend& backend = *attempt.backend;
+  const std::uint64_t changes = services_.logins.changes();
+  const int primary = services_.cluster.nodes().primary;
+  if (changes == 0 || primary < 0 || backend.node() == primary ||
+      backend.home->compared_change == changes)
+    return finish(attempt, Outcome::Opened);
+  const LoginInfoPtr info(&services_.logins.entry(backend.key().target()));
+  // The primary has not been checked yet. If its defaults differ, this connection becomes outdated.
+  if (info->checked_change != changes) backend.login_change = info->checked_change;
+  if (info->checked_change != changes || info->fingerprint.empty())
+    return finish(attempt, Outcome::Opened);
+  auto compare = [this, &attempt, info, changes](const InternalResult& result) {
+    if (result.lost) return query_lost(attempt, result, "a question for its defaults");
+    const bool same = result.rows.size() == 1 && result.rows[0].size() == 1 &&
+                      result.rows[0][0] == info->fingerprint;
+    if (same && info->checked_change == changes) attempt.backend->home->compared_change = changes;
+    if (!same) info->check_again = true; // the change may have been made directly on the primary
+    finish(attempt, same ? Outcome::DefaultsMatch : Outcome::DefaultsDiffer);
+  };
+  query(attempt, ask_fingerprint(backend.key().user), compare);
+}
+
+void Connector::check(Job job) {
+  Attempt& attempt = attempts_.emplace_back(Attempt{std::move(job), nullptr});
+  query(attempt, check_query(services_.runtime.config()), [this, &attempt](const auto& result) {
+    if (!result.lost && !result.error && result.status == 'I')
+      return finish(attempt, Outcome::CheckPassed);
+    log::info("a connection to node {} is closed: server_check_query {}", attempt.backend->node(),
+              result.timed_out ? "was not answered"
+              : result.error   ? result.error->one_line()
+                               : "left a transaction open");
+    services_.cluster.suspect(attempt.backend->node());
+    finish(attempt, Outcome::CheckFailed);
+  });
+}
+
+void Connector::query(Attempt& attempt, std::string_view sql, InternalQuery::Done then) {
+  const Milliseconds limit(services_.cluster.connect_timeout(attempt.backend->node()));
+  std::string message;
+  wire::encode_query(message, sql);
+  InternalQuery::start(services_, *attempt.backend, std::move(message), 1, std::move(then),
+                       limit.count() > 0 ? limit : BackendLogin::kDefaultTimeout);
+}
+
+void Connector::query_lost(Attempt& attempt, const InternalResult& result, std::string_view what) {
+  const int node = attempt.backend->node();
+  const char* verb = result.timed_out ? "did not answer" : "closed the connection at";
+  LoginFailure failure;
+  failure.kind = result.timed_out ? LoginFailure::Kind::Timeout : LoginFailure::Kind::Unreachable;
+  failure.error =
+      make_error(sqlstate::kConnectionFailure, fmt::format("node {} {} {}", node, verb, what));
+  update_gate(node, &failure);
+  finish(attempt, Outcome::LoginFailed, failure);
+}
+
+void Connector::finish(Attempt& attempt, Outcome outcome, const LoginFailure& failure) {
+  Job job{std::move(attempt.backend), std::move(attempt.waiting)};
+  attempts_.remove_if([](const Attempt& one) { return one.backend == nullptr; });
+  job.backend->set_user(nullptr);
+  done_(std::move(job), outcome, failure);
+}
+
+std::size_t Connector::withdraw(const BackendWaiter& waiter) {
+  std::size_t count = 0;
+  for (Attempt& attempt : attempts_) {
+    if (attempt.waiting.waiter != &waiter) continue;
+    attempt.waiting.waiter = nullptr;
+    ++count;
+  }
+  return count;
+}
+
+void Connector::abort(int node, bool logins_only, const Error& reason) {
+  std::vector<Backend*> affected; // the callbacks change `attempts_`
+  for (const Attempt& attempt : attempts_) {
+    if (attempt.backend->node() == node && (!logins_only || attempt.login != nullptr))
+      affected.push_back(attempt.backend.get());
+  }
+  for (Backend* backend : affected) {
+    if (std::ranges::any_of(attempts_,
+                            [&](const Job& job) { return job.backend.get() == backend; }))
+      backend->give_up(reason);
+  }
+}
+
+bool Connector::has_job(const BackendGroup& group) const {
+  return std::ranges::any_of(attempts_,
+                             [&](const Job& job) { return job.backend->home == &group; });
+}
+
+bool Connector::may_login(int node) const {
+  const auto logs_in = [node](const Attempt& one) {
+    return one.login && one.backend->node() == node;
+  };
+  return gate(node).ask(now(), login_retry()) == LoginGate::Answer::Open &&
+         std::ranges::count_if(attempts_, logs_in) < kMaxLogins;
+}
+
+void Connector::update_gate(int node, const LoginFailure* failure) {
+  if (failure == nullptr || !failure->is_outage()) {
+    gate(node).succeeded();
+    return on_capacity_();
+  }
+  const bool starting = failure->kind == LoginFailure::Kind::NotUsable;
+  gate(node).failed(failure->error, starting, now(), login_retry(),
+                    services_.runtime.random().unit());
+  if (!starting) services_.cluster.suspect(node);
+}
+
+std::optional<AcquireFailure> Connector::cached_failure(int node) const {
+  if (!gate(node).failing()) return std::nullopt;
+  const LoginGate::Answer answer = gate(node).ask(now(), login_retry());
+  if (answer == LoginGate::Answer::Open) return std::nullopt;
+  AcquireFailure failure{AcquireFailure::Kind::Login, {}};
+  failure.login.error = login_has_been_failing(gate(node).last_error());
+  failure.give_up = answer == LoginGate::Answer::Fail;
+  return failure;
+}
+
+AcquireFailure Connector::failure_for(int node, const LoginFailure& failure) const {
+  AcquireFailure result{AcquireFailure::Kind::Login, failure};
+  result.give_up = gate(node).gives_up(now(), login_retry());
+  if (result.give_up) result.login.error = login_has_been_failing(failure.error);
+  return result;
+}
+
+} // namespace weir::child

@@ -1,0 +1,87 @@
+// Makes server connections ready for use, and paces the logins to each node:
+//
+//   new connection:  log in -> connect_query -> on a standby, compare the login defaults
+//   idle connection: server_check_query
+//
+// Each step is limited by connect_timeout. Connector owns a connection and its request until it
+// returns both, whatever the outcome. Counting, caching and closing are the caller's job.
+#pragma once
+
+#include <array>
+#include <list>
+
+#include "child/pool/backend_group.h"
+#include "child/pool/pool_services.h"
+
+namespace weir::child {
+
+struct InternalResult;
+
+class Connector {
+public:
+  using Waiting = BackendGroup::Waiting;
+  enum class Outcome {
+    Opened,
+    LoginFailed,
+    CheckPassed,
+    CheckFailed,
+    // After a comparison the connection is unusable: its login may predate the standby's replay.
+    DefaultsMatch,
+    DefaultsDiffer,
+  };
+  struct Job {
+    std::unique_ptr<Backend> backend; // `home` is set
+    Waiting waiting;                  // the waiter is null if there is none or it has withdrawn
+  };
+  // The failure is set for LoginFailed. Never called from inside open() or check().
+  using Done = std::function<void(Job, Outcome, const LoginFailure&)>;
+
+  // More concurrent logins to one node would only compete for the server's CPUs.
+  static constexpr int kMaxLogins = 16;
+
+  // `on_capacity` is called when may_login() may have become true.
+  Connector(const PoolServices& services, Done done, std::function<void()> on_capacity)
+      : services_(services), done_(std::move(done)), on_capacity_(std::move(on_capacity)) {}
+
+  void open(Job job);
+  void check(Job job);
+  // The waiter's jobs continue without it. Returns their number.
+  std::size_t withdraw(const BackendWaiter& waiter);
+  // Fails the node's jobs now; with `logins_only`, just those that have not logged in yet.
+  void abort(int node, bool logins_only, const Error& reason);
+  bool has_job(const BackendGroup& group) const;
+
+  bool may_login(int node) const;
+  // Set while logins to the node are paused after a failure (server_login_retry).
+  std::optional<AcquireFailure> cached_failure(int node) const;
+  // What waiters are told about a failed login.
+  AcquireFailure failure_for(int node, const LoginFailure& failure) const;
+  void end_pause(int node) { gate(node).succeeded(); }
+
+private:
+  struct Attempt : Job {
+    std::unique_ptr<BackendLogin> login; // null after the login
+  };
+
+  LoginGate& gate(int node) { return gates_.at(static_cast<std::size_t>(node)); }
+  const LoginGate& gate(int node) const { return gates_.at(static_cast<std::size_t>(node)); }
+  Monotonic now() const { return services_.runtime.loop().now(); }
+  std::chrono::seconds login_retry() const {
+    return std::chrono::seconds(services_.runtime.config().server_login_retry);
+  }
+  void on_login(Attempt& attempt, const LoginFailure* failure);
+  void update_gate(int node, const LoginFailure* failure);
+  void run_connect_query(Attempt& attempt);
+  void compare_defaults(Attempt& attempt);
+  void query(Attempt& attempt, std::string_view sql, std::function<void(InternalResult&)> then);
+  void query_lost(Attempt& attempt, const InternalResult& result, std::string_view what);
+  void finish(Attempt& attempt, Outcome outcome, const LoginFailure& failure = {});
+
+  const PoolServices& services_;
+  Done done_;
+  std::function<void()> on_capacity_;
+  std::list<Attempt> attempts_;
+  std::array<LoginGate, shmem::kMaxNodes> gates_; // by node
+};
+
+} // namespace weir::child
