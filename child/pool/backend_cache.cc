@@ -199,7 +199,7 @@ BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWait
   const bool saturated =
       services_.runtime.loop().now() < wanted.saturated_until ||
       services_.cluster.nodes().nodes[static_cast<std::size_t>(request.node)].saturated;
-  if (!request.may_wait && saturated) return {nullptr, true};
+  if (idle == nullptr && !request.may_wait && saturated) return {nullptr, true};
   waiting.since = services_.runtime.loop().now();
   if (idle != nullptr) {
     set_waiting(waiting_ + 1);

@@ -1,7 +1,6 @@
 // Connector and BackendCache in front of a scripted server.
 #include <netinet/in.h>
 
-#include "child/pool/leases.h"
 #include "common/wire/encode.h"
 #include "test/unit/child/session_fixture.h"
 
@@ -186,6 +185,25 @@ TEST_F(ConnectorTest, AStandbyIsUsedOnlyAfterItsDefaultsHaveMatched) {
   EXPECT_TRUE(info.check_again);
   open(1);
   EXPECT_EQ(play({login_ok()}), Opened);
+}
+
+TEST_F(ConnectorTest, TheCacheChecksAnIdleConnectionOfASaturatedServer) {
+  BackendCache cache(services);
+  AcquireRequest request;
+  request.key = &key;
+  request.node = 1;
+  ASSERT_FALSE(cache.acquire(request, *this).full);
+  play({login_ok()});
+  BackendGroup& pool = *job.backend->home;
+  cache.give_back(std::move(job.backend));
+  pool.saturated_until = Monotonic::max();
+  ASSERT_FALSE(cache.acquire(request, *this).full);
+  EXPECT_EQ(cache.waiting(), 1U);
+  play({ready()});
+  EXPECT_EQ(cache.waiting(), 0U);
+  cache.discard(std::move(job.backend));
+  EXPECT_EQ(pool.total, 0);
+  runtime.loop().turn();
 }
 
 } // namespace
