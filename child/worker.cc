@@ -103,6 +103,8 @@ void Worker::on_wake() {
   for (int node = 0; node < cluster_.nodes().count; ++node) {
     if (recalled[static_cast<std::size_t>(node)]) backends_.drop_node(node);
   }
+  if (recalled.any()) service_client_.budget().revoke_idle();
+  service_client_.on_wake();
   backends_.hand_over().check();
   backends_.obey_ledger();
   survey_.on_wake();
@@ -132,7 +134,7 @@ void Worker::refresh_nodes() {
     if (change.no_logins[index]) backends_.give_up_logins(node);
     if (change.recovered[index]) backends_.node_is_back(node);
   }
-  if (change.primary_changed) catalog_lookup_.reconnect();
+  if (change.primary_changed) catalog_lookup_.primary_changed();
   // The new primary may not have replayed the last catalog changes of the old one.
   if (change.primary_replaced) resolver_.catalog_changed();
   shared_listener_.nodes_changed();

@@ -77,10 +77,10 @@ private:
   const LoginServices login_services_{pool_services_, backends_,       service_client_,
                                       auth_threads_,  pending_logins_, *this};
 
-  CatalogLookup catalog_lookup_{backend_services_, waiters_};
+  CatalogLookup catalog_lookup_{backend_services_, service_client_, waiters_};
   Resolver resolver_{runtime_, catalog_lookup_};
   ReachedCode reached_code_;
-  SharedListener shared_listener_{backend_services_, waiters_};
+  SharedListener shared_listener_{backend_services_, service_client_.budget(), waiters_};
   Survey survey_;
   NodeAsker node_asker_{runtime_};
   const SessionServices session_services_{

@@ -44,8 +44,9 @@ void ConnectionReporter::look(const config::Config& config, const shmem::NodeVie
     const bool primary = id == view.primary;
     // Others come and go all the time: that alone is no reason to say it again.
     std::string of =
-        fmt::format("{}:{} {} {} {} {} {}", node.hostname.view(), node.port, seen.max_connections,
-                    primary, config.num_init_children, config.max_pool, config.default_pool_size);
+        fmt::format("{}:{} {} {} {} {} {} {}", node.hostname.view(), node.port,
+                    seen.max_connections, primary, config.num_init_children, config.max_pool,
+                    config.default_pool_size, config.max_service_connections);
     std::string& said = said_[static_cast<std::size_t>(id)];
     if (said == of) continue;
     said = std::move(of);

@@ -1,129 +1,168 @@
 #include "child/backend/service_client.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
 #include "common/base/sqlstate.h"
+#include "common/shmem/mapping.h"
 
 namespace weir::child {
 namespace {
 
 constexpr Milliseconds kServiceTick{100};
 
+// A standby's catalog is current only while there is no primary that could change it.
+int service_node(const Cluster& cluster, ledger::ServiceUse use) {
+  if (use == ledger::ServiceUse::Login) return cluster.login_node();
+  const shmem::NodeView& view = cluster.nodes();
+  for (int id = 0; view.primary < 0 && id < view.count; ++id) {
+    if (cluster.node_accepts(id) && !view.nodes[static_cast<std::size_t>(id)].stands_still)
+      return id;
+  }
+  return view.primary;
+}
+
 } // namespace
 
-ServiceClient::ServiceClient(const BackendServices& services) : services_(services) {
-  timer_.set(services.runtime.loop(), [this] { tick(); });
+ServiceClient::ServiceClient(const BackendServices& services)
+    : services_(services),
+      budget_(
+          services.runtime.context().mapping->service_rows(), services.runtime.context().slot,
+          [this] { schedule(); }, [this](int child) { services_.runtime.wake_child(child); }) {
+  timer_.set(services.runtime.loop(), [this] { update(); });
 }
 
 void ServiceClient::run(ServiceQuery query, CallbackGuard& guard, Done done) {
-  queue_.push_back({std::move(query), guard.token(), std::move(done),
-                    services_.runtime.loop().now() + kDeadline});
-  if (!timer_.armed()) timer_.arm(kServiceTick);
-  dispatch();
-}
-
-void ServiceClient::dispatch() {
-  if (services_.cluster.login_node() < 0) return;
-  for (auto it = queue_.begin(); it != queue_.end();) {
-    Slot* slot = it->wanted.expired() ? nullptr : slot_for(it->query.login);
-    if (slot == nullptr) {
-      ++it;
-      continue;
-    }
-    slot->request = std::move(*it);
-    it = queue_.erase(it);
-    if (slot->login == slot->request->query.login && is_usable(*slot)) {
-      send(*slot);
-    } else {
-      connect(*slot);
-    }
+  auto channel = std::ranges::find_if(channels_, [&](const Channel& one) {
+    return one.use == query.use && one.login == query.login;
+  });
+  if (channel == channels_.end()) {
+    channel = channels_.emplace(channel);
+    channel->login = query.login;
+    channel->use = query.use;
   }
+  const Monotonic now = services_.runtime.loop().now();
+  channel->queue.push_back({std::move(query), guard.token(), std::move(done),
+                            now + Milliseconds(services_.runtime.config().internal_query_timeout)});
+  if (channel->slot != nullptr) channel->slot->set_idle(false, now);
+  schedule();
 }
 
-// One connection serves each login. Other logins replace the least recently used connection.
-ServiceClient::Slot* ServiceClient::slot_for(const BackendKey& login) {
-  Slot* oldest = nullptr;
-  for (Slot& slot : slots_) {
-    if (slot.login == login) return slot.request ? nullptr : &slot;
-    if (!slot.request && (oldest == nullptr || slot.idle_since < oldest->idle_since))
-      oldest = &slot;
+void ServiceClient::on_wake() {
+  if (!budget_.empty() || !channels_.empty()) schedule();
+}
+
+void ServiceClient::update() {
+  budget_.update(static_cast<int>(services_.runtime.config().max_service_connections),
+                 services_.runtime.loop().now());
+  for (Channel& channel : channels_) {
+    expire(channel);
+    advance(channel);
   }
-  return oldest;
+  channels_.remove_if([](const Channel& one) { return one.queue.empty() && !one.connection; });
+  if (!timer_.armed() && (!budget_.empty() || !channels_.empty())) timer_.arm(kServiceTick);
 }
 
-bool ServiceClient::is_usable(const Slot& slot) const {
-  if (slot.connection == nullptr) return false;
-  const Backend& backend = slot.connection->backend();
-  return backend.alive() && backend.node() == services_.cluster.login_node() &&
-         !backend.has_moved() && !backend.has_old_tls_settings();
-}
-
-void ServiceClient::connect(Slot& slot) {
-  slot.connection.reset();
-  slot.login = slot.request->query.login;
-  Result<std::optional<auth::Secret>> secret = services_.credentials.for_service(slot.login.user);
-  if (!secret) return finish(slot, fail(secret.error()));
-  BackendKey key = slot.login;
-  // Closing the connection at the deadline would not stop a query that waits for a lock.
-  key.fixed.emplace_back("statement_timeout", std::to_string(Milliseconds(kDeadline).count()));
-  const int node = services_.cluster.login_node();
-  auto logged_in = [this, &slot, node](const LoginFailure* failure) {
-    if (failure == nullptr) return send(slot);
-    if (failure->kind == LoginFailure::Kind::Saturated) services_.cluster.recall_idle(node);
-    if (!failure->is_refusal()) return retry(slot, failure->error.message);
-    slot.connection.reset();
-    finish(slot, fail(failure->error));
-    slot.idle_since = {}; // the next new login takes this slot, not one that works
-    dispatch();
-  };
-  slot.connection = std::make_unique<UnpooledConnection>(services_, node, std::move(key),
-                                                         std::move(*secret), logged_in);
-}
-
-void ServiceClient::send(Slot& slot) {
-  const ServiceQuery& query = slot.request->query;
-  slot.connection->query(query.sql, query.parameters, [this, &slot](InternalResult& result) {
-    if (result.lost) return retry(slot, result.error->message);
-    last_failure_.clear();
-    finish(slot, result.error ? fail(*result.error) : Result<QueryRows>(std::move(result.rows)));
-    dispatch();
+void ServiceClient::expire(Channel& channel) {
+  channel.queue.remove_if([&](Request& request) {
+    if (request.wanted.expired()) return true;
+    if (!request.sent && request.query.still_needed && !request.query.still_needed()) {
+      deliver(request, QueryRows{});
+      return true;
+    }
+    if (services_.runtime.loop().now() < request.deadline) return false;
+    std::string detail = channel.last_failure;
+    if (detail.empty() && channel.slot != nullptr && !channel.slot->held())
+      detail = "No service connection was free; see max_service_connections.";
+    deliver(request, fail(make_fatal(sqlstate::kCannotConnectNow, "no server answered in time",
+                                     detail, "See internal_query_timeout.")));
+    return true;
   });
 }
 
-void ServiceClient::retry(Slot& slot, std::string cause) {
-  last_failure_ = std::move(cause);
-  slot.connection.reset();
-  queue_.push_front(*std::exchange(slot.request, std::nullopt));
+// Takes the channel's next step: request a slot, connect, send, idle or close.
+void ServiceClient::advance(Channel& channel) {
+  const Monotonic now = services_.runtime.loop().now();
+  const int node = service_node(services_.cluster, channel.use);
+  if (channel.connection != nullptr && !channel.connection->serves(node)) disconnect(channel);
+  if (channel.connection == nullptr) {
+    if (channel.queue.empty() || node < 0 || now < channel.retry_at) return channel.slot.reset();
+    if (channel.slot == nullptr) channel.slot = budget_.request(channel.use, now);
+    if (channel.slot->held()) connect(channel, node);
+    return;
+  }
+  if (channel.connection->busy()) return;
+  channel.slot->set_idle(channel.queue.empty(), now);
+  // One query always runs, or slow logins would use up every time slice.
+  if (channel.slot->state() == ledger::ServiceSlot::State::Revoked &&
+      (channel.used || channel.queue.empty()))
+    return channel.connection->terminate([this, &channel] { disconnect(channel); });
+  if (!channel.queue.empty()) send(channel);
 }
 
-void ServiceClient::finish(Slot& slot, Result<QueryRows> result) {
-  slot.idle_since = services_.runtime.loop().now();
-  deliver(*std::exchange(slot.request, std::nullopt), std::move(result));
+void ServiceClient::connect(Channel& channel, int node) {
+  auto secret = services_.credentials.for_service(channel.login.user);
+  if (!secret) return refuse(channel, secret.error());
+  BackendKey key = channel.login;
+  // Ends the query even if this process is killed and cannot cancel it.
+  key.fixed.emplace_back("statement_timeout",
+                         std::to_string(services_.runtime.config().internal_query_timeout));
+  auto logged_in = [this, &channel, node](const LoginFailure* failure) {
+    if (failure == nullptr) return schedule();
+    const bool full = failure->kind == LoginFailure::Kind::Saturated;
+    // A lookup is optional, so it does not compete with clients for a full server.
+    if (failure->is_refusal() || (full && channel.use == ledger::ServiceUse::Lookup))
+      return refuse(channel, failure->error);
+    if (full) services_.cluster.recall_idle(node);
+    retry(channel, failure->error.message);
+  };
+  channel.used = channel.set_up = false;
+  channel.connection = std::make_unique<UnpooledConnection>(services_, node, std::move(key),
+                                                            std::move(*secret), logged_in);
 }
 
-void ServiceClient::deliver(Request request, Result<QueryRows> result) {
+void ServiceClient::send(Channel& channel) {
+  channel.used = channel.queue.front().sent = true;
+  auto answered = [this, &channel](InternalResult& result) {
+    if (result.lost) return retry(channel, result.error->message);
+    schedule();
+    channel.last_failure.clear();
+    if (result.error) channel.set_up = false;
+    if (channel.queue.empty() || !channel.queue.front().sent) return; // it has expired
+    deliver(channel.queue.front(),
+            result.error ? fail(*result.error) : Result<QueryRows>(std::move(result.rows)));
+    channel.queue.pop_front();
+  };
+  const ServiceQuery& query = channel.queue.front().query;
+  const bool sets_up = !query.setup.empty() && !std::exchange(channel.set_up, true);
+  channel.connection->query(sets_up ? fmt::format("{};\n{}", query.setup, query.sql) : query.sql,
+                            query.parameters, answered);
+}
+
+void ServiceClient::disconnect(Channel& channel) {
+  channel.connection.reset();
+  channel.slot.reset(); // schedules an update
+  if (!channel.queue.empty()) channel.queue.front().sent = false;
+}
+
+void ServiceClient::retry(Channel& channel, std::string cause) {
+  channel.last_failure = std::move(cause);
+  channel.retry_at = services_.runtime.loop().now() + kServiceTick / 2;
+  disconnect(channel);
+}
+
+void ServiceClient::refuse(Channel& channel, Error error) {
+  error.severity = Severity::Fatal;
+  for (Request& request : std::exchange(channel.queue, {})) deliver(request, fail(error));
+  disconnect(channel);
+}
+
+void ServiceClient::deliver(Request& request, Result<QueryRows> result) {
   services_.runtime.loop().defer([request = std::move(request), result = std::move(result)] {
     if (!request.wanted.expired()) request.done(result);
   });
-}
-
-void ServiceClient::tick() {
-  const Monotonic now = services_.runtime.loop().now();
-  bool connected = false;
-  for (Slot& slot : slots_) {
-    if (slot.request && (now >= slot.request->deadline || !is_usable(slot))) retry(slot, {});
-    if (!slot.request && now - slot.idle_since >= kIdleTimeout) slot.connection.reset();
-    connected = connected || slot.connection != nullptr;
-  }
-  queue_.remove_if([&](const Request& request) {
-    if (now < request.deadline) return request.wanted.expired();
-    deliver(request, fail(make_error(sqlstate::kCannotConnectNow, "no server answered in time",
-                                     last_failure_)));
-    return true;
-  });
-  if (connected || !queue_.empty()) timer_.arm(kServiceTick);
-  dispatch();
 }
 
 } // namespace weir::child

@@ -1,11 +1,12 @@
-// Runs pgweir's own read-only queries on Cluster::login_node(). Queries queue for a few
-// connections, are retried across lost connections and a failover, and have a deadline.
+// Runs pgweir's own read-only queries on the primary, or on a standby while there is none. Queries
+// with the same login share one connection within max_service_connections. They are retried across
+// lost connections and a failover, until internal_query_timeout has passed since run().
 #pragma once
 
-#include <array>
 #include <list>
 
 #include "child/backend/unpooled_connection.h"
+#include "common/ledger/service_budget.h"
 
 namespace weir::child {
 
@@ -15,19 +16,25 @@ struct ServiceQuery {
   BackendKey login; // the password comes from CredentialStore::for_service()
   std::string sql;
   std::vector<std::string> parameters;
+  ledger::ServiceUse use = ledger::ServiceUse::Login;
+  std::string_view setup = {}; // static SQL that runs first, once on each connection
+  // Called while the query waits, and just before it is sent. False completes it without rows.
+  std::function<bool()> still_needed = {};
 };
 
 class ServiceClient {
 public:
-  static constexpr std::chrono::seconds kDeadline{10};
-  // Less than the 5 s for which DROP DATABASE waits for other sessions.
-  static constexpr std::chrono::seconds kIdleTimeout{3};
+  // An error is FATAL if the login failed or the deadline passed (57P03).
   using Done = std::function<void(const Result<QueryRows>&)>;
 
   explicit ServiceClient(const BackendServices& services);
 
   // `done` is called once, never from inside run(), unless `guard` is cancelled first.
   void run(ServiceQuery query, CallbackGuard& guard, Done done);
+  // Every other UnpooledConnection needs a slot from here.
+  ledger::ServiceBudget& budget() { return budget_; }
+  // The nodes or another child's use of the budget may have changed.
+  void on_wake();
 
 private:
   struct Request {
@@ -35,29 +42,35 @@ private:
     std::weak_ptr<void> wanted;
     Done done;
     Monotonic deadline;
+    bool sent = false;
   };
-  struct Slot {
-    std::unique_ptr<UnpooledConnection> connection;
+  struct Channel {
     BackendKey login;
-    std::optional<Request> request; // from the start of the login or query
-    Monotonic idle_since{};
+    ledger::ServiceUse use{};
+    std::list<Request> queue; // only the first can have been sent
+    std::shared_ptr<ledger::ServiceSlot> slot;
+    std::unique_ptr<UnpooledConnection> connection;
+    bool used = false; // the connection has run a query
+    bool set_up = false;
+    Monotonic retry_at{};
+    std::string last_failure;
   };
 
-  void dispatch();
-  Slot* slot_for(const BackendKey& login);
-  bool is_usable(const Slot& slot) const;
-  void connect(Slot& slot);
-  void send(Slot& slot);
-  void retry(Slot& slot, std::string cause);
-  void finish(Slot& slot, Result<QueryRows> result);
-  void deliver(Request request, Result<QueryRows> result);
-  void tick();
+  void schedule() { timer_.arm(Milliseconds::zero()); }
+  void update();
+  void expire(Channel& channel);
+  void advance(Channel& channel);
+  void connect(Channel& channel, int node);
+  void send(Channel& channel);
+  void disconnect(Channel& channel);
+  void retry(Channel& channel, std::string cause);
+  void refuse(Channel& channel, Error error);
+  void deliver(Request& request, Result<QueryRows> result);
 
   const BackendServices& services_;
-  std::list<Request> queue_;
-  std::array<Slot, 2> slots_;
-  std::string last_failure_;
   Timer timer_;
+  ledger::ServiceBudget budget_;
+  std::list<Channel> channels_;
 };
 
 } // namespace weir::child

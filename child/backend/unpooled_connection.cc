@@ -14,6 +14,7 @@ UnpooledConnection::UnpooledConnection(const BackendServices& services, int node
   backend_ = std::make_unique<Backend>(services, node, std::move(key));
   auto done = [this, logged_in = std::move(logged_in)](const LoginFailure* failure) {
     backend_->set_user(this);
+    services_.runtime.loop().destroy_later(std::move(login_));
     if (failure == nullptr) backend_->set_state(BackendState::Busy);
     logged_in(failure);
   };
@@ -30,14 +31,23 @@ UnpooledConnection::~UnpooledConnection() {
   services_.runtime.loop().destroy_later(std::move(backend_));
 }
 
+bool UnpooledConnection::serves(int node) const {
+  return (busy() || backend_->alive()) && backend_->node() == node && !backend_->has_moved() &&
+         !backend_->has_old_tls_settings();
+}
+
 void UnpooledConnection::query(std::string_view sql, const std::vector<std::string>& parameters,
                                InternalQuery::Done done) {
   std::string messages;
-  wire::encode_parse(messages, "", sql);
-  wire::encode_bind(messages, "", "",
-                    std::vector<wire::TextValue>(parameters.begin(), parameters.end()));
-  wire::encode_execute(messages, "", 0);
-  wire::encode_sync(messages);
+  if (parameters.empty()) {
+    wire::encode_query(messages, sql);
+  } else {
+    wire::encode_parse(messages, "", sql);
+    wire::encode_bind(messages, "", "",
+                      std::vector<wire::TextValue>(parameters.begin(), parameters.end()));
+    wire::encode_execute(messages, "", 0);
+    wire::encode_sync(messages);
+  }
   auto finished = [this, done = std::move(done)](InternalResult& result) {
     query_ = nullptr;
     backend_->set_user(this);
@@ -49,6 +59,8 @@ void UnpooledConnection::query(std::string_view sql, const std::vector<std::stri
 void UnpooledConnection::terminate(std::function<void()> closed) {
   if (!backend_->alive()) return closed();
   closed_ = std::move(closed);
+  close_deadline_.set(services_.runtime.loop(), [this] { backend_->give_up({}); });
+  close_deadline_.arm(std::chrono::seconds(1));
   std::string message;
   wire::encode_terminate(message);
   backend_->send(message);

@@ -16,12 +16,17 @@ public:
   UnpooledConnection(const UnpooledConnection&) = delete;
   UnpooledConnection& operator=(const UnpooledConnection&) = delete;
 
-  const Backend& backend() const { return *backend_; }
+  Backend& backend() { return *backend_; }
+  // An operation is in progress.
+  bool busy() const { return login_ != nullptr || query_ != nullptr || closed_ != nullptr; }
+  // It leads to this node, with the current address and TLS settings.
+  bool serves(int node) const;
 
-  // Runs one statement with text parameters.
+  // Runs one statement with text parameters, or several statements without.
   void query(std::string_view sql, const std::vector<std::string>& parameters,
              InternalQuery::Done done);
-  // Calls back when the server has closed the connection, and so has freed its slot.
+  // Calls back when the server has closed the connection, and so has freed its slot, or after
+  // a second.
   void terminate(std::function<void()> closed);
 
 private:
@@ -34,6 +39,7 @@ private:
   std::unique_ptr<BackendLogin> login_;
   InternalQuery* query_ = nullptr;
   std::function<void()> closed_;
+  Timer close_deadline_;
   CallbackGuard guard_;
 };
 

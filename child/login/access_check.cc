@@ -48,13 +48,20 @@ void AccessCheck::poll() {
   }
   asked_node_ = node;
   if (node < 0) return ask_pool();
+  slot_ = services_.service_client.budget().request(
+      ledger::ServiceUse::Login, services_.runtime.loop().now(), [this] { open_probe(); });
+}
+
+void AccessCheck::open_probe() {
+  if (slot_->state() != ledger::ServiceSlot::State::Granted) return;
   probe_ = std::make_unique<UnpooledConnection>(
-      services_, node, key_, secret_,
+      services_, *asked_node_, key_, secret_,
       [this](const LoginFailure* failure) { on_probe_login(failure); });
 }
 
 void AccessCheck::on_probe_login(const LoginFailure* failure) {
   if (failure == nullptr) return compare_defaults();
+  slot_.reset(); // the next step may need a service connection itself
   if (failure->is_refusal()) return conclude(probe_->backend(), failure);
   if (failure->kind == LoginFailure::Kind::Saturated && failure->authenticated)
     return check_connection_limit(failure->error);
@@ -129,6 +136,7 @@ void AccessCheck::stop() {
   guard_.cancel();
   pooled_.reset();
   probe_.reset();
+  slot_.reset();
   claim_.reset();
   asked_node_.reset();
 }

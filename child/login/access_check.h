@@ -22,6 +22,7 @@ public:
 private:
   int node_to_ask() const;
   void poll();
+  void open_probe();
   void on_probe_login(const LoginFailure* failure);
   void compare_defaults();
   void close_probe();
@@ -39,6 +40,7 @@ private:
   Done done_;
   std::optional<int> asked_node_;
   std::shared_ptr<void> claim_;
+  std::shared_ptr<ledger::ServiceSlot> slot_;
   std::unique_ptr<UnpooledConnection> probe_;
   std::unique_ptr<PoolRequest> pooled_;
   Timer poll_;

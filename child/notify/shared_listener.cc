@@ -7,7 +7,7 @@
 #include <functional>
 #include <optional>
 
-#include "child/backend/service_connection.h"
+#include "child/backend/unpooled_connection.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/backend.h"
@@ -17,9 +17,8 @@
 namespace weir::child {
 namespace {
 
-constexpr std::chrono::seconds kIdle{60};
 constexpr std::chrono::seconds kRetry{1};
-// A server that says nothing for so long is asked whether it is there, and has as long to answer.
+// A server that says nothing for so long is asked whether it is there.
 constexpr std::chrono::seconds kSilence{10};
 
 NotificationPtr gap_notice() {
@@ -37,8 +36,9 @@ NotificationPtr gap_notice() {
 
 class SharedListener::Connection final : public BackendUser {
 public:
-  Connection(const BackendServices& services, WaitQueue& waiters, const Place& place)
-      : services_(services), waiters_(waiters), place_(place) {}
+  Connection(const BackendServices& services, ledger::ServiceBudget& budget, WaitQueue& waiters,
+             const Place& place)
+      : services_(services), budget_(budget), waiters_(waiters), place_(place) {}
 
   Answer subscribe(std::string_view channel, Subscriber& who) {
     if (subscriptions_.is_heard(channel)) {
@@ -61,7 +61,7 @@ public:
   }
 
   void look() {
-    if (listens()) backend_->look();
+    if (listens()) connection_->backend().look();
   }
 
   // A server tells what it has to tell before it says that it is ready.
@@ -71,32 +71,30 @@ public:
   }
 
   void look_at_nodes() {
-    if (backend_ == nullptr) return;
+    if (connection_ == nullptr) return;
+    const Backend& backend = connection_->backend();
     // Reconnecting may lose notifications, so an encrypted connection outlives a new certificate.
-    if (backend_->tls() == nullptr && backend_->has_old_tls_settings())
+    if (backend.tls() == nullptr && backend.has_old_tls_settings())
       return lose(make_error(sqlstate::kConnectionFailure, "the server TLS settings changed"));
     const int primary = services_.cluster.nodes().primary;
-    if (services_.cluster.node_accepts(backend_->node()) && !backend_->has_moved() &&
-        (primary < 0 || primary == backend_->node()))
+    if (services_.cluster.node_accepts(backend.node()) && !backend.has_moved() &&
+        (primary < 0 || primary == backend.node()))
       return;
     lose(make_error(
         sqlstate::kConnectionFailure,
-        fmt::format("node {} is not the primary any more, or cannot be used", backend_->node())));
+        fmt::format("node {} is not the primary any more, or cannot be used", backend.node())));
   }
 
   void sweep(Monotonic now) {
-    if (backend_ == nullptr) {
-      if (!subscriptions_.empty()) open();
-      return;
-    }
-    if (login_ != nullptr) return;
-    if (!asked_.empty()) {
-      if (now - asked_.front().at > kSilence)
-        lose(make_error(sqlstate::kConnectionFailure,
-                        fmt::format("node {} does not answer", backend_->node())));
-    } else if (now - heard_at_ > (subscriptions_.empty() ? kIdle : kSilence)) {
-      if (subscriptions_.empty()) return close();
-      ask("", {});
+    mark_idle();
+    if (!subscriptions_.empty()) open();
+    if (!listens()) return;
+    if (asked_.empty()) {
+      if (now - heard_at_ > kSilence) ask("", {});
+    } else if (now - asked_.front().at >
+               Milliseconds(services_.runtime.config().internal_query_timeout)) {
+      lose(make_error(sqlstate::kConnectionFailure,
+                      fmt::format("node {} does not answer", connection_->backend().node())));
     }
   }
 
@@ -108,19 +106,39 @@ private:
   };
 
   void open() {
-    if (backend_ != nullptr || services_.runtime.loop().now() < retry_at_) return;
-    retry_at_ = services_.runtime.loop().now() + kRetry;
-    ServiceConnection opened;
-    const ServiceOpening opening =
-        open_service_connection(services_, services_.cluster.nodes().primary, place_.first,
-                                {{"client_encoding", place_.second}}, opened,
-                                [this](const LoginFailure* failure) { logged_in(failure); });
-    if (opening == ServiceOpening::Begun) {
-      backend_ = std::move(opened.backend);
-      login_ = std::move(opened.login);
-    } else if (opening != ServiceOpening::NoPrimary) {
-      refuse("sr_check_user is not set, or has no password that can be used");
+    const Monotonic now = services_.runtime.loop().now();
+    const int primary = services_.cluster.nodes().primary;
+    if (connection_ != nullptr || now < retry_at_ || primary < 0) return;
+    const std::string& user = services_.credentials.service_user();
+    auto secret = services_.credentials.for_service(user);
+    if (user.empty() || !secret)
+      return refuse("sr_check_user is not set, or has no password that can be used");
+    if (slot_ == nullptr) {
+      slot_ = budget_.request(ledger::ServiceUse::Listen, now, [this] {
+        services_.runtime.loop().defer([this] { on_slot_state(); });
+      });
     }
+    if (!slot_->held()) return;
+    retry_at_ = now + kRetry;
+    connection_ = std::make_unique<UnpooledConnection>(
+        services_, primary,
+        BackendKey{place_.first, user, {}, {{"client_encoding", place_.second}}},
+        std::move(*secret), [this](const LoginFailure* failure) { logged_in(failure); });
+  }
+
+  void on_slot_state() {
+    using State = ledger::ServiceSlot::State;
+    if (slot_ == nullptr || slot_->state() == State::Waiting) return;
+    if (slot_->state() == State::Granted) return open();
+    if (slot_->state() == State::Denied)
+      refuse("max_service_connections is too low for another one");
+    close();
+    slot_.reset();
+  }
+
+  // The budget revokes a listener's slot only while it is idle.
+  void mark_idle() {
+    if (slot_ != nullptr) slot_->set_idle(subscriptions_.empty(), services_.runtime.loop().now());
   }
 
   // Those who ask for a channel while this holds listen on their own connections.
@@ -129,12 +147,11 @@ private:
       log::warning(
           "there is no shared connection that listens in database \"{}\", clients in LISTEN keep theirs: {}",
           place_.first, why);
+      waiters_.wake_soon();
     }
-    waiters_.wake_soon();
   }
 
   void logged_in(const LoginFailure* failure) {
-    services_.runtime.loop().destroy_later(std::move(login_));
     if (failure != nullptr) {
       const bool server_is_away = failure->kind == LoginFailure::Kind::Unreachable ||
                                   failure->kind == LoginFailure::Kind::NotUsable ||
@@ -144,8 +161,7 @@ private:
       return;
     }
     refused_ = false;
-    backend_->set_state(BackendState::Busy);
-    backend_->set_user(this);
+    connection_->backend().set_user(this);
     heard_at_ = services_.runtime.loop().now();
     subscriptions_.start_again();
     tell();
@@ -154,6 +170,7 @@ private:
 
   // Once for all who come or go in this turn.
   void tell_soon() {
+    mark_idle();
     if (!subscriptions_.has_changes() || !listens() || std::exchange(will_tell_, true)) return;
     services_.runtime.loop().defer([this] {
       will_tell_ = false;
@@ -161,7 +178,7 @@ private:
     });
   }
 
-  bool listens() const { return backend_ != nullptr && login_ == nullptr; }
+  bool listens() const { return connection_ != nullptr && !connection_->busy(); }
 
   void tell() {
     Subscriptions::Changes changes = subscriptions_.take_changes();
@@ -176,13 +193,13 @@ private:
     asked_.push_back({services_.runtime.loop().now(), std::move(changes), std::move(done)});
     std::string query;
     wire::encode_query(query, sql);
-    backend_->send(query);
+    connection_->backend().send(query);
   }
 
   std::size_t on_backend_bytes(Backend&, Bytes bytes) override {
     heard_at_ = services_.runtime.loop().now();
     std::size_t taken = 0;
-    while (backend_ != nullptr) {
+    while (connection_ != nullptr) {
       const Bytes rest = bytes.subspan(taken);
       const wire::FrameHeader header = wire::peek_frame(wire::Direction::FromServer, rest);
       if (header.status == wire::FrameStatus::NeedMore) return taken;
@@ -255,12 +272,7 @@ private:
   }
 
   void close() {
-    if (login_ != nullptr) services_.runtime.loop().destroy_later(std::move(login_));
-    if (backend_ != nullptr) {
-      backend_->set_user(nullptr);
-      backend_->close();
-      services_.runtime.loop().destroy_later(std::move(backend_));
-    }
+    connection_.reset();
     for (const Asked& question : asked_) {
       if (question.done) services_.runtime.loop().defer(question.done);
     }
@@ -270,12 +282,13 @@ private:
   }
 
   const BackendServices& services_;
+  ledger::ServiceBudget& budget_;
   WaitQueue& waiters_;
   const Place place_;
   Subscriptions subscriptions_;
-  std::unique_ptr<Backend> backend_;
-  std::unique_ptr<BackendLogin> login_; // while it logs in
-  std::deque<Asked> asked_;             // what the server has not answered yet
+  std::shared_ptr<ledger::ServiceSlot> slot_;
+  std::unique_ptr<UnpooledConnection> connection_;
+  std::deque<Asked> asked_; // what the server has not answered yet
   Monotonic heard_at_{};
   Monotonic retry_at_{};
   bool worked_ = false;  // the connection has answered a question
@@ -284,14 +297,16 @@ private:
   bool will_tell_ = false;
 };
 
-SharedListener::SharedListener(const BackendServices& services, WaitQueue& waiters)
-    : services_(services), waiters_(waiters) {}
+SharedListener::SharedListener(const BackendServices& services, ledger::ServiceBudget& budget,
+                               WaitQueue& waiters)
+    : services_(services), budget_(budget), waiters_(waiters) {}
 SharedListener::~SharedListener() = default;
 
 SharedListener::Answer SharedListener::subscribe(const Place& place, std::string_view channel,
                                                  Subscriber& who) {
   auto& connection = connections_[place];
-  if (connection == nullptr) connection = std::make_unique<Connection>(services_, waiters_, place);
+  if (connection == nullptr)
+    connection = std::make_unique<Connection>(services_, budget_, waiters_, place);
   return connection->subscribe(channel, who);
 }
 

@@ -1,7 +1,8 @@
 // Listens for the clients of shared_listen: one service connection to the primary for each database
 // (and client_encoding, which nearly always is one) has the channels of all of this child's
 // clients. If it is lost it is opened anew and told all channels again, and everybody who listens
-// hears that something may be missing.
+// hears that something may be missing. It keeps its slot of max_service_connections for as long as
+// it has subscribers.
 #pragma once
 
 #include <functional>
@@ -15,6 +16,7 @@
 #include "child/notify/subscriptions.h"
 #include "child/runtime/wait_queue.h"
 #include "common/base/clock.h"
+#include "common/ledger/service_budget.h"
 
 namespace weir::child {
 
@@ -28,7 +30,8 @@ public:
   // The database as the server calls it, and the client_encoding.
   using Place = std::pair<std::string, std::string>;
 
-  SharedListener(const BackendServices& services, WaitQueue& waiters);
+  SharedListener(const BackendServices& services, ledger::ServiceBudget& budget,
+                 WaitQueue& waiters);
   ~SharedListener();
 
   // WHO, which must give up every channel before it goes, wants to hear of CHANNEL, a name of at
@@ -44,7 +47,7 @@ public:
 
   // The nodes are others, or are seen otherwise.
   void nodes_changed();
-  // Once a second: opens what could not be opened, closes what nobody needs, and asks a silent
+  // Once a second: opens what could not be opened, and asks a silent
   // connection for a sign of life.
   void sweep(Monotonic now);
 
@@ -52,6 +55,7 @@ private:
   class Connection;
 
   const BackendServices& services_;
+  ledger::ServiceBudget& budget_;
   WaitQueue& waiters_;
   std::map<Place, std::unique_ptr<Connection>> connections_;
 };

@@ -4,15 +4,11 @@
 
 #include <algorithm>
 
-#include "child/backend/internal_query.h"
-#include "child/backend/service_connection.h"
-#include "child/routing/resolver.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
 #include "common/shmem/catalog_facts.h"
 #include "common/shmem/mapping.h"
-#include "common/wire/encode.h"
 #include "lb/catalog_query.h"
 
 namespace weir::child {
@@ -20,7 +16,7 @@ namespace {
 
 // names that wait; more are asked for when they are met again
 constexpr std::size_t kMaxWanted = 1000;
-constexpr std::chrono::seconds kLookupIdle{60};
+constexpr std::chrono::seconds kRejectedFor{60};
 constexpr std::chrono::seconds kLookupRetry{2};
 // Nobody waits for the answer: names are asked for when none was new for kPause, or some have
 // waited for kLongest.
@@ -38,14 +34,8 @@ bool is_awaited(const BackendServices& services) {
          services.runtime.lends();
 }
 
-// While there is no primary nothing changes, and a standby knows as much.
-int whom_to_ask(const shmem::NodeView& nodes) {
-  if (nodes.primary >= 0) return nodes.primary;
-  const auto* const end = nodes.nodes.begin() + nodes.count;
-  const auto* const it = std::find_if(nodes.nodes.begin(), end, [](const shmem::Node& node) {
-    return node.usable() && !node.stands_still;
-  });
-  return it != end ? static_cast<int>(it - nodes.nodes.begin()) : -1;
+std::uint32_t fact_time(Monotonic now) {
+  return static_cast<std::uint32_t>(monotonic_milliseconds(now) / 1000);
 }
 
 shmem::CatalogFacts shared_facts(const Runtime& runtime) {
@@ -58,216 +48,178 @@ std::string id_of(const lb::Missing& name) {
 
 } // namespace
 
-CatalogLookup::CatalogLookup(const BackendServices& services, WaitQueue& waiters)
-    : services_(services), waiters_(waiters) {}
-CatalogLookup::~CatalogLookup() = default;
+CatalogLookup::CatalogLookup(const BackendServices& services, ServiceClient& client,
+                             WaitQueue& waiters)
+    : services_(services), client_(client), waiters_(waiters) {}
 
-CatalogLookup::Connection& CatalogLookup::connection_to(const std::string& database) {
-  auto& slot = connections_[database];
-  if (slot == nullptr) {
-    slot = std::make_unique<Connection>();
-    slot->database = database;
-  }
-  return *slot;
+CatalogLookup::Database& CatalogLookup::entry(const std::string& name) {
+  const auto [it, added] = databases_.try_emplace(name);
+  if (added) it->second.name = name;
+  return it->second;
 }
 
 void CatalogLookup::want(const std::string& database, std::span<const lb::Missing> names) {
-  Connection* const slot = &connection_to(database);
-  bool fresh = false;
-  if (slot->wanted.empty()) slot->waits_since = services_.runtime.loop().now();
+  Database& state = entry(database);
+  if (state.wanted.empty()) state.waits_since = services_.runtime.loop().now();
   for (const lb::Missing& name : names) {
-    if (slot->wanted.size() >= kMaxWanted) break;
-    if (!slot->known.insert(id_of(name)).second) continue;
-    slot->wanted.push_back(name);
-    fresh = true;
+    if (state.wanted.size() >= kMaxWanted) break;
+    const std::string id = id_of(name);
+    if (state.rejected.contains(id) || !state.known.insert(id).second) continue;
+    state.wanted.push_back(name);
+    state.last_name = services_.runtime.loop().now();
   }
-  if (fresh) slot->last_name = services_.runtime.loop().now();
-  if (!is_awaited(services_)) return; // sweep() asks
-  if (fresh || (!slot->wanted.empty() && slot->backend == nullptr)) run(*slot);
+  if (is_awaited(services_)) run(state); // otherwise sweep() asks
+}
+
+bool CatalogLookup::will_answer(const std::string& database,
+                                std::span<const lb::Missing> names) const {
+  if (services_.credentials.service_user().empty()) return false;
+  const auto it = databases_.find(database);
+  const auto rejected = [&](const auto& name) { return it->second.rejected.contains(id_of(name)); };
+  return it == databases_.end() || (!it->second.failing && std::ranges::none_of(names, rejected));
 }
 
 bool CatalogLookup::ask_again(const std::string& database, const lb::Missing& name) {
-  Connection& connection = connection_to(database);
+  Database& state = entry(database);
   const std::string id = id_of(name);
-  if (connection.known.contains(id)) return true;
-  if (connection.doubted.erase(id) > 0 || connection.wanted.size() >= kMaxWanted ||
-      connection.doubted.size() >= kMaxWanted)
+  if (state.known.contains(id)) return true;
+  if (state.doubted.erase(id) > 0 || state.wanted.size() >= kMaxWanted ||
+      state.doubted.size() >= kMaxWanted)
     return false;
-  connection.doubted.insert(id);
+  state.doubted.insert(id);
   want(database, {&name, 1});
   return true;
 }
 
 void CatalogLookup::suspect(const std::string& database) {
-  Connection& connection = connection_to(database);
-  connection.suspect = true;
-  run(connection);
+  Database& state = entry(database);
+  state.suspect = true;
+  run(state);
 }
 
-void CatalogLookup::run(Connection& connection) {
-  const bool compares =
-      connection.suspect && services_.runtime.loop().now() >= connection.compare_at;
-  if (connection.busy || (connection.wanted.empty() && !compares)) return;
-  if (connection.backend != nullptr && connection.login == nullptr &&
-      (!connection.backend->alive() || connection.backend->has_moved() ||
-       connection.backend->has_old_tls_settings())) {
-    services_.runtime.loop().destroy_later(std::move(connection.backend));
-  }
-  if (connection.backend != nullptr && connection.login == nullptr) {
-    // Before the first names are asked for, too: so that there is something to compare with.
-    return compares || connection.fingerprint.empty() ? compare(connection) : ask(connection);
-  }
-  if (connection.login == nullptr && services_.runtime.loop().now() >= connection.retry_at)
-    open(connection);
-}
-
-void CatalogLookup::open(Connection& connection) {
-  ServiceConnection opened;
-  const ServiceOpening opening = open_service_connection(
-      services_, whom_to_ask(services_.cluster.nodes()), connection.database, {}, opened,
-      [this, database = connection.database](const LoginFailure* failure) {
-        logged_in(database, failure);
-      });
-  switch (opening) {
-  case ServiceOpening::Begun:
-    connection.prepared = false;
-    connection.backend = std::move(opened.backend);
-    connection.login = std::move(opened.login);
-    break;
-  case ServiceOpening::NoPrimary: break;
-  case ServiceOpening::NoUser:
+void CatalogLookup::run(Database& database) {
+  const Monotonic now = services_.runtime.loop().now();
+  const bool compares = database.suspect && now >= database.compare_at;
+  if (database.busy || now < database.retry_at || (database.wanted.empty() && !compares)) return;
+  if (services_.credentials.service_user().empty()) {
     if (!std::exchange(warned_, true)) {
       log::warning(
           "sr_check_user is not set: the catalogue cannot be asked, so every read stays on the primary");
     }
-    break;
-  case ServiceOpening::BadPassword:
-    connection.retry_at = services_.runtime.loop().now() + kLookupRetry;
-    break;
+    return;
   }
+  if (!compares && !database.fingerprint.empty()) return ask(database);
+  // Before the first names are asked for, too: so that there is something to compare with.
+  database.checks_suspicion = std::exchange(database.suspect, false);
+  send(database, std::string(lb::catalog_fingerprint_query()), {},
+       [this, &database](const Result<QueryRows>& rows) { compared(database, rows); });
 }
 
-void CatalogLookup::logged_in(const std::string& database, const LoginFailure* failure) {
-  Connection& connection = *connections_.at(database);
-  services_.runtime.loop().destroy_later(std::move(connection.login));
-  if (failure == nullptr) {
-    connection.backend->set_user(nullptr);
-    connection.backend->set_state(BackendState::Busy);
-    return run(connection);
+void CatalogLookup::ask(Database& database) {
+  const bool alone = database.one_by_one > 0;
+  const std::size_t count = alone ? 1 : std::min(database.wanted.size(), lb::kMaxQueryNames);
+  if (alone) --database.one_by_one;
+  const auto end = database.wanted.begin() + static_cast<std::ptrdiff_t>(count);
+  database.asked.assign(database.wanted.begin(), end);
+  database.wanted.erase(database.wanted.begin(), end);
+  // The server gives up before the deadline, so that answered() can isolate a slow name.
+  send(database,
+       fmt::format("SET statement_timeout = {}; {}",
+                   services_.runtime.config().internal_query_timeout * 9 / 10,
+                   lb::catalog_query(database.asked)),
+       lb::catalog_preparation(),
+       [this, &database](const Result<QueryRows>& rows) { answered(database, rows); });
+}
+
+void CatalogLookup::send(Database& database, std::string sql, std::string_view setup,
+                         ServiceClient::Done done) {
+  auto before_send = [this, &database] {
+    // The epoch is read before the question: an answer that a change of the catalogue overtook is
+    // then never used.
+    database.epoch = shared_facts(services_.runtime).epoch();
+    database.sent_at = services_.runtime.loop().now();
+    database.skipped = !still_needed(database);
+    return !database.skipped;
+  };
+  auto finished = [this, &database, done = std::move(done)](const Result<QueryRows>& rows) {
+    if (!database.skipped) {
+      asked_standby_ = asked_standby_ || (rows && services_.cluster.nodes().primary < 0);
+      done(rows);
+    } else if (database.asked.empty() && !still_needed(database)) {
+      database.asked = std::exchange(database.wanted, {});
+    }
+    for (const lb::Missing& name : std::exchange(database.asked, {}))
+      database.known.erase(id_of(name));
+    database.busy = database.checks_suspicion = false;
+    run(database);
+    waiters_.wake_soon();
+  };
+  database.busy = true;
+  const BackendKey login{database.name, services_.credentials.service_user(), {}, {}};
+  client_.run({login, std::move(sql), {}, ledger::ServiceUse::Lookup, setup, before_send}, guard_,
+              finished);
+}
+
+// Children often miss the same names at the same time, and then queue for the same few slots.
+bool CatalogLookup::still_needed(const Database& database) const {
+  shmem::SharedCatalog catalog(shared_facts(services_.runtime));
+  catalog.set_now(fact_time(services_.runtime.loop().now()));
+  catalog.set_max_age(static_cast<std::uint32_t>(services_.runtime.config().relcache_expire));
+  const auto unknown = [&](const lb::Missing& name) {
+    return catalog.find(database.name, name.kind, name.name).known == shmem::Known::Unknown ||
+           database.doubted.contains(id_of(name));
+  };
+  return database.checks_suspicion ||
+         std::ranges::any_of(database.asked.empty() ? database.wanted : database.asked, unknown);
+}
+
+void CatalogLookup::compared(Database& database, const Result<QueryRows>& rows) {
+  if (!rows && rows.error().severity == Severity::Fatal) {
+    give_up(database, rows.error().one_line());
+    // After a timeout assume a change. After a failed login compare later, if the database exists.
+    if (rows.error().sqlstate == sqlstate::kCannotConnectNow) {
+      if (database.checks_suspicion) shared_facts(services_.runtime).bump_epoch();
+    } else {
+      database.suspect = (database.suspect || database.checks_suspicion) &&
+                         rows.error().sqlstate != sqlstate::kInvalidCatalogName;
+    }
+    return;
   }
-  log::warning("the catalogue of database \"{}\" cannot be read, reads stay on the primary: {}",
-               database, failure->error.one_line());
-  if (failure->error.sqlstate == sqlstate::kInvalidCatalogName) connection.suspect = false;
-  close(connection);
-}
-
-void CatalogLookup::close(Connection& connection) {
-  if (connection.backend != nullptr) {
-    connection.backend->set_user(nullptr);
-    connection.backend->close();
-    services_.runtime.loop().destroy_later(std::move(connection.backend));
-  }
-  connection.busy = connection.prepared = false;
-  connection.retry_at = services_.runtime.loop().now() + kLookupRetry;
-  connection.wanted.clear(); // they are wanted again when they are met again
-  connection.asked.clear();
-  connection.known.clear();
-  connection.doubted.clear();
-  connection.one_by_one = 0;
-}
-
-void CatalogLookup::ask(Connection& connection) {
-  const bool alone = connection.one_by_one > 0;
-  const std::size_t count = alone ? 1 : std::min(connection.wanted.size(), lb::kMaxQueryNames);
-  if (alone) --connection.one_by_one;
-  connection.asked.assign(connection.wanted.begin(),
-                          connection.wanted.begin() + static_cast<std::ptrdiff_t>(count));
-  connection.wanted.erase(connection.wanted.begin(),
-                          connection.wanted.begin() + static_cast<std::ptrdiff_t>(count));
-  connection.busy = true;
-  // The epoch is read before the question: an answer that a change of the catalogue overtook is
-  // then never used.
-  const std::uint64_t epoch = shared_facts(services_.runtime).epoch();
-  std::string query;
-  const bool prepares = !std::exchange(connection.prepared, true);
-  if (prepares) wire::encode_query(query, lb::catalog_preparation());
-  wire::encode_query(query, lb::catalog_query(connection.asked));
-  InternalQuery::start(services_, *connection.backend, std::move(query), prepares ? 2 : 1,
-                       [this, database = connection.database, epoch](InternalResult& result) {
-                         answered(database, epoch, result);
-                       });
-}
-
-void CatalogLookup::compare(Connection& connection) {
-  connection.busy = true;
-  const bool suspect = std::exchange(connection.suspect, false);
-  std::string query;
-  wire::encode_query(query, lb::catalog_fingerprint_query());
-  InternalQuery::start(
-      services_, *connection.backend, std::move(query), 1,
-      [this, database = connection.database, at = services_.runtime.loop().now(),
-       suspect](InternalResult& result) { compared(database, at, suspect, result); });
-}
-
-void CatalogLookup::compared(const std::string& database, Monotonic asked_at, bool suspect,
-                             InternalResult& result) {
-  Connection& connection = *connections_.at(database);
-  connection.busy = false;
   const Monotonic now = services_.runtime.loop().now();
-  connection.compare_at =
-      now + std::max<Monotonic::duration>(kCompareEvery, kCompareShare * (now - asked_at));
-  connection.idle_since = now;
-  const bool told = !result.error && result.rows.size() == 1 && result.rows.front().size() == 1 &&
-                    !result.rows.front().front().value_or("").empty();
-  std::string fingerprint = told ? *result.rows.front().front() : "not told";
-  const bool same = told && connection.fingerprint == fingerprint;
-  if (suspect && !same) {
-    log::info("the catalogue of database \"{}\" may have changed", database);
+  database.compare_at =
+      now + std::max<Monotonic::duration>(kCompareEvery, kCompareShare * (now - database.sent_at));
+  const bool told = rows && rows->size() == 1 && rows->front().size() == 1 &&
+                    !rows->front().front().value_or("").empty();
+  std::string fingerprint = told ? *rows->front().front() : "not told";
+  if (database.checks_suspicion && (!told || database.fingerprint != fingerprint)) {
+    log::info("the catalogue of database \"{}\" may have changed", database.name);
     shared_facts(services_.runtime).bump_epoch();
   }
-  connection.fingerprint = std::move(fingerprint);
-  if (result.lost) {
-    log::warning("the catalogue of database \"{}\" cannot be read: {}", database,
-                 result.error->one_line());
-    return close(connection);
-  }
-  run(connection);
+  database.fingerprint = std::move(fingerprint);
+  database.failing = database.failing || !rows;
 }
 
-void CatalogLookup::answered(const std::string& database, std::uint64_t epoch,
-                             InternalResult& result) {
-  Connection& connection = *connections_.at(database);
-  connection.busy = false;
-  if (result.error) {
-    connection.prepared = false;
-    if (result.lost) {
-      log::warning("a catalogue look-up in database \"{}\" failed: {}", database,
-                   result.error->one_line());
-      return close(connection);
-    }
+void CatalogLookup::answered(Database& database, const Result<QueryRows>& rows) {
+  const Monotonic now = services_.runtime.loop().now();
+  if (!rows && rows.error().severity == Severity::Fatal)
+    return give_up(database, rows.error().one_line());
+  database.failing = !rows && rows.error().sqlstate == sqlstate::kQueryCanceled;
+  if (!rows) {
     // One name that the server will not look up must not take the others along: each is asked
-    // alone, and the culprit is left unknown (which is the primary) until this connection is
-    // closed.
-    if (connection.asked.size() > 1) {
-      connection.wanted.insert(connection.wanted.begin(), connection.asked.begin(),
-                               connection.asked.end());
-      connection.one_by_one += connection.asked.size();
+    // alone, and the culprit is left unknown (which is the primary) for kRejectedFor.
+    if (database.asked.size() > 1) {
+      database.wanted.insert(database.wanted.begin(), database.asked.begin(), database.asked.end());
+      database.one_by_one += std::exchange(database.asked, {}).size();
     } else {
-      log::info("the catalogue of database \"{}\" does not tell what \"{}\" is: {}", database,
-                connection.asked.front().name, result.error->one_line());
+      log::info("the catalogue of database \"{}\" does not tell what \"{}\" is: {}", database.name,
+                database.asked.front().name, rows.error().one_line());
+      database.rejected[id_of(database.asked.front())] = now + kRejectedFor;
     }
-    connection.asked.clear();
-    return run(connection);
+    return;
   }
-  const auto facts = lb::parse_catalog_rows(connection.asked, result.rows);
-  if (!facts) {
-    log::warning("a catalogue look-up in database \"{}\" gave an unexpected answer", database);
-    return close(connection);
-  }
+  const auto facts = lb::parse_catalog_rows(database.asked, *rows);
+  if (!facts) return give_up(database, "the answer has an unexpected form");
   shmem::CatalogFacts table = shared_facts(services_.runtime);
-  const auto now = static_cast<std::uint32_t>(std::chrono::duration_cast<std::chrono::seconds>(
-                                                  services_.runtime.loop().now().time_since_epoch())
-                                                  .count());
   for (const lb::CatalogFact& fact : *facts) {
     std::vector<shmem::SchemaFact> schemas;
     schemas.reserve(fact.schemas.size());
@@ -276,42 +228,36 @@ void CatalogLookup::answered(const std::string& database, std::uint64_t epoch,
                          flags.quiet, flags.late, flags.path_doubts, flags.reads_itself,
                          flags.writes_itself, flags.draws_nothing, flags.tells_time});
     }
-    table.insert(epoch, database, fact.kind, fact.name, schemas, now);
-    if (!schemas.empty()) connection.doubted.erase(id_of({fact.kind, fact.name}));
+    table.insert(database.epoch, database.name, fact.kind, fact.name, schemas, fact_time(now));
+    if (!schemas.empty()) database.doubted.erase(id_of({fact.kind, fact.name}));
   }
-  for (const lb::Missing& name : connection.asked) connection.known.erase(id_of(name));
-  connection.asked.clear();
-  connection.idle_since = services_.runtime.loop().now();
-  run(connection);
-  waiters_.wake_soon();
+}
+
+void CatalogLookup::give_up(Database& database, std::string_view cause) {
+  log::warning("the catalogue of database \"{}\" cannot be read, reads stay on the primary: {}",
+               database.name, cause);
+  database.failing = true;
+  database.retry_at = services_.runtime.loop().now() + kLookupRetry;
+  database.wanted.clear(); // they are wanted again when they are met again
+  database.known.clear();
+  database.doubted.clear();
+  database.one_by_one = 0;
 }
 
 void CatalogLookup::sweep(Monotonic now) {
-  for (auto& [database, connection] : connections_) {
-    if (connection->suspect ||
-        (!connection->wanted.empty() && (now - connection->last_name >= kLookupPause ||
-                                         now - connection->waits_since >= kLongest)))
-      run(*connection);
-    if (connection->backend == nullptr || connection->login != nullptr || connection->busy)
-      continue;
-    if (now - connection->idle_since > kLookupIdle) close(*connection);
+  for (auto& [name, database] : databases_) {
+    std::erase_if(database.rejected, [now](const auto& one) { return now >= one.second; });
+    if (now - database.sent_at >= kRejectedFor && database.known.empty()) database.doubted.clear();
+    if (database.suspect || now - database.last_name >= kLookupPause ||
+        now - database.waits_since >= kLongest)
+      run(database);
   }
 }
 
-void CatalogLookup::reconnect() {
-  const int primary = services_.cluster.nodes().primary;
-  for (auto& [database, connection] : connections_) {
-    if (connection->backend == nullptr || connection->backend->node() == primary ||
-        connection->login != nullptr || connection->busy)
-      continue;
-    if (primary < 0 && connection->backend->alive() &&
-        services_.cluster.node_accepts(connection->backend->node()))
-      continue;
-    // A standby may not have had all yet.
-    connection->suspect = true;
-    close(*connection);
-    connection->retry_at = {};
-  }
+void CatalogLookup::primary_changed() {
+  // A standby may not have had all yet.
+  if (services_.cluster.nodes().primary >= 0 && std::exchange(asked_standby_, false))
+    shared_facts(services_.runtime).bump_epoch();
 }
 
 } // namespace weir::child

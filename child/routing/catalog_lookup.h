@@ -1,20 +1,14 @@
-// Finds out what the catalogue says of names that statements used: over a service connection of its
-// own to the primary, one a database, opened on demand and closed when it has nothing to do. The
-// answers go to shared memory for all children.
+// Looks up in the catalog the names that statements used, through ServiceClient. The answers go to
+// shared memory for all children. Waiting sessions are woken after each answer and each failure.
 #pragma once
 
-#include <deque>
 #include <map>
-#include <memory>
-#include <optional>
 #include <set>
 #include <span>
 #include <string>
 #include <vector>
 
-#include "child/backend/backend.h"
-#include "child/backend/backend_login.h"
-#include "child/backend/backend_services.h"
+#include "child/backend/service_client.h"
 #include "child/runtime/wait_queue.h"
 #include "lb/resolve.h"
 
@@ -22,13 +16,15 @@ namespace weir::child {
 
 class CatalogLookup {
 public:
-  CatalogLookup(const BackendServices& services, WaitQueue& waiters);
-  ~CatalogLookup();
+  CatalogLookup(const BackendServices& services, ServiceClient& client, WaitQueue& waiters);
 
   // Asks for NAMES of DATABASE, each once; never waits. At once where a read waits for the answer
   // to leave the primary, or a lent connection to be given back; else, since a question holds back
   // what VACUUM may remove, in a pause of new names.
   void want(const std::string& database, std::span<const lb::Missing> names);
+  // False if these names cannot be looked up, or the last lookup in the database failed. A session
+  // must then not keep a server connection while it waits for them.
+  bool will_answer(const std::string& database, std::span<const lb::Missing> names) const;
   // NAME was used, though the catalogue is said not to have it: it may be younger than that answer.
   // True: it is asked for anew; false: it was, and is not there.
   bool ask_again(const std::string& database, const lb::Missing& name);
@@ -36,48 +32,51 @@ public:
   // a trigger, a function. The catalogue is compared with what it was, soon, and all facts are
   // doubted if it is another.
   void suspect(const std::string& database);
-  // Asks what was put off, closes connections that have been idle; once a second.
+  // Asks what was put off; once a second.
   void sweep(Monotonic now);
   // The primary is another one, or gone.
-  void reconnect();
+  void primary_changed();
 
 private:
-  struct Connection {
-    std::string database;
-    std::deque<lb::Missing> wanted;
+  struct Database {
+    std::string name;
+    std::vector<lb::Missing> wanted;
     std::vector<lb::Missing> asked;
-    std::set<std::string> known;   // wanted or asked
-    std::set<std::string> doubted; // asked for anew
+    std::set<std::string> known;               // wanted or asked
+    std::set<std::string> doubted;             // asked for anew
+    std::map<std::string, Monotonic> rejected; // by the server: not asked for until then
     // names at the head of `wanted` to be asked each alone: together they failed
     std::size_t one_by_one = 0;
-    std::unique_ptr<Backend> backend;
-    std::unique_ptr<BackendLogin> login;
     bool busy = false;
-    bool prepared = false;   // the questions are, on this backend
-    bool suspect = false;    // the catalogue may have changed
-    std::string fingerprint; // of the catalogue when it was compared last; empty: never
-    Monotonic compare_at{};  // not before
-    Monotonic idle_since{};
+    bool failing = false;
+    bool suspect = false;          // the catalogue may have changed
+    bool checks_suspicion = false; // in the running query
+    bool skipped = false;          // another child has made the running query unnecessary
+    std::string fingerprint;       // of the catalogue when it was compared last; empty: never
+    Monotonic compare_at{};        // not before
+    Monotonic sent_at{};
+    std::uint64_t epoch = 0; // of the shared facts at sent_at
     Monotonic retry_at{};
     Monotonic waits_since{}; // where names are put off: the first of those that wait was met
     Monotonic last_name{};   // ... and the last
   };
 
-  Connection& connection_to(const std::string& database);
-  void run(Connection& connection);
-  void open(Connection& connection);
-  void logged_in(const std::string& database, const LoginFailure* failure);
-  void ask(Connection& connection);
-  void compare(Connection& connection);
-  void compared(const std::string& database, Monotonic asked_at, bool suspect,
-                struct InternalResult& result);
-  void answered(const std::string& database, std::uint64_t epoch, struct InternalResult& result);
-  void close(Connection& connection);
+  Database& entry(const std::string& name);
+  void run(Database& database);
+  void send(Database& database, std::string sql, std::string_view setup, ServiceClient::Done done);
+  bool still_needed(const Database& database) const;
+  void ask(Database& database);
+  void compared(Database& database, const Result<QueryRows>& rows);
+  void answered(Database& database, const Result<QueryRows>& rows);
+  void give_up(Database& database, std::string_view cause);
 
   const BackendServices& services_;
+  ServiceClient& client_;
   WaitQueue& waiters_;
-  std::map<std::string, std::unique_ptr<Connection>> connections_;
+  std::map<std::string, Database> databases_;
   bool warned_ = false;
+  bool asked_standby_ = false;
+  CallbackGuard guard_;
 };
 
 } // namespace weir::child

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "child/backend/internal_query.h"
+#include "child/routing/catalog_lookup.h"
 #include "child/routing/code_words.h"
 #include "child/routing/executed_text.h"
 #include "child/routing/reached_code.h"
@@ -231,14 +232,14 @@ void ClientSession::judge_lost_state(bool with_transaction) {
 void ClientSession::judge_unverified() {
   if (unverified_.empty()) return;
   verify_writes(); // an answer may have come since, and most are harmless
-  const config::Config& settings = services_.runtime.config();
-  const bool asked = !settings.sr_check_user.empty() || !settings.health_check_user.empty();
   const Resolver& resolver = services_.resolver;
   const auto known = std::erase_if(unverified_, [&](const lb::Unverified& use) {
     std::vector<lb::Missing> missing;
     const lb::Verified verdict = lb::verify(
         use, resolver.input(context_), services_.runtime.policy(), resolver.catalog(), &missing);
-    return !asked || (verdict.effect == lb::Verification::Unknown && missing.empty());
+    return verdict.effect == lb::Verification::Unknown &&
+           (missing.empty() ||
+            !services_.catalog_lookup.will_answer(identity_.key.database, missing));
   });
   if (known == 0) return;
   routing_.opaque_state = drew_in_doubt_ = true;

@@ -94,12 +94,7 @@ std::int32_t node_ceiling(std::int32_t max_connections, std::int32_t reserved,
 }
 
 std::int32_t service_connections(const config::Config& config, bool primary) {
-  const std::int64_t of_each_child = config.shared_listen ? 2 : 1;
-  // auth_query connections close when idle, and displace idle pooled ones if the server is full.
-  const std::int64_t lookups =
-      config.auth_user.empty() ? 0 : std::min<std::int64_t>(config.num_init_children, 4);
-  return static_cast<std::int32_t>(
-      2 + (primary ? of_each_child * config.num_init_children + lookups : 0));
+  return static_cast<std::int32_t>(2 + (primary ? config.max_service_connections : 0));
 }
 
 Verdict judge(const Counts& counts, const Limits& limits, std::int64_t waited_ms) {

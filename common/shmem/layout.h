@@ -17,6 +17,7 @@
 //                            each
 //   for each child:
 //     ChildRow               that child; parent if dead   all            atomics
+//     ServiceRow             that child; parent if dead   children       atomics
 //     CancelMailbox          any (robust mutex)           that child     under the mutex
 //     RequestRing            that child                   parent         single-producer ring
 //     NodeRequestDesk        that child asks,             both           a slot's state says who
@@ -52,6 +53,7 @@
 #include "common/shmem/published.h"
 #include "common/shmem/report_desk.h"
 #include "common/shmem/request_ring.h"
+#include "common/shmem/service_row.h"
 #include "common/shmem/session_rows.h"
 #include "common/shmem/statement_counts.h"
 #include "common/shmem/suspicions.h"
@@ -89,6 +91,7 @@ struct Head {
 // The fixed part of a child; its rows follow behind.
 struct ChildPart {
   ChildRow row;
+  ServiceRow services;
   CancelMailbox cancels;
   RequestRing requests;
   NodeRequestDesk node_requests;            // of its console; looked at when the ring says so

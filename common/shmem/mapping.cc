@@ -169,6 +169,12 @@ std::span<std::byte> Mapping::recent_writes_region() {
   return {base_ + offsets_.recent_writes, RecentWrites::bytes_for(plan_.recent_writes)};
 }
 
+std::vector<ServiceRow*> Mapping::service_rows() {
+  std::vector<ServiceRow*> rows;
+  for (int slot = 0; slot < plan_.children; ++slot) rows.push_back(&child(slot).services);
+  return rows;
+}
+
 std::uint32_t Mapping::total_clients() {
   std::uint32_t sum = 0;
   for (int slot = 0; slot < plan_.children; ++slot)
@@ -193,6 +199,7 @@ Siblings Mapping::siblings(int slot) {
 void Mapping::reset_child(int slot) {
   ChildRow& row = child_row(slot);
   row.reset();
+  child(slot).services.updated_at = 0;
   row.restarts.fetch_add(1, std::memory_order_relaxed);
   clear_rows<SessionRow>(used_session_rows(slot));
   clear_rows<BackendRow>(used_backend_rows(slot));

@@ -5,6 +5,7 @@
 #include <memory>
 #include <span>
 #include <utility>
+#include <vector>
 
 #include "common/base/result.h"
 #include "common/shmem/layout.h"
@@ -82,6 +83,8 @@ public:
   // For recent_writes.h, already made a table.
   std::span<std::byte> recent_writes_region();
 
+  // By child slot.
+  std::vector<ServiceRow*> service_rows();
   // Clients over all children.
   std::uint32_t total_clients();
   // What the child of SLOT needs to know of the others.

@@ -8,6 +8,7 @@ namespace {
 ConnectionReport report(int max_pool, int default_pool_size, bool primary = false) {
   config::Config config;
   config.num_init_children = 4;
+  config.max_service_connections = 7;
   config.max_pool = max_pool;
   config.default_pool_size = default_pool_size;
   shmem::Node node;
@@ -25,7 +26,7 @@ TEST(ConnectionReport, TheArithmetic) {
   EXPECT_EQ(report(0, 0).text, standby);
   EXPECT_FALSE(report(23, 93).short_of);
   EXPECT_NE(
-      report(0, 0, true).text.find("6 are for pgweir's own checks and look-ups, 89 for clients"),
+      report(0, 0, true).text.find("9 are for pgweir's own checks and look-ups, 86 for clients"),
       std::string::npos);
 }
 
