@@ -1,7 +1,5 @@
 #include "child/balancer.h"
 
-#include <sys/resource.h>
-
 #include <algorithm>
 #include <ctime>
 
@@ -23,15 +21,10 @@ std::int64_t processor_time_ns() {
 
 } // namespace
 
-std::size_t most_clients() {
-  rlimit limit{};
-  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) return 1U << 19U;
-  return static_cast<std::size_t>(limit.rlim_cur) / 2;
-}
-
 Balancer::Balancer(Runtime& runtime, SessionTable& sessions)
     : runtime_(runtime), sessions_(sessions), measured_at_(monotonic_now()),
-      used_at_then_ns_(processor_time_ns()), most_clients_(most_clients()) {}
+      used_at_then_ns_(processor_time_ns()),
+      most_clients_(static_cast<std::size_t>(runtime.context().client_capacity)) {}
 
 void Balancer::look(Monotonic now) {
   if (!measure(now)) return;

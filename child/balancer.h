@@ -19,8 +19,6 @@ class SessionTable;
 // How busy each child has lately said to be, into LOADS; MOST_CLIENTS that one may have.
 void read_loads(shmem::Mapping& mapping, Monotonic now, std::size_t most_clients,
                 std::vector<ChildLoad>& loads);
-// Of one child, so that its descriptors suffice.
-std::size_t most_clients();
 
 class Balancer {
 public:

@@ -14,6 +14,7 @@
 #include "common/base/log.h"
 #include "common/base/stream.h"
 #include "common/config/config.h"
+#include "common/process/descriptors.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
@@ -45,7 +46,8 @@ std::string peer_text(const sockaddr_storage& address, int& port) {
 } // namespace
 
 Listener::Listener(const LoginServices& services, SessionTable& sessions)
-    : services_(services), sessions_(sessions), most_clients_(most_clients()) {
+    : services_(services), sessions_(sessions),
+      most_clients_(static_cast<std::size_t>(services.runtime.context().client_capacity)) {
   retry_.set(services.runtime.loop(), [this] {
     if (stopped_) return;
     overdue_ = true;
@@ -119,10 +121,13 @@ void Listener::accept_from(std::size_t index) {
   if (stopped_) return;
   if (!overdue_ && !may_accept()) return pause(pause_);
   overdue_ = false;
-  const auto most_pending = std::min(
-      static_cast<std::size_t>(services_.runtime.config().max_pending_logins), most_clients_);
+  const bool full = sessions_.size() >= most_clients_ + process::kSpareClients;
+  const auto most_pending =
+      static_cast<std::size_t>(full ? 0 : services_.runtime.config().max_pending_logins);
   if (!services_.pending_logins.make_room(most_pending, services_.runtime.loop().now()))
-    return exhausted("too many clients are logging in, see max_pending_logins", kPause);
+    return exhausted(full ? "too many open files"
+                          : "too many clients are logging in, see max_pending_logins",
+                     kPause);
   auto& socket = services_.runtime.context().sockets->at(index);
   sockaddr_storage address{};
   socklen_t size = sizeof address;

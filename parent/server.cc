@@ -12,6 +12,7 @@
 #include "common/base/random.h"
 #include "common/base/sqlstate.h"
 #include "common/config/log_settings.h"
+#include "common/process/descriptors.h"
 #include "parent/node_decision.h"
 #include "parent/pid_file.h"
 #include "parent/sd_notify.h"
@@ -25,11 +26,20 @@ constexpr std::chrono::milliseconds kDrainingLook{50};
 constexpr int kMaxSessions = 65536;
 constexpr int kMaxBackends = 4096; // of a child
 
+void warn_of_few_descriptors(std::int64_t limit, const config::Config& config) {
+  const std::string text =
+      process::descriptor_warning(limit, config.num_init_children, config.max_client_conn);
+  if (!text.empty()) log::warning("{}", text);
+}
+
 } // namespace
 
 Server::Server(Accepted accepted, int ready_pipe, bool discard_status)
     : ready_pipe_(ready_pipe), discard_status_(discard_status) {
   adopt(std::move(accepted));
+  descriptor_limit_ = process::raise_descriptor_limit();
+  context_.client_capacity =
+      process::client_capacity(descriptor_limit_, config_->num_init_children);
   context_.password_key = context_.security->password_key;
   context_.salt_seed = std::to_string(secure_random_u64()) + std::to_string(secure_random_u64());
 }
@@ -52,6 +62,7 @@ Status Server::prepare(const security::Inputs& inputs) {
         fmt::format("pid file \"{}\" found, is another pgweir ({}) running?", pid_file(), pid)));
   }
   WEIR_TRY(pid_file_possible(pid_file()));
+  warn_of_few_descriptors(descriptor_limit_, *config_);
   WEIR_TRY(sockets_.open(*config_));
   WEIR_TRY(pcp_sockets_.open_pcp(*config_));
   if (config_->use_watchdog) {
@@ -400,6 +411,7 @@ void Server::adopt(Accepted accepted) {
 
 void Server::reloaded(Accepted accepted) {
   adopt(std::move(accepted));
+  warn_of_few_descriptors(descriptor_limit_, *config_);
   context_.config_generation = mapping_->status().config_generation.fetch_add(1) + 1;
   supervisor_->signal_all(SIGHUP);
   if (nodes_->update(*config_)) nodes_changed();

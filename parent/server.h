@@ -58,6 +58,7 @@ private:
 
   std::shared_ptr<const config::Config> config_;
   ServiceCredentials credentials_;
+  std::int64_t descriptor_limit_ = 0;
   int ready_pipe_;
   EventLoop loop_;
   std::unique_ptr<shmem::Mapping> mapping_;

@@ -15,6 +15,8 @@
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
+#include "common/process/descriptors.h"
+#include "common/shmem/mapping.h"
 #include "common/wire/encode.h"
 #include "common/wire/frame.h"
 
@@ -204,6 +206,17 @@ bool ClientLogin::read_parameters(const wire::StartupMessage& startup) {
 bool ClientLogin::admit() {
   if (services_.runtime.stopping()) {
     fail(make_fatal(sqlstate::kCannotConnectNow, "pgweir is shutting down"));
+    return false;
+  }
+  const process::RoleContext& context = services_.runtime.context();
+  const shmem::ChildRow& row = context.mapping->child_row(context.slot);
+  if (row.clients - row.unauthenticated + (pending_ ? 1 : 0) >
+      context.client_capacity +
+          (admin::is_console(identity_.database) ? process::kSpareClients / 2 : 0)) {
+    fail(make_fatal(sqlstate::kTooManyConnections, "Sorry, too many clients already",
+                    fmt::format("The limit of open files allows {} clients in each child process.",
+                                context.client_capacity),
+                    "Raise the hard limit (ulimit -Hn, LimitNOFILE) and restart pgweir."));
     return false;
   }
   const auto& config = services_.runtime.config();

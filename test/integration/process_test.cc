@@ -252,14 +252,12 @@ TEST_F(ProcessTest, who_is_not_logged_in_at_a_smart_stop_comes_too_late) {
 }
 
 TEST_F(ProcessTest, out_of_descriptors_is_a_line_a_second_and_passes) {
-  rlimit wide{};
-  ASSERT_EQ(::getrlimit(RLIMIT_NOFILE, &wide), 0);
-  const rlimit tight{100, wide.rlim_max};
-  ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &tight), 0); // for what is started now
   Pgweir weir(cluster_, {{"num_init_children", "1"}});
-  ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &wide), 0);
   ASSERT_TRUE(serves(weir));
   const pid_t child = weir.processes_named("child").at(0);
+  SpawnOptions tighten; // below the limit that pgweir planned with at its start
+  tighten.argv = {"/usr/bin/prlimit", "--nofile=100", "--pid", std::to_string(child)};
+  ASSERT_EQ(run(tighten).code, 0);
   std::vector<std::unique_ptr<RawClient>> crowd;
   for (int i = 0; i < 110; ++i) {
     crowd.push_back(std::make_unique<RawClient>(weir.port()));
