@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::size_t kMaxActive = 100; // where nothing says less: each is a descriptor
 constexpr std::size_t kMaxWaiting = 1000;
-constexpr Milliseconds kPeerLookAgain{200};
+constexpr Milliseconds kPeerLookAgain{10};
 
 std::string four_bytes(std::uint32_t value) {
   std::string out;
@@ -25,7 +25,7 @@ std::string four_bytes(std::uint32_t value) {
 
 PeerCancels::PeerCancels(const BackendServices& services)
     : services_(services), hosts_(services.runtime.loop()) {
-  timer_.set(services.runtime.loop(), [this] { expire(); });
+  timer_.set(services.runtime.loop(), [this] { dispatch(); });
 }
 
 std::size_t PeerCancels::limit(int peer) const {
@@ -38,33 +38,39 @@ std::size_t PeerCancels::limit(int peer) const {
 
 void PeerCancels::forward(int peer, CancelKey key, Over over) {
   Peer& target = peers_[peer];
-  Request request{key, std::move(over), services_.runtime.loop().now()};
-  if (static_cast<std::size_t>(target.active) < limit(peer)) return send(peer, std::move(request));
-  if (target.waiting.size() < kMaxWaiting) {
-    target.waiting.push_back(std::move(request));
-    if (!timer_.armed()) timer_.arm(kPeerLookAgain);
-    return;
+  if (target.waiting.size() >= kMaxWaiting) {
+    log::warning("a cancel request for peer {} is lost: too many wait already", peer);
+    return over();
   }
-  log::warning("a cancel request for peer {} is lost: too many wait already", peer);
-  request.over();
+  target.waiting.push_back({key, std::move(over), services_.runtime.loop().now()});
+  timer_.arm(Milliseconds::zero());
 }
 
-void PeerCancels::expire() {
-  const std::chrono::seconds limit(services_.runtime.config().cancel_wait_timeout);
-  std::vector<Over> lost;
-  bool more = false;
+void PeerCancels::dispatch() {
+  const config::Config& config = services_.runtime.config();
+  const std::chrono::seconds timeout(config.cancel_wait_timeout);
   for (auto& [peer, target] : peers_) {
-    while (limit.count() > 0 && !target.waiting.empty() &&
-           services_.runtime.loop().now() - target.waiting.front().since >= limit) {
-      log::info("a cancel request for peer {} is lost: it has waited for cancel_wait_timeout",
-                peer);
-      lost.push_back(std::move(target.waiting.front().over));
+    const auto line = config.settings.peers.find(peer);
+    while (!target.waiting.empty()) {
+      const bool late = timeout.count() > 0 &&
+                        services_.runtime.loop().now() - target.waiting.front().since >= timeout;
+      const bool resolving =
+          line != config.settings.peers.end() && hosts_.pending(line->second.host.value_or(""));
+      if (!late && (resolving || static_cast<std::size_t>(target.active) >= limit(peer))) {
+        timer_.arm(kPeerLookAgain);
+        break;
+      }
+      Request request = std::move(target.waiting.front());
       target.waiting.pop_front();
+      if (late) {
+        log::info("a cancel request for peer {} is lost: it has waited for cancel_wait_timeout",
+                  peer);
+        request.over();
+      } else {
+        send(peer, std::move(request));
+      }
     }
-    more = more || !target.waiting.empty();
   }
-  if (more) timer_.arm(kPeerLookAgain);
-  for (const Over& over : lost) over();
 }
 
 void PeerCancels::send(int peer, Request request) {
@@ -96,13 +102,8 @@ void PeerCancels::send(int peer, Request request) {
 void PeerCancels::sent(int peer, std::size_t slot, bool delivered, const Over& over) {
   if (!delivered) log::warning("peer {} did not take a cancel request", peer);
   services_.runtime.loop().destroy_later(std::move(requests_[slot]));
-  Peer& target = peers_[peer];
-  --target.active;
-  if (!target.waiting.empty()) {
-    Request next = std::move(target.waiting.front());
-    target.waiting.pop_front();
-    send(peer, std::move(next));
-  }
+  --peers_[peer].active;
+  dispatch();
   over();
 }
 

@@ -40,8 +40,8 @@ private:
   };
   std::size_t limit(int peer) const;
   void send(int peer, Request request);
-  // cancel_wait_timeout: who waits for longer is lost.
-  void expire();
+  // Requests wait for a free connection and for the peer's address, up to cancel_wait_timeout.
+  void dispatch();
   void sent(int peer, std::size_t slot, bool delivered, const Over& over);
 
   const BackendServices& services_;

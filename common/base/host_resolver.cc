@@ -57,4 +57,10 @@ std::string HostResolver::address(const std::string& host) {
   return entry.address;
 }
 
+bool HostResolver::pending(const std::string& host) {
+  if (!address(host).empty()) return false;
+  const std::lock_guard lock(shared_->mutex);
+  return shared_->entries[host].running;
+}
+
 } // namespace weir

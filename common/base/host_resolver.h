@@ -18,6 +18,8 @@ public:
   // The address of HOST: itself if it is numeric or a directory; the last one found; empty while
   // there is none. Starts a new look-up if the last is older than 10 s.
   std::string address(const std::string& host);
+  // Starts a lookup as address() does. True while it runs and there is no earlier address.
+  bool pending(const std::string& host);
 
 private:
   struct Shared;
