@@ -10,6 +10,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <iterator>
+#include <utility>
 
 #include "common/base/unique_fd.h"
 #include "health/judge.h"
@@ -123,6 +124,7 @@ void Probe::close() {
   write_.release();
   deadline_.disarm();
   connection_.reset();
+  results_.clear();
   bare_.reset();
   state_ = State::Closed;
 }
@@ -297,20 +299,25 @@ void Probe::on_ready() {
   }
   const bool alive =
       PQconsumeInput(connection_.get()) != 0 && PQstatus(connection_.get()) == CONNECTION_OK;
-  if (alive && PQisBusy(connection_.get()) != 0) return;
+  while (alive) {
+    // PQgetResult() blocks unless the next result has arrived completely.
+    if (PQisBusy(connection_.get()) != 0) return;
+    PGresult* result = PQgetResult(connection_.get());
+    if (result == nullptr) break;
+    results_.emplace_back(result);
+  }
   ProbeAnswer answer;
   answer.fresh = !reused_;
   answer.asked = asked_;
   answer.pids = target_.pids;
   answer.answered = monotonic_now();
   std::string failure;
-  while (PGresult* result = alive ? PQgetResult(connection_.get()) : nullptr) {
-    if (PQresultStatus(result) == PGRES_TUPLES_OK) {
-      read_answer(result, answer);
-    } else {
-      failure = one_line(PQresultErrorMessage(result));
+  for (const auto& result : std::exchange(results_, {})) {
+    if (PQresultStatus(result.get()) != PGRES_TUPLES_OK) {
+      failure = one_line(PQresultErrorMessage(result.get()));
+    } else if (alive) {
+      read_answer(result.get(), answer);
     }
-    PQclear(result);
   }
   if (answer.answer == shmem::Answer::Ok) {
     state_ = State::Idle;

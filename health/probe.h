@@ -96,6 +96,7 @@ private:
   enum class State { Closed, Connecting, Bare, Idle, Asking };
   struct Finish {
     void operator()(PGconn* connection) const { PQfinish(connection); }
+    void operator()(PGresult* result) const { PQclear(result); }
   };
 
   void connect();
@@ -113,6 +114,7 @@ private:
   ProbeTarget target_;
   State state_ = State::Closed;
   std::unique_ptr<PGconn, Finish> connection_;
+  std::vector<std::unique_ptr<PGresult, Finish>> results_; // of the running query
   UniqueFd bare_;
   FdEvent read_;
   FdEvent write_;

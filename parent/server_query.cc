@@ -59,6 +59,7 @@ void ServerQuery::close() {
 void ServerQuery::ask(std::string sql, Milliseconds limit, Done done) {
   WEIR_CHECK(!busy());
   sql_ = std::move(sql);
+  answer_ = SqlRows{};
   done_ = std::move(done);
   deadline_.arm(limit);
   start_.arm(Milliseconds::zero());
@@ -105,18 +106,17 @@ void ServerQuery::reading() {
     if (busy()) return failed("the connection to it has ended");
     return close();
   }
-  if (!busy() || PQisBusy(connection_.get()) != 0) return;
-  Result<SqlRows> answer = SqlRows{};
-  while (PGresult* result = PQgetResult(connection_.get())) {
-    const ExecStatusType status = PQresultStatus(result);
-    if (status == PGRES_FATAL_ERROR) {
-      answer = fail(error_of(result));
-    } else if (answer) {
-      answer = rows_of(result);
+  // PQgetResult() blocks unless the next result has arrived completely.
+  while (busy() && PQisBusy(connection_.get()) == 0) {
+    PGresult* result = PQgetResult(connection_.get());
+    if (result == nullptr) return finish(std::move(answer_));
+    if (PQresultStatus(result) == PGRES_FATAL_ERROR) {
+      answer_ = fail(error_of(result));
+    } else if (answer_) {
+      answer_ = rows_of(result);
     }
     PQclear(result);
   }
-  finish(std::move(answer));
 }
 
 void ServerQuery::failed(const char* what) {

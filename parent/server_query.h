@@ -60,6 +60,7 @@ private:
   Timer deadline_;
   Timer start_;
   std::string sql_;
+  Result<SqlRows> answer_; // so far
   Done done_;
   bool established_ = false;
 };
