@@ -119,6 +119,8 @@ struct HttpClient::Call {
   Done done;
   std::unique_ptr<Connection> connection;
   Timer limit;
+  Timer resolving;
+  Monotonic began = monotonic_now();
   evhttp_request_error error = EVREQ_HTTP_TIMEOUT;
   bool failed = false;
 
@@ -196,6 +198,12 @@ HttpClient::Id HttpClient::call(const Endpoint& endpoint, HttpRequest request, D
 }
 
 void HttpClient::start(Call& call) {
+  // Most of the time limit is left for the caller's other endpoints.
+  const Milliseconds patience = std::max(call.request.limit / 4, Milliseconds(50));
+  if (resolver_.pending(call.endpoint.host) && monotonic_now() - call.began < patience) {
+    call.resolving.set(loop_, [this, &call] { start(call); });
+    return call.resolving.arm(Milliseconds(2));
+  }
   auto& idle = idle_[call.endpoint];
   while (!idle.empty() && call.connection == nullptr) {
     if (!idle.back()->closed) call.connection = std::move(idle.back());
@@ -293,6 +301,7 @@ void HttpClient::cancel(Id id) {
   const auto found = calls_.find(id);
   if (found == calls_.end()) return;
   found->second->limit.release();
+  found->second->resolving.release();
   found->second->request.on_piece = nullptr;
   // it may be a piece of its answer that is being dealt with
   loop_.destroy_later(std::move(found->second));

@@ -63,6 +63,14 @@ protected:
   std::unique_ptr<EtcdClient> client_;
 };
 
+TEST_F(EtcdClientTest, TheFirstRequestWaitsForTheResolver) {
+  Endpoint named = first_.endpoint();
+  named.host = "127.1"; // only getaddrinfo() understands it, and needs no name server
+  connect({named});
+  first_.will_say(http("{" + kHeader + "}"));
+  EXPECT_EQ(get().status, KvStatus::Ok);
+}
+
 TEST_F(EtcdClientTest, ReadsKeys) {
   first_.will_say(http(
       "{" + kHeader +
