@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "child/state/record_fields.h"
+#include "common/base/record.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
@@ -88,10 +88,7 @@ void CredentialStore::accepted(const std::string& user, const auth::Secret& secr
   const std::int64_t when_us = monotonic_microseconds(when);
   if (!remember(user, secret, when_us) || secret == find(user)) return;
   std::string message;
-  record::Writer writer(message);
-  for (const std::string& text : {user, stored_form(secret), secret.client_key()})
-    record::field(writer, text);
-  record::field(writer, when_us);
+  record::encode(message, std::tuple{user, stored_form(secret), secret.client_key(), when_us});
   const process::RoleContext& context = runtime_.context();
   for (int slot = 0; slot < context.mapping->children(); ++slot) {
     if (slot != context.slot && context.mapping->child_row(slot).pid != 0)
@@ -100,14 +97,10 @@ void CredentialStore::accepted(const std::string& user, const auth::Secret& secr
 }
 
 void CredentialStore::receive(Bytes message) {
-  std::string user;
-  std::string stored;
-  std::string client_key;
-  std::int64_t when_us = 0;
-  record::Reader reader(message);
-  for (std::string* text : {&user, &stored, &client_key}) record::field(reader, *text);
-  record::field(reader, when_us);
-  if (!reader.done()) return;
+  auto fields =
+      record::decode<std::tuple<std::string, std::string, std::string, std::int64_t>>(message);
+  if (!fields) return;
+  auto& [user, stored, client_key, when_us] = *fields;
   auth::Secret secret = auth::Secret::from_stored(stored);
   secret.set_client_key(std::move(client_key));
   remember(user, secret, when_us);

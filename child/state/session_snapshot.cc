@@ -1,76 +1,67 @@
 #include "child/state/session_snapshot.h"
 
-#include "child/state/record_fields.h"
+#include "common/base/record.h"
 
 namespace weir::child {
+
+// Append new members at the end: see record.h.
+BOOST_DESCRIBE_STRUCT(PairFacts, (),
+                      (from_primary, parameters, defaults_known, search_path, serializable_default,
+                       unusual_isolation, foreign_role_settings, checked_change, fingerprint))
+BOOST_DESCRIBE_STRUCT(PreparedUnder, (), (state, catalog, local))
+BOOST_DESCRIBE_STRUCT(SessionState::Entry, (),
+                      (parameter, replay, literal, has_literal, is_reset, stamp))
+BOOST_DESCRIBE_STRUCT(SessionState::Saved, (),
+                      (startup, entries, in_packets, version, startup_stamp, reset_stamp,
+                       discard_stamp))
+BOOST_DESCRIBE_STRUCT(SessionSnapshot::Statement, (),
+                      (name, parse_message, under, generation, settings, shape))
+// The first 15 members have one-byte tags, so they are those that most clients have.
+BOOST_DESCRIBE_STRUCT(SessionSnapshot, (),
+                      (user, database, application_name, peer, peer_port, connected_epoch,
+                       cancel_pid, cancel_secret, number, pool_mode, state, told, statements,
+                       redirect_unit, reader_node, server_database, server_user, fixed, secret_from,
+                       secret, client_key, generation, unusual_isolation, serializable_default,
+                       transactions_kept, reads_kept, asks_sequences, pair))
+
 namespace {
 
-using namespace record; // NOLINT: they are this file's vocabulary
-
-template <typename Codec, typename Entry> void entry_fields(Codec& codec, Entry& entry) {
-  field(codec, entry.parameter);
-  field(codec, entry.replay);
-  field(codec, entry.literal);
-  field(codec, entry.has_literal);
-  field(codec, entry.is_reset);
-  field(codec, entry.stamp);
-}
-template <typename Codec, typename Statement>
-void statement_fields(Codec& codec, Statement& statement) {
-  field(codec, statement.name);
-  field(codec, statement.parse_message);
-  field(codec, statement.under.state);
-  field(codec, statement.under.catalog);
-  field(codec, statement.under.local);
-  field(codec, statement.generation);
-  optional_text(codec, statement.settings);
-  field(codec, statement.shape);
+// Exchanges the values USUAL and "", which takes no space. Doing it twice restores TEXT.
+void toggle_usual(std::string& text, std::string_view usual) {
+  if (text.empty() || text == usual) text = text.empty() ? usual : "";
 }
 
-template <typename Codec, typename Snapshot> void fields(Codec& codec, Snapshot& snapshot) {
-  for (auto* text :
-       {&snapshot.user, &snapshot.database, &snapshot.application_name, &snapshot.peer,
-        &snapshot.server_database, &snapshot.server_user, &snapshot.secret, &snapshot.client_key}) {
-    field(codec, *text);
+// Removes text that repeats other members, or restores it. That pays for the tags.
+void toggle_repeated_text(SessionSnapshot& snapshot) {
+  toggle_usual(snapshot.server_database, snapshot.database);
+  toggle_usual(snapshot.server_user, snapshot.user);
+  for (auto* parameters : {&snapshot.state.startup, &snapshot.told}) {
+    for (auto& [name, value] : *parameters) {
+      toggle_usual(name, "application_name");
+      toggle_usual(value, snapshot.application_name);
+    }
   }
-  field(codec, snapshot.peer_port);
-  list(codec, snapshot.fixed, kPair);
-  field(codec, snapshot.connected_epoch);
-  field(codec, snapshot.cancel_pid);
-  field(codec, snapshot.cancel_secret);
-  field(codec, snapshot.number);
-  choice(codec, snapshot.pool_mode, config::PoolMode::Statement);
-  choice(codec, snapshot.secret_from, SessionSnapshot::SecretFrom::Stored);
-  list(codec, snapshot.state.startup, kPair);
-  list(codec, snapshot.state.entries, [](auto& each, auto& entry) { entry_fields(each, entry); });
-  field(codec, snapshot.state.in_packets);
-  for (auto* version : {&snapshot.state.version, &snapshot.state.startup_stamp,
-                        &snapshot.state.reset_stamp, &snapshot.state.discard_stamp})
-    field(codec, *version);
-  list(codec, snapshot.told, kPair);
-  list(codec, snapshot.statements,
-       [](auto& each, auto& statement) { statement_fields(each, statement); });
-  field(codec, snapshot.generation);
-  field(codec, snapshot.reader_node);
-  field(codec, snapshot.redirect_unit);
-  for (auto* flag : {&snapshot.unusual_isolation, &snapshot.serializable_default,
-                     &snapshot.transactions_kept, &snapshot.reads_kept, &snapshot.asks_sequences})
-    field(codec, *flag);
-  optional_pair(codec, snapshot.pair);
+  constexpr std::size_t kNameOffset = 5; // after the type and length of a Parse message
+  for (auto& statement : snapshot.statements) {
+    if (statement.parse_message.size() > kNameOffset)
+      toggle_usual(statement.name, &statement.parse_message[kNameOffset]);
+  }
 }
 
 } // namespace
 
 void encode_snapshot(std::string& out, const SessionSnapshot& snapshot) {
-  Writer writer(out);
-  fields(writer, snapshot);
+  SessionSnapshot compact = snapshot;
+  toggle_repeated_text(compact);
+  record::encode(out, compact);
 }
 
 std::optional<SessionSnapshot> decode_snapshot(Bytes bytes) {
-  Reader reader(bytes);
-  SessionSnapshot snapshot;
-  fields(reader, snapshot);
-  if (!reader.done()) return std::nullopt;
+  auto snapshot = record::decode<SessionSnapshot>(bytes);
+  if (!snapshot || snapshot->pool_mode > config::PoolMode::Statement ||
+      snapshot->secret_from > SessionSnapshot::SecretFrom::Stored)
+    return std::nullopt;
+  toggle_repeated_text(*snapshot);
   return snapshot;
 }
 

@@ -89,8 +89,7 @@ struct Census {
 };
 
 void encode_census(std::string& out, const Census& census);
-// Adds what BYTES tell to INTO. An error (XX000) for what is not the form: INTO has then what came
-// before.
+// Adds what BYTES tell to INTO. Malformed bytes are an error (XX000) and leave INTO unchanged.
 Status decode_census(Bytes bytes, Census& into);
 // Makes one of the pools of equal names, sorted by database and user.
 void merge_pools(std::vector<PoolFacts>& pools);

@@ -1,1 +1,2 @@
 fuzz_target(pem weir_base)
+fuzz_target(record_encoding weir_base)

@@ -16,6 +16,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
              parcel->backend_pid > 0);
   WEIR_CHECK(parcel->node >= 0 && parcel->node < shmem::kMaxNodes && !parcel->database.empty() &&
              !parcel->user.empty());
-  WEIR_CHECK(as_text(bytes) == child::encode_parcel(*parcel));
+  const std::string again = child::encode_parcel(*parcel);
+  WEIR_CHECK(again.size() > child::kMaxParcelBytes ||
+             child::decode_parcel(as_bytes(again)) == parcel);
   return 0;
 }

@@ -86,12 +86,21 @@ TEST(SessionSnapshot, ChangedBytesAreRefusedOrRead) {
   }
 }
 
-TEST(SessionSnapshot, CountsOfNothingAreRefused) {
-  // A list that says that it has more elements than there are bytes allocates nothing.
-  std::string bytes(8, '\0'); // eight empty texts
-  bytes += '\0';              // port
-  bytes += "\xff\xff\xff\xff\xff\xff\xff\xff\x7f";
-  EXPECT_FALSE(decode_snapshot(as_bytes(bytes)));
+TEST(SessionSnapshot, RepeatedAndEmptyTextStayDistinct) {
+  SessionSnapshot snapshot = full();
+  snapshot.server_database = snapshot.database;
+  snapshot.server_user = "";
+  snapshot.told = {{"application_name", snapshot.application_name}, {"", ""}};
+  EXPECT_EQ(decode_snapshot(as_bytes(encoded(snapshot))), snapshot);
+}
+
+TEST(SessionSnapshot, UnknownEnumeratorsAreRefused) {
+  SessionSnapshot mode;
+  mode.pool_mode = static_cast<config::PoolMode>(3);
+  EXPECT_FALSE(decode_snapshot(as_bytes(encoded(mode))));
+  SessionSnapshot secret;
+  secret.secret_from = static_cast<SessionSnapshot::SecretFrom>(4);
+  EXPECT_FALSE(decode_snapshot(as_bytes(encoded(secret))));
 }
 
 } // namespace

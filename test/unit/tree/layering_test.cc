@@ -38,7 +38,8 @@ const std::map<std::string, Rule>& rules() {
       {"common/base",
        {{},
         {},
-        {"event2/", "liburing.h", "openssl/", "fmt/", "tl/", "boost/describe", "boost/mp11"}}},
+        {"event2/", "liburing.h", "openssl/", "fmt/", "tl/", "boost/describe", "boost/mp11",
+         "boost/pfr", "protozero/"}}},
       {"common/wire", {{"common/base"}, {}, {}}},
       {"common/config", {{"common/base"}, {}, {"re2/", "boost/describe", "fmt/"}}},
       {"common/shmem", {{"common/base"}, {}, {"boost/", "pthread.h"}}},
@@ -147,9 +148,9 @@ bool has_prefix(const std::vector<std::string>& prefixes, const std::string& tex
 // or the system's.
 bool is_third_party(const std::string& header) {
   static const std::vector<std::string> known{
-      "event2/",    "liburing.h", "openssl/",    "fmt/",   "tl/",       "boost/",
-      "re2/",       "bsd/",       "protobuf-c/", "CLI/",   "pg_query",  "stringprep.h",
-      "libpq-fe.h", "libpq/",     "spdlog/",     "ldap.h", "security/", "pthread.h"};
+      "event2/", "liburing.h",  "openssl/",  "fmt/",      "tl/",          "boost/",     "re2/",
+      "bsd/",    "protobuf-c/", "CLI/",      "pg_query",  "stringprep.h", "libpq-fe.h", "libpq/",
+      "spdlog/", "ldap.h",      "security/", "pthread.h", "protozero/"};
   return has_prefix(known, header);
 }
 
