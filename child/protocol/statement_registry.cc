@@ -85,13 +85,14 @@ bool StatementRegistry::seen_before(Bytes parse) {
 }
 
 SharedStatementPtr StatementRegistry::intern(Bytes parse, std::string_view settings) {
-  std::string definition(definition_of(parse));
-  std::string key;
-  // a definition ends in types, whose number it tells
-  if (!settings.empty()) ((key = definition) += '\0') += settings;
-  std::weak_ptr<const SharedStatement>& slot = statements_[settings.empty() ? definition : key];
-  if (SharedStatementPtr known = slot.lock()) return known;
-  auto made = make(std::move(definition));
+  const std::string_view definition = definition_of(parse);
+  const std::hash<std::string_view> hash;
+  std::weak_ptr<const SharedStatement>& slot = statements_[hash(definition) * 31 + hash(settings)];
+  if (SharedStatementPtr known = slot.lock();
+      known != nullptr && known->definition == definition && known->settings == settings)
+    return known;
+  auto made = make(std::string(definition));
+  made->settings = settings;
   slot = made;
   keep(made);
   if (statements_.size() > swept_at_) {
@@ -102,7 +103,7 @@ SharedStatementPtr StatementRegistry::intern(Bytes parse, std::string_view setti
 }
 
 void StatementRegistry::keep(const SharedStatementPtr& statement) {
-  if (statement->definition.size() > kKeptBytes) return;
+  if (statement->definition.size() + statement->settings.size() > kKeptBytes) return;
   if (kept_.size() < kKept) return kept_.push_back(statement);
   kept_[next_kept_++ % kKept] = statement;
 }

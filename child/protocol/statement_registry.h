@@ -18,6 +18,7 @@ struct SharedStatement {
   std::string server_name;  // "pgweir_5f0c3e12_7"
   std::uint64_t number = 0; // never used again in this process
   std::string definition;   // of a Parse message, what stands behind the name
+  std::string settings;     // see intern()
 };
 using SharedStatementPtr = std::shared_ptr<const SharedStatement>;
 
@@ -46,7 +47,8 @@ private:
   std::shared_ptr<SharedStatement> make(std::string definition);
   void keep(const SharedStatementPtr& statement);
 
-  std::unordered_map<std::string, std::weak_ptr<const SharedStatement>> statements_;
+  // By hash, so that an expired entry does not keep a copy of the statement.
+  std::unordered_map<std::size_t, std::weak_ptr<const SharedStatement>> statements_;
   // The last ones that were made, whether anybody has them or not: unnamed statements are nobody's
   // between two uses, and a client that comes back sends the texts of its last visit.
   std::vector<SharedStatementPtr> kept_;
