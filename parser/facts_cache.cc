@@ -25,13 +25,26 @@ std::uint64_t fold(std::uint64_t a, std::uint64_t b) {
 constexpr std::uint64_t kOdd1 = 0x9e3779b97f4a7c15ULL;
 constexpr std::uint64_t kOdd2 = 0xd6e8feb86659fd93ULL;
 
+// Is there anything that a client may vary?
+bool has_literal(std::string_view text) {
+  Lexer lexer(text);
+  for (Token token = lexer.next(); token.kind != TokenKind::End; token = lexer.next()) {
+    if (token.kind == TokenKind::Number || token.kind == TokenKind::String ||
+        token.kind == TokenKind::Broken)
+      return true;
+  }
+  return false;
+}
+
 std::size_t bytes_of(const std::vector<Name>& names) {
   std::size_t bytes = names.capacity() * sizeof(Name);
   for (const Name& name : names) bytes += name.name.capacity() + name.schema.capacity();
   return bytes;
 }
 
-std::size_t bytes_of(const Entry& entry) {
+} // namespace
+
+std::size_t memory_of(const Entry& entry) {
   std::size_t bytes = sizeof(Entry) + entry.facts.statements.capacity() * sizeof(Statement);
   for (const Statement& statement : entry.facts.statements) {
     bytes += bytes_of(statement.relations) + bytes_of(statement.written_relations) +
@@ -45,19 +58,6 @@ std::size_t bytes_of(const Entry& entry) {
   }
   return bytes;
 }
-
-// Is there anything that a client may vary?
-bool has_literal(std::string_view text) {
-  Lexer lexer(text);
-  for (Token token = lexer.next(); token.kind != TokenKind::End; token = lexer.next()) {
-    if (token.kind == TokenKind::Number || token.kind == TokenKind::String ||
-        token.kind == TokenKind::Broken)
-      return true;
-  }
-  return false;
-}
-
-} // namespace
 
 // No factor is known outside, so that no text can make one zero and hide what stands before it.
 FactsCache::Hash::Hash(std::uint64_t secret) : seed(secret), other(fold(secret, kOdd2)) {}
@@ -106,7 +106,7 @@ void FactsCache::Table::insert(std::string_view text, std::shared_ptr<const Entr
     lines_.erase(line);
   }
   constexpr std::size_t kOverhead = 96; // of the list's node and the index
-  const std::size_t bytes = sizeof(Line) + kOverhead + text.size() + bytes_of(*entry);
+  const std::size_t bytes = sizeof(Line) + kOverhead + text.size() + memory_of(*entry);
   if (bytes > max_bytes_ || max_entries_ == 0) return;
   lines_.push_front({std::string(text), std::move(entry), bytes});
   bytes_ += bytes;

@@ -28,6 +28,9 @@ struct Entry {
   mutable std::array<Memo, 4> memo{};
 };
 
+// An estimate, in bytes.
+std::size_t memory_of(const Entry& entry);
+
 class FactsCache {
 public:
   // Limits hold for each of the two tables; bytes count keys and facts.

@@ -1,6 +1,7 @@
 #include "child/protocol/prepared.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace weir::child {
 
@@ -35,9 +36,46 @@ bool StatementNames::is_pending(std::string_view name) const {
   return false;
 }
 
+std::size_t PreparedStatement::memory() const {
+  constexpr std::size_t kMapEntries = 256;
+  // The name is also a key of the session's and the connections' maps.
+  return sizeof(*this) + kMapEntries + 3 * name.size() + prepare_text.size() +
+         (parse_message.size() + (settings ? settings->size() : 0)) * (shared != nullptr ? 2 : 1) +
+         (facts != nullptr ? parser::memory_of(*facts) : 0);
+}
+
+void StatementNames::put(std::string_view name, PreparedPtr statement) {
+  const auto unrepeatable = [](const PreparedStatement& one) {
+    return one.by_sql ? one.prepare_text.empty() || !one.settings : one.parse_message.empty();
+  };
+  const auto it = names_.find(name);
+  const PreparedPtr old = it != names_.end() ? std::move(it->second) : nullptr;
+  if (undo_) undo_->emplace_back(name, old);
+  if (old != nullptr && !name.empty()) {
+    memory_ -= old->memory();
+    if (unrepeatable(*old)) --unrepeatable_;
+  }
+  if (statement != nullptr && !name.empty()) {
+    memory_ += statement->memory();
+    if (unrepeatable(*statement)) ++unrepeatable_;
+  }
+  if (statement == nullptr) {
+    if (old != nullptr) names_.erase(it);
+  } else if (old != nullptr) {
+    it->second = std::move(statement);
+  } else {
+    names_.emplace(std::string(name), std::move(statement));
+  }
+}
+
+void StatementNames::rollback() {
+  auto undo = std::exchange(undo_, std::nullopt);
+  for (; undo && !undo->empty(); undo->pop_back()) put(undo->back().first, undo->back().second);
+}
+
 void StatementNames::define(PreparedPtr statement) {
-  std::string name = statement->name;
-  names_.insert_or_assign(std::move(name), std::move(statement));
+  const std::string_view name = statement->name;
+  put(name, std::move(statement));
 }
 
 void StatementNames::parse_sent(PreparedPtr statement, bool hidden, bool shared,
@@ -68,14 +106,6 @@ std::string StatementNames::name_of_shared(std::uint64_t number) const {
   return skipped != skipped_.rend() ? skipped->second : std::string();
 }
 
-bool StatementNames::has_unrepeatable() const {
-  return std::any_of(names_.begin(), names_.end(), [](const auto& entry) {
-    const PreparedStatement& statement = *entry.second;
-    if (statement.by_sql) return statement.prepare_text.empty() || !statement.settings;
-    return !statement.name.empty() && statement.parse_message.empty();
-  });
-}
-
 void StatementNames::close_sent(std::string name, bool hidden) {
   pending_.push_back({nullptr, std::move(name), hidden, false, 0});
 }
@@ -93,11 +123,10 @@ void StatementNames::succeeded(ServerStatements& backend) {
     } else if (!done.ended) {
       backend.prepared.insert_or_assign(done.name, done.statement->generation);
     }
-    if (!done.hidden && !done.ended)
-      names_.insert_or_assign(std::move(done.name), std::move(done.statement));
+    if (!done.hidden && !done.ended) define(std::move(done.statement));
   } else {
     backend.prepared.erase(done.name);
-    if (!done.hidden) names_.erase(done.name);
+    if (!done.hidden) forget(done.name);
   }
 }
 
@@ -129,18 +158,19 @@ void StatementNames::skipped(std::uint32_t count, bool first_failed) {
   constexpr std::size_t kRemembered = 8;
   if (skipped_.size() > kRemembered) skipped_.erase(skipped_.begin(), skipped_.end() - kRemembered);
   // what stands behind it is another one
-  if (unnamed && !names_.empty()) names_.erase(std::string());
+  if (unnamed && !names_.empty()) forget({});
 }
 
 void StatementNames::forget_unnamed() {
-  if (!names_.empty()) names_.erase(std::string());
+  if (!names_.empty()) forget({});
   for (Pending& pending : pending_) pending.ended = pending.ended || pending.name.empty();
 }
 void StatementNames::forget(std::string_view name) {
-  if (const auto it = names_.find(name); it != names_.end()) names_.erase(it);
+  put(name, nullptr);
 }
 void StatementNames::forget_all() {
   erase_if(names_, [](const auto& entry) { return !entry.first.empty(); });
+  memory_ = unrepeatable_ = 0;
 }
 
 } // namespace weir::child

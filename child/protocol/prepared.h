@@ -47,6 +47,8 @@ struct PreparedStatement {
 
   // The text in the message. Empty if that was not kept.
   std::string_view text() const;
+  // An estimate, in bytes.
+  std::size_t memory() const;
 };
 using PreparedPtr = std::shared_ptr<const PreparedStatement>;
 
@@ -82,8 +84,17 @@ public:
   // there is none.
   std::string name_of_shared(std::uint64_t number) const;
   // A statement that cannot be prepared again somewhere else.
-  bool has_unrepeatable() const;
+  bool has_unrepeatable() const { return unrepeatable_ != 0; }
+  // An estimate, in bytes, for the named statements.
+  std::size_t memory() const { return memory_; }
+  std::size_t pending() const { return pending_.size(); }
+  // rollback() undoes all changes since checkpoint(), unless commit() was called first.
+  void checkpoint() { undo_.emplace(); }
+  void commit() { undo_.reset(); }
+  void rollback();
   void close_sent(std::string name, bool hidden);
+  // A Parse or Close whose reply changes none of the names.
+  void unrelated_sent() { close_sent(std::string(1, '\0'), true); }
   // The oldest of what was sent has succeeded on BACKEND.
   void succeeded(ServerStatements& backend);
   // ... which was the only one, without a name, and BACKEND is another session's next: it has the
@@ -108,7 +119,13 @@ private:
     bool ended = false; // ... and gone by what was sent behind it
   };
   void parse_sent(PreparedPtr statement, bool hidden, bool shared, std::uint64_t catalog);
+  // Null removes the name.
+  void put(std::string_view name, PreparedPtr statement);
+
   NameMap<PreparedPtr> names_;
+  std::size_t memory_ = 0;
+  std::size_t unrepeatable_ = 0;
+  std::optional<std::vector<std::pair<std::string, PreparedPtr>>> undo_;
   std::deque<Pending> pending_;
   // shared ones by number, and their names: errors behind them name them
   std::vector<std::pair<std::uint64_t, std::string>> skipped_;
