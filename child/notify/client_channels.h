@@ -42,6 +42,9 @@ public:
   std::vector<std::string> take_left_behind();
   bool has_left_behind() const { return !left_behind_.empty(); }
 
+  // An estimate, in bytes. A channel's name is in several sets here and in the shared listener.
+  std::size_t memory() const { return reserved_.size() * 1024 + changes_.size() * 128; }
+
 private:
   enum class What : std::uint8_t { Listen, Unlisten, UnlistenAll, Savepoint };
   struct Change {

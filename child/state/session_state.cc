@@ -68,6 +68,10 @@ std::string savepoint_text(std::string_view verb, std::string_view name) {
   return text + "\"";
 }
 
+std::size_t entry_memory(const SessionState::Entry& entry) {
+  return sizeof(entry) + entry.parameter.size() + entry.replay.size() + entry.literal.size();
+}
+
 std::string with_modes(std::string text, const parser::TransactionModes& modes) {
   using Level = parser::TransactionModes::Isolation;
   if (modes.isolation == Level::ReadUncommitted) text += " ISOLATION LEVEL READ UNCOMMITTED";
@@ -134,15 +138,15 @@ bool SessionState::takes_back_startup(const parser::Statement& statement) const 
 void SessionState::note_local(const parser::SetChange& change) {
   using What = Local::What;
   const bool to_default = back_to_default(change);
-  locals_.push_back({to_default           ? What::Default
-                     : change.has_literal ? What::Value
-                                          : What::Unclear,
-                     change.parameter, to_default ? std::string() : change.literal});
-  if (change.parameter == "session_authorization") locals_.push_back({What::Default, "role", {}});
+  add_local({to_default           ? What::Default
+             : change.has_literal ? What::Value
+                                  : What::Unclear,
+             change.parameter, to_default ? std::string() : change.literal});
+  if (change.parameter == "session_authorization") add_local({What::Default, "role", {}});
 }
 
 void SessionState::overrule_locals(std::string_view parameter) {
-  if (!locals_.empty()) locals_.push_back({Local::What::OfSession, std::string(parameter), {}});
+  if (!locals_.empty()) add_local({Local::What::OfSession, std::string(parameter), {}});
 }
 
 SessionState::Current SessionState::current(std::string_view parameter) const {
@@ -264,7 +268,43 @@ void SessionState::restore(std::vector<Entry> entries) {
 }
 
 void SessionState::note_block(std::string text) {
-  if (in_block_) block_texts_.push_back(std::move(text));
+  if (!in_block_) return;
+  block_bytes_ += sizeof(text) + text.size();
+  block_texts_.push_back(std::move(text));
+}
+
+void SessionState::truncate_block(std::size_t size) {
+  for (; block_texts_.size() > size; block_texts_.pop_back())
+    block_bytes_ -= sizeof(std::string) + block_texts_.back().size();
+}
+
+void SessionState::add_local(Local local) {
+  local.memory = (locals_.empty() ? 0 : locals_.back().memory) + sizeof(local) +
+                 local.parameter.size() + local.value.size();
+  locals_.push_back(std::move(local));
+}
+
+void SessionState::add_savepoint(const std::string& name) {
+  const Savepoint* last = savepoints_.empty() ? nullptr : &savepoints_.back();
+  std::size_t memory = (last != nullptr ? last->memory : 0) + 2 * sizeof(Savepoint) + name.size();
+  auto entries = last != nullptr && last->version == version_ ? last->entries : nullptr;
+  if (entries == nullptr) {
+    entries = std::make_shared<std::vector<Entry>>(entries_);
+    for (const Entry& entry : entries_) memory += entry_memory(entry);
+  }
+  savepoints_.push_back({name, std::move(entries), version_, memory, block_texts_.size() + 1,
+                         block_modes_, locals_.size()});
+  note_block(savepoint_text("SAVEPOINT", name));
+}
+
+std::size_t SessionState::memory() const {
+  // Settings are searched linearly, so a minimum charge also limits their number. The factor
+  // covers the copies for rollback and in state images.
+  constexpr std::size_t kMinimumCharge = 16U << 10U;
+  std::size_t bytes = block_bytes_ + (savepoints_.empty() ? 0 : savepoints_.back().memory) +
+                      (locals_.empty() ? 0 : locals_.back().memory);
+  for (const Entry& entry : entries_) bytes += std::max(kMinimumCharge, 3 * entry_memory(entry));
+  return bytes;
 }
 
 // INHERITED: from the block that this one is chained to. Those it keeps when it fails, as a server
@@ -278,10 +318,10 @@ void SessionState::begin_block(const parser::TransactionModes& modes, bool inher
   query_at_ = kNoQuery;
   block_modes_ = modes;
   savepoints_.clear();
-  block_texts_.clear();
-  block_texts_.push_back(with_modes("BEGIN", modes));
+  truncate_block(0);
+  note_block(with_modes("BEGIN", modes));
   inherited_modes_ = inherited ? modes : parser::TransactionModes{};
-  if (inherited_modes_ != parser::TransactionModes{}) block_texts_.push_back("COMMIT AND CHAIN");
+  if (inherited_modes_ != parser::TransactionModes{}) note_block("COMMIT AND CHAIN");
 }
 
 // As it must be done on a server that does not know the startup values.
@@ -296,7 +336,7 @@ void SessionState::note_set(const parser::SetChange& change) {
 
 void SessionState::note_query() {
   query_at_ = block_texts_.size();
-  block_texts_.push_back("SELECT 1");
+  note_block("SELECT 1");
 }
 
 void SessionState::set_block_modes(const parser::TransactionModes& modes) {
@@ -320,7 +360,7 @@ bool SessionState::has_savepoint(std::string_view name) const {
 void SessionState::end_block() {
   in_block_ = false;
   savepoints_.clear();
-  block_texts_.clear();
+  truncate_block(0);
 }
 
 void SessionState::on_completed(const parser::Statement& statement, std::string_view completion,
@@ -343,17 +383,18 @@ void SessionState::on_completed(const parser::Statement& statement, std::string_
       begin_block(parser::TransactionModes(block_failed_ ? inherited_modes_ : block_modes_), true);
     break;
   }
-  case StatementKind::Savepoint:
-    savepoints_.push_back(
-        {statement.identifier, entries_, block_texts_.size() + 1, block_modes_, locals_.size()});
-    note_block(savepoint_text("SAVEPOINT", statement.identifier));
-    break;
+  case StatementKind::Savepoint: add_savepoint(statement.identifier); break;
   case StatementKind::Release: {
     const auto it = std::find_if(savepoints_.rbegin(), savepoints_.rend(), [&](const Savepoint& s) {
       return s.name == statement.identifier;
     });
+    // Drivers that wrap each statement in a savepoint must not reach the memory limit.
+    if (it != savepoints_.rend() && it->block_size == block_texts_.size()) {
+      truncate_block(it->block_size - 1);
+    } else {
+      note_block(savepoint_text("RELEASE SAVEPOINT", statement.identifier));
+    }
     if (it != savepoints_.rend()) savepoints_.erase(std::next(it).base(), savepoints_.end());
-    note_block(savepoint_text("RELEASE SAVEPOINT", statement.identifier));
     break;
   }
   case StatementKind::RollbackTo: {
@@ -361,8 +402,8 @@ void SessionState::on_completed(const parser::Statement& statement, std::string_
       return s.name == statement.identifier;
     });
     if (it == savepoints_.rend()) break;
-    restore(it->entries);
-    block_texts_.resize(std::min(block_texts_.size(), it->block_size));
+    restore(*it->entries);
+    truncate_block(it->block_size);
     block_modes_ = it->modes;
     locals_.resize(std::min(locals_.size(), it->locals));
     block_failed_ = false;

@@ -17,6 +17,7 @@
 
 #include "child/state/state_image.h"
 #include "parser/facts.h"
+#include <memory>
 
 namespace weir::child {
 
@@ -171,11 +172,15 @@ public:
   // What was done before them is gone with its server: there is nothing to return to.
   void forget_savepoints() { savepoints_.clear(); }
   bool has_savepoint(std::string_view name) const;
+  // What the settings and the transaction count against max_client_state_size, in bytes.
+  std::size_t memory() const;
 
 private:
   struct Savepoint {
     std::string name;
-    std::vector<Entry> entries; // as they were
+    std::shared_ptr<const std::vector<Entry>> entries; // as they were
+    StateVersion version = 0;                          // savepoints of one version share `entries`
+    std::size_t memory = 0;                            // of this savepoint and all earlier ones
     std::size_t block_size = 0; // how many block texts there were, this savepoint's included
     parser::TransactionModes modes;
     std::size_t locals = 0; // how many of them there were
@@ -185,6 +190,7 @@ private:
     enum class What : std::uint8_t { Value, Unclear, Default, OfSession } what = What::OfSession;
     std::string parameter;
     std::string value;
+    std::size_t memory = 0; // of this one and all earlier ones
   };
 
   const Entry* find(std::string_view parameter) const { return find(entries_, parameter); }
@@ -200,9 +206,12 @@ private:
   void end_block();
   void note_block(std::string text);
   void note_query();
+  void add_savepoint(const std::string& name);
+  void truncate_block(std::size_t size);
   void note_set(const parser::SetChange& change);
   void require_left_out();
   void note_local(const parser::SetChange& change);
+  void add_local(Local local);
   void overrule_locals(std::string_view parameter);
 
   Parameters startup_;
@@ -211,6 +220,7 @@ private:
   std::vector<Savepoint> savepoints_;
   std::vector<Local> locals_; // of the transaction, in order
   std::vector<std::string> block_texts_;
+  std::size_t block_bytes_ = 0;
   static constexpr std::size_t kNoQuery = static_cast<std::size_t>(-1);
   std::size_t query_at_ = kNoQuery; // where in the texts a query stands for those that have run
   bool block_failed_ = false;
