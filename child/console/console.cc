@@ -223,4 +223,31 @@ std::vector<std::int16_t> result_formats(Bytes body) {
   return reader.ok() ? formats : std::vector<std::int16_t>{};
 }
 
+void LocalPortal::set_result(std::string& out, LocalAnswer answer, bool simple) {
+  for (const Error& notice : answer.notices) wire::encode_notice(out, notice);
+  if (simple && !answer.rows.columns.empty()) encode_columns(out, answer.rows.columns, {});
+  constexpr std::size_t kPerValue = 128;
+  row_memory_ = answer.rows.rows.size() * answer.rows.columns.size() * kPerValue;
+  answer_ = std::move(answer);
+}
+
+std::size_t LocalPortal::fetch(std::string& out, std::size_t limit) {
+  const std::size_t left = answer_->rows.rows.size() - next_row_;
+  const std::size_t count = limit == 0 ? left : std::min(limit, left);
+  encode_rows(out, answer_->rows, next_row_, count, formats_);
+  next_row_ += count;
+  if (count == left) {
+    answer_->rows = admin::Rowset();
+    next_row_ = row_memory_ = 0;
+  }
+  return count;
+}
+
+void encode_description(std::string& out, const std::vector<admin::Column>& columns,
+                        const LocalPortal* portal) {
+  if (portal == nullptr) wire::encode_parameter_description(out, {});
+  if (columns.empty()) return wire::encode_no_data(out);
+  encode_columns(out, columns, portal != nullptr ? portal->formats() : std::vector<std::int16_t>());
+}
+
 } // namespace weir::child

@@ -25,10 +25,6 @@ Error too_many(const char* what) {
                     fmt::format("The console keeps at most {} of a client.", kMaxNames));
 }
 
-void put_notices(std::string& out, const LocalAnswer& answer) {
-  for (const Error& notice : answer.notices) wire::encode_notice(out, notice);
-}
-
 } // namespace
 
 ConsoleClient::ConsoleClient(const ConsoleServices& services, ClientConnection& session,
@@ -114,18 +110,26 @@ void ConsoleClient::refuse(Error error) {
   }
 }
 
-// Only a success is told to DONE.
-void ConsoleClient::run(const admin::ConsoleCommand& command,
-                        std::function<void(LocalAnswer&)> done) {
+std::size_t ConsoleClient::memory() const {
+  std::size_t bytes = 0;
+  for (const auto& [name, portal] : portals_) bytes += name.size() + portal.result.memory();
+  return bytes;
+}
+
+// No message is taken while it runs: the portal stays.
+void ConsoleClient::run_portal(Portal& portal, std::size_t limit) {
+  const admin::ConsoleCommand& command = portal.command;
   if (command.needs_admin() && access_ != ConsoleAccess::Admin) {
     return refuse(make_error(sqlstate::kInsufficientPrivilege, "admin access needed", {},
                              "admin_users names those who may change something."));
   }
   busy_ = true;
-  runner_.run(command, [this, done = std::move(done)](Result<LocalAnswer> answer) {
+  runner_.run(command, [this, &portal, limit](Result<LocalAnswer> answer) {
     busy_ = false;
     if (answer) {
-      done(*answer);
+      std::string out;
+      portal.result.set_result(out, std::move(*answer), !extended_);
+      send_rows(std::move(out), portal, limit);
     } else {
       refuse(answer.error());
     }
@@ -138,20 +142,8 @@ void ConsoleClient::query(std::string_view text) {
   traffic_.count(shmem::Traffic::Queries);
   const auto command = admin::parse_console(text);
   if (!command) return refuse(command.error());
-  const bool empty = command->kind == admin::ConsoleCommand::Kind::Empty;
-  run(*command, [this, empty](LocalAnswer& answer) {
-    std::string out;
-    put_notices(out, answer);
-    if (empty) {
-      wire::encode_empty_query_response(out);
-    } else {
-      if (answer.tag.empty()) encode_columns(out, answer.rows.columns, {});
-      encode_rows(out, answer.rows, 0, answer.rows.rows.size(), {});
-      wire::encode_command_complete(out, answer.tag.empty() ? "SHOW" : answer.tag);
-    }
-    wire::encode_ready_for_query(out, 'I');
-    session_.write(out);
-  });
+  simple_ = {*command, LocalPortal()};
+  run_portal(simple_, 0);
 }
 
 // -------------------------------------------------------------------------------------------------------------
@@ -195,16 +187,16 @@ bool ConsoleClient::bind(Bytes body) {
                     message->value_count)));
     return true;
   }
-  Portal portal{statement->second, result_formats(body), std::nullopt, 0};
+  Portal portal{statement->second, LocalPortal(result_formats(body))};
   const std::size_t columns = command_columns(portal.command).size();
-  const bool known = std::all_of(portal.formats.begin(), portal.formats.end(),
+  const bool known = std::all_of(portal.result.formats().begin(), portal.result.formats().end(),
                                  [](std::int16_t format) { return format == 0 || format == 1; });
   if (!known)
     return refuse(make_error(sqlstate::kInvalidParameterValue, "unsupported format code")), true;
-  if (portal.formats.size() > 1 && portal.formats.size() != columns) {
+  if (portal.result.formats().size() > 1 && portal.result.formats().size() != columns) {
     refuse(make_error(sqlstate::kProtocolViolation,
                       fmt::format("bind message has {} result formats but query has {} columns",
-                                  portal.formats.size(), columns)));
+                                  portal.result.formats().size(), columns)));
     return true;
   }
   if (portals_.size() >= kMaxNames) return refuse(too_many("portals")), true;
@@ -230,15 +222,9 @@ bool ConsoleClient::describe(Bytes body) {
     return true;
   }
   std::string out;
-  if (of_statement) wire::encode_parameter_description(out, {});
-  const std::vector<admin::Column> columns =
-      command_columns(of_statement ? statement->second : portal->second.command);
-  if (columns.empty()) {
-    wire::encode_no_data(out);
-  } else {
-    encode_columns(out, columns,
-                   of_statement ? std::vector<std::int16_t>{} : portal->second.formats);
-  }
+  encode_description(out,
+                     command_columns(of_statement ? statement->second : portal->second.command),
+                     of_statement ? nullptr : &portal->second.result);
   session_.write(out);
   return true;
 }
@@ -255,34 +241,22 @@ bool ConsoleClient::execute(Bytes body) {
     return true;
   }
   const std::size_t limit = message->max_rows > 0 ? static_cast<std::size_t>(message->max_rows) : 0;
-  if (portal->second.answer) return send_rows(portal->second, limit), true;
+  if (portal->second.result.executed()) return send_rows({}, portal->second, limit), true;
   traffic_.count(shmem::Traffic::Queries);
-  // No message is taken while it runs: the portal stays.
-  Portal& running = portal->second;
-  run(running.command, [this, &running, limit](LocalAnswer& answer) {
-    running.answer = std::move(answer);
-    std::string out;
-    put_notices(out, *running.answer);
-    session_.write(out);
-    send_rows(running, limit);
-  });
+  run_portal(portal->second, limit);
   return true;
 }
 
-void ConsoleClient::send_rows(Portal& portal, std::size_t limit) {
-  std::string out;
-  const LocalAnswer& answer = *portal.answer;
-  const std::size_t left = answer.rows.rows.size() - portal.next;
-  const std::size_t count = limit > 0 ? std::min(limit, left) : left;
-  encode_rows(out, answer.rows, portal.next, count, portal.formats);
-  portal.next += count;
+void ConsoleClient::send_rows(std::string out, Portal& portal, std::size_t limit) {
+  portal.result.fetch(out, limit);
   if (portal.command.kind == admin::ConsoleCommand::Kind::Empty) {
     wire::encode_empty_query_response(out);
-  } else if (count < left) {
+  } else if (portal.result.has_rows()) {
     wire::encode_portal_suspended(out);
   } else {
-    wire::encode_command_complete(out, answer.tag.empty() ? "SHOW" : answer.tag);
+    wire::encode_command_complete(out, portal.result.tag().empty() ? "SHOW" : portal.result.tag());
   }
+  if (!extended_) wire::encode_ready_for_query(out, 'I');
   session_.write(out);
 }
 

@@ -31,15 +31,15 @@ public:
   std::size_t take(Bytes bytes);
   // A command is under way: console_answered() of the session follows.
   bool busy() const { return busy_; }
+  // An estimate, in bytes, for the open portals.
+  std::size_t memory() const;
   // The session ends: nothing calls back any more.
   void abandon() { runner_.abandon(); }
 
 private:
   struct Portal {
     admin::ConsoleCommand command;
-    std::vector<std::int16_t> formats;
-    std::optional<LocalAnswer> answer; // once it was executed
-    std::size_t next = 0;              // row
+    LocalPortal result{};
   };
 
   bool take_message(char tag, Bytes body);
@@ -50,8 +50,8 @@ private:
   bool describe(Bytes body);
   bool execute(Bytes body);
   bool close(Bytes body);
-  void send_rows(Portal& portal, std::size_t limit);
-  void run(const admin::ConsoleCommand& command, std::function<void(LocalAnswer&)> done);
+  void send_rows(std::string out, Portal& portal, std::size_t limit);
+  void run_portal(Portal& portal, std::size_t limit);
   void refuse(Error error);
   void ready();
 
@@ -62,6 +62,7 @@ private:
   ConsoleRunner runner_;
   std::map<std::string, admin::ConsoleCommand, std::less<>> statements_;
   std::map<std::string, Portal, std::less<>> portals_;
+  Portal simple_;         // of the current Query
   bool extended_ = false; // what is under way came by Execute
   bool skip_ = false;     // an error: up to Sync
   bool busy_ = false;
