@@ -174,7 +174,7 @@ bool SessionTable::migrate(ClientSession& session, int child) {
   const std::optional<std::string> snapshot = session.snapshot(ClientSession::For::Another);
   if (!snapshot) return false;
   const int slot = session.slot();
-  if (!services_.siblings.send(child, Siblings::Kind::Client, *snapshot, session.socket()))
+  if (!services_.siblings.send(child, Siblings::Kind::Client, *snapshot, session.fd()))
     return false;
   forget_moved(session);
   session.leave();

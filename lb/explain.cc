@@ -83,7 +83,7 @@ std::vector<std::string_view> explain_session(const SessionRouting& session) {
   add(session.unusual_isolation,
       "its transactions may not be READ COMMITTED READ WRITE by default");
   add(session.serializable_default, "its transactions may be SERIALIZABLE by default");
-  add(!session.unverified_writes.empty(),
+  add(session.unverified_writes,
       "it wrote to a table whose triggers and defaults are not known yet");
   add(session.unverified_effects, "it used names whose effects are not known yet");
   add(session.pinned, "it is bound to its primary connection");

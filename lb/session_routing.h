@@ -5,7 +5,6 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "parser/facts.h"
 
@@ -41,7 +40,7 @@ struct SessionRouting {
   // type), made by statements that told so, and runs no code that is not known; valid only if
   // known.
   bool temp_names_known = false;
-  std::vector<std::string> temp_names;
+  std::span<const std::string> temp_names;
   // session state may differ from what is recorded (DO, user functions, ...)
   bool opaque_state = false;
   bool open_cursor = false; // DECLAREd and not closed
@@ -52,17 +51,12 @@ struct SessionRouting {
   // client_encoding BIG5, GBK, GB18030, SJIS, SHIFT_JIS_2004, UHC, JOHAB
   bool unsafe_encoding = false;
   bool replication = false; // replication connection
-  // Schemas searched, as the session's search_path says, "$user" already replaced; valid only if
-  // known.
-  bool search_path_known = false;
-  std::vector<std::string> search_path;
-  std::string database;
   // Parameters whose SHOW is the same on every node of this session because the session itself set
   // them.
-  std::vector<std::string> session_parameters;
+  std::span<const std::string> session_parameters;
   // Relations written by this session whose triggers, rules or defaults are not yet known to be
   // harmless.
-  std::vector<parser::Name> unverified_writes;
+  bool unverified_writes = false;
   // Other names used on the primary (functions, views, operators) of which it is not yet known
   // whether they change the session's state: see Effects::unverified.
   bool unverified_effects = false;

@@ -4,16 +4,30 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "child/protocol/prepared.h"
 #include "child/protocol/reply_tracker.h"
-#include "lb/target.h"
+#include <algorithm>
+#include <functional>
 
 namespace weir::child {
+
+template <typename Value, typename... Values> bool is_one_of(Value value, Values... values) {
+  return ((value == values) || ...);
+}
+
+// Null unless the query string has exactly one statement.
+inline const parser::Statement* only_statement(const FactsPtr& facts) {
+  return facts != nullptr && facts->facts.statements.size() == 1 ? &facts->facts.statements.front()
+                                                                 : nullptr;
+}
+
+inline bool is_begin(const parser::Statement& statement) {
+  return statement.kind == parser::StatementKind::Begin;
+}
 
 // How the name of a statement goes to a server while connections are lent by the transaction.
 enum class Naming : std::uint8_t {
@@ -42,6 +56,19 @@ struct BatchItem {
   Naming naming = Naming::AsSent;
   // the item in front of which its statement is prepared, if the server lacks it
   std::size_t prepared_at = 0;
+
+  // The facts of the query string or prepared statement; null if unknown.
+  const FactsPtr& text_facts() const { return statement != nullptr ? statement->facts : facts; }
+  bool executes() const { return what == Sent::Query || what == Sent::Execute; }
+  bool parses() const { return what == Sent::Parse; }
+  bool parses_named() const { return parses() && !name.empty(); }
+  bool uses_statement() const { return what == Sent::Bind || what == Sent::DescribeStatement; }
+  bool closes_statement() const { return what == Sent::Close && of_statement; }
+  bool names_statement() const { return parses() || uses_statement() || closes_statement(); }
+  // The number of its shared statement; 0 if there is none.
+  std::uint64_t shared_number() const {
+    return statement != nullptr && statement->shared != nullptr ? statement->shared->number : 0;
+  }
 };
 
 struct Batch {
@@ -64,33 +91,43 @@ struct Batch {
   // of texts: a statement that it has named so far may, if it is executed
   bool changes_reading = false;
 
-  // How it is being carried out:
-  int node = -1; // chosen, -1: not yet
-  // kept until its answer has begun: sent to a standby, it may be run again elsewhere, or ...
-  bool retained = false;
-  // ... only while the client sends no more: the server may refuse what pgweir has added, or be
-  // lost
-  bool for_healing = false;
-  bool healed = false;  // it has run again for that
-  bool aside = false;   // a read on a standby beside the block that is open on the primary
-  bool retried = false; // its effects count already
-  // the version of the session's state with which it runs, if that is not the newest
-  std::uint64_t state = 0;
-  std::size_t shapes_asked = 0; // the columns of the items before this one were asked for
-  bool large_object = false;    // it is a FunctionCall of lo_open() or its kin
-  // it reads pg_prepared_statements, which tells what the connection has
-  bool shows_prepared = false;
-  // what it lacks is prepared with the names of objects as they are meant now: what they once meant
-  // is gone
-  bool names_as_now = false;
-  bool begins_anywhere = false; // its BEGIN may be held, although no standby could get the block
-  bool pattern = false;         // the text matches primary_routing_query_pattern_list
-  bool primary_only = false;
-  std::optional<lb::Reason> forced; // why it is not sent where its text would be; none: it is
-  std::string oversize_portal;      // the names in an oversize Bind
+  Bytes bytes; // valid until the next call of BatchReader::keep(); without an oversize message
+  bool more_follows = false;   // the client has already sent more
+  bool large_object = false;   // it is a FunctionCall of lo_open() or its kin
+  bool pattern = false;        // the text matches primary_routing_query_pattern_list
+  std::string oversize_portal; // the names in an oversize Bind
   std::string oversize_statement;
   std::size_t oversize = 0; // size of the message that follows in pieces (End::Oversize)
 
+  bool complete() const { return end == End::Complete; }
+  // ReadyForQuery follows its replies.
+  bool ends_exchange() const { return complete() || !extended(); }
+  bool extended() const { return kind == Kind::Extended; }
+  bool is_oversize(const BatchItem& item) const { return item.offset == length; }
+  // These two are not available for an oversize message.
+  Bytes message(const BatchItem& item) const { return bytes.subspan(item.offset, item.size); }
+  Bytes body(const BatchItem& item) const { return message(item).subspan(5); }
+  // Empty unless the item is a Query of normal size.
+  std::string_view query(const BatchItem& item) const {
+    return item.what == Sent::Query && !is_oversize(item) ? as_text(body(item).first(item.size - 6))
+                                                          : std::string_view();
+  }
+  template <typename Test> bool any(Test test) const { return std::ranges::any_of(items, test); }
+  template <typename Test> bool any_before(const BatchItem& item, Test test) const {
+    return std::ranges::any_of(items.data(), &item, test);
+  }
+  // Calls `test` on the known statements that the batch executes, in order, until it returns true.
+  template <typename Test> bool any_executed(Test test) const {
+    return any([&](const BatchItem& item) {
+      return item.executes() && item.text_facts() != nullptr &&
+             std::ranges::any_of(item.text_facts()->facts.statements, std::ref(test));
+    });
+  }
+  // An earlier message closes the statement that `item` names.
+  bool closed_before(const BatchItem& item) const {
+    return any_before(
+        item, [&](auto& other) { return other.closes_statement() && other.name == item.name; });
+  }
   bool has_execute() const;
   // It is a FunctionCall that may do anything.
   bool calls_unknown() const { return kind == Kind::Function && !large_object; }

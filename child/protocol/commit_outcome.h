@@ -1,4 +1,4 @@
-// Who can tell what became of a COMMIT whose server was lost? Pure; see session_commit.cc and
+// Who can tell what became of a COMMIT whose server was lost? Pure; see commit_resolver.h and
 // test/unit/child/commit_outcome_test.cc.
 #pragma once
 

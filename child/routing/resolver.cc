@@ -20,8 +20,7 @@ std::uint32_t whole_seconds(Monotonic now) {
       std::chrono::duration_cast<std::chrono::seconds>(now.time_since_epoch()).count());
 }
 
-std::optional<lb::Target> plain_target(const Resolution& resolution, const std::string& database,
-                                       const lb::Policy& policy) {
+std::optional<lb::Target> plain_target(const Resolution& resolution, const lb::Policy& policy) {
   const parser::StatementFacts& facts = resolution.facts->facts;
   if (facts.statements.size() != 1 || !facts.runs.empty()) return std::nullopt;
   const parser::Statement& statement = facts.statements.front();
@@ -36,8 +35,7 @@ std::optional<lb::Target> plain_target(const Resolution& resolution, const std::
   lb::RouteItem item;
   item.facts = &facts;
   item.resolved = &resolved;
-  lb::SessionRouting session;
-  session.database = database;
+  const lb::SessionRouting session;
   const lb::Target target = lb::route({&item, 1}, session, policy);
   const bool whole = target.scope == lb::Scope::Primary || target.scope == lb::Scope::AnyReadable ||
                      target.scope == lb::Scope::Node;
@@ -123,7 +121,7 @@ void Resolver::fill(Resolution& resolution, ContextId context) {
   resolution.sequences = lb::sequence_use(resolution.facts->facts, resolution.resolved, false);
   resolution.sequences_told = lb::sequence_use(resolution.facts->facts, resolution.resolved, true);
   resolution.prepared = lb::prepared_use(resolution.facts->facts, resolution.resolved);
-  resolution.plain = plain_target(resolution, contexts_[context].database, runtime_.policy());
+  resolution.plain = plain_target(resolution, runtime_.policy());
   if (!resolution.resolved.missing.empty())
     lookup_.want(contexts_[context].database, resolution.resolved.missing);
 }

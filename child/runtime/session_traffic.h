@@ -17,11 +17,11 @@ public:
   }
   // The session was there before, asleep or in another process.
   void resume(shmem::DatabaseCounts* counts) { counts_ = counts; }
-  void count(shmem::Traffic kind, std::uint64_t amount = 1) {
+  void count(shmem::Traffic kind, std::uint64_t amount = 1) const {
     if (counts_ != nullptr) counts_->add(kind, amount);
   }
 
-  void count_pin(std::size_t reason) {
+  void count_pin(std::size_t reason) const {
     if (counts_ != nullptr) counts_->add_pin(reason);
   }
 

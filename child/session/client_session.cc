@@ -1,366 +1,478 @@
-// Life of a session and its input: see client_session.h.
 #include "child/session/client_session.h"
 
-#include <fmt/format.h>
-
-#include <algorithm>
-
-#include "child/backend/cancel.h"
-#include "child/backend/internal_query.h"
 #include "child/console/console_client.h"
 #include "child/login/client_login.h"
-#include "child/notify/shared_listening.h"
 #include "child/pool/leases.h"
-#include "child/runtime/shared_rows.h"
-#include "common/base/check.h"
-#include "common/base/log.h"
+#include "child/session/admission.h"
+#include "child/state/overruled_state.h"
 #include "common/base/sqlstate.h"
-#include "common/config/config.h"
-#include "common/config/effective.h"
-#include "common/config/log_settings.h"
-#include "common/shmem/mapping.h"
 #include "common/wire/encode.h"
-#include "common/wire/frame.h"
-#include "common/wire/frontend.h"
 
 namespace weir::child {
-namespace {
 
-// A cancel request is as old as this before whoever has sent it may go on without its having been
-// dealt with (CancelDesk).
-constexpr std::int64_t kCancelPatienceMs = 1000;
+// A client without a connection is read last, because this turn's replies free connections.
+void ClientSession::on_readable() {
+  if (!connections_.empty() || !client_.shares_connections() || client_.loop().events_are_done())
+    return receive();
+  scheduler_.read_last([this] {
+    if (!closing() && stream_.reading()) receive();
+  });
+}
 
-struct Clients {
-  std::int64_t of_database = 0;
-  std::int64_t of_user = 0;
-};
+void ClientSession::receive() {
+  constexpr std::size_t kLoginReadSize = 4096;
+  const std::span<std::byte> buffer = client_.services.runtime.scratch();
+  const Stream::ReadResult got =
+      stream_.read(buffer.first(login_ != nullptr ? kLoginReadSize : Runtime::kReadSize));
+  if (got.outcome == Stream::Outcome::WouldBlock) return;
+  if (got.outcome != Stream::Outcome::Data) return on_end_of_input(got.outcome);
+  timers_.on_activity(client_.now());
+  client_.traffic.count(shmem::Traffic::Received, got.count);
+  if (exchange_.retention() == Retention::UnlessPipelined && !exchange_.discarding() &&
+      !sync_.in_prelude()) {
+    relay_.begin_reply();
+    stream_.uncork();
+    next_batch();
+  }
+  reader_.append(buffer.first(got.count));
+  run();
+}
 
-// Those that are logged in, over all children.
-Clients count_clients(shmem::Mapping& mapping, std::string_view database, std::string_view user) {
-  Clients clients;
-  shmem::SessionRow row;
-  shmem::SessionRow name;
-  name.database.assign(database);
-  name.user.assign(user);
-  for (int child = 0; child < mapping.children(); ++child) {
-    for (const shmem::SessionSlot& slot : mapping.used_session_rows(child)) {
-      if (!slot.read(row) || !row.in_use) continue;
-      if (row.database.view() == name.database.view()) ++clients.of_database;
-      if (row.user.view() == name.user.view()) ++clients.of_user;
+void ClientSession::run() {
+  constexpr std::size_t kInputHighMark = 2 * Batch::kLimit;
+  if (!scheduler_.enter()) return;
+  while (reader_.has_input() && !blocked() && (read() != Step::Wait || scheduler_.take_repeat())) {
+  }
+  scheduler_.leave();
+  reader_.keep();
+
+  if (cancel_.take_postponed()) cancel(monotonic_milliseconds(monotonic_now()));
+  if (listen_.active()) enforce_limits();
+  if (listen_.active() && between_transactions()) listen_.deliver();
+  if (closing()) return;
+  if (half_close_.active()) return on_end_of_input(Stream::Outcome::Closed);
+  const bool full =
+      server_is_full() ||
+      reader_.unread().size() > (login_ != nullptr ? login_->input_limit() : kInputHighMark);
+  if (full == stream_.reading()) full ? stream_.pause_reading() : stream_.resume_reading();
+}
+
+bool ClientSession::blocked() const {
+  if (phase_ > ClientState::InExchange || exchange_.retains() || listen_.owes_ready() ||
+      server_is_full())
+    return true;
+  // While a server replies, a client that does not read slows down that server instead.
+  return exchange_.idle() && (output_.full() || cancel_.in_progress() || scheduler_.yielded());
+}
+
+bool ClientSession::server_is_full() const {
+  return connections_.active() != nullptr && connections_.active()->pending() > kOutputHighMark;
+}
+
+ClientSession::Step ClientSession::read() {
+  using Event = BatchReader::Event;
+  if (client_.login == nullptr) return read_raw();
+  switch (const Event event = reader_.next()) {
+  case Event::NeedMore: return Step::Wait;
+  case Event::NewBatch:
+    cancel_.on_new_batch();
+    statements_.parse(reader_.batch());
+    [[fallthrough]];
+  case Event::SameBatch: return serve(reader_.batch());
+  case Event::CopyEnd:
+  case Event::CopyData:
+    if (event == Event::CopyEnd) exchange_.sent_copy_end();
+    if (exchange_.idle()) { // left over from a failed COPY; a server would ignore it too
+      reader_.restart();
+      break;
     }
+    [[fallthrough]];
+  case Event::Passthrough:
+    if (Backend* backend = connections_.active())
+      sender_.pass_through(*backend, reader_.chunk(), !reader_.mid_message());
+    break;
+  case Event::Skipped:
+  case Event::SkippedSync:
+    if (const auto error = reader_.take_error()) output_.error(*error);
+    if (event == Event::SkippedSync) output_.ready(transaction_.status());
+    break;
+  case Event::Terminate: end("the client said goodbye"); break;
+  case Event::Violation: fail(*reader_.take_error()); break;
   }
-  return clients;
+  return Step::Restart;
 }
 
-// max_db_client_connections and max_user_client_connections. The client counts itself first: of two
-// that come at the same time and are one too many together at least one is refused.
-std::optional<Error> beyond_limits(const SessionServices& services, const ClientSession& session,
-                                   const config::EffectiveClient& allowed) {
-  if (allowed.max_db_client_connections == config::kNoLimit &&
-      allowed.max_user_client_connections == config::kNoLimit)
-    return std::nullopt;
-  const ClientIdentity& identity = session.identity();
-  session.publish();
-  const Clients clients =
-      count_clients(*services.runtime.context().mapping, identity.database, identity.user);
-  const bool of_database = clients.of_database > allowed.max_db_client_connections;
-  if (!of_database && clients.of_user <= allowed.max_user_client_connections) return std::nullopt;
-  const char* name = of_database ? "max_db_client_connections" : "max_user_client_connections";
-  return make_fatal(
-      sqlstate::kTooManyConnections, fmt::format("client connections exceeded ({})", name),
-      fmt::format(
-          "{} is {} for {} \"{}\".", name,
-          of_database ? allowed.max_db_client_connections : allowed.max_user_client_connections,
-          of_database ? "database" : "user", of_database ? identity.database : identity.user));
+ClientSession::Step ClientSession::read_raw() {
+  const bool console = console_ != nullptr;
+  const std::size_t taken =
+      console ? console_->take(reader_.unread()) : login_->take(reader_.unread());
+  if (taken == 0) return Step::Wait;
+  reader_.advance(taken);
+  if (console) enforce_limits();
+  if (console && reader_.has_input()) scheduler_.yield();
+  return Step::Restart;
 }
 
-} // namespace
-
-ClientSession::ClientSession(const SessionServices& services, int slot, UniqueFd fd,
-                             std::string peer, int peer_port)
-    : services_(services), slot_(slot), stream_(services.runtime.loop(), std::move(fd), *this),
-      cancel_key_(services.host.new_cancel_key(slot)), active_at_(services.runtime.loop().now()),
-      number_(services.host.next_session_number()) {
-  identity_.peer = std::move(peer);
-  identity_.peer_port = peer_port;
-  login_ = std::make_unique<ClientLogin>(services, static_cast<ClientConnection&>(*this), identity_,
-                                         [this](LoginResult& login) { welcome(login); });
+// One pass for one batch. After a wait the batch starts again from the top, so each step must be
+// repeatable. The replies arrive in on_backend_bytes(), which relays, finishes and releases.
+ClientSession::Step ClientSession::serve(Batch& batch) {
+  RoutePlan plan;
+  timers_.on_query(client_.now());
+  plain_reads_ = plain_reads_ && route_plain(batch);
+  Step step = plain_reads_ ? Step::Next : route(batch, plan);
+  if (step == Step::Next) step = admit(batch, plan);
+  if (step == Step::Next) step = acquire();
+  if (step != Step::Next) return step;
+  Backend& backend = *connections_.at(attempt_.node());
+  step = set_up(backend, batch, plan);
+  return step == Step::Next ? send(backend, batch, plan) : step;
 }
 
-ClientSession::~ClientSession() = default;
-
-void ClientSession::publish() const {
-  shmem::SessionRow row;
-  row.in_use = state() != ClientState::Closing;
-  row.status = status();
-  row.state = static_cast<std::uint8_t>(state());
-  row.peer_port = identity().peer_port;
-  row.connected_at = connected_epoch();
-  row.database.assign(identity().database);
-  row.user.assign(identity().user);
-  row.peer.assign(identity().peer);
-  services_.rows.publish_session(slot_, row);
+// The fast path. A plain read leaves the session as it was, so it needs no plan.
+bool ClientSession::route_plain(Batch& batch) {
+  if (!exchange_.at_sync_point() || attempt_.resent() || attempt_.overriding_reason() ||
+      connections_.find([this](Backend& held) {
+        return held.node() != attempt_.node() || held.has_moved();
+      }) != nullptr)
+    return false;
+  const FactsPtr* facts = statements_.resolve_single(batch);
+  return facts != nullptr && router_.plan_plain(*facts);
 }
 
-void ClientSession::publish_phase() const {
-  services_.rows.publish_phase(slot_, status_, static_cast<std::uint8_t>(state_));
+ClientSession::Step ClientSession::route(Batch& batch, RoutePlan& plan) {
+  close_outdated();
+  effects_.verify();
+  if (effects_.lost_state()) enforce_limits();
+  if (closing()) return Step::Wait;
+  statements_.resolve(batch);
+  // After an error the server ignores everything up to Sync.
+  if (exchange_.replies().skipping()) return send(*connections_.active(), batch, plan);
+  if (const Step step = answer_locally(batch); step != Step::Next) return step;
+  router_.plan(batch, plan);
+
+  const auto gate =
+      listen_.applies() ? listen_.before_send(batch, plan, attempt_) : ListenState::Gate::Open;
+  if (gate == ListenState::Gate::AwaitReplies) return await_replies();
+  if (gate == ListenState::Gate::AwaitListener) return wait(ClientState::AwaitListener);
+  if (state_.leaves_out() && exchange_.idle() && !transaction_.idle() &&
+      goes_on_behind_end(statements_of(batch)))
+    return refuse(make_error(
+        sqlstate::kFeatureNotSupported,
+        "no connection takes the settings that the session had before this transaction",
+        "More was to run behind the end of the transaction, in the same message or with AND CHAIN."));
+  if (transaction_.idle() && exchange_.at_sync_point() && sync_.resets_startup_midway(batch))
+    use_startup_packet();
+  return Step::Next;
 }
 
-void ClientSession::set_state(ClientState state) {
-  if (state == state_) return;
-  WEIR_CHECK(state_ != ClientState::Closing);
-  const bool whole = state_ == ClientState::Startup || state == ClientState::Closing;
-  // Between these two with each transaction: the row follows within a second.
-  const bool quietly = pool_mode_ != PoolMode::Session &&
-                       (state_ == ClientState::Idle || state_ == ClientState::InExchange) &&
-                       (state == ClientState::Idle || state == ClientState::InExchange);
-  state_ = state;
-  if (waits()) {
-    traffic_.waits(services_.runtime.loop().now());
-  } else {
-    traffic_.waits_no_more(services_.runtime.loop().now());
+ClientSession::Step ClientSession::answer_locally(const Batch& batch) {
+  std::string& out = client_.services.runtime.message_room();
+  out.clear();
+  LocalReply reply = LocalReply::NeedsServer;
+  if (commands_.handles(batch)) {
+    if (!exchange_.idle()) return await_replies();
+    // The server needs the Sync to commit the earlier part of the batch.
+    if (!exchange_.at_sync_point() && batch.extended() && batch.complete()) reader_.split_sync();
+    reply = commands_.execute(batch, out);
+    timers_.schedule(); // PGPOOL SET may have changed a limit
+    if (batch.more_follows || reply == LocalReply::Partial) scheduler_.yield();
+  } else if (local_transaction_.may_handle(batch) && exchange_.at_sync_point()) {
+    reply = local_transaction_.execute(batch, out);
   }
-  if (whole) {
-    publish();
-  } else if (!quietly) {
-    publish_phase();
-  }
+  if (reply == LocalReply::NeedsServer) return Step::Next;
+  if (reply != LocalReply::Partial && batch.ends_exchange())
+    wire::encode_ready_for_query(out, transaction_.status());
+  if (reply == LocalReply::Failed && !batch.ends_exchange()) reader_.skip_to_sync();
+  output_.write_soon(as_bytes(out));
+  if (reply != LocalReply::Partial) finish(Outcome::Local);
+  enforce_limits();
+  release();
+  return Step::Restart;
 }
 
-void ClientSession::welcome(LoginResult& login) {
-  if (login.console != ConsoleAccess::None) return welcome_to_console(login.console);
-  if (login.backend != nullptr) hold(std::move(login.backend));
+ClientSession::Step ClientSession::admit(const Batch& batch, const RoutePlan& plan) {
+  if (!exchange_.at_sync_point()) return admit_pipelined(batch, plan);
+  const int node = attempt_.node() >= 0 ? attempt_.node() : router_.choose_node();
+  if (!is_admitted(client_, transaction_, node)) return await_primary();
+  attempt_.use(node, attempt_.target().aside && node != transaction_.node());
+  return Step::Next;
+}
 
-  secret_ = std::move(login.secret);
-  info_ = std::move(login.info);
-  const LoginInfo& info = *info_;
-  state_of_session_.set_startup_parameters(std::move(login.startup));
-  login_change_ = info.checked_change;
-  routing_.database = identity_.database;
-  routing_.replication = identity_.is_replication();
-  routing_.unusual_isolation = info.unusual_isolation;
-  routing_.serializable_default = info.serializable_default;
-  if (!identity_.is_replication())
-    pool_mode_ = config::effective_pool(services_.runtime.config(), identity_.key.database,
-                                        identity_.key.user)
-                     .pool_mode;
-  const config::EffectiveClient allowed = config::effective_client(
-      services_.runtime.config(), identity_.database, identity_.user,
-      services_.backends.leases().overrides_for(identity_.database, identity_.user));
-  if (auto error = beyond_limits(services_, *this, allowed)) return fail(std::move(*error));
-  told_ = std::move(login.reported);
-  traffic_.begin(services_.runtime.context()
-                     .mapping->databases(services_.runtime.context().slot)
-                     .row_of(identity_.database));
-  refresh_routing();
-
-  std::string out;
-  out.reserve(1024);
-  // nobody has logged in yet without parameters that only a login can set
-  if (routing_.replication || info.parameters.empty()) {
-    for (const auto& [name, value] : told_) wire::encode_parameter_status(out, name, value);
-  } else {
-    for (const auto& reported_by_server : info.parameters) {
-      const auto own = std::find_if(told_.begin(), told_.end(), [&](const auto& p) {
-        return p.first == reported_by_server.first;
-      });
-      wire::encode_parameter_status(out, reported_by_server.first,
-                                    own != told_.end() ? own->second : reported_by_server.second);
+// A batch behind an unfinished exchange can only go to the same connection (rule 7).
+ClientSession::Step ClientSession::admit_pipelined(const Batch& batch, const RoutePlan& plan) {
+  Backend& backend = *connections_.active();
+  bool displaced = attempt_.is_read();
+  if (exchange_.idle()) {
+    displaced = router_.choose_node() != backend.node();
+    if (!client_.is_writable(backend) &&
+        (displaced || !preparer_.has_statements(backend, batch, plan))) {
+      // The standby has only parsed and described, so a Sync of pgweir's ends that exchange.
+      exchange_.drop_replies();
+      return start(setup_sync(backend));
     }
+  } else if (!client_.is_primary(backend) || client_.nodes().held || transaction_.on_standby() ||
+             !exchange_.allows_pipelining() || state_.leaves_out() ||
+             preparer_.needs_idle_connection(backend, batch, plan) ||
+             effects_.sequences().must_discard(backend, batch, plan)) {
+    return await_replies();
   }
-  wire::encode_backend_key_data(out, cancel_key_.pid, cancel_key_.secret);
-  wire::encode_ready_for_query(out, 'I');
-  stream_.write(out);
-  stream_.uncork();
-  services_.runtime.loop().destroy_later(std::move(login_));
-  active_at_ = services_.runtime.loop().now();
-  set_state(ClientState::Idle);
-  expect_times();
-  give_back();
-  if (set_.empty() && pool_mode_ != PoolMode::Session) ordinary_ = is_ordinary();
-  services_.host.on_idle();
-  if (!in_.empty()) schedule_pump();
-  if (services_.runtime.config().log_connections) {
-    log::print(log::Level::Log, log_context(), "connection received: host={} port={}",
-               identity_.peer, identity_.peer_port);
+  attempt_.use(backend.node());
+  if (displaced) attempt_.override_reason(lb::Reason::FollowsExchange);
+  return Step::Next;
+}
+
+ClientSession::Step ClientSession::acquire() {
+  constexpr std::chrono::seconds kLookupPatience{1};
+  const int node = attempt_.node();
+  Backend* backend = connections_.at(node);
+  if (backend == nullptr) return request_connection(node);
+  if (connections_.is_busy(*backend)) return Step::Wait;
+  if (!transaction_.idle() || !client_.shares_connections() || !exchange_.at_sync_point())
+    return Step::Next;
+  // No transaction starts on a connection above a lowered limit, unless it is pinned.
+  BackendCache& pool = client_.services.backends;
+  pool.notice_limits();
+  if (!pool.leases().is_evicted(*backend)) return Step::Next;
+  if (effects_.awaits_catalog() && client_.now() - timers_.query_since() < kLookupPatience)
+    return wait(ClientState::AwaitCatalog);
+  release();
+  return connections_.at(node) == backend && !connections_.is_busy(*backend) && !blocked()
+             ? Step::Next
+             : Step::Restart;
+}
+
+ClientSession::Step ClientSession::request_connection(int node) {
+  BackendCache::Acquired got = connections_.request(
+      node, wait_deadline(), client_.shares_connections() ? sync_.image() : nullptr, *this);
+  if (got.backend != nullptr) {
+    hold(std::move(got.backend));
+    return connections_.at(node) != nullptr ? Step::Next : Step::Restart;
   }
-}
-
-const config::Config& ClientSession::config() const {
-  return settings_.config() != nullptr ? *settings_.config() : services_.runtime.config();
-}
-
-void ClientSession::config_changed() {
-  settings_.rebase(services_.runtime.config());
-  ordinary_ = false;
-}
-
-log::Context ClientSession::log_context() const {
-  log::Context context;
-  if (settings_.config() != nullptr) context.min_level = config::log_level(*settings_.config());
-  context.client = identity_.peer;
-  context.database = identity_.database;
-  context.user = identity_.user;
-  context.application = identity_.application_name;
-  return context;
+  if (got.full) { // a read tries another node instead of waiting
+    connections_.request_failed();
+    attempt_.exclude(node);
+    return Step::Restart;
+  }
+  if (got.failure) on_backend_failed(node, *got.failure);
+  if (connections_.acquiring()) set_phase(ClientState::AwaitBackend);
+  return Step::Wait;
 }
 
 void ClientSession::hold(std::unique_ptr<Backend> backend) {
-  backend->set_user(this);
-  backend->resume_reading();
-  traffic_.holds(services_.runtime.loop().now(), set_.empty());
-  Backend& held = *backend;
-  set_.push_back(std::move(backend));
-  held.poke(); // what the server said unasked is not the answer to a question that is still to come
+  client_.traffic.holds(client_.now(), connections_.empty());
+  Backend& held = connections_.add(std::move(backend));
+  held.set_user(this);
+  held.resume_reading();
+  held.poke(); // earlier messages must not pass for replies to the next batch
 }
 
-void ClientSession::fail(Error error) {
-  if (state_ == ClientState::Closing) return;
-  error.severity = Severity::Fatal;
-  if (server_left_ > 0 && server_forward_ && (begun_ || !batch_.retained)) {
-    // Half of a server's message has gone out: anything behind it would be taken for the rest of
-    // it.
-    log::print(log::Level::Log, log_context(), "client is cut off in the middle of an answer: {}",
-               error.one_line());
-    return end(error.message);
+ClientSession::Step ClientSession::set_up(Backend& backend, Batch& batch, const RoutePlan& plan) {
+  SetupQueryPtr query;
+  if (plain_reads_) {
+    plain_reads_ =
+        batch.items.front().what != Sent::Bind || StatementMapper::plan_plain(backend, batch);
+    if (!plain_reads_) return Step::Restart;
+    query = setup_.next_plain_query(backend, batch);
+  } else if (attempt_.aside() && client_.is_writable(backend)) {
+    attempt_.exclude(backend.node()); // it was promoted
+  } else if (exchange_.at_sync_point()) {
+    query = setup_.next_query(backend, batch, plan);
   }
-  std::string out;
-  wire::encode_error(out, error);
+  if (query != nullptr) return start(std::move(query));
+  return attempt_.node() == backend.node() ? Step::Next : Step::Restart;
+}
+
+ClientSession::Step ClientSession::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
+  connections_.activate(backend);
+  set_phase(ClientState::InExchange);
+  if (exchange_.at_sync_point())
+    client_.traffic.asks(client_.now(), !transaction_.idle(), attempt_.resent());
+  if (plain_reads_) {
+    sender_.send_plain(backend, batch);
+  } else {
+    balancer_.on_sent(attempt_.is_read() && exchange_.idle());
+    sender_.send(backend, batch, plan);
+  }
+  if (!exchange_.retains()) next_batch();
+  return Step::Restart;
+}
+
+std::size_t ClientSession::on_backend_bytes(Backend& backend, Bytes bytes) {
+  if (closing()) return bytes.size();
+  if (&backend == connections_.active()) {
+    if (sync_.in_prelude()) return relay_prelude(backend, bytes);
+    if (exchange_.expects_plain_reply() && plain_reads_ && !cancel_.in_progress() &&
+        relay_.feed_plain(backend, bytes)) {
+      client_.traffic.count(shmem::Traffic::Sent, bytes.size());
+      finish(Outcome::Relayed);
+      release_unpinned(Pin::None);
+      return bytes.size();
+    }
+    balancer_.on_reply(backend.node());
+  }
+  const std::size_t taken = relay(backend, bytes);
   stream_.uncork();
-  stream_.write(out);
-  stream_.discard_input(); // unread input would make the kernel throw away what was just written
-  log::print(log::Level::Log, log_context(), "client is disconnected: {}", error.one_line());
-  end(error.message);
+  if (closing()) return bytes.size();
+  if (output_.full() && backend.user() == this) backend.pause_reading();
+  if (exchange_.replies().unsynced()) timers_.on_activity(client_.now());
+  if (exchange_.idle() || half_close_.active()) resume();
+  if (taken == bytes.size()) {
+    release();
+  } else if (exchange_.idle()) {
+    scheduler_.defer([this] { release(); }); // when the connection has stored the remainder
+  }
+  return taken;
 }
 
-void ClientSession::end(std::string_view why) {
-  if (state_ == ClientState::Closing) return;
-  if (info_ != nullptr && services_.runtime.config().log_disconnections) {
-    log::print(log::Level::Log, log_context(),
-               "disconnection: user={} database={} host={} port={}: {}", identity_.user,
-               identity_.database, identity_.peer, identity_.peer_port, why);
+std::size_t ClientSession::relay_prelude(Backend& backend, Bytes bytes) {
+  const auto [outcome, taken] = sync_.read_prelude(backend, bytes);
+  switch (outcome) {
+  case PreludeAnswers::Outcome::Pending: return taken;
+  case PreludeAnswers::Outcome::Invalid:
+    on_backend_lost(backend,
+                    make_error(sqlstate::kProtocolViolation,
+                               fmt::format("node {} sent a message out of turn", backend.node())));
+    return bytes.size();
+  case PreludeAnswers::Outcome::Refused:
+    cancel_.set_postponed(sync_.prelude_cancelled());
+    close(backend);
+    transaction_.detach();
+    attempt_.choose_again();
+    finish(Outcome::Retry);
+    return bytes.size();
+  case PreludeAnswers::Outcome::Done: break;
   }
-  set_state(ClientState::Closing);
-  publish_login_change();
-  stop_listening();
-  services_.backends.withdraw(*this);
-  if (login_) login_->abandon();
-  if (console_) console_->abandon();
-  forget_doubt();
-  // its answer is still to come
-  const Backend* asked = internal_ != nullptr ? internal_backend_ : nullptr;
-  if (internal_ != nullptr) internal_->abandon();
-  internal_ = nullptr;
-  // A cancel that is on its way must not hit the next client.
-  const bool cancelling = cancel_ != nullptr;
-  cancel_.reset();
-  const bool busy = cancelling || !tracker_.idle() || tracker_.skipping() || tracker_.unsynced() ||
-                    server_left_ > 0;
-  auto set = std::move(set_);
-  set_.clear();
-  for (auto& backend : set) {
-    const bool abandoned = is_abandoned(*backend);
-    forget_abandoned(*backend);
-    const bool clean = !abandoned && backend->state() == BackendState::Busy &&
-                       !(busy && backend.get() == active_) && backend.get() != asked;
-    if (clean) {
-      services_.backends.release(std::move(backend));
-    } else {
-      services_.backends.discard(std::move(backend));
+  relay_.on_prelude_done();
+  const bool pipelined = reader_.unread().size() > reader_.batch().length;
+  if (exchange_.retention() == Retention::ForPrelude ||
+      (pipelined && exchange_.retention() == Retention::UnlessPipelined)) {
+    next_batch();
+    resume();
+  }
+  return taken < bytes.size() ? taken + on_backend_bytes(backend, bytes.subspan(taken)) : taken;
+}
+
+std::size_t ClientSession::relay(Backend& backend, Bytes bytes) {
+  using Event = ReplyRelay::Event;
+  for (std::size_t taken = 0; taken < bytes.size() && !closing();) {
+    const Bytes rest = bytes.subspan(taken);
+    const auto [event, count] = &backend == connections_.active() ? relay_.feed(backend, rest)
+                                                                  : relay_.feed_idle(backend, rest);
+    client_.traffic.count(shmem::Traffic::Sent, count);
+    taken += count;
+    switch (event) {
+    case Event::NeedMore: return taken;
+    case Event::Ready: on_ready(backend); break;
+    case Event::RestoreStartup:
+      start(sync_.restore_startup(backend, [this, &backend] {
+        output_.ready(backend.status);
+        on_ready(backend);
+      }));
+      return taken;
+    case Event::Lost: on_backend_lost(backend, relay_.take_error()); return bytes.size();
+    case Event::Disconnect: fail(relay_.take_error()); break;
     }
   }
-  active_ = nullptr;
-  stream_.close();
-  services_.waiters.remove(*this);
-  services_.host.on_closed(slot_);
+  return bytes.size();
 }
 
-// ----------------------------------------------------------------------------------------------------------------
-// input
-
-void ClientSession::on_drained() {
-  if (input_ended_ && !answers_owed())
-    return end("the client closed the connection without saying goodbye");
-  for (auto& backend : set_) backend->resume_reading();
-  notify();
+void ClientSession::on_ready(Backend& backend) {
+  if (exchange_.discarding()) {
+    recovery_.prepare_retry(backend.node(), exchange_.rerun());
+    return finish(Outcome::Retry);
+  }
+  if (attempt_.aside()) return finish_aside(exchange_.failed());
+  relay_.on_ready(backend);
+  finish(Outcome::Relayed);
 }
 
-// Only the owner of a backend opens the cancel connection, and keeps the backend until the server
-// has taken the request. One that had come long before the client asked for what is under way is
-// too late for what it meant.
-void ClientSession::cancel(std::int64_t received_ms, bool has_read) {
-  if (state_ == ClientState::Closing) return;
-  if (!has_read && tracker_.idle() && in_.empty() && stream_.reading()) {
-    // The client has asked before it took that back, but of two sockets either may be read first.
-    services_.runtime.loop().defer([this, received_ms, alive = std::weak_ptr<char>(alive_)] {
-      if (alive.expired() || state_ == ClientState::Closing) return;
-      if (stream_.reading()) read_client();
-      if (!alive.expired()) cancel(received_ms, true);
-    });
+// The only end of an exchange. The transaction already has its new status.
+void ClientSession::finish(Outcome outcome) {
+  const bool batch_ends = outcome == Outcome::Local || exchange_.retains();
+  const bool synced = outcome != Outcome::Local || reader_.batch().ends_exchange();
+  if (outcome == Outcome::Retry) {
+    attempt_.resend(exchange_.rerun() == Rerun::Reprepare);
+    names_.drop_pending();
+    names_.rollback();
+    preparer_.next_batch();
+  } else {
+    timers_.on_ready(client_.now());
+    if (exchange_.at_sync_point()) client_.traffic.answered(client_.now(), transaction_.idle());
+    if (batch_ends) next_batch();
+  }
+  if (outcome != Outcome::Local) exchange_.finish();
+  if (outcome == Outcome::Lost) {
+    reader_.restart();
+    attempt_ = {};
+    effects_.on_exchange_lost();
+    writes_.publish();
+  }
+  if (exchange_.at_sync_point()) {
+    output_.drop_held();
+    set_phase(ClientState::Idle);
+    if (synced && (transaction_.idle() || outcome == Outcome::Lost)) {
+      statements_.on_transaction_end();
+      commands_.on_transaction_end();
+    }
+  }
+  resume();
+}
+
+void ClientSession::next_batch() {
+  reader_.consume(!exchange_.at_sync_point());
+  exchange_.retain(Retention::None);
+  names_.commit();
+  attempt_ = {};
+  sync_.next_batch();
+  preparer_.next_batch();
+}
+
+bool ClientSession::between_transactions() const {
+  return phase_ == ClientState::Idle && transaction_.idle() && exchange_.at_sync_point() &&
+         !output_.mid_message();
+}
+
+// Returns the connections to the pool if the session is between transactions and not pinned.
+void ClientSession::release() {
+  const bool shares = client_.shares_connections();
+  if (effects_.awaits_catalog() && !closing() && (shares || client_.services.cluster.knows_roles()))
+    client_.services.waiters.wait(*this);
+  if (!between_transactions() || connections_.empty() || connections_.acquiring() ||
+      cancel_.in_progress() || reader_.mid_message())
     return;
+  if (auto query = listen_.active() ? listen_.unlisten() : nullptr) start(std::move(query));
+  const Backend* primary = connections_.primary();
+  if (primary != nullptr && connections_.is_busy(*primary)) return;
+  if (auto query = half_close_.active() ? nullptr : probe_.next_query()) {
+    start(std::move(query));
+  } else if (shares) {
+    release_unpinned(effects_.pin(names_.has_unrepeatable()));
+    plain_reads_ = connections_.empty() && router_.allows_plain_reads();
   }
-  // what it means may have come, and is about to be looked at
-  if (read_scheduled_ || pump_scheduled_) {
-    services_.runtime.loop().defer([this, received_ms, alive = std::weak_ptr<char>(alive_)] {
-      if (!alive.expired()) cancel(received_ms, true);
-    });
+}
+
+void ClientSession::release_unpinned(Pin pin) {
+  connections_.release_unpinned(pin, state_.version(), sync_.image());
+  if (!connections_.empty()) return;
+  client_.services.host.on_idle();
+  if (move_to_ >= 0) client_.services.host.migrate_soon(slot_);
+}
+
+// Runs the loop after the current event, if there is anything for it to do.
+void ClientSession::resume() {
+  if (reader_.has_input() || !stream_.reading() || listen_.active()) scheduler_.run_soon();
+}
+
+void ClientSession::set_phase(ClientState phase) {
+  using enum ClientState;
+  const ClientState old = std::exchange(phase_, phase);
+  // These change with every transaction. The worker's tick publishes them within a second.
+  if (old == phase || (client_.shares_connections() && is_one_of(old, Idle, InExchange) &&
+                       is_one_of(phase, Idle, InExchange)))
     return;
-  }
-  if (received_ms + kCancelPatienceMs < monotonic_milliseconds(asked_at_)) return;
-  if (state_ == ClientState::AwaitBackend || state_ == ClientState::AwaitPrimary) {
-    services_.backends.withdraw(*this);
-    acquiring_ = false;
-    services_.waiters.remove(*this);
-    if (in_doubt_ != nullptr) return outcome_known({});
-    return refuse_batch(
-        make_error(sqlstate::kQueryCanceled, "canceling statement due to user request"));
-  }
-  if (prelude_ != nullptr) prelude_->cancelled = true;
-  const bool runs = !tracker_.idle() || tracker_.unsynced();
-  if (cancel_ == nullptr && active_ != nullptr && runs) return ask_to_cancel();
-  // What it means waits for the last one to be over, or for its connection to be made ready: see
-  // pump().
-  const bool about_to_ask =
-      cancel_ != nullptr || state_ == ClientState::Preparing || batch_.end != Batch::End::Open;
-  if (tracker_.idle()) cancel_next_ = about_to_ask && !in_.empty();
-}
-
-void ClientSession::ask_to_cancel(int tries) {
-  constexpr int kMostTries = 5;
-  static constexpr Milliseconds kAgain{20};
-  cancel_ =
-      CancelRequest::start(services_, active_->node(), active_->pid, active_->cancel_key,
-                           [this, meant = active_, ends = exchanges_ended_, tries](bool told) {
-                             services_.runtime.loop().destroy_later(std::move(cancel_));
-                             // Whoever had the connection next could be the one who is cancelled.
-                             if (!told && active_ == meant) active_->tainted = true;
-                             const auto still = [this, meant, ends] {
-                               return state_ != ClientState::Closing && active_ == meant &&
-                                      exchanges_ended_ == ends && !tracker_.idle();
-                             };
-                             if (told && tries < kMostTries && still()) {
-                               // A server process that has not read the statement yet has nothing
-                               // to cancel, and forgets the request.
-                               cancel_again_.set(services_.runtime.loop(), [this, still, tries] {
-                                 if (cancel_ == nullptr && still()) ask_to_cancel(tries + 1);
-                               });
-                               cancel_again_.arm(kAgain * (1 << tries));
-                             }
-                             give_back();
-                             if (!in_.empty()) schedule_pump();
-                           });
-}
-
-void ClientSession::shut_down() {
-  // A server notices that its client is gone only when it next writes: a long statement would go on
-  // for nobody.
-  if (active_ != nullptr && cancel_ == nullptr && !tracker_.idle())
-    services_.detached_cancels.start(active_->node(), active_->pid, active_->cancel_key);
-  fail(make_fatal(sqlstate::kAdminShutdown, "terminating connection due to administrator command"));
-}
-
-bool ClientSession::idle_for(Monotonic now, Milliseconds limit) const {
-  return state_ == ClientState::Idle && tracker_.idle() && now - active_at_ >= limit;
+  WEIR_CHECK(old != Closing);
+  waits() ? client_.traffic.waits(client_.now()) : client_.traffic.waits_no_more(client_.now());
+  old == Startup || closing() ? publish() : publish_phase();
 }
 
 } // namespace weir::child

@@ -11,7 +11,7 @@
 
 namespace weir::shmem {
 
-// Where a client's connection is in its life. The same numbers as the child's ClientState.
+// Where a client's connection is in its life.
 enum class ClientPhase : std::uint8_t {
   Startup,
   Idle,

@@ -248,16 +248,14 @@ TEST(Batch, ClearLeavesNothing) {
   batch.end = Batch::End::Oversize;
   batch.length = 10;
   batch.items.resize(3);
-  batch.node = 2;
-  batch.retained = batch.retried = batch.primary_only = true;
+  batch.pattern = batch.large_object = batch.changes_reading = true;
   batch.oversize = 100000;
   batch.clear();
   EXPECT_EQ(batch.kind, Batch::Kind::None);
   EXPECT_EQ(batch.end, Batch::End::Open);
   EXPECT_EQ(batch.length, 0U);
   EXPECT_TRUE(batch.items.empty());
-  EXPECT_EQ(batch.node, -1);
-  EXPECT_FALSE(batch.retained || batch.retried || batch.primary_only);
+  EXPECT_FALSE(batch.pattern || batch.large_object || batch.changes_reading);
   EXPECT_EQ(batch.oversize, 0U);
 }
 

@@ -57,7 +57,8 @@ inline void apply_session_word(SessionRouting& session, PolicySettings& settings
       {"tempx",
        [&] {
          session.may_have_temp = session.temp_names_known = true;
-         session.temp_names = {"x", "t", "text"};
+         static const std::string kNames[] = {"x", "t", "text"};
+         session.temp_names = kNames;
        }},
       {"opaque", [&] { session.opaque_state = true; }},
       {"cursor", [&] { session.open_cursor = true; }},
@@ -65,15 +66,13 @@ inline void apply_session_word(SessionRouting& session, PolicySettings& settings
       {"strings", [&] { session.nonstandard_strings = true; }},
       {"encoding", [&] { session.unsafe_encoding = true; }},
       {"replication", [&] { session.replication = true; }},
-      {"writes",
-       [&] {
-         session.unverified_writes.push_back({"", "t"});
-       }},
+      {"writes", [&] { session.unverified_writes = true; }},
       {"effects", [&] { session.unverified_effects = true; }},
       {"pinned", [&] { session.pinned = true; }},
       {"timezone",
        [&] {
-         session.session_parameters = {"application_name", "timezone"};
+         static const std::string kNames[] = {"application_name", "timezone"};
+         session.session_parameters = kNames;
        }},
       {"off", [&] { settings.load_balance_mode = false; }},
   };

@@ -1,0 +1,172 @@
+#include "child/protocol/exchange.h"
+
+#include "common/wire/frame.h"
+
+namespace weir::child {
+namespace {
+
+constexpr std::size_t kReadySize = 6;
+
+// The answer to one read from its first message to the ReadyForQuery outside of any block, and
+// nothing else: BEFORE the rows come just these messages.
+bool is_whole_answer(Bytes bytes, std::string_view before) {
+  if (bytes.size() < kReadySize || static_cast<char>(bytes[bytes.size() - kReadySize]) != 'Z' ||
+      static_cast<char>(bytes.back()) != 'I')
+    return false;
+  bool completed = false;
+  std::size_t at = 0;
+  while (at < bytes.size()) {
+    const wire::FrameHeader header =
+        wire::peek_frame(wire::Direction::FromServer, bytes.subspan(at));
+    if (header.status != wire::FrameStatus::Ok || header.total() > bytes.size() - at) return false;
+    at += header.total();
+    if (!before.empty()) {
+      if (header.tag != before.front()) return false;
+      before.remove_prefix(1);
+    } else if (completed) {
+      return header.tag == 'Z' && at == bytes.size();
+    } else if (header.tag == 'C') {
+      completed = true;
+    } else if (header.tag != 'D') {
+      return false;
+    }
+  }
+  return false;
+}
+
+// What a text that could not be looked at turned out to be, by its tag.
+const parser::Statement& discard_all() {
+  static const parser::Statement statement = [] {
+    parser::Statement all;
+    all.kind = parser::StatementKind::Discard;
+    all.all = true;
+    return all;
+  }();
+  return statement;
+}
+
+// Identifies the statement when the message fails.
+std::uint64_t error_label(const BatchItem& item) {
+  switch (item.naming) {
+  case Naming::Shared: return item.shared_number();
+  case Naming::Foreign: return kForeignStatement;
+  case Naming::Outdated: return kOutdatedStatement;
+  default: return 0;
+  }
+}
+
+} // namespace
+
+bool Exchange::Completion::is_last() const {
+  parser::StatementCursor rest = running.front().next;
+  return running.size() == 1 && rest.next(running.front().facts->facts) == nullptr;
+}
+
+bool Exchange::begins_transaction() const {
+  return std::ranges::any_of(running_, [](const Running& one) {
+    return one.facts != nullptr && std::ranges::any_of(one.facts->facts.statements, is_begin);
+  });
+}
+
+void Exchange::start(const Batch& batch) {
+  if (idle() && !tracker_.skipping()) {
+    now_.reply_begun = false;
+    now_.failure = Failure::None;
+  }
+  now_.plain_prefix = nullptr;
+  now_.flushed = false;
+  now_.client_flushed = batch.end == Batch::End::Flush;
+  // A pipeline may never become idle.
+  if (head_ > 256 && head_ * 2 > running_.size())
+    running_.erase(running_.begin(),
+                   running_.begin() + static_cast<std::ptrdiff_t>(std::exchange(head_, 0)));
+}
+
+void Exchange::sent(const BatchItem& item, bool added_sync) {
+  if (added_sync && item.what == Sent::Query) {
+    tracker_.sent_query_and_sync();
+  } else if (item.naming == Naming::AlreadyThere) {
+    tracker_.sent_close_for_parse();
+  } else {
+    tracker_.sent(item.what, false, error_label(item));
+  }
+  if (!tracker_.skipping() && (item.executes() || item.what == Sent::FunctionCall))
+    running_.push_back(
+        {item.text_facts(), {}, item.what != Sent::Execute, item.size > Batch::kLimit});
+}
+
+void Exchange::start_plain(const Batch& batch) {
+  const BatchItem& first = batch.items.front();
+  const bool described =
+      batch.extended() && batch.items[batch.items.size() - 3].what == Sent::DescribePortal;
+  now_ = {};
+  running_.push_back({first.text_facts(), {}, !batch.extended()});
+  if (first.what == Sent::Query) {
+    now_.plain_prefix = "T";
+    tracker_.sent_query();
+  } else if (first.parses()) {
+    now_.plain_prefix = described ? "12T" : "12";
+    tracker_.sent_whole(described);
+  } else {
+    now_.plain_prefix = described ? "2T" : "2";
+    for (const BatchItem& item : batch.items) tracker_.sent(item.what, false, error_label(item));
+  }
+}
+
+// There is no entry if the server skips the message after an error.
+void Exchange::set_oversize_facts(const FactsPtr& facts) {
+  if (!tracker_.skipping() && !running_.empty() && running_.back().oversize)
+    running_.back().facts = facts;
+}
+
+bool Exchange::take_plain_reply(Bytes bytes) {
+  if (!is_whole_answer(bytes, std::exchange(now_.plain_prefix, nullptr))) return false;
+  tracker_.clear();
+  return true;
+}
+
+Progress Exchange::feed(char tag) {
+  now_.plain_prefix = nullptr;
+  const Progress progress = tracker_.feed(tag);
+  if (opening() && progress.hidden && progress.event == Progress::Event::StatementDone)
+    --now_.opening;
+  return progress;
+}
+
+Exchange::Completion Exchange::complete(std::string_view tag) {
+  now_.completed_any = true;
+  if (head_ == running_.size()) return {};
+  Completion done{nullptr, true, running()};
+  Running& message = running_[head_];
+  if (!message.query) ++head_;
+  if (message.facts == nullptr) return done;
+  done.statement = message.next.next(message.facts->facts);
+  const parser::Statement* only = only_statement(message.facts);
+  done.unparsed = only != nullptr && only->kind == parser::StatementKind::Unknown;
+  if (done.unparsed) done.statement = tag == "DISCARD ALL" ? &discard_all() : only;
+  return done;
+}
+
+void Exchange::fail(Failure failure, bool injected) {
+  now_.failure = failure;
+  now_.completed_any |= failure == Failure::DuringExecution;
+  if (injected && now_.guards_begin && !opening()) now_.opening = 1;
+}
+
+void Exchange::finish() {
+  ++number_;
+  if (idle()) {
+    running_.clear();
+    head_ = 0;
+    now_ = {};
+    return;
+  }
+  now_.opening = 0;
+  now_.failure = Failure::None;
+  if (tracker_.exchanges() == 0) now_.completed_any = now_.guards_begin = false;
+  // Skips the finished Query, or the messages that the server ignored after an error.
+  if (running_.size() > tracker_.executing_count())
+    head_ = running_.size() - tracker_.executing_count();
+}
+
+} // namespace weir::child

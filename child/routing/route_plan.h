@@ -1,0 +1,40 @@
+// What the catalog says about the statements of one batch.
+// A plan points into the resolver's cache, which any session may empty. It is therefore a local
+// variable of one pass through the session's loop, and no component stores it.
+#pragma once
+
+#include "child/protocol/batch.h"
+#include "child/routing/resolver.h"
+#include <boost/container/small_vector.hpp>
+
+namespace weir::child {
+
+struct RoutePlan {
+  // One distinct query string.
+  struct Entry {
+    const Resolution* text = nullptr;
+    // Set if the string is an EXECUTE of a known statement.
+    const Resolution* executed = nullptr;
+    const PreparedStatement* prepared = nullptr;
+  };
+  static constexpr std::size_t kInline = 32;
+
+  boost::container::small_vector<Entry, kInline> entries;
+  bool shows_prepared = false; // it reads pg_prepared_statements on a shared connection
+
+  template <typename Test> bool any(Test test) const {
+    return std::ranges::any_of(std::span(entries.data(), entries.size()), test);
+  }
+  template <typename Test> bool any_statement(Test test) const {
+    return any([&](const Entry& one) {
+      return std::ranges::any_of(one.text->facts->facts.statements, test);
+    });
+  }
+  template <typename... Changes> bool changes(Changes... changes) const {
+    const auto matches = [=](auto& effect) { return is_one_of(effect.change, changes...); };
+    return any(
+        [&](const Entry& one) { return std::ranges::any_of(one.text->effects.named, matches); });
+  }
+};
+
+} // namespace weir::child

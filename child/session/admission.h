@@ -1,0 +1,35 @@
+// The admit step: whether a batch may start on its node now. Every batch that is not pipelined
+// passes here, plain reads too. A batch that is not admitted waits in the WaitQueue.
+#pragma once
+
+#include "child/pool/limit_errors.h"
+#include "child/session/client_context.h"
+#include "child/state/transaction.h"
+#include "common/base/sqlstate.h"
+
+namespace weir::child {
+
+// A switchover holds new transactions. Without contact to the watchdog's quorum an open one stops
+// too, because the primary may have been replaced and its commit would be lost.
+inline bool is_admitted(const ClientContext& client, const Transaction& transaction, int node) {
+  const Cluster& cluster = client.services.cluster;
+  if (node < 0) return false;
+  if (node != transaction.node())
+    return node != cluster.nodes().primary || (!cluster.nodes().held && !cluster.is_out_of_touch());
+  if (transaction.status() != 'T' || transaction.on_standby() || !client.config().use_watchdog)
+    return true;
+  return !cluster.is_out_of_touch() && client.node(node).status != shmem::NodeStatus::Down;
+}
+
+// Why a batch must not wait for admission any longer.
+inline std::optional<Error> admission_error(const ClientContext& client, Monotonic deadline) {
+  if (client.services.cluster.isolation().refuses_writes()) return is_isolated();
+  if (client.services.cluster.nothing_reachable()) return nothing_is_reachable();
+  if (client.now() < deadline) return std::nullopt;
+  return make_error(
+      sqlstate::kCannotConnectNow, "query_wait_timeout: no primary server was found in time",
+      "No node is known to be the primary and reachable.",
+      "See SHOW POOL_NODES for the state of each node and its reason, on the console (database pgweir) if no other can be reached.");
+}
+
+} // namespace weir::child

@@ -1,0 +1,177 @@
+#include "child/session/batch_sender.h"
+
+#include "child/session/statement_log.h"
+#include "common/wire/encode.h"
+
+namespace weir::child {
+namespace {
+
+// What a name means after the batch depends on the replies.
+bool changes_names(const Batch& batch, const RoutePlan& plan) {
+  using enum lb::NamedChange;
+  return plan.changes(DiscardAll, DeallocateAll, Deallocate, Prepare) ||
+         batch.any([&](const BatchItem& item) {
+           const auto same = [&](auto& other) { return other.parses() && other.name == item.name; };
+           return item.closes_statement() || (item.parses_named() && batch.any_before(item, same));
+         });
+}
+
+} // namespace
+
+void BatchSender::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
+  const bool skipped = exchange_.replies().skipping();
+  if (batch.extended() && !skipped) mapper_.plan(backend, batch, plan);
+  exchange_.start(batch);
+  if (exchange_.idle() && !skipped && batch.complete()) exchange_.retain(retention(backend, batch));
+  if (exchange_.retains() &&
+      batch.any([](auto& item) { return item.parses_named() || item.closes_statement(); }))
+    names_.checkpoint();
+  if (sync_.resets_startup(plan) || changes_names(batch, plan) ||
+      statements_.parses_existing_name(batch))
+    exchange_.forbid_pipelining();
+  start_scan(batch);
+  effects_.on_sent(backend, batch, plan, attempt_, scan_ != nullptr);
+  if (!skipped) report(backend, batch);
+  write(backend, batch, plan);
+  writes_.on_sent(batch, plan);
+}
+
+void BatchSender::send_plain(Backend& backend, const Batch& batch) {
+  const Retention kept = retention(backend, batch);
+  exchange_.start_plain(batch);
+  exchange_.retain(kept);
+  effects_.on_plain_sent(backend);
+  statements_.on_plain_sent(batch);
+  report(backend, batch);
+  const BatchItem& first = batch.items.front();
+  Bytes bytes = batch.bytes;
+  if (first.what == Sent::Bind) {
+    std::string& out = client_.services.runtime.message_room();
+    out.clear();
+    append_renamed(out, batch, first);
+    bytes = as_bytes(out.append(as_text(bytes.subspan(first.size))));
+  }
+  if (first.what == Sent::Query && !backend.prepared.empty()) backend.prepared.erase(std::string());
+  backend.send_soon(sync_.with_prelude(bytes));
+}
+
+// A batch runs twice only if the server itself reports that it cannot write, if the batch is a
+// plain read, or if nothing of it has run.
+Retention BatchSender::retention(const Backend& backend, const Batch& batch) const {
+  const bool movable =
+      transaction_.status() == 'T' && !transaction_.on_primary() && state_.block_is_repeatable();
+  if (!client_.is_writable(backend) &&
+      (attempt_.aside() || (transaction_.idle() ? attempt_.is_read() : movable)))
+    return Retention::ForRetry;
+  const bool alone = transaction_.idle() && !batch.more_follows && exchange_.at_sync_point();
+  if (alone && ((attempt_.is_balanced() && client_.nodes().count > 1) ||
+                (!attempt_.reprepared() && StatementMapper::relies_on_server(batch))))
+    return Retention::UnlessPipelined;
+  return sync_.in_prelude() ? Retention::ForPrelude : Retention::None;
+}
+
+void BatchSender::report(const Backend& backend, const Batch& batch) {
+  count_statements(client_, batch, attempt_, backend.node());
+  if (client_.services.runtime.tells_statements() || client_.overrides.config() != nullptr)
+    log_statements(client_, batch, attempt_, backend, output_);
+}
+
+// Without a Sync, so that a failure makes the server skip the batch (rule 2).
+void BatchSender::inject(Backend& backend, std::string_view sql, std::string& out) {
+  wire::encode_run(out, sql);
+  for (const Sent message : {Sent::Parse, Sent::Bind, Sent::Execute}) exchange_.injected(message);
+  names_.unrelated_sent();
+  backend.prepared.insert_or_assign(std::string(), 0); // not the client's unnamed statement
+}
+
+// True if statements were injected.
+bool BatchSender::write_prefix(Backend& backend, const Batch& batch, const RoutePlan& plan,
+                               std::string& out) {
+  const bool needs_xid = commit_.on_send(batch);
+  mapper_.hide_foreign(backend, batch, plan, out);
+  if (needs_xid) {
+    inject(backend, CommitResolver::kXidQuery, out);
+    wire::encode_flush(out); // the row must arrive before the COMMIT runs
+  }
+  if (!transaction_.deferred()) return needs_xid;
+  for (const std::string& sql : state_.block()) inject(backend, sql, out);
+  exchange_.opens_transaction(state_.block().size());
+  transaction_.open_on(backend.node(), client_.is_writable(backend));
+  backend.applied = state_.version();
+  return true;
+}
+
+void BatchSender::write(Backend& backend, const Batch& batch, const RoutePlan& plan) {
+  std::string& out = client_.services.runtime.message_room();
+  out.clear();
+  const bool skipped = exchange_.replies().skipping();
+  const bool adds_sync = !skipped && write_prefix(backend, batch, plan, out) && !batch.extended();
+  std::size_t copied = 0; // an unchanged batch is never copied
+  for (const BatchItem& item : batch.items) {
+    if (batch.extended() && !skipped) copied = rewrite(backend, batch, item, copied, out);
+    exchange_.sent(item, adds_sync);
+    if (!skipped) statements_.on_sent(item);
+  }
+  if (batch.kind == Batch::Kind::Simple && !skipped && !backend.prepared.empty())
+    backend.prepared.erase(std::string());
+  if (!out.empty()) out += as_text(batch.bytes.subspan(copied));
+  if (adds_sync) wire::encode_sync(out);
+  if (!out.empty() || batch.length > 0)
+    backend.send_soon(sync_.with_prelude(out.empty() ? batch.bytes : as_bytes(out)));
+}
+
+// `copied` bytes of the batch are in `out`. Returns their new number.
+std::size_t BatchSender::rewrite(Backend& backend, const Batch& batch, const BatchItem& item,
+                                 std::size_t copied, std::string& out) {
+  const auto index = static_cast<std::size_t>(&item - batch.items.data());
+  const bool prepares = mapper_.may_prepare_at(batch, index);
+  if (!prepares && item.naming == Naming::AsSent) return copied;
+  out += as_text(batch.bytes.subspan(copied, item.offset - copied));
+  const std::size_t size = out.size();
+  if (prepares) mapper_.prepare(backend, batch, index, out);
+  if (index == 0 && out.size() > size && transaction_.idle() && batch.leaves_block_open())
+    exchange_.guards_begin();
+  if (item.naming == Naming::AsSent) return item.offset;
+  append_renamed(out, batch, item);
+  return item.offset + item.size;
+}
+
+void BatchSender::start_scan(const Batch& batch) {
+  scan_.reset();
+  if (batch.end != Batch::End::Oversize || !parsing_.is_standard()) return;
+  const BatchItem& item = batch.items.back();
+  if (!is_one_of(item.what, Sent::Query, Sent::Parse)) return;
+  scan_ = std::make_unique<Scan>();
+  scan_->statement = item.statement;
+  scan_->header_left = 5 + (item.parses() ? item.name.size() + 1 : 0);
+}
+
+void BatchSender::pass_through(Backend& backend, Bytes bytes, bool complete) {
+  if (scan_ != nullptr) {
+    const std::size_t header = std::min(bytes.size(), scan_->header_left);
+    scan_->header_left -= header;
+    const std::string_view rest = as_text(bytes.subspan(header));
+    const std::size_t end = scan_->text_ended ? 0 : rest.find('\0');
+    scan_->text.feed(rest.substr(0, end));
+    scan_->text_ended = end != std::string_view::npos;
+    if (complete) finish_scan();
+  }
+  backend.send(bytes);
+}
+
+// The server does not have the whole message yet, so no reply to it can have arrived.
+void BatchSender::finish_scan() {
+  Resolver& resolver = client_.services.resolver;
+  const std::unique_ptr<Scan> scan = std::move(scan_);
+  const FactsPtr facts = resolver.long_facts(scan->text.finish());
+  if (scan->statement != nullptr) {
+    std::const_pointer_cast<PreparedStatement>(scan->statement)->facts = facts;
+    return effects_.on_scanned(facts, nullptr);
+  }
+  exchange_.set_oversize_facts(facts);
+  const Resolution& text = resolver.resolve_once(facts, parsing_.id());
+  writes_.add(text, false);
+  effects_.on_scanned(facts, &text);
+}
+
+} // namespace weir::child

@@ -1,0 +1,73 @@
+// Who the client is, and the services and configuration that apply to it.
+// ClientSession fills it at login. Components only read it.
+#pragma once
+
+#include "child/login/login_result.h"
+#include "child/protocol/cancel_key.h"
+#include "child/routing/resolver.h"
+#include "child/runtime/session_traffic.h"
+#include "child/session/session_services.h"
+#include "child/state/session_settings.h"
+#include "child/state/session_snapshot.h"
+#include "common/base/log.h"
+#include "common/config/section_settings.h"
+
+namespace weir::child {
+
+using config::PoolMode;
+
+struct ClientContext {
+  ClientContext(const SessionServices& shared, std::uint64_t session_number)
+      : services(shared), number(session_number) {}
+
+  const SessionServices& services;
+  const std::uint64_t number; // unique in this process
+  CancelKey cancel_key;
+  std::int64_t connected_epoch = 0;
+  ClientIdentity identity;
+  LoginInfoPtr login; // null before the login ends, and on the console
+  std::optional<auth::Secret> secret;
+  PoolMode pool_mode = PoolMode::Session;
+  SessionSettings overrides; // PGPOOL SET
+  SessionTraffic traffic;
+
+  const config::Config& config() const {
+    return overrides.config() != nullptr ? *overrides.config() : services.runtime.config();
+  }
+  const lb::Policy& policy() const { return services.runtime.policy(); }
+  const shmem::NodeView& nodes() const { return services.cluster.nodes(); }
+  const shmem::Node& node(int id) const { return nodes().nodes[static_cast<std::size_t>(id)]; }
+  EventLoop& loop() const { return services.runtime.loop(); }
+  Monotonic now() const { return loop().now(); }
+  std::uint64_t catalog_epoch() const { return services.resolver.catalog().epoch(); }
+  StatementRegistry& registry() const { return services.backends.statements(); }
+
+  // Transaction or statement pooling.
+  bool shares_connections() const { return pool_mode != PoolMode::Session; }
+  // Prepared statements get pgweir's own names on the servers.
+  bool shares_statements() const {
+    return shares_connections() && config().max_prepared_statements > 0;
+  }
+  // By the health checks.
+  bool is_primary(const Backend& backend) const { return backend.node() == nodes().primary; }
+  // By the server's own report. Before PostgreSQL 14: unless it is known to be a standby.
+  bool is_writable(const Backend& backend) const {
+    const auto standby = backend.parameters.standby();
+    return standby ? !*standby : nodes().primary < 0 || is_primary(backend);
+  }
+
+  // The FATAL error if that many bytes exceed max_client_state_size; otherwise null.
+  std::unique_ptr<Error> check_memory(std::size_t bytes) const;
+  shmem::DatabaseCounts* statistics_row() const;
+  log::Context log_context() const;
+  template <typename... Arguments>
+  void write_log(log::Level level, fmt::format_string<Arguments...> format,
+                 Arguments&&... arguments) const {
+    log::print(level, log_context(), format, std::forward<Arguments>(arguments)...);
+  }
+
+  void save(SessionSnapshot& snapshot) const;
+  void restore(SessionSnapshot& snapshot);
+};
+
+} // namespace weir::child

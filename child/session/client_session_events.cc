@@ -1,0 +1,344 @@
+#include "child/session/client_session.h"
+
+#include "child/console/console_client.h"
+#include "child/session/admission.h"
+#include "common/base/sqlstate.h"
+
+namespace weir::child {
+
+void ClientSession::on_drained() {
+  for (const auto& backend : connections_.all()) backend->resume_reading();
+  resume();
+}
+
+ClientSession::Step ClientSession::wait(ClientState reason) {
+  set_phase(reason);
+  client_.services.waiters.wait(*this);
+  return Step::Wait;
+}
+
+ClientSession::Step ClientSession::await_primary() {
+  attempt_.use(-1);
+  std::optional<Error> error = admission_error(client_, wait_deadline());
+  return error ? refuse(std::move(*error)) : wait(ClientState::AwaitPrimary);
+}
+
+ClientSession::Step ClientSession::await_replies() {
+  if (exchange_.take_flush()) connections_.active()->send(std::string_view("H\0\0\0\4", 5));
+  return Step::Wait;
+}
+
+void ClientSession::resume_parked() {
+  constexpr Milliseconds kLookupTime{5000};
+  if (phase_ == ClientState::AwaitCommit) return resolve_commit();
+  if (phase_ > ClientState::AwaitBackend) {
+    set_phase(ClientState::Idle);
+    run();
+  } else if (phase_ == ClientState::Idle && effects_.awaits_catalog()) {
+    effects_.verify();
+    enforce_limits();
+    release();
+  }
+  // In session pooling no other client depends on a lookup.
+  const bool looks_up = effects_.awaits_catalog() &&
+                        (client_.shares_connections() || !idle_for(client_.now(), kLookupTime));
+  if (phase_ <= ClientState::AwaitBackend && !looks_up) client_.services.waiters.remove(*this);
+}
+
+void ClientSession::on_backend(std::unique_ptr<Backend> backend) {
+  set_phase(ClientState::Idle);
+  hold(std::move(backend));
+  commit_.pending() ? resolve_commit() : run();
+}
+
+void ClientSession::on_backend_failed(int node, const AcquireFailure& failure) {
+  connections_.request_failed();
+  if (closing()) return;
+  if (commit_.pending()) {
+    wait(ClientState::AwaitCommit);
+    return;
+  }
+  set_phase(ClientState::Idle);
+  if (node != client_.nodes().primary) balancer_.forget(node);
+  recover(recovery_.on_acquire_failed(node, failure, wait_deadline()), Outcome::Local);
+}
+
+ClientSession::Step ClientSession::start(SetupQueryPtr query) {
+  if (query->handler) set_phase(ClientState::Preparing);
+  runner_.start(std::move(query),
+                [this](SetupQuery& done, InternalResult& result) { on_setup_done(done, result); });
+  return Step::Wait;
+}
+
+void ClientSession::on_setup_done(SetupQuery& query, InternalResult& result) {
+  for (const std::string& message : result.notifications) {
+    if (!output_.mid_message() && !listen_.is_duplicate(as_bytes(message))) output_.write(message);
+  }
+  if (!query.handler) {
+    if (result.error) on_backend_lost(query.backend, *result.error);
+    release();
+    return resume();
+  }
+  set_phase(ClientState::Idle);
+  SetupOutcome outcome =
+      result.lost && !query.handles_loss ? SetupOutcome::Continue : query.handler(result);
+  if (result.lost) {
+    on_backend_lost(query.backend, *result.error);
+    attempt_.choose_again();
+    if (!attempt_.count_failure() && reader_.has_batch() && !commit_.pending())
+      outcome = SetupOutcome::Refuse;
+  }
+  if (!closing()) follow(outcome, query.backend, result);
+  commit_.pending() ? resolve_commit() : run();
+}
+
+void ClientSession::follow(SetupOutcome outcome, Backend& backend, InternalResult& result) {
+  switch (outcome) {
+  case SetupOutcome::Continue: break;
+  case SetupOutcome::Release:
+    enforce_limits(); // a probe may have added settings and statements
+    return release();
+  case SetupOutcome::Moved:
+    while (auto rollback = setup_.roll_back_abandoned()) start(std::move(rollback));
+    break;
+  case SetupOutcome::SkipNode: attempt_.exclude(backend.node()); [[fallthrough]];
+  case SetupOutcome::Reconnect: attempt_.choose_again(); return close(backend);
+  case SetupOutcome::AwaitPrimary: await_primary(); break;
+  case SetupOutcome::Refuse: refuse(*result.error, backend.node() == transaction_.node()); break;
+  case SetupOutcome::Disconnect: return fail(*result.error);
+  }
+}
+
+ClientSession::Step ClientSession::refuse(Error error, bool on_server) {
+  cancel_.set_postponed(false);
+  set_phase(ClientState::Idle);
+  recover(recovery_.refuse(std::move(error), on_server), Outcome::Local);
+  return Step::Restart;
+}
+
+void ClientSession::on_backend_lost(Backend& backend, const Error& error) {
+  if (closing()) return;
+  client_.services.cluster.suspect(backend.node());
+  Recovery::Verdict verdict = recovery_.on_lost(backend, &backend == connections_.active(), error);
+  close(backend);
+  recover(std::move(verdict), Outcome::Lost);
+}
+
+void ClientSession::recover(Recovery::Verdict verdict, Outcome answered) {
+  using Action = Recovery::Action;
+  switch (verdict.action) {
+  case Action::Continue: return resume();
+  case Action::Retry: return finish(Outcome::Retry);
+  case Action::Answered:
+    finish(answered);
+    while (auto rollback = setup_.roll_back_abandoned()) start(std::move(rollback));
+    return release();
+  case Action::FailTransaction: return finish_aside(true);
+  case Action::DropTransaction: // the batch is then answered as in any lost transaction
+    connections_.at(transaction_.node())->give_up(verdict.error);
+    return transaction_.on_lost(std::move(verdict.error));
+  case Action::ResolveCommit: return resolve_commit();
+  case Action::AwaitPrimary: wait(ClientState::AwaitPrimary); return;
+  case Action::Refuse: refuse(std::move(verdict.error)); return;
+  case Action::Disconnect: return fail(std::move(verdict.error));
+  case Action::Close: return end(verdict.error.one_line());
+  }
+}
+
+// The client gets the status of its transaction, not the standby's. If it has seen an error, the
+// transaction must fail on the primary too.
+void ClientSession::finish_aside(bool failed) {
+  const auto report = [this, failed] {
+    if (failed || transaction_.lost()) transaction_.fail();
+    output_.ready(transaction_.status());
+    finish(exchange_.retains() ? Outcome::Relayed : Outcome::Local);
+  };
+  Backend* primary = connections_.at(transaction_.node());
+  if (!failed || primary == nullptr) return report();
+  auto query =
+      setup_sql(*primary, "ROLLBACK TO SAVEPOINT \"pgweir: a read beside this block failed\"",
+                [report](InternalResult& result) {
+                  if (!result.lost && result.status != 'E') {
+                    result.error =
+                        make_fatal(sqlstate::kProtocolViolation,
+                                   "the server did not end a transaction that has failed");
+                    return SetupOutcome::Disconnect;
+                  }
+                  report();
+                  return SetupOutcome::Continue;
+                });
+  query->handles_loss = true;
+  start(std::move(query));
+}
+
+void ClientSession::resolve_commit() {
+  const auto answer = [this](std::string_view status) {
+    commit_.answer(status);
+    finish(Outcome::Lost);
+  };
+  if (closing()) return;
+  const AskOutcome next = commit_.next_step(wait_deadline());
+  if (next == AskOutcome::GiveUp) return answer({});
+  wait(ClientState::AwaitCommit);
+  const int primary = client_.nodes().primary;
+  if (next == AskOutcome::Primary &&
+      (connections_.at(primary) != nullptr || request_connection(primary) == Step::Next) &&
+      !connections_.is_busy(*connections_.at(primary)))
+    start(commit_.query(*connections_.at(primary), answer));
+}
+
+void ClientSession::close(Backend& backend) {
+  if (&backend == connections_.active()) {
+    sync_.drop_prelude();
+    exchange_.drop_replies();
+    names_.drop_pending();
+  }
+  balancer_.forget(backend.node());
+  connections_.close(backend);
+}
+
+bool ClientSession::is_in_use(const Backend& backend) const {
+  return backend.node() == transaction_.node() || connections_.is_busy(backend) ||
+         (&backend == connections_.active() && !exchange_.at_sync_point());
+}
+
+// Connections to a node's old address, and a transaction that stays read-only on a promoted
+// standby.
+void ClientSession::close_outdated() {
+  while (Backend* moved = connections_.find(
+             [this](Backend& one) { return one.has_moved() && one.alive() && !is_in_use(one); }))
+    moved->give_up(make_error(sqlstate::kConnectionFailure,
+                              fmt::format("node {} has another address now", moved->node())));
+  if (!transaction_.can_move() || transaction_.status() != 'T' || !exchange_.at_sync_point() ||
+      closing())
+    return;
+  Backend& backend = *connections_.at(transaction_.node());
+  if (!client_.is_primary(backend) && !client_.is_writable(backend)) return;
+  transaction_.detach();
+  close(backend);
+}
+
+void ClientSession::nodes_changed(bool grown) {
+  balancer_.on_nodes_changed(grown);
+  const shmem::NodeView& nodes = client_.nodes();
+  // A frozen server never closes its connections, and a commit on a former primary would be lost.
+  const auto frozen = [&](Backend& one) {
+    return one.node() < nodes.count && client_.node(one.node()).frozen;
+  };
+  const auto demoted = [&](Backend& one) {
+    return nodes.primary >= 0 && !client_.is_primary(one) && one.parameters.standby() == false &&
+           client_.services.cluster.knows_roles();
+  };
+  if (Backend* lost = connections_.find(
+          [&](Backend& one) { return one.alive() && (frozen(one) || demoted(one)); })) {
+    lost->give_up(
+        make_error(sqlstate::kConnectionFailure,
+                   fmt::format("node {} {} any more", lost->node(),
+                               frozen(*lost) ? "does not answer" : "is not the primary")));
+    return scheduler_.defer([this] { nodes_changed(false); });
+  }
+  if (phase_ == ClientState::Preparing || connections_.acquiring()) return;
+  close_outdated();
+  const auto unusable = [&](Backend& one) {
+    return nodes.primary >= 0 && !client_.services.cluster.keeps_connections(one.node()) &&
+           !client_.is_primary(one) && !client_.is_writable(one) && !is_in_use(one);
+  };
+  while (Backend* standby = connections_.find(unusable)) close(*standby);
+}
+
+// From now on the session uses connections that have its startup parameters in their own startup
+// packet, so that RESET finds them.
+void ClientSession::use_startup_packet() {
+  if (!effects_.pins().survives_reconnect() || effects_.used_sql_prepare()) return;
+  state_.startup_is_in_packets();
+  auto& fixed = client_.identity.key.fixed;
+  fixed.insert(fixed.end(), state_.startup_parameters().begin(), state_.startup_parameters().end());
+  std::sort(fixed.begin(), fixed.end());
+  connections_.release_all();
+}
+
+void ClientSession::cancel(std::int64_t received_ms, bool has_read) {
+  if (closing()) return;
+  // The statement arrives on another socket than the request, and may not have been read yet.
+  const bool unread = !has_read && exchange_.idle() && !reader_.has_input();
+  if (unread || scheduler_.due()) {
+    return scheduler_.defer([this, received_ms, unread] {
+      if (unread && !closing() && stream_.reading()) receive();
+      cancel(received_ms, true);
+    });
+  }
+  if (!cancel_.is_stale(received_ms)) waits() ? cancel_waiting() : cancel_running();
+}
+
+void ClientSession::cancel_waiting() {
+  connections_.withdraw();
+  if (commit_.pending()) {
+    commit_.answer({});
+    return finish(Outcome::Lost);
+  }
+  refuse(make_error(sqlstate::kQueryCanceled, "canceling statement due to user request"));
+}
+
+void ClientSession::cancel_running() {
+  sync_.on_cancel();
+  if (!cancel_.in_progress() && !exchange_.at_sync_point()) {
+    cancel_.request([this] {
+      release();
+      resume();
+    });
+  } else if (exchange_.idle()) {
+    cancel_.set_postponed(
+        reader_.has_input() &&
+        (cancel_.in_progress() || phase_ == ClientState::Preparing || reader_.has_batch()));
+  }
+}
+
+void ClientSession::enforce_limits() {
+  if (effects_.lost_state())
+    fail(make_fatal(sqlstate::kAdminShutdown, "the connection to the server was lost",
+                    "A trigger or view may have changed the session's state there."));
+  if (listen_.active() && listen_.overflowed())
+    fail(make_fatal(
+        sqlstate::kProgramLimitExceeded, "too many notifications wait for this client",
+        "More than shared_listen_buffer allows have come while it did not read, or was in a transaction."));
+  const std::size_t local = console_ != nullptr ? console_->memory() : commands_.memory();
+  if (const auto error = client_.check_memory(relay_.session_memory() + local)) fail(*error);
+}
+
+Monotonic ClientSession::check_times(Monotonic now) {
+  using enum TimeState::Phase;
+  if (client_.login == nullptr || closing()) return Monotonic::max();
+  if (half_close_.expired(now) && waits()) end("the client has left while it waited for a server");
+  if (half_close_.active() && has_cancellable_work() &&
+      half_close_.is_gone(fd(), output_, parameters_.value("server_encoding"), now))
+    on_end_of_input(Stream::Outcome::Failed);
+  const bool outdated = client_.config().server_fast_close && !client_.shares_connections() &&
+                        connections_.find(BackendCache::is_out_of_date) != nullptr;
+  if (outdated && between_transactions() && !reader_.has_batch())
+    fail(make_fatal(
+        sqlstate::kAdminShutdown, "database configuration changed",
+        "The session's server connection was opened by settings that have changed since.",
+        "server_fast_close is on."));
+  if (closing()) return Monotonic::max();
+
+  const TimeState::Phase busy = waits() ? Waiting : Running;
+  const auto [over, next] = timers_.check(phase_ == ClientState::Idle ? Idle : busy, now);
+  if (over == TimeOver::NotifyWaiting) {
+    output_.notice(time_error(over, timers_.limits(), identity().user));
+  } else if (over != TimeOver::Nothing) {
+    abort_work();
+    fail(time_error(over, timers_.limits(), identity().user));
+  }
+  return outdated || half_close_.active() ? std::min(next, now + HalfClose::kCheckInterval) : next;
+}
+
+// A server notices a closed connection only when it next writes.
+void ClientSession::abort_work() {
+  const SetupQuery* query = runner_.foreground();
+  if (query == nullptr && exchange_.at_sync_point()) return;
+  Backend& backend = query != nullptr ? query->backend : *connections_.active();
+  client_.services.detached_cancels.start(backend.node(), backend.pid, backend.cancel_key);
+  close(backend);
+}
+
+} // namespace weir::child

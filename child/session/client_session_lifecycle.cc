@@ -1,0 +1,367 @@
+#include "child/session/client_session.h"
+
+#include "child/console/console_client.h"
+#include "child/login/client_login.h"
+#include "child/pool/leases.h"
+#include "common/admin/show_version.h"
+#include "common/base/sqlstate.h"
+#include "common/config/effective.h"
+#include "common/shmem/mapping.h"
+#include "common/wire/encode.h"
+
+namespace weir::child {
+namespace {
+
+struct Clients {
+  std::int64_t of_database = 0;
+  std::int64_t of_user = 0;
+};
+
+// Those that are logged in, over all children.
+Clients count_clients(shmem::Mapping& mapping, std::string_view database, std::string_view user) {
+  Clients clients;
+  shmem::SessionRow row;
+  shmem::SessionRow name;
+  name.database.assign(database);
+  name.user.assign(user);
+  for (int child = 0; child < mapping.children(); ++child) {
+    for (const shmem::SessionSlot& slot : mapping.used_session_rows(child)) {
+      if (!slot.read(row) || !row.in_use) continue;
+      if (row.database.view() == name.database.view()) ++clients.of_database;
+      if (row.user.view() == name.user.view()) ++clients.of_user;
+    }
+  }
+  return clients;
+}
+
+// max_db_client_connections and max_user_client_connections. The client counts itself first: of two
+// that come at the same time and are one too many together at least one is refused.
+std::optional<Error> beyond_limits(const SessionServices& services, const ClientSession& session,
+                                   const config::EffectiveClient& allowed) {
+  if (allowed.max_db_client_connections == config::kNoLimit &&
+      allowed.max_user_client_connections == config::kNoLimit)
+    return std::nullopt;
+  const ClientIdentity& identity = session.identity();
+  session.publish();
+  const Clients clients =
+      count_clients(*services.runtime.context().mapping, identity.database, identity.user);
+  const bool of_database = clients.of_database > allowed.max_db_client_connections;
+  if (!of_database && clients.of_user <= allowed.max_user_client_connections) return std::nullopt;
+  const char* name = of_database ? "max_db_client_connections" : "max_user_client_connections";
+  return make_fatal(
+      sqlstate::kTooManyConnections, fmt::format("client connections exceeded ({})", name),
+      fmt::format(
+          "{} is {} for {} \"{}\".", name,
+          of_database ? allowed.max_db_client_connections : allowed.max_user_client_connections,
+          of_database ? "database" : "user", of_database ? identity.database : identity.user));
+}
+
+void encode_console_parameters(std::string& out) {
+  static constexpr std::pair<std::string_view, std::string_view> kFixed[] = {
+      {"client_encoding", "UTF8"}, {"server_encoding", "UTF8"},
+      {"DateStyle", "ISO"},        {"TimeZone", "GMT"},
+      {"integer_datetimes", "on"}, {"standard_conforming_strings", "on"},
+      {"is_superuser", "on"}};
+  wire::encode_parameter_status(out, "server_version", admin::kConsoleVersion);
+  for (const auto& [name, value] : kFixed) wire::encode_parameter_status(out, name, value);
+}
+
+shmem::ClientPhase shared_phase(ClientState state) {
+  using enum shmem::ClientPhase;
+  switch (state) {
+  case ClientState::Startup: return Startup;
+  case ClientState::Idle: return Idle;
+  case ClientState::InExchange: return InExchange;
+  case ClientState::Preparing: return Preparing;
+  case ClientState::Closing: return Closing;
+  case ClientState::AwaitBackend: return AwaitBackend;
+  default: return AwaitPrimary;
+  }
+}
+
+std::int64_t microseconds_since(Monotonic start) {
+  return monotonic_microseconds(monotonic_now()) - monotonic_microseconds(start);
+}
+
+} // namespace
+
+ClientSession::ClientSession(const SessionServices& services, int slot, UniqueFd fd,
+                             std::string peer, int peer_port)
+    : slot_(slot), client_(services, services.host.next_session_number()),
+      stream_(client_.loop(), std::move(fd), *this) {
+  client_.cancel_key = services.host.new_cancel_key(slot);
+  client_.connected_epoch = epoch_seconds(wall_now());
+  client_.identity.peer = std::move(peer);
+  client_.identity.peer_port = peer_port;
+  timers_.on_activity(client_.now());
+  login_ = std::make_unique<ClientLogin>(services, static_cast<ClientConnection&>(*this),
+                                         client_.identity,
+                                         [this](LoginResult& login) { welcome(login); });
+}
+
+ClientSession::ClientSession(const SessionServices& services, int slot, Transport transport,
+                             SessionSnapshot snapshot, Monotonic active_at)
+    : slot_(slot), phase_(ClientState::Idle),
+      client_(services,
+              snapshot.number != 0 ? snapshot.number : services.host.next_session_number()),
+      stream_(client_.loop(), std::move(transport), *this) {
+  client_.restore(snapshot);
+  state_.restore_saved(std::move(snapshot.state));
+  parameters_.restore(snapshot);
+  balancer_.restore(snapshot, active_at);
+  writes_.restore(snapshot);
+  effects_.restore(snapshot);
+  effects_.on_settings_changed();
+  statements_.restore(snapshot);
+  timers_.on_activity(active_at);
+  timers_.schedule();
+}
+
+ClientSession::~ClientSession() = default;
+
+void ClientSession::welcome(LoginResult& login) {
+  std::string out;
+  out.reserve(1024);
+  if (login.console != ConsoleAccess::None) {
+    console_ = std::make_unique<ConsoleClient>(client_.services.console,
+                                               static_cast<ClientConnection&>(*this),
+                                               client_.traffic, login.console);
+    encode_console_parameters(out);
+  } else if (!begin_session(login, out)) {
+    return;
+  }
+  client_.traffic.begin(client_.statistics_row());
+  wire::encode_backend_key_data(out, cancel_key().pid, cancel_key().secret);
+  wire::encode_ready_for_query(out, 'I');
+  stream_.write(out);
+  stream_.uncork();
+  client_.loop().destroy_later(std::move(login_));
+  set_phase(ClientState::Idle);
+  release();
+  resume_input();
+  if (client_.config().log_connections)
+    client_.write_log(log::Level::Log, "connection received: host={} port={}", identity().peer,
+                      identity().peer_port);
+}
+
+bool ClientSession::begin_session(LoginResult& login, std::string& out) {
+  const SessionServices& services = client_.services;
+  const std::string& database = identity().database;
+  const std::string& user = identity().user;
+  client_.secret = std::move(login.secret);
+  client_.login = std::move(login.info);
+  if (!identity().is_replication())
+    client_.pool_mode =
+        config::effective_pool(client_.config(), database, identity().key.user).pool_mode;
+  if (login.backend != nullptr) hold(std::move(login.backend));
+  const auto allowed = config::effective_client(
+      client_.config(), database, user, services.backends.leases().overrides_for(database, user));
+  if (auto error = beyond_limits(services, *this, allowed)) fail(std::move(*error));
+  if (closing()) return false;
+  state_.set_startup_parameters(std::move(login.startup));
+  parameters_.on_login(std::move(login.reported), out);
+  effects_.on_settings_changed();
+  timers_.schedule();
+  plain_reads_ = client_.shares_connections() && router_.allows_plain_reads();
+  services.host.on_idle();
+  return true;
+}
+
+void ClientSession::resume_input() {
+  timers_.on_activity(client_.now());
+  resume();
+}
+
+void ClientSession::config_changed() {
+  client_.overrides.rebase(client_.services.runtime.config());
+  plain_reads_ = false;
+}
+
+void ClientSession::keep_told(const LoginInfo& info) {
+  if (client_.login == &info) parameters_.copy_shared_values();
+}
+
+// Like a server, pgweir still answers a client that has only closed its sending side.
+void ClientSession::on_end_of_input(Stream::Outcome outcome) {
+  if (outcome == Stream::Outcome::Failed && tls() != nullptr && tls()->rejected())
+    client_.write_log(log::Level::Log, "TLS connection from client failed: {}", tls()->error());
+  stream_.send_queued();
+  if (outcome != Stream::Outcome::Closed || stream_.broken() || !owes_replies())
+    return end("the client closed the connection without saying goodbye");
+  if (half_close_.active()) return;
+  half_close_.begin(client_.now());
+  client_.services.host.set_deadline(client_.now() + HalfClose::kCheckInterval);
+  stream_.pause_reading();
+}
+
+bool ClientSession::owes_replies() const {
+  if (login_ != nullptr) return false;
+  if (stream_.pending() > 0 || (reader_.has_input() && (blocked() || scheduler_.due())))
+    return true;
+  if (console_ != nullptr) return console_->busy();
+  if (exchange_.replies().copy_in() || reader_.mid_message())
+    return false; // the rest will not come
+  return exchange_.client_waits() || listen_.owes_ready() || reader_.has_batch() ||
+         phase_ > ClientState::InExchange;
+}
+
+// A statement runs that is useless without its client.
+bool ClientSession::has_cancellable_work() const {
+  if (const SetupQuery* query = runner_.foreground()) return query->takes_locks;
+  return !exchange_.idle() && !identity().is_replication() &&
+         !recovery_.may_commit(*connections_.active());
+}
+
+void ClientSession::shut_down() {
+  abort_work();
+  fail(make_fatal(sqlstate::kAdminShutdown, "terminating connection due to administrator command"));
+}
+
+void ClientSession::fail(Error error) {
+  if (closing()) return;
+  error.severity = Severity::Fatal;
+  stream_.uncork();
+  if (output_.sent_partial_message()) {
+    client_.write_log(log::Level::Log, "client is cut off in the middle of an answer: {}",
+                      error.one_line());
+  } else {
+    output_.error(error);
+    stream_.discard_input(); // closing with unread input would discard the error
+    client_.write_log(log::Level::Log, "client is disconnected: {}", error.one_line());
+  }
+  end(error.message);
+}
+
+void ClientSession::end(std::string_view why) {
+  if (closing()) return;
+  if (client_.login != nullptr && client_.config().log_disconnections)
+    client_.write_log(log::Level::Log, "disconnection: user={} database={} host={} port={}: {}",
+                      identity().user, identity().database, identity().peer, identity().peer_port,
+                      why);
+  set_phase(ClientState::Closing);
+  if (login_ != nullptr) login_->abandon();
+  if (console_ != nullptr) console_->abandon();
+  listen_.stop();
+  effects_.publish();
+  effects_.forget_code();
+  connections_.withdraw();
+  if (has_cancellable_work()) abort_work();
+  // A cancel request that is on its way must not hit the next client.
+  Backend* active = connections_.active();
+  if (active != nullptr && (cancel_.in_progress() || !exchange_.at_sync_point() ||
+                            output_.mid_message() || reader_.mid_message()))
+    close(*active);
+  cancel_.abandon();
+  connections_.release_all();
+  stream_.close();
+  client_.services.waiters.remove(*this);
+  client_.services.host.on_closed(slot_);
+}
+
+bool ClientSession::can_sleep() const {
+  const bool quiet = stream_.reading() && stream_.pending() == 0 && !stream_.broken() &&
+                     !stream_.has_buffered_input();
+  return between_transactions() && quiet && client_.login != nullptr &&
+         !identity().is_replication() && client_.overrides.config() == nullptr &&
+         connections_.empty() && scheduler_.idle() && reader_.idle() && !cancel_.in_progress() &&
+         !listen_.active() && commands_.idle() && effects_.idle() && !effects_.used_sql_prepare() &&
+         writes_.idle() && statements_.can_save();
+}
+
+std::optional<std::string> ClientSession::snapshot(For whom) const {
+  auto state = state_.saved();
+  if (!state) return std::nullopt;
+  SessionSnapshot snapshot;
+  snapshot.state = std::move(*state);
+  client_.save(snapshot);
+  parameters_.save(snapshot);
+  balancer_.save(snapshot);
+  writes_.save(snapshot);
+  effects_.save(snapshot);
+  statements_.save(snapshot);
+  if (whom == For::ThisProcess) snapshot.number = client_.number;
+  if (whom == For::Another) snapshot.pair = facts_of_pair(*client_.login);
+  std::string bytes;
+  encode_snapshot(bytes, snapshot);
+  return bytes;
+}
+
+Transport ClientSession::leave() {
+  WEIR_CHECK(connections_.empty());
+  client_.services.waiters.remove(*this);
+  return stream_.release();
+}
+
+void ClientSession::publish() const {
+  shmem::SessionRow row;
+  row.in_use = !closing();
+  row.status = transaction_.status();
+  row.state = static_cast<std::uint8_t>(shared_phase(phase_));
+  row.peer_port = identity().peer_port;
+  row.connected_at = client_.connected_epoch;
+  row.database.assign(identity().database);
+  row.user.assign(identity().user);
+  row.peer.assign(identity().peer);
+  client_.services.rows.publish_session(slot_, row);
+}
+
+void ClientSession::publish_phase() const {
+  client_.services.rows.publish_phase(slot_, transaction_.status(),
+                                      static_cast<std::uint8_t>(shared_phase(phase_)));
+}
+
+std::int64_t ClientSession::waited_us() const {
+  return waits() ? microseconds_since(client_.traffic.wait_since()) : 0;
+}
+
+const Backend* ClientSession::linked() const {
+  return connections_.active() != nullptr || connections_.empty() ? connections_.active()
+                                                                  : held().front().get();
+}
+
+bool ClientSession::works_on_primary() const {
+  const auto works = [this](Backend& one) {
+    const bool primary =
+        client_.nodes().primary >= 0 ? client_.is_primary(one) : client_.node(one.node()).fenced;
+    return primary && (one.status != 'I' || is_in_use(one));
+  };
+  return !identity().is_replication() &&
+         connections_.find(works) != nullptr; // streaming never ends
+}
+
+std::string_view ClientSession::held_for() const {
+  if (connections_.empty()) return {};
+  if (phase_ == ClientState::InExchange ||
+      (phase_ == ClientState::Preparing && !effects_.needs_probe()))
+    return "a query is under way";
+  if (identity().is_replication()) return "a replication connection";
+  if (!transaction_.idle()) return admin::pin_text(Pin::Transaction);
+  if (!client_.shares_connections() && effects_.pins().survives_reconnect())
+    return "pool_mode is session";
+  const Pin pin = effects_.pin(names_.has_unrepeatable());
+  return pin != Pin::None ? admin::pin_text(pin) : "it is being given back";
+}
+
+admin::SocketFacts ClientSession::facts() const {
+  admin::SocketFacts facts;
+  facts.database = identity().database;
+  facts.user = identity().user;
+  facts.replication = "none";
+  if (identity().is_replication())
+    facts.replication = identity().key.replication == "database" ? "logical" : "physical";
+  facts.state = connections_.empty() && console_ == nullptr ? admin::SocketState::Idle
+                                                            : admin::SocketState::Active;
+  if (waits()) facts.state = admin::SocketState::Waiting;
+  facts.connected_at = client_.connected_epoch;
+  facts.requested_at =
+      epoch_seconds(wall_now() - std::chrono::microseconds(microseconds_since(active_at())));
+  facts.wait_us = waited_us();
+  facts.application_name = identity().application_name.substr(0, 63);
+  facts.prepared_statements = static_cast<std::int32_t>(names_.size());
+  facts.id = static_cast<std::int32_t>(cancel_key().pid);
+  facts.held_for = held_for();
+  if (!connections_.empty()) facts.held_us = microseconds_since(client_.traffic.held_since());
+  return facts;
+}
+
+} // namespace weir::child

@@ -1,0 +1,396 @@
+#include "child/session/client_statements.h"
+
+#include "child/state/parse_settings.h"
+#include "common/base/byte_reader.h"
+
+namespace weir::child {
+namespace {
+
+using parser::Statement;
+using parser::StatementKind;
+
+bool is_zero(Bytes bytes, std::size_t from, std::size_t count) {
+  for (std::size_t i = from; i < from + count; ++i) {
+    if (i >= bytes.size() || bytes[i] != std::byte{0}) return false;
+  }
+  return true;
+}
+
+// Bind, perhaps Describe, Execute of all rows, and Sync.
+bool runs_unnamed_portal(std::span<const BatchItem> items, Bytes bytes) {
+  const auto is = [&](std::size_t index, Sent what, std::size_t zeros_at, std::size_t zeros) {
+    return items[index].what == what && is_zero(bytes, items[index].offset + 5 + zeros_at, zeros);
+  };
+  const bool fits = items.size() == 3 || (items.size() == 4 && is(1, Sent::DescribePortal, 1, 1));
+  return fits && is(0, Sent::Bind, 0, 1) && is(items.size() - 2, Sent::Execute, 0, 5) &&
+         items.back().what == Sent::Sync;
+}
+
+bool changes_session(const Statement& statement) {
+  if (statement.kind == StatementKind::Prepare) return false; // what it names does not run yet
+  return statement.opaque_effects || !statement.sets.empty() ||
+         statement.kind == StatementKind::Discard;
+}
+
+// For plan_unnamed.
+bool is_worth_keeping(const PreparedStatement& prepared) {
+  using enum StatementKind;
+  const Statement* only = only_statement(prepared.facts);
+  return only != nullptr && prepared.facts->facts.runs.empty() &&
+         is_one_of(only->kind, Select, Insert, Update, Delete, Merge) && !only->mentions_temp &&
+         !changes_session(*only) && !names_a_moment(prepared.text());
+}
+
+bool may_change_settings(const Exchange::Running& running) {
+  using enum StatementKind;
+  return running.facts == nullptr ||
+         std::ranges::any_of(running.facts->facts.statements, [](const Statement& one) {
+           return !one.sets.empty() || is_one_of(one.kind, Discard, Rollback, RollbackTo);
+         });
+}
+
+// A portal keeps its statement alive. The facts of an oversize one may still change.
+std::size_t portal_memory(std::string_view name, const PreparedStatement& statement) {
+  if (name.empty()) return 0;
+  return name.size() + (statement.parse_message.empty() ? Batch::kLimit : statement.memory());
+}
+
+void read_names(const Batch& batch, BatchItem& item) {
+  if (batch.is_oversize(item)) {
+    item.name = batch.oversize_portal;
+    item.statement_name = batch.oversize_statement;
+    return;
+  }
+  ByteReader body(
+      batch.body(item).subspan(is_one_of(item.what, Sent::Bind, Sent::Execute) ? 0 : 1));
+  item.name = body.cstring();
+  if (item.of_statement) item.statement_name = item.name;
+  if (item.what == Sent::Bind) item.statement_name = body.cstring();
+  if (item.what == Sent::Execute) item.limited = body.i32() > 0;
+}
+
+} // namespace
+
+void ClientStatements::parse(Batch& batch) {
+  if (batch.kind == Batch::Kind::Simple) {
+    BatchItem& item = batch.items.front();
+    item.facts = batch.complete() ? parsing_.parse(batch.query(item))
+                                  : client_.services.resolver.unclassified();
+    batch.pattern = client_.policy().matches_primary_pattern(batch.query(item));
+    return;
+  }
+  const auto names = [&](const PreparedPtr& statement) {
+    batch.changes_reading =
+        batch.changes_reading ||
+        (statement != nullptr &&
+         (statement->facts == nullptr ||
+          may_change_parse_settings(statement->facts->facts, state_.has_local())));
+  };
+  bool executed = false;
+  for (BatchItem& item : batch.items) {
+    executed |= item.what == Sent::Execute;
+    if (item.parses())
+      names(item.statement = from_parse(batch, item, executed && batch.changes_reading));
+    if (item.what != Sent::Bind || batch.is_oversize(item)) continue;
+    ByteReader body(batch.body(item));
+    body.cstring();
+    if (const std::string_view name = body.cstring(); !name.empty() || item.offset == 0)
+      names(names_.find(name));
+  }
+}
+
+std::shared_ptr<PreparedStatement> ClientStatements::create(std::string_view name) {
+  auto statement = std::make_shared<PreparedStatement>();
+  statement->name = name;
+  statement->generation = ++generation_;
+  statement->under = conditions();
+  return statement;
+}
+
+void ClientStatements::classify(PreparedStatement& statement) const {
+  statement.facts = parsing_.parse(statement.text());
+  statement.primary_pattern = client_.policy().matches_primary_pattern(statement.text());
+  if (!statement.name.empty() && client_.shares_statements()) statement.shared = share(statement);
+}
+
+PreparedPtr ClientStatements::from_parse(const Batch& batch, const BatchItem& item,
+                                         bool settings_changed) {
+  if (batch.is_oversize(item)) {
+    auto statement = create(batch.oversize_statement);
+    statement->facts = client_.services.resolver.unclassified();
+    statement->primary_pattern = true;
+    return statement;
+  }
+  const Bytes message = batch.message(item);
+  const bool plans = client_.config().plan_unnamed && client_.shares_statements();
+  if (last_unnamed_ != nullptr && last_unnamed_version_ == parsing_.version() &&
+      last_unnamed_->parse_message == as_text(message) &&
+      (last_unnamed_->shared != nullptr ? knows_settings(settings_changed)
+                                        : last_unnamed_->never_kept || !plans))
+    return last_unnamed_;
+  auto statement = create(ByteReader(batch.body(item)).cstring());
+  statement->parse_message = as_text(message);
+  if (!statement->name.empty()) {
+    statement->settings = parse_settings(settings_changed);
+    unread_settings_ |= effects_.pins().has(Pin::Code) && transaction_.status() == 'T';
+    classify(*statement);
+    return statement;
+  }
+  classify(*statement);
+  if (plans && client_.registry().seen_before(message)) {
+    const auto settings = parse_settings(settings_changed);
+    statement->never_kept = !settings || !is_worth_keeping(*statement);
+    if (!statement->never_kept) statement->shared = client_.registry().intern(message, *settings);
+  }
+  last_unnamed_version_ = parsing_.version();
+  return last_unnamed_ = std::move(statement);
+}
+
+bool ClientStatements::knows_settings(bool changed_in_batch) const {
+  return !changed_in_batch && !effects_.pins().has(Pin::Temporary, Pin::Code) &&
+         std::ranges::none_of(exchange_.running(), may_change_settings);
+}
+
+std::optional<std::string> ClientStatements::parse_settings(bool changed_in_batch) const {
+  return knows_settings(changed_in_batch) ? settings_for_parse(state_) : std::nullopt;
+}
+
+SharedStatementPtr ClientStatements::share(const PreparedStatement& statement) const {
+  const Bytes message = as_bytes(statement.parse_message);
+  if (!statement.settings || names_a_moment(statement.text()))
+    return client_.registry().alone(message);
+  return client_.registry().intern(message, *statement.settings);
+}
+
+PreparedPtr ClientStatements::find_statement(const Batch& batch, const BatchItem& item) const {
+  for (const BatchItem* earlier = &item; earlier != batch.items.data();) {
+    if ((--earlier)->name != item.statement_name) continue;
+    if (earlier->parses()) return earlier->statement;
+    if (earlier->closes_statement()) return nullptr;
+  }
+  return names_.find_parsed(item.statement_name);
+}
+
+PreparedPtr ClientStatements::find_portal(const Batch& batch, const BatchItem& item) const {
+  for (const BatchItem* earlier = &item; earlier != batch.items.data();) {
+    if ((--earlier)->what == Sent::Bind && earlier->name == item.name) return earlier->statement;
+  }
+  const auto it = portals_.find(item.name);
+  return it != portals_.end() ? it->second : nullptr;
+}
+
+void ClientStatements::resolve(Batch& batch) const {
+  if (!batch.extended()) return;
+  for (BatchItem& item : batch.items) {
+    if (item.parses()) item.name = item.statement_name = item.statement->name;
+    if (is_one_of(item.what, Sent::Parse, Sent::Sync)) continue;
+    read_names(batch, item);
+    if (item.names_statement()) {
+      item.statement = find_statement(batch, item);
+    } else if (item.what != Sent::Close) {
+      item.statement = find_portal(batch, item);
+    }
+  }
+}
+
+const FactsPtr* ClientStatements::resolve_single(Batch& batch) const {
+  if (!batch.complete() || batch.pattern) return nullptr;
+  BatchItem& first = batch.items.front();
+  if (!batch.extended()) return first.facts != nullptr ? &first.facts : nullptr;
+  const std::span<BatchItem> run = std::span(batch.items).subspan(first.parses() ? 1 : 0);
+  if (!runs_unnamed_portal(run, batch.bytes)) return nullptr;
+  const std::string_view name = ByteReader(batch.body(run.front()).subspan(1)).cstring();
+  // Either the unnamed statement of this batch, or a shared one from an earlier batch.
+  if (first.parses() != name.empty()) return nullptr;
+  if (!first.parses())
+    first.statement = client_.shares_statements() ? names_.find_parsed(name) : nullptr;
+  const PreparedPtr& statement = first.statement;
+  if (statement == nullptr || statement->primary_pattern ||
+      statement->name.empty() != first.parses() || (statement->shared == nullptr) != first.parses())
+    return nullptr;
+  for (BatchItem& item : run.first(run.size() - 1)) item.statement = statement;
+  return &statement->facts;
+}
+
+bool ClientStatements::is_current(const PreparedStatement& statement) const {
+  return !(statement.by_sql ? statement.prepare_text : statement.parse_message).empty() &&
+         !statement.under.local && statement.under == conditions();
+}
+
+bool ClientStatements::names_sql_statement(const Batch& batch) const {
+  return batch.extended() && batch.any([this](const BatchItem& item) {
+    return item.what != Sent::Close && !item.statement_name.empty() &&
+           names_.is_by_sql(item.statement_name);
+  });
+}
+
+bool ClientStatements::parses_existing_name(const Batch& batch) const {
+  return batch.any([&](const BatchItem& item) {
+    return item.parses_named() && names_.find(item.name) != nullptr && !batch.closed_before(item);
+  });
+}
+
+void ClientStatements::update_portals(const BatchItem& item) {
+  if (item.what != Sent::Bind && (item.what != Sent::Close || item.of_statement)) return;
+  if (const auto it = portals_.find(item.name); it != portals_.end()) {
+    portal_memory_ -= portal_memory(item.name, *it->second);
+    portals_.erase(it);
+  }
+  if (item.statement == nullptr) return;
+  portal_memory_ += portal_memory(item.name, *item.statement);
+  portals_.emplace(std::string(item.name), item.statement);
+}
+
+void ClientStatements::on_sent(const BatchItem& item) {
+  update_portals(item);
+  switch (item.what) {
+  case Sent::Parse:
+    client_.traffic.count(shmem::Traffic::ClientParses);
+    if (item.naming != Naming::AlreadyThere) client_.traffic.count(shmem::Traffic::ServerParses);
+    if (item.naming == Naming::AsSent) return names_.parse_sent(item.statement, false);
+    return names_.shared_parse_sent(item.statement, false, client_.catalog_epoch());
+  case Sent::Close:
+    return item.of_statement ? names_.close_sent(std::string(item.name), false)
+                             : names_.unrelated_sent();
+  case Sent::Bind: return client_.traffic.count(shmem::Traffic::Binds);
+  case Sent::Query: return names_.forget_unnamed();
+  case Sent::DescribeStatement:
+  case Sent::DescribePortal:
+    described_.push_back(item.statement);
+    if (const std::uint32_t open = exchange_.replies().describing(); described_.size() / 2 >= open)
+      described_.erase(described_.begin(), described_.end() - open);
+    return;
+  default: return;
+  }
+}
+
+// The unnamed portal ends with the batch, and the client already knows the columns.
+void ClientStatements::on_plain_sent(const Batch& batch) {
+  if (!batch.extended()) return names_.forget_unnamed();
+  described_.clear();
+  client_.traffic.count(shmem::Traffic::Binds);
+  if (batch.items.front().parses()) on_sent(batch.items.front());
+}
+
+void ClientStatements::on_local(const BatchItem& item) {
+  update_portals(item);
+  if (item.parses()) names_.define(item.statement);
+  if (item.closes_statement()) names_.forget(item.name);
+  if (item.what == Sent::Query) names_.forget_unnamed();
+}
+
+// The client encodes its values for these types, so every later Parse of the statement states them.
+void ClientStatements::on_parameter_types(Bytes body) {
+  const std::size_t open = exchange_.replies().describing();
+  if (described_.size() < open) return;
+  PreparedPtr& statement = described_[described_.size() - open];
+  if (statement == nullptr || statement->name.empty() || statement->parse_message.empty() ||
+      names_.find(statement->name) != statement)
+    return;
+  std::string parse = with_parameter_types(as_bytes(statement->parse_message), body);
+  if (parse == statement->parse_message) return;
+  auto typed = std::make_shared<PreparedStatement>(*statement);
+  typed->parse_message = std::move(parse);
+  if (typed->shared != nullptr) typed->shared = share(*typed);
+  names_.define(statement = typed);
+}
+
+void ClientStatements::on_columns(ServerStatements& server, Bytes body) {
+  const std::size_t open = exchange_.replies().describing(); // no longer includes this one
+  if (described_.size() <= open) return;
+  const PreparedPtr& statement = described_[described_.size() - open - 1];
+  if (statement == nullptr || statement->shared == nullptr || statement->name.empty()) return;
+  statement->shape = shape_of(body);
+  const auto there = server.shared.find(statement->shared->number);
+  if (there != server.shared.end() && !server.prepared.contains(statement->name))
+    there->second.shape = statement->shape;
+}
+
+void ClientStatements::on_completed(ServerStatements& server, const Exchange::Completion& done) {
+  using enum StatementKind;
+  const Statement& statement = *done.statement;
+  if (statement.kind == Prepare) {
+    on_prepare(server, statement, done.running.front().facts->facts);
+  } else if (statement.all && is_one_of(statement.kind, Discard, Deallocate)) {
+    names_.forget_all();
+    erase_if(server.prepared, [](const auto& entry) { return !entry.first.empty(); });
+    server.shared.clear();
+    server.unusable.clear();
+  } else if (statement.kind == Deallocate) {
+    names_.forget(statement.identifier);
+    server.prepared.erase(statement.identifier);
+  }
+}
+
+void ClientStatements::on_prepare(ServerStatements& server, const Statement& prepare,
+                                  const parser::StatementFacts& text) {
+  auto statement = create(prepare.identifier);
+  const std::string& sql = prepare.argument;
+  statement->by_sql = true;
+  // A hint before PREPARE is not part of its text. Without facts, EXECUTE stays on the primary.
+  if (!sql.empty() && text.hint.kind == parser::Hint::Kind::None)
+    statement->facts = parsing_.parse(sql);
+  statement->primary_pattern = client_.policy().matches_primary_pattern(sql);
+  if (std::ranges::none_of(text.statements, changes_session) && !names_a_moment(sql))
+    statement->prepare_text = sql;
+  if (!effects_.pins().has(Pin::Code)) statement->settings = settings_for_parse(state_);
+  unread_settings_ |= !statement->settings;
+  server.prepared.insert_or_assign(statement->name, statement->generation);
+  names_.define(std::move(statement));
+}
+
+void ClientStatements::on_settings_read(const std::optional<std::string>& settings) {
+  unread_settings_ = false;
+  for (const auto& [name, statement] : names_.known()) {
+    if (name.empty() || statement->settings) continue;
+    auto known = std::make_shared<PreparedStatement>(*statement);
+    known->settings = settings;
+    names_.define(std::move(known)); // replaces in place
+  }
+}
+
+void ClientStatements::on_probed(ServerStatements& server, const std::vector<std::string>& found) {
+  const std::set<std::string_view> present(found.begin(), found.end());
+  erase_if(server.prepared, [&](const auto& entry) {
+    const bool gone = names_.is_by_sql(entry.first) && !present.contains(entry.first);
+    if (gone) names_.forget(entry.first);
+    return gone;
+  });
+  for (const std::string& name : found) {
+    if (server.prepared.contains(name)) continue;
+    auto statement = create(name); // code has prepared it, so its text is unknown
+    statement->by_sql = true;
+    server.prepared.emplace(name, statement->generation);
+    names_.define(std::move(statement));
+  }
+}
+
+bool ClientStatements::can_save() const {
+  for (const auto& [name, statement] : names_.known()) {
+    if (statement->parse_message.empty()) return false;
+  }
+  return names_.nothing_pending();
+}
+
+void ClientStatements::save(SessionSnapshot& snapshot) const {
+  for (const auto& [name, one] : names_.known())
+    snapshot.statements.push_back(
+        {name, one->parse_message, one->under, one->generation, one->settings, one->shape});
+  snapshot.generation = generation_;
+}
+
+void ClientStatements::restore(SessionSnapshot& snapshot) {
+  for (SessionSnapshot::Statement& saved : snapshot.statements) {
+    auto statement = create(saved.name);
+    statement->parse_message = std::move(saved.parse_message);
+    statement->settings = std::move(saved.settings);
+    statement->under = saved.under;
+    statement->generation = saved.generation;
+    statement->shape = saved.shape;
+    classify(*statement);
+    names_.define(std::move(statement));
+  }
+  generation_ = snapshot.generation;
+}
+
+} // namespace weir::child

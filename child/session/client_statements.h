@@ -1,0 +1,101 @@
+// The prepared statements and portals as the client sees them, independent of any connection.
+// Clients share a statement on the servers only if its text and the settings at Parse are equal.
+#pragma once
+
+#include "child/protocol/exchange.h"
+#include "child/protocol/prepared.h"
+#include "child/session/client_context.h"
+#include "child/session/parse_context.h"
+#include "child/session/side_effect_tracker.h"
+#include "child/state/session_state.h"
+#include "child/state/transaction.h"
+
+namespace weir::child {
+
+class ClientStatements {
+public:
+  ClientStatements(const ClientContext& client, const SessionState& state,
+                   const Transaction& transaction, const Exchange& exchange,
+                   const ParseContext& parsing, const SideEffectTracker& effects,
+                   StatementNames& names)
+      : client_(client), state_(state), transaction_(transaction), exchange_(exchange),
+        parsing_(parsing), effects_(effects), names_(names) {}
+
+  // Once for each batch: classifies its Query, or creates the statements of its Parse messages.
+  void parse(Batch& batch);
+  // Before each attempt to send: finds the name and the statement of each message.
+  void resolve(Batch& batch) const;
+  // Replaces resolve() if the batch runs one query string to its end and does nothing else.
+  // Returns the facts of that string, otherwise null.
+  const FactsPtr* resolve_single(Batch& batch) const;
+
+  // Preparing it again now would give the same statement.
+  bool is_current(const PreparedStatement& statement) const;
+  // The settings that the server will parse the batch with, if they are known.
+  std::optional<std::string> parse_settings(bool changed_in_batch) const;
+  // A protocol message names a statement made by SQL PREPARE.
+  bool names_sql_statement(const Batch& batch) const;
+  // A Parse will fail, or not, depending on an earlier statement of the same name.
+  bool parses_existing_name(const Batch& batch) const;
+  // Statements were prepared in this transaction after code may have changed the settings.
+  bool has_unread_settings() const { return unread_settings_; }
+  bool idle() const { return portals_.empty() && !unread_settings_; }
+  std::size_t memory() const { return names_.memory() + portal_memory_; }
+  // memory() has increased since the last call.
+  bool take_growth() { return std::exchange(checked_memory_, memory()) < memory(); }
+
+  // Call after the exchange has recorded the message.
+  void on_sent(const BatchItem& item);
+  void on_plain_sent(const Batch& batch);
+  // pgweir has answered the message itself.
+  void on_local(const BatchItem& item);
+  // Replies to Describe.
+  void on_parameter_types(Bytes body);
+  void on_columns(ServerStatements& server, Bytes body);
+  void on_completed(ServerStatements& server, const Exchange::Completion& done);
+  void on_settings_read(const std::optional<std::string>& settings);
+  // `found`: the names that SQL PREPARE has defined on the connection.
+  void on_probed(ServerStatements& server, const std::vector<std::string>& found);
+  void on_transaction_end() {
+    if (!portals_.empty()) portals_.clear();
+    portal_memory_ = 0;
+    unread_settings_ = false;
+  }
+
+  bool can_save() const;
+  void save(SessionSnapshot& snapshot) const;
+  void restore(SessionSnapshot& snapshot);
+
+private:
+  std::shared_ptr<PreparedStatement> create(std::string_view name);
+  PreparedPtr from_parse(const Batch& batch, const BatchItem& item, bool settings_changed);
+  void classify(PreparedStatement& statement) const;
+  void on_prepare(ServerStatements& server, const parser::Statement& prepare,
+                  const parser::StatementFacts& text);
+  PreparedPtr find_statement(const Batch& batch, const BatchItem& item) const;
+  PreparedPtr find_portal(const Batch& batch, const BatchItem& item) const;
+  void update_portals(const BatchItem& item);
+  PreparedUnder conditions() const {
+    return {state_.version(), client_.catalog_epoch(), state_.has_local()};
+  }
+  bool knows_settings(bool changed_in_batch) const;
+  SharedStatementPtr share(const PreparedStatement& statement) const;
+
+  const ClientContext& client_;
+  const SessionState& state_;
+  const Transaction& transaction_;
+  const Exchange& exchange_;
+  const ParseContext& parsing_;
+  const SideEffectTracker& effects_;
+  StatementNames& names_;
+  NameMap<PreparedPtr> portals_;
+  std::size_t portal_memory_ = 0;
+  std::size_t checked_memory_ = 0;
+  std::vector<PreparedPtr> described_;     // the last entries belong to outstanding Describes
+  PreparedPtr last_unnamed_;               // reused while the driver repeats the same Parse
+  std::uint64_t last_unnamed_version_ = 0; // of ParseContext
+  std::uint64_t generation_ = 0;
+  bool unread_settings_ = false;
+};
+
+} // namespace weir::child

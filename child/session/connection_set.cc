@@ -1,0 +1,86 @@
+#include "child/session/connection_set.h"
+
+namespace weir::child {
+namespace {
+
+void return_to_pool(BackendCache& pool, std::unique_ptr<Backend> backend, StateVersion version,
+                    const StateImagePtr& image) {
+  if (backend->status != 'I' || !backend->alive()) return pool.discard(std::move(backend));
+  auto& prepared = backend->prepared;
+  if (backend->applied != version || prepared.size() > 1) return pool.release(std::move(backend));
+  if (!prepared.empty()) {
+    auto& [name, generation] = *prepared.begin();
+    if (!name.empty()) return pool.release(std::move(backend));
+    generation = 0; // the next session must not use this unnamed statement
+  }
+  if (backend->image != image) backend->image = image;
+  backend->applied = Backend::kAsImage;
+  pool.give_back(std::move(backend));
+}
+
+} // namespace
+
+BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, StateImagePtr image,
+                                              BackendWaiter& waiter) {
+  auto& groups = client_.login->groups;
+  const auto index = static_cast<std::size_t>(node);
+  if (groups.size() <= index) groups.resize(index + 1);
+  waiter_ = &waiter;
+  return client_.services.backends.acquire({.key = &client_.identity.key,
+                                            .group = &groups[index],
+                                            .node = node,
+                                            .secret = &client_.secret,
+                                            .may_wait = node == client_.nodes().primary,
+                                            .lent = client_.shares_connections(),
+                                            .image = std::move(image),
+                                            .deadline = deadline},
+                                           waiter);
+}
+
+void ConnectionSet::withdraw() {
+  if (acquiring()) client_.services.backends.withdraw(*std::exchange(waiter_, nullptr));
+}
+
+Backend& ConnectionSet::add(std::unique_ptr<Backend> backend) {
+  waiter_ = nullptr;
+  return *set_.emplace_back(std::move(backend));
+}
+
+std::unique_ptr<Backend> ConnectionSet::take(Backend& backend) {
+  if (active_ == &backend) active_ = nullptr;
+  const auto it = std::ranges::find(set_, &backend, &std::unique_ptr<Backend>::get);
+  std::unique_ptr<Backend> taken = std::move(*it);
+  set_.erase(it);
+  return taken;
+}
+
+void ConnectionSet::close(Backend& backend) {
+  if (at(backend.node()) != &backend) return;
+  runner_.abandon(backend);
+  client_.services.backends.discard(take(backend));
+}
+
+void ConnectionSet::release_all() {
+  while (!empty()) {
+    Backend& backend = *set_.front();
+    if (is_busy(backend) || backend.state() != BackendState::Busy) {
+      close(backend);
+    } else {
+      client_.services.backends.release(take(backend));
+    }
+  }
+}
+
+void ConnectionSet::release_unpinned(Pin pin, StateVersion version, const StateImagePtr& image) {
+  for (std::size_t i = set_.size(); i-- > 0;) {
+    Backend& backend = *set_[i];
+    if (!is_busy(backend) && (pin == Pin::None || !client_.is_writable(backend)))
+      return_to_pool(client_.services.backends, take(backend), version, image);
+  }
+  // SHOW PINS counts each change of the reason.
+  if (empty()) pin = Pin::None;
+  if (pin != Pin::LookUp && std::exchange(counted_pin_, pin) != pin && pin != Pin::None)
+    client_.traffic.count_pin(static_cast<std::size_t>(pin));
+}
+
+} // namespace weir::child

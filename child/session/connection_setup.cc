@@ -1,0 +1,115 @@
+#include "child/session/connection_setup.h"
+
+#include "common/base/sqlstate.h"
+#include "common/wire/encode.h"
+
+namespace weir::child {
+namespace {
+
+SetupQueryPtr discard_sequences(Backend& backend) {
+  return setup_sql(backend, "DISCARD SEQUENCES", [&backend](InternalResult& result) {
+    if (result.error) return SetupOutcome::Refuse;
+    backend.drawn_by = 0;
+    return SetupOutcome::Continue;
+  });
+}
+
+} // namespace
+
+SetupQueryPtr ConnectionSetup::next_query(Backend& backend, const Batch& batch,
+                                          const RoutePlan& plan) {
+  if (backend.node() != transaction_.node()) {
+    if (auto query = check_role(backend)) return query;
+    plan_prelude(backend, batch, plan);
+    if (auto query = sync_.replay(backend, batch)) return query;
+  }
+  if (auto query = preparer_.read_settings(backend)) return query;
+  if (auto query = preparer_.prepare(backend, batch, plan);
+      query || attempt_.node() != backend.node())
+    return query;
+  if (auto query = preparer_.check_columns(backend, batch, plan)) return query;
+  if (backend.status != 'E' && effects_.sequences().must_discard(backend, batch, plan))
+    return discard_sequences(backend);
+  if (transaction_.idle()) return listen_.active() ? listen_.show_channels(backend, plan) : nullptr;
+  if (backend.node() == transaction_.node() || attempt_.aside() || opens_with_batch(batch))
+    return nullptr;
+  if (transaction_.deferred() || transaction_.can_move()) return open_transaction(backend);
+  attempt_.use(transaction_.node()); // the standby will refuse what it cannot do
+  return nullptr;
+}
+
+// The health checks call the node the primary, but it last reported being a standby. Any reply
+// carries its current role.
+SetupQueryPtr ConnectionSetup::check_role(Backend& backend) {
+  if (attempt_.is_read() || !client_.is_primary(backend) || client_.is_writable(backend) ||
+      !client_.services.cluster.knows_roles() || client_.node(backend.node()).always_primary)
+    return nullptr;
+  return setup_sql(backend, "", [this, &backend](InternalResult&) {
+    attempt_.choose_again();
+    if (client_.is_writable(backend)) return SetupOutcome::Continue;
+    client_.services.cluster.suspect(backend.node());
+    return SetupOutcome::AwaitPrimary;
+  });
+}
+
+// A prelude is possible only if no other step needs a round trip.
+void ConnectionSetup::plan_prelude(Backend& backend, const Batch& batch, const RoutePlan& plan) {
+  if (!batch.complete() || backend.status != 'I' || listen_.active()) return;
+  const bool sequences = effects_.sequences().must_discard(backend, batch, plan);
+  if (transaction_.idle() ? !sequences && sync_.is_current(backend) : !opens_with_batch(batch))
+    return;
+  const Replay replay = sync_.prelude_for(backend, sequences);
+  if (replay.empty() || !preparer_.has_statements(backend, batch, plan) ||
+      !preparer_.knows_columns(backend, batch, plan))
+    return;
+  sync_.start_prelude(backend, replay);
+  if (sequences) backend.drawn_by = 0;
+}
+
+// BatchSender can put the deferred BEGIN into the batch's write.
+bool ConnectionSetup::opens_with_batch(const Batch& batch) const {
+  using enum parser::StatementKind;
+  if (!transaction_.deferred() || !batch.complete() || abandoned() != nullptr) return false;
+  if (batch.kind != Batch::Kind::Simple) return batch.extended();
+  // A Query then gets a Sync appended, which COPY FROM STDIN would swallow.
+  return !batch.items.front().facts->facts.statements.empty() &&
+         !batch.any_executed(
+             [](auto& statement) { return is_one_of(statement.kind, Unknown, CopyOther); });
+}
+
+SetupQueryPtr ConnectionSetup::open_transaction(Backend& backend) {
+  // A failed transaction must fail there too, so that ROLLBACK TO and AND CHAIN keep their meaning.
+  const bool failed = transaction_.status() == 'E';
+  std::string messages;
+  for (const std::string& sql : state_.block()) wire::encode_query(messages, sql);
+  if (failed) wire::encode_query(messages, "ROLLBACK TO SAVEPOINT \"this one does not exist\"");
+  const auto opened = [this, &backend, failed](InternalResult& result) {
+    if (result.error && !(failed && result.error->sqlstate == sqlstate::kInvalidSavepoint)) {
+      if (client_.is_primary(backend)) return SetupOutcome::Disconnect;
+      client_.write_log(log::Level::Info, "node {} does not take the transaction: {}",
+                        backend.node(), result.error->one_line());
+      return SetupOutcome::SkipNode;
+    }
+    backend.applied = state_.version();
+    transaction_.open_on(backend.node(), client_.is_writable(backend));
+    parameters_.report_all(backend);
+    return SetupOutcome::Moved;
+  };
+  return setup_messages(backend, std::move(messages), opened,
+                        static_cast<int>(state_.block().size()) + (failed ? 1 : 0));
+}
+
+Backend* ConnectionSetup::abandoned() const {
+  return connections_.find([this](Backend& one) {
+    return one.status != 'I' && one.node() != transaction_.node() && !connections_.is_busy(one);
+  });
+}
+
+SetupQueryPtr ConnectionSetup::roll_back_abandoned() const {
+  Backend* backend = abandoned();
+  if (backend == nullptr) return nullptr;
+  backend->applied = state_.block_version();
+  return setup_sql(*backend, "ROLLBACK");
+}
+
+} // namespace weir::child

@@ -1,0 +1,57 @@
+// The set-up step: decides what must happen on an idle connection before it can take a batch,
+// and in which order. Also opens a deferred transaction and moves one off a standby (rules 10, 11).
+#pragma once
+
+#include "child/routing/attempt.h"
+#include "child/session/client_context.h"
+#include "child/session/connection_set.h"
+#include "child/session/listen_state.h"
+#include "child/session/parameter_reporter.h"
+#include "child/session/side_effect_tracker.h"
+#include "child/session/state_sync.h"
+#include "child/session/statement_setup.h"
+#include "child/state/session_state.h"
+#include "child/state/transaction.h"
+
+namespace weir::child {
+
+class ConnectionSetup {
+public:
+  ConnectionSetup(const ClientContext& client, const SessionState& state,
+                  const ConnectionSet& connections, const SideEffectTracker& effects,
+                  Transaction& transaction, Attempt& attempt, ParameterReporter& parameters,
+                  ListenState& listen, StateSync& sync, StatementSetup& preparer)
+      : client_(client), state_(state), connections_(connections), effects_(effects),
+        transaction_(transaction), attempt_(attempt), parameters_(parameters), listen_(listen),
+        sync_(sync), preparer_(preparer) {}
+
+  // The next round trip. If null, send the batch, unless the attempt now has another node.
+  SetupQueryPtr next_query(Backend& backend, const Batch& batch, const RoutePlan& plan);
+  // The same for a plain read, which depends only on the settings.
+  SetupQueryPtr next_plain_query(Backend& backend, const Batch& batch) {
+    if (!sync_.is_current(backend)) plan_prelude(backend, batch, RoutePlan());
+    return sync_.replay(backend, batch);
+  }
+  // Rolls back, in the background, a transaction that the session has left on a connection.
+  SetupQueryPtr roll_back_abandoned() const;
+
+private:
+  SetupQueryPtr check_role(Backend& backend);
+  void plan_prelude(Backend& backend, const Batch& batch, const RoutePlan& plan);
+  bool opens_with_batch(const Batch& batch) const;
+  Backend* abandoned() const;
+  SetupQueryPtr open_transaction(Backend& backend);
+
+  const ClientContext& client_;
+  const SessionState& state_;
+  const ConnectionSet& connections_;
+  const SideEffectTracker& effects_;
+  Transaction& transaction_;
+  Attempt& attempt_;
+  ParameterReporter& parameters_;
+  ListenState& listen_;
+  StateSync& sync_;
+  StatementSetup& preparer_;
+};
+
+} // namespace weir::child

@@ -1,0 +1,212 @@
+#include "child/session/listen_state.h"
+
+#include "common/base/ascii.h"
+#include "common/base/byte_reader.h"
+#include "common/base/sqlstate.h"
+#include "common/wire/backend.h"
+#include "common/wire/encode.h"
+
+namespace weir::child {
+namespace {
+
+// In the place of a notification that the client could not read.
+NotificationPtr unreadable(const Notification& notification) {
+  Error notice = make_error(
+      sqlstate::kWarning, "a notification on channel \"" + notification.channel + "\" is lost",
+      "client_encoding was changed after LISTEN, and the notification is not plain ASCII.",
+      "UNLISTEN and LISTEN again.");
+  notice.severity = Severity::Warning;
+  auto told = std::make_shared<Notification>();
+  told->channel = notification.channel;
+  wire::encode_notice(told->message, notice);
+  return told;
+}
+
+// The process id of the connection that ran NOTIFY.
+std::int32_t sender_of(const Notification& notification) {
+  return ByteReader(as_bytes(notification.message).subspan(5)).i32();
+}
+
+bool calls(const parser::Statement& statement, std::string_view function) {
+  return std::any_of(statement.functions.begin(), statement.functions.end(),
+                     [&](const parser::Name& name) { return name.name == function; });
+}
+
+bool lists_channels(const parser::Statement& statement) {
+  return calls(statement, "pg_listening_channels");
+}
+
+bool sends_notification(const parser::Statement& statement) {
+  return statement.kind == parser::StatementKind::Notify || calls(statement, "pg_notify");
+}
+
+bool continues_after_commit(const Batch& batch) {
+  bool committed = false;
+  return batch.any_executed([&](const parser::Statement& statement) {
+    return std::exchange(committed, statement.kind == parser::StatementKind::Commit);
+  });
+}
+
+} // namespace
+
+// Notifications committed before a LISTEN are not for the client, and those before an UNLISTEN are.
+bool ListenState::needs_catch_up(const RoutePlan& plan) const {
+  using enum lb::NamedChange;
+  return active() &&
+         (state_->channels.is_unsettled() || plan.changes(Unlisten, UnlistenAll, DiscardAll));
+}
+
+bool ListenState::needs_idle_connection(const RoutePlan& plan) const {
+  return plan.changes(lb::NamedChange::Listen) || needs_catch_up(plan) ||
+         (active() && (state_->notifies || plan.any_statement(lists_channels)));
+}
+
+ListenState::Gate ListenState::before_send(const Batch& batch, const RoutePlan& plan,
+                                           Attempt& attempt) {
+  if (!exchange_.idle() && needs_idle_connection(plan)) return Gate::AwaitReplies;
+  bool subscribed = true;
+  for (const RoutePlan::Entry& entry : plan.entries) {
+    for (const lb::NamedEffect& effect : entry.text->effects.named) {
+      if (effect.change == lb::NamedChange::Listen) subscribed &= subscribe(effect.name, attempt);
+    }
+  }
+  if (!subscribed || (needs_catch_up(plan) && !catch_up())) return Gate::AwaitListener;
+  if (!active()) return Gate::Open;
+  const bool uncommitted = state_->channels.is_unsettled();
+  state_->continues = uncommitted && continues_after_commit(batch);
+  // A NOTIFY may have preceded the transaction's first LISTEN.
+  state_->notifies |=
+      (uncommitted && !transaction_.idle()) || plan.any_statement(sends_notification);
+  return Gate::Open;
+}
+
+// False while the listener's reply is outstanding.
+bool ListenState::subscribe(std::string_view channel, Attempt& attempt) {
+  using Answer = SharedListener::Answer;
+  if (active() && state_->channels.listens(channel)) return true;
+  const std::string_view encoding = parameters_.value("client_encoding");
+  const bool utf8 = encoding == "UTF8" && parameters_.value("server_encoding") == "UTF8";
+  if (encoding.empty() || !is_certain_channel(channel, utf8)) return true;
+  if (!active())
+    state_ = std::make_unique<State>(
+        State{SharedListener::Place(client_.identity.key.database, encoding),
+              NotificationQueue(static_cast<std::size_t>(client_.config().shared_listen_buffer))});
+  const Answer answer = listener().subscribe(state_->place, channel, *this);
+  if (answer != Answer::Never) state_->channels.reserve(channel);
+  if (answer == Answer::Listens) return true;
+  if (answer == Answer::Soon &&
+      client_.now() < attempt.deadline(client_.now(), client_.login->limits.query_wait))
+    return false;
+  if (answer == Answer::Soon) listener().give_up(state_->place, channel, *this);
+  state_->channels.drop(channel);
+  return true;
+}
+
+// False until all notifications committed so far have arrived.
+bool ListenState::catch_up() {
+  using enum State::CatchUp;
+  if (state_->catch_up == Done) {
+    state_->catch_up = No;
+    if (transaction_.idle()) deliver();
+    return true;
+  }
+  if (std::exchange(state_->catch_up, Requested) == Requested) return false;
+  listener().catch_up(state_->place, state_->guard.wrap([this] {
+    state_->catch_up = State::CatchUp::Done;
+    client_.services.waiters.wake_soon();
+  }));
+  return false;
+}
+
+SetupQueryPtr ListenState::show_channels(Backend& backend, const RoutePlan& plan) {
+  if (!transaction_.idle() || !listens() || std::exchange(state_->shown, false) ||
+      !plan.any_statement(lists_channels))
+    return nullptr;
+  const auto& names = state_->channels.listened();
+  state_->channels.leave_all_behind();
+  state_->ran_on = &backend;
+  return setup_sql(backend, for_each_channel("LISTEN", {names.begin(), names.end()}),
+                   [this](InternalResult&) {
+                     state_->shown = true;
+                     return SetupOutcome::Continue;
+                   });
+}
+
+bool ListenState::is_duplicate(Bytes message) const {
+  const auto notification = wire::parse_notification(message.subspan(5));
+  return notification && is_shared(notification->channel);
+}
+
+void ListenState::on_ready(const Backend& backend) {
+  for (const std::string& channel : state_->channels.on_ready(backend.status, exchange_.failed()))
+    listener().give_up(state_->place, channel, *this);
+  if (backend.status != 'I') return;
+  if (state_->channels.has_left_behind()) state_->ran_on = &backend;
+  state_->continues = false;
+  state_->queue.keep_only(state_->channels.listened());
+  drop_if_unused();
+}
+
+void ListenState::drop_if_unused() {
+  if (!state_->owes_ready && state_->channels.reserved().empty() &&
+      !state_->channels.has_left_behind() && state_->queue.empty())
+    state_.reset();
+}
+
+SetupQueryPtr ListenState::unlisten() {
+  if (!state_->channels.has_left_behind()) return nullptr;
+  const std::string sql = for_each_channel("UNLISTEN", state_->channels.take_left_behind());
+  Backend* backend = connections_.find([this](Backend& one) { return &one == state_->ran_on; });
+  drop_if_unused();
+  return backend != nullptr ? setup_sql(*backend, sql) : nullptr;
+}
+
+void ListenState::on_notification(const NotificationPtr& notification) {
+  // The reply to the COMMIT of a LISTEN may be outstanding. on_ready() drops what was not wanted.
+  const Backend* own = connections_.active();
+  const bool may_listen =
+      !exchange_.idle() &&
+      (state_->continues || (own != nullptr && sender_of(*notification) == own->pid));
+  const std::string& channel = notification->channel;
+  if (channel.empty() ? !listens() : !state_->channels.listens(channel) && !may_listen) return;
+  const bool readable = state_->place.second == parameters_.value("client_encoding") ||
+                        is_ascii(notification->message);
+  state_->queue.add(readable ? notification : unreadable(*notification));
+  on_event_();
+}
+
+void ListenState::deliver() {
+  constexpr std::size_t kWriteSize = 64U << 10U;
+  std::string& out = client_.services.runtime.message_room();
+  while (!state_->queue.empty() && !output_.full()) {
+    out.clear();
+    state_->queue.take(out, kWriteSize);
+    output_.write(out);
+    client_.traffic.count(shmem::Traffic::Sent, out.size());
+  }
+}
+
+bool ListenState::delays_ready(bool may_delay) {
+  listener().look(state_->place);
+  if (!std::exchange(state_->notifies, false) || !listens() || !may_delay) {
+    deliver();
+    return false;
+  }
+  state_->owes_ready = true;
+  listener().catch_up(state_->place, state_->guard.wrap([this] {
+    deliver();
+    state_->owes_ready = false;
+    output_.ready('I');
+    on_event_();
+  }));
+  return true;
+}
+
+void ListenState::stop() {
+  if (!active()) return;
+  for (const std::string& channel : state_->channels.reserved())
+    listener().give_up(state_->place, channel, *this);
+  state_.reset();
+}
+
+} // namespace weir::child

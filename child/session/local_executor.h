@@ -1,0 +1,54 @@
+// Executes pgweir's own commands in a session: SHOW POOL_*, SHOW ROUTE and PGPOOL.
+#pragma once
+
+#include "child/console/console.h"
+#include "child/protocol/local_replies.h"
+#include "child/session/client_context.h"
+#include "child/session/client_statements.h"
+#include "child/session/read_balancer.h"
+#include "child/session/router.h"
+#include "child/state/session_settings.h"
+#include "child/state/transaction.h"
+#include <map>
+
+namespace weir::child {
+
+class LocalExecutor {
+public:
+  LocalExecutor(const ClientContext& client, const Transaction& transaction,
+                const ReadBalancer& balancer, const Router& router, ClientStatements& statements,
+                SessionSettings& overrides)
+      : client_(client), transaction_(transaction), balancer_(balancer), router_(router),
+        statements_(statements), overrides_(overrides) {}
+
+  // All statements of the batch are such commands.
+  bool handles(const Batch& batch) const;
+  // Runs at most one command, so that the caller can yield.  Does not append ReadyForQuery.
+  LocalReply execute(const Batch& batch, std::string& out);
+  void on_transaction_end() {
+    if (!portals_.empty()) portals_.clear();
+    memory_ = 0;
+  }
+  bool idle() const { return portals_.empty(); }
+  std::size_t memory() const { return memory_; }
+
+private:
+  LocalPortal take_portal(std::string_view name);
+  Status answer(const Batch& batch, const BatchItem& item, LocalPortal& portal, std::string& out);
+  Status fetch(const Batch& batch, const BatchItem& item, LocalPortal& portal, std::string& out);
+  Result<LocalAnswer> run(const Batch& batch, const parser::Statement& command);
+  Result<LocalAnswer> run_pgpool(std::string_view words);
+  Result<std::vector<admin::Column>> describe(const parser::Statement& command) const;
+
+  const ClientContext& client_;
+  const Transaction& transaction_;
+  const ReadBalancer& balancer_;
+  const Router& router_;
+  ClientStatements& statements_;
+  SessionSettings& overrides_;
+  std::map<std::string, LocalPortal> portals_;
+  std::size_t memory_ = 0;
+  std::size_t next_item_ = 0;
+};
+
+} // namespace weir::child

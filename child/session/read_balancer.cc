@@ -1,0 +1,133 @@
+#include "child/session/read_balancer.h"
+
+#include "child/routing/show_route.h"
+#include "lb/choose.h"
+#include <cmath>
+#include <set>
+
+namespace weir::child {
+namespace {
+
+// The nodes of which a redirected read that was not drawn yet may use one: of both outcomes of the
+// redirect's ratio.
+std::vector<int> redirected_nodes(const lb::Redirect& redirect, const shmem::NodeView& view,
+                                  const lb::NodeSet& allowed) {
+  lb::NodeSet nodes;
+  const auto add = [&](double unit) {
+    const lb::RedirectChoice choice = lb::apply_redirect(redirect, unit, view.primary, allowed);
+    lb::NodeSet some;
+    for (std::size_t id = 0; id < choice.nodes.size(); ++id) {
+      if (choice.nodes.test(id) && view.nodes[id].weight > 0) some.set(id);
+    }
+    const int only = choice.node >= 0 ? choice.node : some.none() ? view.primary : -1;
+    if (only >= 0) some = lb::NodeSet{}.set(static_cast<std::size_t>(only));
+    nodes |= some;
+  };
+  if (redirect.ratio > 0) add(0);
+  if (redirect.ratio < 1) add(std::nextafter(1.0, 0.0));
+  std::vector<int> list;
+  for (std::size_t id = 0; id < nodes.size(); ++id) {
+    if (nodes.test(id)) list.push_back(static_cast<int>(id));
+  }
+  return list;
+}
+
+} // namespace
+
+// Nodes where a read would have to wait, or that refuse logins of this database and user.
+lb::NodeSet ReadBalancer::avoided() const {
+  lb::NodeSet nodes;
+  const auto& groups = client_.login->groups;
+  for (std::size_t id = 0; id < groups.size(); ++id) {
+    if (groups[id] != nullptr && groups[id]->refuses()) nodes.set(id);
+  }
+  for (const auto& backend : connections_.all())
+    nodes.set(static_cast<std::size_t>(backend->node()), connections_.is_busy(*backend));
+  if (client_.nodes().held && client_.nodes().primary >= 0)
+    nodes.set(static_cast<std::size_t>(client_.nodes().primary));
+  return nodes;
+}
+
+lb::ReaderInputs ReadBalancer::inputs(bool standby_only) const {
+  return {.view = client_.nodes(),
+          .policy = client_.policy(),
+          .candidates = standby_only ? lb::Candidates::Standbys : lb::Candidates::Readable,
+          .excluded = attempt_.excluded() | avoided(),
+          .delays = client_.services.cluster.delays(),
+          .now = monotonic_milliseconds(client_.now())};
+}
+
+lb::Redirect ReadBalancer::redirect() const {
+  const ClientIdentity& identity = client_.identity;
+  return client_.policy().redirect(identity.application_name, identity.database, identity.user);
+}
+
+bool ReadBalancer::has_standby() const {
+  return lb::choose(client_.nodes(),
+                    lb::eligible(client_.nodes(), lb::Candidates::Standbys) & ~avoided(), 0.5) >= 0;
+}
+
+int ReadBalancer::choose(bool standby_only) {
+  Cluster& cluster = client_.services.cluster;
+  Random& random = client_.services.runtime.random();
+  const shmem::NodeView& nodes = cluster.nodes();
+  if (transaction_.node() < 0 && chosen_at_ <= cluster.nodes_grown_at()) node_ = -1;
+  if (!redirect_) redirect_ = redirect();
+  if (redirect_unit_ < 0 || client_.config().statement_level_load_balance)
+    redirect_unit_ = random.unit();
+  lb::ReaderInputs choice = inputs(standby_only);
+  choice.kept = kept_node();
+  choice.redirect = *redirect_;
+  choice.loads = cluster.loads();
+  choice.redirect_unit = redirect_unit_;
+  choice.random_unit = random.unit();
+  // A request for a suspected primary would wait, while a standby answers at once.
+  if (nodes.primary >= 0 && !cluster.node_accepts(nodes.primary) &&
+      (lb::eligible(nodes, lb::Candidates::Standbys) & ~choice.excluded).any())
+    choice.excluded.set(static_cast<std::size_t>(nodes.primary));
+  const lb::Reader reader = lb::choose_reader(choice);
+  if (reader.drawn >= 0 && !standby_only && attempt_.excluded().none() && !nodes.held) {
+    node_ = reader.drawn;
+    chosen_at_ = client_.now();
+  }
+  return reader.node >= 0 ? reader.node : nodes.primary;
+}
+
+std::vector<int> ReadBalancer::candidates(const lb::Target& target, int current) const {
+  const shmem::NodeView& view = client_.nodes();
+  lb::ReaderInputs choice = inputs(target.prefer_standby);
+  if (target.scope == lb::Scope::Node && target.node >= 0 && target.node < view.count &&
+      !may_read(target.node, false))
+    choice.excluded.set(static_cast<std::size_t>(target.node));
+  std::vector<int> nodes = route_nodes(target, view, current, kept_node(), choice.excluded);
+  if (target.scope != lb::Scope::AnyReadable) return nodes;
+  if (redirect().to != lb::Redirect::To::None && kept_node() < 0)
+    nodes = redirected_nodes(redirect(), view,
+                             lb::eligible(view, choice.candidates) & ~choice.excluded);
+  std::set<int> within_lag;
+  for (const int node : nodes) {
+    choice.kept = node;
+    const int used = lb::choose_reader(choice).node;
+    within_lag.insert(used >= 0 ? used : view.primary);
+  }
+  return {within_lag.begin(), within_lag.end()};
+}
+
+void ReadBalancer::on_nodes_changed(bool grown) {
+  if (grown && transaction_.node() < 0) node_ = -1;
+  if (node_ < 0 || connections_.empty() || connections_.acquiring()) return;
+  if (!lb::eligible_node(client_.nodes(), node_) || connections_.at(node_) == nullptr) node_ = -1;
+}
+
+void ReadBalancer::save(SessionSnapshot& snapshot) const {
+  snapshot.reader_node = node_;
+  snapshot.redirect_unit = redirect_unit_;
+}
+
+void ReadBalancer::restore(const SessionSnapshot& snapshot, Monotonic active_at) {
+  if (active_at >= client_.services.cluster.nodes_grown_at()) node_ = snapshot.reader_node;
+  chosen_at_ = client_.now();
+  redirect_unit_ = snapshot.redirect_unit;
+}
+
+} // namespace weir::child

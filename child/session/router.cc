@@ -1,0 +1,237 @@
+#include "child/session/router.h"
+
+#include "common/wire/frontend.h"
+#include "lb/explain.h"
+#include "parser/names.h"
+
+namespace weir::child {
+namespace {
+
+// A timestamp such as 'now' means the start of the transaction, which changes if that moves.
+bool binds_date_word(const Batch& batch) {
+  return batch.end != Batch::End::Oversize && batch.any([&](const BatchItem& item) {
+    return item.what == Sent::Bind &&
+           wire::any_value(*wire::parse_bind(batch.body(item)),
+                           [](std::string_view value) { return parser::has_date_word(value); });
+  });
+}
+
+// The batch uses only its own unnamed portal and reads it to the end.
+bool portals_end_with(const Batch& batch) {
+  bool bound = false;
+  return !batch.any([&](const BatchItem& item) {
+    bound |= item.what == Sent::Bind;
+    const bool portal =
+        is_one_of(item.what, Sent::Bind, Sent::DescribePortal, Sent::Execute, Sent::Close) &&
+        !item.of_statement;
+    return portal && (!bound || !item.name.empty() || item.limited);
+  });
+}
+
+bool reads_prepared_view(const RoutePlan::Entry& entry) {
+  return entry.text->prepared == lb::PreparedUse::Shown ||
+         (entry.executed != nullptr && entry.executed->prepared == lb::PreparedUse::Shown);
+}
+
+lb::Target make_target(lb::Scope scope, lb::Reason reason, lb::Reason cause) {
+  lb::Target target;
+  target.scope = scope;
+  target.reason = reason;
+  target.cause = cause;
+  return target;
+}
+
+} // namespace
+
+lb::SessionRouting Router::session_facts(bool reads_aside) const {
+  lb::SessionRouting session;
+  session.transaction_status = transaction_.status();
+  session.block_on_standby = transaction_.on_standby();
+  session.block_held = transaction_.deferred();
+  session.block_modes = state_.block_modes();
+  session.chained_modes = state_.inherited_modes();
+  session.reads_aside = reads_aside;
+  session.transactions_kept = writes_.keeps_transactions();
+  session.reads_kept = writes_.keeps_reads();
+  session.shared_listening = listen_.listens();
+  session.nonstandard_strings = parsing_.nonstandard_strings();
+  session.unsafe_encoding = parsing_.unsafe_encoding();
+  session.replication = client_.identity.is_replication();
+  session.session_parameters = parsing_.own_settings();
+  effects_.describe(session);
+  return session;
+}
+
+bool Router::allows_plain_reads() const {
+  return client_.services.runtime.lets_reads_through() && client_.overrides.config() == nullptr &&
+         parsing_.is_standard() && effects_.allows_plain_reads() && writes_.idle() &&
+         !writes_.keeps_reads() && statements_.idle() && !listen_.active() && !state_.leaves_out();
+}
+
+void Router::plan(const Batch& batch, RoutePlan& plan) {
+  client_.services.resolver.refresh();
+  boost::container::small_vector<lb::RouteItem, RoutePlan::kInline> items;
+  bool all_known = true;
+  for (const BatchItem& item : batch.items) {
+    if (is_one_of(item.what, Sent::Sync, Sent::Close)) continue;
+    const FactsPtr& facts = item.text_facts();
+    all_known &= facts != nullptr;
+    if (facts == nullptr || plan.any([&](auto& one) { return one.text->facts == facts; })) continue;
+    plan.entries.push_back({&parsing_.resolve(facts)});
+    items.push_back(route_item(plan.entries.back(), item.statement != nullptr
+                                                        ? item.statement->primary_pattern
+                                                        : batch.pattern));
+  }
+  plan.shows_prepared = plan.any(reads_prepared_view) && client_.shares_statements();
+  // The rest of an incomplete batch is unknown, so only Parse and Describe may go elsewhere (rule
+  // 6).
+  if (!batch.complete() && (batch.end != Batch::End::Flush || batch.has_execute()))
+    attempt_.require_primary(batch.end == Batch::End::Oversize ? lb::Reason::TooLong
+                                                               : lb::Reason::Unfinished);
+  attempt_.set_target(decide(batch, plan, {items.data(), items.size()}, all_known));
+  if (client_.config().routing_dry_run) apply_dry_run();
+}
+
+lb::RouteItem Router::route_item(RoutePlan::Entry& entry, bool primary_pattern) const {
+  constexpr std::size_t kMaxNameBytes = 62; // longer names may collide on the server
+  const Resolution& text = *entry.text;
+  lb::RouteItem item{.facts = &text.facts->facts,
+                     .resolved = &text.resolved,
+                     .primary_pattern = primary_pattern,
+                     .kept_by_write = writes_.objection(text)};
+  const parser::Statement* only = only_statement(text.facts);
+  if (only == nullptr || only->kind != parser::StatementKind::Execute ||
+      !item.facts->runs.empty() || only->identifier.size() > kMaxNameBytes ||
+      effects_.pins().has(Pin::Prepared))
+    return item;
+  const PreparedPtr prepared = names_.find(only->identifier);
+  if (prepared == nullptr || prepared->facts == nullptr) return item;
+  entry.prepared = prepared.get();
+  entry.executed = &parsing_.resolve(prepared->facts);
+  item.primary_pattern |= prepared->primary_pattern;
+  if (!item.kept_by_write) item.kept_by_write = writes_.objection(*entry.executed);
+  // A standby that already has the statement keeps it valid, as the primary does.
+  const Backend* reader =
+      connections_.at(transaction_.on_standby() ? transaction_.node() : balancer_.kept_node());
+  if (statements_.is_current(*prepared) ||
+      (reader != nullptr && reader->prepared.contains(prepared->name) &&
+       reader->prepared.at(prepared->name) == prepared->generation)) {
+    item.executed = &prepared->facts->facts;
+    item.executed_resolved = &entry.executed->resolved;
+  } else {
+    item.not_executed = lb::Reason::PreparedBefore;
+  }
+  return item;
+}
+
+lb::Target Router::decide(const Batch& batch, const RoutePlan& plan,
+                          std::span<const lb::RouteItem> items, bool all_known) {
+  if (const auto cause = protocol_objection(batch, plan)) {
+    if (transaction_.on_standby())
+      return make_target(lb::Scope::Primary, lb::Reason::BlockMoves, *cause);
+    attempt_.require_primary(*cause);
+  }
+  if (all_known && !items.empty())
+    return lb::route(items, session_facts(may_read_aside(batch)), client_.policy());
+  // Sync and Close go where the session is. The primary answers for unknown names.
+  const bool stays = transaction_.node() >= 0 || (all_known && connections_.active() != nullptr);
+  const lb::Reason reason = batch.extended() ? lb::Reason::NothingKnown : lb::Reason::FunctionCall;
+  return make_target(stays ? lb::Scope::SameNode : lb::Scope::Primary, reason, reason);
+}
+
+// Reasons for the primary that the query strings do not show.
+std::optional<lb::Reason> Router::protocol_objection(const Batch& batch,
+                                                     const RoutePlan& plan) const {
+  if (batch.kind == Batch::Kind::Simple || transaction_.on_primary() ||
+      transaction_.status() == 'E')
+    return std::nullopt;
+  if (batch.kind == Batch::Kind::Function) return lb::Reason::FunctionCall;
+  if (!transaction_.idle() || plan.any_statement(is_begin)) {
+    // Like a cursor, a named portal would keep the transaction from moving.
+    if (batch.any([](auto& item) { return item.what == Sent::Bind && !item.name.empty(); }))
+      return lb::Reason::OpenCursor;
+    if (binds_date_word(batch)) return lb::Reason::NowInBlock;
+  }
+  return statements_.names_sql_statement(batch) ? std::optional(lb::Reason::SqlPrepare)
+                                                : std::nullopt;
+}
+
+// Only under READ COMMITTED, where each statement has its own snapshot anyway.
+bool Router::may_read_aside(const Batch& batch) const {
+  using enum parser::TransactionModes::Isolation;
+  if (!writes_.allows_reads_aside() || !transaction_.on_primary() || transaction_.status() != 'T')
+    return false;
+  if (!batch.complete() || attempt_.primary_only() || !exchange_.at_sync_point()) return false;
+  // Its BEGIN was not seen, or it has settings that a standby would lack.
+  if (state_.block().empty() || state_.has_local() || state_.version() != state_.block_version())
+    return false;
+  const auto level = state_.block_modes().isolation;
+  if (level == Unset ? session_facts(false).unusual_isolation
+                     : !is_one_of(level, ReadCommitted, ReadUncommitted))
+    return false;
+  return !statements_.names_sql_statement(batch) && portals_end_with(batch);
+}
+
+void Router::apply_dry_run() {
+  lb::Target target = attempt_.target();
+  if (attempt_.is_read()) {
+    target.scope = std::exchange(target.aside, false) ? lb::Scope::SameNode : lb::Scope::Primary;
+    attempt_.override_reason(lb::Reason::DryRun);
+  }
+  attempt_.set_target(target, choose_node());
+}
+
+int Router::current_node() const {
+  const Backend* active = connections_.active();
+  return transaction_.node() < 0 && active != nullptr ? active->node() : transaction_.node();
+}
+
+int Router::choose_node() {
+  const lb::Target& target = attempt_.target();
+  const int primary = client_.nodes().primary;
+  if (target.scope == lb::Scope::SameNode && current_node() >= 0) return current_node();
+  int node = primary;
+  if (!attempt_.primary_only()) {
+    if (target.scope == lb::Scope::AnyReadable) node = balancer_.choose(target.prefer_standby);
+    if (target.scope == lb::Scope::Node && balancer_.may_read(target.node, target.aside))
+      node = target.node;
+  }
+  return target.aside && node == primary ? transaction_.node() : node;
+}
+
+bool Router::may_defer(const parser::Statement& begin) const {
+  return transaction_.idle() && client_.pool_mode != PoolMode::Statement &&
+         lb::may_hold(begin, session_facts(false), client_.policy()) && balancer_.has_standby();
+}
+
+RouteAnswer Router::explain(const Batch& batch, std::string_view text) const {
+  constexpr std::size_t kMaxNames = 100;
+  Resolver& resolver = client_.services.resolver;
+  resolver.refresh();
+  RoutePlan::Entry entry{&parsing_.resolve(parsing_.parse(text))};
+  const lb::RouteItem item = route_item(entry, client_.policy().matches_primary_pattern(text));
+  const lb::SessionRouting session = session_facts(may_read_aside(batch));
+  const parser::Statement* only = only_statement(entry.text->facts);
+
+  RouteAnswer answer;
+  answer.target = only != nullptr && may_defer(*only)
+                      ? make_target(lb::Scope::Local, lb::Reason::BlockHeld, lb::Reason::BlockHeld)
+                      : lb::route({&item, 1}, session, client_.policy());
+  answer.nodes = balancer_.candidates(answer.target, current_node());
+  answer.statements = only != nullptr && only->kind == parser::StatementKind::Empty
+                          ? 0
+                          : item.facts->statements.size();
+  for (const parser::StatementFacts* facts : {item.facts, item.executed}) {
+    if (facts == nullptr) continue;
+    for (auto& name : lb::explain_names(*facts, resolver.input(parsing_.id()), client_.policy(),
+                                        resolver.catalog(), kMaxNames + 1))
+      answer.names.push_back(std::move(name));
+  }
+  answer.more_names = answer.names.size() > kMaxNames;
+  if (answer.more_names) answer.names.resize(kMaxNames);
+  answer.session = lb::explain_session(session);
+  answer.dry_run = client_.config().routing_dry_run;
+  return answer;
+}
+
+} // namespace weir::child

@@ -1,0 +1,77 @@
+// The route step: gathers the facts about a batch and its session for lb::route(), and records the
+// target and the node in the attempt.
+#pragma once
+
+#include "child/protocol/exchange.h"
+#include "child/protocol/prepared.h"
+#include "child/routing/attempt.h"
+#include "child/routing/show_route.h"
+#include "child/session/client_context.h"
+#include "child/session/client_statements.h"
+#include "child/session/connection_set.h"
+#include "child/session/listen_state.h"
+#include "child/session/parse_context.h"
+#include "child/session/read_balancer.h"
+#include "child/session/side_effect_tracker.h"
+#include "child/session/write_tracker.h"
+#include "child/state/session_state.h"
+#include "child/state/transaction.h"
+
+namespace weir::child {
+
+class Router {
+public:
+  Router(const ClientContext& client, const SessionState& state, const Transaction& transaction,
+         const Exchange& exchange, const StatementNames& names, const ParseContext& parsing,
+         const ConnectionSet& connections, const ListenState& listen,
+         const SideEffectTracker& effects, const WriteTracker& writes,
+         const ClientStatements& statements, Attempt& attempt, ReadBalancer& balancer)
+      : client_(client), state_(state), transaction_(transaction), exchange_(exchange),
+        names_(names), parsing_(parsing), connections_(connections), listen_(listen),
+        effects_(effects), writes_(writes), statements_(statements), attempt_(attempt),
+        balancer_(balancer) {}
+
+  // Fills the empty plan and sets the attempt's target.
+  void plan(const Batch& batch, RoutePlan& plan);
+  // Replaces plan() if the text is a read that neither changes nor depends on the session.
+  bool plan_plain(const FactsPtr& facts) {
+    client_.services.resolver.refresh();
+    const std::optional<lb::Target>& target = parsing_.resolve(facts).plain;
+    if (target) attempt_.set_target(*target);
+    return target.has_value();
+  }
+  // The session has nothing that plan_plain() would overlook.
+  bool allows_plain_reads() const;
+  // A node for the attempt's target; -1 if that is the primary and there is none.
+  int choose_node();
+  // The statement is a BEGIN whose transaction could run on a standby.
+  bool may_defer(const parser::Statement& begin) const;
+  // SHOW ROUTE: the decision for `text` in place of the batch. Has no effect on the session.
+  RouteAnswer explain(const Batch& batch, std::string_view text) const;
+
+private:
+  lb::SessionRouting session_facts(bool reads_aside) const;
+  lb::RouteItem route_item(RoutePlan::Entry& entry, bool primary_pattern) const;
+  lb::Target decide(const Batch& batch, const RoutePlan& plan, std::span<const lb::RouteItem> items,
+                    bool all_known);
+  std::optional<lb::Reason> protocol_objection(const Batch& batch, const RoutePlan& plan) const;
+  bool may_read_aside(const Batch& batch) const;
+  int current_node() const;
+  void apply_dry_run();
+
+  const ClientContext& client_;
+  const SessionState& state_;
+  const Transaction& transaction_;
+  const Exchange& exchange_;
+  const StatementNames& names_;
+  const ParseContext& parsing_;
+  const ConnectionSet& connections_;
+  const ListenState& listen_;
+  const SideEffectTracker& effects_;
+  const WriteTracker& writes_;
+  const ClientStatements& statements_;
+  Attempt& attempt_;
+  ReadBalancer& balancer_;
+};
+
+} // namespace weir::child

@@ -1,0 +1,452 @@
+#include "child/session/side_effect_tracker.h"
+
+#include "child/routing/catalog_lookup.h"
+#include "child/routing/reached_code.h"
+#include "common/base/ascii.h"
+#include "lb/builtin.h"
+
+namespace weir::child {
+namespace {
+
+using parser::StatementKind;
+
+// The catalogue was asked before somebody else made it: it is being asked again.
+bool may_be_new(const SessionServices& services, const std::string& database,
+                const lb::Unverified& use) {
+  const bool relation = use.use == lb::NameUse::Read || use.use == lb::NameUse::Written;
+  if ((!relation && use.use != lb::NameUse::Function) || use.name.schema.starts_with("pg_temp"))
+    return false;
+  return services.catalog_lookup.ask_again(
+      database, {relation ? shmem::FactKind::Relation : shmem::FactKind::Function,
+                 std::string(use.name.name)});
+}
+
+bool may_be_users_function(const lb::Unverified& use) {
+  static constexpr std::string_view kBuiltin[] = {"currval",    "lastval", "nextval",
+                                                  "set_config", "setval",  "txid_current"};
+  if (std::ranges::find(kBuiltin, use.name.name) != std::end(kBuiltin)) return false;
+  return use.use == lb::NameUse::Function && !use.name.name.starts_with("pg_") &&
+         lb::builtin_function(use.name.name) != lb::BuiltinFunction::Harmless;
+}
+
+// Parse, unlike PREPARE, accepts any statement.
+bool is_preparable(const parser::Statement& statement) {
+  using enum StatementKind;
+  return is_one_of(statement.kind, Prepare, Select, Insert, Update, Delete, Merge);
+}
+
+} // namespace
+
+Pin SideEffectTracker::pin(bool unrepeatable_statements) const {
+  if (!pins_.survives_reconnect()) return pins_.lasting();
+  if (unrepeatable_statements || pins_.has(Pin::Prepared)) return Pin::Prepared;
+  if (pins_.has(Pin::Cursor)) return Pin::Cursor;
+  if (has_lookups()) return Pin::LookUp;
+  const Backend* primary = connections_.primary();
+  return primary != nullptr && sequences_.pins(*primary) ? Pin::Sequences : Pin::None;
+}
+
+void SideEffectTracker::describe(lb::SessionRouting& session) const {
+  session.unusual_isolation = isolation_.unusual;
+  session.serializable_default = isolation_.serializable;
+  if (idle()) return;
+  session.may_have_temp = pins_.has(Pin::Temporary);
+  session.temp_names_known = pins_.knows_temp_names();
+  session.temp_names = pins_.temp_names();
+  session.opaque_state = pins_.has(Pin::Code);
+  session.open_cursor = pins_.has(Pin::Cursor);
+  session.listening = pins_.has(Pin::Listen);
+  for (const auto* list : {&unverified_, &unverified_now_}) {
+    for (const lb::Unverified& use : *list)
+      (use.use == lb::NameUse::Written ? session.unverified_writes : session.unverified_effects) =
+          true;
+  }
+}
+
+bool SideEffectTracker::allows_plain_reads() const {
+  return idle() && isolation_ == IsolationDefaults{} && code_ == nullptr && sequences_.idle() &&
+         !may_have_changed_catalog() && login_change_ == LoginChange::None;
+}
+
+void SideEffectTracker::roll_back(const Checkpoint& saved) {
+  pins_.restore(saved.pins);
+  isolation_ = saved.isolation;
+}
+
+ExecutedCode& SideEffectTracker::record_code() {
+  if (code_ == nullptr) code_ = std::make_unique<ExecutedCode>();
+  return *code_;
+}
+
+ExecutedCode::Lookup SideEffectTracker::definitions() const {
+  return [this](const std::string& names) {
+    return client_.services.reached_code.find(client_.identity.key.database, names,
+                                              client_.catalog_epoch());
+  };
+}
+
+void SideEffectTracker::on_sent(Backend& backend, const Batch& batch, const RoutePlan& plan,
+                                const Attempt& attempt, bool scanned) {
+  if (exchange_.at_sync_point()) sequences_.on_exchange_start(backend);
+  if (scanned) before_scan_ = checkpoint();
+  if (!attempt.resent()) {
+    if (exchange_.idle() && transaction_.idle()) before_ = checkpoint();
+    if (exchange_.at_sync_point() && backend.status == 'I' && !attempt.aside()) on_commit();
+    add_batch(batch, plan, scanned);
+  }
+  backend.tainted |= plan.any([](auto& one) { return one.text->resolved.outlives_reset; });
+  sequences_.on_sent(backend, batch, plan, has_lookups());
+}
+
+void SideEffectTracker::add_batch(const Batch& batch, const RoutePlan& plan, bool scanned) {
+  if (!has_lookups()) sequences_.set_confirmed(false);
+  if (batch.calls_unknown()) pins_.add(Pin::Code);
+  catalog_suspect_ |= batch.calls_unknown();
+  for (const RoutePlan::Entry& entry : plan.entries) {
+    add(entry.text->effects);
+    if (entry.executed == nullptr) continue;
+    add(entry.executed->effects, false);
+    if (!std::ranges::all_of(entry.executed->facts->facts.statements, is_preparable))
+      pins_.add(Pin::Code);
+  }
+  if (!unverified_now_.empty()) verify_names();
+  const bool unknown = pins_.has(Pin::Code);
+  if ((!unknown && unverified_now_.empty()) || pins_.is_permanent() ||
+      client_.identity.is_replication())
+    return;
+  if (batch.calls_unknown() || plan.any([&](auto& one) {
+        return may_run_code(*one.text) || (unknown && one.executed != nullptr);
+      }))
+    record_code().add_batch(batch, plan, scanned);
+}
+
+void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
+  if (effects.none()) return;
+  if (effects.may_have_temp) pins_.add_temporary();
+  if (effects.temp_unclear && pins_.has(Pin::Temporary)) pins_.lose_temp_names();
+  // A table without a schema is temporary if the search path starts with pg_temp.
+  const auto path = state_.literal("search_path");
+  if (effects.changes_catalog &&
+      (path ? path->find("pg_temp") != std::string_view::npos
+            : client_.shares_connections() && state_.has_set("search_path"))) {
+    pins_.add(Pin::Temporary);
+    pins_.lose_temp_names();
+  }
+  if (effects.opaque_state) pins_.add(Pin::Code);
+  if (effects.session_locks) pins_.add(Pin::Locks);
+  isolation_.unusual |= effects.unusual_isolation;
+  isolation_.serializable |= effects.serializable_default;
+  catalog_suspect_ |= effects.opaque_state;
+  catalog_changed_ |= effects.changes_catalog && !effects.catalog_by_tag;
+  needs_probe_ |= effects.may_have_temp || effects.session_locks || effects.changes_catalog;
+  add_lookups(unverified_now_, effects.unverified);
+  if (!with_names) return;
+  for (const lb::NamedEffect& effect : effects.named) add_named(effect);
+}
+
+void SideEffectTracker::add_named(const lb::NamedEffect& effect) {
+  using enum lb::NamedChange;
+  needs_probe_ = true;
+  sql_prepared_ |= effect.change == Prepare;
+  if (effect.change == OpenCursor) pins_.add(Pin::Cursor);
+  if (effect.change == OpenHoldCursor) pins_.add(Pin::Cursor, Pin::HoldCursor);
+  if (effect.change == Listen && !listen_.is_shared(effect.name)) pins_.add(Pin::Listen);
+  if (effect.change == CreateTemp) pins_.add_temp_name(effect.name);
+}
+
+// Beyond the limit, an object counts as unknown code.
+void SideEffectTracker::add_lookups(std::vector<lb::Unverified>& list,
+                                    std::span<const lb::Unverified> uses) {
+  constexpr std::size_t kMaxLookups = 5000;
+  for (const lb::Unverified& use : uses) {
+    if (list.size() >= kMaxLookups) {
+      sequences_.set_confirmed(true);
+      return pins_.add(Pin::Code);
+    }
+    if (std::ranges::find(list, use) == list.end()) list.push_back(use);
+  }
+}
+
+void SideEffectTracker::on_scanned(const FactsPtr& facts, const Resolution* executed) {
+  if (facts == client_.services.resolver.unclassified())
+    return record_code().add_text({}, facts->facts);
+  roll_back(before_scan_);
+  if (executed == nullptr) return;
+  add(executed->effects);
+  if (may_run_code(*executed)) record_code().add_text({}, facts->facts);
+  verify();
+}
+
+void SideEffectTracker::verify_names() {
+  for (auto* list : {&unverified_, &unverified_now_})
+    std::erase_if(*list, [this](const lb::Unverified& use) { return is_verified(use); });
+  lost_unverified_ &= awaits_catalog();
+  if (!has_lookups()) sequences_.on_lookups_done(connections_.primary());
+}
+
+bool SideEffectTracker::is_verified(const lb::Unverified& use) {
+  using enum lb::Verification;
+  lb::Verified verdict = client_.services.resolver.verify(use, parsing_.id());
+  // The definition of a temporary table was examined when the session created it.
+  if (verdict.effect == Unknown && is_one_of(use.use, lb::NameUse::Read, lb::NameUse::Written) &&
+      (use.name.schema.empty() || use.name.schema == "pg_temp") &&
+      pins_.is_temp_table(use.name.name))
+    verdict = {Harmless, true};
+  // The object was dropped after its use, so its effects stay unknown.
+  if (verdict.absent && transaction_.idle() && exchange_.idle() &&
+      !may_be_new(client_.services, client_.identity.key.database, use))
+    verdict.effect = Opaque;
+  if (verdict.effect == Unknown) return false;
+  if (verdict.draws || verdict.effect == Opaque) sequences_.set_confirmed(true);
+  if (verdict.effect != Opaque) return true;
+  if (!pins_.has(Pin::Code))
+    client_.write_log(log::Level::Debug1, "\"{}\" may have changed the session: {}", use.name.name,
+                      verdict.absent ? "it is not in the catalog" : "it runs code");
+  pins_.add(Pin::Code);
+  catalog_suspect_ = true;
+  lost_state_ |= lost_unverified_;
+  return true;
+}
+
+void SideEffectTracker::on_command_tag(std::string_view tag, const Exchange::Completion& done) {
+  login_change_ = std::max(login_change_, login_change_of(tag));
+  if (!done.unparsed) return;
+  catalog_changed_ |= done.statement != nullptr && lb::tag_may_change_catalog(tag);
+  if (tag != "PREPARE" && !tag.starts_with("DEALLOCATE")) return;
+  pins_.add(Pin::Prepared);
+  sql_prepared_ = needs_probe_ = true;
+}
+
+// The effects of later statements are already recorded, so only the last one can remove a pin.
+void SideEffectTracker::on_completed(Backend& backend, const Exchange::Completion& done) {
+  using enum StatementKind;
+  const parser::Statement& statement = *done.statement;
+  if (statement.kind == Discard) on_discard(backend, done);
+  if (statement.kind == Commit) on_commit();
+  if (statement.kind == Listen && !listen_.is_shared(statement.identifier)) pins_.add(Pin::Listen);
+  if (!statement.all) return;
+  if (statement.kind == Unlisten) pins_.remove(Pin::Listen);
+  if (statement.kind == CloseCursor && transaction_.idle() && done.is_last())
+    pins_.remove(Pin::Cursor, Pin::HoldCursor);
+  if (statement.kind == Deallocate) {
+    pins_.remove(Pin::Prepared);
+    sql_prepared_ = false;
+  }
+}
+
+void SideEffectTracker::on_discard(Backend& backend, const Exchange::Completion& done) {
+  const parser::Statement& statement = *done.statement;
+  if (statement.all || statement.identifier == "sequences") {
+    backend.drawn_by = 0;
+    sequences_.reset();
+  }
+  if (statement.identifier == "temp" && transaction_.idle() && pins_.knows_temp_names() &&
+      done.is_last())
+    pins_.remove(Pin::Temporary);
+  if (!statement.all) return;
+  if (done.is_last()) forget_code();
+  pins_ = {};
+  sql_prepared_ = lost_unverified_ = false;
+  unverified_.clear();
+  unverified_now_.clear();
+  isolation_ = {client_.login->unusual_isolation, client_.login->serializable_default};
+  for (const Exchange::Running& later : done.running.subspan(1)) {
+    if (later.facts != nullptr) add(parsing_.resolve(later.facts).effects);
+  }
+}
+
+void SideEffectTracker::on_execution_error() {
+  if (!pins_.added_since(before_.pins, Pin::Code)) return;
+  pins_.add(Pin::Prepared);
+  needs_probe_ = true;
+}
+
+void SideEffectTracker::publish() {
+  const SessionServices& services = client_.services;
+  const LoginChange change = std::exchange(login_change_, LoginChange::None);
+  if (change == LoginChange::Defaults) services.logins.invalidate();
+  if (change >= LoginChange::Access) {
+    services.access.invalidate();
+  } else if (change == LoginChange::Indirect || catalog_suspect_ || called_unknown_function()) {
+    services.access.invalidate_soon();
+  }
+  if (std::exchange(catalog_changed_, false)) services.resolver.catalog_changed();
+}
+
+void SideEffectTracker::on_ready(Backend& backend, bool settings_changed) {
+  const bool last = exchange_.replies().exchanges() == 0;
+  const bool nothing_ran = last && exchange_.failed() && !exchange_.completed_any();
+  if (nothing_ran) {
+    unverified_now_.clear();
+    if (exchange_.failure() == Exchange::Failure::InText)
+      sequences_.on_rejected(backend, awaits_catalog());
+    if (!has_lookups()) sequences_.on_lookups_done(&backend);
+  }
+  if (transaction_.idle()) {
+    on_commit();
+    if (nothing_ran) roll_back(before_);
+    if (!pins_.has(Pin::HoldCursor)) pins_.remove(Pin::Cursor);
+    if (std::exchange(catalog_suspect_, false) && client_.identity.key.replication != "true")
+      client_.services.catalog_lookup.suspect(client_.identity.key.database);
+  }
+  if (settings_changed) parsing_.refresh();
+  if (!last) return;
+  update_isolation();
+  add_lookups(unverified_, unverified_now_);
+  unverified_now_.clear();
+}
+
+void SideEffectTracker::on_settings_changed() {
+  update_isolation();
+  parsing_.refresh();
+}
+
+// Possible only between transactions, with all effects known.
+void SideEffectTracker::update_isolation() {
+  if (!transaction_.idle() || pins_.has(Pin::Code) || awaits_catalog()) return;
+  isolation_ = {client_.login->unusual_isolation, client_.login->serializable_default};
+  if (const auto level = state_.current("default_transaction_isolation");
+      level.value || !level.known) {
+    const std::string value = lower(level.value.value_or(""));
+    const bool usual = value == "read committed" || value == "read uncommitted";
+    isolation_ = {isolation_.unusual || !usual, !usual && value != "repeatable read"};
+  }
+  for (const std::string_view name :
+       {"default_transaction_read_only", "default_transaction_deferrable"}) {
+    const auto flag = state_.current(name);
+    isolation_.unusual |=
+        !flag.known || (flag.value && !is_one_of(lower(*flag.value), "off", "false", "no", "0"));
+  }
+}
+
+// Only functions count here. Counting every object would close a connection each time a client
+// leaves before its lookups finish.
+bool SideEffectTracker::called_unknown_function() const {
+  return std::ranges::any_of(unverified_, may_be_users_function) ||
+         std::ranges::any_of(unverified_now_, may_be_users_function);
+}
+
+void SideEffectTracker::on_commit() {
+  committed_unknown_ = pins_.has(Pin::Code, Pin::Temporary) || called_unknown_function();
+}
+
+void SideEffectTracker::on_primary_lost(bool rolled_back) {
+  if (rolled_back && !committed_unknown_) {
+    pins_.remove(Pin::Code, Pin::Temporary);
+    unverified_.clear();
+    unverified_now_.clear();
+    forget_code();
+  }
+  verify_names();
+  if (called_unknown_function()) pins_.add(Pin::Code);
+  lost_unverified_ = awaits_catalog();
+}
+
+void SideEffectTracker::on_exchange_lost() {
+  publish();
+  pins_.remove(Pin::Cursor);
+  unverified_now_.clear();
+  verify_names();
+  on_settings_changed();
+}
+
+void SideEffectTracker::forget_code() {
+  Backend* primary = connections_.primary();
+  // Session pooling does not probe at the end, so it relies on DISCARD ALL for most code.
+  if (code_ != nullptr && primary != nullptr && (pins_.has(Pin::Code) || called_unknown_function()))
+    primary->tainted |= code_->may_outlive_reset(definitions(), client_.shares_connections() ||
+                                                                    called_unknown_function());
+  code_.reset();
+  needs_probe_ = false;
+  pins_.set_permanent(Pin::None);
+}
+
+// An object that the catalog cannot know, such as a temporary table made by code, needs a probe.
+void SideEffectTracker::give_up_lookups() {
+  verify_names();
+  const Resolver& resolver = client_.services.resolver;
+  const auto dropped = std::erase_if(unverified_, [&](const lb::Unverified& use) {
+    std::vector<lb::Missing> missing;
+    const lb::Verified verdict = lb::verify(use, resolver.input(parsing_.id()), client_.policy(),
+                                            resolver.catalog(), &missing);
+    return verdict.effect == lb::Verification::Unknown &&
+           (missing.empty() ||
+            !client_.services.catalog_lookup.will_answer(client_.identity.key.database, missing));
+  });
+  if (dropped == 0) return;
+  pins_.add(Pin::Code);
+  sequences_.set_confirmed(true);
+  verify_names();
+}
+
+SideEffectTracker::Probe SideEffectTracker::next_probe() {
+  if (!client_.shares_connections()) return probe_dedicated();
+  if (awaits_catalog()) give_up_lookups();
+  if (has_lookups()) return {};
+  const bool pinned =
+      pins_.has(Pin::Temporary, Pin::HoldCursor, Pin::Listen, Pin::Locks, Pin::Prepared);
+  if (!pins_.has(Pin::Code) && !(needs_probe_ && pinned)) {
+    forget_code();
+    return {};
+  }
+  Backend* primary = connections_.primary();
+  if (pins_.is_permanent() || primary == nullptr || !primary->alive() || primary->status != 'I')
+    return {};
+  return pins_.has(Pin::Code) ? probe_code(*primary, pinned) : Probe{Probe::Kind::SessionState};
+}
+
+SideEffectTracker::Probe SideEffectTracker::probe_code(Backend& primary, bool pinned) {
+  if (code_ == nullptr) {
+    pins_.set_permanent(Pin::UnclearNames);
+    return {};
+  }
+  const std::optional<CodeTraces> traces = code_->traces(definitions());
+  if (!traces) return {Probe::Kind::Definitions};
+  primary.tainted |= traces->unseen;
+  if (traces->unseen || traces->unclear_names) {
+    pins_.set_permanent(traces->unseen ? Pin::Unseen : Pin::UnclearNames);
+    return {};
+  }
+  if (traces->quiet) pins_.remove(Pin::Code);
+  needs_probe_ = !traces->quiet || (pinned && (needs_probe_ || traces->ends));
+  if (needs_probe_)
+    return {Probe::Kind::SessionState, {traces->parameters.begin(), traces->parameters.end()}};
+  forget_code();
+  update_isolation();
+  return {};
+}
+
+// In session pooling the connection stays anyway. But if the code cannot have changed the session,
+// reads may use standbys again and the session survives the connection.
+SideEffectTracker::Probe SideEffectTracker::probe_dedicated() {
+  if (code_ == nullptr || !pins_.has(Pin::Code) || pins_.is_permanent() || has_lookups()) return {};
+  const Backend* primary = connections_.primary();
+  if (primary == nullptr || !primary->alive() || primary->status != 'I') return {};
+  const std::optional<CodeTraces> traces = code_->traces(definitions());
+  if (!traces) return {Probe::Kind::Definitions};
+  if (!traces->quiet || traces->unseen || traces->unclear_names ||
+      (pins_.has(Pin::Temporary) && !pins_.knows_temp_names())) {
+    pins_.set_permanent(Pin::Code);
+    return {};
+  }
+  pins_.remove(Pin::Code);
+  forget_code();
+  on_settings_changed();
+  return {};
+}
+
+void SideEffectTracker::on_findings(const Findings* findings) {
+  needs_probe_ = false;
+  if (findings == nullptr) return pins_.set_permanent(pins_.has(Pin::Code) ? Pin::Code : Pin::None);
+  if (pins_.has(Pin::Code) || !findings->temp_objects) pins_.lose_temp_names();
+  pins_.remove(Pin::Code, Pin::Prepared);
+  pins_.set(Pin::Temporary, findings->temp_objects);
+  pins_.set(Pin::Listen, findings->listens);
+  pins_.set(Pin::Cursor, findings->hold_cursors);
+  pins_.set(Pin::HoldCursor, findings->hold_cursors);
+  pins_.set(Pin::Locks, findings->session_locks);
+  forget_code();
+  on_settings_changed();
+}
+
+} // namespace weir::child

@@ -1,0 +1,149 @@
+// What a session's statements may have changed beyond its replayable settings (rule 4).
+// An effect counts from the moment a statement is sent. It is removed when the catalog, the
+// statement's failure or a probe of the connection shows that it did not happen.
+#pragma once
+
+#include "child/protocol/exchange.h"
+#include "child/routing/attempt.h"
+#include "child/routing/executed_code.h"
+#include "child/session/client_context.h"
+#include "child/session/connection_set.h"
+#include "child/session/listen_state.h"
+#include "child/session/parse_context.h"
+#include "child/session/sequence_tracker.h"
+#include "child/state/login_defaults.h"
+#include "child/state/session_findings.h"
+#include "child/state/session_state.h"
+#include "child/state/transaction.h"
+
+namespace weir::child {
+
+// The defaults of a transaction that has no explicit modes.
+struct IsolationDefaults {
+  bool unusual = false; // not certainly READ COMMITTED, READ WRITE
+  bool serializable = false;
+  bool operator==(const IsolationDefaults&) const = default;
+};
+
+class SideEffectTracker {
+public:
+  // What to query on the primary connection before it is released.
+  struct Probe {
+    enum class Kind : std::uint8_t { None, Definitions, SessionState } kind = Kind::None;
+    std::vector<std::string> parameters{}; // settings that the code may have changed
+  };
+
+  SideEffectTracker(const ClientContext& client, const SessionState& state,
+                    const Transaction& transaction, const Exchange& exchange,
+                    const ConnectionSet& connections, const ListenState& listen,
+                    ParseContext& parsing)
+      : client_(client), state_(state), transaction_(transaction), exchange_(exchange),
+        connections_(connections), listen_(listen), parsing_(parsing) {}
+
+  const PinSet& pins() const { return pins_; }
+  // Why the primary connection stays with the client between transactions, or None.
+  Pin pin(bool unrepeatable_statements) const;
+  const SequenceTracker& sequences() const { return sequences_; }
+  // Adds the pins, the isolation defaults and the outstanding lookups.
+  void describe(lb::SessionRouting& session) const;
+  // Finished statements used objects that are still being looked up.
+  bool awaits_catalog() const { return !unverified_.empty(); }
+  bool may_have_changed_catalog() const { return catalog_changed_ || catalog_suspect_; }
+  bool used_sql_prepare() const { return sql_prepared_; }
+  bool needs_probe() const { return needs_probe_ || pins_.has(Pin::Code); }
+  // A lookup has shown that a lost connection may have had session state.
+  bool lost_state() const { return lost_state_; }
+  bool idle() const { return pins_.empty() && !has_lookups(); }
+  bool allows_plain_reads() const;
+
+  // Call before the exchange records the batch. `scanned`: on_scanned() will follow.
+  void on_sent(Backend& backend, const Batch& batch, const RoutePlan& plan, const Attempt& attempt,
+               bool scanned);
+  void on_plain_sent(const Backend& backend) {
+    before_ = checkpoint();
+    sequences_.on_exchange_start(backend);
+  }
+  // Replaces the assumptions about an oversize message. `executed` is null for a Parse.
+  void on_scanned(const FactsPtr& facts, const Resolution* executed);
+  // Applies the catalog lookups that have finished.
+  void verify() {
+    if (has_lookups()) verify_names();
+  }
+
+  void on_command_tag(std::string_view tag, const Exchange::Completion& done);
+  void on_completed(Backend& backend, const Exchange::Completion& done);
+  // A statement failed during execution. Its code may have run PREPARE or DEALLOCATE before.
+  void on_execution_error();
+  // Invalidates the shared caches. Call before the client sees the end of a transaction.
+  void publish();
+  // Call after Transaction::on_ready().
+  void on_ready(Backend& backend, bool settings_changed);
+  void on_settings_changed();
+  // `rolled_back`: the client gets an error for its transaction, which certainly did not commit.
+  void on_primary_lost(bool rolled_back);
+  void on_exchange_lost();
+  // Marks the primary connection for closing if unexamined code may outlive a reset.
+  void forget_code();
+
+  // Between transactions. Removes the pins that need no probe.
+  Probe next_probe();
+  const ExecutedCode& code() const { return *code_; }
+  void on_definitions(CodeTraces traces) { code_->set_definitions(std::move(traces)); }
+  // Null: the probe failed, or found state that cannot be replayed.
+  void on_findings(const Findings* findings);
+
+  void save(SessionSnapshot& snapshot) const {
+    snapshot.asks_sequences = sequences_.reads_values();
+  }
+  void restore(const SessionSnapshot& snapshot) { sequences_.reset(snapshot.asks_sequences); }
+
+private:
+  struct Checkpoint {
+    PinSet::Checkpoint pins;
+    IsolationDefaults isolation;
+  };
+  Checkpoint checkpoint() const { return {pins_.checkpoint(), isolation_}; }
+  void roll_back(const Checkpoint& saved);
+  bool has_lookups() const { return !unverified_.empty() || !unverified_now_.empty(); }
+  ExecutedCode& record_code();
+  ExecutedCode::Lookup definitions() const;
+  void add_batch(const Batch& batch, const RoutePlan& plan, bool scanned);
+  void add(const lb::Effects& effects, bool with_names = true);
+  void add_named(const lb::NamedEffect& effect);
+  void add_lookups(std::vector<lb::Unverified>& list, std::span<const lb::Unverified> uses);
+  void on_discard(Backend& backend, const Exchange::Completion& done);
+  void verify_names();
+  bool is_verified(const lb::Unverified& use);
+  void give_up_lookups();
+  bool called_unknown_function() const;
+  void on_commit();
+  void update_isolation();
+  Probe probe_dedicated();
+  Probe probe_code(Backend& primary, bool pinned);
+
+  const ClientContext& client_;
+  const SessionState& state_;
+  const Transaction& transaction_;
+  const Exchange& exchange_;
+  const ConnectionSet& connections_;
+  const ListenState& listen_;
+  ParseContext& parsing_;
+  PinSet pins_;
+  SequenceTracker sequences_{client_};
+  std::unique_ptr<ExecutedCode> code_;
+  std::vector<lb::Unverified> unverified_;
+  std::vector<lb::Unverified> unverified_now_; // of the exchanges in progress
+  Checkpoint before_;                          // the transaction
+  Checkpoint before_scan_;                     // the oversize message
+  IsolationDefaults isolation_;
+  LoginChange login_change_ = LoginChange::None;
+  bool catalog_changed_ = false;
+  bool catalog_suspect_ = false; // user-defined code may have run DDL
+  bool needs_probe_ = false;     // a pin may have been added or removed since the last probe
+  bool sql_prepared_ = false;
+  bool committed_unknown_ = false; // a finished transaction may have left session state
+  bool lost_unverified_ = false;   // the connection that used unverified_ is gone
+  bool lost_state_ = false;
+};
+
+} // namespace weir::child

@@ -1,0 +1,38 @@
+// Before the primary connection is released, queries it for what user-defined code has left there
+// (rule 4). Replayable settings are recorded, and anything else pins the connection.
+#pragma once
+
+#include "child/session/client_context.h"
+#include "child/session/client_statements.h"
+#include "child/session/connection_set.h"
+#include "child/session/parameter_reporter.h"
+#include "child/session/side_effect_tracker.h"
+#include "child/state/session_state.h"
+
+namespace weir::child {
+
+class StateProbe {
+public:
+  StateProbe(const ClientContext& client, const ConnectionSet& connections,
+             const ParameterReporter& parameters, SessionState& state, SideEffectTracker& effects,
+             ClientStatements& statements)
+      : client_(client), connections_(connections), parameters_(parameters), state_(state),
+        effects_(effects), statements_(statements) {}
+
+  // Between transactions. Null when the pins are as accurate as they can be.
+  SetupQueryPtr next_query();
+
+private:
+  SetupQueryPtr read_definitions(Backend& backend);
+  void on_state(Backend& backend, const InternalResult& result);
+
+  const ClientContext& client_;
+  const ConnectionSet& connections_;
+  const ParameterReporter& parameters_;
+  SessionState& state_;
+  SideEffectTracker& effects_;
+  ClientStatements& statements_;
+  Limit timeout_ = Limit::AsItIs; // lifted after the client's statement_timeout cancelled a probe
+};
+
+} // namespace weir::child

@@ -1,0 +1,158 @@
+#include "child/session/state_sync.h"
+
+#include "child/state/overruled_state.h"
+#include "child/state/replay_messages.h"
+#include "common/base/sqlstate.h"
+
+namespace weir::child {
+namespace {
+
+SetupQueryPtr replay_query(Backend& backend, const Replay& replay, SetupQuery::Handler handler) {
+  ReplayMessages messages = replay_messages(replay);
+  if (messages.ready == 0) return nullptr;
+  if (messages.discards) backend.forget_statements();
+  return setup_messages(backend, std::move(messages.bytes), std::move(handler), messages.ready);
+}
+
+} // namespace
+
+void StateSync::update_image() {
+  image_ = client_.services.backends.images().intern(state_.image());
+  image_version_ = state_.version();
+}
+
+Replay StateSync::missing(const Backend& backend) {
+  if (backend.applied == wanted_version()) return {};
+  if (backend.applied != Backend::kAsImage)
+    return state_.difference(backend.applied, before_begin());
+  const StateImagePtr wanted =
+      before_begin() ? client_.services.backends.images().intern(state_.image(true)) : image();
+  return difference(backend.image.get(), wanted.get());
+}
+
+Replay StateSync::prelude_for(const Backend& backend, bool discard_sequences) {
+  const bool dispensable =
+      backend.applied == Backend::kAsImage || backend.applied == 0 || !client_.is_writable(backend);
+  if (!dispensable || fallback_ != Fallback::None || client_.identity.is_replication() ||
+      !parameters_.knows_defaults(backend) || prelude_refused_ == state_.version())
+    return {};
+  Replay replay = missing(backend);
+  if (replay.discard_all) return {};
+  if (discard_sequences) replay.statements.emplace_back("DISCARD SEQUENCES");
+  return replay;
+}
+
+void StateSync::start_prelude(Backend& backend, const Replay& replay) {
+  prelude_ = std::make_unique<Prelude>(Prelude{prelude_messages(replay)});
+  backend.applied = wanted_version();
+  backend.prepared.erase(std::string());
+}
+
+PreludeAnswers::Step StateSync::read_prelude(Backend& backend, Bytes bytes) {
+  const PreludeAnswers::Step step = prelude_->answers.read(bytes, backend.parameters);
+  if (step.outcome == PreludeAnswers::Outcome::Refused) prelude_refused_ = state_.version();
+  if (step.outcome == PreludeAnswers::Outcome::Done) drop_prelude();
+  return step;
+}
+
+SetupQueryPtr StateSync::replay(Backend& backend, const Batch& batch) {
+  if (backend.status != 'I') return nullptr;
+  if (fallback_ >= Fallback::ReplayRest) return replay_rest(backend, batch);
+  if (backend.applied != wanted_version() && (before_begin() || !is_current(backend))) {
+    if (auto query = replay_missing(backend, batch)) return query;
+  }
+  backend.applied = wanted_version();
+  if (!parameters_.knows_defaults(backend)) parameters_.report_all(backend);
+  return nullptr;
+}
+
+SetupQueryPtr StateSync::replay_missing(Backend& backend, const Batch& batch) {
+  const Replay replay = missing(backend);
+  if (replay.empty()) return nullptr;
+  return replay_query(backend, replay, [this, &backend, &batch](InternalResult& result) {
+    if (result.error) return on_refused(backend, batch, *result.error);
+    backend.applied = wanted_version();
+    if (before_begin()) return SetupOutcome::Continue; // the transaction may change them again
+    for (const auto& [name, value] : result.parameters) parameters_.report(backend, name, value);
+    return SetupOutcome::Continue;
+  });
+}
+
+SetupOutcome StateSync::on_refused(const Backend& backend, const Batch& batch, Error& error) {
+  const bool unopened = transaction_.node() < 0;
+  if (!client_.is_primary(backend) && (unopened || attempt_.aside())) {
+    client_.write_log(log::Level::Info, "node {} does not take the state of the session: {}",
+                      backend.node(), error.one_line());
+    return SetupOutcome::SkipNode;
+  }
+  // For example temp_buffers, after an earlier client used a temporary table.
+  if (unopened && error.sqlstate == sqlstate::kInvalidParameterValue && backend.uses > 1 &&
+      effects_.pins().survives_reconnect())
+    return SetupOutcome::Reconnect;
+  if (unopened && fallback_ == Fallback::None && batch.complete()) {
+    const StatementList statements = statements_of(batch);
+    if (!overruled_by(statements).none()) fallback_ = Fallback::ReplayRest;
+    if (statements.size() == 1 && is_begin(*statements[0]) &&
+        statements[0]->transaction == parser::TransactionModes{})
+      fallback_ = Fallback::DeferBegin;
+    if (fallback_ != Fallback::None) return SetupOutcome::Continue;
+  }
+  if (error.hint.empty())
+    error.hint =
+        "The session has set this before, and no connection takes it any more. RESET it, set it to something else, or DISCARD ALL.";
+  return SetupOutcome::Refuse;
+}
+
+SetupQueryPtr StateSync::replay_rest(Backend& backend, const Batch& batch) {
+  if (fallback_ == Fallback::RestReplayed && backend.applied == rest_version_) return nullptr;
+  const OverruledState overruled = overruled_by(statements_of(batch));
+  const StateVersion applied = backend.applied == Backend::kAsImage ? 0 : backend.applied;
+  return replay_query(backend, state_.without(overruled, applied, before_begin()),
+                      [this, &backend, overruled](InternalResult& result) {
+                        if (result.error) return SetupOutcome::Refuse;
+                        backend.applied = rest_version_ = state_.version();
+                        fallback_ = Fallback::RestReplayed;
+                        state_.leave_out(overruled);
+                        return SetupOutcome::Continue;
+                      });
+}
+
+bool StateSync::resets_startup(const RoutePlan& plan) const {
+  return plan.any_statement(
+      [this](auto& statement) { return state_.takes_back_startup(statement); });
+}
+
+bool StateSync::resets_startup_midway(const Batch& batch) const {
+  bool reset = false;
+  return batch.any_executed([&](const parser::Statement& statement) {
+    // set_config() returns the new value itself.
+    return std::exchange(reset, state_.takes_back_startup(statement)) ||
+           (reset && statement.kind == parser::StatementKind::Select);
+  });
+}
+
+SetupQueryPtr StateSync::restore_startup(Backend& backend, std::function<void()> done) {
+  std::string messages;
+  if (state_.before_queries()) { // a SELECT would rule out SET TRANSACTION
+    SessionState::Parameters owed = state_.owed_startup();
+    std::erase_if(owed, [this](const auto& parameter) { return state_.has_set(parameter.first); });
+    messages = restore_by_set(owed, state_.owed_local());
+  }
+  if (messages.empty()) messages = restore_messages(state_.owed_startup(), state_.owed_local());
+  auto query =
+      setup_messages(backend, std::move(messages),
+                     [this, &backend, done = std::move(done)](InternalResult& result) {
+                       if (result.error && !result.lost)
+                         client_.write_log(log::Level::Warning,
+                                           "the startup parameters could not be set again: {}",
+                                           result.error->one_line());
+                       state_.startup_restored();
+                       if (!result.lost) parameters_.report_all(backend);
+                       done();
+                       return SetupOutcome::Release;
+                     });
+  query->handles_loss = true;
+  return query;
+}
+
+} // namespace weir::child

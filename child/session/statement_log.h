@@ -1,0 +1,17 @@
+// Counts and logs the statements that are sent to a server.
+#pragma once
+
+#include "child/protocol/batch.h"
+#include "child/routing/attempt.h"
+#include "child/session/client_context.h"
+#include "child/session/client_writer.h"
+
+namespace weir::child {
+
+void count_statements(const ClientContext& client, const Batch& batch, const Attempt& attempt,
+                      int node);
+// For log_statement, log_per_node_statement and notice_per_node_statement.
+void log_statements(const ClientContext& client, const Batch& batch, const Attempt& attempt,
+                    const Backend& backend, ClientWriter& output);
+
+} // namespace weir::child

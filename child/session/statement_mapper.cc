@@ -1,0 +1,347 @@
+#include "child/session/statement_mapper.h"
+
+#include "child/routing/code_words.h"
+#include "child/routing/reached_code.h"
+#include "child/state/parse_settings.h"
+#include "common/base/byte_reader.h"
+#include "common/base/sqlstate.h"
+#include "common/wire/encode.h"
+
+namespace weir::child {
+namespace {
+
+constexpr std::string_view kNoStatement = "pgweir_0"; // numbers start at 1
+
+bool goes_shared(const BatchItem& item) {
+  return is_one_of(item.naming, Naming::Shared, Naming::AlreadyThere);
+}
+
+// The index after the batch's leading transaction control. Later statements are prepared there: a
+// failed transaction rejects Parse, and a Parse before SET TRANSACTION takes the snapshot.
+std::size_t after_transaction_control(const Batch& batch) {
+  using enum parser::StatementKind;
+  std::size_t after = batch.items.size();
+  for (std::size_t i = 0; i < batch.items.size(); ++i) {
+    const BatchItem& item = batch.items[i];
+    if (item.what != Sent::Execute || item.text_facts() == nullptr) continue;
+    const parser::Statement* only = only_statement(item.text_facts());
+    if (only == nullptr) break;
+    if (only->kind == Set && !is_parse_setting(only->identifier)) continue;
+    if (!is_one_of(only->kind, Begin, SetTransaction, Commit, Rollback, Savepoint, Release,
+                   RollbackTo))
+      break;
+    after = i + 1;
+  }
+  return after;
+}
+
+bool parsed_as_sent_before(const Batch& batch, const BatchItem& item,
+                           const PreparedPtr& statement) {
+  return batch.any_before(item, [&](const BatchItem& other) {
+    return other.parses() && other.statement == statement && other.naming == Naming::AsSent;
+  });
+}
+
+bool is_parsed_twice(const Batch& batch, std::string_view name) {
+  return std::ranges::count_if(batch.items,
+                               [&](auto& item) { return item.parses() && item.name == name; }) > 1;
+}
+
+} // namespace
+
+bool names_prepared(const parser::Statement& statement) {
+  using enum parser::StatementKind;
+  if (is_one_of(statement.kind, Explain, Ddl))
+    return statement.opaque_effects && !statement.identifier.empty();
+  return is_one_of(statement.kind, Prepare, Execute) ||
+         (statement.kind == Deallocate && !statement.all);
+}
+
+bool relies_on_columns(const Batch& batch, const BatchItem& item) {
+  if (item.what != Sent::Bind || item.shared_number() == 0 || item.statement->shape == 0)
+    return false;
+  const auto describes = [&](const BatchItem* other, Sent what) {
+    return other->what == what && other->statement == item.statement;
+  };
+  return (&item == &batch.items.back() || !describes(&item + 1, Sent::DescribePortal)) &&
+         (&item == &batch.items.front() || !describes(&item - 1, Sent::DescribeStatement));
+}
+
+ResultShape columns_on(const ServerStatements& server, const BatchItem& item) {
+  const auto there = server.shared.find(item.shared_number());
+  return there != server.shared.end() ? there->second.shape : 0;
+}
+
+std::uint64_t statement_to_evict(const ServerStatements& server, const Batch& batch,
+                                 std::int64_t limit) {
+  if (std::ssize(server.shared) < limit) return 0;
+  std::pair<std::uint64_t, std::uint64_t> oldest{UINT64_MAX, 0}; // last use and number
+  for (const auto& entry : server.shared) {
+    if (entry.second.used < oldest.first &&
+        !batch.any([&](auto& item) { return item.shared_number() == entry.first; }))
+      oldest = {entry.second.used, entry.first};
+  }
+  return oldest.second;
+}
+
+void append_renamed(std::string& out, const Batch& batch, const BatchItem& item) {
+  const Bytes message = batch.message(item);
+  switch (item.naming) {
+  case Naming::Shared: return encode_renamed(out, message, item.statement->shared->server_name);
+  case Naming::Outdated: return encode_renamed(out, message, kNoStatement);
+  case Naming::Foreign:
+    return encode_renamed(out, message, std::string(kServerNamePrefix).append(item.statement_name));
+  default: return wire::encode_close(out, 'S', kNoStatement);
+  }
+}
+
+void StatementMapper::plan(const Backend& backend, Batch& batch, const RoutePlan& route) {
+  may_evict_ = exchange_.idle() || !exchange_.replies().unsynced();
+  last_position_ = 0;
+  const std::size_t after_control = after_transaction_control(batch);
+  std::size_t after_execute = 0;
+  for (std::size_t i = 0; i < batch.items.size(); ++i) {
+    BatchItem& item = batch.items[i];
+    const bool renames =
+        item.names_statement() && !batch.is_oversize(item) && client_.shares_statements();
+    item.naming = renames ? naming(backend, batch, item, route) : Naming::AsSent;
+    // As early as possible. But a statement that was first parsed under unknown settings stays
+    // behind the statements that may set them.
+    const bool stays = batch.changes_reading && item.statement != nullptr &&
+                       !item.statement->name.empty() && !item.statement->settings &&
+                       !(item.parses() && item.naming == Naming::AsSent);
+    item.prepared_at = i >= after_control ? after_control : 0;
+    if (stays) item.prepared_at = after_execute;
+    last_position_ = std::max(last_position_, item.prepared_at);
+    if (item.what == Sent::Execute) after_execute = i + 1;
+  }
+}
+
+bool StatementMapper::plan_plain(ServerStatements& server, Batch& batch) {
+  BatchItem& bind = batch.items.front();
+  const auto there = server.shared.find(bind.shared_number());
+  if (there == server.shared.end() || !server.unusable.empty()) return false;
+  const bool described = batch.items[1].what == Sent::DescribePortal;
+  const ResultShape known = bind.statement->shape;
+  if (known == 0 ? described : !described && known != there->second.shape) return false;
+  there->second.used = ++server.shared_uses;
+  bind.naming = Naming::Shared;
+  return true;
+}
+
+Naming StatementMapper::naming(const Backend& backend, const Batch& batch, const BatchItem& item,
+                               const RoutePlan& route) const {
+  using enum Naming;
+  const std::string_view name = item.statement_name;
+  if (names_.is_by_sql(name)) return AsSent;
+  if (item.statement == nullptr && name.starts_with(kServerNamePrefix)) return Foreign;
+  if (item.shared_number() == 0 || route.shows_prepared) return AsSent;
+  if (name.empty()) return item.what == Sent::Close ? AsSent : shared_naming(backend, batch, item);
+  // The server must see a duplicate name to reject it.
+  if (backend.prepared.contains(name) || is_parsed_twice(batch, name)) return AsSent;
+  if (item.what == Sent::Close) return Nothing;
+  if (relies_on_columns(batch, item) &&
+      !is_one_of(columns_on(backend, item), ResultShape{0}, item.statement->shape))
+    return Outdated;
+  const auto in_sql = [&](auto& statement) {
+    return names_prepared(statement) && statement.identifier == name;
+  };
+  const bool keeps_name = item.parses()
+                              ? (names_.find(name) != nullptr && !batch.closed_before(item)) ||
+                                    route.any_statement(in_sql)
+                              : parsed_as_sent_before(batch, item, item.statement);
+  return keeps_name ? AsSent : shared_naming(backend, batch, item);
+}
+
+// A Parse is left out if the server has the statement and could only answer ParseComplete.
+Naming StatementMapper::shared_naming(const Backend& backend, const Batch& batch,
+                                      const BatchItem& item) const {
+  if (!item.parses()) return Naming::Shared;
+  const std::uint64_t number = item.shared_number();
+  if (batch.any_before(
+          item, [&](auto& other) { return goes_shared(other) && other.shared_number() == number; }))
+    return Naming::AlreadyThere;
+  const auto there = backend.shared.find(number);
+  const bool valid = there == backend.shared.end()
+                         ? names_.is_shared_pending(number)
+                         : !effects_.may_have_changed_catalog() && backend.status != 'E' &&
+                               exchange_.replies().exchanges() == 0 &&
+                               there->second.catalog == client_.catalog_epoch();
+  return valid ? Naming::AlreadyThere : Naming::Shared;
+}
+
+bool StatementMapper::relies_on_server(const Batch& batch) {
+  return batch.any([&](const BatchItem& item) {
+    const auto parses_it = [&](auto& other) {
+      return other.parses() && other.statement == item.statement;
+    };
+    return item.naming == Naming::AlreadyThere ||
+           (item.naming == Naming::Shared && !batch.any(parses_it));
+  });
+}
+
+void StatementMapper::prepare(Backend& backend, const Batch& batch, std::size_t index,
+                              std::string& out) {
+
+  shared_done_.clear();
+  own_done_.clear();
+  for (const BatchItem& item : batch.items) {
+    if (item.prepared_at == index && goes_shared(item)) prepare_shared(backend, batch, item, out);
+  }
+  for (const BatchItem& item : batch.items) {
+    if (item.prepared_at == index && item.naming == Naming::AsSent && item.names_statement())
+      prepare_own(backend, batch, item, out);
+  }
+}
+
+void StatementMapper::prepare_shared(Backend& backend, const Batch& batch, const BatchItem& item,
+                                     std::string& out) {
+  const std::uint64_t number = item.shared_number();
+  if (std::ranges::find(shared_done_, number) != shared_done_.end()) return;
+  shared_done_.push_back(number);
+  close_unusable(backend, out);
+  if (const auto there = backend.shared.find(number); there != backend.shared.end()) {
+    there->second.used = ++backend.shared_uses;
+    if (!item.parses() || item.naming != Naming::Shared) return;
+    close_shared(backend, number, out); // the client's Parse validates the text again
+  }
+  const std::int64_t limit = may_evict_ ? client_.config().max_prepared_statements : INT64_MAX;
+  while (const std::uint64_t evicted = statement_to_evict(backend, batch, limit))
+    close_shared(backend, evicted, out);
+  if (item.parses() || names_.is_shared_pending(number)) return;
+  client_.traffic.count(shmem::Traffic::ServerParses);
+  encode_renamed(out, as_bytes(item.statement->parse_message), item.statement->shared->server_name);
+  exchange_.injected(Sent::Parse, number);
+  names_.shared_parse_sent(item.statement, true, client_.catalog_epoch());
+}
+
+// The connection has a statement that the session closed on another one.
+bool StatementMapper::is_stale(const Backend& backend, const BatchItem& item) const {
+  const std::string_view name = item.statement_name;
+  if (!backend.prepared.contains(name)) return false;
+  if (item.parses()) return !name.empty() && names_.find(name) == nullptr;
+  return item.statement == nullptr && !names_.is_by_sql(name) && !names_.is_pending(name);
+}
+
+void StatementMapper::prepare_own(Backend& backend, const Batch& batch, const BatchItem& item,
+                                  std::string& out) {
+  const std::string_view name = item.statement_name;
+  if (is_stale(backend, item)) {
+    backend.prepared.erase(std::string(name));
+    return close_own(name, out);
+  }
+  // A Parse of a name that exists only on another connection must fail here too (42P05).
+  PreparedPtr statement = item.uses_statement() ? item.statement : nullptr;
+  if (item.parses_named() && !batch.closed_before(item)) statement = names_.find(name);
+  if (statement == nullptr || statement->parse_message.empty()) return;
+  const auto there = backend.prepared.find(name);
+  const bool exists = there != backend.prepared.end();
+  if (exists && there->second == statement->generation) return;
+  if (parsed_as_sent_before(batch, item, statement) ||
+      std::ranges::find(own_done_, name) != own_done_.end())
+    return;
+  if (names_.find(name) == statement && names_.is_pending(name)) return;
+  own_done_.push_back(name);
+  if (exists && !name.empty()) close_own(name, out);
+  client_.traffic.count(shmem::Traffic::ServerParses);
+  out += statement->parse_message;
+  exchange_.injected(Sent::Parse);
+  names_.parse_sent(statement, true);
+}
+
+void StatementMapper::close_own(std::string_view name, std::string& out) {
+  wire::encode_close(out, 'S', name);
+  exchange_.injected(Sent::Close);
+  names_.close_sent(std::string(name), true);
+}
+
+void StatementMapper::close_shared(Backend& backend, std::uint64_t number, std::string& out) {
+  wire::encode_close(out, 'S', client_.registry().server_name(number));
+  exchange_.injected(Sent::Close);
+  names_.unrelated_sent();
+  backend.shared.erase(number);
+}
+
+void StatementMapper::close_unusable(Backend& backend, std::string& out) {
+  for (const std::uint64_t number : backend.unusable) close_shared(backend, number, out);
+  backend.unusable.clear();
+}
+
+bool StatementMapper::may_list_statements(const Resolution& text) const {
+  if (text.prepared != lb::PreparedUse::Code) return text.prepared == lb::PreparedUse::Shown;
+  std::set<std::string> words;
+  for (const parser::Statement& statement : text.facts->facts.statements) {
+    if (!names_tell_all(statement)) return true;
+    add_code_words(statement, words);
+  }
+  if (!client_.services.reached_code.tells_no_statements(client_.identity.key.database, words,
+                                                         client_.catalog_epoch()))
+    return true;
+  client_.services.resolver.tells_no_statements(text.facts, parsing_.id());
+  return false;
+}
+
+void StatementMapper::hide_foreign(Backend& backend, const Batch& batch, const RoutePlan& route,
+                                   std::string& out) {
+  if ((backend.shared.empty() && backend.unusable.empty()) || !client_.shares_statements()) return;
+  const auto binds_sql = [this](const BatchItem& item) {
+    return item.what == Sent::Bind && item.statement == nullptr &&
+           names_.is_by_sql(item.statement_name);
+  };
+  const auto lists = [this](const RoutePlan::Entry& one) {
+    if (one.executed == nullptr) return may_list_statements(*one.text);
+    return one.text->resolved.shows_session || may_list_statements(*one.executed);
+  };
+  if (!batch.calls_unknown() && !route.shows_prepared && !batch.any(binds_sql) && !route.any(lists))
+    return;
+  close_unusable(backend, out);
+  auto foreign = backend.shared;
+  for (const BatchItem& item : batch.items) foreign.erase(item.shared_number());
+  for (const auto& [name, statement] : names_.known()) {
+    if (statement->shared != nullptr) foreign.erase(statement->shared->number);
+  }
+  for (const auto& entry : foreign) close_shared(backend, entry.first, out);
+}
+
+bool StatementMapper::on_error(ServerStatements& server, const Progress& failed,
+                               std::string_view sqlstate) {
+  if (is_one_of(failed.label, 0U, kForeignStatement, kOutdatedStatement)) return false;
+  if (failed.of != Sent::Parse && sqlstate == sqlstate::kInvalidSqlStatementName) {
+    // Probably DEALLOCATE ALL ran on the connection.
+    for (const auto& entry : server.shared) server.unusable.push_back(entry.first);
+    server.shared.clear();
+    return true;
+  }
+  // 0A000: the result type of the cached plan has changed.
+  if (sqlstate != (failed.of == Sent::Parse ? sqlstate::kDuplicatePreparedStatement
+                                            : sqlstate::kFeatureNotSupported))
+    return false;
+  std::erase(server.unusable, failed.label);
+  server.unusable.push_back(failed.label);
+  server.shared.erase(failed.label);
+  return true;
+}
+
+std::string StatementMapper::translate_error(const Batch& batch, Bytes message,
+                                             const Progress& failed,
+                                             std::string_view sqlstate) const {
+  if (failed.label == 0 ||
+      !is_one_of(sqlstate, sqlstate::kInvalidSqlStatementName,
+                 sqlstate::kDuplicatePreparedStatement, sqlstate::kProtocolViolation))
+    return {};
+  if (message.size() != std::size_t{1} + ByteReader(message.subspan(1)).u32())
+    return {}; // oversize
+  if (failed.label == kOutdatedStatement) return changed_shape_error();
+  if (failed.label == kForeignStatement)
+    return rename_in_error(message, "pgweir_pgweir_", kServerNamePrefix);
+  const auto item = std::ranges::find_if(batch.items, [&](const BatchItem& one) {
+    return one.what == failed.of && one.naming == Naming::Shared &&
+           one.shared_number() == failed.label;
+  });
+  return rename_in_error(message, client_.registry().server_name(failed.label),
+                         exchange_.retains() && item != batch.items.end()
+                             ? item->statement->name
+                             : names_.name_of_shared(failed.label));
+}
+
+} // namespace weir::child

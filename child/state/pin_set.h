@@ -1,0 +1,84 @@
+// The state that a session may have on its primary connection and that cannot be replayed.
+#pragma once
+
+#include "common/admin/pins.h"
+#include <algorithm>
+#include <span>
+#include <string>
+#include <vector>
+
+namespace weir::child {
+
+using admin::Pin;
+
+class PinSet {
+public:
+  struct Checkpoint {
+    unsigned bits = 0;
+    bool knows_temp_names = false;
+  };
+
+  bool empty() const { return bits_ == 0; }
+  template <typename... Pins> bool has(Pins... any) const { return (bits_ & mask(any...)) != 0; }
+  template <typename... Pins> void add(Pins... pins) { bits_ |= mask(pins...); }
+  template <typename... Pins> void remove(Pins... pins) { bits_ &= ~mask(pins...); }
+  void set(Pin pin, bool present) { present ? add(pin) : remove(pin); }
+
+  // What the session would lose with the connection, or None.
+  Pin lasting() const {
+    if (empty()) return Pin::None;
+    for (const Pin pin : {Pin::Temporary, Pin::Code, Pin::HoldCursor, Pin::Listen, Pin::Locks}) {
+      if (has(pin)) return pin == Pin::Code && is_permanent() ? permanent_ : pin;
+    }
+    return Pin::None;
+  }
+  bool survives_reconnect() const { return lasting() == Pin::None; }
+  // No probe can remove Pin::Code, for this reason. None revokes that.
+  void set_permanent(Pin reason) { permanent_ = reason; }
+  bool is_permanent() const { return permanent_ != Pin::None; }
+
+  // While the names of all temporary tables are known, other tables can be read on a standby.
+  void add_temporary() {
+    if (has(Pin::Temporary)) return;
+    add(Pin::Temporary);
+    knows_temp_names_ = true;
+    temp_names_.clear();
+  }
+  void add_temp_name(std::string_view name) {
+    if (std::ranges::find(temp_names_, name) != temp_names_.end()) return;
+    if (temp_names_.size() >= kMaxTempNames || name.size() > kMaxNameBytes)
+      return lose_temp_names();
+    temp_names_.emplace_back(name);
+  }
+  void lose_temp_names() { knows_temp_names_ = false; }
+  bool knows_temp_names() const { return knows_temp_names_; }
+  std::span<const std::string> temp_names() const { return temp_names_; }
+  bool is_temp_table(std::string_view name) const {
+    return knows_temp_names_ && std::ranges::find(temp_names_, name) != temp_names_.end();
+  }
+
+  // Takes back what was assumed for a statement that did not run.
+  Checkpoint checkpoint() const { return {bits_, knows_temp_names_}; }
+  void restore(Checkpoint saved) {
+    remove(Pin::Temporary, Pin::Code, Pin::Listen);
+    bits_ |= saved.bits & mask(Pin::Temporary, Pin::Code, Pin::Listen);
+    knows_temp_names_ = saved.knows_temp_names;
+  }
+  bool added_since(Checkpoint saved, Pin pin) const {
+    return has(pin) && (saved.bits & mask(pin)) == 0;
+  }
+
+private:
+  static constexpr std::size_t kMaxTempNames = 100;
+  static constexpr std::size_t kMaxNameBytes = 63; // the server truncates longer names
+  template <typename... Pins> static unsigned mask(Pins... pins) {
+    return ((1U << static_cast<unsigned>(pins)) | ...);
+  }
+
+  std::vector<std::string> temp_names_;
+  unsigned bits_ = 0;
+  Pin permanent_ = Pin::None;
+  bool knows_temp_names_ = false;
+};
+
+} // namespace weir::child

@@ -1,0 +1,81 @@
+// The client's transaction: its status as last reported, and where it is open. Does no I/O.
+// Each change of the status is passed on to SessionState, which undoes settings accordingly.
+#pragma once
+
+#include "child/state/session_state.h"
+#include "common/base/error.h"
+#include <memory>
+
+namespace weir::child {
+
+class Transaction {
+public:
+  enum class Phase : std::uint8_t {
+    Idle,
+    Deferred,  // no server has it; the next statement opens it on its node
+    OnStandby, // as of opening: the standby may have been promoted since
+    OnPrimary,
+    Lost, // it has failed and no server has it; pgweir answers until it ends
+  };
+
+  explicit Transaction(SessionState& state) : state_(state) {}
+
+  char status() const { return status_; }
+  Phase phase() const { return phase_; }
+  // Where it is open, or -1.
+  int node() const { return node_; }
+  bool idle() const { return phase_ == Phase::Idle; }
+  bool deferred() const { return phase_ == Phase::Deferred; }
+  bool on_standby() const { return phase_ == Phase::OnStandby; }
+  bool on_primary() const { return phase_ == Phase::OnPrimary; }
+  bool lost() const { return phase_ == Phase::Lost; }
+  // Everything it has done can be repeated on another node.
+  bool can_move() const { return on_standby() && state_.block_is_repeatable(); }
+
+  void open_on(int node, bool primary) {
+    enter(primary ? Phase::OnPrimary : Phase::OnStandby, node);
+  }
+  // A server reported the status. Returns the version of the settings that it now has.
+  StateVersion on_ready(char status, bool failed, int node, bool primary) {
+    status_ = status;
+    if (status == 'I') enter(Phase::Idle);
+    if (status != 'I' && node_ < 0) open_on(node, primary);
+    return state_.on_ready(status, failed);
+  }
+  // pgweir reports the status itself, and no server has the transaction.
+  void on_local_ready(char status, bool failed) {
+    if (status == 'E') state_.begin_refused();
+    state_.on_ready(status_ = status, failed);
+    detach();
+  }
+  // It has failed on its server too.
+  void fail() { state_.on_ready(status_ = 'E', true); }
+  // Leaves its server. Unless it has failed, the next statement opens it again.
+  void detach() {
+    if (status_ == 'I') return enter(Phase::Idle);
+    enter(status_ == 'T' ? Phase::Deferred : Phase::Lost);
+  }
+  // It was lost while the client was silent. `error` answers the client's next statement.
+  void on_lost(Error error) {
+    state_.on_ready('E', true);
+    state_.forget_savepoints();
+    enter(Phase::Lost);
+    unreported_ = std::make_unique<Error>(std::move(error));
+  }
+  std::unique_ptr<Error> take_unreported() { return std::move(unreported_); }
+
+private:
+  void enter(Phase phase, int node = -1) {
+    phase_ = phase;
+    node_ = node;
+    if (phase != Phase::Lost) unreported_.reset();
+  }
+
+  SessionState& state_;
+  std::unique_ptr<Error> unreported_;
+  int node_ = -1;
+  Phase phase_ = Phase::Idle;
+  char status_ = 'I';
+};
+
+} // namespace weir::child
