@@ -46,7 +46,7 @@ void ClientSession::run() {
   scheduler_.leave();
   reader_.keep();
 
-  if (cancel_.take_postponed()) cancel(monotonic_milliseconds(monotonic_now()));
+  if (cancel_.take_postponed()) cancel_batch();
   if (listen_.active()) enforce_limits();
   if (listen_.active() && between_transactions()) listen_.deliver();
   if (closing()) return;

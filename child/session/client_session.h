@@ -60,7 +60,7 @@ public:
   const TlsSession* tls() const { return stream_.tls(); }
 
   // Events from the worker. `received_ms` is on the monotonic clock.
-  void cancel(std::int64_t received_ms, bool has_read = false);
+  void cancel(std::int64_t received_ms);
   void nodes_changed(bool grown);
   void config_changed();
   // Call before the reported parameters in `info` change.
@@ -170,7 +170,7 @@ private:
   void close_outdated();
   void use_startup_packet();
   void cancel_waiting();
-  void cancel_running();
+  void cancel_batch();
   void enforce_limits();
   void abort_work();
 

@@ -257,17 +257,12 @@ void ClientSession::use_startup_packet() {
   connections_.release_all();
 }
 
-void ClientSession::cancel(std::int64_t received_ms, bool has_read) {
-  if (closing()) return;
+// Nothing here may be deferred: the sender may send its next statement as soon as this returns.
+void ClientSession::cancel(std::int64_t received_ms) {
   // The statement arrives on another socket than the request, and may not have been read yet.
-  const bool unread = !has_read && exchange_.idle() && !reader_.has_input();
-  if (unread || scheduler_.due()) {
-    return scheduler_.defer([this, received_ms, unread] {
-      if (unread && !closing() && stream_.reading()) receive();
-      cancel(received_ms, true);
-    });
-  }
-  if (!cancel_.is_stale(received_ms)) waits() ? cancel_waiting() : cancel_running();
+  if (!closing() && exchange_.idle() && stream_.reading()) receive();
+  if (scheduler_.due()) run();
+  if (!cancel_.is_stale(received_ms)) cancel_batch();
 }
 
 void ClientSession::cancel_waiting() {
@@ -279,7 +274,9 @@ void ClientSession::cancel_waiting() {
   refuse(make_error(sqlstate::kQueryCanceled, "canceling statement due to user request"));
 }
 
-void ClientSession::cancel_running() {
+void ClientSession::cancel_batch() {
+  if (closing()) return;
+  if (waits()) return cancel_waiting();
   sync_.on_cancel();
   if (!cancel_.in_progress() && !exchange_.at_sync_point()) {
     cancel_.request([this] {
