@@ -9,6 +9,13 @@ bool Batch::has_execute() const {
                      [](const BatchItem& item) { return item.what == Sent::Execute; });
 }
 
+bool Batch::leaves_portal() const {
+  for (auto item = items.rbegin(); item != items.rend() && item->what != Sent::Execute; ++item) {
+    if (item->what == Sent::Bind) return true;
+  }
+  return false;
+}
+
 bool Batch::leaves_block_open() const {
   using parser::StatementKind;
   bool open = false;

@@ -128,6 +128,8 @@ struct Batch {
     return any_before(
         item, [&](auto& other) { return other.closes_statement() && other.name == item.name; });
   }
+  // Its last Bind is followed by no Execute, so a later batch needs the same connection.
+  bool leaves_portal() const;
   bool has_execute() const;
   // It is a FunctionCall that may do anything.
   bool calls_unknown() const { return kind == Kind::Function && !large_object; }

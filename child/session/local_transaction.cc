@@ -102,7 +102,8 @@ bool LocalTransaction::add_message(const Batch& batch, const BatchItem& item, Dr
     return wire::parse_parse(batch.body(item))->type_count() == 0 &&
            (item.name.empty() || names_.find(item.name) == nullptr);
   if (item.what == Sent::Bind)
-    return draft.bound = item.name.empty() && wire::parse_bind(batch.body(item))->value_count == 0;
+    return draft.bound = item.name.empty() && !batch.leaves_portal() &&
+                         wire::parse_bind(batch.body(item))->value_count == 0;
   return aborted || !item.closes_statement();
 }
 

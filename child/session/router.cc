@@ -85,7 +85,8 @@ void Router::plan(const Batch& batch, RoutePlan& plan) {
   plan.shows_prepared = plan.any(reads_prepared_view) && client_.shares_statements();
   // The rest of an incomplete batch is unknown, so only Parse and Describe may go elsewhere (rule
   // 6).
-  if (!batch.complete() && (batch.end != Batch::End::Flush || batch.has_execute()))
+  if (!batch.complete() &&
+      (batch.end != Batch::End::Flush || batch.has_execute() || batch.leaves_portal()))
     attempt_.require_primary(batch.end == Batch::End::Oversize ? lb::Reason::TooLong
                                                                : lb::Reason::Unfinished);
   attempt_.set_target(decide(batch, plan, {items.data(), items.size()}, all_known));
@@ -142,13 +143,12 @@ lb::Target Router::decide(const Batch& batch, const RoutePlan& plan,
 // Reasons for the primary that the query strings do not show.
 std::optional<lb::Reason> Router::protocol_objection(const Batch& batch,
                                                      const RoutePlan& plan) const {
-  if (batch.kind == Batch::Kind::Simple || transaction_.on_primary() ||
-      transaction_.status() == 'E')
-    return std::nullopt;
+  if (batch.kind == Batch::Kind::Simple || transaction_.on_primary()) return std::nullopt;
   if (batch.kind == Batch::Kind::Function) return lb::Reason::FunctionCall;
   if (!transaction_.idle() || plan.any_statement(is_begin)) {
-    // Like a cursor, a named portal would keep the transaction from moving.
-    if (batch.any([](auto& item) { return item.what == Sent::Bind && !item.name.empty(); }))
+    // Like a cursor, an open portal would keep the transaction from moving.
+    if (batch.leaves_portal() ||
+        batch.any([](auto& item) { return item.what == Sent::Bind && !item.name.empty(); }))
       return lb::Reason::OpenCursor;
     if (binds_date_word(batch)) return lb::Reason::NowInBlock;
   }
@@ -169,7 +169,8 @@ bool Router::may_read_aside(const Batch& batch) const {
   if (level == Unset ? session_facts(false).unusual_isolation
                      : !is_one_of(level, ReadCommitted, ReadUncommitted))
     return false;
-  return !statements_.names_sql_statement(batch) && portals_end_with(batch);
+  return !statements_.names_sql_statement(batch) && portals_end_with(batch) &&
+         !batch.leaves_portal();
 }
 
 void Router::apply_dry_run() {
