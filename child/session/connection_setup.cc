@@ -19,6 +19,7 @@ SetupQueryPtr discard_sequences(Backend& backend) {
 SetupQueryPtr ConnectionSetup::next_query(Backend& backend, const Batch& batch,
                                           const RoutePlan& plan) {
   if (backend.node() != transaction_.node()) {
+    if (backend.status != 'I') return roll_back_abandoned();
     if (auto query = check_role(backend)) return query;
     plan_prelude(backend, batch, plan);
     if (auto query = sync_.replay(backend, batch)) return query;
@@ -33,7 +34,7 @@ SetupQueryPtr ConnectionSetup::next_query(Backend& backend, const Batch& batch,
   if (transaction_.idle()) return listen_.active() ? listen_.show_channels(backend, plan) : nullptr;
   if (backend.node() == transaction_.node() || attempt_.aside() || opens_with_batch(batch))
     return nullptr;
-  if (transaction_.deferred() || transaction_.can_move()) return open_transaction(backend);
+  if (transaction_.node() < 0 || transaction_.can_move()) return open_transaction(backend);
   attempt_.use(transaction_.node()); // the standby will refuse what it cannot do
   return nullptr;
 }
@@ -84,7 +85,9 @@ SetupQueryPtr ConnectionSetup::open_transaction(Backend& backend) {
   for (const std::string& sql : state_.block()) wire::encode_query(messages, sql);
   if (failed) wire::encode_query(messages, "ROLLBACK TO SAVEPOINT \"this one does not exist\"");
   const auto opened = [this, &backend, failed](InternalResult& result) {
-    if (result.error && !(failed && result.error->sqlstate == sqlstate::kInvalidSavepoint)) {
+    // A lost transaction is opened only to be rolled back, so any error will do.
+    if (result.error && !(failed && (transaction_.lost() ||
+                                     result.error->sqlstate == sqlstate::kInvalidSavepoint))) {
       if (client_.is_primary(backend)) return SetupOutcome::Disconnect;
       client_.write_log(log::Level::Info, "node {} does not take the transaction: {}",
                         backend.node(), result.error->one_line());

@@ -62,18 +62,14 @@ void LocalTransaction::apply(const Draft& draft) {
 
 // The batch ends the lost transaction and continues with statements that need a server.
 LocalReply LocalTransaction::end_lost(const Batch& batch, std::string& out) {
-  if (begins_with_rollback(batch)) {
-    transaction_.on_local_ready('I', true);
-    effects_.on_settings_changed();
-    return LocalReply::NeedsServer;
-  }
-  // A server without the transaction would report a COMMIT as done and autocommit the rest.
+  transaction_.fail();
+  if (begins_with_rollback(batch)) return LocalReply::NeedsServer; // see ConnectionSetup
+  // The client may not know yet that its COMMIT cannot succeed.
   out.clear();
   wire::encode_error(out, make_error(sqlstate::kSerializationFailure,
                                      "the transaction has failed, and no server has it any more",
                                      {}, "ROLLBACK, and run it again."));
   transaction_.take_unreported();
-  transaction_.on_local_ready('E', true);
   return LocalReply::Failed;
 }
 

@@ -127,6 +127,8 @@ lb::RouteItem Router::route_item(RoutePlan::Entry& entry, bool primary_pattern) 
 
 lb::Target Router::decide(const Batch& batch, const RoutePlan& plan,
                           std::span<const lb::RouteItem> items, bool all_known) {
+  if (transaction_.lost())
+    return make_target(lb::Scope::Primary, lb::Reason::BlockMoves, lb::Reason::BlockMoves);
   if (const auto cause = protocol_objection(batch, plan)) {
     if (transaction_.on_standby())
       return make_target(lb::Scope::Primary, lb::Reason::BlockMoves, *cause);

@@ -170,7 +170,10 @@ public:
   // Those of them that a block chained to this one has even if this one has failed.
   const parser::TransactionModes& inherited_modes() const { return inherited_modes_; }
   // What was done before them is gone with its server: there is nothing to return to.
-  void forget_savepoints() { savepoints_.clear(); }
+  void forget_savepoints() {
+    if (!savepoints_.empty()) truncate_block(savepoints_.front().block_size - 1);
+    savepoints_.clear();
+  }
   bool has_savepoint(std::string_view name) const;
   // What the settings and the transaction count against max_client_state_size, in bytes.
   std::size_t memory() const;
