@@ -90,7 +90,7 @@ void SideEffectTracker::on_sent(Backend& backend, const Batch& batch, const Rout
   if (exchange_.at_sync_point()) sequences_.on_exchange_start(backend);
   if (scanned) before_scan_ = checkpoint();
   if (!attempt.resent()) {
-    if (exchange_.idle() && transaction_.idle()) before_ = checkpoint();
+    if (exchange_.at_sync_point()) before_ = checkpoint();
     if (exchange_.at_sync_point() && backend.status == 'I' && !attempt.aside()) on_commit();
     add_batch(batch, plan, scanned);
   }
@@ -179,12 +179,13 @@ void SideEffectTracker::on_scanned(const FactsPtr& facts, const Resolution* exec
 
 void SideEffectTracker::verify_names() {
   for (auto* list : {&unverified_, &unverified_now_})
-    std::erase_if(*list, [this](const lb::Unverified& use) { return is_verified(use); });
+    std::erase_if(
+        *list, [&](const lb::Unverified& use) { return is_verified(use, list == &unverified_); });
   lost_unverified_ &= awaits_catalog();
   if (!has_lookups()) sequences_.on_lookups_done(connections_.primary());
 }
 
-bool SideEffectTracker::is_verified(const lb::Unverified& use) {
+bool SideEffectTracker::is_verified(const lb::Unverified& use, bool finished) {
   using enum lb::Verification;
   lb::Verified verdict = client_.services.resolver.verify(use, parsing_.id());
   // The definition of a temporary table was examined when the session created it.
@@ -205,6 +206,9 @@ bool SideEffectTracker::is_verified(const lb::Unverified& use) {
   pins_.add(Pin::Code);
   catalog_suspect_ = true;
   lost_state_ |= lost_unverified_;
+  // It stays even if the current exchange turns out to have run nothing.
+  if (finished) before_.pins.add(Pin::Code);
+  before_scan_.pins.add(Pin::Code);
   return true;
 }
 
@@ -275,8 +279,9 @@ void SideEffectTracker::publish() {
 
 void SideEffectTracker::on_ready(Backend& backend, bool settings_changed) {
   const bool last = exchange_.replies().exchanges() == 0;
-  const bool nothing_ran = last && exchange_.failed() && !exchange_.completed_any();
+  const bool nothing_ran = exchange_.idle() && exchange_.failed() && !exchange_.completed_any();
   if (nothing_ran) {
+    roll_back(before_);
     unverified_now_.clear();
     if (exchange_.failure() == Exchange::Failure::InText)
       sequences_.on_rejected(backend, awaits_catalog());
@@ -284,13 +289,15 @@ void SideEffectTracker::on_ready(Backend& backend, bool settings_changed) {
   }
   if (transaction_.idle()) {
     on_commit();
-    if (nothing_ran) roll_back(before_);
+
     if (!pins_.has(Pin::HoldCursor)) pins_.remove(Pin::Cursor);
     if (std::exchange(catalog_suspect_, false) && client_.identity.key.replication != "true")
       client_.services.catalog_lookup.suspect(client_.identity.key.database);
   }
   if (settings_changed) parsing_.refresh();
   if (!last) return;
+  if (!exchange_.idle()) before_ = checkpoint(); // an unfinished batch follows
+
   update_isolation();
   add_lookups(unverified_, unverified_now_);
   unverified_now_.clear();

@@ -113,7 +113,7 @@ private:
   void add_lookups(std::vector<lb::Unverified>& list, std::span<const lb::Unverified> uses);
   void on_discard(Backend& backend, const Exchange::Completion& done);
   void verify_names();
-  bool is_verified(const lb::Unverified& use);
+  bool is_verified(const lb::Unverified& use, bool finished);
   void give_up_lookups();
   bool called_unknown_function() const;
   void on_commit();
@@ -133,7 +133,7 @@ private:
   std::unique_ptr<ExecutedCode> code_;
   std::vector<lb::Unverified> unverified_;
   std::vector<lb::Unverified> unverified_now_; // of the exchanges in progress
-  Checkpoint before_;                          // the transaction
+  Checkpoint before_;                          // the exchanges in progress
   Checkpoint before_scan_;                     // the oversize message
   IsolationDefaults isolation_;
   LoginChange login_change_ = LoginChange::None;

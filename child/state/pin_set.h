@@ -16,6 +16,7 @@ public:
   struct Checkpoint {
     unsigned bits = 0;
     bool knows_temp_names = false;
+    void add(Pin pin) { bits |= mask(pin); }
   };
 
   bool empty() const { return bits_ == 0; }
