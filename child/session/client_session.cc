@@ -177,6 +177,8 @@ ClientSession::Step ClientSession::answer_locally(const Batch& batch) {
     timers_.schedule(); // PGPOOL SET may have changed a limit
     if (batch.more_follows || reply == LocalReply::Partial) scheduler_.yield();
   } else if (local_transaction_.may_handle(batch) && exchange_.at_sync_point()) {
+    if (state_.has_local() || (!transaction_.idle() && state_.version() != state_.block_version()))
+      parameters_.invalidate();
     reply = local_transaction_.execute(batch, out);
   }
   if (reply == LocalReply::NeedsServer) return Step::Next;
@@ -404,6 +406,7 @@ void ClientSession::finish(Outcome outcome) {
   if (outcome == Outcome::Lost) {
     reader_.restart();
     attempt_ = {};
+    parameters_.invalidate();
     effects_.on_exchange_lost();
     writes_.publish();
   }

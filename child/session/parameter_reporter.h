@@ -25,6 +25,8 @@ public:
   bool knows_defaults(const Backend& backend) const {
     return login_change_ == backend.login_change;
   }
+  // Settings were rolled back without a server. The next connection reports the differences.
+  void invalidate() { login_change_ = UINT64_MAX; }
   // Call before the shared values of the database and user change.
   void copy_shared_values();
 
