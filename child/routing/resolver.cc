@@ -12,6 +12,7 @@ namespace weir::child {
 namespace {
 
 constexpr std::size_t kMaxResolutions = 20000;
+constexpr std::size_t kMaxFactsMemory = 24U << 20U;
 constexpr std::size_t kMaxContexts = 10000;
 constexpr std::size_t kMaxLongFacts = 1000;
 
@@ -128,7 +129,8 @@ void Resolver::fill(Resolution& resolution, ContextId context) {
 
 void Resolver::refresh() {
   const std::uint64_t epoch = catalog_->epoch();
-  if (epoch == epoch_ && resolutions_.size() <= kMaxResolutions) return;
+  if (epoch == epoch_ && resolutions_.size() <= kMaxResolutions && facts_memory_ <= kMaxFactsMemory)
+    return;
   forget();
   epoch_ = epoch;
 }
@@ -136,6 +138,7 @@ void Resolver::refresh() {
 const Resolution& Resolver::resolve(const FactsPtr& facts, ContextId context) {
   auto& slot = resolutions_[Key{facts.get(), context}];
   if (slot == nullptr) {
+    facts_memory_ += parser::memory_of(*facts);
     slot = std::make_unique<Resolution>();
     slot->facts = facts; // keeps the key's address from being used again
     fill(*slot, context);
@@ -179,6 +182,7 @@ void Resolver::catalog_changed() {
 
 // A session that releases a connection can run another session from inside its own dispatch.
 void Resolver::forget() {
+  facts_memory_ = 0;
   runtime_.loop().destroy_later(
       std::make_unique<decltype(resolutions_)>(std::exchange(resolutions_, {})));
 }

@@ -102,6 +102,7 @@ private:
   std::map<std::string, FactsPtr> long_facts_; // by kind and names
   std::vector<NameContext> contexts_;
   boost::unordered_flat_map<Key, std::unique_ptr<Resolution>, KeyHash> resolutions_;
+  std::size_t facts_memory_ = 0; // kept alive by resolutions_
   Resolution once_;
   std::uint64_t epoch_ = 0;
   std::unique_ptr<shmem::SharedCatalog> catalog_;

@@ -269,7 +269,9 @@ bool ClientSession::can_sleep() const {
 }
 
 std::optional<std::string> ClientSession::snapshot(For whom) const {
-  auto state = state_.saved();
+  // Encoding copies everything, and the result would be too large to keep or send.
+  constexpr std::size_t kMaxMemory = 8U << 20U;
+  auto state = relay_.session_memory() <= kMaxMemory ? state_.saved() : std::nullopt;
   if (!state) return std::nullopt;
   SessionSnapshot snapshot;
   snapshot.state = std::move(*state);

@@ -319,6 +319,9 @@ void ClientStatements::on_completed(ServerStatements& server, const Exchange::Co
   } else if (statement.kind == Deallocate) {
     names_.forget(statement.identifier);
     server.prepared.erase(statement.identifier);
+  } else if (statement.transaction.chain && done.running[0].query &&
+             exchange_.replies().exchanges() == 1 && !exchange_.replies().unsynced()) {
+    on_transaction_end(); // ReadyForQuery will not show it
   }
 }
 

@@ -20,15 +20,10 @@ bool has_identity(const StateImage* image) {
                                          [](const auto& s) { return is_identity(s.parameter); });
 }
 
-std::string key_of(const StateImage& image) {
-  std::string key;
-  for (const StateImage::Setting& setting : image.settings) {
-    for (const std::string* part : {&setting.parameter, &setting.replay}) {
-      key += std::to_string(part->size());
-      key += ':';
-      key += *part;
-    }
-  }
+std::size_t key_of(const StateImage& image) {
+  std::size_t key = 0;
+  for (const StateImage::Setting& setting : image.settings)
+    key = key * 31 + std::hash<std::string>()(setting.replay);
   return key;
 }
 
@@ -61,7 +56,8 @@ Replay difference(const StateImage* from, const StateImage* to) {
 StateImagePtr StateImages::intern(StateImage image) {
   if (image.settings.empty()) return nullptr;
   std::weak_ptr<const StateImage>& slot = images_[key_of(image)];
-  if (StateImagePtr known = slot.lock()) return known;
+  if (StateImagePtr known = slot.lock(); known != nullptr && known->settings == image.settings)
+    return known;
   auto made = std::make_shared<const StateImage>(std::move(image));
   slot = made;
   if (images_.size() > swept_at_) sweep();

@@ -41,7 +41,8 @@ public:
 private:
   void sweep();
 
-  std::unordered_map<std::string, std::weak_ptr<const StateImage>> images_;
+  // By hash, so that an expired entry does not keep a copy of the settings.
+  std::unordered_map<std::size_t, std::weak_ptr<const StateImage>> images_;
   std::size_t swept_at_ = 64;
 };
 
