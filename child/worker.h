@@ -28,6 +28,7 @@ public:
   // For tests, which add sessions on socket pairs and turn the loop themselves.
   EventLoop& loop() { return runtime_.loop(); }
   SessionTable& sessions() { return sessions_; }
+  const SessionServices& services() const { return session_services_; }
 
 private:
   // SessionHost

@@ -189,6 +189,16 @@ TEST(layering, every_folder_has_a_rule) {
   }
 }
 
+TEST(layering, no_component_sees_its_session) {
+  int found = 0;
+  for (const Include& include : includes_of("child/session")) {
+    if (include.header != "child/session/client_session.h") continue;
+    EXPECT_TRUE(include.file.starts_with("child/session/client_session")) << include.file;
+    ++found;
+  }
+  EXPECT_EQ(found, 3);
+}
+
 TEST(layering, rules_have_no_cycle) {
   // Each folder uses only folders whose own rules do not lead back.
   const auto reaches = [](const std::string& from, const std::string& to) {

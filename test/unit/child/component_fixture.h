@@ -1,0 +1,139 @@
+// The components of one session in transaction pooling, without ClientSession and without servers.
+// Node 0 is the primary. Node 1 is a standby and gets all reads.
+#pragma once
+
+#include "test/unit/child/messages.h"
+#include "test/unit/child/session_fixture.h"
+
+namespace weir::child {
+
+struct SocketPair {
+  SocketPair() {
+    std::array<int, 2> ends{-1, -1};
+    EXPECT_EQ(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()), 0);
+    near = UniqueFd(ends[0]);
+    far = UniqueFd(ends[1]);
+  }
+  UniqueFd near, far;
+};
+
+struct ComponentFixture : SessionFixture, StreamHandler {
+  explicit ComponentFixture(const std::string& settings = {}) : process(configure(settings)) {
+    view->count = 2;
+    view->primary = 0;
+    view->nodes[0].status = view->nodes[1].status = shmem::NodeStatus::Up;
+    view->nodes[0].role = shmem::NodeRole::Primary;
+    view->nodes[1].role = shmem::NodeRole::Standby;
+    view->nodes[0].weight = 0;
+    view->nodes[1].weight = 1;
+    publish_nodes();
+    client.pool_mode = PoolMode::Transaction;
+    client.login = new LoginInfo;
+    client.login->defaults_known = true;
+    client.login->unusual_isolation = client.login->serializable_default = false;
+    client.login->parameters = {{"client_encoding", "UTF8"}, {"TimeZone", "UTC"}};
+    effects.on_settings_changed();
+    primary.take_over(std::move(to_primary.near));
+  }
+  void on_readable() override {}
+  void on_drained() override {}
+
+  void publish_nodes() {
+    process.mapping->node_table().publish(*view);
+    client.services.cluster.refresh();
+  }
+  // Makes the bytes the current batch and routes it.
+  Batch& read(const std::string& bytes) {
+    if (reader.has_batch()) reader.consume(true);
+    attempt = {};
+    plan.entries.clear();
+    reader.append(as_bytes(bytes));
+    reader.keep();
+    EXPECT_EQ(reader.next(), BatchReader::Event::NewBatch);
+    statements.parse(reader.batch());
+    statements.resolve(reader.batch());
+    router.plan(reader.batch(), plan);
+    attempt.use(router.choose_node());
+    return reader.batch();
+  }
+  // Returns what the primary has received.
+  std::string send(Backend& backend, const std::string& bytes) {
+    connections.activate(backend);
+    sender.send(backend, read(bytes), plan);
+    return drain(to_primary);
+  }
+  // Ends the exchange with these replies. Returns what the client has received.
+  std::string reply(const std::string& bytes) {
+    EXPECT_EQ(relay.feed(*connections.active(), as_bytes(bytes)).event, ReplyRelay::Event::Ready);
+    relay.on_ready(*connections.active());
+    exchange.finish();
+    return drain(to_client);
+  }
+  void run_sql(const std::string& sql, const std::string& tag, char status = 'I') {
+    send(primary, msg::query(sql));
+    reply(msg::done(tag, status));
+  }
+  void defer_begin() {
+    EXPECT_EQ(local_transaction.execute(read(msg::query("BEGIN")), out), LocalReply::Done);
+  }
+  std::string drain(const SocketPair& pair) {
+    stream.uncork();
+    client.loop().outbox().send();
+    std::array<char, 8192> bytes{};
+    const ssize_t count = ::recv(pair.far.get(), bytes.data(), bytes.size(), 0);
+    return {bytes.data(), count > 0 ? static_cast<std::size_t>(count) : 0};
+  }
+  static bool has(std::string_view text, std::string_view part) {
+    return text.find(part) != std::string_view::npos;
+  }
+
+  process::RoleContext& process;
+  std::unique_ptr<shmem::NodeView> view = std::make_unique<shmem::NodeView>();
+  SocketPair to_client, to_primary;
+  ClientContext client{worker().services(), 1};
+  Stream stream{client.loop(), std::move(to_client.near), *this};
+  BatchReader reader;
+  ClientWriter output{stream};
+  Attempt attempt;
+  Exchange exchange;
+  SessionState state;
+  StatementNames names;
+  Transaction transaction{state};
+  SessionTimers timers{client, transaction, exchange};
+  ParameterReporter parameters{client, output};
+  ParseContext parsing{client, state};
+  SetupRunner runner{client};
+  ConnectionSet connections{client, runner};
+  QueryCancel cancel{client, exchange, connections};
+  ListenState listen{client, transaction, exchange, connections, parameters, output, [] {}};
+  SideEffectTracker effects{client, state, transaction, exchange, connections, listen, parsing};
+  WriteTracker writes{client, transaction, exchange};
+  ClientStatements statements{client, state, transaction, exchange, parsing, effects, names};
+  ReadBalancer balancer{client, transaction, attempt, connections};
+  Router router{client, state,   transaction, exchange,   names,   parsing, connections,
+                listen, effects, writes,      statements, attempt, balancer};
+  StatementSetup preparer{client, state, names, effects, statements, transaction, attempt};
+  StateSync sync{client, transaction, attempt, effects, state, parameters};
+  ConnectionSetup setup{client,  state,      connections, effects, transaction,
+                        attempt, parameters, listen,      sync,    preparer};
+  LocalExecutor commands{client, transaction, balancer, router, statements, client.overrides};
+  LocalTransaction local_transaction{client, names,       router,  sync,
+                                     state,  transaction, effects, statements};
+  StatementMapper mapper{client, parsing, effects, exchange, names};
+  CommitResolver commit{client, exchange, transaction, output};
+  BatchSender sender{client, state,   attempt, parsing,    transaction, exchange, names,
+                     output, effects, writes,  statements, mapper,      sync,     commit};
+  Recovery recovery{client,  exchange, parsing, state,   transaction,
+                    attempt, reader,   output,  effects, commit};
+  ReplyRelay relay{client, attempt, reader,     mapper, recovery, state,  transaction, exchange,
+                   names,  output,  parameters, listen, effects,  writes, statements,  commit};
+  StateProbe probe{client, connections, parameters, state, effects, statements};
+
+  Backend& primary = connections.add(std::make_unique<Backend>(client.services, 0, BackendKey{}));
+  Backend& standby = connections.add(std::make_unique<Backend>(client.services, 1, BackendKey{}));
+  RoutePlan plan;
+  std::string out;
+  InternalResult result;
+};
+
+} // namespace weir::child
