@@ -10,12 +10,15 @@ namespace {
 
 constexpr std::size_t kGuard = std::size_t{64} << 10U; // more than one frame of the parser
 
-// A mapping for each call: deep texts are rare, and untouched pages cost nothing.
+// A mapping for each call: deep texts are rare, and untouched pages cost nothing. MAP_GROWSDOWN
+// exempts it from RLIMIT_DATA.
 class Stack {
 public:
   explicit Stack(std::size_t size)
-      : size_(size), base_(::mmap(nullptr, size, PROT_READ | PROT_WRITE,
-                                  MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0)),
+      : size_(size),
+        base_(::mmap(nullptr, size, PROT_READ | PROT_WRITE,
+                     MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK | MAP_GROWSDOWN, -1,
+                     0)),
         guarded_(base_ != MAP_FAILED && ::mprotect(base_, kGuard, PROT_NONE) == 0) {}
   ~Stack() {
     if (base_ != MAP_FAILED) ::munmap(base_, size_);
