@@ -294,8 +294,12 @@ void add_words(std::string_view text, std::set<std::string>& out) {
   for (std::size_t pos = 0; pos < text.size();) {
     const std::size_t from = pos;
     while (pos < text.size() && is_word(text[pos])) ++pos;
+    // Words are cached, and a server ignores all but 63 bytes. Cut between UTF-8 characters.
+    std::size_t end = std::min(pos, from + 128);
+    while (end < pos && end > from + 124 && (static_cast<unsigned char>(text[end]) & 0xc0U) == 0x80)
+      --end;
     if (pos > from && std::isdigit(static_cast<unsigned char>(text[from])) == 0)
-      out.emplace(text.substr(from, pos - from));
+      out.emplace(text.substr(from, end - from));
     if (pos == from) ++pos;
   }
 }
