@@ -164,9 +164,8 @@ SharedStatementPtr ClientStatements::share(const PreparedStatement& statement) c
 
 PreparedPtr ClientStatements::find_statement(const Batch& batch, const BatchItem& item) const {
   for (const BatchItem* earlier = &item; earlier != batch.items.data();) {
-    if ((--earlier)->name != item.statement_name) continue;
-    if (earlier->parses()) return earlier->statement;
-    if (earlier->closes_statement()) return nullptr;
+    if ((--earlier)->names_statement() && earlier->statement_name == item.statement_name)
+      return earlier->closes_statement() ? nullptr : earlier->statement;
   }
   return names_.find_parsed(item.statement_name);
 }
