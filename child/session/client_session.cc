@@ -214,7 +214,8 @@ ClientSession::Step ClientSession::admit_pipelined(const Batch& batch, const Rou
     }
   } else if (!client_.is_primary(backend) || client_.nodes().held || transaction_.on_standby() ||
              !exchange_.allows_pipelining() || state_.leaves_out() ||
-             preparer_.needs_idle_connection(backend, batch, plan) ||
+             preparer_.needs_idle_connection(backend, batch, plan,
+                                             exchange_.replies().exchanges() > 0) ||
              effects_.sequences().must_discard(backend, batch, plan)) {
     return await_replies();
   }

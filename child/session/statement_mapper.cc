@@ -203,12 +203,15 @@ void StatementMapper::prepare_shared(Backend& backend, const Batch& batch, const
   if (const auto there = backend.shared.find(number); there != backend.shared.end()) {
     there->second.used = ++backend.shared_uses;
     if (!item.parses() || item.naming != Naming::Shared) return;
-    close_shared(backend, number, out); // the client's Parse validates the text again
+  } else if (names_.is_shared_pending(number)) {
+    return;
   }
+  // The server may have it even if it is not on record: an error skips a pipelined Close.
+  close_shared(backend, number, out);
   const std::int64_t limit = may_evict_ ? client_.config().max_prepared_statements : INT64_MAX;
   while (const std::uint64_t evicted = statement_to_evict(backend, batch, limit))
     close_shared(backend, evicted, out);
-  if (item.parses() || names_.is_shared_pending(number)) return;
+  if (item.parses()) return;
   client_.traffic.count(shmem::Traffic::ServerParses);
   encode_renamed(out, as_bytes(item.statement->parse_message), item.statement->shared->server_name);
   exchange_.injected(Sent::Parse, number);
@@ -227,7 +230,7 @@ void StatementMapper::prepare_own(Backend& backend, const Batch& batch, const Ba
                                   std::string& out) {
   const std::string_view name = item.statement_name;
   if (is_stale(backend, item)) {
-    backend.prepared.erase(std::string(name));
+    // It stays on record until CloseComplete, because an error may make the server skip this.
     return close_own(name, out);
   }
   // A Parse of a name that exists only on another connection must fail here too (42P05).

@@ -48,18 +48,29 @@ struct StatementSetup::Work {
 };
 
 bool StatementSetup::needs_idle_connection(const Backend& backend, const Batch& batch,
-                                           const RoutePlan& plan) const {
+                                           const RoutePlan& plan, bool after_sync) const {
   constexpr std::size_t kMaxPending = 4096; // they are searched linearly
   if (plan.shows_prepared || names_.pending() > kMaxPending) return true;
   const auto depends = [&](const BatchItem& item) {
     return item.parses()
                ? item.shared_number() != 0 && names_.is_shared_pending(item.shared_number())
-               : needs_other_settings(backend, batch, item);
+               : needs_other_settings(backend, batch, item) ||
+                     (after_sync && awaits_parse(batch, item));
   };
   return !names_.empty() &&
          (statements_.parses_existing_name(batch) || batch.any(depends) ||
           statements_.names_sql_statement(batch) || !knows_columns(backend, batch, plan) ||
           plan.any_statement(names_prepared));
+}
+
+// The client has the statement, but the connection gets it only if an earlier batch does not fail.
+bool StatementSetup::awaits_parse(const Batch& batch, const BatchItem& item) const {
+  if (!item.uses_statement() || names_.nothing_pending() ||
+      !names_.known().contains(item.statement_name))
+    return false;
+  return !batch.any_before(item, [&](auto& other) {
+    return other.parses() && other.name == item.statement_name;
+  }) && (names_.is_pending(item.statement_name) || names_.is_shared_pending(item.shared_number()));
 }
 
 bool StatementSetup::has_statements(const Backend& backend, const Batch& batch,

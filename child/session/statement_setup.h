@@ -21,9 +21,10 @@ public:
       : client_(client), state_(state), names_(names), effects_(effects), statements_(statements),
         transaction_(transaction), attempt_(attempt) {}
 
-  // The batch cannot be pipelined behind outstanding replies.
-  bool needs_idle_connection(const Backend& backend, const Batch& batch,
-                             const RoutePlan& plan) const;
+  // The batch cannot be pipelined behind outstanding replies. `after_sync`: they include a
+  // ReadyForQuery.
+  bool needs_idle_connection(const Backend& backend, const Batch& batch, const RoutePlan& plan,
+                             bool after_sync) const;
   bool has_statements(const Backend& backend, const Batch& batch, const RoutePlan& plan) const;
   bool knows_columns(const Backend& backend, const Batch& batch, const RoutePlan& plan) const {
     return unchecked_bind(backend, batch, plan) == nullptr;
@@ -54,6 +55,7 @@ private:
   void add_definition(const Backend& backend, const PreparedStatement& statement, Work& work) const;
   void add_with_settings(const Backend& backend, const PreparedStatement& statement,
                          Work& work) const;
+  bool awaits_parse(const Batch& batch, const BatchItem& item) const;
   bool needs_other_settings(const Backend& backend, const Batch& batch,
                             const BatchItem& item) const;
   const BatchItem* unchecked_bind(const Backend& backend, const Batch& batch,

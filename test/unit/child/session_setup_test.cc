@@ -97,9 +97,11 @@ TEST_F(ClientStatementsTest, SharesOnlyUnderEqualSettings) {
 TEST_F(StatementMapperTest, PreparesAMissingStatementOnceAndInvisibly) {
   statements.on_local(read(msg::parse("mine", "SELECT 1") + msg::sync()).items[0]);
   const std::string sent = send(primary, msg::run("mine"));
-  EXPECT_EQ(msg::tags(sent), "PBES");
+  EXPECT_EQ(msg::tags(sent), "CPBES");
   EXPECT_FALSE(has(sent, "mine"));
-  EXPECT_EQ(msg::tags(reply(msg::frame('1') + msg::frame('2') + msg::done("SELECT 0"))), "2CZ");
+  EXPECT_EQ(
+      msg::tags(reply(msg::frame('3') + msg::frame('1') + msg::frame('2') + msg::done("SELECT 0"))),
+      "2CZ");
   EXPECT_EQ(msg::tags(send(primary, msg::run("mine"))), "BES");
   relay.feed(primary, as_bytes(msg::error("26000")));
   EXPECT_EQ(exchange.rerun(), Rerun::Reprepare);
