@@ -266,7 +266,9 @@ private:
   bool is_precautionary_disconnect(const Message& reply) const {
     if (!primary_terminated_ || reply.tag != 'E' || reply.field('C') != "57P01") return false;
     const std::string detail = reply.field('D');
-    return detail.find("function") != std::string::npos ||
+    // So may a statement that pgweir could not parse, if other statements ran with it.
+    return (sent_unparsable_ && detail.find("temporary") != std::string::npos) ||
+           detail.find("function") != std::string::npos ||
            detail.find("trigger") != std::string::npos;
   }
 
@@ -321,6 +323,7 @@ private:
       outgoing_.pop_front();
     } while (!outgoing_.empty() && !waiting_ && (in_one_write_ || random_.chance(30)));
     note(description);
+    sent_unparsable_ |= description.find("SELEC 1") != std::string::npos;
     socket_.send(bytes);
   }
 
@@ -334,6 +337,7 @@ private:
   std::deque<Outgoing> outgoing_;
   bool in_one_write_ = false;
   bool waiting_ = false;
+  bool sent_unparsable_ = false;
   bool primary_terminated_ = false;
   Clock::time_point active_at_ = Clock::now();
   std::string cancel_key_;

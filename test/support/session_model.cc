@@ -72,6 +72,7 @@ std::optional<std::string> Session::check(const Message& reply, Faults faults) {
   if (reply.tag == 'S' && reply.body.starts_with(msg::cstring("application_name")))
     reported_ = &reply.body[reply.body.find('\0') + 1];
   if (reply.tag == 'S' || reply.tag == 'N') return std::nullopt;
+  may_lack_server_ |= faults.cancel || faults.termination;
   if (pending_.empty()) return "no reply";
 
   const Request request = pending_.front();
@@ -177,9 +178,17 @@ bool Session::is_fault(const Message& reply, Faults faults) const {
   const std::string sqlstate = reply.field('C');
   const Request& request = pending_.front();
   if (sqlstate == "57014") return faults.cancel;
+  // Without a server, a failed transaction takes only its own end, or a batch that starts with
+  // ROLLBACK.
+  if (sqlstate == "40001" && status_ == 'E' && may_lack_server_ &&
+      reply.field('M').find("no server has it") != std::string::npos)
+    return true;
   if (sqlstate == "40001" || sqlstate == "40003") return faults.termination;
-  // If a failed transaction is one of two reasons for an error, either may be reported.
-  if (sqlstate == "25P02" && status_ == 'E' && replies_to(request).front().starts_with("E:"))
+  // A failed transaction may be reported instead of another error, or already for a Describe or
+  // Close.
+  if (sqlstate == "25P02" && status_ == 'E' &&
+      (replies_to(request).front().starts_with("E:") || request.step == Step::Describe ||
+       request.step == Step::Close))
     return true;
   // A transaction that has lost its server has lost its savepoints too.
   if (sqlstate == "25P02" || sqlstate == "3B001") return faults.termination && status_ == 'E';
@@ -194,7 +203,9 @@ std::optional<std::string> Session::check_ready(char status) {
   }
   if (status != status_) return fmt::format("Z:{}", status_);
   if (status == 'I') end_transaction(true);
-  if (status != 'E' && !reported_.empty() && !matches(current_.setting, reported_))
+  // The rollback of a transaction without a server is reported by the next connection.
+  if (status != 'E' && !may_lack_server_ && !reported_.empty() &&
+      !matches(current_.setting, reported_))
     return fmt::format("ParameterStatus {} (the last was {})", current_.setting, reported_);
   pending_.pop_front();
   portal_ = {};
@@ -219,6 +230,7 @@ void Session::complete(const Request& request) {
 }
 
 void Session::run(const Statement& statement, const std::string& value) {
+  if (status_ == 'I' && returns_rows(statement)) may_lack_server_ = false;
   switch (statement.kind) {
   case Sql::Write: current_.writes.push_back(value); break;
   case Sql::Set: current_.setting_after_commit = statement.argument; [[fallthrough]];
@@ -245,6 +257,7 @@ void Session::on_fault(const std::string& sqlstate) {
     status_in_doubt_ |= begins_or_ends(bound ? statements_.at(request->name) : request->statement);
   }
   if (sqlstate == "40003") {
+    status_in_doubt_ = true;
     abandon();
     saved_.front().setting = saved_.front().setting_after_commit = login_setting_ + "*";
   }

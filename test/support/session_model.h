@@ -128,6 +128,7 @@ private:
   Level current_;
   std::vector<Level> saved_;      // the start of the transaction, then its savepoints
   bool status_in_doubt_ = false;  // a fault has interrupted BEGIN, COMMIT or ROLLBACK
+  bool may_lack_server_ = false;  // since the last fault, no read has run outside a transaction
   bool unnamed_in_doubt_ = false; // a fault may have dropped the unnamed statement
 };
 
