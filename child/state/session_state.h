@@ -165,6 +165,7 @@ public:
   // What rebuilds the open transaction block elsewhere: BEGIN, SETs and SAVEPOINTs that succeeded
   // in it, in order.
   const std::vector<std::string>& block() const { return block_texts_; }
+  bool block_has_failed() const { return in_block_ && block_failed_; }
   bool block_is_repeatable() const { return block_repeatable_; }
   const parser::TransactionModes& block_modes() const { return block_modes_; }
   // Those of them that a block chained to this one has even if this one has failed.
