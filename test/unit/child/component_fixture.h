@@ -21,7 +21,10 @@ struct ComponentFixture : SessionFixture, StreamHandler {
   explicit ComponentFixture(const std::string& settings = {}) : process(configure(settings)) {
     view->count = 2;
     view->primary = 0;
-    view->nodes[0].status = view->nodes[1].status = shmem::NodeStatus::Up;
+    view->nodes[0].hostname.assign("/nonexistent");
+    view->nodes[0].port = 1;
+    view->nodes[0].status = shmem::NodeStatus::Up;
+    view->nodes[1] = view->nodes[0];
     view->nodes[0].role = shmem::NodeRole::Primary;
     view->nodes[1].role = shmem::NodeRole::Standby;
     view->nodes[0].weight = 0;

@@ -30,6 +30,9 @@ inline std::string sync() {
 inline std::string run(const std::string& statement = {}) {
   return msg::bind(statement) + execute() + sync();
 }
+inline std::string row() {
+  return frame('T', std::string(2, '\0')) + frame('D', std::string(2, '\0'));
+}
 inline std::string done(const std::string& tag, char status = 'I') {
   return frame('C', tag + '\0') + frame('Z', {status});
 }

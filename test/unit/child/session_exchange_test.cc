@@ -38,11 +38,11 @@ TEST_F(ExchangeTest, AFailureEndsWithItsExchangeAndABarrierWithThePipeline) {
 }
 
 TEST_F(ExchangeTest, APlainReplyIsWholeAndHasNothingElse) {
-  const std::string rows = msg::frame('T') + msg::frame('D');
+  const std::string rows = msg::row();
   const std::pair<std::string, bool> cases[] = {
       {rows + msg::done("SELECT 1"), true},
       {rows, false},
-      {rows + msg::frame('N') + msg::done("SELECT 1"), false},
+      {rows + msg::frame('N', {'\0'}) + msg::done("SELECT 1"), false},
       {rows + msg::done("SELECT 1", 'T'), false}};
   for (const auto& [bytes, plain] : cases) {
     exchange.start_plain(read(msg::query("SELECT 1")));
@@ -60,15 +60,16 @@ TEST_F(BatchSenderTest, AFailedDeferredBeginSkipsTheQuery) {
 
 TEST_F(ReplyRelayTest, HidesAStandbysRefusalOnlyBeforeTheFirstRow) {
   send(standby, msg::query("SELECT 1"));
-  EXPECT_EQ(msg::tags(reply(msg::frame('T') + msg::frame('D') + msg::error("25006"))), "TDEZ");
+  EXPECT_EQ(msg::tags(reply(msg::row() + msg::error("25006"))), "TDEZ");
   send(standby, msg::query("SELECT 1"));
-  relay.feed(standby, as_bytes(msg::frame('T') + msg::error("25006")));
+  relay.feed(standby, as_bytes(msg::frame('T', std::string(2, '\0')) + msg::error("25006")));
   EXPECT_EQ(exchange.rerun(), Rerun::OnPrimary);
   EXPECT_EQ(drain(to_client), "");
 }
 
 TEST_F(ReplyRelayTest, RejectsAnUnrequestedRow) {
-  EXPECT_EQ(relay.feed(primary, as_bytes(msg::frame('D'))).event, ReplyRelay::Event::Lost);
+  EXPECT_EQ(relay.feed(primary, as_bytes(msg::frame('D', std::string(2, '\0')))).event,
+            ReplyRelay::Event::Lost);
   EXPECT_EQ(drain(to_client), "");
 }
 
