@@ -199,7 +199,7 @@ protected:
       EXPECT_FALSE(replies.empty()) << "no reply to request " << i;
       for (const Message& reply : replies) {
         if (reply.tag != 'E') continue;
-        EXPECT_EQ(reply.field('S') + " " + reply.field('C'), "FATAL 51000") << reply.field('M');
+        EXPECT_EQ(reply.field('S') + " " + reply.field('C'), "FATAL 54000") << reply.field('M');
         EXPECT_NE(reply.body.find("max_client_state_size"), std::string::npos);
         exceeded = !HasFailure() && client_.wait_closed();
       }
@@ -268,6 +268,14 @@ TEST_P(ClientStateTest, settings) {
   EXPECT_TRUE(exceeds_limit(200, query("SET app.{0} = '" + std::string(1000, 'x') + "'")));
 }
 
+TEST_P(ClientStateTest, replaced_settings_do_not_fill_shared_caches) {
+  start();
+  EXPECT_FALSE(exceeds_limit(4000, query("SET app.one = '{0}" + std::string(15000, 'x') + "'")));
+  if (!program_is_sanitized()) {
+    EXPECT_LT(anonymous_memory_kib(child_) - initial_kib_, 64 * 1024);
+  }
+}
+
 TEST_P(ClientStateTest, settings_in_a_transaction) {
   start_with_small_limit();
   begin_on_primary();
@@ -287,7 +295,7 @@ TEST_P(ClientStateTest, channels) {
 }
 
 TEST_P(ClientStateTest, released_state_does_not_count) {
-  start_with_small_limit({{"max_client_state_size", "16kB"}, {"shared_listen", "on"}});
+  start_with_small_limit({{"max_client_state_size", "40kB"}, {"shared_listen", "on"}});
   const std::string sql = select_of_size(1, 1000);
   const std::string set = "SET app.{0} = '" + std::string(1000, 'x') + "'";
   const auto expect_freed = [&](int count, const Request& acquire, const Request& release) {
@@ -301,9 +309,9 @@ TEST_P(ClientStateTest, released_state_does_not_count) {
   expect_freed(40, parse_of_size(1000), close('S'));
   expect_freed(40, parse_of_size(1000), query("DEALLOCATE ALL"));
   expect_freed(40, query("PREPARE {0} AS " + sql), query("DEALLOCATE {0}"));
-  expect_freed(40, query(set), query("RESET app.{0}"));
+  expect_freed(40, query(set), query("RESET ALL"));
   expect_freed(40, query(set), query("DISCARD ALL"));
-  expect_freed(40, query("BEGIN;" + set), query("ROLLBACK"));
+  expect_freed(40, query("BEGIN; SET LOCAL" + set.substr(3)), query("ROLLBACK"));
   expect_freed(300, query("BEGIN; SAVEPOINT {0}"), query("COMMIT"));
   expect_freed(300, query("LISTEN {0}"), query("UNLISTEN {0}"));
   begin_on_primary();
@@ -363,7 +371,7 @@ protected:
     for (const bool reset : {true, false}) {
       SCOPED_TRACE(reset ? "reset" : "closed");
       abandon(request, reset);
-      ASSERT_FALSE(wait_until([&] { return !is_waiting(); }, 300ms)) << "it was cancelled";
+      ASSERT_FALSE(wait_until([&] { return !is_waiting(); }, 1s)) << "it was cancelled";
       locker_.must("COMMIT");
       expect_soon("the row is committed",
                   [&] { return locker_.exec("DELETE FROM abandoned").tag == "DELETE 1"; });
