@@ -88,7 +88,7 @@ struct Batch {
   End end = End::Open;
   std::size_t length = 0; // bytes looked at
   std::vector<BatchItem> items;
-  // of texts: a statement that it has named so far may, if it is executed
+  // a statement may change the settings by which later messages are parsed
   bool changes_reading = false;
 
   Bytes bytes; // valid until the next call of BatchReader::keep(); without an oversize message

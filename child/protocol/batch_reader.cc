@@ -28,7 +28,7 @@ bool is_copy_message(char tag) {
 }
 
 // Sets the item's type. Returns the name of the message if it is malformed, otherwise null.
-const char* classify_message(BatchItem& item, char tag, Bytes body) {
+[[gnu::always_inline]] inline const char* classify_message(BatchItem& item, char tag, Bytes body) {
   const auto as = [&](Sent what, bool valid, const char* name) {
     item.what = what;
     return valid ? nullptr : name;
@@ -143,7 +143,7 @@ BatchReader::Event BatchReader::read_copy_data() {
   return ends ? Event::CopyEnd : Event::CopyData;
 }
 
-std::optional<BatchReader::Event> BatchReader::read_message() {
+[[gnu::always_inline]] inline std::optional<BatchReader::Event> BatchReader::read_message() {
   const Bytes rest = unread_.subspan(batch_.length);
   const wire::FrameHeader header = wire::peek_frame(wire::Direction::FromClient, rest);
   const char tag = header.tag;
@@ -166,7 +166,8 @@ std::optional<BatchReader::Event> BatchReader::read_message() {
   return add_message(rest, tag, header.total());
 }
 
-std::optional<BatchReader::Event> BatchReader::add_message(Bytes rest, char tag, std::size_t size) {
+[[gnu::always_inline]] inline std::optional<BatchReader::Event>
+BatchReader::add_message(Bytes rest, char tag, std::size_t size) {
   if (tag == 'p') return violation("unexpected password message");
   batch_.kind = batch_kind(tag);
   const std::size_t offset = std::exchange(batch_.length, batch_.length + size);

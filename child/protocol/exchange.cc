@@ -73,7 +73,7 @@ void Exchange::start(const Batch& batch) {
     now_.reply_begun = false;
     now_.failure = Failure::None;
   }
-  now_.plain_prefix = nullptr;
+  now_.plain_prefix = {};
   now_.flushed = false;
   now_.client_flushed = batch.end == Batch::End::Flush;
   // A pipeline may never become idle.
@@ -105,10 +105,10 @@ void Exchange::start_plain(const Batch& batch) {
     now_.plain_prefix = "T";
     tracker_.sent_query();
   } else if (first.parses()) {
-    now_.plain_prefix = described ? "12T" : "12";
+    now_.plain_prefix = {"12T", described ? 3U : 2U};
     tracker_.sent_whole(described);
   } else {
-    now_.plain_prefix = described ? "2T" : "2";
+    now_.plain_prefix = {"2T", described ? 2U : 1U};
     for (const BatchItem& item : batch.items) tracker_.sent(item.what, false, error_label(item));
   }
 }
@@ -120,13 +120,13 @@ void Exchange::set_oversize_facts(const FactsPtr& facts) {
 }
 
 bool Exchange::take_plain_reply(Bytes bytes) {
-  if (!is_whole_answer(bytes, std::exchange(now_.plain_prefix, nullptr))) return false;
+  if (!is_whole_answer(bytes, std::exchange(now_.plain_prefix, {}))) return false;
   tracker_.clear();
   return true;
 }
 
 Progress Exchange::feed(char tag) {
-  now_.plain_prefix = nullptr;
+  now_.plain_prefix = {};
   const Progress progress = tracker_.feed(tag);
   if (opening() && progress.hidden && progress.event == Progress::Event::StatementDone)
     --now_.opening;

@@ -46,7 +46,9 @@ public:
   const ReplyTracker& replies() const { return tracker_; }
   bool idle() const { return tracker_.idle(); }
   // Idle, and the server does not wait for a Sync.
-  bool at_sync_point() const { return idle() && !tracker_.unsynced() && !tracker_.skipping(); }
+  [[gnu::always_inline]] bool at_sync_point() const {
+    return idle() && !tracker_.unsynced() && !tracker_.skipping();
+  }
   bool client_waits() const {
     return tracker_.exchanges() > 0 || retains() || (now_.client_flushed && !idle());
   }
@@ -80,7 +82,7 @@ public:
   // Receiving. True if the bytes are the whole, expected reply to a plain read. Otherwise they, and
   // the rest of the reply, must go through feed().
   bool take_plain_reply(Bytes bytes);
-  bool expects_plain_reply() const { return now_.plain_prefix != nullptr; }
+  bool expects_plain_reply() const { return !now_.plain_prefix.empty(); }
   Progress feed(char tag);
   Completion complete(std::string_view tag);
   bool completed_any() const { return now_.completed_any; }
@@ -106,7 +108,7 @@ public:
 
 private:
   struct Flags {
-    const char* plain_prefix = nullptr; // the message types that precede the rows
+    std::string_view plain_prefix; // the message types that precede the rows
     std::size_t opening = 0;
     Retention retention = Retention::None;
     Rerun rerun = Rerun::No;

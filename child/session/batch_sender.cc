@@ -57,7 +57,8 @@ void BatchSender::send_plain(Backend& backend, const Batch& batch) {
 
 // A batch runs twice only if the server itself reports that it cannot write, if the batch is a
 // plain read, or if nothing of it has run.
-Retention BatchSender::retention(const Backend& backend, const Batch& batch) const {
+[[gnu::always_inline]] inline Retention BatchSender::retention(const Backend& backend,
+                                                               const Batch& batch) const {
   const bool movable =
       transaction_.status() == 'T' && !transaction_.on_primary() && state_.block_is_repeatable();
   if (!client_.is_writable(backend) &&
@@ -70,7 +71,7 @@ Retention BatchSender::retention(const Backend& backend, const Batch& batch) con
   return sync_.in_prelude() ? Retention::ForPrelude : Retention::None;
 }
 
-void BatchSender::report(const Backend& backend, const Batch& batch) {
+[[gnu::always_inline]] inline void BatchSender::report(const Backend& backend, const Batch& batch) {
   count_statements(client_, batch, attempt_, backend.node());
   if (client_.services.runtime.tells_statements() || client_.overrides.config() != nullptr)
     log_statements(client_, batch, attempt_, backend, output_);

@@ -69,7 +69,7 @@ bool ClientSession::server_is_full() const {
   return connections_.active() != nullptr && connections_.active()->pending() > kOutputHighMark;
 }
 
-ClientSession::Step ClientSession::read() {
+[[gnu::always_inline]] inline ClientSession::Step ClientSession::read() {
   using Event = BatchReader::Event;
   if (client_.login == nullptr) return read_raw();
   switch (const Event event = reader_.next()) {
@@ -129,7 +129,7 @@ ClientSession::Step ClientSession::serve(Batch& batch) {
 }
 
 // The fast path. A plain read leaves the session as it was, so it needs no plan.
-bool ClientSession::route_plain(Batch& batch) {
+[[gnu::always_inline]] inline bool ClientSession::route_plain(Batch& batch) {
   if (!exchange_.at_sync_point() || attempt_.resent() || attempt_.overriding_reason() ||
       connections_.find([this](Backend& held) {
         return held.node() != attempt_.node() || held.has_moved();
@@ -192,7 +192,8 @@ ClientSession::Step ClientSession::answer_locally(const Batch& batch) {
   return Step::Restart;
 }
 
-ClientSession::Step ClientSession::admit(const Batch& batch, const RoutePlan& plan) {
+[[gnu::always_inline]] inline ClientSession::Step ClientSession::admit(const Batch& batch,
+                                                                       const RoutePlan& plan) {
   if (!exchange_.at_sync_point()) return admit_pipelined(batch, plan);
   const int node = attempt_.node() >= 0 ? attempt_.node() : router_.choose_node();
   if (!is_admitted(client_, transaction_, node)) return await_primary();
@@ -269,7 +270,8 @@ void ClientSession::hold(std::unique_ptr<Backend> backend) {
   held.poke(); // earlier messages must not pass for replies to the next batch
 }
 
-ClientSession::Step ClientSession::set_up(Backend& backend, Batch& batch, const RoutePlan& plan) {
+[[gnu::always_inline]] inline ClientSession::Step
+ClientSession::set_up(Backend& backend, Batch& batch, const RoutePlan& plan) {
   SetupQueryPtr query;
   if (plain_reads_) {
     plain_reads_ =
@@ -455,7 +457,7 @@ void ClientSession::release() {
   }
 }
 
-void ClientSession::release_unpinned(Pin pin) {
+[[gnu::always_inline]] inline void ClientSession::release_unpinned(Pin pin) {
   connections_.release_unpinned(pin, state_.version(), sync_.image());
   if (!connections_.empty()) return;
   client_.services.host.on_idle();

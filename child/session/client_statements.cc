@@ -79,24 +79,29 @@ void ClientStatements::parse(Batch& batch) {
     batch.pattern = client_.policy().matches_primary_pattern(batch.query(item));
     return;
   }
-  const auto names = [&](const PreparedPtr& statement) {
-    batch.changes_reading =
-        batch.changes_reading ||
-        (statement != nullptr &&
-         (statement->facts == nullptr ||
-          may_change_parse_settings(statement->facts->facts, state_.has_local())));
-  };
+  // Settings that a statement changes matter only to the messages after its Execute.
+  const BatchItem* examined = batch.items.data();
   bool executed = false;
   for (BatchItem& item : batch.items) {
-    executed |= item.what == Sent::Execute;
-    if (item.parses())
-      names(item.statement = from_parse(batch, item, executed && batch.changes_reading));
-    if (item.what != Sent::Bind || batch.is_oversize(item)) continue;
+    for (; executed && item.what != Sent::Sync && !batch.changes_reading && examined != &item;
+         ++examined)
+      batch.changes_reading = may_change_reading(batch, *examined);
+    executed = item.what == Sent::Execute;
+    if (item.parses()) item.statement = from_parse(batch, item, batch.changes_reading);
+  }
+}
+
+bool ClientStatements::may_change_reading(const Batch& batch, const BatchItem& item) const {
+  PreparedPtr statement = item.statement;
+  if (item.what == Sent::Bind) {
     ByteReader body(batch.body(item));
     body.cstring();
     if (const std::string_view name = body.cstring(); !name.empty() || item.offset == 0)
-      names(names_.find(name));
+      statement = names_.find(name);
   }
+  return statement != nullptr &&
+         (statement->facts == nullptr ||
+          may_change_parse_settings(statement->facts->facts, state_.has_local()));
 }
 
 std::shared_ptr<PreparedStatement> ClientStatements::create(std::string_view name) {
@@ -207,7 +212,8 @@ const FactsPtr* ClientStatements::resolve_single(Batch& batch) const {
   if (statement == nullptr || statement->primary_pattern ||
       statement->name.empty() != first.parses() || (statement->shared == nullptr) != first.parses())
     return nullptr;
-  for (BatchItem& item : run.first(run.size() - 1)) item.statement = statement;
+  run[run.size() - 2].statement = statement; // the Execute, for statistics and the log
+
   return &statement->facts;
 }
 

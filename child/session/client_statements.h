@@ -69,6 +69,7 @@ public:
 private:
   std::shared_ptr<PreparedStatement> create(std::string_view name);
   PreparedPtr from_parse(const Batch& batch, const BatchItem& item, bool settings_changed);
+  bool may_change_reading(const Batch& batch, const BatchItem& item) const;
   void classify(PreparedStatement& statement) const;
   void on_prepare(ServerStatements& server, const parser::Statement& prepare,
                   const parser::StatementFacts& text);

@@ -46,7 +46,7 @@ Backend& ConnectionSet::add(std::unique_ptr<Backend> backend) {
   return *set_.emplace_back(std::move(backend));
 }
 
-std::unique_ptr<Backend> ConnectionSet::take(Backend& backend) {
+[[gnu::always_inline]] inline std::unique_ptr<Backend> ConnectionSet::take(Backend& backend) {
   if (active_ == &backend) active_ = nullptr;
   const auto it = std::ranges::find(set_, &backend, &std::unique_ptr<Backend>::get);
   std::unique_ptr<Backend> taken = std::move(*it);

@@ -43,6 +43,10 @@ void ParseContext::refresh() {
       "utf8",        "unicode",   "sqlascii", "latin1",  "iso88591", "latin2",      "iso88592",
       "latin9",      "iso885915", "win1250",  "win1251", "win1252",  "windows1250", "windows1251",
       "windows1252", "koi8",      "koi8r",    "eucjp",   "euckr",    "euccn",       "euctw"};
+  ++version_;
+  const Inputs inputs{state_.version(), client_.login->checked_change,
+                      client_.login->defaults_known};
+  if (std::exchange(inputs_, inputs) == inputs) return;
   // The server ignores case and punctuation in the name of an encoding.
   std::string encoding = lower(setting("client_encoding").value_or("utf8"));
   std::erase_if(encoding, [](unsigned char c) { return std::isalnum(c) == 0; });
@@ -59,7 +63,6 @@ void ParseContext::refresh() {
   }
   id_ = client_.services.resolver.context(std::move(context));
   own_settings_ = state_.known_parameters();
-  ++version_;
 }
 
 } // namespace weir::child

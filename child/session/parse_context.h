@@ -29,12 +29,15 @@ public:
   }
 
 private:
+  using Inputs = std::tuple<StateVersion, std::uint64_t, bool>;
+
   std::optional<std::string_view> setting(std::string_view name) const;
   std::optional<std::vector<std::string>> search_path() const;
 
   const ClientContext& client_;
   const SessionState& state_;
   std::vector<std::string> own_settings_;
+  Inputs inputs_; // of the last refresh
   std::uint64_t version_ = 0;
   ContextId id_ = 0;
   bool nonstandard_strings_ = false;

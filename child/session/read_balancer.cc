@@ -48,7 +48,7 @@ lb::NodeSet ReadBalancer::avoided() const {
   return nodes;
 }
 
-lb::ReaderInputs ReadBalancer::inputs(bool standby_only) const {
+[[gnu::always_inline]] inline lb::ReaderInputs ReadBalancer::inputs(bool standby_only) const {
   return {.view = client_.nodes(),
           .policy = client_.policy(),
           .candidates = standby_only ? lb::Candidates::Standbys : lb::Candidates::Readable,

@@ -313,7 +313,7 @@ SetupQueryPtr StatementSetup::check_columns(Backend& backend, const Batch& batch
   client_.traffic.count(shmem::Traffic::ServerParses);
   const bool lacks_settings =
       before_begin && (state_.has_local() || state_.version() != state_.block_version());
-  const auto current = statements_.parse_settings(batch.changes_reading && batch.has_execute());
+  const auto current = statements_.parse_settings(batch.changes_reading);
   if (statement.settings && (lacks_settings || current != statement.settings)) {
     query->messages += as_then(describe, *statement.settings, backend.status == 'T', !before_begin);
   } else {
