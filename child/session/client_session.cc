@@ -181,7 +181,11 @@ ClientSession::Step ClientSession::answer_locally(const Batch& batch) {
       parameters_.invalidate();
     reply = local_transaction_.execute(batch, out);
   }
-  if (reply == LocalReply::NeedsServer) return Step::Next;
+  return reply == LocalReply::NeedsServer ? Step::Next : send_local_reply(batch, reply, out);
+}
+
+ClientSession::Step ClientSession::send_local_reply(const Batch& batch, LocalReply reply,
+                                                    std::string& out) {
   if (reply != LocalReply::Partial && batch.ends_exchange())
     wire::encode_ready_for_query(out, transaction_.status());
   if (reply == LocalReply::Failed && !batch.ends_exchange()) reader_.skip_to_sync();

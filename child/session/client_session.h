@@ -125,6 +125,7 @@ private:
   bool route_plain(Batch& batch);
   Step route(Batch& batch, RoutePlan& plan);
   Step answer_locally(const Batch& batch);
+  Step send_local_reply(const Batch& batch, LocalReply reply, std::string& out);
   Step admit(const Batch& batch, const RoutePlan& plan);
   Step admit_pipelined(const Batch& batch, const RoutePlan& plan);
   Step acquire();
