@@ -211,7 +211,7 @@ ClientSession::Step ClientSession::admit_pipelined(const Batch& batch, const Rou
   bool displaced = attempt_.is_read();
   if (exchange_.idle()) {
     displaced = router_.choose_node() != backend.node();
-    if (!client_.is_writable(backend) &&
+    if (!client_.is_writable(backend) && !exchange_.completed_any() &&
         (displaced || !preparer_.has_statements(backend, batch, plan))) {
       // The standby has only parsed and described, so a Sync of pgweir's ends that exchange.
       exchange_.drop_replies();

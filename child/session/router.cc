@@ -136,6 +136,8 @@ lb::Target Router::decide(const Batch& batch, const RoutePlan& plan,
   }
   if (all_known && !items.empty())
     return lb::route(items, session_facts(may_read_aside(batch)), client_.policy());
+  if (transaction_.on_standby() && !items.empty())
+    return make_target(lb::Scope::Primary, lb::Reason::BlockMoves, lb::Reason::NothingKnown);
   // Sync and Close go where the session is. The primary answers for unknown names.
   const bool stays = transaction_.node() >= 0 || (all_known && connections_.active() != nullptr);
   const lb::Reason reason = batch.extended() ? lb::Reason::NothingKnown : lb::Reason::FunctionCall;
@@ -154,6 +156,9 @@ std::optional<lb::Reason> Router::protocol_objection(const Batch& batch,
       return lb::Reason::OpenCursor;
     if (binds_date_word(batch)) return lb::Reason::NowInBlock;
   }
+  // The rest of the batch could need the primary after the transaction has ended on the standby.
+  if (transaction_.on_standby() && !batch.complete() && batch.has_execute())
+    return lb::Reason::Unfinished;
   return statements_.names_sql_statement(batch) ? std::optional(lb::Reason::SqlPrepare)
                                                 : std::nullopt;
 }

@@ -29,11 +29,20 @@ TEST_F(RouterTest, ChoosesTheNode) {
   }
 }
 
-TEST_F(RouterTest, ANamedPortalMovesTheTransaction) {
+TEST_F(RouterTest, WhatMovesATransactionOffAStandby) {
   defer_begin();
   transaction.open_on(1, false);
-  read(msg::parse("", "SELECT 1") + msg::bind("", "p") + msg::sync());
-  EXPECT_EQ(attempt.target().reason, lb::Reason::BlockMoves);
+  const std::string run = msg::bind() + msg::execute();
+  const std::pair<std::string, int> cases[] = {{msg::run(), 1},
+                                               {msg::frame('H'), 1},
+                                               {msg::bind("", "p") + msg::sync(), 0},
+                                               {msg::bind() + msg::sync(), 0},
+                                               {run + msg::frame('H'), 0},
+                                               {run + msg::run("unknown"), 0}};
+  for (const auto& [bytes, node] : cases) {
+    read(msg::parse("", "SELECT 1") + bytes);
+    EXPECT_EQ(attempt.node(), node) << msg::tags(bytes);
+  }
 }
 
 TEST_F(RouterTest, ThePlainPathNeedsAReadAndAnUnpinnedSession) {
