@@ -16,24 +16,27 @@ bool goes_shared(const BatchItem& item) {
   return is_one_of(item.naming, Naming::Shared, Naming::AlreadyThere);
 }
 
-// The index after the batch's leading transaction control. Later statements are prepared there: a
+// Finds the end of a batch's leading transaction control. Later statements are prepared there: a
 // failed transaction rejects Parse, and a Parse before SET TRANSACTION takes the snapshot.
-std::size_t after_transaction_control(const Batch& batch) {
-  using enum parser::StatementKind;
-  std::size_t after = batch.items.size();
-  for (std::size_t i = 0; i < batch.items.size(); ++i) {
-    const BatchItem& item = batch.items[i];
-    if (item.what != Sent::Execute || item.text_facts() == nullptr) continue;
+class LeadingControl {
+public:
+  void on_execute(const BatchItem& item, std::size_t index) {
+    using enum parser::StatementKind;
     const parser::Statement* only = only_statement(item.text_facts());
-    if (only == nullptr) break;
-    if (only->kind == Set && !is_parse_setting(only->identifier)) continue;
-    if (!is_one_of(only->kind, Begin, SetTransaction, Commit, Rollback, Savepoint, Release,
-                   RollbackTo))
-      break;
-    after = i + 1;
+    if (item.text_facts() == nullptr ||
+        (only != nullptr && only->kind == Set && !is_parse_setting(only->identifier)))
+      return;
+    leading_ = leading_ && only != nullptr &&
+               is_one_of(only->kind, Begin, SetTransaction, Commit, Rollback, Savepoint, Release,
+                         RollbackTo);
+    if (leading_) end_ = index + 1;
   }
-  return after;
-}
+  std::size_t end() const { return end_; }
+
+private:
+  std::size_t end_ = 0;
+  bool leading_ = true;
+};
 
 bool parsed_as_sent_before(const Batch& batch, const BatchItem& item,
                            const PreparedPtr& statement) {
@@ -98,7 +101,7 @@ void append_renamed(std::string& out, const Batch& batch, const BatchItem& item)
 void StatementMapper::plan(const Backend& backend, Batch& batch, const RoutePlan& route) {
   may_evict_ = exchange_.idle() || !exchange_.replies().unsynced();
   last_position_ = 0;
-  const std::size_t after_control = after_transaction_control(batch);
+  LeadingControl control;
   std::size_t after_execute = 0;
   for (std::size_t i = 0; i < batch.items.size(); ++i) {
     BatchItem& item = batch.items[i];
@@ -110,10 +113,11 @@ void StatementMapper::plan(const Backend& backend, Batch& batch, const RoutePlan
     const bool stays = batch.changes_reading && item.statement != nullptr &&
                        !item.statement->name.empty() && !item.statement->settings &&
                        !(item.parses() && item.naming == Naming::AsSent);
-    item.prepared_at = i >= after_control ? after_control : 0;
-    if (stays) item.prepared_at = after_execute;
+    item.prepared_at = stays ? after_execute : control.end();
     last_position_ = std::max(last_position_, item.prepared_at);
-    if (item.what == Sent::Execute) after_execute = i + 1;
+    if (item.what != Sent::Execute) continue;
+    after_execute = i + 1;
+    control.on_execute(item, i);
   }
 }
 
