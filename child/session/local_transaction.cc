@@ -50,6 +50,9 @@ LocalReply LocalTransaction::execute(const Batch& batch, std::string& out) {
 }
 
 void LocalTransaction::apply(const Draft& draft) {
+  if (draft.completed.empty() && !draft.failed)
+    return; // the status stays until the client has an error
+
   for (const auto& [statement, tag] : draft.completed) {
     state_.on_completed(*statement, tag);
     if (client_.config().log_statement)
