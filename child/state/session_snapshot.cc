@@ -21,8 +21,8 @@ BOOST_DESCRIBE_STRUCT(SessionSnapshot, (),
                       (user, database, application_name, peer, peer_port, connected_epoch,
                        cancel_pid, cancel_secret, number, pool_mode, state, told, statements,
                        redirect_unit, reader_node, server_database, server_user, fixed, secret_from,
-                       secret, client_key, generation, unusual_isolation, serializable_default,
-                       transactions_kept, reads_kept, asks_sequences, pair))
+                       secret, client_key, generation, transactions_kept, reads_kept,
+                       asks_sequences, pair))
 
 namespace {
 

@@ -74,8 +74,7 @@ struct SessionSnapshot {
 
   std::int32_t reader_node = -1;
   double redirect_unit = -1;
-  bool unusual_isolation = false;
-  bool serializable_default = false;
+
   bool transactions_kept = false;
   bool reads_kept = false;
   bool asks_sequences = false; // it has called currval() or lastval()

@@ -39,7 +39,7 @@ SessionSnapshot full() {
   snapshot.generation = 5;
   snapshot.reader_node = -1;
   snapshot.redirect_unit = 0.25;
-  snapshot.unusual_isolation = snapshot.reads_kept = true;
+  snapshot.reads_kept = true;
   return snapshot;
 }
 
