@@ -186,6 +186,8 @@ std::vector<LostExchange> Recovery::outstanding() const {
     if (ends_exchange(message)) all.emplace_back().asks = false;
   }
   all[0].asks = !exchange_.failed();
+  if (exchange_.failed()) all[0].did.clear(); // the server skipped the rest
+
   all.back().ended = false;
   if (all.size() > 1 && !exchange_.replies().unsynced() && !exchange_.replies().skipping())
     all.pop_back();

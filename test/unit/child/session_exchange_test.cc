@@ -101,6 +101,15 @@ TEST_F(RecoveryTest, NeverRetriesAWrite) {
   }
 }
 
+TEST_F(RecoveryTest, ASkippedRollbackDoesNotEndTheTransaction) {
+  run_sql("BEGIN", "BEGIN", 'T');
+  send(primary, msg::query("SELECT 1/0; ROLLBACK"));
+  exchange.feed('E');
+  exchange.fail(Exchange::Failure::DuringExecution, false);
+  recovery.on_lost(primary, true, kLost);
+  EXPECT_EQ(drain(to_client), msg::frame('Z', "E"));
+}
+
 TEST_F(RecoveryTest, APinnedSessionEndsWithItsPrimaryConnection) {
   run_sql("LISTEN a", "LISTEN");
   EXPECT_EQ(recovery.on_lost(standby, false, kLost).action, Continue);
