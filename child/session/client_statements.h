@@ -49,6 +49,9 @@ public:
   void on_plain_sent(const Batch& batch);
   // pgweir has answered the message itself.
   void on_local(const BatchItem& item);
+  void on_local_error(const BatchItem& item) {
+    if (item.what == Sent::Query || (item.parses() && item.name.empty())) names_.forget_unnamed();
+  }
   // Replies to Describe.
   void on_parameter_types(Bytes body);
   void on_columns(ServerStatements& server, Bytes body);

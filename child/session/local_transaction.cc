@@ -42,9 +42,10 @@ LocalReply LocalTransaction::execute(const Batch& batch, std::string& out) {
     if (draft.failed) break;
     ++answered;
   }
-  for (const BatchItem& item : std::span(batch.items).first(batch.extended() ? answered : 1)) {
+  for (const BatchItem& item : std::span(batch.items).first(answered)) {
     if (item.what != Sent::Bind) statements_.on_local(item);
   }
+  if (draft.failed) statements_.on_local_error(batch.items[answered]);
   apply(draft);
   return draft.failed ? LocalReply::Failed : LocalReply::Done;
 }

@@ -63,10 +63,10 @@ bool StatementSetup::needs_idle_connection(const Backend& backend, const Batch& 
           plan.any_statement(names_prepared));
 }
 
-// The client has the statement, but the connection gets it only if an earlier batch does not fail.
+// What the name means on the connection depends on whether an earlier batch fails.
 bool StatementSetup::awaits_parse(const Batch& batch, const BatchItem& item) const {
   if (!item.uses_statement() || names_.nothing_pending() ||
-      !names_.known().contains(item.statement_name))
+      (!item.statement_name.empty() && !names_.known().contains(item.statement_name)))
     return false;
   return !batch.any_before(item, [&](auto& other) {
     return other.parses() && other.name == item.statement_name;
