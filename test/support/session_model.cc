@@ -173,6 +173,16 @@ bool Session::is_refused(const Statement& statement) const {
   return status_ == 'E' && kind != Sql::Commit && kind != Sql::Rollback && kind != Sql::RollbackTo;
 }
 
+bool Session::uses_refused_statement() const {
+  for (const Request& request : pending_) {
+    if (request.step == Step::Execute || request.step == Step::Sync) break;
+    const auto named = statements_.find(request.name);
+    if (&request != &pending_.front() && named != statements_.end() && is_refused(named->second))
+      return true;
+  }
+  return false;
+}
+
 bool Session::is_fault(const Message& reply, Faults faults) const {
   if (reply.tag != 'E' || reply.field('S') != "ERROR") return false;
   const std::string sqlstate = reply.field('C');
@@ -190,6 +200,9 @@ bool Session::is_fault(const Message& reply, Faults faults) const {
       (replies_to(request).front().starts_with("E:") || request.step == Step::Describe ||
        request.step == Step::Close))
     return true;
+  // pgweir prepares a missing statement at the start of the batch, so the error of its Bind comes
+  // early.
+  if (sqlstate == "25P02" && request.step == Step::Parse && uses_refused_statement()) return true;
   // A transaction that has lost its server has lost its savepoints too.
   if (sqlstate == "25P02" || sqlstate == "3B001") return faults.termination && status_ == 'E';
   return sqlstate == "26000" && unnamed_in_doubt_ && request.name.empty() &&

@@ -108,6 +108,7 @@ private:
   Replies replies_to_parse(const Request& request) const;
   Replies replies_to_run(const Statement& statement, const std::string& value) const;
   bool is_refused(const Statement& statement) const;
+  bool uses_refused_statement() const; // before the next Execute
   bool is_fault(const Message& reply, Faults faults) const;
   std::optional<std::string> check_ready(char status);
   std::size_t find_savepoint(const std::string& name) const; // 0 if there is none
