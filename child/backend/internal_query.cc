@@ -26,10 +26,9 @@ InternalQuery* InternalQuery::start(const BackendServices& services, Backend& ba
       new InternalQuery(services, backend, std::move(messages), ready_expected, std::move(done));
   if (timeout == Milliseconds::zero())
     timeout = Milliseconds(services.runtime.config().internal_query_timeout);
-  if (timeout != kNoTimeout) {
-    query->deadline_.set(services.runtime.loop(), [query, timeout] { query->time_out(timeout); });
-    query->deadline_.arm(timeout);
-  }
+
+  query->deadline_.set(services.runtime.loop(), [query, timeout] { query->time_out(timeout); });
+  query->deadline_.arm(timeout);
   backend.set_user(query);
   backend.resume_reading();
   backend.send(query->messages_); // a broken connection shows at the next read

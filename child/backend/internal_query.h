@@ -37,8 +37,6 @@ public:
   // Rows beyond this many bytes are dropped: pgweir asks for little.
   static constexpr std::size_t kMaxBytes = 4U << 20U;
   static constexpr int kMaxTries = 10;
-  // For work that belongs to a client's statement and is bounded by that statement's limits.
-  static constexpr Milliseconds kNoTimeout = Milliseconds::max();
 
   // Becomes the backend's user until DONE is called; the object destroys itself afterwards. DONE
   // may hand the backend to another user. A query that is no longer wanted is given up with
