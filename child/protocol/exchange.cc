@@ -144,6 +144,11 @@ Exchange::Completion Exchange::complete(std::string_view tag) {
   const parser::Statement* only = only_statement(message.facts);
   done.unparsed = only != nullptr && only->kind == parser::StatementKind::Unknown;
   if (done.unparsed) done.statement = tag == "DISCARD ALL" ? &discard_all() : only;
+  using enum parser::StatementKind;
+  now_.ended_transaction =
+      !done.unparsed &&
+      (now_.ended_transaction ||
+       (done.statement != nullptr && is_one_of(done.statement->kind, Commit, Rollback)));
   return done;
 }
 
@@ -162,6 +167,7 @@ void Exchange::finish() {
     return;
   }
   now_.opening = 0;
+  now_.ended_transaction = false;
   now_.failure = Failure::None;
   if (tracker_.exchanges() == 0) now_.completed_any = now_.guards_begin = false;
   // Skips the finished Query, or the messages that the server ignored after an error.

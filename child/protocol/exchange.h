@@ -85,6 +85,8 @@ public:
   bool expects_plain_reply() const { return !now_.plain_prefix.empty(); }
   Progress feed(char tag);
   Completion complete(std::string_view tag);
+  // A COMMIT or ROLLBACK has completed in the current exchange.
+  bool ended_transaction() const { return now_.ended_transaction; }
   bool completed_any() const { return now_.completed_any; }
   // The client has seen a part of the reply, so the batch cannot run again.
   void begin_reply() { now_.reply_begun = true; }
@@ -115,6 +117,7 @@ private:
     Failure failure = Failure::None;
     bool reply_begun = false;
     bool completed_any = false; // a statement completed, or failed during execution
+    bool ended_transaction = false;
     bool guards_begin = false;
     bool barrier = false;
     bool client_flushed = false;

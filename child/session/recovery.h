@@ -73,9 +73,10 @@ private:
   bool defer_lost_begin(const LostExchange& lost);
   std::vector<LostExchange> outstanding() const;
   void add_possible_work(const FactsPtr& facts, LostExchange& lost) const;
-  // Includes a BEGIN or ROLLBACK TO that has completed in the current exchange.
+  // Includes the transaction control that has completed in the current exchange.
   char effective_status() const {
-    if (transaction_.idle() && state_.block().empty()) return 'I';
+    const bool ended = exchange_.failed() && exchange_.ended_transaction();
+    if ((transaction_.idle() || ended) && state_.block().empty()) return 'I';
     return state_.block_has_failed() ? 'E' : 'T';
   }
 
