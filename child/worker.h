@@ -81,7 +81,7 @@ private:
   CatalogLookup catalog_lookup_{backend_services_, service_client_, waiters_};
   Resolver resolver_{runtime_, catalog_lookup_};
   ReachedCode reached_code_;
-  SharedListener shared_listener_{backend_services_, service_client_.budget(), waiters_};
+  SharedListener shared_listener_{backend_services_, waiters_};
   Survey survey_;
   NodeAsker node_asker_{runtime_};
   const SessionServices session_services_{

@@ -18,6 +18,7 @@ namespace weir::child {
 namespace {
 
 constexpr std::chrono::seconds kRetry{1};
+constexpr std::chrono::seconds kUnused{3}; // DROP DATABASE waits 5 s for other sessions
 // A server that says nothing for so long is asked whether it is there.
 constexpr std::chrono::seconds kSilence{10};
 
@@ -36,9 +37,8 @@ NotificationPtr gap_notice() {
 
 class SharedListener::Connection final : public BackendUser {
 public:
-  Connection(const BackendServices& services, ledger::ServiceBudget& budget, WaitQueue& waiters,
-             const Place& place)
-      : services_(services), budget_(budget), waiters_(waiters), place_(place) {}
+  Connection(const BackendServices& services, WaitQueue& waiters, const Place& place)
+      : services_(services), waiters_(waiters), place_(place) {}
 
   Answer subscribe(std::string_view channel, Subscriber& who) {
     if (subscriptions_.is_heard(channel)) {
@@ -86,8 +86,8 @@ public:
   }
 
   void sweep(Monotonic now) {
-    mark_idle();
     if (!subscriptions_.empty()) open();
+    if (now - wanted_at_ >= kUnused && asked_.empty()) close();
     if (!listens()) return;
     if (asked_.empty()) {
       if (now - heard_at_ > kSilence) ask("", {});
@@ -108,37 +108,17 @@ private:
   void open() {
     const Monotonic now = services_.runtime.loop().now();
     const int primary = services_.cluster.nodes().primary;
+    wanted_at_ = now;
     if (connection_ != nullptr || now < retry_at_ || primary < 0) return;
     const std::string& user = services_.credentials.service_user();
     auto secret = services_.credentials.for_service(user);
     if (user.empty() || !secret)
       return refuse("sr_check_user is not set, or has no password that can be used");
-    if (slot_ == nullptr) {
-      slot_ = budget_.request(ledger::ServiceUse::Listen, now, [this] {
-        services_.runtime.loop().defer([this] { on_slot_state(); });
-      });
-    }
-    if (!slot_->held()) return;
     retry_at_ = now + kRetry;
     connection_ = std::make_unique<UnpooledConnection>(
         services_, primary,
         BackendKey{place_.first, user, {}, {{"client_encoding", place_.second}}},
         std::move(*secret), [this](const LoginFailure* failure) { logged_in(failure); });
-  }
-
-  void on_slot_state() {
-    using State = ledger::ServiceSlot::State;
-    if (slot_ == nullptr || slot_->state() == State::Waiting) return;
-    if (slot_->state() == State::Granted) return open();
-    if (slot_->state() == State::Denied)
-      refuse("max_service_connections is too low for another one");
-    close();
-    slot_.reset();
-  }
-
-  // The budget revokes a listener's slot only while it is idle.
-  void mark_idle() {
-    if (slot_ != nullptr) slot_->set_idle(subscriptions_.empty(), services_.runtime.loop().now());
   }
 
   // Those who ask for a channel while this holds listen on their own connections.
@@ -170,7 +150,6 @@ private:
 
   // Once for all who come or go in this turn.
   void tell_soon() {
-    mark_idle();
     if (!subscriptions_.has_changes() || !listens() || std::exchange(will_tell_, true)) return;
     services_.runtime.loop().defer([this] {
       will_tell_ = false;
@@ -282,11 +261,11 @@ private:
   }
 
   const BackendServices& services_;
-  ledger::ServiceBudget& budget_;
+
   WaitQueue& waiters_;
   const Place place_;
   Subscriptions subscriptions_;
-  std::shared_ptr<ledger::ServiceSlot> slot_;
+  Monotonic wanted_at_{};
   std::unique_ptr<UnpooledConnection> connection_;
   std::deque<Asked> asked_; // what the server has not answered yet
   Monotonic heard_at_{};
@@ -297,16 +276,14 @@ private:
   bool will_tell_ = false;
 };
 
-SharedListener::SharedListener(const BackendServices& services, ledger::ServiceBudget& budget,
-                               WaitQueue& waiters)
-    : services_(services), budget_(budget), waiters_(waiters) {}
+SharedListener::SharedListener(const BackendServices& services, WaitQueue& waiters)
+    : services_(services), waiters_(waiters) {}
 SharedListener::~SharedListener() = default;
 
 SharedListener::Answer SharedListener::subscribe(const Place& place, std::string_view channel,
                                                  Subscriber& who) {
   auto& connection = connections_[place];
-  if (connection == nullptr)
-    connection = std::make_unique<Connection>(services_, budget_, waiters_, place);
+  if (connection == nullptr) connection = std::make_unique<Connection>(services_, waiters_, place);
   return connection->subscribe(channel, who);
 }
 

@@ -1,8 +1,8 @@
 // Listens for the clients of shared_listen: one service connection to the primary for each database
 // (and client_encoding, which nearly always is one) has the channels of all of this child's
 // clients. If it is lost it is opened anew and told all channels again, and everybody who listens
-// hears that something may be missing. It keeps its slot of max_service_connections for as long as
-// it has subscribers.
+// hears that something may be missing. It does not count against max_service_connections, because
+// each of its clients would otherwise pin a connection.
 #pragma once
 
 #include <functional>
@@ -16,7 +16,6 @@
 #include "child/notify/subscriptions.h"
 #include "child/runtime/wait_queue.h"
 #include "common/base/clock.h"
-#include "common/ledger/service_budget.h"
 
 namespace weir::child {
 
@@ -30,8 +29,7 @@ public:
   // The database as the server calls it, and the client_encoding.
   using Place = std::pair<std::string, std::string>;
 
-  SharedListener(const BackendServices& services, ledger::ServiceBudget& budget,
-                 WaitQueue& waiters);
+  SharedListener(const BackendServices& services, WaitQueue& waiters);
   ~SharedListener();
 
   // WHO, which must give up every channel before it goes, wants to hear of CHANNEL, a name of at
@@ -55,7 +53,7 @@ private:
   class Connection;
 
   const BackendServices& services_;
-  ledger::ServiceBudget& budget_;
+
   WaitQueue& waiters_;
   std::map<Place, std::unique_ptr<Connection>> connections_;
 };

@@ -16,10 +16,6 @@ constexpr std::int64_t in_microseconds(Monotonic::duration time) {
   return std::chrono::duration_cast<std::chrono::microseconds>(time).count();
 }
 
-constexpr int most_listeners(int limit) {
-  return limit - 2;
-}
-
 void keep_earliest(std::int64_t& earliest, std::int64_t time) {
   if (time != 0 && (earliest == 0 || time < earliest)) earliest = time;
 }
@@ -27,12 +23,9 @@ void keep_earliest(std::int64_t& earliest, std::int64_t time) {
 } // namespace
 
 bool service_slot_free(ServiceUse use, const ServiceCounts& held, int limit) {
-  // Listeners outlast a reload that lowers the limit. They must not block the others then.
-  const int listeners = std::min(held[use_index(ServiceUse::Listen)], most_listeners(limit));
-  const int background = listeners + held[use_index(ServiceUse::Lookup)];
-  if (use == ServiceUse::Listen && listeners == most_listeners(limit)) return false;
-  if (use != ServiceUse::Login && background >= limit - 1) return false;
-  return background + held[use_index(ServiceUse::Login)] < limit;
+  const int lookups = held[use_index(ServiceUse::Lookup)];
+  if (use == ServiceUse::Lookup && lookups >= limit - 1) return false;
+  return lookups + held[use_index(ServiceUse::Login)] < limit;
 }
 
 void ServiceSlot::set_idle(bool idle, Monotonic now) {
@@ -144,10 +137,6 @@ void ServiceBudget::grant(const Slots& slots, int limit, std::int64_t now) {
   for (const auto& slot : slots) {
     if (slot->state_ != SlotState::Waiting) continue;
     const std::size_t use = use_index(slot->use_);
-    if (slot->use_ == ServiceUse::Listen && usage.held[use] >= most_listeners(limit)) {
-      slot->enter(SlotState::Denied);
-      continue;
-    }
     if (!service_slot_free(slot->use_, usage.serve_until(slot->since_, limit).held, limit))
       continue;
     // Count first and check afterwards: of two children that race, at least one sees the other.
@@ -171,7 +160,7 @@ void ServiceBudget::revoke(const Slots& slots, const Usage& usage, int blocked, 
       const auto older = std::ranges::count_if(
           usage.idle, [&](const Usage::Idle& idle) { return idle.since < slot->idle_since_; });
       yields = older < blocked || now - slot->idle_since_ >= in_microseconds(kIdleTimeout);
-    } else if (slot->use_ != ServiceUse::Listen) {
+    } else {
       yields =
           blocked > std::ssize(usage.idle) && now - slot->since_ >= in_microseconds(kTimeSlice);
     }

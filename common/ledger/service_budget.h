@@ -16,11 +16,10 @@
 
 namespace weir::ledger {
 
-enum class ServiceUse : std::uint8_t { Login, Lookup, Listen };
+enum class ServiceUse : std::uint8_t { Login, Lookup };
 using ServiceCounts = std::array<int, shmem::ServiceRow::kUses>; // indexed by ServiceUse
 
-// Whether another connection may be opened. Lookups and listeners leave one slot for logins, and
-// listeners leave another for lookups.
+// Whether another connection may be opened. Lookups leave one slot for logins.
 bool service_slot_free(ServiceUse use, const ServiceCounts& held, int limit);
 
 // The right to one connection, or a place in the queue for it. Dropping the slot releases it. It
@@ -31,7 +30,6 @@ public:
     Waiting,
     Granted,
     Revoked, // still counted: finish the current query, close the connection, drop the slot
-    Denied,  // listeners only: all their slots are taken, and may be for a long time
   };
 
   ServiceSlot() = default;

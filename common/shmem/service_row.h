@@ -9,7 +9,7 @@
 namespace weir::shmem {
 
 struct ServiceRow {
-  static constexpr std::size_t kUses = 3;
+  static constexpr std::size_t kUses = 2;
 
   std::atomic<std::int64_t> updated_at; // 0: the rest of the row does not count
   std::atomic<std::int64_t> idle_since; // of the least recently used connection

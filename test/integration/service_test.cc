@@ -116,18 +116,18 @@ TEST_F(ServiceTest, a_blocked_lookup_leaves_room_for_logins_and_its_slot_survive
   EXPECT_TRUE(weir.reaches_standby(next, "SELECT count(*) FROM plain"));
 }
 
-TEST_F(ServiceTest, listeners_beyond_their_share_use_their_own_connection) {
-  Pgweir weir(cluster_, pooled({{"max_service_connections", "3"}, {"shared_listen", "on"}}));
+TEST_F(ServiceTest, listeners_lie_outside_the_limit_and_close_when_unused) {
+  Pgweir weir(cluster_, pooled({{"max_service_connections", "2"}, {"shared_listen", "on"}}));
   Connection shared(weir.conninfo());
   shared.must("LISTEN news");
-  Connection pinned(weir.conninfo("app", "postgres"));
-  pinned.must("LISTEN news");
-  EXPECT_TRUE(weir.logged("max_service_connections is too low"));
+  Connection second(weir.conninfo("app", "postgres"));
+  second.must("LISTEN news");
+  EXPECT_FALSE(weir.logged("no shared connection"));
   Connection reader(weir.conninfo("postgres"));
   EXPECT_TRUE(weir.reaches_standby(reader, "SELECT count(*) FROM plain"));
   locker_.must("NOTIFY news");
   server_.must("NOTIFY news");
-  for (Connection* client : {&shared, &pinned}) {
+  for (Connection* client : {&shared, &second}) {
     expect_soon("the notification", [&] {
       PQconsumeInput(client->raw());
       return std::unique_ptr<PGnotify, void (*)(void*)>(PQnotifies(client->raw()), PQfreemem) !=

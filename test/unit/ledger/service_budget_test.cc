@@ -15,19 +15,15 @@ TEST(ServiceSlotRule, LoginsAndLookupsAlwaysHaveASlot) {
   struct Case {
     ServiceCounts held;
     int limit;
-    std::array<bool, 3> free;
+    std::array<bool, 2> free;
   };
   const Case cases[] = {
-      {{0, 0, 0}, 6, {true, true, true}},    {{5, 0, 0}, 6, {true, true, true}},
-      {{6, 0, 0}, 6, {false, false, false}}, {{0, 5, 0}, 6, {true, false, false}},
-      {{0, 0, 4}, 6, {true, true, false}},   {{0, 1, 4}, 6, {true, false, false}},
-      {{1, 1, 4}, 6, {false, false, false}}, {{0, 0, 0}, 2, {true, true, false}},
-      {{0, 0, 9}, 3, {true, true, false}},
+      {{0, 0}, 6, {true, true}},  {{5, 0}, 6, {true, true}},   {{6, 0}, 6, {false, false}},
+      {{0, 5}, 6, {true, false}}, {{1, 5}, 6, {false, false}}, {{0, 0}, 2, {true, true}},
   };
   for (const auto& [held, limit, free] : cases) {
     const std::array got{service_slot_free(Login, held, limit),
-                         service_slot_free(Lookup, held, limit),
-                         service_slot_free(Listen, held, limit)};
+                         service_slot_free(Lookup, held, limit)};
     EXPECT_EQ(got, free) << testing::PrintToString(held) << " of " << limit;
   }
 }
@@ -101,16 +97,14 @@ TEST_F(ServiceBudgetTest, IdleConnectionsExpireAndYieldToClients) {
   EXPECT_EQ(held[1]->state(), State::Revoked);
 }
 
-TEST_F(ServiceBudgetTest, BusyConnectionsYieldAfterTheirTimeSliceExceptListeners) {
-  limit_ = 3;
-  const std::array held{request(a_, Listen), request(a_, Lookup)};
-  EXPECT_EQ(request(c_, Listen)->state(), State::Denied);
+TEST_F(ServiceBudgetTest, BusyConnectionsYieldAfterTheirTimeSlice) {
+  limit_ = 2;
+  const auto held = request(a_, Lookup);
   const auto waiter = request(b_, Lookup);
   update(a_);
-  EXPECT_EQ(held[1]->state(), State::Granted);
+  EXPECT_EQ(held->state(), State::Granted);
   update(a_, ServiceBudget::kTimeSlice);
-  EXPECT_EQ(held[0]->state(), State::Granted);
-  EXPECT_EQ(held[1]->state(), State::Revoked);
+  EXPECT_EQ(held->state(), State::Revoked);
 }
 
 TEST_F(ServiceBudgetTest, AStalledChildLosesItsPlaceAndThenItsSlots) {
