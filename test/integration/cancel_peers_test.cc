@@ -201,7 +201,7 @@ TEST_F(PeersTest, requests_for_nobody_end) {
   const Cluster& cluster = Cluster::shared();
   Pgweir one(cluster, lending({{"peer_id", "1"}}), Pgweir::Unstarted{});
   Pgweir two(cluster, lending({{"peer_id", "2"}}), Pgweir::Unstarted{});
-  append(one, "[peers]\n3 = host=127.0.0.1 port=" + std::to_string(two.port()) +
+  append(one, "[peers]\n3 = pool_size=2 host=127.0.0.1 port=" + std::to_string(two.port()) +
                   "\n4 = host=127.0.0.1 port=" + std::to_string(reserve_port()) + "\n");
   append(two, "[peers]\n3 = host=127.0.0.1 port=" + std::to_string(one.port()) + "\n");
   one.start();
