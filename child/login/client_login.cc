@@ -361,6 +361,8 @@ void ClientLogin::check_defaults() {
 
 void ClientLogin::defaults_have_changed(std::uint64_t changes) {
   services_.logins.forget_defaults(*info_, changes);
+  asked_defaults_ = false; // what an older connection has reported is void
+
   if (BackendCache::is_out_of_date(*backend_)) services_.backends.release(std::move(backend_));
   if (backend_ == nullptr) return open_backend(true);
   proceed();
