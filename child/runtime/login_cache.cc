@@ -120,6 +120,8 @@ void LoginCache::load_shared(LoginInfo& info, const std::string& startup_set) {
 }
 
 void LoginCache::merge(LoginInfo& info, const PairFacts& facts, ParameterList& reported) {
+  if (facts.checked_change == info.checked_change && info.fingerprint.empty())
+    info.fingerprint = facts.fingerprint;
   if (facts.checked_change > info.checked_change) {
     if (facts.fingerprint != info.fingerprint) {
       forget_defaults(info, facts.checked_change);
