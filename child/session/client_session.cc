@@ -144,7 +144,7 @@ ClientSession::Step ClientSession::route(Batch& batch, RoutePlan& plan) {
   effects_.verify();
   if (effects_.lost_state()) enforce_limits();
   if (closing()) return Step::Wait;
-  statements_.resolve(batch);
+  statements_.resolve(batch, commands_.in_progress());
   // After an error the server ignores everything up to Sync.
   if (exchange_.replies().skipping()) return send(*connections_.active(), batch, plan);
   if (const Step step = answer_locally(batch); step != Step::Next) return step;

@@ -183,12 +183,13 @@ PreparedPtr ClientStatements::find_portal(const Batch& batch, const BatchItem& i
   return it != portals_.end() ? it->second : nullptr;
 }
 
-void ClientStatements::resolve(Batch& batch) const {
+void ClientStatements::resolve(Batch& batch, bool names_only) const {
   if (!batch.extended()) return;
   for (BatchItem& item : batch.items) {
     if (item.parses()) item.name = item.statement_name = item.statement->name;
     if (is_one_of(item.what, Sent::Parse, Sent::Sync)) continue;
     read_names(batch, item);
+    if (names_only) continue;
     if (item.names_statement()) {
       item.statement = find_statement(batch, item);
     } else if (item.what != Sent::Close) {

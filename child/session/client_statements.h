@@ -24,7 +24,8 @@ public:
   // Once for each batch: classifies its Query, or creates the statements of its Parse messages.
   void parse(Batch& batch);
   // Before each attempt to send: finds the name and the statement of each message.
-  void resolve(Batch& batch) const;
+  // `names_only` keeps the statements of the last call.
+  void resolve(Batch& batch, bool names_only = false) const;
   // Replaces resolve() if the batch runs one query string to its end and does nothing else.
   // Returns the facts of that string, otherwise null.
   const FactsPtr* resolve_single(Batch& batch) const;

@@ -37,7 +37,7 @@ std::optional<Error> without_effect(const config::Parameter& parameter) {
 } // namespace
 
 bool LocalExecutor::handles(const Batch& batch) const {
-  if (next_item_ > 0) return true;
+
   bool any = false;
   for (const BatchItem& item : batch.items) {
     if (is_one_of(item.what, Sent::Sync, Sent::Close) && item.statement == nullptr) continue;

@@ -27,8 +27,10 @@ public:
   LocalReply execute(const Batch& batch, std::string& out);
   void on_transaction_end() {
     if (!portals_.empty()) portals_.clear();
-    memory_ = 0;
+    memory_ = next_item_ = 0;
   }
+  // A batch is partly executed, and may have closed the statements that it uses.
+  bool in_progress() const { return next_item_ > 0; }
   bool idle() const { return portals_.empty(); }
   std::size_t memory() const { return memory_; }
 

@@ -147,6 +147,14 @@ TEST_P(UnreadRepliesTest, show_commands_in_one_batch) {
   EXPECT_EQ(std::count(tags.begin(), tags.end(), 'C'), 800);
 }
 
+TEST_P(UnreadRepliesTest, a_portal_outlives_its_statement_while_the_batch_yields) {
+  start();
+  client_.ask(msg::parse("s", "SHOW POOL_VERSION") + msg::sync());
+  client_.send(msg::bind("p", "s") + msg::close('S', "s") + msg::describe('P', "p") +
+               msg::execute("p") + msg::sync());
+  EXPECT_EQ(read_tags(1), "23TDCZ");
+}
+
 TEST_P(UnreadRepliesTest, console) {
   start({}, "pgweir");
   expect_back_pressure(msg::query("SHOW VERSION"));
