@@ -69,6 +69,9 @@ public:
   void opens_transaction(std::size_t statements) { now_.opening = statements; }
   // The client's BEGIN follows injected messages, and is skipped if one of them fails.
   void guards_begin() { now_.guards_begin = true; }
+  // Something other than a plain read was sent, by the catalog as it was then.
+  void sent_possible_write() { now_.may_write = true; }
+  bool may_write() const { return now_.may_write; }
   void set_oversize_facts(const FactsPtr& facts);
   // The next batch depends on this one's result.
   void forbid_pipelining() { now_.barrier = true; }
@@ -120,6 +123,7 @@ private:
     bool ended_transaction = false;
     bool guards_begin = false;
     bool barrier = false;
+    bool may_write = false;
     bool client_flushed = false;
     bool flushed = false;
     bool forwarded_fatal = false;

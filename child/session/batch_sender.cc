@@ -29,6 +29,9 @@ void BatchSender::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
   if (sync_.resets_startup(plan) || changes_names(batch, plan) ||
       statements_.parses_existing_name(batch))
     exchange_.forbid_pipelining();
+  if (plan.any([](auto& one) { return !one.text->plain; }) ||
+      batch.any([](auto& item) { return item.what != Sent::Sync && item.text_facts() == nullptr; }))
+    exchange_.sent_possible_write();
   start_scan(batch);
   effects_.on_sent(backend, batch, plan, attempt_, scan_ != nullptr);
   if (!skipped) report(backend, batch);

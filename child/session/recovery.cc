@@ -195,7 +195,7 @@ std::vector<LostExchange> Recovery::outstanding() const {
 }
 
 bool Recovery::may_commit(const Backend& backend) const {
-  return client_.is_writable(backend) &&
+  return client_.is_writable(backend) && exchange_.may_write() &&
          std::ranges::any_of(
              answer_lost(outstanding(), effective_status()).answers,
              [](auto& answer) { return answer.sqlstate == sqlstate::kStatementCompletionUnknown; });

@@ -358,6 +358,8 @@ protected:
     locker_.must("BEGIN; LOCK abandoned");
     client.send(request);
     expect_soon("the statement runs", [&] { return is_waiting(); });
+    // DDL empties the catalog cache, which must not turn a running read into a possible write.
+    Connection(weir_.conninfo("postgres")).must("CREATE TABLE unrelated (); DROP TABLE unrelated");
     const linger option{reset ? 1 : 0, 0};
     EXPECT_EQ(::setsockopt(client.fd(), SOL_SOCKET, SO_LINGER, &option, sizeof option), 0);
     client.read_bytes(1000, 0ms); // closing with unread replies would reset the connection
