@@ -6,7 +6,6 @@
 #include <cstddef>
 #include <utility>
 
-#include "common/auth/service_password.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 
@@ -27,44 +26,13 @@ constexpr std::int64_t kNewsMs = 2000;
 constexpr std::int64_t kReopeningMs = 500;
 constexpr const char* kBy = "failover";
 
-bool streaming(const config::Config& config) {
-  return config.backend_clustering_mode == "streaming_replication" &&
-         (!config.sr_check_user.empty() || !config.health_check_user.empty());
-}
-
 } // namespace
 
 NodeAddress node_address(const config::Config& config, const shmem::NodeView& view, int id,
                          const ServiceCredentials& credentials) {
   const shmem::Node& node = view.nodes.at(static_cast<std::size_t>(id));
-  const config::BackendConfig& backend = config.backends.at(static_cast<std::size_t>(id));
-  NodeAddress made;
-  made.node = id;
-  made.hostname = std::string(node.hostname.view());
-  made.port = node.port;
-  made.login.address = std::string(node.address.view());
-  made.login.port = node.port;
-  made.login.host = backend.hostname;
-  made.login.tls = credentials.tls;
-  std::string own;
-  if (!config.recovery_user.empty()) {
-    made.login.user = config.recovery_user;
-    made.login.database = config.recovery_database;
-    own = config.recovery_password;
-  } else if (!config.sr_check_user.empty()) {
-    made.login.user = config.sr_check_user;
-    made.login.database = config.sr_check_database;
-    own = config.sr_check_password;
-  } else {
-    made.login.user = backend.health_check_user;
-    made.login.database = backend.health_check_database;
-    own = backend.health_check_password;
-  }
-  // One that cannot be used is none: the server's refusal is told then.
-  made.login.password = auth::service_password(credentials.settings->passwords, made.login.user,
-                                               own, credentials.settings->password_key)
-                            .value_or("");
-  return made;
+  return {id, std::string(node.hostname.view()), node.port,
+          service_login(config, view, id, credentials, security::ServiceRole::Admin)};
 }
 
 Failover::Failover(EventLoop& loop, shmem::Mapping& mapping, const Wake& health,
@@ -132,7 +100,7 @@ std::vector<int> Failover::told_before() const {
 }
 
 void Failover::look(std::shared_ptr<const config::Config> config) {
-  if (looking_ || !streaming(*config)) return; // what publish_ sets off comes back here
+  if (looking_ || !security::knows_roles(*config)) return; // what publish_ sets off comes back here
   looking_ = true;
   config_ = std::move(config);
   look_after_overtaken();

@@ -13,7 +13,7 @@
 #include "common/base/event.h"
 #include "common/base/wake.h"
 #include "common/config/config.h"
-#include "common/security/libpq_tls.h"
+#include "common/security/service_login.h"
 #include "common/shmem/mapping.h"
 #include "parent/failover_step.h"
 #include "parent/node_table_writer.h"
@@ -23,11 +23,7 @@
 
 namespace weir::parent {
 
-// The passwords and TLS settings of the parent's own connections.
-struct ServiceCredentials {
-  std::shared_ptr<const security::Settings> settings;
-  std::shared_ptr<const security::LibpqTls> tls;
-};
+using security::ServiceCredentials;
 
 // How pgweir logs in to NODE to promote it or to have it follow another: recovery_user, else
 // sr_check_user, else health_check_user. An empty user: there is none. Also for a planned change of

@@ -8,7 +8,7 @@
 
 #include "common/base/event.h"
 #include "common/base/result.h"
-#include "parent/server_query.h"
+#include "common/security/server_query.h"
 
 namespace weir::parent {
 

@@ -12,11 +12,11 @@
 #include "common/base/event_loop.h"
 #include "common/command/command.h"
 #include "common/config/config.h"
+#include "common/security/server_query.h"
 #include "common/shmem/mapping.h"
 #include "common/shmem/node_request.h"
 #include "parent/node_table_writer.h"
 #include "parent/recovery_plan.h"
-#include "parent/server_query.h"
 
 namespace weir::parent {
 

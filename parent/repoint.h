@@ -16,8 +16,8 @@
 #include "common/base/event.h"
 #include "common/base/result.h"
 #include "common/base/wake.h"
+#include "common/security/server_query.h"
 #include "common/shmem/mapping.h"
-#include "parent/server_query.h"
 
 namespace weir::parent {
 

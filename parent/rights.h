@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "common/base/event.h"
+#include "common/security/server_query.h"
 #include "common/shmem/node_view.h"
-#include "parent/server_query.h"
 
 namespace weir::parent {
 

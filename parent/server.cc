@@ -230,8 +230,7 @@ void Server::publish_nodes() {
   status_file_->write(status_text(nodes_->view()));
   // The primary is a matter of failover, which runs the commands for it when their time has come;
   // but it needs to see roles.
-  const bool sees_roles = config_->backend_clustering_mode == "streaming_replication" &&
-                          !(config_->sr_check_user.empty() && config_->health_check_user.empty());
+  const bool sees_roles = security::knows_roles(*config_);
   for (const NodeEvents::Seen& seen : node_events_.look(nodes_->view())) {
     if (seen.event == NodeEvent::PrimaryLost) primary_lost_ = seen.change;
     const bool of_failover =

@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "common/base/event.h"
+#include "common/security/server_query.h"
 #include "parent/promote.h"
-#include "parent/server_query.h"
 
 namespace weir::parent {
 

@@ -1,4 +1,4 @@
-#include "parent/server_query.h"
+#include "common/security/server_query.h"
 
 #include <gtest/gtest.h>
 #include <netinet/in.h>

@@ -1,5 +1,5 @@
-// Statements of the parent itself to a server, over a libpq connection on its loop: nothing here
-// ever blocks. For what is asked rarely and one after the other; checks are health's.
+// Statements of the parent or the watchdog to a server, over a libpq connection on its loop:
+// nothing here ever blocks. For what is asked rarely and one after the other; checks are health's.
 #pragma once
 
 #include <libpq-fe.h>
@@ -14,7 +14,7 @@
 #include "common/base/result.h"
 #include "common/security/libpq_tls.h"
 
-namespace weir::parent {
+namespace weir {
 
 // Where and as whom.
 using ServerLogin = security::ServiceLogin;
@@ -37,6 +37,8 @@ public:
   // SQL: what a simple Query may be. Logs in first if there is no connection; LIMIT is for all of
   // it. One at a time.
   void ask(std::string sql, Milliseconds limit, Done done);
+  // As server_version_num; 0 without a connection.
+  int server_version() const { return established_ ? PQserverVersion(connection_.get()) : 0; }
   bool busy() const { return done_ != nullptr; }
   // Ends the connection; what was asked gets no answer.
   void close();
@@ -65,4 +67,4 @@ private:
   bool established_ = false;
 };
 
-} // namespace weir::parent
+} // namespace weir

@@ -1,4 +1,4 @@
-#include "parent/server_query.h"
+#include "common/security/server_query.h"
 
 #include <fmt/format.h>
 
@@ -7,7 +7,7 @@
 #include "common/base/check.h"
 #include "common/base/sqlstate.h"
 
-namespace weir::parent {
+namespace weir {
 namespace {
 
 std::string one_line(const char* message) {
@@ -135,4 +135,4 @@ void ServerQuery::finish(Result<SqlRows> result) {
   if (done) done(std::move(result));
 }
 
-} // namespace weir::parent
+} // namespace weir

@@ -1,0 +1,30 @@
+// Chooses the role and password of a connection that the parent or the watchdog opens.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+
+#include "common/config/config.h"
+#include "common/security/libpq_tls.h"
+#include "common/shmem/node_view.h"
+
+namespace weir::security {
+
+struct ServiceCredentials {
+  std::shared_ptr<const Settings> settings;
+  std::shared_ptr<const LibpqTls> tls;
+};
+
+enum class ServiceRole : std::uint8_t {
+  Monitor, // sr_check_user, else health_check_user
+  Admin,   // recovery_user, else the same
+};
+
+// The user is empty if none is configured. `node` must be in both `config` and `view`.
+ServiceLogin service_login(const config::Config& config, const shmem::NodeView& view, int node,
+                           const ServiceCredentials& credentials, ServiceRole role);
+
+// Streaming replication, with a user that can tell the primary from the standbys.
+bool knows_roles(const config::Config& config);
+
+} // namespace weir::security
