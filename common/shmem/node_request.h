@@ -22,17 +22,24 @@
 namespace weir::shmem {
 
 // Promote: only what pgweir takes for the primary changes. PromoteAndSwitchover: the servers change
-// their roles too.
+// their roles too. PromoteStandby and ForcePromoteStandby: a standby replaces a primary that is
+// down. SignalPeers: the other watchdog members send the signal in `node` to their parent.
 enum class NodeAction : std::uint32_t {
   Attach,
   Detach,
   DetachGracefully,
   Promote,
   PromoteAndSwitchover,
-  Recover
+  Recover,
+  PromoteStandby,
+  ForcePromoteStandby,
+  PauseFailover,
+  ResumeFailover,
+  SignalPeers
 };
 BOOST_DESCRIBE_ENUM(NodeAction, Attach, Detach, DetachGracefully, Promote, PromoteAndSwitchover,
-                    Recover)
+                    Recover, PromoteStandby, ForcePromoteStandby, PauseFailover, ResumeFailover,
+                    SignalPeers)
 
 struct NodeRequest {
   NodeAction action = NodeAction::Attach;

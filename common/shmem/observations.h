@@ -59,6 +59,10 @@ struct Observation {
   // by the monotonic clock, when the question was sent whose answer told role, position and
   // timeline
   std::int64_t asked_at_ms = 0;
+  // Of a standby, on the monotonic clock: since when it has had no WAL receiver (0: it has one),
+  // and since when `lsn` has not moved.
+  std::int64_t disconnected_at_ms = 0;
+  std::int64_t lsn_moved_at_ms = 0;
   std::uint32_t timeline = 0; // the newest that it writes or has received, 0: not known
   std::uint64_t system = 0;   // the identifier that all servers of one cluster have, 0: not known
   // of a writable server: the number of its next transaction, at the time of the last answer

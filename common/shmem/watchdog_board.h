@@ -8,6 +8,7 @@
 #include <cstdint>
 
 #include "common/base/enum_text.h"
+#include "common/shmem/node_request.h"
 #include "common/shmem/node_view.h"
 #include "common/shmem/published.h"
 
@@ -47,7 +48,8 @@ struct ParentWord {
   std::int32_t node = -1;
   std::int32_t other = -1;
   FixedText<64> who;
-  std::int64_t applied = 0; // all decisions up to that serial are in effect here
+  std::int64_t applied = 0;     // all decisions up to that serial are in effect here
+  std::int64_t pause_stamp = 0; // parent/failover_pause.h
 };
 
 struct AgreedNodeState {
@@ -64,6 +66,7 @@ struct PgweirView {
   Presence presence = Presence::Unknown;
   // 0: it is a member; else not any more since it was stopped (1), never came (2) or was lost (3)
   std::uint8_t revoked = 0;
+  bool etcd_down = false; // its managed etcd member does not work
   std::int32_t priority = 0;
 };
 
@@ -73,8 +76,10 @@ struct WatchdogWord {
   bool known = false; // the agreed state is known
   bool left = false;  // the others were told that this pgweir stops
   bool wish_accepted = false;
-  bool has_address = false; // or leads, if there is none
-  std::int32_t self = -1;   // of pgpool_node_id
+  bool has_address = false;     // or leads, if there is none
+  bool alone = false;           // it is one of a pair, and cannot reach the other
+  std::int64_t pause_stamp = 0; // as stored in etcd
+  std::int32_t self = -1;       // of pgpool_node_id
   std::int32_t leader = -1;
   std::int64_t leads_until_ms = 0; // by the monotonic clock; 0: it does not
   std::int64_t serial = 0;         // of the last decision
@@ -97,6 +102,11 @@ struct WatchdogBoard {
   // write to a primary that was replaced meanwhile.
   std::atomic<std::int64_t> in_touch_until_ms{0};
   std::atomic<Passage> passage{Passage::All};
+  // Writer: the watchdog. When it changes, the children close their clients of the VIP: idle ones
+  // at once, the others at this monotonic time.
+  std::atomic<std::int64_t> vip_closes_at_ms{0};
+  NodeRequestDesk to_peers;   // the parent asks, the watchdog answers
+  NodeRequestDesk from_peers; // the watchdog asks, the parent answers
 };
 
 } // namespace weir::shmem

@@ -21,9 +21,9 @@ shmem::WatchdogWord followed() {
   word.state = shmem::WatchdogState::Follower;
   word.self = 1;
   word.leader = 0;
-  word.pgweirs[0] = {Presence::There, 0, 5};
-  word.pgweirs[1] = {Presence::There, 0, 1};
-  word.pgweirs[2] = {Presence::Lost, 3, 1};
+  word.pgweirs[0] = {Presence::There, 0, false, 5};
+  word.pgweirs[1] = {Presence::There, 0, false, 1};
+  word.pgweirs[2] = {Presence::Lost, 3, false, 1};
   return word;
 }
 
