@@ -1,5 +1,6 @@
 #include "watchdog/cluster_state.h"
 
+#include <algorithm>
 #include <charconv>
 #include <string_view>
 #include <utility>
@@ -37,6 +38,8 @@ private:
       take_agreed(one);
     } else if (one.key == keys_.released()) {
       state_.released = one.modified;
+    } else if (one.key == keys_.pause()) {
+      take_pause(one);
     } else if (const auto id = number_behind(one.key, members_)) {
       take_member(*id, one);
     } else if (const auto gone = number_behind(one.key, left_)) {
@@ -50,6 +53,14 @@ private:
     if (!record) state_.damaged.push_back(one.key);
     state_.leader =
         Leader{record ? record->member : -1, one.created, one.lease, record && record->clean};
+  }
+
+  void take_pause(const KeyValue& one) {
+    state_.pause_modified = one.modified;
+    std::from_chars(one.value.data(), one.value.data() + one.value.size(), state_.pause_stamp);
+    if (state_.pause_stamp > 0 && std::to_string(state_.pause_stamp) == one.value) return;
+    state_.pause_stamp = 0;
+    state_.damaged.push_back(one.key);
   }
 
   void take_agreed(const KeyValue& one) {
@@ -86,6 +97,11 @@ private:
 };
 
 } // namespace
+
+bool has_legacy_member(const ClusterState& state) {
+  return std::ranges::any_of(
+      state.members, [](const auto& one) { return one.second.record.format < kMemberFormat; });
+}
 
 ClusterState read_cluster(const Keys& keys, const RangeAnswer& answer, const ClusterState& old) {
   return Reader(keys, old).read(answer);

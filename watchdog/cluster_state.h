@@ -34,8 +34,10 @@ struct ClusterState {
   std::map<int, Member> members; // those that are there, by id
   std::set<int> left;            // those that were stopped on purpose
   Agreed agreed;
-  Revision agreed_modified = 0;     // 0: nothing was ever decided
-  bool agreed_is_damaged = false;   // then nobody decides anything
+  Revision agreed_modified = 0;   // 0: nothing was ever decided
+  bool agreed_is_damaged = false; // then nobody decides anything
+  std::int64_t pause_stamp = 0;
+  Revision pause_modified = 0;
   std::vector<std::string> damaged; // keys whose values nobody can have meant
 
   const Member* member(int id) const {
@@ -43,6 +45,9 @@ struct ClusterState {
     return it == members.end() ? nullptr : &it->second;
   }
 };
+
+// A member of release 0.1.0 is present.
+bool has_legacy_member(const ClusterState& state);
 
 // ANSWER: of all keys under the prefix. OLD: what was read before; values that have not changed are
 // not parsed again.

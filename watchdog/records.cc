@@ -86,6 +86,18 @@ public:
       good_ = good_ && fields.good();
     }
   }
+  void pids(std::string_view name, std::vector<std::int32_t>& into) {
+    const json::value* found = find(name);
+    if (found == nullptr) return;
+    const json::array* array = found->if_array();
+    if (array == nullptr || array->size() > kMaxBackendPids) return spoil();
+    for (const json::value& value : *array) {
+      const std::int64_t* pid = value.if_int64();
+      if (pid == nullptr || *pid <= 0 || *pid > std::numeric_limits<std::int32_t>::max())
+        return spoil();
+      into.push_back(static_cast<std::int32_t>(*pid));
+    }
+  }
 
 private:
   const json::object* object_;
@@ -125,6 +137,56 @@ Decision decision_in(RecordFields& fields) {
   fields.text("token", decision.token);
   fields.text("why", decision.why);
   return decision;
+}
+
+void write_format_2(const MemberRecord& member, json::object& out) {
+  if (member.format != 1) out["format"] = member.format;
+  if (member.pair) out["pair"] = true;
+  if (!member.etcd_works) out["etcd"] = false;
+  if (member.vip.held) out["vip"] = true;
+  if (member.vip.ping != 0) out["ping"] = member.vip.ping;
+  if (member.vip.pong != 0) out["pong"] = member.vip.pong;
+  if (!member.backend_pids.empty())
+    out["pids"] = json::array(member.backend_pids.begin(), member.backend_pids.end());
+  if (const PeerCommand& command = member.command; !command.id.empty()) {
+    out["command"] =
+        json::object{{"id", short_text(command.id)},        {"to", command.to},
+                     {"action", enum_name(command.action)}, {"node", command.node},
+                     {"timeout", command.timeout},          {"who", short_text(command.who)}};
+  }
+  json::array replies;
+  for (const PeerReply& reply : member.replies)
+    replies.push_back(json::object{{"id", short_text(reply.id)},
+                                   {"accepted", reply.accepted},
+                                   {"text", short_text(reply.text)}});
+  if (!replies.empty()) out["replies"] = std::move(replies);
+}
+
+void read_format_2(RecordFields& fields, MemberRecord& member) {
+  fields.number("format", member.format, 1, std::numeric_limits<int>::max());
+  fields.flag("pair", member.pair);
+  fields.flag("etcd", member.etcd_works);
+  fields.flag("vip", member.vip.held);
+  fields.number("ping", member.vip.ping, 0, kMost);
+  fields.number("pong", member.vip.pong, 0, kMost);
+  fields.pids("pids", member.backend_pids);
+  fields.each("replies", kMaxMembers, [&](RecordFields& one) {
+    PeerReply& reply = member.replies.emplace_back();
+    one.text("id", reply.id);
+    one.flag("accepted", reply.accepted);
+    one.text("text", reply.text);
+  });
+  const json::value* found = fields.find("command");
+  if (found == nullptr) return;
+  RecordFields command(*found);
+  command.text("id", member.command.id);
+  command.number("to", member.command.to, -1, kMaxMembers - 1);
+  command.word("action", member.command.action);
+  command.number("node", member.command.node, -1, kMaxNodes - 1);
+  command.number("timeout", member.command.timeout, 0, std::numeric_limits<int>::max());
+  command.text("who", member.command.who);
+  // The command of a later release must not hide this member's votes.
+  if (!command.good() || member.command.id.empty()) member.command = {};
 }
 
 } // namespace
@@ -216,6 +278,7 @@ std::string to_text(const MemberRecord& member) {
                                 {"other", member.wish.other},
                                 {"who", short_text(member.wish.who)}};
   }
+  write_format_2(member, made);
   return json::serialize(made);
 }
 
@@ -248,6 +311,7 @@ std::optional<MemberRecord> member_in(std::string_view text) {
     wish.text("who", member.wish.who);
     if (!wish.good()) fields.spoil();
   }
+  read_format_2(fields, member);
   if (!fields.good()) return std::nullopt;
   return member;
 }

@@ -6,6 +6,9 @@
 //   agreed      what was decided: the state of all nodes, and the last decisions PREFIX members/N
 //   what pgweir N is, sees and asks for, under its lease PREFIX left/N      pgweir N was stopped on
 //   purpose
+//
+// PREFIX pause holds the stamp of the last PAUSE or RESUME FAILOVER, in decimal.
+// Release 0.1.0 ignores unknown keys and fields but rejects unknown words, so `What` must not grow.
 #pragma once
 
 #include <cstddef>
@@ -17,6 +20,7 @@
 #include <vector>
 
 #include "common/base/enum_text.h"
+#include "common/shmem/node_request.h"
 #include "watchdog/kv.h"
 
 namespace weir::watchdog {
@@ -110,6 +114,36 @@ struct Agreed {
   bool operator==(const Agreed&) const = default;
 };
 
+// See vip_arbiter.h.
+struct VipClaim {
+  bool held = false;
+  std::int64_t ping = 0; // asks the peer to stay off the VIP
+  std::int64_t pong = 0; // the peer's ping that this member has granted
+  bool operator==(const VipClaim&) const = default;
+};
+
+// See command_relay.h.
+struct PeerCommand {
+  std::string id; // empty: there is none
+  int to = -1;    // -1: all members
+  shmem::NodeAction action = shmem::NodeAction::SignalPeers;
+  int node = -1;
+  int timeout = 0;
+  std::string who;
+  bool operator==(const PeerCommand&) const = default;
+};
+struct PeerReply {
+  std::string id;
+  bool accepted = false;
+  std::string text;
+  bool operator==(const PeerReply&) const = default;
+};
+
+// Release 0.1.0 writes format 1. Such a member renews the VIP until its lease ends, takes no
+// advisory lock and executes no PeerCommand.
+inline constexpr int kMemberFormat = 2;
+inline constexpr std::size_t kMaxBackendPids = 8192;
+
 struct MemberRecord {
   std::string name;       // for people
   std::string host;       // hostnameN
@@ -122,6 +156,13 @@ struct MemberRecord {
   std::int64_t knows = 0; // serial of the last decision that is in effect there
   std::vector<NodeSight> nodes;
   Wish wish;
+  int format = 1;
+  bool pair = false;      // it follows the rules of a pair
+  bool etcd_works = true; // its managed etcd member, if it has one
+  VipClaim vip;
+  std::vector<std::int32_t> backend_pids; // of the VIP holder's connections to the primary
+  PeerCommand command;
+  std::vector<PeerReply> replies;
   Seen sees(int node) const {
     return node >= 0 && static_cast<std::size_t>(node) < nodes.size()
                ? nodes[static_cast<std::size_t>(node)].seen
@@ -151,6 +192,7 @@ struct Keys {
   std::string leader() const { return prefix + "leader"; }
   std::string released() const { return prefix + "released"; }
   std::string agreed() const { return prefix + "agreed"; }
+  std::string pause() const { return prefix + "pause"; }
   std::string member(int id) const { return prefix + "members/" + std::to_string(id); }
   std::string left(int id) const { return prefix + "left/" + std::to_string(id); }
 };
