@@ -64,6 +64,12 @@ void BackendLogin::send_startup() {
       {"user", backend_.key().user}, {"database", backend_.key().database}};
   if (!backend_.key().replication.empty())
     parameters.emplace_back("replication", backend_.key().replication);
+  // Otherwise the server would keep the locks of a dead member's sessions for two hours.
+  if (const config::Config& config = services_.runtime.config();
+      config.use_watchdog && config.wd_server_keepalives)
+    parameters.insert(parameters.end(), {{"tcp_keepalives_idle", "5"},
+                                         {"tcp_keepalives_interval", "2"},
+                                         {"tcp_keepalives_count", "3"}});
   parameters.insert(parameters.end(), backend_.key().fixed.begin(), backend_.key().fixed.end());
   std::string out;
   wire::encode_startup(out, parameters);
