@@ -109,6 +109,7 @@ void Worker::on_wake() {
   backends_.obey_ledger();
   survey_.on_wake();
   node_asker_.look();
+  vip_clients_.look();
   cluster_.isolation().look();
   if (cluster_.is_outdated()) refresh_nodes();
 }

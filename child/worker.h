@@ -12,6 +12,7 @@
 #include "child/routing/reached_code.h"
 #include "child/session_table.h"
 #include "child/time_sweep.h"
+#include "child/vip_clients.h"
 
 namespace weir::child {
 
@@ -98,6 +99,7 @@ private:
   CancelDesk cancels_{backend_services_, sessions_};
   Listener listener_{login_services_, sessions_};
   Balancer balancer_{runtime_, sessions_};
+  VipClients vip_clients_{runtime_, sessions_};
 
   SignalEvent on_term_, on_int_, on_hup_, on_usr1_;
   FdEvent on_wake_;

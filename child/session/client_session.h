@@ -80,6 +80,7 @@ public:
   std::span<const std::unique_ptr<Backend>> held() const { return connections_.all(); }
   const Backend* linked() const;
   bool works_on_primary() const;
+  bool between_transactions() const;
 
   // Suspension and migration. After leave() the session must be destroyed.
   enum class For : std::uint8_t { ThisProcess, Another };
@@ -139,7 +140,6 @@ private:
   void on_ready(Backend& backend);
   void finish(Outcome outcome);
   void next_batch();
-  bool between_transactions() const;
   void release();
   void release_unpinned(Pin pin);
   void set_phase(ClientState phase);

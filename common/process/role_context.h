@@ -68,6 +68,10 @@ struct RoleContext {
   static constexpr std::size_t kPcpWake = 2;
   static constexpr std::size_t kWatchdogWake = 3;
   static constexpr std::size_t kFirstChildWake = 4;
+
+  void wake_children() const {
+    for (std::size_t i = kFirstChildWake; i < wakes->size(); ++i) (*wakes)[i].notify();
+  }
 };
 
 } // namespace weir::process

@@ -1,0 +1,24 @@
+// Closes the clients that are connected to the VIP when the watchdog gives it up. They could not
+// reach this machine afterwards, and their transactions would keep their locks.
+#pragma once
+
+#include "child/session_table.h"
+
+namespace weir::child {
+
+class VipClients {
+public:
+  VipClients(Runtime& runtime, SessionTable& sessions);
+  // Call when the process was woken.
+  void look();
+
+private:
+  void close_due();
+
+  Runtime& runtime_;
+  SessionTable& sessions_;
+  std::int64_t closes_at_ms_; // the last request of the watchdog
+  Timer again_;
+};
+
+} // namespace weir::child
