@@ -176,13 +176,6 @@ std::string_view reason_of(const shmem::Node& node, const shmem::Observation& se
 
 } // namespace
 
-bool all_checked(const shmem::NodeView& view) {
-  return view.count > 0 && std::none_of(view.nodes.begin(), view.nodes.begin() + view.count,
-                                        [](const shmem::Node& node) {
-                                          return node.status == shmem::NodeStatus::Unknown;
-                                        });
-}
-
 shmem::NodeView next_view(const shmem::NodeView& old,
                           const std::vector<config::BackendConfig>& backends, Clustering clustering,
                           bool roles_known, const std::vector<shmem::Observation>& seen_by_health,

@@ -16,9 +16,6 @@ namespace weir::parent {
 
 enum class Clustering { Streaming, Logical, Raw };
 
-// Each node has been checked since pgweir was started, with whatever outcome. Pure.
-bool all_checked(const shmem::NodeView& view);
-
 // What the table shall be. Pure. SEEN: nodes that have served a client.
 shmem::NodeView next_view(const shmem::NodeView& old,
                           const std::vector<config::BackendConfig>& backends, Clustering clustering,

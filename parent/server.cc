@@ -224,7 +224,7 @@ void Server::handle_requests() {
 
 void Server::publish_nodes() {
   const bool changed = nodes_->update(*config_);
-  if (changed) nodes_changed();
+  if (changed) context_.wake_children();
   consent_->published();
   if (!changed) return;
   status_file_->write(status_text(nodes_->view()));
@@ -362,11 +362,6 @@ void Server::tick() {
   if (nodes_->any_serves()) waits_ = 0;
 }
 
-void Server::nodes_changed() {
-  for (std::size_t i = process::RoleContext::kFirstChildWake; i < wakes_.size(); ++i)
-    wakes_[i].notify();
-}
-
 void Server::announce_ready() {
   if (ready_ || !supervisor_->ready()) return;
   ready_ = true;
@@ -413,7 +408,7 @@ void Server::reloaded(Accepted accepted) {
   warn_of_few_descriptors(descriptor_limit_, *config_);
   context_.config_generation = mapping_->status().config_generation.fetch_add(1) + 1;
   supervisor_->signal_all(SIGHUP);
-  if (nodes_->update(*config_)) nodes_changed();
+  if (nodes_->update(*config_)) context_.wake_children();
 }
 
 } // namespace weir::parent

@@ -44,7 +44,6 @@ private:
   void stop(StopMode mode);
   void adopt(Accepted accepted);
   void reloaded(Accepted accepted);
-  void nodes_changed();
   void publish_nodes();
   FailoverHooks failover_hooks();
   void announce_ready();

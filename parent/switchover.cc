@@ -37,19 +37,6 @@ bool waits_for_nobody(shmem::Mapping& mapping, const shmem::NodeView& view, int 
   return mapping.observations().read(to, seen) && seen.synchronous;
 }
 
-// Server processes that children have at NODE.
-std::vector<std::int32_t> own_processes(shmem::Mapping& mapping, int node) {
-  std::vector<std::int32_t> pids;
-  for (int slot = 0; slot < mapping.children(); ++slot) {
-    for (const auto& published : mapping.used_backend_rows(slot)) {
-      shmem::BackendRow row;
-      if (published.read(row) && row.in_use && row.node == node && row.pid > 0)
-        pids.push_back(row.pid);
-    }
-  }
-  return pids;
-}
-
 } // namespace
 
 Switchover::Switchover(EventLoop& loop, shmem::Mapping& mapping, NodeTableWriter& nodes,
@@ -70,7 +57,7 @@ void Switchover::begin(const shmem::NodeRequest& request, const config::Config& 
   last_.reset();
   running_->servers = std::make_unique<SwitchoverServers>(
       loop_, owner_.login(running_->from), owner_.login(running_->to),
-      [this, from = running_->from] { return own_processes(mapping_, from); });
+      [this, from = running_->from] { return mapping_.backend_pids(from); });
   log::info("node {} shall be the primary in the place of node {}, as asked by {}", running_->to,
             running_->from, request.asked_by.view());
   running_->servers->greet(task_done());

@@ -33,7 +33,12 @@ bool is_for_leaders(What what) {
          what == What::Settle || what == What::Release;
 }
 
-Decision answer(const ClusterState& state, int by, int self, const Wish& wish) {
+bool lacks_peer(const ClusterState& state, const AgreementRules& rules) {
+  return rules.pair && state.members.size() < 2;
+}
+
+Decision answer(const ClusterState& state, int by, int self, const Wish& wish,
+                const AgreementRules& rules) {
   const Agreed& agreed = state.agreed;
   const bool is_known = wish.what != What::Down && wish.what != What::Up &&
                         wish.what != What::Revoke && wish.what != What::Readmit &&
@@ -42,6 +47,8 @@ Decision answer(const ClusterState& state, int by, int self, const Wish& wish) {
   if (is_for_leaders(wish.what) && by != self)
     return refuse(wish, "the pgweir that has asked for it does not lead any more");
   if (wish.node < 0) return refuse(wish, "there is no such node");
+  if ((wish.what == What::Promote || wish.what == What::Switch) && lacks_peer(state, rules))
+    return refuse(wish, "the other member of the pair is absent");
   if (wish.what == What::Promote && !agreed.node(wish.other).down)
     return refuse(wish, "the node that it would replace is not agreed to be down");
   if ((wish.what == What::Promote || wish.what == What::Switch) &&
@@ -99,7 +106,7 @@ std::optional<Decision> next_decision(const ClusterState& state, int self,
     const auto served = state.agreed.served.find(id);
     if (wish.token.empty() || (served != state.agreed.served.end() && served->second == wish.token))
       continue;
-    Decision decision = answer(state, id, self, wish);
+    Decision decision = answer(state, id, self, wish, rules);
     decision.by = id;
     decision.token = wish.token;
     return decision;
@@ -164,10 +171,10 @@ Transaction decide(const Keys& keys, const ClusterState& state, Revision term, c
   return transaction;
 }
 
-bool all_know(const ClusterState& state, std::int64_t serial) {
-  return state.agreed.serial >= serial &&
-         std::all_of(state.members.begin(), state.members.end(),
-                     [&](const auto& one) { return one.second.record.knows >= serial; });
+std::int64_t known_by_all(const ClusterState& state, const AgreementRules& rules) {
+  std::int64_t serial = lacks_peer(state, rules) ? 0 : state.agreed.serial;
+  for (const auto& [id, member] : state.members) serial = std::min(serial, member.record.knows);
+  return serial;
 }
 
 bool is_blind(const ClusterState& state, int self) {

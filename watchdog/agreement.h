@@ -24,6 +24,8 @@ struct AgreementRules {
   bool consensus = true; // failover_require_consensus: off, likewise
   // allow_multiple_failover_requests_from_node: a pgweir has as many votes as it has reported
   bool many_reports = false;
+  // Each of two members keeps writing when it is alone, so a promotion needs both.
+  bool pair = false;
   bool operator==(const AgreementRules&) const = default;
 };
 
@@ -51,10 +53,10 @@ Agreed after(const Agreed& agreed, Decision decision);
 // of the pgweirs.
 Transaction decide(const Keys& keys, const ClusterState& state, Revision term, const Agreed& next);
 
-// Every pgweir that is there has put the decisions up to SERIAL into effect. One that is not there
-// has lost its lease, and knows it. Before that nobody is promoted: clients could still write to
-// the old primary elsewhere.
-bool all_know(const ClusterState& state, std::int64_t serial);
+// The last decision that is in effect on every member that may write. Nothing is promoted before
+// that, because clients could still write to the old primary elsewhere. An absent member has lost
+// its lease and stopped writing, except in a pair.
+std::int64_t known_by_all(const ClusterState& state, const AgreementRules& rules);
 
 // SELF takes the primary for down, and most of the others do not: its network is broken, and it
 // should not lead. So is one that was started after the primary was lost: others know which server

@@ -11,11 +11,10 @@ constexpr Milliseconds kDoubt{5000};
 } // namespace
 
 bool nobody_decides(const Outlook& outlook) {
-  const auto& members = outlook.members;
-  const bool all_gone = !members.empty() &&
-                        std::all_of(members.begin(), members.end(),
-                                    [](StoreMember member) { return member == StoreMember::Gone; });
-  return all_gone && 2 * outlook.nodes_up > outlook.nodes;
+  const auto count = std::ssize(outlook.members);
+  const auto running = count - std::ranges::count(outlook.members, StoreMember::Gone);
+  const bool down = count > 0 && running <= (outlook.was_down ? count / 2 : 0);
+  return down && 2 * outlook.nodes_up > outlook.nodes;
 }
 
 Passage passage(IsolationMode mode, Milliseconds lost, const Outlook& outlook) {

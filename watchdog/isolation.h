@@ -28,13 +28,14 @@ BOOST_DESCRIBE_ENUM(StoreMember, Silent, Gone, There)
 // What a pgweir sees without the store.
 struct Outlook {
   std::vector<StoreMember> members;
-  int nodes = 0;    // that were in service when it last heard of the others
-  int nodes_up = 0; // of those, by its own checks
+  int nodes = 0;         // that were in service when it last heard of the others
+  int nodes_up = 0;      // of those, by its own checks
+  bool was_down = false; // nobody_decides() was true a moment ago
 };
 
 // The store is down as a whole, and nothing can have changed. A firewall that rejects looks like a
 // member that is gone, so no member may be there, and this pgweir must be on the side of most
-// nodes.
+// nodes. Once that was so, it lasts until a majority of the members may be running.
 bool nobody_decides(const Outlook& outlook);
 
 // LOST: for how long this pgweir has been out of touch; negative: it is not.

@@ -17,17 +17,18 @@ Monotonic lease_end(Monotonic sent, Milliseconds ttl, const LeaseTimes& times) {
   return sent + ttl - times.margin;
 }
 
-Milliseconds address_wait(bool clean, const LeaseTimes& times) {
-  return clean ? Milliseconds::zero()
-               : std::max(Milliseconds::zero(), times.address_life - times.margin + kSlack);
+Milliseconds address_wait(bool clean, bool legacy, const LeaseTimes& times) {
+  if (clean) return Milliseconds::zero();
+  const Milliseconds renewed = legacy ? times.ttl - times.margin : times.renewal_window;
+  return std::max(Milliseconds::zero(), renewed + times.address_life + kSlack - times.ttl);
 }
 
 int rank(const ClusterState& state, int self) {
   const auto place = [&](int id) {
     const Member* member = state.member(id);
-    if (member == nullptr) return std::tuple(true, true, true, std::int64_t{0}, id);
+    if (member == nullptr) return std::tuple(true, true, true, true, std::int64_t{0}, id);
     return std::tuple(!member->record.stands, !member->record.reached, is_blind(state, id),
-                      -std::int64_t{member->record.priority}, id);
+                      !member->record.vip.held, -std::int64_t{member->record.priority}, id);
   };
   const auto mine = place(self);
   return static_cast<int>(
@@ -42,8 +43,15 @@ LeadershipStep step(const ClusterState& state, int self, const LeadershipFacts& 
   const bool cut_off = is_blind(state, self) || (me != nullptr && !me->record.reached);
   const bool ours = state.leader && facts.lease != 0 && state.leader->lease == facts.lease;
   const bool holds = facts.now < facts.lease_until;
+  // A member that kept the VIP without a quorum gets the lead, so that its clients stay connected.
+  const bool held_elsewhere =
+      facts.address_is_free && std::ranges::any_of(state.members, [&](const auto& one) {
+        const MemberRecord& other = one.second.record;
+        return one.first != self && other.vip.held && other.stands && other.reached &&
+               !is_blind(state, one.first);
+      });
   if (ours && (facts.leaving || state.leader->term == facts.given_up ||
-               (holds && cut_off && rank(state, self) > 0))) {
+               (holds && (cut_off || held_elsewhere) && rank(state, self) > 0))) {
     step.resign = true;
     if (facts.address_is_free) step.act = LeadershipAct::Release;
   }

@@ -21,6 +21,9 @@ struct LeaseTimes {
   Milliseconds keep{500}; // between two requests to prolong it
   // our lease is shorter by that: clocks run differently, and what was begun takes time
   Milliseconds margin{750};
+  // The VIP may be renewed this long after an answered keep-alive was sent. With address_life it is
+  // below ttl, so the VIP is gone when the leader's key expires.
+  Milliseconds renewal_window{400};
   // after its last renewal the kernel has taken the address away by then
   Milliseconds address_life{2500};
   Milliseconds turn{700}; // who stands behind another in the line for the key gives it that time
@@ -30,12 +33,12 @@ struct LeaseTimes {
 // store gave.
 Monotonic lease_end(Monotonic sent, Milliseconds ttl, const LeaseTimes& times);
 
-// How long a new leader leaves the address alone: the one before may have renewed it until its
-// lease ended. CLEAN: it had given it up.
-Milliseconds address_wait(bool clean, const LeaseTimes& times);
+// How long a new leader waits for its predecessor's VIP to expire. CLEAN: the predecessor had
+// removed it. LEGACY: it may have run release 0.1.0, which renews until its lease ends.
+Milliseconds address_wait(bool clean, bool legacy, const LeaseTimes& times);
 
 // How many of those that are there should rather lead than SELF: who is not being stopped, who has
-// a network, who sees the primary, then by wd_priority, then the lower id.
+// a network, who sees the primary, who holds the VIP, then by wd_priority, then the lower id.
 int rank(const ClusterState& state, int self);
 
 struct LeadershipFacts {

@@ -18,7 +18,10 @@ constexpr Milliseconds kDissentCounts{60000};
 } // namespace
 
 Participant::Participant(Kv& kv, ParticipantSettings settings, Owner owner)
-    : kv_(kv), settings_(std::move(settings)), owner_(std::move(owner)) {}
+    : kv_(kv), settings_(std::move(settings)), owner_(std::move(owner)), own_(settings_.record) {
+  own_.format = kMemberFormat;
+  own_.pair = settings_.agreement.pair;
+}
 
 void Participant::tick() {
   if (left_) return;
@@ -34,6 +37,8 @@ void Participant::tick() {
 void Participant::keep_lease(Monotonic now) {
   if (granting_ || went_back_ || (kept_ != Monotonic{} && now - kept_ < settings_.times.keep))
     return;
+  // Keep-alives need no login. A member that cannot read the store must still lose its lease.
+  if (lease_ != 0 && heard_ != Monotonic{} && !has_quorum()) return;
   kept_ = now;
   if (lease_ == 0) {
     granting_ = true;
@@ -41,6 +46,7 @@ void Participant::keep_lease(Monotonic now) {
       granting_ = false;
       if (answer.ok()) {
         lease_ = answer.lease;
+        acknowledged_ = sent;
         lease_until_ = lease_end(sent, answer.ttl, settings_.times);
       }
       tick();
@@ -49,8 +55,11 @@ void Participant::keep_lease(Monotonic now) {
   }
   kv_.keep_alive(lease_, kWithin, [this, sent = now, lease = lease_](const LeaseAnswer& answer) {
     if (lease != lease_) return;
-    if (answer.ok())
+    if (answer.ok()) {
+      acknowledged_ = std::max(acknowledged_, sent);
       lease_until_ = std::max(lease_until_, lease_end(sent, answer.ttl, settings_.times));
+      if (owner_.refreshed) owner_.refreshed();
+    }
     if (answer.status == KvStatus::LeaseGone) {
       lease_ = 0;
       lease_until_ = kept_ = {};
@@ -97,9 +106,11 @@ void Participant::take_picture(const RangeAnswer& answer, Monotonic sent) {
   else if (!free_since_)
     free_since_ = now;
   const bool ours = cluster_.leader && lease_ != 0 && cluster_.leader->lease == lease_;
+  if (has_legacy_member(cluster_)) legacy_seen_ = now;
   if (ours && cluster_.leader->term != term_) {
     term_ = cluster_.leader->term;
-    address_wait_ = address_wait(cluster_.leader->clean, settings_.times);
+    const bool legacy = legacy_seen_ != Monotonic{} && now - legacy_seen_ < 2 * settings_.times.ttl;
+    address_wait_ = address_wait(cluster_.leader->clean, legacy, settings_.times);
     waited_ = now;
     roster_.forget();
   }
@@ -107,6 +118,7 @@ void Participant::take_picture(const RangeAnswer& answer, Monotonic sent) {
   note_dissent(now);
   watch();
   deliver();
+  if (owner_.refreshed) owner_.refreshed();
 }
 
 // It was wiped, or restored from a snapshot. It is taken as it is once nobody can lead or hold the
@@ -125,10 +137,10 @@ void Participant::outlive_store(Monotonic now) {
 }
 
 void Participant::note_dissent(Monotonic now) {
-  dissent_.resize(nodes_.size());
-  for (std::size_t node = 0; node < nodes_.size(); ++node) {
+  dissent_.resize(own_.nodes.size());
+  for (std::size_t node = 0; node < own_.nodes.size(); ++node) {
     Dissent& dissent = dissent_[node];
-    if (nodes_[node].seen != Seen::Down) {
+    if (own_.nodes[node].seen != Seen::Down) {
       dissent = {};
     } else if (count_votes(cluster_, static_cast<int>(node), settings_.agreement).up > 0) {
       dissent = {dissent.since == Monotonic{} ? now : dissent.since, now};
@@ -220,6 +232,12 @@ std::optional<Transaction> Participant::next_write(Monotonic now) {
     return release(settings_.keys, cluster_.leader->term, settings_.self,
                    address_wait_ == Milliseconds::zero());
   if (farewell_) return farewell();
+  if (pause_stamp_ > cluster_.pause_stamp) {
+    const std::string key = settings_.keys.pause();
+    return Transaction{{{key, Compare::What::Modified, cluster_.pause_modified}},
+                       {{key, std::to_string(pause_stamp_), 0}},
+                       {}};
+  }
   return decision(now);
 }
 
@@ -239,12 +257,8 @@ std::optional<Transaction> Participant::farewell() {
 }
 
 MemberRecord Participant::record() const {
-  MemberRecord made = settings_.record;
-  made.nodes = nodes_;
-  made.primary = primary_;
-  made.knows = applied_;
+  MemberRecord made = own_;
   made.stands = !leaving_;
-  made.reached = reached_;
   if (!wishes_.empty()) made.wish = wishes_.front().wish;
   return made;
 }
@@ -285,8 +299,13 @@ std::optional<Transaction> Participant::decision(Monotonic now) {
 }
 
 void Participant::see(std::vector<NodeSight> nodes, int primary) {
-  nodes_ = std::move(nodes);
-  primary_ = primary;
+  own_.nodes = std::move(nodes);
+  own_.primary = primary;
+}
+
+void Participant::relay(PeerCommand command, std::vector<PeerReply> replies) {
+  own_.command = std::move(command);
+  own_.replies = std::move(replies);
 }
 
 std::string Participant::ask(Wish wish, Milliseconds within) {
@@ -307,6 +326,10 @@ bool Participant::leads() const {
 
 bool Participant::may_hold_address() const {
   return leads() && address_wait_ == Milliseconds::zero();
+}
+
+Monotonic Participant::address_until() const {
+  return may_hold_address() ? acknowledged_ + settings_.times.renewal_window : Monotonic{};
 }
 
 Monotonic Participant::leads_until() const {

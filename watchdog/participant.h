@@ -7,6 +7,7 @@
 // every second, however much traffic there is. Only a change costs more.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -47,6 +48,8 @@ public:
     std::function<void(const Agreed&)> replaced;
     // For the log.
     std::function<void(const std::string&)> say;
+    // Optional: cluster() was read again, or the lease was renewed.
+    std::function<void()> refreshed{};
   };
 
   Participant(Kv& kv, ParticipantSettings settings, Owner owner);
@@ -57,9 +60,16 @@ public:
   // What this pgweir's health sees, and which node it takes for the primary.
   void see(std::vector<NodeSight> nodes, int primary);
   // Whether this machine has a network; one without leads only where nobody has.
-  void reached(bool reached) { reached_ = reached; }
+  void reached(bool reached) { own_.reached = reached; }
   // All decisions up to SERIAL are in effect in this pgweir.
-  void applied(std::int64_t serial) { applied_ = serial; }
+  void applied(std::int64_t serial) { own_.knows = serial; }
+  // These are published in this member's record.
+  void claim(const VipClaim& vip) { own_.vip = vip; }
+  void list_backends(std::vector<std::int32_t> pids) { own_.backend_pids = std::move(pids); }
+  void relay(PeerCommand command, std::vector<PeerReply> replies);
+  void etcd_works(bool works) { own_.etcd_works = works; }
+  // Stores the stamp of PAUSE or RESUME FAILOVER unless etcd has a later one.
+  void pause(std::int64_t stamp) { pause_stamp_ = stamp; }
   // Asks the leader, whoever that is, to decide. The decision has the token that is returned; one
   // that nobody has made WITHIN is not asked for any more, but may have been made all the same.
   std::string ask(Wish wish, Milliseconds within);
@@ -81,6 +91,13 @@ public:
   // To be asked right before anything is done that only the leader may do.
   bool leads() const;
   bool may_hold_address() const;
+  // Until when the lease allows renewing the VIP; {}: it does not.
+  Monotonic address_until() const;
+  // It is stopping or resigning, and must remove the VIP.
+  bool yields() const { return leaving_ || step_.resign; }
+  // When the last answered read was sent; contact() counts keep-alives too. {}: never.
+  Monotonic heard() const { return heard_; }
+  Monotonic contact() const { return std::max(heard_, acknowledged_); }
   // Until when that is true if nothing is heard any more; {}: it is not.
   Monotonic leads_until() const;
   // Until when this pgweir would be told, or waited for, before another server takes the primary's
@@ -129,7 +146,8 @@ private:
 
   LeaseId lease_ = 0;
   Monotonic lease_until_{};
-  Monotonic kept_{}; // when that was last asked for
+  Monotonic acknowledged_{}; // when the last answered request for the lease was sent
+  Monotonic kept_{};         // when that was last asked for
   bool granting_ = false;
 
   ClusterState cluster_;
@@ -150,16 +168,15 @@ private:
   Revision given_up_ = 0;
   Milliseconds address_wait_{0}; // left of it
   Monotonic waited_{};           // up to then
+  Monotonic legacy_seen_{};      // when a member of release 0.1.0 was last present
   bool address_is_used_ = false;
   bool leaving_ = false;
   bool farewell_ = false;
   bool left_ = false;
 
-  std::vector<NodeSight> nodes_;
+  MemberRecord own_;             // the fields that the owner sets
   std::vector<Dissent> dissent_; // by node
-  int primary_ = -1;
-  bool reached_ = true;
-  std::int64_t applied_ = 0;
+  std::int64_t pause_stamp_ = 0;
   std::deque<Asked> wishes_;
   std::uint64_t wish_count_ = 0;
   Agreed agreed_; // as it was delivered

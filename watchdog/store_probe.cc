@@ -24,7 +24,7 @@ StoreProbe::StoreProbe(EventLoop& loop, std::vector<StorePlace> members, Millise
 void StoreProbe::look() {
   const Monotonic now = monotonic_now();
   if (now - looked_ < every_) return;
-  looked_ = now;
+  looked_before_ = std::exchange(looked_, now);
   for (std::size_t i = 0; i < places_.size(); ++i) connect(i);
 }
 

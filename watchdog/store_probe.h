@@ -26,6 +26,8 @@ public:
   void look();
   // Who has said nothing since forget() is silent.
   const std::vector<StoreMember>& members() const { return members_; }
+  // No entry of members() is older than this.
+  Monotonic as_of() const { return looked_before_; }
   void forget();
 
 private:
@@ -43,6 +45,7 @@ private:
   std::vector<StoreMember> members_;
   std::vector<std::unique_ptr<Attempt>> attempts_;
   Monotonic looked_{};
+  Monotonic looked_before_{};
 };
 
 } // namespace weir::watchdog

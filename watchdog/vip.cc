@@ -22,13 +22,13 @@
 namespace weir::watchdog {
 namespace {
 
-constexpr Milliseconds kRenewal{500};
+constexpr Milliseconds kRenewal{250};
 constexpr Milliseconds kLook{20};
 constexpr Milliseconds kAgain{500};
 constexpr Milliseconds kLeaving{3000};
 constexpr Milliseconds kLeavingByCommand{30000};
 constexpr Milliseconds kAnnouncing{5000};
-constexpr int kMostUnread = 3;
+constexpr int kMostUnread = 7;
 constexpr int kMostFailures = 3;
 constexpr std::chrono::minutes kUnable{10};
 // After it was taken: neighbours and switches may miss one.
@@ -143,6 +143,7 @@ Vip::~Vip() {
 void Vip::hold(Monotonic until) {
   until_ = until;
   if (state_ == State::Free && !renewal_.armed()) begin();
+  if (renewal_due_ && monotonic_now() < until_) renew();
 }
 
 void Vip::begin() {
@@ -183,7 +184,9 @@ void Vip::renew() {
   const bool gone = held_ && !has_address(settings_.delegate_ip);
   // Asked just before the write, which is what keeps the address: this process may have been
   // frozen.
-  if (monotonic_now() >= until_) return leave();
+  renewal_due_ = monotonic_now() >= until_;
+  if (renewal_due_ && (gone || monotonic_now() >= until_ + kOutlives)) return leave();
+  if (renewal_due_) return;
   // What the holder reads late would set the address when it is somebody else's.
   if (!unread) write(commands_.renewal);
   if (unread_ > kMostUnread && commands_.leased) return holder_.stop();

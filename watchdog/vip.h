@@ -1,7 +1,7 @@
-// Holds the virtual address on this machine for as long as the leader's lease lasts (parameters
-// delegate_ip and following).
+// Holds the virtual address on this machine for as long as its owner allows it to be renewed
+// (parameters delegate_ip and following).
 //
-// Whoever takes it over waits kOutlives after that lease has ended: so long may the kernel of a
+// Whoever takes it over waits kOutlives after that right has ended: so long may the kernel of a
 // holder keep it that was frozen or killed. Nothing here waits for a command.
 #pragma once
 
@@ -29,7 +29,7 @@ public:
   Vip(const Vip&) = delete;
   Vip& operator=(const Vip&) = delete;
 
-  // It may be held until then. To be called again whenever the leader's lease was renewed.
+  // It may be renewed until then. It expires by itself unless this is called again.
   void hold(Monotonic until);
   // DONE is called once it is given up, never before this returns. May not be called while DONE of
   // another release is due.
@@ -61,6 +61,7 @@ private:
   bool held_ = false;
   Monotonic until_{};
   Monotonic left_{};
+  bool renewal_due_ = false; // it was put off for lack of a right
   VipCommands commands_;
   UniqueFd pipe_;    // to the holder
   int unread_ = 0;   // renewals in a row for which it had not read the one before

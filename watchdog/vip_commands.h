@@ -2,7 +2,7 @@
 //
 // The address is leased from the kernel, which takes it away from whoever does not renew it: also
 // from a pgweir that is frozen. One "ip -batch" runs as long as the address is held and is told
-// every half second to set it again for two seconds. That is so without if_up_cmd, and with one
+// four times a second to set it again for two seconds. That is so without if_up_cmd, and with one
 // that is an "ip addr add". Any other command is run once, under a guard that runs if_down_cmd when
 // it hears nothing any more; a machine on which that is frozen too keeps the address.
 #pragma once
@@ -27,7 +27,7 @@ struct VipSettings {
 
 struct VipCommands {
   bool leased = false;  // from the kernel
-  std::string holder;   // runs while the address is held, and reads a line each half second
+  std::string holder;   // runs while the address is held, and reads a line for each renewal
   std::string renewal;  // that line
   std::string goodbye;  // the last one; the holder ends at the end of its input
   std::string removal;  // takes away what a killed holder has left; empty: the kernel does

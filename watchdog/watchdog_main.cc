@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <csignal>
-#include <ctime>
 #include <fstream>
 #include <iterator>
 #include <memory>
@@ -17,15 +16,18 @@
 #include "common/base/random.h"
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
-#include "common/config/diff.h"
-#include "common/config/loader.h"
 #include "common/config/log_settings.h"
+#include "common/security/reload.h"
+#include "common/security/service_login.h"
 #include "common/shmem/mapping.h"
-#include "watchdog/escalation.h"
+#include "watchdog/command_relay.h"
+#include "watchdog/lease_clock.h"
 #include "watchdog/settings.h"
+#include "watchdog/stale_sessions.h"
 #include "watchdog/store_probe.h"
 #include "watchdog/surroundings.h"
-#include "watchdog/vip.h"
+#include "watchdog/vip_keeper.h"
+#include "watchdog/write_gate.h"
 
 namespace weir::watchdog {
 namespace {
@@ -40,23 +42,9 @@ constexpr std::chrono::minutes kTidy{1};
 constexpr std::chrono::seconds kApart{2};
 constexpr std::chrono::seconds kHandsOver{5};
 constexpr Milliseconds kWitnessLook{3000};
+constexpr std::chrono::seconds kListBackends{1};
 // Parent and children show a sign of life each second.
 constexpr std::int64_t kFrozenMs = 3500;
-
-// Runs on while the machine is suspended, which the monotonic clock does not.
-Monotonic lease_clock() {
-  timespec now{};
-  ::clock_gettime(CLOCK_BOOTTIME, &now);
-  return Monotonic(std::chrono::seconds(now.tv_sec) + std::chrono::nanoseconds(now.tv_nsec));
-}
-
-// The same moment by the clock that everybody else uses; {} stays {}.
-Monotonic by_monotonic_clock(Monotonic time) {
-  return time == Monotonic{} ? time : monotonic_now() + (time - lease_clock());
-}
-std::int64_t shared_moment(Monotonic time) {
-  return time == Monotonic{} ? 0 : monotonic_milliseconds(by_monotonic_clock(time));
-}
 
 What what_of(shmem::NodeWish wish) {
   switch (wish) {
@@ -76,11 +64,14 @@ class Watchdog {
 public:
   explicit Watchdog(process::RoleContext& context)
       : context_(context), config_(context.config), board_(context.mapping->watchdog()),
-        started_(lease_clock()),
-        escalation_(loop_, config_->wd_escalation_command, config_->wd_de_escalation_command) {}
+        pair_(is_pair(*config_)), gate_(context, isolation_mode(*config_)) {}
 
   int run() {
     log::configure(config::log_settings(*config_));
+    if (const Status adopted = adopt(context_.security); !adopted) {
+      log::error("{}", adopted.error().one_line());
+      return 1;
+    }
     on_wake_.watch_read(loop_, context_.wakes->at(process::RoleContext::kWatchdogWake).fd(),
                         [this] {
                           context_.wakes->at(process::RoleContext::kWatchdogWake).drain();
@@ -115,15 +106,31 @@ public:
   }
 
 private:
+  Status adopt(const std::shared_ptr<const security::Settings>& settings) {
+    auto tls = security::LibpqTls::create(*settings);
+    if (!tls) return fail(tls.error());
+    credentials_ = {settings, *std::move(tls)};
+    return {};
+  }
+
+  ServerLogin login(int node, security::ServiceRole role) const {
+    return service_login(*config_, table_, node, credentials_, role);
+  }
+
+  // The node that arbitrates the VIP. Without roles the members might not agree on one.
+  int primary() const {
+    const bool configured = table_.primary < std::ssize(config_->backends);
+    return configured && security::knows_roles(*config_) ? table_.primary : -1;
+  }
+
   // The nodes may be others now. For another list of pgweirs this process starts anew, with its
   // member of the store.
   void reload() {
-    const config::LoadOutcome outcome = config::reload(*config_);
-    // the parent tells
-    if (outcome.config == nullptr || !is_listed(context_.pgweir_id, *outcome.config)) return;
-    const bool same = outcome.config->pgweirs == config_->pgweirs;
-    config_ = std::make_shared<const config::Config>(
-        config::keep_startup_parameters(*config_, *outcome.config));
+    const auto reloaded = security::reload(*context_.reloads, *config_, *credentials_.settings);
+    const Status adopted = reloaded ? adopt(reloaded->security) : fail(reloaded.error());
+    if (!adopted) return log::error("reload failed: {}", adopted.error().one_line());
+    const bool same = reloaded->config->pgweirs == config_->pgweirs;
+    config_ = reloaded->config;
     log::configure(config::log_settings(*config_));
     if (same) return;
     log::info("watchdog: there are other pgweirs now: it starts anew");
@@ -136,8 +143,8 @@ private:
     if (!begins_anew_ || stopping_) return;
     const bool leads = pgweir_ != nullptr && pgweir_->cluster().leader &&
                        pgweir_->cluster().leader->member == context_.pgweir_id;
-    if ((leads || uses_address_ || releasing_) && monotonic_now() - *begins_anew_ < kHandsOver)
-      return;
+    const bool busy = leads || (vip_ != nullptr && (vip_->held() || vip_->awaits_successor()));
+    if (busy && monotonic_now() - *begins_anew_ < kHandsOver) return;
     stopping_ = true;
     if (member_ != nullptr)
       member_->stop([this] { loop_.stop(); });
@@ -194,35 +201,69 @@ private:
       places.push_back({endpoint.host, endpoint.port});
     auto store = EtcdClient::make(loop_, std::move(settings));
     if (!store) return fail(store.error());
-    probe_ = std::make_unique<StoreProbe>(loop_, std::move(places));
+    gate_.use_store(loop_, std::move(places));
     store_ = *std::move(store);
     ParticipantSettings own = participant_settings(*config_, context_.pgweir_id,
                                                    fmt::format("{:x}", secure_random_u64()));
     own.times.address_life = Vip::kOutlives;
+    own.agreement.pair = pair_;
+    const auto turn_soon = [this] { tick_.arm(Milliseconds::zero()); };
+    relay_ = std::make_unique<CommandRelay>(
+        board_, context_.pgweir_id, own.instance,
+        CommandRelay::Parent{
+            [this] { context_.wakes->at(process::RoleContext::kParentWake).notify(); },
+            [this](int signal) {
+              log::info("watchdog: another member asks for a {}",
+                        signal == SIGHUP ? "reload" : "stop");
+              ::kill(context_.mapping->status().parent_pid, signal);
+            }});
     pgweir_ = std::make_unique<Participant>(
         *store_, std::move(own),
         Participant::Owner{&lease_clock, [this](const Decision& decision) { decided(decision); },
                            [this](const Agreed& agreed) { agreed_ = agreed; },
-                           [](const std::string& text) { log::info("{}", text); }});
-    if (!config_->delegate_ip.empty())
-      vip_ = std::make_unique<Vip>(loop_, vip_settings(*config_), [this] { turn(); });
+                           [](const std::string& text) { log::info("{}", text); }, turn_soon});
+    vip_ = std::make_unique<VipKeeper>(
+        loop_, context_, *pgweir_,
+        [this](int node) { return login(node, security::ServiceRole::Monitor); }, turn_soon);
     return {};
   }
 
   void turn() {
     tick_.arm(kTurn);
-    if (pgweir_ != nullptr) {
-      watch_parent();
-      take_word();
-      see_nodes();
-      pgweir_->reached(surroundings_->reached() && !children_are_frozen() &&
-                       (vip_ == nullptr || !vip_->is_unable()));
-      pgweir_->tick();
-      use_address();
-    }
-    let_through();
+    if (context_.mapping->node_table().epoch() != table_.epoch)
+      context_.mapping->node_table().read(table_);
+    pair_ ? gate_.update_pair(table_) : gate_.update(pgweir_.get(), outlook());
+    if (pgweir_ != nullptr) take_part();
     publish();
     look_at_beginning_anew();
+  }
+
+  void take_part() {
+    watch_parent();
+    take_word();
+    see_nodes();
+    VipFacts facts;
+    facts.primary = primary();
+    facts.fit = surroundings_->reached() && !children_are_frozen() && !vip_->is_unable();
+    facts.store_down = gate_.store_down();
+    pgweir_->reached(facts.fit);
+    pgweir_->etcd_works(member_ == nullptr || member_->works());
+    vip_->update(facts);
+    list_backends();
+    stale_sessions_.update(*pgweir_, vip_->held(), facts.primary);
+    relay_->update(pgweir_->cluster(), pgweir_->has_quorum(), lease_clock());
+    pgweir_->relay(relay_->command(), relay_->replies());
+    pgweir_->tick();
+  }
+
+  // For the StaleSessions of a successor.
+  void list_backends() {
+    if (monotonic_now() - listed_at_ < kListBackends) return;
+    listed_at_ = monotonic_now();
+    std::vector<std::int32_t> pids;
+    if (vip_->held() && primary() >= 0) pids = context_.mapping->backend_pids(primary());
+    pids.resize(std::min(pids.size(), kMaxBackendPids));
+    pgweir_->list_backends(std::move(pids));
   }
 
   static bool is_old(std::int64_t beat_ms) {
@@ -256,8 +297,11 @@ private:
   void take_word() {
     board_.parent.read(word_);
     pgweir_->applied(word_.applied);
-    if (word_.stage != ParentWord::Stage::Run) pgweir_->hand_over();
-    if (word_.stage == ParentWord::Stage::Leave) pgweir_->leave();
+    pgweir_->pause(word_.pause_stamp);
+    const bool no_clients = word_.stage == ParentWord::Stage::Leave;
+    if (no_clients || (word_.stage == ParentWord::Stage::HandOver && vip_->drain()))
+      pgweir_->hand_over();
+    if (no_clients && !vip_->awaits_successor()) pgweir_->leave();
     if (!token_.empty() && !pgweir_->asks(token_)) answer(false, "nobody has decided in time");
     if (word_.wish == shmem::NodeWish::None || word_.wish_number == asked_ ||
         word_.wish_number <= said_.wish_answered)
@@ -292,8 +336,6 @@ private:
         nodes[id].reports =
             1 + static_cast<int>(std::min<std::int64_t>(100, (now - *down_since_[id]) / period));
     }
-    if (context_.mapping->node_table().epoch() != table_.epoch)
-      context_.mapping->node_table().read(table_);
     if (table_.primary >= 0) primary_ = table_.primary;
     pgweir_->see(std::move(nodes), primary_);
     // Who sees a node otherwise than others looks again now.
@@ -302,24 +344,6 @@ private:
     disputed_ = now_disputed;
     for (const int node : disputed_) context_.mapping->looks().add(node);
     if (!disputed_.empty()) context_.wakes->at(process::RoleContext::kHealthWake).notify();
-  }
-
-  void use_address() {
-    const bool may = pgweir_->may_hold_address();
-    if (vip_ == nullptr) return escalation_.follow(may);
-    escalation_.follow(vip_->held());
-    if (may && !releasing_) {
-      pgweir_->use_address(true);
-      uses_address_ = true;
-      vip_->hold(by_monotonic_clock(pgweir_->leads_until()));
-    } else if (!may && uses_address_ && !releasing_) {
-      releasing_ = true;
-      vip_->release([this] {
-        releasing_ = uses_address_ = false;
-        pgweir_->use_address(false);
-        turn();
-      });
-    }
   }
 
   void decided(const Decision& decision) {
@@ -344,7 +368,6 @@ private:
 
   Outlook outlook() const {
     Outlook made;
-    if (probe_ != nullptr) made.members = probe_->members();
     for (int id = 0; id < static_cast<int>(config_->backends.size()); ++id) {
       if (config_->backends[static_cast<std::size_t>(id)].port == 0 ||
           agreed_.node(id) != AgreedNode{})
@@ -355,40 +378,6 @@ private:
         ++made.nodes_up;
     }
     return made;
-  }
-
-  // Behind in_touch_until_ms the children do what `passage` says, whether this process runs or not.
-  void let_through() {
-    const Monotonic until = pgweir_ != nullptr ? pgweir_->in_touch_until() : Monotonic{};
-    const Monotonic now = lease_clock();
-    if (until > now) last_touch_ = until;
-    const auto lost =
-        std::chrono::duration_cast<Milliseconds>(now - std::max(last_touch_, started_));
-    if (until > now) {
-      if (probe_ != nullptr && probed_) probe_->forget();
-      probed_ = false;
-    } else if (probe_ != nullptr) {
-      probed_ = true;
-      probe_->look();
-    }
-    const Passage next =
-        until > now ? Passage::Held : passage(isolation_mode(*config_), lost, outlook());
-    // a store that comes back needs a moment, which is no error either
-    if (next == Passage::All) last_touch_ = now;
-    const bool changed = board_.passage.exchange(next) != next;
-    const std::int64_t moment = until > now ? shared_moment(until) : 1;
-    const bool came_or_went = (moment == 1) != (board_.in_touch_until_ms.exchange(moment) <= 1);
-    if (!changed && !came_or_went) return;
-    if (until <= now)
-      log::warning("this pgweir is out of touch with the others: {}",
-                   next == Passage::All     ? "their store is down everywhere, so all goes on"
-                   : next == Passage::Held  ? "writes wait"
-                   : next == Passage::Reads ? "only reads are let through"
-                                            : "nothing is let through");
-    else
-      log::info("this pgweir is in touch with the others");
-    for (std::size_t i = process::RoleContext::kFirstChildWake; i < context_.wakes->size(); ++i)
-      (*context_.wakes)[i].notify();
   }
 
   void publish() {
@@ -404,10 +393,11 @@ private:
       next.serial = agreed_.serial;
       next.lost = agreed_.lost;
       next.candidate = agreed_.candidate;
-      next.known_by_all = agreed_.serial;
-      for (const auto& [id, member] : cluster.members)
-        next.known_by_all = std::min(next.known_by_all, member.record.knows);
-      next.has_address = vip_ != nullptr ? vip_->held() : pgweir_->may_hold_address();
+      next.known_by_all =
+          std::min(agreed_.serial, known_by_all(cluster, pgweir_->settings().agreement));
+      next.has_address = vip_->held();
+      next.alone = pair_ && (!pgweir_->has_quorum() || cluster.member(1 - next.self) == nullptr);
+      next.pause_stamp = cluster.pause_stamp;
       tell_pgweirs(cluster, next);
       for (std::size_t id = 0; id < next.nodes.size(); ++id) {
         const AgreedNode node = agreed_.node(static_cast<int>(id));
@@ -416,9 +406,16 @@ private:
     }
     const auto news = [](const WatchdogWord& word) {
       return std::tuple(word.state, word.known, word.left, word.leader, word.leads_until_ms != 0,
-                        word.serial, word.known_by_all, word.wish_answered);
+                        word.serial, word.known_by_all, word.wish_answered, word.alone,
+                        word.pause_stamp);
     };
     const bool is_news = news(next) != news(published_);
+    if (next.alone != published_.alone)
+      log::info(
+          "watchdog: {}",
+          next.alone
+              ? "this member is alone: it serves clients, but promotes nothing unless the other is fenced"
+              : "both members of the pair are present");
     said_ = published_ = next;
     board_.watchdog.publish(next);
     if (is_news) context_.wakes->at(process::RoleContext::kParentWake).notify();
@@ -446,6 +443,8 @@ private:
         if (witnesses_->members()[i] == StoreMember::There) pgweir.presence = Presence::Witness;
       }
       if (member != nullptr) pgweir.priority = member->record.priority;
+      pgweir.etcd_down = id == context_.pgweir_id ? member_ != nullptr && !member_->works()
+                                                  : member != nullptr && !member->record.etcd_works;
       const auto revoked = cluster.agreed.revoked.find(id);
       pgweir.revoked =
           revoked == cluster.agreed.revoked.end() ? 0 : static_cast<std::uint8_t>(revoked->second);
@@ -456,14 +455,17 @@ private:
   std::shared_ptr<const config::Config> config_;
   shmem::WatchdogBoard& board_;
   EventLoop loop_;
-  const Monotonic started_;
+  security::ServiceCredentials credentials_;
+  const bool pair_;
+  WriteGate gate_;
   std::unique_ptr<EtcdMember> member_; // null: the store is somebody else's
   std::unique_ptr<EtcdClient> store_;
-  std::unique_ptr<StoreProbe> probe_;
   std::unique_ptr<StoreProbe> witnesses_; // by pgweir; null: the store is somebody else's
   std::unique_ptr<Participant> pgweir_;
-  std::unique_ptr<Vip> vip_; // null: there is no address
-  Escalation escalation_;
+  std::unique_ptr<VipKeeper> vip_; // these two exist with pgweir_
+  std::unique_ptr<CommandRelay> relay_;
+  StaleSessions stale_sessions_{
+      loop_, [this](int node) { return login(node, security::ServiceRole::Admin); }};
 
   ParentWord word_;
   WatchdogWord said_;
@@ -475,10 +477,7 @@ private:
   int primary_ = -1; // the last one that was known
   std::vector<std::optional<Monotonic>> down_since_;
   std::vector<int> disputed_;
-  Monotonic last_touch_{};
-  bool probed_ = false;
-  bool uses_address_ = false;
-  bool releasing_ = false;
+  Monotonic listed_at_{};
   bool stands_aside_ = false;
   bool stopping_ = false;
   std::optional<Monotonic> begins_anew_;
@@ -512,6 +511,11 @@ Result<int> read_own_id(const config::Config& config) {
   std::string text;
   std::getline(file, text);
   return own_id(text, config);
+}
+
+bool is_pair(const config::Config& config) {
+  return config.use_watchdog && config.wd_etcd == "managed" && config.pgweirs.size() == 2 &&
+         security::knows_roles(config);
 }
 
 bool is_listed(int id, const config::Config& config) {

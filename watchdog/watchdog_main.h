@@ -13,6 +13,9 @@ int watchdog_main(process::RoleContext& context);
 // configuration.
 Result<int> read_own_id(const config::Config& config);
 
+// Two members with their own etcd, whose VIP the primary can arbitrate.
+bool is_pair(const config::Config& config);
+
 // CONFIG has a pgweir of that number.
 bool is_listed(int id, const config::Config& config);
 

@@ -233,4 +233,16 @@ void Mapping::reset_health() {
   }
 }
 
+std::vector<std::int32_t> Mapping::backend_pids(int node) {
+  std::vector<std::int32_t> pids;
+  for (int slot = 0; slot < children(); ++slot) {
+    for (const auto& published : used_backend_rows(slot)) {
+      BackendRow row;
+      if (published.read(row) && row.in_use && row.node == node && row.pid > 0)
+        pids.push_back(row.pid);
+    }
+  }
+  return pids;
+}
+
 } // namespace weir::shmem

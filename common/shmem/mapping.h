@@ -72,6 +72,8 @@ public:
   // cost memory.
   std::span<SessionSlot> used_session_rows(int slot);
   std::span<BackendSlot> used_backend_rows(int slot);
+  // The server processes that the children have on `node`.
+  std::vector<std::int32_t> backend_pids(int node);
   SessionSlot& session_row(int slot, int index);
   BackendSlot& backend_row(int slot, int index);
 

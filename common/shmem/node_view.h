@@ -2,6 +2,7 @@
 // (node table), published as a whole; see layout.h.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <string_view>
@@ -90,5 +91,12 @@ struct NodeView {
   bool held = false;
   std::array<Node, kMaxNodes> nodes{};
 };
+
+// Each node has been checked since pgweir was started, with whatever outcome.
+inline bool all_checked(const NodeView& view) {
+  return view.count > 0 &&
+         std::none_of(view.nodes.begin(), view.nodes.begin() + view.count,
+                      [](const Node& node) { return node.status == NodeStatus::Unknown; });
+}
 
 } // namespace weir::shmem

@@ -1,0 +1,92 @@
+#include "watchdog/vip_keeper.h"
+
+#include "common/base/random.h"
+#include "common/shmem/mapping.h"
+#include "watchdog/lease_clock.h"
+#include "watchdog/settings.h"
+
+namespace weir::watchdog {
+namespace {
+
+constexpr Milliseconds kTransactionGrace{200};
+constexpr Milliseconds kLastErrorSent{100};
+// TCP connections survive if the VIP returns to this machine in time.
+constexpr Milliseconds kClientsSurvive{5000};
+constexpr Milliseconds kSuccessorLimit{2000};
+
+} // namespace
+
+VipKeeper::VipKeeper(EventLoop& loop, process::RoleContext& context, Participant& participant,
+                     PrimaryLock::Login login, std::function<void()> changed)
+    : context_(context), participant_(participant), changed_(std::move(changed)),
+      arbiter_(participant.settings().self, participant.settings().agreement.pair,
+               participant.settings().times,
+               1 + static_cast<std::int64_t>(secure_random_u64() >> 2U)),
+      lock_(loop, participant.settings().keys.prefix + context.config->delegate_ip,
+            std::move(login),
+            [this](const LockHeartbeat& heartbeat) {
+              arbiter_.on_heartbeat(heartbeat, lease_clock());
+              changed_();
+            }),
+      escalation_(loop, context.config->wd_escalation_command,
+                  context.config->wd_de_escalation_command) {
+  if (!context.config->delegate_ip.empty())
+    vip_ = std::make_unique<Vip>(loop, vip_settings(*context.config), changed_);
+}
+
+void VipKeeper::update(VipFacts facts) {
+  facts.now = lease_clock();
+  facts.in_use = use_ != Use::Free;
+  arbiter_.update(participant_.cluster(), with_standing(facts, participant_));
+  participant_.claim(arbiter_.claim());
+  lock_.use(arbiter_.lock_node());
+  escalation_.follow(held());
+  if (vip_ == nullptr) return participant_.use_address(held());
+  apply();
+  if (held()) {
+    held_at_ = facts.now;
+  } else if (held_at_ != Monotonic{} && facts.now - held_at_ > kClientsSurvive) {
+    held_at_ = {};
+    close_clients(Milliseconds::zero());
+  }
+}
+
+void VipKeeper::apply() {
+  if (use_ == Use::Releasing) return;
+  if (arbiter_.holds()) {
+    use_ = Use::Holding;
+    participant_.use_address(true);
+    vip_->hold(by_monotonic_clock(arbiter_.renew_until()));
+  } else if (use_ == Use::Holding) {
+    use_ = Use::Releasing;
+    vip_->release([this] {
+      use_ = Use::Free;
+      participant_.use_address(false);
+      changed_();
+    });
+  }
+}
+
+bool VipKeeper::drain() {
+  if (held_at_ == Monotonic{}) return true;
+  if (drained_at_ == Monotonic{}) {
+    drained_at_ = lease_clock() + kTransactionGrace + kLastErrorSent;
+    close_clients(kTransactionGrace);
+  }
+  return lease_clock() >= drained_at_;
+}
+
+bool VipKeeper::awaits_successor() {
+  if (!participant_.settings().agreement.pair) return false;
+  if (leaves_at_ == Monotonic{}) leaves_at_ = lease_clock() + kSuccessorLimit;
+  const Member* peer = participant_.cluster().member(1 - participant_.settings().self);
+  return peer != nullptr && participant_.has_quorum() && peer->record.pair && peer->record.stands &&
+         !peer->record.vip.held && lease_clock() < leaves_at_;
+}
+
+void VipKeeper::close_clients(Milliseconds grace) {
+  context_.mapping->watchdog().vip_closes_at_ms = monotonic_milliseconds(monotonic_now() + grace);
+  context_.wake_children();
+}
+
+} // namespace weir::watchdog

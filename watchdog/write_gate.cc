@@ -1,0 +1,74 @@
+#include "watchdog/write_gate.h"
+
+#include <algorithm>
+
+#include "common/base/log.h"
+#include "common/shmem/mapping.h"
+#include "watchdog/lease_clock.h"
+
+namespace weir::watchdog {
+namespace {
+
+// Probing starts when a keep-alive is overdue, so that an outage is known before the VIP expires.
+constexpr Milliseconds kProbeAfter{800};
+constexpr Milliseconds kProbeEvery{200};
+
+std::string_view passage_text(Passage passage) {
+  switch (passage) {
+  case Passage::All: return "their store is down everywhere, so all goes on";
+  case Passage::Held: return "writes wait";
+  case Passage::Reads: return "only reads are let through";
+  case Passage::None: break;
+  }
+  return "nothing is let through";
+}
+
+} // namespace
+
+WriteGate::WriteGate(process::RoleContext& context, IsolationMode mode)
+    : context_(context), mode_(mode), last_touch_(lease_clock()) {}
+
+void WriteGate::use_store(EventLoop& loop, std::vector<StorePlace> places) {
+  probe_ = std::make_unique<StoreProbe>(loop, std::move(places), kProbeEvery);
+}
+
+void WriteGate::update(const Participant* participant, Outlook outlook) {
+  const Monotonic now = lease_clock();
+  const Monotonic until = participant != nullptr ? participant->in_touch_until() : Monotonic{};
+  if (participant != nullptr) {
+    now - participant->contact() > kProbeAfter ? probe_->look() : probe_->forget();
+    outlook.members = probe_->members();
+  }
+  outlook.was_down = store_down_ != Monotonic{};
+  store_down_ = nobody_decides(outlook) ? by_lease_clock(probe_->as_of()) : Monotonic{};
+
+  if (until > now) {
+    last_touch_ = until;
+    if (publish(until, Passage::Held)) log::info("this pgweir is in touch with the others");
+    return;
+  }
+  const Passage next =
+      passage(mode_, std::chrono::duration_cast<Milliseconds>(now - last_touch_), outlook);
+  // An etcd that comes back needs a moment, during which writes wait instead of failing.
+  if (next == Passage::All) last_touch_ = now;
+  if (publish({}, next))
+    log::warning("this pgweir is out of touch with the others: {}", passage_text(next));
+}
+
+void WriteGate::update_pair(const shmem::NodeView& view) {
+  nodes_checked_ = nodes_checked_ || shmem::all_checked(view);
+  // A distant end spares the children the polling that they do while out of touch.
+  if (nodes_checked_) publish(lease_clock() + std::chrono::hours(1), Passage::All);
+}
+
+bool WriteGate::publish(Monotonic in_touch_until, Passage afterwards) {
+  shmem::WatchdogBoard& board = context_.mapping->watchdog();
+  const bool changed = board.passage.exchange(afterwards) != afterwards;
+  const std::int64_t moment = in_touch_until != Monotonic{} ? shared_moment(in_touch_until) : 1;
+  const bool came_or_went = (moment == 1) != (board.in_touch_until_ms.exchange(moment) <= 1);
+  if (!changed && !came_or_went) return false;
+  context_.wake_children();
+  return true;
+}
+
+} // namespace weir::watchdog

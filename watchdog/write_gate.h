@@ -1,0 +1,41 @@
+// Tells the children, through shared memory, what they may serve while this member has no quorum.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "common/process/role_context.h"
+#include "watchdog/participant.h"
+#include "watchdog/store_probe.h"
+
+namespace weir::watchdog {
+
+class WriteGate {
+public:
+  WriteGate(process::RoleContext& context, IsolationMode mode);
+
+  // The endpoints of etcd, which are probed while it is silent.
+  void use_store(EventLoop& loop, std::vector<StorePlace> places);
+  // For a member that needs a majority. `participant` is null until etcd can be used. `outlook`
+  // has the counts of nodes.
+  void update(const Participant* participant, Outlook outlook);
+  // A member of a pair serves with or without its peer, once it has checked every node: the peer
+  // may have replaced the primary while this member was down.
+  void update_pair(const shmem::NodeView& view);
+
+  // As of this time, on the lease clock, etcd was down everywhere. {}: it is not.
+  Monotonic store_down() const { return store_down_; }
+
+private:
+  // Returns whether the children were told something new.
+  bool publish(Monotonic in_touch_until, Passage afterwards);
+
+  process::RoleContext& context_;
+  const IsolationMode mode_;
+  std::unique_ptr<StoreProbe> probe_;
+  Monotonic last_touch_;
+  Monotonic store_down_{};
+  bool nodes_checked_ = false;
+};
+
+} // namespace weir::watchdog
