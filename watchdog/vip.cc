@@ -18,6 +18,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "watchdog/announcement.h"
 
 namespace weir::watchdog {
 namespace {
@@ -101,13 +102,17 @@ std::string interface_for(const std::string& address) {
   return best;
 }
 
-bool has_address(const std::string& address) {
+std::string interface_with(const std::string& address) {
   const Parsed wanted = parse_address(address);
-  bool found = false;
+  std::string found;
   each_address([&](const ifaddrs& each) {
-    found = found || bytes_of(each.ifa_addr, wanted.family) == wanted.bytes;
+    if (bytes_of(each.ifa_addr, wanted.family) == wanted.bytes) found = each.ifa_name;
   });
-  return found;
+  return found.substr(0, found.find(':')); // without a label
+}
+
+bool has_address(const std::string& address) {
+  return !interface_with(address).empty();
 }
 
 Vip::Vip(EventLoop& loop, VipSettings settings, std::function<void()> changed)
@@ -210,18 +215,27 @@ void Vip::look() {
   set_held(true);
 }
 
+// arping runs only if it is configured, or if this process may not send the packets itself.
 void Vip::announce() {
-  if (state_ != State::Holding || commands_.announce.empty() || announcer_.running()) return;
+  if (state_ != State::Holding) return;
+  const auto next = static_cast<std::size_t>(++announced_);
+  if (next < kAnnouncements.size())
+    announcement_.arm(kAnnouncements[next] - kAnnouncements[next - 1]);
+  const Status sent =
+      announce_address(interface_with(settings_.delegate_ip), settings_.delegate_ip);
+  if (!sent && commands_.announce.empty() && next == 1)
+    log::warning("the virtual IP could not be announced: {}", sent.error().message);
+  if ((sent && settings_.arping_cmd.empty()) || commands_.announce.empty() || announcer_.running())
+    return;
   command::Order order;
   order.line = commands_.announce;
   order.limit = kAnnouncing;
-  announcer_.run(std::move(order), [this](const command::Outcome& outcome) {
+  announcer_.run(std::move(order), [this, sent](const command::Outcome& outcome) {
     const std::string last = outcome.output.substr(0, outcome.output.find('\n'));
-    if (!outcome.ok() && !last.empty() && state_ == State::Holding)
-      log::warning("the virtual IP could not be announced: {}", last);
-    const auto next = static_cast<std::size_t>(++announced_);
-    if (state_ == State::Holding && next < kAnnouncements.size())
-      announcement_.arm(kAnnouncements[next] - kAnnouncements[next - 1]);
+    if (outcome.ok() || last.empty() || state_ != State::Holding) return;
+    if (sent) return log::warning("arping_cmd failed: {}", last);
+    log::warning("the virtual IP could not be announced: {}, and arping failed: {}",
+                 sent.error().message, last);
   });
 }
 

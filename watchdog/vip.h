@@ -81,6 +81,8 @@ private:
 
 // The interface that is up and has ADDRESS in its network, the smallest of those; empty: none.
 std::string interface_for(const std::string& address);
+// The interface that has ADDRESS; empty: none.
+std::string interface_with(const std::string& address);
 bool has_address(const std::string& address);
 
 } // namespace weir::watchdog
