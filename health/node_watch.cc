@@ -124,6 +124,13 @@ void NodeWatch::kept_answered(const ProbeAnswer& answer) {
     if (answer.fresh) seen_.system = answer.system;
     seen_.asked_at_ms = monotonic_milliseconds(answer.asked);
     seen_.in_recovery = static_cast<std::int8_t>(answer.in_recovery);
+    const std::int64_t answered_ms = monotonic_milliseconds(answer.answered);
+    if (answer.streams || answer.in_recovery == 0) {
+      seen_.disconnected_at_ms = 0;
+    } else if (seen_.disconnected_at_ms == 0) {
+      seen_.disconnected_at_ms = answered_ms;
+    }
+    if (answer.lsn != seen_.lsn) seen_.lsn_moved_at_ms = answered_ms;
     seen_.streams = answer.streams;
     seen_.synchronous = answer.synchronous;
     seen_.lsn = answer.lsn;

@@ -18,6 +18,7 @@
 namespace weir::health {
 namespace {
 
+// A role without pg_read_all_stats sees only whether there is a WAL receiver.
 constexpr const char* kQuestion =
     "SELECT pg_catalog.pg_is_in_recovery(), CASE WHEN pg_catalog.pg_is_in_recovery() "
     "THEN GREATEST(pg_catalog.pg_last_wal_receive_lsn(), pg_catalog.pg_last_wal_replay_lsn()) - '0/0'::pg_catalog.pg_lsn "
@@ -25,7 +26,7 @@ constexpr const char* kQuestion =
     "pg_catalog.current_setting('max_connections'), pg_catalog.current_setting('superuser_reserved_connections'), "
     "pg_catalog.pg_last_wal_replay_lsn() - '0/0'::pg_catalog.pg_lsn, "
     "(EXTRACT(EPOCH FROM pg_catalog.clock_timestamp() - pg_catalog.pg_last_xact_replay_timestamp()) * 1000000)::pg_catalog.int8, "
-    "(SELECT w.status = 'streaming' FROM pg_catalog.pg_stat_wal_receiver w), "
+    "(SELECT w.status IS NULL OR w.status = 'streaming' FROM pg_catalog.pg_stat_wal_receiver w), "
     "CASE WHEN pg_catalog.pg_is_in_recovery() THEN (SELECT w.received_tli FROM pg_catalog.pg_stat_wal_receiver w) "
     "ELSE ('x' || pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 8))::pg_catalog.bit(32)::pg_catalog.int4 END, "
     "pg_catalog.current_setting('synchronous_standby_names') <> '', pg_catalog.txid_snapshot_xmax(pg_catalog.txid_current_snapshot())";

@@ -85,7 +85,67 @@ int may_have_confirmed(const shmem::NodeView& view, const std::vector<Observatio
   return -1;
 }
 
+// Its receiver was gone, or was connected and got nothing, while the primary went on.
+bool had_stopped(const Observation& standby, const Observation& primary) {
+  constexpr std::int64_t kStalledMs = 2000;
+  return was_disconnected(standby, primary) ||
+         (standby.lsn < primary.lsn && standby.lsn_moved_at_ms != 0 &&
+          standby.lsn_moved_at_ms + kStalledMs < primary.asked_at_ms);
+}
+
+bool was_streaming(const Node& node, const Observation& seen, const LastPrimary& last) {
+  return seen.system == last.system &&
+         std::ranges::find(last.standbys, server_name(node)) != last.standbys.end();
+}
+
+// Why the stored record of a primary that has not answered since the start does not suffice.
+std::optional<FailoverPlan> doubt_of_record(const shmem::NodeView& view,
+                                            const std::vector<Observation>& observations,
+                                            const FailoverFacts& facts) {
+  const auto at = [](const auto& all, int id) -> auto& {
+    return all.at(static_cast<std::size_t>(id));
+  };
+  if (!facts.stored || facts.stored->server != server_name(at(view.nodes, facts.lost)))
+    return nothing(
+        fmt::format("node {} has never answered at the address that it has now", facts.lost));
+  for (int id = 0; id < view.count; ++id) {
+    const Node& node = at(view.nodes, id);
+    if (at(observations, id).timeline > facts.stored->timeline)
+      return nothing(
+          fmt::format("node {} has followed a later primary than node {}", id, facts.lost));
+    if (facts.stored->synchronous && node.status != NodeStatus::Up &&
+        std::ranges::count(facts.stored->standbys, server_name(node)) > 0)
+      return nothing(fmt::format("node {} is away, and commits may have waited for it alone", id));
+  }
+  return std::nullopt;
+}
+
 } // namespace
+
+std::string server_name(const Node& node) {
+  return fmt::format("{}:{}", node.hostname.view(), node.port);
+}
+
+bool was_disconnected(const Observation& standby, const Observation& primary) {
+  return standby.disconnected_at_ms != 0 && standby.disconnected_at_ms < primary.asked_at_ms;
+}
+
+LastPrimary last_primary(const shmem::NodeView& view,
+                         const std::vector<Observation>& observations) {
+  // When a site loses power, the last answers of its servers are this far apart.
+  constexpr std::int64_t kSameMomentMs = 3000;
+  const auto index = static_cast<std::size_t>(view.primary);
+  const Observation& primary = observations.at(index);
+  LastPrimary last{
+      server_name(view.nodes.at(index)), primary.timeline, primary.system, primary.synchronous, {}};
+  for (std::size_t id = 0; id < observations.size(); ++id) {
+    const Observation& seen = observations[id];
+    if (seen.in_recovery == 1 && !was_disconnected(seen, primary) &&
+        seen.asked_at_ms + kSameMomentMs > primary.asked_at_ms)
+      last.standbys.push_back(server_name(view.nodes.at(id)));
+  }
+  return last;
+}
 
 FailoverPlan plan_failover(const shmem::NodeView& view,
                            const std::vector<Observation>& observations, const FailoverFacts& facts,
@@ -110,9 +170,10 @@ FailoverPlan plan_failover(const shmem::NodeView& view,
   if (auto begun = go_on(view, facts)) return *begun;
 
   const Observation& before = seen(facts.lost);
-  if (before.asked_at_ms == 0)
-    return nothing(
-        fmt::format("node {} has never answered at the address that it has now", facts.lost));
+  const bool from_record = before.asked_at_ms == 0;
+  if (auto doubt = from_record ? doubt_of_record(view, observations, facts) : std::nullopt)
+    return *doubt;
+  int stopped = -1; // a standby that is left out since it had stopped streaming
   std::vector<Standby> healthy;
   std::vector<Standby> others; // known, but out of reach
   bool barred = false;         // one is well, but never promoted
@@ -136,8 +197,19 @@ FailoverPlan plan_failover(const shmem::NodeView& view,
     }
     if (seen(id).asked_at_ms < facts.fresh_since_ms)
       return wait(fmt::format("the position of node {} is not known yet", id));
+    if (from_record ? !was_streaming(node(id), seen(id), *facts.stored)
+                    : had_stopped(seen(id), before)) {
+      stopped = id;
+      others.push_back(standby);
+      continue;
+    }
     healthy.push_back(standby);
   }
+  if (healthy.empty() && stopped >= 0)
+    return nothing(fmt::format(
+        "node {0} had stopped streaming before the primary was lost, and may lack "
+        "acknowledged writes. Start the old primary, or accept the loss with PROMOTE NODE {0}",
+        stopped));
   if (healthy.empty() && barred)
     return nothing(
         "the only standbys that are well have backend_promote_priorityN = 0: promote one yourself, or start the old primary");

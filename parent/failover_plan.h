@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -16,6 +17,20 @@ struct FailoverPolicy {
   std::vector<std::int64_t> priorities = {};
 };
 
+// The primary as it was last seen, which the status file keeps over a restart.
+struct LastPrimary {
+  std::string server; // host:port
+  std::uint32_t timeline = 0;
+  std::uint64_t system = 0;
+  bool synchronous = false;
+  std::vector<std::string> standbys; // that were streaming
+  bool operator==(const LastPrimary&) const = default;
+};
+std::string server_name(const shmem::Node& node);
+// Of a view that has a primary.
+LastPrimary last_primary(const shmem::NodeView& view,
+                         const std::vector<shmem::Observation>& observations);
+
 // What the one who decides remembers beside what is seen now.
 struct FailoverFacts {
   int lost = -1; // who was the primary last; -1: none has been seen
@@ -26,6 +41,8 @@ struct FailoverFacts {
   std::vector<int> excluded; // could not be promoted
   // to become the primary, before, and may still do so; the last one first
   std::vector<int> told = {};
+  // Counts if `lost` has not answered since the start.
+  std::optional<LastPrimary> stored = {};
 };
 
 struct FailoverPlan {
@@ -45,10 +62,13 @@ struct FailoverPlan {
 // other would both take writes. Else the best is the healthy standby with the highest timeline,
 // then the most WAL, then the highest priority, then the lowest id. If commits waited for standbys
 // (synchronous_standby_names) one that lacks what another had is never taken: rows that a client
-// was told of may be only there.
+// was told of may be only there. Neither is one that had stopped receiving WAL before the loss.
 FailoverPlan plan_failover(const shmem::NodeView& view,
                            const std::vector<shmem::Observation>& observations,
                            const FailoverFacts& facts, const FailoverPolicy& policy);
+
+// The primary still answered when STANDBY had no WAL receiver. Pure.
+bool was_disconnected(const shmem::Observation& standby, const shmem::Observation& primary);
 
 // Of the standbys that are well the one that a planned change makes the primary if nobody names
 // one; -1: there is none. Pure.

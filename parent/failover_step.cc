@@ -95,8 +95,10 @@ void fencing(FailoverStep& step, const FailoverWorld& world) {
   next.commanded = world.by_command;
   enter(step, FailoverState::Promoting, world);
   step.actions.push_back({Kind::Promote, next.candidate});
-  step.say = fmt::format("node {} is promoted in place of node {}: {}", next.candidate, next.lost,
-                         world.plan.reason);
+  step.say =
+      fmt::format("{} node {} in place of node {}: {}",
+                  world.by_command ? "trying the failover command with" : "trying to promote",
+                  next.candidate, next.lost, world.plan.reason);
 }
 
 // The candidate was told, and is not the primary yet.

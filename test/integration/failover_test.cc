@@ -185,7 +185,8 @@ TEST_F(FailoverTest, a_candidate_that_dies) {
           SIGSTOP);
   }
   cluster_.kill_hard(0);
-  expect_soon("it is told", [&] { return weir_->logged("node 1 is promoted in place of node 0"); });
+  expect_soon("it is told",
+              [&] { return weir_->logged("trying to promote node 1 in place of node 0"); });
   cluster_.kill_hard(1);
   expect_primary("the other one", [](int node) { return node == 2; });
   // What was to be the primary must not be one beside it.
@@ -237,7 +238,7 @@ TEST_F(FailoverTest, off) {
       "followed after %d ms\n",
       static_cast<int>(
           std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - promoted).count()));
-  EXPECT_FALSE(weir_->logged("is promoted in place of"));
+  EXPECT_FALSE(weir_->logged("trying to promote"));
 }
 
 TEST_F(FailoverTest, rights_that_are_missing_are_told_at_the_start) {
