@@ -42,6 +42,8 @@ void Consent::look() {
     limit_.disarm();
     loop_.defer(std::exchange(left_, nullptr));
   }
+  // Nobody else can confirm what a member sees when it is alone.
+  nodes_.agree_on(word_.alone ? std::nullopt : std::optional(word_.nodes));
   if (!word_.known) return;
   take();
   settle();
@@ -70,7 +72,6 @@ void Consent::take() {
     case NodeOrder::Kind::Release: nodes_.release(order.node); break;
     }
   }
-  nodes_.agree_on(word_.nodes);
   taken_ = word_.nodes;
   taken_serial_ = word_.serial;
 }
@@ -161,6 +162,10 @@ void Consent::finish(Status status) {
   asked_.reset();
   waits_.reset();
   loop_.defer([done, status = std::move(status)] { done(status); });
+}
+
+void Consent::share_pause(std::int64_t stamp) {
+  if (used_ && std::exchange(own_.pause_stamp, stamp) != stamp) say();
 }
 
 void Consent::hand_over() {

@@ -26,6 +26,13 @@ public:
   bool used() const { return used_; }
   // May this pgweir promote, and run commands for it?
   bool may_lead() const;
+  // It is one of a pair, and cannot reach the other.
+  bool alone() const { return used_ && word_.alone; }
+  // etcd answers, so that the other members can be sent commands.
+  bool has_quorum() const { return word_.known && word_.state != shmem::WatchdogState::NoQuorum; }
+  // The stamp of FailoverPause in etcd, and the one to store there.
+  std::int64_t pause_stamp() const { return word_.pause_stamp; }
+  void share_pause(std::int64_t stamp);
   // A promotion that is agreed and not over: whoever leads goes on with it. -1: there is none.
   int lost() const { return used_ ? word_.lost : -1; }
   int candidate() const { return used_ ? word_.candidate : -1; }

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <utility>
 
+#include "common/admin/show_failover.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 
@@ -24,6 +25,9 @@ constexpr Milliseconds kStandsStill{10000};
 // so soon after the delay the positions of all standbys are known
 constexpr std::int64_t kNewsMs = 2000;
 constexpr std::int64_t kReopeningMs = 500;
+constexpr std::int64_t kGuardLeadMs = 1500;
+constexpr std::int64_t kClearanceMs = 2000;
+constexpr std::int64_t kObjectionMs = 5000;
 constexpr const char* kBy = "failover";
 
 } // namespace
@@ -39,20 +43,60 @@ Failover::Failover(EventLoop& loop, shmem::Mapping& mapping, const Wake& health,
                    NodeTableWriter& nodes, std::function<void()> publish,
                    const ServiceCredentials& credentials)
     : loop_(loop), mapping_(mapping), health_(health), nodes_(nodes), publish_(std::move(publish)),
-      credentials_(credentials), rights_(loop) {
+      credentials_(credentials), rights_(loop),
+      guard_(loop, nodes.view(), [this](int node, security::ServiceRole role) {
+        return service_login(*config_, nodes_.view(), node, credentials_, role);
+      }) {
   next_.set(loop_, [this] { look(config_); });
 }
 
-std::vector<shmem::Observation> Failover::observations() const {
-  std::vector<shmem::Observation> seen(static_cast<std::size_t>(nodes_.view().count));
-  for (std::size_t id = 0; id < seen.size(); ++id) {
-    mapping_.observations().read(static_cast<int>(id), seen[id]);
-    const shmem::Node& node = nodes_.view().nodes.at(id);
-    // of another server, before a reload
-    if (seen[id].hostname.view() != node.hostname.view() || seen[id].port != node.port)
-      seen[id] = {};
+void Failover::remember(const std::optional<LastPrimary>& primary) {
+  stored_ = primary;
+  for (int id = 0; primary && id < nodes_.view().count; ++id) {
+    if (server_name(nodes_.view().nodes.at(static_cast<std::size_t>(id))) == primary->server)
+      memory_.lost = id;
   }
-  return seen;
+}
+
+shmem::FailoverMode Failover::mode() const {
+  using enum shmem::FailoverMode;
+  if (paused_) return Paused;
+  if (hooks_.has_promote && hooks_.has_promote(*config_)) return Command;
+  if (managed_by_patroni()) return Patroni;
+  return config_->auto_promote && config_->backends.size() > 1 ? Armed : Off;
+}
+
+void Failover::report_mode() {
+  const shmem::FailoverMode now = mode();
+  mapping_.status().failover_mode = now;
+  if (std::exchange(reported_, now) != now)
+    log::info("automatic promotion is {}: {}", admin::failover_mode_name(now),
+              admin::failover_mode_text(now));
+}
+
+std::int64_t Failover::delay_ms(const std::vector<shmem::Observation>& seen) const {
+  const auto lost = static_cast<std::size_t>(memory_.lost);
+  const bool unseen = stored_ && lost < seen.size() && seen[lost].asked_at_ms == 0;
+  return unseen ? config_->promote_startup_delay * 1000 : config_->promote_delay;
+}
+
+// Holds back a planned promotion until the standbys have just been asked. They are asked during the
+// last part of the delay.
+void Failover::consult_guard(FailoverWorld& world, std::int64_t delay_ms) {
+  const std::int64_t loss = memory_.down_since_ms;
+  if (!idle() || !world.may_act || world.plan.verdict != FailoverPlan::Verdict::Promote) return;
+  const bool current =
+      loss != 0 && clearance_.loss_ms == loss && world.now_ms < clearance_.until_ms;
+  if (current && clearance_.objection.empty()) return;
+  world.plan = {FailoverPlan::Verdict::Wait, -1, current ? clearance_.objection : ""};
+  if (current || loss == 0 || memory_.commanded || guard_.busy() ||
+      world.now_ms - loss < delay_ms - kGuardLeadMs)
+    return;
+  guard_.check(memory_.lost, [this, loss](const std::string& objection) {
+    const std::int64_t now = monotonic_milliseconds(monotonic_now());
+    clearance_ = {objection, loss, now + (objection.empty() ? kClearanceMs : kObjectionMs)};
+    next_.arm(Milliseconds::zero());
+  });
 }
 
 FailoverWorld Failover::world(const std::vector<shmem::Observation>& seen) const {
@@ -69,14 +113,16 @@ FailoverWorld Failover::world(const std::vector<shmem::Observation>& seen) const
   world.candidate_is_down = is_down(memory_.candidate);
   world.attempt = attempt_;
   world.by_command = hooks_.has_promote && hooks_.has_promote(*config_);
-  world.others_act = hooks_.may_lead && !hooks_.may_lead();
+  world.others_act =
+      hooks_.may_lead && !hooks_.may_lead() && !(hooks_.may_fence && hooks_.may_fence());
   world.may_act = !still_ && !world.others_act &&
-                  (world.by_command || (config_->auto_promote && !rights_.managed()));
+                  (mode() == shmem::FailoverMode::Armed || mode() == shmem::FailoverMode::Command);
   world.repointing = repointing_ != nullptr || following_;
   const std::int64_t fresh_since =
       memory_.state == FailoverState::Idle ? memory_.down_since_ms : memory_.since_ms;
   world.plan = plan_failover(
-      view, seen, {memory_.lost, fresh_since, memory_.floor, memory_.excluded, told_before()},
+      view, seen,
+      {memory_.lost, fresh_since, memory_.floor, memory_.excluded, told_before(), stored_},
       policy());
   if (world.plan.candidate >= 0)
     world.candidate_lsn = seen[static_cast<std::size_t>(world.plan.candidate)].lsn;
@@ -103,6 +149,9 @@ void Failover::look(std::shared_ptr<const config::Config> config) {
   if (looking_ || !security::knows_roles(*config)) return; // what publish_ sets off comes back here
   looking_ = true;
   config_ = std::move(config);
+  // From now on a primary that has never answered is one with a new address.
+  if (nodes_.view().primary >= 0) stored_.reset();
+  report_mode();
   look_after_overtaken();
   while (turn()) {
   }
@@ -115,11 +164,14 @@ void Failover::look(std::shared_ptr<const config::Config> config) {
 
 // True: something has changed, so there may be more to do at once.
 bool Failover::turn() {
+  const std::vector<shmem::Observation> seen = nodes_.observations();
   const FailoverTimes times{
-      config_->promote_delay,
+      delay_ms(seen),
       (memory_.commanded ? config_->search_primary_node_timeout : config_->promote_timeout) * 1000};
   const FailoverState before = memory_.state;
-  FailoverStep next = step(memory_, world(observations()), times);
+  FailoverWorld now = world(seen);
+  consult_guard(now, times.delay_ms);
+  FailoverStep next = step(memory_, now, times);
   memory_ = std::move(next.next);
   say(next.say);
   const bool changes_nodes =
@@ -160,7 +212,7 @@ void Failover::promote(int candidate) {
   attempt_ = Attempt::Running;
   if (!hooks_.agree) return run_promotion(candidate);
   hooks_.agree(candidate, memory_.lost, [this, candidate, run = ++runs_](const Status& agreed) {
-    if (run != runs_) return;
+    if (run != runs_ || memory_.state != FailoverState::Promoting) return;
     if (agreed) return run_promotion(candidate);
     log::warning("node {} is not promoted: {}", candidate, agreed.error().message);
     attempt_ = Attempt::Refused;
@@ -198,9 +250,9 @@ Result<int> Failover::successor() const {
   if (config_ == nullptr || !config_->auto_promote)
     return refused(
         "it is the primary, and auto_promote is off: name the node that shall take its place (pcp_promote_node -s, SWITCHOVER TO)");
-  if (rights_.managed())
+  if (managed_by_patroni())
     return refused("it is the primary, and another program decides who is: change it there");
-  const int found = parent::successor(nodes_.view(), observations(), policy());
+  const int found = parent::successor(nodes_.view(), nodes_.observations(), policy());
   if (found < 0)
     return refused("it is the primary, and no standby is well that could take its place");
   return found;
@@ -233,7 +285,8 @@ void Failover::repoint(int primary) {
     });
     return;
   }
-  if (planned_ || (config_->auto_promote && !rights_.managed())) run_repointing(primary, standbys);
+  if (planned_ || (config_->auto_promote && !managed_by_patroni()))
+    run_repointing(primary, standbys);
 }
 
 void Failover::run_repointing(int primary, const std::vector<int>& standbys) {
@@ -261,7 +314,7 @@ void Failover::repointed(const std::vector<Repointing::Outcome>& outcomes) {
 
 // Servers that others have overtaken, and those that have come back to follow.
 void Failover::look_after_overtaken() {
-  const std::vector<shmem::Observation> seen = observations();
+  const std::vector<shmem::Observation> seen = nodes_.observations();
   bool changed = false;
   const shmem::NodeView& view = nodes_.view();
   if (config_->detach_false_primary && !still_ && (!hooks_.may_lead || hooks_.may_lead())) {
@@ -339,8 +392,8 @@ bool Failover::mark_standing_still(const std::vector<shmem::Observation>& seen) 
 // Who was away during the failover still follows the old primary.
 void Failover::look_after_left_behind(const std::vector<shmem::Observation>& seen) {
   const bool leads = !hooks_.may_lead || hooks_.may_lead();
-  const bool wanted = leads && config_->auto_promote && !rights_.managed() && !still_ &&
-                      !(hooks_.has_follow && hooks_.has_follow(*config_));
+  const bool wanted = leads && config_->auto_promote && !managed_by_patroni() && !still_ &&
+                      !paused_ && !(hooks_.has_follow && hooks_.has_follow(*config_));
   const std::vector<int> behind = wanted && memory_.state == FailoverState::Idle
                                       ? left_behind(nodes_.view(), seen)
                                       : std::vector<int>{};

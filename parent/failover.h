@@ -18,6 +18,7 @@
 #include "parent/failover_step.h"
 #include "parent/node_table_writer.h"
 #include "parent/promote.h"
+#include "parent/promotion_guard.h"
 #include "parent/repoint.h"
 #include "parent/rights.h"
 
@@ -35,6 +36,8 @@ NodeAddress node_address(const config::Config& config, const shmem::NodeView& vi
 struct FailoverHooks {
   // Of several pgweirs only one may act. Each of these is empty if this is the only one.
   std::function<bool()> may_lead;
+  // It does not lead, but may promote if `agree` succeeds: it is alone and can fence its peer.
+  std::function<bool()> may_fence;
   // A promotion that was begun by another: who takes whose place; -1: there is none.
   std::function<std::pair<int, int>()> begun;
   // CANDIDATE shall take the place of LOST: calls back when all others know, or with the reason why
@@ -58,6 +61,9 @@ public:
            std::function<void()> publish, const ServiceCredentials& credentials);
 
   void set_hooks(FailoverHooks hooks) { hooks_ = std::move(hooks); }
+  // The primary before this start.
+  void remember(const std::optional<LastPrimary>& primary);
+  void pause(bool paused) { paused_ = paused; }
   // Whenever the node table has changed, and once a second.
   void look(std::shared_ptr<const config::Config> config);
   // A planned change of the primary is under way, and looks after everything itself; false: from
@@ -68,11 +74,19 @@ public:
   void let_follow(int primary);
   // Who would take the primary's place if that were detached; an error says why nobody may.
   Result<int> successor() const;
+  // For operators' promotions, which share it with the automatic ones.
+  PromotionGuard& guard() { return guard_; }
+  bool managed_by_patroni() const { return rights_.managed() || guard_.saw_patroni(); }
+  // The primary, or the node that was it last; -1: none is known.
+  int last_primary() const { return memory_.lost; }
   bool idle() const { return memory_.state == FailoverState::Idle; }
   FailoverState state() const { return memory_.state; }
 
 private:
-  std::vector<shmem::Observation> observations() const;
+  shmem::FailoverMode mode() const;
+  void report_mode();
+  std::int64_t delay_ms(const std::vector<shmem::Observation>& seen) const;
+  void consult_guard(FailoverWorld& world, std::int64_t delay_ms);
   FailoverPolicy policy() const;
   FailoverWorld world(const std::vector<shmem::Observation>& seen) const;
   bool turn();
@@ -104,6 +118,15 @@ private:
   std::uint64_t runs_ = 0; // of commands: to know an answer that comes too late
   bool following_ = false; // a command lets the standbys follow
   RightsReporter rights_;
+  PromotionGuard guard_;
+  struct Clearance {
+    std::string objection;
+    std::int64_t loss_ms = 0; // FailoverMemory::down_since_ms of the loss that it is about
+    std::int64_t until_ms = 0;
+  } clearance_;
+  std::optional<LastPrimary> stored_;
+  std::optional<shmem::FailoverMode> reported_;
+  bool paused_ = false;
   // when a standby that follows nobody is helped; {}: none such
   std::array<Monotonic, shmem::kMaxNodes> repoint_at_{};
   std::array<Monotonic, shmem::kMaxNodes> behind_since_{}; // {}: it follows the primary

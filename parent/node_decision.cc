@@ -61,7 +61,7 @@ NodeDecision may_promote(const shmem::NodeView& view, int id, bool switchover, b
       return accept();
     if (view.primary < 0)
       return refuse(fmt::format(
-          "node {} is a standby, and this command changes no server. Run SELECT pg_promote() there: it is followed",
+          "node {} is a standby, and this command changes no server. With -s (--switchover) it is promoted",
           id));
     return refuse(fmt::format(
         "node {} is a standby: nobody could write if it were taken for the primary. With -s (--switchover) it becomes the primary",
@@ -69,7 +69,7 @@ NodeDecision may_promote(const shmem::NodeView& view, int id, bool switchover, b
   }
   if (view.primary < 0)
     return refuse(fmt::format(
-        "there is no primary now whose place it could take. If failover does not find one (the log says why), run SELECT pg_promote() on node {}: it is followed",
+        "there is no primary now whose place it could take. If failover does not find one (the log says why), run PROMOTE NODE {}",
         id));
   const shmem::Node& primary = view.nodes[static_cast<std::size_t>(view.primary)];
   if (!node.usable() || node.role != shmem::NodeRole::Standby)
@@ -87,7 +87,30 @@ NodeDecision may_promote(const shmem::NodeView& view, int id, bool switchover, b
   return accept();
 }
 
+NodeDecision may_promote_standby(const shmem::NodeView& view, int id, bool streaming) {
+  if (!streaming) return refuse("only a standby of streaming replication can become the primary");
+  if (view.primary >= 0)
+    return refuse(
+        fmt::format("node {} is the primary: use SWITCHOVER to change that", view.primary));
+  const shmem::Node& node = view.nodes[static_cast<std::size_t>(id)];
+  if (!node.usable() || node.role != shmem::NodeRole::Standby)
+    return refuse(fmt::format("node {} is not a healthy, attached standby", id));
+  return accept();
+}
+
 } // namespace
+
+int lost_primary(const shmem::NodeView& view, int last) {
+  const auto is_down = [&](int id) {
+    return view.nodes[static_cast<std::size_t>(id)].status == shmem::NodeStatus::Down;
+  };
+  if (last >= 0 && last < view.count) return is_down(last) ? last : -1;
+  for (int id = 0; id < view.count; ++id) {
+    if (is_down(id) && view.nodes[static_cast<std::size_t>(id)].role != shmem::NodeRole::Standby)
+      return id;
+  }
+  return -1;
+}
 
 NodeDecision decide(const shmem::NodeView& view, const shmem::NodeRequest& request, bool streaming,
                     int pid) {
@@ -104,6 +127,11 @@ NodeDecision decide(const shmem::NodeView& view, const shmem::NodeRequest& reque
   case NodeAction::PromoteAndSwitchover:
     return may_promote(view, id, request.action == NodeAction::PromoteAndSwitchover, streaming);
   case NodeAction::Recover: return accept(); // recovery_plan.h knows
+  case NodeAction::PromoteStandby:
+  case NodeAction::ForcePromoteStandby: return may_promote_standby(view, id, streaming);
+  case NodeAction::PauseFailover:
+  case NodeAction::ResumeFailover:
+  case NodeAction::SignalPeers: break; // they name no node
   }
   return refuse("unknown request");
 }

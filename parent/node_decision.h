@@ -19,6 +19,10 @@ struct NodeDecision {
 NodeDecision decide(const shmem::NodeView& view, const shmem::NodeRequest& request, bool streaming,
                     int pid);
 
+// The node that an operator's promotion replaces: LAST, the last primary, if it is down. If none is
+// known, the first node that is down and was no standby. -1: there is none.
+int lost_primary(const shmem::NodeView& view, int last);
+
 // A detached standby that was away, works again and streams: auto_failback. STREAMS: as health sees
 // it.
 bool may_fail_back(const shmem::NodeView& view, int node, bool streams);

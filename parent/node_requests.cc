@@ -6,33 +6,46 @@
 #include <utility>
 
 #include "common/base/log.h"
-#include "parent/node_decision.h"
 
 namespace weir::parent {
 
 using shmem::NodeAction;
 using shmem::NodeAdmin;
 
+NodeDecision NodeRequests::judge(const shmem::NodeRequest& request, bool streaming) const {
+  const bool takes_away = request.action == NodeAction::Detach ||
+                          request.action == NodeAction::DetachGracefully ||
+                          request.action == NodeAction::Promote;
+  if (takes_away && doers_.changing())
+    return {false, "another node is becoming the primary: ask again when that is over", false};
+  if (request.action == NodeAction::Promote && doers_.managed())
+    return {false, "Patroni manages the servers: change the primary with patronictl", false};
+  NodeDecision decision = decide(nodes_.view(), request, streaming, getpid());
+  decision.hands_over = decision.hands_over ||
+                        (decision.accepted && (request.action == NodeAction::PromoteAndSwitchover ||
+                                               request.action == NodeAction::PromoteStandby ||
+                                               request.action == NodeAction::ForcePromoteStandby));
+  return decision;
+}
+
 void NodeRequests::handle(shmem::NodeRequestDesk& desk, const Wake& asker,
                           const config::Config& config) {
   const bool streaming = config.backend_clustering_mode == "streaming_replication";
   while (const auto asked = desk.take()) {
     const shmem::NodeRequest& request = asked->request;
-    const bool takes_away = request.action == NodeAction::Detach ||
-                            request.action == NodeAction::DetachGracefully ||
-                            request.action == NodeAction::Promote;
-    const NodeDecision decision =
-        takes_away && doers_.changing()
-            ? NodeDecision{false,
-                           "another node is becoming the primary: ask again when that is over",
-                           false}
-            : decide(nodes_.view(), request, streaming, getpid());
     const auto answer_later =
         [this, to = Asked{&desk, &asker, asked->ticket}](const shmem::NodeOutcome& outcome) {
           decided_.push_back({to, outcome});
+          doers_.answered();
         };
+    if (request.action == NodeAction::PauseFailover ||
+        request.action == NodeAction::ResumeFailover || request.action == NodeAction::SignalPeers) {
+      doers_.control(request, answer_later);
+      continue;
+    }
+    const NodeDecision decision = judge(request, streaming);
     if (decision.hands_over) {
-      doers_.replace_primary(request, answer_later);
+      doers_.change_primary(request, answer_later);
       continue;
     }
     if (decision.accepted && request.action == NodeAction::DetachGracefully) {
@@ -43,10 +56,6 @@ void NodeRequests::handle(shmem::NodeRequestDesk& desk, const Wake& asker,
     }
     if (decision.accepted && request.action == NodeAction::Recover) {
       doers_.recover(request, answer_later);
-      continue;
-    }
-    if (decision.accepted && request.action == NodeAction::PromoteAndSwitchover) {
-      doers_.switch_over(request, answer_later);
       continue;
     }
     if (decision.accepted && request.action == NodeAction::Promote) {

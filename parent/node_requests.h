@@ -10,6 +10,7 @@
 #include "common/base/wake.h"
 #include "common/config/config.h"
 #include "common/shmem/node_request.h"
+#include "parent/node_decision.h"
 #include "parent/node_table_writer.h"
 
 namespace weir::parent {
@@ -22,12 +23,15 @@ public:
     std::function<int(int node)> left;
     // Begins online recovery, and answers when it is over.
     std::function<void(const shmem::NodeRequest&, Answer)> recover;
-    // Begins a planned change of the primary, and answers when it is over.
-    std::function<void(const shmem::NodeRequest&, Answer)> switch_over;
-    // The primary shall be detached: begins such a change to a standby of its own choice, and
-    // answers when it is over.
-    std::function<void(const shmem::NodeRequest&, Answer)> replace_primary;
-    // Such a change is under way: until it is over nobody may take a node away from it.
+    // Begins a switchover, a promotion, or the detach of the primary, and answers when it is over.
+    std::function<void(const shmem::NodeRequest&, Answer)> change_primary;
+    // Carries out a request that names no node.
+    std::function<void(const shmem::NodeRequest&, Answer)> control;
+    // Patroni decides which server is the primary.
+    std::function<bool()> managed;
+    // A request has been answered: call answer() soon.
+    std::function<void()> answered;
+    // A change of the primary is under way: until it is over nobody may take a node away from it.
     std::function<bool()> changing;
   };
   NodeRequests(NodeTableWriter& nodes, Doers doers) : nodes_(nodes), doers_(std::move(doers)) {}
@@ -55,6 +59,8 @@ private:
     Asked asked;
     shmem::NodeOutcome outcome;
   };
+  NodeDecision judge(const shmem::NodeRequest& request, bool streaming) const;
+
   NodeTableWriter& nodes_;
   Doers doers_;
   std::vector<Draining> draining_;

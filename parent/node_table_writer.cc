@@ -46,6 +46,10 @@ shmem::Observation of_this(const config::BackendConfig& backend, const shmem::Ob
              : shmem::Observation{};
 }
 
+bool is_about(const shmem::Observation& seen, const shmem::Node& node) {
+  return seen.hostname.view() == node.hostname.view() && seen.port == node.port;
+}
+
 // What was known of the server that has the number ID now: it may have had another one. Of a new
 // one nothing is.
 shmem::Node known_as(const shmem::NodeView& old, int id, const config::BackendConfig& backend) {
@@ -281,6 +285,7 @@ bool NodeTableWriter::update(const config::Config& config) {
                                     ? Clustering::Logical
                                     : Clustering::Streaming;
   const bool roles_known = !config.sr_check_user.empty() || !config.health_check_user.empty();
+  if (clustering == Clustering::Streaming) mark_overtaken(observations);
   auto next = std::make_unique<shmem::NodeView>(next_view(
       view_, config.backends, clustering, roles_known, observations, epoch_seconds(wall_now())));
   for (const auto& [id, note] : notes_) {
@@ -299,6 +304,42 @@ bool NodeTableWriter::update(const config::Config& config) {
   mapping_.node_table().publish(view_);
   log_changes(*old);
   return true;
+}
+
+std::vector<shmem::Observation> NodeTableWriter::observations() const {
+  std::vector<shmem::Observation> seen(static_cast<std::size_t>(view_.count));
+  for (std::size_t id = 0; id < seen.size(); ++id) {
+    mapping_.observations().read(static_cast<int>(id), seen[id]);
+    // of another server, before a reload
+    if (!is_about(seen[id], view_.nodes.at(id))) seen[id] = {};
+  }
+  return seen;
+}
+
+void NodeTableWriter::mark_overtaken(const std::vector<shmem::Observation>& observations) {
+  const bool starting = heeds_standbys_ && !all_checked(view_);
+  heeds_standbys_ = starting;
+  const auto count = std::min(observations.size(), static_cast<std::size_t>(view_.count));
+  const auto is_known = [&](std::size_t id) {
+    const shmem::Observation& seen = observations[id];
+    return seen.belief == shmem::Belief::Up && seen.timeline != 0 && seen.system != 0 &&
+           is_about(seen, view_.nodes[id]);
+  };
+  for (std::size_t id = 0; id < count; ++id) {
+    const shmem::Observation& seen = observations[id];
+    const bool leads = static_cast<int>(id) == view_.primary;
+    if (!is_known(id) || !(leads || (starting && view_.nodes[id].admin == shmem::NodeAdmin::Ready)))
+      continue;
+    if (seen.system == newest_.system ? seen.timeline > newest_.number
+                                      : leads || newest_.system == 0)
+      newest_ = {seen.system, seen.timeline};
+  }
+  for (std::size_t id = 0; id < count; ++id) {
+    const shmem::Observation& seen = observations[id];
+    if (is_known(id) && seen.in_recovery == 0 && seen.system == newest_.system &&
+        seen.timeline < newest_.number && !view_.nodes[id].overtaken)
+      overtaken(static_cast<int>(id));
+  }
 }
 
 void NodeTableWriter::log_changes(const shmem::NodeView& old) const {
@@ -337,6 +378,7 @@ void NodeTableWriter::set_admin(int node, shmem::NodeAdmin admin, std::string_vi
   if (node < 0 || node >= view_.count) return;
   shmem::Node& it = view_.nodes[static_cast<std::size_t>(node)];
   const bool readmits = it.overtaken && admin == shmem::NodeAdmin::Ready && !by.empty();
+  if (readmits) newest_ = {};
   // what was overtaken can be detached by an operator too: then it stays so
   if (it.admin == admin && !it.fenced && !readmits) return;
   it.admin = admin;

@@ -22,6 +22,11 @@ shmem::NodeView next_view(const shmem::NodeView& old,
                           bool roles_known, const std::vector<shmem::Observation>& observations,
                           std::int64_t now);
 
+struct Timeline {
+  std::uint64_t system = 0; // the cluster's identifier
+  std::uint32_t number = 0;
+};
+
 class NodeTableWriter {
 public:
   explicit NodeTableWriter(shmem::Mapping& mapping) : mapping_(mapping) {}
@@ -41,23 +46,32 @@ public:
   void release(int node);
   // Known from before a restart: NODE lacks what a newer primary has written.
   void overtaken(int node);
+  // A primary has had that timeline. A writable server on an earlier one is overtaken.
+  void saw_timeline(Timeline timeline) { newest_ = timeline; }
+  // Until all nodes are checked, the timelines of standbys count too.
+  void heed_standbys_at_start() { heeds_standbys_ = true; }
   // What is said of NODE as long as it is detached, in place of that; empty: nothing.
   void set_note(int node, std::string note);
   // A standby has not come along to the new primary, or has by now.
   void set_standing_still(int node, bool still);
   // Of several pgweirs: what health sees counts only as far as the others agree. See
   // agreed_nodes.h.
-  void agree_on(const AgreedNodes& agreed) { agreed_ = agreed; }
+  void agree_on(const std::optional<AgreedNodes>& agreed) { agreed_ = agreed; }
+  // What health has seen of each node of view().
+  std::vector<shmem::Observation> observations() const;
   const shmem::NodeView& view() const { return view_; }
   // Clients are served, if only those that have a connection.
   bool any_serves() const;
 
 private:
+  void mark_overtaken(const std::vector<shmem::Observation>& observations);
   void log_changes(const shmem::NodeView& old) const;
 
   shmem::Mapping& mapping_;
   shmem::NodeView view_;
   bool admin_changed_ = false;
+  Timeline newest_;
+  bool heeds_standbys_ = false;
   std::optional<AgreedNodes> agreed_;
   std::map<int, std::string> notes_; // by node
 };

@@ -110,51 +110,54 @@ Status Server::prepare(const security::Inputs& inputs) {
   context_.pcp_sockets = &pcp_sockets_.sockets();
   context_.wakes = &wakes_;
   context_.parcels = &parcels_;
-  nodes_ = std::make_unique<NodeTableWriter>(*mapping_);
-  consent_ =
-      std::make_unique<Consent>(loop_, *mapping_, wakes_[process::RoleContext::kWatchdogWake],
-                                *nodes_, config_->use_watchdog);
-  node_requests_ = std::make_unique<NodeRequests>(
-      *nodes_,
-      NodeRequests::Doers{[this](int node) { return ledger_->leased_on(node); },
-                          [this](const shmem::NodeRequest& request, NodeRequests::Answer answer) {
-                            recovery_->begin(request, config_, std::move(answer));
-                          },
-                          [this](const shmem::NodeRequest& request, NodeRequests::Answer answer) {
-                            switch_over(request, std::move(answer));
-                          },
-                          [this](const shmem::NodeRequest& request, NodeRequests::Answer answer) {
-                            replace_primary(request, std::move(answer));
-                          },
-                          [this] { return switchover_->active() || consent_->switches(); }});
-  recovery_ = std::make_unique<Recovery>(
-      loop_, *mapping_, *nodes_,
-      [this](int node) { return node_address(*config_, nodes_->view(), node, credentials_).login; },
-      [this] { draining_.arm(Milliseconds::zero()); });
-  node_commands_ = std::make_unique<NodeCommands>(loop_);
-  switchover_ = std::make_unique<Switchover>(
-      loop_, *mapping_, *nodes_,
-      Switchover::Owner{[this](int node) {
-                          return node_address(*config_, nodes_->view(), node, credentials_).login;
-                        },
-                        [this] { publish_nodes(); },
-                        [this](int node) {
-                          mapping_->looks().add(node);
-                          wakes_[process::RoleContext::kHealthWake].notify();
-                        },
-                        [this](int primary) { switched_over(primary); }});
-  status_file_ =
-      std::make_unique<StatusFile>(config_->resolve_path(config_->work_dir) + "/pgpool_status");
+  prepare_failover();
   connection_reporter_ = std::make_unique<ConnectionReporter>(*mapping_);
-  failover_ = std::make_unique<Failover>(
-      loop_, *mapping_, wakes_[process::RoleContext::kHealthWake], *nodes_,
-      [this] { publish_nodes(); }, credentials_);
-  failover_->set_hooks(failover_hooks());
-  supervisor_ = std::make_unique<Supervisor>(loop_, context_);
+  supervisor_ = std::make_unique<Supervisor>(loop_, context_, [this] { peers_->abandon(); });
   if (consent_->used())
     supervisor_->set_last_act(
         [this](std::function<void()> done) { consent_->leave(std::move(done)); });
   return {};
+}
+
+// The node table, and everything that changes it.
+void Server::prepare_failover() {
+  using shmem::NodeRequest;
+  const Wake& watchdog = wakes_[process::RoleContext::kWatchdogWake];
+  const Wake& health = wakes_[process::RoleContext::kHealthWake];
+  const auto login = [this](int node) {
+    return node_address(*config_, nodes_->view(), node, credentials_).login;
+  };
+  const auto publish = [this] { publish_nodes(); };
+  const auto look_soon = [this] { draining_.arm(Milliseconds::zero()); };
+  const auto look_at = [this, &health](int node) {
+    mapping_->looks().add(node);
+    health.notify();
+  };
+  nodes_ = std::make_unique<NodeTableWriter>(*mapping_);
+  if (watchdog::is_pair(*config_)) nodes_->heed_standbys_at_start();
+  stored_ = std::make_unique<StoredState>(*config_, *nodes_, pause_);
+  consent_ = std::make_unique<Consent>(loop_, *mapping_, watchdog, *nodes_, config_->use_watchdog);
+  peers_ = std::make_unique<PeerCommands>(mapping_->watchdog(), watchdog);
+  recovery_ = std::make_unique<Recovery>(loop_, *mapping_, *nodes_, login, look_soon);
+  node_commands_ = std::make_unique<NodeCommands>(loop_);
+  failover_ = std::make_unique<Failover>(loop_, *mapping_, health, *nodes_, publish, credentials_);
+  failover_->set_hooks(failover_hooks());
+  primary_commands_ =
+      std::make_unique<PrimaryCommands>(loop_, *mapping_, *nodes_, *failover_, *consent_, *peers_,
+                                        Switchover::Owner{login, publish, look_at});
+  NodeRequests::Doers doers;
+  doers.left = [this](int node) { return ledger_->leased_on(node); };
+  doers.recover = [this](const NodeRequest& request, NodeRequests::Answer answer) {
+    recovery_->begin(request, config_, std::move(answer));
+  };
+  doers.change_primary = [this](const NodeRequest& request, NodeRequests::Answer answer) {
+    primary_commands_->run(request, config_, std::move(answer));
+  };
+  doers.control = std::bind_front(&Server::control, this);
+  doers.managed = [this] { return failover_->managed_by_patroni(); };
+  doers.answered = look_soon;
+  doers.changing = [this] { return primary_commands_->active(); };
+  node_requests_ = std::make_unique<NodeRequests>(*nodes_, std::move(doers));
 }
 
 int Server::run() {
@@ -163,7 +166,8 @@ int Server::run() {
       loop_, context_, [this](Accepted accepted) { reloaded(std::move(accepted)); });
   watch_signals();
   nodes_->update(*config_);
-  remember_detached();
+  stored_->restore(*config_, discard_status_);
+  failover_->remember(stored_->primary());
   supervisor_->start();
   on_wake_.watch_read(loop_, wakes_[process::RoleContext::kParentWake].fd(), [this] { on_wake(); });
   tick_.set(loop_, [this] { tick(); });
@@ -205,6 +209,8 @@ void Server::on_wake() {
   }
   node_requests_->handle(mapping_->node_requests(), wakes_[process::RoleContext::kPcpWake],
                          *config_);
+  node_requests_->handle(mapping_->watchdog().from_peers,
+                         wakes_[process::RoleContext::kWatchdogWake], *config_);
   handle_requests();
   supervisor_->replace_draining();
   announce_ready();
@@ -213,21 +219,27 @@ void Server::on_wake() {
 // What was decided takes effect; and who drains is looked after until nobody uses it.
 void Server::handle_requests() {
   consent_->look();
+  pause_.merge(consent_->pause_stamp());
+  consent_->share_pause(pause_.stamp());
+  failover_->pause(pause_.paused());
+  peers_->look();
   node_requests_->finish(monotonic_now());
   if (node_requests_->waiting()) draining_.arm(kDrainingLook);
   recovery_->look(); // who is told that a node is used again shall find it so
   publish_nodes();
-  switchover_->look();
+  primary_commands_->look();
   failover_->look(config_);
+  pause_.confirm(consent_->used() ? consent_->pause_stamp() : pause_.stamp(), monotonic_now());
   node_requests_->answer();
 }
 
 void Server::publish_nodes() {
   const bool changed = nodes_->update(*config_);
   if (changed) context_.wake_children();
+  // A fence must be on disk before the other members learn that it is in effect here.
+  stored_->save();
   consent_->published();
   if (!changed) return;
-  status_file_->write(status_text(nodes_->view()));
   // The primary is a matter of failover, which runs the commands for it when their time has come;
   // but it needs to see roles.
   const bool sees_roles = security::knows_roles(*config_);
@@ -244,8 +256,11 @@ FailoverHooks Server::failover_hooks() {
   FailoverHooks hooks;
   if (consent_->used()) {
     hooks.may_lead = [this] { return consent_->may_lead(); };
+    hooks.may_fence = [this] { return consent_->alone() && !config_->wd_fence_command.empty(); };
     hooks.begun = [this] { return std::pair(consent_->candidate(), consent_->lost()); };
     hooks.agree = [this](int candidate, int lost, std::function<void(Status)> agreed) {
+      if (consent_->alone() && !config_->wd_fence_command.empty() && watchdog::is_pair(*config_))
+        return fence_.run(*config_, 1 - context_.pgweir_id, std::move(agreed));
       consent_->promote(candidate, lost, std::move(agreed));
     };
   }
@@ -269,66 +284,14 @@ FailoverHooks Server::failover_hooks() {
   return hooks;
 }
 
-// As Pgpool-II's users expect of a detached primary, but nobody loses anything by it.
-void Server::replace_primary(const shmem::NodeRequest& request, NodeRequests::Answer answer) {
-  const Result<int> successor = failover_->successor();
-  shmem::NodeRequest planned = request;
-  planned.action = shmem::NodeAction::PromoteAndSwitchover;
-  planned.node = successor.value_or(-1);
-  const NodeDecision decision = successor ? decide(nodes_->view(), planned, true, getpid())
-                                          : NodeDecision{false, successor.error().message, false};
-  if (decision.accepted) return switch_over(planned, std::move(answer));
-  log::info("node {}: {} was refused: {}", request.node, enum_name(request.action),
-            decision.reason);
-  shmem::NodeOutcome outcome;
-  outcome.reason.assign(decision.reason);
-  answer(outcome);
-}
-
-void Server::switch_over(const shmem::NodeRequest& request, NodeRequests::Answer answer) {
-  shmem::NodeOutcome outcome;
-  if (switchover_->active() || consent_->switches() || !failover_->idle()) {
-    outcome.reason.assign("another change of the primary is under way");
-    return answer(outcome);
+void Server::control(const shmem::NodeRequest& request, NodeRequests::Answer answer) {
+  if (request.action != shmem::NodeAction::SignalPeers) {
+    const bool pause = request.action == shmem::NodeAction::PauseFailover;
+    log::info("{} FAILOVER, asked by {}", pause ? "PAUSE" : "RESUME", request.asked_by.view());
+    return pause_.set(pause, std::move(answer));
   }
-  if (!consent_->may_lead()) {
-    outcome.reason.assign("another pgweir leads: ask that one");
-    return answer(outcome);
-  }
-  failover_->stand_still(true);
-  if (!consent_->used()) return switchover_->begin(request, *config_, std::move(answer));
-  // By then nobody writes to the old primary through another pgweir.
-  const std::chrono::seconds limit(request.timeout > 0 ? request.timeout
-                                                       : config_->switchover_timeout);
-  consent_->begin_switch(request.node, nodes_->view().primary, limit,
-                         [this, request, answer = std::move(answer)](const Status& agreed) {
-                           if (agreed) return switchover_->begin(request, *config_, answer);
-                           failover_->stand_still(false);
-                           shmem::NodeOutcome refused;
-                           refused.reason.assign(agreed.error().message);
-                           answer(refused);
-                           node_requests_->answer();
-                         });
-}
-
-void Server::switched_over(int primary) {
-  failover_->stand_still(false);
-  consent_->end_switch();
-  if (primary >= 0) failover_->let_follow(primary);
-  node_requests_->answer();
-}
-
-// An operator's word outlives a restart.
-void Server::remember_detached() {
-  const std::string text = status_file_->read();
-  if (discard_status_) return status_file_->write(status_text(nodes_->view()));
-  const std::vector<int> detached = detached_in(text, config_->backends);
-  for (const int id : fenced_in(text, config_->backends)) nodes_->fence(id, status_file_->path());
-  for (const int id : detached)
-    nodes_->set_admin(id, shmem::NodeAdmin::Detached, status_file_->path());
-  const std::vector<int> outdated = outdated_in(text, config_->backends);
-  for (const int id : outdated) nodes_->overtaken(id);
-  if (!detached.empty() || !outdated.empty()) nodes_->update(*config_);
+  if (!consent_->has_quorum()) return answer(shmem::refusal("etcd has no quorum"));
+  peers_->send(request, std::move(answer));
 }
 
 void Server::fail_back() {
@@ -354,7 +317,7 @@ void Server::tick() {
   handle_requests();
   connection_reporter_->look(*config_, nodes_->view());
   supervisor_->replace_draining();
-  supervisor_->watch_health();
+  supervisor_->watch_beats();
   supervisor_->watch_ledger();
   announce_ready();
   if (ready_ && !nodes_->any_serves() && ++waits_ == 3)

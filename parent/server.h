@@ -20,11 +20,12 @@
 #include "parent/node_events.h"
 #include "parent/node_requests.h"
 #include "parent/node_table_writer.h"
+#include "parent/peer_fence.h"
+#include "parent/primary_commands.h"
 #include "parent/recovery.h"
 #include "parent/reloader.h"
-#include "parent/status_file.h"
+#include "parent/stored_state.h"
 #include "parent/supervisor.h"
-#include "parent/switchover.h"
 
 namespace weir::parent {
 
@@ -38,6 +39,7 @@ public:
   int run();
 
 private:
+  void prepare_failover();
   void watch_signals();
   void on_wake();
   void tick();
@@ -47,11 +49,8 @@ private:
   void publish_nodes();
   FailoverHooks failover_hooks();
   void announce_ready();
-  void remember_detached();
   void handle_requests();
-  void replace_primary(const shmem::NodeRequest& request, NodeRequests::Answer answer);
-  void switch_over(const shmem::NodeRequest& request, NodeRequests::Answer answer);
-  void switched_over(int primary);
+  void control(const shmem::NodeRequest& request, NodeRequests::Answer answer);
   void fail_back();
   std::string pid_file() const;
 
@@ -74,10 +73,13 @@ private:
   std::unique_ptr<NodeCommands> node_commands_;
   NodeEvents node_events_;
   NodeChange primary_lost_; // the last time
-  std::unique_ptr<Switchover> switchover_;
-  std::unique_ptr<StatusFile> status_file_;
+  FailoverPause pause_;
+  std::unique_ptr<StoredState> stored_;
   std::unique_ptr<ConnectionReporter> connection_reporter_;
   std::unique_ptr<Failover> failover_;
+  PeerFence fence_{loop_};
+  std::unique_ptr<PeerCommands> peers_;
+  std::unique_ptr<PrimaryCommands> primary_commands_;
   std::array<Monotonic, shmem::kMaxNodes> failed_back_{}; // when that was last done, by node
   bool discard_status_;
   std::unique_ptr<Supervisor> supervisor_;

@@ -6,12 +6,15 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <charconv>
 #include <cstdio>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 #include <iterator>
 
 #include "common/base/log.h"
+#include "common/base/text_lines.h"
 #include "common/base/unique_fd.h"
 
 namespace weir::parent {
@@ -20,6 +23,9 @@ namespace {
 constexpr std::string_view kServers = "# servers:";
 constexpr std::string_view kFenced = "# overtaken:";
 constexpr std::string_view kOutdated = "# outdated:";
+constexpr std::string_view kPrimary = "# primary:";
+constexpr std::string_view kStreaming = "# streaming:";
+constexpr std::string_view kPauseLine = "# pause:";
 constexpr std::size_t kMostBytes = 65536;
 
 std::string server_of(std::string_view hostname, std::int64_t port) {
@@ -38,15 +44,26 @@ std::vector<std::string_view> split(std::string_view text, char separator) {
 
 std::vector<std::string_view> numbers_behind(std::string_view name, std::string_view text) {
   std::vector<std::string_view> numbers;
-  for (const std::string_view line : split(text, '\n')) {
+  for (const std::string_view line : text_lines(text)) {
     if (line.starts_with(name)) numbers = split(line.substr(name.size()), ' ');
   }
   return numbers;
 }
 
+std::vector<std::string_view> words_behind(std::string_view name, std::string_view text) {
+  std::vector<std::string_view> words = numbers_behind(name, text);
+  std::erase(words, "");
+  return words;
+}
+
+template <typename Number> bool parse_whole(std::string_view word, Number& into) {
+  const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), into);
+  return error == std::errc{} && end == word.data() + word.size();
+}
+
 std::vector<std::string_view> servers_in(std::string_view text) {
   std::vector<std::string_view> servers;
-  for (const std::string_view line : split(text, '\n')) {
+  for (const std::string_view line : text_lines(text)) {
     if (line.starts_with(kServers))
       servers = split(line.substr(std::min(kServers.size() + 1, line.size())), ' ');
   }
@@ -134,8 +151,8 @@ std::vector<int> detached_in(std::string_view text,
                              const std::vector<config::BackendConfig>& backends) {
   std::vector<std::string_view> states;
   const std::vector<std::string_view> servers = servers_in(text);
-  for (const std::string_view line : split(text, '\n')) {
-    if (!line.starts_with('#')) states.push_back(line);
+  for (const std::string_view line : text_lines(text)) {
+    if (!line.starts_with('#')) states.push_back(without_trailing_blanks(line));
   }
   std::vector<int> detached;
   bool any_left = false;
@@ -151,6 +168,44 @@ std::vector<int> detached_in(std::string_view text,
   return any_left ? detached : std::vector<int>{};
 }
 
+std::string history_text(const std::optional<LastPrimary>& primary, std::int64_t pause_stamp) {
+  std::string text;
+  if (primary) {
+    text = fmt::format("{} {} {} {} {}\n{}", kPrimary, primary->server, primary->timeline,
+                       primary->system, primary->synchronous ? "sync" : "async", kStreaming);
+    for (const std::string& standby : primary->standbys) text += ' ' + standby;
+    text += '\n';
+  }
+  return pause_stamp == 0 ? text : fmt::format("{}{} {}\n", text, kPauseLine, pause_stamp);
+}
+
+std::optional<LastPrimary> last_primary_in(std::string_view text) {
+  const std::vector<std::string_view> words = words_behind(kPrimary, text);
+  LastPrimary last;
+  if (words.size() < 4 || !parse_whole(words[1], last.timeline) ||
+      !parse_whole(words[2], last.system))
+    return std::nullopt;
+  last.server = words[0];
+  last.synchronous = words[3] != "async";
+  for (const std::string_view standby : words_behind(kStreaming, text))
+    last.standbys.emplace_back(standby);
+  return last;
+}
+
+std::int64_t pause_stamp_in(std::string_view text) {
+  const std::vector<std::string_view> words = words_behind(kPauseLine, text);
+  std::int64_t stamp = 0;
+  return !words.empty() && parse_whole(words[0], stamp) && stamp > 0 ? stamp : 0;
+}
+
+bool may_describe(std::string_view text, const std::vector<config::BackendConfig>& backends) {
+  const std::vector<std::string_view> servers = servers_in(text);
+  for (std::size_t id = 0; id < backends.size(); ++id) {
+    if (line_of(servers, backends, id) != std::string_view::npos) return true;
+  }
+  return false;
+}
+
 std::string StatusFile::read() {
   std::ifstream file(path_, std::ios::binary);
   last_.assign(std::istreambuf_iterator<char>(file), {});
@@ -159,8 +214,9 @@ std::string StatusFile::read() {
 }
 
 void StatusFile::write(const std::string& text) {
-  if (text == last_ || (last_.empty() && text.find("down\n") == std::string::npos &&
-                        text.find(kOutdated) == std::string::npos))
+  const auto has = [&text](std::string_view part) { return text.find(part) != std::string::npos; };
+  if (text == last_ ||
+      (last_.empty() && !has("down\n") && !has(kOutdated) && !has(kPrimary) && !has(kPauseLine)))
     return;
   const std::string draft = path_ + ".new";
   bool written = false;
@@ -170,6 +226,10 @@ void StatusFile::write(const std::string& text) {
     written = fd.get() >= 0 && write_whole(fd.get(), text);
   }
   if (written && std::rename(draft.c_str(), path_.c_str()) == 0) {
+    // Without this a power cut can bring the old file back.
+    const UniqueFd folder(::open(std::filesystem::path(path_).parent_path().c_str(),
+                                 O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    ::fsync(folder.get());
     last_ = text;
     failed_ = false;
     return;

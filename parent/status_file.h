@@ -3,6 +3,11 @@
 // ("up", "down", "unused"), then a comment that says which servers these were: a line about another
 // one counts for nothing. What health finds out by itself is not remembered, and never that no node
 // can be used.
+//
+// Further comments, which earlier releases skip:
+//   # primary: HOST:PORT TIMELINE SYSTEM_IDENTIFIER sync|async
+//   # streaming: HOST:PORT ...
+//   # pause: STAMP
 #pragma once
 
 #include <string>
@@ -11,6 +16,7 @@
 
 #include "common/config/config.h"
 #include "common/shmem/node_view.h"
+#include "parent/failover_plan.h"
 
 namespace weir::parent {
 
@@ -27,14 +33,21 @@ std::vector<int> fenced_in(std::string_view text,
 std::vector<int> outdated_in(std::string_view text,
                              const std::vector<config::BackendConfig>& backends);
 
+// The lines that follow status_text(), and their readers. Pure; any bytes.
+std::string history_text(const std::optional<LastPrimary>& primary, std::int64_t pause_stamp);
+std::optional<LastPrimary> last_primary_in(std::string_view text);
+std::int64_t pause_stamp_in(std::string_view text);
+// The file names none of its servers, or one of BACKENDS.
+bool may_describe(std::string_view text, const std::vector<config::BackendConfig>& backends);
+
 class StatusFile {
 public:
   explicit StatusFile(std::string path) : path_(std::move(path)) {}
   const std::string& path() const { return path_; }
   // Empty if there is none.
   std::string read();
-  // Replaces it if its text is another; as long as no node was ever detached there need be none. A
-  // failure is logged once.
+  // Replaces it if its text is another; as long as there is nothing to remember there need be none.
+  // A failure is logged once.
   void write(const std::string& text);
 
 private:

@@ -23,7 +23,8 @@ namespace weir::parent {
 namespace {
 
 constexpr std::chrono::seconds kGrace{15};
-constexpr std::chrono::seconds kHealthSilence{15};
+constexpr int kHealthSilence = 15; // seconds
+constexpr int kPcpSilence = 5;
 constexpr std::chrono::milliseconds kLedgerRetry{5};
 constexpr std::int64_t kLedgerHeldMs = 1000;
 
@@ -33,8 +34,9 @@ void close_all(std::vector<process::ListenSocket>& sockets) {
 
 } // namespace
 
-Supervisor::Supervisor(EventLoop& loop, process::RoleContext& context)
-    : loop_(loop), context_(context) {}
+Supervisor::Supervisor(EventLoop& loop, process::RoleContext& context,
+                       std::function<void()> watchdog_ended)
+    : loop_(loop), context_(context), watchdog_ended_(std::move(watchdog_ended)) {}
 
 void Supervisor::start() {
   const process::RoleContext& context = context_;
@@ -147,6 +149,8 @@ void Supervisor::ended(Slot& slot, int status) {
     reclaim(slot);
   } else if (slot.role == Role::Pcp) {
     context_.mapping->node_requests().reset();
+  } else if (slot.role == Role::Watchdog) {
+    watchdog_ended_();
   }
   if (std::exchange(slot.replaced, false) || stopping_ != StopMode::None) return;
   const bool asked = WIFEXITED(status) && WEXITSTATUS(status) == 0;
@@ -206,21 +210,20 @@ void Supervisor::watch_ledger() {
   }
 }
 
-void Supervisor::watch_health() {
-  const std::uint64_t beat = context_.mapping->status().health_beat.load(std::memory_order_relaxed);
-  const Monotonic now = monotonic_now();
-  Slot& health = *slots_.front();
-  if (beat != health_beat_ || health.pid == 0 || stopping_ != StopMode::None ||
-      health_beat_at_ == Monotonic{}) {
-    health_beat_ = beat;
-    health_beat_at_ = now;
-    return;
+// Counts calls instead of time, so that a pause of the whole machine kills nothing.
+void Supervisor::watch_beats() {
+  const shmem::ServerStatus& status = context_.mapping->status();
+  for (auto& slot : slots_) {
+    if (slot->child >= 0 || slot->role == Role::Watchdog) continue;
+    const bool health = slot->role == Role::Health;
+    const std::uint64_t beat = health ? status.health_beat : status.pcp_beat;
+    if (std::exchange(slot->beat, beat) != beat || slot->pid == 0 || stopping_ != StopMode::None)
+      slot->silent_seconds = 0;
+    if (slot->silent_seconds++ < (health ? kHealthSilence : kPcpSilence)) continue;
+    log::warning("{} (pid {}) has shown no sign of life for {} s: it is killed and replaced",
+                 slot->title, slot->pid, std::exchange(slot->silent_seconds, 0) - 1);
+    ::kill(slot->pid, SIGKILL);
   }
-  if (now - health_beat_at_ < kHealthSilence) return;
-  log::warning("health (pid {}) has shown no sign of life for {} s: it is killed and replaced",
-               health.pid, kHealthSilence.count());
-  health_beat_at_ = now;
-  ::kill(health.pid, SIGKILL);
 }
 
 void Supervisor::signal_all(int signal) {

@@ -22,7 +22,8 @@ enum class StopMode { None, Smart, Fast, Immediate };
 
 class Supervisor {
 public:
-  Supervisor(EventLoop& loop, process::RoleContext& context);
+  // WATCHDOG_ENDED is called before that process is replaced.
+  Supervisor(EventLoop& loop, process::RoleContext& context, std::function<void()> watchdog_ended);
   // All processes of the configuration.
   void start();
   // Takes in who has ended; call it on SIGCHLD.
@@ -36,8 +37,8 @@ public:
   // A child that drains keeps its place until its last client has left: another starts beside it,
   // in a spare row.
   void replace_draining();
-  // Once a second: health that shows no sign of life is killed, and so replaced.
-  void watch_health();
+  // Once a second: health or PCP is killed, and so replaced, if it shows no sign of life.
+  void watch_beats();
   // Once a second: leases of children that are gone, which could not be taken in at once, and
   // whoever stands still with the ledger in its hands.
   void watch_ledger();
@@ -61,6 +62,8 @@ private:
     std::unique_ptr<Timer> timer;
     bool replaced = false;   // it drains, and another child works in its place
     bool has_leases = false; // its last process is gone, and what that held is not an orphan yet
+    std::uint64_t beat = 0;
+    int silent_seconds = 0;
   };
 
   void spawn(Slot& slot);
@@ -78,8 +81,7 @@ private:
   // health, other roles, then a slot for each row of a child
   std::vector<std::unique_ptr<Slot>> slots_;
   int wanted_children_ = 0;
-  std::uint64_t health_beat_ = 0;
-  Monotonic health_beat_at_{};
+  const std::function<void()> watchdog_ended_;
   Timer grace_; // of a fast stop
   StopMode stopping_ = StopMode::None;
   std::function<void(std::function<void()>)> last_act_;

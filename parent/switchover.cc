@@ -209,7 +209,6 @@ void Switchover::finish() {
     loop_.destroy_later(std::move(ended->servers)); // perhaps it is telling this
   }
   ended->answer(outcome);
-  owner_.over(done ? ended->to : -1);
 }
 
 } // namespace weir::parent

@@ -29,9 +29,6 @@ public:
     std::function<void()> publish;
     // Health shall look at NODE now.
     std::function<void(int node)> look_at;
-    // It is over. PRIMARY is the new one, which the other standbys shall follow; -1: all is as
-    // before, or a failover's business.
-    std::function<void(int primary)> over;
   };
   using Answer = std::function<void(const shmem::NodeOutcome&)>;
 

@@ -50,6 +50,14 @@ std::optional<NodeCommand> node_command(const Request& request) {
   }
 }
 
+Error refusal_of(const Request& request, std::string reason) {
+  const auto command = node_command(request);
+  return make_error(
+      sqlstate::kInternalError,
+      std::string(command ? command->refusal : "the request may not have reached every member"),
+      std::move(reason));
+}
+
 int stop_signal(char mode) {
   return mode == 's' ? SIGTERM : mode == 'f' ? SIGINT : mode == 'i' ? SIGQUIT : 0;
 }
@@ -73,10 +81,27 @@ const shmem::NodeView& CommandRunner::nodes() {
   return nodes_;
 }
 
+// The signal for the other members; 0: the request is for this one alone.
+int CommandRunner::cluster_signal(const Request& request) const {
+  if (!config_->use_watchdog) return 0;
+  if (request.command == Command::StopCluster) return stop_signal(request.letter);
+  return request.command == Command::ReloadConfig && request.letter == 'c' ? SIGHUP : 0;
+}
+
 CommandRunner::Outcome CommandRunner::run(const Request& request, const std::string& user) {
+  using shmem::NodeAction;
+  if (const int signal = cluster_signal(request); signal != 0)
+    return ask_parent(request, user, NodeAction::SignalPeers, signal);
+  const auto command = node_command(request);
+  if (!command) return run_here(request, user);
+  const bool replaces = command->action == NodeAction::PromoteAndSwitchover && nodes().primary < 0;
+  return ask_parent(request, user, replaces ? NodeAction::PromoteStandby : command->action,
+                    request.id);
+}
+
+CommandRunner::Outcome CommandRunner::run_here(const Request& request, const std::string& user) {
   Outcome outcome;
-  const Status done =
-      node_command(request) ? ask_parent(request, user, outcome) : answer(request, outcome);
+  const Status done = answer(request, outcome);
   if (!done) {
     outcome = {};
     add_error(outcome.answer, done.error());
@@ -172,34 +197,43 @@ std::optional<std::string> CommandRunner::answer_of_reload(std::uint64_t attempt
   return out;
 }
 
-Status CommandRunner::ask_parent(const Request& request, const std::string& user,
-                                 Outcome& outcome) {
-  const NodeCommand command = *node_command(request);
-  shmem::NodeRequest asked;
-  asked.action = command.action;
-  asked.node = request.id;
+CommandRunner::Outcome CommandRunner::ask_parent(const Request& request, const std::string& user,
+                                                 shmem::NodeAction action, int node) {
+  shmem::NodeRequest asked{action, node, 0, {}};
   asked.asked_by.assign(user);
+  Outcome outcome;
   outcome.awaits = context_.mapping->node_requests().ask(asked);
   if (!outcome.awaits)
-    return command_refused(std::string(command.refusal),
-                           "too many others wait for an answer: try again");
+    add_error(outcome.answer, refusal_of(request, "too many others wait for an answer: try again"));
   context_.wakes->at(process::RoleContext::kParentWake).notify();
-  return {};
+  return outcome;
 }
 
-std::optional<std::string> CommandRunner::answer_of(const Request& request, Ticket ticket) {
-  if (const auto* attempt = std::get_if<std::uint64_t>(&ticket)) return answer_of_reload(*attempt);
-  const auto outcome =
-      context_.mapping->node_requests().outcome(std::get<shmem::NodeRequestDesk::Ticket>(ticket));
-  if (!outcome) return std::nullopt;
-  std::string out;
-  if (outcome->accepted) {
-    add_done(out, request.command);
-  } else {
-    add_error(out, make_error(sqlstate::kInternalError, std::string(node_command(request)->refusal),
-                              std::string(outcome->reason.view())));
+std::optional<CommandRunner::Outcome>
+CommandRunner::resume(const Request& request, const std::string& user, Ticket ticket) {
+  Outcome next;
+  if (const auto* attempt = std::get_if<std::uint64_t>(&ticket)) {
+    auto answer = answer_of_reload(*attempt);
+    if (!answer) return std::nullopt;
+    next.answer = *std::move(answer);
+    return next;
   }
-  return out;
+  const auto decided =
+      context_.mapping->node_requests().outcome(std::get<shmem::NodeRequestDesk::Ticket>(ticket));
+  if (!decided) return std::nullopt;
+  const std::string reason(decided->reason.view());
+  if (cluster_signal(request) != 0) {
+    // This member obeys even if the others could not be told.
+    next = run_here(request, user);
+    if (decided->accepted) return next;
+    next = {{}, std::nullopt, next.signal};
+    add_error(next.answer, refusal_of(request, reason + ". It was carried out on this member"));
+  } else if (decided->accepted) {
+    add_done(next.answer, request.command);
+  } else {
+    add_error(next.answer, refusal_of(request, reason));
+  }
+  return next;
 }
 
 void CommandRunner::signal_parent(int signal) const {

@@ -36,13 +36,16 @@ public:
   };
   // USER: who asks, for the log. A request that is about logging in is not for here.
   Outcome run(const Request& request, const std::string& user);
-  // What the parent has decided about REQUEST, as packets; nothing: it has not yet.
-  std::optional<std::string> answer_of(const Request& request, Ticket ticket);
+  // The next step of REQUEST, once the parent has decided; nothing: it has not yet.
+  std::optional<Outcome> resume(const Request& request, const std::string& user, Ticket ticket);
   void signal_parent(int signal) const;
 
 private:
   Status answer(const Request& request, Outcome& outcome);
-  Status ask_parent(const Request& request, const std::string& user, Outcome& outcome);
+  Outcome run_here(const Request& request, const std::string& user);
+  Outcome ask_parent(const Request& request, const std::string& user, shmem::NodeAction action,
+                     int node);
+  int cluster_signal(const Request& request) const;
   Status node_info(const Request& request, std::string& out);
   std::optional<std::string> answer_of_reload(std::uint64_t attempt);
   const shmem::NodeView& nodes();

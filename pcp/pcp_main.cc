@@ -63,6 +63,11 @@ public:
     pause_.set(loop_, [this] {
       for (auto& listener : listeners_) listener->arm();
     });
+    beat_.set(loop_, [this] {
+      context_.mapping->status().pcp_beat.fetch_add(1, std::memory_order_relaxed);
+      beat_.arm(std::chrono::seconds(1));
+    });
+    beat_.arm(Milliseconds::zero());
     if (context_.mapping->status().config_generation.load() != context_.config_generation)
       commands_.reload();
     loop_.run();
@@ -157,6 +162,7 @@ private:
   SignalEvent on_term_, on_int_, on_hup_;
   FdEvent on_wake_;
   Timer pause_;
+  Timer beat_;
 };
 
 } // namespace

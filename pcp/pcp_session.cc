@@ -144,9 +144,12 @@ bool PcpSession::knows_password(const Request& login) const {
 }
 
 void PcpSession::run(const Request& request) {
-  const CommandRunner::Outcome outcome = commands_.run(request, user_);
+  request_ = request;
+  carry_out(commands_.run(request, user_));
+}
+
+void PcpSession::carry_out(const CommandRunner::Outcome& outcome) {
   if (outcome.awaits) {
-    request_ = request;
     ticket_ = *outcome.awaits;
     state_ = State::Awaiting;
   } else {
@@ -157,11 +160,11 @@ void PcpSession::run(const Request& request) {
 
 void PcpSession::look_for_outcome() {
   if (state_ != State::Awaiting) return;
-  const auto answer = commands_.answer_of(request_, ticket_);
-  if (!answer) return;
+  const auto outcome = commands_.resume(request_, user_, ticket_);
+  if (!outcome) return;
   state_ = State::Ready;
-  send(*answer);
-  process();
+  carry_out(*outcome);
+  if (!outcome->awaits) process();
 }
 
 void PcpSession::send(std::string_view packets) {

@@ -53,6 +53,7 @@ private:
   void send_salt();
   void handle_login(const Request& request);
   void run(const Request& request);
+  void carry_out(const CommandRunner::Outcome& outcome);
   bool knows_password(const Request& login) const;
   void send(std::string_view packets);
   // Last words, then the end.

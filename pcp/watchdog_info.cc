@@ -60,20 +60,19 @@ std::string watchdog_json(const config::Config& config, const shmem::WatchdogWor
       listed.push_back(each);
     if (each == word.self) continue;
     members += word.pgweirs[index].revoked == 0 ? 1 : 0;
-    alive += word.pgweirs[index].presence == Presence::There ||
-                     word.pgweirs[index].presence == Presence::Witness
-                 ? 1
-                 : 0;
+    const shmem::PgweirView& view = word.pgweirs[index];
+    const bool there = view.presence == Presence::There || view.presence == Presence::Witness;
+    alive += there && !view.etcd_down && !word.alone ? 1 : 0;
   }
   const int total = static_cast<int>(listed.size());
   if (id >= total) return {};
   if (id >= 0) listed = {listed[static_cast<std::size_t>(id)]};
   std::string nodes;
   for (const int each : listed) nodes += (nodes.empty() ? "" : ",") + node_json(config, word, each);
-  const bool led =
-      word.leader >= 0 && static_cast<std::size_t>(word.leader) < config.pgweirs.size();
+  const int leader_id = !word.alone ? word.leader : word.has_address ? word.self : -1;
+  const bool led = leader_id >= 0 && static_cast<std::size_t>(leader_id) < config.pgweirs.size();
   const config::PgweirConfig leader =
-      led ? config.pgweirs[static_cast<std::size_t>(word.leader)] : config::PgweirConfig{};
+      led ? config.pgweirs[static_cast<std::size_t>(leader_id)] : config::PgweirConfig{};
   return fmt::format(
       R"({{"RemoteNodeCount":{},"MemberRemoteNodeCount":{},"NodesRequireForQuorum":{},"QuorumStatus":{},"AliveNodeCount":{},"Escalated":{},"LeaderNodeName":{},"LeaderHostName":{},"NodeCount":{},"WatchdogNodes":[{}]}})",
       total - 1, members, (members + 1) / 2 + 1, quorum_status(word), alive,

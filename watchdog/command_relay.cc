@@ -16,7 +16,8 @@ constexpr Milliseconds kSignalDelay{500};
 
 bool is_for_leader(NodeAction action) {
   return action == NodeAction::PromoteAndSwitchover || action == NodeAction::Detach ||
-         action == NodeAction::PromoteStandby || action == NodeAction::ForcePromoteStandby;
+         action == NodeAction::DetachGracefully || action == NodeAction::PromoteStandby ||
+         action == NodeAction::ForcePromoteStandby;
 }
 
 bool is_relayed_signal(int signal) {

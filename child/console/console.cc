@@ -157,6 +157,8 @@ Result<admin::Rowset> run_show(const ConsoleServices& services, std::string_view
   case admin::ShowCommand::Version: return admin::show_version();
   case admin::ShowCommand::Watchdog:
     return admin::show_watchdog(services.runtime.config(), watchdog_word(services));
+  case admin::ShowCommand::Failover:
+    return admin::show_failover(services.runtime.context().mapping->status().failover_mode);
   case admin::ShowCommand::NotYet: break;
   }
   return not_yet(name);

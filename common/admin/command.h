@@ -20,6 +20,7 @@ enum class ShowCommand : std::uint8_t {
   RouteStats,
   Version,
   Watchdog,
+  Failover,
   NotYet
 };
 

@@ -313,6 +313,28 @@ Result<ConsoleCommand> parse_switchover(Words words, std::string_view text) {
   return command;
 }
 
+// Behind PROMOTE.
+Result<ConsoleCommand> parse_promote(Words words, std::string_view text) {
+  ConsoleCommand command;
+  command.kind = ConsoleCommand::Kind::Node;
+  command.name = "PROMOTE";
+  const bool good = words.take_word("node") && read_number(words.word(), command.node);
+  command.action = words.take_word("force") ? shmem::NodeAction::ForcePromoteStandby
+                                            : shmem::NodeAction::PromoteStandby;
+  if (!good || !words.at_end()) return invalid(text, "PROMOTE NODE id [FORCE]");
+  return command;
+}
+
+// Behind PAUSE FAILOVER or RESUME FAILOVER.
+Result<ConsoleCommand> parse_failover(Words words, std::string_view text, bool pause) {
+  if (!words.at_end()) return invalid(text, "PAUSE FAILOVER or RESUME FAILOVER");
+  ConsoleCommand command;
+  command.kind = ConsoleCommand::Kind::Node;
+  command.name = pause ? "PAUSE" : "RESUME";
+  command.action = pause ? shmem::NodeAction::PauseFailover : shmem::NodeAction::ResumeFailover;
+  return command;
+}
+
 // Behind ATTACH, DETACH or RECOVER.
 Result<ConsoleCommand> parse_node(Words words, std::string_view text, shmem::NodeAction action) {
   ConsoleCommand command;
@@ -357,6 +379,9 @@ std::string console_help() {
   text += "\tDETACH NODE id [GRACEFULLY]\n";
   text += "\tRECOVER NODE id\n";
   text += "\tSWITCHOVER TO id [TIMEOUT seconds]\n";
+  text += "\tPROMOTE NODE id [FORCE]\n";
+  text += "\tPAUSE FAILOVER\n";
+  text += "\tRESUME FAILOVER\n";
   return text;
 }
 
@@ -372,6 +397,9 @@ Result<ConsoleCommand> parse_console(std::string_view whole) {
   if (verb == "detach") return parse_node(words, text, shmem::NodeAction::Detach);
   if (verb == "recover") return parse_node(words, text, shmem::NodeAction::Recover);
   if (verb == "switchover") return parse_switchover(words, text);
+  if (verb == "promote") return parse_promote(words, text);
+  if ((verb == "pause" || verb == "resume") && words.take_word("failover"))
+    return parse_failover(words, text, verb == "pause");
   if (is_one_of(kCommandsLater, verb)) {
     std::string name = verb;
     for (char& c : name) c = static_cast<char>(c >= 'a' && c <= 'z' ? c - 'a' + 'A' : c);

@@ -3,7 +3,8 @@
 //   command  = "SHOW" words | "SELECT" word | "SET" setting | word anything        one, with or
 //   without ";" behind it
 //            | "ATTACH" "NODE" id | "RECOVER" "NODE" id | "DETACH" "NODE" id ["GRACEFULLY"] |
-//            "SWITCHOVER" "TO" ["NODE"] id ["TIMEOUT" seconds ["S"]]
+//            "SWITCHOVER" "TO" ["NODE"] id ["TIMEOUT" seconds ["S"]] |
+//            "PROMOTE" "NODE" id ["FORCE"] | ("PAUSE" | "RESUME") "FAILOVER"
 //   setting  = "USER" name ["="|"TO"] limits | "DATABASE" name ["="|"TO"] limits | "POOL" name "."
 //   name ["="|"TO"] limits
 //            | word ("="|"TO") anything

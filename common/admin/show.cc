@@ -13,6 +13,7 @@ std::vector<Column> show_columns(ShowCommand command) {
   case ShowCommand::RouteStats: return route_stats_columns();
   case ShowCommand::Version: return version_columns();
   case ShowCommand::Watchdog: return watchdog_columns();
+  case ShowCommand::Failover: return failover_columns();
   case ShowCommand::NotYet: break;
   }
   return {};

@@ -16,12 +16,14 @@ constexpr std::string_view kMemberships[] = {"MEMBER", "REVOKED-SHUTDOWN", "REVO
 } // namespace
 
 PgweirState pgweir_state(const shmem::WatchdogWord& word, int id) {
+  if (word.alone && id == word.self)
+    return word.has_address ? PgweirState{4, "LEADER"} : PgweirState{7, "STANDBY"};
   if (id == word.self && word.state == WatchdogState::Joining) return {2, "JOINING"};
   if (id == word.self && word.state == WatchdogState::NoQuorum) return {12, "NETWORK ISOLATION"};
   if (word.state == WatchdogState::NoQuorum &&
       word.pgweirs.at(static_cast<std::size_t>(id)).presence == Presence::There)
     return {8, "LOST"};
-  if (id == word.leader) return {4, "LEADER"};
+  if (id == word.leader && !word.alone) return {4, "LEADER"};
   switch (word.pgweirs.at(static_cast<std::size_t>(id)).presence) {
   case Presence::There: return {7, "STANDBY"};
   case Presence::Witness: return {7, "WITNESS"};
@@ -39,7 +41,8 @@ std::string_view membership_text(std::uint8_t revoked) {
 std::vector<Column> watchdog_columns() {
   return {{"pgweir_id", kInt4}, {"hostname"}, {"pgpool_port", kInt4},
           {"wd_port", kInt4},   {"state"},    {"membership"},
-          {"priority", kInt4},  {"is_local"}, {"has_delegate_ip"}};
+          {"priority", kInt4},  {"is_local"}, {"has_delegate_ip"},
+          {"etcd_member"}};
 }
 
 Rowset show_watchdog(const config::Config& config, const shmem::WatchdogWord& word) {
@@ -53,12 +56,19 @@ Rowset show_watchdog(const config::Config& config, const shmem::WatchdogWord& wo
     // Whether another holds the address is known by that alone.
     const std::string holds = config.delegate_ip.empty() ? ""
                               : local                    ? (word.has_address ? "yes" : "no")
-                              : id == word.leader        ? ""
-                                                         : "no";
+                              : id == word.leader && !word.has_address ? ""
+                                                                       : "no";
+    const Presence presence = word.pgweirs[at].presence;
+    const bool known = local || (word.state != WatchdogState::NoQuorum &&
+                                 (presence == Presence::There || presence == Presence::Witness));
+    const char* etcd = config.wd_etcd != "managed" || !known ? ""
+                       : word.pgweirs[at].etcd_down          ? "down"
+                                                             : "up";
     out.rows.push_back(Row{std::to_string(id), pgweir.hostname, std::to_string(pgweir.pgpool_port),
                            std::to_string(pgweir.wd_port), std::string(pgweir_state(word, id).name),
                            std::string(membership_text(word.pgweirs[at].revoked)),
-                           std::to_string(word.pgweirs[at].priority), local ? "yes" : "no", holds});
+                           std::to_string(word.pgweirs[at].priority), local ? "yes" : "no", holds,
+                           etcd});
   }
   return out;
 }

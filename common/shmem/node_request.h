@@ -55,6 +55,12 @@ struct NodeOutcome {
   FixedText<256> reason;
 };
 
+inline NodeOutcome refusal(std::string_view reason) {
+  NodeOutcome outcome;
+  outcome.reason.assign(reason);
+  return outcome;
+}
+
 class NodeRequestDesk {
 public:
   static constexpr std::size_t kSlots = 16;

@@ -198,7 +198,7 @@ TEST_F(NodesTest, what_is_refused) {
 TEST_F(NodesTest, maintenance_outlives_a_restart) {
   Pgweir weir(Cluster::shared(), with({}));
   const std::string file = weir.folder() + "/pgpool_status";
-  EXPECT_EQ(read_file(file), "");
+  EXPECT_EQ(read_file(file).find("down"), std::string::npos);
   ASSERT_TRUE(Connection(admin(weir)).exec("DETACH NODE 1").ok());
   EXPECT_EQ(read_file(file).find("up\ndown\nup\n"), 0U) << read_file(file);
   weir.stop();
