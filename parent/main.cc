@@ -11,12 +11,14 @@
 #include "common/config/loader.h"
 #include "parent/control.h"
 #include "parent/daemonize.h"
+#include "parent/failover_warnings.h"
 #include "parent/options.h"
 #include "parent/passphrase.h"
 #include "parent/password_key.h"
 #include "parent/pid_file.h"
 #include "parent/reloader.h"
 #include "parent/server.h"
+#include "parent/state_directory.h"
 #include "watchdog/watchdog_main.h"
 #include "watchdog/witness.h"
 
@@ -47,6 +49,26 @@ bool is_witness(const weir::config::Config& config) {
   return config.use_watchdog && config.wd_role == "witness";
 }
 
+// Moves an unset work_dir to a persistent place. As an override it also survives reloads.
+weir::Status use_state_directory(weir::config::LoadOutcome& outcome, bool create) {
+  const weir::config::Config& config = *outcome.config;
+  const auto directory = weir::parent::default_state_directory(config);
+  if (!directory) return {};
+  // If an instance runs, this start fails later and must not move its files.
+  if (create && weir::parent::running_pid(config.resolve_path(config.pid_file_name), true) == 0) {
+    const int member = config.use_watchdog ? weir::watchdog::read_own_id(config).value_or(-1) : -1;
+    WEIR_TRY(weir::parent::create_state_directory(*directory, config, member));
+  }
+  auto moved = std::make_shared<weir::config::Config>(config);
+  moved->work_dir = moved->overrides["work_dir"] = directory->string();
+  outcome.config = std::move(moved);
+  return {};
+}
+
+std::vector<std::string> failover_warnings(const weir::config::Config& config) {
+  return weir::parent::failover_warnings(config, config.resolve_path(config.work_dir));
+}
+
 int check_config(weir::config::LoadOutcome outcome, weir::security::Inputs& inputs,
                  const Options& options) {
   for (const std::string& notice : outcome.notices)
@@ -66,6 +88,8 @@ int check_config(weir::config::LoadOutcome outcome, weir::security::Inputs& inpu
   }
   for (const std::string& warning : accepted->security->warnings)
     std::fprintf(stderr, "warning: %s\n", warning.c_str());
+  for (const std::string& warning : failover_warnings(*outcome.config))
+    std::fprintf(stderr, "warning: %s\n", warning.c_str());
   return 0;
 }
 
@@ -84,6 +108,8 @@ int run(const weir::config::LoadOutcome& outcome, weir::security::Inputs& inputs
     return 1;
   }
   weir::parent::log_load_messages(outcome, *settings);
+  for (const std::string& warning : failover_warnings(*outcome.config))
+    weir::log::warning("{}", warning);
   settings.reset(); // old keys and passwords must not outlive a reload
   inputs = {};
   // From here on nobody may be left to read what a detached process writes: its log goes to syslog,
@@ -136,12 +162,18 @@ int main(int argc, char** argv, char** envp) {
   std::error_code ignored;
   const auto whole = std::filesystem::absolute(options.config_file, ignored);
   weir::security::Inputs inputs;
-  const auto outcome = weir::config::load_with({ignored ? options.config_file : whole.string(),
-                                                weir::config::pgweir_environment(),
-                                                weir::parent::overrides_of(options)},
-                                               inputs.reader());
+  auto outcome = weir::config::load_with({ignored ? options.config_file : whole.string(),
+                                          weir::config::pgweir_environment(),
+                                          weir::parent::overrides_of(options)},
+                                         inputs.reader());
   if (outcome.config == nullptr) {
     print_errors(outcome);
+    return 1;
+  }
+  if (const weir::Status used =
+          use_state_directory(outcome, options.action == Options::Action::Run);
+      !used) {
+    std::fprintf(stderr, "pgweir: %s\n", used.error().one_line().c_str());
     return 1;
   }
   switch (options.action) {

@@ -159,7 +159,9 @@ std::string sample_conf() {
         out += comment(
             fmt::format("({}; a change takes a {})", values_of(parameter), change_of(parameter)));
       }
-      out += fmt::format("#{} = {}\n", parameter.name, default_in_file(parameter));
+      // Whether pgweir may promote is a choice that every file should state.
+      out += fmt::format("{}{} = {}\n", parameter.name == "auto_promote" ? "" : "#", parameter.name,
+                         default_in_file(parameter));
     }
   }
   out += "\n# ---- Nodes: the number at the end is the node's, from 0 to 127 ----\n";
@@ -185,6 +187,7 @@ std::string minimal_conf() {
          "# For checks of the nodes and look-ups in the catalogue; a member of pg_monitor.\n"
          "sr_check_user = 'pgweir'\n"
          "sr_check_database = 'postgres'\n"
+         "auto_promote = off                  # on: promote a standby when the primary fails\n"
          "\n"
          "backend_hostname0 = '192.0.2.10'\n"
          "backend_port0 = 5432\n"
