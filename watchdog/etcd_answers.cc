@@ -171,7 +171,7 @@ struct Meaning {
   KvStatus status;
   bool login = false;
 };
-// As etcd 3.4 and 3.5 say it. Anything else leaves open whether something was done.
+// As etcd 3.4 to 3.7 say it. Anything else leaves open whether something was done.
 constexpr std::array kMeanings{
     Meaning{"requested lease not found", KvStatus::LeaseGone},
     Meaning{"required revision has been compacted", KvStatus::Compacted},
@@ -193,29 +193,42 @@ constexpr std::array kMeanings{
     Meaning{"illegal base64", KvStatus::Refused},
 };
 
-// "error" is a text, or in a stream an object; "message" says the same.
-std::optional<EtcdError> read_error(const json::value& value) {
+constexpr int kUnauthenticated = 16; // gRPC status code
+
+// An endpoint that lacks the path has another API version, or is no etcd at all.
+KvStatus status_of_http(int status) {
+  return status == 404 || status == 501 ? KvStatus::Refused : KvStatus::Unknown;
+}
+
+// The form of an error depends on the version of grpc-gateway that etcd was built with:
+//   version 1: {"error":"...","code":16}, in a stream {"error":{"grpc_code":16,"message":"..."}}
+//   version 2: {"code":16,"message":"..."}, in a stream {"error":{"code":16,"message":"..."}}
+std::optional<EtcdError> read_error(int http_status, const json::value& value) {
   const char* problem = nullptr;
-  const Fields fields(&value, problem);
-  const json::value* error = fields.get("error");
-  if (error == nullptr) return std::nullopt;
-  const std::string text =
-      tame(error->is_object() ? Fields(error, problem).text("message") : fields.text("error"));
+  const Fields outer(&value, problem);
+  const json::value* error = outer.get("error");
+  if (error == nullptr && outer.get("code") == nullptr) return std::nullopt;
+  const Fields fields = error != nullptr && error->is_object() ? outer.object("error") : outer;
+  std::string text = tame(fields.text(fields.get("message") != nullptr ? "message" : "error"));
   for (const auto& [words, status, login] : kMeanings) {
     if (text.find(words) != std::string::npos) return EtcdError{status, text, login};
   }
-  return EtcdError{KvStatus::Unknown, text.empty() ? "an error without words" : text};
+  if (text.empty()) text = "an error without words";
+  if (fields.number<int>("code") == kUnauthenticated ||
+      fields.number<int>("grpc_code") == kUnauthenticated) {
+    return EtcdError{KvStatus::Unauthorised, text, true};
+  }
+  return EtcdError{status_of_http(http_status), text};
 }
 
 EtcdResult<json::value> parse_good(int status, std::string_view text) {
   auto value = parse(text);
   if (value) {
-    if (auto error = read_error(*value)) return tl::unexpected(*std::move(error));
+    if (auto error = read_error(status, *value)) return tl::unexpected(*std::move(error));
   }
   if (status == 200) return value;
-  const bool not_there = status == 404 || status == 501; // another version, or no etcd at all
-  return tl::unexpected(EtcdError{not_there ? KvStatus::Refused : KvStatus::Unknown,
-                                  fmt::format("HTTP status {}: {}", status, tame(text))});
+  return tl::unexpected(
+      EtcdError{status_of_http(status), fmt::format("HTTP status {}: {}", status, tame(text))});
 }
 
 EtcdResult<EtcdAnswer> read_object(const json::value* value) {

@@ -156,6 +156,16 @@ TEST_F(EtcdClientTest, WhatCannotBeUnderstoodMayHaveBeenDone) {
        KvStatus::LeaseGone},
       {http(R"({"error":"etcdserver: permission denied","code":7})", 403), false,
        KvStatus::Unauthorised},
+      {http(R"({"code":14,"message":"etcdserver: no leader"})", 503), false, KvStatus::Unknown},
+      {http(R"({"code":8,"message":"etcdserver: mvcc: database space exceeded"})", 429), false,
+       KvStatus::Refused},
+      {http(R"({"code":5,"message":"etcdserver: requested lease not found"})", 404), false,
+       KvStatus::LeaseGone},
+      {http(R"({"code":5,"message":"Not Found"})", 404), false, KvStatus::Refused},
+      {http(R"({"code":7,"message":"etcdserver: permission denied"})", 403), false,
+       KvStatus::Unauthorised},
+      {http(R"({"code":14})"), false, KvStatus::Unknown},
+      {http(R"({"code":[],"message":7})"), false, KvStatus::Unknown},
   };
   for (const Bad& bad : all) {
     ScriptedEtcd server(loop_);
@@ -241,6 +251,33 @@ TEST_F(EtcdClientTest, LogsInAndDoesSoAgain) {
   EXPECT_EQ(get().status, KvStatus::Unauthorised);
 }
 
+// etcd 3.6, and Debian's 3.5.16, send no field "error".
+TEST_F(EtcdClientTest, LogsInAgainAfterEachFormOfAnExpiredToken) {
+  for (const std::string error :
+       {R"({"code":16,"message":"etcdserver: invalid auth token"})",
+        R"({"code":16, "message":"token is expired", "details":[]})",
+        R"({"code":3,"message":"etcdserver: revision of auth store is old"})",
+        R"({"error":{"code":16,"message":"token is expired"}})",
+        R"({"error":{"grpc_code":16,"http_code":401,"message":"token is expired"}})"}) {
+    ScriptedEtcd server(loop_);
+    connect({server.endpoint()}, "weir");
+    for (const std::string& reply :
+         {http(R"({"token":"one"})"), http("{" + kHeader + "}"), http(error, 401),
+          http(R"({"token":"two"})"), http("{" + kHeader + "}"), http(error + "\n"),
+          http(R"({"token":"three"})"),
+          http("{\"result\":{" + kHeader + R"(,"ID":"77","TTL":"3"}})")}) {
+      server.will_say(reply);
+    }
+    ASSERT_TRUE(get().ok());
+    ASSERT_TRUE(get().ok()) << error;
+    std::optional<LeaseAnswer> kept;
+    client_->keep_alive(77, kLong, [&](const LeaseAnswer& answer) { kept = answer; });
+    until([&] { return kept.has_value(); });
+    EXPECT_TRUE(kept->ok()) << error;
+    EXPECT_NE(server.requests().back().find("\r\nAuthorization: three\r\n"), std::string::npos);
+  }
+}
+
 class WatchTest : public EtcdClientTest {
 protected:
   void watch(Milliseconds within = kLong) {
@@ -290,6 +327,9 @@ TEST_F(WatchTest, EndsOnceAndSaysWhy) {
           {chunk(
                R"({"error":{"grpc_code":16,"http_code":401,"message":"etcdserver: permission denied"}})"
                "\n"),
+           false, KvStatus::Unauthorised},
+          {chunk(R"({"code":16,"message":"etcdserver: invalid auth token"})"
+                 "\n"),
            false, KvStatus::Unauthorised},
           {"0\r\n\r\n", false, KvStatus::Unknown},
           {"", true, KvStatus::Unknown},
