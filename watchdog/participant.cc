@@ -48,6 +48,11 @@ void Participant::keep_lease(Monotonic now) {
         lease_ = answer.lease;
         acknowledged_ = sent;
         lease_until_ = lease_end(sent, answer.ttl, settings_.times);
+        lease_refusal_.clear();
+      } else if (answer.status != KvStatus::Unknown && answer.message != lease_refusal_) {
+        // Not through say(): each successful read resets its filter for repeated lines.
+        lease_refusal_ = answer.message;
+        owner_.say("watchdog: etcd refused to grant a lease: " + answer.message);
       }
       tick();
     });

@@ -149,6 +149,7 @@ private:
   Monotonic acknowledged_{}; // when the last answered request for the lease was sent
   Monotonic kept_{};         // when that was last asked for
   bool granting_ = false;
+  std::string lease_refusal_; // the reason that was logged last
 
   ClusterState cluster_;
   Monotonic heard_{};                  // when the picture was asked for
