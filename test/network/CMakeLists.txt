@@ -19,3 +19,8 @@ add_custom_target(network COMMAND test_cluster start ${runs} DEPENDS ${programs}
 add_test(NAME network.takeover COMMAND network_takeover --gtest_filter=*ThatFreezes:*ThatIsCutOff)
 set_tests_properties(network.takeover PROPERTIES LABELS integration TIMEOUT 600 RUN_SERIAL ON
   FIXTURES_REQUIRED integration.cluster SKIP_REGULAR_EXPRESSION "SKIPPED")
+
+add_test(NAME network.stale_vip COMMAND network_vip --gtest_filter=*IsRemovedAtStart)
+set_tests_properties(network.stale_vip PROPERTIES LABELS integration TIMEOUT 300 SKIP_REGULAR_EXPRESSION "SKIPPED")
+gtest_discover_tests(network_member_faults TEST_PREFIX network.
+  PROPERTIES LABELS integration TIMEOUT 300 DISCOVERY_TIMEOUT 60)

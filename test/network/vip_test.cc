@@ -143,5 +143,19 @@ TEST_F(VipTest, OtherCommandsAreUndoneWhenNobodyIsThereAnyMore) {
   }
 }
 
+TEST_F(VipTest, AnAddressLeftByACustomCommandIsRemovedAtStart) {
+  settings_.if_up_cmd = "true && ip addr add $_IP_$/24 dev eth0";
+  settings_.if_down_cmd = "true && ip addr del $_IP_$/24 dev eth0";
+  network_->run(0, "ip addr add " + vip_ + "/24 dev eth0");
+  ASSERT_TRUE(has(0));
+  EventLoop loop;
+  std::unique_ptr<Vip> follower;
+  {
+    const InNetwork inside(network_->fd(0));
+    follower = std::make_unique<Vip>(loop, settings_);
+  }
+  expect_soon("if_down_cmd has removed it", [&] { return !has(0); });
+}
+
 } // namespace
 } // namespace weir::test

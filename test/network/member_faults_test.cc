@@ -1,0 +1,137 @@
+// The managed etcd member when its program, its disk or its folder fails, and the transfer of
+// etcd's leadership. No test here judges a time.
+#include <fmt/format.h>
+#include <sched.h>
+#include <sys/mount.h>
+
+#include <filesystem>
+#include <fstream>
+#include <optional>
+
+#include "test/support/three_members.h"
+
+namespace weir::test {
+namespace {
+
+namespace fs = std::filesystem;
+using std::chrono::seconds;
+
+class MemberFaultTest : public MemberTest {
+protected:
+  bool start_all() {
+    for (int machine = 0; machine < 3; ++machine) start(machine);
+    return reached([&] { return all_work(); });
+  }
+
+  bool reports(int machine, const std::string& text) {
+    return reached([&] { return member(machine)->state().find(text) != std::string::npos; },
+                   seconds(30));
+  }
+
+  // Installs a shell script as the etcd of a one-machine cluster. It reports `version`, and
+  // otherwise runs `body`.
+  void install_stand_in(const std::string& version, const std::string& body) const {
+    const std::string path = folder_ + "/stand-in";
+    write_file(
+        path + ".new",
+        fmt::format("#!/bin/sh\n[ \"$1\" = --version ] && exec echo 'etcd Version: {}'\n{}\n",
+                    version, body));
+    fs::permissions(path + ".new", fs::perms::owner_all);
+    fs::rename(path + ".new", path);
+  }
+
+  void start_stand_in() {
+    watchdog::MemberSettings settings{0, {machines_.at(0)}, folder(0), "a secret"};
+    settings.program = folder_ + "/stand-in";
+    member(0) = std::make_unique<watchdog::EtcdMember>(loop_, settings);
+    ASSERT_TRUE(member(0)->start());
+  }
+
+  watchdog::EtcdAnswer query(int machine, const std::string& path) {
+    watchdog::HttpClient http(loop_);
+    http.use_tls(*watchdog::client_context(member(machine)->credentials()), false);
+    std::optional<watchdog::EtcdAnswer> result;
+    http.call(
+        member(machine)->endpoints().front(), {path, "{}", "", seconds(30)},
+        [&](const watchdog::HttpAnswer& answer) {
+          result =
+              watchdog::read_answer(answer.status, answer.body).value_or(watchdog::EtcdAnswer{});
+        });
+    EXPECT_TRUE(reached([&] { return result.has_value(); }));
+    return result.value_or(watchdog::EtcdAnswer{});
+  }
+
+  // The machine of etcd's leader as the member on `machine` reports it, or -1.
+  int leader_seen_by(int machine) {
+    const std::uint64_t leader = query(machine, "/v3/maintenance/status").leader;
+    for (const auto& listed : query(machine, "/v3/cluster/member/list").members) {
+      const auto name = watchdog::parse_member_name(listed.name);
+      if (name && listed.id == leader) return name->machine;
+    }
+    return -1;
+  }
+
+  int await_leader() {
+    int leader = -1;
+    EXPECT_TRUE(reached([&] { return (leader = leader_seen_by(0)) >= 0; }));
+    return std::max(leader, 0);
+  }
+
+  bool has_rejoined(int machine) {
+    return member(machine)->works() && fs::exists(folder(machine) + "/data/member/wal");
+  }
+};
+
+// A tmpfs in a mount namespace that only this process and its children see.
+class SmallDisk {
+public:
+  explicit SmallDisk(std::string path)
+      : path_(std::move(path)),
+        mounted_(fs::create_directory(path_) && ::unshare(CLONE_NEWNS) == 0 &&
+                 ::mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) == 0 &&
+                 ::mount("tmpfs", path_.c_str(), "tmpfs", 0, "size=1m") == 0) {}
+  ~SmallDisk() {
+    if (mounted_) ::umount2(path_.c_str(), MNT_DETACH);
+  }
+  SmallDisk(const SmallDisk&) = delete;
+  SmallDisk(SmallDisk&&) = delete;
+  SmallDisk& operator=(const SmallDisk&) = delete;
+  SmallDisk& operator=(SmallDisk&&) = delete;
+
+  bool mounted() const { return mounted_; }
+  bool enlarge() const {
+    return ::mount(nullptr, path_.c_str(), nullptr, MS_REMOUNT, "size=256m") == 0;
+  }
+
+private:
+  std::string path_;
+  bool mounted_;
+};
+
+TEST_F(MemberFaultTest, AFullDiskIsReportedAndTheMemberStartsWhenThereIsSpace) {
+  const SmallDisk disk(folder(0));
+  if (!disk.mounted()) GTEST_SKIP() << "mounting a tmpfs needs CAP_SYS_ADMIN";
+  const std::string filler = folder(0) + "/filler";
+  std::ofstream(filler) << std::string(std::size_t{2} << 20U, 'x');
+  machines_.resize(1);
+  start(0);
+  EXPECT_TRUE(reports(0, "No space left on device")) << states();
+  fs::remove(filler); // enough for the certificates, but not for etcd's log
+  EXPECT_TRUE(reports(0, "the disk of etcd's folder is full")) << states();
+  ASSERT_TRUE(disk.enlarge());
+  EXPECT_TRUE(reached([&] { return member(0)->works(); })) << states();
+}
+
+TEST_F(MemberFaultTest, LeadershipGoesToAMemberThatRuns) {
+  ASSERT_TRUE(start_all()) << states();
+  const int leader = await_leader();
+  const int successor = (leader + 2) % 3;
+  member((leader + 1) % 3).reset();
+  EXPECT_TRUE(reached([&] {
+    member(leader)->leave_lead_to_another();
+    return leader_seen_by(successor) == successor;
+  })) << states();
+}
+
+} // namespace
+} // namespace weir::test
