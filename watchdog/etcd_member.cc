@@ -415,17 +415,10 @@ void EtcdMember::launch(const MemberName& name, std::vector<ListedMember> cluste
   launch.token = name.token.text();
   launch.existing = existing;
   ++round_;
-  lines_.clear();
   has_worked_ = false;
   phase_ = Phase::Running;
   alone_since_ = silent_since_ = monotonic_now();
-  command::Order order;
-  order.line = member_command(launch);
-  order.on_line = [this](std::string_view line) {
-    lines_.emplace_back(line);
-    if (lines_.size() > kLinesKept) lines_.pop_front();
-  };
-  process_.run(std::move(order), [this](const command::Outcome& outcome) { ended(outcome); });
+  process_.start(std::move(launch), std::bind_front(&EtcdMember::ended, this));
   if (phase_ == Phase::Running) tick_.arm(kLookAgain);
 }
 
@@ -450,7 +443,7 @@ void EtcdMember::checked(const HttpAnswer& answer) {
   tick_.arm(has_worked_ ? kCheck : kLookAgain);
 }
 
-void EtcdMember::ended(const command::Outcome& outcome) {
+void EtcdMember::ended(const command::Outcome& outcome, const std::vector<std::string>& lines) {
   works_ = false;
   ++round_;
   tick_.disarm();
@@ -462,9 +455,8 @@ void EtcdMember::ended(const command::Outcome& outcome) {
   }
   looking_since_ = monotonic_now();
   if (phase_ == Phase::MovingAside) return begin_anew();
-  const MemberEnd end =
-      judge_member_end(outcome.end == command::Outcome::End::Exited ? outcome.code : -1,
-                       {lines_.begin(), lines_.end()}, has_worked_);
+  const MemberEnd end = judge_member_end(
+      outcome.end == command::Outcome::End::Exited ? outcome.code : -1, lines, has_worked_);
   if (end.cause == MemberEnd::Cause::Removed || end.cause == MemberEnd::Cause::Damaged) {
     say(end.text + "; they are moved aside, and it joins the others anew");
     return begin_anew();

@@ -7,7 +7,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -20,7 +19,7 @@
 #include "common/command/command.h"
 #include "watchdog/http_client.h"
 #include "watchdog/member_plan.h"
-#include "watchdog/member_process.h"
+#include "watchdog/member_runner.h"
 #include "watchdog/trust.h"
 
 namespace weir::watchdog {
@@ -73,7 +72,6 @@ public:
 
 private:
   enum class Phase : std::uint8_t { Off, Looking, Running, Pausing, MovingAside, Stopping };
-  static constexpr std::size_t kLinesKept = 40;
 
   std::string peer_url(int machine) const;
   Endpoint peer(int machine) const;
@@ -95,7 +93,7 @@ private:
   bool is_configured(const ListedMember& member) const;
   void drop_if_silent(std::uint64_t id, const std::string& url);
   void launch(const MemberName& name, std::vector<ListedMember> cluster, bool existing);
-  void ended(const command::Outcome& outcome);
+  void ended(const command::Outcome& outcome, const std::vector<std::string>& lines);
   void check();
   void checked(const HttpAnswer& answer);
   void move_aside();
@@ -112,7 +110,7 @@ private:
   bool told_of_key_ = false;
   bool knows_nobody_ = false; // this machine's etcd answers, but has no list of members
   HttpClient http_;
-  command::Command process_;
+  MemberRunner process_;
   Timer tick_;
   Phase phase_ = Phase::Off;
   std::string state_ = "not started";
@@ -122,7 +120,6 @@ private:
   Monotonic silent_since_{};
   Monotonic looking_since_{};
   Milliseconds backoff_{0};
-  std::deque<std::string> lines_;
   // Answers to questions of an earlier round come to nothing.
   std::uint64_t round_ = 0;
   int answers_due_ = 0;

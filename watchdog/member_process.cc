@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <array>
+#include <charconv>
 
 #include "common/command/placeholders.h"
 
@@ -71,18 +72,39 @@ bool matters(std::string_view line) {
   return false;
 }
 
+// Clears the environment, because etcd takes any of its options from there.
+std::string exec_line(const std::string& program) {
+  return fmt::format("command -v {0} >/dev/null || exit 127\nexec env -i PATH=\"$PATH\" {0}",
+                     command::quoted(program));
+}
+
 } // namespace
 
-std::string member_command(const MemberLaunch& launch) {
+std::string version_command(const std::string& program) {
+  return exec_line(program) + " --version";
+}
+
+std::optional<EtcdVersion> parse_etcd_version(std::string_view output) {
+  constexpr std::string_view kLabel = "etcd Version: ";
+  const std::size_t label = output.find(kLabel);
+  if (label == std::string_view::npos) return std::nullopt;
+  const char* const end = output.data() + output.size();
+  EtcdVersion version;
+  const auto [dot, error] =
+      std::from_chars(output.data() + label + kLabel.size(), end, version.major);
+  if (error != std::errc() || dot == end || *dot != '.') return std::nullopt;
+  if (std::from_chars(dot + 1, end, version.minor).ec != std::errc()) return std::nullopt;
+  return version;
+}
+
+std::string member_command(const MemberLaunch& launch, std::optional<EtcdVersion> version) {
+  const auto older_than = [&](EtcdVersion other) { return version && *version < other; };
   const std::string_view scheme = launch.tls_folder.empty() ? "http" : "https";
   const bool six = launch.listen_address.find(':') != std::string::npos;
   const std::string address =
       six ? fmt::format("[{}]", launch.listen_address) : launch.listen_address;
   const auto listen = [&](int port) { return fmt::format("{}://{}:{}", scheme, address, port); };
-  // Nothing of the environment: etcd takes any of its options from there.
-  std::string line =
-      fmt::format("command -v {0} >/dev/null || exit 127\nexec env -i PATH=\"$PATH\" {0}",
-                  command::quoted(launch.program));
+  std::string line = exec_line(launch.program);
   const auto add = [&line](std::string_view name, std::string_view value) {
     line += fmt::format(" --{} {}", name, command::quoted(value));
   };
@@ -115,13 +137,15 @@ std::string member_command(const MemberLaunch& launch) {
       line += fmt::format(" --{}client-cert-auth", kind);
     }
     // machines may have more addresses than names
-    line += " --experimental-peer-skip-client-san-verification";
+    line += older_than({3, 6}) ? " --experimental-peer-skip-client-san-verification"
+                               : " --peer-skip-client-san-verification";
   }
   // An election within a second, and a store that stays small: it holds a few keys that change
   // often.
   line +=
-      " --heartbeat-interval 100 --election-timeout 500 --pre-vote --snapshot-count 10000 --max-wals 2 --max-snapshots 2"
+      " --heartbeat-interval 100 --election-timeout 500 --pre-vote --snapshot-count 10000 --max-wals 2"
       " --auto-compaction-mode revision --auto-compaction-retention 1000 --logger zap --log-outputs stderr --log-level error";
+  if (older_than({3, 8})) line += " --max-snapshots 2";
   return line;
 }
 

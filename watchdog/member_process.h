@@ -1,7 +1,9 @@
 // The command line of an etcd member, and what its end means. Pure.
 #pragma once
 
+#include <compare>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -26,8 +28,18 @@ struct MemberLaunch {
   bool existing = false; // it was added to a cluster that works
 };
 
-// A line for the shell.
-std::string member_command(const MemberLaunch& launch);
+struct EtcdVersion {
+  int major = 0;
+  int minor = 0;
+  auto operator<=>(const EtcdVersion&) const = default;
+};
+
+// The shell line that makes `program` print its version.
+std::string version_command(const std::string& program);
+// Returns the version in the output of that command, or nothing if there is none.
+std::optional<EtcdVersion> parse_etcd_version(std::string_view output);
+// The shell line that runs the member. An unknown version gets the flags of the newest one.
+std::string member_command(const MemberLaunch& launch, std::optional<EtcdVersion> version);
 
 struct MemberEnd {
   enum class Cause : std::uint8_t {

@@ -108,6 +108,20 @@ private:
   bool mounted_;
 };
 
+TEST_F(MemberFaultTest, FlagsFollowAnUpgradeOfTheProgram) {
+  const std::string flags = folder_ + "/flags";
+  const auto was_given = [&](const std::string& flag) {
+    return reached([&] { return read_file(flags).find(flag) != std::string::npos; }, seconds(30));
+  };
+  const std::string record = fmt::format("echo \"$*\" >>'{}'; exit 1", flags);
+  write_file(flags, "");
+  install_stand_in("3.5.16", record);
+  start_stand_in();
+  EXPECT_TRUE(was_given(" --experimental-peer-skip-client-san-verification"));
+  install_stand_in("3.7.1", record);
+  EXPECT_TRUE(was_given(" --peer-skip-client-san-verification"));
+}
+
 TEST_F(MemberFaultTest, AFullDiskIsReportedAndTheMemberStartsWhenThereIsSpace) {
   const SmallDisk disk(folder(0));
   if (!disk.mounted()) GTEST_SKIP() << "mounting a tmpfs needs CAP_SYS_ADMIN";

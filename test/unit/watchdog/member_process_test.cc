@@ -65,13 +65,13 @@ TEST(MemberProcess, CommandNamesMembersByTheirPlace) {
   launch.client_url = "http://b:9001";
   launch.peer_port = 9000;
   launch.client_port = 9001;
-  EXPECT_EQ(member_command(launch).find("--initial-cluster"), std::string::npos);
+  EXPECT_EQ(member_command(launch, {}).find("--initial-cluster"), std::string::npos);
   launch.cluster = {{255, "0.0-aa", {"http://a:9000"}, {}},
                     {7, "", {"http://b:9000"}, {}},
                     {0xabc, "", {"http://c:9000"}, {}}};
   launch.token = "0-aa";
   launch.existing = true;
-  const std::string line = member_command(launch);
+  const std::string line = member_command(launch, {});
   EXPECT_NE(
       line.find("--initial-cluster '0.0-aa=http://a:9000,1.0-aa=http://b:9000,abc=http://c:9000'"),
       std::string::npos)
@@ -86,7 +86,34 @@ TEST(MemberProcess, CommandNamesMembersByTheirPlace) {
   for (const char* option :
        {" --client-cert-auth", " --peer-client-cert-auth", "--cert-file '/tls/machine.pem'",
         "--peer-trusted-ca-file '/tls/authority.pem'"}) {
-    EXPECT_NE(member_command(launch).find(option), std::string::npos) << option;
+    EXPECT_NE(member_command(launch, {}).find(option), std::string::npos) << option;
+  }
+}
+
+TEST(MemberProcess, FlagsDependOnTheVersion) {
+  struct Case {
+    const char* output;
+    bool experimental_prefix;
+    bool max_snapshots;
+  };
+  MemberLaunch launch;
+  launch.tls_folder = "/tls";
+  for (const Case& it : std::vector<Case>{
+           {"etcd Version: 3.4.23\nGit SHA: Not provided\nGo Version: go1.19.8\n", true, true},
+           {"a warning\netcd Version: 3.5.16\n", true, true},
+           {"etcd Version: 3.6.0-rc.5\n", false, true},
+           {"etcd Version: 3.7.1\n", false, true},
+           {"etcd Version: 3.8.0-alpha.0\n", false, false},
+           {"etcd Version: 3.10.0\n", false, false},
+           {"etcd Version: 4.0.0\n", false, false},
+           {"etcd Version: 3", false, false},
+           {"etcd Version: 3.", false, false},
+           {"", false, false}}) {
+    const std::string line = member_command(launch, parse_etcd_version(it.output));
+    const auto has = [&](const char* flag) { return line.find(flag) != std::string::npos; };
+    EXPECT_EQ(has(" --experimental-peer-skip-client-san"), it.experimental_prefix) << it.output;
+    EXPECT_EQ(has(" --peer-skip-client-san"), !it.experimental_prefix) << it.output;
+    EXPECT_EQ(has(" --max-snapshots"), it.max_snapshots) << it.output;
   }
 }
 
