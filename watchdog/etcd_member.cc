@@ -462,7 +462,8 @@ void EtcdMember::ended(const command::Outcome& outcome, const std::vector<std::s
     return begin_anew();
   }
   if (end.cause == MemberEnd::Cause::DiskFull) backoff_ = std::max(backoff_, kPauseWhenFull);
-  pause(end.text);
+  pause(end.cause == MemberEnd::Cause::Other ? fmt::format("{} (it {})", end.text, outcome.problem)
+                                             : end.text);
 }
 
 void EtcdMember::move_aside() {

@@ -13,6 +13,7 @@ namespace {
 using Cause = MemberEnd::Cause;
 
 constexpr std::size_t kLongestReason = 200;
+constexpr std::size_t kLinesKept = 40;
 
 struct Symptom {
   std::string_view words;
@@ -59,17 +60,29 @@ std::string_view reason_in(std::string_view line) {
     const std::size_t begin = line.find(field);
     if (begin == std::string_view::npos) continue;
     const std::string_view rest = line.substr(begin + field.size());
-    return rest.substr(0, std::min(rest.find('"'), kLongestReason));
+    std::size_t end = 0;
+    while (end < rest.size() && rest[end] != '"') end += rest[end] == '\\' ? 2U : 1U;
+    return rest.substr(0, std::min(end, kLongestReason));
   }
   return line.substr(0, kLongestReason);
 }
 
 bool matters(std::string_view line) {
-  for (const std::string_view word :
-       {"\"level\":\"fatal\"", "\"level\":\"panic\"", "panic: ", "\"level\":\"error\""}) {
+  for (const std::string_view word : {"\"level\":\"fatal\"", "\"level\":\"panic\"",
+                                      "panic: ", "\"level\":\"error\"", "failed to verify flags"}) {
     if (line.find(word) != std::string_view::npos) return true;
   }
   return false;
+}
+
+// Text that is no log record. Records are JSON, or in parts of 3.4 start with a date.
+bool is_plain_text(std::string_view line) {
+  return !line.empty() && !line.starts_with('{') && (line.front() < '0' || line.front() > '9');
+}
+
+bool is_fatal_text_record(std::string_view line) {
+  return line.find(" C | ") != std::string_view::npos ||
+         line.find(" E | etcdmain: ") != std::string_view::npos;
 }
 
 // Clears the environment, because etcd takes any of its options from there.
@@ -149,12 +162,17 @@ std::string member_command(const MemberLaunch& launch, std::optional<EtcdVersion
   return line;
 }
 
+void keep_member_line(std::vector<std::string>& lines, std::string_view line) {
+  const bool starts_block = is_plain_text(line) && (lines.empty() || !is_plain_text(lines.back()));
+  if (!starts_block && !matters(line) && !is_fatal_text_record(line)) return;
+  if (lines.size() >= kLinesKept) lines.erase(lines.begin());
+  lines.emplace_back(line);
+}
+
 MemberEnd judge_member_end(int code, const std::vector<std::string>& lines, bool worked) {
   if (code == 127 && lines.empty()) return {Cause::NoProgram, std::string(words(Cause::NoProgram))};
-  std::string_view reason;
   for (const std::string& line : lines) {
     if (!matters(line)) continue;
-    if (reason.empty()) reason = reason_in(line);
     for (const auto& [symptom, cause] : kSymptoms) {
       if (line.find(symptom) == std::string::npos) continue;
       // What has just worked is not damaged: it ended for another reason, and shows at its next
@@ -165,6 +183,9 @@ MemberEnd judge_member_end(int code, const std::vector<std::string>& lines, bool
   }
   // It says goodbye politely, and says why only at a level of its log that is full of other things.
   if (code == 0) return {Cause::Removed, std::string(words(Cause::Removed))};
+  // What it wrote before a signal ended it is not the reason.
+  const std::string_view reason =
+      lines.empty() || code < 0 ? std::string_view() : reason_in(lines.back());
   return {Cause::Other,
           fmt::format("{}{}{}", words(Cause::Other), reason.empty() ? "" : ": ", reason)};
 }

@@ -54,7 +54,10 @@ struct MemberEnd {
   Cause cause = Cause::Other;
   std::string text; // one sentence for the log
 };
-// LINES are the last that it wrote. WORKED: it has been of use since it was started.
+// Appends a line of etcd's output to `lines` if it can explain an exit: an error in its log, or the
+// first line of a block of plain text such as a usage message or a stack trace. Keeps the last 40.
+void keep_member_line(std::vector<std::string>& lines, std::string_view line);
+// LINES are those that were kept. WORKED: it has been of use since it was started.
 MemberEnd judge_member_end(int code, const std::vector<std::string>& lines, bool worked);
 
 } // namespace weir::watchdog

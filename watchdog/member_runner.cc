@@ -19,11 +19,7 @@ void MemberRunner::run_member(std::string line, Done done) {
   lines_.clear();
   command::Order order;
   order.line = std::move(line);
-  order.on_line = [this](std::string_view output) {
-    constexpr std::size_t kLinesKept = 40;
-    lines_.emplace_back(output);
-    if (lines_.size() > kLinesKept) lines_.erase(lines_.begin());
-  };
+  order.on_line = [this](std::string_view output) { keep_member_line(lines_, output); };
   command_.run(std::move(order), [this, done = std::move(done)](const command::Outcome& outcome) {
     done(outcome, std::exchange(lines_, {}));
   });

@@ -122,6 +122,12 @@ TEST_F(MemberFaultTest, FlagsFollowAnUpgradeOfTheProgram) {
   EXPECT_TRUE(was_given(" --peer-skip-client-san-verification"));
 }
 
+TEST_F(MemberFaultTest, AnUnknownFlagIsReported) {
+  install_stand_in("3.4.23", "exec etcd --no-such-flag");
+  start_stand_in();
+  EXPECT_TRUE(reports(0, "flag provided but not defined: -no-such-flag")) << states();
+}
+
 TEST_F(MemberFaultTest, AFullDiskIsReportedAndTheMemberStartsWhenThereIsSpace) {
   const SmallDisk disk(folder(0));
   if (!disk.mounted()) GTEST_SKIP() << "mounting a tmpfs needs CAP_SYS_ADMIN";

@@ -56,6 +56,37 @@ TEST(MemberProcess, LastLinesTellTheCause) {
   EXPECT_EQ(judge_member_end(1, {full}, true).cause, Cause::DiskFull);
 }
 
+TEST(MemberProcess, TheComplaintSurvivesTheTextThatFollowsIt) {
+  struct Case {
+    std::vector<std::string> output;
+    std::string_view reason;
+  };
+  const std::string info = R"({"level":"info","msg":"Running: "})";
+  const std::string earlier = R"({"level":"error","msg":"an earlier error"})";
+  for (const Case& it : std::vector<Case>{
+           {{"flag provided but not defined: -x", "Usage:", ""},
+            "flag provided but not defined: -x"},
+           {{"2026-01-01 10:00:00.1 E | rafthttp: request ignored", "",
+             "fatal error: out of memory", ""},
+            "fatal error: out of memory"},
+           {{info, R"({"level":"warn","msg":"failed to verify flags","error":"bad \"x\" here"})",
+             info},
+            R"(bad \"x\" here)"},
+           {{"2026-01-01 C | etcdmain: bad", "2026-01-01 W | pkg: later"},
+            "2026-01-01 C | etcdmain: bad"},
+           {{R"({"level":"fatal","error":"cut short \)"}, "cut short \\"}}) {
+    std::vector<std::string> lines;
+    for (int i = 0; i < 100; ++i) keep_member_line(lines, earlier);
+    for (const std::string& line : it.output) keep_member_line(lines, line);
+    if (it.output.back().empty()) {
+      for (int i = 0; i < 300; ++i) keep_member_line(lines, "  --name 'default'");
+    }
+    EXPECT_EQ(lines.size(), 40U);
+    EXPECT_EQ(judge_member_end(2, lines, false).text, "etcd has ended: " + std::string(it.reason));
+    EXPECT_EQ(judge_member_end(-1, lines, false).text, "etcd has ended");
+  }
+}
+
 TEST(MemberProcess, CommandNamesMembersByTheirPlace) {
   MemberLaunch launch;
   launch.name = "1.0-aa";
