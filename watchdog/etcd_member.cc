@@ -1,27 +1,18 @@
 #include "watchdog/etcd_member.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <csignal>
-#include <cstring>
-#include <filesystem>
-#include <fstream>
 #include <utility>
 
 #include "common/base/log.h"
 #include "common/base/random.h"
 #include "common/base/sqlstate.h"
-#include "common/base/unique_fd.h"
 
 namespace weir::watchdog {
 namespace {
 
-namespace fs = std::filesystem;
 using Kind = MemberStep::Kind;
 
 constexpr Milliseconds kQuestion{1000};
@@ -35,44 +26,15 @@ constexpr Milliseconds kLongestPause{30000};
 constexpr Milliseconds kPauseWhenFull{5000};
 constexpr Milliseconds kStopping{5000};
 
-Status write_private(const std::string& path, const std::string& text) {
-  const std::string fresh = path + ".new";
-  ::unlink(fresh.c_str());
-  const UniqueFd file(::open(fresh.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
-  if (!file.valid() ||
-      ::write(file.get(), text.data(), text.size()) != static_cast<ssize_t>(text.size()) ||
-      ::rename(fresh.c_str(), path.c_str()) != 0) {
-    return fail(make_error(sqlstate::kInternalError, fmt::format("cannot write {}", path),
-                           std::strerror(errno)));
-  }
-  return {};
-}
-
 std::string why(const HttpAnswer& answer, const EtcdError& error) {
   return answer.end == HttpAnswer::End::Answered ? error.message : answer.problem;
-}
-
-// As etcd decides whether it was there before.
-bool has_log(const std::string& folder) {
-  std::error_code error;
-  for (fs::directory_iterator file(folder, error), end; !error && file != end;
-       file.increment(error)) {
-    if (file->path().extension() == ".wal") return true;
-  }
-  return false;
-}
-
-std::string read_line(const std::string& path) {
-  std::ifstream file(path);
-  std::string line;
-  std::getline(file, line);
-  return line;
 }
 
 } // namespace
 
 EtcdMember::EtcdMember(EventLoop& loop, MemberSettings settings)
-    : loop_(loop), settings_(std::move(settings)), http_(loop), process_(loop) {
+    : loop_(loop), settings_(std::move(settings)), folder_(settings_.folder), http_(loop),
+      process_(loop) {
   tick_.set(loop_, [this] {
     if (phase_ == Phase::Running) return check();
     if (phase_ == Phase::Stopping) return process_.stop();
@@ -123,28 +85,12 @@ Status EtcdMember::start() {
           "Set wd_authkey to the same secret on all machines."));
     }
   }
-  WEIR_TRY(prepare_folder());
+  WEIR_TRY(folder_.prepare());
   if (secure()) WEIR_TRY(make_certificates());
   looking_since_ = monotonic_now();
   phase_ = Phase::Looking;
   tick_.arm(Milliseconds{0});
   return {};
-}
-
-Status EtcdMember::prepare_folder() const {
-  std::error_code ignored;
-  fs::create_directories(fs::path(settings_.folder).parent_path(), ignored);
-  struct stat found {};
-  // It may lie in /tmp, where others can be quicker.
-  if ((::mkdir(settings_.folder.c_str(), 0700) == 0 || errno == EEXIST) &&
-      ::lstat(settings_.folder.c_str(), &found) == 0 && S_ISDIR(found.st_mode) &&
-      found.st_uid == ::geteuid() && ::chmod(settings_.folder.c_str(), 0700) == 0) {
-    return {};
-  }
-  return fail(make_error(
-      sqlstate::kInvalidParameterValue,
-      fmt::format("{} cannot be the folder of etcd", settings_.folder), std::strerror(errno),
-      "It must be a folder of the user that pgweir runs as, or one that can be made."));
 }
 
 Status EtcdMember::make_certificates() {
@@ -169,14 +115,8 @@ Status EtcdMember::make_certificates() {
 
 // Not at the start: with a full disk this pgweir can still use the members of the others.
 Status EtcdMember::write_files(const MemberName& name) const {
-  WEIR_TRY(write_private(settings_.folder + "/name", name.text() + "\n"));
-  WEIR_TRY(write_private(settings_.folder + "/url", peer_url(settings_.machine) + "\n"));
-  if (!secure()) return {};
-  const std::string folder = settings_.folder + "/tls";
-  ::mkdir(folder.c_str(), 0700);
-  WEIR_TRY(write_private(folder + "/authority.pem", of_machine_.authority));
-  WEIR_TRY(write_private(folder + "/machine.pem", of_machine_.certificate));
-  return write_private(folder + "/machine.key", of_machine_.key);
+  WEIR_TRY(folder_.write_identity(name.text(), peer_url(settings_.machine)));
+  return secure() ? folder_.write_certificates(of_machine_) : Status();
 }
 
 // --- looking at the others
@@ -253,7 +193,7 @@ void EtcdMember::decide() {
   situation.machine = settings_.machine;
   for (int i = 0; i < static_cast<int>(settings_.machines.size()); ++i)
     situation.peer_urls.push_back(peer_url(i));
-  situation.has_data = has_log(settings_.folder + "/data/member/wal");
+  situation.has_data = folder_.has_data();
   situation.own = std::move(own_);
   situation.others = std::move(sights_);
   situation.looked = std::chrono::duration_cast<Milliseconds>(now - looking_since_);
@@ -261,14 +201,13 @@ void EtcdMember::decide() {
   switch (step.kind) {
   case Kind::Wait: return tick_.arm(phase_ == Phase::Running ? kCheck : kLookAgain);
   case Kind::Start: {
-    if (const std::string was = read_line(settings_.folder + "/url");
-        !was.empty() && was != peer_url(settings_.machine)) {
+    if (const std::string was = folder_.url(); !was.empty() && was != peer_url(settings_.machine)) {
       say(fmt::format("the others know this machine's etcd as {}: it joins them anew", was), false);
       return move_aside();
     }
     // The list is not heeded where there are data. Should etcd not find them after all, it must not
     // found a cluster of one.
-    const auto name = parse_member_name(read_line(settings_.folder + "/name"))
+    const auto name = parse_member_name(folder_.name())
                           .value_or(MemberName{settings_.machine, {settings_.machine, "0"}});
     return launch(name, all_machines(name.token), true);
   }
@@ -296,7 +235,8 @@ std::vector<ListedMember> EtcdMember::all_machines(const ClusterToken& token) co
 // began.
 void EtcdMember::found(const ClusterToken& token, std::vector<ListedMember> cluster,
                        bool existing) {
-  if (const std::string problem = clear_folder(); !problem.empty()) return pause(problem);
+  if (const Status moved = folder_.move_data_aside(); !moved)
+    return pause(moved.error().one_line());
   launch({settings_.machine, token}, std::move(cluster), existing);
 }
 
@@ -401,8 +341,8 @@ void EtcdMember::launch(const MemberName& name, std::vector<ListedMember> cluste
   MemberLaunch launch;
   launch.program = settings_.program;
   launch.name = name.text();
-  launch.data_folder = settings_.folder + "/data";
-  launch.tls_folder = secure() ? settings_.folder + "/tls" : "";
+  launch.data_folder = folder_.data_path();
+  launch.tls_folder = secure() ? folder_.tls_path() : "";
   launch.listen_address = !settings_.listen_address.empty() ? settings_.listen_address
                           : secure()                        ? "0.0.0.0"
                           : own.host == "localhost"         ? "127.0.0.1"
@@ -423,6 +363,12 @@ void EtcdMember::launch(const MemberName& name, std::vector<ListedMember> cluste
 }
 
 void EtcdMember::check() {
+  // etcd would go on writing to deleted files, and forget its votes at the next start.
+  if (has_worked_ && folder_.data_was_removed()) {
+    say(fmt::format("{} was removed: etcd is restarted and rejoins the cluster",
+                    folder_.data_path()));
+    return move_aside();
+  }
   ask(client(settings_.machine), "/v3/maintenance/status", "{}", kQuestion,
       [this](const HttpAnswer& answer) { checked(answer); });
 }
@@ -473,16 +419,8 @@ void EtcdMember::move_aside() {
 }
 
 void EtcdMember::begin_anew() {
-  pause(clear_folder());
-}
-
-std::string EtcdMember::clear_folder() const {
-  const fs::path folder = settings_.folder;
-  std::error_code error;
-  if (!fs::exists(folder / "data", error)) return {};
-  fs::remove_all(folder / "data.old", error);
-  fs::rename(folder / "data", folder / "data.old", error);
-  return error ? fmt::format("etcd's data cannot be moved aside: {}", error.message()) : "";
+  const Status moved = folder_.move_data_aside();
+  pause(moved ? "" : moved.error().one_line());
 }
 
 void EtcdMember::pause(const std::string& why) {

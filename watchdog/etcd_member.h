@@ -1,9 +1,8 @@
 // The etcd member that pgweir runs on this machine (wd_etcd = managed): its certificates, its place
 // in the cluster, its process. What it does next is decided by member_plan.
 //
-// FOLDER/data is etcd's, FOLDER/name the name that goes with it, FOLDER/data.old what was moved
-// aside last. An etcd that somebody else runs on this machine, such as Debian's service on port
-// 2379, is another one and is left alone.
+// An etcd that somebody else runs on this machine, such as Debian's service on port 2379, is
+// another one and is left alone.
 #pragma once
 
 #include <cstdint>
@@ -18,6 +17,7 @@
 #include "common/base/result.h"
 #include "common/command/command.h"
 #include "watchdog/http_client.h"
+#include "watchdog/member_folder.h"
 #include "watchdog/member_plan.h"
 #include "watchdog/member_runner.h"
 #include "watchdog/trust.h"
@@ -76,7 +76,6 @@ private:
   std::string peer_url(int machine) const;
   Endpoint peer(int machine) const;
   Endpoint client(int machine) const;
-  Status prepare_folder() const;
   Status make_certificates();
   Status write_files(const MemberName& name) const;
 
@@ -98,12 +97,12 @@ private:
   void checked(const HttpAnswer& answer);
   void move_aside();
   void begin_anew();
-  std::string clear_folder() const; // why not
   void pause(const std::string& why);
   void say(std::string state, bool warn = true);
 
   EventLoop& loop_;
   const MemberSettings settings_;
+  const MemberFolder folder_;
   Credentials credentials_;
   Credentials of_machine_;   // what its etcd shows
   std::uint64_t leader_ = 0; // of etcd, as last told

@@ -142,6 +142,27 @@ TEST_F(MemberFaultTest, AFullDiskIsReportedAndTheMemberStartsWhenThereIsSpace) {
   EXPECT_TRUE(reached([&] { return member(0)->works(); })) << states();
 }
 
+TEST_F(MemberFaultTest, AMemberWhoseFolderIsRemovedRejoins) {
+  ASSERT_TRUE(start_all()) << states();
+  const std::uint64_t cluster = query(0, "/v3/maintenance/status").cluster;
+  remove_folder(folder(1));
+  EXPECT_TRUE(reports(1, "was removed")) << states();
+  ASSERT_TRUE(reached([&] { return has_rejoined(1); })) << states();
+  EXPECT_EQ(query(1, "/v3/maintenance/status").cluster, cluster);
+}
+
+TEST_F(MemberFaultTest, TheClusterIsFoundedAgainWhenAllFoldersAreRemoved) {
+  ASSERT_TRUE(start_all()) << states();
+  for (int machine = 0; machine < 3; ++machine) {
+    const pid_t pid = etcd(machine);
+    ASSERT_GT(pid, 0);
+    remove_folder(folder(machine));
+    ::kill(pid, SIGKILL);
+  }
+  EXPECT_TRUE(reached([&] { return has_rejoined(0) && has_rejoined(1) && has_rejoined(2); }))
+      << states();
+}
+
 TEST_F(MemberFaultTest, LeadershipGoesToAMemberThatRuns) {
   ASSERT_TRUE(start_all()) << states();
   const int leader = await_leader();
