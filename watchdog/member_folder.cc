@@ -26,7 +26,8 @@ Status cannot_write(const std::string& path) {
 }
 
 // Replaces the file atomically by one with mode 0600.
-Status replace_file(const std::string& path, std::string_view text) {
+Status replace_file(const std::string& path, std::string_view text,
+                    const MemberFolder::Sync& sync = {}) {
   const std::string fresh = path + ".new";
   ::unlink(fresh.c_str());
   const UniqueFd file(::open(fresh.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
@@ -36,6 +37,7 @@ Status replace_file(const std::string& path, std::string_view text) {
     if (written <= 0) return cannot_write(path);
     text.remove_prefix(static_cast<std::size_t>(written));
   }
+  if (sync && sync(file.get()) != 0) return cannot_write(path);
   return ::rename(fresh.c_str(), path.c_str()) == 0 ? Status() : cannot_write(path);
 }
 
@@ -89,8 +91,11 @@ std::string MemberFolder::url() const {
 
 Status MemberFolder::write_identity(const std::string& name, const std::string& url) const {
   WEIR_TRY(prepare());
-  WEIR_TRY(replace_file(path_ + "/name", name + "\n"));
-  return replace_file(path_ + "/url", url + "\n");
+  if (this->name() == name && this->url() == url) return {};
+  WEIR_TRY(replace_file(path_ + "/name", name + "\n", sync_));
+  WEIR_TRY(replace_file(path_ + "/url", url + "\n", sync_));
+  WEIR_TRY(sync_directory(path_));
+  return sync_directory(path_ + "/.."); // the folder itself can be new
 }
 
 Status MemberFolder::write_certificates(const Credentials& credentials) const {
@@ -108,9 +113,16 @@ Status MemberFolder::move_data_aside() const {
   if (!fs::exists(data_path(), error)) return {};
   fs::remove_all(path_ + "/data.old", error);
   fs::rename(data_path(), path_ + "/data.old", error);
-  if (!error) return {};
+  if (!error) return sync_directory(path_);
   return fail(
       make_error(sqlstate::kInternalError, "etcd's data cannot be moved aside", error.message()));
+}
+
+Status MemberFolder::sync_directory(const std::string& path) const {
+  const UniqueFd directory(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (directory.valid() && sync_(directory.get()) == 0) return {};
+  // The parent may be unreadable, and some file systems cannot sync a directory.
+  return errno == EACCES || errno == EINVAL ? Status() : cannot_write(path);
 }
 
 } // namespace weir::watchdog

@@ -8,6 +8,9 @@
 // The folder can be removed at any time, so every function that writes creates it again.
 #pragma once
 
+#include <unistd.h>
+
+#include <functional>
 #include <string>
 #include <utility>
 
@@ -18,7 +21,11 @@ namespace weir::watchdog {
 
 class MemberFolder {
 public:
-  explicit MemberFolder(std::string path) : path_(std::move(path)) {}
+  // Has the contract of fsync(2).
+  using Sync = std::function<int(int fd)>;
+
+  explicit MemberFolder(std::string path, Sync sync = ::fsync)
+      : path_(std::move(path)), sync_(std::move(sync)) {}
 
   // Creates the folder with mode 0700. Fails if it is a symbolic link or belongs to another user.
   Status prepare() const;
@@ -33,13 +40,19 @@ public:
   std::string name() const;
   std::string url() const;
 
+  // On success the files survive a power cut. They are written only if they differ, because the
+  // caller's event loop waits for the disk.
   Status write_identity(const std::string& name, const std::string& url) const;
+  // Not synced: they are written again before each start of etcd.
   Status write_certificates(const Credentials& credentials) const;
-  // Renames data to data.old, replacing an older one. Succeeds if there is no data.
+  // Durably renames data to data.old, replacing an older one. Succeeds if there is no data.
   Status move_data_aside() const;
 
 private:
+  Status sync_directory(const std::string& path) const;
+
   std::string path_;
+  Sync sync_;
 };
 
 } // namespace weir::watchdog

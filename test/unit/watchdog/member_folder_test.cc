@@ -2,7 +2,10 @@
 
 #include <gtest/gtest.h>
 
+#include <cerrno>
 #include <filesystem>
+#include <string>
+#include <vector>
 
 #include "test/unit/parent/scratch_file.h"
 
@@ -36,6 +39,35 @@ TEST(MemberFolder, ALinkInItsPlaceIsNotFollowed) {
   EXPECT_FALSE(folder.move_data_aside());
   EXPECT_TRUE(scratch.has("elsewhere/data"));
   EXPECT_FALSE(scratch.has("elsewhere/name") || scratch.has("elsewhere/tls"));
+}
+
+TEST(MemberFolder, SyncsFilesBeforeTheirRenameAndDirectoriesAfterIt) {
+  using Names = std::vector<std::string>;
+  const parent::ScratchDirectory scratch;
+  Names synced;
+  const MemberFolder folder(scratch.path("work/etcd"), [&](int fd) {
+    synced.push_back(fs::read_symlink("/proc/self/fd/" + std::to_string(fd)).filename());
+    return 0;
+  });
+  ASSERT_TRUE(folder.write_identity("0.0-aa", "https://a:9000"));
+  EXPECT_EQ(std::exchange(synced, {}), (Names{"name.new", "url.new", "etcd", "work"}));
+  ASSERT_TRUE(folder.write_identity("0.0-aa", "https://a:9000"));
+  EXPECT_EQ(synced, Names{}) << "nothing has changed";
+  fs::create_directory(folder.data_path());
+  ASSERT_TRUE(folder.move_data_aside());
+  EXPECT_EQ(synced, Names{"etcd"});
+  EXPECT_TRUE(scratch.has("work/etcd/data.old"));
+}
+
+TEST(MemberFolder, AFailedSyncKeepsTheOldIdentity) {
+  const parent::ScratchDirectory scratch;
+  ASSERT_TRUE(MemberFolder(scratch.path("etcd")).write_identity("0.0-aa", "https://a:9000"));
+  const MemberFolder failing(scratch.path("etcd"), [](int /*fd*/) {
+    errno = EIO;
+    return -1;
+  });
+  EXPECT_FALSE(failing.write_identity("0.0-bb", "https://a:9000"));
+  EXPECT_EQ(failing.name(), "0.0-aa");
 }
 
 } // namespace
