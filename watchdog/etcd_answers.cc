@@ -140,6 +140,7 @@ EtcdAnswer read_fields(const Fields& fields, const char*& problem) {
   EtcdAnswer answer;
   const Fields header = fields.object("header");
   answer.cluster = header.number<std::uint64_t>("cluster_id");
+  answer.member = header.number<std::uint64_t>("member_id");
   answer.revision = header.number<std::int64_t>("revision");
   read_range(fields, problem, answer);
   fields.each("responses", [&](const json::value& item) {

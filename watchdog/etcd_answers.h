@@ -27,6 +27,7 @@ struct ListedMember {
 // Each request has its own fields of these.
 struct EtcdAnswer {
   std::uint64_t cluster = 0; // 0: not told
+  std::uint64_t member = 0;  // the one that answers
   Revision revision = 0;
   // of a range, or of the only range of a transaction
   std::vector<KeyValue> keys;

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <csignal>
 #include <utility>
 
 #include "common/base/log.h"
@@ -24,7 +23,6 @@ constexpr Milliseconds kSilent{15000}; // then it is frozen
 constexpr Milliseconds kFirstPause{500};
 constexpr Milliseconds kLongestPause{30000};
 constexpr Milliseconds kPauseWhenFull{5000};
-constexpr Milliseconds kStopping{5000};
 
 std::string why(const HttpAnswer& answer, const EtcdError& error) {
   return answer.end == HttpAnswer::End::Answered ? error.message : answer.problem;
@@ -34,10 +32,9 @@ std::string why(const HttpAnswer& answer, const EtcdError& error) {
 
 EtcdMember::EtcdMember(EventLoop& loop, MemberSettings settings)
     : loop_(loop), settings_(std::move(settings)), folder_(settings_.folder), http_(loop),
-      process_(loop) {
+      lead_transfer_(http_), process_(loop) {
   tick_.set(loop_, [this] {
     if (phase_ == Phase::Running) return check();
-    if (phase_ == Phase::Stopping) return process_.stop();
     phase_ = Phase::Looking;
     look();
   });
@@ -284,32 +281,7 @@ void EtcdMember::drop_unlisted() {
 }
 
 void EtcdMember::leave_lead_to_another() {
-  if (!works_) return;
-  http_.call(client(settings_.machine), {"/v3/cluster/member/list", "{}"},
-             [this](const HttpAnswer& answer) {
-               auto told = read_answer(answer.status, answer.body);
-               if (!told) return;
-               const auto leads_here = [this](const ListedMember& member) {
-                 return member.id == leader_ &&
-                        member.peer_urls == std::vector{peer_url(settings_.machine)};
-               };
-               if (std::erase_if(told->members, leads_here) == 0 || told->members.empty()) return;
-               const ListedMember& other =
-                   told->members[secure_random_u32() % told->members.size()];
-               if (other.client_urls.empty()) return;
-               const auto there = parse_endpoint(other.client_urls.front());
-               if (!there) return;
-               // While etcd waits for one that is away it takes no writes.
-               http_.call(*there, {"/v3/maintenance/status", "{}"},
-                          [this, id = other.id](const HttpAnswer& status) {
-                            const auto its = read_answer(status.status, status.body);
-                            if (!its || its->leader != leader_) return;
-                            http_.call(client(settings_.machine),
-                                       {"/v3/maintenance/transfer-leadership",
-                                        fmt::format(R"({{"targetID":"{}"}})", id)},
-                                       [](const HttpAnswer&) {});
-                          });
-             });
+  if (works_ && !lead_transfer_.running()) lead_transfer_.start(endpoints(), [] {});
 }
 
 bool EtcdMember::is_configured(const ListedMember& member) const {
@@ -380,7 +352,6 @@ void EtcdMember::checked(const HttpAnswer& answer) {
   if (std::exchange(works_, works) != works)
     say(works ? "works" : "etcd on this machine has lost the others", !works);
   if (works) {
-    leader_ = told->leader;
     has_worked_ = true;
     backoff_ = {};
     alone_since_ = silent_since_ = looking_since_ = now;
@@ -433,15 +404,17 @@ void EtcdMember::pause(const std::string& why) {
 void EtcdMember::stop(std::function<void()> done) {
   ++round_;
   tick_.disarm();
-  works_ = false;
+  const bool may_lead = std::exchange(works_, false);
   if (!process_.running()) {
     phase_ = Phase::Off;
     return loop_.defer(std::move(done));
   }
   phase_ = Phase::Stopping;
   stopped_ = std::move(done);
-  process_.signal(SIGTERM);
-  tick_.arm(kStopping);
+  // After SIGTERM etcd waits several seconds for a successor or a quorum that may not come. Killing
+  // it loses nothing, because it syncs its log before it acknowledges a write.
+  if (!may_lead) return process_.stop();
+  lead_transfer_.start(endpoints(), [this] { process_.stop(); });
 }
 
 void EtcdMember::say(std::string state, bool warn) {

@@ -17,6 +17,7 @@
 #include "common/base/result.h"
 #include "common/command/command.h"
 #include "watchdog/http_client.h"
+#include "watchdog/lead_transfer.h"
 #include "watchdog/member_folder.h"
 #include "watchdog/member_plan.h"
 #include "watchdog/member_runner.h"
@@ -48,8 +49,8 @@ public:
 
   // Makes certificates, which takes a moment, and begins. An error is one of the configuration.
   Status start();
-  // Ends it, so that another leads before it is gone. DONE is called once, never before this
-  // returns.
+  // Ends it. If it is etcd's leader, it first tries for up to LeadTransfer::kLimit to hand over.
+  // DONE is called once, never before this returns.
   void stop(std::function<void()> done);
 
   // Where clients of the cluster are served, this machine first, and what they show there. Known
@@ -104,11 +105,11 @@ private:
   const MemberSettings settings_;
   const MemberFolder folder_;
   Credentials credentials_;
-  Credentials of_machine_;   // what its etcd shows
-  std::uint64_t leader_ = 0; // of etcd, as last told
+  Credentials of_machine_; // what its etcd shows
   bool told_of_key_ = false;
   bool knows_nobody_ = false; // this machine's etcd answers, but has no list of members
   HttpClient http_;
+  LeadTransfer lead_transfer_;
   MemberRunner process_;
   Timer tick_;
   Phase phase_ = Phase::Off;

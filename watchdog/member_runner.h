@@ -25,7 +25,6 @@ public:
   void start(MemberLaunch launch, Done done);
   // Kills the process. `done` is called later.
   void stop() { command_.stop(); }
-  void signal(int number) const { command_.signal(number); }
   bool running() const { return command_.running(); }
 
 private:

@@ -1,5 +1,5 @@
 // The managed etcd member when its program, its disk or its folder fails, and the transfer of
-// etcd's leadership. No test here judges a time.
+// etcd's leadership.
 #include <fmt/format.h>
 #include <sched.h>
 #include <sys/mount.h>
@@ -172,6 +172,16 @@ TEST_F(MemberFaultTest, LeadershipGoesToAMemberThatRuns) {
     member(leader)->leave_lead_to_another();
     return leader_seen_by(successor) == successor;
   })) << states();
+}
+
+TEST_F(MemberFaultTest, ALeaderHandsOverBeforeItStops) {
+  ASSERT_TRUE(start_all()) << states();
+  const int leader = await_leader();
+  bool stopped = false;
+  member(leader)->stop([&] { stopped = true; });
+  ASSERT_TRUE(reached([&] { return stopped; }));
+  EXPECT_EQ(etcd(leader), -1);
+  EXPECT_NE(leader_seen_by((leader + 1) % 3), leader);
 }
 
 } // namespace

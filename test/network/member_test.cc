@@ -27,6 +27,30 @@ TEST_F(MemberTest, AMajorityIsEnoughAndTheThirdMayComeLater) {
   EXPECT_TRUE(member(1)->works() && member(2)->works());
 }
 
+TEST_F(MemberTest, APairStopsQuicklyWithAndWithoutAQuorum) {
+  machines_.pop_back();
+  for (const bool frozen_peer : {false, true}) {
+    for (int i = 0; i < 2; ++i) start(i);
+    ASSERT_TRUE(reached([&] { return member(0)->works() && member(1)->works(); })) << states();
+    if (frozen_peer) {
+      member(1)->leave_lead_to_another();
+      reached([] { return false; }, seconds(1));
+      const pid_t peer = etcd(1);
+      ASSERT_GT(peer, 0);
+      ::kill(peer, SIGSTOP);
+    }
+    for (int i = 0; i < 2; ++i) {
+      const Monotonic begun = monotonic_now();
+      bool stopped = false;
+      member(i)->stop([&] { stopped = true; });
+      ASSERT_TRUE(reached([&] { return stopped; }));
+      const std::chrono::duration<double> took = monotonic_now() - begun;
+      std::printf("member %d stops after %.2f s\n", i, took.count());
+      EXPECT_LT(took.count(), 1.5);
+    }
+  }
+}
+
 // Each has founded a cluster of its own before it could see the others.
 TEST_F(MemberTest, ClustersThatCannotWorkAreGivenUp) {
   const auto founded = [&](int machine) {
