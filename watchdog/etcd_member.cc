@@ -20,9 +20,6 @@ constexpr Milliseconds kCheck{1000};
 constexpr Milliseconds kLookAgain{500};
 constexpr Milliseconds kAlone{3000};   // an election takes no longer
 constexpr Milliseconds kSilent{15000}; // then it is frozen
-constexpr Milliseconds kFirstPause{500};
-constexpr Milliseconds kLongestPause{30000};
-constexpr Milliseconds kPauseWhenFull{5000};
 
 std::string why(const HttpAnswer& answer, const EtcdError& error) {
   return answer.end == HttpAnswer::End::Answered ? error.message : answer.problem;
@@ -378,9 +375,9 @@ void EtcdMember::ended(const command::Outcome& outcome, const std::vector<std::s
     say(end.text + "; they are moved aside, and it joins the others anew");
     return begin_anew();
   }
-  if (end.cause == MemberEnd::Cause::DiskFull) backoff_ = std::max(backoff_, kPauseWhenFull);
   pause(end.cause == MemberEnd::Cause::Other ? fmt::format("{} (it {})", end.text, outcome.problem)
-                                             : end.text);
+                                             : end.text,
+        end.cause);
 }
 
 void EtcdMember::move_aside() {
@@ -394,10 +391,10 @@ void EtcdMember::begin_anew() {
   pause(moved ? "" : moved.error().one_line());
 }
 
-void EtcdMember::pause(const std::string& why) {
+void EtcdMember::pause(const std::string& why, MemberEnd::Cause cause) {
   if (!why.empty()) say(why);
   phase_ = Phase::Pausing;
-  backoff_ = std::clamp(backoff_ * 2, kFirstPause, kLongestPause);
+  backoff_ = restart_pause(backoff_, cause);
   tick_.arm(backoff_);
 }
 

@@ -98,7 +98,7 @@ private:
   void checked(const HttpAnswer& answer);
   void move_aside();
   void begin_anew();
-  void pause(const std::string& why);
+  void pause(const std::string& why, MemberEnd::Cause cause = MemberEnd::Cause::Other);
   void say(std::string state, bool warn = true);
 
   EventLoop& loop_;

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 
@@ -188,6 +189,14 @@ MemberEnd judge_member_end(int code, const std::vector<std::string>& lines, bool
       lines.empty() || code < 0 ? std::string_view() : reason_in(lines.back());
   return {Cause::Other,
           fmt::format("{}{}{}", words(Cause::Other), reason.empty() ? "" : ": ", reason)};
+}
+
+// A missing member costs the cluster its redundancy, so pauses stay short. On a full disk each
+// start takes the remaining space from other programs for a moment.
+Milliseconds restart_pause(Milliseconds previous, MemberEnd::Cause cause) {
+  return cause == Cause::DiskFull
+             ? std::clamp(previous * 2, Milliseconds{5000}, Milliseconds{30000})
+             : std::clamp(previous * 2, Milliseconds{500}, Milliseconds{5000});
 }
 
 } // namespace weir::watchdog

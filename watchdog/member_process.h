@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/base/clock.h"
 #include "watchdog/etcd_answers.h"
 
 namespace weir::watchdog {
@@ -59,5 +60,9 @@ struct MemberEnd {
 void keep_member_line(std::vector<std::string>& lines, std::string_view line);
 // LINES are those that were kept. WORKED: it has been of use since it was started.
 MemberEnd judge_member_end(int code, const std::vector<std::string>& lines, bool worked);
+
+// The pause before the next start. `previous` is the last pause, or 0 if the member has worked
+// since.
+Milliseconds restart_pause(Milliseconds previous, MemberEnd::Cause cause);
 
 } // namespace weir::watchdog

@@ -87,6 +87,24 @@ TEST(MemberProcess, TheComplaintSurvivesTheTextThatFollowsIt) {
   }
 }
 
+TEST(MemberProcess, OnlyAFullDiskPausesForMoreThanFiveSeconds) {
+  struct Case {
+    int previous;
+    Cause cause;
+    int next;
+  };
+  for (const Case& it : std::vector<Case>{{0, Cause::Other, 500},
+                                          {500, Cause::Other, 1000},
+                                          {4000, Cause::Other, 5000},
+                                          {5000, Cause::AddressTaken, 5000},
+                                          {30000, Cause::Other, 5000},
+                                          {0, Cause::DiskFull, 5000},
+                                          {5000, Cause::DiskFull, 10000},
+                                          {20000, Cause::DiskFull, 30000}}) {
+    EXPECT_EQ(restart_pause(Milliseconds{it.previous}, it.cause).count(), it.next) << it.previous;
+  }
+}
+
 TEST(MemberProcess, CommandNamesMembersByTheirPlace) {
   MemberLaunch launch;
   launch.name = "1.0-aa";
