@@ -19,6 +19,7 @@
 #include "parent/reloader.h"
 #include "parent/server.h"
 #include "parent/state_directory.h"
+#include "watchdog/settings.h"
 #include "watchdog/watchdog_main.h"
 #include "watchdog/witness.h"
 
@@ -170,10 +171,13 @@ int main(int argc, char** argv, char** envp) {
     print_errors(outcome);
     return 1;
   }
-  if (const weir::Status used =
-          use_state_directory(outcome, options.action == Options::Action::Run);
-      !used) {
-    std::fprintf(stderr, "pgweir: %s\n", used.error().one_line().c_str());
+  const bool starts = options.action == Options::Action::Run;
+  weir::Status usable;
+  if (starts || options.action == Options::Action::CheckConfig)
+    usable = weir::watchdog::check_settings(*outcome.config);
+  if (usable) usable = use_state_directory(outcome, starts);
+  if (!usable) {
+    std::fprintf(stderr, "pgweir: %s\n", usable.error().one_line().c_str());
     return 1;
   }
   switch (options.action) {

@@ -7,7 +7,6 @@
 
 #include "common/base/log.h"
 #include "common/base/random.h"
-#include "common/base/sqlstate.h"
 
 namespace weir::watchdog {
 namespace {
@@ -60,25 +59,7 @@ std::vector<Endpoint> EtcdMember::endpoints() const {
 }
 
 Status EtcdMember::start() {
-  if (settings_.machine < 0 ||
-      static_cast<std::size_t>(settings_.machine) >= settings_.machines.size()) {
-    return fail(make_error(sqlstate::kInvalidParameterValue,
-                           fmt::format("pgpool_node_id is {}, and there is no hostname{}",
-                                       settings_.machine, settings_.machine)));
-  }
-  for (const MemberMachine& machine : settings_.machines) {
-    if (machine.host.empty() || machine.port < 1 || machine.port > 65534) {
-      return fail(make_error(sqlstate::kInvalidParameterValue,
-                             "each hostnameN needs a wd_portN from 1 to 65534", "",
-                             "The port above it is used as well."));
-    }
-    if (!secure() && !is_loopback(machine.host)) {
-      return fail(make_error(
-          sqlstate::kInvalidParameterValue,
-          fmt::format("without wd_authkey the watchdog does not speak to \"{}\"", machine.host), "",
-          "Set wd_authkey to the same secret on all machines."));
-    }
-  }
+  WEIR_TRY(check_member_settings(settings_));
   WEIR_TRY(folder_.prepare());
   if (secure()) WEIR_TRY(make_certificates());
   looking_since_ = monotonic_now();
@@ -312,10 +293,7 @@ void EtcdMember::launch(const MemberName& name, std::vector<ListedMember> cluste
   launch.name = name.text();
   launch.data_folder = folder_.data_path();
   launch.tls_folder = secure() ? folder_.tls_path() : "";
-  launch.listen_address = !settings_.listen_address.empty() ? settings_.listen_address
-                          : secure()                        ? "0.0.0.0"
-                          : own.host == "localhost"         ? "127.0.0.1"
-                                                            : own.host;
+  launch.listen_address = member_listen_address(settings_);
   launch.peer_url = peer_url(settings_.machine);
   launch.client_url = client(settings_.machine).url();
   launch.peer_port = own.port;

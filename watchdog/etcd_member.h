@@ -21,23 +21,10 @@
 #include "watchdog/member_folder.h"
 #include "watchdog/member_plan.h"
 #include "watchdog/member_runner.h"
+#include "watchdog/member_settings.h"
 #include "watchdog/trust.h"
 
 namespace weir::watchdog {
-
-struct MemberMachine {
-  std::string host; // hostnameN
-  int port = 0;     // wd_portN, for etcd's peers; its clients have the one above
-};
-
-struct MemberSettings {
-  int machine = 0; // this one's place in the list
-  std::vector<MemberMachine> machines;
-  std::string folder;           // made if it is not there; nobody else may read it
-  std::string authkey{};        // empty: all machines must be this one
-  std::string listen_address{}; // numeric; empty: all addresses, or with no key loopback
-  std::string program = "etcd";
-};
 
 class EtcdMember {
 public:

@@ -4,15 +4,61 @@
 
 #include <algorithm>
 #include <charconv>
+#include <fstream>
+#include <sstream>
+#include <tuple>
 #include <utility>
 
 #include "common/base/sqlstate.h"
+#include "watchdog/watchdog_main.h"
 
 namespace weir::watchdog {
 namespace {
 
 Milliseconds seconds(std::int64_t value) {
   return std::chrono::seconds(value);
+}
+
+tl::unexpected<Error> bad_setting(std::string message, std::string hint = {}) {
+  return fail(
+      make_error(sqlstate::kInvalidParameterValue, std::move(message), "", std::move(hint)));
+}
+
+// True only if the two certainly conflict. LISTENED is an entry of listen_addresses.
+bool shares_address(const std::string& listened, const std::string& of_etcd) {
+  if (listened.empty()) return false;
+  return listened == "*" || of_etcd == "0.0.0.0" || of_etcd == "::" || listened == of_etcd ||
+         (listened == "localhost" && of_etcd == "127.0.0.1");
+}
+
+Status check_own_ports(const config::Config& config, const MemberSettings& member) {
+  const std::int64_t wd_port = config.pgweirs.at(static_cast<std::size_t>(member.machine)).wd_port;
+  const auto is_shared = [of_etcd = member_listen_address(member)](const std::string& listened) {
+    return shares_address(listened, of_etcd);
+  };
+  for (const auto& [name, port, addresses] :
+       {std::tuple("port", config.port, &config.listen_addresses),
+        std::tuple("pcp_port", config.pcp_port, &config.pcp_listen_addresses)}) {
+    if ((port == wd_port || port == wd_port + 1) && std::ranges::any_of(*addresses, is_shared)) {
+      return bad_setting(
+          fmt::format("wd_port{} = {} conflicts with {} = {}", member.machine, wd_port, name, port),
+          "etcd uses that port and the one above it.");
+    }
+  }
+  return {};
+}
+
+Status check_external_store(const config::Config& config) {
+  const auto store = read_external_store(config);
+  if (!store) return fail(store.error());
+  if (std::ranges::none_of(store->endpoints, &Endpoint::tls)) return {};
+  if (config.wd_etcd_ca_file.empty())
+    return bad_setting("wd_etcd_endpoints uses https, but wd_etcd_ca_file is not set");
+  if (const auto context = client_context(store->credentials); !context) {
+    return bad_setting("wd_etcd_ca_file, wd_etcd_cert_file or wd_etcd_key_file is not usable: " +
+                       context.error().one_line());
+  }
+  return {};
 }
 
 } // namespace
@@ -95,7 +141,8 @@ Result<EtcdClientSettings> external_store(const config::Config& config, Credenti
   EtcdClientSettings made;
   for (const std::string& text : config.wd_etcd_endpoints) {
     auto endpoint = parse_endpoint(text, !texts.authority.empty());
-    if (!endpoint) return fail(endpoint.error());
+    if (!endpoint)
+      return bad_setting("wd_etcd_endpoints: " + endpoint.error().message, endpoint.error().hint);
     made.endpoints.push_back(*std::move(endpoint));
   }
   made.credentials = std::move(texts);
@@ -105,9 +152,42 @@ Result<EtcdClientSettings> external_store(const config::Config& config, Credenti
   return made;
 }
 
+Result<EtcdClientSettings> read_external_store(const config::Config& config) {
+  Credentials texts;
+  for (const auto& [name, file, text] :
+       {std::tuple("wd_etcd_ca_file", &config.wd_etcd_ca_file, &texts.authority),
+        std::tuple("wd_etcd_cert_file", &config.wd_etcd_cert_file, &texts.certificate),
+        std::tuple("wd_etcd_key_file", &config.wd_etcd_key_file, &texts.key)}) {
+    if (file->empty()) continue;
+    const std::string path = config.resolve_path(*file);
+    std::ostringstream content;
+    content << std::ifstream(path).rdbuf(); // unlike an iterator, does not throw for a directory
+    *text = content.str();
+    if (text->empty())
+      return bad_setting(fmt::format("{} \"{}\" cannot be read or is empty", name, path));
+  }
+  return external_store(config, std::move(texts));
+}
+
 IsolationMode isolation_mode(const config::Config& config) {
   if (config.isolation_mode == "refuse") return IsolationMode::Refuse;
   return config.isolation_mode == "serve" ? IsolationMode::Serve : IsolationMode::ReadOnly;
+}
+
+Status check_settings(const config::Config& config) {
+  if (!config.use_watchdog) return {};
+  const Result<int> self = read_own_id(config);
+  if (!self) return fail(self.error());
+  const MemberSettings member = member_settings(config, *self);
+  // A witness runs a member whatever wd_etcd says, and has neither a VIP nor other ports.
+  if (config.wd_role == "witness") return check_member_settings(member);
+  if (!config.delegate_ip.empty() && !is_ip_address(config.delegate_ip)) {
+    return bad_setting(fmt::format("delegate_ip is not an IP address: \"{}\"", config.delegate_ip),
+                       "Give a numeric address without a prefix length.");
+  }
+  if (config.wd_etcd == "external") return check_external_store(config);
+  WEIR_TRY(check_member_settings(member));
+  return check_own_ports(config, member);
 }
 
 } // namespace weir::watchdog

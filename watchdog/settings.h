@@ -1,4 +1,5 @@
-// What the configuration means to each part of the watchdog. Pure.
+// What the configuration means to each part of the watchdog. Pure, except where a function
+// says that it reads files.
 #pragma once
 
 #include <string>
@@ -27,6 +28,13 @@ VipSettings vip_settings(const config::Config& config);
 SurroundingsSettings surroundings_settings(const config::Config& config);
 // Of an external etcd. TEXTS: those of the three files, in PEM.
 Result<EtcdClientSettings> external_store(const config::Config& config, Credentials texts);
+// The same, with the texts read from wd_etcd_ca_file, wd_etcd_cert_file and wd_etcd_key_file.
+Result<EtcdClientSettings> read_external_store(const config::Config& config);
 IsolationMode isolation_mode(const config::Config& config);
+
+// Fails, naming the parameter, if the watchdog or the witness can never work with CONFIG. Succeeds
+// if use_watchdog is off. Reads pgpool_node_id and the certificate files of an external etcd; it
+// writes nothing and uses no network.
+Status check_settings(const config::Config& config);
 
 } // namespace weir::watchdog
