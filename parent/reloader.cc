@@ -10,6 +10,7 @@
 #include "common/security/load.h"
 #include "common/security/reload_channel.h"
 #include "parent/passphrase.h"
+#include "watchdog/settings.h"
 #include "watchdog/watchdog_main.h"
 
 namespace weir::parent {
@@ -69,7 +70,9 @@ Status Reloader::read_config() {
                               "it before you remove it",
                               context_.pgweir_id));
   }
-  return {};
+  if (context_.pgweir_id < 0 || running.wd_etcd != "managed") return {};
+  return watchdog::check_member_settings(watchdog::member_settings(
+      config::keep_startup_parameters(running, *loaded_.config), context_.pgweir_id));
 }
 
 Status Reloader::accept() {

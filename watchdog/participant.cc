@@ -219,6 +219,10 @@ void Participant::write(Monotonic now) {
   kv_.commit(*next, kWithin, [this](const KvAnswer& answer) {
     writing_ = false;
     stale_ = true;
+    if (answer.status == KvStatus::Refused &&
+        std::exchange(write_refusal_, answer.message) != answer.message)
+      owner_.say("watchdog: etcd refused a write: " + answer.message);
+    if (answer.ok()) write_refusal_.clear();
     if (!answer.ok())
       write_at_ =
           owner_.now() + (answer.status == KvStatus::CompareFailed ? kWriteAgain : kWriteLater);

@@ -163,6 +163,7 @@ private:
   Monotonic write_at_{}; // not before, something is written again
   // one at a time, and then a new picture: what came of it is told by that alone
   bool writing_ = false;
+  std::string write_refusal_; // the last one that was logged
   LeadershipStep step_;
   std::optional<Monotonic> free_since_;
   Revision term_ = 0; // 0: the key is not ours

@@ -177,20 +177,7 @@ private:
   }
 
   Status use_external() {
-    Credentials texts;
-    const std::pair<const std::string*, std::string*> files[] = {
-        {&config_->wd_etcd_ca_file, &texts.authority},
-        {&config_->wd_etcd_cert_file, &texts.certificate},
-        {&config_->wd_etcd_key_file, &texts.key}};
-    for (const auto& [name, text] : files) {
-      if (name->empty()) continue;
-      std::ifstream file(config_->resolve_path(*name));
-      text->assign(std::istreambuf_iterator<char>(file), {});
-      if (text->empty())
-        return fail(make_error(sqlstate::kInvalidParameterValue,
-                               fmt::format("cannot read \"{}\"", config_->resolve_path(*name))));
-    }
-    auto settings = external_store(*config_, std::move(texts));
+    auto settings = read_external_store(*config_);
     if (!settings) return fail(settings.error());
     return join(*std::move(settings));
   }

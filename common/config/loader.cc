@@ -420,10 +420,6 @@ LoadOutcome load(const LoadRequest& request) {
   return load_with(request, read_file);
 }
 
-LoadOutcome reload(const Config& config) {
-  return load({config.file, pgweir_environment(), config.overrides});
-}
-
 std::map<std::string, std::string> pgweir_environment() {
   std::map<std::string, std::string> variables;
   for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry) {

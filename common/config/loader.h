@@ -39,8 +39,6 @@ LoadOutcome load(const LoadRequest& request);
 LoadOutcome load_with(const LoadRequest& request, const ReadFile& read);
 // The reader that load() uses.
 Result<std::string> read_file(const std::string& path);
-// Loads again what CONFIG was loaded from.
-LoadOutcome reload(const Config& config);
 // What is wrong with a configuration under which pgweir would have no server: neither a node nor a
 // database with a host of its own. No error of loading, since a file without nodes can be looked
 // at.

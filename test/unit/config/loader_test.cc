@@ -382,6 +382,9 @@ TEST(loader, reload_reads_the_file_again) {
   const LoadOutcome first = load({path, {}, {{"port", "1234"}}});
   ASSERT_NE(first.config, nullptr) << errors_of(first);
   std::ofstream(path) << "max_pool = 2\nport = 5\n";
+  const auto reload = [](const Config& config) {
+    return load({config.file, {}, config.overrides});
+  };
   const LoadOutcome second = reload(*first.config);
   ASSERT_NE(second.config, nullptr) << errors_of(second);
   EXPECT_EQ(second.config->max_pool, 2);
