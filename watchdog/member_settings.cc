@@ -65,6 +65,9 @@ Status check_member_settings(const MemberSettings& settings) {
         fmt::format("wd_listen_address is not an IP address: \"{}\"", address),
         "Leave it empty to listen on all addresses.");
   }
+  if (settings.authkey.empty() && !is_loopback(member_listen_address(settings)))
+    return bad_member_setting("without wd_authkey, wd_listen_address must be a loopback address",
+                              "Set wd_authkey to the same secret on all machines.");
   return {};
 }
 
