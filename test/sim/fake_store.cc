@@ -123,7 +123,8 @@ void FakeStore::expire(LeaseId id) {
   const auto it = leases_.find(id);
   if (it == leases_.end()) return;
   if (quorum_ && it->second.until <= time_.now()) {
-    if (random_.unit() < 0.3) return end_lease(id);
+    const bool overdue = punctual && time_.now() > it->second.until + Milliseconds(1);
+    if (random_.unit() < 0.3 || overdue) return end_lease(id);
     return time_.in(Milliseconds(static_cast<int>(random_.unit() * 500)),
                     [this, id] { expire(id); });
   }
@@ -184,8 +185,12 @@ void FakeKv::request(Milliseconds within, Callback<Answer> answer, std::function
 }
 
 void FakeKv::get(KeyRange range, Milliseconds within, Callback<RangeAnswer> answer) {
-  request<RangeAnswer>(within, std::move(answer),
-                       [&store = store_, range = std::move(range)] { return store.get(range); });
+  request<RangeAnswer>(
+      within, std::move(answer),
+      [&store = store_, range = std::move(range), allowed = link_.may_read] {
+        return allowed ? store.get(range)
+                       : RangeAnswer{{KvStatus::Unauthorised, 0, "invalid auth token"}, {}};
+      });
 }
 void FakeKv::commit(Transaction transaction, Milliseconds within, Callback<KvAnswer> answer) {
   request<KvAnswer>(within, std::move(answer),

@@ -22,6 +22,8 @@ public:
 
   // Called with a transaction whose compares hold, before it takes effect.
   std::function<void(const watchdog::Transaction&)> on_commit;
+  // A lease ends at most 500 ms late, as in an etcd that is not overloaded.
+  bool punctual = false;
 
   // Without one nobody gets an answer, and no lease expires; afterwards all leases are young again,
   // as with a new leader of etcd.
@@ -76,6 +78,7 @@ private:
 struct Link {
   bool out = true;       // requests arrive
   bool in = true;        // answers do
+  bool may_read = true;  // else its token has expired
   double loss = 0;       // of each, 0 … 1
   Milliseconds delay{2}; // up to that, each way
   double slow = 0.02;    // of those that take much longer

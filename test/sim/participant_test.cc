@@ -65,15 +65,40 @@ protected:
   std::vector<std::unique_ptr<One>> ones_;
 };
 
-TEST_F(ParticipantTest,
-       the_first_one_leads_and_has_the_address_when_a_predecessor_must_have_lost_it) {
+TEST_F(ParticipantTest, a_successor_waits_longer_for_the_vip_of_a_legacy_member) {
+  const watchdog::Keys keys{"/weir/", 3};
+  const watchdog::LeaseId lease = store_.grant(Milliseconds(3000)).lease;
+  store_.commit({{},
+                 {{keys.leader(), to_text(watchdog::LeaderRecord{1, false}), lease},
+                  {keys.member(1), to_text(watchdog::MemberRecord{}), lease}},
+                 {}});
   One& one = start(0);
-  pass(300);
+  pass(4200);
   EXPECT_EQ(one.pgweir->state(), WatchdogState::Leader);
   EXPECT_FALSE(one.pgweir->may_hold_address());
   pass(2000);
   EXPECT_TRUE(one.pgweir->may_hold_address());
   EXPECT_EQ(one.replaced, 1);
+}
+
+TEST_F(ParticipantTest, a_leader_that_cannot_read_the_store_gives_up_the_lead) {
+  One& one = start(0, 9);
+  One& other = start(1);
+  pass(2000);
+  ASSERT_TRUE(one.pgweir->leads());
+  one.link.may_read = false;
+  pass(8000);
+  EXPECT_TRUE(other.pgweir->leads());
+  EXPECT_LT(one.pgweir->in_touch_until(), time_.now());
+}
+
+TEST_F(ParticipantTest, the_latest_pause_stamp_is_stored) {
+  One& one = start(0);
+  One& other = start(1);
+  one.pgweir->pause(41);
+  other.pgweir->pause(7);
+  pass(1000);
+  EXPECT_EQ(other.pgweir->cluster().pause_stamp, 41);
 }
 
 TEST_F(ParticipantTest, a_planned_stop_hands_over_at_once) {

@@ -15,6 +15,12 @@ struct World::Machine {
   Link link;
   std::unique_ptr<FakeKv> kv;
   std::unique_ptr<Participant> pgweir;
+  std::unique_ptr<VipArbiter> arbiter;
+  int primary = -1;
+  int session = 0; // of the lock, on the server session_on
+  int session_on = -1;
+  Monotonic heartbeat_arrived{};
+  bool store_frozen = false; // with pgweir, its member of the store
   Monotonic frozen_until{};
   Monotonic address_until{}; // when the kernel takes it away
   double clock_rate = 1;
@@ -83,6 +89,10 @@ void World::start(Machine& machine) {
   settings.instance = std::to_string(random_.next());
   settings.agreement = plan_.rules;
   settings.times = plan_.times;
+  machine.session_on = -1;
+  machine.arbiter = std::make_unique<VipArbiter>(machine.id, plan_.rules.pair, plan_.times,
+                                                 static_cast<std::int64_t>(machine.life << 32U));
+  if (plan_.lone_promoter) settings.agreement.pair = false;
   Participant::Owner owner;
   owner.now = [this, &machine] { return machine.now(time_); };
   owner.decided = [this, &machine](const Decision& decision) { decided(machine, decision); };
@@ -96,8 +106,12 @@ void World::start(Machine& machine) {
   owner.say = [this, &machine](const std::string& text) {
     tell(fmt::format("pgweir {}: {}", machine.id, text));
   };
+  owner.refreshed = [this, &machine] {
+    run_on(machine, machine.life, time_.now(), [this, &machine] { use_address(machine); });
+  };
   machine.pgweir =
       std::make_unique<Participant>(*machine.kv, std::move(settings), std::move(owner));
+  run_on(machine, machine.life, time_.now(), [this, &machine] { heartbeat(machine); });
   run_on(machine, machine.life, time_.now(), [this, &machine] { turn(machine); });
 }
 
@@ -124,6 +138,7 @@ void World::run_on(Machine& machine, std::uint64_t life, Monotonic when,
 }
 
 void World::turn(Machine& machine) {
+  update_quorum();
   if (machine.serial >= 0) machine.pgweir->applied(machine.serial);
   look_at_servers(machine);
   act_as_parent(machine);
@@ -131,6 +146,7 @@ void World::turn(Machine& machine) {
   use_address(machine);
   if (machine.pgweir->left()) {
     tell(fmt::format("pgweir {} has left", machine.id));
+    close_session(machine);
     stop(machine);
     return time_.in(Milliseconds(500), [this, &machine] {
       if (!machine.pgweir) start(machine);
@@ -155,22 +171,90 @@ void World::look_at_servers(Machine& machine) {
     if (is == Seen::Up && servers_[i].writable && !machine.agreed.node(static_cast<int>(i)).fenced)
       primary = static_cast<int>(i);
   }
+  machine.primary = primary;
   machine.pgweir->see(std::move(seen), primary);
 }
 
 // As the kernel does: what is not renewed goes after 2 s, or a little later.
 void World::use_address(Machine& machine) {
-  if (machine.pgweir->may_hold_address()) {
-    machine.pgweir->use_address(true);
-    machine.address_until =
-        time_.now() + Milliseconds(2000 + static_cast<int>(random_.unit() * 300));
-    if (holder_ != machine.id)
-      ++tally_.address_moves, tell(fmt::format("pgweir {} has the address", machine.id));
-    holder_ = machine.id;
-  } else {
-    machine.address_until = {};
-    machine.pgweir->use_address(false);
-  }
+  VipFacts facts;
+  facts.now = machine.now(time_);
+  facts.primary = machine.primary;
+  const Milliseconds probe_age(200 + static_cast<int>(random_.unit() * 400));
+  if (store_down_ != Monotonic{} && time_.now() - store_down_ > probe_age && machine.link.in &&
+      machine.link.out)
+    facts.store_down = facts.now - probe_age;
+  const bool held = machine.arbiter->holds();
+  machine.arbiter->update(machine.pgweir->cluster(), with_standing(facts, *machine.pgweir));
+  machine.pgweir->claim(machine.arbiter->claim());
+  machine.pgweir->use_address(machine.arbiter->holds());
+  if (machine.arbiter->lock_node() != machine.session_on) close_session(machine);
+  if (held && !machine.arbiter->holds()) machine.address_until = {};
+  if (facts.now >= machine.arbiter->renew_until()) return;
+  machine.address_until = time_.now() + Milliseconds(2000 + static_cast<int>(random_.unit() * 300));
+  if (holder_ != machine.id)
+    ++tally_.address_moves, tell(fmt::format("pgweir {} has the address", machine.id));
+  holder_ = machine.id;
+}
+
+void World::close_session(Machine& machine) {
+  const int node = std::exchange(machine.session_on, -1);
+  if (node >= 0 && machine.reaches[static_cast<std::size_t>(node)])
+    servers_[static_cast<std::size_t>(node)].lock.close(machine.session);
+}
+
+// One query of the lock's session, and its answer.
+void World::heartbeat(Machine& machine) {
+  const auto delay = [&] {
+    return Milliseconds(
+        static_cast<int>(random_.unit() * static_cast<double>(machine.link.delay.count())));
+  };
+  const auto again = [this, &machine, life = machine.life] {
+    run_on(machine, life, time_.now() + kLockHeartbeat, [this, &machine] { heartbeat(machine); });
+  };
+  const int node = machine.arbiter->lock_node();
+  if (node < 0) return again();
+  time_.in(delay(),
+           [=, this, &machine, life = machine.life, back = delay(), sent = machine.now(time_)] {
+             if (machine.life != life) return;
+             Server& server = servers_[static_cast<std::size_t>(node)];
+             LockHeartbeat answer{node, 0, false, sent};
+             if (server.up && machine.reaches[static_cast<std::size_t>(node)]) {
+               if (std::exchange(machine.session_on, node) != node ||
+                   time_.now() - machine.heartbeat_arrived > kLockIdleTimeout)
+                 machine.session = ++sessions_;
+               machine.heartbeat_arrived = time_.now();
+               answer.session = machine.session;
+               answer.held = server.writable && server.lock.heartbeat(machine.session, time_.now());
+             }
+             run_on(machine, life, time_.now() + back, [this, &machine, answer, again] {
+               machine.arbiter->on_heartbeat(answer, machine.now(time_));
+               use_address(machine);
+               again();
+             });
+           });
+}
+
+// The store of a pair runs on its two machines.
+void World::update_quorum() {
+  const bool both = std::ranges::all_of(machines_, [this](const auto& one) {
+    return one->pgweir && !(one->store_frozen && one->frozen_until > time_.now());
+  });
+  const bool wanted = quorum_ && store_down_ == Monotonic{} && (both || !plan_.rules.pair);
+  if (wanted != store_.has_quorum()) store_.set_quorum(wanted);
+}
+
+// Only while all members agree on the primary: otherwise they would lock different servers.
+void World::take_store_down(Milliseconds length) {
+  const auto last = static_cast<std::int64_t>(history_.size());
+  if (store_down_ != Monotonic{} || std::ranges::any_of(machines_, [last](const auto& one) {
+        return one->agreed.serial != last || one->agreed.candidate >= 0;
+      }))
+    return;
+  tell("the store is down everywhere");
+  store_down_ = time_.now();
+  update_quorum();
+  time_.in(length, [this] { store_down_ = {}; });
 }
 
 // What the parent does with a lost primary: asks for a promotion, runs it once that is agreed and
@@ -187,7 +271,9 @@ void World::act_as_parent(Machine& machine) {
     const Server& server = servers_[static_cast<std::size_t>(candidate)];
     if (!server.up) return;
     if (server.writable) return ask(What::Settle, candidate);
-    if (plan_.hasty || all_know(pgweir.cluster(), machine.serial)) promote(machine, candidate);
+    if (plan_.hasty ||
+        known_by_all(pgweir.cluster(), pgweir.settings().agreement) >= machine.serial)
+      promote(machine, candidate);
     return;
   }
   for (int lost = 0; lost < plan_.nodes; ++lost) {
@@ -231,7 +317,7 @@ void World::promote(Machine& machine, int node) {
 // The server that clients of MACHINE write to now; -1: none.
 int World::written_by(const Machine& machine) const {
   if (!machine.pgweir || machine.frozen_until > time_.now() ||
-      machine.now(time_) >= machine.pgweir->in_touch_until())
+      (!plan_.rules.pair && machine.now(time_) >= machine.pgweir->in_touch_until()))
     return -1;
   for (int id = 0; id < plan_.nodes; ++id) {
     const Server& server = servers_[static_cast<std::size_t>(id)];
@@ -299,9 +385,10 @@ void World::trouble() {
     return Milliseconds(static_cast<int>(random_.unit() * random_.unit() * most));
   };
   const std::size_t server = random_.next() % servers_.size();
-  switch (random_.next() % 13) {
+  switch (random_.next() % 15) {
   case 0:
     tell(fmt::format("pgweir {} crashes", machine.id));
+    if (random_.unit() < 0.5) close_session(machine); // its machine lives on
     stop(machine);
     time_.in(some(10000), [this, &machine] {
       if (!machine.pgweir) start(machine);
@@ -310,6 +397,7 @@ void World::trouble() {
   case 1:
   case 2:
     machine.frozen_until = time_.now() + some(12000);
+    machine.store_frozen = random_.unit() < 0.5;
     tell(fmt::format("machine {} is frozen", machine.id));
     break;
   case 3:
@@ -326,8 +414,8 @@ void World::trouble() {
   }
   case 5:
     tell("the store has no quorum");
-    store_.set_quorum(false);
-    time_.in(some(8000), [this] { store_.set_quorum(true); });
+    quorum_ = false;
+    time_.in(some(8000), [this] { quorum_ = true; });
     break;
   case 6:
     tell(fmt::format("clock {} jumps ahead", machine.id));
@@ -336,6 +424,10 @@ void World::trouble() {
   case 7:
     tell(fmt::format("server {} is down", server));
     servers_[server].up = false;
+    servers_[server].lock.restart();
+    for (auto& one : machines_) {
+      if (one->session_on == static_cast<int>(server)) one->session_on = -1;
+    }
     time_.in(some(10000), [this, server] { servers_[server].up = true; });
     break;
   case 8:
@@ -364,6 +456,11 @@ void World::trouble() {
       if (overtaken && servers_[i].up) servers_[i].writable = false;
     }
     break;
+  case 12: take_store_down(Milliseconds(1000) + some(15000)); break;
+  case 13:
+    tell(fmt::format("the lock session of machine {} is terminated", machine.id));
+    close_session(machine);
+    break;
   default:
     machine.link.loss = random_.unit() < 0.5 ? 0 : 0.3 * random_.unit();
     machine.link.delay = Milliseconds(1 + static_cast<int>(random_.unit() * 200));
@@ -375,7 +472,8 @@ void World::trouble() {
 void World::heal() {
   tell("all is well from now on");
   calm_ = true;
-  store_.set_quorum(true);
+  quorum_ = true;
+  store_down_ = {};
   for (Server& server : servers_) server.up = true;
   for (auto& machine : machines_) {
     machine->link = Link{};
@@ -417,6 +515,39 @@ void World::check_calm() {
   }
   if (leaders != 1 || holders != 1)
     wrong(fmt::format("there are {} leaders, and {} have the address", leaders, holders));
+}
+
+Milliseconds World::outage_after(Fault fault) {
+  constexpr Milliseconds kRun{15000};
+  for (auto& machine : machines_) machine->link.slow = 0;
+  store_.punctual = true;
+  const auto look = [this] { check(); };
+  time_.run_until(time_.now() + Milliseconds(8000 + static_cast<int>(random_.unit() * 1000)), look);
+  if (holder_ < 0) return kRun;
+  Machine& lost = *machines_[static_cast<std::size_t>(holder_)];
+  switch (fault) {
+  case Fault::Crash: close_session(lost); [[fallthrough]];
+  case Fault::PowerOff: stop(lost); break;
+  case Fault::Freeze: lost.frozen_until = time_.now() + 2 * kRun; break;
+  case Fault::Cut:
+    lost.link.in = lost.link.out = false;
+    lost.reaches.assign(servers_.size(), false);
+    quorum_ = !plan_.rules.pair;
+    break;
+  case Fault::Stop: lost.pgweir->hand_over(); break;
+  case Fault::StoreDown: take_store_down(kRun / 2); break;
+  }
+  Monotonic served = time_.now();
+  Monotonic::duration longest{};
+  time_.run_until(time_.now() + kRun, [&] {
+    check();
+    const bool up = std::ranges::any_of(machines_, [&](const auto& one) {
+      return one->address_until > time_.now() && (one.get() != &lost || fault == Fault::StoreDown);
+    });
+    longest = std::max(longest, time_.now() - served);
+    if (up) served = time_.now();
+  });
+  return wrong_.empty() ? std::chrono::ceil<Milliseconds>(longest) : kRun;
 }
 
 std::string World::run() {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "common/base/random.h"
+#include "test/sim/fake_lock.h"
 #include "test/sim/fake_store.h"
 #include "test/sim/virtual_time.h"
 #include "watchdog/participant.h"
@@ -24,8 +25,9 @@ struct WorldPlan {
   Milliseconds calm{20000};    // then all is well again, and must be found so
   watchdog::LeaseTimes times;
   watchdog::AgreementRules rules;
-  double clock_error = 0.01; // clocks run differently by up to that part
-  bool hasty = false;        // who promotes does not wait until all others know it
+  double clock_error = 0.01;  // clocks run differently by up to that part
+  bool hasty = false;         // who promotes does not wait until all others know it
+  bool lone_promoter = false; // one member of a pair may promote without the other
 };
 
 class World {
@@ -38,6 +40,11 @@ public:
   // Runs all of it. The first thing that went wrong; empty: nothing.
   std::string run();
 
+  enum class Fault { Crash, PowerOff, Freeze, Cut, Stop, StoreDown };
+  // One lasting fault of the VIP's holder, in a quiet cluster. Returns the longest time without a
+  // holder that can serve, or the whole run if something went wrong.
+  Milliseconds outage_after(Fault fault);
+
   struct Tally {
     int decisions = 0, terms = 0, promotions = 0, address_moves = 0;
   };
@@ -49,6 +56,7 @@ private:
   struct Server {
     bool up = true;
     bool writable = false; // also of one that is down: so it comes back
+    FakeLock lock;
   };
 
   void start(Machine& machine);
@@ -57,6 +65,10 @@ private:
   void turn(Machine& machine);
   void look_at_servers(Machine& machine);
   void use_address(Machine& machine);
+  void heartbeat(Machine& machine);
+  void close_session(Machine& machine);
+  void update_quorum();
+  void take_store_down(Milliseconds length);
   void act_as_parent(Machine& machine);
   void decided(Machine& machine, const watchdog::Decision& decision);
   void promote(Machine& machine, int node);
@@ -81,6 +93,9 @@ private:
   std::set<std::string> tokens_;                       // of wishes that were decided
   int holder_ = -1;
   bool calm_ = false;
+  bool quorum_ = true;     // as far as the machines of a pair allow
+  Monotonic store_down_{}; // since when it is down everywhere; {}: it is not
+  int sessions_ = 0;
   Tally tally_;
   std::string wrong_;
   std::vector<std::string> story_;
