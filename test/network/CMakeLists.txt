@@ -25,3 +25,6 @@ set_tests_properties(network.stale_vip PROPERTIES LABELS integration TIMEOUT 300
 # The hand-over at a stop has a time limit, which a busy machine can miss.
 gtest_discover_tests(network_member_faults TEST_PREFIX network. TEST_FILTER -*HandsOverBeforeItStops
   PROPERTIES LABELS integration TIMEOUT 300 DISCOVERY_TIMEOUT 60)
+
+gtest_discover_tests(network_pair TEST_PREFIX network.
+  PROPERTIES LABELS integration TIMEOUT 600 COST 1000 FIXTURES_REQUIRED integration.cluster DISCOVERY_TIMEOUT 60)

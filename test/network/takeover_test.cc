@@ -16,6 +16,7 @@
 
 #include "test/support/network.h"
 #include "test/support/pgweir.h"
+#include "test/support/vip_observer.h"
 
 namespace weir::test {
 namespace {
@@ -27,47 +28,6 @@ using std::chrono::seconds;
 constexpr int kMachines = 3;
 constexpr int kClient = kMachines;
 constexpr seconds kLong{90}; // the machine may be busy: how long it takes is told, not judged
-
-// Looks every 10 ms who has the address.
-class Observer {
-public:
-  Observer(const Network& network, std::string address)
-      : network_(network), address_(std::move(address)), thread_([this] { watch(); }) {}
-  ~Observer() {
-    done_ = true;
-    thread_.join();
-  }
-  Observer(const Observer&) = delete;
-  Observer& operator=(const Observer&) = delete;
-
-  int holder() const { return holder_; } // -1: nobody
-  int most() const { return most_; }
-  int looks() const { return looks_; }
-
-private:
-  void watch() {
-    while (!done_) {
-      int count = 0;
-      int last = -1;
-      for (int machine = 0; machine < kMachines; ++machine) {
-        if (!network_.has_address(machine, address_)) continue;
-        ++count;
-        last = machine;
-      }
-      holder_ = last;
-      if (count > most_) most_ = count;
-      ++looks_;
-      std::this_thread::sleep_for(milliseconds(10));
-    }
-  }
-  const Network& network_;
-  const std::string address_;
-  std::atomic<bool> done_{false};
-  std::atomic<int> holder_{-1};
-  std::atomic<int> most_{0};
-  std::atomic<int> looks_{0};
-  std::thread thread_;
-};
 
 // Connects and writes again and again.
 class Visitor {
@@ -121,7 +81,7 @@ protected:
     network_ = std::make_unique<Network>(kMachines + 1);
     for (int machine = 0; machine < kMachines; ++machine) make(machine);
     for (int machine = 0; machine < kMachines; ++machine) start(machine);
-    observer_ = std::make_unique<Observer>(*network_, vip_);
+    observer_ = std::make_unique<VipObserver>(*network_, kMachines, vip_);
     // Who waits for an answer of a machine that is gone finds out only by asking whether it is
     // there.
     visitor_ = std::make_unique<Visitor>(
@@ -186,7 +146,7 @@ protected:
   Cluster cluster_;
   std::unique_ptr<Network> network_;
   std::array<std::unique_ptr<Pgweir>, kMachines> weirs_;
-  std::unique_ptr<Observer> observer_;
+  std::unique_ptr<VipObserver> observer_;
   std::unique_ptr<Visitor> visitor_;
 };
 

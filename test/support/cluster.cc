@@ -209,7 +209,7 @@ Cluster& Cluster::shared() {
   return *cluster;
 }
 
-Cluster::Cluster() : owner_(true) {
+Cluster::Cluster(Listen listen) : owner_(true) {
   std::string from = shared_template();
   if (from.empty()) {
     template_ = make_template();
@@ -217,6 +217,12 @@ Cluster::Cluster() : owner_(true) {
     synchronous_ = true; // run by hand without the fixtures: may have to stand for the shared one
   }
   copy_template(from);
+  for (int node = 0; listen == Listen::Network && node < kNodes; ++node) {
+    const std::string data = node_folder(folder_, node);
+    std::ofstream(data + "/postgresql.conf", std::ios::app) << "listen_addresses = '*'\n";
+    std::ofstream(data + "/pg_hba.conf", std::ios::app)
+        << "host all,replication all samenet trust\n";
+  }
   for (int node = 0; node < kNodes; ++node) launch(node);
   for (int node = 0; node < kNodes; ++node) start(node);
   wait_streaming();

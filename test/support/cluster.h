@@ -24,7 +24,10 @@ public:
   // left in it.
   static Cluster& shared();
   // One of the test's own, started, with empty synchronous_standby_names.
-  Cluster();
+  Cluster() : Cluster(Listen::Loopback) {}
+  // Network: also to the other machines of a test's Network, from within which this is called.
+  enum class Listen { Loopback, Network };
+  explicit Cluster(Listen listen);
   ~Cluster();
   Cluster(const Cluster&) = delete;
   Cluster& operator=(const Cluster&) = delete;

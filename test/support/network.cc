@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 #include <ifaddrs.h>
 #include <net/if.h>
+#include <netdb.h>
 #include <sched.h>
 #include <unistd.h>
 
@@ -112,10 +113,12 @@ bool Network::has_address(int machine, const std::string& address) const {
   ifaddrs* list = nullptr;
   if (getifaddrs(&list) != 0) throw std::runtime_error("getifaddrs");
   const std::unique_ptr<ifaddrs, decltype(&freeifaddrs)> owned(list, &freeifaddrs);
-  const in_addr_t wanted = inet_addr(address.c_str());
   for (const ifaddrs* each = list; each != nullptr; each = each->ifa_next) {
-    if (each->ifa_addr == nullptr || each->ifa_addr->sa_family != AF_INET) continue;
-    if (reinterpret_cast<const sockaddr_in*>(each->ifa_addr)->sin_addr.s_addr == wanted)
+    char text[NI_MAXHOST] = {};
+    if (each->ifa_addr != nullptr &&
+        getnameinfo(each->ifa_addr, sizeof(sockaddr_in6), text, sizeof text, nullptr, 0,
+                    NI_NUMERICHOST) == 0 &&
+        address == text)
       return true;
   }
   return false;

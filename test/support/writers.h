@@ -23,8 +23,9 @@ namespace weir::test {
 class Writers {
 public:
   // Into TABLE (id text), which exists.
-  Writers(const std::string& conninfo, std::string table, int clients = 16)
-      : table_(std::move(table)) {
+  Writers(const std::string& conninfo, std::string table, int clients = 16,
+          std::chrono::milliseconds think_time = {})
+      : table_(std::move(table)), think_time_(think_time) {
     for (int id = 0; id < clients; ++id)
       threads_.emplace_back([this, conninfo, id] { work(conninfo, id); });
   }
@@ -87,6 +88,7 @@ private:
   void work(const std::string& conninfo, int id) {
     auto client = std::make_unique<Connection>(conninfo);
     for (int n = 0; !stopping_; ++n) {
+      std::this_thread::sleep_for(think_time_);
       if (!client->ok()) {
         ++lost_;
         client = std::make_unique<Connection>(conninfo);
@@ -128,6 +130,7 @@ private:
   }
 
   const std::string table_;
+  const std::chrono::milliseconds think_time_;
   std::vector<std::thread> threads_;
   std::atomic<bool> stopping_{false};
   std::atomic<int> written_{0};

@@ -1,0 +1,195 @@
+// Two members with their own etcd and no witness: either keeps the VIP, and neither promotes alone.
+#include <sys/wait.h>
+
+#include "test/support/vip_fixture.h"
+
+namespace weir::test {
+namespace {
+
+class PairTest : public VipFixture {
+protected:
+  // Locks a row through the VIP.
+  Connection open_transaction() {
+    Connection client(conninfo(vip_));
+    client.must("BEGIN");
+    client.must("UPDATE plain SET v = v WHERE id = 1");
+    return client;
+  }
+  void expect_row_unlocked() {
+    const auto begun = std::chrono::steady_clock::now();
+    expect_soon(
+        "the row is unlocked",
+        [this] {
+          return sql(0, "SELECT id FROM plain WHERE id = 1 FOR UPDATE SKIP LOCKED") == "1";
+        },
+        kLong);
+    std::printf("the row was locked %.1f s longer\n",
+                std::chrono::duration<double>(std::chrono::steady_clock::now() - begun).count());
+  }
+  int promoted() const {
+    return (sql(1, "SELECT pg_is_in_recovery()") == "f" ? 1 : 0) +
+           (sql(2, "SELECT pg_is_in_recovery()") == "f" ? 1 : 0);
+  }
+  void expect_logged(int id, const std::string& text) {
+    expect_soon(
+        text, [&] { return weir(id).logged(text); }, kLong);
+  }
+};
+
+// The check role may not end sessions, so the server's keepalives free the lock.
+TEST_F(PairTest, TheHolderIsPoweredOff) {
+  make(2, {{"recovery_user", ""}});
+  const int first = holder();
+  Connection client = open_transaction();
+  expect_soon("the last reply is acknowledged", [this] {
+    return sql(0, "SELECT count(*) FROM pg_stat_activity WHERE state = 'idle in transaction' "
+                  "AND state_change < now() - interval '0.5 s' AND usename = 'app'") == "1";
+  });
+  power_off(first);
+  expect_takeover(first, "power-off of the holder");
+  expect_row_unlocked();
+  start(first);
+  expect_all_present();
+  expect_served("the return of the quorum");
+}
+
+// Its kernel answers keepalives, so only the successor can free the lock.
+TEST_F(PairTest, TheHolderFreezes) {
+  make(2, {{"pool_mode", "session"}});
+  const int first = holder();
+  Connection client = open_transaction();
+  expect_soon("the holder has published its sessions", [this] {
+    return sql(0, "SELECT count(*) FROM pg_stat_activity WHERE state = 'idle in transaction' "
+                  "AND state_change < now() - interval '3 s' AND usename = 'app'") == "1";
+  });
+  signal_machine(first, SIGSTOP);
+  expect_takeover(first, "freezing of the holder");
+  expect_row_unlocked();
+  signal_machine(first, SIGCONT);
+  expect_all_present();
+  expect_served("its thawing");
+}
+
+TEST_F(PairTest, LinksAreCut) {
+  make(2);
+  network_->deafen(0, 1);
+  network_->deafen(1, 0);
+  for (const int id : {0, 1}) {
+    expect_soon(
+        "both are alone",
+        [&] { return console(id, "SHOW POOL_WATCHDOG").text().find("LOST") != std::string::npos; },
+        kLong);
+    Connection(conninfo(Network::address(id))).must("INSERT INTO written(v) VALUES ('alone')");
+  }
+  expect_served("a cut between the members");
+  const int first = holder();
+  network_->unplug(first);
+  expect_takeover(first, "a cut of the holder");
+  network_->plug(first);
+  for (const int id : {0, 1}) network_->hear_all(id);
+  expect_all_present();
+  expect_served("the repair");
+}
+
+TEST_F(PairTest, ASmartStopClosesTheClientsOfTheVip) {
+  make(2);
+  const int first = holder();
+  Connection idle(conninfo(vip_));
+  Connection busy = open_transaction();
+  weir(first).stop(SIGTERM);
+  expect_takeover(first, "a smart stop of the holder");
+  for (Connection* client : {&idle, &busy}) {
+    EXPECT_FALSE(client->exec("SELECT 1").ok());
+    EXPECT_NE(client->error().find("administrator command"), std::string::npos) << client->error();
+  }
+  expect_row_unlocked();
+
+  crash(1 - first);
+  start(first);
+  expect_takeover(1 - first, "the start of one member alone");
+}
+
+TEST_F(PairTest, TogetherTheyPromoteAndAloneTheyNeedAnOperator) {
+  make(2);
+  cluster_->kill_hard(0);
+  expect_soon(
+      "a standby is promoted", [this] { return promoted() == 1; }, kLong);
+  expect_served("a failover");
+  const int primary = sql(1, "SELECT pg_is_in_recovery()") == "f" ? 1 : 2;
+  const std::string last = std::to_string(3 - primary);
+  const int survivor = 1 - holder();
+  power_off(1 - survivor);
+  cluster_->kill_hard(primary);
+  expect_soon(
+      "only a forced promotion is offered",
+      [&] {
+        return console(survivor, "PROMOTE NODE " + last).message.find("FORCE") != std::string::npos;
+      },
+      kLong);
+  EXPECT_EQ(promoted(), 0);
+  expect_soon(
+      "it is promoted", [&] { return console(survivor, "PROMOTE NODE " + last + " FORCE").ok(); },
+      kLong);
+  expect_served("a forced promotion");
+}
+
+TEST_F(PairTest, AFenceCommandAllowsAPromotion) {
+  make(2, {{"wd_fence_command", "'echo fencing %d at %h; test -e powered_off'"}});
+  const int first = holder();
+  power_off(first);
+  cluster_->kill_hard(0);
+  expect_logged(1 - first, "is not promoted: wd_fence_command");
+  EXPECT_TRUE(weir(1 - first).logged("fencing " + std::to_string(first) + " at " +
+                                     Network::address(first)));
+  EXPECT_EQ(promoted(), 0);
+  weir(1 - first).add_file("powered_off", "");
+  expect_served("fencing and promotion");
+  EXPECT_EQ(promoted(), 1);
+
+  // The fenced member knows nothing of that, and comes back alone beside the old primary.
+  crash(1 - first);
+  cluster_->start(0);
+  const std::string rows = sql(0, "SELECT count(*) FROM written");
+  start(first);
+  expect_takeover(1 - first, "the return of the fenced member");
+  EXPECT_EQ(sql(0, "SELECT count(*) FROM written"), rows);
+}
+
+TEST_F(PairTest, AnIpv6AddressIsAnnounced) {
+  vip_ = "fd77::100";
+  make(2);
+  const int first = holder();
+  // Without an announcement the client would keep the old neighbor entry for an hour.
+  network_->run(
+      2, "ip ntable change name ndisc_cache dev eth0 base_reachable 3600000 delay_probe 3600000");
+  crash(first);
+  expect_takeover(first, "a crash of the holder");
+}
+
+// The program that the members run as etcd fails while a file exists.
+TEST_F(PairTest, WithThreeMembersTheVipOutlastsEtcd) {
+  const std::string folder = make_folder("etcd");
+  write_file(folder + "/etcd",
+             "#!/bin/sh\ntest ! -e " + folder + "/off && exec /usr/bin/etcd \"$@\"\n");
+  std::filesystem::permissions(folder + "/etcd", std::filesystem::perms::all);
+  ::setenv("PATH", (folder + ":" + std::getenv("PATH")).c_str(), 1);
+  make(3);
+  write_file(folder + "/off", "");
+  for (int id = 0; id < members(); ++id) {
+    for (const pid_t pid : process_tree(weir(id).pid())) {
+      if (read_file("/proc/" + std::to_string(pid) + "/comm") == "etcd\n") ::kill(pid, SIGKILL);
+    }
+  }
+  expect_logged(holder(), "their store is down everywhere");
+  expect_served("the loss of etcd");
+  const int first = holder();
+  crash(first);
+  expect_takeover(first, "a crash of the holder without etcd");
+  remove_folder(folder);
+  start(first);
+  expect_all_present();
+  expect_served("the return of etcd");
+}
+
+} // namespace
+} // namespace weir::test
