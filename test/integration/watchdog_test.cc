@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "test/support/pcp_operator.h"
 #include "test/support/shown.h"
 #include "test/support/writers.h"
 
@@ -50,6 +51,7 @@ public:
   std::unique_ptr<Pgweir> launched(int id) const {
     auto weir = std::make_unique<Pgweir>(cluster_, settings_, Pgweir::Unstarted{});
     weir->add_file("pgpool_node_id", std::to_string(id) + "\n");
+    enable_pcp(*weir);
     weir->launch();
     return weir;
   }
@@ -115,6 +117,26 @@ TEST_F(WatchdogTest, what_one_is_told_all_do) {
   ASSERT_TRUE(another.exec("ATTACH NODE 2").ok()) << another.error();
   expect_soon("attached everywhere",
               [this] { return everywhere(2, "status").find("down") == std::string::npos; });
+}
+
+TEST_F(WatchdogTest, commands_work_from_any_member) {
+  make();
+  const Pgweir& follower = *weirs_[static_cast<std::size_t>(leader() + 1) % 3];
+  Connection console(follower.conninfo("app", "pgweir"));
+  console.must("PAUSE FAILOVER");
+  expect_soon("all are paused", [this] {
+    return std::ranges::all_of(weirs_, [](const auto& weir) {
+      return shown(*weir, 0, "automatic_promotion", "SHOW POOL_FAILOVER") == "paused";
+    });
+  });
+  console.must("SWITCHOVER TO 2");
+  expect_soon("all follow", [this] { return everywhere(2, "role") == "primary primary primary "; });
+
+  EXPECT_EQ(run_pcp(follower, {"pcp_reload_config", "-s", "cluster"}).code, 0);
+  for (const auto& weir : weirs_)
+    expect_soon("it reloads", [&] { return weir->logged("reload: done"); });
+  EXPECT_EQ(run_pcp(follower, {"pcp_stop_pgpool", "-s", "cluster", "-m", "fast"}).code, 0);
+  for (const auto& weir : weirs_) EXPECT_EQ(weir->wait_end(), 0);
 }
 
 // Clients write through all three while the primary dies: one promotion, and no row is lost.

@@ -48,6 +48,21 @@ TEST(ParseConsole, what_clients_are_shown_on_any_database) {
   EXPECT_FALSE(parse_console("SHOW POOL_NODE"));
 }
 
+TEST(ParseConsole, promotion_and_pause) {
+  using enum shmem::NodeAction;
+  for (const auto& [text, action] : {std::pair("PROMOTE NODE 1", PromoteStandby),
+                                     std::pair("promote node 1 force;", ForcePromoteStandby),
+                                     std::pair("PAUSE FAILOVER", PauseFailover),
+                                     std::pair("resume  failover;", ResumeFailover)}) {
+    const auto command = parse_console(text);
+    ASSERT_TRUE(command) << text;
+    EXPECT_EQ(command->action, action) << text;
+    EXPECT_TRUE(command->needs_admin()) << text;
+  }
+  for (const char* text : {"PROMOTE 1", "PROMOTE NODE", "PROMOTE NODE 1 NOW", "PAUSE FAILOVER 1"})
+    EXPECT_FALSE(parse_console(text)) << text;
+}
+
 TEST(ParseConsole, switchover) {
   struct Case {
     const char* text;

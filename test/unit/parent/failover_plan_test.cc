@@ -87,6 +87,56 @@ struct Row {
   std::vector<std::int64_t> priorities = {};
 };
 
+TEST(FailoverPlan, a_standby_that_had_stopped_streaming_is_left_out) {
+  struct Case {
+    const char* nodes;
+    std::int64_t disconnected_at;
+    std::int64_t moved_at;
+    const char* told;
+  };
+  // The primary last answered at 9000.
+  for (const Case& one : {
+           Case{"p1:500@9000 S1:500@9999", 9100, 1, "promote 1"},
+           Case{"p1:500@9000 S1:500@9999", 8900, 1, "nothing: node 1 had stopped streaming"},
+           Case{"p1:500@9000 S1:400@9999", 0, 8500, "promote 1"},
+           Case{"p1:500@9000 S1:400@9999", 0, 5000, "nothing: node 1 had stopped streaming"},
+           Case{"p1:500@9000 S1:500@9999 S1:500@9999", 8900, 1, "promote 2"},
+       }) {
+    World made = world(one.nodes);
+    made.observations[1].disconnected_at_ms = one.disconnected_at;
+    made.observations[1].lsn_moved_at_ms = one.moved_at;
+    const std::string plan =
+        told(plan_failover(made.view, made.observations, {0, 1000, 0, {}}, {}));
+    EXPECT_TRUE(plan.starts_with(one.told)) << one.nodes << ": " << plan;
+  }
+}
+
+TEST(FailoverPlan, the_stored_primary_counts_after_a_restart) {
+  struct Case {
+    const char* nodes;
+    LastPrimary stored;
+    const char* told;
+  };
+  for (const Case& one : {
+           Case{"p0:0@0 S1:400 S1:500", {":1", 1, 0, false, {":2", ":3"}}, "promote 2"},
+           Case{"p0:0@0 S1:400 S1:500", {":1", 1, 0, false, {":2"}}, "promote 1"},
+           Case{"p0:0@0 S1:400 S1:500", {":1", 1, 0, false, {}}, "nothing: node 2 had stopped"},
+           Case{"p0:0@0 S1:400 S1:500", {":1", 1, 7, false, {":2"}}, "nothing"},
+           Case{"p0:0@0 S1:400 S1:500", {":9", 1, 0, false, {":2"}}, "nothing: node 0 has never"},
+           Case{
+               "p0:0@0 S1:400 S2:500", {":1", 1, 0, false, {":2"}}, "nothing: node 2 has followed"},
+           Case{"p0:0@0 S1:400 s0:0@0", {":1", 1, 0, false, {":2", ":3"}}, "promote 1"},
+           Case{
+               "p0:0@0 S1:400 s0:0@0", {":1", 1, 0, true, {":2", ":3"}}, "nothing: node 2 is away"},
+       }) {
+    World made = world(one.nodes);
+    for (std::size_t id = 0; id < 3; ++id) made.view.nodes[id].port = static_cast<int>(id) + 1;
+    const std::string plan =
+        told(plan_failover(made.view, made.observations, {0, 1000, 0, {}, {}, one.stored}, {}));
+    EXPECT_TRUE(plan.starts_with(one.told)) << one.nodes << ": " << plan;
+  }
+}
+
 TEST(FailoverPlan, who_takes_the_place) {
   for (
       const Row& row : {

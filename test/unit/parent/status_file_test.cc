@@ -110,5 +110,18 @@ TEST(StatusFile, IsWrittenWhenThereIsSomethingToRemember) {
   nowhere.write(status_text(view("ud"))); // is said, and does no harm
 }
 
+TEST(StatusFile, the_history_survives_an_editor) {
+  const LastPrimary last{"h:2", 2, 7588000000000000001U, true, {"h:3"}};
+  const std::string text = status_text(view("duu")) + history_text(last, 41);
+  std::string edited = "\xEF\xBB\xBF";
+  for (const char c : text) edited += c == '\n' ? " \r\n" : std::string(1, c);
+  for (const std::string& file : {text, edited}) {
+    EXPECT_EQ(detached_in(file, backends(3)), std::vector<int>{0});
+    EXPECT_EQ(last_primary_in(file), last);
+    EXPECT_EQ(pause_stamp_in(file), 41);
+  }
+  EXPECT_EQ(last_primary_in("# primary: h:2 2 x sync\n"), std::nullopt);
+}
+
 } // namespace
 } // namespace weir::parent

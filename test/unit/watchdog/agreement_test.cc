@@ -200,11 +200,13 @@ TEST(agreement, who_is_there_must_know_before_anybody_is_promoted) {
   state.agreed.serial = 7;
   state.members.at(0).record.knows = 7;
   state.members.at(1).record.knows = 6;
-  EXPECT_FALSE(all_know(state, 7));
-  EXPECT_TRUE(all_know(state, 6));
+  AgreementRules pair;
+  pair.pair = true;
+  EXPECT_EQ(known_by_all(state, {}), 6);
+  EXPECT_EQ(known_by_all(state, pair), 6);
   state.members.erase(1);
-  EXPECT_TRUE(all_know(state, 7));
-  EXPECT_FALSE(all_know(state, 8));
+  EXPECT_EQ(known_by_all(state, {}), 7);
+  EXPECT_EQ(known_by_all(state, pair), 0) << "the absent member of a pair still writes";
 }
 
 } // namespace

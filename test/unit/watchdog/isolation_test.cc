@@ -18,6 +18,8 @@ TEST(isolation, nobody_decides_where_no_member_runs) {
   EXPECT_FALSE(nobody_decides({{kThere, kGone, kGone}, 3, 3})) << "behind a firewall";
   EXPECT_FALSE(nobody_decides({{kGone, kGone, kGone}, 3, 1})) << "behind one, with the primary";
   EXPECT_FALSE(nobody_decides({{kGone, kGone, kGone}, 2, 1}));
+  EXPECT_TRUE(nobody_decides({{kThere, kGone, kGone}, 3, 3, true})) << "the first one is back";
+  EXPECT_FALSE(nobody_decides({{kThere, kSilent, kGone}, 3, 3, true}));
 }
 
 TEST(isolation, table) {
