@@ -1,66 +1,118 @@
 #include "common/base/host_resolver.h"
 
 #include <arpa/inet.h>
-#include <netdb.h>
-#include <sys/socket.h>
 
-#include <map>
-#include <mutex>
-#include <thread>
+#include <algorithm>
+#include <utility>
 
-#include "common/base/clock.h"
+#include "common/base/log.h"
 
 namespace weir {
+namespace {
 
-struct HostResolver::Shared {
-  struct Entry {
-    std::string address;
-    Monotonic asked{};
-    bool running = false;
-  };
-  std::mutex mutex;
-  std::map<std::string, Entry> entries;
-};
+constexpr std::chrono::seconds kBetweenLookups{1};
 
-HostResolver::HostResolver(EventLoop& loop) : loop_(loop), shared_(std::make_shared<Shared>()) {}
-HostResolver::~HostResolver() = default;
-
-std::string HostResolver::address(const std::string& host) {
-  in6_addr scratch;
+// Empty if HOST needs a lookup.
+Addresses fixed_addresses(const std::string& host) {
+  in6_addr scratch{};
   if (host.empty() || host.front() == '/' || inet_pton(AF_INET, host.c_str(), &scratch) == 1 ||
       inet_pton(AF_INET6, host.c_str(), &scratch) == 1)
-    return host;
-  if (host == "localhost") return "127.0.0.1";
-  const std::lock_guard lock(shared_->mutex);
-  Shared::Entry& entry = shared_->entries[host];
-  if (!entry.running &&
-      (entry.asked == Monotonic{} || loop_.now() - entry.asked > std::chrono::seconds(10))) {
-    entry.running = true;
-    entry.asked = loop_.now();
-    std::thread([shared = shared_, host] {
-      addrinfo hints{};
-      hints.ai_socktype = SOCK_STREAM;
-      addrinfo* found = nullptr;
-      char text[INET6_ADDRSTRLEN] = {};
-      if (getaddrinfo(host.c_str(), nullptr, &hints, &found) == 0 && found != nullptr) {
-        getnameinfo(found->ai_addr, found->ai_addrlen, text, sizeof text, nullptr, 0,
-                    NI_NUMERICHOST);
-        freeaddrinfo(found);
-      }
-      const std::lock_guard guard(shared->mutex);
-      Shared::Entry& mine = shared->entries[host];
-      mine.running = false;
-      // a failed look-up does not forget the last good answer
-      if (text[0] != '\0') mine.address = text;
-    }).detach();
+    return {host};
+  if (host == "localhost") return {"127.0.0.1", "::1"};
+  return {};
+}
+
+bool has_address(const Addresses& addresses, const std::string& address) {
+  return std::ranges::find(addresses, address) != addresses.end();
+}
+
+bool has_family(const Addresses& addresses, bool ipv6) {
+  return std::ranges::any_of(addresses, [ipv6](const std::string& address) {
+    return (address.find(':') != std::string::npos) == ipv6;
+  });
+}
+
+} // namespace
+
+Addresses in_known_order(const Addresses& known, const Addresses& found) {
+  Addresses ordered;
+  for (const Addresses* source : {&known, &found}) {
+    for (const std::string& address : *source) {
+      if (has_address(found, address) && !has_address(ordered, address)) ordered.push_back(address);
+    }
   }
-  return entry.address;
+  return ordered;
+}
+
+bool lacks_family(const Addresses& known, const Addresses& found) {
+  return (has_family(known, false) && !has_family(found, false)) ||
+         (has_family(known, true) && !has_family(found, true));
+}
+
+HostResolver::HostResolver(EventLoop& loop, std::function<void()> on_change)
+    : loop_(loop), on_change_(std::move(on_change)) {}
+
+const Addresses& HostResolver::addresses(const std::string& host) {
+  return entry_of(host).addresses;
+}
+
+std::string HostResolver::address(const std::string& host) {
+  const Addresses& all = addresses(host);
+  return all.empty() ? std::string() : all.front();
 }
 
 bool HostResolver::pending(const std::string& host) {
-  if (!address(host).empty()) return false;
-  const std::lock_guard lock(shared_->mutex);
-  return shared_->entries[host].running;
+  const Entry& entry = entry_of(host);
+  return entry.addresses.empty() && entry.lookup != nullptr;
+}
+
+void HostResolver::failed(const std::string& host, const std::string& address) {
+  entry_of(host).urgent = true;
+  Addresses& all = entry_of(host).addresses; // starts the lookup
+  if (const auto at = std::ranges::find(all, address); at != all.end())
+    std::rotate(at, at + 1, all.end());
+}
+
+HostResolver::Entry& HostResolver::entry_of(const std::string& host) {
+  const auto [at, added] = entries_.try_emplace(host);
+  Entry& entry = at->second;
+  if (added) {
+    entry.addresses = fixed_addresses(host);
+    entry.fixed = !entry.addresses.empty();
+  }
+  if (entry.fixed || entry.lookup != nullptr) return entry;
+  const Monotonic now = monotonic_now();
+  const auto ttl = entry.urgent ? kBetweenLookups : std::max(max_ttl_, kBetweenLookups);
+  if (!added && now - entry.started < ttl) return entry;
+  entry.started = now;
+  entry.urgent = false;
+  entry.lookup = std::make_unique<HostLookup>(
+      loop_, host, [this, host](const Result<Addresses>& found) { answered(host, found); });
+  return entry;
+}
+
+void HostResolver::answered(const std::string& host, const Result<Addresses>& found) {
+  Entry& entry = entries_.at(host);
+  loop_.destroy_later(std::move(entry.lookup));
+  const bool was_failing = std::exchange(entry.failing, !found);
+  if (!found) {
+    entry.urgent = true;
+    if (!was_failing)
+      log::warning("could not resolve host name \"{}\": {}{}", host, found.error().message,
+                   entry.addresses.empty() ? "" : "; its last addresses stay in use");
+    return;
+  }
+  if (was_failing) log::info("host name \"{}\" resolves again", host);
+  // Only the second such answer in a row is accepted.
+  entry.lacked_family = !entry.lacked_family && lacks_family(entry.addresses, *found);
+  if (entry.lacked_family) {
+    entry.urgent = true;
+    return;
+  }
+  Addresses next = in_known_order(entry.addresses, *found);
+  if (next == entry.addresses) return;
+  entry.addresses = std::move(next);
+  if (on_change_) on_change_();
 }
 
 } // namespace weir

@@ -1,0 +1,124 @@
+#include "common/base/host_lookup.h"
+
+#include <ares.h>
+#include <netdb.h>
+#include <sys/socket.h>
+
+#include <array>
+#include <chrono>
+#include <utility>
+
+#include "common/base/sqlstate.h"
+
+namespace weir {
+namespace {
+
+constexpr int kQueryTimeoutMs = 2000; // for the first try; the default of c-ares 1.18 is 5 s
+constexpr int kQueryTries = 2;
+
+void append_address(Addresses& addresses, const sockaddr* address, socklen_t size) {
+  std::array<char, NI_MAXHOST> text{};
+  if (getnameinfo(address, size, text.data(), text.size(), nullptr, 0, NI_NUMERICHOST) == 0)
+    addresses.emplace_back(text.data());
+}
+
+// c-ares would send numeric forms such as "127.1" to a name server.
+Addresses parse_numeric_host(const std::string& host) {
+  addrinfo hints{};
+  hints.ai_flags = AI_NUMERICHOST;
+  addrinfo* found = nullptr;
+  if (getaddrinfo(host.c_str(), nullptr, &hints, &found) != 0) return {};
+  const std::unique_ptr<addrinfo, decltype(&freeaddrinfo)> owned(found, &freeaddrinfo);
+  Addresses addresses;
+  append_address(addresses, found->ai_addr, found->ai_addrlen);
+  return addresses;
+}
+
+Result<Addresses> lookup_failure(int status) {
+  return fail(make_error(sqlstate::kConnectionFailure, ares_strerror(status)));
+}
+
+} // namespace
+
+HostLookup::HostLookup(EventLoop& loop, const std::string& host, Done done)
+    : loop_(loop), done_(std::move(done)) {
+  timer_.set(loop, [this] {
+    if (!result_) return process(ARES_SOCKET_BAD, ARES_SOCKET_BAD);
+    sockets_.clear();
+    done_(*result_);
+  });
+  if (Addresses numeric = parse_numeric_host(host); !numeric.empty())
+    result_ = std::move(numeric);
+  else
+    start(host);
+  arm_timer();
+}
+
+// c-ares calls back while it closes the channel, so the other members must still exist.
+HostLookup::~HostLookup() {
+  sockets_.clear();
+  if (channel_ != nullptr) ares_destroy(channel_);
+}
+
+// ares_library_init() is needed only on Windows and Android.
+void HostLookup::start(const std::string& host) {
+  ares_options options{};
+  options.timeout = kQueryTimeoutMs;
+  options.tries = kQueryTries;
+  options.sock_state_cb_data = this;
+  options.sock_state_cb = [](void* self, ares_socket_t fd, int read, int write) {
+    static_cast<HostLookup*>(self)->watch(fd, read != 0, write != 0);
+  };
+  const int status = ares_init_options(
+      &channel_, &options, ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_SOCK_STATE_CB);
+  if (status != ARES_SUCCESS) {
+    result_ = lookup_failure(status);
+    return;
+  }
+  ares_addrinfo_hints hints{};
+  hints.ai_family = AF_UNSPEC;
+  hints.ai_socktype = SOCK_STREAM;
+  ares_getaddrinfo(channel_, host.c_str(), nullptr, &hints, &HostLookup::on_answer, this);
+}
+
+void HostLookup::watch(int fd, bool read, bool write) {
+  if (auto old = sockets_.extract(fd)) { // its callback may be running
+    old.mapped()->readable.release();
+    old.mapped()->writable.release();
+    loop_.destroy_later(std::move(old.mapped()));
+  }
+  if (!read && !write) return;
+  Socket& socket = *(sockets_[fd] = std::make_unique<Socket>());
+  if (read) socket.readable.watch_read(loop_, fd, [this, fd] { process(fd, ARES_SOCKET_BAD); });
+  if (!write) return;
+  socket.writable.watch_write(loop_, fd, [this, fd] { process(ARES_SOCKET_BAD, fd); });
+  socket.writable.arm();
+}
+
+void HostLookup::process(int readable, int writable) {
+  ares_process_fd(channel_, readable, writable);
+  arm_timer();
+}
+
+void HostLookup::arm_timer() {
+  if (result_) return timer_.arm(Milliseconds::zero());
+  timeval longest{1, 0};
+  timeval buffer{};
+  const timeval* left = ares_timeout(channel_, &longest, &buffer);
+  timer_.arm(std::chrono::seconds(left->tv_sec) + std::chrono::microseconds(left->tv_usec));
+}
+
+void HostLookup::on_answer(void* self, int status, int /*timeouts*/, ares_addrinfo* info) noexcept {
+  const std::unique_ptr<ares_addrinfo, decltype(&ares_freeaddrinfo)> owned(info,
+                                                                           &ares_freeaddrinfo);
+  Addresses addresses;
+  if (status == ARES_SUCCESS && info != nullptr) {
+    for (const ares_addrinfo_node* node = info->nodes; node != nullptr; node = node->ai_next)
+      append_address(addresses, node->ai_addr, node->ai_addrlen);
+  }
+  static_cast<HostLookup*>(self)->result_ =
+      addresses.empty() ? lookup_failure(status == ARES_SUCCESS ? ARES_ENODATA : status)
+                        : Result<Addresses>(std::move(addresses));
+}
+
+} // namespace weir

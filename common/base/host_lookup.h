@@ -1,0 +1,59 @@
+// One lookup of a host name with c-ares, driven by the event loop.
+//
+// Each lookup reads /etc/hosts, /etc/resolv.conf and /etc/nsswitch.conf again and caches nothing,
+// so changes to those files take effect. Of the sources in nsswitch.conf, only "files" and "dns"
+// apply.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "common/base/event.h"
+#include "common/base/result.h"
+
+struct ares_addrinfo;
+struct ares_channeldata;
+
+namespace weir {
+
+using Addresses = std::vector<std::string>; // numeric IPv4 and IPv6 addresses
+
+class HostLookup {
+public:
+  // Receives at least one address, or an error.
+  using Done = std::function<void(const Result<Addresses>&)>;
+
+  // `done` is called once, from the loop, and must not destroy the lookup before the turn ends.
+  // Destroying the lookup earlier cancels it.
+  HostLookup(EventLoop& loop, const std::string& host, Done done);
+  ~HostLookup();
+  HostLookup(const HostLookup&) = delete;
+  HostLookup& operator=(const HostLookup&) = delete;
+  HostLookup(HostLookup&&) = delete;
+  HostLookup& operator=(HostLookup&&) = delete;
+
+private:
+  struct Socket {
+    FdEvent readable;
+    FdEvent writable;
+  };
+
+  void start(const std::string& host);
+  void watch(int fd, bool read, bool write);
+  void process(int readable, int writable);
+  void arm_timer();
+  static void on_answer(void* self, int status, int timeouts, ares_addrinfo* info) noexcept;
+
+  EventLoop& loop_;
+  Done done_;
+  std::optional<Result<Addresses>> result_;
+  std::map<int, std::unique_ptr<Socket>> sockets_;
+  Timer timer_; // the next timeout of c-ares, or the delivery of result_
+  ares_channeldata* channel_ = nullptr;
+};
+
+} // namespace weir
