@@ -104,7 +104,16 @@ struct HttpClient::Connection {
     evhttp_connection_set_closecb(http, nullptr, nullptr);
     evhttp_connection_free(http);
   }
+  // The connect has failed, or was still under way when the request ended.
+  bool never_connected(const HttpAnswer& answer) const {
+    if (answer.end != HttpAnswer::End::Unknown) return answer.end == HttpAnswer::End::NotSent;
+    sockaddr_storage peer{};
+    socklen_t size = sizeof peer;
+    return !closed && getpeername(bufferevent_getfd(evhttp_connection_get_bufferevent(http)),
+                                  reinterpret_cast<sockaddr*>(&peer), &size) != 0;
+  }
   evhttp_connection* http;
+  std::string address;
   bool closed = false; // the library would try again with what is left of the TLS session
 };
 
@@ -123,6 +132,7 @@ struct HttpClient::Call {
   Monotonic began = monotonic_now();
   evhttp_request_error error = EVREQ_HTTP_TIMEOUT;
   bool failed = false;
+  std::size_t failed_addresses = 0;
 
   static void on_answer(evhttp_request* request, void* argument) noexcept;
   static void on_piece(evhttp_request* request, void* argument) noexcept;
@@ -179,7 +189,9 @@ std::unique_ptr<HttpClient::Connection> HttpClient::connect(const Endpoint& endp
   evhttp_connection_set_timeout_tv(http, &kNever);
   evhttp_connection_set_max_headers_size(http, kLongestHeaders);
   evhttp_connection_set_max_body_size(http, kLongestBody);
-  return std::make_unique<Connection>(http);
+  auto connection = std::make_unique<Connection>(http);
+  connection->address = address;
+  return connection;
 }
 
 HttpClient::Id HttpClient::call(const Endpoint& endpoint, HttpRequest request, Done done) {
@@ -287,6 +299,15 @@ void HttpClient::end_later(Id id, HttpAnswer answer) {
 void HttpClient::end(Id id, HttpAnswer answer) {
   const auto found = calls_.find(id);
   if (found == calls_.end()) return;
+  if (Call& it = *found->second;
+      it.connection != nullptr && it.connection->never_connected(answer)) {
+    resolver_.failed(it.endpoint.host, it.connection->address);
+    if (answer.end == HttpAnswer::End::NotSent &&
+        ++it.failed_addresses < resolver_.addresses(it.endpoint.host).size()) {
+      it.connection.reset();
+      return start(it);
+    }
+  }
   const std::unique_ptr<Call> call = std::move(found->second);
   calls_.erase(found);
   auto& idle = idle_[call->endpoint];

@@ -34,8 +34,8 @@ void StoreProbe::forget() {
 }
 
 // An attempt that is still under way has had no answer since the last look.
-void StoreProbe::connect(std::size_t member) {
-  if (attempts_[member] != nullptr) members_[member] = StoreMember::Silent;
+void StoreProbe::connect(std::size_t member, std::size_t refusals) {
+  if (attempts_[member] != nullptr) conclude(member, *attempts_[member], ETIMEDOUT);
   attempts_[member].reset();
   const std::string address = resolver_.address(places_[member].host);
   if (address.empty()) return;
@@ -48,15 +48,14 @@ void StoreProbe::connect(std::size_t member) {
     return;
   const std::unique_ptr<addrinfo, decltype(&freeaddrinfo)> owned(found, &freeaddrinfo);
   auto attempt = std::make_unique<Attempt>();
+  attempt->address = address;
+  attempt->refusals = refusals;
   attempt->socket =
       UniqueFd(::socket(found->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-  if (attempt->socket.get() < 0) return;
+  if (attempt->socket.get() < 0) return resolver_.failed(places_[member].host, address);
   const int error =
       ::connect(attempt->socket.get(), found->ai_addr, found->ai_addrlen) == 0 ? 0 : errno;
-  if (error != EINPROGRESS) {
-    members_[member] = meaning(error);
-    return;
-  }
+  if (error != EINPROGRESS) return conclude(member, *attempt, error);
   attempt->answered.watch_write(loop_, attempt->socket.get(), [this, member] { took(member); });
   attempt->answered.arm();
   attempts_[member] = std::move(attempt);
@@ -65,10 +64,20 @@ void StoreProbe::connect(std::size_t member) {
 void StoreProbe::took(std::size_t member) {
   int error = 0;
   socklen_t size = sizeof error;
-  if (::getsockopt(attempts_[member]->socket.get(), SOL_SOCKET, SO_ERROR, &error, &size) == 0)
-    members_[member] = meaning(error);
-  attempts_[member]->answered.disarm();
-  loop_.destroy_later(std::move(attempts_[member]));
+  std::unique_ptr<Attempt> attempt = std::move(attempts_[member]);
+  if (::getsockopt(attempt->socket.get(), SOL_SOCKET, SO_ERROR, &error, &size) == 0)
+    conclude(member, *attempt, error);
+  attempt->answered.disarm();
+  loop_.destroy_later(std::move(attempt));
+}
+
+// A member is gone only if all its addresses refuse.
+void StoreProbe::conclude(std::size_t member, const Attempt& attempt, int error) {
+  const std::string& host = places_[member].host;
+  if (error != 0) resolver_.failed(host, attempt.address);
+  if (error == ECONNREFUSED && attempt.refusals + 1 < resolver_.addresses(host).size())
+    return connect(member, attempt.refusals + 1);
+  members_[member] = meaning(error);
 }
 
 } // namespace weir::watchdog

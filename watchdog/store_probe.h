@@ -34,8 +34,12 @@ private:
   struct Attempt {
     UniqueFd socket;
     FdEvent answered;
+    std::string address;
+    std::size_t refusals = 0;
   };
-  void connect(std::size_t member);
+  // `refusals`: how many other addresses of the member have refused in this look.
+  void connect(std::size_t member, std::size_t refusals = 0);
+  void conclude(std::size_t member, const Attempt& attempt, int error);
   void took(std::size_t member);
 
   EventLoop& loop_;
