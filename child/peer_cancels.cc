@@ -77,34 +77,41 @@ void PeerCancels::send(int peer, Request request) {
   const auto line = services_.runtime.config().settings.peers.find(peer);
   if (line == services_.runtime.config().settings.peers.end())
     return request.over(); // gone while it waited
-  const std::string address = hosts_.address(line->second.host.value_or(std::string()));
+  const std::string host = line->second.host.value_or(std::string());
+  const std::string address = hosts_.address(host);
   const auto port = static_cast<int>(line->second.port.value_or(services_.runtime.config().port));
   const auto free = std::find(requests_.begin(), requests_.end(), nullptr);
   const auto slot = static_cast<std::size_t>(free - requests_.begin());
   if (free == requests_.end()) requests_.emplace_back();
-  const Over over = std::move(request.over);
   std::unique_ptr<CancelRequest> begun;
   if (!address.empty()) {
     begun = CancelRequest::start_at(
         services_, address, port, static_cast<std::int32_t>(request.key.pid),
-        four_bytes(request.key.secret),
-        [this, peer, slot, over](bool delivered) { sent(peer, slot, delivered, over); });
+        four_bytes(request.key.secret), [this, peer, slot, request, host, address](bool delivered) {
+          sent(peer, slot);
+          delivered ? request.over() : not_delivered(peer, request, host, address);
+        });
   }
-  if (begun == nullptr) {
-    log::warning("a cancel request cannot be handed on to peer {} ({} port {})", peer,
-                 line->second.host.value_or(std::string()), port);
-    return over();
-  }
+  if (begun == nullptr) return not_delivered(peer, std::move(request), host, address);
   requests_[slot] = std::move(begun);
   ++peers_[peer].active;
 }
 
-void PeerCancels::sent(int peer, std::size_t slot, bool delivered, const Over& over) {
-  if (!delivered) log::warning("peer {} did not take a cancel request", peer);
+void PeerCancels::not_delivered(int peer, Request request, const std::string& host,
+                                const std::string& address) {
+  hosts_.failed(host, address);
+  if (++request.failed_addresses < hosts_.addresses(host).size()) {
+    peers_[peer].waiting.push_front(std::move(request));
+    return timer_.arm(Milliseconds::zero());
+  }
+  log::warning("peer {} did not take a cancel request (host \"{}\")", peer, host);
+  request.over();
+}
+
+void PeerCancels::sent(int peer, std::size_t slot) {
   services_.runtime.loop().destroy_later(std::move(requests_[slot]));
   --peers_[peer].active;
   dispatch();
-  over();
 }
 
 } // namespace weir::child

@@ -33,6 +33,7 @@ private:
     CancelKey key;
     Over over;
     Monotonic since{};
+    std::size_t failed_addresses = 0;
   };
   struct Peer {
     int active = 0;
@@ -42,7 +43,10 @@ private:
   void send(int peer, Request request);
   // Requests wait for a free connection and for the peer's address, up to cancel_wait_timeout.
   void dispatch();
-  void sent(int peer, std::size_t slot, bool delivered, const Over& over);
+  void sent(int peer, std::size_t slot);
+  // Queues the request again if the peer has an address that it has not tried, else drops it.
+  void not_delivered(int peer, Request request, const std::string& host,
+                     const std::string& address);
 
   const BackendServices& services_;
   HostResolver hosts_;
