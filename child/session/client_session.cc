@@ -9,6 +9,11 @@
 #include "common/wire/encode.h"
 
 namespace weir::child {
+namespace {
+
+constexpr std::chrono::seconds kLookupPatience{1};
+
+} // namespace
 
 // A client without a connection is read last, because this turn's replies free connections.
 void ClientSession::on_readable() {
@@ -139,8 +144,23 @@ ClientSession::Step ClientSession::serve(Batch& batch) {
   return facts != nullptr && router_.plan_plain(*facts);
 }
 
+// Code that the session ran counts as lost state unless it is examined before its connection
+// closes.
+ClientSession::Step ClientSession::examine_moved_primary() {
+  const auto is_due = [this](Backend& one) {
+    return one.has_moved() && one.alive() && client_.is_writable(one) && !is_in_use(one);
+  };
+  if (connections_.find(is_due) == nullptr) return Step::Next;
+  effects_.verify();
+  if (effects_.awaits_catalog() && client_.now() - timers_.query_since() < kLookupPatience)
+    return wait(ClientState::AwaitCatalog);
+  release();
+  return blocked() ? Step::Wait : Step::Next;
+}
+
 ClientSession::Step ClientSession::route(Batch& batch, RoutePlan& plan) {
-  close_outdated();
+  if (const Step step = examine_moved_primary(); step != Step::Next) return step;
+  close_outdated(false);
   effects_.verify();
   if (effects_.lost_state()) enforce_limits();
   if (closing()) return Step::Wait;
@@ -230,7 +250,6 @@ ClientSession::Step ClientSession::admit_pipelined(const Batch& batch, const Rou
 }
 
 ClientSession::Step ClientSession::acquire() {
-  constexpr std::chrono::seconds kLookupPatience{1};
   const int node = attempt_.node();
   Backend* backend = connections_.at(node);
   if (backend == nullptr) return request_connection(node);

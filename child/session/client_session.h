@@ -168,7 +168,8 @@ private:
 
   void close(Backend& backend);
   bool is_in_use(const Backend& backend) const;
-  void close_outdated();
+  Step examine_moved_primary();
+  void close_outdated(bool keep_primary);
   void use_startup_packet();
   void cancel_waiting();
   void cancel_batch();

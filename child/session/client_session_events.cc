@@ -204,9 +204,12 @@ bool ClientSession::is_in_use(const Backend& backend) const {
 
 // Connections to a node's old address, and a transaction that stays read-only on a promoted
 // standby.
-void ClientSession::close_outdated() {
-  while (Backend* moved = connections_.find(
-             [this](Backend& one) { return one.has_moved() && one.alive() && !is_in_use(one); }))
+void ClientSession::close_outdated(bool keep_primary) {
+  const auto is_outdated = [&](Backend& one) {
+    return one.has_moved() && one.alive() && !is_in_use(one) &&
+           !(keep_primary && client_.is_writable(one));
+  };
+  while (Backend* moved = connections_.find(is_outdated))
     moved->give_up(make_error(sqlstate::kConnectionFailure,
                               fmt::format("node {} has another address now", moved->node())));
   if (!transaction_.can_move() || transaction_.status() != 'T' || !exchange_.at_sync_point() ||
@@ -238,7 +241,7 @@ void ClientSession::nodes_changed(bool grown) {
     return scheduler_.defer([this] { nodes_changed(false); });
   }
   if (phase_ == ClientState::Preparing || connections_.acquiring()) return;
-  close_outdated();
+  close_outdated(effects_.awaits_catalog()); // see examine_moved_primary()
   const auto unusable = [&](Backend& one) {
     return nodes.primary >= 0 && !client_.services.cluster.keeps_connections(one.node()) &&
            !client_.is_primary(one) && !client_.is_writable(one) && !is_in_use(one);
