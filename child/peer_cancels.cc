@@ -49,6 +49,7 @@ void PeerCancels::forward(int peer, CancelKey key, Over over) {
 void PeerCancels::dispatch() {
   const config::Config& config = services_.runtime.config();
   const std::chrono::seconds timeout(config.cancel_wait_timeout);
+  hosts_.set_max_ttl(std::chrono::seconds(config.dns_max_ttl));
   for (auto& [peer, target] : peers_) {
     const auto line = config.settings.peers.find(peer);
     while (!target.waiting.empty()) {

@@ -27,7 +27,7 @@ constexpr Milliseconds kWithoutPrimary{200};
 class Health {
 public:
   explicit Health(process::RoleContext& context)
-      : context_(context), config_(context.config), resolver_(loop_),
+      : context_(context), config_(context.config), resolver_(loop_, [this] { tick(); }),
         replication_(loop_, context.mapping->observations()), orphans_(context) {}
 
   int run() {
@@ -90,6 +90,7 @@ private:
     if (context_.mapping->node_table().epoch() != nodes_seen_.epoch)
       context_.mapping->node_table().read(nodes_seen_);
     arm_tick();
+    resolver_.set_max_ttl(std::chrono::seconds(config_->dns_max_ttl));
     replication_.tick(*config_, nodes_seen_.primary, monotonic_now());
     if (nodes_.size() < config_->backends.size()) nodes_.resize(config_->backends.size());
     for (std::size_t id = 0; id < nodes_.size(); ++id) {
@@ -113,12 +114,22 @@ private:
   std::unique_ptr<NodeWatch> watch(int id) {
     return std::make_unique<NodeWatch>(
         loop_, context_.mapping->observations(), id,
-        NodeWatch::Owner{
-            [this, id] { return targets(id); }, [this, id] { return policy(id); },
-            [this, id](const ProbeAnswer& answer, shmem::Observation& seen) {
-              told(id, answer, seen);
-            },
-            [this] { context_.wakes->at(process::RoleContext::kParentWake).notify(); }});
+        NodeWatch::Owner{[this, id] { return targets(id); }, [this, id] { return policy(id); },
+                         [this, id](const ProbeAnswer& answer, shmem::Observation& seen) {
+                           told(id, answer, seen);
+                         },
+                         [this] { wake_children(); },
+                         [this] { context_.wakes->at(process::RoleContext::kParentWake).notify(); },
+                         [this, id](const std::string& address) {
+                           resolver_.failed(
+                               config_->backends.at(static_cast<std::size_t>(id)).hostname,
+                               address);
+                         }});
+  }
+
+  void wake_children() const {
+    for (std::size_t i = process::RoleContext::kFirstChildWake; i < context_.wakes->size(); ++i)
+      context_.wakes->at(i).notify();
   }
 
   void look_after_orphans() {
@@ -161,7 +172,7 @@ private:
     NodeWatch::Targets targets;
     ProbeTarget& kept = targets.kept;
     kept.host = backend.hostname;
-    kept.address = backend.hostname.empty() ? "/tmp" : resolver_.address(backend.hostname);
+    targets.listed = resolver_.addresses(backend.hostname.empty() ? "/tmp" : backend.hostname);
     kept.tls = tls_;
     kept.port = static_cast<int>(backend.port);
     if (backend.connect_timeout > 0) kept.connect_timeout = Milliseconds(backend.connect_timeout);

@@ -40,8 +40,7 @@ NodeWatch::NodeWatch(EventLoop& loop, shmem::Observations& observations, int nod
 }
 
 void NodeWatch::tick() {
-  const ProbeTarget target = owner_.targets().kept;
-  if (seen_.port != target.port || seen_.hostname.view() != target.host) begin_anew(target);
+  const ProbeTarget target = current_targets().kept;
   if (kept_.idle()) return kept_.ask(target);
   const auto since = kept_.unanswered_since();
   if (!since || late_ || loop_.now() - *since < kLate) return;
@@ -49,6 +48,53 @@ void NodeWatch::tick() {
   last_fresh_ = shmem::Answer::None;
   learn(Kept::Late, nullptr, kept_.unanswered_since());
   check();
+}
+
+NodeWatch::Targets NodeWatch::current_targets() {
+  Targets targets = owner_.targets();
+  if (seen_.port != targets.kept.port || seen_.hostname.view() != targets.kept.host)
+    begin_anew(targets.kept, false);
+  follow_name(targets);
+  std::vector<std::string> others = targets.listed;
+  std::erase(others, seen_.address.view());
+  targets.kept.address = targets.fresh.address = seen_.address.view();
+  targets.kept.other_addresses = targets.fresh.other_addresses = others;
+  return targets;
+}
+
+void NodeWatch::follow_name(const Targets& targets) {
+  const NodeAddresses before = addresses_in(seen_);
+  const NodeAddresses after = after_lookup(before, targets.listed);
+  if (after == before) return;
+  const bool moved = !before.current.empty() && after.current != before.current;
+  if (moved) {
+    log::info("node {}: host name \"{}\" no longer has address {}; using {}, and closing the "
+              "connections to the old address when they are free",
+              node_, targets.kept.host, before.current, after.current);
+    begin_anew(targets.kept, true);
+  }
+  store_addresses(after, seen_);
+  if (before.current.empty()) return check_soon();
+  publish(); // without waiting for a check, which may take connect_timeout
+  if (moved) return;
+  log::info("node {}: host name \"{}\" no longer has an address that was used earlier; closing "
+            "the connections to it when they are free",
+            node_, targets.kept.host);
+  observations_.count_dropped_address();
+  owner_.dropped_address();
+}
+
+void NodeWatch::note_address(const ProbeAnswer& answer) {
+  if (!answer.fresh) return;
+  if (is_no_server(answer.answer)) return owner_.unreachable(answer.address);
+  if (answer.address == seen_.address.view() || !justifies_switch(answer.answer)) return;
+  log::info("node {}: address {} of host name \"{}\" does not answer; using {}", node_,
+            seen_.address.view(), seen_.hostname.view(), answer.address);
+  store_addresses(after_switch(addresses_in(seen_), answer.address), seen_);
+  if (!late_) return;
+  // The late answer would come from the old address.
+  kept_.close();
+  late_ = false;
 }
 
 void NodeWatch::stop() {
@@ -60,12 +106,12 @@ void NodeWatch::stop() {
 }
 
 // What was seen so far was another server.
-void NodeWatch::begin_anew(const ProbeTarget& target) {
+void NodeWatch::begin_anew(const ProbeTarget& target, bool moved) {
   kept_.close();
   fresh_.close();
   health_ = {};
   seen_ = {};
-  const bool first = published_.port == 0;
+  const bool first = published_.port == 0 && !moved;
   shmem::Observation last;
   const bool known = first && observations_.read(node_, last) && last.port == target.port &&
                      last.hostname.view() == target.host;
@@ -82,7 +128,9 @@ void NodeWatch::begin_anew(const ProbeTarget& target) {
 }
 
 void NodeWatch::look() {
-  if (kept_.idle()) kept_.ask(owner_.targets().kept);
+  if (!kept_.idle()) return;
+  const ProbeTarget target = current_targets().kept; // may close kept_
+  if (kept_.idle()) kept_.ask(target);
 }
 
 void NodeWatch::hint() {
@@ -96,9 +144,8 @@ void NodeWatch::check_soon() {
 }
 
 void NodeWatch::check() {
-  const Targets targets = owner_.targets();
+  const Targets targets = current_targets();
   if (targets.kept.address.empty()) return unresolved();
-  seen_.address.assign(targets.kept.address);
   // that is the check, and says when the next one is due
   if (kept_.connecting() || fresh_.connecting()) return;
   const bool there = kept_.idle() || kept_.unanswered_since();
@@ -117,6 +164,7 @@ void NodeWatch::unresolved() {
 void NodeWatch::kept_answered(const ProbeAnswer& answer) {
   const bool good = answer.answer == shmem::Answer::Ok;
   late_ = false;
+  note_address(answer);
   if (good) {
     // a standby whose primary is gone tells none, but has what it had
     if (answer.timeline != 0) seen_.timeline = answer.timeline;
@@ -154,6 +202,7 @@ void NodeWatch::kept_answered(const ProbeAnswer& answer) {
 }
 
 void NodeWatch::fresh_answered(const ProbeAnswer& answer) {
+  note_address(answer);
   const bool answers = kept_.idle() || (kept_.unanswered_since() && !late_);
   if (answers && answer.answer == shmem::Answer::Saturated) {
     full_ = answer;

@@ -15,6 +15,7 @@
 #include "health/check_schedule.h"
 #include "health/check_tally.h"
 #include "health/judge.h"
+#include "health/node_addresses.h"
 #include "health/probe.h"
 
 namespace weir::health {
@@ -24,6 +25,9 @@ public:
   struct Targets {
     ProbeTarget kept;  // user, and what is asked
     ProbeTarget fresh; // of those that only log in
+    // What the host name lists; empty before the first answer. The watch fills in the addresses of
+    // both targets.
+    Addresses listed;
   };
   struct Policy {
     Rules rules;
@@ -36,8 +40,12 @@ public:
     // An answer of the connection that is kept. May add to the observation, which is published
     // then.
     std::function<void(const ProbeAnswer&, shmem::Observation&)> told;
+    // The children must read the node's earlier addresses again.
+    std::function<void()> dropped_address;
     // The parent has something new to read.
     std::function<void()> changed;
+    // No server has answered at this address, nor at any other.
+    std::function<void(const std::string&)> unreachable;
   };
   NodeWatch(EventLoop& loop, shmem::Observations& observations, int node, Owner owner);
 
@@ -54,13 +62,18 @@ public:
   void check_soon();
 
 private:
+  // The owner's targets with their addresses. Adopts a changed host, port or list of addresses.
+  Targets current_targets();
+  void follow_name(const Targets& targets);
+  void note_address(const ProbeAnswer& answer);
   void check();
   void kept_answered(const ProbeAnswer& answer);
   void fresh_answered(const ProbeAnswer& answer);
   // ASKED: when the question was sent over the kept connection that this is about.
   void learn(Kept kept, const ProbeAnswer* fresh, std::optional<Monotonic> asked = {});
   void unresolved();
-  void begin_anew(const ProbeTarget& target);
+  // `moved`: the host name is the same, but has lost the address in use.
+  void begin_anew(const ProbeTarget& target, bool moved);
   void publish();
   std::int64_t now_ms() const { return monotonic_milliseconds(loop_.now()); }
 

@@ -14,6 +14,7 @@
 
 #include "common/base/unique_fd.h"
 #include "health/judge.h"
+#include "health/node_addresses.h"
 
 namespace weir::health {
 namespace {
@@ -146,8 +147,14 @@ void Probe::ask(const ProbeTarget& target) {
 
 void Probe::connect() {
   reused_ = false;
-  reached_ = tls_begun_ = false;
   begun_ = asked_ = monotonic_now();
+  untried_ = target_.other_addresses.size();
+  first_failure_.reset();
+  connect_to_address();
+}
+
+void Probe::connect_to_address() {
+  reached_ = tls_begun_ = false;
   if (target_.user.empty()) return connect_bare();
   state_ = State::Connecting;
   deadline_.arm(target_.connect_timeout);
@@ -388,6 +395,18 @@ void Probe::connect_bare() {
 }
 
 void Probe::finish(ProbeAnswer answer) {
+  answer.address = target_.address;
+  if (answer.fresh && is_no_server(answer.answer)) {
+    if (!first_failure_) first_failure_ = std::move(answer);
+    if (untried_ > 0) {
+      --untried_;
+      std::vector<std::string>& others = target_.other_addresses;
+      others.push_back(std::exchange(target_.address, others.front()));
+      others.erase(others.begin());
+      return connect_to_address();
+    }
+    answer = *std::exchange(first_failure_, std::nullopt);
+  }
   answer.begun = begun_;
   done_(answer);
 }

@@ -20,6 +20,8 @@ namespace weir::health {
 
 // Without a user only the TCP or Unix connect is tried.
 struct ProbeTarget : security::ServiceLogin {
+  // Tried in turn if no server answers at `address`. Each gets the whole connect_timeout.
+  std::vector<std::string> other_addresses;
   Milliseconds connect_timeout{10000};
   Milliseconds query_timeout{20000};
   bool login_only = false;        // nothing is asked, and the connection is closed
@@ -41,6 +43,7 @@ struct ReplicationRow {
 struct ProbeAnswer {
   shmem::Answer answer = shmem::Answer::None;
   std::string text;        // the server's or libpq's words
+  std::string address;     // that gave this answer; the first one if all have failed
   bool fresh = false;      // of a new connection: only that proves the postmaster
   bool tls_failed = false; // the cause of BadCredentials
   int in_recovery = -1;
@@ -100,6 +103,7 @@ private:
   };
 
   void connect();
+  void connect_to_address();
   void connect_bare();
   void poll();
   void query();
@@ -119,6 +123,8 @@ private:
   FdEvent read_;
   FdEvent write_;
   Timer deadline_;
+  std::size_t untried_ = 0;                  // addresses that the running connect may still try
+  std::optional<ProbeAnswer> first_failure_; // of the running connect
   Monotonic begun_;
   Monotonic asked_;
   bool reached_ = false;   // somebody took the connection

@@ -99,7 +99,7 @@ Backend::~Backend() {
 }
 
 bool Backend::has_moved() const {
-  return place_ != services_.cluster.place(node_);
+  return !services_.cluster.has_place(node_, place_);
 }
 
 bool Backend::connect(std::string_view address, int port) {

@@ -12,8 +12,21 @@ namespace {
 constexpr std::chrono::seconds kBetweenRecalls{1};
 constexpr int kMovedPrimary = -2; // the last primary has a new address and may be another server
 
-std::uint64_t place_of(const shmem::Node& node) {
-  return std::hash<std::string>()(fmt::format("{}:{}", node.hostname.view(), node.port));
+std::uint64_t place_of(std::string_view host, std::string_view address, int port) {
+  return std::hash<std::string>()(fmt::format("{} {} {}", host, address, port));
+}
+
+// Health publishes these before the parent publishes the address that replaces them.
+std::vector<std::uint64_t> read_earlier_places(const shmem::Observations& observations, int node) {
+  shmem::Observation seen;
+  for (int i = 0; i < 100 && !observations.read(node, seen); ++i) {
+  }
+  std::vector<std::uint64_t> places;
+  for (const auto& address : seen.earlier_addresses) {
+    if (!address.view().empty())
+      places.push_back(place_of(seen.hostname.view(), address.view(), seen.port));
+  }
+  return places;
 }
 
 } // namespace
@@ -23,11 +36,14 @@ Cluster::Cluster(Runtime& runtime, SharedRows& rows, std::function<void()> on_is
       isolation_(runtime.loop(), *runtime.context().mapping, std::move(on_isolation)) {}
 
 bool Cluster::is_outdated() const {
-  return runtime_.context().mapping->node_table().epoch() != nodes_.epoch;
+  shmem::Mapping& mapping = *runtime_.context().mapping;
+  return mapping.node_table().epoch() != nodes_.epoch ||
+         mapping.observations().dropped_addresses() != dropped_addresses_seen_;
 }
 
 TopologyChange Cluster::refresh() {
   const auto old = std::make_unique<shmem::NodeView>(nodes_);
+  dropped_addresses_seen_ = runtime_.context().mapping->observations().dropped_addresses();
   for (int i = 0; i < 100 && !runtime_.context().mapping->node_table().read(nodes_); ++i) {
   }
   let_through(nodes_, isolation_.passage());
@@ -53,16 +69,28 @@ TopologyChange Cluster::refresh() {
 
 void Cluster::compare_node(int id, const shmem::NodeView& old, TopologyChange& change) {
   const auto index = static_cast<std::size_t>(id);
-  const std::uint64_t place = place_of(nodes_.nodes[index]);
-  const bool moved = std::exchange(places_[index], place) != place && id < old.count;
+  const shmem::Node& node = nodes_.nodes[index];
+  const std::uint64_t place_before =
+      std::exchange(places_[index], place_of(node.hostname.view(), node.address.view(), node.port));
+  const std::vector<std::uint64_t> earlier_before = std::exchange(
+      earlier_places_[index], read_earlier_places(runtime_.context().mapping->observations(), id));
+  const auto is_gone = [&](std::uint64_t place) { return !has_place(id, place); };
+  const bool moved = id < old.count && is_gone(place_before); // possibly to another server
   const bool same = !moved && id < old.count;
   const bool accepted = same && old.nodes[index].usable();
   if (!nodes_.nodes[index].seen_connected) rows_.not_seen(id);
   if (moved && id == last_primary_) last_primary_ = kMovedPrimary;
-  change.moved[index] = moved;
+  // Idle connections also go after a switch within the name's addresses: the old one has failed.
+  change.moved[index] = id < old.count && (place_before != places_[index] ||
+                                           std::ranges::any_of(earlier_before, is_gone));
   change.lost[index] = same && old.nodes[index].keeps_connections() && !keeps_connections(id);
   change.no_logins[index] = accepted && keeps_connections(id) && !node_accepts(id);
   change.recovered[index] = !accepted && node_accepts(id);
+}
+
+bool Cluster::is_earlier_place(int node, std::uint64_t place) const {
+  const std::vector<std::uint64_t>& places = earlier_places_.at(static_cast<std::size_t>(node));
+  return std::ranges::find(places, place) != places.end();
 }
 
 int Cluster::login_node() const {

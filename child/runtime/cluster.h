@@ -6,6 +6,7 @@
 #include <functional>
 #include <optional>
 #include <span>
+#include <vector>
 
 #include "child/runtime/isolation.h"
 #include "child/runtime/runtime.h"
@@ -19,7 +20,7 @@ namespace weir::child {
 using NodeMask = std::bitset<shmem::kMaxNodes>;
 
 struct TopologyChange {
-  NodeMask moved;                // has a different address
+  NodeMask moved;                // has a different address, or has lost an earlier one
   NodeMask lost;                 // its connections must be closed
   NodeMask no_logins;            // keeps its connections but takes no new ones
   NodeMask recovered;            // takes new connections again
@@ -46,8 +47,13 @@ public:
 
   const shmem::NodeView& nodes() const { return nodes_; }
   Endpoint endpoint(int node) const;
-  // A hash of the node's configured address, equal in all children.
+  // A hash of the host, address and port that new connections use, equal in all children.
   std::uint64_t place(int node) const { return places_.at(static_cast<std::size_t>(node)); }
+  // Whether a connection that was made to `place` still leads to the node: it is the current place,
+  // or an earlier one whose address the host name still lists.
+  bool has_place(int node, std::uint64_t place) const {
+    return place == this->place(node) || is_earlier_place(node, place);
+  }
   std::int64_t connect_timeout(int node) const; // ms
   bool node_accepts(int node) const {
     return node >= 0 && node < nodes_.count &&
@@ -88,6 +94,7 @@ public:
 
 private:
   void compare_node(int id, const shmem::NodeView& old, TopologyChange& change);
+  bool is_earlier_place(int node, std::uint64_t place) const;
 
   Runtime& runtime_;
   SharedRows& rows_;
@@ -97,6 +104,8 @@ private:
   std::optional<Monotonic> no_node_since_;
   int last_primary_ = -1;
   std::array<std::uint64_t, shmem::kMaxNodes> places_{};
+  std::array<std::vector<std::uint64_t>, shmem::kMaxNodes> earlier_places_;
+  std::uint64_t dropped_addresses_seen_ = 0;
   std::array<shmem::ReplicationDelay, shmem::kMaxNodes> delays_{};
   lb::NodeLoads loads_;
   Monotonic loads_at_{};

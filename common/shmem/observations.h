@@ -51,7 +51,9 @@ struct Observation {
   FixedText<256> hostname;
   FixedText<160> text;    // what is wrong and how that was found out, in words; empty if nothing is
   FixedText<256> address; // resolved host, numeric or a directory
-  std::uint64_t lsn = 0;  // writable: current position; standby: greatest of received and replayed
+  // Addresses that were in use before and that the host name still lists. Connections to them stay.
+  std::array<FixedText<48>, 4> earlier_addresses;
+  std::uint64_t lsn = 0; // writable: current position; standby: greatest of received and replayed
   // of the standby, from the primary's pg_stat_replication; empty: not told
   FixedText<16> replication_state;
   FixedText<16> sync_state;
@@ -98,6 +100,12 @@ public:
   bool read_checks(int node, CheckCounts& into) const {
     return checks_.at(static_cast<std::size_t>(node)).read(into);
   }
+  // Health calls this after it published an observation that lacks one of the earlier addresses,
+  // and then wakes the children. The node table does not change in that case.
+  void count_dropped_address() { dropped_addresses_.fetch_add(1, std::memory_order_release); }
+  std::uint64_t dropped_addresses() const {
+    return dropped_addresses_.load(std::memory_order_acquire);
+  }
   // Moves with each publish.
   std::uint64_t changes() const { return changes_.load(std::memory_order_acquire); }
   // The parent, when health is gone.
@@ -107,6 +115,7 @@ public:
 
 private:
   std::atomic<std::uint64_t> changes_{0};
+  std::atomic<std::uint64_t> dropped_addresses_{0};
   std::array<Published<Observation>, kMaxNodes> rows_;
   std::array<Published<ReplicationDelay>, kMaxNodes> delays_;
   std::array<Published<CheckCounts>, kMaxNodes> checks_;
