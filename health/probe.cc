@@ -24,7 +24,10 @@ constexpr const char* kQuestion =
     "SELECT pg_catalog.pg_is_in_recovery(), CASE WHEN pg_catalog.pg_is_in_recovery() "
     "THEN GREATEST(pg_catalog.pg_last_wal_receive_lsn(), pg_catalog.pg_last_wal_replay_lsn()) - '0/0'::pg_catalog.pg_lsn "
     "ELSE pg_catalog.pg_current_wal_lsn() - '0/0'::pg_catalog.pg_lsn END, "
-    "pg_catalog.current_setting('max_connections'), pg_catalog.current_setting('superuser_reserved_connections'), "
+    "pg_catalog.current_setting('max_connections'), "
+    // reserved_connections exists from PostgreSQL 16 on
+    "pg_catalog.current_setting('superuser_reserved_connections')::pg_catalog.int4 + "
+    "COALESCE(pg_catalog.current_setting('reserved_connections', true)::pg_catalog.int4, 0), "
     "pg_catalog.pg_last_wal_replay_lsn() - '0/0'::pg_catalog.pg_lsn, "
     "(EXTRACT(EPOCH FROM pg_catalog.clock_timestamp() - pg_catalog.pg_last_xact_replay_timestamp()) * 1000000)::pg_catalog.int8, "
     "(SELECT w.status IS NULL OR w.status = 'streaming' FROM pg_catalog.pg_stat_wal_receiver w), "
