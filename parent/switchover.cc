@@ -69,7 +69,7 @@ SwitchoverServers::Done Switchover::task_done() {
   return [this](const std::string& why) {
     if (running_ == nullptr) return;
     running_->task = why.empty() ? TaskState::Done : TaskState::Failed;
-    running_->why = why;
+    if (!why.empty()) running_->why = why; // undoing a failed step must not erase its cause
     look();
   };
 }
