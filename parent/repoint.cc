@@ -9,6 +9,7 @@
 #include "common/base/sql_literal.h"
 #include "common/base/sqlstate.h"
 #include "parent/conninfo.h"
+#include "parent/rights.h"
 
 namespace weir::parent {
 namespace {
@@ -105,8 +106,11 @@ private:
         fmt::format("ALTER SYSTEM SET primary_conninfo = {}", sql_literal(*conninfo_)), left(),
         [this](const Result<SqlRows>& rows) {
           if (!rows)
-            return ended("its primary_conninfo cannot be changed", rows.error(),
-                         "GRANT ALTER SYSTEM ON PARAMETER primary_conninfo to the user of pgweir");
+            return ended(
+                "its primary_conninfo cannot be changed", rows.error(),
+                alter_system_hint(
+                    rows.error(),
+                    "GRANT ALTER SYSTEM ON PARAMETER primary_conninfo to the user of pgweir"));
           at_standby_.ask(
               "SELECT pg_catalog.pg_reload_conf()", left(),
               [this](const Result<SqlRows>& reloaded) {

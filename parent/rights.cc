@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/base/sqlstate.h"
 
 namespace weir::parent {
 namespace {
@@ -23,7 +24,8 @@ constexpr const char* kQuestion =
     "'SELECT pg_catalog.has_parameter_privilege(''primary_conninfo'', ''ALTER SYSTEM'') AS may', true, true, '')::pg_catalog.text LIKE '%true%'), "
     "r.rolsuper OR r.rolreplication, "
     "EXISTS (SELECT FROM pg_catalog.pg_stat_activity a WHERE a.application_name ILIKE 'patroni%'), "
-    "NOT pg_catalog.pg_is_in_recovery() AND pg_catalog.current_setting('default_transaction_read_only') = 'on' "
+    "NOT pg_catalog.pg_is_in_recovery() AND pg_catalog.current_setting('default_transaction_read_only') = 'on', "
+    "pg_catalog.current_setting('allow_alter_system', true) = 'off' " // null before PostgreSQL 17
     "FROM pg_catalog.pg_roles r WHERE r.rolname = current_user";
 
 std::string identifier(const std::string& name) {
@@ -52,6 +54,12 @@ std::string missing_rights(const Rights& rights) {
                      to, grants);
 }
 
+const char* alter_system_hint(const Error& error, const char* otherwise) {
+  return error.sqlstate == sqlstate::kFeatureNotSupported
+             ? "set allow_alter_system = on in the server's postgresql.conf and reload it"
+             : otherwise;
+}
+
 void RightsReporter::look(int node, const ServerLogin& login, bool promotes) {
   Asked& asked = asked_.at(static_cast<std::size_t>(node));
   std::string whom = fmt::format("{}:{} {}", login.address, login.port, login.user);
@@ -71,7 +79,7 @@ void RightsReporter::look_again(int node, const ServerLogin& login) {
 
 void RightsReporter::learn(int node, const Result<SqlRows>& rows) {
   Asked& asked = asked_.at(static_cast<std::size_t>(node));
-  if (rows && rows->size() == 1 && rows->front().size() == 8 && rows->front()[7] == "t")
+  if (rows && rows->size() == 1 && rows->front().size() == 9 && rows->front()[7] == "t")
     reopen(node);
   else
     asked.query->close();
@@ -80,7 +88,7 @@ void RightsReporter::learn(int node, const Result<SqlRows>& rows) {
   if (!rows) {
     text = fmt::format("if the primary is lost, pgweir cannot promote node {}: {}", node,
                        rows.error().one_line());
-  } else if (rows->size() == 1 && rows->front().size() == 8) {
+  } else if (rows->size() == 1 && rows->front().size() == 9) {
     const SqlRow& row = rows->front();
     const auto is = [&row](std::size_t column) { return row[column] == "t"; };
     text = missing_rights({row[0].value_or(""), is(1), is(2), is(3), is(4), is(5), is(6)});
@@ -88,6 +96,10 @@ void RightsReporter::learn(int node, const Result<SqlRows>& rows) {
       log::info(
           "node {} is managed by Patroni: pgweir follows what that promotes, and promotes nothing itself",
           node);
+    if (is(8) && !managed_)
+      log::warning("node {} has allow_alter_system = off: pgweir cannot point it to a new primary "
+                   "after a failover, or switch over from it; set allow_alter_system = on there",
+                   node);
   }
   // Roles are the same on all nodes: once is enough.
   if (!text.empty() && !managed_ && text != said_) log::warning("{}", text);

@@ -31,6 +31,10 @@ struct Rights {
 // What is missing and how to grant it; empty: nothing is. Pure.
 std::string missing_rights(const Rights& rights);
 
+// The hint for an ALTER SYSTEM that failed with `error`: it names allow_alter_system if that is the
+// cause, and is `otherwise` if not.
+const char* alter_system_hint(const Error& error, const char* otherwise);
+
 class RightsReporter {
 public:
   explicit RightsReporter(EventLoop& loop) : loop_(loop) {}

@@ -4,6 +4,8 @@
 
 #include <utility>
 
+#include "parent/rights.h"
+
 namespace weir::parent {
 namespace {
 
@@ -48,12 +50,18 @@ void SwitchoverServers::finish(const std::string& why) {
 // A task that another has taken the place of hears nothing more.
 void SwitchoverServers::ask(ServerQuery& server, std::string text, Next next) {
   if (server.busy()) server.close();
-  server.ask(std::move(text), kAnswerLimit,
-             [this, task = task_, next = std::move(next)](const Result<SqlRows>& rows) {
-               if (task != task_) return;
-               if (!rows) return finish(rows.error().one_line());
-               next(rows->empty() ? SqlRow{} : rows->front());
-             });
+  const bool alters_system = text.starts_with("ALTER SYSTEM");
+  server.ask(
+      std::move(text), kAnswerLimit,
+      [this, alters_system, task = task_, next = std::move(next)](const Result<SqlRows>& rows) {
+        if (task != task_) return;
+        if (!rows) {
+          Error error = rows.error();
+          if (alters_system) error.hint = alter_system_hint(error, rows.error().hint.c_str());
+          return finish(error.one_line());
+        }
+        next(rows->empty() ? SqlRow{} : rows->front());
+      });
 }
 
 void SwitchoverServers::again(std::function<void()> what) {
