@@ -3,6 +3,8 @@
 #pragma once
 
 #include "child/pool/limit_errors.h"
+#include "child/routing/catalog_lookup.h"
+#include "child/routing/route_plan.h"
 #include "child/session/client_context.h"
 #include "child/state/transaction.h"
 #include "common/base/sqlstate.h"
@@ -19,6 +21,25 @@ inline bool is_admitted(const ClientContext& client, const Transaction& transact
   if (transaction.status() != 'T' || transaction.on_standby() || !client.config().use_watchdog)
     return true;
   return !cluster.is_out_of_touch() && client.node(node).status != shmem::NodeStatus::Down;
+}
+
+// An isolated pgweir has no primary to run a read of names that it has not looked up yet. True if
+// the batch should wait for the lookup, which a standby answers, instead of being refused.
+inline bool awaits_lookup_in_isolation(const ClientContext& client, const lb::Target& target,
+                                       const RoutePlan& plan) {
+  Cluster& cluster = client.services.cluster;
+  if (cluster.isolation().passage() != shmem::Passage::Reads || cluster.login_node() < 0 ||
+      (target.reason != lb::Reason::CatalogPending && target.cause != lb::Reason::CatalogPending))
+    return false;
+  const auto misses = [](const Resolution* one) {
+    return one != nullptr && !one->resolved.missing.empty();
+  };
+  const auto fails = [&](const Resolution* one) {
+    return misses(one) && !client.services.catalog_lookup.will_answer(client.identity.key.database,
+                                                                      one->resolved.missing);
+  };
+  return plan.any([&](auto& one) { return misses(one.text) || misses(one.executed); }) &&
+         !plan.any([&](auto& one) { return fails(one.text) || fails(one.executed); });
 }
 
 // Why a batch must not wait for admission any longer.

@@ -220,7 +220,7 @@ ClientSession::Step ClientSession::send_local_reply(const Batch& batch, LocalRep
                                                                        const RoutePlan& plan) {
   if (!exchange_.at_sync_point()) return admit_pipelined(batch, plan);
   const int node = attempt_.node() >= 0 ? attempt_.node() : router_.choose_node();
-  if (!is_admitted(client_, transaction_, node)) return await_primary();
+  if (!is_admitted(client_, transaction_, node)) return await_admission(plan);
   attempt_.use(node, attempt_.target().aside && node != transaction_.node());
   return Step::Next;
 }

@@ -157,6 +157,7 @@ private:
   }
   Step wait(ClientState reason);
   Step await_primary();
+  Step await_admission(const RoutePlan& plan);
   Step await_replies();
   Step start(SetupQueryPtr query);
   void on_setup_done(SetupQuery& query, InternalResult& result);

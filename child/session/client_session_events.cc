@@ -23,6 +23,14 @@ ClientSession::Step ClientSession::await_primary() {
   return error ? refuse(std::move(*error)) : wait(ClientState::AwaitPrimary);
 }
 
+ClientSession::Step ClientSession::await_admission(const RoutePlan& plan) {
+  if (!awaits_lookup_in_isolation(client_, attempt_.target(), plan) ||
+      client_.now() >= wait_deadline())
+    return await_primary();
+  attempt_.use(-1);
+  return wait(ClientState::AwaitCatalog);
+}
+
 ClientSession::Step ClientSession::await_replies() {
   if (exchange_.take_flush()) connections_.active()->send(std::string_view("H\0\0\0\4", 5));
   return Step::Wait;
