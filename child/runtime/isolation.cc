@@ -20,9 +20,12 @@ Passage passage_at(const shmem::WatchdogBoard& board, std::int64_t now_ms) {
 void let_through(shmem::NodeView& view, Passage passage) {
   if (passage == Passage::Held) view.held = true;
   if (passage != Passage::Reads && passage != Passage::None) return;
+  const bool unweighted = std::none_of(view.nodes.begin(), view.nodes.begin() + view.count,
+                                       [](const shmem::Node& node) { return node.weight > 0; });
   for (int id = 0; id < view.count; ++id) {
     shmem::Node& node = view.nodes[static_cast<std::size_t>(id)];
     const bool readable = node.role == shmem::NodeRole::Standby && id != view.primary;
+    if (passage == Passage::Reads && readable && unweighted) node.weight = 1;
     if (node.status == shmem::NodeStatus::Unused || (passage == Passage::Reads && readable))
       continue;
     node.status = shmem::NodeStatus::Down;

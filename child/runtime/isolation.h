@@ -15,7 +15,7 @@ namespace weir::child {
 shmem::Passage passage_at(const shmem::WatchdogBoard& board, std::int64_t now_ms);
 
 // VIEW as a child shall see it. Held: clients wait for the primary. Reads: it is lost, and so are
-// transactions that are open there.
+// transactions that are open there. If no node has a weight, the standbys then share the reads.
 void let_through(shmem::NodeView& view, shmem::Passage passage);
 
 class Isolation {

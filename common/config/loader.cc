@@ -338,6 +338,17 @@ private:
       notice(
           "sr_check_period is 0, so delays are not known, and the delay threshold keeps all reads on the primary");
     }
+    const auto is_node = [](const BackendConfig& node) { return node.port != 0; };
+    const auto has_weight = [&](const BackendConfig& node) {
+      return is_node(node) && node.weight > 0;
+    };
+    if (config_.load_balance_mode && config_.backend_clustering_mode != "raw" &&
+        std::ranges::count_if(config_.backends, is_node) > 1 &&
+        std::ranges::none_of(config_.backends, has_weight)) {
+      notice(
+          "every backend_weightN is 0 (the default), so all reads go to the primary; set it to 1 "
+          "for each node that should serve reads");
+    }
     for (const std::string& name : ignored_variables_) {
       notice(fmt::format("environment variable {} is ignored: there is no parameter of that name",
                          name));
