@@ -2,10 +2,13 @@
 
 #include <ares.h>
 #include <netdb.h>
+#include <strings.h>
 #include <sys/socket.h>
 
 #include <array>
 #include <chrono>
+#include <fstream>
+#include <sstream>
 #include <utility>
 
 #include "common/base/sqlstate.h"
@@ -34,11 +37,34 @@ Addresses parse_numeric_host(const std::string& host) {
   return addresses;
 }
 
+// Empty if a name server has to be queried. c-ares 1.34 would merge lines of the hosts file that
+// share an alias, and so return the addresses of other machines.
+Addresses local_addresses(const std::string& host) {
+  if (Addresses numeric = parse_numeric_host(host); !numeric.empty()) return numeric;
+  std::ifstream hosts(_PATH_HOSTS);
+  return addresses_in_hosts_file(hosts, host);
+}
+
 Result<Addresses> lookup_failure(int status) {
   return fail(make_error(sqlstate::kConnectionFailure, ares_strerror(status)));
 }
 
 } // namespace
+
+Addresses addresses_in_hosts_file(std::istream& file, const std::string& host) {
+  Addresses addresses;
+  for (std::string line; std::getline(file, line);) {
+    std::istringstream words(line.substr(0, line.find('#')));
+    std::string address;
+    words >> address;
+    for (std::string name; words >> name;) {
+      if (strcasecmp(name.c_str(), host.c_str()) != 0) continue;
+      for (std::string& valid : parse_numeric_host(address)) addresses.push_back(std::move(valid));
+      break;
+    }
+  }
+  return addresses;
+}
 
 HostLookup::HostLookup(EventLoop& loop, const std::string& host, Done done)
     : loop_(loop), done_(std::move(done)) {
@@ -47,8 +73,8 @@ HostLookup::HostLookup(EventLoop& loop, const std::string& host, Done done)
     sockets_.clear();
     done_(*result_);
   });
-  if (Addresses numeric = parse_numeric_host(host); !numeric.empty())
-    result_ = std::move(numeric);
+  if (Addresses local = local_addresses(host); !local.empty())
+    result_ = std::move(local);
   else
     start(host);
   arm_timer();
@@ -62,15 +88,18 @@ HostLookup::~HostLookup() {
 
 // ares_library_init() is needed only on Windows and Android.
 void HostLookup::start(const std::string& host) {
+  std::string dns_only = "b";
   ares_options options{};
+  options.lookups = dns_only.data();
   options.timeout = kQueryTimeoutMs;
   options.tries = kQueryTries;
   options.sock_state_cb_data = this;
   options.sock_state_cb = [](void* self, ares_socket_t fd, int read, int write) {
     static_cast<HostLookup*>(self)->watch(fd, read != 0, write != 0);
   };
-  const int status = ares_init_options(
-      &channel_, &options, ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_SOCK_STATE_CB);
+  const int status = ares_init_options(&channel_, &options,
+                                       ARES_OPT_LOOKUPS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES |
+                                           ARES_OPT_SOCK_STATE_CB);
   if (status != ARES_SUCCESS) {
     result_ = lookup_failure(status);
     return;

@@ -1,11 +1,12 @@
-// One lookup of a host name with c-ares, driven by the event loop.
+// One lookup of a host name, driven by the event loop: in /etc/hosts first, then in DNS with
+// c-ares.
 //
-// Each lookup reads /etc/hosts, /etc/resolv.conf and /etc/nsswitch.conf again and caches nothing,
-// so changes to those files take effect. Of the sources in nsswitch.conf, only "files" and "dns"
-// apply.
+// Each lookup reads /etc/hosts and /etc/resolv.conf again and caches nothing, so changes to those
+// files take effect. /etc/nsswitch.conf does not apply.
 #pragma once
 
 #include <functional>
+#include <iosfwd>
 #include <map>
 #include <memory>
 #include <optional>
@@ -21,6 +22,9 @@ struct ares_channeldata;
 namespace weir {
 
 using Addresses = std::vector<std::string>; // numeric IPv4 and IPv6 addresses
+
+// The valid addresses that a file in the format of hosts(5) gives for `host`, in the file's order.
+Addresses addresses_in_hosts_file(std::istream& file, const std::string& host);
 
 class HostLookup {
 public:

@@ -70,7 +70,6 @@ PrivateNames::PrivateNames()
   require(mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) == 0, "make mounts private");
   run_as_root("ip link set lo up");
   cover("/etc/resolv.conf", "nameserver 127.0.0.1\n");
-  cover("/etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files dns\n");
   set_hosts("");
 
   sockaddr_in address{};

@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <optional>
+#include <sstream>
 #include <string>
 #include <vector>
 
@@ -39,6 +40,30 @@ TEST(HostAddresses, AnAnswerMayLackAFamily) {
       {{"10.0.0.1", "::1"}, {"10.0.0.1"}, true},
   };
   for (const Case& one : cases) EXPECT_EQ(lacks_family(one.known, one.found), one.lacks);
+}
+
+TEST(HostAddresses, HostsFile) {
+  const std::string text = "10.0.0.1 db0 db # db2\n"
+                           "  10.0.0.2\tdb1\tdb DB\r\n"
+                           "#10.0.0.3 db1\n"
+                           "\n"
+                           "no-address db1\n"
+                           "0:0::1 DB0";
+  struct Case {
+    const char* host;
+    Addresses expected;
+  };
+  const std::vector<Case> cases{
+      {"db0", {"10.0.0.1", "::1"}},
+      {"db1", {"10.0.0.2"}},
+      {"db", {"10.0.0.1", "10.0.0.2"}},
+      {"db2", {}},
+      {"d", {}},
+  };
+  for (const Case& one : cases) {
+    std::istringstream file(text);
+    EXPECT_EQ(addresses_in_hosts_file(file, one.host), one.expected) << one.host;
+  }
 }
 
 TEST(HostAddresses, SomeHostsNeedNoLookup) {
@@ -103,6 +128,12 @@ TEST_F(HostResolverTest, AFailedConnectCausesALookup) {
   resolver_.failed("db.test", "127.0.0.2");
   EXPECT_TRUE(run_until([&] { return resolver_.address("db.test") == "127.0.0.3"; }));
   EXPECT_EQ(names_->dns_queries(), 0);
+}
+
+TEST_F(HostResolverTest, HostsThatShareAnAliasStayApart) {
+  names_->set_hosts("127.0.0.2 db0.test db\n127.0.0.3 db1.test db\n");
+  ASSERT_TRUE(run_until([&] { return !resolver_.pending("db1.test"); }));
+  EXPECT_EQ(resolver_.addresses("db1.test"), Addresses{"127.0.0.3"});
 }
 
 TEST_F(HostResolverTest, ANameWithoutAnAnswerStopsPending) {
