@@ -1,0 +1,50 @@
+// A pair is upgraded one machine at a time. PGWEIR_PREVIOUS_BINARY is the pgweir to start with.
+#include "test/support/vip_fixture.h"
+
+namespace weir::test {
+namespace {
+
+class UpgradeTest : public VipFixture, public testing::WithParamInterface<int> {};
+
+TEST_P(UpgradeTest, OneMachineAtATime) {
+  const char* previous = std::getenv("PGWEIR_PREVIOUS_BINARY");
+  if (previous == nullptr) GTEST_SKIP() << "PGWEIR_PREVIOUS_BINARY is not set";
+  const std::string current = program_under_test();
+  ::setenv("PGWEIR_TEST_BINARY", previous, 1);
+  make(GetParam(), {{"login_cache_ttl", ""}});
+  ::setenv("PGWEIR_TEST_BINARY", current.c_str(), 1);
+  const int first = holder();
+  ASSERT_TRUE(console(first, "DETACH NODE 2").ok());
+
+  for (int step = 1; step <= members(); ++step) {
+    const int id = (first + step) % members();
+    weir(id).stop();
+    std::filesystem::remove(weir(id).binary());
+    std::filesystem::copy_file(current, weir(id).binary());
+    start(id);
+    expect_all_present();
+    expect_served("the upgrade of member " + std::to_string(id));
+    EXPECT_EQ(console(id, "SHOW POOL_NODES").rows.at(2).at(3), "down");
+    EXPECT_FALSE(weir(id).logged("moved aside")) << "etcd's data must be kept";
+    if (step > 1) continue;
+    // The two releases must also take over from each other after a failure.
+    for (int round = 0; round < 2; ++round) {
+      const int lost = holder();
+      crash(lost);
+      if (members() == 2) start(lost); // the previous release cannot serve alone
+      expect_soon(
+          "the VIP expires", [&] { return observer_->holder() != lost; }, kLong);
+      expect_served("a crash with mixed releases");
+      if (members() > 2) start(lost);
+      expect_all_present();
+    }
+  }
+  const int last = holder();
+  power_off(last);
+  expect_takeover(last, "power-off after the upgrade");
+}
+INSTANTIATE_TEST_SUITE_P(members, UpgradeTest, testing::Values(2, 3),
+                         testing::PrintToStringParamName());
+
+} // namespace
+} // namespace weir::test
