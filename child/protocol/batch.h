@@ -56,6 +56,10 @@ struct BatchItem {
   Naming naming = Naming::AsSent;
   // the item in front of which its statement is prepared, if the server lacks it
   std::size_t prepared_at = 0;
+  // Other messages of the batch with the same statement_name; valid as `name` is.
+  const BatchItem* last_parse = nullptr; // the latest Parse before this message
+  bool closed_before = false;
+  bool parsed_twice = false; // anywhere in the batch
 
   // The facts of the query string or prepared statement; null if unknown.
   const FactsPtr& text_facts() const { return statement != nullptr ? statement->facts : facts; }
@@ -65,6 +69,8 @@ struct BatchItem {
   bool uses_statement() const { return what == Sent::Bind || what == Sent::DescribeStatement; }
   bool closes_statement() const { return what == Sent::Close && of_statement; }
   bool names_statement() const { return parses() || uses_statement() || closes_statement(); }
+  // An earlier message of the batch is the Parse of `statement`.
+  bool follows_parse() const { return last_parse != nullptr && last_parse->statement == statement; }
   // The number of its shared statement; 0 if there is none.
   std::uint64_t shared_number() const {
     return statement != nullptr && statement->shared != nullptr ? statement->shared->number : 0;
@@ -113,20 +119,12 @@ struct Batch {
                                                           : std::string_view();
   }
   template <typename Test> bool any(Test test) const { return std::ranges::any_of(items, test); }
-  template <typename Test> bool any_before(const BatchItem& item, Test test) const {
-    return std::ranges::any_of(items.data(), &item, test);
-  }
   // Calls `test` on the known statements that the batch executes, in order, until it returns true.
   template <typename Test> bool any_executed(Test test) const {
     return any([&](const BatchItem& item) {
       return item.executes() && item.text_facts() != nullptr &&
              std::ranges::any_of(item.text_facts()->facts.statements, std::ref(test));
     });
-  }
-  // An earlier message closes the statement that `item` names.
-  bool closed_before(const BatchItem& item) const {
-    return any_before(
-        item, [&](auto& other) { return other.closes_statement() && other.name == item.name; });
   }
   // Its last Bind is followed by no Execute, so a later batch needs the same connection.
   bool leaves_portal() const;

@@ -68,6 +68,18 @@ bool Exchange::begins_transaction() const {
   });
 }
 
+bool Exchange::may_change_settings() const {
+  using enum parser::StatementKind;
+  const auto changes = [](const parser::Statement& one) {
+    return !one.sets.empty() || is_one_of(one.kind, Discard, Rollback, RollbackTo);
+  };
+  for (examined_ = std::max(examined_, head_); examined_ < running_.size(); ++examined_) {
+    const FactsPtr& facts = running_[examined_].facts;
+    if (facts == nullptr || std::ranges::any_of(facts->facts.statements, changes)) return true;
+  }
+  return false;
+}
+
 void Exchange::start(const Batch& batch) {
   if (idle() && !tracker_.skipping()) {
     now_.reply_begun = false;
@@ -77,9 +89,10 @@ void Exchange::start(const Batch& batch) {
   now_.flushed = false;
   now_.client_flushed = batch.end == Batch::End::Flush;
   // A pipeline may never become idle.
-  if (head_ > 256 && head_ * 2 > running_.size())
-    running_.erase(running_.begin(),
-                   running_.begin() + static_cast<std::ptrdiff_t>(std::exchange(head_, 0)));
+  if (head_ > 256 && head_ * 2 > running_.size()) {
+    running_.erase(running_.begin(), running_.begin() + static_cast<std::ptrdiff_t>(head_));
+    head_ = examined_ = 0;
+  }
 }
 
 void Exchange::sent(const BatchItem& item, bool added_sync) {
@@ -162,7 +175,7 @@ void Exchange::finish() {
   ++number_;
   if (idle()) {
     running_.clear();
-    head_ = 0;
+    head_ = examined_ = 0;
     now_ = {};
     return;
   }

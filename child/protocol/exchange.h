@@ -54,6 +54,8 @@ public:
   }
   std::span<const Running> running() const { return std::span(running_).subspan(head_); }
   bool begins_transaction() const;
+  // Applies to running(). Looks at each message once, however long the pipeline is.
+  bool may_change_settings() const;
   // Counts the finished exchanges.
   std::uint64_t number() const { return number_; }
 
@@ -132,6 +134,7 @@ private:
   ReplyTracker tracker_;
   std::vector<Running> running_;
   std::size_t head_ = 0;
+  mutable std::size_t examined_ = 0; // no message from head_ up to here changes settings
   std::uint64_t number_ = 0;
   Flags now_;
 };

@@ -12,8 +12,12 @@ std::string_view PreparedStatement::text() const {
 }
 
 PreparedPtr StatementNames::find(std::string_view name) const {
-  for (auto it = pending_.rbegin(); it != pending_.rend(); ++it) {
-    if (!it->hidden && it->name == name) return it->ended ? nullptr : it->statement;
+  if (index_ == nullptr) {
+    for (auto it = pending_.rbegin(); it != pending_.rend(); ++it) {
+      if (!it->hidden && it->name == name) return it->ended ? nullptr : it->statement;
+    }
+  } else if (const auto it = index_->visible.find(name); it != index_->visible.end()) {
+    return it->second->ended ? nullptr : it->second->statement;
   }
   const auto it = names_.find(name);
   return it != names_.end() ? it->second : nullptr;
@@ -30,6 +34,7 @@ bool StatementNames::is_by_sql(std::string_view name) const {
 }
 
 bool StatementNames::is_pending(std::string_view name) const {
+  if (index_ != nullptr) return index_->own.contains(name);
   for (const Pending& pending : pending_) {
     if (pending.statement != nullptr && !pending.shared && pending.name == name) return true;
   }
@@ -78,13 +83,46 @@ void StatementNames::define(PreparedPtr statement) {
   put(name, std::move(statement));
 }
 
+void StatementNames::push(Pending pending) {
+  constexpr std::size_t kMaxScanned = 128;
+  pending_.push_back(std::move(pending));
+  if (index_ == nullptr && pending_.size() <= kMaxScanned) return;
+  auto added = index_ != nullptr ? pending_.end() - 1 : pending_.begin();
+  if (index_ == nullptr) index_ = std::make_unique<Index>();
+  for (; added != pending_.end(); ++added) {
+    if (!added->hidden) index_->visible[added->name] = &*added;
+    if (added->shared) {
+      index_->shared[added->statement->shared->number] = &*added;
+    } else if (added->statement != nullptr) {
+      index_->own[added->name] = &*added;
+    }
+  }
+}
+
+StatementNames::Pending StatementNames::pop() {
+  Pending& oldest = pending_.front();
+  if (index_ != nullptr) {
+    const auto remove = [&](auto& map, const auto& key) {
+      if (const auto it = map.find(key); it != map.end() && it->second == &oldest) map.erase(it);
+    };
+    remove(index_->visible, oldest.name);
+    remove(index_->own, oldest.name);
+    if (oldest.shared) remove(index_->shared, oldest.statement->shared->number);
+    if (pending_.size() == 1) index_.reset();
+  }
+  Pending done = std::move(oldest);
+  pending_.pop_front();
+  return done;
+}
+
 void StatementNames::parse_sent(PreparedPtr statement, bool hidden, bool shared,
                                 std::uint64_t catalog) {
   std::string name = statement->name;
-  pending_.push_back({std::move(statement), std::move(name), hidden, shared, catalog});
+  push({std::move(statement), std::move(name), hidden, shared, catalog});
 }
 
 bool StatementNames::is_shared_pending(std::uint64_t number) const {
+  if (index_ != nullptr) return index_->shared.contains(number);
   return std::any_of(pending_.begin(), pending_.end(), [number](const Pending& pending) {
     return pending.shared && pending.statement->shared->number == number;
   });
@@ -107,13 +145,12 @@ std::string StatementNames::name_of_shared(std::uint64_t number) const {
 }
 
 void StatementNames::close_sent(std::string name, bool hidden) {
-  pending_.push_back({nullptr, std::move(name), hidden, false, 0});
+  push({nullptr, std::move(name), hidden, false, 0});
 }
 
 void StatementNames::succeeded(ServerStatements& backend) {
   if (pending_.empty()) return;
-  Pending done = std::move(pending_.front());
-  pending_.pop_front();
+  Pending done = pop();
   if (done.statement != nullptr) {
     // A Query behind it, sent before this was known, has ended it.
     if (done.shared) {
@@ -153,7 +190,7 @@ void StatementNames::skipped(std::uint32_t count, bool first_failed) {
   for (; count > 0 && !pending_.empty(); --count) {
     if (pending_.front().shared)
       skipped_.emplace_back(pending_.front().statement->shared->number, pending_.front().name);
-    pending_.pop_front();
+    pop();
   }
   constexpr std::size_t kRemembered = 8;
   if (skipped_.size() > kRemembered) skipped_.erase(skipped_.begin(), skipped_.end() - kRemembered);

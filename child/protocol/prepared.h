@@ -103,7 +103,10 @@ public:
   // The COUNT oldest were skipped by the server after an error. FIRST_FAILED: the first of them is
   // what failed there; a Parse without a name has ended the unnamed statement all the same.
   void skipped(std::uint32_t count, bool first_failed);
-  void drop_pending() { pending_.clear(); }
+  void drop_pending() {
+    pending_.clear();
+    index_.reset();
+  }
   // A simple Query ends the unnamed statement.
   void forget_unnamed();
   void forget(std::string_view name);
@@ -118,6 +121,14 @@ private:
     std::uint64_t catalog = 0;
     bool ended = false; // ... and gone by what was sent behind it
   };
+  // The latest pending entry for each search, once there are too many to scan.
+  struct Index {
+    NameMap<const Pending*> visible;
+    NameMap<const Pending*> own;
+    boost::unordered_flat_map<std::uint64_t, const Pending*> shared;
+  };
+  void push(Pending pending);
+  Pending pop();
   void parse_sent(PreparedPtr statement, bool hidden, bool shared, std::uint64_t catalog);
   // Null removes the name.
   void put(std::string_view name, PreparedPtr statement);
@@ -127,6 +138,7 @@ private:
   std::size_t unrepeatable_ = 0;
   std::optional<std::vector<std::pair<std::string, PreparedPtr>>> undo_;
   std::deque<Pending> pending_;
+  std::unique_ptr<Index> index_;
   // shared ones by number, and their names: errors behind them name them
   std::vector<std::pair<std::uint64_t, std::string>> skipped_;
 };

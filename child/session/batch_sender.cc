@@ -10,9 +10,8 @@ namespace {
 bool changes_names(const Batch& batch, const RoutePlan& plan) {
   using enum lb::NamedChange;
   return plan.changes(DiscardAll, DeallocateAll, Deallocate, Prepare) ||
-         batch.any([&](const BatchItem& item) {
-           const auto same = [&](auto& other) { return other.parses() && other.name == item.name; };
-           return item.closes_statement() || (item.parses_named() && batch.any_before(item, same));
+         batch.any([](const BatchItem& item) {
+           return item.closes_statement() || (item.parses_named() && item.last_parse != nullptr);
          });
 }
 

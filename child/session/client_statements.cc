@@ -1,5 +1,6 @@
 #include "child/session/client_statements.h"
 
+#include "child/protocol/small_map.h"
 #include "child/state/parse_settings.h"
 #include "common/base/byte_reader.h"
 
@@ -41,14 +42,6 @@ bool is_worth_keeping(const PreparedStatement& prepared) {
          !changes_session(*only) && !names_a_moment(prepared.text());
 }
 
-bool may_change_settings(const Exchange::Running& running) {
-  using enum StatementKind;
-  return running.facts == nullptr ||
-         std::ranges::any_of(running.facts->facts.statements, [](const Statement& one) {
-           return !one.sets.empty() || is_one_of(one.kind, Discard, Rollback, RollbackTo);
-         });
-}
-
 // A portal keeps its statement alive. The facts of an oversize one may still change.
 std::size_t portal_memory(std::string_view name, const PreparedStatement& statement) {
   if (name.empty()) return 0;
@@ -56,6 +49,8 @@ std::size_t portal_memory(std::string_view name, const PreparedStatement& statem
 }
 
 void read_names(const Batch& batch, BatchItem& item) {
+  if (item.parses()) item.name = item.statement_name = item.statement->name;
+  if (is_one_of(item.what, Sent::Parse, Sent::Sync)) return;
   if (batch.is_oversize(item)) {
     item.name = batch.oversize_portal;
     item.statement_name = batch.oversize_statement;
@@ -67,6 +62,27 @@ void read_names(const Batch& batch, BatchItem& item) {
   if (item.of_statement) item.statement_name = item.name;
   if (item.what == Sent::Bind) item.statement_name = body.cstring();
   if (item.what == Sent::Execute) item.limited = body.i32() > 0;
+}
+
+// `previous` is the last message before `item` that names the same statement, or null.
+void follow(const BatchItem* previous, BatchItem& item) {
+  if (previous == nullptr) return;
+  item.last_parse = previous->parses() ? previous : previous->last_parse;
+  item.closed_before = previous->closed_before || previous->closes_statement();
+  item.parsed_twice = item.last_parse != nullptr && (item.parses() || previous->parsed_twice);
+}
+
+PreparedPtr find_statement(const StatementNames& names, const BatchItem* previous,
+                           const BatchItem& item) {
+  if (previous == nullptr) return names.find_parsed(item.statement_name);
+  return previous->closes_statement() ? nullptr : previous->statement;
+}
+
+PreparedPtr find_portal(const NameMap<PreparedPtr>& portals, const BatchItem* bind,
+                        const BatchItem& item) {
+  if (bind != nullptr) return bind->statement;
+  const auto it = portals.find(item.name);
+  return it != portals.end() ? it->second : nullptr;
 }
 
 } // namespace
@@ -153,7 +169,7 @@ PreparedPtr ClientStatements::from_parse(const Batch& batch, const BatchItem& it
 
 bool ClientStatements::knows_settings(bool changed_in_batch) const {
   return !changed_in_batch && !effects_.pins().has(Pin::Temporary, Pin::Code) &&
-         std::ranges::none_of(exchange_.running(), may_change_settings);
+         !exchange_.may_change_settings();
 }
 
 std::optional<std::string> ClientStatements::parse_settings(bool changed_in_batch) const {
@@ -167,34 +183,23 @@ SharedStatementPtr ClientStatements::share(const PreparedStatement& statement) c
   return client_.registry().intern(message, *statement.settings);
 }
 
-PreparedPtr ClientStatements::find_statement(const Batch& batch, const BatchItem& item) const {
-  for (const BatchItem* earlier = &item; earlier != batch.items.data();) {
-    if ((--earlier)->names_statement() && earlier->statement_name == item.statement_name)
-      return earlier->closes_statement() ? nullptr : earlier->statement;
-  }
-  return names_.find_parsed(item.statement_name);
-}
-
-PreparedPtr ClientStatements::find_portal(const Batch& batch, const BatchItem& item) const {
-  for (const BatchItem* earlier = &item; earlier != batch.items.data();) {
-    if ((--earlier)->what == Sent::Bind && earlier->name == item.name) return earlier->statement;
-  }
-  const auto it = portals_.find(item.name);
-  return it != portals_.end() ? it->second : nullptr;
-}
-
 void ClientStatements::resolve(Batch& batch, bool names_only) const {
   if (!batch.extended()) return;
+  SmallMap<std::string_view, const BatchItem*> latest; // by statement name
+  SmallMap<std::string_view, const BatchItem*> binds;  // by portal name
   for (BatchItem& item : batch.items) {
-    if (item.parses()) item.name = item.statement_name = item.statement->name;
-    if (is_one_of(item.what, Sent::Parse, Sent::Sync)) continue;
     read_names(batch, item);
-    if (names_only) continue;
+    if (item.what == Sent::Bind) binds[item.name] = &item;
     if (item.names_statement()) {
-      item.statement = find_statement(batch, item);
-    } else if (item.what != Sent::Close) {
-      item.statement = find_portal(batch, item);
+      const BatchItem* previous = std::exchange(latest[item.statement_name], &item);
+      follow(previous, item);
+      if (!names_only && !item.parses()) item.statement = find_statement(names_, previous, item);
+    } else if (!names_only && is_one_of(item.what, Sent::Execute, Sent::DescribePortal)) {
+      item.statement = find_portal(portals_, binds[item.name], item);
     }
+  }
+  for (BatchItem& item : batch.items) {
+    if (!item.statement_name.empty()) item.parsed_twice = latest[item.statement_name]->parsed_twice;
   }
 }
 
@@ -232,7 +237,7 @@ bool ClientStatements::names_sql_statement(const Batch& batch) const {
 
 bool ClientStatements::parses_existing_name(const Batch& batch) const {
   return batch.any([&](const BatchItem& item) {
-    return item.parses_named() && names_.find(item.name) != nullptr && !batch.closed_before(item);
+    return item.parses_named() && names_.find(item.name) != nullptr && !item.closed_before;
   });
 }
 

@@ -77,8 +77,6 @@ private:
   void classify(PreparedStatement& statement) const;
   void on_prepare(ServerStatements& server, const parser::Statement& prepare,
                   const parser::StatementFacts& text);
-  PreparedPtr find_statement(const Batch& batch, const BatchItem& item) const;
-  PreparedPtr find_portal(const Batch& batch, const BatchItem& item) const;
   void update_portals(const BatchItem& item);
   PreparedUnder conditions() const {
     return {state_.version(), client_.catalog_epoch(), state_.has_local()};

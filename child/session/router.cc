@@ -1,5 +1,6 @@
 #include "child/session/router.h"
 
+#include "child/protocol/small_map.h"
 #include "common/wire/frontend.h"
 #include "lb/explain.h"
 #include "parser/names.h"
@@ -72,11 +73,12 @@ void Router::plan(const Batch& batch, RoutePlan& plan) {
   client_.services.resolver.refresh();
   boost::container::small_vector<lb::RouteItem, RoutePlan::kInline> items;
   bool all_known = true;
+  SmallMap<const parser::Entry*, bool> planned;
   for (const BatchItem& item : batch.items) {
     if (is_one_of(item.what, Sent::Sync, Sent::Close)) continue;
     const FactsPtr& facts = item.text_facts();
     all_known &= facts != nullptr;
-    if (facts == nullptr || plan.any([&](auto& one) { return one.text->facts == facts; })) continue;
+    if (facts == nullptr || std::exchange(planned[facts.get()], true)) continue;
     plan.entries.push_back({&parsing_.resolve(facts)});
     items.push_back(route_item(plan.entries.back(), item.statement != nullptr
                                                         ? item.statement->primary_pattern

@@ -38,16 +38,9 @@ private:
   bool leading_ = true;
 };
 
-bool parsed_as_sent_before(const Batch& batch, const BatchItem& item,
-                           const PreparedPtr& statement) {
-  return batch.any_before(item, [&](const BatchItem& other) {
-    return other.parses() && other.statement == statement && other.naming == Naming::AsSent;
-  });
-}
-
-bool is_parsed_twice(const Batch& batch, std::string_view name) {
-  return std::ranges::count_if(batch.items,
-                               [&](auto& item) { return item.parses() && item.name == name; }) > 1;
+bool parsed_as_sent_before(const BatchItem& item, const PreparedPtr& statement) {
+  return item.last_parse != nullptr && item.last_parse->statement == statement &&
+         item.last_parse->naming == Naming::AsSent;
 }
 
 } // namespace
@@ -75,16 +68,21 @@ ResultShape columns_on(const ServerStatements& server, const BatchItem& item) {
   return there != server.shared.end() ? there->second.shape : 0;
 }
 
-std::uint64_t statement_to_evict(const ServerStatements& server, const Batch& batch,
-                                 std::int64_t limit) {
-  if (std::ssize(server.shared) < limit) return 0;
-  std::pair<std::uint64_t, std::uint64_t> oldest{UINT64_MAX, 0}; // last use and number
-  for (const auto& entry : server.shared) {
-    if (entry.second.used < oldest.first &&
-        !batch.any([&](auto& item) { return item.shared_number() == entry.first; }))
-      oldest = {entry.second.used, entry.first};
+boost::container::small_vector<std::uint64_t, 8>
+statements_to_evict(const ServerStatements& server, const Batch& batch, std::int64_t limit) {
+  if (std::ssize(server.shared) < limit) return {};
+  SmallMap<std::uint64_t, bool> needed;
+  for (const BatchItem& item : batch.items) needed[item.shared_number()] = true;
+  boost::container::small_vector<std::pair<std::uint64_t, std::uint64_t>, 256> by_use;
+  for (const auto& [number, statement] : server.shared) {
+    if (!needed.contains(number)) by_use.emplace_back(statement.used, number);
   }
-  return oldest.second;
+  const auto end =
+      by_use.begin() + std::min(std::ssize(by_use), std::ssize(server.shared) - limit + 1);
+  std::partial_sort(by_use.begin(), end, by_use.end());
+  boost::container::small_vector<std::uint64_t, 8> numbers;
+  for (auto oldest = by_use.begin(); oldest != end; ++oldest) numbers.push_back(oldest->second);
+  return numbers;
 }
 
 void append_renamed(std::string& out, const Batch& batch, const BatchItem& item) {
@@ -101,13 +99,18 @@ void append_renamed(std::string& out, const Batch& batch, const BatchItem& item)
 void StatementMapper::plan(const Backend& backend, Batch& batch, const RoutePlan& route) {
   may_evict_ = exchange_.idle() || !exchange_.replies().unsynced();
   last_position_ = 0;
+  Planned planned;
+  route.any_statement([&](const parser::Statement& statement) {
+    if (names_prepared(statement)) planned.named_in_sql[statement.identifier] = true;
+    return false;
+  });
   LeadingControl control;
   std::size_t after_execute = 0;
   for (std::size_t i = 0; i < batch.items.size(); ++i) {
     BatchItem& item = batch.items[i];
     const bool renames =
         item.names_statement() && !batch.is_oversize(item) && client_.shares_statements();
-    item.naming = renames ? naming(backend, batch, item, route) : Naming::AsSent;
+    item.naming = renames ? naming(backend, batch, item, route, planned) : Naming::AsSent;
     // As early as possible. But a statement that was first parsed under unknown settings stays
     // behind the statements that may set them.
     const bool stays = batch.changes_reading && item.statement != nullptr &&
@@ -134,37 +137,33 @@ bool StatementMapper::plan_plain(ServerStatements& server, Batch& batch) {
 }
 
 Naming StatementMapper::naming(const Backend& backend, const Batch& batch, const BatchItem& item,
-                               const RoutePlan& route) const {
+                               const RoutePlan& route, Planned& planned) const {
   using enum Naming;
   const std::string_view name = item.statement_name;
   if (names_.is_by_sql(name)) return AsSent;
   if (item.statement == nullptr && name.starts_with(kServerNamePrefix)) return Foreign;
   if (item.shared_number() == 0 || route.shows_prepared) return AsSent;
-  if (name.empty()) return item.what == Sent::Close ? AsSent : shared_naming(backend, batch, item);
+  if (name.empty())
+    return item.what == Sent::Close ? AsSent : shared_naming(backend, item, planned);
   // The server must see a duplicate name to reject it.
-  if (backend.prepared.contains(name) || is_parsed_twice(batch, name)) return AsSent;
+  if (backend.prepared.contains(name) || item.parsed_twice) return AsSent;
   if (item.what == Sent::Close) return Nothing;
   if (relies_on_columns(batch, item) &&
       !is_one_of(columns_on(backend, item), ResultShape{0}, item.statement->shape))
     return Outdated;
-  const auto in_sql = [&](auto& statement) {
-    return names_prepared(statement) && statement.identifier == name;
-  };
-  const bool keeps_name = item.parses()
-                              ? (names_.find(name) != nullptr && !batch.closed_before(item)) ||
-                                    route.any_statement(in_sql)
-                              : parsed_as_sent_before(batch, item, item.statement);
-  return keeps_name ? AsSent : shared_naming(backend, batch, item);
+  const bool keeps_name = item.parses() ? (names_.find(name) != nullptr && !item.closed_before) ||
+                                              planned.named_in_sql.contains(name)
+                                        : parsed_as_sent_before(item, item.statement);
+  return keeps_name ? AsSent : shared_naming(backend, item, planned);
 }
 
 // A Parse is left out if the server has the statement and could only answer ParseComplete.
-Naming StatementMapper::shared_naming(const Backend& backend, const Batch& batch,
-                                      const BatchItem& item) const {
-  if (!item.parses()) return Naming::Shared;
+Naming StatementMapper::shared_naming(const Backend& backend, const BatchItem& item,
+                                      Planned& planned) const {
   const std::uint64_t number = item.shared_number();
-  if (batch.any_before(
-          item, [&](auto& other) { return goes_shared(other) && other.shared_number() == number; }))
-    return Naming::AlreadyThere;
+  const bool repeated = std::exchange(planned.shared[number], true);
+  if (!item.parses()) return Naming::Shared;
+  if (repeated) return Naming::AlreadyThere;
   const auto there = backend.shared.find(number);
   const bool valid = there == backend.shared.end()
                          ? names_.is_shared_pending(number)
@@ -175,34 +174,30 @@ Naming StatementMapper::shared_naming(const Backend& backend, const Batch& batch
 }
 
 bool StatementMapper::relies_on_server(const Batch& batch) {
-  return batch.any([&](const BatchItem& item) {
-    const auto parses_it = [&](auto& other) {
-      return other.parses() && other.statement == item.statement;
-    };
+  return batch.any([](const BatchItem& item) {
     return item.naming == Naming::AlreadyThere ||
-           (item.naming == Naming::Shared && !batch.any(parses_it));
+           (item.naming == Naming::Shared && !item.parses() && !item.follows_parse());
   });
 }
 
 void StatementMapper::prepare(Backend& backend, const Batch& batch, std::size_t index,
                               std::string& out) {
-
-  shared_done_.clear();
-  own_done_.clear();
+  SmallMap<std::uint64_t, bool> shared_done;
+  SmallMap<std::string_view, bool> own_done;
   for (const BatchItem& item : batch.items) {
-    if (item.prepared_at == index && goes_shared(item)) prepare_shared(backend, batch, item, out);
+    if (item.prepared_at == index && goes_shared(item) &&
+        !std::exchange(shared_done[item.shared_number()], true))
+      prepare_shared(backend, batch, item, out);
   }
   for (const BatchItem& item : batch.items) {
     if (item.prepared_at == index && item.naming == Naming::AsSent && item.names_statement())
-      prepare_own(backend, batch, item, out);
+      prepare_own(backend, item, own_done[item.statement_name], out);
   }
 }
 
 void StatementMapper::prepare_shared(Backend& backend, const Batch& batch, const BatchItem& item,
                                      std::string& out) {
   const std::uint64_t number = item.shared_number();
-  if (std::ranges::find(shared_done_, number) != shared_done_.end()) return;
-  shared_done_.push_back(number);
   close_unusable(backend, out);
   if (const auto there = backend.shared.find(number); there != backend.shared.end()) {
     there->second.used = ++backend.shared_uses;
@@ -212,8 +207,10 @@ void StatementMapper::prepare_shared(Backend& backend, const Batch& batch, const
   }
   // The server may have it even if it is not on record: an error skips a pipelined Close.
   close_shared(backend, number, out);
-  const std::int64_t limit = may_evict_ ? client_.config().max_prepared_statements : INT64_MAX;
-  while (const std::uint64_t evicted = statement_to_evict(backend, batch, limit))
+  // Once is enough, because only replies add to the connection's statements.
+  const std::int64_t limit =
+      std::exchange(may_evict_, false) ? client_.config().max_prepared_statements : INT64_MAX;
+  for (const std::uint64_t evicted : statements_to_evict(backend, batch, limit))
     close_shared(backend, evicted, out);
   if (item.parses()) return;
   client_.traffic.count(shmem::Traffic::ServerParses);
@@ -230,7 +227,7 @@ bool StatementMapper::is_stale(const Backend& backend, const BatchItem& item) co
   return item.statement == nullptr && !names_.is_by_sql(name) && !names_.is_pending(name);
 }
 
-void StatementMapper::prepare_own(Backend& backend, const Batch& batch, const BatchItem& item,
+void StatementMapper::prepare_own(Backend& backend, const BatchItem& item, bool& done,
                                   std::string& out) {
   const std::string_view name = item.statement_name;
   if (is_stale(backend, item)) {
@@ -239,16 +236,14 @@ void StatementMapper::prepare_own(Backend& backend, const Batch& batch, const Ba
   }
   // A Parse of a name that exists only on another connection must fail here too (42P05).
   PreparedPtr statement = item.uses_statement() ? item.statement : nullptr;
-  if (item.parses_named() && !batch.closed_before(item)) statement = names_.find(name);
+  if (item.parses_named() && !item.closed_before) statement = names_.find(name);
   if (statement == nullptr || statement->parse_message.empty()) return;
   const auto there = backend.prepared.find(name);
   const bool exists = there != backend.prepared.end();
   if (exists && there->second == statement->generation) return;
-  if (parsed_as_sent_before(batch, item, statement) ||
-      std::ranges::find(own_done_, name) != own_done_.end())
-    return;
+  if (done || parsed_as_sent_before(item, statement)) return;
   if (names_.find(name) == statement && names_.is_pending(name)) return;
-  own_done_.push_back(name);
+  done = true;
   if (exists && !name.empty()) close_own(name, out);
   client_.traffic.count(shmem::Traffic::ServerParses);
   out += statement->parse_message;

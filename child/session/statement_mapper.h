@@ -5,6 +5,7 @@
 
 #include "child/protocol/exchange.h"
 #include "child/protocol/prepared.h"
+#include "child/protocol/small_map.h"
 #include "child/session/client_context.h"
 #include "child/session/parse_context.h"
 #include "child/session/side_effect_tracker.h"
@@ -17,9 +18,9 @@ bool names_prepared(const parser::Statement& statement);
 bool relies_on_columns(const Batch& batch, const BatchItem& item);
 // Of the item's shared statement on this connection; 0 if unknown.
 ResultShape columns_on(const ServerStatements& server, const BatchItem& item);
-// The least recently used statement that the batch does not need; 0 if none has to go.
-std::uint64_t statement_to_evict(const ServerStatements& server, const Batch& batch,
-                                 std::int64_t limit);
+// The least recently used statements that the batch does not need, to get below `limit`.
+boost::container::small_vector<std::uint64_t, 8>
+statements_to_evict(const ServerStatements& server, const Batch& batch, std::int64_t limit);
 // Appends the message under its planned name.
 void append_renamed(std::string& out, const Batch& batch, const BatchItem& item);
 
@@ -53,12 +54,18 @@ public:
                               std::string_view sqlstate) const;
 
 private:
+  // What plan() knows about the batch.
+  struct Planned {
+    SmallMap<std::string_view, bool> named_in_sql;
+    SmallMap<std::uint64_t, bool> shared; // by an earlier message
+  };
+
   Naming naming(const Backend& backend, const Batch& batch, const BatchItem& item,
-                const RoutePlan& route) const;
-  Naming shared_naming(const Backend& backend, const Batch& batch, const BatchItem& item) const;
+                const RoutePlan& route, Planned& planned) const;
+  Naming shared_naming(const Backend& backend, const BatchItem& item, Planned& planned) const;
   void prepare_shared(Backend& backend, const Batch& batch, const BatchItem& item,
                       std::string& out);
-  void prepare_own(Backend& backend, const Batch& batch, const BatchItem& item, std::string& out);
+  void prepare_own(Backend& backend, const BatchItem& item, bool& done, std::string& out);
   bool is_stale(const Backend& backend, const BatchItem& item) const;
   void close_own(std::string_view name, std::string& out);
   void close_shared(Backend& backend, std::uint64_t number, std::string& out);
@@ -71,9 +78,7 @@ private:
   Exchange& exchange_;
   StatementNames& names_;
   // Of the planned batch.
-  std::vector<std::uint64_t> shared_done_;
-  std::vector<std::string_view> own_done_; // valid during prepare()
-  std::size_t last_position_ = 0;          // no statement is prepared after this item
+  std::size_t last_position_ = 0; // no statement is prepared after this item
   bool may_evict_ = false;
 };
 

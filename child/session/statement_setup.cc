@@ -27,6 +27,11 @@ bool leaves_texts_alone(const BatchItem& item) {
   return !sets_modes && !may_change_parse_settings(facts, true);
 }
 
+bool has_unchecked_columns(const Backend& backend, const Batch& batch, const BatchItem& item) {
+  return relies_on_columns(batch, item) && columns_on(backend, item) != item.statement->shape &&
+         !backend.prepared.contains(item.statement->name);
+}
+
 } // namespace
 
 struct StatementSetup::Work {
@@ -49,13 +54,12 @@ struct StatementSetup::Work {
 
 bool StatementSetup::needs_idle_connection(const Backend& backend, const Batch& batch,
                                            const RoutePlan& plan, bool after_sync) const {
-  constexpr std::size_t kMaxPending = 4096; // they are searched linearly
+  constexpr std::size_t kMaxPending = 4096; // their memory is not counted yet
   if (plan.shows_prepared || names_.pending() > kMaxPending) return true;
   const auto depends = [&](const BatchItem& item) {
     return item.parses()
                ? item.shared_number() != 0 && names_.is_shared_pending(item.shared_number())
-               : needs_other_settings(backend, batch, item) ||
-                     (after_sync && awaits_parse(batch, item));
+               : needs_other_settings(backend, item) || (after_sync && awaits_parse(item));
   };
   return !names_.empty() &&
          (statements_.parses_existing_name(batch) || batch.any(depends) ||
@@ -64,13 +68,12 @@ bool StatementSetup::needs_idle_connection(const Backend& backend, const Batch& 
 }
 
 // What the name means on the connection depends on whether an earlier batch fails.
-bool StatementSetup::awaits_parse(const Batch& batch, const BatchItem& item) const {
+bool StatementSetup::awaits_parse(const BatchItem& item) const {
   if (!item.uses_statement() || names_.nothing_pending() ||
       (!item.statement_name.empty() && !names_.known().contains(item.statement_name)))
     return false;
-  return !batch.any_before(item, [&](auto& other) {
-    return other.parses() && other.name == item.statement_name;
-  }) && (names_.is_pending(item.statement_name) || names_.is_shared_pending(item.shared_number()));
+  return item.last_parse == nullptr &&
+         (names_.is_pending(item.statement_name) || names_.is_shared_pending(item.shared_number()));
 }
 
 bool StatementSetup::has_statements(const Backend& backend, const Batch& batch,
@@ -88,8 +91,7 @@ StatementSetup::Work StatementSetup::missing(const Backend& backend, const Batch
     return work;
   }
   for (const BatchItem& item : batch.items) {
-    if (needs_other_settings(backend, batch, item))
-      add_with_settings(backend, *item.statement, work);
+    if (needs_other_settings(backend, item)) add_with_settings(backend, *item.statement, work);
   }
   for (const RoutePlan::Entry& entry : plan.entries) add_sql_names(backend, *entry.text, work);
   for (const BatchItem& item : batch.items) {
@@ -175,8 +177,7 @@ void StatementSetup::add_definition(const Backend& backend, const PreparedStatem
 }
 
 // The connection lacks the item's statement, and the settings have changed since its Parse.
-bool StatementSetup::needs_other_settings(const Backend& backend, const Batch& batch,
-                                          const BatchItem& item) const {
+bool StatementSetup::needs_other_settings(const Backend& backend, const BatchItem& item) const {
   if (!item.uses_statement() || item.statement == nullptr) return false;
   const PreparedStatement& statement = *item.statement;
   if (!statement.settings || statement.parse_message.empty()) return false;
@@ -187,9 +188,7 @@ bool StatementSetup::needs_other_settings(const Backend& backend, const Batch& b
     return false;
   const auto own = backend.prepared.find(statement.name);
   if (own != backend.prepared.end() && own->second == statement.generation) return false;
-  return !batch.any_before(item, [&](auto& other) {
-    return other.parses() && other.statement == item.statement;
-  }) && settings_for_parse(state_) != statement.settings;
+  return !item.follows_parse() && settings_for_parse(state_) != statement.settings;
 }
 
 void StatementSetup::add_with_settings(const Backend& backend, const PreparedStatement& statement,
@@ -273,9 +272,7 @@ const BatchItem* StatementSetup::unchecked_bind(const Backend& backend, const Ba
       transaction_.status() == 'E')
     return nullptr;
   for (const BatchItem& item : batch.items) {
-    if (item.offset >= checked_offset_ && relies_on_columns(batch, item) &&
-        columns_on(backend, item) != item.statement->shape &&
-        !backend.prepared.contains(item.statement->name))
+    if (item.offset >= checked_offset_ && has_unchecked_columns(backend, batch, item))
       return std::all_of(batch.items.data(), &item, leaves_texts_alone) ? &item : nullptr;
   }
   return nullptr;
@@ -283,43 +280,67 @@ const BatchItem* StatementSetup::unchecked_bind(const Backend& backend, const Ba
 
 SetupQueryPtr StatementSetup::check_columns(Backend& backend, const Batch& batch,
                                             const RoutePlan& plan) {
+  const BatchItem* first = unchecked_bind(backend, batch, plan);
+  if (first == nullptr) return nullptr;
   const bool before_begin = !transaction_.idle() && backend.status == 'I';
-  const BatchItem* bind = nullptr;
-  do {
-    bind = unchecked_bind(backend, batch, plan);
-    if (bind == nullptr) return nullptr;
-    checked_offset_ = bind->offset + 1;
-  } while (before_begin && !bind->statement->settings);
-
-  const std::uint64_t number = bind->shared_number();
-  auto query = setup_messages(backend, {}, [this, &backend, number](InternalResult& result) {
-    if (!result.error)
-      backend.shared[number] = {++backend.shared_uses, client_.catalog_epoch(), result.shape};
-    // Outside a transaction the batch will meet the same error in its proper place.
-    return result.error && result.status != 'I' ? on_failure(backend, result)
-                                                : SetupOutcome::Continue;
-  });
-  // The connection's copy may be the outdated one.
-  for (std::uint64_t closed = number; closed != 0;
-       closed = statement_to_evict(backend, batch, client_.config().max_prepared_statements)) {
-    wire::encode_close(query->messages, 'S', client_.registry().server_name(closed));
-    backend.shared.erase(closed);
-    std::erase(backend.unusable, closed);
-  }
-  const PreparedStatement& statement = *bind->statement;
-  std::string describe;
-  encode_renamed(describe, as_bytes(statement.parse_message), statement.shared->server_name);
-  wire::encode_describe(describe, 'S', statement.shared->server_name);
-  client_.traffic.count(shmem::Traffic::ServerParses);
   const bool lacks_settings =
       before_begin && (state_.has_local() || state_.version() != state_.block_version());
   const auto current = statements_.parse_settings(batch.changes_reading);
-  if (statement.settings && (lacks_settings || current != statement.settings)) {
-    query->messages += as_then(describe, *statement.settings, backend.status == 'T', !before_begin);
-  } else {
-    wire::encode_sync(query->messages += describe);
-    query->keeps_unnamed = true;
+  // Many in one round trip, because the batch is routed again after each.
+  std::string messages;
+  std::vector<std::uint64_t> numbers; // one for each Sync
+  SmallMap<std::uint64_t, bool> seen;
+  bool keeps_unnamed = true;
+  for (const BatchItem& bind : std::span(first, batch.items.data() + batch.items.size())) {
+    if (!leaves_texts_alone(bind) || messages.size() > 4 * Batch::kLimit) break;
+    checked_offset_ = bind.offset + 1;
+    if (!has_unchecked_columns(backend, batch, bind)) continue;
+    const PreparedStatement& statement = *bind.statement;
+    const std::uint64_t number = bind.shared_number();
+    if ((before_begin && !statement.settings) || std::exchange(seen[number], true)) continue;
+    numbers.push_back(number);
+    std::string describe;
+    encode_renamed(describe, as_bytes(statement.parse_message), statement.shared->server_name);
+    wire::encode_describe(describe, 'S', statement.shared->server_name);
+    client_.traffic.count(shmem::Traffic::ServerParses);
+    if (statement.settings && (lacks_settings || current != statement.settings)) {
+      messages += as_then(describe, *statement.settings, backend.status == 'T', !before_begin);
+      keeps_unnamed = false;
+    } else {
+      wire::encode_sync(messages += describe);
+    }
   }
+  if (numbers.empty()) return nullptr;
+  auto query = describe_again(backend, batch, numbers, messages);
+  query->keeps_unnamed = keeps_unnamed;
+  return query;
+}
+
+// `messages` parse and describe the shared statements with these numbers, each with a Sync.
+SetupQueryPtr StatementSetup::describe_again(Backend& backend, const Batch& batch,
+                                             const std::vector<std::uint64_t>& numbers,
+                                             const std::string& messages) {
+  std::string closes;
+  const auto close = [&](std::uint64_t number) {
+    wire::encode_close(closes, 'S', client_.registry().server_name(number));
+    backend.shared.erase(number);
+    std::erase(backend.unusable, number);
+  };
+  std::ranges::for_each(numbers, close); // the connection's copy may be the outdated one
+  const std::int64_t limit = client_.config().max_prepared_statements - std::ssize(numbers) + 1;
+  std::ranges::for_each(statements_to_evict(backend, batch, limit), close);
+  const auto described = [this, &backend, numbers](InternalResult& result) {
+    const auto record = [&](std::uint64_t number, ResultShape shape) {
+      backend.shared[number] = {++backend.shared_uses, client_.catalog_epoch(), shape};
+    };
+    if (!result.error) std::ranges::for_each(numbers, [&](auto number) { record(number, 0); });
+    for (const auto& [index, shape] : result.shapes) record(numbers.at(index), shape);
+    // Outside a transaction the batch will meet the same error in its proper place.
+    return result.error && result.status != 'I' ? on_failure(backend, result)
+                                                : SetupOutcome::Continue;
+  };
+  auto query =
+      setup_messages(backend, closes + messages, described, static_cast<int>(numbers.size()));
   query->takes_locks = true;
   return query;
 }

@@ -55,11 +55,13 @@ private:
   void add_definition(const Backend& backend, const PreparedStatement& statement, Work& work) const;
   void add_with_settings(const Backend& backend, const PreparedStatement& statement,
                          Work& work) const;
-  bool awaits_parse(const Batch& batch, const BatchItem& item) const;
-  bool needs_other_settings(const Backend& backend, const Batch& batch,
-                            const BatchItem& item) const;
+  bool awaits_parse(const BatchItem& item) const;
+  bool needs_other_settings(const Backend& backend, const BatchItem& item) const;
   const BatchItem* unchecked_bind(const Backend& backend, const Batch& batch,
                                   const RoutePlan& plan) const;
+  SetupQueryPtr describe_again(Backend& backend, const Batch& batch,
+                               const std::vector<std::uint64_t>& numbers,
+                               const std::string& messages);
   SetupOutcome on_prepared(Backend& backend, const Work& work, const InternalResult& result);
   SetupOutcome on_failure(const Backend& backend, const InternalResult& result);
   void use_primary(lb::Reason reason);

@@ -329,6 +329,36 @@ TEST_P(ClientStateTest, released_state_does_not_count) {
   expect_freed(300, bind_portal, query("COMMIT AND CHAIN"));
 }
 
+using LargeBatchTest = CappedChild;
+
+// Compares CPU times, which a busy machine stretches alike.
+TEST_P(LargeBatchTest, costs_about_as_much_as_the_same_messages_in_small_batches) {
+  constexpr int kStatements = 3000;
+  start({{"load_balance_mode", "off"}});
+  const auto cost = [&](int batch_size) {
+    const long before = cpu_ticks(child_);
+    const auto send_all = [&](const std::function<std::string(const std::string&)>& messages) {
+      std::string batch;
+      for (int i = 1; i <= kStatements; ++i) {
+        batch += messages(std::to_string(i));
+        if (i % batch_size != 0) continue;
+        const std::vector<Message> replies = client_.ask(std::exchange(batch, {}) + msg::sync());
+        ASSERT_TRUE(!replies.empty() && replies.back().tag == 'Z');
+        ASSERT_EQ(std::ranges::count(replies, 'E', &Message::tag), 0);
+      }
+    };
+    send_all([](auto& name) {
+      return msg::parse(name, "SELECT " + name) + msg::bind("", name) + msg::execute("");
+    });
+    send_all([](auto& name) { return msg::describe('S', name); });
+    send_all([](auto& name) { return msg::bind(name, name); });
+    send_all([](auto& name) { return msg::close('S', name); });
+    return cpu_ticks(child_) - before;
+  };
+  const long small_batches = cost(30);
+  EXPECT_LE(cost(kStatements), 4 * small_batches + 20);
+}
+
 // A pool of one connection. Statements on the table "abandoned" wait for a lock that the test
 // holds.
 class AbandonedQueryTest : public testing::TestWithParam<const char*> {
@@ -421,6 +451,7 @@ const auto kPoolModes = testing::Values("session", "transaction");
 const auto kModeName = [](const auto& mode) { return std::string(mode.param); };
 INSTANTIATE_TEST_SUITE_P(PoolModes, UnreadRepliesTest, kPoolModes, kModeName);
 INSTANTIATE_TEST_SUITE_P(PoolModes, ClientStateTest, kPoolModes, kModeName);
+INSTANTIATE_TEST_SUITE_P(PoolModes, LargeBatchTest, kPoolModes, kModeName);
 INSTANTIATE_TEST_SUITE_P(PoolModes, AbandonedQueryTest, kPoolModes, kModeName);
 
 } // namespace
