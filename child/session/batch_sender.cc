@@ -15,10 +15,34 @@ bool changes_names(const Batch& batch, const RoutePlan& plan) {
          });
 }
 
+bool may_need_supply(const ClientStatements& statements, const Batch& batch,
+                     const RoutePlan& plan) {
+  const auto copies = [](auto& one) { return one.kind == parser::StatementKind::CopyOther; };
+  // COPY FROM STDIN would swallow the Sync that a Query needs behind added messages.
+  return (plan.any_statement(names_prepared) || statements.names_sql_statement(batch)) &&
+         (batch.extended() || !plan.any_statement(copies));
+}
+
+// Appends the batch from `copied` up to the item. Returns where to go on: behind a renamed item.
+std::size_t copy_before(const Batch& batch, const BatchItem& item, std::size_t copied,
+                        std::string& out) {
+  out += as_text(batch.bytes.subspan(copied, item.offset - copied));
+  return item.naming == Naming::AsSent ? item.offset : item.offset + item.size;
+}
+
+// Preparing it now gives the same statement.
+bool can_repeat(const ClientStatements& statements, const PreparedStatement& statement,
+                const Batch& batch) {
+  if ((statement.by_sql ? statement.prepare_text : statement.parse_message).empty()) return false;
+  if (!statement.settings) return !statement.by_sql || statements.is_current(statement);
+  return statement.settings == statements.parse_settings(batch.changes_reading);
+}
+
 } // namespace
 
 void BatchSender::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
   const bool skipped = exchange_.replies().skipping();
+  const bool set_up = exchange_.at_sync_point();
   if (batch.extended() && !skipped) mapper_.plan(backend, batch, plan);
   exchange_.start(batch);
   if (exchange_.idle() && !skipped && batch.complete()) exchange_.retain(retention(backend, batch));
@@ -34,7 +58,9 @@ void BatchSender::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
   start_scan(batch);
   effects_.on_sent(backend, batch, plan, attempt_, scan_ != nullptr);
   if (!skipped) report(backend, batch);
-  write(backend, batch, plan);
+  write(backend, batch, plan, set_up);
+  if (batch.kind == Batch::Kind::Simple && !skipped && !backend.prepared.empty())
+    backend.prepared.erase(std::string());
   writes_.on_sent(batch, plan);
 }
 
@@ -104,19 +130,88 @@ bool BatchSender::write_prefix(Backend& backend, const Batch& batch, const Route
   return true;
 }
 
-void BatchSender::write(Backend& backend, const Batch& batch, const RoutePlan& plan) {
+// StatementSetup cannot run in the middle of an exchange, because its Sync would commit the
+// client's statements. These two prepare the statements that SQL names just ahead of the message
+// that needs them. They return true if they have added anything.
+bool BatchSender::supply_names(Backend& backend, const Batch& batch, const BatchItem& item,
+                               Supplied& done, std::string& out) {
+  using enum parser::StatementKind;
+  bool added = false;
+  const auto need = [&](std::string_view name, bool name_only) {
+    if (!done.all && !std::exchange(done.names[name], true))
+      added |= supply(backend, batch, name, name_only, out);
+  };
+  if (item.what == Sent::Close) return false;
+  if (!item.statement_name.empty() && names_.is_by_sql(item.statement_name))
+    need(item.statement_name, item.parses());
+  if (item.text_facts() == nullptr) return added;
+  for (const parser::Statement& statement : item.text_facts()->facts.statements) {
+    const bool name_only = is_one_of(statement.kind, Prepare, Deallocate);
+    if (names_prepared(statement) && (!name_only || item.executes()))
+      need(statement.identifier, name_only);
+    done.all |= item.executes() && statement.all && is_one_of(statement.kind, Deallocate, Discard);
+  }
+  return added;
+}
+
+bool BatchSender::supply(Backend& backend, const Batch& batch, std::string_view name,
+                         bool name_only, std::string& out) {
+  constexpr std::string_view kHelper = "pgweir_prepare"; // the unnamed ones may be in use
+  PreparedPtr statement = names_.find(name);
+  const auto there = backend.prepared.find(name);
+  const bool exists = there != backend.prepared.end();
+  if (names_.is_pending(name) ||
+      (effects_.pins().has(Pin::Prepared) && (statement == nullptr || statement->by_sql)) ||
+      (exists && statement != nullptr && (name_only || there->second == statement->generation)))
+    return false;
+  const auto close = [&](char kind, std::string_view closed) {
+    wire::encode_close(out, kind, closed);
+    exchange_.injected(Sent::Close);
+    kind == 'S' ? names_.close_sent(std::string(closed), true) : names_.unrelated_sent();
+  };
+  if (exists) close('S', name);
+  if (statement == nullptr) return exists;
+  if (name_only) {
+    auto placeholder = std::make_shared<PreparedStatement>(); // generation 0 matches no statement
+    placeholder->name = name;
+    statement = std::move(placeholder);
+    wire::encode_parse(out, name, "");
+  } else if (!can_repeat(statements_, *statement, batch)) {
+    return exists; // the server will report it as missing
+  } else if (statement->by_sql) {
+    close('S', kHelper); // an error may have left it
+    wire::encode_parse(out, kHelper, statement->prepare_text);
+    wire::encode_bind(out, kHelper, kHelper, {});
+    wire::encode_execute(out, kHelper, 0);
+    for (const Sent sent : {Sent::Parse, Sent::Bind, Sent::Execute}) exchange_.injected(sent);
+    names_.unrelated_sent();
+    close('P', kHelper);
+    wire::encode_close(out, 'S', kHelper); // its reply shows that the PREPARE has succeeded
+  } else {
+    out += statement->parse_message;
+  }
+  exchange_.injected(statement->by_sql ? Sent::Close : Sent::Parse);
+  names_.parse_sent(std::move(statement), true);
+  return true;
+}
+
+void BatchSender::write(Backend& backend, const Batch& batch, const RoutePlan& plan, bool set_up) {
   std::string& out = client_.services.runtime.message_room();
   out.clear();
   const bool skipped = exchange_.replies().skipping();
-  const bool adds_sync = !skipped && write_prefix(backend, batch, plan, out) && !batch.extended();
+  bool adds_sync = !skipped && write_prefix(backend, batch, plan, out) && !batch.extended();
+  const bool supplies = !set_up && !skipped && may_need_supply(statements_, batch, plan);
+  Supplied supplied;
   std::size_t copied = 0; // an unchanged batch is never copied
   for (const BatchItem& item : batch.items) {
-    if (batch.extended() && !skipped) copied = rewrite(backend, batch, item, copied, out);
+    if (batch.extended() && !skipped) copied = prepare(backend, batch, item, copied, out);
+    const bool renamed = item.naming != Naming::AsSent;
+    if (supplies || renamed) copied = copy_before(batch, item, copied, out);
+    adds_sync |= supplies && supply_names(backend, batch, item, supplied, out) && !batch.extended();
+    if (renamed) append_renamed(out, batch, item);
     exchange_.sent(item, adds_sync);
     if (!skipped) statements_.on_sent(item);
   }
-  if (batch.kind == Batch::Kind::Simple && !skipped && !backend.prepared.empty())
-    backend.prepared.erase(std::string());
   if (!out.empty()) out += as_text(batch.bytes.subspan(copied));
   if (adds_sync) wire::encode_sync(out);
   if (!out.empty() || batch.length > 0)
@@ -124,19 +219,16 @@ void BatchSender::write(Backend& backend, const Batch& batch, const RoutePlan& p
 }
 
 // `copied` bytes of the batch are in `out`. Returns their new number.
-std::size_t BatchSender::rewrite(Backend& backend, const Batch& batch, const BatchItem& item,
+std::size_t BatchSender::prepare(Backend& backend, const Batch& batch, const BatchItem& item,
                                  std::size_t copied, std::string& out) {
   const auto index = static_cast<std::size_t>(&item - batch.items.data());
-  const bool prepares = mapper_.may_prepare_at(batch, index);
-  if (!prepares && item.naming == Naming::AsSent) return copied;
+  if (!mapper_.may_prepare_at(batch, index)) return copied;
   out += as_text(batch.bytes.subspan(copied, item.offset - copied));
   const std::size_t size = out.size();
-  if (prepares) mapper_.prepare(backend, batch, index, out);
+  mapper_.prepare(backend, batch, index, out);
   if (index == 0 && out.size() > size && transaction_.idle() && batch.leaves_block_open())
     exchange_.guards_begin();
-  if (item.naming == Naming::AsSent) return item.offset;
-  append_renamed(out, batch, item);
-  return item.offset + item.size;
+  return item.offset;
 }
 
 void BatchSender::start_scan(const Batch& batch) {

@@ -48,15 +48,25 @@ private:
     bool text_ended = false;
   };
 
+  // The names that need nothing more in this batch.
+  struct Supplied {
+    SmallMap<std::string_view, bool> names;
+    bool all = false;
+  };
+
   Retention retention(const Backend& backend, const Batch& batch) const;
   void start_scan(const Batch& batch);
   void finish_scan();
   void report(const Backend& backend, const Batch& batch);
   void inject(Backend& backend, std::string_view sql, std::string& out);
+  bool supply_names(Backend& backend, const Batch& batch, const BatchItem& item, Supplied& done,
+                    std::string& out);
+  bool supply(Backend& backend, const Batch& batch, std::string_view name, bool name_only,
+              std::string& out);
   bool write_prefix(Backend& backend, const Batch& batch, const RoutePlan& plan, std::string& out);
-  std::size_t rewrite(Backend& backend, const Batch& batch, const BatchItem& item,
+  std::size_t prepare(Backend& backend, const Batch& batch, const BatchItem& item,
                       std::size_t copied, std::string& out);
-  void write(Backend& backend, const Batch& batch, const RoutePlan& plan);
+  void write(Backend& backend, const Batch& batch, const RoutePlan& plan, bool set_up);
 
   const ClientContext& client_;
   const SessionState& state_;

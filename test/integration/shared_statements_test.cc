@@ -63,6 +63,48 @@ protected:
   const Cluster& cluster_ = Cluster::shared();
 };
 
+// The second half of each exchange reaches a connection that lacks the statement, and no Sync may
+// be added in between.
+TEST_F(StatementsTest, sql_finds_a_statement_in_the_middle_of_an_exchange) {
+  const auto sql = [](const std::string& text) {
+    return parse("", text) + msg::bind("", "") + execute("");
+  };
+  const std::string parsed = parse("a", "SELECT 1") + msg::bind("", "a") + execute("");
+  const std::string begun = sql("SELECT 2") + flush();
+  const std::string padding = sql("SELECT 2 --" + std::string(40000, 'x'));
+  const std::vector<std::string> uses{
+      sql("DEALLOCATE a") + sync(),
+      sql("DEALLOCATE a") + sql("DEALLOCATE a") + sync(),
+      sql("DEALLOCATE a") + parse("a", "SELECT 3") + sync(),
+      sql("DEALLOCATE ALL") + sql("PREPARE a AS SELECT 3") + sync(),
+      sql("PREPARE a AS SELECT 3") + sync(),
+      sql("EXECUTE a") + sync(),
+      sql("SELECT 1 / 0") + sql("DEALLOCATE a") + sync(),
+      run("a"),
+      query("DEALLOCATE a"),
+      query("EXECUTE a"),
+  };
+  for (const char* mode : {"session", "transaction"}) {
+    const Pgweir weir(
+        cluster_,
+        settings({{"pool_mode", mode}, {"load_balance_mode", "on"}, {"backend_weight0", "0"}}));
+    const auto compare = [&](const std::vector<std::string>& requests) {
+      RawClient direct(cluster_.port(0));
+      direct.login();
+      RawClient client = login(weir);
+      for (const std::string& request : requests)
+        EXPECT_EQ(outline(client.ask(request)), outline(direct.ask(request)))
+            << mode << ": " << testing::PrintToString(requests.at(1).substr(0, 200));
+    };
+    for (const std::string& use : uses) {
+      compare({parsed + sync(), begun + use, run("a")});
+      compare({sync(), parsed + flush() + use, run("a")});
+      compare({query("PREPARE a AS SELECT 1"), begun + use, query("EXECUTE a")});
+    }
+    compare({sync(), parsed + padding + padding + uses.front(), run("a")});
+  }
+}
+
 // The session that did it keeps the connection; its own statements come back without a word.
 TEST_F(StatementsTest, what_the_server_has_lost_is_prepared_again) {
   Pgweir weir(cluster_, settings());
