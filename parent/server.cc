@@ -26,9 +26,13 @@ constexpr std::chrono::milliseconds kDrainingLook{50};
 constexpr int kMaxSessions = 65536;
 constexpr int kMaxBackends = 4096; // of a child
 
+std::string descriptor_shortage(std::int64_t limit, const config::Config& config) {
+  return process::descriptor_warning(limit, config.num_init_children, config.max_client_conn,
+                                     process::connections_per_client(config));
+}
+
 void warn_of_few_descriptors(std::int64_t limit, const config::Config& config) {
-  const std::string text =
-      process::descriptor_warning(limit, config.num_init_children, config.max_client_conn);
+  const std::string text = descriptor_shortage(limit, config);
   if (!text.empty()) log::warning("{}", text);
 }
 
@@ -38,8 +42,8 @@ Server::Server(Accepted accepted, int ready_pipe, bool discard_status)
     : ready_pipe_(ready_pipe), discard_status_(discard_status) {
   adopt(std::move(accepted));
   descriptor_limit_ = process::raise_descriptor_limit();
-  context_.client_capacity =
-      process::client_capacity(descriptor_limit_, config_->num_init_children);
+  context_.client_capacity = process::client_capacity(descriptor_limit_, config_->num_init_children,
+                                                      process::connections_per_client(*config_));
   context_.password_key = context_.security->password_key;
   context_.salt_seed = std::to_string(secure_random_u64()) + std::to_string(secure_random_u64());
 }
@@ -62,6 +66,9 @@ Status Server::prepare(const security::Inputs& inputs) {
         fmt::format("pid file \"{}\" found, is another pgweir ({}) running?", pid_file(), pid)));
   }
   WEIR_TRY(pid_file_possible(pid_file()));
+  if (context_.client_capacity == 0)
+    return fail(
+        make_fatal(sqlstate::kInternalError, descriptor_shortage(descriptor_limit_, *config_)));
   warn_of_few_descriptors(descriptor_limit_, *config_);
   WEIR_TRY(sockets_.open(*config_));
   WEIR_TRY(pcp_sockets_.open_pcp(*config_));

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "common/config/config.h"
+
 namespace weir::process {
 namespace {
 
@@ -27,20 +29,36 @@ std::int64_t raise_descriptor_limit() {
   return static_cast<std::int64_t>(std::min(limit.rlim_cur, kMostDescriptors));
 }
 
-std::int64_t client_capacity(std::int64_t limit, std::int64_t children) {
+std::int64_t connections_per_client(const config::Config& config) {
+  const auto has_session_mode = [](const auto& section) {
+    return std::ranges::any_of(section, [](const auto& line) {
+      return line.second.pool_mode == config::PoolMode::Session;
+    });
+  };
+  const bool sessions =
+      config.pool_mode == "session" || has_session_mode(config.settings.databases) ||
+      has_session_mode(config.settings.users) || has_session_mode(config.settings.pools);
+  if (!sessions || !config.load_balance_mode) return 1;
+  return std::max<std::int64_t>(
+      1, std::ranges::count_if(config.backends, [](const auto& node) { return node.port != 0; }));
+}
+
+std::int64_t client_capacity(std::int64_t limit, std::int64_t children, std::int64_t per_client) {
   const std::int64_t usable = limit - own_descriptors(children);
-  return std::max({std::int64_t{1}, usable / 2, usable - kMostServerDescriptors});
+  return std::max({std::int64_t{0}, usable / (1 + per_client), usable - kMostServerDescriptors});
 }
 
 std::string descriptor_warning(std::int64_t limit, std::int64_t children,
-                               std::int64_t max_client_conn) {
-  const std::int64_t each = (max_client_conn + children - 1) / children;
+                               std::int64_t max_client_conn, std::int64_t per_client) {
+  const std::int64_t each = std::max<std::int64_t>(1, (max_client_conn + children - 1) / children);
   const std::int64_t needed =
-      own_descriptors(children) + each + std::min(each, kMostServerDescriptors);
+      own_descriptors(children) + each + std::min(each * per_client, kMostServerDescriptors);
   if (limit >= needed) return {};
-  return "the limit of " + std::to_string(limit) + " open files allows " +
-         std::to_string(client_capacity(limit, children) * children) +
-         " clients, but max_client_conn is " + std::to_string(max_client_conn) +
+  const std::int64_t clients = client_capacity(limit, children, per_client) * children;
+  return "the limit of " + std::to_string(limit) + " open files " +
+         (clients == 0 ? "is too low for num_init_children = " + std::to_string(children)
+                       : "allows " + std::to_string(clients) + " clients, but max_client_conn is " +
+                             std::to_string(max_client_conn)) +
          ": raise the hard limit (ulimit -Hn, LimitNOFILE) to at least " + std::to_string(needed);
 }
 

@@ -196,6 +196,35 @@ TEST_F(ServiceTest, clients_leave_descriptors_for_server_connections) {
   EXPECT_EQ(process.wait(), 0);
 }
 
+ChildProcess start_with_open_files(const Pgweir& weir, int limit) {
+  SpawnOptions options;
+  options.argv = {
+      "/usr/bin/prlimit", "--nofile=" + std::to_string(limit), weir.binary(), "-n", "-f",
+      weir.config_file()};
+  options.output = weir.folder() + "/log";
+  return ChildProcess(options);
+}
+
+TEST_F(ServiceTest, sessions_leave_descriptors_for_each_node) {
+  const Pgweir weir(cluster_, {{"num_init_children", "1"}, {"max_client_conn", "23"}},
+                    Pgweir::Unstarted{});
+  ChildProcess process = start_with_open_files(weir, 100);
+  ASSERT_TRUE(wait_until([&] { return weir.logged("is the primary"); }));
+  ASSERT_TRUE(weir.logged("the limit of 100 open files allows 11 clients"));
+  std::list<Connection> clients;
+  for (int i = 0; i < 11; ++i) ASSERT_TRUE(clients.emplace_back(weir.conninfo()).ok());
+  EXPECT_FALSE(Connection(weir.conninfo()).ok());
+  process.signal(SIGINT);
+  EXPECT_EQ(process.wait(), 0);
+}
+
+TEST_F(ServiceTest, too_few_descriptors_for_the_children_is_one_error) {
+  const Pgweir weir(cluster_, {{"num_init_children", "32"}}, Pgweir::Unstarted{});
+  EXPECT_NE(start_with_open_files(weir, 200).wait(), 0);
+  EXPECT_TRUE(weir.logged("200 open files is too low for num_init_children = 32"));
+  EXPECT_FALSE(weir.logged("Too many open files"));
+}
+
 TEST_F(ServiceTest, the_first_cancel_reaches_a_peer_that_needs_the_resolver) {
   const Pgweir owner(cluster_, pooled({{"peer_id", "1"}, {"load_balance_mode", "off"}}));
   Pgweir other(cluster_, pooled({{"peer_id", "2"}}), Pgweir::Unstarted{});
