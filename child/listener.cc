@@ -122,9 +122,10 @@ void Listener::accept_from(std::size_t index) {
   if (!overdue_ && !may_accept()) return pause(pause_);
   overdue_ = false;
   const bool full = sessions_.size() >= most_clients_ + process::kSpareClients;
-  const auto most_pending =
-      static_cast<std::size_t>(full ? 0 : services_.runtime.config().max_pending_logins);
-  if (!services_.pending_logins.make_room(most_pending, services_.runtime.loop().now()))
+  const auto most_pending = static_cast<std::size_t>(services_.runtime.config().max_pending_logins);
+  const Monotonic now = services_.runtime.loop().now();
+  if (full ? !services_.pending_logins.free_descriptor(now)
+           : !services_.pending_logins.make_room(most_pending, now))
     return exhausted(full ? "too many open files"
                           : "too many clients are logging in, see max_pending_logins",
                      kPause);

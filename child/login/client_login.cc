@@ -71,6 +71,7 @@ std::size_t ClientLogin::input_limit() const {
 }
 
 std::size_t ClientLogin::take(Bytes bytes) {
+  if (pending_ && !bytes.empty()) PendingLogins::on_input(*pending_);
   switch (phase_) {
   case Phase::Startup: return bytes.empty() ? 0 : take_startup(bytes);
   case Phase::Authentication: return bytes.empty() ? 0 : take_password(bytes);

@@ -13,10 +13,12 @@ class PendingLogins {
   struct Pending {
     ClientConnection* client;
     Monotonic since;
+    bool silent = true;
   };
 
 public:
   static constexpr std::chrono::seconds kGrace{2};
+  static constexpr Milliseconds kSilentGrace{100};
   using Ticket = std::list<Pending>::iterator;
 
   explicit PendingLogins(SharedRows& rows) : rows_(rows) {}
@@ -24,9 +26,13 @@ public:
   // The client must call remove() when it has authenticated or is closed.
   Ticket add(ClientConnection& client, Monotonic now);
   void remove(Ticket ticket);
+  static void on_input(Ticket ticket) { ticket->silent = false; }
   // Whether another client may be accepted. At the limit this closes the oldest pending client,
   // once that has had kGrace.
   bool make_room(std::size_t limit, Monotonic now);
+  // The same for a child without descriptors, where cancel requests queue behind these clients. One
+  // that has sent nothing has only kSilentGrace.
+  bool free_descriptor(Monotonic now);
 
 private:
   SharedRows& rows_;

@@ -218,6 +218,23 @@ TEST_F(ServiceTest, sessions_leave_descriptors_for_each_node) {
   EXPECT_EQ(process.wait(), 0);
 }
 
+TEST_F(ServiceTest, silent_sockets_do_not_hold_up_a_cancel_request) {
+  const Pgweir weir(cluster_, pooled({{"load_balance_mode", "off"}}), Pgweir::Unstarted{});
+  ChildProcess process = start_with_open_files(weir, 60);
+  ASSERT_TRUE(wait_until([&] { return weir.logged("is the primary"); }));
+  RawClient client(weir.port());
+  client.login();
+  client.send(msg::query("SELECT pg_sleep(10)"));
+  await(1, "wait_event = 'PgSleep' AND query = 'SELECT pg_sleep(10)'");
+  std::list<RawClient> silent;
+  for (int i = 0; i < 120; ++i) silent.emplace_back(weir.port());
+  RawClient canceller(weir.port());
+  canceller.send(msg::cancel_request(client.backend_pid, client.backend_secret));
+  EXPECT_EQ(outline(client.read_to_ready()), "T E:57014 Z:I");
+  process.signal(SIGINT);
+  EXPECT_EQ(process.wait(), 0);
+}
+
 TEST_F(ServiceTest, too_few_descriptors_for_the_children_is_one_error) {
   const Pgweir weir(cluster_, {{"num_init_children", "32"}}, Pgweir::Unstarted{});
   EXPECT_NE(start_with_open_files(weir, 200).wait(), 0);
