@@ -9,6 +9,7 @@
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
 #include "common/ledger/ledger.h"
+#include "common/ledger/listener_budget.h"
 #include "common/shmem/mapping.h"
 #include "common/wire/encode.h"
 #include "lb/target.h"
@@ -46,9 +47,11 @@ std::vector<admin::NodeFacts> node_facts(const ConsoleServices& services) {
     const bool primary = static_cast<int>(id) == services.cluster.nodes().primary;
     facts[id].connections = services.runtime.context().ledger->leased_on(static_cast<int>(id));
     if (seen.max_connections > 0) {
-      facts[id].connection_limit =
-          ledger::node_ceiling(seen.max_connections, seen.reserved_connections, 0,
-                               ledger::service_connections(services.runtime.config(), primary));
+      facts[id].connection_limit = ledger::node_ceiling(
+          seen.max_connections, seen.reserved_connections, 0,
+          ledger::own_connections(services.runtime.config(), primary,
+                                  seen.max_connections - seen.reserved_connections,
+                                  services.runtime.context().ledger->listeners()));
     }
     const bool standby = seen.in_recovery == 1 && !primary;
     if (standby)

@@ -10,6 +10,8 @@
 #include "child/backend/unpooled_connection.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
+#include "common/ledger/listener_budget.h"
+#include "common/shmem/mapping.h"
 #include "common/wire/backend.h"
 #include "common/wire/encode.h"
 #include "common/wire/frame.h"
@@ -87,7 +89,10 @@ public:
 
   void sweep(Monotonic now) {
     if (!subscriptions_.empty()) open();
-    if (now - wanted_at_ >= kUnused && asked_.empty()) close();
+    if (now - wanted_at_ >= kUnused && asked_.empty()) {
+      close();
+      slot_.reset();
+    }
     if (!listens()) return;
     if (asked_.empty()) {
       if (now - heard_at_ > kSilence) ask("", {});
@@ -114,11 +119,25 @@ private:
     auto secret = services_.credentials.for_service(user);
     if (user.empty() || !secret)
       return refuse("sr_check_user is not set, or has no password that can be used");
+    if (!slot_ && !take_slot(primary))
+      return refuse("the primary has no room for another listener, see its max_connections");
     retry_at_ = now + kRetry;
     connection_ = std::make_unique<UnpooledConnection>(
         services_, primary,
         BackendKey{place_.first, user, {}, {{"client_encoding", place_.second}}},
         std::move(*secret), [this](const LoginFailure* failure) { logged_in(failure); });
+  }
+
+  bool take_slot(int primary) {
+    const process::RoleContext& context = services_.runtime.context();
+    slot_.emplace(*context.ledger, context.slot);
+    shmem::Observation seen;
+    if (context.mapping->observations().read(primary, seen) && seen.max_connections > 0 &&
+        !ledger::listeners_fit(services_.runtime.config(),
+                               seen.max_connections - seen.reserved_connections,
+                               context.ledger->leased_on(primary), context.ledger->listeners()))
+      slot_.reset();
+    return slot_.has_value();
   }
 
   // Those who ask for a channel while this holds listen on their own connections.
@@ -266,6 +285,7 @@ private:
   const Place place_;
   Subscriptions subscriptions_;
   Monotonic wanted_at_{};
+  std::optional<ledger::ListenerSlot> slot_; // kept while a lost connection is replaced
   std::unique_ptr<UnpooledConnection> connection_;
   std::deque<Asked> asked_; // what the server has not answered yet
   Monotonic heard_at_{};

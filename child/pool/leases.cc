@@ -11,6 +11,7 @@
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
+#include "common/ledger/listener_budget.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
@@ -112,8 +113,9 @@ ledger::Limits Leases::limits_for(const ledger::PoolName& pool) const {
   std::int32_t ceiling = config::kNoLimit;
   if (pool.node >= 0 && pool.node < shmem::kMaxNodes &&
       mapping.observations().read(pool.node, node)) {
-    const std::int32_t service = ledger::service_connections(
-        services_.runtime.config(), pool.node == services_.cluster.nodes().primary);
+    const std::int32_t service = ledger::own_connections(
+        services_.runtime.config(), pool.node == services_.cluster.nodes().primary,
+        node.max_connections - node.reserved_connections, ledger_.listeners());
     ceiling = ledger::node_ceiling(node.max_connections, node.reserved_connections, 0, service);
   }
   return ledger::limits_of(config::effective_pool(services_.runtime.config(), pool.database,

@@ -70,6 +70,7 @@ struct ChildHead {
   std::atomic<std::uint32_t> unsettled{0}; // rows are Returned or Gone
   std::atomic<std::uint32_t> calls{0};
   std::atomic<std::uint32_t> orphans{0}; // the parent's
+  std::atomic<std::int32_t> listeners{0};
 };
 
 struct NameRow {

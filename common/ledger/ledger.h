@@ -208,6 +208,10 @@ public:
   AcquireResult adopt(int slot, int giver, LeaseId lease, const PoolName& pool, WaitId wait,
                       std::int64_t now_ms);
 
+  // The connections of shared_listen: see listener_budget.h. reclaim() forgets those of its child.
+  void add_listeners(int slot, std::int32_t count);
+  std::int32_t listeners() const;
+
   // ---- limits set at run time ----
   std::uint64_t overrides_epoch() const;
   // All of them, and the epoch they are of. False: Busy.

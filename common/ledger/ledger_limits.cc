@@ -165,8 +165,20 @@ Outcome Ledger::reclaim(int slot, std::int64_t now_ms, Wakes& wakes) {
   for (WaitRow& row : Region::used_waits(*header_, slot)) {
     if (row.state.load(std::memory_order_acquire) != WaitState::Free) books.free_wait(slot, row);
   }
+  head.listeners = 0;
   books.wake_next(now_ms, wakes);
   return Outcome::Done;
+}
+
+void Ledger::add_listeners(int slot, std::int32_t count) {
+  Region::head(*header_, slot).listeners += count;
+}
+
+std::int32_t Ledger::listeners() const {
+  std::int32_t sum = 0;
+  for (int slot = 0; slot < header_->children; ++slot)
+    sum += Region::head(*header_, slot).listeners;
+  return sum;
 }
 
 std::vector<Orphan> Ledger::orphans() {

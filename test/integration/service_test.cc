@@ -172,6 +172,36 @@ TEST(ServiceScale, more_databases_and_children_than_server_connections) {
   EXPECT_LE(most, 3);
 }
 
+TEST(ServiceScale, listeners_count_against_the_ceiling_of_the_primary) {
+  Cluster cluster;
+  cluster.stop(1);
+  cluster.stop(2);
+  Connection(cluster.conninfo(0, "postgres")).must("ALTER SYSTEM SET max_connections = 15");
+  cluster.stop(0);
+  cluster.start(0);
+  Connection server(cluster.conninfo(0, "postgres"));
+  const std::vector<std::string> databases{"d1", "d2", "d3", "d4", "d5"};
+  for (const std::string& database : databases) server.must("CREATE DATABASE " + database);
+  // 15 less 3 reserved and 4 other service connections leaves 8.
+  Pgweir weir(cluster, pooled({{"num_init_children", "2"},
+                               {"max_service_connections", "2"},
+                               {"shared_listen", "on"}}));
+  expect_soon("max_connections is known", [&] { return weir.logged("offers 15 connections"); });
+  std::list<Connection> clients;
+  for (const std::string& database : databases)
+    clients.emplace_back(weir.conninfo("app", database)).must("LISTEN news");
+  const int listeners =
+      backends(server, "application_name = 'pgweir service' AND query ~ '^LISTEN'");
+  EXPECT_LE(listeners, 4);
+  EXPECT_TRUE(weir.logged("no room for another listener"));
+  Connection(weir.conninfo("app", databases.back())).must("NOTIFY news");
+  PGconn* pinned = clients.back().raw();
+  expect_soon("the notification", [&] {
+    PQconsumeInput(pinned);
+    return std::unique_ptr<PGnotify, void (*)(void*)>(PQnotifies(pinned), PQfreemem) != nullptr;
+  });
+}
+
 TEST_F(ServiceTest, clients_leave_descriptors_for_server_connections) {
   const Pgweir weir(cluster_, pooled({}), Pgweir::Unstarted{});
   SpawnOptions options;
