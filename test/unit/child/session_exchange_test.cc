@@ -185,6 +185,16 @@ TEST_F(HalfCloseTest, TellsAClosedSocketFromAHalfClosedOne) {
   EXPECT_TRUE(gone());
 }
 
+TEST_F(HalfCloseTest, NoticesACloseAfterTheFirstProbeWasRead) {
+  HalfClose half;
+  half.begin(client.now());
+  for (const int seconds : {1, 3, 5}) {
+    EXPECT_FALSE(
+        half.is_gone(stream.fd(), output, "UTF8", client.now() + Milliseconds(1000 * seconds)));
+    EXPECT_EQ(msg::tags(drain(to_client)), "S") << "only a write reveals a closed TCP peer";
+  }
+}
+
 TEST_F(ClientWriterTest, WritesNoNoticeInsideAMessage) {
   output.expect_rest(10, true);
   output.notice(kLost);
