@@ -6,13 +6,15 @@
 
 #include "common/base/log.h"
 #include "common/ledger/lease_rules.h"
+#include "common/ledger/listener_budget.h"
 
 namespace weir::parent {
 
 ConnectionReport connection_report(const config::Config& config, const shmem::Node& node, int id,
                                    bool primary, const shmem::Observation& seen) {
   if (seen.max_connections <= 0) return {};
-  const std::int32_t service = ledger::service_connections(config, primary);
+  const std::int32_t service =
+      ledger::own_connections(config, primary, seen.max_connections - seen.reserved_connections, 0);
   const std::int32_t left =
       ledger::node_ceiling(seen.max_connections, seen.reserved_connections, 0, service);
   ConnectionReport report;
