@@ -16,6 +16,7 @@
 #include <utility>
 
 #include "common/base/sqlstate.h"
+#include "common/base/stream.h"
 
 namespace weir::watchdog {
 namespace {
@@ -244,11 +245,14 @@ void HttpClient::start(Call& call) {
     evbuffer_add(evhttp_request_get_output_buffer(request), call.request.body.data(),
                  call.request.body.size());
   }
+  bufferevent* stream = evhttp_connection_get_bufferevent(call.connection->http);
   // It owns the request from now on, also if it fails.
   if (evhttp_make_request(call.connection->http, request, post ? EVHTTP_REQ_POST : EVHTTP_REQ_GET,
                           call.request.path.c_str()) != 0) {
-    end_later(call.id, {HttpAnswer::End::NotSent, 0, {}, {}, "cannot be connected to"});
+    return end_later(call.id, {HttpAnswer::End::NotSent, 0, {}, {}, "cannot be connected to"});
   }
+  // Over TLS the body is a write of its own, which Nagle's algorithm would delay by 40 ms.
+  set_tcp_options(bufferevent_getfd(stream));
 }
 
 void HttpClient::Call::on_piece(evhttp_request* request, void* argument) noexcept {
