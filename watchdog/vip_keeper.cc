@@ -32,6 +32,8 @@ VipKeeper::VipKeeper(EventLoop& loop, process::RoleContext& context, Participant
                   context.config->wd_de_escalation_command) {
   if (!context.config->delegate_ip.empty())
     vip_ = std::make_unique<Vip>(loop, vip_settings(*context.config), changed_);
+  // A restarted member accepts clients on the address that its killed predecessor has left.
+  if (vip_ != nullptr && has_address(context.config->delegate_ip)) held_at_ = lease_clock();
 }
 
 void VipKeeper::update(VipFacts facts) {

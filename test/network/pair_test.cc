@@ -70,6 +70,20 @@ TEST_F(PairTest, TheHolderFreezes) {
   expect_served("its thawing");
 }
 
+// The address outlives a killed holder for a moment. Here it is on the loopback interface instead.
+TEST_F(PairTest, ARestartedMemberClosesTheClientsOfALeftoverAddress) {
+  make(2);
+  const int other = 1 - holder();
+  observer_.reset();
+  crash(other);
+  network_->run(other, "ip addr add " + vip_ + "/32 dev lo");
+  start(other);
+  ASSERT_TRUE(weir(other).wait_ready());
+  const InNetwork inside(network_->fd(other));
+  Connection client(conninfo(vip_));
+  expect_soon("the client is closed", [&] { return !client.exec("SELECT 1").ok(); });
+}
+
 TEST_F(PairTest, LinksAreCut) {
   make(2);
   network_->deafen(0, 1);
