@@ -62,9 +62,11 @@ std::string PromotionGuard::objection_of(const StandbyReport& report, bool& sett
   case PrimarySign::Unknown: break;
   }
   settled = false;
-  if (standby.ping == nullptr && !report.last_message.empty())
+  if (standby.ping == nullptr && !report.last_message.empty()) {
+    log::info("node {}: lowering wal_receiver_timeout briefly to probe the primary", report.node);
     standby.ping = std::make_unique<ReceiverPing>(
         loop_, login_(report.node, security::ServiceRole::Admin), report.silence);
+  }
   return fmt::format("node {} is still connected to the primary, which may only be idle. That is "
                      "decided within its wal_receiver_timeout",
                      report.node);

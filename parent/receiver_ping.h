@@ -1,5 +1,6 @@
 // Makes a standby's WAL receiver request a reply from its primary now. The receiver does that after
-// half of wal_receiver_timeout without a message, so that setting is lowered for a moment.
+// half of wal_receiver_timeout without a message, so that setting is lowered for a moment. The
+// configuration file is restored first, so that a stop of pgweir leaves nothing after a reload.
 #pragma once
 
 #include <cstdint>
@@ -24,8 +25,9 @@ public:
 
 private:
   void lower(const SqlRows& rows);
-  void set(const std::string& statement, std::function<void(bool ok)> then);
-  void restore();
+  void restore_file();
+  void reload();
+  void run(const std::string& statement, std::function<void(bool ok)> then);
   void finish(State state);
 
   ServerQuery server_;
@@ -33,7 +35,8 @@ private:
   State state_ = State::Running;
   std::string restore_;
   bool lowered_ = false;
-  Timer reply_;
+  Timer applied_;
+  Timer replied_;
 };
 
 } // namespace weir::parent

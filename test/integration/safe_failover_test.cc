@@ -84,6 +84,16 @@ TEST_F(SafeFailoverTest, a_primary_that_only_pgweir_has_lost_is_not_replaced) {
   });
 }
 
+TEST_F(SafeFailoverTest, the_probe_of_a_frozen_primary_leaves_the_file_before_it_waits) {
+  start({{"health_check_timeout", "3"}});
+  cluster_.freeze(0);
+  expect_soon("the value is in effect but not in the file", [this] {
+    return sql(1, "SELECT setting LIKE '%017' AND NOT EXISTS (SELECT FROM pg_file_settings f WHERE "
+                  "f.name = s.name) FROM pg_settings s WHERE name = 'wal_receiver_timeout'") == "t";
+  });
+  expect_failover();
+}
+
 TEST_F(SafeFailoverTest, a_standby_that_had_stopped_streaming_needs_an_operator) {
   start();
   for (const int node : {1, 2}) {
