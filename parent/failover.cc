@@ -172,6 +172,10 @@ bool Failover::turn() {
   FailoverWorld now = world(seen);
   consult_guard(now, times.delay_ms);
   FailoverStep next = step(memory_, now, times);
+  if (times.delay_ms > config_->promote_delay && memory_.down_since_ms == 0 &&
+      next.next.down_since_ms != 0)
+    log::info("node {}, the last primary, is down: waiting for promote_startup_delay ({} s)",
+              memory_.lost, config_->promote_startup_delay);
   memory_ = std::move(next.next);
   say(next.say);
   const bool changes_nodes =

@@ -58,6 +58,11 @@ weir::Status use_state_directory(weir::config::LoadOutcome& outcome, bool create
   // If an instance runs, this start fails later and must not move its files.
   if (create && weir::parent::running_pid(config.resolve_path(config.pid_file_name), true) == 0) {
     const int member = config.use_watchdog ? weir::watchdog::read_own_id(config).value_or(-1) : -1;
+    outcome.notices.push_back(
+        fmt::format("work_dir is not set: using \"{}\"{}", directory->string(),
+                    ::access(directory->c_str(), F_OK) == 0
+                        ? ""
+                        : ", with this instance's state from " + config.work_dir));
     WEIR_TRY(weir::parent::create_state_directory(*directory, config, member));
   }
   auto moved = std::make_shared<weir::config::Config>(config);

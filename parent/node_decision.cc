@@ -69,7 +69,7 @@ NodeDecision may_promote(const shmem::NodeView& view, int id, bool switchover, b
   }
   if (view.primary < 0)
     return refuse(fmt::format(
-        "there is no primary now whose place it could take. If failover does not find one (the log says why), run PROMOTE NODE {}",
+        "there is no primary now whose place it could take. SHOW POOL_NODES says why. If the primary is down, run PROMOTE NODE {}",
         id));
   const shmem::Node& primary = view.nodes[static_cast<std::size_t>(view.primary)];
   if (!node.usable() || node.role != shmem::NodeRole::Standby)

@@ -37,6 +37,7 @@ std::string PrimaryCommands::prepare(Running& command) const {
   shmem::NodeRequest& request = command.request;
   if (active() || !failover_.idle()) return "another change of the primary is under way";
   if (!security::knows_roles(*command.config)) return "sr_check_user is not set";
+  if (consent_.alone() && view.primary >= 0) return "the other member of the pair is absent";
   if (consent_.alone() && request.action != NodeAction::ForcePromoteStandby)
     return fmt::format(
         "the other member of the pair is absent and may still use the old primary. If "

@@ -45,7 +45,9 @@ std::string missing_rights(const Rights& rights) {
     grants += fmt::format(" GRANT EXECUTE ON FUNCTION pg_reload_conf() TO {};", to);
   if (!rights.read_settings) grants += fmt::format(" GRANT pg_read_all_settings TO {};", to);
   if (!rights.alter_system)
-    grants += fmt::format(" GRANT ALTER SYSTEM ON PARAMETER primary_conninfo TO {};", to);
+    grants += fmt::format(
+        " GRANT ALTER SYSTEM ON PARAMETER primary_conninfo TO {}; (before PostgreSQL 15: a superuser as recovery_user)",
+        to);
   if (!rights.slots) grants += fmt::format(" ALTER ROLE {} REPLICATION;", to);
   if (grants.empty()) return {};
   return fmt::format("if the primary is lost, pgweir cannot {} as {}: it needs{}",

@@ -29,7 +29,9 @@ std::vector<Column> failover_columns() {
   return {{"automatic_promotion"}, {"detail"}};
 }
 
-Rowset show_failover(shmem::FailoverMode mode) {
+Rowset show_failover(shmem::FailoverMode mode, bool needs_peer) {
+  if (needs_peer && failover_mode_name(mode) == "armed")
+    return {failover_columns(), {Row{"off", "the other member of the pair is absent"}}};
   return {failover_columns(),
           {Row{std::string(failover_mode_name(mode)), std::string(failover_mode_text(mode))}}};
 }

@@ -13,6 +13,7 @@ std::string_view failover_mode_name(shmem::FailoverMode mode);
 std::string_view failover_mode_text(shmem::FailoverMode mode);
 
 std::vector<Column> failover_columns();
-Rowset show_failover(shmem::FailoverMode mode);
+// `needs_peer`: this member of a pair is alone and cannot fence the other.
+Rowset show_failover(shmem::FailoverMode mode, bool needs_peer);
 
 } // namespace weir::admin

@@ -141,6 +141,7 @@ TEST_F(PairTest, TogetherTheyPromoteAndAloneTheyNeedAnOperator) {
       },
       kLong);
   EXPECT_EQ(promoted(), 0);
+  EXPECT_EQ(console(survivor, "SHOW POOL_FAILOVER").value(), "off");
   expect_soon(
       "it is promoted", [&] { return console(survivor, "PROMOTE NODE " + last + " FORCE").ok(); },
       kLong);
