@@ -131,6 +131,7 @@ void Worker::refresh_nodes() {
   for (int node = 0; node < shmem::kMaxNodes; ++node) {
     const auto index = static_cast<std::size_t>(node);
     if (change.moved[index]) backends_.node_has_moved(node);
+    if (change.moved[index]) backend_rows_.probe_connections(node);
     if (change.lost[index]) backends_.drop_node(node);
     if (change.no_logins[index]) backends_.give_up_logins(node);
     if (change.recovered[index]) backends_.node_is_back(node);

@@ -1,5 +1,8 @@
 #include "child/backend/backend_rows.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+
 #include <utility>
 
 #include "child/backend/backend.h"
@@ -63,6 +66,15 @@ void BackendRows::publish_old_rows() {
     publish_backend(*backend);
   }
   old_rows_.clear();
+}
+
+void BackendRows::probe_connections(int node) const {
+  for (const Backend* backend : backends_) {
+    if (backend == nullptr || backend->node() != node) continue;
+    for (const auto& [option, value] : {std::pair(TCP_KEEPIDLE, 2), std::pair(TCP_KEEPINTVL, 2),
+                                        std::pair(TCP_USER_TIMEOUT, 10000)})
+      ::setsockopt(backend->fd(), IPPROTO_TCP, option, &value, sizeof value);
+  }
 }
 
 void BackendRows::forget_backend(Backend& backend) {

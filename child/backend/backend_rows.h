@@ -20,6 +20,9 @@ public:
   void note_lent(Backend& backend);
   void publish_old_rows();
   void forget_backend(Backend& backend);
+  // Health checks no longer watch the address of the open connections to `node`. Makes them fail
+  // within some seconds if it stops answering.
+  void probe_connections(int node) const;
   // By row; null for a free row.
   std::span<Backend* const> backends() const { return backends_; }
 

@@ -32,11 +32,11 @@ void run_as_root(const std::string& command) {
   if (output.code != 0) throw std::runtime_error(command + ": " + output.out);
 }
 
-void filter_connects(const std::string& address, const std::string& action) {
+void filter_packets(const std::string& address, const std::string& action) {
   run_as_root("nft 'add table inet names; "
               "add chain inet names input { type filter hook input priority 0; }; "
               "add rule inet names input ip daddr " +
-              address + " tcp flags == syn " + action + "'");
+              address + " " + action + "'");
 }
 
 // RFC 1035, section 4.1. Empty if the query is malformed.
@@ -102,11 +102,15 @@ void PrivateNames::set_dns(std::vector<std::string> addresses) {
 }
 
 void PrivateNames::refuse_connects(const std::string& address) {
-  filter_connects(address, "reject with tcp reset");
+  filter_packets(address, "tcp flags == syn reject with tcp reset");
 }
 
 void PrivateNames::drop_connects(const std::string& address) {
-  filter_connects(address, "drop");
+  filter_packets(address, "tcp flags == syn drop");
+}
+
+void PrivateNames::drop_packets(const std::string& address) {
+  filter_packets(address, "drop");
 }
 
 void PrivateNames::cover(const std::string& path, const std::string& text) {

@@ -33,6 +33,8 @@ public:
   // New TCP connections to this IPv4 address are refused, or get no answer. Open ones go on.
   static void refuse_connects(const std::string& address);
   static void drop_connects(const std::string& address);
+  // Open ones get no answer either.
+  static void drop_packets(const std::string& address);
 
 private:
   void cover(const std::string& path, const std::string& text);
