@@ -120,63 +120,29 @@ std::optional<FailoverPlan> doubt_of_record(const shmem::NodeView& view,
   return std::nullopt;
 }
 
-} // namespace
+struct Candidates {
+  std::vector<Standby> healthy;
+  std::vector<Standby> others; // known, but not to be promoted
+};
 
-std::string server_name(const Node& node) {
-  return fmt::format("{}:{}", node.hostname.view(), node.port);
-}
-
-bool was_disconnected(const Observation& standby, const Observation& primary) {
-  return standby.disconnected_at_ms != 0 && standby.disconnected_at_ms < primary.asked_at_ms;
-}
-
-LastPrimary last_primary(const shmem::NodeView& view,
-                         const std::vector<Observation>& observations) {
-  // When a site loses power, the last answers of its servers are this far apart.
-  constexpr std::int64_t kSameMomentMs = 3000;
-  const auto index = static_cast<std::size_t>(view.primary);
-  const Observation& primary = observations.at(index);
-  LastPrimary last{
-      server_name(view.nodes.at(index)), primary.timeline, primary.system, primary.synchronous, {}};
-  for (std::size_t id = 0; id < observations.size(); ++id) {
-    const Observation& seen = observations[id];
-    if (seen.in_recovery == 1 && !was_disconnected(seen, primary) &&
-        seen.asked_at_ms + kSameMomentMs > primary.asked_at_ms)
-      last.standbys.push_back(server_name(view.nodes.at(id)));
-  }
-  return last;
-}
-
-FailoverPlan plan_failover(const shmem::NodeView& view,
-                           const std::vector<Observation>& observations, const FailoverFacts& facts,
-                           const FailoverPolicy& policy) {
+// Returns a plan if there is nothing to choose from yet.
+std::optional<FailoverPlan> find_candidates(const shmem::NodeView& view,
+                                            const std::vector<Observation>& observations,
+                                            const FailoverFacts& facts,
+                                            const FailoverPolicy& policy, Candidates& found) {
   const auto node = [&](int id) -> const Node& {
     return view.nodes.at(static_cast<std::size_t>(id));
   };
   const auto seen = [&](int id) -> const Observation& {
     return observations.at(static_cast<std::size_t>(id));
   };
-  if (view.primary >= 0) return nothing({});
-  if (facts.lost < 0 || facts.lost >= view.count || node(facts.lost).status == NodeStatus::Unused) {
-    return nothing(
-        "no primary has been seen since pgweir was started, so nobody can tell which server is the last to be promoted");
-  }
-  const Node& lost = node(facts.lost);
-  if (lost.status != NodeStatus::Down)
-    return wait(fmt::format("node {} is not known to be down", facts.lost));
-  if (!lost.allow_to_failover)
-    return nothing(fmt::format("node {} has the flag DISALLOW_TO_FAILOVER", facts.lost));
-
-  if (auto begun = go_on(view, facts)) return *begun;
-
+  auto& [healthy, others] = found;
   const Observation& before = seen(facts.lost);
   const bool from_record = before.asked_at_ms == 0;
   if (auto doubt = from_record ? doubt_of_record(view, observations, facts) : std::nullopt)
     return *doubt;
-  int stopped = -1; // a standby that is left out since it had stopped streaming
-  std::vector<Standby> healthy;
-  std::vector<Standby> others; // known, but out of reach
-  bool barred = false;         // one is well, but never promoted
+  int stopped = -1;    // a standby that is left out since it had stopped streaming
+  bool barred = false; // one is well, but never promoted
   for (int id = 0; id < view.count; ++id) {
     if (id == facts.lost || node(id).role != NodeRole::Standby ||
         node(id).status == NodeStatus::Unused)
@@ -216,7 +182,14 @@ FailoverPlan plan_failover(const shmem::NodeView& view,
   if (healthy.empty())
     return nothing(facts.excluded.empty() ? "there is no healthy standby"
                                           : "no standby is left that could be promoted");
+  return std::nullopt;
+}
 
+FailoverPlan choose(const shmem::NodeView& view, const std::vector<Observation>& observations,
+                    const FailoverFacts& facts, const FailoverPolicy& policy,
+                    const Candidates& candidates) {
+  const auto& [healthy, others] = candidates;
+  const Observation& before = observations.at(static_cast<std::size_t>(facts.lost));
   const Standby best = *std::min_element(healthy.begin(), healthy.end(), better);
   const auto ahead = std::find_if(others.begin(), others.end(),
                                   [&](const Standby& other) { return lacks(best, other); });
@@ -252,6 +225,57 @@ FailoverPlan plan_failover(const shmem::NodeView& view,
                         "; node {} has more, but cannot be promoted, and will have to be rebuilt",
                         ahead->id)
                   : std::string())};
+}
+
+} // namespace
+
+std::string server_name(const Node& node) {
+  return fmt::format("{}:{}", node.hostname.view(), node.port);
+}
+
+bool was_disconnected(const Observation& standby, const Observation& primary) {
+  return standby.disconnected_at_ms != 0 && standby.disconnected_at_ms < primary.asked_at_ms;
+}
+
+LastPrimary last_primary(const shmem::NodeView& view,
+                         const std::vector<Observation>& observations) {
+  // When a site loses power, the last answers of its servers are this far apart.
+  constexpr std::int64_t kSameMomentMs = 3000;
+  const auto index = static_cast<std::size_t>(view.primary);
+  const Observation& primary = observations.at(index);
+  LastPrimary last{
+      server_name(view.nodes.at(index)), primary.timeline, primary.system, primary.synchronous, {}};
+  for (std::size_t id = 0; id < observations.size(); ++id) {
+    const Observation& seen = observations[id];
+    if (seen.in_recovery == 1 && !was_disconnected(seen, primary) &&
+        seen.asked_at_ms + kSameMomentMs > primary.asked_at_ms)
+      last.standbys.push_back(server_name(view.nodes.at(id)));
+  }
+  return last;
+}
+
+FailoverPlan plan_failover(const shmem::NodeView& view,
+                           const std::vector<Observation>& observations, const FailoverFacts& facts,
+                           const FailoverPolicy& policy) {
+  const auto node = [&](int id) -> const Node& {
+    return view.nodes.at(static_cast<std::size_t>(id));
+  };
+  if (view.primary >= 0) return nothing({});
+  if (facts.lost < 0 || facts.lost >= view.count || node(facts.lost).status == NodeStatus::Unused) {
+    return nothing(
+        "no primary has been seen since pgweir was started, so nobody can tell which server is the last to be promoted");
+  }
+  const Node& lost = node(facts.lost);
+  if (lost.status != NodeStatus::Down)
+    return wait(fmt::format("node {} is not known to be down", facts.lost));
+  if (!lost.allow_to_failover)
+    return nothing(fmt::format("node {} has the flag DISALLOW_TO_FAILOVER", facts.lost));
+
+  if (auto begun = go_on(view, facts)) return *begun;
+
+  Candidates candidates;
+  if (auto none = find_candidates(view, observations, facts, policy, candidates)) return *none;
+  return choose(view, observations, facts, policy, candidates);
 }
 
 int successor(const shmem::NodeView& view, const std::vector<Observation>& observations,
