@@ -198,6 +198,10 @@ TEST_F(PairTest, WithThreeMembersTheVipOutlastsEtcd) {
   expect_logged(holder(), "their store is down everywhere");
   expect_served("the loss of etcd");
   const int first = holder();
+  expect_soon("its etcd is shown as down", [&] {
+    const Answer members = console(first, "SHOW POOL_WATCHDOG");
+    return members.ok() && members.rows.at(static_cast<std::size_t>(first)).back() == "down";
+  });
   crash(first);
   expect_takeover(first, "a crash of the holder without etcd");
   remove_folder(folder);
