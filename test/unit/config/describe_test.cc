@@ -43,7 +43,8 @@ TEST(generated, every_parameter_is_in_each_text) {
   const std::string manual = manual_page();
   for (const Parameter& parameter : parameters()) {
     const std::string name(parameter.name);
-    EXPECT_NE(sample.find("\n#" + name + " = "), std::string::npos) << name;
+    const std::string start = name == "auto_promote" ? "\n" : "\n#"; // the sample sets this one
+    EXPECT_NE(sample.find(start + name + " = "), std::string::npos) << name;
     EXPECT_NE(page.find("| `" + name + "`"), std::string::npos) << name;
     EXPECT_NE(manual.find("\n.BR " + name + " "), std::string::npos) << name;
   }
@@ -58,8 +59,8 @@ TEST(generated, sample_says_the_defaults) {
   std::string parameters_only;
   int count = 0;
   for (std::string line; std::getline(lines, line);) {
-    if (!line.starts_with("#") || line.starts_with("# ")) continue;
-    parameters_only += line.substr(1) + "\n";
+    if (line.empty() || line.starts_with("# ")) continue;
+    parameters_only += line.substr(line.starts_with("#") ? 1 : 0) + "\n";
     ++count;
   }
   EXPECT_EQ(count, static_cast<int>(parameters().size() + numbered_parameters().size()));
