@@ -165,11 +165,11 @@ std::string Switchover::failure() const {
     return fmt::format("node {} was lost meanwhile: node {} stays the primary.{}", now.to, now.from,
                        barred);
   default:
-    return fmt::format("{}: node {} stays the primary.{}",
-                       now.why.empty()
-                           ? fmt::format("node {} did not become the primary in time", now.to)
-                           : now.why,
-                       now.from, barred);
+    if (now.why.empty())
+      return fmt::format("node {} did not become the primary in time: node {} stays the primary.{}",
+                         now.to, now.from, barred);
+    // The cause comes last, because a server's message can be longer than the reply.
+    return fmt::format("node {} stays the primary.{} Cause: {}", now.from, barred, now.why);
   }
 }
 
