@@ -249,7 +249,8 @@ void ClientSession::nodes_changed(bool grown) {
     return scheduler_.defer([this] { nodes_changed(false); });
   }
   if (phase_ == ClientState::Preparing || connections_.acquiring()) return;
-  close_outdated(effects_.awaits_catalog()); // see examine_moved_primary()
+  // See examine_moved_primary(). No lookup can save a session that has temporary objects.
+  close_outdated(effects_.awaits_catalog() && !effects_.pins().has(Pin::Temporary));
   const auto unusable = [&](Backend& one) {
     return nodes.primary >= 0 && !client_.services.cluster.keeps_connections(one.node()) &&
            !client_.is_primary(one) && !client_.is_writable(one) && !is_in_use(one);
