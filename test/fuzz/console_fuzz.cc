@@ -29,7 +29,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
           again->database == command->database && again->limits == command->limits);
   if (command->kind != Kind::SetLimits) {
     require(command->user.empty() && command->database.empty() && command->limits.empty() &&
-            !command->needs_admin());
+            command->needs_admin() == (command->kind == Kind::Node));
     return 0;
   }
   using weir::config::Section;
