@@ -95,7 +95,7 @@ const std::map<std::string, Rule>& rules() {
        {{"common/base", "common/config", "common/shmem", "common/ledger", "common/process",
          "common/command", "common/security"},
         {"child/child_main.h", "health/health_main.h", "pcp/pcp_main.h", "watchdog/watchdog_main.h",
-         "watchdog/witness.h", "common/admin/show_failover.h"},
+         "watchdog/settings.h", "watchdog/witness.h", "common/admin/show_failover.h"},
         {"CLI/", "libpq-fe.h", "event2/", "fmt/", "bsd/"}}},
   };
   static const auto all = with_child_folders(table);
