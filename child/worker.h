@@ -82,17 +82,15 @@ private:
   CatalogLookup catalog_lookup_{backend_services_, service_client_, waiters_};
   Resolver resolver_{runtime_, catalog_lookup_};
   ReachedCode reached_code_;
+  RecentTables recent_tables_{runtime_, cluster_};
   SharedListener shared_listener_{backend_services_, waiters_};
   Survey survey_;
   NodeAsker node_asker_{runtime_};
   const SessionServices session_services_{
-      login_services_,
-      waiters_,
-      resolver_,
-      catalog_lookup_,
-      reached_code_,
-      shared_listener_,
-      {runtime_, cluster_, backends_.leases(), survey_, node_asker_}};
+      login_services_,  waiters_,
+      resolver_,        catalog_lookup_,
+      reached_code_,    recent_tables_,
+      shared_listener_, {runtime_, cluster_, backends_.leases(), survey_, node_asker_}};
 
   SessionTable sessions_{session_services_, [this] { on_session_removed(); }};
   TimeSweep times_{runtime_, sessions_};

@@ -10,12 +10,14 @@
 #include "common/config/config.h"
 #include "common/config/log_settings.h"
 #include "common/security/reload.h"
+#include "common/security/service_login.h"
 #include "common/security/settings.h"
 #include "common/shmem/mapping.h"
 #include "health/node_watch.h"
 #include "health/orphans.h"
 #include "health/others.h"
 #include "health/replication.h"
+#include "health/wal_sampler.h"
 
 namespace weir::health {
 namespace {
@@ -28,7 +30,10 @@ class Health {
 public:
   explicit Health(process::RoleContext& context)
       : context_(context), config_(context.config), resolver_(loop_, [this] { tick(); }),
-        replication_(loop_, context.mapping->observations()), orphans_(context) {}
+        replication_(loop_, context.mapping->observations()), orphans_(context),
+        sampler_(loop_, *context.mapping, [this](const shmem::NodeView& view, int node) {
+          return sampler_login(view, node);
+        }) {}
 
   int run() {
     log::configure(config::log_settings(*config_));
@@ -41,6 +46,7 @@ public:
     on_hup_.watch(loop_, SIGHUP, [this] { reload(); });
     on_wake_.watch_read(loop_, context_.wakes->at(process::RoleContext::kHealthWake).fd(), [this] {
       context_.wakes->at(process::RoleContext::kHealthWake).drain();
+      sampler_.update();
       hints();
       looks();
       look_after_orphans();
@@ -78,6 +84,7 @@ private:
     const Status adopted = reloaded ? adopt(reloaded->security) : fail(reloaded.error());
     if (!adopted) return log::error("reload failed: {}", adopted.error().one_line());
     config_ = reloaded->config;
+    sampler_.reconfigure();
     log::configure(config::log_settings(*config_));
     tick();
     for (Watched& node : nodes_) {
@@ -100,6 +107,7 @@ private:
       if (exists && node.watch == nullptr) node.watch = watch(static_cast<int>(id));
       if (exists) node.watch->tick();
     }
+    sampler_.update();
     look_after_orphans();
   }
 
@@ -125,6 +133,13 @@ private:
                                config_->backends.at(static_cast<std::size_t>(id)).hostname,
                                address);
                          }});
+  }
+
+  std::optional<ServerLogin> sampler_login(const shmem::NodeView& view, int node) const {
+    if (!security::knows_roles(*config_) || std::cmp_greater_equal(node, config_->backends.size()))
+      return std::nullopt;
+    return security::service_login(*config_, view, node, {security_, tls_},
+                                   security::ServiceRole::Monitor);
   }
 
   void wake_children() const {
@@ -249,6 +264,7 @@ private:
   HostResolver resolver_;
   Replication replication_;
   Orphans orphans_;
+  WalSampler sampler_;
   shmem::NodeView nodes_seen_;
   std::vector<Watched> nodes_;
   SignalEvent on_term_, on_int_, on_hup_;

@@ -71,6 +71,15 @@ bool runs_write_code(const Statement& statement) {
   }
 }
 
+// The statement may write more than its names show.
+bool writes_anywhere(const Statement& statement) {
+  using enum StatementKind;
+  if (statement.creates_temp && statement.temp_use == parser::TempUse::Names) return false;
+  const StatementKind kind = statement.kind;
+  return statement.select_into || statement.opaque_effects || kind == Unknown || kind == TwoPhase ||
+         kind == Ddl || kind == OtherWrite || kind == Vacuum;
+}
+
 class Resolver {
 public:
   Resolver(const ResolveInput& input, const Policy& policy, const shmem::CatalogView& catalog)
@@ -83,6 +92,7 @@ public:
     if (statement.kind == StatementKind::Load ||
         (statement.kind == StatementKind::Set && statement.identifier == "seed"))
       out_.outlives_reset = true;
+    if (writes_anywhere(statement)) out_.writes.add_all();
     const bool ddl = statement.kind == StatementKind::Ddl;
     // What will run with a temporary relation, a view's query say, is looked at when it is made:
     // nothing tells later.
@@ -102,7 +112,11 @@ public:
     if (ddl || statement.select_into) use(NameUse::EventTriggers, Name{});
   }
 
-  Resolved take() { return std::move(out_); }
+  Resolved take() {
+    if (out_.reads_beyond) out_.reads.add_all();
+    if (out_.writes_beyond) out_.writes.add_all();
+    return std::move(out_);
+  }
 
 private:
   void use(NameUse use, const Name& name) {
@@ -131,6 +145,8 @@ private:
     if (judgement.clock) out_.tells_time = true;
     if (judgement.draws && judgement.effect != Verification::Unknown) out_.draws = true;
     note_reach(use, name, judgement);
+    if (use == NameUse::Read) out_.reads.add(name.name);
+    if (use == NameUse::Written) out_.writes.add(name.name);
     if (judgement.effect != Verification::Harmless && use == NameUse::Written)
       out_.writes_verified = false;
     if (judgement.effect == Verification::Opaque) out_.user_functions = true;

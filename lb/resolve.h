@@ -11,6 +11,7 @@
 
 #include "common/shmem/catalog_view.h"
 #include "lb/policy.h"
+#include "lb/table_set.h"
 #include "lb/target.h"
 #include "parser/facts.h"
 
@@ -83,6 +84,10 @@ struct Resolved {
   // It may write relations that it does not name, if it is not a plain read: through a function, a
   // trigger, a rule, a cascading foreign key, a parent's children; or that is not known yet.
   bool writes_beyond = false;
+
+  // For causal reads. A PREPARE counts like its statement, and an EXECUTE only for its arguments.
+  TableSet reads;
+  TableSet writes;
 
   // It may show what its connection has (pg_prepared_statements, say) without naming that.
   bool shows_session = false;

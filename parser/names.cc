@@ -110,9 +110,10 @@ bool has_date_word(std::string_view literal, std::size_t doubled) {
 }
 
 bool is_pool_show(std::string_view name) {
-  static constexpr std::array<std::string_view, 11> kNames = {
-      "pool_nodes",         "pool_failover",    "pool_processes", "pool_pools",
-      "pool_status",        "pool_version",     "pool_cache",     "pool_health_check_stats",
+  static constexpr std::array<std::string_view, 12> kNames = {
+      "pgweir.last_lsn",    "pool_nodes",       "pool_failover",
+      "pool_processes",     "pool_pools",       "pool_status",
+      "pool_version",       "pool_cache",       "pool_health_check_stats",
       "pool_backend_stats", "pool_route_stats", "pool_watchdog"};
   return in(kNames, name);
 }

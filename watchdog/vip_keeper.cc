@@ -2,6 +2,7 @@
 
 #include "common/base/random.h"
 #include "common/shmem/mapping.h"
+#include "common/shmem/recent_writes.h"
 #include "watchdog/lease_clock.h"
 #include "watchdog/settings.h"
 
@@ -56,6 +57,10 @@ void VipKeeper::update(VipFacts facts) {
 void VipKeeper::apply() {
   if (use_ == Use::Releasing) return;
   if (arbiter_.holds()) {
+    // Causal reads: the clients that come now may have written through the previous holder.
+    if (use_ != Use::Holding)
+      shmem::RecentWrites::attach(context_.mapping->recent_writes_region())
+          .note_everything(monotonic_milliseconds(monotonic_now()));
     use_ = Use::Holding;
     participant_.use_address(true);
     vip_->hold(by_monotonic_clock(arbiter_.renew_until()));

@@ -41,6 +41,10 @@ public:
   }
   const lb::NodeSet& excluded() const { return excluded_; }
 
+  // The standbys that lack writes which the batch must see.
+  void set_behind(const lb::NodeSet& nodes) { behind_ = nodes; }
+  const lb::NodeSet& behind() const { return behind_; }
+
   // The reason to report instead of the target's.
   void override_reason(lb::Reason reason) { reason_ = reason; }
   std::optional<lb::Reason> overriding_reason() const { return reason_; }
@@ -71,6 +75,7 @@ public:
 
 private:
   lb::NodeSet excluded_;
+  lb::NodeSet behind_;
   Monotonic deadline_{};
   lb::Target target_;
   std::optional<int> dry_run_node_;

@@ -1,75 +1,84 @@
 #include "child/routing/recent_tables.h"
 
 #include <algorithm>
-#include <string>
 
-#include "common/config/config.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
 namespace {
 
-// Entries of a database that are no table's: such names cannot be.
-constexpr std::string_view kEverything = "";
-constexpr std::string_view kAnything = "\n";
+// Two entries of each database that are not tables. Unknown targets:
+constexpr std::string_view kAllTables = "";
+// Any write at all:
+constexpr std::string_view kSomeTable = "\n";
+
+// Its lowest bit tells kSomeTable apart from other keys.
+std::uint64_t key_of(std::string_view database, std::string_view name) {
+  return (shmem::written_key(database, name) & ~std::uint64_t{1}) | (name == kSomeTable ? 1U : 0U);
+}
+
+TableKeys keys_of(std::string_view database, const lb::TableSet& tables, std::string_view extra) {
+  TableKeys keys;
+  for (const std::string& name : tables.names()) keys.push_back(key_of(database, name));
+  if (!keys.empty()) keys.push_back(key_of(database, extra));
+  return keys;
+}
 
 } // namespace
 
-RecentTables::RecentTables(const BackendServices& services)
-    : table_(
-          shmem::RecentWrites::attach(services.runtime.context().mapping->recent_writes_region())),
-      now_(monotonic_milliseconds(monotonic_now())) {
-  const config::Config& config = services.runtime.config();
-  limits_.ttl_factor = config.track_table_mutation_ttl_factor;
-  limits_.max_staleness = config.track_table_mutation_max_staleness;
-  limits_.cold_start = config.track_table_mutation_cold_start_duration;
-  limits_.stale_after = services.runtime.policy().delay_limit().stale_after;
-  ttl_ = lb::ttl_of_writes(services.cluster.nodes(), services.cluster.delays(), limits_, now_);
+TableKeys read_keys(std::string_view database, const lb::TableSet& tables) {
+  if (tables.all()) return {key_of(database, kSomeTable)};
+  return keys_of(database, tables, kAllTables);
 }
 
-// An entry is of no use to anybody after this; longer than the time to live now, since that may
-// grow.
-std::int64_t RecentTables::keep() const {
-  constexpr std::int64_t kOneDay = 24LL * 3600 * 1000; // far from where the table's clock wraps
-  constexpr std::int64_t kLeast = 1000;
-  return std::clamp(ttl_, kLeast, kOneDay);
+TableKeys write_keys(std::string_view database, const lb::TableSet& tables) {
+  if (!tables.all()) return keys_of(database, tables, kSomeTable);
+  const auto keys = unknown_write_keys(database);
+  return {keys.begin(), keys.end()};
 }
 
-void RecentTables::note(std::string_view database, const lb::WrittenTables& written) const {
-  if (written.none()) return;
-  const auto note_one = [&](std::string_view name) {
-    table_.note(shmem::written_key(database, name), now_, keep());
-  };
-  if (written.everything()) note_one(kEverything);
-  for (const std::string& name : written.names()) note_one(name);
-  note_one(kAnything);
+std::array<std::uint64_t, 2> unknown_write_keys(std::string_view database) {
+  return {key_of(database, kAllTables), key_of(database, kSomeTable)};
 }
 
-bool RecentTables::written(std::string_view database, std::string_view name) const {
-  shmem::RecentWrites::Written found;
-  if (!table_.find(shmem::written_key(database, name), now_, keep(), found)) return false;
-  // A run of writes to one table has its limit; that somebody writes to some table all the time is
-  // usual.
-  if (name == kAnything) found.first = found.last;
-  return lb::is_recent(found, ttl_, limits_, now_);
+RecentTables::RecentTables(const Runtime& runtime, Cluster& cluster)
+    : runtime_(runtime), cluster_(cluster),
+      table_(shmem::RecentWrites::attach(runtime.context().mapping->recent_writes_region())) {}
+
+lb::RecentLimits RecentTables::limits() const {
+  const config::Config& config = runtime_.config();
+  return {config.track_table_mutation_ttl_factor, config.track_table_mutation_max_staleness,
+          config.track_table_mutation_cold_start_duration,
+          runtime_.policy().delay_limit().stale_after};
 }
 
-bool RecentTables::meets(std::string_view database, const parser::StatementFacts& facts,
-                         const lb::Resolved& resolved) const {
-  const bool names_tables =
-      std::any_of(facts.statements.begin(), facts.statements.end(),
-                  [](const parser::Statement& statement) { return !statement.relations.empty(); });
-  if (!names_tables && !resolved.reads_beyond) return false;
-  if (now_ - table_.created_at() < limits_.cold_start || written(database, kEverything))
-    return true;
-  if (resolved.reads_beyond && written(database, kAnything)) return true;
-  return std::any_of(
-      facts.statements.begin(), facts.statements.end(), [&](const parser::Statement& statement) {
-        return std::any_of(statement.relations.begin(), statement.relations.end(),
-                           [&](const parser::Name& name) {
-                             return written(database, lb::adaptive_name(name.name, false));
-                           });
-      });
+std::int64_t RecentTables::ttl(std::int64_t now) const {
+  return lb::ttl_of_writes(cluster_.nodes(), cluster_.delays(), limits(), now);
+}
+
+void RecentTables::note(std::span<const std::uint64_t> written, std::int64_t now) const {
+  constexpr std::int64_t kLeastGap = 1000; // the time to live may grow
+  const bool adaptive = runtime_.policy().write_keeps() == lb::WriteKeeps::RecentTables;
+  const std::int64_t gap = adaptive ? std::max(ttl(now), kLeastGap) : kLeastGap;
+  for (const std::uint64_t key : written) table_.note(key, now, gap);
+}
+
+std::int64_t RecentTables::last_write(const TableKeys& read) const {
+  std::int64_t last = read.empty() ? 0 : table_.created_at();
+  for (const std::uint64_t key : read) last = std::max(last, table_.find(key).last);
+  return last;
+}
+
+bool RecentTables::is_recent(const TableKeys& read) const {
+  if (read.empty()) return false;
+  const std::int64_t now = monotonic_milliseconds(monotonic_now());
+  if (now - table_.created_at() < limits().cold_start) return true;
+  return std::ranges::any_of(read, [&, ttl = ttl(now)](std::uint64_t key) {
+    shmem::RecentWrites::Written written = table_.find(key);
+    // max_staleness limits a run of writes to one table. Some table is written all the time.
+    if ((key & 1U) != 0) written.first = written.last;
+    return written.last != 0 && lb::is_recent(written, ttl, limits(), now);
+  });
 }
 
 } // namespace weir::child

@@ -1,35 +1,45 @@
-// dml_adaptive_global: what was written a short time ago, by any session of any child, and which
-// reads meet it. Cheap to make: a view of the shared table and of the settings as they are now.
+// When any session of any child last wrote the tables of a database: a view of shmem::RecentWrites
+// for causal_reads = global and dml_adaptive_global. Its methods do not allocate.
 #pragma once
 
-#include <cstdint>
-#include <string_view>
+#include <boost/container/small_vector.hpp>
 
-#include "child/backend/backend_services.h"
+#include "child/runtime/cluster.h"
 #include "common/shmem/recent_writes.h"
 #include "lb/recent.h"
-#include "lb/written_tables.h"
+#include "lb/table_set.h"
 
 namespace weir::child {
 
+// Keys in shmem::RecentWrites.
+using TableKeys = boost::container::small_vector<std::uint64_t, 4>;
+
+// A write meets a read if they have a key in common.
+TableKeys read_keys(std::string_view database, const lb::TableSet& tables);
+TableKeys write_keys(std::string_view database, const lb::TableSet& tables);
+// Of a write whose targets are unknown.
+std::array<std::uint64_t, 2> unknown_write_keys(std::string_view database);
+
 class RecentTables {
 public:
-  explicit RecentTables(const BackendServices& services);
+  RecentTables(const Runtime& runtime, Cluster& cluster);
 
-  void note(std::string_view database, const lb::WrittenTables& written) const;
-  // May a plain read meet what was written? At the beginning, when nobody knows what was written
-  // before, it may.
-  bool meets(std::string_view database, const parser::StatementFacts& facts,
-             const lb::Resolved& resolved) const;
+  void note(std::span<const std::uint64_t> written, std::int64_t now) const;
+  // In all databases.
+  void note_everything(std::int64_t now) const { table_.note_everything(now); }
+  // When a write last met the read. Writes before pgweir's start are unknown, so the result is
+  // never earlier than that, unless the read has no keys.
+  std::int64_t last_write(const TableKeys& read) const;
+  // dml_adaptive_global keeps the read on the primary.
+  bool is_recent(const TableKeys& read) const;
 
 private:
-  bool written(std::string_view database, std::string_view name) const;
-  std::int64_t keep() const;
+  lb::RecentLimits limits() const;
+  std::int64_t ttl(std::int64_t now) const;
 
+  const Runtime& runtime_;
+  Cluster& cluster_;
   shmem::RecentWrites table_;
-  lb::RecentLimits limits_;
-  std::int64_t now_;
-  std::int64_t ttl_;
 };
 
 } // namespace weir::child

@@ -30,7 +30,7 @@ std::optional<lb::Target> plain_target(const Resolution& resolution, const lb::P
     return std::nullopt;
   const lb::Resolved& resolved = resolution.resolved;
   if (!resolved.missing.empty() || resolved.outlives_reset || !resolution.effects.none() ||
-      lb::counts_as_write(facts, resolved))
+      !resolved.writes.empty() || lb::counts_as_write(facts, resolved))
     return std::nullopt;
   if (resolution.sequences.any() || resolution.sequences_told.any()) return std::nullopt;
   lb::RouteItem item;
@@ -122,6 +122,8 @@ void Resolver::fill(Resolution& resolution, ContextId context) {
   resolution.sequences = lb::sequence_use(resolution.facts->facts, resolution.resolved, false);
   resolution.sequences_told = lb::sequence_use(resolution.facts->facts, resolution.resolved, true);
   resolution.prepared = lb::prepared_use(resolution.facts->facts, resolution.resolved);
+  resolution.reads = read_keys(contexts_[context].database, resolution.resolved.reads);
+  resolution.writes = write_keys(contexts_[context].database, resolution.resolved.writes);
   resolution.plain = plain_target(resolution, runtime_.policy());
   if (!resolution.resolved.missing.empty())
     lookup_.want(contexts_[context].database, resolution.resolved.missing);

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "child/protocol/prepared.h"
+#include "child/routing/recent_tables.h"
 #include "child/runtime/runtime.h"
 #include "common/shmem/catalog_facts.h"
 #include "lb/effects.h"
@@ -41,6 +42,8 @@ struct Resolution {
   lb::SequenceUse sequences; // if what an EXECUTE runs is not known, and ...
   lb::SequenceUse sequences_told;
   lb::PreparedUse prepared = lb::PreparedUse::Code;
+  TableKeys reads;
+  TableKeys writes;
   std::uint32_t at = 0; // seconds of the loop's clock when the catalogue was asked
   // One read that does nothing to its session, nor hangs on it: where it goes if the session has
   // nothing of its own.

@@ -154,6 +154,28 @@ std::int64_t Cluster::connect_timeout(int node) const {
   return runtime_.config().connect_timeout;
 }
 
+lb::NodeSet Cluster::standbys_behind(const shmem::Visibility& wanted) {
+  const shmem::WalPositions& positions = runtime_.context().mapping->wal_positions();
+  const std::int64_t now = monotonic_milliseconds(runtime_.loop().now());
+  lb::NodeSet behind;
+  for (int id = 0; id < nodes_.count; ++id) {
+    if (id != nodes_.primary && !positions.has_replayed(id, wanted, now))
+      behind.set(static_cast<std::size_t>(id));
+  }
+  if (behind.any()) request_sample(wanted.lsn != 0 ? now : wanted.written_at);
+  return behind;
+}
+
+std::uint64_t Cluster::primary_lsn_after(std::int64_t written_at) {
+  request_sample(written_at);
+  return runtime_.context().mapping->wal_positions().primary_lsn_after(written_at);
+}
+
+void Cluster::request_sample(std::int64_t written_at) {
+  if (runtime_.context().mapping->wal_positions().request(written_at))
+    runtime_.context().wakes->at(process::RoleContext::kHealthWake).notify();
+}
+
 void Cluster::suspect(int node) {
   runtime_.context().mapping->suspicions().add(node);
   runtime_.context().wakes->at(process::RoleContext::kHealthWake).notify();

@@ -13,6 +13,7 @@
 #include "child/runtime/shared_rows.h"
 #include "common/shmem/node_view.h"
 #include "common/shmem/replication_delay.h"
+#include "common/shmem/wal_positions.h"
 #include "lb/choose.h"
 
 namespace weir::child {
@@ -83,6 +84,11 @@ public:
   std::span<const shmem::ReplicationDelay> delays();
   // Load by node over all children; null unless the balancing algorithm needs it.
   const lb::NodeLoads* loads();
+
+  // For causal reads; times are monotonic milliseconds. Both ask health for the samples they lack.
+  lb::NodeSet standbys_behind(const shmem::Visibility& wanted);
+  std::uint64_t primary_lsn_after(std::int64_t written_at); // 0 if there is no sample yet
+  void request_sample(std::int64_t written_at);
 
   // Requests an early health check.
   void suspect(int node);

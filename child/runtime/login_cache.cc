@@ -4,9 +4,19 @@
 #include <cstring>
 
 #include "common/auth/scram.h"
+#include "common/config/effective.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
+namespace {
+
+void configure(LoginInfo& info, const config::Config& config) {
+  info.limits = time_limits(config, info.target.database, info.target.user);
+  info.causal_reads =
+      config::effective_client(config, info.target.database, info.target.user).causal_reads;
+}
+
+} // namespace
 namespace {
 
 // The key includes the change counter, so invalidate() hides all earlier records. No part but the
@@ -47,7 +57,7 @@ LoginInfo& LoginCache::entry(const DatabaseTarget& target) {
   if (slot == nullptr) {
     slot = LoginInfoPtr(new LoginInfo);
     slot->target = target;
-    slot->limits = time_limits(runtime_.config(), target.database, target.user);
+    configure(*slot, runtime_.config());
   }
   slot->used_at = runtime_.loop().now();
   return *slot;
@@ -166,8 +176,7 @@ void LoginCache::expire(Monotonic now, const Release& release) {
 }
 
 void LoginCache::config_changed() {
-  for (auto& [target, info] : logins_)
-    info->limits = time_limits(runtime_.config(), target.database, target.user);
+  for (auto& [target, info] : logins_) configure(*info, runtime_.config());
 }
 
 } // namespace weir::child

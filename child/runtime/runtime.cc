@@ -3,6 +3,7 @@
 #include "common/base/log.h"
 #include "common/config/effective.h"
 #include "common/config/log_settings.h"
+#include "common/security/service_login.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
@@ -25,6 +26,8 @@ void Runtime::configure(std::shared_ptr<const config::Config> config,
     log::error("the routing settings are not used: {}", policy.error().one_line());
   }
   lends_ = config::lends_connections(*config_);
+  checks_replay_ =
+      policy_.load_balance() && config_->backends.size() > 1 && security::knows_roles(*config_);
   tells_statements_ = config_->log_statement || config_->log_per_node_statement ||
                       config_->notice_per_node_statement;
   lets_reads_through_ = !config_->routing_dry_run &&

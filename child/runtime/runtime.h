@@ -36,6 +36,8 @@ public:
   bool lends() const { return lends_; }
   // Plain reads may take the fast path.
   bool lets_reads_through() const { return lets_reads_through_; }
+  // Reads may go to standbys whose WAL positions are known, so causal_reads applies.
+  bool checks_replay() const { return checks_replay_; }
   // Statements are logged or reported in notices, unless a session overrides that.
   bool tells_statements() const { return tells_statements_; }
 
@@ -63,6 +65,7 @@ private:
   std::uint32_t server_tls_version_ = 0;
   lb::Policy policy_;
   bool lends_ = false;
+  bool checks_replay_ = false;
   bool lets_reads_through_ = false;
   bool tells_statements_ = false;
   Phase phase_ = Phase::Serving;

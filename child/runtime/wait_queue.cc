@@ -26,8 +26,14 @@ void WaitQueue::wake_soon() {
   if (!waiters_.empty()) loop_.defer([this] { wake(); });
 }
 
+void WaitQueue::wake_within(Milliseconds delay) {
+  if (retry_.armed() && retry_at_ <= loop_.now() + delay) return;
+  retry_at_ = loop_.now() + delay;
+  retry_.arm(delay);
+}
+
 void WaitQueue::arm() {
-  if (!waiters_.empty() && !retry_.armed()) retry_.arm(Milliseconds(250));
+  if (!waiters_.empty()) wake_within(Milliseconds(250));
 }
 
 } // namespace weir::child

@@ -34,6 +34,8 @@ public:
   void wake();
   // Calls wake() at the end of this turn of the loop.
   void wake_soon();
+  // Brings the next retry forward.
+  void wake_within(Milliseconds delay);
 
 private:
   void arm();
@@ -44,6 +46,7 @@ private:
                          boost::intrusive::constant_time_size<false>>
       waiters_;
   Timer retry_;
+  Monotonic retry_at_{};
 };
 
 } // namespace weir::child

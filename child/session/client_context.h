@@ -42,6 +42,9 @@ struct ClientContext {
   std::uint64_t catalog_epoch() const { return services.resolver.catalog().epoch(); }
   StatementRegistry& registry() const { return services.backends.statements(); }
 
+  config::CausalMode causal_mode() const {
+    return overrides.causal_reads().value_or(login->causal_reads);
+  }
   // Transaction or statement pooling.
   bool shares_connections() const { return pool_mode != PoolMode::Session; }
   // Prepared statements get pgweir's own names on the servers.

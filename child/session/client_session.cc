@@ -12,6 +12,7 @@ namespace weir::child {
 namespace {
 
 constexpr std::chrono::seconds kLookupPatience{1};
+constexpr std::chrono::seconds kSamplePatience{5};
 
 } // namespace
 
@@ -152,7 +153,7 @@ ClientSession::Step ClientSession::examine_moved_primary() {
   };
   if (connections_.find(is_due) == nullptr) return Step::Next;
   effects_.verify();
-  if (effects_.awaits_catalog() && client_.now() - timers_.query_since() < kLookupPatience)
+  if (effects_.awaits_catalog() && !has_waited(kLookupPatience))
     return wait(ClientState::AwaitCatalog);
   release();
   return blocked() ? Step::Wait : Step::Next;
@@ -169,6 +170,9 @@ ClientSession::Step ClientSession::route(Batch& batch, RoutePlan& plan) {
   if (exchange_.replies().skipping()) return send(*connections_.active(), batch, plan);
   if (const Step step = answer_locally(batch); step != Step::Next) return step;
   router_.plan(batch, plan);
+  if (auto error = causal_.check_settings(plan);
+      error && transaction_.status() != 'E' && !exchange_.replies().unsynced())
+    return exchange_.idle() ? reject(std::move(*error)) : await_replies();
 
   const auto gate =
       listen_.applies() ? listen_.before_send(batch, plan, attempt_) : ListenState::Gate::Open;
@@ -191,6 +195,7 @@ ClientSession::Step ClientSession::answer_locally(const Batch& batch) {
   LocalReply reply = LocalReply::NeedsServer;
   if (commands_.handles(batch)) {
     if (!exchange_.idle()) return await_replies();
+    if (commands_.awaits_sample(batch) && !has_waited(kSamplePatience)) return await_replay();
     // The server needs the Sync to commit the earlier part of the batch.
     if (!exchange_.at_sync_point() && batch.extended() && batch.complete()) reader_.split_sync();
     reply = commands_.execute(batch, out);
@@ -219,8 +224,12 @@ ClientSession::Step ClientSession::send_local_reply(const Batch& batch, LocalRep
 [[gnu::always_inline]] inline ClientSession::Step ClientSession::admit(const Batch& batch,
                                                                        const RoutePlan& plan) {
   if (!exchange_.at_sync_point()) return admit_pipelined(batch, plan);
-  const int node = attempt_.node() >= 0 ? attempt_.node() : router_.choose_node();
+  const auto [node, behind] =
+      attempt_.node() >= 0 ? Router::Choice{attempt_.node()} : router_.choose_node();
+  if (behind && !has_waited(Milliseconds(client_.config().causal_reads_timeout)))
+    return await_replay();
   if (!is_admitted(client_, transaction_, node)) return await_admission(plan);
+  if (behind) attempt_.override_reason(lb::Reason::NotReplayed);
   attempt_.use(node, attempt_.target().aside && node != transaction_.node());
   return Step::Next;
 }
@@ -230,7 +239,7 @@ ClientSession::Step ClientSession::admit_pipelined(const Batch& batch, const Rou
   Backend& backend = *connections_.active();
   bool displaced = attempt_.is_read();
   if (exchange_.idle()) {
-    displaced = router_.choose_node() != backend.node();
+    displaced = router_.choose_node().node != backend.node();
     if (!client_.is_writable(backend) && !exchange_.completed_any() &&
         (displaced || !preparer_.has_statements(backend, batch, plan))) {
       // The standby has only parsed and described, so a Sync of pgweir's ends that exchange.
@@ -260,7 +269,7 @@ ClientSession::Step ClientSession::acquire() {
   BackendCache& pool = client_.services.backends;
   pool.notice_limits();
   if (!pool.leases().is_evicted(*backend)) return Step::Next;
-  if (effects_.awaits_catalog() && client_.now() - timers_.query_since() < kLookupPatience)
+  if (effects_.awaits_catalog() && !has_waited(kLookupPatience))
     return wait(ClientState::AwaitCatalog);
   release();
   return connections_.at(node) == backend && !connections_.is_busy(*backend) && !blocked()
@@ -434,7 +443,7 @@ void ClientSession::finish(Outcome outcome) {
     attempt_ = {};
     parameters_.invalidate();
     effects_.on_exchange_lost();
-    writes_.publish();
+    writes_.on_transaction_end();
   }
   if (exchange_.at_sync_point()) {
     output_.drop_held();

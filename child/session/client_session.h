@@ -33,6 +33,7 @@ enum class ClientState : std::uint8_t {
   AwaitPrimary,  // admission
   AwaitListener, // the shared LISTEN connection
   AwaitCatalog,
+  AwaitReplay, // a standby, or a sample of the primary's position
   AwaitCommit, // the outcome of a lost COMMIT
 };
 
@@ -156,6 +157,10 @@ private:
     return attempt_.deadline(client_.now(), client_.login->limits.query_wait);
   }
   Step wait(ClientState reason);
+  Step await_replay();
+  bool has_waited(Milliseconds limit) const {
+    return client_.now() - timers_.query_since() >= limit;
+  }
   Step await_primary();
   Step await_admission(const RoutePlan& plan);
   Step await_replies();
@@ -163,6 +168,7 @@ private:
   void on_setup_done(SetupQuery& query, InternalResult& result);
   void follow(SetupOutcome outcome, Backend& backend, InternalResult& result);
   Step refuse(Error error, bool on_server = false);
+  Step reject(Error error);
   void recover(Recovery::Verdict verdict, Outcome answered);
   void finish_aside(bool failed);
   void resolve_commit();
@@ -221,17 +227,18 @@ private:
                       }};
   SideEffectTracker effects_{client_,      state_,  transaction_, exchange_,
                              connections_, listen_, parsing_};
-  WriteTracker writes_{client_, transaction_, exchange_};
+  WriteTracker writes_{client_, transaction_, exchange_, effects_};
+  CausalReads causal_{client_, state_, writes_};
   ClientStatements statements_{client_,  state_,   transaction_, exchange_,
                                parsing_, effects_, names_};
   ReadBalancer balancer_{client_, transaction_, attempt_, connections_};
-  Router router_{client_, state_,   transaction_, exchange_,   names_,   parsing_, connections_,
-                 listen_, effects_, writes_,      statements_, attempt_, balancer_};
+  Router router_{client_, state_,   transaction_, exchange_, names_,      parsing_, connections_,
+                 listen_, effects_, writes_,      causal_,   statements_, attempt_, balancer_};
   StatementSetup preparer_{client_, state_, names_, effects_, statements_, transaction_, attempt_};
   StateSync sync_{client_, transaction_, attempt_, effects_, state_, parameters_};
   ConnectionSetup setup_{client_,  state_,      connections_, effects_, transaction_,
                          attempt_, parameters_, listen_,      sync_,    preparer_};
-  LocalExecutor commands_{client_, transaction_, balancer_,
+  LocalExecutor commands_{client_, transaction_, causal_,          balancer_,
                           router_, statements_,  client_.overrides};
   LocalTransaction local_transaction_{client_, names_,       router_,  sync_,
                                       state_,  transaction_, effects_, statements_};

@@ -17,6 +17,12 @@ ClientSession::Step ClientSession::wait(ClientState reason) {
   return Step::Wait;
 }
 
+ClientSession::Step ClientSession::await_replay() {
+  constexpr Milliseconds kPoll{2};
+  client_.services.waiters.wake_within(kPoll);
+  return wait(ClientState::AwaitReplay);
+}
+
 ClientSession::Step ClientSession::await_primary() {
   attempt_.use(-1);
   std::optional<Error> error = admission_error(client_, wait_deadline());
@@ -124,6 +130,17 @@ ClientSession::Step ClientSession::refuse(Error error, bool on_server) {
   return Step::Restart;
 }
 
+// Like refuse(), for an error in the statement itself: an open transaction fails on its server too.
+ClientSession::Step ClientSession::reject(Error error) {
+  if (!transaction_.on_primary()) return refuse(std::move(error));
+  return start(setup_sql(*connections_.at(transaction_.node()),
+                         "ROLLBACK TO SAVEPOINT \"pgweir: the statement is invalid\"",
+                         [error = std::move(error)](InternalResult& result) {
+                           result.error = error;
+                           return SetupOutcome::Refuse;
+                         }));
+}
+
 void ClientSession::on_backend_lost(Backend& backend, const Error& error) {
   if (closing()) return;
   client_.services.cluster.suspect(backend.node());
@@ -181,6 +198,7 @@ void ClientSession::finish_aside(bool failed) {
 
 void ClientSession::resolve_commit() {
   const auto answer = [this](std::string_view status) {
+    writes_.on_transaction_end();
     commit_.answer(status);
     finish(Outcome::Lost);
   };

@@ -2,6 +2,7 @@
 
 #include "common/admin/pgpool_command.h"
 #include "common/admin/show_parameters.h"
+#include "common/base/lsn.h"
 #include "common/base/sqlstate.h"
 #include "common/config/indexed.h"
 #include "common/config/parameter.h"
@@ -46,6 +47,29 @@ bool LocalExecutor::handles(const Batch& batch) const {
     any = true;
   }
   return any && batch.end != Batch::End::Oversize;
+}
+
+bool LocalExecutor::awaits_sample(const Batch& batch) const {
+  return batch.any_executed([](auto& one) { return one.identifier == CausalReads::kLastLsn; }) &&
+         client_.services.cluster.knows_roles() && !causal_.last_lsn();
+}
+
+Result<LocalAnswer> LocalExecutor::show_last_lsn() const {
+  const std::optional<std::uint64_t> lsn = causal_.last_lsn();
+  if (!lsn)
+    return fail(make_error(sqlstate::kObjectNotInPrerequisiteState,
+                           "the primary's WAL position is not known", {},
+                           "It needs streaming replication and a working sr_check_user."));
+  return LocalAnswer{
+      {{{std::string(CausalReads::kLastLsn)}}, {admin::Row{format_lsn(*lsn)}}}, "SHOW", {}};
+}
+
+// With the value of causal_reads for the session's database and user.
+config::Config LocalExecutor::shown_config() const {
+  constexpr std::array kModes = {"off", "session", "global"};
+  config::Config shown = client_.config();
+  shown.causal_reads = kModes.at(static_cast<std::size_t>(client_.causal_mode()));
+  return shown;
 }
 
 LocalReply LocalExecutor::execute(const Batch& batch, std::string& out) {
@@ -116,6 +140,7 @@ Status LocalExecutor::fetch(const Batch& batch, const BatchItem& item, LocalPort
 
 Result<LocalAnswer> LocalExecutor::run(const Batch& batch, const parser::Statement& command) {
   if (command.identifier == "pgpool") return run_pgpool(command.argument);
+  if (command.identifier == CausalReads::kLastLsn) return show_last_lsn();
   Result<admin::Rowset> rows =
       command.identifier == "route"
           ? show_route(router_.explain(batch, command.argument))
@@ -126,6 +151,8 @@ Result<LocalAnswer> LocalExecutor::run(const Batch& batch, const parser::Stateme
 
 Result<std::vector<admin::Column>> LocalExecutor::describe(const parser::Statement& command) const {
   if (command.identifier == "route") return route_columns();
+  if (command.identifier == CausalReads::kLastLsn)
+    return std::vector<admin::Column>{{command.identifier}};
   if (command.identifier != "pgpool") return describe_show(command.identifier);
   const auto parsed = admin::parse_pgpool(command.argument);
   if (!parsed) return fail(parsed.error());
@@ -140,7 +167,7 @@ Result<LocalAnswer> LocalExecutor::run_pgpool(std::string_view words) {
   const auto command = admin::parse_pgpool(words);
   if (!command) return fail(command.error());
   if (command->kind == Kind::Show) {
-    auto rows = admin::show_parameters(client_.config(), command->name);
+    auto rows = admin::show_parameters(shown_config(), command->name);
     if (!rows) return fail(rows.error());
     return LocalAnswer{std::move(*rows), {}, {}};
   }

@@ -16,13 +16,15 @@ namespace weir::child {
 class LocalExecutor {
 public:
   LocalExecutor(const ClientContext& client, const Transaction& transaction,
-                const ReadBalancer& balancer, const Router& router, ClientStatements& statements,
-                SessionSettings& overrides)
-      : client_(client), transaction_(transaction), balancer_(balancer), router_(router),
-        statements_(statements), overrides_(overrides) {}
+                const CausalReads& causal, const ReadBalancer& balancer, const Router& router,
+                ClientStatements& statements, SessionSettings& overrides)
+      : client_(client), transaction_(transaction), causal_(causal), balancer_(balancer),
+        router_(router), statements_(statements), overrides_(overrides) {}
 
   // All statements of the batch are such commands.
   bool handles(const Batch& batch) const;
+  // The batch shows pgweir.last_lsn, which is not known yet.
+  bool awaits_sample(const Batch& batch) const;
   // Runs at most one command, so that the caller can yield.  Does not append ReadyForQuery.
   LocalReply execute(const Batch& batch, std::string& out);
   void on_transaction_end() {
@@ -39,11 +41,14 @@ private:
   Status answer(const Batch& batch, const BatchItem& item, LocalPortal& portal, std::string& out);
   Status fetch(const Batch& batch, const BatchItem& item, LocalPortal& portal, std::string& out);
   Result<LocalAnswer> run(const Batch& batch, const parser::Statement& command);
+  Result<LocalAnswer> show_last_lsn() const;
+  config::Config shown_config() const;
   Result<LocalAnswer> run_pgpool(std::string_view words);
   Result<std::vector<admin::Column>> describe(const parser::Statement& command) const;
 
   const ClientContext& client_;
   const Transaction& transaction_;
+  const CausalReads& causal_;
   const ReadBalancer& balancer_;
   const Router& router_;
   ClientStatements& statements_;

@@ -90,14 +90,26 @@ int ReadBalancer::choose(bool standby_only) {
     node_ = reader.drawn;
     chosen_at_ = client_.now();
   }
-  return reader.node >= 0 ? reader.node : nodes.primary;
+  int node = reader.node;
+  // The session keeps its node and returns to it when that has caught up.
+  const bool behind = node >= 0 && attempt_.behind().test(static_cast<std::size_t>(node));
+  if (behind) {
+    choice.excluded |= attempt_.behind();
+    choice.candidates = lb::Candidates::Standbys;
+    node = lb::choose_reader(choice).node;
+  }
+  if (node < 0) node = nodes.primary;
+  fell_back_ = behind && node == nodes.primary;
+  return node;
 }
 
-std::vector<int> ReadBalancer::candidates(const lb::Target& target, int current) const {
+std::vector<int> ReadBalancer::candidates(const lb::Target& target, int current,
+                                          const lb::NodeSet& behind) const {
   const shmem::NodeView& view = client_.nodes();
   lb::ReaderInputs choice = inputs(target.prefer_standby);
+  choice.excluded |= behind;
   if (target.scope == lb::Scope::Node && target.node >= 0 && target.node < view.count &&
-      !may_read(target.node, false))
+      !lb::may_read(inputs(false), target.node))
     choice.excluded.set(static_cast<std::size_t>(target.node));
   std::vector<int> nodes = route_nodes(target, view, current, kept_node(), choice.excluded);
   if (target.scope != lb::Scope::AnyReadable) return nodes;

@@ -19,11 +19,15 @@ public:
   // The primary if no other node qualifies.
   int choose(bool standby_only);
   // Every node that the target may lead to, for SHOW ROUTE. `current`: where the session is.
-  std::vector<int> candidates(const lb::Target& target, int current) const;
+  std::vector<int> candidates(const lb::Target& target, int current,
+                              const lb::NodeSet& behind) const;
   bool may_read(int node, bool standby_only) const {
-    return lb::may_read(inputs(standby_only), node);
+    return lb::may_read(inputs(standby_only), node) &&
+           !attempt_.behind().test(static_cast<std::size_t>(node));
   }
   bool has_standby() const;
+  // The latest choice was the primary only because standbys are behind.
+  bool fell_back() const { return fell_back_; }
   // The latest choice, or -1.
   int node() const { return node_; }
   // The choice that the next read will keep, or -1.
@@ -59,6 +63,7 @@ private:
   const Attempt& attempt_;
   const ConnectionSet& connections_;
   int node_ = -1;
+  bool fell_back_ = false;
   Monotonic chosen_at_{};
   Monotonic sent_at_{};
   std::optional<lb::Redirect> redirect_; // looked up at the first read

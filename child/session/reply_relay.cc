@@ -207,7 +207,7 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_completed(Backend& backend, char
   using enum parser::StatementKind;
   const std::string_view command = as_text(body).substr(0, as_text(body).find('\0'));
   const Exchange::Completion done = exchange_.complete(command);
-  writes_.publish();
+  writes_.on_command_tag(command);
   if (tag == 'C') effects_.on_command_tag(command, done);
   if (done.statement == nullptr) return std::nullopt;
   const parser::Statement& statement = *done.statement;
@@ -295,7 +295,7 @@ ReplyRelay::Event ReplyRelay::on_ready_message(Backend& backend, char status, Ru
   // Whatever the client does next, on any connection, must see these.
   if (status == 'I') {
     effects_.publish();
-    writes_.publish();
+    writes_.on_transaction_end();
   }
   if (compare || listen_.active()) run.flush();
   if (compare) parameters_.report_all(backend);

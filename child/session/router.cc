@@ -92,7 +92,26 @@ void Router::plan(const Batch& batch, RoutePlan& plan) {
     attempt_.require_primary(batch.end == Batch::End::Oversize ? lb::Reason::TooLong
                                                                : lb::Reason::Unfinished);
   attempt_.set_target(decide(batch, plan, {items.data(), items.size()}, all_known));
+  if (attempt_.is_read() || transaction_.on_standby()) {
+    lb::NodeSet nodes;
+    for (const RoutePlan::Entry& entry : plan.entries) nodes |= behind(entry);
+    attempt_.set_behind(nodes);
+    if (must_move(attempt_.target(), nodes))
+      attempt_.set_target(
+          make_target(lb::Scope::Primary, lb::Reason::BlockMoves, lb::Reason::NotReplayed));
+  }
   if (client_.config().routing_dry_run) apply_dry_run();
+}
+
+lb::NodeSet Router::behind(const RoutePlan::Entry& entry) const {
+  const lb::NodeSet nodes = causal_.behind(*entry.text);
+  return entry.executed != nullptr ? nodes | causal_.behind(*entry.executed) : nodes;
+}
+
+// The transaction's standby lacks writes that its next statement must see.
+bool Router::must_move(const lb::Target& target, const lb::NodeSet& behind) const {
+  return target.reason == lb::Reason::BlockOnStandby &&
+         behind.test(static_cast<std::size_t>(transaction_.node()));
 }
 
 lb::RouteItem Router::route_item(RoutePlan::Entry& entry, bool primary_pattern) const {
@@ -188,7 +207,7 @@ void Router::apply_dry_run() {
     target.scope = std::exchange(target.aside, false) ? lb::Scope::SameNode : lb::Scope::Primary;
     attempt_.override_reason(lb::Reason::DryRun);
   }
-  attempt_.set_target(target, choose_node());
+  attempt_.set_target(target, choose_node().node);
 }
 
 int Router::current_node() const {
@@ -196,17 +215,21 @@ int Router::current_node() const {
   return transaction_.node() < 0 && active != nullptr ? active->node() : transaction_.node();
 }
 
-int Router::choose_node() {
+Router::Choice Router::choose_node() {
   const lb::Target& target = attempt_.target();
+  if (target.scope == lb::Scope::SameNode && current_node() >= 0) return {current_node()};
   const int primary = client_.nodes().primary;
-  if (target.scope == lb::Scope::SameNode && current_node() >= 0) return current_node();
-  int node = primary;
-  if (!attempt_.primary_only()) {
-    if (target.scope == lb::Scope::AnyReadable) node = balancer_.choose(target.prefer_standby);
-    if (target.scope == lb::Scope::Node && balancer_.may_read(target.node, target.aside))
-      node = target.node;
+  Choice choice{primary};
+  if (target.scope == lb::Scope::AnyReadable && !attempt_.primary_only()) {
+    choice.node = balancer_.choose(target.prefer_standby);
+    choice.behind = balancer_.fell_back();
+  } else if (target.scope == lb::Scope::Node && !attempt_.primary_only() &&
+             target.node < client_.nodes().count) {
+    if (balancer_.may_read(target.node, target.aside)) choice.node = target.node;
+    choice.behind = attempt_.behind().test(static_cast<std::size_t>(target.node));
   }
-  return target.aside && node == primary ? transaction_.node() : node;
+  if (target.aside && choice.node == primary) choice.node = transaction_.node();
+  return choice;
 }
 
 bool Router::may_defer(const parser::Statement& begin) const {
@@ -227,7 +250,16 @@ RouteAnswer Router::explain(const Batch& batch, std::string_view text) const {
   answer.target = only != nullptr && may_defer(*only)
                       ? make_target(lb::Scope::Local, lb::Reason::BlockHeld, lb::Reason::BlockHeld)
                       : lb::route({&item, 1}, session, client_.policy());
-  answer.nodes = balancer_.candidates(answer.target, current_node());
+  const lb::NodeSet lagging = behind(entry);
+  if (must_move(answer.target, lagging))
+    answer.target =
+        make_target(lb::Scope::Primary, lb::Reason::BlockMoves, lb::Reason::NotReplayed);
+  answer.nodes = balancer_.candidates(answer.target, current_node(), lagging);
+  const auto is_primary = [this](int node) { return node == client_.nodes().primary; };
+  if (std::ranges::all_of(answer.nodes, is_primary) &&
+      answer.nodes != balancer_.candidates(answer.target, current_node(), {}))
+    answer.target =
+        make_target(lb::Scope::Primary, lb::Reason::NotReplayed, lb::Reason::NotReplayed);
   answer.statements = only != nullptr && only->kind == parser::StatementKind::Empty
                           ? 0
                           : item.facts->statements.size();

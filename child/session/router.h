@@ -6,6 +6,7 @@
 #include "child/protocol/prepared.h"
 #include "child/routing/attempt.h"
 #include "child/routing/show_route.h"
+#include "child/session/causal_reads.h"
 #include "child/session/client_context.h"
 #include "child/session/client_statements.h"
 #include "child/session/connection_set.h"
@@ -24,26 +25,32 @@ public:
   Router(const ClientContext& client, const SessionState& state, const Transaction& transaction,
          const Exchange& exchange, const StatementNames& names, const ParseContext& parsing,
          const ConnectionSet& connections, const ListenState& listen,
-         const SideEffectTracker& effects, const WriteTracker& writes,
+         const SideEffectTracker& effects, const WriteTracker& writes, const CausalReads& causal,
          const ClientStatements& statements, Attempt& attempt, ReadBalancer& balancer)
       : client_(client), state_(state), transaction_(transaction), exchange_(exchange),
         names_(names), parsing_(parsing), connections_(connections), listen_(listen),
-        effects_(effects), writes_(writes), statements_(statements), attempt_(attempt),
-        balancer_(balancer) {}
+        effects_(effects), writes_(writes), causal_(causal), statements_(statements),
+        attempt_(attempt), balancer_(balancer) {}
 
   // Fills the empty plan and sets the attempt's target.
   void plan(const Batch& batch, RoutePlan& plan);
   // Replaces plan() if the text is a read that neither changes nor depends on the session.
   bool plan_plain(const FactsPtr& facts) {
     client_.services.resolver.refresh();
-    const std::optional<lb::Target>& target = parsing_.resolve(facts).plain;
-    if (target) attempt_.set_target(*target);
-    return target.has_value();
+    const Resolution& text = parsing_.resolve(facts);
+    if (!text.plain) return false;
+    attempt_.set_target(*text.plain);
+    attempt_.set_behind(causal_.behind(text));
+    return true;
   }
   // The session has nothing that plan_plain() would overlook.
   bool allows_plain_reads() const;
-  // A node for the attempt's target; -1 if that is the primary and there is none.
-  int choose_node();
+  struct Choice {
+    int node = -1;       // -1 if that is the primary and there is none
+    bool behind = false; // a standby would serve it, but none has caught up
+  };
+  // A node for the attempt's target.
+  Choice choose_node();
   // The statement is a BEGIN whose transaction could run on a standby.
   bool may_defer(const parser::Statement& begin) const;
   // SHOW ROUTE: the decision for `text` in place of the batch. Has no effect on the session.
@@ -58,6 +65,8 @@ private:
   bool may_read_aside(const Batch& batch) const;
   int current_node() const;
   void apply_dry_run();
+  lb::NodeSet behind(const RoutePlan::Entry& entry) const;
+  bool must_move(const lb::Target& target, const lb::NodeSet& behind) const;
 
   const ClientContext& client_;
   const SessionState& state_;
@@ -69,6 +78,7 @@ private:
   const ListenState& listen_;
   const SideEffectTracker& effects_;
   const WriteTracker& writes_;
+  const CausalReads& causal_;
   const ClientStatements& statements_;
   Attempt& attempt_;
   ReadBalancer& balancer_;

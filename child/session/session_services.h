@@ -9,6 +9,7 @@ namespace weir::child {
 
 class CatalogLookup;
 class ReachedCode;
+class RecentTables;
 class Resolver;
 class SharedListener;
 
@@ -17,6 +18,7 @@ struct SessionServices : LoginServices {
   Resolver& resolver;
   CatalogLookup& catalog_lookup;
   ReachedCode& reached_code;
+  const RecentTables& recent_tables;
   SharedListener& shared_listener;
   ConsoleServices console;
 };

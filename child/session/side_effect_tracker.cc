@@ -109,6 +109,7 @@ void SideEffectTracker::add_batch(const Batch& batch, const RoutePlan& plan, boo
     if (!std::ranges::all_of(entry.executed->facts->facts.statements, is_preparable))
       pins_.add(Pin::Code);
   }
+  lookup_in_transaction_ |= !unverified_now_.empty() && !transaction_.idle();
   if (!unverified_now_.empty()) verify_names();
   const bool unknown = pins_.has(Pin::Code);
   if ((!unknown && unverified_now_.empty()) || pins_.is_permanent() ||
@@ -200,6 +201,7 @@ bool SideEffectTracker::is_verified(const lb::Unverified& use, bool finished) {
   if (verdict.effect == Unknown) return false;
   if (verdict.draws || verdict.effect == Opaque) sequences_.set_confirmed(true);
   if (verdict.effect != Opaque) return true;
+  found_write_ = true;
   if (!pins_.has(Pin::Code))
     client_.write_log(log::Level::Debug1, "\"{}\" may have changed the session: {}", use.name.name,
                       verdict.absent ? "it is not in the catalog" : "it runs code");

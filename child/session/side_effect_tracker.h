@@ -53,6 +53,9 @@ public:
   bool needs_probe() const { return needs_probe_ || pins_.has(Pin::Code); }
   // A lookup has shown that a lost connection may have had session state.
   bool lost_state() const { return lost_state_; }
+  // A lookup has shown that an earlier statement may have written.
+  bool found_write() const { return found_write_; }
+  bool found_write_in_transaction() const { return found_write_ && lookup_in_transaction_; }
   bool idle() const { return pins_.empty() && !has_lookups(); }
   bool allows_plain_reads() const;
 
@@ -144,6 +147,8 @@ private:
   bool committed_unknown_ = false; // a finished transaction may have left session state
   bool lost_unverified_ = false;   // the connection that used unverified_ is gone
   bool lost_state_ = false;
+  bool found_write_ = false;
+  bool lookup_in_transaction_ = false;
 };
 
 } // namespace weir::child

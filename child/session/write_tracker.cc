@@ -1,28 +1,62 @@
 #include "child/session/write_tracker.h"
 
-#include "child/routing/recent_tables.h"
-
 namespace weir::child {
+namespace {
 
 using lb::WriteKeeps;
 
-void WriteTracker::on_sent(const Batch& batch, const RoutePlan& plan) {
-  for (const RoutePlan::Entry& entry : plan.entries)
+bool is_execute(const parser::Statement& statement) {
+  return statement.kind == parser::StatementKind::Execute;
+}
+
+} // namespace
+
+void WriteTracker::on_sent(const Batch& batch, const RoutePlan& plan, const Attempt& attempt) {
+  if (batch.extended() && !batch.has_execute()) return;
+  for (const RoutePlan::Entry& entry : plan.entries) {
+    if (entry.executed != nullptr) add_keys({entry.text->writes.data(), entry.text->writes.size()});
     add(entry.executed != nullptr ? *entry.executed : *entry.text, entry.executed != nullptr);
-  if (batch.kind == Batch::Kind::Function ||
+  }
+  // A read that a standby has refused may write after all.
+  const bool refused = attempt.resent() && attempt.primary_only() && attempt.is_read();
+  if (refused || batch.kind == Batch::Kind::Function ||
       batch.any([](auto& item) { return item.what == Sent::Execute && item.statement == nullptr; }))
-    written_.add_everything();
+    add_unknown();
+}
+
+void WriteTracker::add_keys(std::span<const std::uint64_t> keys) {
+  constexpr std::size_t kMaxKeys = 256;
+  if (keys_.size() >= kMaxKeys) {
+    keys_.clear();
+    add_unknown();
+  }
+  for (const std::uint64_t key : keys) {
+    if (std::ranges::find(keys_, key) == keys_.end()) keys_.push_back(key);
+  }
+}
+
+void WriteTracker::add_unknown() {
+  written_.add_everything();
+  add_keys(unknown_write_keys(client_.identity.key.database));
 }
 
 void WriteTracker::add(const Resolution& text, bool executed) {
+  const parser::Statement* only = only_statement(text.facts);
+  if (executed || only == nullptr || only->kind != parser::StatementKind::Prepare)
+    add_keys({text.writes.data(), text.writes.size()});
+  if (std::ranges::any_of(text.facts->facts.statements, is_execute)) add_unknown();
+  apply_mode(text, executed);
+}
+
+void WriteTracker::apply_mode(const Resolution& text, bool executed) {
   const parser::StatementFacts& facts = text.facts->facts;
   switch (mode()) {
-  case WriteKeeps::Transaction: return;
+  case WriteKeeps::Transaction:
+  case WriteKeeps::RecentTables: return;
   case WriteKeeps::Nothing:
     if (text.effects.changes_catalog) written_.add_everything(); // no standby sees uncommitted DDL
     return;
   case WriteKeeps::Tables:
-  case WriteKeeps::RecentTables:
     return lb::note_written(facts, text.resolved, executed, client_.policy().relations(), written_);
   default: break;
   }
@@ -34,19 +68,36 @@ void WriteTracker::add(const Resolution& text, bool executed) {
       keeps_transactions_ || !transaction_.idle() || exchange_.begins_transaction();
 }
 
-void WriteTracker::publish() {
+// A Query commits before its last completion is sent, and so does COMMIT.
+void WriteTracker::on_command_tag(std::string_view tag) {
+  if (keys_.empty()) return;
+  cluster_wide_ |=
+      tag.ends_with("ROLE") || tag.ends_with("DATABASE") || tag.ends_with("TABLESPACE");
+  if (transaction_.idle() || exchange_.ended_transaction() || tag.starts_with("COMMIT")) publish();
+}
+
+void WriteTracker::on_transaction_end() {
   if (idle()) return;
-  if (mode() == WriteKeeps::RecentTables)
-    RecentTables(client_.services).note(client_.identity.key.database, written_);
-  if (exchange_.replies().exchanges() == 0 && !exchange_.replies().unsynced()) written_.clear();
+  if (!keys_.empty()) publish();
+  if (exchange_.replies().exchanges() > 0 || exchange_.replies().unsynced()) return;
+  written_.clear();
+  keys_.clear();
+  cluster_wide_ = false;
+}
+
+// The loop's clock may be earlier than the commit (rule 13).
+void WriteTracker::publish() {
+  last_write_ = monotonic_milliseconds(monotonic_now());
+  client_.services.recent_tables.note(keys_, last_write_);
+  if (cluster_wide_) client_.services.recent_tables.note_everything(last_write_);
+  if (client_.causal_mode() != config::CausalMode::Off && client_.services.runtime.checks_replay())
+    client_.services.cluster.request_sample(last_write_);
 }
 
 std::optional<lb::Reason> WriteTracker::objection(const Resolution& text) const {
-  const parser::StatementFacts& facts = text.facts->facts;
-  if (mode() == WriteKeeps::RecentTables &&
-      RecentTables(client_.services).meets(client_.identity.key.database, facts, text.resolved))
+  if (mode() == WriteKeeps::RecentTables && client_.services.recent_tables.is_recent(text.reads))
     return lb::Reason::RecentlyWritten;
-  if (mode() == WriteKeeps::Tables && lb::reads_written(facts, text.resolved, written_))
+  if (mode() == WriteKeeps::Tables && lb::reads_written(text.facts->facts, text.resolved, written_))
     return lb::Reason::WrittenTable;
   return std::nullopt;
 }

@@ -1,9 +1,11 @@
-// What a session has written, for disable_load_balance_on_write.
+// What a session has written, for causal reads and disable_load_balance_on_write.
 #pragma once
 
 #include "child/protocol/exchange.h"
+#include "child/routing/attempt.h"
 #include "child/routing/route_plan.h"
 #include "child/session/client_context.h"
+#include "child/session/side_effect_tracker.h"
 #include "child/state/transaction.h"
 #include "lb/written_tables.h"
 
@@ -12,40 +14,60 @@ namespace weir::child {
 class WriteTracker {
 public:
   WriteTracker(const ClientContext& client, const Transaction& transaction,
-               const Exchange& exchange)
-      : client_(client), transaction_(transaction), exchange_(exchange) {}
+               const Exchange& exchange, const SideEffectTracker& effects)
+      : client_(client), transaction_(transaction), exchange_(exchange), effects_(effects) {}
 
   // Call after the exchange has recorded the batch.
-  void on_sent(const Batch& batch, const RoutePlan& plan);
+  void on_sent(const Batch& batch, const RoutePlan& plan, const Attempt& attempt);
   // `executed`: the text is a prepared statement that EXECUTE runs.
   void add(const Resolution& text, bool executed);
-  // Shares the written tables with all children. Call before the client sees a completion.
-  void publish();
+  // The next two must be called before the client sees the message.
+  void on_command_tag(std::string_view tag);
+  // The transaction has ended, or its outcome is unknown.
+  void on_transaction_end();
 
+  // When a write last completed that may have been committed, in monotonic milliseconds; 0 if none.
+  std::int64_t last_write() const { return last_write_; }
   // Why earlier writes keep this read on the primary.
   std::optional<lb::Reason> objection(const Resolution& text) const;
   // Reads of an open transaction may run on a standby.
   bool allows_reads_aside() const;
-  bool keeps_reads() const { return keeps_reads_; }
-  bool keeps_transactions() const { return keeps_transactions_; }
-  bool idle() const { return written_.none(); }
+  bool keeps_reads() const {
+    return keeps_reads_ || (mode() == lb::WriteKeeps::Everything && effects_.found_write());
+  }
+  bool keeps_transactions() const {
+    return keeps_transactions_ ||
+           (mode() == lb::WriteKeeps::Transactions && effects_.found_write_in_transaction());
+  }
+  bool idle() const { return written_.none() && keys_.empty(); }
 
   void save(SessionSnapshot& snapshot) const {
-    snapshot.reads_kept = keeps_reads_;
-    snapshot.transactions_kept = keeps_transactions_;
+    snapshot.reads_kept = keeps_reads();
+    snapshot.transactions_kept = keeps_transactions();
+    snapshot.last_write = last_write_;
   }
   void restore(const SessionSnapshot& snapshot) {
     keeps_reads_ = snapshot.reads_kept;
     keeps_transactions_ = snapshot.transactions_kept;
+    last_write_ = snapshot.last_write;
   }
 
 private:
   lb::WriteKeeps mode() const { return client_.policy().write_keeps(); }
+  void add_keys(std::span<const std::uint64_t> keys);
+  void add_unknown();
+  void apply_mode(const Resolution& text, bool executed);
+  void publish();
 
   const ClientContext& client_;
   const Transaction& transaction_;
   const Exchange& exchange_;
-  lb::WrittenTables written_; // by the current transaction
+  const SideEffectTracker& effects_;
+  // Both of the current transaction.
+  lb::WrittenTables written_; // for reads aside
+  std::vector<std::uint64_t> keys_;
+  std::int64_t last_write_ = 0;
+  bool cluster_wide_ = false; // it has changed roles or databases
   bool keeps_reads_ = false;
   bool keeps_transactions_ = false;
 };

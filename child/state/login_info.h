@@ -29,6 +29,7 @@ struct LoginInfo : boost::intrusive_ref_counter<LoginInfo, boost::thread_unsafe_
   Monotonic used_at{};               // see LoginCache::expire()
   std::vector<BackendGroup*> groups; // the cache's, by node, as far as they were asked for
   TimeLimits limits;                 // of its clients; the configuration's
+  config::CausalMode causal_reads = config::CausalMode::Session; // likewise
   bool from_primary = false;
   ParameterList parameters; // ParameterStatus of a fresh connection, in the server's order
   // What the server makes of startup parameters that clients sent, by their encoded list: the

@@ -25,6 +25,14 @@ public:
 
   // As the session has it; null: as the configuration is.
   const config::Config* config() const { return config_.get(); }
+  // Nothing unless the session has set it. It may differ from the parameter by database and user.
+  std::optional<config::CausalMode> causal_reads() const {
+    for (const auto& [parameter, value] : values_) {
+      if (parameter->name == "causal_reads")
+        return config::parse_causal_mode(config_->causal_reads);
+    }
+    return std::nullopt;
+  }
 
 private:
   std::vector<std::pair<const config::Parameter*, std::string>> values_;

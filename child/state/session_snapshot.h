@@ -79,6 +79,7 @@ struct SessionSnapshot {
   bool reads_kept = false;
   bool asks_sequences = false; // it has called currval() or lastval()
   std::optional<Pair> pair;
+  std::int64_t last_write = 0; // monotonic milliseconds
 
   bool operator==(const SessionSnapshot&) const = default;
 };

@@ -155,6 +155,12 @@ public:
     std::optional<std::string_view> value;
   };
   Current current(std::string_view parameter) const;
+  // Nothing is set but application_name, so current() need not be called for other parameters.
+  bool is_pristine() const {
+    return entries_.empty() && locals_.empty() &&
+           (startup_.empty() ||
+            (startup_.size() == 1 && startup_[0].first == std::string_view("application_name")));
+  }
   // The session has set it, and not back.
   bool has_set(std::string_view parameter) const {
     const Entry* entry = find(parameter);

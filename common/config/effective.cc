@@ -153,6 +153,8 @@ EffectiveClient effective_client(const Config& config, std::string_view database
   EffectiveClient client;
   client.query_wait_timeout = first(said.user.query_wait_timeout, said.database.query_wait_timeout,
                                     config.query_wait_timeout);
+  client.causal_reads = said.user.causal_reads.value_or(said.database.causal_reads.value_or(
+      parse_causal_mode(config.causal_reads).value_or(CausalMode::Session)));
   client.client_idle_timeout = said.user.client_idle_timeout.value_or(config.client_idle_limit);
   client.max_db_client_connections =
       total(runtime.database.max_client_connections, said.database.max_db_client_connections,

@@ -60,6 +60,7 @@ struct EffectiveClient {
   std::int64_t client_idle_timeout = 0; // seconds, 0 none
   std::int32_t max_db_client_connections = kNoLimit;
   std::int32_t max_user_client_connections = kNoLimit;
+  CausalMode causal_reads = CausalMode::Session;
   bool operator==(const EffectiveClient&) const = default;
 };
 

@@ -31,11 +31,12 @@ struct KeyRow {
   Effect effect;
   std::variant<
       std::optional<std::int64_t> SectionSettings::*, std::optional<PoolMode> SectionSettings::*,
-      std::optional<HostOrder> SectionSettings::*, std::optional<std::string> SectionSettings::*>
+      std::optional<CausalMode> SectionSettings::*, std::optional<HostOrder> SectionSettings::*,
+      std::optional<std::string> SectionSettings::*>
       field;
 };
 
-enum class KeyKind { INT, MODE, BALANCE, TEXT, SECRET };
+enum class KeyKind { INT, MODE, CAUSAL, BALANCE, TEXT, SECRET };
 
 const KeyRow kKeys[] = {
 #define KEY(kind, name, sections, low, high, unit, effect, aliases, doc)                           \
@@ -155,6 +156,11 @@ struct Setter {
   std::string operator()(std::optional<PoolMode> SectionSettings::*field) const {
     return set_mode(settings, field, text);
   }
+  std::string operator()(std::optional<CausalMode> SectionSettings::*field) const {
+    settings.*field = parse_causal_mode(text);
+    if (settings.*field) return {};
+    return fmt::format("causal_reads: \"{}\" is none of: off, session, global", shown(text));
+  }
   std::string operator()(std::optional<HostOrder> SectionSettings::*field) const {
     return set_order(settings, field, text);
   }
@@ -226,6 +232,12 @@ std::string notice_of(std::string_view section, const KeyRow& row) {
 }
 
 } // namespace
+
+std::optional<CausalMode> parse_causal_mode(std::string_view text) {
+  if (is_same_word(text, "off")) return CausalMode::Off;
+  if (is_same_word(text, "session")) return CausalMode::Session;
+  return is_same_word(text, "global") ? std::optional(CausalMode::Global) : std::nullopt;
+}
 
 std::optional<PoolMode> parse_pool_mode(std::string_view text) {
   const std::string word = lower(text);

@@ -14,15 +14,18 @@
 namespace weir::config {
 
 enum class PoolMode : std::uint8_t { Session, Transaction, Statement };
+enum class CausalMode : std::uint8_t { Off, Session, Global };
 enum class HostOrder : std::uint8_t { RoundRobin, Disable };
 
 // "session", "transaction", "statement", in any case; nothing for other words.
 std::optional<PoolMode> parse_pool_mode(std::string_view text);
 std::string_view pool_mode_text(PoolMode mode);
+std::optional<CausalMode> parse_causal_mode(std::string_view text);
 
 namespace detail::section {
 using INT = std::int64_t; // times in seconds
 using MODE = PoolMode;
+using CAUSAL = CausalMode;
 using BALANCE = HostOrder;
 using TEXT = std::string;
 using SECRET = std::string;

@@ -95,7 +95,10 @@ std::int32_t node_ceiling(std::int32_t max_connections, std::int32_t reserved,
 
 std::int32_t service_connections(const config::Config& config, bool primary) {
   const std::int64_t listeners = config.shared_listen ? config.num_init_children : 0;
-  return static_cast<std::int32_t>(2 + (primary ? config.max_service_connections + listeners : 0));
+  const bool samples_wal =
+      config.backend_clustering_mode == "streaming_replication" && config.backends.size() > 1;
+  return static_cast<std::int32_t>(2 + (samples_wal ? 1 : 0) +
+                                   (primary ? config.max_service_connections + listeners : 0));
 }
 
 Verdict judge(const Counts& counts, const Limits& limits, std::int64_t waited_ms) {

@@ -104,7 +104,8 @@ std::int32_t node_ceiling(std::int32_t max_connections, std::int32_t reserved,
                           std::int32_t seen_others, std::int32_t service);
 
 // Connections that pgweir needs for itself on a node: health keeps one to each and opens another
-// now and then; the children share max_service_connections on the primary.
+// now and then, and one more for causal reads; the children share max_service_connections on the
+// primary.
 std::int32_t service_connections(const config::Config& config, bool primary);
 
 struct Verdict {

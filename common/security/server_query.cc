@@ -104,7 +104,9 @@ void ServerQuery::send() {
 void ServerQuery::reading() {
   if (PQconsumeInput(connection_.get()) == 0 || PQstatus(connection_.get()) != CONNECTION_OK) {
     if (busy()) return failed("the connection to it has ended");
-    return close();
+    close();
+    if (closed_) closed_();
+    return;
   }
   // PQgetResult() blocks unless the next result has arrived completely.
   while (busy() && PQisBusy(connection_.get()) == 0) {

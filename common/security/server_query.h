@@ -39,6 +39,8 @@ public:
   void ask(std::string sql, Milliseconds limit, Done done);
   // As server_version_num; 0 without a connection.
   int server_version() const { return established_ ? PQserverVersion(connection_.get()) : 0; }
+  // `closed` is called when the server ends the connection between two queries.
+  void on_idle_close(std::function<void()> closed) { closed_ = std::move(closed); }
   bool busy() const { return done_ != nullptr; }
   // Ends the connection; what was asked gets no answer.
   void close();
@@ -64,6 +66,7 @@ private:
   std::string sql_;
   Result<SqlRows> answer_; // so far
   Done done_;
+  std::function<void()> closed_;
   bool established_ = false;
 };
 

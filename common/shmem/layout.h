@@ -45,6 +45,7 @@
 #include "common/shmem/cancel_mailbox.h"
 #include "common/shmem/child_rows.h"
 #include "common/shmem/database_counts.h"
+#include "common/shmem/database_recalls.h"
 #include "common/shmem/login_facts.h"
 #include "common/shmem/login_verdicts.h"
 #include "common/shmem/node_request.h"
@@ -57,6 +58,7 @@
 #include "common/shmem/session_rows.h"
 #include "common/shmem/statement_counts.h"
 #include "common/shmem/suspicions.h"
+#include "common/shmem/wal_positions.h"
 #include "common/shmem/watchdog_board.h"
 
 namespace weir::shmem {
@@ -73,6 +75,7 @@ struct ServerStatus {
   std::atomic<std::uint64_t> config_generation{0}; // grows with each reload that took effect
   // statements seen that may have changed what logins give: child/state/login_defaults.h
   std::atomic<std::uint64_t> login_changes{0};
+  std::atomic<bool> warned_of_newer_server{false};
 };
 
 // The fixed part at the start of the segment.
@@ -91,6 +94,8 @@ struct Head {
   std::atomic<std::uint64_t> announced; // counts those that lie there
   LoginVerdicts login_verdicts;
   LoginFacts login_facts;
+  WalPositions wal_positions;
+  DatabaseRecalls database_recalls;
 };
 
 // The fixed part of a child; its rows follow behind.

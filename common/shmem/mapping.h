@@ -38,6 +38,8 @@ public:
   ServerStatus& status() { return head().status; }
   LoginFacts& login_facts() { return head().login_facts; }
   LoginVerdicts& login_verdicts() { return head().login_verdicts; }
+  WalPositions& wal_positions() { return head().wal_positions; }
+  DatabaseRecalls& database_recalls() { return head().database_recalls; }
   NodeTable& node_table() { return head().nodes; }
   Observations& observations() { return head().observations; }
   Suspicions& suspicions() { return head().suspicions; }

@@ -4,6 +4,8 @@
 #include <atomic>
 #include <new>
 
+#include "common/shmem/atomic_max.h"
+
 namespace weir::shmem {
 namespace {
 
@@ -11,25 +13,18 @@ constexpr std::uint64_t kRecentWritesMagic = 0x77656972'72637432; // "weirrct2"
 constexpr std::size_t kProbes = 16;
 constexpr std::size_t kMaxEntries = 1U << 20U;
 
-std::uint64_t word_of(std::uint32_t tag, std::uint32_t time) {
-  return (std::uint64_t{tag} << 32U) | time;
-}
-std::uint32_t tag_of(std::uint64_t word) {
-  return static_cast<std::uint32_t>(word >> 32U);
-}
-std::uint32_t time_of(std::uint64_t word) {
-  return static_cast<std::uint32_t>(word);
-}
+// A word is a tag and a time. 40 bits of milliseconds last 34 years from the machine's start.
+constexpr unsigned kTimeBits = 40;
+constexpr std::uint64_t kTimeMask = (std::uint64_t{1} << kTimeBits) - 1;
 
-// 0 marks a slot that was never used.
-std::uint32_t tag_of_key(std::uint64_t key) {
-  return std::max(static_cast<std::uint32_t>(key >> 32U), 1U);
+std::uint64_t word_of(std::uint64_t key, std::int64_t time) {
+  return (key & ~kTimeMask) | (static_cast<std::uint64_t>(time) & kTimeMask);
 }
-
-// Milliseconds between two readings of a clock that wraps after seven weeks. Two children read it a
-// moment apart: what seems to lie ahead is now.
-std::int64_t age_of(std::uint32_t then, std::uint32_t now) {
-  return std::max(static_cast<std::int32_t>(now - then), 0);
+bool has_tag(std::uint64_t word, std::uint64_t key) {
+  return word != 0 && ((word ^ key) & ~kTimeMask) == 0;
+}
+std::int64_t time_of(std::uint64_t word) {
+  return static_cast<std::int64_t>(word & kTimeMask);
 }
 
 } // namespace
@@ -43,7 +38,7 @@ struct RecentWrites::Header {
   std::uint64_t magic;
   std::uint64_t entries;
   std::int64_t created_at;
-  std::atomic<std::int64_t> lost_at; // an entry found no room; 0: never
+  std::atomic<std::int64_t> everything_at; // 0: never
 };
 
 std::size_t RecentWrites::bytes_for(std::size_t entries) {
@@ -76,79 +71,61 @@ std::int64_t RecentWrites::created_at() const {
   return header_ != nullptr ? header_->created_at : 0;
 }
 
-std::span<RecentWrites::Slot> RecentWrites::slots() const {
-  return {std::launder(reinterpret_cast<Slot*>(header_ + 1)),
-          static_cast<std::size_t>(header_->entries)};
+RecentWrites::Slot& RecentWrites::slot(std::uint64_t key, std::size_t probe) const {
+  const std::uint32_t index = static_cast<std::uint32_t>(key + probe);
+  return std::launder(reinterpret_cast<Slot*>(header_ + 1))[index % header_->entries];
 }
 
-std::uint32_t RecentWrites::clock(std::int64_t now) const {
-  return static_cast<std::uint32_t>(now - header_->created_at);
-}
-
-void RecentWrites::note(std::uint64_t key, std::int64_t now, std::int64_t keep) const {
-  if (header_ == nullptr) return;
-  const std::span<Slot> all = slots();
-  const std::uint32_t tag = tag_of_key(key);
-  const std::uint32_t time = clock(now);
-  const std::uint64_t word = word_of(tag, time);
-  for (int tries = 0; tries < 4; ++tries) {
-    Slot* room = nullptr;
-    std::uint64_t in_room = 0;
-    for (std::size_t i = 0; i < kProbes; ++i) {
-      Slot& slot = all[(static_cast<std::uint32_t>(key) + i) % all.size()];
-      std::uint64_t seen = slot.last.load(std::memory_order_acquire);
-      while (tag_of(seen) == tag) {
-        const std::int64_t age = age_of(time_of(seen), time);
-        if (age > keep) slot.first.store(word, std::memory_order_release); // a new run
-        if (age == 0 || slot.last.compare_exchange_weak(seen, word, std::memory_order_acq_rel))
-          return;
-      }
-      const bool free = tag_of(seen) == 0 || age_of(time_of(seen), time) > keep;
-      if (free && room == nullptr) {
-        room = &slot;
-        in_room = seen;
-      }
+// False if another writer interfered.
+bool RecentWrites::try_note(std::uint64_t key, std::int64_t now, std::int64_t gap) const {
+  const std::uint64_t word = word_of(key, now);
+  Slot* oldest = nullptr;
+  std::uint64_t evicted = 0;
+  for (std::size_t probe = 0; probe < kProbes; ++probe) {
+    Slot& one = slot(key, probe);
+    std::uint64_t seen = one.last.load();
+    if (has_tag(seen, key)) {
+      if (now - time_of(seen) > gap) one.first.store(word, std::memory_order_relaxed);
+      return time_of(seen) >= now || one.last.compare_exchange_strong(seen, word);
     }
-    if (room == nullptr) break;
-    if (!room->last.compare_exchange_strong(in_room, word, std::memory_order_acq_rel)) continue;
-    room->first.store(word, std::memory_order_release);
-    return;
+    if (oldest == nullptr || time_of(seen) < time_of(evicted)) {
+      oldest = &one;
+      evicted = seen;
+    }
+    if (seen == 0) break; // slots are never emptied, so the key is not behind this one
   }
-  // A writer that was delayed must not hide a later write that also found no room.
-  std::int64_t lost = header_->lost_at.load(std::memory_order_acquire);
-  while (lost < now) {
-    if (header_->lost_at.compare_exchange_weak(lost, now, std::memory_order_acq_rel)) break;
-  }
+  note_everything(time_of(evicted)); // first, so that no reader misses both
+  if (!oldest->last.compare_exchange_strong(evicted, word)) return false;
+  oldest->first.store(word, std::memory_order_relaxed);
+  return true;
 }
 
-bool RecentWrites::find(std::uint64_t key, std::int64_t now, std::int64_t keep,
-                        Written& written) const {
-  if (header_ == nullptr) {
-    written = {now, now};
-    return true;
+void RecentWrites::note(std::uint64_t key, std::int64_t now, std::int64_t gap) const {
+  constexpr int kAttempts = 16;
+  for (int attempt = 0; header_ != nullptr && attempt < kAttempts; ++attempt) {
+    if (try_note(key, now, gap)) return;
   }
-  bool found = false;
-  const std::int64_t lost = header_->lost_at.load(std::memory_order_acquire);
-  if (lost != 0 && now - lost <= keep) {
-    written = {lost, lost};
-    found = true;
+  note_everything(now);
+}
+
+void RecentWrites::note_everything(std::int64_t now) const {
+  if (header_ != nullptr) raise_to(header_->everything_at, now);
+}
+
+RecentWrites::Written RecentWrites::find(std::uint64_t key) const {
+  if (header_ == nullptr) return {time_of(kTimeMask), time_of(kTimeMask)};
+  Written written;
+  for (std::size_t probe = 0; probe < kProbes; ++probe) {
+    const Slot& one = slot(key, probe);
+    const std::uint64_t seen = one.last.load();
+    if (seen == 0) break;
+    // Two children may have added the key at the same time.
+    if (!has_tag(seen, key) || time_of(seen) <= written.last) continue;
+    const std::uint64_t first = one.first.load(std::memory_order_relaxed);
+    written = {time_of(has_tag(first, key) ? first : seen), time_of(seen)};
   }
-  const std::span<Slot> all = slots();
-  const std::uint32_t tag = tag_of_key(key);
-  const std::uint32_t time = clock(now);
-  for (std::size_t i = 0; i < kProbes; ++i) {
-    const Slot& slot = all[(static_cast<std::uint32_t>(key) + i) % all.size()];
-    const std::uint64_t seen = slot.last.load(std::memory_order_acquire);
-    if (tag_of(seen) != tag) continue;
-    const std::uint64_t first = slot.first.load(std::memory_order_acquire);
-    Written one;
-    one.last = now - age_of(time_of(seen), time);
-    one.first = tag_of(first) == tag ? now - age_of(time_of(first), time) : one.last;
-    // Two children may have entered it at the same time: the younger one counts.
-    if (!found || one.last > written.last) written = one;
-    found = true;
-  }
-  return found;
+  const std::int64_t everything = header_->everything_at.load();
+  return everything > written.last ? Written{everything, everything} : written;
 }
 
 std::uint64_t written_key(std::string_view database, std::string_view name) {

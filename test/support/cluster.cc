@@ -36,6 +36,7 @@ wal_init_zero = off
 fsync = off
 full_page_writes = off
 synchronous_commit = local
+max_prepared_transactions = 2
 hot_standby_feedback = on
 wal_retrieve_retry_interval = 200ms
 wal_receiver_status_interval = 1s

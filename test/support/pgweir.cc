@@ -54,6 +54,8 @@ Settings default_settings(const Cluster& cluster, const std::string& folder, int
       {"auto_promote", "off"}, // the shared servers keep their roles
       // Otherwise a login during an outage would depend on how long the test has run.
       {"login_cache_ttl", "1h"},
+      // Otherwise the node of a read would depend on the time since the last write.
+      {"causal_reads", "off"},
       {"log_per_node_statement", "on"},
       {"log_line_prefix", "'%m [%p] %P '"},
   };

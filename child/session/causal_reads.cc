@@ -1,0 +1,56 @@
+#include "child/session/causal_reads.h"
+
+#include "common/base/lsn.h"
+#include "common/base/sqlstate.h"
+
+namespace weir::child {
+
+// Code can set any value. No standby satisfies an invalid one.
+std::uint64_t CausalReads::min_lsn() const {
+  if (state_.is_pristine()) return 0;
+  const SessionState::Current setting = state_.current(kMinLsn);
+  if (setting.known && setting.value.value_or("").empty()) return 0;
+  return parse_lsn(setting.value.value_or("")).value_or(UINT64_MAX);
+}
+
+lb::NodeSet CausalReads::behind(const Resolution& text) const {
+  shmem::Visibility wanted{.lsn = min_lsn()};
+  if (client_.services.runtime.checks_replay()) {
+    const config::CausalMode mode = client_.causal_mode();
+    if (mode == config::CausalMode::Session) wanted.written_at = writes_.last_write();
+    if (mode == config::CausalMode::Global)
+      wanted.written_at = client_.services.recent_tables.last_write(text.reads);
+  }
+  return wanted.none() ? lb::NodeSet{} : client_.services.cluster.standbys_behind(wanted);
+}
+
+std::optional<Error> CausalReads::check_settings(const RoutePlan& plan) const {
+  constexpr std::size_t kLongestShown = 64;
+  std::optional<Error> error;
+  const auto is_invalid = [&](const parser::SetChange& change) {
+    if (change.parameter != kMinLsn || change.action != parser::SetAction::Value ||
+        change.to_default)
+      return false;
+    if (change.has_literal && (change.literal.empty() || parse_lsn(change.literal))) {
+      client_.services.cluster.request_sample(monotonic_milliseconds(client_.now()));
+      return false;
+    }
+    error = make_error(sqlstate::kInvalidParameterValue,
+                       fmt::format("invalid value for parameter \"{}\": \"{}\"", kMinLsn,
+                                   change.literal.substr(0, kLongestShown)),
+                       {}, "Use a WAL position such as '16/B374D848', from SHOW pgweir.last_lsn.");
+    return true;
+  };
+  plan.any_statement(
+      [&](auto& statement) { return std::ranges::any_of(statement.sets, is_invalid); });
+  return error;
+}
+
+std::optional<std::uint64_t> CausalReads::last_lsn() const {
+  const std::uint64_t given = min_lsn() == UINT64_MAX ? 0 : min_lsn();
+  if (writes_.last_write() == 0) return given;
+  const std::uint64_t sampled = client_.services.cluster.primary_lsn_after(writes_.last_write());
+  return sampled != 0 ? std::optional(std::max(sampled, given)) : std::nullopt;
+}
+
+} // namespace weir::child

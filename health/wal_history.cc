@@ -1,0 +1,36 @@
+#include "health/wal_history.h"
+
+#include <algorithm>
+
+namespace weir::health {
+
+// A page header has at most 40 bytes and a record at least 24. So a record that ends this early
+// began on an earlier page, and a standby that has reached the page has replayed it.
+std::uint64_t record_end(std::uint64_t insert_lsn, std::uint64_t page_size) {
+  constexpr std::uint64_t kLongestHeader = 40;
+  const std::uint64_t offset = page_size > 0 ? insert_lsn % page_size : 0;
+  return offset <= kLongestHeader ? insert_lsn - offset : insert_lsn;
+}
+
+void WalHistory::add(const WalSample& sample) {
+  constexpr std::size_t kMaxSamples = 4096;
+  // Writes beyond the new position did not survive, so no read has to wait for them.
+  while (!samples_.empty() && samples_.back().lsn >= sample.lsn) samples_.pop_back();
+  if (samples_.size() >= kMaxSamples) {
+    // Dropping a sample only makes a horizon earlier, so old ones are thinned out.
+    std::size_t index = 0;
+    std::erase_if(samples_,
+                  [&](const WalSample&) { return ++index % 2 == 0 && index <= kMaxSamples / 2; });
+  }
+  samples_.push_back(sample);
+}
+
+std::int64_t WalHistory::horizon(std::uint64_t replayed, std::uint32_t timeline) const {
+  // A standby that is still on an older timeline may have other records at the same positions.
+  const auto missing = std::ranges::partition_point(samples_, [=](const WalSample& sample) {
+    return sample.lsn <= replayed && sample.timeline <= timeline;
+  });
+  return missing == samples_.begin() ? 0 : std::prev(missing)->sent_at;
+}
+
+} // namespace weir::health

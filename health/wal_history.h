@@ -1,0 +1,34 @@
+// The primary's WAL position over time. It translates a standby's replayed LSN into the time before
+// which the standby has every write. Pure.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+namespace weir::health {
+
+struct WalSample {
+  std::int64_t sent_at = 0; // when the query was sent, in milliseconds
+  std::uint64_t lsn = 0;    // the end of the last inserted record
+  std::uint32_t timeline = 0;
+};
+
+// After a record that fills its page, the insert position lies behind the next page's header. A
+// standby never reports such a position, so this returns the start of the page instead.
+std::uint64_t record_end(std::uint64_t insert_lsn, std::uint64_t page_size);
+
+class WalHistory {
+public:
+  // Samples must come in the order of their times. The position may go back after a failover.
+  void add(const WalSample& sample);
+  // The time of the latest sample that a standby on `timeline` has replayed; 0 if there is none.
+  std::int64_t horizon(std::uint64_t replayed, std::uint32_t timeline) const;
+  // All zeros before the first one.
+  WalSample latest() const { return samples_.empty() ? WalSample{} : samples_.back(); }
+  std::size_t size() const { return samples_.size(); }
+
+private:
+  std::vector<WalSample> samples_; // times and positions both increase
+};
+
+} // namespace weir::health

@@ -1,0 +1,77 @@
+#include "health/wal_history.h"
+
+#include <gtest/gtest.h>
+
+#include "common/base/lsn.h"
+#include "common/shmem/wal_positions.h"
+
+namespace weir::health {
+namespace {
+
+TEST(WalHistory, TheHorizonIsTheLatestReplayedSample) {
+  WalHistory history;
+  EXPECT_EQ(history.horizon(1000, 1), 0);
+  for (const WalSample sample : {WalSample{10, 100, 1}, {20, 200, 1}, {30, 200, 1}, {40, 300, 1}})
+    history.add(sample);
+  for (const auto& [replayed, horizon] :
+       {std::pair{99U, 0}, {100U, 10}, {199U, 10}, {200U, 30}, {300U, 40}, {999U, 40}})
+    EXPECT_EQ(history.horizon(replayed, 1), horizon) << replayed;
+}
+
+TEST(WalHistory, AFailoverDropsWhatDidNotSurvive) {
+  WalHistory history;
+  for (const WalSample sample : {WalSample{10, 100, 1}, {20, 500, 1}, {30, 250, 2}})
+    history.add(sample);
+  EXPECT_EQ(history.horizon(250, 2), 30);
+  EXPECT_EQ(history.horizon(249, 2), 10);
+  EXPECT_EQ(history.horizon(500, 1), 10) << "it has diverged on the old timeline";
+}
+
+TEST(WalHistory, ThinningNeverOverstatesAHorizon) {
+  WalHistory history;
+  for (std::uint64_t i = 1; i <= 100'000; ++i) history.add({static_cast<std::int64_t>(i), i, 1});
+  EXPECT_LE(history.size(), 4096U);
+  for (std::uint64_t lsn = 1; lsn <= 100'000; lsn += 997) {
+    EXPECT_LE(history.horizon(lsn, 1), static_cast<std::int64_t>(lsn));
+    EXPECT_GT(history.horizon(lsn, 1), 0);
+  }
+  EXPECT_EQ(history.horizon(99'000, 1), 99'000);
+}
+
+TEST(WalHistory, APositionBehindAPageHeaderIsTheStartOfThePage) {
+  for (const auto& [offset, end] : {std::pair{0U, 0U}, {24U, 0U}, {40U, 0U}, {48U, 48U}})
+    EXPECT_EQ(record_end(8192 + offset, 8192), 8192 + end);
+  EXPECT_EQ(record_end(8192 + 24, 16384), 8192U + 24);
+}
+
+TEST(WalPositions, AStaleSampleCountsAsBehind) {
+  shmem::WalPositions positions;
+  EXPECT_FALSE(positions.has_replayed(1, {.written_at = 5}, 10));
+  positions.publish(1, {.horizon = 20, .lsn = 700, .expires_at = 100});
+  EXPECT_TRUE(positions.has_replayed(1, {19, 700}, 99));
+  EXPECT_FALSE(positions.has_replayed(1, {20, 700}, 99));
+  EXPECT_FALSE(positions.has_replayed(1, {19, 701}, 99));
+  EXPECT_FALSE(positions.has_replayed(1, {19, 700}, 100));
+}
+
+TEST(WalPositions, OnlyANewRequestWakesASleepingSampler) {
+  shmem::WalPositions positions;
+  EXPECT_FALSE(positions.request(5));
+  positions.set_sleeping(true);
+  EXPECT_FALSE(positions.request(5));
+  EXPECT_TRUE(positions.request(6));
+  EXPECT_FALSE(positions.request(7));
+  EXPECT_EQ(positions.requested(), 7);
+}
+
+TEST(Lsn, ReadsAndWritesTheNotationOfPostgres) {
+  EXPECT_EQ(parse_lsn("16/b374D848"), 0x16B374D848U);
+  EXPECT_EQ(format_lsn(0x16B374D848U), "16/B374D848");
+  EXPECT_EQ(parse_lsn("FFFFFFFF/FFFFFFFF"), UINT64_MAX);
+  for (const char* text :
+       {"", "/", "1/", "/1", "1", "g/1", "-1/1", " 1/1", "1/1 ", "1/1/1", "0x1/1", "100000000/0"})
+    EXPECT_FALSE(parse_lsn(text)) << text;
+}
+
+} // namespace
+} // namespace weir::health
