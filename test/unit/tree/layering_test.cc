@@ -39,7 +39,7 @@ const std::map<std::string, Rule>& rules() {
        {{},
         {},
         {"event2/", "liburing.h", "openssl/", "fmt/", "tl/", "boost/describe", "boost/mp11",
-         "boost/pfr", "protozero/"}}},
+         "boost/pfr", "boost/json", "protozero/"}}},
       {"common/wire", {{"common/base"}, {}, {}}},
       {"common/config", {{"common/base"}, {}, {"re2/", "boost/describe", "fmt/"}}},
       {"common/shmem", {{"common/base"}, {}, {"boost/", "pthread.h"}}},
@@ -103,7 +103,7 @@ const std::map<std::string, Rule>& rules() {
 }
 
 // What lb may see of the parser is its facts: the tree stays inside.
-const std::vector<std::string> kParserForLb{"parser/facts.h", "parser/names.h"};
+const std::vector<std::string> kParserForLb{"parser/facts.h", "parser/names.h", "parser/routine.h"};
 
 struct Include {
   std::string file;
