@@ -32,6 +32,7 @@ Worker::Worker(process::RoleContext& context)
     balancer_.look(loop().now());
     sessions_.suspend_idle();
   });
+  recall_timer_.set(loop(), [this] { close_recalled(); });
   unfinished_timer_.set(loop(), [this] { look_at_unfinished(); });
   backends_.leases().limits_changed();
 }
@@ -79,6 +80,8 @@ void Worker::reload() {
       security::reload(*context_.reloads, runtime_.config(), runtime_.security());
   if (!next) return log::error("reload failed in this process: {}", next.error().one_line());
   const bool reconnect = security::server_tls_differs(runtime_.security(), *next->security);
+  if (next->config->session_safe_function_list != runtime_.config().session_safe_function_list)
+    resolver_.catalog_changed();
   // Snapshots refer to the old password file, and their time limits may change.
   sessions_.resume_all();
   runtime_.configure(std::move(next->config), std::move(next->security));
@@ -104,6 +107,7 @@ void Worker::on_wake() {
     if (recalled[static_cast<std::size_t>(node)]) backends_.drop_node(node);
   }
   if (recalled.any()) service_client_.budget().revoke_idle();
+  close_recalled();
   service_client_.on_wake();
   backends_.hand_over().check();
   backends_.obey_ledger();
@@ -112,6 +116,18 @@ void Worker::on_wake() {
   vip_clients_.look();
   cluster_.isolation().look();
   if (cluster_.is_outdated()) refresh_nodes();
+}
+
+// Connections that are busy now may become idle while the server still waits.
+void Worker::close_recalled() {
+  constexpr Milliseconds kPeriod{50};
+  const shmem::DatabaseRecalls& recalls = context_.mapping->database_recalls();
+  const std::int64_t now = monotonic_milliseconds(loop().now());
+  if (!recalls.any(now)) return;
+  const auto recalled = [&](std::string_view database) { return recalls.contains(database, now); };
+  backends_.drop_idle(recalled);
+  service_client_.close_idle(recalled);
+  recall_timer_.arm(kPeriod);
 }
 
 void Worker::on_session_removed() {

@@ -9,7 +9,6 @@
 #include "child/listener.h"
 #include "child/notify/shared_listener.h"
 #include "child/routing/catalog_lookup.h"
-#include "child/routing/reached_code.h"
 #include "child/session_table.h"
 #include "child/time_sweep.h"
 #include "child/vip_clients.h"
@@ -50,6 +49,7 @@ private:
   void keep_reported_parameters(const LoginInfo& info);
   void refresh_nodes();
   void look_at_unfinished();
+  void close_recalled();
   void stop(Runtime::Phase how);
   void tick();
   void maybe_exit();
@@ -81,16 +81,18 @@ private:
 
   CatalogLookup catalog_lookup_{backend_services_, service_client_, waiters_};
   Resolver resolver_{runtime_, catalog_lookup_};
-  ReachedCode reached_code_;
   RecentTables recent_tables_{runtime_, cluster_};
   SharedListener shared_listener_{backend_services_, waiters_};
   Survey survey_;
   NodeAsker node_asker_{runtime_};
   const SessionServices session_services_{
-      login_services_,  waiters_,
-      resolver_,        catalog_lookup_,
-      reached_code_,    recent_tables_,
-      shared_listener_, {runtime_, cluster_, backends_.leases(), survey_, node_asker_}};
+      login_services_,
+      waiters_,
+      resolver_,
+      catalog_lookup_,
+      recent_tables_,
+      shared_listener_,
+      {runtime_, cluster_, backends_.leases(), survey_, node_asker_}};
 
   SessionTable sessions_{session_services_, [this] { on_session_removed(); }};
   TimeSweep times_{runtime_, sessions_};
@@ -103,6 +105,7 @@ private:
   FdEvent on_wake_;
   Timer tick_;
   Timer idle_timer_;
+  Timer recall_timer_;     // while a database is recalled
   Timer unfinished_timer_; // while the primary is held
   Monotonic last_activity_ = monotonic_now();
   Monotonic may_exit_at_{}; // what is being closed is waited for till then

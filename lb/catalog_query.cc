@@ -1,232 +1,199 @@
 #include "lb/catalog_query.h"
 
-#include <algorithm>
-#include <array>
-#include <utility>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 
+#include <boost/algorithm/string/split.hpp>
+#include <charconv>
+#include <sstream>
+
+#include "common/base/ascii.h"
 #include "common/base/sql_literal.h"
-#include "lb/builtin.h"
 #include "lb/catalog_sql.h"
-#include "parser/names.h"
+#include "lb/function_effects.h"
 
 namespace weir::lb {
 namespace {
 
-using shmem::FactKind;
+using parser::Effect;
 
-// Statements of a session of pgweir's own.
-constexpr std::string_view kAskRelations = "weir_relations";
-constexpr std::string_view kAskOthers = "weir_others"; // no relation is among the names
-constexpr std::size_t kMaxPathDoubtBytes = 255;        // the shared table keeps no more
-
-// The letters under which kinds of names are asked for and answered.
-char letter_of(FactKind kind) {
-  switch (kind) {
-  case FactKind::Relation: return 'r';
-  case FactKind::Function: return 'f';
-  case FactKind::Operator: return 'o';
-  case FactKind::Type: return 't';
-  }
-  return '?';
-}
-
-// Beside the harmless ones those of PostgreSQL's own functions are known to leave their session as
-// it is. (What sequences have given is told by a fact of its own.) Any other, one of a later
-// version too, may change it.
-constexpr std::array<std::string_view, 40> kLeavesSession = {
-    "current_query",
-    "current_setting",
-    "currval",
-    "gen_random_uuid",
-    "inet_client_addr",
-    "inet_client_port",
-    "inet_server_addr",
-    "inet_server_port",
-    "lastval",
-    "lo_create",
-    "lo_from_bytea",
-    "lo_get",
-    "lo_put",
-    "lo_unlink",
-    "nextval",
-    "pg_advisory_xact_lock",
-    "pg_advisory_xact_lock_shared",
-    "pg_backend_pid",
-    "pg_current_snapshot",
-    "pg_current_wal_insert_lsn",
-    "pg_current_wal_lsn",
-    "pg_current_xact_id",
-    "pg_current_xact_id_if_assigned",
-    "pg_is_in_recovery",
-    "pg_notify",
-    "pg_postmaster_start_time",
-    "pg_relation_size",
-    "pg_snapshot_xmax",
-    "pg_snapshot_xmin",
-    "pg_table_size",
-    "pg_total_relation_size",
-    "pg_trigger_depth",
-    "pg_try_advisory_xact_lock",
-    "pg_try_advisory_xact_lock_shared",
-    "setval",
-    "timezone",
-    "txid_current",
-    "txid_current_if_assigned",
-    "txid_current_snapshot",
-    "txid_snapshot_xmin",
+enum Column : std::uint8_t {
+  Kind,
+  Oid,
+  Asked,
+  ObjectName,
+  Schema,
+  Class,
+  Lines,
+  Source,
+  Arguments,
+  Count
 };
+constexpr std::uint32_t kFirstUserOid = 16384;
 
-bool leaves_session(std::string_view function) {
-  return builtin_function(function) == BuiltinFunction::Harmless ||
-         std::binary_search(kLeavesSession.begin(), kLeavesSession.end(), function);
+// pg_temp comes last, so that no temporary table stands in for a catalog. A hash or merge join
+// would scan a whole catalog.
+std::string settings_query(bool local) {
+  return fmt::format(
+      "SELECT pg_catalog.count(pg_catalog.set_config(n, v, {})) FROM (VALUES "
+      "('search_path', 'pg_catalog, pg_temp'), ('jit', 'off'), ('statement_timeout', '10s'), "
+      "('enable_hashjoin', 'off'), ('enable_mergejoin', 'off'), ('join_collapse_limit', '1'), "
+      "('plan_cache_mode', 'force_generic_plan')) s (n, v) "
+      "WHERE pg_catalog.current_setting(n, true) IS NOT NULL",
+      local);
 }
 
-// What a use means for a standby: one of PostgreSQL's own functions or relations, "f:name" or
-// "r:schema.name", or what the server has judged already ("q:", "n:").
-struct OwnUse {
-  bool plain = false;
-  bool quiet = false;
-  bool late = false;
-  bool clock = false;
-};
-
-OwnUse judge_own(std::string_view use) {
-  const std::string_view name = use.substr(std::min<std::size_t>(use.size(), 2));
-  if (use.starts_with("f:")) {
-    const BuiltinFunction function = builtin_function(name);
-    // In a client's own text a set_config() is seen and followed; what code of the user's sets with
-    // it nobody sees.
-    return {function == BuiltinFunction::Harmless, leaves_session(name), looks_names_up(name),
-            parser::is_now_like(name)};
-  }
-  if (use == "c:") return {true, true, false, true};
-  if (use == "q:") return {false, true, false};
-  const std::size_t dot = name.find('.');
-  if (!use.starts_with("r:") || dot == std::string_view::npos) return {};
-  return {system_relation_is_plain(name.substr(0, dot), name.substr(dot + 1)), true, true};
+std::string objects_query(std::string_view arguments) {
+  return fmt::format("WITH want (kind, name, obj) AS (SELECT * FROM unnest({})){}", arguments,
+                     sql::kObjects);
 }
 
-void add_path_doubt(std::string_view schema, bool quiet, SchemaFlags& flags) {
-  const std::string line = (quiet ? 'q' : 'n') + std::string(schema);
-  std::string_view list = flags.path_doubts;
-  while (!list.empty()) {
-    const std::string_view one = list.substr(0, list.find('\n'));
-    if (one == line) return;
-    list.remove_prefix(std::min(list.size(), one.size() + 1));
+std::string arguments_of(std::span<const CatalogRequest> requests) {
+  std::vector<char> kinds;
+  std::vector<std::string> names;
+  std::vector<std::uint32_t> oids;
+  for (const CatalogRequest& request : requests) {
+    kinds.push_back(static_cast<char>(request.id.kind));
+    names.push_back(sql_literal(request.name));
+    oids.push_back(request.id.oid);
   }
-  if (!flags.path_doubts.empty()) flags.path_doubts += '\n';
-  flags.path_doubts += line;
+  return fmt::format("'{{{}}}'::text[], ARRAY[{}]::text[], '{{{}}}'::oid[]", fmt::join(kinds, ","),
+                     fmt::join(names, ", "), fmt::join(oids, ","));
 }
 
-// Takes the lines of USES (see sql::kFlags) into account.
-void judge_uses(std::string_view uses, SchemaFlags& flags) {
-  while (!uses.empty()) {
-    const std::string_view line = uses.substr(0, uses.find('\n'));
-    uses.remove_prefix(std::min(uses.size(), line.size() + 1));
-    if (line.empty()) continue;
-    if (line.front() == 'w') {
-      flags.plain_to_write =
-          flags.plain_to_write && judge_own(line.substr(1, line.find('@') - 1)).quiet;
-      continue;
-    }
-    const std::size_t at = line.find('@');
-    const OwnUse own = judge_own(line.substr(0, at));
-    flags.late = flags.late || own.late;
-    flags.tells_time = flags.tells_time || own.clock;
-    if (own.plain && own.quiet) continue;
-    if (at != std::string_view::npos) {
-      add_path_doubt(line.substr(at + 1), own.quiet, flags);
-      continue;
-    }
-    flags.plain = flags.plain && own.plain;
-    flags.quiet = flags.quiet && own.quiet;
-    flags.plain_to_write = flags.plain_to_write && own.quiet;
-  }
-  // More schemas than the shared table keeps: as if one of them were always on the path.
-  if (flags.path_doubts.size() > kMaxPathDoubtBytes) {
-    flags.path_doubts.clear();
-    flags.plain = flags.quiet = flags.plain_to_write = false;
-  }
+std::optional<ObjectId> id_of(std::string_view kind, std::string_view digits) {
+  std::uint32_t oid = 0;
+  std::from_chars(digits.data(), digits.data() + digits.size(), oid);
+  if (oid == 0 || kind.size() != 1 || kind.find_first_of("rwpfotcea") != 0) return std::nullopt;
+  return ObjectId{static_cast<ObjectKind>(kind.front()), oid};
 }
 
-bool as_bool(const std::optional<std::string>& field, bool& value) {
-  if (!field || (*field != "t" && *field != "f")) return false;
-  value = *field == "t";
+std::vector<std::string> split_lines(const std::optional<std::string>& text) {
+  std::vector<std::string> lines;
+  if (text && !text->empty()) boost::split(lines, *text, [](char c) { return c == '\n'; });
+  return lines;
+}
+
+// "97 46 98 " becomes "a.b".
+std::string text_of_bytes(const std::string& numbers) {
+  std::istringstream in(numbers);
+  std::string text;
+  for (int byte = 0; in >> byte;) text += static_cast<char>(byte);
+  return text;
+}
+
+bool read_line(const std::string& line, CatalogObject& object) {
+  const std::string rest = line.substr(line.empty() ? 0 : 1);
+  if (line.starts_with('F')) {
+    object.builtin_functions.push_back(rest);
+  } else if (line.starts_with('R') && rest.find('.') != rest.npos) {
+    object.system_relations.push_back(
+        {rest.substr(0, rest.find('.')), rest.substr(rest.find('.') + 1)});
+  } else if (line.starts_with('K')) {
+    object.row_functions.push_back(rest);
+  } else if (line.starts_with('S')) {
+    object.body.code.add_parameter(lower(text_of_bytes(rest)));
+  } else if (line.starts_with('!')) {
+    object.body.now_like |= rest == "clock";
+    object.own_search_path |= rest == "path";
+    if (rest == "primary") object.body.code.add(Effect::NeedsPrimary);
+    if (rest == "nextval") object.body.code.add(Effect::CallsNextval);
+  } else if (const auto id = id_of(line.substr(0, 1), rest)) {
+    object.dependencies.push_back(*id);
+  } else {
+    return false;
+  }
   return true;
+}
+
+// `traits`: relkind and relpersistence.
+void read_relation(std::string_view traits, CatalogObject& object) {
+  object.relation_kind = traits[0];
+  const bool written = object.id.kind == ObjectKind::Written;
+  if (written || traits[1] != 'p' || traits.find_first_of("rpmv") != 0)
+    object.body.code.add(Effect::NeedsPrimary);
+  // A foreign table may lead back to this database.
+  if (written && traits[0] == 'f') object.body.code.add(Effect::WritesAnywhere);
+}
+
+// `traits`: prokind, provolatile, the kind of result, then the language.
+void read_function(const CatalogRow& row, std::string_view traits, const Policy& policy,
+                   CatalogObject& object) {
+  const std::vector<std::string> arguments = split_lines(row[Arguments]);
+  const std::string source = row[Source].value_or("");
+  const FunctionDefinition function{
+      .name = object.name,
+      .language = traits.substr(3),
+      .source = {source, arguments, traits[2] == 't', traits[2] == 's'},
+      .is_volatile = traits[1] == 'v' && traits[0] != 'a',
+      .listed_as_safe = policy.is_session_safe(object.schema, object.name)};
+  const FunctionEffects effects = function_effects(function);
+  object.body = effects.body;
+  object.reads_anywhere = effects.reads_anywhere;
+  if (traits[0] == 'p') object.body.code.add(Effect::NeedsPrimary);
+}
+
+std::optional<CatalogObject> read_object(const CatalogRow& row, const Policy& policy) {
+  if (row.size() != Count || !row[ObjectName] || row[Schema].value_or("").empty() || !row[Class])
+    return std::nullopt;
+  const auto id = id_of(row[Kind].value_or(""), row[Oid].value_or(""));
+  if (!id) return std::nullopt;
+  CatalogObject object;
+  object.id = *id;
+  object.requested_name = row[Asked];
+  object.name = *row[ObjectName];
+  object.schema = *row[Schema];
+  object.builtin = id->oid < kFirstUserOid && id->kind != ObjectKind::EventTriggers &&
+                   id->kind != ObjectKind::AnyRelation;
+  if (object.builtin) return object;
+  const bool relation = id->kind == ObjectKind::Read || id->kind == ObjectKind::Written;
+  if ((relation || id->kind == ObjectKind::Function) && row[Class]->size() < 3) return std::nullopt;
+  if (relation) read_relation(*row[Class], object);
+  if (id->kind == ObjectKind::Function) read_function(row, *row[Class], policy, object);
+  for (const std::string& line : split_lines(row[Lines])) {
+    if (!read_line(line, object)) return std::nullopt;
+  }
+  return object;
 }
 
 } // namespace
 
 const std::string& catalog_preparation() {
-  static const std::string text = [] {
-    // Each step of the recursion clears tables of hashes as large as work_mem allows, whatever it
-    // finds: 200 ms with 4 MB. A catalogue of thousands of tables needs those, or is ten times
-    // slower.
-    std::string made =
-        "DEALLOCATE ALL; SET search_path = pg_catalog; SET jit = off; SET from_collapse_limit = 1; SET join_collapse_limit = 1; "
-        "SET statement_timeout = '10s'; "
-        "SELECT set_config('work_mem', least(4096, greatest(256, pg_relation_size('pg_attribute') / 2048))::text, false)";
-    for (const bool relations : {true, false}) {
-      ((made += ";\nPREPARE ") += relations ? kAskRelations : kAskOthers) +=
-          " (text[], text[]) AS WITH RECURSIVE want (kind, name) AS (SELECT ''::text, NULL::text UNION ALL SELECT * FROM unnest($1, $2))";
-      (((made += sql::kRoots) += relations ? sql::kWritten : sql::kNothingWritten) +=
-       sql::kReach) += sql::kFlags;
-      if (relations) ((made += sql::kWrites) += sql::kRelations) += "\nUNION ALL";
-      made += sql::kOthers;
-    }
-    return made;
-  }();
+  static const std::string text =
+      fmt::format("DEALLOCATE ALL; {};\nPREPARE weir_objects (text[], text[], oid[]) AS {}",
+                  settings_query(false), objects_query("$1, $2, $3"));
   return text;
 }
 
-std::string catalog_query(std::span<const Missing> names) {
-  const std::span<const Missing> asked = names.first(std::min(names.size(), kMaxQueryNames));
-  const bool relations = std::any_of(asked.begin(), asked.end(), [](const Missing& name) {
-    return name.kind == FactKind::Relation;
-  });
-  std::string kinds;
-  std::string texts;
-  for (const Missing& name : asked) {
-    ((kinds += kinds.empty() ? "'" : ", '") += letter_of(name.kind)) += '\'';
-    (texts += texts.empty() ? "" : ", ") += sql_literal(name.name);
-  }
-  std::string text = "EXECUTE ";
-  ((((text += relations ? kAskRelations : kAskOthers) += " (ARRAY[") += kinds) +=
-   "]::text[], ARRAY[") += texts;
-  return text += "]::text[])";
+std::string catalog_query(std::span<const CatalogRequest> requests) {
+  return fmt::format("EXECUTE weir_objects ({})", arguments_of(requests));
+}
+
+std::string_view local_catalog_settings() {
+  static const std::string text = settings_query(true);
+  return text;
+}
+
+std::string unprepared_catalog_query(std::span<const CatalogRequest> requests) {
+  return objects_query(arguments_of(requests));
 }
 
 std::string_view catalog_fingerprint_query() {
   return sql::kFingerprint;
 }
 
-std::optional<std::vector<CatalogFact>> parse_catalog_rows(std::span<const Missing> names,
-                                                           std::span<const CatalogRow> rows) {
-  std::vector<CatalogFact> facts;
-  facts.reserve(names.size());
-  for (const Missing& name : names) facts.push_back({name.kind, name.name, {}});
-  for (const CatalogRow& row : rows) {
-    if (row.size() == 1) continue; // of catalog_preparation()
-    if (row.size() != kCatalogColumns || !row[0] || !row[1] || !row[2] || row[2]->empty())
-      return std::nullopt;
-    SchemaFlags flags;
-    flags.schema = *row[2];
-    if (!as_bool(row[3], flags.plain) || !as_bool(row[4], flags.plain_to_write) ||
-        !as_bool(row[5], flags.builtin) || !as_bool(row[6], flags.quiet) ||
-        !as_bool(row[7], flags.late) || !row[8] || !as_bool(row[9], flags.reads_itself) ||
-        !as_bool(row[10], flags.writes_itself) || !as_bool(row[11], flags.draws_nothing)) {
-      return std::nullopt;
-    }
-    judge_uses(*row[8], flags);
-    bool asked_for = false;
-    for (CatalogFact& fact : facts) {
-      if (fact.name != *row[1] || *row[0] != std::string(1, letter_of(fact.kind))) continue;
-      fact.schemas.push_back(flags);
-      asked_for = true;
-    }
-    if (!asked_for) return std::nullopt;
+std::optional<std::vector<CatalogObject>> parse_catalog_rows(std::span<const CatalogRow> rows,
+                                                             const Policy& policy) {
+  std::vector<CatalogObject> objects;
+  // A result that is too large arrives without its last rows.
+  if (rows.empty() || rows.back().empty() || rows.back().front() != "end") return std::nullopt;
+  for (const CatalogRow& row : rows.first(rows.size() - 1)) {
+    if (row.size() == 1) continue; // of the settings
+    std::optional<CatalogObject> object = read_object(row, policy);
+    if (!object) return std::nullopt;
+    objects.push_back(std::move(*object));
   }
-  return facts;
+  return objects;
 }
 
 } // namespace weir::lb

@@ -1,73 +1,78 @@
-// The question that turns missing names into catalogue facts: one SQL text for any number of names,
-// and the reading of its rows. For PostgreSQL 11 and later.
+// The query that describes catalog objects and their direct dependencies, and the reading of its
+// rows. CatalogGraph decides what to request. For PostgreSQL 11 and later.
 #pragma once
 
 #include <optional>
 #include <span>
 #include <string>
-#include <string_view>
 #include <vector>
 
-#include "common/shmem/catalog_view.h"
-#include "lb/resolve.h"
+#include "lb/policy.h"
+#include "parser/facts.h"
 
 namespace weir::lb {
 
-// The pseudo-function under which the enabled event triggers of a database are kept (no real name
-// is empty): schemas empty = there is none.
-inline constexpr std::string_view kEventTriggers = "";
+// An object together with the way in which it is used. The letters appear in the SQL.
+enum class ObjectKind : char {
+  Read = 'r',    // a relation
+  Written = 'w', // a relation
+  Parent = 'p',  // of a partition or child table
+  Function = 'f',
+  Operator = 'o',
+  Type = 't',  // with its checks and casts
+  Casts = 'c', // a type whose stored values are read
+  // There is one of each of these two, with OID 1.
+  EventTriggers = 'e',
+  AnyRelation = 'a', // the code that reading or writing any relation may run
+};
 
-// At most this many names are asked for in one statement.
-inline constexpr std::size_t kMaxQueryNames = 100;
-// kind, name, schema, the flags up to late, uses, and the three behind it
-inline constexpr std::size_t kCatalogColumns = 12;
+struct ObjectId {
+  ObjectKind kind = ObjectKind::Read;
+  std::uint32_t oid = 0;
+  auto operator<=>(const ObjectId&) const = default;
+};
 
-// A simple Query that a session needs once, before catalog_query(): it prepares the questions,
-// since planning them takes longer than answering them. It sets search_path = pg_catalog for the
-// session, so that nobody's operators stand in for PostgreSQL's own, and jit = off (measured: 20 ms
-// instead of 150).
+// The object with that OID or, if it is 0, those with that name in all schemas.
+struct CatalogRequest {
+  ObjectId id;
+  std::string name = {};
+  auto operator<=>(const CatalogRequest&) const = default;
+};
+
+struct CatalogObject {
+  ObjectId id;
+  std::optional<std::string> requested_name;
+  std::string name;
+  std::string schema;
+  bool builtin = false;
+  char relation_kind = 0; // pg_class.relkind
+  std::vector<ObjectId> dependencies;
+  std::vector<std::string> builtin_functions;
+  std::vector<parser::Name> system_relations;
+  std::vector<std::string> row_functions;
+  // Its own effects, and the names that a function's body looks up when it runs.
+  parser::Statement body;
+  bool own_search_path = false;
+  bool reads_anywhere = false;
+};
+
+// A simple Query that a service connection needs once. It prepares catalog_query(), which takes
+// longer to plan than to run.
 const std::string& catalog_preparation();
+// Names must be valid in the connection's encoding, or the whole query fails.
+std::string catalog_query(std::span<const CatalogRequest> requests);
+// The same without preparation, for a client's connection: two statements for one transaction.
+std::string_view local_catalog_settings();
+std::string unprepared_catalog_query(std::span<const CatalogRequest> requests);
 
-// The text of one simple Query over NAMES (at most kMaxQueryNames; the rest is not asked for),
-// quoted for either setting of standard_conforming_strings. It reads system catalogues only. What
-// takes too long to find out stays unknown (statement_timeout). Names must be valid in the
-// connection's client_encoding, or it fails whole.
-std::string catalog_query(std::span<const Missing> names);
-
-// A simple Query whose one value is another one after any change of the catalogue that facts hang
-// on, temporary objects aside. VACUUM, ANALYZE and temporary tables do not change it.
+// A simple Query whose one value changes with any change of the catalog that facts depend on.
+// VACUUM, ANALYZE and temporary tables do not change it.
 std::string_view catalog_fingerprint_query();
 
-// One row as text. Booleans are "t" and "f".
 using CatalogRow = std::vector<std::optional<std::string>>;
 
-// As shmem::SchemaFact, owning its texts.
-struct SchemaFlags {
-  std::string schema;
-  bool plain = false;
-  bool plain_to_write = false;
-  bool builtin = false;
-  bool quiet = false;
-  bool late = false;
-  std::string path_doubts = {};
-  bool reads_itself = false;
-  bool writes_itself = false;
-  bool draws_nothing = false;
-  bool tells_time = false;
-  bool operator==(const SchemaFlags&) const = default;
-};
-
-// What there is to know of one name. A relation in very many schemas comes with as many as the
-// shared table keeps and one more, which makes it "of any schema" there.
-struct CatalogFact {
-  shmem::FactKind kind = shmem::FactKind::Relation;
-  std::string name;
-  std::vector<SchemaFlags> schemas;
-};
-
-// The rows' facts: one for each of NAMES in their order, without schemas where there was no row.
-// Nothing if a row is not of the expected form or speaks of a name that was not asked for.
-std::optional<std::vector<CatalogFact>> parse_catalog_rows(std::span<const Missing> names,
-                                                           std::span<const CatalogRow> rows);
+// Also analyzes the bodies of functions. Nothing if a row has an unexpected form.
+std::optional<std::vector<CatalogObject>> parse_catalog_rows(std::span<const CatalogRow> rows,
+                                                             const Policy& policy);
 
 } // namespace weir::lb

@@ -43,6 +43,7 @@ void add_discard(const Statement& statement, Effects& out) {
     out.named.push_back({NamedChange::DiscardPlans, {}});
   } else {
     out.opaque_state = true;
+    out.code.add(parser::CodeEffects::probed());
   }
 }
 
@@ -94,33 +95,41 @@ void add_temp(const Statement& statement, Effects& out) {
   }
 }
 
+void add_unparsed(const Statement& statement, Effects& out) {
+  if (statement.guessed && !statement.opaque_effects) return;
+  out.code.add(statement.guessed ? parser::CodeEffects::probed()
+                                 : parser::CodeEffects::unknown_sql());
+  out.opaque_state = true;
+  out.may_have_temp = true;
+  out.temp_unclear = true;
+  out.unusual_isolation = true;
+  out.serializable_default = true;
+  out.changes_catalog = true;
+  out.changed_objects.reset();
+}
+
+void add_catalog_change(const Statement& statement, Effects& out) {
+  // Other DDL on temp objects may name permanent ones.
+  const bool ddl = (statement.kind == StatementKind::Ddl || statement.select_into) &&
+                   !makes_only_temp(statement);
+  // COMMIT PREPARED may publish another session's DDL.
+  if (!ddl && statement.kind != StatementKind::TwoPhase &&
+      (statement.kind != StatementKind::Do || !statement.code.has(parser::Effect::RunsDdl)))
+    return;
+  out.changes_catalog = true;
+  if (!statement.changed_objects) out.changed_objects.reset();
+  if (out.changed_objects)
+    out.changed_objects->insert(out.changed_objects->end(), statement.changed_objects->begin(),
+                                statement.changed_objects->end());
+}
+
 void add_statement(const Statement& statement, Effects& out) {
-  switch (statement.kind) {
-  case StatementKind::Unknown:
+  if (statement.kind == StatementKind::Unknown) add_unparsed(statement, out);
+  if (statement.kind == StatementKind::Do || statement.kind == StatementKind::Call ||
+      statement.kind == StatementKind::Load)
     out.opaque_state = true;
-    out.may_have_temp = true;
-    out.temp_unclear = true;
-    out.unusual_isolation = true;
-    out.serializable_default = true;
-    out.changes_catalog = true;
-    break;
-  case StatementKind::Do:
-    out.opaque_state = true;
-    out.changes_catalog = true;
-    break;
-  case StatementKind::Call:
-  case StatementKind::Load: out.opaque_state = true; break;
-  case StatementKind::Ddl:
-    // Other DDL on temp objects may name permanent ones.
-    out.changes_catalog = !makes_only_temp(statement) || out.changes_catalog;
-    break;
-  case StatementKind::TwoPhase:
-    // COMMIT PREPARED may publish another session's DDL.
-    out.changes_catalog = true;
-    break;
-  default: break;
-  }
-  if (statement.select_into && !makes_only_temp(statement)) out.changes_catalog = true;
+  out.code.add(statement.code);
+  add_catalog_change(statement, out);
   add_temp(statement, out);
   if (statement.opaque_effects) out.opaque_state = true;
   if (statement.no_transaction_block) out.refuses_block = true;
@@ -163,19 +172,20 @@ Effects effects(const parser::StatementFacts& facts, const Resolved& resolved) {
   out.catalog_by_tag = out.changes_catalog &&
                        std::all_of(facts.statements.begin(), facts.statements.end(), unclassified);
   if (resolved.user_functions) out.opaque_state = true;
+  out.code.add(resolved.code);
   out.session_locks = resolved.session_locks;
   out.unverified = resolved.unverified;
   return out;
 }
 
 bool counts_as_write(const parser::StatementFacts& facts, const Resolved& resolved) {
-  if (resolved.user_functions) return true;
+  if (resolved.user_functions || resolved.writing_code) return true;
   return std::any_of(facts.statements.begin(), facts.statements.end(),
                      [](const Statement& statement) { return writes(statement, statement.kind); });
 }
 
 bool execution_counts_as_write(const parser::StatementFacts& facts, const Resolved& resolved) {
-  if (resolved.user_functions) return true;
+  if (resolved.user_functions || resolved.writing_code) return true;
   return std::any_of(
       facts.statements.begin(), facts.statements.end(), [](const Statement& statement) {
         return writes(statement,

@@ -61,6 +61,9 @@ struct Effects {
   std::vector<Unverified> unverified; // may turn out to be opaque; copied from Resolved
   // On success, in this order (CreateTemp from the moment the exchange is sent):
   std::vector<NamedEffect> named;
+  parser::CodeEffects code = {}; // behind opaque_state; it may turn out to be quiet
+  // With changes_catalog: the objects that it may change. Nothing if they could be any.
+  std::optional<std::vector<std::string>> changed_objects = std::vector<std::string>();
 
   // Nothing at all happens to the session, as with most statements.
   bool none() const {

@@ -15,7 +15,7 @@ class Names {
 public:
   Names(const Judge& judge, std::size_t limit) : judge_(judge), limit_(limit) {}
 
-  void add(NameUse use, const std::vector<Name>& names) {
+  void add(NameUse use, const std::vector<Name>& names, const Statement& statement) {
     for (const Name& name : names) {
       if (facts_.size() == limit_) return;
       const bool told = std::any_of(facts_.begin(), facts_.end(), [&](const NameFact& fact) {
@@ -23,7 +23,11 @@ public:
       });
       if (told) continue;
       const Judgement judgement = judge_.judge(use, name);
-      facts_.push_back({use, name, judgement.verdict, judgement.reason});
+      facts_.push_back({use, name, judgement.verdict, judgement.reason, judgement.cause});
+      for (const std::string& function : judgement.row_functions) {
+        if (std::ranges::count(statement.fields, parser::field_hash(function)) > 0)
+          add(NameUse::Function, {Name{{}, function}}, statement);
+      }
     }
   }
   std::vector<NameFact> take() { return std::move(facts_); }
@@ -42,11 +46,11 @@ std::vector<NameFact> explain_names(const parser::StatementFacts& facts, const R
   const Judge judge(input, policy, catalog);
   Names names(judge, limit);
   for (const Statement& statement : facts.statements) {
-    names.add(NameUse::Read, statement.relations);
-    names.add(NameUse::Written, statement.written_relations);
-    names.add(NameUse::Function, statement.functions);
-    names.add(NameUse::Operator, statement.operators);
-    names.add(NameUse::Type, statement.types);
+    names.add(NameUse::Read, statement.relations, statement);
+    names.add(NameUse::Written, statement.written_relations, statement);
+    names.add(NameUse::Function, statement.functions, statement);
+    names.add(NameUse::Operator, statement.operators, statement);
+    names.add(NameUse::Type, statement.types, statement);
   }
   return names.take();
 }
@@ -59,6 +63,7 @@ std::string_view use_text(NameUse use) {
   case NameUse::Operator: return "operator";
   case NameUse::Type: return "type";
   case NameUse::EventTriggers: return "event triggers";
+  case NameUse::AnyRelation: return "any relation";
   }
   return "name";
 }

@@ -20,6 +20,7 @@ struct NameFact {
   // Unknown: the catalogue has not been asked for it yet.
   Verdict verdict = Verdict::Plain;
   Reason reason = Reason::PlainRead;
+  std::string cause = {}; // another object that is behind the reason
 };
 
 // Every name that FACTS use, each use once, in the order of the statements; at most LIMIT of them.

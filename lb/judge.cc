@@ -4,11 +4,14 @@
 #include <string>
 
 #include "lb/builtin.h"
-#include "lb/catalog_query.h"
+#include "lb/catalog_graph.h"
+#include "lb/function_effects.h"
 
 namespace weir::lb {
 namespace {
 
+using parser::CodeEffects;
+using parser::Effect;
 using parser::Name;
 using shmem::FactKind;
 
@@ -19,12 +22,38 @@ Judgement doubt(Reason reason, Verification effect) {
   result.verdict = Verdict::Doubt;
   result.reason = reason;
   result.effect = effect;
-  result.draws = result.beyond = result.shows = true;
+  result.beyond = true;
   return result;
+}
+
+// Code that cannot be analyzed.
+Judgement opaque(Reason reason, CodeEffects code) {
+  Judgement result = doubt(reason, Verification::Opaque);
+  result.code = std::move(code);
+  result.reads.add_all();
+  return result;
+}
+
+template <typename Visit> void for_each_line(std::string_view list, Visit visit) {
+  while (!list.empty()) {
+    const std::string_view line = list.substr(0, list.find('\n'));
+    list.remove_prefix(std::min(list.size(), line.size() + 1));
+    if (!line.empty()) visit(line);
+  }
+}
+
+void add_reach(const shmem::Reach& reach, Judgement& result) {
+  for_each_line(reach.parameters, [&](std::string_view name) { result.code.add_parameter(name); });
+  for_each_line(reach.tables_read, [&](std::string_view name) { result.reads.add(name); });
+  for_each_line(reach.tables_written, [&](std::string_view name) { result.writes.add(name); });
+  result.code.add(CodeEffects(reach.effects));
+  if (reach.reads_anywhere) result.reads.add_all();
 }
 
 Judgement ask() {
   Judgement result = doubt(Reason::CatalogPending, Verification::Unknown);
+  result.reads.add_all();
+  result.writes.add_all();
   result.verdict = Verdict::Unknown;
   result.must_ask = true;
   return result;
@@ -36,14 +65,18 @@ void add(Judgement& sum, const Judgement& one) {
   if (one.verdict == Verdict::Doubt && sum.verdict == Verdict::Plain) {
     sum.verdict = one.verdict;
     sum.reason = one.reason;
+    sum.cause = one.cause;
   }
   if (one.effect == Verification::Opaque) sum.effect = Verification::Opaque;
   sum.session_lock = sum.session_lock || one.session_lock;
   sum.late = sum.late || one.late;
-  sum.draws = sum.draws || one.draws;
   sum.clock = sum.clock || one.clock;
   sum.beyond = sum.beyond || one.beyond;
-  sum.shows = sum.shows || one.shows;
+  sum.code.add(one.code);
+  sum.reads.add(one.reads);
+  sum.writes.add(one.writes);
+  sum.row_functions.insert(sum.row_functions.end(), one.row_functions.begin(),
+                           one.row_functions.end());
 }
 
 // A value of regclass and its kin is a name, looked up when the text runs: on every node the same,
@@ -51,18 +84,20 @@ void add(Judgement& sum, const Judgement& one) {
 Judgement names_objects() {
   Judgement result;
   result.late = true;
+  result.reads.add_all();
   return result;
 }
 
 Judgement system_relation(std::string_view schema, std::string_view name, bool written) {
   Judgement result;
   // An UPDATE of pg_settings is a SET, by a rule.
-  if (written && name == "pg_settings") return doubt(Reason::SystemCatalog, Verification::Opaque);
+  if (written && name == "pg_settings") return opaque(Reason::SystemCatalog, CodeEffects::probed());
   if (!system_relation_is_plain(schema, name))
     result = doubt(Reason::SystemCatalog, Verification::Harmless);
   result.late = true;
   result.beyond = true;
-  result.draws = result.shows = false; // what they do tell they are named for
+  result.reads.add_all();
+  if (written) result.writes.add_all();
   return result;
 }
 
@@ -81,10 +116,11 @@ Judgement own_function(std::string_view name) {
     result = doubt(Reason::VolatileFunction, Verification::Opaque);
     break;
   }
-  result.draws = false; // nextval() and its kin are told by their names
+  result.code = builtin_effects(name, true);
+  result.code.remove(Effect::CallsCurrval); // a statement's own calls are found by their names
   result.late = looks_names_up(name);
-  result.shows = builtin_function(name) == BuiltinFunction::OpaqueEffect;
-  result.beyond = result.late || result.shows;
+  result.beyond = result.late || result.effect == Verification::Opaque;
+  if (result.late) result.reads.add_all();
   return result;
 }
 
@@ -135,9 +171,10 @@ Judgement Judge::judge(NameUse use, const Name& name) const {
   case NameUse::Function: return function(name);
   case NameUse::Operator: return operator_(name);
   case NameUse::Type: return type(name);
-  case NameUse::EventTriggers: return event_triggers();
+  case NameUse::EventTriggers: return pseudo_function(kEventTriggers);
+  case NameUse::AnyRelation: return pseudo_function(kAnyRelation);
   }
-  return doubt(Reason::UnknownRelation, Verification::Opaque);
+  return opaque(Reason::UnknownRelation, CodeEffects::unknown_sql());
 }
 
 // The server would look for another name than the catalogue is asked for.
@@ -166,29 +203,54 @@ bool Judge::on_path(std::string_view schema) const {
   return !input_.search_path_known || std::find(path.begin(), path.end(), schema) != path.end();
 }
 
-void Judge::add_user_fact(const shmem::SchemaFact& fact, Reason reason, Judgement& result) const {
+Judgement Judge::user_fact(const shmem::SchemaFact& fact, Reason reason) const {
   bool plain = fact.plain;
   bool quiet = fact.plain || fact.quiet;
-  for (std::string_view list = fact.path_doubts; !list.empty();) {
-    const std::string_view line = list.substr(0, list.find('\n'));
-    list.remove_prefix(std::min(list.size(), line.size() + 1));
-    if (line.empty() || !on_path(line.substr(1))) continue;
+  for_each_line(fact.path_doubts, [&](std::string_view line) {
+    if (!on_path(line.substr(1))) return;
     plain = false;
     quiet = quiet && line.front() == 'q';
+  });
+  Judgement result;
+  if (!plain) result = doubt(reason, quiet ? Verification::Harmless : Verification::Opaque);
+  if (!plain) result.cause = fact.cause;
+  result.late = fact.late;
+  result.clock = fact.tells_time;
+  result.beyond = true;
+  add_reach(fact.on_use, result);
+  if (!fact.on_use.known) result.reads.add_all();
+  if (!fact.on_use.known && !quiet) result.code = CodeEffects::unknown_sql();
+  if (plain) { // the rest of its reach needs another search path
+    result.code = {};
+    result.writes = {};
   }
-  Judgement one;
-  if (!plain) one = doubt(reason, quiet ? Verification::Harmless : Verification::Opaque);
-  one.late = fact.late;
-  one.clock = fact.tells_time;
-  one.beyond = true;
-  add(result, one);
+  return result;
+}
+
+Judgement Judge::user_relation(const shmem::SchemaFact& fact, const std::string& name,
+                               bool written) const {
+  Judgement result = user_fact(fact, Reason::NotPlainRelation);
+  // An unlogged table, say, is no thing for a standby but runs nothing.
+  if (fact.plain_to_write) result.effect = Verification::Harmless;
+  if (fact.plain_to_write && !fact.on_use.known) result.code = {};
+  result.beyond = written ? !fact.writes_itself : !fact.reads_itself;
+  for_each_line(fact.row_functions,
+                [&](std::string_view one) { result.row_functions.emplace_back(one); });
+  if (!written) return result;
+  if (!fact.plain_to_write) result.effect = Verification::Opaque;
+  add_reach(fact.on_write, result);
+  if (fact.on_write.known) return result;
+  result.writes.add(name);
+  if (!fact.draws_nothing) result.code.add(Effect::CallsNextval, Effect::CallsCurrval);
+  if (!fact.plain_to_write) result.code.add(CodeEffects::unknown_sql());
+  return result;
 }
 
 Judgement Judge::relation(const Name& name, bool written) const {
   // Whether it is there the session knows, and what runs with it was told when it was made.
   if (name.schema.starts_with("pg_temp")) return doubt(Reason::TempObjects, Verification::Unknown);
   if (in_system_schema(name.schema)) return system_relation(name.schema, name.name, written);
-  if (cannot_ask(name)) return doubt(encoding_or(Reason::UnknownRelation), Verification::Opaque);
+  if (cannot_ask(name)) return opaque(encoding_or(Reason::UnknownRelation), CodeEffects::probed());
   const shmem::CatalogAnswer answer = catalog_.find(input_.database, FactKind::Relation, name.name);
   if (answer.known == shmem::Known::Unknown) return ask();
   bool found = false;
@@ -200,19 +262,12 @@ Judgement Judge::relation(const Name& name, bool written) const {
       add(result, system_relation(fact.schema, name.name, written));
       continue;
     }
-    Judgement one;
-    add_user_fact(fact, Reason::NotPlainRelation, one);
-    // An unlogged table, say, is no thing for a standby but runs nothing.
-    if (fact.plain_to_write) one.effect = Verification::Harmless;
-    if (written && !fact.plain_to_write) one.effect = Verification::Opaque;
-    one.beyond = written ? !fact.writes_itself : !fact.reads_itself;
-    one.shows = written ? !fact.plain_to_write : one.shows && !fact.reads_itself;
-    // A view that is no plain read may draw.
-    one.draws = written ? !fact.draws_nothing : one.draws && !fact.reads_itself;
-    add(result, one);
+    add(result, user_relation(fact, name.name, written));
   }
   // Made by an open transaction, temporary, or a mistake: the primary says which.
-  if (!found) return doubt(Reason::UnknownRelation, Verification::Unknown);
+  if (found) return result;
+  result = doubt(Reason::UnknownRelation, Verification::Unknown);
+  (written ? result.writes : result.reads).add(name.name);
   return result;
 }
 
@@ -226,6 +281,7 @@ Judgement Judge::function(const Name& name) const {
     listed.clock = known.clock;
     listed.must_ask = known.must_ask;
     listed.beyond = true;
+    listed.reads = known.reads;
     return listed;
   }
   Judgement result = function_by_catalog(name);
@@ -237,8 +293,9 @@ Judgement Judge::function(const Name& name) const {
 }
 
 Judgement Judge::function_by_catalog(const Name& name) const {
-  if (name.schema.starts_with("pg_temp")) return doubt(Reason::TempObjects, Verification::Opaque);
-  if (cannot_ask(name)) return doubt(encoding_or(Reason::UnknownFunction), Verification::Opaque);
+  if (name.schema.starts_with("pg_temp"))
+    return opaque(Reason::TempObjects, CodeEffects::unknown_sql());
+  if (cannot_ask(name)) return opaque(encoding_or(Reason::UnknownFunction), CodeEffects::probed());
   const shmem::CatalogAnswer answer = catalog_.find(input_.database, FactKind::Function, name.name);
   if (answer.known == shmem::Known::Unknown) return ask();
   bool found = false;
@@ -249,10 +306,12 @@ Judgement Judge::function_by_catalog(const Name& name) const {
     if (fact.builtin) {
       add(result, own_function(name.name));
     } else {
-      add_user_fact(fact, Reason::UserFunction, result);
+      add(result, user_fact(fact, Reason::UserFunction));
     }
   }
-  if (!found) return doubt(Reason::UnknownFunction, Verification::Unknown);
+  if (found || (name.schema.empty() && is_newer_syntax(name.name))) return result;
+  result = doubt(Reason::UnknownFunction, Verification::Unknown);
+  result.code.add(Effect::WritesAnywhere); // it may be newer than the lookup
   return result;
 }
 
@@ -268,7 +327,7 @@ Judgement Judge::operator_(const Name& name) const {
     }
     return worst;
   }
-  if (cannot_ask(name)) return doubt(Reason::UserOperator, Verification::Opaque);
+  if (cannot_ask(name)) return opaque(Reason::UserOperator, CodeEffects::probed());
   const shmem::CatalogAnswer answer = catalog_.find(input_.database, FactKind::Operator, name.name);
   if (answer.known == shmem::Known::Unknown) return ask();
   bool found = false;
@@ -276,7 +335,7 @@ Judgement Judge::operator_(const Name& name) const {
   for (const shmem::SchemaFact& fact : answer.schemas) {
     if (!may_mean(name, fact.schema)) continue;
     found = true;
-    if (!fact.builtin) add_user_fact(fact, Reason::UserOperator, result);
+    if (!fact.builtin) add(result, user_fact(fact, Reason::UserOperator));
   }
   if (!found) return doubt(Reason::UserOperator, Verification::Unknown);
   return result;
@@ -299,8 +358,9 @@ Judgement Judge::type(const Name& written_name) const {
     if (builtin == BuiltinType::Ordinary) return {};
     if (builtin == BuiltinType::ObjectName) return names_objects();
   }
-  if (name.schema.starts_with("pg_temp")) return doubt(Reason::TempObjects, Verification::Opaque);
-  if (cannot_ask(name)) return doubt(encoding_or(Reason::UserType), Verification::Opaque);
+  if (name.schema.starts_with("pg_temp"))
+    return opaque(Reason::TempObjects, CodeEffects::unknown_sql());
+  if (cannot_ask(name)) return opaque(encoding_or(Reason::UserType), CodeEffects::probed());
   const shmem::CatalogAnswer answer = catalog_.find(input_.database, FactKind::Type, name.name);
   if (answer.known == shmem::Known::Unknown) return ask();
   bool found = false;
@@ -308,18 +368,20 @@ Judgement Judge::type(const Name& written_name) const {
   for (const shmem::SchemaFact& fact : answer.schemas) {
     if (!may_mean(name, fact.schema)) continue;
     found = true;
-    if (!fact.builtin) add_user_fact(fact, Reason::UserType, result);
+    if (!fact.builtin) add(result, user_fact(fact, Reason::UserType));
   }
   if (!found) return doubt(Reason::UserType, Verification::Unknown);
   if (builtin_type(name.name) == BuiltinType::ObjectName) add(result, names_objects());
   return result;
 }
 
-Judgement Judge::event_triggers() const {
-  const shmem::CatalogAnswer answer =
-      catalog_.find(input_.database, FactKind::Function, kEventTriggers);
+Judgement Judge::pseudo_function(std::string_view name) const {
+  const shmem::CatalogAnswer answer = catalog_.find(input_.database, FactKind::Function, name);
   if (answer.known == shmem::Known::Unknown) return ask();
-  return answer.schemas.empty() ? Judgement{} : doubt(Reason::UserFunction, Verification::Opaque);
+  Judgement result;
+  for (const shmem::SchemaFact& fact : answer.schemas)
+    add(result, user_fact(fact, Reason::UserFunction));
+  return result;
 }
 
 } // namespace weir::lb

@@ -20,11 +20,14 @@ struct Judgement {
   bool session_lock = false;
   bool must_ask = false; // the catalogue has not been asked for it
   bool late = false;     // names are looked up when it runs: temporary objects may be met
-  bool draws = false;    // Written: its defaults may draw from sequences, or ask what was drawn
   bool clock = false;    // the time of the transaction may be told by what runs with it
   // it may reach relations that the text does not name (which it reads, unless it is no plain read)
   bool beyond = false;
-  bool shows = false; // it may show what the connection has without naming that
+  parser::CodeEffects code; // of what runs with it
+  TableSet reads;
+  TableSet writes;
+  std::vector<std::string> row_functions; // of a relation
+  std::string cause;                      // another object that is behind `reason`
 };
 
 // Judges names for one text. INPUT, POLICY and CATALOG must outlive it.
@@ -40,7 +43,9 @@ private:
   bool may_mean(const parser::Name& name, std::string_view schema) const;
   bool catalog_first(const parser::Name& name) const;
   bool on_path(std::string_view schema) const;
-  void add_user_fact(const shmem::SchemaFact& fact, Reason reason, Judgement& result) const;
+  Judgement user_fact(const shmem::SchemaFact& fact, Reason reason) const;
+  Judgement user_relation(const shmem::SchemaFact& fact, const std::string& name,
+                          bool written) const;
   Reason encoding_or(Reason reason) const {
     return input_.foreign_encoding ? Reason::ForeignEncoding : reason;
   }
@@ -50,7 +55,7 @@ private:
   Judgement function_by_catalog(const parser::Name& name) const;
   Judgement operator_(const parser::Name& name) const;
   Judgement type(const parser::Name& name) const;
-  Judgement event_triggers() const;
+  Judgement pseudo_function(std::string_view name) const;
 
   const ResolveInput& input_;
   const Policy& policy_;

@@ -69,6 +69,7 @@ bool is_blank(char c) {
 struct Policy::Lists {
   Patterns read_only_functions;
   Patterns write_functions;
+  Patterns safe_functions;
   Patterns primary_queries;
   RedirectLists redirects;
   bool ignore_leading_white_space = true;
@@ -106,6 +107,12 @@ FunctionListing Policy::function_listing_slow(std::string_view schema,
   return listed(lists_->write_functions, true) ? FunctionListing::Write : FunctionListing::Unlisted;
 }
 
+bool Policy::is_session_safe(std::string_view schema, std::string_view name) const {
+  return lists_ != nullptr &&
+         (any_matches(lists_->safe_functions, name) ||
+          any_matches(lists_->safe_functions, std::string(schema) + "." + std::string(name)));
+}
+
 Redirect Policy::redirect_slow(std::string_view app_name, std::string_view database,
                                std::string_view user) const {
   return lists_->redirects.find(app_name, database, user);
@@ -125,6 +132,8 @@ Result<Policy> compile_policy(const PolicySettings& settings) {
                "read_only_function_list", problems);
   compile_into(lists.write_functions, settings.write_function_list, "write_function_list",
                problems);
+  compile_into(lists.safe_functions, settings.session_safe_function_list,
+               "session_safe_function_list", problems);
   compile_into(lists.primary_queries, settings.primary_routing_query_pattern_list,
                "primary_routing_query_pattern_list", problems);
   if (!problems.empty()) {
@@ -153,6 +162,7 @@ Result<Policy> compile_policy(const config::Config& config) {
   settings.object_relations = config.dml_adaptive_object_relationship_list;
   settings.read_only_function_list = config.read_only_function_list;
   settings.write_function_list = config.write_function_list;
+  settings.session_safe_function_list = config.session_safe_function_list;
   settings.primary_routing_query_pattern_list = config.primary_routing_query_pattern_list;
   settings.delay_limit = delay_limit_of(config);
   settings.algorithm = algorithm_of(config);

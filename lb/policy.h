@@ -37,6 +37,7 @@ struct PolicySettings {
   WriteKeeps write_keeps = WriteKeeps::Transaction;
   std::vector<std::string> read_only_function_list;
   std::vector<std::string> write_function_list;
+  std::vector<std::string> session_safe_function_list;
   std::vector<std::string> primary_routing_query_pattern_list;
   RedirectSettings redirects;
   DelayLimit delay_limit;
@@ -74,6 +75,9 @@ public:
   FunctionListing function_listing(std::string_view schema, std::string_view name) const {
     return has_function_lists_ ? function_listing_slow(schema, name) : FunctionListing::Unlisted;
   }
+
+  // session_safe_function_list has the name, or "schema.name".
+  bool is_session_safe(std::string_view schema, std::string_view name) const;
 
   Algorithm algorithm() const { return algorithm_; }
   // Empty unless write_keeps() is Tables.

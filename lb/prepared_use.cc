@@ -22,8 +22,6 @@ bool tells_what_it_runs(StatementKind kind) {
   switch (kind) {
   case StatementKind::Unknown:
   case StatementKind::Execute:
-  case StatementKind::Call:
-  case StatementKind::Do:
   case StatementKind::Load:
   case StatementKind::Vacuum:
   case StatementKind::Ddl: // a view that is filled, a default that is written to rows
@@ -39,7 +37,9 @@ PreparedUse prepared_use(const parser::StatementFacts& facts, const Resolved& re
     return PreparedUse::Shown;
   const bool told =
       std::all_of(facts.statements.begin(), facts.statements.end(), [](const Statement& statement) {
-        return tells_what_it_runs(statement.kind) && !statement.opaque_effects;
+        return ((statement.guessed && !statement.opaque_effects) ||
+                tells_what_it_runs(statement.kind)) &&
+               !statement.code.has(parser::Effect::ListsStatements);
       });
   return told && !resolved.shows_session ? PreparedUse::None : PreparedUse::Code;
 }

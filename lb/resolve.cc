@@ -4,12 +4,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "lb/catalog_graph.h"
 #include "lb/judge.h"
 #include "lb/object_relations.h"
 
 namespace weir::lb {
 namespace {
 
+using parser::Effect;
 using parser::Name;
 using parser::Statement;
 using parser::StatementKind;
@@ -22,6 +24,7 @@ FactKind fact_kind(NameUse use) {
   case NameUse::Read:
   case NameUse::Written: return FactKind::Relation;
   case NameUse::Function:
+  case NameUse::AnyRelation:
   case NameUse::EventTriggers: return FactKind::Function;
   case NameUse::Operator: return FactKind::Operator;
   case NameUse::Type: return FactKind::Type;
@@ -42,7 +45,7 @@ void add_missing_of(std::vector<Missing>& missing, NameUse use, const Name& name
       add_missing(missing, FactKind::Operator, symbol);
     return;
   }
-  std::string_view base = name.name;
+  std::string_view base = use == NameUse::AnyRelation ? kAnyRelation : std::string_view(name.name);
   while (use == NameUse::Type && base.ends_with("[]")) base.remove_suffix(2);
   add_missing(missing, fact_kind(use), base);
 }
@@ -74,23 +77,37 @@ bool runs_write_code(const Statement& statement) {
 // The statement may write more than its names show.
 bool writes_anywhere(const Statement& statement) {
   using enum StatementKind;
+  if (statement.code.has(Effect::WritesAnywhere)) return true;
   if (statement.creates_temp && statement.temp_use == parser::TempUse::Names) return false;
   const StatementKind kind = statement.kind;
-  return statement.select_into || statement.opaque_effects || kind == Unknown || kind == TwoPhase ||
+  return statement.select_into || (kind == Unknown && !statement.guessed) || kind == TwoPhase ||
          kind == Ddl || kind == OtherWrite || kind == Vacuum;
+}
+
+bool may_write(const Judgement& judgement) {
+  return !judgement.writes.empty() || judgement.code.has(Effect::WritesAnywhere);
+}
+
+// A guessed name that does not exist runs nothing.
+Judgement judge_use(const Judge& judge, const Unverified& use) {
+  Judgement judgement = judge.judge(use.use, use.name);
+  const bool absent = judgement.effect == Verification::Unknown && !judgement.must_ask;
+  return absent && use.guessed ? Judgement{} : judgement;
 }
 
 class Resolver {
 public:
-  Resolver(const ResolveInput& input, const Policy& policy, const shmem::CatalogView& catalog)
-      : judge_(input, policy, catalog), relations_(policy.relations()) {
+  Resolver(const ResolveInput& input, const Policy& policy, const shmem::CatalogView& catalog,
+           bool fields_known)
+      : judge_(input, policy, catalog), relations_(policy.relations()),
+        fields_known_(fields_known) {
     out_.verdict = Verdict::Plain;
     out_.reason = Reason::PlainRead;
   }
 
   void add(const Statement& statement) {
-    if (statement.kind == StatementKind::Load ||
-        (statement.kind == StatementKind::Set && statement.identifier == "seed"))
+    statement_ = &statement;
+    if (statement.code.has(Effect::OutlivesReset) && !statement.code.has(Effect::UnknownParameters))
       out_.outlives_reset = true;
     if (writes_anywhere(statement)) out_.writes.add_all();
     const bool ddl = statement.kind == StatementKind::Ddl;
@@ -109,26 +126,18 @@ public:
     if (runs_write_code(statement)) {
       for (const Name& name : statement.written_relations) use(NameUse::Written, name);
     }
-    if (ddl || statement.select_into) use(NameUse::EventTriggers, Name{});
+    if (ddl || statement.select_into || statement.code.has(Effect::RunsDdl))
+      use(NameUse::EventTriggers, Name{});
+    if (statement.code.has(Effect::AnyRelation)) use(NameUse::AnyRelation, Name{});
   }
 
-  Resolved take() {
-    if (out_.reads_beyond) out_.reads.add_all();
-    if (out_.writes_beyond) out_.writes.add_all();
-    return std::move(out_);
-  }
+  Resolved take() { return std::move(out_); }
 
 private:
   void use(NameUse use, const Name& name) {
-    if (++names_ > kMaxNames) {
-      note_doubt(Reason::TooManyNames);
-      out_.reads_beyond = out_.writes_beyond = true;
-      out_.user_functions = true;
-      out_.writes_verified = false;
-      out_.shows_session = true;
-      return;
-    }
-    const Judgement judgement = judge_.judge(use, name);
+    if (++names_ > kMaxNames) return note_too_many();
+    const Unverified entry{use, name, statement_->guessed};
+    const Judgement judgement = judge_use(judge_, entry);
     if (judgement.verdict == Verdict::Doubt) note_doubt(judgement.reason);
     if (judgement.verdict == Verdict::Unknown && out_.verdict == Verdict::Plain) {
       out_.verdict = Verdict::Unknown;
@@ -141,16 +150,39 @@ private:
       out_.session_locks = true;
     if (use == NameUse::Function && outlives_reset(name.name)) out_.outlives_reset = true;
     if (judgement.late) out_.late_names = true;
-    if (judgement.shows) out_.shows_session = true;
     if (judgement.clock) out_.tells_time = true;
-    if (judgement.draws && judgement.effect != Verification::Unknown) out_.draws = true;
+    note_code(use, judgement);
     note_reach(use, name, judgement);
-    if (use == NameUse::Read) out_.reads.add(name.name);
-    if (use == NameUse::Written) out_.writes.add(name.name);
+    if (judgement.effect == Verification::Unknown) note_unverified(entry);
+    for (const std::string& function : judgement.row_functions) {
+      if (!fields_known_ ||
+          std::ranges::count(statement_->fields, parser::field_hash(function)) > 0)
+        this->use(NameUse::Function, Name{{}, function});
+    }
+    if (judgement.code.has(Effect::AnyRelation) && use == NameUse::Function &&
+        judgement.reason == Reason::VolatileFunction)
+      this->use(NameUse::AnyRelation, Name{}); // the facts of other objects include it
+  }
+
+  void note_too_many() {
+    note_doubt(Reason::TooManyNames);
+    out_.reads_beyond = out_.writes_beyond = out_.user_functions = out_.shows_session = true;
+    out_.writes_verified = false;
+    out_.code.add(parser::CodeEffects::unknown_sql());
+    out_.writes.add_all();
+  }
+
+  void note_code(NameUse use, const Judgement& judgement) {
+    out_.code.add(judgement.code);
+    out_.reads.add(judgement.reads);
+    out_.writes.add(judgement.writes);
+    if (judgement.code.has(Effect::WritesAnywhere)) out_.writes.add_all();
+    const bool unknown = judgement.effect == Verification::Unknown;
+    out_.writing_code |= !unknown && use != NameUse::Written && may_write(judgement);
+    out_.shows_session |= unknown || judgement.code.has(Effect::ListsStatements);
+    out_.user_functions |= judgement.effect == Verification::Opaque;
     if (judgement.effect != Verification::Harmless && use == NameUse::Written)
       out_.writes_verified = false;
-    if (judgement.effect == Verification::Opaque) out_.user_functions = true;
-    if (judgement.effect == Verification::Unknown) note_unverified(Unverified{use, name});
   }
 
   // What dml_adaptive_object_relationship_list tells of a view or function is believed.
@@ -180,6 +212,8 @@ private:
 
   Judge judge_;
   const ObjectRelations& relations_;
+  const bool fields_known_;
+  const Statement* statement_ = nullptr;
   Resolved out_;
   std::size_t names_ = 0;
 };
@@ -188,17 +222,28 @@ private:
 
 Resolved resolve(const parser::StatementFacts& facts, const ResolveInput& input,
                  const Policy& policy, const shmem::CatalogView& catalog) {
-  Resolver resolver(input, policy, catalog);
+  Resolver resolver(input, policy, catalog, facts.fields_known);
   for (const Statement& statement : facts.statements) resolver.add(statement);
   return resolver.take();
 }
 
 Verified verify(const Unverified& use, const ResolveInput& input, const Policy& policy,
                 const shmem::CatalogView& catalog, std::vector<Missing>* missing) {
-  const Judgement judgement = Judge(input, policy, catalog).judge(use.use, use.name);
+  const Judgement judgement = judge_use(Judge(input, policy, catalog), use);
   if (judgement.must_ask && missing != nullptr) add_missing_of(*missing, use.use, use.name);
-  return {judgement.effect, judgement.draws,
-          judgement.effect == Verification::Unknown && !judgement.must_ask};
+  Verified verdict{judgement.effect,
+                   judgement.effect == Verification::Unknown && !judgement.must_ask,
+                   may_write(judgement), judgement.code};
+  // The statement's fields are not known here, so it may have called any function of the row.
+  for (const std::string& function : judgement.row_functions) {
+    const Verified call =
+        verify({NameUse::Function, {{}, function}, true}, input, policy, catalog, missing);
+    if (call.effect != Verification::Harmless && verdict.effect != Verification::Unknown)
+      verdict.effect = call.effect;
+    verdict.writes |= call.writes;
+    verdict.code.add(call.code);
+  }
+  return verdict;
 }
 
 } // namespace weir::lb

@@ -40,14 +40,23 @@ struct Missing {
   bool operator==(const Missing&) const = default;
 };
 
-// How a text uses a name; EventTriggers has no name: DDL would fire them.
-enum class NameUse : std::uint8_t { Read, Written, Function, Operator, Type, EventTriggers };
+// How a text uses a name; the last two have no name. DDL would fire the EventTriggers.
+enum class NameUse : std::uint8_t {
+  Read,
+  Written,
+  Function,
+  Operator,
+  Type,
+  EventTriggers,
+  AnyRelation
+};
 
 // A use of a name of which it is not known yet whether it runs code that may change the session's
 // state.
 struct Unverified {
   NameUse use = NameUse::Read;
   parser::Name name;
+  bool guessed = false; // it is no surprise if there is no such object
   bool operator==(const Unverified&) const = default;
 };
 
@@ -64,8 +73,10 @@ struct Resolved {
   bool user_functions = false;
   // The relations written are all known to run nothing but PostgreSQL's own code.
   bool writes_verified = true;
-  // A default of what is written may draw from a sequence, or ask what was drawn.
-  bool draws = false;
+  // What the code behind the known names may do.
+  parser::CodeEffects code;
+  // That code may write tables.
+  bool writing_code = false;
   // A session-level advisory lock may be taken.
   bool session_locks = false;
   // Names of which the above is not known yet; ask `verify` again when `missing` has been found
@@ -86,8 +97,8 @@ struct Resolved {
   bool writes_beyond = false;
 
   // For causal reads. A PREPARE counts like its statement, and an EXECUTE only for its arguments.
-  TableSet reads;
-  TableSet writes;
+  TableSet reads = {};
+  TableSet writes = {};
 
   // It may show what its connection has (pg_prepared_statements, say) without naming that.
   bool shows_session = false;
@@ -105,9 +116,10 @@ enum class Verification : std::uint8_t { Harmless, Opaque, Unknown };
 
 struct Verified {
   Verification effect = Verification::Unknown;
-  bool draws = false; // what was used may have drawn from sequences
   // Unknown although the catalogue has been asked: nobody has such a thing (any more)
   bool absent = false;
+  bool writes = false;
+  parser::CodeEffects code = {};
   bool operator==(const Verified&) const = default;
 };
 

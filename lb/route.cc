@@ -28,14 +28,21 @@ bool of_the_block(std::string_view parameter) {
 bool plain_set(const SetChange& change) {
   if (change.action == SetAction::ResetAll) return true;
   const std::string_view name = change.parameter;
+  if (name == "role" && change.scope == parser::SetScope::Local) return true;
   return !name.empty() && name != "role" && name != "session_authorization" &&
          name != "session_characteristics" && !name.starts_with("transaction_") &&
          !name.starts_with("default_transaction_");
 }
 
+// It cannot change what a later statement means or where that may run.
+bool is_custom(const SetChange& change) {
+  return change.parameter.find('.') != std::string::npos &&
+         !change.parameter.starts_with("pgweir.");
+}
+
 bool is_read(const Statement& statement, const RouteItem& item) {
   switch (statement.kind) {
-  case StatementKind::Select:
+  case StatementKind::Select: return statement.sets.empty();
   case StatementKind::CopyOut:
   case StatementKind::Show: return true;
   case StatementKind::Explain: return statement.body == StatementKind::Select;
@@ -82,6 +89,10 @@ public:
     if (item.primary_pattern) return Reason::PrimaryPattern;
     if (item.kept_by_write && statement.kind != StatementKind::Show && is_read(statement, item))
       return item.kept_by_write;
+    const bool sets = statement.kind == StatementKind::Set ||
+                      statement.kind == StatementKind::Reset ||
+                      (statement.kind == StatementKind::Select && !statement.sets.empty());
+    if (sets && (block_ != Block::None || session_.no_primary)) return set(statement);
     switch (statement.kind) {
     case StatementKind::Empty: return std::nullopt;
     case StatementKind::Select:
@@ -188,7 +199,9 @@ private:
     if (block_ != Block::None && read_only && of_the_block(name)) return std::nullopt;
     const auto& own = session_.session_parameters;
     const bool is_own = std::find(own.begin(), own.end(), name) != own.end();
-    if (!is_own) return Reason::NodeSetting;
+    // A client that checks for a writable server should wait for one.
+    const bool shows_role = of_the_block(name) || name == "in_hot_standby";
+    if (!is_own && (!session_.no_primary || shows_role)) return Reason::NodeSetting;
     return state_changed_ ? std::optional(Reason::StateThenRead) : std::nullopt;
   }
 
@@ -202,8 +215,6 @@ private:
     case StatementKind::Savepoint:
     case StatementKind::Release: return std::nullopt;
     case StatementKind::RollbackTo: state_changed_ = true; return std::nullopt;
-    case StatementKind::Set:
-    case StatementKind::Reset: return set(statement);
     default: return objection_of_kind(statement.kind);
     }
   }
@@ -213,7 +224,8 @@ private:
     if (statement.opaque_effects || statement.sets.empty()) return Reason::SessionChange;
     if (!std::all_of(statement.sets.begin(), statement.sets.end(), plain_set))
       return Reason::SessionChange;
-    state_changed_ = true;
+    if (block_ == Block::None && objection_of_session(session_)) return Reason::SessionChange;
+    state_changed_ |= !std::all_of(statement.sets.begin(), statement.sets.end(), is_custom);
     return std::nullopt;
   }
 
@@ -346,8 +358,8 @@ bool only_reads(std::span<const RouteItem> items) {
   return std::all_of(items.begin(), items.end(), [](const RouteItem& item) {
     const auto& statements = item.facts->statements;
     return std::all_of(statements.begin(), statements.end(), [](const Statement& statement) {
-      return statement.kind == StatementKind::Select || statement.kind == StatementKind::CopyOut ||
-             statement.kind == StatementKind::Empty;
+      return (statement.kind == StatementKind::Select && statement.sets.empty()) ||
+             statement.kind == StatementKind::CopyOut || statement.kind == StatementKind::Empty;
     });
   });
 }

@@ -8,16 +8,19 @@ using parser::StatementKind;
 
 constexpr SequenceUse kBoth{true, true, false, true};
 
+SequenceUse use_of_code(const parser::CodeEffects& code) {
+  const bool draws = code.has(parser::Effect::CallsNextval);
+  return {draws, code.has(parser::Effect::CallsCurrval), false, draws};
+}
+
 SequenceUse use_of_kind(const Statement& statement, bool told) {
   switch (statement.kind) {
   case StatementKind::Unknown:
-  case StatementKind::Call:
-  case StatementKind::Do:
-  case StatementKind::Load: return kBoth;
+    return statement.guessed && !statement.opaque_effects ? use_of_code(statement.code) : kBoth;
   case StatementKind::Execute: return told ? SequenceUse{} : kBoth;
   case StatementKind::Ddl: // a column that is added to rows
   case StatementKind::OtherWrite: return {true, false, false, true};
-  default: return statement.opaque_effects ? kBoth : SequenceUse{};
+  default: return use_of_code(statement.code);
   }
 }
 
@@ -33,9 +36,8 @@ void add_function(const parser::Name& function, bool called, SequenceUse& use) {
 } // namespace
 
 SequenceUse sequence_use(const parser::StatementFacts& facts, const Resolved& resolved, bool told) {
-  SequenceUse use;
-  if (!resolved.unverified.empty()) use = {true, true, false, false};
-  if (resolved.user_functions || resolved.draws) use = kBoth;
+  SequenceUse use = use_of_code(resolved.code);
+  if (!resolved.unverified.empty()) use.draws = use.asks = true;
   for (const Statement& statement : facts.statements) {
     const SequenceUse one = use_of_kind(statement, told);
     use.draws = use.draws || one.draws;
@@ -44,8 +46,6 @@ SequenceUse sequence_use(const parser::StatementFacts& facts, const Resolved& re
     for (const parser::Name& function : statement.functions)
       add_function(function, statement.kind != StatementKind::Ddl, use);
   }
-  // A view, say, that is no plain read: its query may ask.
-  if (resolved.shows_session) use.asks = true;
   return use;
 }
 

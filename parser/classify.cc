@@ -6,6 +6,7 @@
 
 #include "parser/big_stack.h"
 #include "parser/fact_walker.h"
+#include "parser/guess.h"
 #include "parser/hints.h"
 #include "parser/nesting.h"
 #include "parser/own_command.h"
@@ -47,8 +48,9 @@ void parse(std::string_view text, StatementFacts& facts) {
   if (tree.get() == nullptr) {
     facts.exact_text_only = begins_own_command(text);
     auto own = read_own_command(text);
-    if (!own) return unknown(facts); // whatever its literals are, but for those
-    facts.statements.assign(1, std::move(*own));
+    facts.statements.assign(1, own ? std::move(*own) : guess_code(text));
+    facts.exact_text_only |=
+        !own && (!facts.statements[0].code.is_quiet() || facts.statements[0].now_like);
     return;
   }
   std::size_t end = 0; // of the statement before
@@ -77,6 +79,7 @@ void parse(std::string_view text, StatementFacts& facts) {
 
 StatementFacts classify(std::string_view text) {
   StatementFacts facts;
+  facts.fields_known = true;
   facts.hint = read_lead(text.substr(0, kMaxText)).hint;
   if (text.size() > kMaxText || text.find('\0') != std::string_view::npos || nests_too_deep(text)) {
     facts.exact_text_only = true;

@@ -3,7 +3,10 @@
 #include <algorithm>
 
 #include "parser/classify.h"
+#include "parser/ddl_facts.h"
+#include "parser/dynamic_sql.h"
 #include "parser/names.h"
+#include "parser/routine.h"
 #include "parser/set_facts.h"
 #include "parser/statement_facts.h"
 #include "parser/temp_use.h"
@@ -73,6 +76,34 @@ const PgQuery__WithClause* with_clause(const Message& message) {
   return with;
 }
 
+Statement analyze_block(const PgQuery__DoStmt& block) {
+  PlpgsqlSource source;
+  for (std::size_t i = 0; i < block.n_args; ++i) {
+    const PgQuery__DefElem* option = option_of(block.args[i]);
+    const std::string_view value = string_of(option->arg);
+    if (text_of(option->defname) == "as") {
+      source.body = value;
+    } else if (value != "plpgsql") {
+      Statement unknown;
+      unknown.code = CodeEffects::unknown_sql();
+      return unknown;
+    }
+  }
+  return analyze_plpgsql(source);
+}
+
+// What a statement runs that the names in its own tree do not show.
+void add_own_code(const Message& message, Statement& out) {
+  if (const auto* block = as<PgQuery__DoStmt>(message)) merge_code(analyze_block(*block), out);
+  const auto* truncate = as<PgQuery__TruncateStmt>(message);
+  if (is<PgQuery__AlterDomainStmt>(message) ||
+      (truncate != nullptr && truncate->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE))
+    out.code.add(Effect::AnyRelation);
+  if (out.kind == StatementKind::Load)
+    out.code.add(Effect::NeedsPrimary, Effect::ChangesSession, Effect::OutlivesReset);
+  if (out.kind == StatementKind::Set && out.opaque_effects) out.code.add_parameter(out.identifier);
+}
+
 } // namespace
 
 void FactWalker::run(const PgQuery__Node& node) {
@@ -87,6 +118,10 @@ void FactWalker::statement(const Message& message) {
     plain_set_configs_ = read_set_config(*select, statement_);
   visit(message, false);
   statement_.temp_use = temp_use(message, statement_);
+  if (too_deep_) return;
+  if (statement_.kind == StatementKind::Ddl || statement_.select_into)
+    read_ddl(message, statement_);
+  add_own_code(message, statement_);
 }
 
 void FactWalker::visit(const Message& message, bool target) {
@@ -157,6 +192,8 @@ bool FactWalker::collect_name(const Message& message, bool target) {
     on_function(*call);
   } else if (const auto* fields = as<PgQuery__AIndirection>(message)) {
     on_fields(*fields);
+  } else if (const auto* column = as<PgQuery__ColumnRef>(message)) {
+    if (column->n_fields > 1) add_field(string_of(column->fields[column->n_fields - 1]));
   } else if (const auto* type = as<PgQuery__TypeName>(message)) {
     on_type(*type);
   } else if (const auto* constant = as<PgQuery__AConst>(message)) {
@@ -204,6 +241,7 @@ void FactWalker::collect_feature(const Message& message) {
     if (statement_.kind != StatementKind::Execute) {
       statement_.identifier = text_of(execute->name);
       statement_.opaque_effects = true;
+      statement_.code.add(CodeEffects::unknown_sql());
     }
   }
 }
@@ -227,14 +265,34 @@ void FactWalker::on_function(const PgQuery__FuncCall& call) {
   if (name.name == "set_config" && std::find(plain_set_configs_.begin(), plain_set_configs_.end(),
                                              &call) == plain_set_configs_.end()) {
     statement_.opaque_effects = true;
+    add_set_config_effects(call, statement_.code);
   }
-  add_once(statement_.functions, std::move(name));
+  if (runs_query_text(name.name)) on_query_call(name.name, call);
+  if (!reads_replayed_setting(call)) add_once(statement_.functions, std::move(name));
+}
+
+void FactWalker::on_query_call(std::string_view function, const PgQuery__FuncCall& call) {
+  exact_ = statement_.opaque_effects = true;
+  // The second argument of crosstab() is a query or a number.
+  const std::size_t queries = function.starts_with("crosstab") ? 2 : 1;
+  for (std::size_t i = 0; i < std::min(queries, call.n_args); ++i) {
+    const PgQuery__AConst* constant = constant_of(call.args[i]);
+    if (constant == nullptr || constant->val_case == PG_QUERY__A__CONST__VAL_SVAL)
+      merge_code(analyze_dynamic_sql(evaluate_text(call.args[i])), statement_);
+  }
+}
+
+void FactWalker::add_field(std::string_view name) {
+  const std::uint32_t hash = field_hash(name);
+  if (!name.empty() && std::ranges::find(statement_.fields, hash) == statement_.fields.end())
+    statement_.fields.push_back(hash);
 }
 
 // (5).pg_advisory_lock is a call. No field is named like the functions of sequences and locks.
 void FactWalker::on_fields(const PgQuery__AIndirection& fields) {
   for (std::size_t i = 0; i < fields.n_indirection; ++i) {
     const std::string_view name = string_of(fields.indirection[i]);
+    add_field(name);
     if (!literal_matters(name)) continue;
     exact_ = true;
     add_once(statement_.functions, Name{{}, std::string(name)});

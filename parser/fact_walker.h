@@ -37,6 +37,8 @@ private:
 
   void on_range_var(const PgQuery__RangeVar& relation, bool target);
   void on_function(const PgQuery__FuncCall& call);
+  void on_query_call(std::string_view function, const PgQuery__FuncCall& call);
+  void add_field(std::string_view name);
   void on_fields(const PgQuery__AIndirection& fields);
   void on_expression(const PgQuery__AExpr& expression);
   void on_type(const PgQuery__TypeName& type);

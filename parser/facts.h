@@ -5,9 +5,12 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
+
+#include "parser/code_effects.h"
 
 namespace weir::parser {
 
@@ -84,6 +87,19 @@ struct SetChange {
   bool operator==(const SetChange&) const = default;
 };
 
+// A call of set_config() whose arguments are constants or bound parameters.
+struct SetConfigCall {
+  struct Argument {
+    int parameter = 0;                // $1 is 1; 0 for a constant
+    std::optional<std::string> value; // nothing for NULL
+    bool operator==(const Argument&) const = default;
+  };
+  Argument name;
+  Argument value;
+  Argument is_local;
+  bool operator==(const SetConfigCall&) const = default;
+};
+
 enum class Tristate : std::uint8_t { Unset, No, Yes };
 
 // Modes named by BEGIN / START TRANSACTION / SET TRANSACTION / SET SESSION CHARACTERISTICS.
@@ -155,8 +171,25 @@ struct Statement {
   // statement alone, empty if it was too long to be kept
   std::string argument;
   std::vector<SetChange> sets; // Set, Reset, and literal set_config(…) calls of a Select
+  // Of a Select that consists of set_config() calls with bound parameters: see bind_set_config().
+  std::vector<SetConfigCall> bound_sets;
+
+  // With opaque_effects or kind Unknown: what the statement's own code may do.
+  CodeEffects code;
+  // The text could not be parsed. The names are candidates, and most need not exist.
+  bool guessed = false;
+  // field_hash() of each f in x.f, which may be the call f(x).
+  std::vector<std::uint32_t> fields;
+  // Of DDL: the objects whose definitions it may change. Nothing if they could be any.
+  std::optional<std::vector<std::string>> changed_objects;
+  // It fails while other connections to the database `identifier` exist.
+  bool needs_unused_database = false;
   bool operator==(const Statement&) const = default;
 };
+
+std::uint32_t field_hash(std::string_view name);
+// Adds the names, fields and code effects of `other`.
+void merge_code(const Statement& other, Statement& into);
 
 // Of STATEMENT its kind and the names it uses, and nothing else.
 Statement kind_and_names(const Statement& statement);
@@ -184,6 +217,7 @@ struct StatementFacts {
   // Facts that hang on a literal (regclass casts, set_config, nextval, ...): valid for the exact
   // text only, never to be shared between look-alikes.
   bool exact_text_only = false;
+  bool fields_known = false; // the statements list their `fields`
 };
 
 // Goes over the statements of a text in the order in which they complete.

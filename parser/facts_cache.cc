@@ -47,10 +47,12 @@ std::size_t bytes_of(const std::vector<Name>& names) {
 std::size_t memory_of(const Entry& entry) {
   std::size_t bytes = sizeof(Entry) + entry.facts.statements.capacity() * sizeof(Statement);
   for (const Statement& statement : entry.facts.statements) {
-    bytes += bytes_of(statement.relations) + bytes_of(statement.written_relations) +
-             bytes_of(statement.functions) + bytes_of(statement.operators) +
-             bytes_of(statement.types) + statement.identifier.capacity() +
-             statement.argument.capacity();
+    bytes +=
+        bytes_of(statement.relations) + bytes_of(statement.written_relations) +
+        bytes_of(statement.functions) + bytes_of(statement.operators) + bytes_of(statement.types) +
+        statement.identifier.capacity() + statement.argument.capacity() +
+        statement.fields.capacity() * sizeof(std::uint32_t) +
+        (statement.code.parameters().size() + statement.bound_sets.size()) * sizeof(SetConfigCall);
     for (const SetChange& change : statement.sets) {
       bytes += sizeof(SetChange) + change.parameter.capacity() + change.replay.capacity() +
                change.literal.capacity();

@@ -74,6 +74,7 @@ Statement LongText::parsed() {
   // What pgweir would have answered itself went to a server.
   if (facts.statements.size() != 1 || facts.statements.front().kind == StatementKind::PoolShow)
     return {};
+  facts.statements.front().fields.clear(); // so that it can be merged
   return std::move(facts.statements.front());
 }
 

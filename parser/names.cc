@@ -87,6 +87,11 @@ bool literal_matters(std::string_view function) {
          function.starts_with("to_reg");
 }
 
+bool runs_query_text(std::string_view function) {
+  return function.starts_with("query_to_xml") || function.starts_with("crosstab") ||
+         function == "ts_stat";
+}
+
 bool is_reg_type(std::string_view type) {
   static constexpr std::array<std::string_view, 11> kNames = {
       "regclass", "regproc",      "regprocedure", "regoper",       "regoperator", "regtype",

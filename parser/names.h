@@ -12,6 +12,9 @@ namespace weir::parser {
 bool is_now_like(std::string_view function);
 // What a literal argument says changes what the call does or where it may run.
 bool literal_matters(std::string_view function);
+
+// Its text arguments are queries, which it runs.
+bool runs_query_text(std::string_view function);
 // regclass and its kin: a literal of such a type is a look-up in the catalogue.
 bool is_reg_type(std::string_view type);
 // May LITERAL be a date that hangs on the clock: "now", "today", "tomorrow", "yesterday" as a word

@@ -11,6 +11,8 @@ namespace weir::parser {
 #error "libpg_query with the grammar of PostgreSQL 14 or later is needed"
 #endif
 
+inline constexpr int kGrammarVersion = PG_VERSION_NUM / 10000;
+
 // DeclareCursorStmt.options is a set of bits that the protobuf schema does not name
 // (CURSOR_OPT_HOLD, since 14).
 inline constexpr int kCursorHold = 0x0020;

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 
 #include "common/base/ascii.h"
+#include "parser/bound_sets.h"
 #include "parser/lexical.h"
 #include "parser/names.h"
 
@@ -107,32 +109,60 @@ bool is_set_config(const PgQuery__FuncCall& call) {
          (call.n_funcname == 2 && string_of(call.funcname[0]) == "pg_catalog");
 }
 
-bool read_call(const PgQuery__FuncCall& call, SetChange& change) {
-  const PgQuery__AConst* name = constant_of(call.args[0]);
-  const PgQuery__AConst* value = constant_of(call.args[1]);
-  const PgQuery__AConst* local = constant_of(call.args[2]);
-  if (name == nullptr || name->val_case != PG_QUERY__A__CONST__VAL_SVAL || value == nullptr ||
-      local == nullptr || local->val_case != PG_QUERY__A__CONST__VAL_BOOLVAL) {
-    return false;
-  }
-  const bool null = value->isnull != 0;
-  if (!null && value->val_case != PG_QUERY__A__CONST__VAL_SVAL) return false;
-  const std::string_view written = text_of(name->sval->sval);
-  change.parameter = parameter_named(written);
-  if (is_transaction_setting(change.parameter) || change.parameter == "seed") return false;
-  if (null) {
-    if (local->boolval->boolval != 0) return false;
-    change.action = SetAction::Reset;
-    change.replay = "SELECT pg_catalog.set_config(" + quoted(written) + ", NULL, false)";
-    return true;
-  }
-  change.literal = text_of(value->sval->sval);
-  change.has_literal = true;
-  const bool is_local = local->boolval->boolval != 0;
-  change.scope = is_local ? SetScope::Local : SetScope::Session;
-  change.replay = "SELECT pg_catalog.set_config(" + quoted(written) + ", " +
-                  quoted(change.literal) + (is_local ? ", true)" : ", false)");
-  return true;
+const PgQuery__Node* without_cast(const PgQuery__Node* node) {
+  if (node->node_case != PG_QUERY__NODE__NODE_TYPE_CAST) return node;
+  const PgQuery__TypeName& type = *node->type_cast->type_name;
+  const std::string_view name = string_of(type.names[type.n_names - 1]);
+  const bool keeps_value = type.n_typmods == 0 && (name == "text" || name == "varchar" ||
+                                                   name == "bool" || name == "boolean");
+  return keeps_value ? node->type_cast->arg : node;
+}
+
+std::optional<SetConfigCall::Argument> read_argument(const PgQuery__Node* node) {
+  node = without_cast(node);
+  if (node->node_case == PG_QUERY__NODE__NODE_PARAM_REF && node->param_ref->number > 0)
+    return SetConfigCall::Argument{node->param_ref->number, {}};
+  const PgQuery__AConst* constant = constant_of(node);
+  std::string text;
+  if (constant != nullptr && constant->isnull != 0) return SetConfigCall::Argument{};
+  if (!literal_text(constant, text) || (constant->val_case != PG_QUERY__A__CONST__VAL_SVAL &&
+                                        constant->val_case != PG_QUERY__A__CONST__VAL_BOOLVAL))
+    return std::nullopt;
+  return SetConfigCall::Argument{0, std::move(text)};
+}
+
+std::optional<SetConfigCall> read_call(const PgQuery__FuncCall& call) {
+  auto name = read_argument(call.args[0]);
+  auto value = read_argument(call.args[1]);
+  auto is_local = read_argument(call.args[2]);
+  if (!name || !value || !is_local) return std::nullopt;
+  return SetConfigCall{std::move(*name), std::move(*value), std::move(*is_local)};
+}
+
+// A Boolean parameter comes as text or as one byte.
+Tristate boolean_of(const std::string& value) {
+  if (value == "t" || value == "\x01") return Tristate::Yes;
+  return value == "f" || value == std::string(1, '\0') ? Tristate::No : tristate_of(lower(value));
+}
+
+// All arguments must be constants.
+std::optional<SetChange> change_of(const SetConfigCall& call) {
+  const Tristate local = boolean_of(call.is_local.value.value_or(""));
+  const std::optional<std::string>& value = call.value.value;
+  if (call.name.parameter + call.value.parameter > 0 || !call.name.value ||
+      local == Tristate::Unset || (!value && local == Tristate::Yes))
+    return std::nullopt;
+  SetChange change;
+  change.parameter = parameter_named(*call.name.value);
+  if (is_transaction_setting(change.parameter) || change.parameter == "seed") return std::nullopt;
+  change.action = value ? SetAction::Value : SetAction::Reset;
+  change.scope = local == Tristate::Yes ? SetScope::Local : SetScope::Session;
+  change.has_literal = value.has_value();
+  change.literal = value.value_or("");
+  change.replay = "SELECT pg_catalog.set_config(" + quoted(*call.name.value) + ", " +
+                  (value ? quoted(*value) : "NULL") +
+                  (local == Tristate::Yes ? ", true)" : ", false)");
+  return change;
 }
 
 std::string quoted_name(std::string_view name) {
@@ -225,16 +255,61 @@ std::vector<const PgQuery__FuncCall*> read_set_config(const PgQuery__SelectStmt&
     return {};
   }
   std::vector<const PgQuery__FuncCall*> calls;
-  std::vector<SetChange> changes;
+  std::vector<SetConfigCall> arguments;
   for (std::size_t i = 0; i < select.n_target_list; ++i) {
     const PgQuery__FuncCall* call = call_of(select.target_list[i]);
-    SetChange change;
-    if (call == nullptr || !is_set_config(*call) || !read_call(*call, change)) return {};
+    const auto one = call != nullptr && is_set_config(*call) ? read_call(*call) : std::nullopt;
+    if (!one) return {};
     calls.push_back(call);
-    changes.push_back(std::move(change));
+    arguments.push_back(*one);
   }
-  out.sets = std::move(changes);
+  out.bound_sets = std::move(arguments);
+  const std::optional<Statement> constant = bind_set_config(out, {});
+  if (!constant) return {};
+  out = *constant;
   return calls;
+}
+
+std::optional<Statement> bind_set_config(const Statement& select,
+                                         std::span<const BoundValue> values) {
+  Statement bound = select;
+  for (SetConfigCall call : std::exchange(bound.bound_sets, {})) {
+    for (SetConfigCall::Argument* argument : {&call.name, &call.value, &call.is_local}) {
+      const auto number = static_cast<std::size_t>(argument->parameter);
+      if (number > values.size()) return std::nullopt;
+      if (number > 0) *argument = {0, std::optional<std::string>(values[number - 1])};
+    }
+    std::optional<SetChange> change = change_of(call);
+    if (!change) return std::nullopt;
+    bound.mentions_temp |= contains_temp(change->literal);
+    bound.sets.push_back(std::move(*change));
+  }
+  bound.opaque_effects = false;
+  bound.code = {};
+  return bound;
+}
+
+void add_set_config_effects(const PgQuery__FuncCall& call, CodeEffects& code) {
+  const auto constant = [&](std::size_t index) {
+    const auto argument = call.n_args == 3 ? read_argument(call.args[index]) : std::nullopt;
+    return argument ? argument->value : std::nullopt;
+  };
+  const std::optional<std::string> name = constant(0);
+  code.add(Effect::NeedsPrimary, Effect::ChangesTransaction);
+  if (boolean_of(constant(2).value_or("")) == Tristate::Yes && lower(name.value_or("")) != "seed")
+    return;
+  name ? code.add_parameter(parameter_named(*name))
+       : code.add(Effect::ChangesSession, Effect::UnknownParameters);
+}
+
+bool reads_replayed_setting(const PgQuery__FuncCall& call) {
+  const bool builtin = call.n_funcname == 1 || string_of(call.funcname[0]) == "pg_catalog";
+  if (!builtin || string_of(call.funcname[call.n_funcname - 1]) != "current_setting" ||
+      call.n_args == 0)
+    return false;
+  const auto name = read_argument(call.args[0]);
+  return name && name->value &&
+         (name->value->find('.') != std::string::npos || *name->value == "role");
 }
 
 } // namespace weir::parser

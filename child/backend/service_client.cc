@@ -54,6 +54,14 @@ void ServiceClient::on_wake() {
   if (!budget_.empty() || !channels_.empty()) schedule();
 }
 
+void ServiceClient::close_idle(const std::function<bool(std::string_view database)>& unwanted) {
+  for (Channel& channel : channels_) {
+    if (channel.connection != nullptr && !channel.connection->busy() && channel.queue.empty() &&
+        unwanted(channel.login.database))
+      channel.connection->terminate([this, &channel] { disconnect(channel); });
+  }
+}
+
 void ServiceClient::update() {
   budget_.update(static_cast<int>(services_.runtime.config().max_service_connections),
                  services_.runtime.loop().now());

@@ -35,6 +35,7 @@ public:
   ledger::ServiceBudget& budget() { return budget_; }
   // The nodes or another child's use of the budget may have changed.
   void on_wake();
+  void close_idle(const std::function<bool(std::string_view database)>& unwanted);
 
 private:
   struct Request {

@@ -19,6 +19,7 @@
 #include "common/shmem/mapping.h"
 #include "common/wire/encode.h"
 #include "common/wire/frame.h"
+#include "parser/pg_version.h"
 
 namespace weir::child {
 namespace {
@@ -293,11 +294,7 @@ void ClientLogin::on_backend_lost(Backend&, const Error& error) {
 void ClientLogin::ask_defaults() {
   info_->defaults_asked_at = services_.runtime.loop().now();
   std::string query;
-  wire::encode_query(query, "SELECT pg_catalog.current_setting('search_path'), "
-                            "pg_catalog.current_setting('default_transaction_isolation'), "
-                            "pg_catalog.current_setting('default_transaction_read_only'), "
-                            "pg_catalog.current_setting('default_transaction_deferrable'), " +
-                                fingerprint_of_defaults(identity_.key.user));
+  wire::encode_query(query, defaults_query(identity_.key.user));
   Backend* raw = backend_.get();
   internal_ =
       InternalQuery::start(services_, *raw, std::move(query), 1,
@@ -309,16 +306,30 @@ void ClientLogin::ask_defaults() {
                              if (result.error)
                                info_->defaults_known =
                                    false; // without a path no name would mean anything
-                             if (result.rows.size() == 1 && result.rows[0].size() == 5) {
-                               const auto& row = result.rows[0];
-                               note_fingerprint(row[4].value_or(""), changes);
-                               info_->search_path = split_path(row[0].value_or(""), identity_.user);
-                               info_->serializable_default = row[1] == "serializable";
-                               info_->unusual_isolation =
-                                   row[1] != "read committed" || row[2] != "off" || row[3] != "off";
-                             }
+                             if (result.rows.size() == 1) on_defaults(result.rows[0], changes);
                              proceed();
                            });
+}
+
+void ClientLogin::on_defaults(const std::vector<std::optional<std::string>>& row,
+                              std::uint64_t changes) {
+  std::optional<LoginDefaults> defaults = read_defaults(row);
+  if (!defaults) return;
+  note_fingerprint(std::move(defaults->fingerprint), changes);
+  info_->search_path = split_path(defaults->search_path, identity_.user);
+  info_->serializable_default = defaults->serializable;
+  info_->unusual_isolation = defaults->unusual_isolation;
+  info_->timeouts = std::move(defaults->timeouts);
+  if (defaults->has_login_trigger)
+    log::warning(
+        "database \"{}\" has a login event trigger; it runs for each server connection, not "
+        "for each client, and what it sets is lost when the connection is reset",
+        identity_.key.database);
+  if (defaults->major_version > parser::kGrammarVersion &&
+      !services_.runtime.context().mapping->status().warned_of_newer_server.exchange(true))
+    log::warning("the server runs PostgreSQL {}, but this build parses the SQL of PostgreSQL {}; "
+                 "statements with newer syntax run on the primary",
+                 defaults->major_version, parser::kGrammarVersion);
 }
 
 // What the primary tells on a connection that was opened behind all CHANGES is what that connection

@@ -56,6 +56,7 @@ private:
   bool got_a_used_one();
   void open_backend(bool fresh);
   void ask_defaults();
+  void on_defaults(const std::vector<std::optional<std::string>>& row, std::uint64_t changes);
   void note_fingerprint(std::string fingerprint, std::uint64_t changes);
   void check_defaults();
   void defaults_have_changed(std::uint64_t changes);

@@ -220,7 +220,7 @@ BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWait
     arm_deadlines(wanted);
   }
   services_.rows.set_waiting(waiting_);
-  return {nullptr, false};
+  return {nullptr, false, std::nullopt, opening == Opening::Wait};
 }
 
 // A connection of other startup parameters that lies idle in a full group makes room.

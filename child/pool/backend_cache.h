@@ -31,6 +31,7 @@ public:
     std::unique_ptr<Backend> backend;
     bool full = false;
     std::optional<AcquireFailure> failure = std::nullopt;
+    bool queued = false; // it waits for a connection that is in use
   };
   Acquired acquire(AcquireRequest request, BackendWaiter& waiter);
   void withdraw(BackendWaiter& waiter);
@@ -48,6 +49,7 @@ public:
   // NODE takes no new connections: nobody waits for one there.
   void give_up_logins(int node);
   void drop_idle();
+  void drop_idle(const std::function<bool(std::string_view database)>& unwanted);
   // Removes the pair's groups, unless one has a connection or a waiter (false).
   bool forget_pair(const DatabaseTarget& target);
   // NODE is another server now: none of its connections is used again, and none that is being

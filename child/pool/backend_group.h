@@ -40,7 +40,7 @@ struct AcquireRequest {
   int node = -1;
   // for a login, if the server asks; copied where it is waited
   const std::optional<auth::Secret>* secret = nullptr;
-  bool may_wait = false; // only for the primary: rule 12
+  bool may_wait = false; // for a connection that is in use: rule 12
   bool lent = false;     // for a transaction: it will be given back
   bool fresh = false;    // a new login, not a cached connection (to verify a password)
   // the state that is wanted: a connection that has it is taken before all others

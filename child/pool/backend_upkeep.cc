@@ -149,6 +149,12 @@ void BackendCache::open_spare(Group& group, const std::optional<auth::Secret>& s
 }
 
 // min_pool_size, one login a second and pool, of those whose user has logged in here before.
+void BackendCache::drop_idle(const std::function<bool(std::string_view database)>& unwanted) {
+  for (auto& [key, group] : groups_) {
+    if (!group->idle.empty() && unwanted(key.target.database)) close_idle(*group);
+  }
+}
+
 void BackendCache::keep_minimum(Monotonic now) {
   if (services_.runtime.draining()) return;
   for (auto& [key, group] : groups_) {

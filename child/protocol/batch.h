@@ -48,7 +48,7 @@ struct BatchItem {
   // Parse, Bind, Describe, Close: the name meant; only valid while the batch is looked at
   std::string_view name;
   PreparedPtr statement;     // Parse: the new one; Bind, Describe, Execute: the one meant, if known
-  FactsPtr facts;            // Query
+  FactsPtr facts;            // Query; or in place of the statement's, with bound values filled in
   bool limited = false;      // Execute: of some rows only
   bool of_statement = false; // Describe and Close: a statement, not a portal
   // Parse, Bind, Describe and Close of a statement; valid as `name` is
@@ -62,7 +62,9 @@ struct BatchItem {
   bool parsed_twice = false; // anywhere in the batch
 
   // The facts of the query string or prepared statement; null if unknown.
-  const FactsPtr& text_facts() const { return statement != nullptr ? statement->facts : facts; }
+  const FactsPtr& text_facts() const {
+    return statement != nullptr && facts == nullptr ? statement->facts : facts;
+  }
   bool executes() const { return what == Sent::Query || what == Sent::Execute; }
   bool parses() const { return what == Sent::Parse; }
   bool parses_named() const { return parses() && !name.empty(); }

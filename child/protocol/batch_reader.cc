@@ -108,8 +108,11 @@ BatchReader::Event BatchReader::next() {
   }
   const Event result = has_batch() ? Event::SameBatch : Event::NewBatch;
   while (!has_batch()) {
-    if (const auto event = read_message()) return *event;
+    const auto event = read_message();
+    if (event && (*event != Event::NeedMore || !cuts_ || batch_.items.empty())) return *event;
+    if (event) end_batch(Batch::End::Overflow);
   }
+  cuts_ = false;
   batch_.bytes = unread_.first(batch_.length);
   batch_.more_follows = unread_.size() > batch_.length;
   return result;

@@ -38,6 +38,10 @@ public:
 
   Batch& batch() { return batch_; }
   const Batch& batch() const { return batch_; }
+  // Messages have been read, but nothing has ended their batch.
+  bool has_open_batch() const { return !has_batch() && !batch_.items.empty(); }
+  // The open batch ends when next() has read all complete messages.
+  void cut_batch() { cuts_ = true; }
   bool has_batch() const { return batch_.end != Batch::End::Open; }
   Bytes chunk() const { return chunk_; }
   // Removes the batch. Its oversize message, if any, follows as Passthrough if the batch was
@@ -80,6 +84,7 @@ private:
   std::unique_ptr<Error> error_;
   bool borrowed_ = false;
   bool dropping_ = false; // applies to message_left_
+  bool cuts_ = false;
   bool skipping_ = false;
 };
 

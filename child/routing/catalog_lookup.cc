@@ -9,7 +9,6 @@
 #include "common/config/config.h"
 #include "common/shmem/catalog_facts.h"
 #include "common/shmem/mapping.h"
-#include "lb/catalog_query.h"
 
 namespace weir::child {
 namespace {
@@ -25,7 +24,7 @@ constexpr std::chrono::seconds kLongest{10};
 // Between two comparisons of the catalogue: what the servers spend on them stays small, however
 // large the catalogue is.
 constexpr std::chrono::milliseconds kCompareEvery{200};
-constexpr int kCompareShare = 30;
+constexpr int kCompareShare = 120;
 
 // Somebody waits for the answer: reads that could leave the primary (for nodes that are there, or
 // come back), or connections that are given back only once it is known what was done on them.
@@ -100,7 +99,9 @@ void CatalogLookup::suspect(const std::string& database) {
 void CatalogLookup::run(Database& database) {
   const Monotonic now = services_.runtime.loop().now();
   const bool compares = database.suspect && now >= database.compare_at;
-  if (database.busy || now < database.retry_at || (database.wanted.empty() && !compares)) return;
+  if (database.busy || now < database.retry_at ||
+      (database.wanted.empty() && !database.graph && !compares))
+    return;
   if (services_.credentials.service_user().empty()) {
     if (!std::exchange(warned_, true)) {
       log::warning(
@@ -108,25 +109,71 @@ void CatalogLookup::run(Database& database) {
     }
     return;
   }
-  if (!compares && !database.fingerprint.empty()) return ask(database);
-  // Before the first names are asked for, too: so that there is something to compare with.
+  if (!compares) return ask(database);
   database.checks_suspicion = std::exchange(database.suspect, false);
   send(database, std::string(lb::catalog_fingerprint_query()), {},
        [this, &database](const Result<QueryRows>& rows) { compared(database, rows); });
 }
 
+// New names join a lookup in progress, unless what it has read may be outdated for them.
+void CatalogLookup::admit(Database& database) {
+  constexpr std::size_t kMaxNames = 50;
+  constexpr std::chrono::seconds kMaxAge{1};
+  const Monotonic now = services_.runtime.loop().now();
+  // The epoch is read before the query, so that facts which a change has overtaken are never used.
+  const std::uint64_t epoch = shared_facts(services_.runtime).epoch();
+  std::size_t limit = kMaxNames;
+  if (database.graph == nullptr) {
+    database.graph = std::make_unique<lb::CatalogGraph>();
+    database.graph_since = now;
+    database.epoch = epoch;
+    if (database.one_by_one > 0) limit = 1;
+    database.one_by_one -= limit == 1 ? 1 : 0;
+  } else if (epoch != database.epoch || now - database.graph_since > kMaxAge ||
+             database.one_by_one > 0 || !database.doubted.empty()) {
+    return;
+  }
+  while (!database.wanted.empty() && database.graph->names().size() < limit) {
+    database.graph->want(database.wanted.front());
+    database.wanted.erase(database.wanted.begin());
+  }
+  take_facts(database);
+}
+
+void CatalogLookup::take_facts(Database& database) {
+  const std::vector<lb::CatalogFact> facts = database.graph->take_facts();
+  publish(database.name, database.epoch, facts);
+  for (const lb::CatalogFact& fact : facts) {
+    database.known.erase(id_of(fact.name));
+    if (!fact.schemas.empty()) database.doubted.erase(id_of(fact.name));
+  }
+  if (database.graph->names().empty()) database.graph.reset();
+}
+
+void CatalogLookup::publish(const std::string& database, std::uint64_t epoch,
+                            std::span<const lb::CatalogFact> facts) {
+  for (const lb::CatalogFact& fact : facts)
+    shared_facts(services_.runtime)
+        .insert(epoch, database, fact.name.kind, fact.name.name, fact.schemas,
+                fact_time(services_.runtime.loop().now()), fact.dependencies);
+}
+
+void CatalogLookup::drop_graph(Database& database) {
+  if (database.graph == nullptr) return;
+  for (const lb::Missing& name : database.graph->names()) database.known.erase(id_of(name));
+  database.graph.reset();
+}
+
 void CatalogLookup::ask(Database& database) {
-  const bool alone = database.one_by_one > 0;
-  const std::size_t count = alone ? 1 : std::min(database.wanted.size(), lb::kMaxQueryNames);
-  if (alone) --database.one_by_one;
-  const auto end = database.wanted.begin() + static_cast<std::ptrdiff_t>(count);
-  database.asked.assign(database.wanted.begin(), end);
-  database.wanted.erase(database.wanted.begin(), end);
+  do {
+    admit(database);
+  } while (database.graph == nullptr && !database.wanted.empty());
+  if (database.graph == nullptr) return;
   // The server gives up before the deadline, so that answered() can isolate a slow name.
   send(database,
        fmt::format("SET statement_timeout = {}; {}",
                    services_.runtime.config().internal_query_timeout * 9 / 10,
-                   lb::catalog_query(database.asked)),
+                   lb::catalog_query(database.graph->requests())),
        lb::catalog_preparation(),
        [this, &database](const Result<QueryRows>& rows) { answered(database, rows); });
 }
@@ -134,22 +181,17 @@ void CatalogLookup::ask(Database& database) {
 void CatalogLookup::send(Database& database, std::string sql, std::string_view setup,
                          ServiceClient::Done done) {
   auto before_send = [this, &database] {
-    // The epoch is read before the question: an answer that a change of the catalogue overtook is
-    // then never used.
-    database.epoch = shared_facts(services_.runtime).epoch();
     database.sent_at = services_.runtime.loop().now();
     database.skipped = !still_needed(database);
     return !database.skipped;
   };
   auto finished = [this, &database, done = std::move(done)](const Result<QueryRows>& rows) {
-    if (!database.skipped) {
+    if (database.skipped) {
+      drop_graph(database);
+    } else {
       asked_standby_ = asked_standby_ || (rows && services_.cluster.nodes().primary < 0);
       done(rows);
-    } else if (database.asked.empty() && !still_needed(database)) {
-      database.asked = std::exchange(database.wanted, {});
     }
-    for (const lb::Missing& name : std::exchange(database.asked, {}))
-      database.known.erase(id_of(name));
     database.busy = database.checks_suspicion = false;
     run(database);
     waiters_.wake_soon();
@@ -169,8 +211,7 @@ bool CatalogLookup::still_needed(const Database& database) const {
     return catalog.find(database.name, name.kind, name.name).known == shmem::Known::Unknown ||
            database.doubted.contains(id_of(name));
   };
-  return database.checks_suspicion ||
-         std::ranges::any_of(database.asked.empty() ? database.wanted : database.asked, unknown);
+  return database.checks_suspicion || std::ranges::any_of(database.graph->names(), unknown);
 }
 
 void CatalogLookup::compared(Database& database, const Result<QueryRows>& rows) {
@@ -204,33 +245,25 @@ void CatalogLookup::answered(Database& database, const Result<QueryRows>& rows) 
   if (!rows && rows.error().severity == Severity::Fatal)
     return give_up(database, rows.error().one_line());
   database.failing = !rows && rows.error().sqlstate == sqlstate::kQueryCanceled;
-  if (!rows) {
+  auto objects = rows ? lb::parse_catalog_rows(*rows, services_.runtime.policy()) : std::nullopt;
+  if (!objects) {
     // One name that the server will not look up must not take the others along: each is asked
     // alone, and the culprit is left unknown (which is the primary) for kRejectedFor.
-    if (database.asked.size() > 1) {
-      database.wanted.insert(database.wanted.begin(), database.asked.begin(), database.asked.end());
-      database.one_by_one += std::exchange(database.asked, {}).size();
+    const std::vector<lb::Missing> names = std::exchange(database.graph, nullptr)->names();
+    if (names.size() > 1) {
+      database.wanted.insert(database.wanted.begin(), names.begin(), names.end());
+      database.one_by_one += names.size();
     } else {
       log::info("the catalogue of database \"{}\" does not tell what \"{}\" is: {}", database.name,
-                database.asked.front().name, rows.error().one_line());
-      database.rejected[id_of(database.asked.front())] = now + kRejectedFor;
+                names.front().name,
+                rows ? "the result is too large or invalid" : rows.error().one_line());
+      database.rejected[id_of(names.front())] = now + kRejectedFor;
+      database.known.erase(id_of(names.front()));
     }
     return;
   }
-  const auto facts = lb::parse_catalog_rows(database.asked, *rows);
-  if (!facts) return give_up(database, "the answer has an unexpected form");
-  shmem::CatalogFacts table = shared_facts(services_.runtime);
-  for (const lb::CatalogFact& fact : *facts) {
-    std::vector<shmem::SchemaFact> schemas;
-    schemas.reserve(fact.schemas.size());
-    for (const lb::SchemaFlags& flags : fact.schemas) {
-      schemas.push_back({flags.schema, flags.plain, flags.plain_to_write, flags.builtin,
-                         flags.quiet, flags.late, flags.path_doubts, flags.reads_itself,
-                         flags.writes_itself, flags.draws_nothing, flags.tells_time});
-    }
-    table.insert(database.epoch, database.name, fact.kind, fact.name, schemas, fact_time(now));
-    if (!schemas.empty()) database.doubted.erase(id_of({fact.kind, fact.name}));
-  }
+  database.graph->add(std::move(*objects));
+  take_facts(database);
 }
 
 void CatalogLookup::give_up(Database& database, std::string_view cause) {
@@ -239,6 +272,7 @@ void CatalogLookup::give_up(Database& database, std::string_view cause) {
   database.failing = true;
   database.retry_at = services_.runtime.loop().now() + kLookupRetry;
   database.wanted.clear(); // they are wanted again when they are met again
+  database.graph.reset();
   database.known.clear();
   database.doubted.clear();
   database.one_by_one = 0;

@@ -10,7 +10,7 @@
 
 #include "child/backend/service_client.h"
 #include "child/runtime/wait_queue.h"
-#include "lb/resolve.h"
+#include "lb/catalog_graph.h"
 
 namespace weir::child {
 
@@ -32,6 +32,9 @@ public:
   // a trigger, a function. The catalogue is compared with what it was, soon, and all facts are
   // doubted if it is another.
   void suspect(const std::string& database);
+  // Shares facts whose lookup began at `epoch`.
+  void publish(const std::string& database, std::uint64_t epoch,
+               std::span<const lb::CatalogFact> facts);
   // Asks what was put off; once a second.
   void sweep(Monotonic now);
   // The primary is another one, or gone.
@@ -41,8 +44,8 @@ private:
   struct Database {
     std::string name;
     std::vector<lb::Missing> wanted;
-    std::vector<lb::Missing> asked;
-    std::set<std::string> known;               // wanted or asked
+    std::unique_ptr<lb::CatalogGraph> graph;   // the names that are being looked up
+    std::set<std::string> known;               // wanted or in the graph
     std::set<std::string> doubted;             // asked for anew
     std::map<std::string, Monotonic> rejected; // by the server: not asked for until then
     // names at the head of `wanted` to be asked each alone: together they failed
@@ -55,7 +58,8 @@ private:
     std::string fingerprint;       // of the catalogue when it was compared last; empty: never
     Monotonic compare_at{};        // not before
     Monotonic sent_at{};
-    std::uint64_t epoch = 0; // of the shared facts at sent_at
+    Monotonic graph_since{};
+    std::uint64_t epoch = 0; // of the shared facts at graph_since
     Monotonic retry_at{};
     Monotonic waits_since{}; // where names are put off: the first of those that wait was met
     Monotonic last_name{};   // ... and the last
@@ -65,6 +69,9 @@ private:
   void run(Database& database);
   void send(Database& database, std::string sql, std::string_view setup, ServiceClient::Done done);
   bool still_needed(const Database& database) const;
+  void admit(Database& database);
+  void take_facts(Database& database);
+  void drop_graph(Database& database);
   void ask(Database& database);
   void compared(Database& database, const Result<QueryRows>& rows);
   void answered(Database& database, const Result<QueryRows>& rows);

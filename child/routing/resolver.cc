@@ -6,6 +6,7 @@
 #include "common/config/config.h"
 #include "common/shmem/mapping.h"
 #include "lb/route.h"
+#include "parser/guess.h"
 #include "parser/own_command.h"
 
 namespace weir::child {
@@ -66,6 +67,12 @@ FactsPtr Resolver::own_command(std::string_view text) {
   auto entry = std::make_shared<parser::Entry>();
   entry->facts.exact_text_only = true;
   entry->facts.statements.push_back(std::move(*own));
+  return entry;
+}
+
+FactsPtr Resolver::guessed_facts(std::string_view text) {
+  auto entry = std::make_shared<parser::Entry>();
+  entry->facts.statements.push_back(parser::guess_unsafe_text(text));
   return entry;
 }
 
@@ -157,14 +164,9 @@ const Resolution& Resolver::resolve_once(const FactsPtr& facts, ContextId contex
   return once_;
 }
 
-void Resolver::tells_no_statements(const FactsPtr& facts, ContextId context) {
-  const auto it = resolutions_.find(Key{facts.get(), context});
-  if (it != resolutions_.end() && it->second->prepared == lb::PreparedUse::Code)
-    it->second->prepared = lb::PreparedUse::None;
-}
-
 bool Resolver::expired(const Resolution& resolution) const {
-  const auto limit = runtime_.config().relcache_expire;
+  // A name that was not in the catalog may be there by now.
+  const auto limit = resolution.resolved.unverified.empty() ? runtime_.config().relcache_expire : 1;
   return limit > 0 &&
          whole_seconds(runtime_.loop().now()) - resolution.at >= static_cast<std::uint32_t>(limit);
 }
@@ -180,6 +182,11 @@ lb::Verified Resolver::verify(const lb::Unverified& use, ContextId context) {
 
 void Resolver::catalog_changed() {
   shmem::CatalogFacts::attach(runtime_.context().mapping->catalog_region()).bump_epoch();
+}
+
+void Resolver::objects_changed(std::string_view database, std::span<const std::string> names) {
+  shmem::CatalogFacts::attach(runtime_.context().mapping->catalog_region())
+      .invalidate(database, names);
 }
 
 // A session that releases a connection can run another session from inside its own dispatch.

@@ -61,6 +61,8 @@ public:
   // Those of a statement of pgweir's own that means the same however the session has its texts
   // read; null: it is none.
   static FactsPtr own_command(std::string_view text);
+  // For a text whose strings cannot be delimited with certainty.
+  static FactsPtr guessed_facts(std::string_view text);
   // An entry with these FACTS of a text that was too long to be kept; shared if they are names
   // only.
   FactsPtr long_facts(parser::StatementFacts facts);
@@ -76,11 +78,10 @@ public:
   const Resolution& resolve(const FactsPtr& facts, ContextId context);
   // For facts that no other text will have: lives until the next call.
   const Resolution& resolve_once(const FactsPtr& facts, ContextId context);
-  // What the text runs has been looked into: it does not tell which statements are prepared.
-  void tells_no_statements(const FactsPtr& facts, ContextId context);
   lb::Verified verify(const lb::Unverified& use, ContextId context);
   // Something passed that may have changed the catalogue.
   void catalog_changed();
+  void objects_changed(std::string_view database, std::span<const std::string> names);
   void forget();
   const shmem::SharedCatalog& catalog() const { return *catalog_; }
 

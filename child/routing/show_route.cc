@@ -17,7 +17,9 @@ std::string name_line(const lb::NameFact& fact) {
   line += fact.name.name;
   switch (fact.verdict) {
   case lb::Verdict::Plain: return line + ": known, harmless";
-  case lb::Verdict::Doubt: return ((line += ": known, ") += lb::reason_name(fact.reason));
+  case lb::Verdict::Doubt:
+    return line + ": known, " + lb::reason_name(fact.reason) +
+           (fact.cause.empty() ? "" : " because of " + fact.cause);
   case lb::Verdict::Unknown: break;
   }
   return line + ": not known yet";

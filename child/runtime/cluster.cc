@@ -189,6 +189,17 @@ void Cluster::recall_idle(int node) {
   runtime_.wake_children();
 }
 
+void Cluster::recall_database(std::string_view database) {
+  constexpr std::chrono::seconds kServerPatience{6}; // it waits 5 s for other connections to end
+  runtime_.context().mapping->database_recalls().add(
+      database, monotonic_milliseconds(runtime_.loop().now() + kServerPatience));
+  runtime_.wake_children();
+}
+
+void Cluster::end_recall(std::string_view database) {
+  runtime_.context().mapping->database_recalls().remove(database);
+}
+
 NodeMask Cluster::take_recalls() {
   NodeMask recalled;
   for (int node = 0; node < nodes_.count; ++node) {

@@ -95,6 +95,10 @@ public:
   // The node is out of slots: asks all children to close their idle connections to it, at most once
   // a second.
   void recall_idle(int node);
+  // A statement needs the database to be unused: all children close their idle connections to it,
+  // for as long as the server waits or until end_recall().
+  void recall_database(std::string_view database);
+  void end_recall(std::string_view database);
   // The nodes for which any child called recall_idle() since the last call.
   NodeMask take_recalls();
 

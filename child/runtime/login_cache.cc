@@ -47,9 +47,11 @@ std::optional<PairFacts> decode_facts(const std::optional<shmem::LoginFacts::Rec
 } // namespace
 
 PairFacts facts_of_pair(const LoginInfo& info) {
-  return {info.from_primary,          info.parameters,           info.defaults_known,
-          info.search_path,           info.serializable_default, info.unusual_isolation,
-          info.foreign_role_settings, info.checked_change,       info.fingerprint};
+  return {info.from_primary,          info.parameters,
+          info.defaults_known,        info.search_path,
+          info.serializable_default,  info.unusual_isolation,
+          info.foreign_role_settings, info.checked_change,
+          info.fingerprint,           info.timeouts};
 }
 
 LoginInfo& LoginCache::entry(const DatabaseTarget& target) {
@@ -152,6 +154,7 @@ void LoginCache::merge(LoginInfo& info, const PairFacts& facts, ParameterList& r
   if (info.defaults_known || !facts.defaults_known) return;
   info.defaults_known = true;
   info.search_path = facts.search_path;
+  info.timeouts = facts.timeouts;
   info.serializable_default = facts.serializable_default;
   info.unusual_isolation = facts.unusual_isolation;
   info.foreign_role_settings = facts.foreign_role_settings;

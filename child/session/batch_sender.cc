@@ -55,6 +55,11 @@ void BatchSender::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
   if (plan.any([](auto& one) { return !one.text->plain; }) ||
       batch.any([](auto& item) { return item.what != Sent::Sync && item.text_facts() == nullptr; }))
     exchange_.sent_possible_write();
+  batch.any_executed([this](const parser::Statement& statement) {
+    if (statement.needs_unused_database)
+      client_.services.cluster.recall_database(statement.identifier);
+    return false;
+  });
   start_scan(batch);
   effects_.on_sent(backend, batch, plan, attempt_, scan_ != nullptr);
   if (!skipped) report(backend, batch);

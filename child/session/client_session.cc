@@ -79,7 +79,7 @@ bool ClientSession::server_is_full() const {
   using Event = BatchReader::Event;
   if (client_.login == nullptr) return read_raw();
   switch (const Event event = reader_.next()) {
-  case Event::NeedMore: return Step::Wait;
+  case Event::NeedMore: return reader_.has_open_batch() ? await_sync() : Step::Wait;
   case Event::NewBatch:
     cancel_.on_new_batch();
     statements_.parse(reader_.batch());
@@ -279,7 +279,11 @@ ClientSession::Step ClientSession::acquire() {
 
 ClientSession::Step ClientSession::request_connection(int node) {
   BackendCache::Acquired got = connections_.request(
-      node, wait_deadline(), client_.shares_connections() ? sync_.image() : nullptr, *this);
+      node, wait_deadline(), client_.shares_connections() ? sync_.image() : nullptr,
+      attempt_.excluded().none(), *this);
+  // Sessions on a node without a queue would otherwise get more than its share of the reads.
+  if (got.queued && attempt_.is_balanced() && client_.shares_connections())
+    client_.services.cluster.draw_readers_anew();
   if (got.backend != nullptr) {
     hold(std::move(got.backend));
     return connections_.at(node) != nullptr ? Step::Next : Step::Restart;
@@ -419,7 +423,7 @@ void ClientSession::on_ready(Backend& backend) {
     return finish(Outcome::Retry);
   }
   if (attempt_.aside()) return finish_aside(exchange_.failed());
-  relay_.on_ready(backend);
+  if (relay_.on_ready(backend) && !state_.is_pristine()) timers_.schedule();
   finish(Outcome::Relayed);
 }
 

@@ -158,6 +158,7 @@ private:
   }
   Step wait(ClientState reason);
   Step await_replay();
+  Step await_sync();
   bool has_waited(Milliseconds limit) const {
     return client_.now() - timers_.query_since() >= limit;
   }
@@ -216,7 +217,7 @@ private:
   SessionState state_;
   StatementNames names_;
   Transaction transaction_{state_};
-  SessionTimers timers_{client_, transaction_, exchange_};
+  SessionTimers timers_{client_, state_, transaction_, exchange_};
   ParameterReporter parameters_{client_, output_};
   ParseContext parsing_{client_, state_};
   SetupRunner runner_{client_};

@@ -23,6 +23,19 @@ ClientSession::Step ClientSession::await_replay() {
   return wait(ClientState::AwaitReplay);
 }
 
+// A server runs messages as they come and reports an error at once. So the client may be waiting
+// for that, and a batch without Sync or Flush is sent after a pause.
+ClientSession::Step ClientSession::await_sync() {
+  constexpr Milliseconds kPause{50};
+  if (client_.now() - active_at() >= kPause) {
+    reader_.cut_batch();
+    return Step::Restart;
+  }
+  client_.services.waiters.wait(*this);
+  client_.services.waiters.wake_within(kPause);
+  return Step::Wait;
+}
+
 ClientSession::Step ClientSession::await_primary() {
   attempt_.use(-1);
   std::optional<Error> error = admission_error(client_, wait_deadline());
@@ -52,6 +65,10 @@ void ClientSession::resume_parked() {
     effects_.verify();
     enforce_limits();
     release();
+  }
+  if (phase_ <= ClientState::InExchange && reader_.has_open_batch()) {
+    run();
+    if (reader_.has_open_batch() && !blocked()) return;
   }
   // In session pooling no other client depends on a lookup.
   const bool looks_up = effects_.awaits_catalog() &&
@@ -111,6 +128,7 @@ void ClientSession::follow(SetupOutcome outcome, Backend& backend, InternalResul
   case SetupOutcome::Continue: break;
   case SetupOutcome::Release:
     enforce_limits(); // a probe may have added settings and statements
+    timers_.schedule();
     return release();
   case SetupOutcome::Moved:
     while (auto rollback = setup_.roll_back_abandoned()) start(std::move(rollback));

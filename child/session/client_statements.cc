@@ -3,6 +3,8 @@
 #include "child/protocol/small_map.h"
 #include "child/state/parse_settings.h"
 #include "common/base/byte_reader.h"
+#include "common/wire/frontend.h"
+#include "parser/bound_sets.h"
 
 namespace weir::child {
 namespace {
@@ -83,6 +85,31 @@ PreparedPtr find_portal(const NameMap<PreparedPtr>& portals, const BatchItem* bi
   if (bind != nullptr) return bind->statement;
   const auto it = portals.find(item.name);
   return it != portals.end() ? it->second : nullptr;
+}
+
+bool has_bound_sets(const BatchItem& item) {
+  const Statement* only =
+      item.statement != nullptr ? only_statement(item.statement->facts) : nullptr;
+  return only != nullptr && !only->bound_sets.empty();
+}
+
+// The facts of set_config($1, $2, ...) with the values of its Bind, so that it is tracked like SET.
+// Null if they are not known; the statement's own facts then lead to a probe.
+FactsPtr bound_facts(const Batch& batch, const BatchItem* bind) {
+  if (bind == nullptr || batch.is_oversize(*bind)) return nullptr;
+  const wire::BindMessage message = *wire::parse_bind(batch.body(*bind));
+  std::vector<parser::BoundValue> values(message.value_count);
+  ByteReader reader(message.values);
+  for (parser::BoundValue& value : values) {
+    if (const std::int32_t length = reader.i32(); length >= 0)
+      value = as_text(reader.take(static_cast<std::size_t>(length)));
+  }
+  auto statement = parser::bind_set_config(*only_statement(bind->statement->facts), values);
+  if (!statement) return nullptr;
+  auto entry = std::make_shared<parser::Entry>();
+  entry->facts.hint = bind->statement->facts->facts.hint;
+  entry->facts.statements.push_back(std::move(*statement));
+  return entry;
 }
 
 } // namespace
@@ -196,6 +223,12 @@ void ClientStatements::resolve(Batch& batch, bool names_only) const {
       if (!names_only && !item.parses()) item.statement = find_statement(names_, previous, item);
     } else if (!names_only && is_one_of(item.what, Sent::Execute, Sent::DescribePortal)) {
       item.statement = find_portal(portals_, binds[item.name], item);
+    }
+    if (!has_bound_sets(item)) {
+      item.facts = nullptr;
+    } else { // only its Execute has an effect
+      item.facts = item.executes() ? bound_facts(batch, binds[item.name])
+                                   : client_.services.resolver.facts("SELECT");
     }
   }
   for (BatchItem& item : batch.items) {

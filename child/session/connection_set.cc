@@ -21,7 +21,16 @@ void return_to_pool(BackendCache& pool, std::unique_ptr<Backend> backend, StateV
 } // namespace
 
 BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, StateImagePtr image,
-                                              BackendWaiter& waiter) {
+                                              bool first_choice, BackendWaiter& waiter) {
+  const bool primary = node == client_.nodes().primary;
+  // A session that holds no connection cannot deadlock, so it queues for its standby (rule 12). In
+  // session pooling a connection rarely becomes free.
+  const Milliseconds patience(client_.config().standby_wait_timeout);
+  const bool queues =
+      !primary && first_choice && empty() && client_.shares_connections() && patience.count() > 0;
+  if (queues)
+    deadline =
+        client_.now() + std::min<Monotonic::duration>(patience, (deadline - client_.now()) / 2);
   auto& groups = client_.login->groups;
   const auto index = static_cast<std::size_t>(node);
   if (groups.size() <= index) groups.resize(index + 1);
@@ -30,7 +39,7 @@ BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, Stat
                                             .group = &groups[index],
                                             .node = node,
                                             .secret = &client_.secret,
-                                            .may_wait = node == client_.nodes().primary,
+                                            .may_wait = primary || queues,
                                             .lent = client_.shares_connections(),
                                             .image = std::move(image),
                                             .deadline = deadline},

@@ -35,7 +35,7 @@ public:
   // Only a request for the primary queues (rule 12). If the result is empty, `waiter` is called,
   // possibly before this returns. Follow with add(), request_failed() or withdraw().
   BackendCache::Acquired request(int node, Monotonic deadline, StateImagePtr image,
-                                 BackendWaiter& waiter);
+                                 bool first_choice, BackendWaiter& waiter);
   bool acquiring() const { return waiter_ != nullptr; }
   void withdraw();
   void request_failed() { waiter_ = nullptr; }

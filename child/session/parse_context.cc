@@ -11,7 +11,7 @@ FactsPtr ParseContext::parse(std::string_view text) const {
   if (!unsafe_encoding_ && (!nonstandard_strings_ || text.find('\\') == std::string_view::npos))
     return resolver.facts(text);
   const FactsPtr own = Resolver::own_command(text);
-  return own != nullptr ? own : resolver.unclassified();
+  return own != nullptr ? own : Resolver::guessed_facts(text);
 }
 
 // The session's value, otherwise the login's. Empty if the session's is unknown.
@@ -25,7 +25,8 @@ std::optional<std::string_view> ParseContext::setting(std::string_view name) con
 
 std::optional<std::vector<std::string>> ParseContext::search_path() const {
   // Another role has another "$user" and may lack access to some schemas.
-  if (state_.has_set("role") || state_.has_set("session_authorization") ||
+  if (state_.has_local_path() || state_.has_set("role") ||
+      state_.has_set("session_authorization") ||
       std::ranges::any_of(client_.identity.key.fixed,
                           [](auto& one) { return is_identity(one.first); }))
     return std::nullopt;
@@ -45,7 +46,7 @@ void ParseContext::refresh() {
       "windows1252", "koi8",      "koi8r",    "eucjp",   "euckr",    "euccn",       "euctw"};
   ++version_;
   const Inputs inputs{state_.version(), client_.login->checked_change,
-                      client_.login->defaults_known};
+                      client_.login->defaults_known, state_.has_local_path()};
   if (std::exchange(inputs_, inputs) == inputs) return;
   // The server ignores case and punctuation in the name of an encoding.
   std::string encoding = lower(setting("client_encoding").value_or("utf8"));

@@ -262,6 +262,11 @@ Recovery::Verdict Recovery::on_acquire_failed(int node, const AcquireFailure& fa
   using Login = LoginFailure::Kind;
   const bool primary = node == client_.nodes().primary;
   if (failure.kind == Kind::NoRoom) return {Action::Refuse, no_room_in_ledger()};
+  if (failure.kind == Kind::Timeout && !primary && client_.now() < deadline) {
+    attempt_.exclude(node);
+    attempt_.override_reason(lb::Reason::StandbyBusy);
+    return {Action::Continue};
+  }
   if (failure.kind == Kind::Timeout || (primary && failure.kind == Kind::Full)) {
     const ledger::PoolName pool{client_.identity.key.database, client_.identity.key.user, node};
     return {Action::Refuse, no_connection_in_time(failure.limit, pool, client_.config(),

@@ -273,8 +273,10 @@ bool ReplyRelay::ends_session(const Backend& backend) const {
   const std::string_view code = backend.farewell.sqlstate;
   if (is_one_of(code, "57P01", "57P02", "57P03")) return false; // the client did not cause these
   if (!client_.is_primary(backend) && exchange_.retention() == Retention::ForRetry) return false;
+  // A connection may have been idle in the pool, or beside another one, while the client was not.
+  if (code == sqlstate::kIdleSessionTimeout) return exchange_.idle();
   return !exchange_.idle() || !recovery_.survives(backend) ||
-         code == "57P05"; // idle_session_timeout
+         is_one_of(code, sqlstate::kIdleInTransactionTimeout, sqlstate::kTransactionTimeout);
 }
 
 ReplyRelay::Event ReplyRelay::on_ready_message(Backend& backend, char status, Run& run) {
@@ -309,7 +311,7 @@ ReplyRelay::Event ReplyRelay::on_ready_message(Backend& backend, char status, Ru
   return restores ? Event::RestoreStartup : Event::Ready;
 }
 
-void ReplyRelay::on_ready(Backend& backend) {
+bool ReplyRelay::on_ready(Backend& backend) {
   if (exchange_.opening()) { // the injected BEGIN failed, but the client has a transaction
     transaction_.on_local_ready('E', true);
     backend.applied = state_.block_version();
@@ -326,6 +328,7 @@ void ReplyRelay::on_ready(Backend& backend) {
       backend.applied = state_.adopt({{"datestyle", style->second}});
   }
   effects_.on_ready(backend, changed || (exchange_.failed() && transaction_.idle()));
+  return changed;
 }
 
 ReplyRelay::Result ReplyRelay::feed_idle(Backend& backend, Bytes bytes) {

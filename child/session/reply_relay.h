@@ -60,7 +60,8 @@ public:
   }
 
   // Applies the transaction status that ended the exchange.
-  void on_ready(Backend& backend);
+  // True if settings may have changed.
+  bool on_ready(Backend& backend);
   // The server reports only what differs from its last report, which was to another session.
   void on_prelude_done() { compare_parameters_ = true; }
   // Sends the held replies. The batch can then not run again.

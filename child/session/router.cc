@@ -59,7 +59,11 @@ lb::SessionRouting Router::session_facts(bool reads_aside) const {
   session.unsafe_encoding = parsing_.unsafe_encoding();
   session.replication = client_.identity.is_replication();
   session.session_parameters = parsing_.own_settings();
+  session.no_primary = client_.nodes().primary < 0 && shmem::all_checked(client_.nodes());
   effects_.describe(session);
+  // The server would end the idle connection while the client is busy on a standby.
+  session.pinned = !effects_.pins().survives_reconnect() &&
+                   server_timeouts(state_, client_.login->timeouts).idle_session.count() > 0;
   return session;
 }
 

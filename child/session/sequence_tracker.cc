@@ -1,5 +1,7 @@
 #include "child/session/sequence_tracker.h"
 
+#include "common/shmem/mapping.h"
+
 namespace weir::child {
 
 lb::SequenceUse SequenceTracker::use(const Batch& batch, const RoutePlan& plan) {
@@ -17,11 +19,20 @@ lb::SequenceUse SequenceTracker::use(const Batch& batch, const RoutePlan& plan) 
   return sum;
 }
 
+// Until some client calls currval() or lastval(), an autocommit statement leaves others' values.
+bool SequenceTracker::needs_own_values(const Batch& batch, const RoutePlan& plan) const {
+  const lb::SequenceUse used = use(batch, plan);
+  return used.asks ||
+         (used.draws && (!transaction_.idle() || batch.leaves_block_open() ||
+                         client_.services.runtime.context().mapping->status().currval_called));
+}
+
 void SequenceTracker::on_sent(Backend& backend, const Batch& batch, const RoutePlan& plan,
                               bool lookups) {
   if (!client_.shares_connections()) return;
   const lb::SequenceUse used = use(batch, plan);
   reads_values_ |= used.named;
+  if (used.named) client_.services.runtime.context().mapping->status().currval_called = true;
   if (!used.draws || (!used.certain && !lookups && !confirmed_)) return;
   if (used.certain) tentative_.reset();
   if (!used.certain && lookups && !tentative_) tentative_ = backend.drawn_by;

@@ -4,17 +4,20 @@
 
 #include "child/routing/route_plan.h"
 #include "child/session/client_context.h"
+#include "child/state/transaction.h"
 
 namespace weir::child {
 
 class SequenceTracker {
 public:
-  explicit SequenceTracker(const ClientContext& client) : client_(client) {}
+  SequenceTracker(const ClientContext& client, const Transaction& transaction)
+      : client_(client), transaction_(transaction) {}
 
   // The connection needs DISCARD SEQUENCES before the batch.
   bool must_discard(const Backend& backend, const Batch& batch, const RoutePlan& plan) const {
     return backend.drawn_by != 0 && backend.drawn_by != client_.number &&
-           client_.shares_connections() && client_.is_writable(backend) && use(batch, plan).any();
+           client_.shares_connections() && client_.is_writable(backend) &&
+           needs_own_values(batch, plan);
   }
   // A session that has called currval() or lastval() keeps the connection that has its values.
   bool pins(const Backend& backend) const {
@@ -40,8 +43,10 @@ public:
 
 private:
   static lb::SequenceUse use(const Batch& batch, const RoutePlan& plan);
+  bool needs_own_values(const Batch& batch, const RoutePlan& plan) const;
 
   const ClientContext& client_;
+  const Transaction& transaction_;
   std::optional<std::uint64_t> tentative_; // drawn_by to restore unless a lookup confirms
   std::uint64_t at_start_ = 0;
   bool confirmed_ = false;

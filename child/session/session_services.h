@@ -8,7 +8,6 @@
 namespace weir::child {
 
 class CatalogLookup;
-class ReachedCode;
 class RecentTables;
 class Resolver;
 class SharedListener;
@@ -17,7 +16,6 @@ struct SessionServices : LoginServices {
   WaitQueue& waiters;
   Resolver& resolver;
   CatalogLookup& catalog_lookup;
-  ReachedCode& reached_code;
   const RecentTables& recent_tables;
   SharedListener& shared_listener;
   ConsoleServices console;

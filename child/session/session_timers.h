@@ -10,9 +10,9 @@ namespace weir::child {
 
 class SessionTimers {
 public:
-  SessionTimers(const ClientContext& client, const Transaction& transaction,
-                const Exchange& exchange)
-      : client_(client), transaction_(transaction), exchange_(exchange) {}
+  SessionTimers(const ClientContext& client, const SessionState& state,
+                const Transaction& transaction, const Exchange& exchange)
+      : client_(client), state_(state), transaction_(transaction), exchange_(exchange) {}
 
   TimeLimits limits() const {
     TimeLimits limits = client_.login->limits;
@@ -21,6 +21,8 @@ public:
       limits.client_idle = std::chrono::seconds(idle);
     if (client_.identity.is_replication())
       limits.query = limits.transaction = limits.idle_transaction = {};
+    else
+      limits.server = server_timeouts(state_, client_.login->timeouts);
     return limits;
   }
   // Call when the limits may have changed.
@@ -44,8 +46,7 @@ public:
   Monotonic active_at() const { return times_.active_at; }
   Monotonic query_since() const { return times_.query_since; }
   Monotonic idle_until() const {
-    const std::chrono::seconds limit = limits().client_idle;
-    return limit.count() > 0 ? active_at() + limit : Monotonic::max();
+    return judge_time({.active_at = active_at()}, limits(), Monotonic{}).next;
   }
 
   // Returns TimeOver::NotifyWaiting once for each query.
@@ -61,6 +62,7 @@ public:
 
 private:
   const ClientContext& client_;
+  const SessionState& state_;
   const Transaction& transaction_;
   const Exchange& exchange_;
   TimeState times_;

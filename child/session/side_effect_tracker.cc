@@ -1,13 +1,14 @@
 #include "child/session/side_effect_tracker.h"
 
 #include "child/routing/catalog_lookup.h"
-#include "child/routing/reached_code.h"
 #include "common/base/ascii.h"
 #include "lb/builtin.h"
 
 namespace weir::child {
 namespace {
 
+using parser::CodeEffects;
+using parser::Effect;
 using parser::StatementKind;
 
 // The catalogue was asked before somebody else made it: it is being asked again.
@@ -27,6 +28,13 @@ bool may_be_users_function(const lb::Unverified& use) {
   if (std::ranges::find(kBuiltin, use.name.name) != std::end(kBuiltin)) return false;
   return use.use == lb::NameUse::Function && !use.name.name.starts_with("pg_") &&
          lb::builtin_function(use.name.name) != lb::BuiltinFunction::Harmless;
+}
+
+// Of an object that the catalog does not have. A relation is most often a temporary table.
+CodeEffects absent_code(const lb::Unverified& use) {
+  CodeEffects code = CodeEffects::probed();
+  if (use.use != lb::NameUse::Function) code.remove(Effect::RunsDdl);
+  return code;
 }
 
 // Parse, unlike PREPARE, accepts any statement.
@@ -64,25 +72,28 @@ void SideEffectTracker::describe(lb::SessionRouting& session) const {
 }
 
 bool SideEffectTracker::allows_plain_reads() const {
-  return idle() && isolation_ == IsolationDefaults{} && code_ == nullptr && sequences_.idle() &&
+  return idle() && isolation_ == IsolationDefaults{} && code_.none() && sequences_.idle() &&
          !may_have_changed_catalog() && login_change_ == LoginChange::None;
 }
 
 void SideEffectTracker::roll_back(const Checkpoint& saved) {
   pins_.restore(saved.pins);
+  code_.restore(saved.code);
   isolation_ = saved.isolation;
 }
 
-ExecutedCode& SideEffectTracker::record_code() {
-  if (code_ == nullptr) code_ = std::make_unique<ExecutedCode>();
-  return *code_;
+void SideEffectTracker::add_code(const CodeEffects& code) {
+  pins_.add(Pin::Code);
+  code_.add(code);
+  catalog_suspect_ |= code.has(Effect::RunsDdl);
 }
 
-ExecutedCode::Lookup SideEffectTracker::definitions() const {
-  return [this](const std::string& names) {
-    return client_.services.reached_code.find(client_.identity.key.database, names,
-                                              client_.catalog_epoch());
-  };
+void SideEffectTracker::add_catalog_change(const std::optional<std::vector<std::string>>& objects) {
+  constexpr std::size_t kMaxObjects = 1000;
+  catalog_changed_ = true;
+  changed_anything_ |= !objects || changed_objects_.size() > kMaxObjects;
+  if (!changed_anything_)
+    changed_objects_.insert(changed_objects_.end(), objects->begin(), objects->end());
 }
 
 void SideEffectTracker::on_sent(Backend& backend, const Batch& batch, const RoutePlan& plan,
@@ -92,33 +103,24 @@ void SideEffectTracker::on_sent(Backend& backend, const Batch& batch, const Rout
   if (!attempt.resent()) {
     if (exchange_.at_sync_point()) before_ = checkpoint();
     if (exchange_.at_sync_point() && backend.status == 'I' && !attempt.aside()) on_commit();
-    add_batch(batch, plan, scanned);
+    add_batch(batch, plan);
   }
   backend.tainted |= plan.any([](auto& one) { return one.text->resolved.outlives_reset; });
   sequences_.on_sent(backend, batch, plan, has_lookups());
 }
 
-void SideEffectTracker::add_batch(const Batch& batch, const RoutePlan& plan, bool scanned) {
+void SideEffectTracker::add_batch(const Batch& batch, const RoutePlan& plan) {
   if (!has_lookups()) sequences_.set_confirmed(false);
-  if (batch.calls_unknown()) pins_.add(Pin::Code);
-  catalog_suspect_ |= batch.calls_unknown();
+  if (batch.calls_unknown()) add_code(CodeEffects::unknown_sql());
   for (const RoutePlan::Entry& entry : plan.entries) {
     add(entry.text->effects);
     if (entry.executed == nullptr) continue;
     add(entry.executed->effects, false);
     if (!std::ranges::all_of(entry.executed->facts->facts.statements, is_preparable))
-      pins_.add(Pin::Code);
+      add_code(CodeEffects::unknown_sql());
   }
   lookup_in_transaction_ |= !unverified_now_.empty() && !transaction_.idle();
   if (!unverified_now_.empty()) verify_names();
-  const bool unknown = pins_.has(Pin::Code);
-  if ((!unknown && unverified_now_.empty()) || pins_.is_permanent() ||
-      client_.identity.is_replication())
-    return;
-  if (batch.calls_unknown() || plan.any([&](auto& one) {
-        return may_run_code(*one.text) || (unknown && one.executed != nullptr);
-      }))
-    record_code().add_batch(batch, plan, scanned);
 }
 
 void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
@@ -133,12 +135,12 @@ void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
     pins_.add(Pin::Temporary);
     pins_.lose_temp_names();
   }
-  if (effects.opaque_state) pins_.add(Pin::Code);
+  if (effects.opaque_state) add_code(effects.code);
   if (effects.session_locks) pins_.add(Pin::Locks);
   isolation_.unusual |= effects.unusual_isolation;
   isolation_.serializable |= effects.serializable_default;
-  catalog_suspect_ |= effects.opaque_state;
-  catalog_changed_ |= effects.changes_catalog && !effects.catalog_by_tag;
+  if (effects.changes_catalog && !effects.catalog_by_tag)
+    add_catalog_change(effects.changed_objects);
   needs_probe_ |= effects.may_have_temp || effects.session_locks || effects.changes_catalog;
   add_lookups(unverified_now_, effects.unverified);
   if (!with_names) return;
@@ -162,19 +164,17 @@ void SideEffectTracker::add_lookups(std::vector<lb::Unverified>& list,
   for (const lb::Unverified& use : uses) {
     if (list.size() >= kMaxLookups) {
       sequences_.set_confirmed(true);
-      return pins_.add(Pin::Code);
+      return add_code(CodeEffects::unknown_sql());
     }
     if (std::ranges::find(list, use) == list.end()) list.push_back(use);
   }
 }
 
 void SideEffectTracker::on_scanned(const FactsPtr& facts, const Resolution* executed) {
-  if (facts == client_.services.resolver.unclassified())
-    return record_code().add_text({}, facts->facts);
+  if (facts == client_.services.resolver.unclassified()) return;
   roll_back(before_scan_);
   if (executed == nullptr) return;
   add(executed->effects);
-  if (may_run_code(*executed)) record_code().add_text({}, facts->facts);
   verify();
 }
 
@@ -193,31 +193,39 @@ bool SideEffectTracker::is_verified(const lb::Unverified& use, bool finished) {
   if (verdict.effect == Unknown && is_one_of(use.use, lb::NameUse::Read, lb::NameUse::Written) &&
       (use.name.schema.empty() || use.name.schema == "pg_temp") &&
       pins_.is_temp_table(use.name.name))
-    verdict = {Harmless, true};
+    verdict = {.effect = Harmless, .code = CodeEffects::of(Effect::CallsNextval)};
   // The object was dropped after its use, so its effects stay unknown.
   if (verdict.absent && transaction_.idle() && exchange_.idle() &&
       !may_be_new(client_.services, client_.identity.key.database, use))
-    verdict.effect = Opaque;
+    verdict = {.effect = Opaque, .absent = true, .code = absent_code(use)};
   if (verdict.effect == Unknown) return false;
-  if (verdict.draws || verdict.effect == Opaque) sequences_.set_confirmed(true);
+  if (verdict.code.has(Effect::CallsNextval)) sequences_.set_confirmed(true);
+  found_write_ |= verdict.writes || verdict.effect == Opaque;
   if (verdict.effect != Opaque) return true;
-  found_write_ = true;
   if (!pins_.has(Pin::Code))
     client_.write_log(log::Level::Debug1, "\"{}\" may have changed the session: {}", use.name.name,
                       verdict.absent ? "it is not in the catalog" : "it runs code");
-  pins_.add(Pin::Code);
-  catalog_suspect_ = true;
-  lost_state_ |= lost_unverified_;
+  // Its transaction is over, and the client may send nothing more.
+  if (finished && transaction_.idle() && verdict.code.has(Effect::RunsDdl)) {
+    suspect_catalog();
+    client_.services.access.invalidate_soon();
+    verdict.code.remove(Effect::RunsDdl);
+  }
+  add_code(verdict.code);
+  lost_state_ |= lost_unverified_ && verdict.code.has(Effect::ChangesSession);
   // It stays even if the current exchange turns out to have run nothing.
-  if (finished) before_.pins.add(Pin::Code);
-  before_scan_.pins.add(Pin::Code);
+  for (Checkpoint* saved : {finished ? &before_ : &before_scan_, &before_scan_}) {
+    saved->pins.add(Pin::Code);
+    saved->code |= verdict.code.bits();
+  }
   return true;
 }
 
 void SideEffectTracker::on_command_tag(std::string_view tag, const Exchange::Completion& done) {
   login_change_ = std::max(login_change_, login_change_of(tag));
   if (!done.unparsed) return;
-  catalog_changed_ |= done.statement != nullptr && lb::tag_may_change_catalog(tag);
+  if (done.statement != nullptr && lb::tag_may_change_catalog(tag))
+    add_catalog_change(std::nullopt);
   if (tag != "PREPARE" && !tag.starts_with("DEALLOCATE")) return;
   pins_.add(Pin::Prepared);
   sql_prepared_ = needs_probe_ = true;
@@ -229,6 +237,7 @@ void SideEffectTracker::on_completed(Backend& backend, const Exchange::Completio
   const parser::Statement& statement = *done.statement;
   if (statement.kind == Discard) on_discard(backend, done);
   if (statement.kind == Commit) on_commit();
+  if (statement.needs_unused_database) client_.services.cluster.end_recall(statement.identifier);
   if (statement.kind == Listen && !listen_.is_shared(statement.identifier)) pins_.add(Pin::Listen);
   if (!statement.all) return;
   if (statement.kind == Unlisten) pins_.remove(Pin::Listen);
@@ -250,7 +259,7 @@ void SideEffectTracker::on_discard(Backend& backend, const Exchange::Completion&
       done.is_last())
     pins_.remove(Pin::Temporary);
   if (!statement.all) return;
-  if (done.is_last()) forget_code();
+  forget_code();
   pins_ = {};
   sql_prepared_ = lost_unverified_ = false;
   unverified_.clear();
@@ -262,7 +271,7 @@ void SideEffectTracker::on_discard(Backend& backend, const Exchange::Completion&
 }
 
 void SideEffectTracker::on_execution_error() {
-  if (!pins_.added_since(before_.pins, Pin::Code)) return;
+  if (!pins_.added_since(before_.pins, Pin::Code) || !code_.has(Effect::ChangesSession)) return;
   pins_.add(Pin::Prepared);
   needs_probe_ = true;
 }
@@ -276,7 +285,10 @@ void SideEffectTracker::publish() {
   } else if (change == LoginChange::Indirect || catalog_suspect_ || called_unknown_function()) {
     services.access.invalidate_soon();
   }
-  if (std::exchange(catalog_changed_, false)) services.resolver.catalog_changed();
+  if (!std::exchange(catalog_changed_, false)) return;
+  const std::vector<std::string> objects = std::exchange(changed_objects_, {});
+  if (std::exchange(changed_anything_, false)) return services.resolver.catalog_changed();
+  services.resolver.objects_changed(client_.identity.key.database, objects);
 }
 
 void SideEffectTracker::on_ready(Backend& backend, bool settings_changed) {
@@ -293,8 +305,7 @@ void SideEffectTracker::on_ready(Backend& backend, bool settings_changed) {
     on_commit();
 
     if (!pins_.has(Pin::HoldCursor)) pins_.remove(Pin::Cursor);
-    if (std::exchange(catalog_suspect_, false) && client_.identity.key.replication != "true")
-      client_.services.catalog_lookup.suspect(client_.identity.key.database);
+    if (std::exchange(catalog_suspect_, false)) suspect_catalog();
   }
   if (settings_changed) parsing_.refresh();
   if (!last) return;
@@ -347,7 +358,8 @@ void SideEffectTracker::on_primary_lost(bool rolled_back) {
     forget_code();
   }
   verify_names();
-  if (called_unknown_function()) pins_.add(Pin::Code);
+  if (called_unknown_function()) add_code(CodeEffects::probed());
+  if (!code_.has(Effect::ChangesSession)) pins_.remove(Pin::Code);
   lost_unverified_ = awaits_catalog();
 }
 
@@ -359,38 +371,67 @@ void SideEffectTracker::on_exchange_lost() {
   on_settings_changed();
 }
 
+void SideEffectTracker::suspect_catalog() const {
+  if (client_.identity.key.replication != "true")
+    client_.services.catalog_lookup.suspect(client_.identity.key.database);
+}
+
+void SideEffectTracker::taint() {
+  if (Backend* primary = connections_.primary())
+    primary->tainted |= code_.has(Effect::OutlivesReset) || called_unknown_function();
+}
+
 void SideEffectTracker::forget_code() {
-  Backend* primary = connections_.primary();
-  // Session pooling does not probe at the end, so it relies on DISCARD ALL for most code.
-  if (code_ != nullptr && primary != nullptr && (pins_.has(Pin::Code) || called_unknown_function()))
-    primary->tainted |= code_->may_outlive_reset(definitions(), client_.shares_connections() ||
-                                                                    called_unknown_function());
-  code_.reset();
+  if (!code_.none() || has_lookups()) {
+    taint();
+    if (called_unknown_function()) suspect_catalog(); // its lookup will not be awaited
+    code_ = {};
+  }
   needs_probe_ = false;
+  failed_lookups_ = 0;
   pins_.set_permanent(Pin::None);
 }
 
-// An object that the catalog cannot know, such as a temporary table made by code, needs a probe.
-void SideEffectTracker::give_up_lookups() {
+// Returns the names that only the session's own connection can look up. An object that the catalog
+// cannot know, such as a temporary table made by code, needs a probe instead.
+std::vector<lb::Missing> SideEffectTracker::unanswered_lookups() {
   verify_names();
   const Resolver& resolver = client_.services.resolver;
+  std::vector<lb::Missing> names;
   const auto dropped = std::erase_if(unverified_, [&](const lb::Unverified& use) {
     std::vector<lb::Missing> missing;
     const lb::Verified verdict = lb::verify(use, resolver.input(parsing_.id()), client_.policy(),
                                             resolver.catalog(), &missing);
-    return verdict.effect == lb::Verification::Unknown &&
-           (missing.empty() ||
-            !client_.services.catalog_lookup.will_answer(client_.identity.key.database, missing));
+    if (verdict.effect != lb::Verification::Unknown ||
+        (!missing.empty() &&
+         client_.services.catalog_lookup.will_answer(client_.identity.key.database, missing)))
+      return false;
+    if (!missing.empty() && failed_lookups_ < kMaxFailedLookups) {
+      names.insert(names.end(), missing.begin(), missing.end());
+      return false;
+    }
+    add_code(missing.empty() ? absent_code(use) : CodeEffects::unknown_sql());
+    return true;
   });
-  if (dropped == 0) return;
-  pins_.add(Pin::Code);
-  sequences_.set_confirmed(true);
-  verify_names();
+  if (dropped > 0) {
+    sequences_.set_confirmed(true);
+    verify_names();
+  }
+  return names;
 }
 
+// In session pooling the connection stays in any case. But without pins, reads may use standbys and
+// the session survives the loss of its connection.
 SideEffectTracker::Probe SideEffectTracker::next_probe() {
-  if (!client_.shares_connections()) return probe_dedicated();
-  if (awaits_catalog()) give_up_lookups();
+  const Backend* primary = connections_.primary();
+  const bool usable = primary != nullptr && primary->alive() && primary->status == 'I' &&
+                      !client_.identity.is_replication();
+  // No other client waits for a dedicated connection.
+  if (awaits_catalog() && client_.shares_connections()) {
+    if (!usable) on_lookup_failed();
+    if (auto names = unanswered_lookups(); !names.empty())
+      return {Probe::Kind::Catalog, std::move(names)};
+  }
   if (has_lookups()) return {};
   const bool pinned =
       pins_.has(Pin::Temporary, Pin::HoldCursor, Pin::Listen, Pin::Locks, Pin::Prepared);
@@ -398,49 +439,27 @@ SideEffectTracker::Probe SideEffectTracker::next_probe() {
     forget_code();
     return {};
   }
-  Backend* primary = connections_.primary();
-  if (pins_.is_permanent() || primary == nullptr || !primary->alive() || primary->status != 'I')
-    return {};
-  return pins_.has(Pin::Code) ? probe_code(*primary, pinned) : Probe{Probe::Kind::SessionState};
+  if (pins_.is_permanent() || !usable) return {};
+  return pins_.has(Pin::Code) ? probe_code(pinned) : Probe{Probe::Kind::Pins};
 }
 
-SideEffectTracker::Probe SideEffectTracker::probe_code(Backend& primary, bool pinned) {
-  if (code_ == nullptr) {
-    pins_.set_permanent(Pin::UnclearNames);
+SideEffectTracker::Probe SideEffectTracker::probe_code(bool pinned) {
+  taint();
+  if (code_.has(Effect::UnknownParameters, Effect::OutlivesReset)) {
+    pins_.set_permanent(code_.has(Effect::UnknownParameters) ? Pin::UnclearNames : Pin::Unseen);
     return {};
   }
-  const std::optional<CodeTraces> traces = code_->traces(definitions());
-  if (!traces) return {Probe::Kind::Definitions};
-  primary.tainted |= traces->unseen;
-  if (traces->unseen || traces->unclear_names) {
-    pins_.set_permanent(traces->unseen ? Pin::Unseen : Pin::UnclearNames);
-    return {};
-  }
-  if (traces->quiet) pins_.remove(Pin::Code);
-  needs_probe_ = !traces->quiet || (pinned && (needs_probe_ || traces->ends));
-  if (needs_probe_)
-    return {Probe::Kind::SessionState, {traces->parameters.begin(), traces->parameters.end()}};
-  forget_code();
-  update_isolation();
-  return {};
-}
-
-// In session pooling the connection stays anyway. But if the code cannot have changed the session,
-// reads may use standbys again and the session survives the connection.
-SideEffectTracker::Probe SideEffectTracker::probe_dedicated() {
-  if (code_ == nullptr || !pins_.has(Pin::Code) || pins_.is_permanent() || has_lookups()) return {};
-  const Backend* primary = connections_.primary();
-  if (primary == nullptr || !primary->alive() || primary->status != 'I') return {};
-  const std::optional<CodeTraces> traces = code_->traces(definitions());
-  if (!traces) return {Probe::Kind::Definitions};
-  if (!traces->quiet || traces->unseen || traces->unclear_names ||
-      (pins_.has(Pin::Temporary) && !pins_.knows_temp_names())) {
-    pins_.set_permanent(Pin::Code);
-    return {};
+  if (code_.has(Effect::ChangesSession)) {
+    needs_probe_ = true;
+    return {Probe::Kind::PinsAndSettings};
   }
   pins_.remove(Pin::Code);
+  if (pinned && (needs_probe_ || code_.has(Effect::MayUnpin))) {
+    needs_probe_ = true;
+    return {Probe::Kind::Pins};
+  }
   forget_code();
-  on_settings_changed();
+  update_isolation();
   return {};
 }
 

@@ -5,7 +5,7 @@
 
 #include "child/protocol/exchange.h"
 #include "child/routing/attempt.h"
-#include "child/routing/executed_code.h"
+#include "child/routing/route_plan.h"
 #include "child/session/client_context.h"
 #include "child/session/connection_set.h"
 #include "child/session/listen_state.h"
@@ -29,8 +29,13 @@ class SideEffectTracker {
 public:
   // What to query on the primary connection before it is released.
   struct Probe {
-    enum class Kind : std::uint8_t { None, Definitions, SessionState } kind = Kind::None;
-    std::vector<std::string> parameters{}; // settings that the code may have changed
+    enum class Kind : std::uint8_t {
+      None,
+      Catalog, // no service connection will look up `names`
+      Pins,
+      PinsAndSettings,
+    } kind = Kind::None;
+    std::vector<lb::Missing> names{};
   };
 
   SideEffectTracker(const ClientContext& client, const SessionState& state,
@@ -90,8 +95,11 @@ public:
 
   // Between transactions. Removes the pins that need no probe.
   Probe next_probe();
-  const ExecutedCode& code() const { return *code_; }
-  void on_definitions(CodeTraces traces) { code_->set_definitions(std::move(traces)); }
+  // The custom parameters that code may have set since the last probe.
+  const std::vector<std::string>& parameters() const { return code_.parameters(); }
+  // The names of a Probe::Kind::Catalog cannot be looked up.
+  void on_lookup_failed() { failed_lookups_ = kMaxFailedLookups; }
+  void on_lookup_done() { ++failed_lookups_; } // unless the next probe finds the facts
   // Null: the probe failed, or found state that cannot be replayed.
   void on_findings(const Findings* findings);
 
@@ -101,28 +109,31 @@ public:
   void restore(const SessionSnapshot& snapshot) { sequences_.reset(snapshot.asks_sequences); }
 
 private:
+  static constexpr std::uint8_t kMaxFailedLookups = 3;
   struct Checkpoint {
+    parser::CodeEffects::Bits code = 0;
     PinSet::Checkpoint pins;
     IsolationDefaults isolation;
   };
-  Checkpoint checkpoint() const { return {pins_.checkpoint(), isolation_}; }
+  Checkpoint checkpoint() const { return {code_.bits(), pins_.checkpoint(), isolation_}; }
   void roll_back(const Checkpoint& saved);
   bool has_lookups() const { return !unverified_.empty() || !unverified_now_.empty(); }
-  ExecutedCode& record_code();
-  ExecutedCode::Lookup definitions() const;
-  void add_batch(const Batch& batch, const RoutePlan& plan, bool scanned);
+  void add_code(const parser::CodeEffects& code);
+  void add_catalog_change(const std::optional<std::vector<std::string>>& objects);
+  void add_batch(const Batch& batch, const RoutePlan& plan);
   void add(const lb::Effects& effects, bool with_names = true);
   void add_named(const lb::NamedEffect& effect);
   void add_lookups(std::vector<lb::Unverified>& list, std::span<const lb::Unverified> uses);
   void on_discard(Backend& backend, const Exchange::Completion& done);
   void verify_names();
   bool is_verified(const lb::Unverified& use, bool finished);
-  void give_up_lookups();
+  std::vector<lb::Missing> unanswered_lookups();
   bool called_unknown_function() const;
   void on_commit();
   void update_isolation();
-  Probe probe_dedicated();
-  Probe probe_code(Backend& primary, bool pinned);
+  Probe probe_code(bool pinned);
+  void suspect_catalog() const;
+  void taint();
 
   const ClientContext& client_;
   const SessionState& state_;
@@ -132,17 +143,20 @@ private:
   const ListenState& listen_;
   ParseContext& parsing_;
   PinSet pins_;
-  SequenceTracker sequences_{client_};
-  std::unique_ptr<ExecutedCode> code_;
+  SequenceTracker sequences_{client_, transaction_};
+  parser::CodeEffects code_; // behind Pin::Code
+  std::vector<std::string> changed_objects_;
   std::vector<lb::Unverified> unverified_;
   std::vector<lb::Unverified> unverified_now_; // of the exchanges in progress
   Checkpoint before_;                          // the exchanges in progress
   Checkpoint before_scan_;                     // the oversize message
   IsolationDefaults isolation_;
   LoginChange login_change_ = LoginChange::None;
+  std::uint8_t failed_lookups_ = 0;
   bool catalog_changed_ = false;
-  bool catalog_suspect_ = false; // user-defined code may have run DDL
-  bool needs_probe_ = false;     // a pin may have been added or removed since the last probe
+  bool changed_anything_ = false; // not only changed_objects_
+  bool catalog_suspect_ = false;  // user-defined code may have run DDL
+  bool needs_probe_ = false;      // a pin may have been added or removed since the last probe
   bool sql_prepared_ = false;
   bool committed_unknown_ = false; // a finished transaction may have left session state
   bool lost_unverified_ = false;   // the connection that used unverified_ is gone

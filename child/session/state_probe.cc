@@ -1,19 +1,25 @@
 #include "child/session/state_probe.h"
 
-#include "child/routing/reached_code.h"
+#include "child/routing/catalog_lookup.h"
 #include "common/base/sqlstate.h"
+#include "common/wire/encode.h"
 
 namespace weir::child {
 
 SetupQueryPtr StateProbe::next_query() {
   using Kind = SideEffectTracker::Probe::Kind;
   const SideEffectTracker::Probe probe = effects_.next_probe();
+  if (probe.kind != Kind::Catalog) lookup_.reset();
   if (probe.kind == Kind::None) return nullptr;
   Backend& backend = *connections_.primary();
-  if (probe.kind == Kind::Definitions) return read_definitions(backend);
+  if (probe.kind == Kind::Catalog) return look_up(backend, probe.names);
   std::vector<std::string> settings = state_.known_parameters();
-  settings.insert(settings.end(), probe.parameters.begin(), probe.parameters.end());
-  return setup_messages(backend, ask_findings(settings, client_.identity.key.user, timeout_),
+  settings.insert(settings.end(), effects_.parameters().begin(), effects_.parameters().end());
+  const std::string& user = client_.identity.key.user;
+  return setup_messages(backend,
+                        probe.kind == Kind::Pins && timeout_ == Limit::AsItIs
+                            ? ask_pins(user)
+                            : ask_findings(settings, user, timeout_),
                         [this, &backend](InternalResult& result) {
                           const bool repeat = timeout_ == Limit::AsItIs && result.error &&
                                               result.error->sqlstate == sqlstate::kQueryCanceled;
@@ -23,28 +29,39 @@ SetupQueryPtr StateProbe::next_query() {
                         });
 }
 
-SetupQueryPtr StateProbe::read_definitions(Backend& backend) {
-  const std::string names = effects_.code().names();
-  return setup_messages(
-      backend, ask_reached_code(names),
-      [this, &backend, names, epoch = client_.catalog_epoch()](InternalResult& result) {
-        std::optional<CodeTraces> traces =
-            result.error ? std::nullopt : traces_of_reached(result.rows);
-        if (!traces) {
-          client_.write_log(log::Level::Info, "node {} does not tell which code has run: {}",
-                            backend.node(),
-                            result.error ? result.error->one_line() : "unexpected rows");
-          traces.emplace().unclear_names = true;
-        }
-        if (!result.error && client_.catalog_epoch() == epoch) {
-          ReachedCode& cache = client_.services.reached_code;
-          if (!traces->may_tell_statements())
-            cache.learn_silent(client_.identity.key.database, effects_.code().words());
-          cache.learn(client_.identity.key.database, names, *traces);
-        }
-        effects_.on_definitions(std::move(*traces));
-        return SetupOutcome::Release;
-      });
+// One round of the lookup that a service connection would otherwise do.
+SetupQueryPtr StateProbe::look_up(Backend& backend, std::span<const lb::Missing> names) {
+  if (lookup_ == nullptr) {
+    lookup_ = std::make_unique<Lookup>(Lookup{{}, client_.catalog_epoch()});
+    for (const lb::Missing& name : names) lookup_->graph.want(name);
+    lookup_->graph.take_facts();
+  }
+  std::string messages;
+  wire::encode_run(messages, lb::local_catalog_settings());
+  wire::encode_run(messages, lb::unprepared_catalog_query(lookup_->graph.requests()));
+  wire::encode_close(messages, 'S', "");
+  wire::encode_sync(messages);
+  return setup_messages(backend, std::move(messages), [this](InternalResult& result) {
+    on_catalog(result);
+    return SetupOutcome::Release;
+  });
+}
+
+void StateProbe::on_catalog(const InternalResult& result) {
+  auto objects =
+      result.error ? std::nullopt : lb::parse_catalog_rows(result.rows, client_.policy());
+  if (!objects) {
+    client_.write_log(log::Level::Info, "cannot look up the code that the session has run: {}",
+                      result.error ? result.error->one_line() : "unexpected rows");
+    lookup_.reset();
+    return effects_.on_lookup_failed();
+  }
+  lookup_->graph.add(std::move(*objects));
+  client_.services.catalog_lookup.publish(client_.identity.key.database, lookup_->epoch,
+                                          lookup_->graph.take_facts());
+  if (!lookup_->graph.names().empty()) return;
+  lookup_.reset();
+  effects_.on_lookup_done();
 }
 
 void StateProbe::on_state(Backend& backend, const InternalResult& result) {

@@ -8,6 +8,7 @@
 #include "child/session/parameter_reporter.h"
 #include "child/session/side_effect_tracker.h"
 #include "child/state/session_state.h"
+#include "lb/catalog_graph.h"
 
 namespace weir::child {
 
@@ -23,7 +24,13 @@ public:
   SetupQueryPtr next_query();
 
 private:
-  SetupQueryPtr read_definitions(Backend& backend);
+  struct Lookup {
+    lb::CatalogGraph graph;
+    std::uint64_t epoch = 0;
+  };
+
+  SetupQueryPtr look_up(Backend& backend, std::span<const lb::Missing> names);
+  void on_catalog(const InternalResult& result);
   void on_state(Backend& backend, const InternalResult& result);
 
   const ClientContext& client_;
@@ -32,6 +39,7 @@ private:
   SessionState& state_;
   SideEffectTracker& effects_;
   ClientStatements& statements_;
+  std::unique_ptr<Lookup> lookup_;
   Limit timeout_ = Limit::AsItIs; // lifted after the client's statement_timeout cancelled a probe
 };
 

@@ -1,7 +1,5 @@
 #include "child/session/statement_mapper.h"
 
-#include "child/routing/code_words.h"
-#include "child/routing/reached_code.h"
 #include "child/state/parse_settings.h"
 #include "common/base/byte_reader.h"
 #include "common/base/sqlstate.h"
@@ -269,20 +267,6 @@ void StatementMapper::close_unusable(Backend& backend, std::string& out) {
   backend.unusable.clear();
 }
 
-bool StatementMapper::may_list_statements(const Resolution& text) const {
-  if (text.prepared != lb::PreparedUse::Code) return text.prepared == lb::PreparedUse::Shown;
-  std::set<std::string> words;
-  for (const parser::Statement& statement : text.facts->facts.statements) {
-    if (!names_tell_all(statement)) return true;
-    add_code_words(statement, words);
-  }
-  if (!client_.services.reached_code.tells_no_statements(client_.identity.key.database, words,
-                                                         client_.catalog_epoch()))
-    return true;
-  client_.services.resolver.tells_no_statements(text.facts, parsing_.id());
-  return false;
-}
-
 void StatementMapper::hide_foreign(Backend& backend, const Batch& batch, const RoutePlan& route,
                                    std::string& out) {
   if ((backend.shared.empty() && backend.unusable.empty()) || !client_.shares_statements()) return;
@@ -290,9 +274,9 @@ void StatementMapper::hide_foreign(Backend& backend, const Batch& batch, const R
     return item.what == Sent::Bind && item.statement == nullptr &&
            names_.is_by_sql(item.statement_name);
   };
-  const auto lists = [this](const RoutePlan::Entry& one) {
-    if (one.executed == nullptr) return may_list_statements(*one.text);
-    return one.text->resolved.shows_session || may_list_statements(*one.executed);
+  const auto lists = [](const RoutePlan::Entry& one) {
+    if (one.executed == nullptr) return one.text->prepared != lb::PreparedUse::None;
+    return one.text->resolved.shows_session || one.executed->prepared != lb::PreparedUse::None;
   };
   if (!batch.calls_unknown() && !route.shows_prepared && !batch.any(binds_sql) && !route.any(lists))
     return;

@@ -70,7 +70,6 @@ private:
   void close_own(std::string_view name, std::string& out);
   void close_shared(Backend& backend, std::uint64_t number, std::string& out);
   void close_unusable(Backend& backend, std::string& out);
-  bool may_list_statements(const Resolution& text) const;
 
   const ClientContext& client_;
   const ParseContext& parsing_;

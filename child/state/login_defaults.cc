@@ -31,4 +31,35 @@ std::string ask_fingerprint(std::string_view user) {
   return "SELECT " + fingerprint_of_defaults(user);
 }
 
+std::string defaults_query(std::string_view user) {
+  std::string query =
+      "SELECT pg_catalog.current_setting('search_path'), "
+      "pg_catalog.current_setting('default_transaction_isolation'), "
+      "pg_catalog.current_setting('default_transaction_read_only'), "
+      "pg_catalog.current_setting('default_transaction_deferrable'), " +
+      fingerprint_of_defaults(user) +
+      ", pg_catalog.current_setting('server_version_num'), EXISTS (SELECT FROM pg_catalog.pg_event_trigger "
+      "WHERE evtevent OPERATOR(pg_catalog.=) 'login' AND evtenabled OPERATOR(pg_catalog.<>) 'D')";
+  for (const std::string_view name : kTimeoutParameters)
+    query += ", pg_catalog.current_setting(" + sql_literal(name) + ", true)";
+  return query;
+}
+
+std::optional<LoginDefaults> read_defaults(const std::vector<std::optional<std::string>>& row) {
+  constexpr std::size_t kFirstTimeout = 7;
+  if (row.size() != kFirstTimeout + kTimeoutParameters.size()) return std::nullopt;
+  LoginDefaults defaults{
+      .search_path = row[0].value_or(""),
+      .serializable = row[1] == "serializable",
+      .unusual_isolation = row[1] != "read committed" || row[2] != "off" || row[3] != "off",
+      .fingerprint = row[4].value_or(""),
+      .major_version =
+          static_cast<int>(std::strtol(row[5].value_or("").c_str(), nullptr, 10) / 10000),
+      .has_login_trigger = row[6] == "t",
+      .timeouts = {}};
+  for (std::size_t i = kFirstTimeout; i < row.size(); ++i)
+    defaults.timeouts.push_back(row[i].value_or(""));
+  return defaults;
+}
+
 } // namespace weir::child

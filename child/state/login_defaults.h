@@ -11,6 +11,8 @@
 #include <string>
 #include <string_view>
 
+#include "child/state/server_timeouts.h"
+
 namespace weir::child {
 
 // What a statement may have changed about later logins. Each value includes those before it.
@@ -26,5 +28,18 @@ LoginChange login_change_of(std::string_view command_tag);
 // which role USER is. The same on all nodes that have replayed the same.
 std::string fingerprint_of_defaults(std::string_view user);
 std::string ask_fingerprint(std::string_view user); // a SELECT of one row
+
+// What a new connection of a database and user has.
+struct LoginDefaults {
+  std::string search_path;
+  bool serializable = false;
+  bool unusual_isolation = false; // not READ COMMITTED, READ WRITE, NOT DEFERRABLE
+  std::string fingerprint;
+  int major_version = 0;
+  bool has_login_trigger = false;
+  TimeoutDefaults timeouts;
+};
+std::string defaults_query(std::string_view user);
+std::optional<LoginDefaults> read_defaults(const std::vector<std::optional<std::string>>& row);
 
 } // namespace weir::child

@@ -42,6 +42,7 @@ struct LoginInfo : boost::intrusive_ref_counter<LoginInfo, boost::thread_unsafe_
   std::vector<std::string> search_path; // "$user" replaced
   bool serializable_default = true;     // default_transaction_isolation is SERIALIZABLE
   bool unusual_isolation = true;        // default_transaction_* are not READ COMMITTED, READ WRITE
+  TimeoutDefaults timeouts;
   bool foreign_role_settings = false;
   // (login_defaults.h) All that was learnt holds as of so many changes of logins.
   std::uint64_t checked_change = 0;

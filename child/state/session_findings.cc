@@ -31,10 +31,8 @@ constexpr std::string_view kLimit = "statement_timeout";
 constexpr std::string_view kLift =
     "SELECT 'lifted', 'statement_timeout', pg_catalog.current_setting('statement_timeout'), pg_catalog.set_config('statement_timeout', '0', true)";
 
-} // namespace
-
-std::string ask_findings(std::span<const std::string> parameters, std::string_view user,
-                         Limit limit) {
+std::string findings_query(std::span<const std::string> parameters, std::string_view user,
+                           bool settings) {
   std::string text = "/* pgweir: what is left of the session? */ WITH login (name) AS (SELECT ";
   text += sql_literal(user);
   text += "::pg_catalog.text), wanted (name) AS (SELECT * FROM pg_catalog.unnest(ARRAY[";
@@ -44,8 +42,22 @@ std::string ask_findings(std::span<const std::string> parameters, std::string_vi
   }
   // Once for both that use it: it is the dearest part.
   text +=
-      "]::pg_catalog.text[])), settings (key, name, source, context) AS (SELECT pg_catalog.lower(s.name), s.name, s.source, s.context FROM pg_catalog.pg_settings s)";
-  text += kQuestion;
+      "]::pg_catalog.text[])), settings (key, name, source, context) AS (SELECT pg_catalog.lower(s.name), s.name, s.source, s.context FROM pg_catalog.pg_settings s";
+  text += settings ? ")" : " WHERE false)";
+  return text += kQuestion;
+}
+
+} // namespace
+
+std::string ask_pins(std::string_view user) {
+  std::string out;
+  wire::encode_query(out, findings_query({}, user, false));
+  return out;
+}
+
+std::string ask_findings(std::span<const std::string> parameters, std::string_view user,
+                         Limit limit) {
+  const std::string text = findings_query(parameters, user, true);
   std::string out;
   if (limit == Limit::AsItIs) {
     wire::encode_query(out, text);

@@ -35,6 +35,8 @@ enum class Limit : std::uint8_t { AsItIs, Lifted };
 // lists. USER has logged in.
 std::string ask_findings(std::span<const std::string> parameters, std::string_view user,
                          Limit limit = Limit::AsItIs);
+// The same without the settings, which take the server most of the time.
+std::string ask_pins(std::string_view user);
 
 // Nothing if the rows are not of the expected form.
 std::optional<Findings>

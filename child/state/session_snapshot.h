@@ -28,6 +28,7 @@ struct PairFacts {
   bool foreign_role_settings = false;
   std::uint64_t checked_change = 0;
   std::string fingerprint;
+  TimeoutDefaults timeouts = {};
   bool operator==(const PairFacts&) const = default;
 };
 

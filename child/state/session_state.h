@@ -8,6 +8,7 @@
 // authorization, role.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -118,6 +119,13 @@ public:
   StateVersion block_version() const { return block_version_; }
   // SET LOCAL or its kin has succeeded in the transaction at hand.
   bool has_local() const { return has_local_; }
+  // ... and may have changed what names mean.
+  bool has_local_path() const {
+    return std::ranges::any_of(locals_, [](const Local& local) {
+      return local.what != Local::What::OfSession &&
+             (local.parameter == "search_path" || is_identity(local.parameter));
+    });
+  }
   // Nothing to replay for a backend that has caught up to APPLIED.
   bool caught_up(StateVersion applied) const { return applied == version_; }
   // BEFORE_BLOCK: without what the open block has changed so far: it will be opened there by

@@ -17,7 +17,7 @@ using std::chrono::seconds;
 class Judge {
 public:
   explicit Judge(Monotonic now) : now_(now) {}
-  void limit(TimeOver what, seconds limit, Monotonic since) {
+  void limit(TimeOver what, Milliseconds limit, Monotonic since) {
     if (limit.count() <= 0 || verdict_.over != TimeOver::Nothing) return;
     const Monotonic end = since + limit;
     if (end <= now_) {
@@ -54,9 +54,7 @@ Told told(TimeOver over, const TimeLimits& limits) {
             limits.transaction};
   case TimeOver::QueryWaiting:
     return {sqlstate::kQueryCanceled, "query_timeout", "query_timeout", limits.query};
-  case TimeOver::Query:
-  case TimeOver::NotifyWaiting:
-  case TimeOver::Nothing: break;
+  default: break;
   }
   return {sqlstate::kQueryCanceled, "query timeout", "query_timeout", limits.query};
 }
@@ -105,16 +103,25 @@ TimeVerdict judge_time(const TimeState& state, const TimeLimits& limits, Monoton
     judge.limit(TimeOver::IdleTransaction, limits.idle_transaction, state.active_at);
   if (state.phase == Phase::Idle)
     judge.limit(TimeOver::ClientIdle, limits.client_idle, state.active_at);
+  if (state.phase == Phase::Idle)
+    judge.limit(
+        state.in_transaction ? TimeOver::ServerIdleTransaction : TimeOver::ServerIdleSession,
+        state.in_transaction ? limits.server.idle_in_transaction : limits.server.idle_session,
+        state.active_at);
+  if (state.in_transaction)
+    judge.limit(TimeOver::ServerTransaction, limits.server.transaction, state.transaction_since);
   return judge.verdict();
 }
 
 Monotonic earliest_end(const TimeLimits& limits, Monotonic now) {
-  seconds least = seconds::max();
-  for (const seconds limit : {limits.query_notify, limits.query, limits.transaction,
-                              limits.idle_transaction, limits.client_idle}) {
+  Milliseconds least = Milliseconds::max();
+  for (const Milliseconds limit : std::initializer_list<Milliseconds>{
+           limits.query_notify, limits.query, limits.transaction, limits.idle_transaction,
+           limits.client_idle, limits.server.idle_session, limits.server.idle_in_transaction,
+           limits.server.transaction}) {
     if (limit.count() > 0) least = std::min(least, limit);
   }
-  return least == seconds::max() ? Monotonic::max() : now + least;
+  return least == Milliseconds::max() ? Monotonic::max() : now + least;
 }
 
 Error time_error(TimeOver over, const TimeLimits& limits, std::string_view user) {
@@ -128,6 +135,15 @@ Error time_error(TimeOver over, const TimeLimits& limits, std::string_view user)
     notice.severity = Severity::Notice;
     return notice;
   }
+  if (over == TimeOver::ServerIdleSession)
+    return make_fatal(sqlstate::kIdleSessionTimeout,
+                      "terminating connection due to idle-session timeout");
+  if (over == TimeOver::ServerIdleTransaction)
+    return make_fatal(sqlstate::kIdleInTransactionTimeout,
+                      "terminating connection due to idle-in-transaction timeout");
+  if (over == TimeOver::ServerTransaction)
+    return make_fatal(sqlstate::kTransactionTimeout,
+                      "terminating connection due to transaction timeout");
   const Told what = told(over, limits);
   return make_fatal(what.sqlstate, std::string(what.message),
                     fmt::format("{} is {} s for user \"{}\". {}", what.name, what.limit.count(),

@@ -7,6 +7,7 @@
 #include <chrono>
 #include <string_view>
 
+#include "child/state/server_timeouts.h"
 #include "common/base/clock.h"
 #include "common/base/error.h"
 #include "common/config/config.h"
@@ -21,6 +22,7 @@ struct TimeLimits {
   std::chrono::seconds transaction{0};
   std::chrono::seconds idle_transaction{0};
   std::chrono::seconds client_idle{0};
+  ServerTimeouts server{};
   bool operator==(const TimeLimits&) const = default;
 };
 
@@ -48,7 +50,11 @@ enum class TimeOver {
   IdleTransaction,
   Transaction,
   Query,
-  QueryWaiting
+  QueryWaiting,
+  // Of TimeLimits::server.
+  ServerIdleSession,
+  ServerIdleTransaction,
+  ServerTransaction,
 };
 
 struct TimeVerdict {

@@ -242,6 +242,7 @@ private:
     static constexpr std::pair<const char*, List> kPatterns[] = {
         {"read_only_function_list", &Config::read_only_function_list},
         {"write_function_list", &Config::write_function_list},
+        {"session_safe_function_list", &Config::session_safe_function_list},
         {"primary_routing_query_pattern_list", &Config::primary_routing_query_pattern_list}};
     static constexpr std::pair<const char*, List> kRedirects[] = {
         {"app_name_redirect_preference_list", &Config::app_name_redirect_preference_list},

@@ -129,6 +129,7 @@ Status set_secret(Config& config, const Parameter& parameter, std::string_view t
 
 // Lists whose items routing compiles: a pattern that does not compile is an error of its line.
 constexpr std::string_view kPatternLists[] = {"read_only_function_list", "write_function_list",
+                                              "session_safe_function_list",
                                               "primary_routing_query_pattern_list"};
 
 Status check_item(const Parameter& parameter, const std::vector<Choice>& choices,

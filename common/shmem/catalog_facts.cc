@@ -3,15 +3,17 @@
 //   1 words in all (upper half), offset of the next slot of the bucket (lower half)
 //   2 generation (upper half), seconds when learnt (lower half)
 //   3 hash of the key
-//   4 epoch
+//   4 epoch of the last change of everything
 //   5 key: kind, length of database, length of name (a byte each), database, name; padded with
-//   zeros to whole words . number of schemas, then for each two bytes of flags, a byte of length
-//   and the name, a byte of length and the schemas
-//     that would make it doubtful; padded likewise
+//     zeros to whole words
+//   . epoch of the request, number of dependencies, then their indexes in the array of changes
+//   . number of schemas, then for each the flags, effects and texts, each text behind its length;
+//     all numbers have two bytes; padded likewise
 // Words 3 to the end of the key are compared as they are.
 #include "common/shmem/catalog_facts.h"
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <bit>
 #include <cstring>
@@ -25,9 +27,11 @@ struct CatalogFacts::Header {
   std::uint64_t magic;
   std::uint64_t bytes;
   std::uint64_t epoch;
+  std::uint64_t base;  // the epoch of the last bump_epoch()
   std::uint64_t state; // generation (upper half), bytes of its arena in use (lower half)
   std::uint32_t buckets;
   std::uint32_t arena_bytes; // of each half
+  std::uint32_t changes;     // entries of that array
 };
 
 namespace {
@@ -39,17 +43,38 @@ constexpr int kMaxSteps = 64;             // along one bucket
 constexpr std::size_t kPrefixWords = 5;
 constexpr std::size_t kMaxBytes = std::size_t{1} << 31;
 
-struct Flag {
-  unsigned bit;
-  bool SchemaFact::*field;
-};
-constexpr Flag kFlags[] = {
-    {1, &SchemaFact::plain},          {2, &SchemaFact::plain_to_write},
-    {4, &SchemaFact::builtin},        {8, &SchemaFact::quiet},
-    {16, &SchemaFact::late},          {32, &SchemaFact::reads_itself},
-    {64, &SchemaFact::writes_itself}, {128, &SchemaFact::draws_nothing},
-    {256, &SchemaFact::tells_time},
-};
+constexpr std::size_t kMaxDependencies = 200;
+constexpr std::size_t kMaxTextBytes = UINT16_MAX;
+constexpr std::string_view kAnyName = "\n"; // changes with every name of its database
+
+// The members in the order of their encoding. `Fact` is SchemaFact, or const SchemaFact.
+template <typename Fact> auto flags_of(Fact& fact) {
+  return std::array{&fact.plain,
+                    &fact.plain_to_write,
+                    &fact.builtin,
+                    &fact.quiet,
+                    &fact.late,
+                    &fact.reads_itself,
+                    &fact.writes_itself,
+                    &fact.draws_nothing,
+                    &fact.tells_time,
+                    &fact.on_use.known,
+                    &fact.on_use.reads_anywhere,
+                    &fact.on_write.known,
+                    &fact.on_write.reads_anywhere};
+}
+template <typename Fact> auto texts_of(Fact& fact) {
+  return std::array{&fact.schema,
+                    &fact.path_doubts,
+                    &fact.row_functions,
+                    &fact.cause,
+                    &fact.on_use.parameters,
+                    &fact.on_use.tables_read,
+                    &fact.on_use.tables_written,
+                    &fact.on_write.parameters,
+                    &fact.on_write.tables_read,
+                    &fact.on_write.tables_written};
+}
 
 std::uint64_t load(std::uint64_t& word, std::memory_order order = std::memory_order_relaxed) {
   return std::atomic_ref<std::uint64_t>(word).load(order);
@@ -97,6 +122,10 @@ public:
     const char c = static_cast<char>(static_cast<unsigned char>(value));
     text({&c, 1});
   }
+  void number(std::size_t value) {
+    byte(value & 0xff);
+    byte(value >> 8);
+  }
   void text(std::string_view text) {
     for (const char c : text) {
       if (used_ == 0) words_.push_back(0);
@@ -131,13 +160,14 @@ void append_schemas(std::vector<std::uint64_t>& image, std::span<const SchemaFac
   WordWriter writer(image);
   for (const SchemaFact& fact : schemas) {
     unsigned flags = 0;
-    for (const Flag& flag : kFlags) flags |= fact.*flag.field ? flag.bit : 0;
-    writer.byte(flags & 0xff);
-    writer.byte(flags >> 8);
-    writer.byte(fact.schema.size());
-    writer.text(fact.schema);
-    writer.byte(fact.path_doubts.size());
-    writer.text(fact.path_doubts);
+    for (const bool* flag : flags_of(fact)) flags = flags << 1U | (*flag ? 1U : 0U);
+    writer.number(flags);
+    writer.number(fact.on_use.effects);
+    writer.number(fact.on_write.effects);
+    for (const std::string_view* text : texts_of(fact)) {
+      writer.number(text->size());
+      writer.text(*text);
+    }
   }
 }
 
@@ -145,38 +175,39 @@ void append_schemas(std::vector<std::uint64_t>& image, std::span<const SchemaFac
 std::optional<std::vector<SchemaFact>> read_schemas(std::span<const std::uint64_t> words) {
   if (words.empty()) return std::nullopt;
   const std::uint64_t count = words[0];
-  const std::string_view bytes(reinterpret_cast<const char*>(words.data() + 1),
-                               (words.size() - 1) * 8);
+  std::string_view bytes(reinterpret_cast<const char*>(words.data() + 1), (words.size() - 1) * 8);
   if (count > bytes.size() / 4) return std::nullopt;
-  std::vector<SchemaFact> schemas;
-  schemas.reserve(count);
-  std::size_t at = 0;
-  const auto next = [&](std::string_view& text) {
-    if (at >= bytes.size()) return false;
-    const std::size_t length = static_cast<unsigned char>(bytes[at++]);
-    if (bytes.size() - at < length) return false;
-    text = bytes.substr(at, length);
-    at += length;
-    return true;
+  bool whole = true;
+  const auto take = [&](std::size_t size) {
+    whole &= size <= bytes.size();
+    const std::string_view taken = bytes.substr(0, size);
+    bytes.remove_prefix(taken.size());
+    return taken;
   };
-  for (std::uint64_t i = 0; i < count; ++i) {
-    if (bytes.size() - at < 2) return std::nullopt;
-    const unsigned flags = static_cast<unsigned char>(bytes[at]) |
-                           static_cast<unsigned>(static_cast<unsigned char>(bytes[at + 1])) << 8;
-    at += 2;
-    SchemaFact fact;
-    if (!next(fact.schema) || !next(fact.path_doubts)) return std::nullopt;
-    for (const Flag& flag : kFlags) fact.*flag.field = (flags & flag.bit) != 0;
-    schemas.push_back(fact);
+  const auto number = [&] {
+    std::uint16_t value = 0;
+    const std::string_view two = take(sizeof value);
+    std::memcpy(&value, two.data(), two.size());
+    return value;
+  };
+  std::vector<SchemaFact> schemas(count);
+  for (SchemaFact& fact : schemas) {
+    const unsigned flags = number();
+    std::size_t shift = flags_of(fact).size();
+    for (bool* flag : flags_of(fact)) *flag = (flags >> --shift & 1U) != 0;
+    fact.on_use.effects = number();
+    fact.on_write.effects = number();
+    for (std::string_view* text : texts_of(fact)) *text = take(number());
   }
-  return schemas;
+  return whole ? std::optional(std::move(schemas)) : std::nullopt;
 }
 
 bool fits(std::span<const SchemaFact> schemas) {
   return schemas.size() <= CatalogFacts::kMaxSchemas &&
-         std::all_of(schemas.begin(), schemas.end(), [](const SchemaFact& fact) {
+         std::ranges::all_of(schemas, [](const SchemaFact& fact) {
            return fact.schema.size() <= CatalogFacts::kMaxNameBytes &&
-                  fact.path_doubts.size() <= CatalogFacts::kMaxNameBytes;
+                  std::ranges::all_of(texts_of(fact),
+                                      [](auto* text) { return text->size() <= kMaxTextBytes; });
          });
 }
 
@@ -191,17 +222,20 @@ CatalogFacts CatalogFacts::create(std::span<std::byte> memory) {
   if (!aligned || memory.size() < kMinBytes) return {};
   static_assert(sizeof(Header) <= kHeaderBytes);
   const std::size_t bytes = std::min(memory.size(), kMaxBytes) / 16 * 16;
-  const std::size_t half = (bytes - kHeaderBytes) / 16 * 8;
+  const std::size_t changes = bytes / 512;
+  const std::size_t half = (bytes - kHeaderBytes - changes * 8) / 16 * 8;
   const std::size_t buckets = std::bit_floor(half / 256);
   auto* header = new (memory.data()) Header{};
   header->bytes = bytes;
-  header->epoch = 1;
+  header->epoch = header->base = 1;
+  header->changes = static_cast<std::uint32_t>(changes);
   header->buckets = static_cast<std::uint32_t>(buckets);
   header->arena_bytes = static_cast<std::uint32_t>(half - buckets * 8);
   header->state = pair_of(1, kFirstOffset);
   CatalogFacts facts(header);
   for (const std::uint32_t generation : {0U, 1U})
     std::memset(facts.head_of(generation, 0), 0, buckets * 8);
+  std::ranges::fill(facts.changes(), 0);
   header->magic = kMagic;
   return facts;
 }
@@ -219,9 +253,47 @@ std::uint64_t CatalogFacts::epoch() const {
   return valid() ? load(header_->epoch, std::memory_order_acquire) : 0;
 }
 
+std::span<std::uint64_t> CatalogFacts::changes() const {
+  return {slot_at(1, header_->arena_bytes), header_->changes};
+}
+
+std::size_t CatalogFacts::change_index(std::string_view database, std::string_view name) const {
+  return make_key(0, database, FactKind::Relation, name.substr(0, kMaxNameBytes))[0] %
+         header_->changes;
+}
+
+// The second increment makes processes drop what they have copied in between.
+void CatalogFacts::record_change(std::span<std::uint64_t* const> words) const {
+  const std::atomic_ref<std::uint64_t> epoch(header_->epoch);
+  const std::uint64_t changed = ++epoch;
+  for (std::uint64_t* word : words) {
+    for (std::uint64_t seen = load(*word); seen < changed && !exchange(*word, seen, changed);) {
+    }
+  }
+  ++epoch;
+}
+
 void CatalogFacts::bump_epoch() const {
-  if (valid())
-    std::atomic_ref<std::uint64_t>(header_->epoch).fetch_add(1, std::memory_order_acq_rel);
+  if (valid()) record_change(std::array{&header_->base});
+}
+
+void CatalogFacts::invalidate(std::string_view database, std::span<const std::string> names) const {
+  if (!valid()) return;
+  std::vector<std::uint64_t*> words;
+  for (const std::string& name : names) words.push_back(&changes()[change_index(database, name)]);
+  if (!names.empty()) words.push_back(&changes()[change_index(database, kAnyName)]);
+  record_change(words);
+}
+
+// Removes the epoch and the dependencies from the front of a slot's value.
+bool CatalogFacts::is_current(std::span<const std::uint64_t>& value) const {
+  if (value.size() < 2 || value[1] > value.size() - 2) return false;
+  const std::uint64_t requested = value[0];
+  const auto dependencies = value.subspan(2, value[1]);
+  value = value.subspan(2 + dependencies.size());
+  return std::ranges::all_of(dependencies, [&](std::uint64_t index) {
+    return load(changes()[index % header_->changes], std::memory_order_acquire) <= requested;
+  });
 }
 
 std::uint32_t CatalogFacts::generation() const {
@@ -273,15 +345,22 @@ bool CatalogFacts::publish(Claim claim, std::span<std::uint64_t> image) const {
 
 bool CatalogFacts::insert(std::uint64_t epoch, std::string_view database, FactKind kind,
                           std::string_view name, std::span<const SchemaFact> schemas,
-                          std::uint32_t now) const {
-  if (!valid() || epoch != this->epoch()) return false;
+                          std::uint32_t now, std::span<const std::string> dependencies) const {
+  const std::uint64_t base = valid() ? load(header_->base, std::memory_order_acquire) : 0;
+  if (!valid() || epoch < base || epoch > this->epoch()) return false;
   if (database.size() > kMaxNameBytes || name.size() > kMaxNameBytes) return false;
   static constexpr SchemaFact kAnySchema{};
-  const std::vector<std::uint64_t> key = make_key(epoch, database, kind, name);
+  const std::vector<std::uint64_t> key = make_key(base, database, kind, name);
+  std::vector<std::uint64_t> indexes;
+  for (const std::string& one : dependencies) indexes.push_back(change_index(database, one));
+  if (indexes.empty() || indexes.size() > kMaxDependencies)
+    indexes = {change_index(database, kAnyName)};
   for (const bool whole : {true, false}) {
     if (whole && !fits(schemas)) continue;
     std::vector<std::uint64_t> image{0, 0, pair_of(0, now)};
     image.insert(image.end(), key.begin(), key.end());
+    image.insert(image.end(), {epoch, indexes.size()});
+    image.insert(image.end(), indexes.begin(), indexes.end());
     append_schemas(image, whole ? schemas : std::span(&kAnySchema, 1));
     const Claim slot = claim(image.size());
     if (slot.offset != 0) return publish(slot, image);
@@ -324,7 +403,8 @@ CatalogAnswer CatalogFacts::find(std::string_view database, FactKind kind, std::
                                  std::uint32_t now, std::uint32_t max_age,
                                  std::vector<std::uint64_t>& buffer) const {
   if (!valid() || database.size() > kMaxNameBytes || name.size() > kMaxNameBytes) return {};
-  const std::vector<std::uint64_t> key = make_key(epoch(), database, kind, name);
+  const std::vector<std::uint64_t> key =
+      make_key(load(header_->base, std::memory_order_acquire), database, kind, name);
   const std::uint32_t current = generation();
   const std::uint32_t previous = current - 1;
   if (!find_in(current, key, buffer) && !(previous != 0 && find_in(previous, key, buffer)))
@@ -332,7 +412,9 @@ CatalogAnswer CatalogFacts::find(std::string_view database, FactKind kind, std::
   const std::uint32_t learnt = lower_of(buffer[2]);
   const std::uint32_t age = now > learnt ? now - learnt : 0;
   if (max_age != 0 && age > max_age) return {};
-  auto schemas = read_schemas(std::span<const std::uint64_t>(buffer).subspan(3 + key.size()));
+  auto value = std::span<const std::uint64_t>(buffer).subspan(3 + key.size());
+  if (!is_current(value)) return {};
+  auto schemas = read_schemas(value);
   if (!schemas || (schemas->empty() && age > kAbsentSeconds)) return {};
   return {Known::Yes, std::move(*schemas)};
 }

@@ -10,11 +10,15 @@
 // copied before use and carry a checksum over everything, generation included: a writer that slept
 // through two generations and then scribbles over a slot can make a fact unknown, never wrong.
 // Readers look in the current and in the previous generation.
+//
+// Behind the halves lies an array with the epoch of the last change for each hash of a name. A fact
+// lists the hashes that it depends on, and is valid while none has changed since it was requested.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -50,15 +54,19 @@ public:
   std::uint64_t epoch() const;
   // Makes every fact unknown, those on their way included.
   void bump_epoch() const;
+  // The same for the facts of `database` that depend on one of these names, or on all.
+  void invalidate(std::string_view database, std::span<const std::string> names) const;
 
   // Publishes what is known of NAME as of EPOCH. False if it is too large, the epoch is over, or
   // there is no table. Of a fact that is too large one SchemaFact with an empty schema name and all
   // flags false is kept, which readers must take as "an object of any schema, nothing known of it".
-  // NOW: any monotonic seconds, the same clock as for find().
+  // NOW: any monotonic seconds, the same clock as for find(). `dependencies`: the names of
+  // all objects that the fact describes, its own included; empty if they could be any.
   bool insert(std::uint64_t epoch, std::string_view database, FactKind kind, std::string_view name,
-              std::span<const SchemaFact> schemas, std::uint32_t now) const;
+              std::span<const SchemaFact> schemas, std::uint32_t now,
+              std::span<const std::string> dependencies = {}) const;
 
-  // The newest fact of the current epoch, not older than MAX_AGE seconds (0: of any age; see also
+  // The newest fact that is still valid and not older than MAX_AGE seconds (0: of any age; see also
   // kAbsentSeconds). Copies it to BUFFER, into which the answer's views point.
   CatalogAnswer find(std::string_view database, FactKind kind, std::string_view name,
                      std::uint32_t now, std::uint32_t max_age,
@@ -77,6 +85,10 @@ private:
 
   explicit CatalogFacts(Header* header) : header_(header) {}
 
+  std::span<std::uint64_t> changes() const;
+  std::size_t change_index(std::string_view database, std::string_view name) const;
+  void record_change(std::span<std::uint64_t* const> words) const;
+  bool is_current(std::span<const std::uint64_t>& value) const;
   std::uint64_t* head_of(std::uint32_t generation, std::uint64_t hash) const;
   std::uint64_t* slot_at(std::uint32_t generation, std::uint32_t offset) const;
   Claim claim(std::size_t words) const;

@@ -10,15 +10,26 @@ namespace weir::shmem {
 
 enum class FactKind : std::uint8_t { Relation, Function, Operator, Type };
 
+// What using an object may run, through any number of views, functions, triggers and cascades.
+// Lists have one name on each line.
+struct Reach {
+  bool known = false; // otherwise anything is possible
+  bool reads_anywhere = false;
+  std::uint16_t effects = 0; // the bits of parser::CodeEffects
+  std::string_view parameters = {};
+  // A partition or child table appears under the name of its root.
+  std::string_view tables_read = {};
+  std::string_view tables_written = {};
+};
+
 // What is known of the objects of one name in one schema.
 struct SchemaFact {
   std::string_view schema;
   // Reading, calling, applying or naming it is harmless on a standby, whatever it runs or reads
   // itself. Not set for what is PostgreSQL's own: that is told by its name.
   bool plain = false;
-  // Relation: an INSERT/UPDATE/DELETE there runs nothing but PostgreSQL's own code: no user
-  // trigger, no rule, no default, check, index expression or generated column that calls a
-  // user-defined function.
+  // Relation: the triggers, rules, defaults, checks and indexes that a write runs leave the session
+  // unchanged.
   bool plain_to_write = false;
   bool builtin = false; // lies in pg_catalog or information_schema with an oid below 16384
   // The same use changes nothing of the session's state, on whichever node.
@@ -30,11 +41,9 @@ struct SchemaFact {
   // function's body looks up may then mean something else. In front of each stands 'q', or 'n' if
   // it is not quiet then either.
   std::string_view path_doubts = {};
-  // Relation: reading it reads nothing but its own rows: no view, no parent of others, no policy or
-  // function of its row.
+  // Relation: reading it reads no other relation and calls no user-defined function.
   bool reads_itself = false;
-  // Relation: a write to it changes no other: it has no children and no foreign key carries the
-  // change on. What triggers and rules do is told by plain_to_write.
+  // Relation: a write to it changes no other.
   bool writes_itself = false;
   // Relation: no default in what a write to it may write draws from a sequence or asks what was
   // drawn.
@@ -42,6 +51,12 @@ struct SchemaFact {
   // The time of the transaction, or who runs it, may be told by whatever it runs: now() in a view,
   // say.
   bool tells_time = false;
+  Reach on_use = {};
+  Reach on_write = {}; // of a relation
+  // Relation: the functions f for which t.f is a call.
+  std::string_view row_functions = {};
+  // Another object that keeps it from being plain, such as "function public.f".
+  std::string_view cause = {};
 };
 
 enum class Known : std::uint8_t { Unknown, Yes };

@@ -75,7 +75,9 @@ struct ServerStatus {
   std::atomic<std::uint64_t> config_generation{0}; // grows with each reload that took effect
   // statements seen that may have changed what logins give: child/state/login_defaults.h
   std::atomic<std::uint64_t> login_changes{0};
+  // Children set these two.
   std::atomic<bool> warned_of_newer_server{false};
+  std::atomic<bool> currval_called{false}; // or lastval(), on a shared connection
 };
 
 // The fixed part at the start of the segment.

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include <boost/json/src.hpp> // no library of its own is needed then
+#include <boost/json.hpp>
 
 #include "common/base/sqlstate.h"
 

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "common/base/check.h"
-#include "lb/catalog_query.h"
+#include "lb/catalog_graph.h"
 
 namespace {
 
@@ -27,12 +27,13 @@ std::vector<std::string> split(const std::string& text, char separator) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace weir;
   const auto lines = split(std::string(reinterpret_cast<const char*>(data), size), '\x1E');
-  std::vector<lb::Missing> names;
+  lb::CatalogGraph graph;
   for (const std::string& word : split(lines[0], '\x1F')) {
     const char kind = word.empty() ? 'r' : word[0];
-    names.push_back({static_cast<shmem::FactKind>(kind & 3), word.empty() ? "" : word.substr(1)});
+    graph.want({static_cast<shmem::FactKind>(kind & 3), word.empty() ? "" : word.substr(1)});
   }
-  const std::string question = lb::catalog_query(names);
+  graph.take_facts();
+  const std::string question = lb::catalog_query(graph.requests());
   WEIR_CHECK(question.find('\0') == std::string::npos);
   std::vector<lb::CatalogRow> rows;
   for (std::size_t i = 1; i < lines.size(); ++i) {
@@ -46,11 +47,12 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     }
     rows.push_back(std::move(row));
   }
-  const auto facts = lb::parse_catalog_rows(names, rows);
-  if (facts) {
-    WEIR_CHECK(facts->size() == names.size());
-    for (const lb::CatalogFact& fact : *facts) {
-      for (const lb::SchemaFlags& flags : fact.schemas) WEIR_CHECK(!flags.schema.empty());
+  // Every round gets the same rows, so the lookup must end by itself.
+  const auto objects = lb::parse_catalog_rows(rows, lb::Policy());
+  while (objects && !graph.requests().empty()) {
+    graph.add(*objects);
+    for (const lb::CatalogFact& fact : graph.take_facts()) {
+      for (const shmem::SchemaFact& one : fact.schemas) WEIR_CHECK(one.quiet || !one.plain);
     }
   }
   return 0;

@@ -6,8 +6,6 @@
 #include <string>
 #include <vector>
 
-#include "child/routing/code_traces.h"
-#include "child/routing/reached_code.h"
 #include "child/state/session_findings.h"
 #include "common/base/check.h"
 
@@ -45,11 +43,5 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const std::string question = child::ask_findings(state.known_parameters(), "user");
     WEIR_CHECK(question.find('\0', 5) == question.size() - 1);
   }
-  child::traces_of_reached(rows);
-  child::CodeTraces traces;
-  child::add_traces(text, traces);
-  for (const std::string& name : traces.parameters) WEIR_CHECK(name.find('.') != std::string::npos);
-  WEIR_CHECK(!traces.quiet ||
-             (!traces.unseen && !traces.unclear_names && traces.parameters.empty()));
   return 0;
 }

@@ -424,7 +424,7 @@ TEST_F(GlobalTest, other_tables_are_read_on_standbys_at_once) {
   writer.must("INSERT INTO audit(what) VALUES ('x')");
   for (Connection* client : {&reader, &writer}) {
     EXPECT_EQ(weir.node_of(*client, "SELECT count(*) FROM audit"), 0);
-    EXPECT_EQ(weir.node_of(*client, "SELECT count(*) FROM vw"), 0);
+    EXPECT_GT(weir.node_of(*client, "SELECT count(*) FROM vw"), 0);
     EXPECT_GT(weir.node_of(*client, kRead), 0);
     EXPECT_EQ(weir.node_of(*client, "SELECT count(*) FROM audit"), 0);
     client->must("BEGIN");

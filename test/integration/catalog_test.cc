@@ -184,7 +184,8 @@ TEST_F(CatalogTest, what_is_not_known_goes_to_the_primary_once) {
   EXPECT_EQ(weir_.node_of(client, "SELECT changing()"), 0);
   EXPECT_TRUE(weir_.reaches_standby(client, "SELECT changing()"));
   // DDL through pgweir makes the facts void.
-  maker.must("ALTER FUNCTION changing() VOLATILE");
+  maker.must(
+      "CREATE OR REPLACE FUNCTION changing() RETURNS int LANGUAGE sql AS 'SELECT pg_backend_pid()'");
   EXPECT_TRUE(stays_on_primary(client, "SELECT changing()"));
   maker.must("DROP FUNCTION changing()");
 }
@@ -205,11 +206,12 @@ TEST_F(CatalogTest, table_of_facts) {
 // No statement tells of what a procedure changes.
 TEST_F(CatalogTest, a_change_of_the_catalogue_that_code_makes_is_noticed) {
   Connection maker(conninfo());
-  maker.must("CREATE OR REPLACE FUNCTION changing() RETURNS int LANGUAGE sql STABLE AS 'SELECT 1';"
-             "CREATE OR REPLACE PROCEDURE changes() LANGUAGE plpgsql AS "
-             "$$BEGIN EXECUTE 'ALTER FUNCTION changing() VOLATILE'; END$$;"
-             "CREATE OR REPLACE FUNCTION changes_back() RETURNS int LANGUAGE plpgsql AS "
-             "$$BEGIN EXECUTE 'ALTER FUNCTION changing() STABLE'; RETURN 1; END$$");
+  maker.must(
+      "CREATE OR REPLACE FUNCTION changing() RETURNS int LANGUAGE sql STABLE AS 'SELECT 1';"
+      "CREATE OR REPLACE PROCEDURE changes() LANGUAGE plpgsql AS "
+      "$$BEGIN CREATE OR REPLACE FUNCTION changing() RETURNS int RETURN pg_backend_pid(); END$$;"
+      "CREATE OR REPLACE FUNCTION changes_back() RETURNS int LANGUAGE plpgsql AS "
+      "$$BEGIN EXECUTE 'CREATE OR REPLACE FUNCTION changing() RETURNS int RETURN 1'; RETURN 1; END$$");
   Connection client(conninfo());
   EXPECT_TRUE(weir_.reaches_standby(client, "SELECT changing()"));
   const auto soon_on_primary = [&] {

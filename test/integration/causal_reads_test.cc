@@ -19,6 +19,7 @@ constexpr const char* kObjects = R"(
 CREATE TABLE counted (n int);
 CREATE VIEW counted_view AS SELECT * FROM counted;
 CREATE FUNCTION total() RETURNS bigint LANGUAGE sql AS 'SELECT coalesce(sum(n), 0) FROM counted';
+CREATE FUNCTION other_total() RETURNS bigint LANGUAGE sql AS 'SELECT count(*) FROM wide';
 CREATE FUNCTION add_one() RETURNS int LANGUAGE sql AS 'INSERT INTO counted VALUES (1) RETURNING n';
 CREATE PROCEDURE commit_one() LANGUAGE plpgsql AS 'BEGIN INSERT INTO counted VALUES (1); COMMIT; END';
 CREATE FUNCTION fire() RETURNS trigger LANGUAGE plpgsql AS
@@ -118,7 +119,7 @@ TEST_P(CausalTest, global_covers_other_clients_and_spares_other_tables) {
 
   const std::vector<std::string> writes = {kInsert, "INSERT INTO triggering VALUES (1)",
                                            "SELECT add_one()", "DELETE FROM owner WHERE id = 9"};
-  const std::vector<std::string> reads = {kOther, "SELECT count(*) FROM vw", "SELECT f_stable(1)",
+  const std::vector<std::string> reads = {kOther, "SELECT count(*) FROM vw", "SELECT other_total()",
                                           "SELECT count(*) FROM parted"};
   for (const std::string& sql : writes) {
     writer.must(sql);

@@ -43,7 +43,7 @@ CREATE SEQUENCE counter;
 CREATE TYPE mood AS ENUM ('sad', 'ok', 'happy');
 CREATE FUNCTION f_immutable(i int) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT i + 1';
 CREATE FUNCTION f_stable(i int) RETURNS text LANGUAGE sql STABLE AS 'SELECT v FROM plain WHERE id = i';
-CREATE FUNCTION f_volatile(i int) RETURNS int LANGUAGE sql VOLATILE AS 'SELECT i';
+CREATE FUNCTION f_volatile(i int) RETURNS int LANGUAGE sql VOLATILE AS 'SELECT i FROM pg_is_in_recovery()';
 CREATE FUNCTION f_writes(t text) RETURNS int LANGUAGE plpgsql VOLATILE AS
   $$BEGIN INSERT INTO audit(what) VALUES (t); RETURN 1; END$$;
 CREATE FUNCTION f_notice(t text) RETURNS int LANGUAGE plpgsql VOLATILE AS

@@ -1,12 +1,13 @@
 -- One object a rule of the catalogue question; catalog_facts.tsv says what must be found. For an empty database.
+-- RESET enable_tidscan stands for any change of the session.
 CREATE SCHEMA a;
 CREATE SCHEMA b;
 CREATE SCHEMA c;
-CREATE FUNCTION user_fn() RETURNS int LANGUAGE sql AS 'SELECT 1';
+CREATE FUNCTION user_fn() RETURNS int LANGUAGE sql AS 'RESET enable_tidscan; SELECT 1';
 CREATE FUNCTION user_fn1(int) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT 1';
 CREATE FUNCTION user_check(text) RETURNS bool LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN true; END';
-CREATE FUNCTION user_trigger() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN new; END';
-CREATE FUNCTION lower(int) RETURNS int LANGUAGE sql AS 'SELECT 1';
+CREATE FUNCTION user_trigger() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RESET enable_tidscan; RETURN new; END';
+CREATE FUNCTION lower(int) RETURNS int LANGUAGE sql AS 'RESET enable_tidscan; SELECT 1';
 CREATE OPERATOR === (LEFTARG = int, RIGHTARG = int, FUNCTION = int4eq);
 CREATE OPERATOR + (LEFTARG = text, RIGHTARG = text, FUNCTION = textcat);
 
@@ -78,7 +79,7 @@ CREATE TABLE of_mood (m mood DEFAULT 'good' CHECK (m <> 'bad'));
 CREATE TABLE with_row_function (id int, first text);
 CREATE FUNCTION full_name(with_row_function) RETURNS text LANGUAGE sql STABLE AS 'SELECT $1.first';
 CREATE TABLE heir () INHERITS (with_row_function);
-CREATE FUNCTION two_arguments(of_mood, int) RETURNS int LANGUAGE sql AS 'SELECT 1';
+CREATE FUNCTION two_arguments(of_mood, int) RETURNS int LANGUAGE sql AS 'RESET enable_tidscan; SELECT 1';
 
 CREATE TABLE a.everywhere (id int);
 CREATE VIEW b.everywhere AS SELECT 1;
@@ -87,14 +88,14 @@ CREATE TABLE "odd'name\with""marks" (id int);
 
 -- What functions say of themselves, and what their bodies use.
 SET check_function_bodies = off;
-CREATE FUNCTION volatile_fn() RETURNS int LANGUAGE plpgsql VOLATILE AS 'BEGIN RETURN 1; END';
+CREATE FUNCTION volatile_fn() RETURNS int LANGUAGE plpgsql VOLATILE AS 'BEGIN RESET enable_tidscan; RETURN 1; END';
 CREATE FUNCTION stable_fn(int) RETURNS text LANGUAGE sql STABLE AS 'SELECT v FROM plain WHERE id = $1';
 CREATE FUNCTION stable_plpgsql(i int) RETURNS text LANGUAGE plpgsql STABLE AS
   'DECLARE r text; BEGIN SELECT v INTO r FROM plain WHERE id = i; RETURN upper(r); END';
 CREATE FUNCTION hides_volatile() RETURNS int LANGUAGE sql STABLE AS 'SELECT volatile_fn()';
 CREATE FUNCTION hides_deeply() RETURNS int LANGUAGE sql STABLE AS 'SELECT hides_volatile()';
 CREATE FUNCTION hides_quoted() RETURNS int LANGUAGE sql STABLE AS 'SELECT public."Volatile"()';
-CREATE FUNCTION "Volatile"() RETURNS int LANGUAGE sql AS 'SELECT 1';
+CREATE FUNCTION "Volatile"() RETURNS int LANGUAGE sql AS 'RESET enable_tidscan; SELECT 1';
 CREATE FUNCTION hides_folded() RETURNS int LANGUAGE plpgsql STABLE AS 'BEGIN RETURN VOLATILE_FN(); END';
 CREATE FUNCTION hides_nextval() RETURNS bigint LANGUAGE plpgsql STABLE AS $$BEGIN RETURN nextval('seq'); END$$;
 CREATE FUNCTION asks_the_node() RETURNS int LANGUAGE sql STABLE AS 'SELECT pg_backend_pid()';
@@ -107,9 +108,9 @@ CREATE FUNCTION runs_a_text(t text) RETURNS int LANGUAGE plpgsql STABLE AS
 CREATE FUNCTION volatile_default(a int DEFAULT volatile_fn()) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT 1';
 CREATE FUNCTION node_default(a int DEFAULT pg_backend_pid()) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT 1';
 CREATE FUNCTION overloaded(int) RETURNS int LANGUAGE sql STABLE AS 'SELECT 1';
-CREATE FUNCTION overloaded(text) RETURNS int LANGUAGE sql VOLATILE AS 'SELECT 1';
+CREATE FUNCTION overloaded(text) RETURNS int LANGUAGE sql VOLATILE AS 'RESET enable_tidscan; SELECT 1';
 CREATE FUNCTION a.by_schema() RETURNS int LANGUAGE sql STABLE AS 'SELECT 1';
-CREATE FUNCTION b.by_schema() RETURNS int LANGUAGE sql VOLATILE AS 'SELECT 1';
+CREATE FUNCTION b.by_schema() RETURNS int LANGUAGE sql VOLATILE AS 'RESET enable_tidscan; SELECT 1';
 CREATE FUNCTION uses_by_schema() RETURNS int LANGUAGE sql STABLE AS 'SELECT by_schema()';
 CREATE FUNCTION uses_b() RETURNS int LANGUAGE sql STABLE AS 'SELECT b.by_schema()';
 CREATE FUNCTION own_path() RETURNS int LANGUAGE sql STABLE SET search_path = b AS 'SELECT by_schema()';
@@ -123,20 +124,20 @@ CREATE FUNCTION atomic_good() RETURNS bigint LANGUAGE sql STABLE BEGIN ATOMIC SE
 CREATE FUNCTION atomic_node() RETURNS int LANGUAGE sql STABLE BEGIN ATOMIC SELECT pg_backend_pid(); END;
 CREATE FUNCTION atomic_volatile() RETURNS int LANGUAGE sql STABLE BEGIN ATOMIC SELECT volatile_fn(); END;
 
-CREATE FUNCTION volatile_eq(int, int) RETURNS bool LANGUAGE sql AS 'SELECT $1 = $2';
+CREATE FUNCTION volatile_eq(int, int) RETURNS bool LANGUAGE sql AS 'RESET enable_tidscan; SELECT $1 = $2';
 CREATE FUNCTION good_eq(int, int) RETURNS bool LANGUAGE sql IMMUTABLE AS 'SELECT $1 = $2';
 CREATE OPERATOR !== (LEFTARG = int, RIGHTARG = int, FUNCTION = volatile_eq);
 CREATE OPERATOR %%% (LEFTARG = int, RIGHTARG = int, FUNCTION = good_eq);
 
-CREATE FUNCTION volatile_step(int, int) RETURNS int LANGUAGE sql AS 'SELECT $1 + $2';
+CREATE FUNCTION volatile_step(int, int) RETURNS int LANGUAGE sql AS 'RESET enable_tidscan; SELECT $1 + $2';
 CREATE FUNCTION good_step(int, int) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT $1 + $2';
-CREATE FUNCTION volatile_final(int) RETURNS int LANGUAGE sql AS 'SELECT $1';
+CREATE FUNCTION volatile_final(int) RETURNS int LANGUAGE sql AS 'RESET enable_tidscan; SELECT $1';
 CREATE AGGREGATE volatile_sum(int) (SFUNC = volatile_step, STYPE = int);
 CREATE AGGREGATE volatile_end(int) (SFUNC = good_step, STYPE = int, FINALFUNC = volatile_final);
 CREATE AGGREGATE good_sum(int) (SFUNC = good_step, STYPE = int, INITCOND = '0');
 CREATE AGGREGATE builtin_sum(int) (SFUNC = int4pl, STYPE = int);
 
-CREATE FUNCTION volatile_check(text) RETURNS bool LANGUAGE plpgsql VOLATILE AS 'BEGIN RETURN true; END';
+CREATE FUNCTION volatile_check(text) RETURNS bool LANGUAGE plpgsql VOLATILE AS 'BEGIN RESET enable_tidscan; RETURN true; END';
 CREATE DOMAIN domain_volatile AS text CHECK (volatile_check(value));
 CREATE DOMAIN domain_on_volatile AS domain_volatile;
 CREATE DOMAIN domain_node AS int CHECK (value <> pg_backend_pid());
@@ -185,11 +186,11 @@ CREATE TABLE policy_off (id int);
 CREATE POLICY p ON policy_off USING (volatile_fn() = id);
 
 CREATE TABLE with_volatile_row_function (id int);
-CREATE FUNCTION doubtful_name(with_volatile_row_function) RETURNS int LANGUAGE sql AS 'SELECT 1';
+CREATE FUNCTION doubtful_name(with_volatile_row_function) RETURNS int LANGUAGE sql AS 'RESET enable_tidscan; SELECT 1';
 CREATE TABLE heir_of_volatile () INHERITS (with_volatile_row_function);
 
 CREATE TYPE casted AS (a int);
-CREATE FUNCTION casted_text(casted) RETURNS text LANGUAGE sql VOLATILE AS $$SELECT 'x'$$;
+CREATE FUNCTION casted_text(casted) RETURNS text LANGUAGE sql VOLATILE AS $$RESET enable_tidscan; SELECT 'x'$$;
 CREATE CAST (casted AS text) WITH FUNCTION casted_text(casted);
 CREATE TABLE of_casted (c casted);
 CREATE TABLE of_casted_array (c casted[]);
@@ -207,8 +208,8 @@ CREATE FOREIGN TABLE part_foreign PARTITION OF part_of_foreign FOR VALUES FROM (
 CREATE VIEW v_foreign AS SELECT * FROM part_of_foreign;
 
 -- Names that a body writes in uncommon ways, and what tells the time.
-CREATE FUNCTION "volatile fn"() RETURNS int LANGUAGE sql AS 'SELECT 1';
-CREATE FUNCTION "odd""fn"() RETURNS int LANGUAGE sql AS 'SELECT 1';
+CREATE FUNCTION "volatile fn"() RETURNS int LANGUAGE sql AS 'RESET enable_tidscan; SELECT 1';
+CREATE FUNCTION "odd""fn"() RETURNS int LANGUAGE sql AS 'RESET enable_tidscan; SELECT 1';
 CREATE FUNCTION hides_spaced() RETURNS int LANGUAGE sql STABLE AS 'SELECT public."volatile fn"()';
 CREATE FUNCTION hides_marked() RETURNS int LANGUAGE plpgsql STABLE AS 'BEGIN RETURN "odd""fn"(); END';
 CREATE FUNCTION hides_escaped() RETURNS int LANGUAGE sql STABLE AS 'SELECT u&"vol\0061tile_fn"()';
@@ -230,3 +231,30 @@ CREATE FUNCTION qualified() RETURNS text LANGUAGE sql STABLE AS 'SELECT v FROM p
 CREATE FUNCTION qualified_and_not() RETURNS bigint LANGUAGE sql STABLE AS 'SELECT count(*) FROM public.plain p, mat';
 CREATE FUNCTION warns(t text) RETURNS text LANGUAGE plpgsql STABLE AS
   $$BEGIN RAISE WARNING 'told %', t USING ERRCODE = '01777'; RETURN t; END$$;
+
+-- Bodies decide, not the declared volatility.
+CREATE FUNCTION only_reads(i int) RETURNS text LANGUAGE sql AS 'SELECT v FROM public.plain WHERE id = i';
+CREATE FUNCTION only_reads_plpgsql(i int) RETURNS text LANGUAGE plpgsql AS
+  'DECLARE r plain%ROWTYPE; BEGIN SELECT * INTO r FROM plain WHERE id = i; /* UPDATE, SET, EXECUTE */ RETURN r.v; END';
+CREATE FUNCTION only_writes() RETURNS void LANGUAGE sql AS 'UPDATE public.parent SET id = 1';
+CREATE FUNCTION atomic_writes() RETURNS void LANGUAGE sql BEGIN ATOMIC DELETE FROM part_1; END;
+CREATE FUNCTION locks_rows() RETURNS int LANGUAGE sql AS 'SELECT id FROM public.plain FOR UPDATE';
+CREATE FUNCTION tenant() RETURNS text LANGUAGE sql STABLE AS $$SELECT current_setting('app.tenant', true)$$;
+CREATE TABLE policy_setting (owner text);
+ALTER TABLE policy_setting ENABLE ROW LEVEL SECURITY;
+CREATE POLICY p ON policy_setting USING (owner = current_setting('request.jwt.claims', true) OR owner = tenant());
+CREATE TABLE audit_log (what text);
+CREATE FUNCTION write_audit() RETURNS trigger LANGUAGE plpgsql AS
+  'BEGIN NEW.at := now(); INSERT INTO audit_log VALUES (TG_OP); RETURN NEW; END';
+CREATE TABLE audited (at timestamptz);
+CREATE TRIGGER t BEFORE UPDATE ON audited FOR EACH ROW EXECUTE FUNCTION write_audit();
+CREATE EXTENSION moddatetime;
+CREATE TABLE stamped (at timestamptz);
+CREATE TRIGGER t BEFORE UPDATE ON stamped FOR EACH ROW EXECUTE FUNCTION moddatetime(at);
+CREATE TABLE noisy_check (v text CHECK (volatile_check(v)));
+CREATE TABLE noisy_when (v text);
+CREATE TRIGGER t BEFORE UPDATE ON noisy_when FOR EACH ROW WHEN (volatile_check(new.v))
+  EXECUTE FUNCTION suppress_redundant_updates_trigger();
+CREATE TABLE noisy_rule (id int);
+CREATE RULE r AS ON INSERT TO noisy_rule DO ALSO INSERT INTO triggered VALUES (1);
+CREATE TABLE noisy_domain_default (id domain_default);

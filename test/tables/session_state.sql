@@ -68,3 +68,5 @@ CREATE VIEW state_compared AS SELECT x FROM state_row r WHERE 'seven' ==== r;
 CREATE DOMAIN state_result AS text CHECK (set_config('app.b', value, false) IS NOT NULL);
 CREATE FUNCTION state_returns() RETURNS state_result LANGUAGE sql AS $$SELECT 'seven'::text$$;
 CREATE FUNCTION state_updates() RETURNS int LANGUAGE plpgsql AS $$BEGIN UPDATE pg_settings SET setting = '3MB' WHERE name = 'work_mem'; RETURN 1; END$$;
+CREATE FUNCTION state_creates() RETURNS int LANGUAGE plpgsql AS $$BEGIN CREATE TEMP TABLE t (x int); RETURN 1; END$$;
+CREATE FUNCTION state_drops() RETURNS int LANGUAGE plpgsql AS $$BEGIN EXECUTE 'DROP TABLE t'; RETURN 1; END$$;

@@ -56,7 +56,7 @@ struct ComponentFixture : SessionFixture, StreamHandler {
     statements.parse(reader.batch());
     statements.resolve(reader.batch());
     router.plan(reader.batch(), plan);
-    attempt.use(router.choose_node());
+    attempt.use(router.choose_node().node);
     return reader.batch();
   }
   // Returns what the primary has received.
@@ -102,7 +102,7 @@ struct ComponentFixture : SessionFixture, StreamHandler {
   SessionState state;
   StatementNames names;
   Transaction transaction{state};
-  SessionTimers timers{client, transaction, exchange};
+  SessionTimers timers{client, state, transaction, exchange};
   ParameterReporter parameters{client, output};
   ParseContext parsing{client, state};
   SetupRunner runner{client};
@@ -110,16 +110,18 @@ struct ComponentFixture : SessionFixture, StreamHandler {
   QueryCancel cancel{client, exchange, connections};
   ListenState listen{client, transaction, exchange, connections, parameters, output, [] {}};
   SideEffectTracker effects{client, state, transaction, exchange, connections, listen, parsing};
-  WriteTracker writes{client, transaction, exchange};
+  WriteTracker writes{client, transaction, exchange, effects};
+  CausalReads causal{client, state, writes};
   ClientStatements statements{client, state, transaction, exchange, parsing, effects, names};
   ReadBalancer balancer{client, transaction, attempt, connections};
-  Router router{client, state,   transaction, exchange,   names,   parsing, connections,
-                listen, effects, writes,      statements, attempt, balancer};
+  Router router{client, state,   transaction, exchange, names,      parsing, connections,
+                listen, effects, writes,      causal,   statements, attempt, balancer};
   StatementSetup preparer{client, state, names, effects, statements, transaction, attempt};
   StateSync sync{client, transaction, attempt, effects, state, parameters};
   ConnectionSetup setup{client,  state,      connections, effects, transaction,
                         attempt, parameters, listen,      sync,    preparer};
-  LocalExecutor commands{client, transaction, balancer, router, statements, client.overrides};
+  LocalExecutor commands{client, transaction, causal,          balancer,
+                         router, statements,  client.overrides};
   LocalTransaction local_transaction{client, names,       router,  sync,
                                      state,  transaction, effects, statements};
   StatementMapper mapper{client, parsing, effects, exchange, names};

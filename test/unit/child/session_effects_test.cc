@@ -6,7 +6,6 @@ namespace {
 using SideEffectTrackerTest = ComponentFixture;
 using StateProbeTest = ComponentFixture;
 using SequenceTrackerTest = ComponentFixture;
-using ExecutedCodeTest = ComponentFixture;
 using TransactionTest = ComponentFixture;
 using ListenStateTest = ComponentFixture;
 
@@ -82,7 +81,7 @@ TEST_F(StateProbeTest, AFailedProbeKeepsThePin) {
 }
 
 TEST_F(SequenceTrackerTest, HidesTheValuesOfOtherSessions) {
-  SequenceTracker sequences(client);
+  SequenceTracker sequences(client, transaction);
   primary.drawn_by = client.number + 1;
   EXPECT_FALSE(sequences.must_discard(primary, read(msg::query("SELECT 1")), plan));
   EXPECT_TRUE(sequences.must_discard(primary, read(msg::query("SELECT lastval()")), plan));
@@ -91,18 +90,6 @@ TEST_F(SequenceTrackerTest, HidesTheValuesOfOtherSessions) {
   EXPECT_EQ(primary.drawn_by, client.number);
   sequences.on_lookups_done(&primary);
   EXPECT_EQ(primary.drawn_by, 0U);
-}
-
-TEST_F(ExecutedCodeTest, NeedsTheDefinitionsOfWhatWasCalled) {
-  const auto uncached = [](const std::string&) { return nullptr; };
-  ExecutedCode code;
-  code.add_text("SELECT audit()", parsing.parse("SELECT audit()")->facts);
-  EXPECT_TRUE(has(code.names(), "audit"));
-  EXPECT_FALSE(code.traces(uncached));
-  EXPECT_TRUE(code.may_outlive_reset(uncached, true));
-  code.set_definitions({});
-  EXPECT_TRUE(code.traces(uncached));
-  EXPECT_FALSE(code.may_outlive_reset(uncached, true));
 }
 
 TEST_F(ListenStateTest, WaitsForRepliesAndFallsBackWithoutAListener) {

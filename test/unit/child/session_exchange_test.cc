@@ -82,7 +82,7 @@ TEST_F(ReplyRelayTest, StopsAtTheMemoryLimit) {
 TEST_F(RecoveryTest, RetriesAReadElsewhere) {
   send(standby, msg::query("SELECT 1"));
   EXPECT_EQ(recovery.on_lost(standby, true, kLost).action, Retry);
-  EXPECT_EQ(router.choose_node(), 0);
+  EXPECT_EQ(router.choose_node().node, 0);
 }
 
 TEST_F(RecoveryTest, NeverRetriesAWrite) {

@@ -69,8 +69,10 @@ TEST(Effects, DoCallLoad) {
   for (const StatementKind kind : {StatementKind::Do, StatementKind::Call, StatementKind::Load}) {
     const auto facts = facts_with(kind, nullptr);
     EXPECT_TRUE(of(facts).opaque_state);
-    EXPECT_EQ(of(facts).changes_catalog, kind == StatementKind::Do);
+    EXPECT_FALSE(of(facts).changes_catalog);
   }
+  const auto ddl = [](Statement& s) { s.code.add(parser::Effect::RunsDdl); };
+  EXPECT_TRUE(of(facts_with(StatementKind::Do, ddl)).changes_catalog);
   const auto set_config =
       facts_with(StatementKind::Select, [](Statement& s) { s.opaque_effects = true; });
   EXPECT_TRUE(of(set_config).opaque_state);

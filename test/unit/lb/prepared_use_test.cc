@@ -45,9 +45,9 @@ TEST(PreparedUse, by_statement) {
   for (const char* sql :
        {"SELECT mine()", "SELECT not_looked_up()", "SELECT * FROM not_looked_up",
         "SELECT x FROM a_view", "INSERT INTO triggered VALUES (1)",
-        "SELECT query_to_xml('SELECT 1', true, true, '')", "DO $$BEGIN END$$", "CALL mine()",
+        "SELECT query_to_xml($1, true, true, '')", "DO $$BEGIN EXECUTE q; END$$", "CALL mine()",
         "EXECUTE p", "not a statement", "REFRESH MATERIALIZED VIEW m",
-        "CREATE TABLE t AS SELECT * FROM a_view", "SELECT 1; DO $$BEGIN END$$",
+        "CREATE TABLE t AS SELECT * FROM a_view", "SELECT 1; DO $$BEGIN PERFORM mine(); END$$",
         "EXPLAIN ANALYZE SELECT mine()", "CREATE INDEX ON plain (mine(x))"}) {
     EXPECT_EQ(use_of(sql), PreparedUse::Code) << sql;
   }

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "lb/catalog_query.h"
+#include "lb/catalog_graph.h"
 #include "test/unit/lb/support.h"
 
 namespace weir::lb {
@@ -601,13 +601,11 @@ TEST_F(Resolve, VerifyTellsLater) {
   EXPECT_TRUE(missing.empty());
   EXPECT_EQ(verdict(NameUse::Written, "new"), Verification::Unknown);
   EXPECT_EQ(missing, (std::vector<Missing>{{FactKind::Relation, "new"}}));
-  EXPECT_EQ(verify({NameUse::Written, {"", "new"}}, input, policy_, catalog_),
-            (Verified{Verification::Unknown, true}));
-  EXPECT_EQ(verify({NameUse::Function, {"", "nextval"}}, input, policy_, catalog_),
-            (Verified{Verification::Harmless, false}));
+  EXPECT_FALSE(verify({NameUse::Written, {"", "new"}}, input, policy_, catalog_).absent);
   catalog_.close(); // it has been asked, and nobody has it
-  EXPECT_EQ(verify({NameUse::Written, {"", "new"}}, input, policy_, catalog_),
-            (Verified{Verification::Unknown, true, true}));
+  EXPECT_TRUE(verify({NameUse::Written, {"", "new"}}, input, policy_, catalog_).absent);
+  EXPECT_EQ(verify({NameUse::Written, {"", "new"}, true}, input, policy_, catalog_).effect,
+            Verification::Harmless);
 }
 
 } // namespace

@@ -4,7 +4,7 @@
 #include <fstream>
 
 #include "lb/builtin.h"
-#include "lb/catalog_query.h"
+#include "lb/catalog_graph.h"
 #include "lb/effects.h"
 #include "lb/resolve.h"
 #include "lb/route.h"
@@ -154,7 +154,8 @@ TEST_F(RouteSql, Effects) {
       {"SELECT setseed(0.5)", false, true, false, false},
       {"SELECT set_config('work_mem', '1MB', false)", false, false, false, false},
       {"SELECT set_config(name, '1MB', false) FROM t", false, true, false, false},
-      {"DO $$ BEGIN END $$", false, true, false, true},
+      {"DO $$ BEGIN END $$", false, true, false, false},
+      {"DO $$ BEGIN DROP TABLE t; END $$", false, true, false, true},
       {"CALL f()", false, true, false, false},
       {"CREATE TEMP TABLE x (a int)", true, false, false, false},
       {"CREATE TEMP TABLE x (a int DEFAULT f())", true, true, false, false},

@@ -123,10 +123,11 @@ void apply_flag(Statement& statement, const std::string& flag) {
 // One text of the exchange with all that RouteItem points at.
 struct Text {
   parser::StatementFacts facts;
-  Resolved resolved{Verdict::Plain, Reason::PlainRead, {}, false, true, false, false, {}};
+  Resolved resolved{Verdict::Plain, Reason::PlainRead, {}, false, true, {}, false, false, {}};
   bool primary_pattern = false;
   std::optional<parser::StatementFacts> executed;
-  Resolved executed_resolved{Verdict::Plain, Reason::PlainRead, {}, false, true, false, false, {}};
+  Resolved executed_resolved{
+      Verdict::Plain, Reason::PlainRead, {}, false, true, {}, false, false, {}};
   Reason not_executed = Reason::SqlPrepare;
   std::optional<Reason> kept_by_write{};
 };
@@ -390,6 +391,8 @@ TEST(Route, FeaturesOfAStatementKeepItOnThePrimary) {
       const std::string word = std::string(kind) + flag;
       EXPECT_EQ(route_one("-", word).scope, Scope::Primary) << word;
       EXPECT_EQ(route_one("-", "select | " + word).scope, Scope::Primary) << word;
+      if (word == "select:set_config")
+        continue; // it is a SET, which a transaction may run anywhere
       EXPECT_EQ(route_one("-", "begin:ro | " + word).scope, Scope::Primary) << word;
       EXPECT_EQ(route_one("T standby", word).reason, Reason::BlockMoves) << word;
     }
@@ -404,7 +407,7 @@ TEST(Route, WithoutResolvedNamesAReadIsPending) {
 
 TEST(Route, FactsWithoutAStatementAreDoubt) {
   const parser::StatementFacts none;
-  const Resolved plain{Verdict::Plain, Reason::PlainRead, {}, false, true, false, false, {}};
+  const Resolved plain{Verdict::Plain, Reason::PlainRead, {}, false, true, {}, false, false, {}};
   const RouteItem item{&none, &plain, false};
   EXPECT_EQ(route({&item, 1}, SessionRouting{}, Policy()).scope, Scope::Primary);
   SessionRouting session;

@@ -79,13 +79,14 @@ bool insert_number(const CatalogFacts& facts, std::uint64_t n, std::uint32_t now
 
 // -1: wrong; 0: not known; 1: known and right.
 int check_number(const CatalogFacts& facts, std::uint64_t n, std::vector<std::uint64_t>& buffer) {
-  const std::uint64_t before = facts.epoch();
   const CatalogAnswer answer =
       facts.find("db", FactKind::Relation, "table" + std::to_string(n), 0, 0, buffer);
   if (answer.known == Known::Unknown) return answer.schemas.empty() ? 0 : -1;
   if (answer.schemas.size() != 2) return -1;
-  const std::uint64_t after = facts.epoch();
-  for (std::uint64_t epoch = before; epoch <= after; ++epoch) {
+  // A fact stays valid until a bump has finished, and its writer may be killed before that.
+  if (const std::uint64_t epoch =
+          std::strtoull(std::string(answer.schemas[1].schema).c_str() + 1, nullptr, 10);
+      epoch <= facts.epoch()) {
     const std::string schema = schema_of(epoch, n);
     const auto right = expected(schema, n);
     bool same = true;
@@ -336,6 +337,35 @@ pid_t start(const CatalogFacts& facts, unsigned seed, int rounds) {
   const pid_t pid = fork();
   if (pid == 0) work(facts, seed, rounds);
   return pid;
+}
+
+TEST(CatalogFacts, AChangeInvalidatesOnlyWhatDependsOnIt) {
+  using Names = std::vector<std::string>;
+  Mapping mapping(1U << 20U);
+  const CatalogFacts facts = CatalogFacts::create(mapping.span());
+  const SchemaFact fact{.schema = "s",
+                        .on_write = {.known = true, .effects = 5, .tables_written = "a\nb"}};
+  std::vector<std::uint64_t> buffer;
+  const auto known = [&](const char* database, const char* name) {
+    return facts.find(database, FactKind::Relation, name, 0, 0, buffer).known == Known::Yes;
+  };
+  const std::uint64_t epoch = facts.epoch();
+  const auto insert = [&](const char* database, const char* name, const Names& dependencies) {
+    facts.insert(epoch, database, FactKind::Relation, name, {&fact, 1}, 0, dependencies);
+  };
+  insert("db", "view", {"view", "t"});
+  insert("db", "other", {"other"});
+  insert("db", "any", {});
+  insert("db2", "t", {"t"});
+  facts.invalidate("db", Names{"t"});
+  insert("db", "t", {"t"}); // the change has overtaken this lookup
+  EXPECT_FALSE(known("db", "view") || known("db", "any") || known("db", "t"));
+  EXPECT_TRUE(known("db", "other") && known("db2", "t"));
+  const Reach reach =
+      facts.find("db", FactKind::Relation, "other", 0, 0, buffer).schemas.at(0).on_write;
+  EXPECT_TRUE(reach.known && reach.effects == 5 && reach.tables_written == "a\nb");
+  facts.bump_epoch();
+  EXPECT_FALSE(known("db", "other") || known("db2", "t"));
 }
 
 TEST(CatalogFacts, WritersMayDieAnywhere) {

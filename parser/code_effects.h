@@ -1,0 +1,96 @@
+// What code may do apart from using the objects that it names. Code is a function body, a DO block,
+// dynamic SQL, or a statement that the parser rejects.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace weir::parser {
+
+enum class Effect : std::uint8_t {
+  NeedsPrimary,       // it writes, locks, or depends on the node
+  ChangesTransaction, // SET LOCAL or a cursor: later statements of the transaction may see that
+  ChangesSession,     // in a way that a probe of the connection shows
+  UnknownParameters,  // it may set custom parameters whose names are unknown; no probe lists them
+  OutlivesReset,      // it leaves state that no probe shows and DISCARD ALL does not clear
+  MayUnpin,           // DROP, CLOSE, an unlock and so on
+  RunsDdl,
+  ListsStatements, // it may read pg_prepared_statements
+  AnyRelation,     // it uses relations whose names are computed
+  WritesAnywhere,
+  CallsNextval,
+  CallsCurrval, // or lastval()
+};
+
+class CodeEffects {
+public:
+  using Bits = std::uint16_t;
+
+  CodeEffects() = default;
+  explicit CodeEffects(Bits bits) : bits_(bits) {}
+  template <typename... Effects> static CodeEffects of(Effects... effects) {
+    return CodeEffects(mask(effects...));
+  }
+  // Of SQL that cannot be read.
+  static CodeEffects unknown_sql() { return CodeEffects(kAll & ~mask(Effect::AnyRelation)); }
+  // Of a function in another language. These rarely set custom parameters.
+  static CodeEffects unknown_language() {
+    return CodeEffects(kAll & ~mask(Effect::AnyRelation, Effect::UnknownParameters));
+  }
+
+  // Of code that cannot be found. A probe of the connection is all that pgweir can do about it.
+  static CodeEffects probed() {
+    return CodeEffects(unknown_language().bits_ & ~mask(Effect::OutlivesReset));
+  }
+
+  Bits bits() const { return bits_; }
+  bool none() const { return bits_ == 0; }
+  template <typename... Effects> bool has(Effects... any) const {
+    return (bits_ & mask(any...)) != 0;
+  }
+  // The session, the transaction and the catalog are as before, apart from written rows.
+  bool is_quiet() const {
+    return !has(Effect::ChangesTransaction, Effect::ChangesSession, Effect::RunsDdl);
+  }
+  // The custom parameters, such as app.tenant, that it may set for the session. In lower case.
+  const std::vector<std::string>& parameters() const { return parameters_; }
+
+  template <typename... Effects> void add(Effect first, Effects... more) {
+    bits_ |= mask(first, more...);
+  }
+  template <typename... Effects> void remove(Effects... effects) {
+    bits_ &= static_cast<Bits>(~mask(effects...));
+  }
+  // It sets this parameter for the session.
+  void add_parameter(std::string_view name) {
+    constexpr std::size_t kMaxParameters = 200;
+    constexpr std::size_t kMaxNameBytes = 128;
+    add(Effect::NeedsPrimary, Effect::ChangesSession);
+    if (name == "seed") add(Effect::OutlivesReset);
+    if (name.find('.') == name.npos || std::ranges::find(parameters_, name) != parameters_.end())
+      return;
+    if (parameters_.size() == kMaxParameters || name.size() > kMaxNameBytes)
+      return add(Effect::UnknownParameters);
+    parameters_.emplace_back(name);
+  }
+  void add(const CodeEffects& other) {
+    for (const std::string& name : other.parameters_) add_parameter(name);
+    bits_ |= other.bits_;
+  }
+  void restore(Bits bits) { bits_ = bits; }
+  bool operator==(const CodeEffects&) const = default;
+
+private:
+  template <typename... Effects> static constexpr Bits mask(Effects... effects) {
+    return static_cast<Bits>(((1U << static_cast<unsigned>(effects)) | ...));
+  }
+  static constexpr unsigned kAll = (2U << static_cast<unsigned>(Effect::CallsCurrval)) - 1;
+
+  Bits bits_ = 0;
+  std::vector<std::string> parameters_;
+};
+
+} // namespace weir::parser

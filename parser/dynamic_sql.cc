@@ -1,0 +1,182 @@
+#include "parser/dynamic_sql.h"
+
+#include <utility>
+
+#include "parser/classify.h"
+#include "parser/lexical.h"
+#include "parser/nesting.h"
+#include "parser/routine.h"
+
+namespace weir::parser {
+namespace {
+
+// The placeholders. They are parsed as a name and a string.
+constexpr std::string_view kNameMark = "pgweir_any_name";
+constexpr std::string_view kValueMark = "'pgweir_any_value'";
+constexpr std::string_view kMarks = "pgweir_any_";
+
+bool has_mark(std::string_view text, std::string_view mark = kNameMark) {
+  return text.find(mark) != text.npos;
+}
+
+SqlTexts format_text(std::string_view format) {
+  std::string text;
+  for (std::size_t at = 0; at < format.size(); ++at) {
+    if (format[at] != '%') {
+      text += format[at];
+      continue;
+    }
+    at = format.find_first_not_of("0123456789$", at + 1);
+    if (at == format.npos || !has_mark("%IL", format.substr(at, 1))) return {};
+    text += format[at] == '%' ? "%" : format[at] == 'I' ? kNameMark : kValueMark;
+  }
+  return SqlTexts(std::move(text));
+}
+
+std::string_view last_name(std::size_t count, PgQuery__Node* const* parts) {
+  return count > 0 ? string_of(parts[count - 1]) : std::string_view();
+}
+
+SqlTexts evaluate(const PgQuery__Node* node, const TextVariables& variables, int depth);
+
+SqlTexts evaluate_call(const PgQuery__FuncCall& call, const TextVariables& variables, int depth) {
+  const std::string_view name = last_name(call.n_funcname, call.funcname);
+  if (name == "quote_ident") return SqlTexts(std::string(kNameMark));
+  if (name == "quote_literal" || name == "quote_nullable") return SqlTexts(std::string(kValueMark));
+  if (call.n_args == 0 || (name != "format" && name != "concat")) return {};
+  SqlTexts result = evaluate(call.args[0], variables, depth);
+  if (name == "format")
+    return result.texts().size() == 1 ? format_text(result.texts().front()) : SqlTexts();
+  for (std::size_t i = 1; i < call.n_args; ++i)
+    result.append(evaluate(call.args[i], variables, depth));
+  return result;
+}
+
+SqlTexts evaluate_variable(const PgQuery__ColumnRef& column, const TextVariables& variables) {
+  const std::string_view name = column.n_fields == 1 ? string_of(column.fields[0]) : "";
+  if (name == "tg_table_name" || name == "tg_table_schema" || name == "tg_relname")
+    return SqlTexts(std::string(kNameMark));
+  const auto known = variables.find(name);
+  return known != variables.end() ? known->second : SqlTexts();
+}
+
+SqlTexts evaluate(const PgQuery__Node* node, const TextVariables& variables, int depth) {
+  if (node == nullptr || ++depth > kMaxDepth) return {};
+  if (const PgQuery__AConst* constant = constant_of(node))
+    return constant->val_case == PG_QUERY__A__CONST__VAL_SVAL
+               ? SqlTexts(std::string(text_of(constant->sval->sval)))
+               : SqlTexts();
+  switch (node->node_case) {
+  case PG_QUERY__NODE__NODE_FUNC_CALL: return evaluate_call(*node->func_call, variables, depth);
+  case PG_QUERY__NODE__NODE_COLUMN_REF: return evaluate_variable(*node->column_ref, variables);
+  case PG_QUERY__NODE__NODE_TYPE_CAST: {
+    const PgQuery__TypeName& type = *node->type_cast->type_name;
+    const std::string_view name = last_name(type.n_names, type.names);
+    if (name == "regclass") return SqlTexts(std::string(kNameMark));
+    return name == "text" ? evaluate(node->type_cast->arg, variables, depth) : SqlTexts();
+  }
+  case PG_QUERY__NODE__NODE_A_EXPR: {
+    if (last_name(node->a_expr->n_name, node->a_expr->name) != "||") return {};
+    SqlTexts result = evaluate(node->a_expr->lexpr, variables, depth);
+    result.append(evaluate(node->a_expr->rexpr, variables, depth));
+    return result;
+  }
+  default: return {};
+  }
+}
+
+// A quoted value or name inside a string or comment could end that, and the rest would be SQL.
+bool marks_are_tokens(std::string_view text) {
+  Lexer lexer(text);
+  for (Token token = lexer.next(); token.kind != TokenKind::End; token = lexer.next()) {
+    if (token.kind != TokenKind::Word && token.text != kValueMark && has_mark(token.text, kMarks))
+      return false;
+  }
+  return true;
+}
+
+bool is_marked(const Name& name) {
+  return has_mark(name.schema) || has_mark(name.name);
+}
+
+// A quoted part is a parameter's name or the body of a DO block.
+bool hides_code(const std::string& text) {
+  const auto sets_marked = [](const SetChange& change) {
+    return has_mark(change.parameter, kMarks);
+  };
+  return std::ranges::any_of(classify(text).statements, [&](const Statement& statement) {
+    const bool local = std::ranges::all_of(statement.sets, [](const SetChange& change) {
+      return change.scope == SetScope::Local && change.parameter.find('.') != std::string::npos;
+    });
+    return statement.kind == StatementKind::Unknown || statement.kind == StatementKind::Do ||
+           (!local && std::ranges::any_of(statement.sets, sets_marked)) ||
+           std::ranges::any_of(statement.functions, [&](const Name& function) {
+             return function.name == "set_config" && statement.sets.empty();
+           });
+  });
+}
+
+Statement analyze_text(const std::string& text) {
+  Statement code = analyze_sql(text);
+  if (!has_mark(text, kMarks)) return code;
+  const auto take_marked = [](std::vector<Name>& names) {
+    return std::erase_if(names, is_marked) > 0;
+  };
+  bool unknown =
+      !marks_are_tokens(text) || code.code.has(Effect::UnknownParameters) || hides_code(text);
+  for (auto* names : {&code.functions, &code.types, &code.operators})
+    unknown |= take_marked(*names);
+  if (unknown) code.code.add(CodeEffects::unknown_sql());
+  if (take_marked(code.relations)) code.code.add(Effect::NeedsPrimary, Effect::AnyRelation);
+  if (take_marked(code.written_relations))
+    code.code.add(Effect::NeedsPrimary, Effect::AnyRelation, Effect::WritesAnywhere);
+  return code;
+}
+
+} // namespace
+
+void SqlTexts::limit() {
+  constexpr std::size_t kMaxTexts = 16;
+  std::ranges::sort(texts_);
+  texts_.erase(std::unique(texts_.begin(), texts_.end()), texts_.end());
+  if (texts_.size() > kMaxTexts ||
+      std::ranges::any_of(texts_, [](auto& text) { return text.size() > kMaxText / kMaxTexts; }))
+    texts_.clear();
+}
+
+void SqlTexts::append(const SqlTexts& tail) {
+  for (const std::string& first : std::exchange(texts_, {})) {
+    for (const std::string& second : tail.texts_) texts_.push_back(first + second);
+  }
+  limit();
+}
+
+void SqlTexts::add_alternatives(const SqlTexts& others) {
+  if (!known() || !others.known()) return texts_.clear();
+  texts_.insert(texts_.end(), others.texts_.begin(), others.texts_.end());
+  limit();
+}
+
+SqlTexts evaluate_text(const PgQuery__Node* expression, const TextVariables& variables) {
+  return evaluate(expression, variables, 0);
+}
+
+SqlTexts evaluate_text(std::string_view expression, const TextVariables& variables) {
+  if (nests_too_deep(expression)) return {};
+  const PgTree tree("SELECT " + std::string(expression));
+  if (tree.get() == nullptr || tree.get()->n_stmts != 1) return {};
+  const PgQuery__Node* statement = tree.get()->stmts[0]->stmt;
+  if (statement->node_case != PG_QUERY__NODE__NODE_SELECT_STMT) return {};
+  const PgQuery__SelectStmt& select = *statement->select_stmt;
+  if (select.n_target_list != 1 || select.n_from_clause > 0) return {};
+  return evaluate_text(select.target_list[0]->res_target->val, variables);
+}
+
+Statement analyze_dynamic_sql(const SqlTexts& sql) {
+  Statement code;
+  if (!sql.known()) code.code = CodeEffects::unknown_sql();
+  for (const std::string& text : sql.texts()) merge_code(analyze_text(text), code);
+  return code;
+}
+
+} // namespace weir::parser

@@ -1,0 +1,25 @@
+// Analyzes function bodies and DO blocks with libpg_query's SQL and PL/pgSQL parsers. Each result
+// is a Statement that has the names and the code effects of everything in the code. What the
+// parsers reject is analyzed by guess_code(). The same conditions apply as for classify().
+#pragma once
+
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "parser/facts.h"
+
+namespace weir::parser {
+
+// Any number of SQL statements.
+Statement analyze_sql(std::string_view text);
+
+struct PlpgsqlSource {
+  std::string_view body;
+  std::span<const std::string> arguments = {}; // their names; empty for an unnamed one
+  bool trigger = false;
+  bool returns_set = false;
+};
+Statement analyze_plpgsql(const PlpgsqlSource& source);
+
+} // namespace weir::parser

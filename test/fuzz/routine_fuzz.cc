@@ -1,0 +1,21 @@
+// The body of a function, as SQL, as PL/pgSQL and as text that no parser accepts.
+#include <cstddef>
+#include <cstdint>
+#include <string>
+
+#include "common/base/check.h"
+#include "common/base/lsn.h"
+#include "parser/guess.h"
+#include "parser/routine.h"
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  using namespace weir::parser;
+  const std::string text(reinterpret_cast<const char*>(data), size);
+  const std::vector<std::string> arguments = {"v", ""};
+  for (const Statement& code : {analyze_sql(text), guess_unsafe_text(text),
+                                analyze_plpgsql({text, arguments, size % 2 == 0, size % 3 == 0})})
+    WEIR_CHECK(code.code.parameters().empty() || !code.code.is_quiet());
+  if (const auto lsn = weir::parse_lsn(text))
+    WEIR_CHECK(weir::parse_lsn(weir::format_lsn(*lsn)) == lsn);
+  return 0;
+}
