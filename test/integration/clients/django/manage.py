@@ -1,0 +1,9 @@
+"""A small Django project. libpq's variables name the server."""
+import os
+import sys
+
+from django.core.management import execute_from_command_line
+
+if __name__ == "__main__":
+    os.environ["DJANGO_SETTINGS_MODULE"] = "blog.settings"
+    execute_from_command_line(sys.argv)
