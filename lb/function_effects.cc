@@ -46,6 +46,12 @@ bool is_stateless_library(std::string_view library) {
                    library);
 }
 
+bool writes_large_object(std::string_view function) {
+  return is_listed({"lo_creat", "lo_create", "lo_from_bytea", "lo_import", "lo_put", "lo_truncate",
+                    "lo_truncate64", "lo_unlink", "lowrite"},
+                   function);
+}
+
 FunctionEffects c_function_effects(const FunctionDefinition& function) {
   const std::string_view library = library_name(function.source.body);
   FunctionEffects effects;
@@ -97,6 +103,7 @@ CodeEffects builtin_effects(std::string_view function, bool analyzed) {
   if (kind == BuiltinFunction::Harmless) return code;
   code.add(NeedsPrimary);
   if (function == "nextval" || function == "setval") code.add(CallsNextval);
+  if (writes_large_object(function)) code.add(WritesAnywhere);
   if (function == "currval" || function == "lastval") code.add(CallsCurrval);
   if (function == "pg_prepared_statement") code.add(ListsStatements);
   if (kind == BuiltinFunction::SessionLock) code.add(ChangesSession, MayUnpin);

@@ -28,6 +28,11 @@ std::optional<Error> CausalReads::check_settings(const RoutePlan& plan) const {
   constexpr std::size_t kLongestShown = 64;
   std::optional<Error> error;
   const auto is_invalid = [&](const parser::SetChange& change) {
+    if (change.parameter == kLastLsn) {
+      error = make_error("55P02", fmt::format("parameter \"{}\" cannot be changed", kLastLsn), {},
+                         fmt::format("Set {} instead.", kMinLsn));
+      return true;
+    }
     if (change.parameter != kMinLsn || change.action != parser::SetAction::Value ||
         change.to_default)
       return false;

@@ -197,6 +197,17 @@ TEST_P(CausalTest, a_position_is_carried_to_another_proxy) {
   EXPECT_TRUE(second.reaches_standby(reader, kSum));
 }
 
+TEST_P(CausalTest, large_object_functions_are_writes) {
+  Pgweir weir(cluster_, with("session"));
+  Connection client(weir.conninfo());
+  const std::string count = "SELECT count(*) FROM pg_largeobject_metadata";
+  client.must("SELECT lo_create(0)");
+  ASSERT_TRUE(weir.reaches_standby(client, count));
+  const PausedReplay paused(cluster_);
+  client.must("SELECT lo_create(0)");
+  EXPECT_EQ(client.value(count), direct_.value(count));
+}
+
 TEST_P(CausalTest, invalid_values_are_ordinary_errors) {
   Pgweir weir(cluster_, with("session"));
   Connection client(weir.conninfo());
@@ -204,6 +215,7 @@ TEST_P(CausalTest, invalid_values_are_ordinary_errors) {
   EXPECT_EQ(client.exec("PGPOOL SET causal_reads = sometimes").sqlstate, "22023");
   EXPECT_EQ(client.exec(invalid).sqlstate, "22023");
   EXPECT_EQ(client.exec_params(invalid, {}).sqlstate, "22023");
+  EXPECT_EQ(client.exec("SET pgweir.last_lsn = '0/1'").sqlstate, "55P02");
   ASSERT_TRUE(weir.reaches_standby(client, kSum));
   for (const std::string& first : {std::string(";"), kSum, kInsert}) {
     client.must("BEGIN");
