@@ -1,5 +1,7 @@
 #include "parser/dynamic_sql.h"
 
+#include <charconv>
+#include <functional>
 #include <utility>
 
 #include "parser/classify.h"
@@ -19,18 +21,29 @@ bool has_mark(std::string_view text, std::string_view mark = kNameMark) {
   return text.find(mark) != text.npos;
 }
 
-SqlTexts format_text(std::string_view format) {
-  std::string text;
-  for (std::size_t at = 0; at < format.size(); ++at) {
-    if (format[at] != '%') {
-      text += format[at];
-      continue;
-    }
-    at = format.find_first_not_of("0123456789$", at + 1);
-    if (at == format.npos || !has_mark("%IL", format.substr(at, 1))) return {};
-    text += format[at] == '%' ? "%" : format[at] == 'I' ? kNameMark : kValueMark;
+SqlTexts placeholder(char type) {
+  if (type == 's') return {};
+  return SqlTexts(std::string(type == '%' ? "%" : type == 'I' ? kNameMark : kValueMark));
+}
+
+// `argument` evaluates an argument of format(), counted from 1.
+SqlTexts format_text(std::string_view format,
+                     const std::function<SqlTexts(std::size_t)>& argument) {
+  SqlTexts text{std::string()};
+  std::size_t position = 0;
+  for (std::size_t at = format.find('%'); at != format.npos; at = format.find('%')) {
+    text.append(SqlTexts(std::string(format.substr(0, at))));
+    const std::size_t type = format.find_first_not_of("0123456789$", at + 1);
+    if (type == format.npos || !has_mark("%ILs", format.substr(type, 1))) return {};
+    const std::string_view number = format.substr(at + 1, type - at - 1);
+    if (format[type] != '%') ++position;
+    if (number.find('$') != number.npos) std::from_chars(number.begin(), number.end(), position);
+    const bool padded = !number.empty() && !number.ends_with('$');
+    text.append(format[type] == 's' && !padded ? argument(position) : placeholder(format[type]));
+    format.remove_prefix(type + 1);
   }
-  return SqlTexts(std::move(text));
+  text.append(SqlTexts(std::string(format)));
+  return text;
 }
 
 std::string_view last_name(std::size_t count, PgQuery__Node* const* parts) {
@@ -45,8 +58,16 @@ SqlTexts evaluate_call(const PgQuery__FuncCall& call, const TextVariables& varia
   if (name == "quote_literal" || name == "quote_nullable") return SqlTexts(std::string(kValueMark));
   if (call.n_args == 0 || (name != "format" && name != "concat")) return {};
   SqlTexts result = evaluate(call.args[0], variables, depth);
-  if (name == "format")
-    return result.texts().size() == 1 ? format_text(result.texts().front()) : SqlTexts();
+  if (name == "format") {
+    if (result.texts().size() != 1 || call.func_variadic != 0) return {};
+    // Each argument is evaluated once, however often the format refers to it.
+    std::vector<SqlTexts> arguments(call.n_args);
+    for (std::size_t i = 1; i < call.n_args; ++i)
+      arguments[i] = evaluate(call.args[i], variables, depth);
+    return format_text(result.texts().front(), [&](std::size_t i) {
+      return i < arguments.size() ? arguments[i] : SqlTexts();
+    });
+  }
   for (std::size_t i = 1; i < call.n_args; ++i)
     result.append(evaluate(call.args[i], variables, depth));
   return result;
