@@ -24,6 +24,9 @@ struct CatalogFact {
   CatalogFact() = default;
   CatalogFact(CatalogFact&&) = default;
   CatalogFact& operator=(CatalogFact&&) = default;
+  CatalogFact(const CatalogFact&) = delete;
+  CatalogFact& operator=(const CatalogFact&) = delete;
+  ~CatalogFact() = default;
 };
 
 class CatalogGraph {

@@ -84,17 +84,19 @@ private:
     out_.late_names |= object->reads_anywhere;
     if (object->reads_anywhere || id.kind == ObjectKind::AnyRelation) out_.reads.add_all();
     if (id.kind == ObjectKind::Read || id.kind == ObjectKind::Written) visit_relation(*object);
-    for (const ObjectId dependency : object->dependencies) {
-      if (dependency.kind != ObjectKind::Parent) enqueue(dependency, condition);
-      // No parser sees the argument of crosstab() in a view.
-      const CatalogObject* callee =
-          dependency.kind == ObjectKind::Function ? find(dependency) : nullptr;
-      if (callee != nullptr && parser::runs_query_text(callee->name))
-        add(CodeEffects::of(Effect::AnyRelation), condition, "");
-    }
+    for (const ObjectId dependency : object->dependencies) add_dependency(dependency, condition);
     for (const std::string& name : object->builtin_functions) add_builtin(name, false, condition);
     for (const parser::Name& name : object->system_relations) add_system_relation(name, condition);
     visit_body(object->body, object->own_search_path ? kAnyPath : condition);
+  }
+
+  void add_dependency(ObjectId dependency, Condition condition) {
+    if (dependency.kind != ObjectKind::Parent) enqueue(dependency, condition);
+    // No parser sees the argument of crosstab() in a view.
+    const CatalogObject* callee =
+        dependency.kind == ObjectKind::Function ? find(dependency) : nullptr;
+    if (callee != nullptr && parser::runs_query_text(callee->name))
+      add(CodeEffects::of(Effect::AnyRelation), condition, "");
   }
 
   void visit_relation(const CatalogObject& relation) {

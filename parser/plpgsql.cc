@@ -6,6 +6,10 @@
 #include <boost/algorithm/string/replace.hpp>
 #include <boost/json.hpp>
 
+#ifdef WEIR_LEAK_SANITIZER
+#include <sanitizer/lsan_interface.h>
+#endif
+
 namespace weir::parser {
 namespace {
 
@@ -28,6 +32,9 @@ std::string create_function(const PlpgsqlSource& source) {
 }
 
 std::optional<json::value> parse_tree(const std::string& statement) {
+#ifdef WEIR_LEAK_SANITIZER
+  const __lsan::ScopedDisabler known_leak; // libpg_query loses one byte for each body it rejects
+#endif
   const std::unique_ptr<PgQueryPlpgsqlParseResult, void (*)(PgQueryPlpgsqlParseResult*)> result(
       new PgQueryPlpgsqlParseResult(pg_query_parse_plpgsql(statement.c_str())), [](auto* parsed) {
         pg_query_free_plpgsql_parse_result(*parsed);

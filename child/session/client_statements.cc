@@ -224,12 +224,11 @@ void ClientStatements::resolve(Batch& batch, bool names_only) const {
     } else if (!names_only && is_one_of(item.what, Sent::Execute, Sent::DescribePortal)) {
       item.statement = find_portal(portals_, binds[item.name], item);
     }
-    if (!has_bound_sets(item)) {
-      item.facts = nullptr;
-    } else { // only its Execute has an effect
-      item.facts = item.executes() ? bound_facts(batch, binds[item.name])
-                                   : client_.services.resolver.facts("SELECT");
-    }
+    item.facts = nullptr;
+    if (!has_bound_sets(item)) continue;
+    // Only its Execute has an effect.
+    item.facts = item.executes() ? bound_facts(batch, binds[item.name])
+                                 : client_.services.resolver.facts("SELECT");
   }
   for (BatchItem& item : batch.items) {
     if (!item.statement_name.empty()) item.parsed_twice = latest[item.statement_name]->parsed_twice;

@@ -96,15 +96,17 @@ void Router::plan(const Batch& batch, RoutePlan& plan) {
     attempt_.require_primary(batch.end == Batch::End::Oversize ? lb::Reason::TooLong
                                                                : lb::Reason::Unfinished);
   attempt_.set_target(decide(batch, plan, {items.data(), items.size()}, all_known));
-  if (attempt_.is_read() || transaction_.on_standby()) {
-    lb::NodeSet nodes;
-    for (const RoutePlan::Entry& entry : plan.entries) nodes |= behind(entry);
-    attempt_.set_behind(nodes);
-    if (must_move(attempt_.target(), nodes))
-      attempt_.set_target(
-          make_target(lb::Scope::Primary, lb::Reason::BlockMoves, lb::Reason::NotReplayed));
-  }
+  if (attempt_.is_read() || transaction_.on_standby()) avoid_stale_standbys(plan);
   if (client_.config().routing_dry_run) apply_dry_run();
+}
+
+void Router::avoid_stale_standbys(const RoutePlan& plan) {
+  lb::NodeSet nodes;
+  for (const RoutePlan::Entry& entry : plan.entries) nodes |= behind(entry);
+  attempt_.set_behind(nodes);
+  if (must_move(attempt_.target(), nodes))
+    attempt_.set_target(
+        make_target(lb::Scope::Primary, lb::Reason::BlockMoves, lb::Reason::NotReplayed));
 }
 
 lb::NodeSet Router::behind(const RoutePlan::Entry& entry) const {

@@ -64,6 +64,7 @@ private:
   std::optional<lb::Reason> protocol_objection(const Batch& batch, const RoutePlan& plan) const;
   bool may_read_aside(const Batch& batch) const;
   int current_node() const;
+  void avoid_stale_standbys(const RoutePlan& plan);
   void apply_dry_run();
   lb::NodeSet behind(const RoutePlan::Entry& entry) const;
   bool must_move(const lb::Target& target, const lb::NodeSet& behind) const;

@@ -305,6 +305,7 @@ TEST(Offload, weights_hold_with_more_clients_than_connections) {
   Connection first(weir.conninfo());
   ASSERT_TRUE(weir.reaches_standby(first, kRead));
   std::vector<std::jthread> clients;
+  clients.reserve(30);
   for (int i = 0; i < 30; ++i) {
     clients.emplace_back([&] {
       Connection client(weir.conninfo());

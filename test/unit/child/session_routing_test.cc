@@ -80,13 +80,15 @@ TEST_F(AdmissionTest, ASwitchoverHoldsOnlyNewTransactionsOnThePrimary) {
   EXPECT_EQ(admission_error(client, client.now())->sqlstate, "57P03");
 }
 
-TEST_F(ParseContextTest, AnAmbiguousTextIsUnclassified) {
-  const FactsPtr& unclassified = client.services.resolver.unclassified();
+TEST_F(ParseContextTest, AnAmbiguousTextIsGuessed) {
+  const auto guessed = [&](std::string_view text) {
+    return parsing.parse(text)->facts.statements.at(0).guessed;
+  };
   run_sql("SET standard_conforming_strings = off", "SET");
-  EXPECT_NE(parsing.parse("SELECT 'a'"), unclassified);
-  EXPECT_EQ(parsing.parse("SELECT 'a\\'"), unclassified);
+  EXPECT_FALSE(guessed("SELECT 'a'"));
+  EXPECT_TRUE(guessed("SELECT 'a\\'"));
   run_sql("SET client_encoding = 'SJIS'", "SET");
-  EXPECT_EQ(parsing.parse("SELECT 'a'"), unclassified);
+  EXPECT_TRUE(guessed("SELECT 'a'"));
 }
 
 TEST_F(WriteTrackerTest, AWriteKeepsLaterReadsOnThePrimary) {

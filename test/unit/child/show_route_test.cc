@@ -93,8 +93,9 @@ TEST(ShowRoute, one_row_as_long_as_the_columns) {
   EXPECT_EQ(cell(0), "primary");
   EXPECT_EQ(cell(1), "0");
   EXPECT_EQ(cell(2), "MultiStatement");
-  EXPECT_EQ(cell(3),
-            "several statements that are not all plain reads: calls a user-defined function");
+  EXPECT_EQ(
+      cell(3),
+      "several statements that are not all plain reads: calls a user-defined function that may write or needs the primary");
   EXPECT_EQ(cell(4), "UserFunction");
   EXPECT_EQ(cell(5), "2");
   EXPECT_EQ(
