@@ -110,10 +110,9 @@ CodeEffects builtin_effects(std::string_view function, bool analyzed) {
   if (function == "set_config" && !analyzed) code.add(ChangesSession, UnknownParameters);
   if (outlives_reset(function)) {
     code.add(ChangesSession, OutlivesReset);
-  } else if (function == "ts_rewrite" || (parser::runs_query_text(function) && !analyzed)) {
-    code.add(CodeEffects::unknown_sql());
-  } else if (kind == BuiltinFunction::OpaqueEffect && !parser::runs_query_text(function)) {
-    code.add(ChangesSession, AnyRelation, ListsStatements); // table_to_xml(), record_in() and so on
+  } else if (parser::runs_query_text(function) ? !analyzed
+                                               : kind == BuiltinFunction::OpaqueEffect) {
+    code.add(CodeEffects::unknown_sql()); // table_to_xml(), ts_rewrite(), record_in() and so on
   }
   return code;
 }

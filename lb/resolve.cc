@@ -159,9 +159,6 @@ private:
           std::ranges::count(statement_->fields, parser::field_hash(function)) > 0)
         this->use(NameUse::Function, Name{{}, function});
     }
-    if (judgement.code.has(Effect::AnyRelation) && use == NameUse::Function &&
-        judgement.reason == Reason::VolatileFunction)
-      this->use(NameUse::AnyRelation, Name{}); // the facts of other objects include it
   }
 
   void note_too_many() {
