@@ -205,7 +205,7 @@ TEST_F(RouteCommandTest, decisions_count_by_reason_and_are_logged) {
   EXPECT_EQ(grown("PlainRead", 1) + grown("PlainRead", 2), 2);
   EXPECT_EQ(grown("Write", 0), 1);
   EXPECT_EQ(grown("MultiStatement", 0), 1);
-  EXPECT_TRUE(weir_.logged("'reasoned') (Write: writes)"));
+  EXPECT_TRUE(weir_.logged("'reasoned') (Write: modifies data)"));
   EXPECT_TRUE(weir_.logged("'several') (MultiStatement by "));
 }
 

@@ -291,7 +291,7 @@ TEST_F(TransactionTest, a_refusal_moves_the_block) {
     EXPECT_EQ(weir.node_of(client, kRead), 0);
     client.must("ROLLBACK TO s");
     client.must("ROLLBACK");
-    const bool refused = weir.logged("another node could not answer it");
+    const bool refused = weir.logged("another node could not run it");
     client.must("DISCARD ALL");
     return refused;
   }));

@@ -95,7 +95,7 @@ TEST(ShowRoute, one_row_as_long_as_the_columns) {
   EXPECT_EQ(cell(2), "MultiStatement");
   EXPECT_EQ(
       cell(3),
-      "several statements that are not all plain reads: calls a user-defined function that may write or needs the primary");
+      "contains several statements, not all of which are plain reads: calls a user-defined function that may write or needs the primary");
   EXPECT_EQ(cell(4), "UserFunction");
   EXPECT_EQ(cell(5), "2");
   EXPECT_EQ(
