@@ -17,6 +17,7 @@
 
 #include "common/base/check.h"
 #include "common/config/indexed.h"
+#include "common/config/legacy.h"
 #include "common/config/object_pair.h"
 #include "common/config/parameter.h"
 #include "common/config/pattern.h"
@@ -62,6 +63,11 @@ public:
     for (const auto& [name, value] : request_.overrides)
       set(name, value, value, {"command line", 0, "command line"});
     indexed_.apply(config_);
+    if (auto notices = legacy_.apply(config_)) {
+      for (std::string& text : *notices) notice(std::move(text));
+    } else {
+      error(request_.path, 0, notices.error().message);
+    }
     check_whole();
     add_notices();
     if (errors_ > kMaxErrors) {
@@ -177,6 +183,7 @@ private:
   void set(const std::string& name, const std::string& value, const std::string& list_value,
            const Place& place) {
     const Parameter* parameter = find_parameter(name);
+    if (parameter == nullptr && legacy_.set(name, value)) return;
     if (parameter == nullptr) return set_indexed(name, value, place);
     const bool list = parameter->kind == Kind::LIST || parameter->kind == Kind::QUERIES;
     if (const Status status = set_parameter(
@@ -368,6 +375,7 @@ private:
   const Config defaults_;
   Config config_;
   Indexed indexed_;
+  LegacyParameters legacy_;
   LoadOutcome outcome_;
   std::size_t errors_ = 0;
   int files_ = 0;
