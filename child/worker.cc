@@ -72,7 +72,6 @@ void Worker::watch_signals() {
   on_term_.watch(loop(), SIGTERM, [this] { stop(Runtime::Phase::SmartStop); });
   on_int_.watch(loop(), SIGINT, [this] { stop(Runtime::Phase::FastStop); });
   on_hup_.watch(loop(), SIGHUP, [this] { reload(); });
-  on_usr1_.watch(loop(), SIGUSR1, [] {}); // logs go to descriptors that need no reopening
 }
 
 void Worker::reload() {

@@ -101,7 +101,7 @@ private:
   Balancer balancer_{runtime_, sessions_};
   VipClients vip_clients_{runtime_, sessions_};
 
-  SignalEvent on_term_, on_int_, on_hup_, on_usr1_;
+  SignalEvent on_term_, on_int_, on_hup_;
   FdEvent on_wake_;
   Timer tick_;
   Timer idle_timer_;

@@ -1,6 +1,6 @@
 # Code that no query passes through is optimized less in release builds, which shortens the build.
 if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
-  foreach(target weir_admin weir_command weir_health weir_parent weir_pcp weir_pcp_client weir_security weir_tools weir_watchdog)
+  foreach(target weir_admin weir_command weir_health weir_monitor weir_parent weir_pcp weir_pcp_client weir_security weir_tools weir_watchdog)
     target_compile_options(${target} PRIVATE -Og)
   endforeach()
   # The linker keeps the first copy of a template instance, so the fully optimized objects go first.

@@ -45,3 +45,13 @@ function(weir_library name)
   target_link_libraries(${name} ${scope} ${ARG_USES} ${ARG_LINKS})
   set_target_properties(${name} PROPERTIES VERIFY_INTERFACE_HEADER_SETS ON)
 endfunction()
+
+# embed_file(TARGET FILE FUNCTION): defines `std::string_view weir::FUNCTION()`, which returns the text of FILE.
+function(embed_file target file function)
+  file(READ ${file} content)
+  file(CONFIGURE OUTPUT ${function}.cc @ONLY CONTENT "#include <string_view>
+namespace weir { std::string_view @function@(); std::string_view @function@() { return R\"embedded(@content@)embedded\"; } }
+")
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
+  target_sources(${target} PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/${function}.cc)
+endfunction()

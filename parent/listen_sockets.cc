@@ -56,6 +56,13 @@ Status ListenSockets::open_pcp(const config::Config& config) {
   return {};
 }
 
+Status ListenSockets::open_http(const config::Config& config) {
+  if (config.http_port == 0) return {};
+  for (const std::string& host : config.http_listen_addresses)
+    WEIR_TRY(open_tcp(host, static_cast<int>(config.http_port), kPcpBacklog));
+  return {};
+}
+
 Status ListenSockets::open_tcp(const std::string& host, int port, int backlog) {
   const std::string where = fmt::format("{} port {}", host, port);
   addrinfo hints{};

@@ -17,6 +17,8 @@ public:
   Status open(const config::Config& config);
   // Those for operators, who speak PCP.
   Status open_pcp(const config::Config& config);
+  // None if http_port is 0.
+  Status open_http(const config::Config& config);
   ~ListenSockets();
   std::vector<process::ListenSocket>& sockets() { return sockets_; }
   // Takes the socket files away; the parent only.

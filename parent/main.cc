@@ -7,16 +7,21 @@
 #include <system_error>
 
 #include "common/base/log.h"
+#include "common/base/log_file.h"
 #include "common/config/listing.h"
 #include "common/config/loader.h"
+#include "common/config/log_settings.h"
 #include "parent/control.h"
 #include "parent/daemonize.h"
+#include "parent/doctor.h"
 #include "parent/failover_warnings.h"
+#include "parent/init.h"
 #include "parent/options.h"
 #include "parent/passphrase.h"
 #include "parent/password_key.h"
 #include "parent/pid_file.h"
 #include "parent/reloader.h"
+#include "parent/sd_notify.h"
 #include "parent/server.h"
 #include "parent/state_directory.h"
 #include "watchdog/settings.h"
@@ -99,6 +104,25 @@ int check_config(weir::config::LoadOutcome outcome, weir::security::Inputs& inpu
   return 0;
 }
 
+int exit_status(const weir::Status& status) {
+  if (!status) std::fprintf(stderr, "pgweir: %s\n", status.error().one_line().c_str());
+  return status ? 0 : 1;
+}
+
+int doctor(const weir::config::LoadOutcome& outcome, weir::security::Inputs& inputs,
+           const Options& options) {
+  const auto accepted = load_security(outcome, inputs, options);
+  return accepted ? weir::parent::run_doctor(*accepted) : exit_status(weir::fail(accepted.error()));
+}
+
+// Nobody reads the standard error of a daemon.
+void detach_log(const weir::config::Config& config) {
+  if (weir::log::file_descriptor() < 0 && !weir::config::log_settings(config).to_syslog)
+    std::fputs("pgweir: there is no log file, so the log goes to syslog; see logfile\n", stderr);
+  weir::log::detach();
+  weir::parent::release_standard_error();
+}
+
 int run(const weir::config::LoadOutcome& outcome, weir::security::Inputs& inputs,
         const Options& options) {
   auto accepted = load_security(outcome, inputs, options);
@@ -118,9 +142,7 @@ int run(const weir::config::LoadOutcome& outcome, weir::security::Inputs& inputs
     weir::log::warning("{}", warning);
   settings.reset(); // old keys and passwords must not outlive a reload
   inputs = {};
-  // From here on nobody may be left to read what a detached process writes: its log goes to syslog,
-  // or use -n.
-  if (!options.foreground) weir::parent::release_standard_error();
+  if (!options.foreground) detach_log(*outcome.config);
   return server.run();
 }
 
@@ -137,10 +159,14 @@ int run_witness(const weir::config::Config& config, const Options& options) {
     return 1;
   }
   const int ready_pipe = options.foreground ? -1 : weir::parent::daemonize();
-  const int code = weir::watchdog::run_witness(config, *self, [&](weir::Status begun) {
+  weir::parent::LogRotation log_rotation([] {});
+  const auto reopen_log = [&] { log_rotation.rotate(config); };
+  const int code = weir::watchdog::run_witness(config, *self, reopen_log, [&](weir::Status begun) {
+    if (begun) begun = log_rotation.start(config);
     if (begun) begun = weir::parent::write_pid_file(file, ::getpid());
+    if (begun) weir::parent::sd_notify("READY=1");
     if (!begun) std::fprintf(stderr, "pgweir: %s\n", begun.error().one_line().c_str());
-    if (!options.foreground) weir::parent::release_standard_error();
+    if (!options.foreground) detach_log(config);
     if (ready_pipe < 0) return;
     if (begun) [[maybe_unused]]
       const auto written = ::write(ready_pipe, "", 1);
@@ -164,6 +190,7 @@ int main(int argc, char** argv, char** envp) {
     std::fputs(parsed.text.c_str(), stdout);
     return 0;
   }
+  if (options.action == Options::Action::Init) return exit_status(weir::parent::run_init(options));
   // Whoever is detached leaves the folder that a relative name is meant in.
   std::error_code ignored;
   const auto whole = std::filesystem::absolute(options.config_file, ignored);
@@ -178,7 +205,8 @@ int main(int argc, char** argv, char** envp) {
   }
   const bool starts = options.action == Options::Action::Run;
   weir::Status usable;
-  if (starts || options.action == Options::Action::CheckConfig)
+  if (starts || options.action == Options::Action::CheckConfig ||
+      options.action == Options::Action::Doctor)
     usable = weir::watchdog::check_settings(*outcome.config);
   if (usable) usable = use_state_directory(outcome, starts);
   if (!usable) {
@@ -187,6 +215,7 @@ int main(int argc, char** argv, char** envp) {
   }
   switch (options.action) {
   case Options::Action::CheckConfig: return check_config(outcome, inputs, options);
+  case Options::Action::Doctor: return doctor(outcome, inputs, options);
   case Options::Action::ShowConfig: return show_config(*outcome.config);
   case Options::Action::Stop:
   case Options::Action::Reload: return weir::parent::control(*outcome.config, options);

@@ -1,5 +1,7 @@
 #include "parent/options.h"
 
+#include <unistd.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <filesystem>
@@ -56,9 +58,11 @@ void declare(CLI::App& app, Options& options, Words& words) {
   app.add_option("--dialect", words.dialect, "pgpool or pgbouncer")
       ->check(CLI::IsMember({"pgpool", "pgbouncer"}))
       ->type_name("NAME");
+  app.add_flag("--auto-promote", options.auto_promote, "with init: set up automatic failover");
   app.add_flag("-v,--version", words.version, "print the version");
   app.add_flag("--manual", words.manual, "print the manual page")->group("");
-  app.add_option("command", words.commands, "stop or reload")->type_name("");
+  app.add_option("command", words.commands, "stop, reload, doctor, or init CONNINFO")
+      ->type_name("");
 }
 
 CLI::App new_app() {
@@ -99,7 +103,11 @@ std::string options_manual() {
   out +=
       ".SH COMMANDS\n.TP\n.B stop\nEnds the pgweir that runs with this configuration, and waits for its end.\n.TP\n.B reload\n"
       "Makes it read its configuration again: everything takes effect, or nothing. Exits with status 1 if the reload fails.\n"
-      ".SH SIGNALS\nTERM stops smartly, INT fast, QUIT immediately; HUP reloads.\n"
+      ".TP\n.B init CONNINFO\nQueries a primary for its standbys, writes the configuration file and pool_passwd,\n"
+      "and prints the SQL for the roles that they name. It changes no server and overwrites no file.\n"
+      ".TP\n.B doctor\nTests the configuration against this machine and the servers, and prints a fix for each problem.\n"
+      "Exits with status 1 if there is a problem.\n"
+      ".SH SIGNALS\nTERM stops smartly, INT fast, QUIT immediately; HUP reloads; USR1 reopens or rotates the log file.\n"
       ".SH ENVIRONMENT\n.TP\n.B PGWEIR_NAME\nSets the parameter NAME, over the file.\n.TP\n.B PGPOOLKEYFILE\nKey file, if \\-k is not given.\n"
       ".SH SEE ALSO\n.BR pgweir.conf (5)\n";
   return out;
@@ -138,6 +146,13 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments) {
   } else if (given.dialect == "pgbouncer" ||
              (!given.commands.empty() && given.commands[0].ends_with(".ini"))) {
     parsed.error = "PgBouncer's command line and file form come later; use: pgweir -f FILE";
+  } else if (!given.commands.empty() && given.commands[0] == "init") {
+    options.action = Options::Action::Init;
+    options.conninfo = given.commands.back();
+    if (given.commands.size() != 2)
+      parsed.error = "init needs one connection string for the primary";
+    if (app.get_option("-f")->count() == 0 && ::access("/etc/pgweir", F_OK) != 0)
+      options.config_file = "pgweir.conf";
   } else if (given.commands.size() > 1) {
     parsed.error = "one command only: stop or reload";
   } else if (!given.commands.empty()) {
@@ -145,8 +160,11 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments) {
       options.action = Options::Action::Stop;
     } else if (given.commands[0] == "reload") {
       options.action = Options::Action::Reload;
+    } else if (given.commands[0] == "doctor") {
+      options.action = Options::Action::Doctor;
     } else {
-      parsed.error = "unknown command \"" + given.commands[0] + "\": there are stop and reload";
+      parsed.error = "unknown command \"" + given.commands[0] +
+                     "\": there are stop and reload, init and doctor";
     }
   }
   return parsed;

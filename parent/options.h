@@ -12,6 +12,8 @@ struct Options {
     Run,
     Stop,
     Reload,
+    Init,
+    Doctor,
     CheckConfig,
     ShowConfig,
     Version,
@@ -22,6 +24,8 @@ struct Options {
   std::string pcp_file;
   std::string key_file;
   std::string pool_passwd;
+  std::string conninfo; // of init
+  bool auto_promote = false;
   bool foreground = false;
   bool discard_status = false;
   bool debug = false;

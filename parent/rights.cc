@@ -36,6 +36,17 @@ std::string identifier(const std::string& name) {
 
 } // namespace
 
+const char* rights_query() {
+  return kQuestion;
+}
+
+std::optional<Rights> rights_in(const SqlRows& rows) {
+  if (rows.size() != 1 || rows.front().size() != 9) return std::nullopt;
+  const SqlRow& row = rows.front();
+  const auto is = [&row](std::size_t column) { return row[column] == "t"; };
+  return Rights{row[0].value_or(""), is(1), is(2), is(3), is(4), is(5), is(6)};
+}
+
 std::string missing_rights(const Rights& rights) {
   const std::string to = identifier(rights.user);
   std::string grants;
@@ -90,10 +101,10 @@ void RightsReporter::learn(int node, const Result<SqlRows>& rows) {
   if (!rows) {
     text = fmt::format("if the primary is lost, pgweir cannot promote node {}: {}", node,
                        rows.error().one_line());
-  } else if (rows->size() == 1 && rows->front().size() == 9) {
+  } else if (const auto rights = rights_in(*rows)) {
     const SqlRow& row = rows->front();
     const auto is = [&row](std::size_t column) { return row[column] == "t"; };
-    text = missing_rights({row[0].value_or(""), is(1), is(2), is(3), is(4), is(5), is(6)});
+    text = missing_rights(*rights);
     if (is(6) && !std::exchange(managed_, true))
       log::info(
           "node {} is managed by Patroni: pgweir follows what that promotes, and promotes nothing itself",

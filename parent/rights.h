@@ -28,6 +28,10 @@ struct Rights {
   bool managed = false;       // Patroni is connected there
 };
 
+// The query for a server's Rights, and its result; nothing if the rows are malformed.
+const char* rights_query();
+std::optional<Rights> rights_in(const SqlRows& rows);
+
 // What is missing and how to grant it; empty: nothing is. Pure.
 std::string missing_rights(const Rights& rights);
 

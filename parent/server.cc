@@ -72,6 +72,8 @@ Status Server::prepare(const security::Inputs& inputs) {
   warn_of_few_descriptors(descriptor_limit_, *config_);
   WEIR_TRY(sockets_.open(*config_));
   WEIR_TRY(pcp_sockets_.open_pcp(*config_));
+  WEIR_TRY(http_sockets_.open_http(*config_));
+  WEIR_TRY(log_rotation_.start(*config_));
   if (config_->use_watchdog) {
     const Result<int> id = watchdog::read_own_id(*config_);
     if (!id) return fail(id.error());
@@ -115,6 +117,7 @@ Status Server::prepare(const security::Inputs& inputs) {
   context_.ledger = ledger_.get();
   context_.sockets = &sockets_.sockets();
   context_.pcp_sockets = &pcp_sockets_.sockets();
+  context_.http_sockets = &http_sockets_.sockets();
   context_.wakes = &wakes_;
   context_.parcels = &parcels_;
   prepare_failover();
@@ -196,7 +199,7 @@ void Server::watch_signals() {
   on_int_.watch(loop_, SIGINT, [this] { stop(StopMode::Fast); });
   on_quit_.watch(loop_, SIGQUIT, [this] { stop(StopMode::Immediate); });
   on_hup_.watch(loop_, SIGHUP, [this] { reloader_->request(); });
-  on_usr1_.watch(loop_, SIGUSR1, [this] { supervisor_->signal_all(SIGUSR1); });
+  on_usr1_.watch(loop_, SIGUSR1, [this] { log_rotation_.rotate(*config_); });
   on_usr2_.watch(loop_, SIGUSR2,
                  [] { log::warning("SIGUSR2: an upgrade without a stop comes later"); });
 }
@@ -247,6 +250,10 @@ void Server::publish_nodes() {
   stored_->save();
   consent_->published();
   if (!changed) return;
+  if (const int primary = nodes_->view().primary; primary >= 0) {
+    const int previous = std::exchange(last_primary_, primary);
+    if (previous >= 0 && previous != primary) ++mapping_->status().primary_changes;
+  }
   // The primary is a matter of failover, which runs the commands for it when their time has come;
   // but it needs to see roles.
   const bool sees_roles = security::knows_roles(*config_);
@@ -320,6 +327,7 @@ void Server::fail_back() {
 
 void Server::tick() {
   tick_.arm(kTick);
+  log_rotation_.check(*config_);
   fail_back();
   handle_requests();
   connection_reporter_->look(*config_, nodes_->view());
@@ -375,6 +383,7 @@ void Server::adopt(Accepted accepted) {
 
 void Server::reloaded(Accepted accepted) {
   adopt(std::move(accepted));
+  log_rotation_.reloaded(*config_);
   warn_of_few_descriptors(descriptor_limit_, *config_);
   context_.config_generation = mapping_->status().config_generation.fetch_add(1) + 1;
   supervisor_->signal_all(SIGHUP);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <array>
+#include <csignal>
 #include <memory>
 
 #include "common/base/event.h"
@@ -16,6 +17,7 @@
 #include "parent/consent.h"
 #include "parent/failover.h"
 #include "parent/listen_sockets.h"
+#include "parent/log_rotation.h"
 #include "parent/node_commands.h"
 #include "parent/node_events.h"
 #include "parent/node_requests.h"
@@ -63,6 +65,7 @@ private:
   std::unique_ptr<ledger::Ledger> ledger_;
   ListenSockets sockets_;
   ListenSockets pcp_sockets_;
+  ListenSockets http_sockets_;
   std::vector<Wake> wakes_;
   std::vector<process::ParcelChannel> parcels_;
   process::RoleContext context_;
@@ -83,6 +86,9 @@ private:
   std::array<Monotonic, shmem::kMaxNodes> failed_back_{}; // when that was last done, by node
   bool discard_status_;
   std::unique_ptr<Supervisor> supervisor_;
+  LogRotation log_rotation_{[this] {
+    if (supervisor_ != nullptr) supervisor_->signal_all(SIGUSR1);
+  }};
   std::unique_ptr<security::ReloadChannel> reloads_;
   std::unique_ptr<Reloader> reloader_;
   SignalEvent on_chld_, on_term_, on_int_, on_quit_, on_hup_, on_usr1_, on_usr2_;
@@ -91,6 +97,7 @@ private:
   Timer draining_;
   bool ready_ = false;
   int exit_code_ = 0;
+  int last_primary_ = -1;
   int waits_ = 0; // seconds without a usable node
 };
 

@@ -16,6 +16,7 @@
 #include "common/process/entry.h"
 #include "common/shmem/mapping.h"
 #include "health/health_main.h"
+#include "monitor/monitor_main.h"
 #include "pcp/pcp_main.h"
 #include "watchdog/watchdog_main.h"
 
@@ -105,6 +106,7 @@ void Supervisor::run(const Slot& slot, pid_t parent) {
   int code = 1;
   if (slot.child >= 0) {
     close_all(*context.pcp_sockets);
+    close_all(*context.http_sockets);
     code = child::child_main(context);
   } else {
     close_all(*context.sockets);
@@ -116,11 +118,12 @@ void Supervisor::run(const Slot& slot, pid_t parent) {
 }
 
 int Supervisor::run_role(Role role, process::RoleContext& context) {
-  enum class Sockets { None, Pcp };
+  enum class Sockets { None, Pcp, Http };
   switch (role) {
 #define ROLE(name, title, main, wanted, sockets)                                                   \
   case Role::name:                                                                                 \
     if (Sockets::sockets != Sockets::Pcp) close_all(*context.pcp_sockets);                         \
+    if (Sockets::sockets != Sockets::Http) close_all(*context.http_sockets);                       \
     return main(context);
 #include "parent/roles.def"
 #undef ROLE
@@ -216,7 +219,9 @@ void Supervisor::watch_beats() {
   for (auto& slot : slots_) {
     if (slot->child >= 0 || slot->role == Role::Watchdog) continue;
     const bool health = slot->role == Role::Health;
-    const std::uint64_t beat = health ? status.health_beat : status.pcp_beat;
+    const std::uint64_t beat = health                    ? status.health_beat
+                               : slot->role == Role::Pcp ? status.pcp_beat
+                                                         : status.http_beat;
     if (std::exchange(slot->beat, beat) != beat || slot->pid == 0 || stopping_ != StopMode::None)
       slot->silent_seconds = 0;
     if (slot->silent_seconds++ < (health ? kHealthSilence : kPcpSilence)) continue;

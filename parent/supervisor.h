@@ -37,7 +37,7 @@ public:
   // A child that drains keeps its place until its last client has left: another starts beside it,
   // in a spare row.
   void replace_draining();
-  // Once a second: health or PCP is killed, and so replaced, if it shows no sign of life.
+  // Once a second: health, PCP or HTTP is killed, and so replaced, if it shows no sign of life.
   void watch_beats();
   // Once a second: leases of children that are gone, which could not be taken in at once, and
   // whoever stands still with the ledger in its hands.

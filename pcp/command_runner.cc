@@ -85,7 +85,9 @@ const shmem::NodeView& CommandRunner::nodes() {
 int CommandRunner::cluster_signal(const Request& request) const {
   if (!config_->use_watchdog) return 0;
   if (request.command == Command::StopCluster) return stop_signal(request.letter);
-  return request.command == Command::ReloadConfig && request.letter == 'c' ? SIGHUP : 0;
+  if (request.letter != 'c') return 0;
+  if (request.command == Command::RotateLog) return SIGUSR1;
+  return request.command == Command::ReloadConfig ? SIGHUP : 0;
 }
 
 CommandRunner::Outcome CommandRunner::run(const Request& request, const std::string& user) {
@@ -106,7 +108,10 @@ CommandRunner::Outcome CommandRunner::run_here(const Request& request, const std
     outcome = {};
     add_error(outcome.answer, done.error());
   } else if (outcome.signal != 0) {
-    log::info("{} by PCP, asked by user \"{}\"", outcome.signal == SIGHUP ? "reload" : "stop",
+    log::info("{} by PCP, asked by user \"{}\"",
+              outcome.signal == SIGHUP    ? "reload"
+              : outcome.signal == SIGUSR1 ? "log rotation"
+                                          : "stop",
               user);
   }
   return outcome;
@@ -150,9 +155,12 @@ Status CommandRunner::answer(const Request& request, Outcome& outcome) {
     return {};
   case Command::SetParameter: add_done(out, request.command); return {};
   case Command::RotateLog:
-    return command_refused(
-        "process log rotation request failed",
-        "logging_collector is not offered: the log goes to standard error or syslog, and those who keep it rotate it");
+    if (!config_->logging_collector && config_->logfile.empty())
+      return command_refused("process log rotation request failed",
+                             "logging_collector is disabled");
+    outcome.signal = SIGUSR1;
+    add_done(out, request.command);
+    return {};
   case Command::InvalidateCache:
     return command_refused("process query cache invalidation request failed",
                            "query cache is not enabled: it is not built yet");

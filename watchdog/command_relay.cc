@@ -21,7 +21,8 @@ bool is_for_leader(NodeAction action) {
 }
 
 bool is_relayed_signal(int signal) {
-  return signal == SIGHUP || signal == SIGTERM || signal == SIGINT || signal == SIGQUIT;
+  return signal == SIGHUP || signal == SIGTERM || signal == SIGINT || signal == SIGQUIT ||
+         signal == SIGUSR1;
 }
 
 const PeerReply* reply_to(const std::string& id, const Member* member) {

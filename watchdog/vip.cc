@@ -82,6 +82,10 @@ bool is_privileged() {
 
 } // namespace
 
+bool may_set_addresses() {
+  return is_privileged();
+}
+
 std::string interface_for(const std::string& address) {
   const Parsed wanted = parse_address(address);
   std::string best;

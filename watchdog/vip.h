@@ -84,5 +84,7 @@ std::string interface_for(const std::string& address);
 // The interface that has ADDRESS; empty: none.
 std::string interface_with(const std::string& address);
 bool has_address(const std::string& address);
+// By this process and the commands that it runs, without sudo.
+bool may_set_addresses();
 
 } // namespace weir::watchdog

@@ -12,7 +12,8 @@
 
 namespace weir::watchdog {
 
-int run_witness(const config::Config& config, int self, const std::function<void(Status)>& begun) {
+int run_witness(const config::Config& config, int self, const std::function<void()>& reopen_log,
+                const std::function<void(Status)>& begun) {
   log::configure(config::log_settings(config));
   log::set_process_name("witness");
   std::signal(SIGPIPE, SIG_IGN);
@@ -26,6 +27,7 @@ int run_witness(const config::Config& config, int self, const std::function<void
   SignalEvent interrupt;
   SignalEvent quit;
   SignalEvent child;
+  SignalEvent reopen;
   bool stopping = false;
   const auto stop = [&] {
     if (std::exchange(stopping, true)) return loop.stop(); // who asks twice does not want to wait
@@ -35,6 +37,7 @@ int run_witness(const config::Config& config, int self, const std::function<void
   interrupt.watch(loop, SIGINT, stop);
   quit.watch(loop, SIGQUIT, stop);
   child.watch(loop, SIGCHLD, [] {});
+  reopen.watch(loop, SIGUSR1, reopen_log);
   loop.run();
   log::info("the witness has stopped");
   return 0;

@@ -29,7 +29,8 @@ void Runtime::configure(std::shared_ptr<const config::Config> config,
   checks_replay_ =
       policy_.load_balance() && config_->backends.size() > 1 && security::knows_roles(*config_);
   tells_statements_ = config_->log_statement || config_->log_per_node_statement ||
-                      config_->notice_per_node_statement;
+                      config_->notice_per_node_statement || config_->log_client_messages ||
+                      config_->log_backend_messages != "none";
   lets_reads_through_ = !config_->routing_dry_run &&
                         policy_.algorithm() != lb::Algorithm::LeastLatency &&
                         policy_.write_keeps() != lb::WriteKeeps::RecentTables;

@@ -31,7 +31,7 @@ public:
   }
   void waits_no_more(Monotonic now) {
     if (wait_since_ == Monotonic{}) return;
-    count(shmem::Traffic::WaitTime, microseconds(wait_since_, now));
+    if (counts_ != nullptr) counts_->add_wait(microseconds(wait_since_, now));
     wait_since_ = {};
   }
   // Zero if it does not wait.
@@ -57,8 +57,8 @@ public:
   }
   // Nothing is under way any more. OVER: nor is a transaction open.
   void answered(Monotonic now, bool over) {
-    if (query_since_ != Monotonic{})
-      count(shmem::Traffic::QueryTime, microseconds(query_since_, now));
+    if (query_since_ != Monotonic{} && counts_ != nullptr)
+      counts_->add_query(microseconds(query_since_, now));
     query_since_ = {};
     if (!over || transaction_since_ == Monotonic{}) return;
     count(shmem::Traffic::TransactionTime, microseconds(transaction_since_, now));

@@ -106,8 +106,7 @@ void BatchSender::send_plain(Backend& backend, const Batch& batch) {
 
 [[gnu::always_inline]] inline void BatchSender::report(const Backend& backend, const Batch& batch) {
   count_statements(client_, batch, attempt_, backend.node());
-  if (client_.services.runtime.tells_statements() || client_.overrides.config() != nullptr)
-    log_statements(client_, batch, attempt_, backend, output_);
+  if (client_.may_log_traffic()) log_statements(client_, batch, attempt_, backend, output_);
 }
 
 // Without a Sync, so that a failure makes the server skip the batch (rule 2).

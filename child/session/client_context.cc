@@ -64,7 +64,10 @@ shmem::DatabaseCounts* ClientContext::statistics_row() const {
 
 log::Context ClientContext::log_context() const {
   log::Context context;
-  if (overrides.config() != nullptr) context.min_level = config::log_level(config());
+  if (overrides.config() != nullptr) {
+    context.min_level = config::log_level(config());
+    context.verbosity = config::log_verbosity(config());
+  }
   context.client = identity.peer;
   context.database = identity.database;
   context.user = identity.user;

@@ -45,6 +45,10 @@ struct ClientContext {
   config::CausalMode causal_mode() const {
     return overrides.causal_reads().value_or(login->causal_reads);
   }
+  // If not, no setting asks for a log of this client's statements or messages.
+  bool may_log_traffic() const {
+    return services.runtime.tells_statements() || overrides.config() != nullptr;
+  }
   // Transaction or statement pooling.
   bool shares_connections() const { return pool_mode != PoolMode::Session; }
   // Prepared statements get pgweir's own names on the servers.

@@ -4,6 +4,7 @@
 #include "child/login/client_login.h"
 #include "child/pool/leases.h"
 #include "child/session/admission.h"
+#include "child/session/message_log.h"
 #include "child/state/overruled_state.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/encode.h"
@@ -81,12 +82,14 @@ bool ClientSession::server_is_full() const {
   switch (const Event event = reader_.next()) {
   case Event::NeedMore: return reader_.has_open_batch() ? await_sync() : Step::Wait;
   case Event::NewBatch:
+    if (client_.may_log_traffic()) log_client_messages(client_, reader_.batch().bytes);
     cancel_.on_new_batch();
     statements_.parse(reader_.batch());
     [[fallthrough]];
   case Event::SameBatch: return serve(reader_.batch());
   case Event::CopyEnd:
   case Event::CopyData:
+    if (client_.may_log_traffic()) log_client_messages(client_, reader_.chunk());
     if (event == Event::CopyEnd) exchange_.sent_copy_end();
     if (exchange_.idle()) { // left over from a failed COPY; a server would ignore it too
       reader_.restart();

@@ -1,5 +1,6 @@
 #include "child/session/reply_relay.h"
 
+#include "child/session/message_log.h"
 #include "common/base/byte_reader.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/backend.h"
@@ -117,6 +118,7 @@ bool ReplyRelay::feed_plain(Backend& backend, Bytes bytes) {
   if (output_.held() > 0 || output_.mid_message() || !exchange_.take_plain_reply(bytes))
     return false;
   output_.write_soon(bytes);
+  if (client_.may_log_traffic()) log_server_messages(client_, backend.node(), bytes);
   if (!names_.nothing_pending()) names_.unnamed_succeeded(backend);
   compare_parameters_ = false;
   return true;
@@ -129,8 +131,12 @@ ReplyRelay::Result ReplyRelay::feed(Backend& backend, Bytes bytes) {
     run.take(output_.take_rest(bytes.size()));
     if (!output_.forwards_rest()) run.drop();
   }
+  const Bytes messages = run.rest();
   std::optional<Event> event;
   while (!event) event = next_message(backend, run);
+  if (client_.may_log_traffic())
+    log_server_messages(client_, backend.node(),
+                        messages.first(messages.size() - run.rest().size()));
   return {*event, run.finish()};
 }
 

@@ -54,6 +54,10 @@ install_packages() {
   printf '%s ' "${chosen[@]}"; echo
   apt_install "${chosen[@]}"
   case " ${chosen[*]} " in *" etcd-server "*) stop_etcd_service ;; esac
+  # The tests need only promtool, which Debian 12 has in the server's package.
+  if [[ " ${chosen[*]} " = *" prometheus "* && -d /run/systemd/system ]]; then
+    as_root systemctl disable --now prometheus.service >/dev/null 2>&1 || true
+  fi
 }
 
 # The package starts an etcd of its own on port 2379. pgweir's members are others, and nobody has asked for that one.

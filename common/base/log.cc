@@ -5,9 +5,14 @@
 #include <syslog.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
+#include <boost/json.hpp>
 #include <cstdint>
 #include <ctime>
+
+#include "common/base/log_file.h"
+#include "common/base/utf8.h"
 
 namespace weir::log {
 namespace {
@@ -16,6 +21,7 @@ struct State {
   Settings settings;
   std::string process_name = "main";
   std::uint64_t lines = 0;
+  bool detached = false;
 };
 
 // One process, one thread, one sink: the only global of the program, reached through these
@@ -29,14 +35,58 @@ constexpr std::array<std::string_view, 12> kLevelNames = {"DEBUG", "DEBUG", "DEB
                                                           "DEBUG", "INFO",  "NOTICE", "WARNING",
                                                           "ERROR", "LOG",   "FATAL",  "PANIC"};
 
-std::string time_text(bool milliseconds) {
+std::string time_text(bool milliseconds, bool with_zone = false) {
   timeval now{};
   gettimeofday(&now, nullptr);
   std::tm local{};
   localtime_r(&now.tv_sec, &local);
   std::string text = fmt::format("{:%Y-%m-%d %H:%M:%S}", local);
   if (milliseconds) text += fmt::format(".{:03}", now.tv_usec / 1000);
-  return text;
+  if (!with_zone) return text;
+  text[text.find(' ')] = 'T'; // RFC 3339
+  const long minutes = std::abs(local.tm_gmtoff) / 60;
+  return fmt::format("{}{}{:02}:{:02}", text, local.tm_gmtoff < 0 ? '-' : '+', minutes / 60,
+                     minutes % 60);
+}
+
+std::string json_line(Level level, const Context& context, std::string_view message) {
+  boost::json::object line{{"timestamp", time_text(true, true)},
+                           {"level", kLevelNames.at(static_cast<std::size_t>(level))},
+                           {"pid", getpid()},
+                           {"process", state().process_name},
+                           {"message", valid_utf8(message)}};
+  for (const auto& [key, value] :
+       {std::pair("client", context.client), std::pair("user", context.user),
+        std::pair("database", context.database), std::pair("application", context.application)}) {
+    if (!value.empty()) line[key] = valid_utf8(value);
+  }
+  if (context.node >= 0) line["node"] = context.node;
+  return boost::json::serialize(line);
+}
+
+void append_context(std::string& line, const Context& context, Verbosity verbosity) {
+  if (verbosity == Verbosity::Terse) return;
+  const std::size_t start = line.size();
+  const auto add = [&](std::string_view key, std::string_view value) {
+    if (!value.empty())
+      line += fmt::format(" {}{}={}", line.size() == start ? "[" : "", key, value);
+  };
+  add("client", context.client);
+  add("user", context.user);
+  add("database", context.database);
+  if (verbosity == Verbosity::Verbose) add("application", context.application);
+  if (context.node >= 0) add("node", std::to_string(context.node));
+  if (line.size() > start) line += ']';
+}
+
+// Any field may come from a client, and none may start another line or control a terminal.
+void blank_controls(std::string& line) {
+  std::ranges::replace_if(
+      line, [](unsigned char c) { return c < 0x20 || c == 0x7f; }, ' ');
+  for (const std::string_view separator : {"\u0085", "\u2028", "\u2029"}) {
+    for (auto at = line.find(separator); at != line.npos; at = line.find(separator, at))
+      line.replace(at, separator.size(), separator.size(), ' ');
+  }
 }
 
 void append_escape(std::string& line, char escape, const Context& context) {
@@ -76,8 +126,12 @@ void configure(const Settings& settings) {
   State& s = state();
   s.settings = settings;
   closelog();
-  if (settings.to_syslog)
-    openlog(s.settings.syslog_ident.c_str(), LOG_PID | LOG_NDELAY, settings.syslog_facility);
+  openlog(s.settings.syslog_ident.c_str(), LOG_PID | (settings.to_syslog ? LOG_NDELAY : 0),
+          settings.syslog_facility);
+}
+
+void detach() {
+  state().detached = true;
 }
 
 void set_process_name(std::string name) {
@@ -91,6 +145,7 @@ bool enabled(Level level, const Context& context) {
 
 std::string format_line(const Settings& settings, Level level, const Context& context,
                         std::string_view message) {
+  if (settings.json) return json_line(level, context, message);
   std::string line;
   line.reserve(settings.line_prefix.size() + message.size() + 64);
   for (std::size_t i = 0; i < settings.line_prefix.size(); ++i) {
@@ -102,31 +157,26 @@ std::string format_line(const Settings& settings, Level level, const Context& co
   }
   line += kLevelNames.at(static_cast<std::size_t>(level));
   line += ":  ";
-  for (char c : message) {
-    // Text of clients may hold anything; a log line is one line and cannot forge another.
-    line += (static_cast<unsigned char>(c) < 0x20 || c == 0x7f) ? ' ' : c;
-  }
-  if (!context.client.empty() || !context.database.empty() || context.node >= 0) {
-    line += " [";
-    if (!context.client.empty()) line += fmt::format("client={}", context.client);
-    if (!context.user.empty()) line += fmt::format(" user={}", context.user);
-    if (!context.database.empty()) line += fmt::format(" database={}", context.database);
-    if (context.node >= 0)
-      line += fmt::format("{}node={}", line.back() == '[' ? "" : " ", context.node);
-    line += ']';
-  }
+  line += message;
+  append_context(line, context, context.verbosity.value_or(settings.verbosity));
+  blank_controls(line);
   return line;
 }
 
 void write(Level level, const Context& context, std::string_view message) {
   State& s = state();
   ++s.lines;
-  if (s.settings.to_stderr) {
-    std::string line = format_line(s.settings, level, context, message);
-    line += '\n';
-    [[maybe_unused]] auto written = ::write(STDERR_FILENO, line.data(), line.size());
+  const int file = file_descriptor();
+  const bool to_stderr =
+      s.settings.to_stderr && !s.detached && (file < 0 || !s.settings.file_replaces_stderr);
+  if (to_stderr || file >= 0) {
+    const std::string line = format_line(s.settings, level, context, message) + '\n';
+    for (const int fd : {file, to_stderr ? STDERR_FILENO : -1}) {
+      if (fd < 0) continue;
+      [[maybe_unused]] auto written = ::write(fd, line.data(), line.size());
+    }
   }
-  if (s.settings.to_syslog) {
+  if (s.settings.to_syslog || (s.detached && file < 0)) {
     Settings bare = s.settings;
     bare.line_prefix.clear();
     const std::string line = format_line(bare, level, context, message);

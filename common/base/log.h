@@ -28,6 +28,8 @@ enum class Level {
   Panic
 };
 
+enum class Verbosity { Terse, Default, Verbose };
+
 // What a line can say of where it comes from; set by the code that knows, for the time of a call.
 struct Context {
   std::string_view client; // "host:port" or "[local]"
@@ -36,18 +38,24 @@ struct Context {
   std::string_view application;
   int node = -1;                    // backend node id, -1 = none
   std::optional<Level> min_level{}; // instead of the process's, for a session that has set its own
+  std::optional<Verbosity> verbosity{};
 };
 
 struct Settings {
   Level min_level = Level::Warning;
   bool to_stderr = true;
   bool to_syslog = false;
+  bool file_replaces_stderr = false; // see log_file.h
+  bool json = false;
+  Verbosity verbosity = Verbosity::Default;
   std::string syslog_ident = "pgweir";
   int syslog_facility = 16 << 3;               // LOG_LOCAL0
   std::string line_prefix = "%m: %a pid %p: "; // Pgpool-II's escapes, and %r client, %n node
 };
 
 void configure(const Settings& settings);
+// Standard error leads nowhere from now on. Whenever there is no log file, syslog is used.
+void detach();
 // Name of this process for %P ("main", "child", "health"), kept until changed.
 void set_process_name(std::string name);
 bool enabled(Level level, const Context& context = {});

@@ -26,6 +26,12 @@ log::Level log_level(const Config& config) {
                                     : log::Settings().min_level;
 }
 
+log::Verbosity log_verbosity(const Config& config) {
+  if (config.log_error_verbosity == "terse") return log::Verbosity::Terse;
+  return config.log_error_verbosity == "verbose" ? log::Verbosity::Verbose
+                                                 : log::Verbosity::Default;
+}
+
 log::Settings log_settings(const Config& config) {
   log::Settings settings;
   settings.min_level = log_level(config);
@@ -35,6 +41,9 @@ log::Settings log_settings(const Config& config) {
   };
   settings.to_stderr = has("stderr") || !has("syslog");
   settings.to_syslog = has("syslog");
+  settings.file_replaces_stderr = config.logging_collector;
+  settings.json = config.log_format == "json";
+  settings.verbosity = log_verbosity(config);
   settings.syslog_ident = config.syslog_ident;
   for (const auto& [name, facility] : kFacilities) {
     if (name == config.syslog_facility) settings.syslog_facility = facility;

@@ -6,6 +6,7 @@
 
 namespace weir::config {
 
+log::Verbosity log_verbosity(const Config& config);
 log::Settings log_settings(const Config& config);
 // log_min_messages as a level.
 log::Level log_level(const Config& config);

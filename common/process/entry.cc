@@ -5,6 +5,8 @@
 
 #include <csignal>
 
+#include "common/base/log_file.h"
+
 namespace weir::process {
 
 bool enter_child(EventLoop* inherited, pid_t parent) {
@@ -12,7 +14,8 @@ bool enter_child(EventLoop* inherited, pid_t parent) {
   for (int signal : {SIGINT, SIGQUIT, SIGTERM, SIGCHLD, SIGPIPE}) std::signal(signal, SIG_DFL);
   // What people send to the parent, or to the whole process group, ends no role that has no use for
   // it.
-  for (int signal : {SIGHUP, SIGUSR1, SIGUSR2}) std::signal(signal, SIG_IGN);
+  for (int signal : {SIGHUP, SIGUSR2}) std::signal(signal, SIG_IGN);
+  log::follow_selected_file();
   sigset_t none;
   sigemptyset(&none);
   sigprocmask(SIG_SETMASK, &none, nullptr);

@@ -51,6 +51,7 @@ struct RoleContext {
   int slot = -1;                                    // row in the child table (role child), else -1
   std::vector<ListenSocket>* sockets = nullptr;     // for clients
   std::vector<ListenSocket>* pcp_sockets = nullptr; // for operators
+  std::vector<ListenSocket>* http_sockets = nullptr;
   // One eventfd a process: [0] parent, [1] health, [2] pcp, [3] watchdog, [4 + slot] children. Wake
   // others through it, watch your own.
   std::vector<Wake>* wakes = nullptr;

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <string_view>
 
+#include "common/shmem/histogram.h"
 #include "common/shmem/node_view.h"
 
 namespace weir::shmem {
@@ -46,11 +47,21 @@ public:
     auto& count = now_[static_cast<std::size_t>(kind)];
     count.store(count.load(std::memory_order_relaxed) + amount, std::memory_order_relaxed);
   }
+  void add_query(std::uint64_t microseconds) {
+    add(Traffic::QueryTime, microseconds);
+    query_times_.add(microseconds);
+  }
+  void add_wait(std::uint64_t microseconds) {
+    add(Traffic::WaitTime, microseconds);
+    wait_times_.add(microseconds);
+  }
   void add_pin(std::size_t reason) {
     auto& count = pins_.at(reason);
     count.store(count.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
   }
   // Anybody.
+  const Histogram& query_times() const { return query_times_; }
+  const Histogram& wait_times() const { return wait_times_; }
   void add_pins_to(PinSums& sums) const {
     for (std::size_t i = 0; i < kMaxPins; ++i) sums[i] += pins_[i].load(std::memory_order_relaxed);
   }
@@ -79,6 +90,8 @@ private:
 
   FixedText<64> database_;
   Counts now_{};
+  Histogram query_times_;
+  Histogram wait_times_;
   Counts before_{};  // at the start of the last full period
   Counts current_{}; // at the start of the one under way
   std::array<std::atomic<std::uint64_t>, kMaxPins> pins_{};

@@ -69,8 +69,10 @@ enum class FailoverMode : std::uint8_t { Off, Armed, Command, Paused, Patroni };
 struct ServerStatus {
   std::atomic<std::int64_t> started_at{0}; // epoch seconds
   std::atomic<std::int32_t> parent_pid{0};
-  std::atomic<std::uint64_t> health_beat{0};                  // health counts its seconds here
-  std::atomic<std::uint64_t> pcp_beat{0};                     // the same for PCP
+  std::atomic<std::uint64_t> health_beat{0}; // health counts its seconds here
+  std::atomic<std::uint64_t> pcp_beat{0};    // the same for PCP
+  std::atomic<std::uint64_t> http_beat{0};
+  std::atomic<std::uint64_t> primary_changes{0};              // writer: the parent
   std::atomic<FailoverMode> failover_mode{FailoverMode::Off}; // writer: the parent
   std::atomic<std::uint64_t> config_generation{0}; // grows with each reload that took effect
   // statements seen that may have changed what logins give: child/state/login_defaults.h

@@ -44,6 +44,34 @@ bool has_notice(const LoadOutcome& outcome, const std::string& part) {
       [&](const std::string& notice) { return notice.find(part) != std::string::npos; });
 }
 
+TEST(loader, names_of_old_releases) {
+  const LoadOutcome old = load_text(
+      "white_function_list = 'f'\nblack_function_list = 'g'\n"
+      "follow_master_command = 'c'\nmaster_slave_mode = on\nmaster_slave_sub_mode = 'logical'\n"
+      "print_timestamp = on\nwd_port = 9000\nheartbeat_destination0 = 'h'\n");
+  ASSERT_NE(old.config, nullptr) << errors_of(old);
+  EXPECT_EQ(old.config->read_only_function_list, std::vector<std::string>{"f"});
+  EXPECT_EQ(old.config->write_function_list, std::vector<std::string>{"g"});
+  EXPECT_EQ(old.config->follow_primary_command, "c");
+  EXPECT_EQ(old.config->backend_clustering_mode, "logical_replication");
+  EXPECT_TRUE(has_notice(old, "print_timestamp has no effect: use log_line_prefix"));
+  EXPECT_EQ(load_text("master_slave_mode = off").config->backend_clustering_mode, "raw");
+  for (const char* text : {"master_slave_mode = off\nreplication_mode = on", "parallel_mode = on",
+                           "master_slave_mode = on\nmaster_slave_sub_mode = slony",
+                           "master_slave_mode = maybe", "use_watchdog = on\nwd_hostname = 'a'"})
+    EXPECT_EQ(load_text(text).config, nullptr) << text;
+}
+
+TEST(loader, the_configuration_of_the_readme) {
+  const std::string readme = read_file(std::string(test::source_dir()) + "/README.md").value();
+  const std::size_t start = readme.find("```ini\n") + 7;
+  const LoadOutcome outcome = load_text(readme.substr(start, readme.find("```", start) - start));
+  ASSERT_NE(outcome.config, nullptr) << errors_of(outcome);
+  EXPECT_EQ(outcome.config->backends.size(), 3U);
+  EXPECT_EQ(outcome.config->causal_reads, "global");
+  EXPECT_TRUE(outcome.notices.empty());
+}
+
 TEST(loader, empty_file_gives_defaults) {
   const LoadOutcome outcome = load_text("");
   ASSERT_NE(outcome.config, nullptr) << errors_of(outcome);

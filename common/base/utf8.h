@@ -1,0 +1,23 @@
+// Makes text from clients safe for formats that must be UTF-8, such as JSON and metric labels.
+#pragma once
+
+#include <boost/locale/utf.hpp>
+#include <string>
+#include <string_view>
+
+namespace weir {
+
+// Replaces each byte that does not start a valid sequence with U+FFFD.
+inline std::string valid_utf8(std::string_view text) {
+  namespace utf = boost::locale::utf;
+  std::string out;
+  for (const char* at = text.begin(); at != text.end();) {
+    const char* next = at;
+    const bool valid = utf::is_valid_codepoint(utf::utf_traits<char>::decode(next, text.end()));
+    out += valid ? std::string_view(at, next) : "\xEF\xBF\xBD";
+    at = valid ? next : at + 1;
+  }
+  return out;
+}
+
+} // namespace weir

@@ -1,0 +1,2 @@
+weir_library(weir_monitor USES weir_base weir_config weir_shmem weir_ledger weir_process weir_security weir_admin)
+embed_file(weir_monitor status_page.html status_page_html)

@@ -1,0 +1,191 @@
+#include "monitor/metrics.h"
+
+#include <fmt/format.h>
+
+#include "common/admin/pins.h"
+#include "monitor/route_reasons.h"
+
+namespace weir::monitor {
+namespace {
+
+using Labels = std::vector<std::pair<std::string_view, std::string>>;
+using shmem::Traffic;
+
+double in_seconds(std::integral auto microseconds) {
+  return static_cast<double>(microseconds) / 1e6;
+}
+
+class MetricsWriter {
+public:
+  explicit MetricsWriter(MetricsFormat format) : open_(format == MetricsFormat::OpenMetrics) {}
+
+  // Starts a family. A name that ends in _total is a counter's.
+  MetricsWriter& family(std::string_view name, std::string_view help,
+                        std::string_view type = "gauge") {
+    constexpr std::string_view kTotal = "_total";
+    name_ = name;
+    if (name.ends_with(kTotal)) type = "counter";
+    if (name.ends_with(kTotal) && open_) name.remove_suffix(kTotal.size());
+    text_ += fmt::format("# HELP pgweir_{0} {1}\n# TYPE pgweir_{0} {2}\n", name, help, type);
+    return *this;
+  }
+  void add(auto value, const Labels& labels = {}, std::string_view suffix = "") {
+    text_ += fmt::format("pgweir_{}{}", name_, suffix);
+    char separator = '{';
+    for (const auto& [key, label] : labels) {
+      text_ += fmt::format("{}{}=\"", std::exchange(separator, ','), key);
+      for (const char c : label) {
+        if (c == '\\' || c == '"' || c == '\n') text_ += '\\';
+        text_ += c == '\n' ? 'n' : c;
+      }
+      text_ += '"';
+    }
+    text_ += fmt::format("{} {}\n", labels.empty() ? "" : "}", +value);
+  }
+  void add_histogram(const std::string& database, const shmem::BucketCounts& counts,
+                     std::uint64_t sum) {
+    std::uint64_t total = 0;
+    for (std::size_t i = 0; i < counts.size(); ++i) {
+      total += counts[i];
+      const std::string bound = i < shmem::kBucketBounds.size()
+                                    ? fmt::format("{}", in_seconds(shmem::kBucketBounds[i]))
+                                    : "+Inf";
+      add(total, {{"database", database}, {"le", bound}}, "_bucket");
+    }
+    add(in_seconds(sum), {{"database", database}}, "_sum");
+    add(total, {{"database", database}}, "_count");
+  }
+  std::string finish() { return std::move(text_) + (open_ ? "# EOF\n" : ""); }
+
+private:
+  bool open_;
+  std::string_view name_;
+  std::string text_;
+};
+
+Labels node_labels(const NodeState& node, std::string_view key = {}, std::string_view value = {}) {
+  Labels labels{{"node", std::to_string(node.id)}};
+  if (!key.empty()) labels.emplace_back(key, value);
+  return labels;
+}
+
+void write_process(const Snapshot& now, MetricsWriter& out) {
+  out.family("start_time_seconds", "When pgweir started.").add(now.started_at);
+  out.family("ready", "1 if /readyz succeeds.").add(now.not_ready.empty());
+  out.family("children", "Child processes that accept clients.").add(now.children);
+  out.family("clients", "Connected clients.").add(now.clients);
+  out.family("max_clients", "max_client_conn; 0 is no limit.").add(now.max_clients);
+  out.family("reloads_total", "Successful reloads.").add(now.reloads);
+  out.family("primary_changes_total", "Failovers and switchovers.").add(now.primary_changes);
+  out.family("failover_armed", "1 if a failed primary is replaced automatically.")
+      .add(now.failover_mode == "armed");
+  if (now.members.empty()) return;
+  out.family("watchdog_quorum", "1 if this member reaches etcd's majority.").add(now.quorum);
+  out.family("watchdog_holds_vip", "1 if this member holds the virtual IP.").add(now.holds_vip);
+  out.family("watchdog_member_up", "1 if the member is present.");
+  for (const MemberState& one : now.members)
+    out.add(one.present, {{"member", std::to_string(one.id)}});
+  out.family("watchdog_member_leader", "1 if the member is the leader.");
+  for (const MemberState& one : now.members)
+    out.add(one.leader, {{"member", std::to_string(one.id)}});
+}
+
+void write_nodes(const std::vector<NodeState>& nodes, MetricsWriter& out) {
+  const auto each = [&](std::string_view name, std::string_view help, auto field) {
+    out.family(name, help);
+    for (const NodeState& node : nodes) out.add(std::invoke(field, node), node_labels(node));
+  };
+  out.family("node_up", "1 if the node is healthy and attached.");
+  for (const NodeState& node : nodes)
+    out.add(node.up(), node_labels(node, "address", node.address));
+  each("node_primary", "1 if the node is the primary.", &NodeState::primary);
+  each("node_weight", "backend_weight.", &NodeState::weight);
+  each("node_connections", "Pooled connections to the node.", &NodeState::connections);
+  each("node_failed_checks_total", "Failed health checks.", &NodeState::failed_checks);
+  out.family("node_replication_lag_bytes", "WAL that a standby has not replayed.");
+  for (const NodeState& node : nodes) {
+    if (node.lag.measured_at != 0 && node.lag.bytes >= 0)
+      out.add(node.lag.bytes, node_labels(node));
+  }
+  out.family("node_replication_lag_seconds", "Age of the oldest WAL that it has not replayed.");
+  for (const NodeState& node : nodes) {
+    if (node.lag.measured_at != 0 && node.lag.microseconds >= 0)
+      out.add(in_seconds(node.lag.microseconds), node_labels(node));
+  }
+}
+
+void write_routing(const std::vector<NodeState>& nodes, MetricsWriter& out) {
+  constexpr std::array<std::string_view, shmem::kStatementClasses> kKinds = {
+      "select", "insert", "update", "delete", "ddl", "other"};
+  constexpr std::array<std::string_view, shmem::kErrorClasses> kLevels = {"panic", "fatal",
+                                                                          "error"};
+  out.family("node_statements_total", "Statements sent to the node.");
+  for (const NodeState& node : nodes) {
+    for (std::size_t i = 0; i < kKinds.size(); ++i)
+      out.add(node.totals.statements[i], node_labels(node, "kind", kKinds[i]));
+  }
+  out.family("node_errors_total", "Errors that the node returned.");
+  for (const NodeState& node : nodes) {
+    for (std::size_t i = 0; i < kLevels.size(); ++i)
+      out.add(node.totals.errors[i], node_labels(node, "severity", kLevels[i]));
+  }
+  out.family("route_decisions_total", "Routing decisions, by the reason codes of SHOW ROUTE.");
+  for (const NodeState& node : nodes) {
+    for (std::size_t i = 0; i < std::size(kRouteReasons); ++i) {
+      if (node.totals.decisions[i] > 0)
+        out.add(node.totals.decisions[i], node_labels(node, "reason", kRouteReasons[i].name));
+    }
+  }
+}
+
+void write_pools(const Snapshot& now, MetricsWriter& out) {
+  const auto each = [&](std::string_view name, std::string_view help, auto field) {
+    out.family(name, help);
+    for (const auto& [key, pool] : now.pools)
+      out.add(pool.*field, {{"database", key.first}, {"user", key.second}});
+  };
+  each("pool_clients", "Logged-in clients.", &PoolState::clients);
+  each("pool_waiting_clients", "Clients that wait for a server connection.", &PoolState::waiting);
+  each("pool_active_connections", "Server connections in use.", &PoolState::active);
+  each("pool_idle_connections", "Server connections not in use.", &PoolState::idle);
+}
+
+void write_databases(const Snapshot& now, MetricsWriter& out) {
+  const auto of = [](const DatabaseState& one, Traffic kind) {
+    return one.traffic[static_cast<std::size_t>(kind)];
+  };
+  const auto each = [&](std::string_view name, std::string_view help, Traffic kind) {
+    out.family(name, help);
+    for (const auto& [database, one] : now.databases)
+      out.add(of(one, kind), {{"database", database}});
+  };
+  each("logins_total", "Client logins.", Traffic::Logins);
+  each("transactions_total", "Transactions.", Traffic::Transactions);
+  each("received_bytes_total", "Bytes from clients.", Traffic::Received);
+  each("sent_bytes_total", "Bytes from servers to clients.", Traffic::Sent);
+  out.family("pins_total", "Times that a client kept its connection after a transaction.");
+  for (const auto& [database, one] : now.databases) {
+    for (std::size_t i = 1; i < std::size(admin::kPins); ++i)
+      out.add(one.pins[i], {{"database", database}, {"reason", std::string(admin::kPins[i].name)}});
+  }
+  out.family("query_duration_seconds", "Time from sending a query to its last reply.", "histogram");
+  for (const auto& [database, one] : now.databases)
+    out.add_histogram(database, one.query_times, of(one, Traffic::QueryTime));
+  out.family("wait_duration_seconds", "Waits for a server connection or a node.", "histogram");
+  for (const auto& [database, one] : now.databases)
+    out.add_histogram(database, one.wait_times, of(one, Traffic::WaitTime));
+}
+
+} // namespace
+
+std::string metrics_text(const Snapshot& snapshot, MetricsFormat format) {
+  MetricsWriter out(format);
+  write_process(snapshot, out);
+  write_nodes(snapshot.nodes, out);
+  write_routing(snapshot.nodes, out);
+  write_pools(snapshot, out);
+  write_databases(snapshot, out);
+  return out.finish();
+}
+
+} // namespace weir::monitor

@@ -1,0 +1,134 @@
+#include "monitor/snapshot.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "common/admin/console_view.h"
+#include "common/admin/show_failover.h"
+#include "common/admin/show_watchdog.h"
+#include "common/base/clock.h"
+#include "common/base/utf8.h"
+
+namespace weir::monitor {
+namespace {
+
+std::string_view node_status(const shmem::Node& node) {
+  if (node.admin == shmem::NodeAdmin::Detached) return "detached";
+  if (node.admin == shmem::NodeAdmin::Draining) return "draining";
+  switch (node.status) {
+  case shmem::NodeStatus::Up: return "up";
+  case shmem::NodeStatus::Suspect: return "suspect";
+  case shmem::NodeStatus::Down: return "down";
+  default: return "unknown";
+  }
+}
+
+void add_members(const config::Config& config, const shmem::WatchdogWord& word, Snapshot& out) {
+  for (int id = 0; id < std::ssize(config.pgweirs) && id < shmem::kMaxNodes; ++id) {
+    const std::string& host = config.pgweirs[static_cast<std::size_t>(id)].hostname;
+    const std::string_view state = admin::pgweir_state(word, id).name;
+    const bool leader = state == "LEADER";
+    if (!host.empty())
+      out.members.push_back({id, valid_utf8(host), state,
+                             leader || state == "STANDBY" || state == "WITNESS", leader});
+  }
+  out.quorum =
+      word.state == shmem::WatchdogState::Leader || word.state == shmem::WatchdogState::Follower;
+  out.holds_vip = word.has_address && !config.delegate_ip.empty();
+}
+
+bool refuses_clients(const shmem::WatchdogBoard& board) {
+  const std::int64_t until = board.in_touch_until_ms;
+  return until != 0 && until < monotonic_milliseconds(monotonic_now()) &&
+         board.passage == shmem::Passage::None;
+}
+
+} // namespace
+
+std::pair<std::string, std::string> NameLimit::admit(std::string_view database,
+                                                     std::string_view user) {
+  std::pair name(valid_utf8(database), valid_utf8(user));
+  if (names_.size() < kMaxNames) names_.insert(name);
+  return names_.contains(name) ? name : std::pair(std::string(kOther), std::string(kOther));
+}
+
+Snapshot SnapshotReader::read_cluster(const config::Config& config) {
+  Snapshot out;
+  const shmem::ServerStatus& status = mapping_.status();
+  out.started_at = status.started_at;
+  out.primary_changes = status.primary_changes;
+  out.reloads = status.config_generation;
+  out.clients = mapping_.total_clients();
+  out.max_clients = config.max_client_conn;
+  for (int slot = 0; slot < mapping_.children(); ++slot)
+    out.children += mapping_.child_row(slot).running() ? 1U : 0U;
+  add_nodes(out);
+  mapping_.watchdog().watchdog.read(watchdog_);
+  if (config.use_watchdog) add_members(config, watchdog_, out);
+  out.failover_mode = admin::failover_mode_name(status.failover_mode);
+  if (out.failover_mode == "armed" && watchdog_.alone && config.wd_fence_command.empty())
+    out.failover_mode = "off";
+  if (std::ranges::none_of(out.nodes, &NodeState::up)) out.not_ready = "no node is up";
+  if (refuses_clients(mapping_.watchdog())) out.not_ready = "this member is isolated";
+  if (out.children == 0) out.not_ready = "no child accepts clients";
+  return out;
+}
+
+Snapshot SnapshotReader::read_all(const config::Config& config) {
+  Snapshot out = read_cluster(config);
+  for (int slot = 0; slot < mapping_.children(); ++slot) add_child(slot, out);
+  return out;
+}
+
+void SnapshotReader::add_nodes(Snapshot& snapshot) {
+  mapping_.node_table().read(view_);
+  for (int id = 0; id < view_.count; ++id) {
+    const shmem::Node& node = view_.nodes.at(static_cast<std::size_t>(id));
+    if (node.port == 0) continue;
+    NodeState& state = snapshot.nodes.emplace_back();
+    state.id = id;
+    state.address = valid_utf8(fmt::format("{}:{}", node.hostname.view(), node.port));
+    state.status = node_status(node);
+    state.reason = valid_utf8(node.reason.view());
+    state.primary = id == view_.primary;
+    state.weight = node.weight;
+    state.totals = mapping_.totals(id);
+    if (!state.primary && state.up()) mapping_.observations().read_delay(id, state.lag);
+    shmem::CheckCounts checks;
+    mapping_.observations().read_checks(id, checks);
+    state.failed_checks = checks.failed;
+  }
+}
+
+void SnapshotReader::add_child(int slot, Snapshot& snapshot) {
+  for (const shmem::SessionSlot& source : mapping_.used_session_rows(slot)) {
+    shmem::SessionRow row;
+    // Before its login, a client's names are unverified.
+    if (!source.read(row) || !row.in_use || row.phase() == shmem::ClientPhase::Startup ||
+        admin::is_console(row.database.view()))
+      continue;
+    PoolState& pool = snapshot.pools[pool_names_.admit(row.database.view(), row.user.view())];
+    ++pool.clients;
+    if (row.phase() == shmem::ClientPhase::AwaitBackend) ++pool.waiting;
+  }
+  for (const shmem::BackendSlot& source : mapping_.used_backend_rows(slot)) {
+    shmem::BackendRow row;
+    if (!source.read(row) || !row.in_use || row.pid == 0) continue;
+    PoolState& pool = snapshot.pools[pool_names_.admit(row.database.view(), row.user.view())];
+    ++(row.client_connected ? pool.active : pool.idle);
+    const auto node = std::ranges::find(snapshot.nodes, row.node, &NodeState::id);
+    if (node != snapshot.nodes.end()) ++node->connections;
+  }
+  const shmem::DatabaseTable& table = mapping_.databases(slot);
+  for (std::uint32_t i = 0; i < table.used(); ++i) {
+    const shmem::DatabaseCounts& row = table.row(i);
+    DatabaseState& database = snapshot.databases[database_names_.admit(row.database()).first];
+    row.add_to(database.traffic);
+    row.add_pins_to(database.pins);
+    row.query_times().add_to(database.query_times);
+    row.wait_times().add_to(database.wait_times);
+  }
+}
+
+} // namespace weir::monitor

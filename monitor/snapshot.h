@@ -1,0 +1,98 @@
+// The state of pgweir at one moment, as the metrics and the status page show it.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "common/config/config.h"
+#include "common/shmem/mapping.h"
+
+namespace weir::monitor {
+
+struct NodeState {
+  int id = 0;
+  std::string address;     // host:port
+  std::string_view status; // up, suspect, down, draining, detached, unknown
+  std::string reason;
+  bool primary = false;
+  double weight = 0;
+  shmem::ReplicationDelay lag;
+  shmem::NodeTotals totals;
+  std::uint64_t failed_checks = 0;
+  std::uint64_t connections = 0;
+
+  bool up() const { return status == "up"; }
+};
+
+struct PoolState {
+  std::uint64_t clients = 0;
+  std::uint64_t waiting = 0; // of those, for a server connection
+  std::uint64_t active = 0;  // server connections
+  std::uint64_t idle = 0;
+};
+
+struct DatabaseState {
+  shmem::TrafficSums traffic{};
+  shmem::PinSums pins{};
+  shmem::BucketCounts query_times{};
+  shmem::BucketCounts wait_times{};
+};
+
+struct MemberState {
+  int id = 0;
+  std::string host;
+  std::string_view state;
+  bool present = false;
+  bool leader = false;
+};
+
+struct Snapshot {
+  std::int64_t started_at = 0;
+  std::vector<NodeState> nodes;
+  std::map<std::pair<std::string, std::string>, PoolState> pools; // by database and user
+  std::map<std::string, DatabaseState> databases;
+  std::vector<MemberState> members; // empty without use_watchdog
+  bool quorum = false;
+  bool holds_vip = false;
+  std::string_view failover_mode;
+  std::uint64_t primary_changes = 0;
+  std::uint64_t reloads = 0;
+  std::uint64_t children = 0; // that accept clients
+  std::uint64_t clients = 0;
+  std::int64_t max_clients = 0;
+  std::string_view not_ready; // why clients cannot be served; empty if they can
+};
+
+// Clients choose database and user names. The first names that are seen become label values, and
+// all later ones share one, so a series never moves between labels.
+class NameLimit {
+public:
+  static constexpr std::size_t kMaxNames = 100;
+  static constexpr std::string_view kOther = "(other)";
+  std::pair<std::string, std::string> admit(std::string_view database, std::string_view user = {});
+
+private:
+  std::set<std::pair<std::string, std::string>> names_;
+};
+
+class SnapshotReader {
+public:
+  explicit SnapshotReader(shmem::Mapping& mapping) : mapping_(mapping) {}
+  // Everything but the pools and databases, whose cost grows with the number of clients.
+  Snapshot read_cluster(const config::Config& config);
+  Snapshot read_all(const config::Config& config);
+
+private:
+  void add_nodes(Snapshot& snapshot);
+  void add_child(int slot, Snapshot& snapshot);
+
+  shmem::Mapping& mapping_;
+  shmem::NodeView view_;
+  shmem::WatchdogWord watchdog_;
+  NameLimit pool_names_;
+  NameLimit database_names_;
+};
+
+} // namespace weir::monitor

@@ -1,0 +1,12 @@
+// "pgweir init": writes a configuration and a password file for an existing cluster, and prints the
+// SQL for its roles on standard output. It changes no server and overwrites no file.
+#pragma once
+
+#include "common/base/result.h"
+#include "parent/options.h"
+
+namespace weir::parent {
+
+Status run_init(const Options& options);
+
+} // namespace weir::parent

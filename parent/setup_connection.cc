@@ -1,0 +1,55 @@
+#include "parent/setup_connection.h"
+
+#include <algorithm>
+
+namespace weir::parent {
+
+SetupConnection::SetupConnection(const std::string& conninfo,
+                                 const std::map<std::string, std::string>& overrides) {
+  std::vector<const char*> keywords{"connect_timeout", "dbname"};
+  std::vector<const char*> values{"5", conninfo.c_str()};
+  for (const auto& [keyword, value] : overrides) {
+    keywords.push_back(keyword.c_str());
+    values.push_back(value.c_str());
+  }
+  keywords.push_back(nullptr);
+  values.push_back(nullptr);
+  connection_.reset(PQconnectdbParams(keywords.data(), values.data(), 1));
+  if (ok()) rows("SET statement_timeout = '10s'");
+}
+
+std::string SetupConnection::error() const {
+  std::string text = PQerrorMessage(get());
+  std::erase(text, '\t');
+  std::ranges::replace(text, '\n', ' ');
+  return text.substr(0, text.find_last_not_of(' ') + 1);
+}
+
+std::optional<SqlRows> SetupConnection::rows(const std::string& sql, const char* parameter) const {
+  const std::unique_ptr<PGresult, void (*)(PGresult*)> result(
+      PQexecParams(get(), sql.c_str(), parameter != nullptr ? 1 : 0, nullptr, &parameter, nullptr,
+                   nullptr, 0),
+      PQclear);
+  if (PQresultStatus(result.get()) != PGRES_TUPLES_OK) return std::nullopt;
+  SqlRows rows;
+  for (int row = 0; row < PQntuples(result.get()); ++row) {
+    SqlRow& cells = rows.emplace_back();
+    for (int column = 0; column < PQnfields(result.get()); ++column) {
+      cells.emplace_back();
+      if (PQgetisnull(result.get(), row, column) == 0)
+        cells.back() = PQgetvalue(result.get(), row, column);
+    }
+  }
+  return rows;
+}
+
+std::string SetupConnection::value(const std::string& sql) const {
+  const auto found = rows(sql);
+  return found && !found->empty() && !found->front().empty() ? found->front()[0].value_or("") : "";
+}
+
+std::string SetupConnection::cluster() const {
+  return value("SELECT system_identifier FROM pg_catalog.pg_control_system()");
+}
+
+} // namespace weir::parent

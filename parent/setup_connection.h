@@ -1,0 +1,32 @@
+// A blocking server connection for the commands init and doctor.
+#pragma once
+
+#include <map>
+
+#include "common/security/server_query.h"
+
+namespace weir::parent {
+
+class SetupConnection {
+public:
+  // `overrides` are libpq keywords that take precedence over `conninfo`.
+  explicit SetupConnection(const std::string& conninfo,
+                           const std::map<std::string, std::string>& overrides = {});
+
+  bool ok() const { return PQstatus(get()) == CONNECTION_OK; }
+  // libpq's last message, on one line.
+  std::string error() const;
+  // Nothing after an error.
+  std::optional<SqlRows> rows(const std::string& sql, const char* parameter = nullptr) const;
+  // The first cell; empty after an error or for NULL.
+  std::string value(const std::string& sql) const;
+  // The system identifier, which a primary and its standbys share.
+  std::string cluster() const;
+  bool is_standby() const { return value("SELECT pg_catalog.pg_is_in_recovery()") == "t"; }
+  PGconn* get() const { return connection_.get(); }
+
+private:
+  std::unique_ptr<PGconn, void (*)(PGconn*)> connection_{nullptr, PQfinish};
+};
+
+} // namespace weir::parent

@@ -1,0 +1,59 @@
+// "pgweir init" and "pgweir doctor", as the installation page uses them.
+#include <gtest/gtest.h>
+
+#include <filesystem>
+#include <fstream>
+
+#include "test/support/pgweir.h"
+
+namespace weir::test {
+namespace {
+
+bool has(const std::string& text, const std::string& part) {
+  return text.find(part) != text.npos;
+}
+
+Output command(const Pgweir& weir, const std::vector<std::string>& arguments) {
+  SpawnOptions options;
+  options.argv = {weir.binary(), "-f", weir.folder() + "/new.conf"};
+  options.argv.insert(options.argv.end(), arguments.begin(), arguments.end());
+  return run(options);
+}
+
+TEST(SetupTest, doctor_accepts_what_init_writes_once_its_sql_has_run) {
+  Cluster cluster;
+  const Pgweir weir(cluster, {}, Pgweir::Unstarted{});
+  const std::string file = weir.folder() + "/new.conf";
+  const std::string primary = cluster.conninfo(0, "postgres");
+  std::filesystem::remove(weir.folder() + "/pool_passwd");
+  EXPECT_TRUE(has(command(weir, {"init", cluster.conninfo(1, "postgres")}).out, "is a standby"));
+  const Output init = command(weir, {"init", "--auto-promote", primary});
+  ASSERT_EQ(init.code, 0) << init.out;
+  const std::string written = read_file(file);
+  EXPECT_TRUE(has(written, "backend_hostname2")) << written;
+  EXPECT_TRUE(has(command(weir, {"init", primary}).out, "File exists"));
+  EXPECT_EQ(read_file(file), written);
+
+  // The test's ports are arbitrary, so init cannot guess them.
+  std::ofstream(file, std::ios::app)
+      << "port = " << weir.port() << "\nhttp_port = 0\npcp_listen_addresses = ''\nwork_dir = '.'\n"
+      << "backend_port2 = 0\nbackend_hostname1 = '127.0.0.1'\nbackend_port1 = " << cluster.port(1)
+      << '\n';
+  const Output sick = command(weir, {"doctor"});
+  EXPECT_EQ(sick.code, 1);
+  EXPECT_TRUE(has(sick.out, "fix: create the role pgweir")) << sick.out;
+
+  Connection admin(primary);
+  admin.must(init.out.substr(init.out.find("-- Run this")));
+  cluster.wait_replayed();
+  const Output well = command(weir, {"doctor"});
+  EXPECT_EQ(well.code, 0) << well.out;
+  EXPECT_TRUE(has(well.out, "auth_query runs") && has(well.out, "node 1: streams WAL")) << well.out;
+
+  admin.must("REVOKE EXECUTE ON FUNCTION pg_promote(boolean, integer) FROM pgweir");
+  cluster.wait_replayed();
+  EXPECT_TRUE(has(command(weir, {"doctor"}).out, "GRANT EXECUTE ON FUNCTION pg_promote"));
+}
+
+} // namespace
+} // namespace weir::test
