@@ -32,11 +32,11 @@ std::string connection_fix(const std::string& error, const std::string& user) {
   if (mentions("pg_hba.conf"))
     return fmt::format("allow the role {} from this machine in the server's pg_hba.conf", user);
   if (mentions("password") || mentions("does not exist"))
-    return fmt::format("create the role {} and its database, and put its password in pool_passwd",
-                       user);
+    return fmt::format(
+        "create the role {} (init prints the SQL), and put its password in pool_passwd", user);
   if (mentions("SSL") || mentions("certificate"))
     return "check server_tls_sslmode, server_tls_ca_file and the server's certificate";
-  return "check backend_hostnameN and backend_portN, the server's listen_addresses, and firewalls";
+  return "start the server, or check the node's host and port, the server's listen_addresses, and firewalls";
 }
 
 class Doctor {
@@ -54,11 +54,8 @@ public:
     for (int id = 0; id < std::ssize(config_.backends); ++id) {
       if (config_.backends[static_cast<std::size_t>(id)].port != 0) check_node(id);
     }
-    if (streams() && security::knows_roles(config_))
-      check(
-          primaries_ == 1, fmt::format("primaries among the nodes: {}", primaries_),
-          "exactly one node must be writable; start the primary, or rebuild the others as standbys");
-    fmt::print("{} problems\n", problems_);
+    if (streams()) check_primaries();
+    fmt::print("problems: {}\n", problems_);
     return problems_ > 0 ? 1 : 0;
   }
 
@@ -150,7 +147,16 @@ private:
     return server;
   }
 
+  void check_primaries() {
+    if (primaries_.size() > 1)
+      check(false, fmt::format("nodes {} are all writable", fmt::join(primaries_, ", ")),
+            "SHOW POOL_NODES names the primary; rebuild the others as standbys");
+    if (primaries_.empty() && unreached_ == 0)
+      check(false, "every node is a standby", "add the primary as a node, or promote a standby");
+  }
+
   void check_node(int id) {
+    ++unreached_;
     const auto login = login_to(id, security::ServiceRole::Monitor);
     if (login.user.empty()) {
       check(false, fmt::format("node {}: a role for health checks", id), "set sr_check_user");
@@ -163,7 +169,15 @@ private:
               fmt::format("node {}: {} is a member of pg_monitor", id, login.user),
               fmt::format("GRANT pg_monitor TO \"{}\";", login.user));
     const bool standby = server->is_standby();
-    primaries_ += standby ? 0 : 1;
+    --unreached_;
+    const auto [first, distinct] = servers_.emplace(
+        server->value("SELECT concat(pg_postmaster_start_time(), current_setting('port'))"), id);
+    if (!distinct) {
+      check(false, fmt::format("node {} is the same server as node {}", id, first->second),
+            fmt::format("correct backend_hostname{0} and backend_port{0}", id));
+      return;
+    }
+    if (!standby) primaries_.push_back(id);
     if (cluster_.empty()) cluster_ = server->cluster();
     if (streams() && standby && monitors)
       check(server->value("SELECT status FROM pg_stat_wal_receiver") == "streaming",
@@ -171,7 +185,7 @@ private:
             "see primary_conninfo and the log of that standby");
     if (streams() && server->cluster() != cluster_)
       check(false, fmt::format("node {}: belongs to the same cluster", id),
-            "correct backend_hostnameN and backend_portN");
+            "correct its host and port");
     check_connections(id, *server, !standby);
     if (!standby && !config_.auth_user.empty()) check_auth_query(id, login);
     if (standby && config_.auto_promote && config_.failover_command.empty() &&
@@ -206,7 +220,8 @@ private:
     if (!server) return;
     const bool runs = server->rows(config_.auth_query, login.user.c_str()).has_value();
     check(runs, runs ? "auth_query runs" : "auth_query: " + server->error(),
-          "run auth_query.sql in the database " + login.database);
+          "correct auth_query, or run /usr/share/pgweir/auth_query.sql in the database " +
+              login.database);
   }
 
   void check_promotion(int id) {
@@ -223,7 +238,9 @@ private:
   const config::Config& config_;
   security::ServiceCredentials credentials_;
   std::string cluster_;
-  int primaries_ = 0;
+  std::map<std::string, int> servers_; // node by start time and port
+  std::vector<int> primaries_;
+  int unreached_ = 0;
   int problems_ = 0;
 };
 

@@ -1,6 +1,8 @@
 // causal_reads against standbys whose replay is paused or delayed.
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 #include <atomic>
 #include <csignal>
 #include <thread>

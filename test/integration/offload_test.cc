@@ -1,6 +1,8 @@
 // Ordinary features of applications keep reads on standbys and connections in the pool.
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 #include <thread>
 
 #include "test/support/pgweir.h"
