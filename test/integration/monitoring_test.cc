@@ -112,7 +112,7 @@ TEST_F(MonitoringTest, the_page_follows_a_failover) {
   expect_metric("primary_changes_total 1");
   expect_soon("the event", [&] { return has(get("/status.json"), "node 1 is the primary"); });
   const std::string after = page(weir);
-  EXPECT_TRUE(has(after, "Node 1: primary") && has(after, "node 0 is down")) << after;
+  EXPECT_TRUE(has(after, "Node 1: primary") && has(after, "Node 0: not in use")) << after;
 
   cluster.kill_hard(1);
   cluster.kill_hard(2);
