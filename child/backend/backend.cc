@@ -198,12 +198,15 @@ void Backend::on_readable() {
     return read_failed(got.outcome);
   }
   const Bytes bytes(scratch.data(), kept + got.count);
+  const BackendUser* const reader = user_;
   const std::size_t taken = user_ != nullptr ? user_->on_backend_bytes(*this, bytes) : bytes.size();
   if (stream_ == nullptr) return;
   if (taken == bytes.size()) {
     if (kept > 0) left_over_ = {};
   } else {
     left_over_.assign(as_text(bytes.subspan(taken)));
+    // A notification can follow the reply to pgweir's own query, and no more bytes may come.
+    if (user_ != reader) poke();
   }
 }
 
