@@ -304,8 +304,11 @@ TEST(Offload, weights_hold_with_more_clients_than_connections) {
                                   {"backend_weight2", "2"},
                                   {"default_pool_size", "2"},
                                   {"standby_wait_timeout", "'10s'"}});
-  Connection first(weir.conninfo());
-  ASSERT_TRUE(weir.reaches_standby(first, kRead));
+  // A session keeps the node that it drew, and that may be the primary.
+  expect_soon("a read on a standby", [&] {
+    Connection client(weir.conninfo());
+    return weir.node_of(client, kRead) > 0;
+  });
   std::vector<std::jthread> clients;
   clients.reserve(30);
   for (int i = 0; i < 30; ++i) {
