@@ -92,7 +92,7 @@ void StatementNames::push(Pending pending) {
   for (; added != pending_.end(); ++added) {
     if (!added->hidden) index_->visible[added->name] = &*added;
     if (added->shared) {
-      index_->shared[added->statement->shared->number] = &*added;
+      if (!added->closed) index_->shared[added->statement->shared->number] = &*added;
     } else if (added->statement != nullptr) {
       index_->own[added->name] = &*added;
     }
@@ -124,7 +124,7 @@ void StatementNames::parse_sent(PreparedPtr statement, bool hidden, bool shared,
 bool StatementNames::is_shared_pending(std::uint64_t number) const {
   if (index_ != nullptr) return index_->shared.contains(number);
   return std::any_of(pending_.begin(), pending_.end(), [number](const Pending& pending) {
-    return pending.shared && pending.statement->shared->number == number;
+    return pending.shared && !pending.closed && pending.statement->shared->number == number;
   });
 }
 
@@ -148,15 +148,25 @@ void StatementNames::close_sent(std::string name, bool hidden) {
   push({nullptr, std::move(name), hidden, false, 0});
 }
 
+void StatementNames::shared_close_sent(std::uint64_t number) {
+  if (is_shared_pending(number)) {
+    for (Pending& pending : pending_)
+      pending.closed |= pending.shared && pending.statement->shared->number == number;
+    if (index_ != nullptr) index_->shared.erase(number);
+  }
+  unrelated_sent();
+}
+
 void StatementNames::succeeded(ServerStatements& backend) {
   if (pending_.empty()) return;
   Pending done = pop();
   if (done.statement != nullptr) {
     // A Query behind it, sent before this was known, has ended it.
     if (done.shared) {
-      backend.shared.insert_or_assign(
-          done.statement->shared->number,
-          ServerStatements::SharedStatement{++backend.shared_uses, done.catalog});
+      if (!done.closed)
+        backend.shared.insert_or_assign(
+            done.statement->shared->number,
+            ServerStatements::SharedStatement{++backend.shared_uses, done.catalog});
     } else if (!done.ended) {
       backend.prepared.insert_or_assign(done.name, done.statement->generation);
     }

@@ -95,6 +95,8 @@ public:
   void close_sent(std::string name, bool hidden);
   // A Parse or Close whose reply changes none of the names.
   void unrelated_sent() { close_sent(std::string(1, '\0'), true); }
+  // A Close of this shared statement was sent. Replies to earlier Parses no longer record it.
+  void shared_close_sent(std::uint64_t number);
   // The oldest of what was sent has succeeded on BACKEND.
   void succeeded(ServerStatements& backend);
   // ... which was the only one, without a name, and BACKEND is another session's next: it has the
@@ -119,7 +121,8 @@ private:
     bool hidden = false;
     bool shared = false; // on the server under its shared name
     std::uint64_t catalog = 0;
-    bool ended = false; // ... and gone by what was sent behind it
+    bool ended = false;  // ... and gone by what was sent behind it
+    bool closed = false; // the shared statement is closed by a later message
   };
   // The latest pending entry for each search, once there are too many to scan.
   struct Index {

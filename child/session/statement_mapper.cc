@@ -258,7 +258,7 @@ void StatementMapper::close_own(std::string_view name, std::string& out) {
 void StatementMapper::close_shared(Backend& backend, std::uint64_t number, std::string& out) {
   wire::encode_close(out, 'S', client_.registry().server_name(number));
   exchange_.injected(Sent::Close);
-  names_.unrelated_sent();
+  names_.shared_close_sent(number);
   backend.shared.erase(number);
 }
 

@@ -196,6 +196,8 @@ void StatementSetup::add_with_settings(const Backend& backend, const PreparedSta
   if (statement.shared == nullptr || !client_.shares_statements()) {
     if (!work.names.contains(statement.name)) add_definition(backend, statement, work);
   } else if (work.shared.insert(statement.shared->number).second) {
+    // The server may have it even if it is not on record: an error skips a pipelined Close.
+    wire::encode_close(work.messages, 'S', statement.shared->server_name);
     std::string parse;
     encode_renamed(parse, as_bytes(statement.parse_message), statement.shared->server_name);
     work.add_synced(as_then(parse, *statement.settings, backend.status == 'T', current_names_));
@@ -234,8 +236,10 @@ SetupOutcome StatementSetup::on_prepared(Backend& backend, const Work& work,
     backend.shared.clear();
     backend.unusable.clear();
   }
-  for (const std::uint64_t number : work.shared)
+  for (const std::uint64_t number : work.shared) {
     backend.shared[number] = {++backend.shared_uses, client_.catalog_epoch()};
+    std::erase(backend.unusable, number);
+  }
   return SetupOutcome::Continue;
 }
 

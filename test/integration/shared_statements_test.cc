@@ -195,6 +195,29 @@ TEST_F(StatementsTest, a_result_of_other_types_is_no_error) {
 }
 
 // What has run is never run again.
+// Inside a transaction a missing statement is not prepared again, so the error would show.
+TEST_F(StatementsTest, an_eviction_behind_a_pending_parse_is_recorded) {
+  Pgweir weir(cluster_, settings({{"max_prepared_statements", "1"}}));
+  RawClient client = login(weir);
+  EXPECT_EQ(outline(client.ask(parse("first", "SELECT 7") + sync())), "1 Z:I");
+  client.send(parse("same", "SELECT 7") + sync() + parse("other", "SELECT 8") + sync());
+  EXPECT_EQ(outline(client.read_to_ready()), "1 Z:I");
+  EXPECT_EQ(outline(client.read_to_ready()), "1 Z:I");
+  client.ask(query("BEGIN; SELECT 1"));
+  EXPECT_EQ(value(client, run("same")), "7");
+}
+
+TEST_F(StatementsTest, a_skipped_eviction_does_not_block_a_parse_under_old_settings) {
+  Pgweir weir(cluster_, settings({{"max_prepared_statements", "1"}}));
+  RawClient client = login(weir);
+  EXPECT_EQ(outline(client.ask(parse("first", "SELECT 7") + sync())), "1 Z:I");
+  EXPECT_EQ(outline(client.ask(parse("", "SAVEPOINT outside") + msg::bind("", "") + execute("") +
+                               parse("other", "SELECT 8") + sync())),
+            "1 2 E:25P01 Z:I");
+  client.ask(query("SET TimeZone = 'Asia/Tokyo'"));
+  EXPECT_EQ(value(client, run("first")), "7");
+}
+
 TEST_F(StatementsTest, nothing_runs_twice) {
   Pgweir weir(cluster_, settings());
   RawClient client = login(weir);
