@@ -487,6 +487,7 @@ int watchdog_main(process::RoleContext& context) {
 }
 
 Result<int> read_own_id(const config::Config& config) {
+  if (config.own_member) return *config.own_member;
   const std::string path = config.resolve_path("pgpool_node_id");
   std::ifstream file(path);
   if (!file)

@@ -64,6 +64,7 @@ struct Config {
 
   std::vector<BackendConfig> backends; // by node id
   std::vector<PgweirConfig> pgweirs;   // by the number in their pgpool_node_id
+  std::optional<int> own_member;       // this machine's number, if wd_hostname implies it
   // "databases", "users", "pools", "tenants", "peers", as written
   std::map<std::string, SectionEntries> sections;
   SectionTables settings; // the same, checked and typed

@@ -5,6 +5,7 @@
 #include "common/base/ascii.h"
 #include "common/base/sqlstate.h"
 #include "common/config/parameter.h"
+#include "common/config/units.h"
 
 namespace weir::config {
 namespace {
@@ -15,8 +16,6 @@ struct Removed {
 };
 
 constexpr std::string_view kParallel = "pgweir has no parallel query mode";
-constexpr std::string_view kMembers =
-    "list all members as hostnameN, wd_portN and pgpool_portN, and create pgpool_node_id";
 constexpr std::string_view kHeartbeat = "members detect failures through etcd leases";
 constexpr Removed kRemoved[] = {
     {"master_slave_mode", ""},
@@ -37,11 +36,11 @@ constexpr Removed kRemoved[] = {
     {"system_db_schema", kParallel},
     {"system_db_user", kParallel},
     {"system_db_password", kParallel},
-    {"wd_hostname", kMembers},
-    {"wd_port", kMembers},
-    {"other_pgpool_hostname#", kMembers},
-    {"other_pgpool_port#", kMembers},
-    {"other_wd_port#", kMembers},
+    {"wd_hostname", ""},
+    {"wd_port", ""},
+    {"other_pgpool_hostname#", ""},
+    {"other_pgpool_port#", ""},
+    {"other_wd_port#", ""},
     {"heartbeat_destination#", kHeartbeat},
     {"heartbeat_destination_port#", kHeartbeat}};
 
@@ -91,13 +90,44 @@ Status LegacyParameters::apply_mode(Config& config) const {
   return {};
 }
 
+Result<std::int64_t> LegacyParameters::port(const std::string& name, std::int64_t unset) const {
+  const auto value = values_.find(name);
+  if (value == values_.end()) return unset;
+  const auto number = parse_integer(value->second, "");
+  if (number && *number >= 1 && *number <= 65534) return *number;
+  return unsupported(fmt::format("{}: \"{}\" is not a port number", name, value->second));
+}
+
+// Each machine lists itself and the others. Sorting gives all of them the same numbers.
+Status LegacyParameters::apply_members(Config& config) const {
+  constexpr std::string_view kOther = "other_pgpool_hostname";
+  const auto own_host = values_.find("wd_hostname");
+  if (!config.use_watchdog || !config.pgweirs.empty() || own_host == values_.end()) return {};
+  if (own_host->second.empty()) return unsupported("wd_hostname must name this machine");
+  const PgweirConfig defaults;
+  const auto own_port = port("wd_port", defaults.wd_port);
+  if (!own_port) return fail(own_port.error());
+  const PgweirConfig own{own_host->second, *own_port, config.port};
+  std::vector<PgweirConfig> members{own};
+  for (const auto& [name, host] : values_) {
+    if (!name.starts_with(kOther) || host.empty()) continue;
+    const std::string number = name.substr(kOther.size());
+    const auto wd_port = port("other_wd_port" + number, defaults.wd_port);
+    const auto client_port = port("other_pgpool_port" + number, defaults.pgpool_port);
+    if (!wd_port || !client_port) return fail((wd_port ? client_port : wd_port).error());
+    members.push_back({host, *wd_port, *client_port});
+  }
+  std::ranges::sort(members, {}, [](auto& one) { return std::pair(one.hostname, one.wd_port); });
+  config.own_member = static_cast<int>(std::ranges::find(members, own) - members.begin());
+  config.pgweirs = std::move(members);
+  return {};
+}
+
 Result<std::vector<std::string>> LegacyParameters::apply(Config& config) const {
   WEIR_TRY(apply_mode(config));
   if (is_on("parallel_mode").value_or(true))
     return unsupported(fmt::format("parallel_mode: {}", kParallel));
-  if (config.use_watchdog && config.pgweirs.empty() && values_.contains("wd_hostname"))
-    return unsupported(
-        fmt::format("wd_hostname and other_pgpool_hostnameN were removed: {}", kMembers));
+  WEIR_TRY(apply_members(config));
   std::vector<std::string> notices;
   for (const auto& [name, value] : values_) {
     const std::string_view reason = find_removed(name)->reason;

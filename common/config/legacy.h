@@ -20,7 +20,9 @@ public:
 
 private:
   Result<bool> is_on(const std::string& name) const;
+  Result<std::int64_t> port(const std::string& name, std::int64_t unset) const;
   Status apply_mode(Config& config) const;
+  Status apply_members(Config& config) const;
 
   std::map<std::string, std::string> values_;
 };

@@ -56,10 +56,24 @@ TEST(loader, names_of_old_releases) {
   EXPECT_EQ(old.config->backend_clustering_mode, "logical_replication");
   EXPECT_TRUE(has_notice(old, "print_timestamp has no effect: use log_line_prefix"));
   EXPECT_EQ(load_text("master_slave_mode = off").config->backend_clustering_mode, "raw");
-  for (const char* text : {"master_slave_mode = off\nreplication_mode = on", "parallel_mode = on",
-                           "master_slave_mode = on\nmaster_slave_sub_mode = slony",
-                           "master_slave_mode = maybe", "use_watchdog = on\nwd_hostname = 'a'"})
+  for (const char* text :
+       {"master_slave_mode = off\nreplication_mode = on", "parallel_mode = on",
+        "master_slave_mode = on\nmaster_slave_sub_mode = slony", "master_slave_mode = maybe",
+        "use_watchdog = on\nwd_hostname = ''", "use_watchdog = on\nwd_hostname = a\nwd_port = x"})
     EXPECT_EQ(load_text(text).config, nullptr) << text;
+}
+
+TEST(loader, old_watchdog_files_of_two_machines_give_one_member_list) {
+  const auto first = load_text("use_watchdog = on\nport = 5000\nwd_hostname = a\nwd_port = 9100\n"
+                               "other_pgpool_hostname0 = b\nother_pgpool_hostname1 = ''");
+  const auto second = load_text("use_watchdog = on\nwd_hostname = b\nother_pgpool_hostname0 = a\n"
+                                "other_pgpool_port0 = 5000\nother_wd_port0 = 9100");
+  ASSERT_TRUE(first.config && second.config) << errors_of(first) << errors_of(second);
+  const std::vector<PgweirConfig> members{{"a", 9100, 5000}, {"b", 9000, 9999}};
+  EXPECT_EQ(first.config->pgweirs, members);
+  EXPECT_EQ(second.config->pgweirs, members);
+  EXPECT_EQ(first.config->own_member, 0);
+  EXPECT_EQ(second.config->own_member, 1);
 }
 
 TEST(loader, the_configuration_of_the_readme) {
