@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <filesystem>
+#include <set>
 
 #include "common/auth/service_password.h"
 #include "common/process/descriptors.h"
@@ -37,6 +38,17 @@ std::string connection_fix(const std::string& error, const std::string& user) {
   if (mentions("SSL") || mentions("certificate"))
     return "check server_tls_sslmode, server_tls_ca_file and the server's certificate";
   return "start the server, or check the node's host and port, the server's listen_addresses, and firewalls";
+}
+
+// Leaves out base backups and logical replication.
+std::vector<std::string> streaming_standbys(const SetupConnection& primary) {
+  std::vector<std::string> addresses;
+  const auto rows = primary.rows(
+      "SELECT host(r.client_addr) FROM pg_stat_replication r JOIN pg_stat_activity a USING (pid) "
+      "WHERE r.state = 'streaming' AND r.replay_lsn IS NOT NULL AND a.datid IS NULL");
+  for (const SqlRow& row : rows.value_or(SqlRows()))
+    addresses.push_back(row.at(0).value_or("local"));
+  return addresses;
 }
 
 class Doctor {
@@ -143,7 +155,8 @@ private:
       check(false, subject + ": " + server.error(), connection_fix(server.error(), login.user));
       return std::nullopt;
     }
-    check(true, subject + (PQsslInUse(server.get()) != 0 ? ", with TLS" : ", without TLS"), "");
+    if (logins_.insert(subject).second)
+      check(true, subject + (PQsslInUse(server.get()) != 0 ? ", with TLS" : ", without TLS"), "");
     return server;
   }
 
@@ -153,6 +166,11 @@ private:
             "SHOW POOL_NODES names the primary; rebuild the others as standbys");
     if (primaries_.empty() && unreached_ == 0)
       check(false, "every node is a standby", "add the primary as a node, or promote a standby");
+    if (primaries_.size() == 1 && std::ssize(streaming_) > standbys_ + unreached_)
+      warn(fmt::format("{} standbys stream from the primary ({}), but the configuration has {}. "
+                       "Add backend_hostnameN and backend_portN for each one that should serve "
+                       "reads or be promoted",
+                       streaming_.size(), fmt::join(streaming_, ", "), standbys_ + unreached_));
   }
 
   void check_node(int id) {
@@ -177,7 +195,8 @@ private:
             fmt::format("correct backend_hostname{0} and backend_port{0}", id));
       return;
     }
-    if (!standby) primaries_.push_back(id);
+    standby ? void(++standbys_) : primaries_.push_back(id);
+    if (!standby && monitors) streaming_ = streaming_standbys(*server);
     if (cluster_.empty()) cluster_ = server->cluster();
     if (streams() && standby && monitors)
       check(server->value("SELECT status FROM pg_stat_wal_receiver") == "streaming",
@@ -239,7 +258,10 @@ private:
   security::ServiceCredentials credentials_;
   std::string cluster_;
   std::map<std::string, int> servers_; // node by start time and port
+  std::set<std::string> logins_;       // already reported
   std::vector<int> primaries_;
+  std::vector<std::string> streaming_; // addresses of the primary's standbys
+  int standbys_ = 0;
   int unreached_ = 0;
   int problems_ = 0;
 };

@@ -50,9 +50,26 @@ TEST(SetupTest, doctor_accepts_what_init_writes_once_its_sql_has_run) {
   EXPECT_EQ(well.code, 0) << well.out;
   EXPECT_TRUE(has(well.out, "auth_query runs") && has(well.out, "node 1: streams WAL")) << well.out;
 
+  EXPECT_TRUE(has(well.out, "2 standbys stream from the primary")) << well.out;
+
   admin.must("REVOKE EXECUTE ON FUNCTION pg_promote(boolean, integer) FROM pgweir");
   cluster.wait_replayed();
   EXPECT_TRUE(has(command(weir, {"doctor"}).out, "GRANT EXECUTE ON FUNCTION pg_promote"));
+}
+
+TEST(SetupTest, doctor_reports_a_repeated_node_and_an_unusable_virtual_ip) {
+  const Cluster& cluster = Cluster::shared();
+  const Pgweir weir(cluster,
+                    {{"backend_port2", std::to_string(cluster.port(1))},
+                     {"use_watchdog", "on"},
+                     {"wd_hostname", "'127.0.0.1'"},
+                     {"delegate_ip", "'203.0.113.9'"}},
+                    Pgweir::Unstarted{});
+  std::filesystem::copy(weir.config_file(), weir.folder() + "/new.conf");
+  const Output sick = command(weir, {"doctor"});
+  EXPECT_EQ(sick.code, 1);
+  EXPECT_TRUE(has(sick.out, "PROBLEM  node 2 is the same server as node 1")) << sick.out;
+  EXPECT_TRUE(has(sick.out, "PROBLEM  an interface in the network of 203.0.113.9")) << sick.out;
 }
 
 } // namespace
