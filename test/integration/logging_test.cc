@@ -4,6 +4,7 @@
 #include <csignal>
 #include <filesystem>
 
+#include "test/support/pcp_operator.h"
 #include "test/support/pgweir.h"
 
 namespace weir::test {
@@ -28,6 +29,17 @@ TEST(LoggingTest, every_process_reopens_the_logfile) {
   });
   EXPECT_TRUE(has(read_file(file + ".1"), "'first'"));
   EXPECT_EQ(fs::status(file).permissions(), fs::perms(0600));
+}
+
+TEST(LoggingTest, pcp_log_rotate_starts_a_new_file) {
+  Pgweir weir(Cluster::shared(), {{"logfile", "'own.log'"}}, Pgweir::Unstarted{});
+  enable_pcp(weir);
+  weir.start();
+  const std::string file = weir.folder() + "/own.log";
+  fs::rename(file, file + ".1");
+  const Output rotated = run_pcp(weir, {"pcp_log_rotate"});
+  EXPECT_EQ(rotated.code, 0) << rotated.out;
+  expect_soon("the new file", [&] { return fs::exists(file); });
 }
 
 TEST(LoggingTest, the_collector_rotates_by_size) {
