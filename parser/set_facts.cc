@@ -80,7 +80,7 @@ void read_set_transaction(const PgQuery__VariableSetStmt& set, std::string_view 
 
 // A literal of the server: quotes doubled, backslashes only in the E'' form, which means the same
 // everywhere.
-std::string quoted(std::string_view text) {
+std::string sql_quoted(std::string_view text) {
   const bool escapes = text.find('\\') != std::string_view::npos;
   std::string out = escapes ? "E'" : "'";
   for (char c : text) {
@@ -159,8 +159,8 @@ std::optional<SetChange> change_of(const SetConfigCall& call) {
   change.scope = local == Tristate::Yes ? SetScope::Local : SetScope::Session;
   change.has_literal = value.has_value();
   change.literal = value.value_or("");
-  change.replay = "SELECT pg_catalog.set_config(" + quoted(*call.name.value) + ", " +
-                  (value ? quoted(*value) : "NULL") +
+  change.replay = "SELECT pg_catalog.set_config(" + sql_quoted(*call.name.value) + ", " +
+                  (value ? sql_quoted(*value) : "NULL") +
                   (local == Tristate::Yes ? ", true)" : ", false)");
   return change;
 }

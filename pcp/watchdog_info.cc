@@ -14,7 +14,7 @@ namespace {
 using Presence = shmem::PgweirView::Presence;
 using shmem::WatchdogState;
 
-std::string quoted(std::string_view text) {
+std::string json_quoted(std::string_view text) {
   std::string out = "\"";
   for (const char c : text) {
     if (c == '"' || c == '\\') out += '\\';
@@ -33,9 +33,9 @@ std::string node_json(const config::Config& config, const shmem::WatchdogWord& w
   const admin::PgweirState state = admin::pgweir_state(word, id);
   return fmt::format(
       R"({{"ID":{},"NodeName":{},"HostName":{},"DelegateIP":{},"WdPort":{},"PgpoolPort":{},"State":{},"StateName":"{}","Priority":{},"Membership":{},"MembershipString":"{}","LifecheckStarted":1}})",
-      id, quoted(name_of(pgweir)), quoted(pgweir.hostname), quoted(config.delegate_ip),
-      pgweir.wd_port, pgweir.pgpool_port, state.number, state.name, view.priority, view.revoked,
-      admin::membership_text(view.revoked));
+      id, json_quoted(name_of(pgweir)), json_quoted(pgweir.hostname),
+      json_quoted(config.delegate_ip), pgweir.wd_port, pgweir.pgpool_port, state.number, state.name,
+      view.priority, view.revoked, admin::membership_text(view.revoked));
 }
 
 // 1: there is one; -1: there is not; -2: nobody leads.
@@ -76,8 +76,8 @@ std::string watchdog_json(const config::Config& config, const shmem::WatchdogWor
   return fmt::format(
       R"({{"RemoteNodeCount":{},"MemberRemoteNodeCount":{},"NodesRequireForQuorum":{},"QuorumStatus":{},"AliveNodeCount":{},"Escalated":{},"LeaderNodeName":{},"LeaderHostName":{},"NodeCount":{},"WatchdogNodes":[{}]}})",
       total - 1, members, (members + 1) / 2 + 1, quorum_status(word), alive,
-      word.has_address ? 1 : 0, quoted(led ? name_of(leader) : "Not Set"),
-      quoted(led ? leader.hostname : "Not Set"), listed.size(), nodes);
+      word.has_address ? 1 : 0, json_quoted(led ? name_of(leader) : "Not Set"),
+      json_quoted(led ? leader.hostname : "Not Set"), listed.size(), nodes);
 }
 
 } // namespace weir::pcp

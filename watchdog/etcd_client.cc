@@ -20,20 +20,20 @@ Milliseconds left_of(Monotonic until) {
   return std::max(std::chrono::ceil<Milliseconds>(until - monotonic_now()), Milliseconds{1});
 }
 
-std::string quoted(std::string_view bytes) {
+std::string base64_quoted(std::string_view bytes) {
   return fmt::format("\"{}\"", to_base64(bytes));
 }
 
 std::string range_fields(const KeyRange& range) {
-  return range.to.empty()
-             ? fmt::format(R"("key":{})", quoted(range.from))
-             : fmt::format(R"("key":{},"range_end":{})", quoted(range.from), quoted(range.to));
+  return range.to.empty() ? fmt::format(R"("key":{})", base64_quoted(range.from))
+                          : fmt::format(R"("key":{},"range_end":{})", base64_quoted(range.from),
+                                        base64_quoted(range.to));
 }
 
 std::string compare_text(const Compare& compare) {
   const bool created = compare.what == Compare::What::Created;
   return fmt::format(R"({{"key":{},"result":"EQUAL","target":"{}","{}":"{}"}})",
-                     quoted(compare.key), created ? "CREATE" : "MOD",
+                     base64_quoted(compare.key), created ? "CREATE" : "MOD",
                      created ? "create_revision" : "mod_revision", compare.is);
 }
 
@@ -46,7 +46,7 @@ std::string transaction_text(const Transaction& transaction) {
   for (const Compare& compare : transaction.compares) add(compares, compare_text(compare));
   for (const Put& put : transaction.puts) {
     add(changes, fmt::format(R"({{"request_put":{{"key":{},"value":{},"lease":"{}"}}}})",
-                             quoted(put.key), quoted(put.value), put.lease));
+                             base64_quoted(put.key), base64_quoted(put.value), put.lease));
   }
   for (const KeyRange& range : transaction.deletes)
     add(changes, fmt::format(R"({{"request_delete_range":{{{}}}}})", range_fields(range)));

@@ -9,8 +9,9 @@ namespace {
 
 bool matches_name(const HbaNames& field, std::string_view name) {
   return field.all || std::binary_search(field.names.begin(), field.names.end(), name) ||
-         std::any_of(field.patterns.begin(), field.patterns.end(),
-                     [&](const auto& pattern) { return RE2::PartialMatch(name, *pattern); });
+         std::any_of(field.patterns.begin(), field.patterns.end(), [&](const auto& pattern) {
+           return RE2::PartialMatch({name.data(), name.size()}, *pattern);
+         });
 }
 
 bool matches_database(const HbaNames& field, const HbaClient& client) {

@@ -46,12 +46,14 @@ Result<IdentEntry> parse_ident_entry(const std::vector<AuthField>& fields) {
 
 bool entry_allows(const IdentEntry& entry, std::string_view system_user, std::string_view pg_user) {
   std::array<re2::StringPiece, 2> groups;
-  const bool matches = entry.system_pattern
-                           ? entry.system_pattern->Match(system_user, 0, system_user.size(),
-                                                         RE2::UNANCHORED, groups.data(), 2)
-                           : entry.system_user == system_user;
+  const bool matches =
+      entry.system_pattern
+          ? entry.system_pattern->Match({system_user.data(), system_user.size()}, 0,
+                                        system_user.size(), RE2::UNANCHORED, groups.data(), 2)
+          : entry.system_user == system_user;
   if (!matches) return false;
-  if (entry.pg_pattern) return RE2::PartialMatch(pg_user, *entry.pg_pattern);
+  if (entry.pg_pattern)
+    return RE2::PartialMatch({pg_user.data(), pg_user.size()}, *entry.pg_pattern);
   if (!substitutes_group(entry)) return entry.any_pg_user || entry.pg_user == pg_user;
   if (groups[1].data() == nullptr) return false; // an optional group that did not match
   std::string name = entry.pg_user;

@@ -129,7 +129,7 @@ Result<std::string> expand(std::string_view command, const std::vector<Placehold
     const bool bare = shell.place() == Place::Bare;
     out += value.empty() && bare ? "\"\""
            : plain               ? value
-           : bare                ? quoted(value)
+           : bare                ? command::quoted(value)
                                  : within(value, shell.place());
     shell.read_value();
   }
