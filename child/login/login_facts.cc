@@ -95,7 +95,7 @@ void ClientLogin::startup_set_applied(const ParameterList& told) {
   backend_->applied = state_.version();
   for (const auto& [name, value] : backend_->parameters) {
     if (name == "application_name") continue;
-    const auto is_name = [&name = name](const auto& parameter) { return parameter.first == name; };
+    const auto is_name = [&own = name](const auto& parameter) { return parameter.first == own; };
     const auto usual = std::find_if(info_->parameters.begin(), info_->parameters.end(), is_name);
     const bool differs = usual == info_->parameters.end() || usual->second != value;
     if (differs || std::any_of(told.begin(), told.end(), is_name))
