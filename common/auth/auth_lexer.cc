@@ -140,6 +140,9 @@ Result<std::vector<AuthField>> split_auth_fields(std::string_view line) {
     if (!token) return fail(token.error());
     if (!in_list) fields.emplace_back();
     fields.back().push_back(std::move(*token));
+    // PgBouncer's files also have blanks in front of the comma.
+    while (!line.empty() && leading_blank_size(line) > 0)
+      line.remove_prefix(leading_blank_size(line));
     in_list = line.starts_with(',');
   }
   return fields;

@@ -17,12 +17,17 @@ std::string_view severity_text(Severity severity);
 
 struct Error {
   Severity severity = Severity::Error;
-  std::string sqlstate; // five characters, see sqlstate.h
-  std::string message;  // what is wrong
-  std::string detail;   // where, or with which value; may be empty
-  std::string hint;     // what to do; may be empty
+  std::string sqlstate;     // five characters, see sqlstate.h
+  std::string message;      // what is wrong
+  std::string detail;       // where, or with which value; may be empty
+  std::string hint;         // what to do; may be empty
+  bool from_server = false; // not made by pgweir
 
-  bool operator==(const Error&) const = default;
+  // Equal if a client would see no difference.
+  bool operator==(const Error& other) const {
+    return severity == other.severity && sqlstate == other.sqlstate && message == other.message &&
+           detail == other.detail && hint == other.hint;
+  }
 
   // "message (detail; hint)" on one line, for logs.
   std::string one_line() const;

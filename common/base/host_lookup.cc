@@ -66,7 +66,7 @@ Addresses addresses_in_hosts_file(std::istream& file, const std::string& host) {
   return addresses;
 }
 
-HostLookup::HostLookup(EventLoop& loop, const std::string& host, Done done)
+HostLookup::HostLookup(EventLoop& loop, const std::string& host, Done done, std::string resolv_conf)
     : loop_(loop), done_(std::move(done)) {
   timer_.set(loop, [this] {
     if (!result_) return process(ARES_SOCKET_BAD, ARES_SOCKET_BAD);
@@ -76,7 +76,7 @@ HostLookup::HostLookup(EventLoop& loop, const std::string& host, Done done)
   if (Addresses local = local_addresses(host); !local.empty())
     result_ = std::move(local);
   else
-    start(host);
+    start(host, std::move(resolv_conf));
   arm_timer();
 }
 
@@ -87,10 +87,11 @@ HostLookup::~HostLookup() {
 }
 
 // ares_library_init() is needed only on Windows and Android.
-void HostLookup::start(const std::string& host) {
+void HostLookup::start(const std::string& host, std::string resolv_conf) {
   std::string dns_only = "b";
   ares_options options{};
   options.lookups = dns_only.data();
+  options.resolvconf_path = resolv_conf.data();
   options.timeout = kQueryTimeoutMs;
   options.tries = kQueryTries;
   options.sock_state_cb_data = this;
@@ -99,7 +100,8 @@ void HostLookup::start(const std::string& host) {
   };
   const int status = ares_init_options(&channel_, &options,
                                        ARES_OPT_LOOKUPS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES |
-                                           ARES_OPT_SOCK_STATE_CB);
+                                           ARES_OPT_SOCK_STATE_CB |
+                                           (resolv_conf.empty() ? 0 : ARES_OPT_RESOLVCONF));
   if (status != ARES_SUCCESS) {
     result_ = lookup_failure(status);
     return;

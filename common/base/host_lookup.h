@@ -33,7 +33,7 @@ public:
 
   // `done` is called once, from the loop, and must not destroy the lookup before the turn ends.
   // Destroying the lookup earlier cancels it.
-  HostLookup(EventLoop& loop, const std::string& host, Done done);
+  HostLookup(EventLoop& loop, const std::string& host, Done done, std::string resolv_conf = {});
   ~HostLookup();
   HostLookup(const HostLookup&) = delete;
   HostLookup& operator=(const HostLookup&) = delete;
@@ -46,7 +46,7 @@ private:
     FdEvent writable;
   };
 
-  void start(const std::string& host);
+  void start(const std::string& host, std::string resolv_conf);
   void watch(int fd, bool read, bool write);
   void process(int readable, int writable);
   void arm_timer();

@@ -15,7 +15,8 @@ constexpr std::chrono::seconds kBetweenLookups{1};
 // Empty if HOST needs a lookup.
 Addresses fixed_addresses(const std::string& host) {
   in6_addr scratch{};
-  if (host.empty() || host.front() == '/' || inet_pton(AF_INET, host.c_str(), &scratch) == 1 ||
+  if (host.empty() || host.front() == '/' || host.front() == '@' ||
+      inet_pton(AF_INET, host.c_str(), &scratch) == 1 ||
       inet_pton(AF_INET6, host.c_str(), &scratch) == 1)
     return {host};
   if (host == "localhost") return {"127.0.0.1", "::1"};
@@ -66,11 +67,25 @@ bool HostResolver::pending(const std::string& host) {
   return entry.addresses.empty() && entry.lookup != nullptr;
 }
 
+bool HostResolver::refreshing(const std::string& host) {
+  const Entry& entry = entry_of(host);
+  return entry.lookup != nullptr && (entry.addresses.empty() || !entry.failing);
+}
+
 void HostResolver::failed(const std::string& host, const std::string& address) {
   entry_of(host).urgent = true;
   Addresses& all = entry_of(host).addresses; // starts the lookup
   if (const auto at = std::ranges::find(all, address); at != all.end())
     std::rotate(at, at + 1, all.end());
+}
+
+std::vector<HostResolver::Cached> HostResolver::cached() const {
+  std::vector<Cached> names;
+  for (const auto& [host, entry] : entries_) {
+    const auto age = std::chrono::floor<std::chrono::seconds>(monotonic_now() - entry.started);
+    if (!entry.fixed) names.push_back({host, max_ttl_ - std::min(age, max_ttl_), entry.addresses});
+  }
+  return names;
 }
 
 HostResolver::Entry& HostResolver::entry_of(const std::string& host) {
@@ -87,7 +102,8 @@ HostResolver::Entry& HostResolver::entry_of(const std::string& host) {
   entry.started = now;
   entry.urgent = false;
   entry.lookup = std::make_unique<HostLookup>(
-      loop_, host, [this, host](const Result<Addresses>& found) { answered(host, found); });
+      loop_, host, [this, host](const Result<Addresses>& found) { answered(host, found); },
+      resolv_conf_);
   return entry;
 }
 

@@ -23,6 +23,7 @@ public:
 
   // The age at which an answer is looked up again; at least a second is used.
   void set_max_ttl(std::chrono::seconds ttl) { max_ttl_ = ttl; }
+  void set_resolv_conf(std::string path) { resolv_conf_ = std::move(path); }
 
   // All addresses in the order to try them; empty before the first answer. Valid until the next
   // turn of the loop or call of failed().
@@ -31,9 +32,19 @@ public:
   std::string address(const std::string& host);
   // Starts a lookup as address() does. True while it runs and there is no earlier address.
   bool pending(const std::string& host);
+  // Like pending(), but also true while an expired answer is replaced, unless lookups are failing.
+  bool refreshing(const std::string& host);
   // Reports a failed connect: `address` goes to the end of the list. The name may have moved, so
   // it is also looked up again, at most once a second.
   void failed(const std::string& host, const std::string& address);
+
+  struct Cached {
+    std::string host;
+    std::chrono::seconds ttl; // what is left of it
+    Addresses addresses;
+  };
+  // The names that have needed a lookup.
+  std::vector<Cached> cached() const;
 
 private:
   struct Entry {
@@ -52,6 +63,7 @@ private:
   EventLoop& loop_;
   std::function<void()> on_change_;
   std::chrono::seconds max_ttl_{15};
+  std::string resolv_conf_;
   std::map<std::string, Entry> entries_;
 };
 

@@ -22,6 +22,7 @@ struct State {
   std::string process_name = "main";
   std::uint64_t lines = 0;
   bool detached = false;
+  bool quiet = false;
 };
 
 // One process, one thread, one sink: the only global of the program, reached through these
@@ -111,6 +112,24 @@ void append_escape(std::string& line, char escape, const Context& context) {
   }
 }
 
+std::string pgbouncer_prefix(Level level, const Context& context, bool with_time) {
+  std::string line;
+  if (with_time) {
+    const std::time_t now = std::time(nullptr);
+    std::tm local{};
+    localtime_r(&now, &local);
+    const bool plain = level == Level::Info || level == Level::Notice;
+    line = fmt::format("{} {} [{}] {} ", time_text(true), local.tm_zone, getpid(),
+                       plain ? "LOG" : kLevelNames.at(static_cast<std::size_t>(level)));
+  }
+  if (context.client.empty()) return line;
+  std::string host(context.client == "[local]" ? "unix" : context.client);
+  if (host.find(':') != std::string::npos) host = '[' + host + ']';
+  return fmt::format("{}{}-{:#x}: {}/{}@{}:{} ", line, context.side != 0 ? context.side : 'C',
+                     context.id, context.database.empty() ? "(nodb)" : context.database,
+                     context.user.empty() ? "(nouser)" : context.user, host, context.port);
+}
+
 int syslog_priority(Level level) {
   if (level >= Level::Panic) return LOG_CRIT;
   if (level == Level::Fatal) return LOG_ERR;
@@ -134,6 +153,10 @@ void detach() {
   state().detached = true;
 }
 
+void quiet() {
+  state().quiet = true;
+}
+
 void set_process_name(std::string name) {
   state().process_name = std::move(name);
 }
@@ -147,6 +170,11 @@ std::string format_line(const Settings& settings, Level level, const Context& co
                         std::string_view message) {
   if (settings.json) return json_line(level, context, message);
   std::string line;
+  if (settings.as_pgbouncer) {
+    line = pgbouncer_prefix(level, context, !settings.line_prefix.empty()).append(message);
+    blank_controls(line);
+    return line;
+  }
   line.reserve(settings.line_prefix.size() + message.size() + 64);
   for (std::size_t i = 0; i < settings.line_prefix.size(); ++i) {
     if (settings.line_prefix[i] == '%' && i + 1 < settings.line_prefix.size()) {
@@ -167,8 +195,8 @@ void write(Level level, const Context& context, std::string_view message) {
   State& s = state();
   ++s.lines;
   const int file = file_descriptor();
-  const bool to_stderr =
-      s.settings.to_stderr && !s.detached && (file < 0 || !s.settings.file_replaces_stderr);
+  const bool to_stderr = s.settings.to_stderr && !s.detached && !s.quiet &&
+                         (file < 0 || !s.settings.file_replaces_stderr);
   if (to_stderr || file >= 0) {
     const std::string line = format_line(s.settings, level, context, message) + '\n';
     for (const int fd : {file, to_stderr ? STDERR_FILENO : -1}) {

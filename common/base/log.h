@@ -5,6 +5,7 @@
 
 #include <fmt/core.h>
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -39,6 +40,10 @@ struct Context {
   int node = -1;                    // backend node id, -1 = none
   std::optional<Level> min_level{}; // instead of the process's, for a session that has set its own
   std::optional<Verbosity> verbosity{};
+  // For log_format = pgbouncer, where `client` may also be a server's address.
+  char side = 0; // 'C' for a client connection, 'S' for a server connection
+  int port = 0;
+  std::uint64_t id = 0;
 };
 
 struct Settings {
@@ -47,6 +52,7 @@ struct Settings {
   bool to_syslog = false;
   bool file_replaces_stderr = false; // see log_file.h
   bool json = false;
+  bool as_pgbouncer = false;
   Verbosity verbosity = Verbosity::Default;
   std::string syslog_ident = "pgweir";
   int syslog_facility = 16 << 3;               // LOG_LOCAL0
@@ -56,6 +62,8 @@ struct Settings {
 void configure(const Settings& settings);
 // Standard error leads nowhere from now on. Whenever there is no log file, syslog is used.
 void detach();
+// Nothing is logged to standard error from now on.
+void quiet();
 // Name of this process for %P ("main", "child", "health"), kept until changed.
 void set_process_name(std::string name);
 bool enabled(Level level, const Context& context = {});

@@ -45,6 +45,7 @@ inline constexpr std::string_view kCrashShutdown = "57P02";
 inline constexpr std::string_view kCannotConnectNow = "57P03";
 inline constexpr std::string_view kDatabaseDropped = "57P04";
 inline constexpr std::string_view kIdleSessionTimeout = "57P05";
+inline constexpr std::string_view kConfigFileError = "F0000";
 inline constexpr std::string_view kInternalError = "XX000";
 
 } // namespace weir::sqlstate

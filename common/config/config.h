@@ -57,6 +57,9 @@ using LIST = std::vector<std::string>;
 using QUERIES = std::vector<std::string>;
 } // namespace detail
 
+// The syntax and the defaults of a configuration file.
+enum class Dialect : std::uint8_t { Native, PgBouncer };
+
 struct Config {
 #define PARAM(kind, name, ...) detail::kind name{};
 #include "common/config/parameters.def"
@@ -69,6 +72,7 @@ struct Config {
   std::map<std::string, SectionEntries> sections;
   SectionTables settings; // the same, checked and typed
 
+  Dialect dialect = Dialect::Native;
   std::string file;      // as given
   std::string directory; // where relative names are looked for
   // parameter -> "file:line", "environment", "command line"

@@ -15,12 +15,14 @@
 #include <system_error>
 #include <utility>
 
-#include "common/base/check.h"
+#include "common/config/database_route.h"
 #include "common/config/indexed.h"
+#include "common/config/ini_lexer.h"
 #include "common/config/legacy.h"
 #include "common/config/object_pair.h"
 #include "common/config/parameter.h"
 #include "common/config/pattern.h"
+#include "common/config/pgbouncer.h"
 #include "common/config/redirect.h"
 #include "common/config/sections.h"
 
@@ -40,28 +42,42 @@ std::string directory_of(const std::string& path) {
   return error ? std::string() : whole.parent_path().string();
 }
 
-Config default_config() {
-  Config config;
-  for (const Parameter& parameter : parameters()) {
-    const Status status = set_parameter(config, parameter, parameter.default_text);
-    WEIR_CHECK(status.has_value()); // the table is wrong
+Dialect dialect_of(const LoadRequest& request, const ReadFile& read) {
+  if (request.dialect) return *request.dialect;
+  return has_pgbouncer_section(read(request.path).value_or("")) ? Dialect::PgBouncer
+                                                                : Dialect::Native;
+}
+
+std::string direct_entry_notice(const Config& config) {
+  if (!has_nodes(config)) return {};
+  for (const auto& [name, line] : config.settings.databases) {
+    if (line.host && node_of_route(config, *database_route(config, name)) >= 0)
+      return fmt::format("[databases] {} has host=, so it has no read/write splitting or failover; "
+                         "remove host= and port= to use the backend nodes",
+                         name);
   }
-  return config;
+  return {};
 }
 
 class Load {
 public:
   Load(const LoadRequest& request, const ReadFile& read)
-      : request_(request), read_(read), defaults_(default_config()), config_(defaults_) {}
+      : request_(request), read_(read), defaults_(default_config(dialect_of(request, read))),
+        config_(defaults_) {}
 
   LoadOutcome run() {
     config_.file = request_.path;
-    config_.directory = directory_of(request_.path);
+    config_.directory = directory_of(is_ini() ? "." : request_.path);
+    if (is_ini() && !request_.ini_directory.empty()) config_.directory = request_.ini_directory;
     config_.overrides = request_.overrides;
     file(request_.path, "", 0);
+    if (is_ini() && errors_ == 0 && !has_main_section_)
+      error(request_.path, 0, "main section missing from config file: add [pgbouncer]");
     for (const auto& [name, value] : request_.environment) environment(name, value);
     for (const auto& [name, value] : request_.overrides)
       set(name, value, value, {"command line", 0, "command line"});
+    for (const auto& [name, value] : request_.console)
+      set_as_written(name, value, {"SET", 0, "console"});
     indexed_.apply(config_);
     if (auto notices = legacy_.apply(config_)) {
       for (std::string& text : *notices) notice(std::move(text));
@@ -84,6 +100,8 @@ private:
     int line;
     std::string source;
   };
+
+  bool is_ini() const { return config_.dialect == Dialect::PgBouncer; }
 
   void error(const std::string& file, int line, std::string message) {
     if (++errors_ <= kMaxErrors) outcome_.errors.push_back({file, line, std::move(message)});
@@ -109,14 +127,56 @@ private:
           fmt::format("cannot read the configuration file \"{}\": {}", path, text.error().message));
     }
     open_files_.push_back(std::move(whole));
-    ConfText lexed = lex_conf(*text);
+    is_ini() ? ini_file(path, *text) : native_file(path, *text);
+    open_files_.pop_back();
+  }
+
+  void ini_file(const std::string& path, std::string_view text) {
+    for (IniLine& line : lex_ini(text)) {
+      std::string message;
+      switch (line.kind) {
+      case IniLine::Kind::Error: error(path, line.number, std::move(line.value)); break;
+      case IniLine::Kind::Include: file(config_.resolve_path(line.value), path, line.number); break;
+      case IniLine::Kind::Setting: ini_setting(path, line); break;
+      case IniLine::Kind::Section:
+        ini_section_ = line.name;
+        has_main_section_ |= line.name == "pgbouncer";
+        if (line.name != "pgbouncer" && !is_section(line.name, message))
+          error(path, line.number, std::move(message));
+        break;
+      }
+    }
+  }
+
+  void ini_setting(const std::string& path, const IniLine& line) {
+    if (ini_section_ == "pgbouncer")
+      return set_as_written(line.name, line.value,
+                            {path, line.number, fmt::format("{}:{}", path, line.number)});
+    // Lines for read/write splitting are often appended to the file, whatever its last section is.
+    const bool is_parameter =
+        line.value.find('=') == std::string::npos && !line.value.empty() &&
+        (find_parameter(line.name) != nullptr || Indexed::is_indexed(line.name));
+    if (ini_section_.empty() || is_parameter)
+      return error(path, line.number,
+                   fmt::format("\"{}\" must be in the section [pgbouncer]", line.name));
+    file_entry(path, {ini_section_, line.name, line.value, {}, line.number, false});
+  }
+
+  void set_as_written(const std::string& name, const std::string& value, const Place& place) {
+    const NativeValue native = is_ini() ? from_pgbouncer(name, value) : NativeValue{value};
+    if (native.rounded)
+      notice(fmt::format("parameter {} is rounded to whole seconds, and to at least 1", name));
+    set(name, native.text, native.text, place);
+  }
+
+  void native_file(const std::string& path, std::string_view text) {
+    ConfText lexed = lex_conf(text);
     for (ConfError& e : lexed.errors) error(path, e.line, std::move(e.message));
     for (const ConfSection& section : lexed.sections) {
       std::string message;
       if (!is_section(section.name, message)) error(path, section.line, std::move(message));
     }
     for (const ConfEntry& entry : lexed.entries) file_entry(path, entry);
-    open_files_.pop_back();
   }
 
   void warn_of_quotes(const std::string& path, int line, const std::string& name) {
@@ -341,6 +401,7 @@ private:
     for (const std::string& name : retired_names_)
       notice(fmt::format("parameter {} has no effect: {}", name, Indexed::documentation(name)));
     for (std::string& text : section_notices(keys_said_)) notice(std::move(text));
+    if (const std::string text = direct_entry_notice(config_); !text.empty()) notice(text);
     const bool limited = config_.delay_threshold > 0 || config_.delay_threshold_by_time > 0;
     if (limited && config_.sr_check_period == 0) {
       notice(
@@ -379,6 +440,8 @@ private:
   LoadOutcome outcome_;
   std::size_t errors_ = 0;
   int files_ = 0;
+  std::string ini_section_; // the current one
+  bool has_main_section_ = false;
   std::vector<std::string> open_files_; // from the main file to the one that is read
   std::set<const Parameter*> set_;
   std::map<std::string, Place> places_; // of numbered parameters
@@ -417,19 +480,18 @@ std::string Config::resolve_path(std::string_view name) const {
 }
 
 std::optional<ConfError> nothing_to_serve(const Config& config) {
-  const bool node = std::any_of(config.backends.begin(), config.backends.end(),
-                                [](const BackendConfig& backend) { return backend.port != 0; });
-  if (node) return std::nullopt;
-  if (const auto databases = config.sections.find("databases");
-      databases != config.sections.end()) {
-    for (const auto& [name, settings] : databases->second) {
-      if (std::any_of(settings.begin(), settings.end(),
-                      [](const auto& setting) { return setting.first == "host"; }))
-        return std::nullopt;
-    }
-  }
+  // PgBouncer also starts with an empty [databases] section.
+  if (has_nodes(config) || config.dialect == Dialect::PgBouncer ||
+      std::ranges::any_of(config.settings.databases,
+                          [](auto& entry) { return entry.second.host.has_value(); }))
+    return std::nullopt;
   return ConfError{config.file, 0,
                    "there is no backend node: backend_hostname0 and backend_port0 are not set"};
+}
+
+LoadRequest reload_request(const Config& running, SettingPairs console) {
+  return {running.file,    pgweir_environment(), running.overrides,
+          running.dialect, running.directory,    std::move(console)};
 }
 
 LoadOutcome load_with(const LoadRequest& request, const ReadFile& read) {

@@ -20,7 +20,15 @@ struct LoadRequest {
   // PGWEIR_NAME -> value; others are ignored, with a notice
   std::map<std::string, std::string> environment;
   std::map<std::string, std::string> overrides; // of the command line: parameter -> value
+  std::optional<Dialect> dialect{};             // if empty, a [pgbouncer] section decides
+  // Relative names in a pgbouncer.ini start here, and not beside the file. Empty: the working
+  // directory.
+  std::string ini_directory{};
+  SettingPairs console{}; // from SET on the admin console; they override everything else
 };
+
+// For loading the files of a running configuration again.
+LoadRequest reload_request(const Config& running, SettingPairs console);
 
 struct LoadOutcome {
   std::shared_ptr<const Config> config; // null: there are errors

@@ -21,6 +21,7 @@ constexpr std::pair<std::string_view, int> kFacilities[] = {
 } // namespace
 
 log::Level log_level(const Config& config) {
+  if (config.verbose > 0) return log::Level::Debug1;
   const auto* level = std::find(std::begin(kLevels), std::end(kLevels), config.log_min_messages);
   return level != std::end(kLevels) ? static_cast<log::Level>(level - std::begin(kLevels))
                                     : log::Settings().min_level;
@@ -40,9 +41,10 @@ log::Settings log_settings(const Config& config) {
            config.log_destination.end();
   };
   settings.to_stderr = has("stderr") || !has("syslog");
-  settings.to_syslog = has("syslog");
+  settings.to_syslog = has("syslog") || config.syslog;
   settings.file_replaces_stderr = config.logging_collector;
   settings.json = config.log_format == "json";
+  settings.as_pgbouncer = config.log_format == "pgbouncer";
   settings.verbosity = log_verbosity(config);
   settings.syslog_ident = config.syslog_ident;
   for (const auto& [name, facility] : kFacilities) {

@@ -208,11 +208,8 @@ std::string check_name(unsigned section, const std::string& name) {
 std::string check_whole(unsigned section, const std::string& name,
                         const SectionSettings& settings) {
   if (section == E && !settings.host) return fmt::format("peer {} has no host", name);
-  if (section == D && settings.auth_dbname &&
-      (*settings.auth_dbname == "pgbouncer" || *settings.auth_dbname == "pgweir")) {
-    return fmt::format("auth_dbname: \"{}\" is the console, it cannot run auth_query",
-                       *settings.auth_dbname);
-  }
+  if (section == D && settings.dbname && settings.dbname->empty()) return "dbname is empty";
+  if (section == D && settings.user && settings.user->empty()) return "user is empty";
   return {};
 }
 

@@ -48,7 +48,7 @@ bool pairs(std::string_view text, std::vector<std::pair<std::string, std::string
 bool is_section(std::string_view name, std::string& message) {
   if (name == "pgbouncer") {
     message =
-        "files in PgBouncer's own form come later; write the parameters above the sections, without [pgbouncer]";
+        "[pgbouncer] belongs in a pgbouncer.ini; in this file, write the parameters above the sections";
     return false;
   }
   if (std::find(std::begin(kSections), std::end(kSections), name) == std::end(kSections)) {

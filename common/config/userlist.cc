@@ -45,7 +45,7 @@ UserList parse_userlist(std::string_view text) {
     // blanks belong to the name in the form user:secret
     if (line[first] == '"') line.remove_prefix(first);
     if (line.front() == '#' || line.front() == ';') continue;
-    if (line.find('\0') != std::string_view::npos || line.size() > 65536) {
+    if (line.find('\0') != std::string_view::npos || line.size() > 131072) {
       list.errors.push_back(
           {number, "the line is too long or has a NUL in it; save the file as UTF-8"});
       continue;

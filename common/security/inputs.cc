@@ -16,6 +16,7 @@ namespace weir::security {
 namespace {
 
 constexpr const char* kPassphraseKey = "passphrase";
+constexpr const char* kConsoleKey = "console";
 
 void put_field(std::string& out, std::string_view field) {
   const std::size_t size = field.size();
@@ -133,6 +134,26 @@ std::optional<std::string> Inputs::passphrase() const {
   const auto known = values_.find(kPassphraseKey);
   if (known == values_.end()) return std::nullopt;
   return known->second.value_or("");
+}
+
+void Inputs::set_console_settings(const config::SettingPairs& settings) {
+  std::string out;
+  for (const auto& [name, value] : settings) {
+    put_field(out, name);
+    put_field(out, value);
+  }
+  values_.insert_or_assign(kConsoleKey, std::move(out));
+}
+
+config::SettingPairs Inputs::console_settings() const {
+  config::SettingPairs settings;
+  const auto known = values_.find(kConsoleKey);
+  if (known == values_.end()) return settings;
+  for (std::string_view rest = *known->second; !rest.empty();) {
+    std::string name = take_field(rest);
+    settings.emplace_back(std::move(name), take_field(rest));
+  }
+  return settings;
 }
 
 } // namespace weir::security

@@ -24,6 +24,8 @@ public:
   // Answers from the result of record() alone, without I/O.
   static Inputs replay(std::string_view record);
   std::string record() const;
+  // From now on, inputs that the record lacks are fetched.
+  void allow_fetching() { replaying_ = false; }
 
   Result<std::string> file(const std::string& path);
   // file() as a function. It must not outlive this object.
@@ -39,6 +41,9 @@ public:
 
   void set_passphrase(std::string passphrase);
   std::optional<std::string> passphrase() const;
+  // Parameters from SET on the admin console.
+  void set_console_settings(const config::SettingPairs& settings);
+  config::SettingPairs console_settings() const;
 
 private:
   Result<std::string> fetch(const std::string& key,

@@ -20,9 +20,9 @@ public:
     WEIR_TRY(check_policy(config_));
     settings_.password_key = password_key;
     settings_.warnings = policy_warnings(config_);
-    for (const auto step : {&SettingsLoader::client_tls, &SettingsLoader::server_tls,
-                            &SettingsLoader::ident, &SettingsLoader::hba, &SettingsLoader::ldap,
-                            &SettingsLoader::passwords, &SettingsLoader::pcp_users})
+    for (const auto step :
+         {&SettingsLoader::tls, &SettingsLoader::ident, &SettingsLoader::hba, &SettingsLoader::ldap,
+          &SettingsLoader::passwords, &SettingsLoader::pcp_users})
       WEIR_TRY((this->*step)());
     return std::make_shared<const Settings>(std::move(settings_));
   }
@@ -47,6 +47,14 @@ private:
                         options.key.path)});
     }
     return {};
+  }
+
+  Status tls() {
+    Status status = client_tls();
+    if (status) status = server_tls();
+    if (!status && config_.log_format == "pgbouncer")
+      status.error().message.insert(0, "TLS setup failed: ");
+    return status;
   }
 
   Status client_tls() {
@@ -96,7 +104,11 @@ private:
       return fail(problem(fmt::format("map \"{}\" is not defined in auth_ident_file", rule.map)));
     if (const auto cause = ldap_ca_problem(rule.ldap)) return fail(problem(*cause));
     const TlsSide& tls = settings_.client_tls;
-    if (rule.client_cert != auth::ClientCert::Off &&
+    // PgBouncer starts with such a rule. Without TLS it admits nobody.
+    const bool tolerated = config_.dialect == config::Dialect::PgBouncer && !tls.enabled();
+    if (rule.client_cert != auth::ClientCert::Off && tolerated)
+      warn({problem("the rule admits no client, because TLS for clients is off").message});
+    if (rule.client_cert != auth::ClientCert::Off && !tolerated &&
         !(tls.enabled() && tls.context->verifies_peer()))
       return fail(
           problem("client certificates require TLS, and client_tls_ca_file or ssl_ca_cert"));

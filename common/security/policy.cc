@@ -26,6 +26,7 @@ SslMode ssl_mode_named(std::string_view name) {
 std::string first_changed(const Config& config, std::string_view prefix) {
   for (const config::Parameter& parameter : config::parameters()) {
     if (parameter.name.starts_with(prefix) && !parameter.name.ends_with("_sslmode") &&
+        config.sources.contains(std::string(parameter.name)) &&
         config::show_parameter(config, parameter) != parameter.default_text)
       return std::string(parameter.name);
   }
@@ -83,8 +84,7 @@ std::vector<Conflict> authentication_conflicts(const Config& config) {
                               config.sources.contains("auth_hba_file") &&
                               !config.overrides.contains("auth_hba_file");
   constexpr std::string_view kNeedsHba = "requires enable_pool_hba = on or auth_type = hba";
-  return {{type == "any", "auth_type", "any requires forced users, which are not supported"},
-          {config.enable_pool_hba && !type.empty() && type != "hba", "auth_type",
+  return {{config.enable_pool_hba && !type.empty() && type != "hba", "auth_type",
            "contradicts enable_pool_hba = on; remove one of them"},
           {uses_hba(config) && config.auth_hba_file.empty(), "auth_hba_file",
            "must not be empty when HBA is enabled"},
@@ -98,14 +98,23 @@ std::vector<Conflict> authentication_conflicts(const Config& config) {
           {!config.auth_user.empty() && config.auth_query.empty(), "auth_query",
            "must not be empty when auth_user is set"},
           {config.auth_dbname == "pgweir" || config.auth_dbname == "pgbouncer", "auth_dbname",
-           "the admin console cannot run auth_query"}};
+           "cannot use the reserved \"pgbouncer\" database as an auth_dbname"}};
 }
 
 std::vector<Conflict> database_conflicts(const Config& config) {
   std::vector<Conflict> conflicts;
   for (const auto& [name, entry] : config.settings.databases) {
-    conflicts.push_back({entry.user || entry.password, "[databases] " + name,
-                         "a forced user (user=, password=) is not supported"});
+    // Without a method of its own, pgweir would ask the client for nothing.
+    if (entry.user && config.auth_type.empty() && !config.enable_pool_hba)
+      conflicts.push_back({true, "[databases] " + name,
+                           "a forced user requires auth_type or enable_pool_hba = on"});
+    if (config.dialect == config::Dialect::Native && entry.password && !entry.user)
+      conflicts.push_back({true, "[databases] " + name, "password= requires user="});
+    // PgBouncer starts with such an entry. Its logins fail, here too.
+    if (config.dialect == config::Dialect::Native &&
+        (entry.auth_dbname == "pgbouncer" || entry.auth_dbname == "pgweir"))
+      conflicts.push_back(
+          {true, "[databases] " + name, "auth_dbname: the admin console cannot run auth_query"});
   }
   return conflicts;
 }

@@ -14,7 +14,7 @@ Result<Reloaded> reload(const ReloadChannel& channel, const config::Config& conf
   Result<Inputs> inputs = channel.accepted_inputs();
   if (!inputs) return fail(inputs.error());
   const config::LoadOutcome outcome = config::load_with(
-      {config.file, config::pgweir_environment(), config.overrides}, inputs->reader());
+      config::reload_request(config, inputs->console_settings()), inputs->reader());
   if (outcome.config == nullptr)
     return fail(make_error(sqlstate::kInternalError, outcome.errors.at(0).message));
   auto next = std::make_shared<const config::Config>(

@@ -99,7 +99,9 @@ public:
 
   std::string checked(const std::string& name, std::string value,
                       bool (*valid)(const std::string&)) {
-    if (!valid(value)) reject(name, fmt::format("OpenSSL does not accept \"{}\"", value));
+    const char* step =
+        name.ends_with("tls13_ciphers") ? "failed to set the TLSv1.3 cipher suites: " : "";
+    if (!valid(value)) reject(name, fmt::format("{}OpenSSL does not accept \"{}\"", step, value));
     return value;
   }
 

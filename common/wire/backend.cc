@@ -21,6 +21,7 @@ std::optional<std::size_t> count_of(ByteReader& reader, std::int64_t count, std:
 Error ErrorFields::to_error() const {
   const std::string_view state = sqlstate.size() == 5 ? sqlstate : sqlstate::kInternalError;
   Error error = make_error(state, std::string(message), std::string(detail), std::string(hint));
+  error.from_server = true;
   if (severity == "WARNING") error.severity = Severity::Warning;
   if (severity == "FATAL") error.severity = Severity::Fatal;
   if (severity == "PANIC") error.severity = Severity::Panic;

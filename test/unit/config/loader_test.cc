@@ -131,7 +131,6 @@ TEST(loader, unknown_sections_are_told_once) {
       errors_of(load_text("port = 1\n[zzz]\n")),
       "/c/main.conf:2: unknown section [zzz]: there are [databases], [users], [pools], [tenants] and [peers]\n");
   EXPECT_EQ(load_text("[zzz]\na = b=c\nd = e=f\n[users]\n").errors.size(), 1u);
-  EXPECT_EQ(load_text("[pgbouncer]\nlisten_port = 1\n").errors.size(), 1u);
 }
 
 TEST(loader, variables_of_the_environment_that_nobody_reads) {
@@ -321,8 +320,7 @@ TEST(loader, notices) {
   EXPECT_TRUE(has_notice(outcome, "parameter memory_cache_enabled is not yet in effect"));
   EXPECT_TRUE(has_notice(outcome, "parameter serialize_accept has no effect: "));
   EXPECT_TRUE(has_notice(outcome, "parameter heartbeat_hostname0 has no effect: Leases"));
-  EXPECT_TRUE(has_notice(outcome, "key dbname of [databases] is not yet in effect"));
-  EXPECT_EQ(outcome.notices.size(), 4u) << "each once, and none for what asks for nothing";
+  EXPECT_EQ(outcome.notices.size(), 3u) << "each once, and none for what asks for nothing";
 }
 
 TEST(loader, pgweirs_of_the_watchdog) {

@@ -115,7 +115,7 @@ TEST(section_settings, what_is_wrong) {
       {"databases", "a", {{"host", std::string("h\0x", 3)}}, "host: there is a zero byte"},
       {"databases", "pgbouncer", {}, "\"pgbouncer\" is reserved"},
       {"databases", "pgweir", {}, "\"pgweir\" is reserved"},
-      {"databases", "a", {{"auth_dbname", "pgbouncer"}}, "it cannot run auth_query"},
+      {"databases", "a", {{"dbname", ""}}, "dbname is empty"},
       {"databases", "", {}, "the name is empty"},
       {"pools", "nodot", {{"pool_size", "1"}}, "its name is user.database"},
       {"pools", ".x", {}, "its name is user.database"},
@@ -148,9 +148,7 @@ TEST(section_settings, secrets_are_not_shown) {
 
 TEST(section_settings, one_notice_a_key_or_section_that_is_not_in_effect) {
   EXPECT_EQ(section_notices({{"databases", {"host", "pool_size", "port"}}, {"tenants", {}}}),
-            (std::vector<std::string>{"key host of [databases] is not yet in effect",
-                                      "key port of [databases] is not yet in effect",
-                                      "section [tenants] is not yet in effect"}));
+            (std::vector<std::string>{"section [tenants] is not yet in effect"}));
   EXPECT_TRUE(section_notices({}).empty());
 }
 

@@ -48,7 +48,7 @@ TEST(sections, errors) {
        {"word", "host= ", "=x", "a b=c", "host='open", "host=x word", "'host'=x"}) {
     EXPECT_NE(add("users", bad).message.find("key=value"), std::string::npos) << bad;
   }
-  EXPECT_NE(add("pgbouncer", "9999").message.find("come later"), std::string::npos);
+  EXPECT_NE(add("pgbouncer", "9999").message.find("belongs in a pgbouncer.ini"), std::string::npos);
   EXPECT_NE(add("Databases", "a=b").message.find("unknown section [Databases]"), std::string::npos);
 }
 

@@ -57,7 +57,7 @@ TEST(userlist, prefixes_belong_to_one_form_only) {
 
 TEST(userlist, hostile_texts) {
   EXPECT_TRUE(with_secrets(parse_userlist("")).empty());
-  EXPECT_EQ(parse_userlist("u:" + std::string(100000, 'x')).errors.size(), 1u);
+  EXPECT_EQ(parse_userlist("u:" + std::string(200000, 'x')).errors.size(), 1u);
   EXPECT_TRUE(parse_userlist(std::string(100000, '\n')).errors.empty());
   EXPECT_EQ(with_secrets(parse_userlist(std::string(1000, '"'))).size(), 0u);
 }

@@ -89,12 +89,12 @@ TEST_F(SecurityLoadTest, the_server_mode_follows_the_other_settings) {
 
 TEST_F(SecurityLoadTest, a_setting_that_cannot_be_enforced_is_an_error) {
   for (const std::string line :
-       {"ssl = on", "client_tls_sslmode = require", "client_tls_ca_file = ca", "auth_type = any",
-        "auth_type = cert", "auth_type = ldap", "auth_type = md5\nenable_pool_hba = on",
-        "auth_hba_file = hba", "auth_ident_file = ident", "auth_dbname = pgbouncer",
-        "auth_ldap_options = hunter2", "auth_ldap_options = hunter2\nauth_type = ldap",
-        "server_tls_sslmode = verify-ca", "server_tls_crl_file = ca", "server_tls_cert_file = crt",
-        "server_tls_key_file = key", "server_tls_ciphers = nonsense", "pool_passwd = ."})
+       {"ssl = on", "client_tls_sslmode = require", "client_tls_ca_file = ca", "auth_type = cert",
+        "auth_type = ldap", "auth_type = md5\nenable_pool_hba = on", "auth_hba_file = hba",
+        "auth_ident_file = ident", "auth_dbname = pgbouncer", "auth_ldap_options = hunter2",
+        "auth_ldap_options = hunter2\nauth_type = ldap", "server_tls_sslmode = verify-ca",
+        "server_tls_crl_file = ca", "server_tls_cert_file = crt", "server_tls_key_file = key",
+        "server_tls_ciphers = nonsense", "pool_passwd = ."})
     expect_error(line, "conf:1: " + line.substr(0, line.find(' ')));
   for (const std::string line :
        {"client_tls_sslmode = verify-full", "ssl_crl_file = ca", "ssl_ca_cert = missing",
@@ -102,6 +102,7 @@ TEST_F(SecurityLoadTest, a_setting_that_cannot_be_enforced_is_an_error) {
         "ssl_ecdh_curve = nonsense", "client_tls_protocols = ''",
         "client_tls_protocols = 'tlsv1.1,tlsv1.3'"})
     expect_error(tls + line, "conf:4: " + line.substr(0, line.find(' ')));
+  expect_error("[databases]\napp = auth_dbname=pgbouncer", "conf:2: [databases] app");
   expect_error("[databases]\napp = user=ann", "conf:2: [databases] app");
   expect_error("[databases]\napp = password=hunter2", "conf:2: [databases] app");
   expect_error(
