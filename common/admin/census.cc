@@ -14,9 +14,12 @@ BOOST_DESCRIBE_STRUCT(SocketFacts, (),
                       (database, user, replication, state, address, port, local_address, local_port,
                        connected_at, requested_at, wait_us, close_needed, self, link, remote_pid,
                        application_name, prepared_statements, id, child, node, held_for, held_us,
-                       tls))
+                       tls, serial, fd))
+BOOST_DESCRIBE_STRUCT(CachedHost, (), (host, ttl, addresses))
+BOOST_DESCRIBE_STRUCT(PeerCancels, (), (peer, active, waiting))
+BOOST_DESCRIBE_STRUCT(ChildMemory, (), (pid, resident_pages))
 BOOST_DESCRIBE_STRUCT(PoolFacts, (), (database, user, counts, longest_wait_us))
-BOOST_DESCRIBE_STRUCT(Census, (), (clients, servers, pools, logins, silent))
+BOOST_DESCRIBE_STRUCT(Census, (), (clients, servers, pools, logins, silent, hosts, peers, memory))
 
 std::string_view socket_state_text(SocketState state) {
   switch (state) {
@@ -48,6 +51,9 @@ Status decode_census(Bytes bytes, Census& into) {
   std::ranges::move(census->clients, std::back_inserter(into.clients));
   std::ranges::move(census->servers, std::back_inserter(into.servers));
   std::ranges::move(census->pools, std::back_inserter(into.pools));
+  std::ranges::move(census->hosts, std::back_inserter(into.hosts));
+  std::ranges::move(census->peers, std::back_inserter(into.peers));
+  std::ranges::move(census->memory, std::back_inserter(into.memory));
   into.logins = static_cast<std::int32_t>(std::int64_t{into.logins} + census->logins);
   return {};
 }

@@ -52,6 +52,25 @@ struct SocketFacts {
   std::string held_for;      // of a client that holds server connections: why; else empty
   std::int64_t held_us = -1; // since when; -1: it holds none
   std::string tls{};         // TlsSession::description(); empty for a plain socket
+  std::uint64_t serial = 0;  // never used again for another connection
+  std::int32_t fd = -1;      // in that child
+};
+
+struct CachedHost {
+  std::string host;
+  std::int64_t ttl = 0; // seconds left
+  std::string addresses;
+};
+
+struct PeerCancels {
+  std::int32_t peer = 0;
+  std::int32_t active = 0;
+  std::int32_t waiting = 0;
+};
+
+struct ChildMemory {
+  std::int32_t pid = 0;
+  std::int64_t resident_pages = 0;
 };
 
 enum class PoolCount : std::uint8_t {
@@ -86,6 +105,9 @@ struct Census {
   std::vector<PoolFacts> pools;     // each once, once merged()
   std::int32_t logins = 0;          // clients that are not logged in yet
   std::vector<std::int32_t> silent; // children that have not answered, by pid
+  std::vector<CachedHost> hosts;
+  std::vector<PeerCancels> peers;
+  std::vector<ChildMemory> memory;
 };
 
 void encode_census(std::string& out, const Census& census);

@@ -30,31 +30,29 @@ struct Show {
 };
 constexpr Show kShows[] = {
 #define SHOW(enumerator, name, needs, help) {name, ConsoleShow::enumerator, Asked::needs, help},
-#define SHOW_LATER(...)
-#define COMMAND_LATER(...)
 #include "common/admin/console_commands.def"
 #undef SHOW
-#undef SHOW_LATER
-#undef COMMAND_LATER
 };
-constexpr std::string_view kShowsLater[] = {
-#define SHOW(...)
-#define SHOW_LATER(name) name,
-#define COMMAND_LATER(...)
-#include "common/admin/console_commands.def"
-#undef SHOW
-#undef SHOW_LATER
-#undef COMMAND_LATER
+
+struct PoolerVerb {
+  enum class Database { None, Optional, Required };
+  std::string_view verb;
+  std::string_view tag;
+  shmem::PoolerAction action;
+  Database database;
 };
-constexpr std::string_view kCommandsLater[] = {
-#define SHOW(...)
-#define SHOW_LATER(...)
-#define COMMAND_LATER(name) name,
-#include "common/admin/console_commands.def"
-#undef SHOW
-#undef SHOW_LATER
-#undef COMMAND_LATER
-};
+constexpr PoolerVerb kPoolerVerbs[] = {
+    {"pause", "PAUSE", shmem::PoolerAction::Pause, PoolerVerb::Database::Optional},
+    {"resume", "RESUME", shmem::PoolerAction::Resume, PoolerVerb::Database::Optional},
+    {"disable", "DISABLE", shmem::PoolerAction::Disable, PoolerVerb::Database::Required},
+    {"enable", "ENABLE", shmem::PoolerAction::Enable, PoolerVerb::Database::Required},
+    {"reconnect", "RECONNECT", shmem::PoolerAction::Reconnect, PoolerVerb::Database::Optional},
+    {"wait_close", "WAIT_CLOSE", shmem::PoolerAction::WaitClose, PoolerVerb::Database::Optional},
+    {"kill", "KILL", shmem::PoolerAction::Kill, PoolerVerb::Database::Optional},
+    {"kill_client", "KILL_CLIENT", shmem::PoolerAction::KillClient, PoolerVerb::Database::None},
+    {"suspend", "SUSPEND", shmem::PoolerAction::Suspend, PoolerVerb::Database::None},
+    {"reload", "RELOAD", shmem::PoolerAction::Reload, PoolerVerb::Database::None},
+    {"shutdown", "SHUTDOWN", shmem::PoolerAction::Shutdown, PoolerVerb::Database::None}};
 
 // What drivers ask for and set when they connect. An empty answer: it is only set.
 struct SessionParameter {
@@ -75,10 +73,6 @@ constexpr SessionParameter kSessionParameters[] = {
     {"statement_timeout", "0"},
     {"search_path", ""},
 };
-
-template <std::size_t N> bool is_one_of(const std::string_view (&names)[N], std::string_view name) {
-  return std::find(std::begin(names), std::end(names), name) != std::end(names);
-}
 
 const SessionParameter* session_parameter(std::string_view name) {
   const auto* it = std::find_if(std::begin(kSessionParameters), std::end(kSessionParameters),
@@ -110,16 +104,11 @@ tl::unexpected<Error> invalid(std::string_view text, std::string hint = {}) {
                          std::move(hint)));
 }
 
-tl::unexpected<Error> later(std::string_view what) {
-  return fail(make_error(sqlstate::kFeatureNotSupported,
-                         fmt::format("{} is not available yet", what), {},
-                         "SHOW HELP lists what there is."));
-}
-
 class Words {
 public:
   explicit Words(std::string_view text) : text_(text) { skip_blanks(); }
   bool at_end() const { return text_.empty(); }
+  std::string_view rest() const { return text_; }
   bool at(char c) const { return !text_.empty() && text_.front() == c; }
 
   bool take(char c) {
@@ -205,10 +194,6 @@ Result<ConsoleCommand> parse_show(Words words, std::string_view text, bool selec
     command.kind = ConsoleCommand::Kind::ShowPool;
     return command;
   }
-  if (is_one_of(kShowsLater, name)) {
-    for (char& c : name) c = static_cast<char>(c >= 'a' && c <= 'z' ? c - 'a' + 'A' : c);
-    return later("SHOW " + name);
-  }
   const SessionParameter* parameter = select ? nullptr : session_parameter(name);
   if (parameter == nullptr) return invalid(text);
   command.kind = ConsoleCommand::Kind::ShowParameter;
@@ -262,6 +247,28 @@ Result<ConsoleCommand> parse_limits(Words words, std::string_view text, config::
   return command;
 }
 
+// Behind SET name =.
+Result<ConsoleCommand> parse_value(Words words, std::string_view text, std::string name) {
+  ConsoleCommand command;
+  command.kind = ConsoleCommand::Kind::Pooler;
+  command.pooler = shmem::PoolerAction::Set;
+  command.value = words.rest();
+  if (words.at('\'') || words.at('"')) {
+    auto value = words.quoted(words.rest().front());
+    if (!value || !words.at_end()) return invalid(text);
+    command.value = std::move(*value);
+  } else if (std::ranges::any_of(command.value, [](char c) { return is_space(c) || c == ';'; })) {
+    return invalid(text, "Put a value with spaces in single quotes.");
+  }
+  WEIR_TRY(check_name("parameter", name));
+  if (command.value.size() >= sizeof(shmem::PoolerRequest::value))
+    return fail(make_error(sqlstate::kInvalidParameterValue, "the value is too long for SET", {},
+                           "Put it in the configuration file."));
+  command.name = "SET";
+  command.parameter = std::move(name);
+  return command;
+}
+
 Result<ConsoleCommand> parse_set(Words words, std::string_view text) {
   words.take_word("session");
   words.take_word("local");
@@ -279,7 +286,7 @@ Result<ConsoleCommand> parse_set(Words words, std::string_view text) {
   const bool zone = name && *name == "timezone";
   if (!name || !(parameter.take('=') || parameter.take_word("to") || zone) || parameter.at_end())
     return invalid(text, kSetForm);
-  if (session_parameter(*name) == nullptr) return later("SET of a parameter");
+  if (session_parameter(*name) == nullptr) return parse_value(parameter, text, std::move(*name));
   ConsoleCommand command;
   command.kind = ConsoleCommand::Kind::Ignored;
   command.name = *name;
@@ -289,6 +296,33 @@ Result<ConsoleCommand> parse_set(Words words, std::string_view text) {
 bool read_number(std::string_view word, std::int32_t& into) {
   const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), into);
   return !word.empty() && error == std::errc() && end == word.data() + word.size();
+}
+
+// Behind one of kPoolerVerbs.
+Result<ConsoleCommand> parse_pooler(Words words, std::string_view text, const PoolerVerb& verb) {
+  using enum shmem::PoolerAction;
+  ConsoleCommand command;
+  command.kind = ConsoleCommand::Kind::Pooler;
+  command.name = verb.tag;
+  command.pooler = verb.action;
+  if (verb.action == Shutdown && words.take_word("wait_for_clients")) {
+    command.pooler = WaitForClients;
+  } else if (verb.action == Shutdown && words.take_word("wait_for_servers")) {
+    command.pooler = WaitForServers;
+  } else if (verb.action == KillClient) {
+    std::int32_t id = 0;
+    if (!read_number(words.word(), id))
+      return fail(make_error(sqlstate::kSyntaxError, "invalid client pointer supplied", {},
+                             "Use the id from SHOW CLIENTS."));
+    command.client_id = id;
+  } else if (verb.database != PoolerVerb::Database::None && !words.at_end()) {
+    command.database = words.name().value_or("");
+    if (command.database.empty()) return invalid(text);
+    WEIR_TRY(check_name("database", command.database));
+  } else if (verb.database == PoolerVerb::Database::Required) {
+    return fail(make_error(sqlstate::kSyntaxError, "a database is required"));
+  }
+  return words.at_end() ? Result<ConsoleCommand>(command) : invalid(text);
 }
 
 // Behind SWITCHOVER.
@@ -371,6 +405,10 @@ std::string console_help() {
     for (char& c : name) c = static_cast<char>(c >= 'a' && c <= 'z' ? c - 'a' + 'A' : c);
     text += fmt::format("\tSHOW {}: {}\n", name, show.help);
   }
+  text +=
+      "\tPAUSE [db]\n\tRESUME [db]\n\tDISABLE db\n\tENABLE db\n\tRECONNECT [db]\n\tWAIT_CLOSE [db]\n";
+  text += "\tKILL [db]\n\tKILL_CLIENT id\n\tSUSPEND\n\tRELOAD\n\tSET parameter = value\n";
+  text += "\tSHUTDOWN [WAIT_FOR_SERVERS | WAIT_FOR_CLIENTS]\n";
   text += "\tSET USER name = 'max_user_connections=N pool_size=N ...'\n";
   text += "\tSET DATABASE name = 'max_db_connections=N pool_size=N ...'\n";
   text += "\tSET POOL user.database = 'pool_size=N ...'\n";
@@ -400,11 +438,9 @@ Result<ConsoleCommand> parse_console(std::string_view whole) {
   if (verb == "promote") return parse_promote(words, text);
   if ((verb == "pause" || verb == "resume") && words.take_word("failover"))
     return parse_failover(words, text, verb == "pause");
-  if (is_one_of(kCommandsLater, verb)) {
-    std::string name = verb;
-    for (char& c : name) c = static_cast<char>(c >= 'a' && c <= 'z' ? c - 'a' + 'A' : c);
-    return later(name);
-  }
+  if (const auto* known = std::ranges::find(kPoolerVerbs, verb, &PoolerVerb::verb);
+      known != std::end(kPoolerVerbs))
+    return parse_pooler(words, text, *known);
   const bool begin = verb == "begin" || verb == "start";
   if (begin || verb == "commit" || verb == "rollback" || verb == "end") {
     ConsoleCommand command;

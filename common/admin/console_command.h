@@ -27,16 +27,21 @@ namespace weir::admin {
 
 enum class ConsoleShow : std::uint8_t {
 #define SHOW(enumerator, ...) enumerator,
-#define SHOW_LATER(...)
-#define COMMAND_LATER(...)
 #include "common/admin/console_commands.def"
 #undef SHOW
-#undef SHOW_LATER
-#undef COMMAND_LATER
 };
 
 // What a SHOW needs to hear from all children; bits.
-enum class Asked : std::uint32_t { Nothing = 0, Pools = 1, Clients = 2, Servers = 4 };
+enum class Asked : std::uint32_t {
+  Nothing = 0,
+  Pools = 1,
+  Clients = 2,
+  Servers = 4,
+  Sockets = Clients | Servers,
+  Network = 8, // host names, peers and memory
+  Counts = Pools | Network,
+  Current = 16 // each child first applies the parent's latest configuration and PoolerState
+};
 Asked asked_by(ConsoleShow show);
 // "clients" and so on.
 std::string_view show_name(ConsoleShow show);
@@ -56,7 +61,8 @@ struct ConsoleCommand {
     SetLimits,
     Ignored,
     Block,
-    Node
+    Node,
+    Pooler
   };
   Kind kind = Kind::Empty;
   ConsoleShow show = ConsoleShow::Help;
@@ -71,10 +77,18 @@ struct ConsoleCommand {
   std::int32_t node = -1;
   std::int32_t timeout = 0; // seconds, of a switchover; 0: as configured
 
-  bool needs_admin() const { return kind == Kind::SetLimits || kind == Kind::Node; }
+  // Pooler: `name` is the tag, `database` is empty for all, and SET has `parameter` and `value`.
+  shmem::PoolerAction pooler = shmem::PoolerAction::None;
+  std::string parameter;
+  std::int64_t client_id = 0; // of KILL_CLIENT
+
+  bool needs_admin() const {
+    return kind == Kind::SetLimits || kind == Kind::Node || kind == Kind::Pooler ||
+           (kind == Kind::Show && show == ConsoleShow::Fds);
+  }
 };
 
-// Any bytes. Fails (42601) for what is no command, (0A000) for one that comes later, (22023) for
+// Any bytes. Fails (42601) for what is no command, (22023) for
 // limits out of range or with a key that there is not, (42622) for a name that no server has.
 Result<ConsoleCommand> parse_console(std::string_view text);
 

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "common/admin/console_tables.h"
+#include "common/config/database_route.h"
 
 namespace weir::admin {
 namespace {
@@ -39,11 +40,14 @@ const shmem::Node* shown_node(const shmem::NodeView& nodes) {
 
 // The console itself among the databases.
 Row console_row(const ConsoleView& view, const std::string& name, const Sums& sums) {
+  const bool limited = view.config->dialect == config::Dialect::PgBouncer;
+  const std::string most_clients =
+      std::to_string(limited ? view.config->max_db_client_connections : 0);
   Row row{name,        std::nullopt, std::to_string(view.config->port),
           name,        name,         "2",
           "0",         std::nullopt, "0",
           "statement", std::nullopt, "0",
-          "0",         "0",          std::to_string(sums.clients),
+          "0",         most_clients, std::to_string(sums.clients),
           "0",         "0",          "0"};
   return row;
 }
@@ -59,8 +63,13 @@ Row database_row(const ConsoleView& view, const std::string& name, const Sums& s
   const bool blocked =
       pool.pool_size == 0 || pool.max_db_connections == 0 || client.max_db_client_connections == 0;
   Row row{name};
-  row.emplace_back(node != nullptr ? std::string(node->hostname.view()) : "");
-  row.emplace_back(node != nullptr ? std::to_string(node->port) : "0");
+  if (const auto route = config::database_route(*view.config, name); route && route->direct()) {
+    row.push_back(line->host);
+    row.emplace_back(std::to_string(route->port));
+  } else {
+    row.emplace_back(node != nullptr ? std::string(node->hostname.view()) : "");
+    row.emplace_back(node != nullptr ? std::to_string(node->port) : "0");
+  }
   row.emplace_back(line != nullptr && line->dbname ? *line->dbname : name);
   row.push_back(line != nullptr && line->user ? std::optional(*line->user) : std::nullopt);
   row.emplace_back(limit_text(pool.pool_size));
@@ -78,8 +87,10 @@ Row database_row(const ConsoleView& view, const std::string& name, const Sums& s
   row.emplace_back(std::to_string(sums.servers));
   row.emplace_back(limit_text(client.max_db_client_connections));
   row.emplace_back(std::to_string(sums.clients));
-  row.emplace_back("0");
-  row.emplace_back("0");
+  const bool paused = view.pooler != nullptr && view.pooler->paused(name);
+  const bool disabled = view.pooler != nullptr && view.pooler->of(name).disabled;
+  row.emplace_back(paused ? "1" : "0");
+  row.emplace_back(disabled ? "1" : "0");
   row.emplace_back(blocked ? "1" : "0");
   return row;
 }
@@ -93,8 +104,18 @@ std::set<std::string> database_names(const ConsoleView& view,
   for (const ledger::Override& one : view.overrides) {
     if (one.kind != ledger::OverrideKind::User) names.insert(one.database);
   }
+  for (const auto& one : view.pooler != nullptr ? view.pooler->databases()
+                                                : std::span<const shmem::DatabaseControl>()) {
+    if (one.paused != shmem::PauseCause::None || one.disabled) names.emplace(one.name.view());
+  }
   names.erase("*");
-  for (const std::string_view console : kConsoleNames) names.insert(std::string(console));
+  const bool ini = view.config->dialect == config::Dialect::PgBouncer;
+  if (ini)
+    std::erase_if(names, [&](const auto& name) {
+      return !config::database_route(*view.config, name) && !sums.contains(name);
+    });
+  names.insert("pgbouncer");
+  if (!ini) names.insert("pgweir");
   return names;
 }
 
@@ -113,7 +134,12 @@ std::map<std::string, Sums, std::less<>> by_database(const ConsoleView& view) {
   return sums_by(view, [](const auto& pool) { return pool.database; });
 }
 std::map<std::string, Sums, std::less<>> by_user(const ConsoleView& view) {
-  return sums_by(view, [](const auto& pool) { return pool.user; });
+  auto sums = sums_by(view, [](const auto& pool) { return pool.user; });
+  if (view.clients_by_user.empty()) return sums;
+  // The clients of a forced user count under their own names.
+  for (auto& [name, sum] : sums) sum.clients = 0;
+  for (const auto& [name, clients] : view.clients_by_user) sums[name].clients = clients;
+  return sums;
 }
 
 // PgBouncer's form of a size of a user: nine wide, and nothing if the user has none of its own.
@@ -219,13 +245,14 @@ Rowset show_lists(const ConsoleView& view) {
   add("users", user_names(view, by_user(view)).size());
   add("peers", view.config->settings.peers.size());
   add("pools", view.census.pools.size());
-  add("peer_pools", 0);
+  add("peer_pools", show_peer_pools(view).rows.size());
   add("free_clients", 0);
   add("used_clients", static_cast<std::size_t>(clients));
   add("login_clients", static_cast<std::size_t>(view.census.logins));
   add("free_servers", static_cast<std::size_t>(free_servers));
   add("used_servers", static_cast<std::size_t>(used_servers));
-  for (const char* name : {"dns_names", "dns_zones", "dns_queries", "dns_pending"}) add(name, 0);
+  add("dns_names", show_dns_hosts(view.census).rows.size());
+  for (const char* name : {"dns_zones", "dns_queries", "dns_pending"}) add(name, 0);
   add("nodes", static_cast<std::size_t>(view.nodes->count));
   add("children", static_cast<std::size_t>(view.children));
   return out;

@@ -22,7 +22,9 @@ std::string by_node(const ConsoleView& view, std::string_view database, std::str
   std::string text;
   for (const ledger::PoolRow& row : view.leases) {
     if (row.database == database && row.user == user && row.leased > 0)
-      text += fmt::format("{}{}:{}", text.empty() ? "" : " ", row.node, row.leased);
+      text += fmt::format("{}{}:{}", text.empty() ? "" : " ",
+                          row.node == shmem::kDirectNode ? "direct" : std::to_string(row.node),
+                          row.leased);
   }
   return text;
 }
@@ -105,8 +107,9 @@ Rowset show_leases(const ConsoleView& view) {
     const config::EffectivePool limits = config::effective_pool(
         *view.config, pool.database, pool.user, view.overrides_for(pool.database, pool.user));
     out.rows.push_back(Row{
-        pool.database, pool.user, std::to_string(pool.node), std::to_string(pool.leased),
-        std::to_string(pool.waiting), std::to_string(shown_limit(limits.pool_size)),
+        pool.database, pool.user, set_value(pool.node == shmem::kDirectNode ? -1 : pool.node),
+        std::to_string(pool.leased), std::to_string(pool.waiting),
+        std::to_string(shown_limit(limits.pool_size)),
         std::to_string(shown_limit(limits.reserve_pool_size)),
         std::to_string(shown_limit(limits.max_db_connections)),
         std::to_string(shown_limit(limits.max_user_connections)), is_blocked(limits) ? "1" : "0"});

@@ -1,8 +1,10 @@
 #include "common/admin/console_show.h"
 
+#include <set>
+
 #include "common/admin/console_tables.h"
 #include "common/admin/show_version.h"
-#include "common/config/parameter.h"
+#include "common/config/pgbouncer.h"
 
 namespace weir::admin {
 namespace {
@@ -11,17 +13,36 @@ std::vector<Column> config_columns() {
   return {{"key"}, {"value"}, {"default"}, {"changeable"}, {"unit"}, {"source"}};
 }
 
+Row config_row(const config::Config& config, const config::Parameter& parameter,
+               std::string_view name, std::string value, std::string default_value) {
+  const auto source = config.sources.find(std::string(parameter.name));
+  const bool choices = parameter.kind == config::Kind::ENUM || parameter.kind == config::Kind::LIST;
+  return {std::string(name),
+          std::move(value),
+          std::move(default_value),
+          parameter.context == config::Context::Startup ? "no" : "yes",
+          choices ? "" : std::string(parameter.unit),
+          source != config.sources.end() ? source->second : "default"};
+}
+
+// With a pgbouncer.ini, PgBouncer's parameters come first, under its names and in its notation.
 Rowset show_config(const config::Config& config) {
   Rowset out{config_columns(), {}};
+  const bool ini = config.dialect == config::Dialect::PgBouncer;
+  const config::Config defaults = config::default_config(config.dialect);
+  std::set<const config::Parameter*> shown;
+  for (const std::string_view name :
+       config::pgbouncer_names().first(ini ? config::pgbouncer_names().size() : 0)) {
+    const config::Parameter& parameter = **shown.insert(config::find_parameter(name)).first;
+    out.rows.push_back(config_row(config, parameter, name, config::show_as_pgbouncer(config, name),
+                                  config::show_as_pgbouncer(defaults, name)));
+    if (name == "server_connect_timeout") out.rows.back()[4] = "s";
+  }
   for (const config::Parameter& parameter : config::parameters()) {
-    const auto source = config.sources.find(std::string(parameter.name));
-    const bool choices =
-        parameter.kind == config::Kind::ENUM || parameter.kind == config::Kind::LIST;
-    out.rows.push_back(Row{std::string(parameter.name), config::show_parameter(config, parameter),
-                           std::string(parameter.default_text),
-                           parameter.context == config::Context::Startup ? "no" : "yes",
-                           choices ? "" : std::string(parameter.unit),
-                           source != config.sources.end() ? source->second : "default"});
+    if (shown.contains(&parameter)) continue;
+    out.rows.push_back(config_row(
+        config, parameter, parameter.name, config::show_parameter(config, parameter),
+        ini ? config::show_parameter(defaults, parameter) : std::string(parameter.default_text)));
   }
   return out;
 }
@@ -30,8 +51,13 @@ std::vector<Column> state_columns() {
   return {{"key"}, {"value"}};
 }
 
-Rowset show_state() {
-  return {state_columns(), {Row{"active", "yes"}, Row{"paused", "no"}, Row{"suspended", "no"}}};
+Rowset show_state(const shmem::PoolerState* state) {
+  const bool paused = state != nullptr && state->paused({});
+  const bool suspended = state != nullptr && state->suspended;
+  const auto word = [](bool yes) { return yes ? "yes" : "no"; };
+  return {state_columns(),
+          {Row{"active", word(!paused && !suspended)}, Row{"paused", word(paused)},
+           Row{"suspended", word(suspended)}}};
 }
 
 } // namespace
@@ -51,6 +77,14 @@ std::vector<Column> console_columns(ConsoleShow show) {
   case ConsoleShow::StatsAverages: return stats_columns(StatsPart::Averages);
   case ConsoleShow::Totals: return totals_columns();
   case ConsoleShow::Pins: return pins_columns();
+  case ConsoleShow::Sockets:
+  case ConsoleShow::ActiveSockets: return all_sockets_columns();
+  case ConsoleShow::Fds: return fds_columns();
+  case ConsoleShow::Peers: return show_peers({}).columns;
+  case ConsoleShow::PeerPools: return show_peer_pools({}).columns;
+  case ConsoleShow::DnsHosts: return show_dns_hosts({}).columns;
+  case ConsoleShow::DnsZones: return show_dns_zones().columns;
+  case ConsoleShow::Mem: return show_mem({}).columns;
   case ConsoleShow::Config: return config_columns();
   case ConsoleShow::State: return state_columns();
   case ConsoleShow::Version: return {{"version"}};
@@ -74,9 +108,18 @@ Rowset console_rows(ConsoleShow show, const ConsoleView& view) {
   case ConsoleShow::StatsAverages: return show_stats(view, StatsPart::Averages);
   case ConsoleShow::Totals: return show_totals(view);
   case ConsoleShow::Pins: return show_pins(view);
+  case ConsoleShow::Sockets: return show_all_sockets(view.census, false);
+  case ConsoleShow::ActiveSockets: return show_all_sockets(view.census, true);
+  case ConsoleShow::Fds: return show_fds(view.census);
+  case ConsoleShow::Peers: return show_peers(*view.config);
+  case ConsoleShow::PeerPools: return show_peer_pools(view);
+  case ConsoleShow::DnsHosts: return show_dns_hosts(view.census);
+  case ConsoleShow::DnsZones: return show_dns_zones();
+  case ConsoleShow::Mem: return show_mem(view.census);
   case ConsoleShow::Config: return show_config(*view.config);
-  case ConsoleShow::State: return show_state();
-  case ConsoleShow::Version: return {{{"version"}}, {Row{std::string(kProgramVersion)}}};
+  case ConsoleShow::State: return show_state(view.pooler);
+  case ConsoleShow::Version:
+    return {{{"version"}}, {Row{std::string(program_version(*view.config))}}};
   case ConsoleShow::Help: break;
   }
   return {};

@@ -16,6 +16,11 @@ std::optional<std::string> number_or_null(std::int64_t value) {
   return std::to_string(value);
 }
 
+constexpr std::ptrdiff_t kPgBouncerColumns = 21;
+constexpr std::size_t kStateColumn = 4;
+constexpr const char* kBufferColumns[] = {"recv_pos",    "pkt_pos",   "pkt_remain", "send_pos",
+                                          "send_remain", "pkt_avail", "send_avail"};
+
 } // namespace
 
 std::vector<Column> sockets_columns() {
@@ -72,9 +77,65 @@ Rowset show_sockets(const std::vector<SocketFacts>& sockets, bool clients) {
                            std::to_string(s.prepared_statements),
                            std::to_string(s.id),
                            std::to_string(s.child),
-                           number_or_null(s.node),
+                           number_or_null(s.node == shmem::kDirectNode ? -1 : s.node),
                            s.held_for,
                            number_or_null(s.held_us < 0 ? -1 : s.held_us / kMicroseconds)});
+  }
+  return out;
+}
+
+std::vector<Column> all_sockets_columns() {
+  std::vector<Column> columns = sockets_columns();
+  auto at = columns.begin() + kPgBouncerColumns;
+  for (const char* name : kBufferColumns) at = columns.insert(at, {name, kInt4}) + 1;
+  return columns;
+}
+
+Rowset show_all_sockets(const Census& census, bool only_active) {
+  Rowset out{all_sockets_columns(), {}};
+  for (const bool clients : {true, false}) {
+    for (Row& row : show_sockets(clients ? census.clients : census.servers, clients).rows) {
+      std::string& state = *row[kStateColumn];
+      if (only_active && state == "idle") continue;
+      if (clients && state == "idle") state = "active";
+      state.insert(0, clients ? "cl_" : "sv_");
+      row.insert(row.begin() + kPgBouncerColumns, std::size(kBufferColumns), "0");
+      out.rows.push_back(std::move(row));
+    }
+  }
+  return out;
+}
+
+std::vector<Column> fds_columns() {
+  constexpr std::uint32_t kBytea = 17;
+  return {{"fd", kInt4},
+          {"task"},
+          {"user"},
+          {"database"},
+          {"addr"},
+          {"port", kInt4},
+          {"cancel", kInt8},
+          {"link", kInt4},
+          {"client_encoding"},
+          {"std_strings"},
+          {"datestyle"},
+          {"timezone"},
+          {"password"},
+          {"scram_client_key", kBytea},
+          {"scram_server_key", kBytea},
+          {"child", kInt4}};
+}
+
+// PgBouncer's other columns serve its online restart. They hold secrets, and stay NULL here.
+Rowset show_fds(const Census& census) {
+  Rowset out{fds_columns(), {}};
+  for (const bool clients : {true, false}) {
+    for (const SocketFacts& s : clients ? census.clients : census.servers) {
+      Row& row = out.rows.emplace_back(Row{std::to_string(s.fd), clients ? "client" : "server",
+                                           s.user, s.database, s.address, std::to_string(s.port)});
+      row.resize(out.columns.size());
+      row.back() = std::to_string(s.child);
+    }
   }
   return out;
 }

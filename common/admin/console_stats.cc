@@ -1,4 +1,6 @@
 // SHOW STATS, STATS_TOTALS, STATS_AVERAGES and TOTALS.
+#include <fmt/format.h>
+
 #include <array>
 #include <string_view>
 
@@ -55,7 +57,31 @@ std::uint64_t average(const DatabaseTraffic& traffic, std::size_t kind) {
   }
 }
 
+DatabaseTraffic sum_of(const std::vector<DatabaseTraffic>& databases) {
+  DatabaseTraffic all;
+  for (const DatabaseTraffic& traffic : databases) {
+    for (std::size_t kind = 0; kind < shmem::kTrafficKinds; ++kind) {
+      all.totals[kind] += traffic.totals[kind];
+      all.recent[kind] += traffic.recent[kind];
+      all.rates[kind] += traffic.rates[kind];
+    }
+  }
+  return all;
+}
+
 } // namespace
+
+std::string stats_line(const std::vector<DatabaseTraffic>& traffic) {
+  using enum Traffic;
+  const DatabaseTraffic all = sum_of(traffic);
+  const auto mean = [&all](Traffic kind) { return average(all, static_cast<std::size_t>(kind)); };
+  return fmt::format(
+      "stats: {} xacts/s, {} queries/s, {} client parses/s, {} server parses/s, {} binds/s, "
+      "{} client logins/s, in {} B/s, out {} B/s, xact {} us, query {} us, wait {} us",
+      mean(Transactions), mean(Queries), mean(ClientParses), mean(ServerParses), mean(Binds),
+      mean(Logins), mean(Received), mean(Sent), mean(TransactionTime), mean(QueryTime),
+      mean(WaitTime));
+}
 
 std::vector<Column> stats_columns(StatsPart part) {
   std::vector<Column> columns{{"database"}};
@@ -90,14 +116,7 @@ std::vector<Column> totals_columns() {
 }
 
 Rowset show_totals(const ConsoleView& view) {
-  DatabaseTraffic all;
-  for (const DatabaseTraffic& traffic : view.traffic) {
-    for (std::size_t kind = 0; kind < shmem::kTrafficKinds; ++kind) {
-      all.totals[kind] += traffic.totals[kind];
-      all.recent[kind] += traffic.recent[kind];
-      all.rates[kind] += traffic.rates[kind];
-    }
-  }
+  const DatabaseTraffic all = sum_of(view.traffic);
   Rowset out{totals_columns(), {}};
   for (std::size_t kind = 0; kind < shmem::kTrafficKinds; ++kind)
     out.rows.push_back(

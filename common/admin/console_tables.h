@@ -12,6 +12,18 @@ namespace weir::admin {
 // console_sockets.cc: clients, or server connections.
 std::vector<Column> sockets_columns();
 Rowset show_sockets(const std::vector<SocketFacts>& sockets, bool clients);
+// Both kinds, with PgBouncer's buffer columns. These are 0, because clients share a buffer.
+std::vector<Column> all_sockets_columns();
+Rowset show_all_sockets(const Census& census, bool only_active);
+std::vector<Column> fds_columns();
+Rowset show_fds(const Census& census);
+
+// console_network.cc
+Rowset show_peers(const config::Config& config);
+Rowset show_peer_pools(const ConsoleView& view);
+Rowset show_dns_hosts(const Census& census);
+Rowset show_dns_zones();
+Rowset show_mem(const Census& census);
 
 // console_pools.cc
 std::vector<Column> console_pools_columns();
@@ -35,6 +47,8 @@ std::vector<Column> stats_columns(StatsPart part);
 Rowset show_stats(const ConsoleView& view, StatsPart part);
 std::vector<Column> totals_columns();
 Rowset show_totals(const ConsoleView& view);
+// The line for log_stats.
+std::string stats_line(const std::vector<DatabaseTraffic>& traffic);
 
 // console_pins.cc
 std::vector<Column> pins_columns();

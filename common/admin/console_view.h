@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -12,6 +13,7 @@
 #include "common/ledger/ledger.h"
 #include "common/shmem/database_counts.h"
 #include "common/shmem/node_view.h"
+#include "common/shmem/pooler_state.h"
 
 namespace weir::admin {
 
@@ -39,6 +41,9 @@ struct ConsoleView {
   std::vector<ledger::PoolRow> leases;
   std::vector<ledger::Override> overrides;
   std::vector<DatabaseTraffic> traffic;
+  const shmem::PoolerState* pooler = nullptr; // null: no command has set anything
+  // By the name with which they logged in. The users of the password file are listed too.
+  std::map<std::string, std::int32_t> clients_by_user;
 
   // Limits set at run time that bear on USER in DATABASE.
   config::RuntimeOverrides overrides_for(std::string_view database, std::string_view user) const;

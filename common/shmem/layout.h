@@ -3,35 +3,7 @@
 // may ever get. All zeros is how every part but the mailboxes and the ledger (they hold a mutex)
 // and the catalogue region starts.
 //
-//   part                     only writer                  readers        a reader's consistent copy
-//   ServerStatus             parent; children count       all            atomics
-//                            login_changes
-//   NodeTable                parent                       all            two copies of the whole
-//   and an epoch Observations             health                       all            Published
-//   rows Suspicions               children (add only)          health         atomic counters looks
-//   parent (add only)           health         atomic counters idle recalls             children
-//   (add only)          children       atomic counters RequestRing of health    health parent
-//   single-producer ring NodeRequestDesk          pcp asks, parent answers     both           a
-//   slot's state says who owns it WatchdogBoard            parent and watchdog, a row    all
-//   Published rows, atomics
-//                            each
-//   for each child:
-//     ChildRow               that child; parent if dead   all            atomics
-//     ServiceRow             that child; parent if dead   children       atomics
-//     CancelMailbox          any (robust mutex)           that child     under the mutex
-//     RequestRing            that child                   parent         single-producer ring
-//     NodeRequestDesk        that child asks,             both           a slot's state says who
-//     owns it
-//                            the parent answers
-//     NodeCounts             that child                   SHOW           atomics, one set a node
-//     DatabaseTable          that child                   SHOW           atomics, one set a
-//     database ReportDesk             that child; parent if dead   children       report_desk.h
-//     SessionRows            that child; parent if dead   SHOW           Published rows
-//     BackendRows            that child; parent if dead   SHOW           Published rows
-//   catalogue region         children (insert only)       children       catalog_facts.h
-//   ledger region            each child its rows; sums    children,      common/ledger/books.h
-//                            under a robust mutex         parent
-//   recent writes            children (compare and swap)  children       recent_writes.h
+// doc/internals/shared-memory.md lists the writer and the readers of each part.
 //
 // Pages in this order: Head | child 0: ChildPart, SessionSlots, BackendSlots, desk | child 1 ... |
 // catalogue region | ledger region | recent writes; each piece begins on a page of its own.
@@ -46,6 +18,7 @@
 #include "common/shmem/child_rows.h"
 #include "common/shmem/database_counts.h"
 #include "common/shmem/database_recalls.h"
+#include "common/shmem/host_cursors.h"
 #include "common/shmem/login_facts.h"
 #include "common/shmem/login_verdicts.h"
 #include "common/shmem/node_request.h"
@@ -77,6 +50,8 @@ struct ServerStatus {
   std::atomic<std::uint64_t> config_generation{0}; // grows with each reload that took effect
   // statements seen that may have changed what logins give: child/state/login_defaults.h
   std::atomic<std::uint64_t> login_changes{0};
+  std::atomic<std::int64_t> pooler_changed_at{0};  // PoolerState::changed_at, after it is published
+  std::atomic<std::uint64_t> connection_serial{0}; // children number clients and server connections
   // Children set these two.
   std::atomic<bool> warned_of_newer_server{false};
   std::atomic<bool> currval_called{false}; // or lastval(), on a shared connection
@@ -100,6 +75,8 @@ struct Head {
   LoginFacts login_facts;
   WalPositions wal_positions;
   DatabaseRecalls database_recalls;
+  Published<PoolerState> pooler;
+  HostCursors host_cursors;
 };
 
 // The fixed part of a child; its rows follow behind.

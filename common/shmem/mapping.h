@@ -40,6 +40,8 @@ public:
   LoginVerdicts& login_verdicts() { return head().login_verdicts; }
   WalPositions& wal_positions() { return head().wal_positions; }
   DatabaseRecalls& database_recalls() { return head().database_recalls; }
+  Published<PoolerState>& pooler() { return head().pooler; }
+  HostCursors& host_cursors() { return head().host_cursors; }
   NodeTable& node_table() { return head().nodes; }
   Observations& observations() { return head().observations; }
   Suspicions& suspicions() { return head().suspicions; }

@@ -18,6 +18,7 @@
 
 #include "common/base/enum_text.h"
 #include "common/shmem/node_view.h"
+#include "common/shmem/pooler_state.h"
 
 namespace weir::shmem {
 
@@ -35,7 +36,8 @@ enum class NodeAction : std::uint32_t {
   ForcePromoteStandby,
   PauseFailover,
   ResumeFailover,
-  SignalPeers
+  SignalPeers,
+  Pooler // see NodeRequest::pooler. It has no name, because it never goes to other members.
 };
 BOOST_DESCRIBE_ENUM(NodeAction, Attach, Detach, DetachGracefully, Promote, PromoteAndSwitchover,
                     Recover, PromoteStandby, ForcePromoteStandby, PauseFailover, ResumeFailover,
@@ -46,6 +48,7 @@ struct NodeRequest {
   std::int32_t node = -1;   // as the client said it: the parent checks the range
   std::int32_t timeout = 0; // seconds, of PromoteAndSwitchover; 0: switchover_timeout
   FixedText<64> asked_by;   // who, for the log: a user of PCP
+  PoolerRequest pooler{};
 };
 
 struct NodeOutcome {

@@ -11,7 +11,10 @@
 
 namespace weir::shmem {
 
-inline constexpr int kMaxNodes = 128; // as Pgpool-II
+// Nodes 0 to 127 can be configured, as in Pgpool-II. One more id stands for the own server of any
+// [databases] entry with host=. It never appears in the shared node table.
+inline constexpr int kDirectNode = 128;
+inline constexpr int kMaxNodes = kDirectNode + 1;
 
 // Operational status. Unknown: not checked yet. Suspect: checks fail, no verdict yet.
 enum class NodeStatus : std::uint8_t { Unused, Unknown, Up, Suspect, Down };

@@ -27,9 +27,16 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const auto again = weir::admin::parse_console(" \n" + std::string(text) + " \t");
   require(again && again->kind == command->kind && again->user == command->user &&
           again->database == command->database && again->limits == command->limits);
+  if (command->kind == Kind::Pooler) {
+    require(command->needs_admin() && command->database.size() <= 63 &&
+            command->parameter.size() <= 63);
+    return 0;
+  }
   if (command->kind != Kind::SetLimits) {
     require(command->user.empty() && command->database.empty() && command->limits.empty() &&
-            command->needs_admin() == (command->kind == Kind::Node));
+            command->needs_admin() ==
+                (command->kind == Kind::Node ||
+                 (command->kind == Kind::Show && command->show == weir::admin::ConsoleShow::Fds)));
     return 0;
   }
   using weir::config::Section;

@@ -250,14 +250,10 @@ TEST(ParseConsole, errors) {
            Case{"SET DATABASE pgweir = 'pool_size=1'", sqlstate::kInvalidParameterValue},
            Case{"SET POOL u.pgbouncer = 'pool_size=1'", sqlstate::kInvalidParameterValue},
            Case{of_long_name.c_str(), sqlstate::kNameTooLong},
-           Case{"PAUSE", sqlstate::kFeatureNotSupported},
-           Case{"RELOAD;", sqlstate::kFeatureNotSupported},
-           Case{"KILL app", sqlstate::kFeatureNotSupported},
-           Case{"SHUTDOWN WAIT_FOR_CLIENTS", sqlstate::kFeatureNotSupported},
-           Case{"SHOW SOCKETS", sqlstate::kFeatureNotSupported},
-           Case{"SHOW MEM", sqlstate::kFeatureNotSupported},
-           Case{"SET default_pool_size = 5", sqlstate::kFeatureNotSupported},
-           Case{"SET user = 'x'", sqlstate::kFeatureNotSupported},
+           Case{"PAUSE a b", sqlstate::kSyntaxError},
+           Case{"RELOAD now", sqlstate::kSyntaxError},
+           Case{"KILL_CLIENT", sqlstate::kSyntaxError},
+           Case{"SET server_reset_query = DISCARD ALL", sqlstate::kSyntaxError},
        }) {
     const auto command = parse_console(c.text);
     ASSERT_FALSE(command) << c.text;

@@ -104,13 +104,17 @@ TEST_F(ConsoleShowTest, each_row_has_as_many_values_as_columns) {
   SocketFacts socket;
   view_.census.clients.push_back(socket);
   view_.census.servers.push_back(socket);
+  view_.census.hosts.push_back({"h", 1, "10.0.0.1"});
+  view_.census.peers.push_back({1, 0, 0});
+  view_.census.memory.push_back({1, 1});
   view_.traffic.push_back({"shop", {}, {}, {}, {}});
   view_.overrides.push_back({ledger::OverrideKind::User, "", "app", {}});
   for (int i = 0; i < static_cast<int>(ConsoleShow::Help); ++i) {
     const auto show = static_cast<ConsoleShow>(i);
     const Rowset rows = console_rows(show, view_);
     EXPECT_EQ(names(rows.columns, 99), names(console_columns(show), 99)) << show_name(show);
-    EXPECT_FALSE(rows.rows.empty()) << show_name(show);
+    EXPECT_EQ(rows.rows.empty(), show == ConsoleShow::Peers || show == ConsoleShow::DnsZones)
+        << show_name(show);
     for (const Row& row : rows.rows) EXPECT_EQ(row.size(), rows.columns.size()) << show_name(show);
   }
 }

@@ -253,7 +253,7 @@ TEST(Ledger, rows_run_out_with_a_clear_answer) {
   EXPECT_EQ(ask.of(*ledger, 0).outcome, Outcome::Full);
   EXPECT_EQ(ask.of(*ledger, 1).outcome, Outcome::Done);
   Ask nowhere = ask;
-  for (const int node : {-1, 128, 1 << 30}) {
+  for (const int node : {-1, 129, 1 << 30}) {
     nowhere.node = node;
     EXPECT_EQ(nowhere.of(*ledger, 1).outcome, Outcome::Full);
   }
