@@ -34,6 +34,7 @@ public:
   // This child was woken.
   void look();
   // Once a second: nobody waits for ever for a child that has died or hangs.
+  const PeerCancels& peers() const { return *peers_; }
   void sweep(Monotonic now);
 
 private:

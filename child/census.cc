@@ -1,11 +1,13 @@
 #include "child/census.h"
 
 #include <arpa/inet.h>
+#include <fmt/format.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <fstream>
 #include <map>
 #include <unordered_map>
 
@@ -60,6 +62,7 @@ void name_address(const sockaddr_storage& address, std::string& text, std::int32
 void name_ends(int fd, std::int32_t port, admin::SocketFacts& facts) {
   sockaddr_storage address{};
   socklen_t size = sizeof address;
+  facts.fd = fd;
   facts.port = facts.local_port = port;
   if (::getpeername(fd, reinterpret_cast<sockaddr*>(&address), &size) == 0)
     name_address(address, facts.address, facts.port);
@@ -98,7 +101,7 @@ public:
     }
     table_.sleepers().for_each([this](int, const Sleepers::Asleep& asleep) {
       if (const auto snapshot = decode_snapshot(as_bytes(asleep.bytes())))
-        ++pool(snapshot->database, snapshot->user).count(PoolCount::ClActive);
+        ++pool(snapshot->database, snapshot->server_user).count(PoolCount::ClActive);
     });
     for (const Backend* backend : services_.backend_rows.backends()) {
       if (backend != nullptr) count(*backend);
@@ -150,6 +153,7 @@ private:
     facts.application_name = snapshot->application_name.substr(0, 63);
     facts.prepared_statements = static_cast<std::int32_t>(snapshot->statements.size());
     facts.id = static_cast<std::int32_t>(snapshot->cancel_pid);
+    facts.serial = snapshot->serial;
     facts.self = client_number(services_, slot);
     facts.child = getpid();
     facts.tls = describe_tls(asleep.socket.tls.get());
@@ -171,7 +175,7 @@ private:
       ++into_.logins;
       return;
     }
-    admin::PoolFacts& facts = pool(session.identity().database, session.identity().user);
+    admin::PoolFacts& facts = pool(session.identity().database, session.identity().key.user);
     ++facts.count(session.waits() ? PoolCount::ClWaiting : PoolCount::ClActive);
     facts.longest_wait_us = std::max(facts.longest_wait_us, session.waited_us());
     if (!session.cancelling()) return;
@@ -220,7 +224,8 @@ private:
     facts.state = state_of(backend);
     facts.connected_at = epoch_of(backend.connected_at);
     facts.tls = describe_tls(backend.tls());
-    facts.close_needed = backend.tainted;
+    facts.close_needed = backend.tainted || BackendCache::is_out_of_date(backend);
+    facts.serial = backend.serial;
     facts.self = server_number(services_, backend);
     facts.remote_pid = backend.pid;
     facts.prepared_statements =
@@ -238,9 +243,7 @@ private:
       facts.requested_at = client.requested_at;
       facts.application_name = client.application_name;
     }
-    const shmem::Node& node =
-        services_.cluster.nodes().nodes.at(static_cast<std::size_t>(backend.node()));
-    name_ends(backend.fd(), node.port, facts);
+    name_ends(backend.fd(), backend.server.port, facts);
     into_.servers.push_back(std::move(facts));
   }
 
@@ -259,6 +262,14 @@ void take_census(const LoginServices& services, const SessionTable& table, std::
   if (wants(wanted, admin::Asked::Pools)) taker.count_pools();
   if (wants(wanted, admin::Asked::Clients)) taker.list_clients();
   if (wants(wanted, admin::Asked::Servers)) taker.list_servers();
+  if (!wants(wanted, admin::Asked::Network)) return;
+  for (const HostResolver::Cached& name : services.hosts.names())
+    into.hosts.push_back(
+        {name.host, name.ttl.count(), fmt::format("{}", fmt::join(name.addresses, ","))});
+  std::int64_t mapped = 0;
+  admin::ChildMemory& memory = into.memory.emplace_back();
+  memory.pid = getpid();
+  std::ifstream("/proc/self/statm") >> mapped >> memory.resident_pages;
 }
 
 } // namespace weir::child

@@ -52,7 +52,7 @@ Listener::Listener(const LoginServices& services, SessionTable& sessions)
     if (stopped_) return;
     overdue_ = true;
     accepting_ = true;
-    for (auto& event : events_) event->arm();
+    arm_all();
   });
 }
 
@@ -60,8 +60,10 @@ void Listener::start() {
   stopped_ = false;
   auto& sockets = *services_.runtime.context().sockets;
   for (std::size_t i = 0; i < sockets.size(); ++i) {
-    auto event = std::make_unique<FdEvent>();
-    event->watch_read(services_.runtime.loop(), sockets[i].fd.get(), [this, i] { accept_from(i); });
+    auto event = sockets[i].fd.valid() ? std::make_unique<FdEvent>() : nullptr;
+    if (event != nullptr)
+      event->watch_read(services_.runtime.loop(), sockets[i].fd.get(),
+                        [this, i] { accept_from(i); });
     events_.push_back(std::move(event));
   }
   accepting_ = true;
@@ -74,6 +76,21 @@ void Listener::stop() {
   // As long as one process has a socket open the kernel takes clients in whom nobody will ever
   // hear.
   for (auto& socket : *services_.runtime.context().sockets) socket.fd.reset();
+}
+
+void Listener::stop_tcp() {
+  auto& sockets = *services_.runtime.context().sockets;
+  for (std::size_t i = 0; i < events_.size(); ++i) {
+    if (sockets[i].is_unix) continue;
+    events_[i].reset();
+    sockets[i].fd.reset();
+  }
+}
+
+void Listener::arm_all() {
+  for (auto& event : events_) {
+    if (event != nullptr) event->arm();
+  }
 }
 
 bool Listener::may_accept() {
@@ -98,7 +115,9 @@ bool Listener::may_accept() {
 
 void Listener::pause(Milliseconds time) {
   accepting_ = false;
-  for (auto& event : events_) event->disarm();
+  for (auto& event : events_) {
+    if (event != nullptr) event->disarm();
+  }
   retry_.arm(time);
 }
 
@@ -114,7 +133,7 @@ void Listener::reconsider() {
   if (stopped_ || accepting_ || !may_accept()) return;
   retry_.disarm();
   accepting_ = true;
-  for (auto& event : events_) event->arm();
+  arm_all();
 }
 
 void Listener::accept_from(std::size_t index) {

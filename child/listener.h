@@ -19,11 +19,14 @@ public:
   Listener(const LoginServices& services, SessionTable& sessions);
   void start();
   // For good: this process closes its copies of the sockets.
+  // The Unix sockets stay open, for the console.
+  void stop_tcp();
   void stop();
   // The load has changed: perhaps this child may accept again.
   void reconsider();
 
 private:
+  void arm_all();
   bool may_accept();
   void accept_from(std::size_t index);
   void pause(Milliseconds time);

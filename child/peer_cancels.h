@@ -13,6 +13,7 @@
 #include "child/backend/backend_services.h"
 #include "child/backend/cancel.h"
 #include "child/protocol/cancel_key.h"
+#include "common/admin/census.h"
 #include "common/base/clock.h"
 #include "common/base/event.h"
 #include "common/base/host_resolver.h"
@@ -27,6 +28,10 @@ public:
   // OVER is called once, perhaps before this returns: when the peer has taken the request, or it is
   // lost.
   void forward(int peer, CancelKey key, Over over);
+  void count(admin::Census& into) const {
+    for (const auto& [id, peer] : peers_)
+      into.peers.push_back({id, peer.active, static_cast<std::int32_t>(peer.waiting.size())});
+  }
 
 private:
   struct Request {

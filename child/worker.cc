@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "child/census.h"
+#include "child/peer_cancels.h"
 #include "child/pool/hand_over.h"
 #include "child/pool/leases.h"
 #include "common/base/log.h"
@@ -22,7 +23,7 @@ constexpr Milliseconds kUnfinishedLook{5};
 
 Worker::Worker(process::RoleContext& context)
     : context_(context), survey_(runtime_, [this](std::uint32_t wanted, admin::Census& into) {
-        take_census(login_services_, sessions_, wanted, into);
+        report(wanted, into);
       }) {
   siblings_.take(Siblings::Kind::Client, [this](Bytes bytes, UniqueFd socket) {
     sessions_.adopt(bytes, std::move(socket));
@@ -48,7 +49,7 @@ int Worker::run() {
     log::info("io_uring cannot be used, so each write takes a system call: {}",
               opened.error().message);
   }
-  if (context_.mapping->status().config_generation.load() != context_.config_generation) reload();
+  reload();
   cluster_.isolation().look();
   refresh_nodes();
   on_wake_.watch_read(
@@ -62,6 +63,7 @@ int Worker::run() {
   siblings_.start(loop());
   backends_.hand_over().start();
   listener_.start();
+  if (control_.state().shutdown != shmem::PoolerAction::None) listener_.stop_tcp();
   rows_.started();
   context_.wakes->at(process::RoleContext::kParentWake).notify();
   loop().run();
@@ -75,6 +77,8 @@ void Worker::watch_signals() {
 }
 
 void Worker::reload() {
+  const std::uint64_t generation = context_.mapping->status().config_generation.load();
+  if (std::exchange(config_generation_, generation) == generation) return;
   Result<security::Reloaded> next =
       security::reload(*context_.reloads, runtime_.config(), runtime_.security());
   if (!next) return log::error("reload failed in this process: {}", next.error().one_line());
@@ -85,6 +89,8 @@ void Worker::reload() {
   sessions_.resume_all();
   runtime_.configure(std::move(next->config), std::move(next->security));
   credentials_.reload();
+  hosts_.config_changed();
+  service_client_.disconnect_entries();
   access_.invalidate();
   resolver_.forget();
   logins_.config_changed();
@@ -96,10 +102,60 @@ void Worker::reload() {
   refresh_nodes();
 }
 
+void Worker::apply_control() {
+  const bool was_paused = control_.state().all.paused != shmem::PauseCause::None;
+  const std::int64_t seen = control_.state().changed_at;
+  const std::optional<Kills> kills = control_.refresh();
+  if (!kills) return;
+  const shmem::PoolerState& state = control_.state();
+  if (was_paused || state.count > 0) cluster_.restart_outage();
+  const auto reconnects = [seen](const shmem::DatabaseControl& one) {
+    return one.reconnect_at > seen;
+  };
+  if (reconnects(state.all) || std::ranges::any_of(state.databases(), reconnects)) {
+    service_client_.disconnect_entries();
+    access_.invalidate();
+    logins_.invalidate(); // the same address may lead to another server now
+  }
+  backends_.control_changed();
+  service_client_.on_wake();
+  if (kills->any()) disconnect(*kills);
+  if (state.shutdown != shmem::PoolerAction::None) listener_.stop_tcp();
+  if (state.shutdown == shmem::PoolerAction::WaitForServers) {
+    sessions_.for_each([](ClientSession& session) {
+      if (session.waits() && session.held().empty()) session.kill("server shutting down");
+    });
+  }
+  times_.expect(loop().now()); // for server_fast_close
+}
+
+void Worker::disconnect(const Kills& kills) {
+  sessions_.resume_all();
+  on_idle();
+  sessions_.for_each([&kills](ClientSession& session) {
+    const ClientIdentity& client = session.identity();
+    if (kills.clients.contains(client.serial)) return session.kill("admin forced disconnect");
+    if (!client.database.empty() && !admin::is_console(client.database) &&
+        (kills.all || kills.databases.contains(client.database)))
+      session.kill("database removed");
+  });
+}
+
+void Worker::report(std::uint32_t wanted, admin::Census& into) {
+  if ((wanted & static_cast<std::uint32_t>(admin::Asked::Current)) != 0) {
+    reload();
+    apply_control();
+  }
+  take_census(login_services_, sessions_, wanted, into);
+  if ((wanted & static_cast<std::uint32_t>(admin::Asked::Network)) != 0)
+    cancels_.peers().count(into);
+}
+
 void Worker::on_wake() {
   context_.wakes
       ->at(process::RoleContext::kFirstChildWake + static_cast<std::size_t>(context_.slot))
       .drain();
+  apply_control();
   cancels_.look();
   const NodeMask recalled = cluster_.take_recalls();
   for (int node = 0; node < cluster_.nodes().count; ++node) {

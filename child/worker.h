@@ -44,6 +44,9 @@ private:
 
   void watch_signals();
   void reload();
+  void apply_control();
+  void disconnect(const Kills& kills);
+  void report(std::uint32_t wanted, admin::Census& into);
   void on_wake();
   void on_session_removed();
   void keep_reported_parameters(const LoginInfo& info);
@@ -65,8 +68,10 @@ private:
                      [this](const LoginInfo& info) { backends_.login_has_changed(info); }};
   WaitQueue waiters_{runtime_.loop()};
   BackendRows backend_rows_{context_};
-  const BackendServices backend_services_{runtime_, cluster_, credentials_, backend_rows_,
-                                          detached_cancels_};
+  DirectHosts hosts_{runtime_, [this] { backends_.check_addresses(); }};
+  PoolerView control_{*context_.mapping};
+  const BackendServices backend_services_{runtime_,          cluster_, credentials_, backend_rows_,
+                                          detached_cancels_, hosts_,   control_};
 
   AccessCache access_{runtime_, cluster_};
   DetachedCancels detached_cancels_{backend_services_, [this] { maybe_exit(); }};
@@ -92,7 +97,7 @@ private:
       catalog_lookup_,
       recent_tables_,
       shared_listener_,
-      {runtime_, cluster_, backends_.leases(), survey_, node_asker_}};
+      {runtime_, cluster_, backends_.leases(), survey_, node_asker_, control_}};
 
   SessionTable sessions_{session_services_, [this] { on_session_removed(); }};
   TimeSweep times_{runtime_, sessions_};
@@ -107,6 +112,7 @@ private:
   Timer idle_timer_;
   Timer recall_timer_;     // while a database is recalled
   Timer unfinished_timer_; // while the primary is held
+  std::uint64_t config_generation_ = context_.config_generation;
   Monotonic last_activity_ = monotonic_now();
   Monotonic may_exit_at_{}; // what is being closed is waited for till then
 };

@@ -149,6 +149,7 @@ private:
 
   void look_after_orphans() {
     if (orphans_timer_.armed()) return;
+    orphans_.expire_direct();
     const std::vector<int> nodes = orphans_.nodes();
     for (const int id : nodes) look_at(id);
     if (!nodes.empty()) orphans_timer_.arm(Orphans::kPause);

@@ -3,6 +3,7 @@
 #include <cstring>
 
 #include "common/auth/scram.h"
+#include "common/base/sqlstate.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
@@ -14,6 +15,7 @@ AccessCache::Id AccessCache::id(const BackendKey& key,
                                 const std::optional<auth::Secret>& secret) const {
   std::string text;
   text.reserve(256);
+  text += key.on_nodes ? 'n' : 'e';
   // Only the last part can contain a zero byte, and no parameter name is empty.
   const auto add = [&text](const std::string& part) { text.append(part.c_str(), part.size() + 1); };
   for (const std::string* part :
@@ -50,14 +52,18 @@ std::optional<AccessVerdict> AccessCache::record(const BackendKey& key,
                                                  const std::optional<auth::Secret>& secret,
                                                  const Backend& backend,
                                                  const LoginFailure* failure) {
-  const int primary = cluster_.nodes().primary;
+  const int primary = backend.is_direct() ? shmem::kDirectNode : cluster_.nodes().primary;
   if (backend.node() != primary && cluster_.node_accepts(primary)) return std::nullopt;
   if (failure != nullptr && failure->kind != LoginFailure::Kind::NeedPassword) {
     if (failure->is_refusal()) table_.erase(id(key, secret));
+    if (failure->error.sqlstate == sqlstate::kInvalidPassword)
+      std::tie(refused_, refused_at_, refusal_) =
+          std::tuple(id(key, secret), runtime_.loop().now(), failure->error);
     return std::nullopt;
   }
   const bool trusted = backend.auth_method == auth::AskedMethod::Trust;
-  const Id anonymous = id({key.database, key.user, key.replication, {}}, std::nullopt);
+  const Id anonymous =
+      id({key.database, key.user, key.replication, {}, key.on_nodes}, std::nullopt);
   if (trusted && backend.node() != primary) {
     // A lax standby must not open the primary's pooled connections to a client without a password.
     const auto earlier = table_.find(anonymous);

@@ -28,6 +28,13 @@ public:
                                       const std::optional<auth::Secret>& secret,
                                       const Backend& backend, const LoginFailure* failure);
 
+  // The last refusal of a password in this child, if it was for `id` and came after `since`.
+  const Error* refusal(Id id, Monotonic since) const {
+    return refused_at_ >= since && refused_.bucket == id.bucket && refused_.tag == id.tag
+               ? &refusal_
+               : nullptr;
+  }
+
   void invalidate() { table_.invalidate(monotonic_now()); }
   void invalidate_soon() { table_.invalidate_soon(monotonic_now()); }
 
@@ -41,6 +48,9 @@ private:
   const Cluster& cluster_;
   shmem::LoginVerdicts& table_;
   int probes_ = 0;
+  Id refused_{};
+  Monotonic refused_at_{};
+  Error refusal_;
 };
 
 } // namespace weir::child

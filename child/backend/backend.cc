@@ -13,6 +13,7 @@
 #include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
+#include "common/process/socket_options.h"
 #include "common/wire/encode.h"
 #include "common/wire/frame.h"
 
@@ -23,14 +24,9 @@ namespace {
 socklen_t socket_address(std::string_view host, int port, sockaddr_storage& address) {
   address = {};
   const std::string text(host);
-  if (text.empty() || text[0] == '/') {
-    auto& local = reinterpret_cast<sockaddr_un&>(address);
-    const std::string path = fmt::format("{}/.s.PGSQL.{}", text.empty() ? "/tmp" : text, port);
-    if (path.size() >= sizeof local.sun_path) return 0;
-    local.sun_family = AF_UNIX;
-    std::memcpy(local.sun_path, path.c_str(), path.size() + 1);
-    return static_cast<socklen_t>(sizeof local);
-  }
+  if (text.empty() || process::is_socket_directory(text))
+    return process::unix_address(text.empty() ? "/tmp" : text, port,
+                                 reinterpret_cast<sockaddr_un&>(address));
   auto& v4 = reinterpret_cast<sockaddr_in&>(address);
   if (inet_pton(AF_INET, text.c_str(), &v4.sin_addr) == 1) {
     v4.sin_family = AF_INET;
@@ -63,6 +59,12 @@ bool legal(BackendState from, BackendState to) {
 
 } // namespace
 
+bool is_direct(const config::Config& config, const BackendKey& key) {
+  if (key.on_nodes) return false;
+  const auto route = config::database_route(config, key.database);
+  return !route || route->direct();
+}
+
 bool only_unasked(Bytes bytes) {
   while (!bytes.empty()) {
     const char tag = static_cast<char>(bytes.front());
@@ -75,7 +77,7 @@ bool only_unasked(Bytes bytes) {
   return true;
 }
 
-UniqueFd connect_socket(std::string_view host, int port) {
+UniqueFd connect_socket(std::string_view host, int port, const config::Config* tuning) {
   sockaddr_storage address{};
   const socklen_t size = socket_address(host, port, address);
   if (size == 0) {
@@ -85,6 +87,8 @@ UniqueFd connect_socket(std::string_view host, int port) {
   UniqueFd fd(::socket(address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (!fd.valid()) return {};
   if (address.ss_family != AF_UNIX) set_tcp_options(fd.get());
+  if (address.ss_family != AF_UNIX && tuning != nullptr)
+    process::apply_tcp_parameters(fd.get(), *tuning);
   if (::connect(fd.get(), reinterpret_cast<sockaddr*>(&address), size) != 0 && errno != EINPROGRESS)
     return {};
   return fd;
@@ -102,8 +106,13 @@ bool Backend::has_moved() const {
   return !services_.cluster.has_place(node_, place_);
 }
 
-bool Backend::connect(std::string_view address, int port) {
-  UniqueFd fd = connect_socket(address, port);
+std::string Backend::name() const {
+  return is_direct() ? fmt::format("server {}:{}", server.host, server.port)
+                     : fmt::format("node {}", node_);
+}
+
+bool Backend::connect() {
+  UniqueFd fd = connect_socket(server.address, server.port, &services_.runtime.config());
   if (!fd.valid()) return false;
   stream_ = std::make_unique<Stream>(services_.runtime.loop(), std::move(fd), *this);
   stream_->await_connect();
@@ -172,12 +181,11 @@ void Backend::lost(Error error, bool by_server) {
 }
 
 void Backend::read_failed(Stream::Outcome outcome) {
-  Error error =
-      make_error(sqlstate::kConnectionFailure,
-                 fmt::format("server closed the connection unexpectedly (node {})", node_));
+  Error error = make_error(sqlstate::kConnectionFailure,
+                           fmt::format("server closed the connection unexpectedly ({})", name()));
   if (outcome == Stream::Outcome::Failed && tls() != nullptr &&
       state_ == BackendState::Authenticating) {
-    error.message = fmt::format("TLS connection to node {} failed: {}", node_, tls()->error());
+    error.message = fmt::format("TLS connection to {} failed: {}", name(), tls()->error());
     if (tls()->rejected()) error.sqlstate = sqlstate::kConnectionException;
   }
   lost(std::move(error), true);

@@ -36,18 +36,17 @@ struct BackendKey {
   std::string user;
   std::string replication; // value of the startup parameter, empty: an ordinary connection
   std::vector<std::pair<std::string, std::string>> fixed;
-  int cluster = 0;
+  // `database` is a name on the backend nodes, and [databases] does not apply.
+  bool on_nodes = false;
 
-  DatabaseTarget target() const { return {cluster, database, user}; }
-  void set_target(const DatabaseTarget& target) {
-    cluster = target.cluster;
-    database = target.database;
-    user = target.user;
-  }
-  // Whether the startup packet names only the database and the user.
-  bool is_default() const { return replication.empty() && fixed.empty(); }
+  DatabaseTarget target() const { return {database, user}; }
+  // Whether it is an ordinary client's, with only the database and the user in the startup packet.
+  bool is_default() const { return replication.empty() && fixed.empty() && !on_nodes; }
   bool operator==(const BackendKey&) const = default;
 };
+
+// Whether its connections go to kDirectNode. For an unknown database they do, and fail there.
+bool is_direct(const config::Config& config, const BackendKey& key);
 
 // Who uses the backend now.
 class BackendUser {
@@ -95,7 +94,7 @@ protected:
 
 // A connecting socket to a numeric address or a socket directory; invalid with errno set if that
 // fails at once.
-UniqueFd connect_socket(std::string_view host, int port);
+UniqueFd connect_socket(std::string_view host, int port, const config::Config* tuning = nullptr);
 
 class Backend final : public StreamHandler, public ServerStatements {
 public:
@@ -104,10 +103,10 @@ public:
   Backend(const Backend&) = delete;
   Backend& operator=(const Backend&) = delete;
 
-  // Starts a connect to ADDRESS (numeric) or the socket directory; the user hears
+  // Starts a connect to `server`; the user hears
   // on_backend_drained when it is writable, or on_backend_lost. False with errno if it fails at
   // once.
-  bool connect(std::string_view address, int port);
+  bool connect();
 
   // A connection of another child, logged in and idle, is this one's now; it is Busy until it is
   // stored.
@@ -116,6 +115,9 @@ public:
   void leave_to_another();
 
   int node() const { return node_; }
+  bool is_direct() const { return node_ == shmem::kDirectNode; }
+  // For messages: "node 1", or the host and port of a direct connection.
+  std::string name() const;
   // The node has another address by now: whoever is there is not asked anything new.
   bool has_moved() const;
   // What it was when this was opened (Cluster::place).
@@ -166,6 +168,8 @@ public:
   void poke();
 
   // Facts of the login.
+  ServerAddress server;
+  std::uint64_t serial = 0; // Runtime::next_serial(), for pooled connections
   auth::AskedMethod auth_method = auth::AskedMethod::Unknown;
   std::int32_t pid = 0;
   std::string cancel_key; // as the server sent it; never leaves this process

@@ -18,29 +18,65 @@ BackendLogin::BackendLogin(const BackendServices& services, Backend& backend,
 BackendLogin::~BackendLogin() = default;
 
 void BackendLogin::start() {
-  const Endpoint endpoint = services_.cluster.endpoint(backend_.node());
   const Milliseconds timeout(services_.cluster.connect_timeout(backend_.node()));
-  tls_ = TlsNegotiation(services_.runtime.security().server_tls, endpoint);
   backend_.set_user(this);
   deadline_.set(services_.runtime.loop(), [this] {
     LoginFailure failure;
     failure.kind = LoginFailure::Kind::Timeout;
     failure.error = make_error(sqlstate::kConnectionFailure,
-                               fmt::format("node {} did not answer in time", backend_.node()), {},
+                               fmt::format("{} did not answer in time", backend_.name()), {},
                                "See connect_timeout.");
     fail(std::move(failure));
   });
   deadline_.arm(timeout.count() > 0 ? timeout : kDefaultTimeout);
-  if (backend_.connect(endpoint.address, endpoint.port)) return;
-  const int error = errno;
-  services_.runtime.loop().defer([this, error, alive = std::weak_ptr<char>(alive_)] {
-    if (alive.expired()) return;
-    LoginFailure failure;
-    failure.error = make_error(
-        sqlstate::kConnectionFailure,
-        fmt::format("could not connect to node {}: {}", backend_.node(), std::strerror(error)));
-    fail(std::move(failure));
-  });
+  const BackendKey& key = backend_.key();
+  route_.dbname = key.database;
+  if (!key.on_nodes) {
+    auto route = config::database_route(services_.runtime.config(), key.database);
+    if (!route)
+      return fail_later(
+          make_fatal(sqlstate::kInvalidCatalogName, "no such database: " + key.database),
+          LoginFailure::Kind::Refused);
+    if (route->direct() != backend_.is_direct())
+      return fail_later(make_error(sqlstate::kConnectionFailure, "database configuration changed"),
+                        LoginFailure::Kind::Refused);
+    route_ = std::move(*route);
+  }
+  if (backend_.is_direct()) {
+    backend_.server = {services_.hosts.next_host(key.database, route_), {}, route_.port};
+    next_step_.set(services_.runtime.loop(), [this] { await_address(); });
+    return await_address();
+  }
+  const Endpoint node = services_.cluster.endpoint(backend_.node());
+  backend_.server = {std::string(node.host), std::string(node.address), node.port};
+  connect();
+}
+
+void BackendLogin::await_address() {
+  constexpr Milliseconds kPoll{1};
+  ServerAddress& server = backend_.server;
+  if (services_.hosts.resolving(server.host)) {
+    return next_step_.arm(kPoll);
+  }
+  server.address = services_.hosts.address(server.host);
+  if (!server.address.empty()) return connect();
+  fail_later(make_error(sqlstate::kConnectionFailure, "server DNS lookup failed",
+                        fmt::format("The host name \"{}\" has no address.", server.host)));
+}
+
+void BackendLogin::connect() {
+  tls_ = TlsNegotiation(services_.runtime.security().server_tls, backend_.server.view());
+  if (backend_.connect()) return;
+  const char* cause = std::strerror(errno);
+  fail_later(make_error(sqlstate::kConnectionFailure,
+                        fmt::format("could not connect to {}: {}", backend_.name(), cause)));
+}
+
+void BackendLogin::fail_later(Error error, LoginFailure::Kind kind) {
+  LoginFailure failure;
+  failure.kind = kind;
+  failure.error = std::move(error);
+  services_.runtime.loop().defer(guard_.wrap([this, failure] { fail(failure); }));
 }
 
 void BackendLogin::on_backend_drained(Backend& backend) {
@@ -48,8 +84,8 @@ void BackendLogin::on_backend_drained(Backend& backend) {
   if (const int error = backend.connect_error(); error != 0) {
     LoginFailure failure;
     failure.error =
-        make_error(sqlstate::kConnectionFailure, fmt::format("could not connect to node {}: {}",
-                                                             backend.node(), std::strerror(error)));
+        make_error(sqlstate::kConnectionFailure, fmt::format("could not connect to {}: {}",
+                                                             backend.name(), std::strerror(error)));
     return fail(std::move(failure));
   }
   connected_ = true;
@@ -60,8 +96,9 @@ void BackendLogin::on_backend_drained(Backend& backend) {
 }
 
 void BackendLogin::send_startup() {
-  std::vector<std::pair<std::string, std::string>> parameters = {
-      {"user", backend_.key().user}, {"database", backend_.key().database}};
+  std::vector<std::pair<std::string, std::string>> parameters = {{"user", backend_.key().user},
+                                                                 {"database", route_.dbname}};
+  parameters.insert(parameters.end(), route_.startup.begin(), route_.startup.end());
   if (!backend_.key().replication.empty())
     parameters.emplace_back("replication", backend_.key().replication);
   // Otherwise the server would keep the locks of a dead member's sessions for two hours.
@@ -113,7 +150,7 @@ void BackendLogin::break_off(std::string_view what) {
   LoginFailure failure;
   failure.kind = LoginFailure::Kind::Refused;
   failure.error =
-      make_error(sqlstate::kProtocolViolation, fmt::format("node {} {}", backend_.node(), what));
+      make_error(sqlstate::kProtocolViolation, fmt::format("{} {}", backend_.name(), what));
   fail(std::move(failure));
 }
 
@@ -150,7 +187,7 @@ void BackendLogin::on_authentication(Bytes body) {
     failure.kind = LoginFailure::Kind::Refused;
     failure.error =
         make_error(sqlstate::kProtocolViolation,
-                   fmt::format("node {} sent an invalid authentication request", backend_.node()));
+                   fmt::format("{} sent an invalid authentication request", backend_.name()));
     return fail(std::move(failure));
   }
   if (!auth_) {
@@ -184,10 +221,11 @@ void BackendLogin::on_error(Bytes body) {
   fail(std::move(failure));
 }
 
-void BackendLogin::on_backend_lost(Backend&, const Error& error) {
+void BackendLogin::on_backend_lost(Backend& backend, const Error& error) {
   LoginFailure failure;
-  // A server that fails TLS negotiation is alive, and waiting for it does not help.
-  if (error.sqlstate == sqlstate::kConnectionException ||
+  // A server that fails TLS negotiation is alive, and waiting for it does not help. But the next
+  // host or address of a direct entry may have a valid certificate.
+  if ((error.sqlstate == sqlstate::kConnectionException && !backend.is_direct()) ||
       error.sqlstate == sqlstate::kProtocolViolation)
     failure.kind = LoginFailure::Kind::Refused;
   failure.error = error;
@@ -203,6 +241,9 @@ void BackendLogin::finish(const LoginFailure* failure) {
   finished_ = true;
   backend_.auth_method = method();
   deadline_.disarm();
+  next_step_.disarm();
+  if (failure != nullptr && failure->is_outage() && backend_.is_direct())
+    services_.hosts.failed(backend_.key().database, route_, backend_.server);
   Done done = std::move(done_);
   done(failure);
 }

@@ -13,6 +13,7 @@
 #include "child/backend/backend.h"
 #include "child/backend/backend_services.h"
 #include "child/backend/tls_negotiation.h"
+#include "child/runtime/callback_guard.h"
 #include "common/auth/backend_auth.h"
 #include "common/base/event.h"
 
@@ -55,6 +56,9 @@ private:
   std::size_t on_backend_bytes(Backend& backend, Bytes bytes) override;
   void on_backend_drained(Backend& backend) override;
   void on_backend_lost(Backend& backend, const Error& error) override;
+  void await_address();
+  void connect();
+  void fail_later(Error error, LoginFailure::Kind kind = LoginFailure::Kind::Unreachable);
   void send_startup();
   bool take(char tag, Bytes body);
   void on_authentication(Bytes body);
@@ -69,10 +73,12 @@ private:
   TlsNegotiation tls_;
   std::optional<auth::BackendAuth> auth_; // after the handshake, which gives the channel binding
   Done done_;
+  config::DatabaseRoute route_;
   Timer deadline_;
+  Timer next_step_;
   bool connected_ = false;
   bool finished_ = false;
-  std::shared_ptr<char> alive_ = std::make_shared<char>('\0');
+  CallbackGuard guard_;
 };
 
 } // namespace weir::child

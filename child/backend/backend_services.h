@@ -4,6 +4,8 @@
 #include "child/backend/backend_rows.h"
 #include "child/runtime/cluster.h"
 #include "child/runtime/credential_store.h"
+#include "child/runtime/direct_hosts.h"
+#include "child/runtime/pooler_view.h"
 #include "child/runtime/runtime.h"
 
 namespace weir::child {
@@ -16,6 +18,8 @@ struct BackendServices {
   CredentialStore& credentials;
   BackendRows& backend_rows;
   DetachedCancels& detached_cancels;
+  DirectHosts& hosts;
+  const PoolerView& control;
 };
 
 } // namespace weir::child

@@ -5,10 +5,10 @@
 
 namespace weir::child {
 
-std::unique_ptr<CancelRequest> CancelRequest::start(const BackendServices& services, int node,
-                                                    std::int32_t pid, std::string_view key,
-                                                    Done done) {
-  const Endpoint endpoint = services.cluster.endpoint(node);
+std::unique_ptr<CancelRequest> CancelRequest::start(const BackendServices& services,
+                                                    const ServerAddress& server, std::int32_t pid,
+                                                    std::string_view key, Done done) {
+  const Endpoint endpoint = server.view();
   UniqueFd fd = connect_socket(endpoint.address, endpoint.port);
   if (!fd.valid()) return nullptr;
   std::string packet;

@@ -22,8 +22,9 @@ public:
   using Done = std::function<void(bool told)>;
   // DONE is called once: at the server's EOF, an error, or after a time limit. Null if no
   // connection could be begun.
-  static std::unique_ptr<CancelRequest> start(const BackendServices& services, int node,
-                                              std::int32_t pid, std::string_view key, Done done);
+  static std::unique_ptr<CancelRequest> start(const BackendServices& services,
+                                              const ServerAddress& server, std::int32_t pid,
+                                              std::string_view key, Done done);
   // ... to a numeric address or a socket directory. DELIVERED: the other side has closed the
   // connection.
   static std::unique_ptr<CancelRequest> start_at(const BackendServices& services,

@@ -4,6 +4,7 @@
 
 #include <list>
 
+#include "child/backend/backend.h"
 #include "child/backend/cancel.h"
 
 namespace weir::child {
@@ -15,13 +16,14 @@ public:
       : services_(services), on_finished_(std::move(on_finished)) {}
 
   // The caller must close the connection, because the request may hit any later statement.
-  void start(int node, std::int32_t pid, std::string_view key) {
+  void start(const Backend& backend) {
     const auto request = requests_.emplace(requests_.end());
-    *request = CancelRequest::start(services_, node, pid, key, [this, request](bool) {
-      services_.runtime.loop().destroy_later(std::move(*request));
-      requests_.erase(request);
-      on_finished_();
-    });
+    *request = CancelRequest::start(services_, backend.server, backend.pid, backend.cancel_key,
+                                    [this, request](bool) {
+                                      services_.runtime.loop().destroy_later(std::move(*request));
+                                      requests_.erase(request);
+                                      on_finished_();
+                                    });
     if (*request == nullptr) requests_.erase(request);
   }
   bool empty() const { return requests_.empty(); }

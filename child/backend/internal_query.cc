@@ -178,8 +178,7 @@ void InternalQuery::time_out(Milliseconds timeout) {
   result_.timed_out = true;
   if (!backend.alive()) return on_backend_lost(backend, error);
   // A server that waits for a lock does not notice that the connection is closed.
-  if (!backend.has_moved())
-    services_.detached_cancels.start(backend.node(), backend.pid, backend.cancel_key);
+  if (!backend.has_moved()) services_.detached_cancels.start(backend);
   backend.give_up(error);
 }
 

@@ -66,11 +66,30 @@ void ServiceClient::update() {
   budget_.update(static_cast<int>(services_.runtime.config().max_service_connections),
                  services_.runtime.loop().now());
   for (Channel& channel : channels_) {
+    if (is_paused(channel)) extend_deadlines(channel);
     expire(channel);
     advance(channel);
   }
   channels_.remove_if([](const Channel& one) { return one.queue.empty() && !one.connection; });
   if (!timer_.armed() && (!budget_.empty() || !channels_.empty())) timer_.arm(kServiceTick);
+}
+
+// Catalog lookups go on, because PAUSE waits for the sessions that need their answers.
+bool ServiceClient::is_paused(const Channel& channel) const {
+  return !channel.login.on_nodes && services_.control.state().paused(channel.login.database);
+}
+
+void ServiceClient::extend_deadlines(Channel& channel) const {
+  for (Request& request : channel.queue)
+    request.deadline = services_.runtime.loop().now() +
+                       Milliseconds(services_.runtime.config().internal_query_timeout);
+}
+
+void ServiceClient::disconnect_entries() {
+  for (Channel& channel : channels_) {
+    if (!channel.login.on_nodes) disconnect(channel);
+  }
+  on_wake();
 }
 
 void ServiceClient::expire(Channel& channel) {
@@ -93,7 +112,10 @@ void ServiceClient::expire(Channel& channel) {
 // Takes the channel's next step: request a slot, connect, send, idle or close.
 void ServiceClient::advance(Channel& channel) {
   const Monotonic now = services_.runtime.loop().now();
-  const int node = service_node(services_.cluster, channel.use);
+  int node = is_direct(services_.runtime.config(), channel.login)
+                 ? shmem::kDirectNode
+                 : service_node(services_.cluster, channel.use);
+  if (is_paused(channel)) node = -1;
   if (channel.connection != nullptr && !channel.connection->serves(node)) disconnect(channel);
   if (channel.connection == nullptr) {
     if (channel.queue.empty() || node < 0 || now < channel.retry_at) return channel.slot.reset();

@@ -35,6 +35,8 @@ public:
   ledger::ServiceBudget& budget() { return budget_; }
   // The nodes or another child's use of the budget may have changed.
   void on_wake();
+  // Closes the connections that follow [databases], because an entry may lead elsewhere now.
+  void disconnect_entries();
   void close_idle(const std::function<bool(std::string_view database)>& unwanted);
 
 private:
@@ -59,6 +61,8 @@ private:
 
   void schedule() { timer_.arm(Milliseconds::zero()); }
   void update();
+  bool is_paused(const Channel& channel) const;
+  void extend_deadlines(Channel& channel) const;
   void expire(Channel& channel);
   void advance(Channel& channel);
   void connect(Channel& channel, int node);

@@ -3,13 +3,14 @@
 #include <utility>
 
 #include "common/base/sqlstate.h"
+#include "common/process/socket_options.h"
 #include "common/wire/encode.h"
 
 namespace weir::child {
 
 TlsNegotiation::TlsNegotiation(const security::TlsSide& settings, const Endpoint& server)
     : host_(server.host) {
-  const bool unix_socket = server.address.empty() || server.address.front() == '/';
+  const bool unix_socket = server.address.empty() || process::is_socket_directory(server.address);
   if (!unix_socket) settings_ = settings;
 }
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "child/console/console.h"
+#include "child/protocol/pgbouncer_errors.h"
 #include "common/base/byte_reader.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
@@ -101,7 +102,8 @@ void ConsoleClient::ready() {
 // The error, and with a simple Query its end.
 void ConsoleClient::refuse(Error error) {
   std::string out;
-  wire::encode_error(out, error);
+  wire::encode_error(out,
+                     services_.runtime.pgbouncer_errors() ? as_pgbouncer(std::move(error)) : error);
   session_.write(out);
   if (extended_) {
     skip_ = true;
@@ -140,6 +142,7 @@ void ConsoleClient::run_portal(Portal& portal, std::size_t limit) {
 void ConsoleClient::query(std::string_view text) {
   extended_ = false;
   traffic_.count(shmem::Traffic::Queries);
+  traffic_.count(shmem::Traffic::Transactions);
   const auto command = admin::parse_console(text);
   if (!command) return refuse(command.error());
   simple_ = {*command, LocalPortal()};
@@ -243,6 +246,7 @@ bool ConsoleClient::execute(Bytes body) {
   const std::size_t limit = message->max_rows > 0 ? static_cast<std::size_t>(message->max_rows) : 0;
   if (portal->second.result.executed()) return send_rows({}, portal->second, limit), true;
   traffic_.count(shmem::Traffic::Queries);
+  traffic_.count(shmem::Traffic::Transactions);
   run_portal(portal->second, limit);
   return true;
 }

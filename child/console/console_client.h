@@ -33,6 +33,7 @@ public:
   bool busy() const { return busy_; }
   // An estimate, in bytes, for the open portals.
   std::size_t memory() const;
+  void cancel() { runner_.cancel(); }
   // The session ends: nothing calls back any more.
   void abandon() { runner_.abandon(); }
 

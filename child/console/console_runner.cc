@@ -42,6 +42,21 @@ Error silence(const std::vector<std::int32_t>& pids) {
   return error;
 }
 
+std::map<std::string, std::int32_t> clients_by_user(const Runtime& runtime) {
+  std::map<std::string, std::int32_t> clients;
+  if (runtime.config().dialect == config::Dialect::PgBouncer) {
+    for (const auto& [name, entry] : runtime.security().passwords.users) clients[name] = 0;
+  }
+  shmem::Mapping& mapping = *runtime.context().mapping;
+  shmem::SessionRow row;
+  for (int child = 0; child < mapping.children(); ++child) {
+    for (const shmem::SessionSlot& slot : mapping.used_session_rows(child)) {
+      if (slot.read(row) && row.in_use) ++clients[std::string(row.user.view())];
+    }
+  }
+  return clients;
+}
+
 ledger::OverrideKind kind_of(config::Section section) {
   switch (section) {
   case config::Section::Users: return ledger::OverrideKind::User;
@@ -71,6 +86,7 @@ ConsoleRunner::~ConsoleRunner() {
 void ConsoleRunner::abandon() {
   done_ = nullptr;
   retry_.disarm();
+  pooler_.abandon();
   services_.survey.withdraw(this);
   services_.node_asker.withdraw(this);
 }
@@ -103,6 +119,8 @@ void ConsoleRunner::run(const admin::ConsoleCommand& command, Done done) {
   case CommandKind::Block:
     return finish(LocalAnswer{{}, command.name, {notice("the console has no transactions")}});
   case CommandKind::Node: return ask_for_node();
+  case CommandKind::Pooler:
+    return pooler_.run(command, [this](Result<LocalAnswer> answer) { finish(std::move(answer)); });
   case CommandKind::SetLimits:
     give_up_at_ = services_.runtime.loop().now() + kCommandPatience;
     return try_to_set();
@@ -130,6 +148,9 @@ admin::ConsoleView ConsoleRunner::view(admin::Census& census) {
   view.config = &services_.runtime.config();
   view.nodes = &services_.cluster.nodes();
   view.census = std::move(census);
+  view.pooler = &services_.control.state();
+  if (command_.show == admin::ConsoleShow::Users)
+    view.clients_by_user = clients_by_user(services_.runtime);
   for (int slot = 0; slot < mapping.children(); ++slot) {
     const bool there = mapping.child_row(slot).pid.load(std::memory_order_relaxed) != 0;
     if (there) ++view.children;

@@ -7,6 +7,7 @@
 
 #include "child/console/console.h"
 #include "child/console/console_services.h"
+#include "child/console/pooler_command.h"
 #include "common/admin/console_command.h"
 #include "common/admin/console_view.h"
 #include "common/base/clock.h"
@@ -33,6 +34,7 @@ public:
   // One at a time. DONE is called once, perhaps before this returns, unless the runner is destroyed
   // or abandoned first.
   void run(const admin::ConsoleCommand& command, Done done);
+  void cancel() { pooler_.cancel(); }
   void abandon();
 
 private:
@@ -46,6 +48,7 @@ private:
   const ConsoleServices& services_;
   admin::ConsoleCommand command_;
   Done done_;
+  PoolerCommand pooler_{services_};
   Timer retry_;
   Monotonic give_up_at_{};
 };

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "child/runtime/cluster.h"
+#include "child/runtime/pooler_view.h"
 #include "child/runtime/runtime.h"
 
 namespace weir::child {
@@ -16,6 +17,7 @@ struct ConsoleServices {
   Leases& leases;
   Survey& survey;
   NodeAsker& node_asker;
+  const PoolerView& control;
 };
 
 } // namespace weir::child

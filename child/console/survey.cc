@@ -102,6 +102,12 @@ void Survey::finish_round() {
   const auto by_age = [](const admin::SocketFacts& a, const admin::SocketFacts& b) {
     return a.connected_at < b.connected_at;
   };
+  // PgBouncer never repeats an id. The native one is the client's process id in BackendKeyData.
+  for (auto* sockets : {&census_.clients, &census_.servers}) {
+    if (runtime_.config().dialect != config::Dialect::PgBouncer) break;
+    for (admin::SocketFacts& one : *sockets)
+      one.id = static_cast<std::int32_t>(one.serial & INT32_MAX);
+  }
   std::stable_sort(census_.clients.begin(), census_.clients.end(), by_age);
   std::stable_sort(census_.servers.begin(), census_.servers.end(), by_age);
   // One that is told may ask again, or withdraw another.
@@ -119,7 +125,9 @@ void Survey::finish_round() {
 
 void Survey::on_wake() {
   const std::uint64_t announced = runtime_.context().mapping->announced_wishes();
-  if (std::exchange(announced_, announced) != announced) answer_others();
+  // After the other events of this turn, so that a client that has just left is not listed.
+  if (std::exchange(announced_, announced) != announced)
+    runtime_.loop().defer([this] { answer_others(); });
   if (!round_.empty()) collect();
 }
 

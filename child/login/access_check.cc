@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "child/backend/server_log.h"
 #include "child/state/login_defaults.h"
 #include "common/base/sqlstate.h"
 
@@ -30,6 +31,9 @@ AccessCheck::AccessCheck(const LoginServices& services, BackendKey key,
 }
 
 int AccessCheck::node_to_ask() const {
+  if (services_.control.state().paused(key_.database) && !key_.on_nodes)
+    return -1; // the pool makes it wait
+  if (is_direct(services_.runtime.config(), key_)) return shmem::kDirectNode;
   return key_.replication.empty() ? services_.cluster.login_node()
                                   : services_.cluster.nodes().primary;
 }
@@ -37,6 +41,9 @@ int AccessCheck::node_to_ask() const {
 void AccessCheck::poll() {
   if (const auto verdict = services_.access.find(id_); verdict && probe_ == nullptr)
     return finish(*verdict);
+  if (const Error* refusal = services_.access.refusal(id_, began_);
+      refusal != nullptr && probe_ == nullptr)
+    return finish(fail(*refusal));
   const auto waited = services_.runtime.loop().now() - began_;
   poll_.arm(std::clamp<Monotonic::duration>(waited / 4, Milliseconds(2), Milliseconds(100)));
   const int node = node_to_ask();
@@ -62,6 +69,9 @@ void AccessCheck::open_probe() {
 void AccessCheck::on_probe_login(const LoginFailure* failure) {
   if (failure == nullptr) return compare_defaults();
   slot_.reset(); // the next step may need a service connection itself
+  if (failure->kind != LoginFailure::Kind::NeedPassword)
+    log_server_closed(services_.runtime, probe_->backend(),
+                      log_server_failure(services_.runtime, probe_->backend(), *failure));
   if (failure->is_refusal()) return conclude(probe_->backend(), failure);
   if (failure->kind == LoginFailure::Kind::Saturated && failure->authenticated)
     return check_connection_limit(failure->error);
@@ -73,7 +83,7 @@ void AccessCheck::on_probe_login(const LoginFailure* failure) {
 void AccessCheck::compare_defaults() {
   const LoginInfo* info = services_.logins.find(key_.target());
   if (info == nullptr || info->fingerprint.empty() || services_.logins.is_stale(*info) ||
-      !key_.replication.empty() || asked_node_ != services_.cluster.nodes().primary)
+      !key_.replication.empty() || key_.on_nodes || !services_.cluster.is_primary(*asked_node_))
     return close_probe();
   probe_->query(ask_fingerprint(key_.user), {},
                 [this, known = QueryRows{{info->fingerprint}}](const InternalResult& result) {
@@ -92,6 +102,9 @@ void AccessCheck::conclude(const Backend& backend, const LoginFailure* failure) 
   if (const auto verdict = services_.access.record(key_, secret_, backend, failure))
     return finish(*verdict);
   if (backend.node() != node_to_ask()) return stop(); // the next poll asks the right node
+  if (failure != nullptr && !key_.replication.empty() && services_.runtime.pgbouncer_errors())
+    return finish(
+        fail(make_fatal(sqlstate::kInvalidAuthorization, "login failed", failure->error.message)));
   if (failure != nullptr) return finish(fail(failure->error));
   finish(fail(
       make_fatal(sqlstate::kCannotConnectNow, "the login cannot be checked without the primary",
@@ -102,11 +115,15 @@ void AccessCheck::conclude(const Backend& backend, const LoginFailure* failure) 
 // up the limit.
 void AccessCheck::check_connection_limit(const Error& refusal) {
   const std::string& user = services_.credentials.service_user();
-  if (user.empty() || !key_.replication.empty() || !key_.fixed.empty()) return ask_pool();
-  ServiceQuery query{
-      {services_.runtime.config().sr_check_database, user, {}, {{"search_path", "pg_catalog"}}},
-      std::string(kMayConnectQuery),
-      {key_.user, key_.database}};
+  const auto route = config::database_route(services_.runtime.config(), key_.database);
+  if (user.empty() || !key_.is_default() || !route || route->direct()) return ask_pool();
+  ServiceQuery query{{services_.runtime.config().sr_check_database,
+                      user,
+                      {},
+                      {{"search_path", "pg_catalog"}},
+                      true},
+                     std::string(kMayConnectQuery),
+                     {key_.user, route->dbname}};
   services_.service_client.run(std::move(query), guard_,
                                [this, refusal](const Result<QueryRows>& rows) {
                                  if (!rows) return ask_pool();

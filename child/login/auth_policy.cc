@@ -20,6 +20,7 @@ auth::HbaRule rule_of_auth_type(std::string_view type, const security::Settings&
   for (const auth::HbaMethod method : {Trust, Md5, ScramSha256, Cert, Ldap, Pam}) {
     if (type == auth::hba_method_name(method)) rule.method = method;
   }
+  if (type == "any") rule.method = Trust;
   if (type == "plain") rule.method = Password;
   if (rule.method == Cert) rule.client_cert = auth::ClientCert::VerifyFull;
   if (settings.ldap) rule.ldap = *settings.ldap;
@@ -85,12 +86,13 @@ auth::Method password_exchange(auth::HbaMethod method, const std::optional<auth:
 
 bool trust_needs_known_user(const config::Config& config, bool has_auth_query) {
   const bool has_file = !config.pool_passwd.empty() && config.sources.contains("pool_passwd");
-  return !config.enable_pool_hba && (has_file || has_auth_query);
+  return !config.enable_pool_hba && config.auth_type != "any" && (has_file || has_auth_query);
 }
 
 Result<ConsoleAccess> console_access(const config::Config& config, const std::string& user) {
   if (std::ranges::count(config.admin_users, user) > 0) return ConsoleAccess::Admin;
-  if (std::ranges::count(config.stats_users, user) > 0) return ConsoleAccess::Stats;
+  if (std::ranges::count(config.stats_users, user) > 0 || config.auth_type == "any")
+    return ConsoleAccess::Stats;
   return unauthorized("not allowed", fmt::format("User \"{}\" may not use the console.", user),
                       "admin_users and stats_users name those who may.");
 }

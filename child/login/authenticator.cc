@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "child/login/auth_policy.h"
+#include "child/login/client_log.h"
 #include "common/admin/console_view.h"
 #include "common/auth/pam.h"
 #include "common/base/sqlstate.h"
@@ -14,7 +15,7 @@ namespace weir::child {
 namespace {
 
 constexpr std::chrono::seconds kLdapTimeout{10};
-constexpr std::size_t kMaxClearTextMessage = 65536; // a password can be an access token
+constexpr std::size_t kMaxClearTextMessage = 65540; // as PostgreSQL: it can be an access token
 
 std::optional<uid_t> peer_uid(const ClientIdentity& client, int fd) {
   ucred peer{};
@@ -40,19 +41,12 @@ bool Authenticator::is_external() const {
 }
 
 BackendKey Authenticator::server_key() const {
-  if (is_console()) return {services_.runtime.config().sr_check_database, client_.user, {}, {}};
+  if (is_console())
+    return {services_.runtime.config().sr_check_database, client_.user, {}, {}, true};
   BackendKey key = client_.key;
   // A replication client's settings are checked when its own connection opens.
   if (client_.is_replication()) key.fixed.clear();
   return key;
-}
-
-log::Context Authenticator::log_context() const {
-  log::Context context;
-  context.client = client_.peer;
-  context.database = client_.database;
-  context.user = client_.user;
-  return context;
 }
 
 void Authenticator::start(std::function<void()> on_prompt) {
@@ -61,6 +55,7 @@ void Authenticator::start(std::function<void()> on_prompt) {
     result_.console = ConsoleAccess::Admin;
     return accept();
   }
+  if (!is_console()) route_ = config::database_route(services_.runtime.config(), client_.database);
   const security::Settings& settings = services_.runtime.security();
   const TlsSession* tls = stream_.tls();
   auto rule = select_auth_rule(services_.runtime.config(), settings, client_, tls != nullptr);
@@ -93,10 +88,12 @@ void Authenticator::look_up_secret() {
   StoredUser stored{services_.runtime.security().passwords.contains(client_.user),
                     services_.credentials.find(client_.user),
                     {}};
-  if (stored.secret || is_external()) return run_method(std::move(stored));
   const config::Config& config = services_.runtime.config();
+  // An unknown database goes through the same exchange, so that only users learn which ones exist.
+  if (stored.secret || is_external() || config.auth_type == "any" || (!route_ && !is_console()))
+    return run_method(std::move(stored));
   // A physical replication connection has no database either.
-  const bool no_database = is_console() || client_.key.replication == "true";
+  const bool no_database = is_console() || (client_.key.replication == "true" && !route_->direct());
   const config::EffectiveAuthQuery lookup = config::effective_auth_query(
       config, no_database ? config.sr_check_database : client_.database);
   const bool console_by_identity =
@@ -106,11 +103,13 @@ void Authenticator::look_up_secret() {
     stored.problem = "the user has no password in pool_passwd, and auth_user is not set";
     return run_method(std::move(stored));
   }
+  if (const auto error = check_auth_database(lookup.database))
+    return refuse(*error, services_.runtime.pgbouncer_log() ? "" : error->detail);
   queried_ = true;
   auto answered = [this, listed = stored.exists](const Result<QueryRows>& rows) {
     Result<StoredUser> found = read_auth_query(rows, client_.user);
     if (!found) {
-      log::print(log::Level::Error, log_context(), "error in auth_query: {}",
+      log::print(log::Level::Error, log_context_of(client_), "error in auth_query: {}",
                  found.error().one_line());
       return refuse(make_fatal(sqlstate::kCannotConnectNow, "could not look up the user's password",
                                "auth_query failed.", "The log of pgweir has the cause."));
@@ -121,6 +120,21 @@ void Authenticator::look_up_secret() {
   services_.service_client.run(make_auth_query(lookup, client_.user), guard_, answered);
 }
 
+std::optional<Error> Authenticator::check_auth_database(const std::string& name) const {
+  const auto unusable = [](std::string detail) {
+    return make_fatal(sqlstate::kCannotConnectNow, "could not look up the user's password",
+                      std::move(detail));
+  };
+  if (admin::is_console(name))
+    return unusable(
+        fmt::format("cannot use the reserved \"{}\" database as an auth_dbname.", name));
+  if (!config::database_route(services_.runtime.config(), name))
+    return unusable(fmt::format("authentication database \"{}\" is not configured.", name));
+  if (!services_.control.state().of(name).disabled) return std::nullopt;
+  return make_fatal(sqlstate::kCannotConnectNow,
+                    fmt::format("authentication database \"{}\" is disabled", name));
+}
+
 void Authenticator::run_method(StoredUser stored) {
   stored_ = std::move(stored);
   if (!rule_) return run_server_method();
@@ -128,8 +142,14 @@ void Authenticator::run_method(StoredUser stored) {
   switch (rule_->method) {
   case Reject: return refuse(make_fatal(sqlstate::kInvalidAuthorization, "login rejected"));
   case Trust:
+    if (services_.runtime.config().auth_type == "any" && route_ && !route_->user)
+      return refuse(make_fatal(sqlstate::kInvalidAuthorization, "bouncer config error"),
+                    "auth_type=any requires forced user");
     if (!stored_.exists && trust_needs_known_user(services_.runtime.config(), queried_))
-      return refuse(method_failed("\"trust\"", client_.user), stored_.problem);
+      return refuse(queried_ && services_.runtime.pgbouncer_errors()
+                        ? make_fatal(sqlstate::kInvalidAuthorization, "no such user")
+                        : method_failed("\"trust\"", client_.user),
+                    stored_.problem);
     return use_stored_secret();
   case Cert: return use_stored_secret();
   case Peer: return check_peer();
@@ -170,6 +190,7 @@ void Authenticator::prompt(auth::Method method, std::optional<auth::Secret> expe
   exchange_ = std::make_unique<auth::ClientAuth>(method, client_.user, std::move(expected),
                                                  services_.credentials.keys(),
                                                  tls != nullptr ? tls->channel_binding() : "");
+  uses_scram_ = method == auth::Method::ScramSha256;
   if (untrimmed != nullptr) exchange_->also_accept(*untrimmed);
   message_limit_ =
       method == auth::Method::Cleartext ? kMaxClearTextMessage : auth::kMaxScramMessage;
@@ -182,9 +203,13 @@ void Authenticator::take(Bytes body) {
   if (step.outcome == auth::ClientAuthStep::Outcome::More)
     return stream_.write_soon(as_bytes(step.send));
   exchange_.reset();
-  if (step.outcome == auth::ClientAuthStep::Outcome::Refuse)
-    return refuse(step.error, stored_.problem);
-  on_password(step);
+  if (step.outcome != auth::ClientAuthStep::Outcome::Refuse) return on_password(step);
+  if (uses_scram_ && step.error.sqlstate == sqlstate::kInvalidPassword &&
+      services_.runtime.pgbouncer_errors()) {
+    if (stored_.problem.empty()) stored_.problem = "password authentication failed";
+    step.error.message = "SASL authentication failed";
+  }
+  refuse(step.error, stored_.problem);
 }
 
 void Authenticator::on_password(auth::ClientAuthStep& step) {
@@ -237,7 +262,7 @@ void Authenticator::check_external(const std::string& password) {
 // client's SCRAM login.
 void Authenticator::use_stored_secret() {
   result_.secret = stored_.secret;
-  const auth::Secret* latest = services_.credentials.latest(client_.user);
+  const auth::Secret* latest = services_.credentials.latest(client_.key.target());
   if (stored_.secret && latest != nullptr && stored_form(*latest) == stored_form(*stored_.secret))
     result_.secret = *latest;
   method_passed();
@@ -245,10 +270,24 @@ void Authenticator::use_stored_secret() {
 
 void Authenticator::method_passed() {
   if (is_console()) return accept();
+  if (route_ && route_->user && (route_->password || *route_->user != client_.user))
+    use_forced_secret();
+  // The server may be restarting. The pool has no connections, so the next ones check the login.
+  const LoginInfo* known = services_.logins.find(client_.key.target());
+  if (rule_ && known != nullptr && known->ready() &&
+      services_.control.state().paused(client_.database))
+    return accept();
   ask_server();
 }
 
+// The client's own secret must not reach the server under another user's name.
+void Authenticator::use_forced_secret() {
+  result_.secret =
+      services_.credentials.for_server(client_.key.target(), services_.credentials.forced(*route_));
+}
+
 void Authenticator::ask_server() {
+  if (!route_ && !is_console()) return accept(); // which refuses it
   BackendKey key = server_key();
   if (const auto known = services_.access.find(services_.access.id(key, result_.secret)))
     return on_verdict(*known);
@@ -272,7 +311,7 @@ void Authenticator::on_verdict(const Result<AccessVerdict>& verdict) {
                    "Add the password to pool_passwd, or use a password method for this client."));
   }
   if (verdict->method != auth::AskedMethod::Trust) {
-    services_.credentials.accepted(client_.user, *result_.secret, verdict->began);
+    services_.credentials.accepted(client_.key.target(), *result_.secret, verdict->began);
   } else if (!rule_ && !stored_.secret) {
     result_.secret.reset(); // neither pgweir nor the server has checked it
   }
@@ -280,6 +319,12 @@ void Authenticator::on_verdict(const Result<AccessVerdict>& verdict) {
 }
 
 void Authenticator::accept() {
+  if (!route_ && !is_console())
+    return refuse(make_fatal(sqlstate::kInvalidCatalogName, "no such database: " + client_.database,
+                             {}, "The [databases] section has no entry with that name."));
+  if (services_.control.state().of(client_.database).disabled)
+    return refuse(make_fatal(sqlstate::kCannotConnectNow,
+                             fmt::format("database \"{}\" is disabled", client_.database)));
   if (is_console() && result_.console == ConsoleAccess::None) {
     const Result<ConsoleAccess> access = console_access(services_.runtime.config(), client_.user);
     if (!access) return refuse(access.error());
@@ -294,8 +339,13 @@ void Authenticator::refuse(Error error, std::string_view cause) {
   const std::string rule =
       rule_ && rule_->line > 0 ? fmt::format(" (rule at {}:{})", rule_->file, rule_->line) : "";
 
-  log::print(log::Level::Log, log_context(), "login failed: {}{}",
-             cause.empty() ? error.message : cause, rule);
+  if (!services_.runtime.pgbouncer_log()) {
+    log::print(log::Level::Log, log_context_of(client_), "login failed: {}{}",
+               cause.empty() ? error.message : cause, rule);
+  } else {
+    log::print(log::Level::Log, log_context_of(client_), "login failed: db={} user={}{}{}{}",
+               client_.database, client_.user, cause.empty() ? "" : ": ", cause, rule);
+  }
   done_(fail(std::move(error)));
 }
 

@@ -37,16 +37,17 @@ public:
   std::size_t expected_size() const { return exchange_ != nullptr ? message_limit_ : 0; }
   void take(Bytes body);
   // Releases everything. No callback follows.
+  bool awaits_server() const { return check_ != nullptr; }
   void abandon();
 
 private:
   bool is_console() const;
   bool is_external() const;
   BackendKey server_key() const;
-  log::Context log_context() const;
 
   void start_without_rule();
   void look_up_secret();
+  std::optional<Error> check_auth_database(const std::string& name) const;
   void run_method(StoredUser stored);
   void run_server_method();
   void prompt(auth::Method method, std::optional<auth::Secret> expected);
@@ -55,6 +56,7 @@ private:
   void check_external(const std::string& password);
   void use_stored_secret();
   void method_passed();
+  void use_forced_secret();
   void ask_server();
   void on_verdict(const Result<AccessVerdict>& verdict);
   void accept();
@@ -65,6 +67,8 @@ private:
   const ClientIdentity& client_;
   Done done_;
   std::function<void()> on_prompt_;
+  std::optional<config::DatabaseRoute> route_; // empty for the console and an unknown database
+  bool uses_scram_ = false;
   std::optional<auth::HbaRule> rule_;
   auth::AskedMethod server_method_ = auth::AskedMethod::Unknown; // without a rule
   bool queried_ = false;                                         // auth_query has run

@@ -6,6 +6,7 @@
 #include <cctype>
 
 #include "child/backend/internal_query.h"
+#include "child/login/client_log.h"
 #include "child/login/startup_request.h"
 #include "child/runtime/shared_rows.h"
 #include "child/state/login_defaults.h"
@@ -15,6 +16,7 @@
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
+#include "common/config/effective.h"
 #include "common/process/descriptors.h"
 #include "common/shmem/mapping.h"
 #include "common/wire/encode.h"
@@ -35,6 +37,8 @@ ClientLogin::ClientLogin(const LoginServices& services, ClientConnection& sessio
       pending_(services.pending_logins.add(session, services.runtime.loop().now())),
       identity_(identity) {
   deadline_.set(services.runtime.loop(), [this] {
+    if (awaits_server() && services_.runtime.pgbouncer_errors())
+      return fail(make_fatal(sqlstate::kQueryCanceled, "client_login_timeout (server down)"));
     fail(make_fatal(sqlstate::kQueryCanceled, "canceling authentication due to timeout", {},
                     fmt::format("authentication_timeout is {} s.",
                                 services_.runtime.config().authentication_timeout)));
@@ -189,7 +193,9 @@ void ClientLogin::authenticated(Result<Authenticated> result) {
 }
 
 bool ClientLogin::read_parameters(const wire::StartupMessage& startup) {
-  Result<StartupRequest> request = read_startup_request(startup);
+  const config::Config& config = services_.runtime.config();
+  std::string options;
+  Result<StartupRequest> request = read_startup_request(without_ignored(startup, config, options));
   if (!request) {
     fail(request.error());
     return false;
@@ -197,16 +203,55 @@ bool ClientLogin::read_parameters(const wire::StartupMessage& startup) {
   identity_.key = std::move(request->key);
   identity_.user = identity_.key.user;
   identity_.database = identity_.key.database;
-  identity_.key.set_target(look_up_database(identity_.database, identity_.user));
+  if (!admin::is_console(identity_.database))
+    identity_.key.user = config::pool_user(config, identity_.database, identity_.user);
   identity_.application_name = std::move(request->application_name);
   parameters_ = std::move(request->settings);
+  if (config.application_name_add_host && !identity_.is_replication()) add_host_to_name();
+  // A pooler's console runs no SQL, so the parameters cannot be set afterwards.
+  const config::SectionSettings* entry = config::database_settings(config, identity_.database);
+  if (entry != nullptr && entry->dbname && admin::is_console(*entry->dbname) &&
+      !identity_.is_replication())
+    std::ranges::move(std::exchange(parameters_, {}), std::back_inserter(identity_.key.fixed));
   note_startup_set();
+  limit_wait();
+  log_login_attempt(services_.runtime, identity_, session_.stream().tls());
   return true;
+}
+
+bool ClientLogin::awaits_server() const {
+  return phase_ == Phase::Server || (authenticator_ && authenticator_->awaits_server());
+}
+
+// In PgBouncer, query_timeout also ends a login that waits for a server.
+void ClientLogin::limit_wait() {
+  const config::Config& config = services_.runtime.config();
+  const std::chrono::seconds limit =
+      time_limits(config, identity_.database, identity_.key.user).query;
+  if (config.dialect != config::Dialect::PgBouncer || limit.count() == 0) return;
+  wait_limit_.set(services_.runtime.loop(), [this] {
+    if (phase_ != Phase::Over && awaits_server())
+      fail(make_fatal(sqlstate::kQueryCanceled, "query_timeout"));
+  });
+  wait_limit_.arm(limit);
+}
+
+void ClientLogin::add_host_to_name() {
+  std::string& name = identity_.application_name;
+  const std::string& peer = identity_.peer;
+  const std::string host = identity_.is_local()          ? "unix"
+                           : peer.find(':') != peer.npos ? '[' + peer + ']'
+                                                         : peer;
+  name = fmt::format("{} - {}:{}", name.empty() ? "app" : name, host,
+                     identity_.is_local() ? services_.runtime.config().port : identity_.peer_port);
+  std::erase_if(parameters_, [](const auto& one) { return one.first == "application_name"; });
+  parameters_.emplace_back("application_name", name);
 }
 
 // max_client_conn and reserved_connections, over all children; nobody while pgweir stops.
 bool ClientLogin::admit() {
-  if (services_.runtime.stopping()) {
+  const bool shuts_down = services_.control.state().shutdown != shmem::PoolerAction::None;
+  if (services_.runtime.stopping() || (shuts_down && !admin::is_console(identity_.database))) {
     fail(make_fatal(sqlstate::kCannotConnectNow, "pgweir is shutting down"));
     return false;
   }
@@ -316,7 +361,7 @@ void ClientLogin::on_defaults(const std::vector<std::optional<std::string>>& row
   std::optional<LoginDefaults> defaults = read_defaults(row);
   if (!defaults) return;
   note_fingerprint(std::move(defaults->fingerprint), changes);
-  info_->search_path = split_path(defaults->search_path, identity_.user);
+  info_->search_path = split_path(defaults->search_path, identity_.key.user);
   info_->serializable_default = defaults->serializable;
   info_->unusual_isolation = defaults->unusual_isolation;
   info_->timeouts = std::move(defaults->timeouts);
@@ -335,8 +380,7 @@ void ClientLogin::on_defaults(const std::vector<std::optional<std::string>>& row
 // What the primary tells on a connection that was opened behind all CHANGES is what that connection
 // has.
 void ClientLogin::note_fingerprint(std::string fingerprint, std::uint64_t changes) {
-  if (backend_->node() != services_.cluster.nodes().primary || backend_->login_change < changes)
-    return;
+  if (!services_.cluster.is_primary(backend_->node()) || backend_->login_change < changes) return;
   info_->fingerprint = std::move(fingerprint);
   info_->checked_change = changes;
   info_->check_again = false;
@@ -345,7 +389,8 @@ void ClientLogin::note_fingerprint(std::string fingerprint, std::uint64_t change
 // A statement has been seen that may have changed what this login gives. If it has, connections
 // that are open now are not for this client or those behind it.
 void ClientLogin::check_defaults() {
-  const int primary = services_.cluster.nodes().primary;
+  int primary = info_->direct ? shmem::kDirectNode : services_.cluster.nodes().primary;
+  if (services_.control.state().paused(identity_.database)) primary = -1;
   if (backend_ == nullptr && primary >= 0) return open_backend(false);
   if (backend_ == nullptr || backend_->node() != primary) { // the next one will know
     defaults_checked_ = true;

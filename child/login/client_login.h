@@ -46,6 +46,9 @@ private:
   std::size_t take_password(Bytes bytes);
   void on_startup(const wire::StartupMessage& startup);
   bool read_parameters(const wire::StartupMessage& startup);
+  bool awaits_server() const;
+  void limit_wait();
+  void add_host_to_name();
   void note_startup_set();
   bool admit();
   void authenticated(Result<Authenticated> result);
@@ -95,6 +98,7 @@ private:
   std::unique_ptr<Backend> backend_;
   InternalQuery* internal_ = nullptr;
   Timer deadline_;
+  Timer wait_limit_;
   Timer retry_;
   ParameterList reported_;
   int requests_ = 0;          // SSLRequest and GSSENCRequest seen

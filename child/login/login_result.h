@@ -19,6 +19,7 @@ struct ClientIdentity {
   std::string application_name;
   std::string peer; // numeric address, or "[local]"
   int peer_port = 0;
+  std::uint64_t serial = 0; // Runtime::next_serial()
   BackendKey key;
   bool is_local() const { return peer == "[local]"; }
   bool is_replication() const { return !key.replication.empty(); }

@@ -23,9 +23,12 @@ PoolRequest::~PoolRequest() {
 }
 
 void PoolRequest::start() {
-  int node = services_.cluster.nodes().primary;
+  int node = is_direct(services_.runtime.config(), key_) ? shmem::kDirectNode
+                                                         : services_.cluster.nodes().primary;
   if (node < 0 && key_.replication.empty()) node = services_.cluster.login_node();
-  if (node < 0 && services_.cluster.nothing_reachable()) return fail(nothing_is_reachable());
+  if (node < 0 && services_.cluster.nothing_reachable() &&
+      !services_.control.state().paused(key_.database))
+    return fail(nothing_is_reachable());
   if (node < 0)
     return wait_for_node(make_fatal(sqlstate::kCannotConnectNow, "no server can be reached",
                                     "No node is known to be usable."));

@@ -109,7 +109,49 @@ Status read_startup_settings(const wire::StartupMessage& startup, StartupRequest
   return {};
 }
 
+bool is_listed(const std::vector<std::string>& list, std::string_view name) {
+  return std::ranges::any_of(
+      list, [name](const std::string& item) { return lower(item) == lower(name); });
+}
+
+bool is_tracked(const config::Config& config, std::string_view name) {
+  static const std::vector<std::string> always{"application_name", "client_encoding", "datestyle",
+                                               "standard_conforming_strings", "timezone"};
+  return is_listed(always, name) || is_listed(config.track_extra_parameters, name);
+}
+
+// Text that does not parse is kept, for its error.
+std::string kept_options(std::string_view text, const config::Config& config) {
+  const auto options = wire::parse_options(text);
+  const bool ignores_all = is_listed(config.ignore_startup_parameters, "options");
+  if (!options) return std::string(ignores_all ? "" : text);
+  std::string kept;
+  for (const auto& [name, value] : *options) {
+    if (!is_tracked(config, name) &&
+        (ignores_all || is_listed(config.ignore_startup_parameters, name)))
+      continue;
+    kept += " -c";
+    for (const char c : name + '=' + value) (kept += '\\') += c;
+  }
+  return kept;
+}
+
 } // namespace
+
+wire::StartupMessage without_ignored(wire::StartupMessage startup, const config::Config& config,
+                                     std::string& options_buffer) {
+  if (config.ignore_startup_parameters.empty()) return startup;
+  std::erase_if(startup.params, [&](const auto& one) {
+    return !is_packet_field(one.first) && !is_tracked(config, one.first) &&
+           is_listed(config.ignore_startup_parameters, one.first);
+  });
+  for (auto& [name, value] : startup.params) {
+    if (name == "options") options_buffer += ' ' + kept_options(value, config);
+  }
+  std::erase_if(startup.params, [](const auto& one) { return one.first == "options"; });
+  startup.params.emplace_back("options", options_buffer);
+  return startup;
+}
 
 Result<StartupRequest> read_startup_request(const wire::StartupMessage& startup) {
   StartupRequest request;

@@ -17,4 +17,8 @@ struct StartupRequest {
 // Errors are FATAL.
 Result<StartupRequest> read_startup_request(const wire::StartupMessage& startup);
 
+// Leaves out what ignore_startup_parameters names. The result refers to the same bytes.
+wire::StartupMessage without_ignored(wire::StartupMessage startup, const config::Config& config,
+                                     std::string& options_buffer);
+
 } // namespace weir::child

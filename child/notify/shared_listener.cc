@@ -124,7 +124,7 @@ private:
     retry_at_ = now + kRetry;
     connection_ = std::make_unique<UnpooledConnection>(
         services_, primary,
-        BackendKey{place_.first, user, {}, {{"client_encoding", place_.second}}},
+        BackendKey{place_.first, user, {}, {{"client_encoding", place_.second}}, true},
         std::move(*secret), [this](const LoginFailure* failure) { logged_in(failure); });
   }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "child/backend/internal_query.h"
+#include "child/backend/server_log.h"
 #include "child/pool/hand_over.h"
 #include "child/pool/leases.h"
 #include "common/base/ascii.h"
@@ -34,6 +35,17 @@ bool undoes_connect_query(const Backend& backend) {
                                   ? names("role") || names("authorization")
                                   : names(setting.parameter);
                      });
+}
+
+std::string_view evident_reason(const Backend& backend) {
+  const BackendGroup& group = *backend.home;
+  if (!backend.alive()) return "server conn crashed?";
+  if (BackendCache::is_out_of_date(backend)) return "database configuration changed";
+  if (group.paused) return "pause mode";
+  if (group.times.use_once ||
+      lifetime_is_over(group.times, backend.connected_at, {}, monotonic_now()))
+    return "server lifetime over";
+  return backend.state() == BackendState::Idle ? "evicted" : "server connection is not reusable";
 }
 
 } // namespace
@@ -102,7 +114,13 @@ BackendGroup& BackendCache::group(const BackendKey& key, int node) {
     slot = std::make_unique<Group>();
     slot->key = std::move(group_key);
     slot->times = connection_times(services_.runtime.config(), key.database, key.user);
-    slot->oldest_change = services_.logins.entry(slot->key.target).oldest_change;
+    const LoginInfo& login = services_.logins.entry(slot->key.target);
+    slot->oldest_change = login.oldest_change;
+    const int shared = node == shmem::kDirectNode && login.route
+                           ? config::node_of_route(services_.runtime.config(), *login.route)
+                           : -1;
+    slot->counted_node = shared >= 0 ? shared : node;
+    apply_control(*slot);
   }
   return *slot;
 }
@@ -132,8 +150,8 @@ BackendCache::best_idle(Group& group, const BackendKey& key, const AcquireReques
     // Half of a message that nobody has asked for is nobody's: the rest of it would be taken for an
     // answer.
     const BackendKey& has = (*it)->key(); // its target is the group's
-    if (has.fixed != key.fixed || has.replication != key.replication || !(*it)->quiet() ||
-        leases_->is_evicted(**it))
+    if (has.fixed != key.fixed || has.replication != key.replication ||
+        has.on_nodes != key.on_nodes || !(*it)->quiet() || leases_->is_evicted(**it))
       continue;
     if ((*it)->image == request.image) return it;
     // Of those with a state of their own the one that was not used for longest, a fresh one before
@@ -178,13 +196,14 @@ BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWait
   if (request.group != nullptr) *request.group = &wanted;
   notice_limits();
   std::unique_ptr<Backend> idle;
-  if (!request.fresh && request.key->replication.empty() && wanted.waiters.empty())
+  const bool held = wanted.held && !request.holds_another;
+  if (!request.fresh && request.key->replication.empty() && wanted.waiters.empty() && !held)
     idle = take_idle(wanted, *request.key, request);
   if (idle != nullptr &&
       !check_is_due(services_.runtime.config(), idle->released_at, services_.runtime.loop().now()))
     return {std::move(idle)};
-  if (idle == nullptr) {
-    if (auto refused = connector_.cached_failure(request.node)) {
+  if (idle == nullptr && !held) {
+    if (auto refused = connector_.cached_failure(wanted.key)) {
       if (wanted.total > 0) refused->give_up = false;
       note_refusal(wanted, request.secret != nullptr ? *request.secret : std::nullopt, true,
                    refused->login);
@@ -207,7 +226,7 @@ BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWait
     return {};
   }
   ledger::LeaseId lease = -1;
-  const Opening opening = wanted.waiters.empty()
+  const Opening opening = (wanted.waiters.empty() || wanted.held) && !held
                               ? may_open(wanted, waiting.request, waiting.since, lease)
                               : Opening::Wait;
   if (opening != Opening::Open && !request.may_wait) return {nullptr, true};
@@ -226,20 +245,20 @@ BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWait
 // A connection of other startup parameters that lies idle in a full group makes room.
 bool BackendCache::make_room(Group& group) {
   if (group.idle.empty()) return false;
-  close(take_out(group, group.idle.begin()));
+  close(take_out(group, group.idle.begin()), "evicted");
   return true;
 }
 
 void BackendCache::close_idle(Group& group) {
-  while (!group.idle.empty()) make_room(group);
+  while (!group.idle.empty()) close(take_out(group, group.idle.begin()));
 }
 
-// The least recently used idle connection to NODE, of whomever, is closed: the server has no slot
-// left.
-bool BackendCache::evict_on_node(int node) {
+// The least recently used idle connection to that server, of whomever, is closed: the server has no
+// slot left.
+bool BackendCache::evict_on_server(const PoolKey& pool) {
   Group* victim = nullptr;
   for (auto& [key, group] : groups_) {
-    if (key.node != node || group->idle.empty()) continue;
+    if (!key.same_server(pool) || group->idle.empty()) continue;
     if (victim == nullptr || group->idle.front()->released_at < victim->idle.front()->released_at)
       victim = group.get();
   }
@@ -249,7 +268,7 @@ bool BackendCache::evict_on_node(int node) {
 
 bool BackendCache::may_keep(const Backend& backend) const {
   return backend.alive() && !backend.tainted && services_.runtime.config().connection_cache &&
-         backend.key().replication.empty() && !is_out_of_date(backend) &&
+         backend.key().replication.empty() && !is_out_of_date(backend) && !backend.home->paused &&
          services_.cluster.keeps_connections(backend.node()) &&
          !retires(backend, services_.runtime.loop().now());
 }
@@ -271,8 +290,8 @@ void BackendCache::give_back(std::unique_ptr<Backend> backend) {
 void BackendCache::reset(std::unique_ptr<Backend> backend) {
   std::string messages;
   int queries = 0;
-  for (const std::string& query : services_.runtime.config().reset_query_list) {
-    if (query == "ABORT" && backend->status == 'I') continue;
+  for (const std::string& query :
+       reset_queries(services_.runtime.config(), backend->home->times, backend->status)) {
     wire::encode_query(messages, query);
     ++queries;
   }
@@ -318,7 +337,7 @@ void BackendCache::reset_done(Backend* backend, bool clean) {
 
 void BackendCache::store(Group& group, std::unique_ptr<Backend> backend) {
   // since it was reset, asked or sent here
-  if (is_out_of_date(*backend)) return discard(std::move(backend));
+  if (is_out_of_date(*backend) || group.paused) return discard(std::move(backend));
   if (const Leases::Fate fate = leases_->fate_of(group, *backend); fate.goes)
     return part_with(std::move(backend), fate.call);
   backend->released_at = services_.runtime.loop().now();
@@ -337,7 +356,9 @@ void BackendCache::discard(std::unique_ptr<Backend> backend) {
   serve_waiters(owner);
 }
 
-void BackendCache::close(std::unique_ptr<Backend> backend) {
+void BackendCache::close(std::unique_ptr<Backend> backend, std::string_view reason) {
+  log_server_closed(services_.runtime, *backend,
+                    reason.empty() ? evident_reason(*backend) : reason);
   --backend->home->total;
   backend->set_user(nullptr);
   backend->close();

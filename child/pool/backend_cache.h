@@ -60,6 +60,11 @@ public:
   // What was opened by settings that have changed since is not used again.
   // With `reconnect`, that applies to all connections.
   void config_changed(bool reconnect);
+  // Applies PAUSE, RESUME, SUSPEND and RECONNECT.
+  void control_changed();
+  // Retires direct connections to addresses that their host name has lost. Also keeps the names
+  // that are in use resolved.
+  void check_addresses();
   // Health has found the node usable again: no pause any more.
   void node_is_back(int node);
   // BACKEND, which is handed out, was opened by settings that have changed since.
@@ -110,10 +115,10 @@ private:
   void run_reset(std::unique_ptr<Backend> backend, std::string messages, int queries);
   void reset_done(Backend* backend, bool clean);
   // Unlike discard(), it does not serve the waiters.
-  void close(std::unique_ptr<Backend> backend);
+  void close(std::unique_ptr<Backend> backend, std::string_view reason = {});
   bool make_room(Group& group);
   void close_idle(Group& group);
-  bool evict_on_node(int node);
+  bool evict_on_server(const PoolKey& pool);
 
   // (backend_waiting.cc)
   enum class Opening { Open, Wait, NoRoom };
@@ -126,7 +131,7 @@ private:
   void reject(Connector::Job job, bool requeue);
   void login_failed(Connector::Job job, const LoginFailure& failure);
   void attempt_failed(Group& group, Waiting waiting, const LoginFailure& failure);
-  void tell_waiters(int node, const LoginFailure& failure);
+  void tell_waiters(const PoolKey& pool, const LoginFailure& failure);
   void refuse_at_once(Waiting& waiting);
   // ASK: there is news from the ledger.
   void serve_waiters(Group& group, bool ask = false);
@@ -140,6 +145,8 @@ private:
   // The connection's time is over: it is closed now, which puts off the others.
   static bool retires(const Backend& backend, Monotonic now);
   void open_spare(Group& group, const std::optional<auth::Secret>& secret, ledger::LeaseId lease);
+  void apply_control(Group& group) const;
+  void add_forced_pools();
   void keep_minimum(Monotonic now);
   void note_refusal(Group& group, const std::optional<auth::Secret>& secret, bool usual,
                     const LoginFailure& failure);
@@ -155,6 +162,8 @@ private:
   std::unique_ptr<Leases> leases_;
   std::unique_ptr<HandOver> hand_over_;
   std::map<PoolKey, std::unique_ptr<Group>> groups_;
+  // Entries with a forced user and min_pool_size, whose pools exist without a client.
+  std::optional<std::vector<std::string>> forced_entries_;
   Connector connector_;
   std::vector<std::unique_ptr<Backend>> resetting_;
   std::unique_ptr<IdleWatch> idle_watch_;

@@ -43,6 +43,8 @@ struct AcquireRequest {
   bool may_wait = false; // for a connection that is in use: rule 12
   bool lent = false;     // for a transaction: it will be given back
   bool fresh = false;    // a new login, not a cached connection (to verify a password)
+  // The session holds another connection. PAUSE waits for that one, so it must not hold this up.
+  bool holds_another = false;
   // the state that is wanted: a connection that has it is taken before all others
   StateImagePtr image;
   Monotonic deadline{}; // of waiting
@@ -53,8 +55,13 @@ struct PoolKey {
   DatabaseTarget target;
   int node = -1;
 
-  // The name under which limits apply. It refers to this key.
+  // The name refers to this key.
   ledger::PoolName name() const { return {target.database, target.user, node}; }
+  // Each direct entry has its own server.
+  bool same_server(const PoolKey& other) const {
+    return node == other.node &&
+           (node != shmem::kDirectNode || target.database == other.target.database);
+  }
   std::strong_ordering operator<=>(const PoolKey&) const = default;
 };
 
@@ -69,6 +76,14 @@ struct BackendGroup {
     bool no_room = false; // the ledger is full: told at once
   };
   PoolKey key;
+  // A direct entry with a node's host and port shares that node's ceiling (rule 27).
+  int counted_node = -1;
+  ledger::PoolName ledger_name() const {
+    return {key.target.database, key.target.user, counted_node};
+  }
+  bool paused = false;                        // by PAUSE or KILL: it keeps no connection
+  bool held = false;                          // by those or SUSPEND: requests wait
+  std::int64_t reconnect_at = 0;              // of the last RECONNECT; see shmem::DatabaseControl
   int total = 0;                              // idle, handed out, resetting and connecting
   std::vector<std::unique_ptr<Backend>> idle; // most recently used last
   std::deque<Waiting> waiters;

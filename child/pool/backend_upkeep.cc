@@ -34,6 +34,7 @@ bool BackendCache::retires(const Backend& backend, Monotonic now) {
 }
 
 void BackendCache::sweep(Monotonic now) {
+  check_addresses();
   keep_minimum(now);
   ask_refusing(now);
   const auto life = services_.runtime.config().connection_life_time;
@@ -52,7 +53,7 @@ void BackendCache::sweep(Monotonic now) {
         ++it;
         continue;
       }
-      close(std::move(*it));
+      close(std::move(*it), goes ? "server idle timeout" : "server lifetime over");
       it = group->idle.erase(it);
     }
   }
@@ -74,17 +75,60 @@ void BackendCache::config_changed(bool reconnect) {
   const config::Config& config = services_.runtime.config();
   for (auto& [key, group] : groups_) {
     ConnectionTimes times = connection_times(config, key.target.database, key.target.user);
-    const bool out_of_date = reconnect || times.connect_query != group->times.connect_query;
+    const bool out_of_date = reconnect || times.connect_query != group->times.connect_query ||
+                             times.route != group->times.route;
     group->times = std::move(times);
     if (!out_of_date) continue;
     ++group->generation;
     close_idle(*group);
+    connector_.end_pause(key);
+  }
+  forced_entries_.reset();
+  serve_later();
+}
+
+void BackendCache::apply_control(Group& group) const {
+  const shmem::PoolerState& state = services_.control.state();
+  const std::string& database = group.key.target.database;
+  group.paused = state.paused(database);
+  group.held = group.paused || state.suspended;
+  group.reconnect_at = std::max(group.reconnect_at, state.reconnect_at(database));
+}
+
+void BackendCache::control_changed() {
+  for (auto& [key, group] : groups_) {
+    const bool was_held = group->held;
+    const std::int64_t reconnect_at = group->reconnect_at;
+    apply_control(*group);
+    const bool reconnects = group->reconnect_at != reconnect_at;
+    if (reconnects) ++group->generation;
+    if (reconnects || group->paused) close_idle(*group);
+    if (reconnects || was_held != group->held) connector_.end_pause(key);
+    leases_->waiters_changed(*group);
   }
   serve_later();
 }
 
+void BackendCache::check_addresses() {
+  bool any = false;
+  for (Backend* backend : services_.backend_rows.backends()) {
+    if (backend == nullptr || !backend->is_direct() || !backend->alive() ||
+        is_out_of_date(*backend) || services_.hosts.is_current(backend->server))
+      continue;
+    backend->generation = 0;
+    any = true;
+  }
+  if (!any) return;
+  for (auto& [key, group] : groups_) {
+    for (std::size_t i = group->idle.size(); i-- > 0;) {
+      if (is_out_of_date(*group->idle[i]))
+        close(take_out(*group, group->idle.begin() + static_cast<std::ptrdiff_t>(i)));
+    }
+  }
+}
+
 void BackendCache::node_is_back(int node) {
-  connector_.end_pause(node);
+  connector_.end_pause({{}, node});
   for (auto& [key, group] : groups_) {
     if (key.node == node) group->refusal.reset();
   }
@@ -120,7 +164,7 @@ void BackendCache::drop_idle() {
 
 void BackendCache::learn_login(Backend& backend) {
   LoginInfo& info = services_.logins.entry(backend.key().target());
-  const bool primary = backend.node() == services_.cluster.nodes().primary;
+  const bool primary = services_.cluster.is_primary(backend.node());
   if (info.from_primary && !primary) return;
   // its parameters are its client's own
   if (!backend.key().is_default()) return;
@@ -143,29 +187,56 @@ void BackendCache::login_has_changed(const LoginInfo& info) {
 void BackendCache::open_spare(Group& group, const std::optional<auth::Secret>& secret,
                               ledger::LeaseId lease) {
   Waiting no_client;
-  no_client.key.set_target(group.key.target);
+  no_client.key = {group.key.target.database, group.key.target.user, {}, {}};
   no_client.secret = secret;
   open(group, std::move(no_client), lease);
 }
 
-// min_pool_size, one login a second and pool, of those whose user has logged in here before.
 void BackendCache::drop_idle(const std::function<bool(std::string_view database)>& unwanted) {
   for (auto& [key, group] : groups_) {
-    if (!group->idle.empty() && unwanted(key.target.database)) close_idle(*group);
+    if (group->idle.empty()) continue;
+    const auto route = config::database_route(services_.runtime.config(), key.target.database);
+    if (route && unwanted(route->dbname)) close_idle(*group);
   }
 }
 
+void BackendCache::add_forced_pools() {
+  const config::Config& config = services_.runtime.config();
+  const bool reloaded = !forced_entries_;
+  if (reloaded) {
+    forced_entries_.emplace();
+    for (const auto& [name, line] : config.settings.databases) {
+      if (line.user && name != "*" &&
+          config::effective_pool(config, name, *line.user).min_pool_size > 0)
+        forced_entries_->push_back(name);
+    }
+  }
+  for (const std::string& name : *forced_entries_) {
+    const config::DatabaseRoute route = *config::database_route(config, name);
+    const BackendKey key{name, *route.user, {}, {}};
+    const int node = route.direct() ? shmem::kDirectNode : services_.cluster.nodes().primary;
+    if (node < 0 || (!reloaded && groups_.contains({key.target(), node}))) continue;
+    Group& pool = group(key, node);
+    pool.secret = services_.credentials.forced(route);
+    pool.secret_known = true;
+  }
+}
+
+// min_pool_size, for pools with a forced user or one who has logged in here before.
 void BackendCache::keep_minimum(Monotonic now) {
+  constexpr int kLoginsPerSweep = 4;
   if (services_.runtime.draining()) return;
+  add_forced_pools();
   for (auto& [key, group] : groups_) {
-    const int node = key.node;
     if (!group->secret_known || !group->waiters.empty() || now < group->saturated_until ||
-        !services_.cluster.node_accepts(node))
+        group->held || group->times.route == 0 || !services_.cluster.node_accepts(key.node))
       continue;
     const std::int32_t minimum = leases_->minimum(*group);
     ledger::LeaseId lease = -1;
-    if (minimum <= 0 || !leases_->ask_minimum(*group, minimum, lease)) continue;
-    open_spare(*group, group->secret, lease);
+    for (int i = 0; i < kLoginsPerSweep && minimum > 0 && connector_.may_login(key) &&
+                    leases_->ask_minimum(*group, minimum, lease);
+         ++i)
+      open_spare(*group, group->secret, lease);
   }
 }
 
@@ -174,8 +245,7 @@ void BackendCache::note_refusal(Group& group, const std::optional<auth::Secret>&
                                 const LoginFailure& failure) {
   const auto [database, user, node] = group.key.name();
   // One that is full is another matter, and so is the primary, for which clients wait.
-  if (failure.kind == LoginFailure::Kind::Saturated || node == services_.cluster.nodes().primary)
-    return;
+  if (failure.kind == LoginFailure::Kind::Saturated || services_.cluster.is_primary(node)) return;
   RefusalBackoff& refusal = group.refusal ? *group.refusal : group.refusal.emplace();
   const bool again = refusal.on_failure(services_.runtime.loop().now(), secret);
   // What concerns the whole server health sees as well, and says so: here only if it does not.
@@ -206,7 +276,7 @@ void BackendCache::ask_refusing(Monotonic now) {
   for (auto& [key, group] : groups_) {
     const int node = key.node;
     if (!group->refusal || !group->refusal->retry_is_due(now) ||
-        !services_.cluster.node_accepts(node) || !connector_.may_login(node))
+        !services_.cluster.node_accepts(node) || group->held || !connector_.may_login(key))
       continue;
     if (!group->refusal->secret()) {
       group->refusal->let_clients_retry();

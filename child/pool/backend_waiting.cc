@@ -2,8 +2,10 @@
 // backend_cache.h.
 #include <algorithm>
 
+#include "child/backend/server_log.h"
 #include "child/pool/backend_cache.h"
 #include "child/pool/leases.h"
+#include "common/base/sqlstate.h"
 
 namespace weir::child {
 namespace {
@@ -37,6 +39,10 @@ void BackendCache::serve_waiters(Group& group, bool ask) {
   // Who was told to wait asks again when there is news, and not whenever somebody else is served.
   bool may_ask = ask || services_.runtime.loop().now() >= group.ask_at;
   for (std::size_t i = 0; i < group.waiters.size() && (may_ask || !group.idle.empty());) {
+    if (group.held && !group.waiters[i].request.holds_another) {
+      ++i;
+      continue;
+    }
     // Who wants a new login has a password to be tried: no other's connection will do.
     auto backend = group.waiters[i].request.fresh
                        ? nullptr
@@ -91,9 +97,9 @@ void BackendCache::serve_all() {
 
 void BackendCache::arm_deadlines(const Group& group) {
   const Monotonic now = services_.runtime.loop().now();
-  const Monotonic next =
-      std::max(group.waiters.back().no_room ? now : std::min(group.ask_at, now + kLedgerRetry),
-               now + kShortest);
+  const Monotonic retry =
+      group.held ? now + kLedgerRetry : std::min(group.ask_at, now + kLedgerRetry);
+  const Monotonic next = std::max(group.waiters.back().no_room ? now : retry, now + kShortest);
   if (deadline_timer_.armed() && deadline_at_ <= next) return;
   deadline_at_ = next;
   deadline_timer_.arm(next - now);
@@ -141,7 +147,7 @@ BackendCache::Opening BackendCache::may_open(Group& group, const AcquireRequest&
     group.refused_by = ledger::Limit::None;
     return Opening::Wait;
   }
-  if (!connector_.may_login(group.key.node)) return Opening::Wait;
+  if (!connector_.may_login(group.key)) return Opening::Wait;
   switch (leases_->ask(group, since, in_line, lease)) {
   case Leases::Answer::Granted: return Opening::Open;
   case Leases::Answer::NoRoom: return Opening::NoRoom;
@@ -160,13 +166,14 @@ BackendCache::Opening BackendCache::may_open(Group& group, const AcquireRequest&
 void BackendCache::open(Group& group, Waiting waiting, ledger::LeaseId lease) {
   ++group.total;
   if (!waiting.request.fresh)
-    waiting.secret = services_.credentials.for_server(waiting.key.user, waiting.secret);
+    waiting.secret = services_.credentials.for_server(waiting.key.target(), waiting.secret);
   if (waiting.waiter != nullptr && waiting.key.is_default()) {
     group.secret = waiting.secret;
     group.secret_known = true;
   }
   auto backend = std::make_unique<Backend>(services_, group.key.node, waiting.key);
   backend->home = &group;
+  backend->serial = services_.runtime.next_serial();
   backend->generation = group.generation;
   backend->login_change = services_.logins.changes();
   backend->lease = lease;
@@ -229,23 +236,24 @@ void BackendCache::reject(Connector::Job job, bool requeue) {
 void BackendCache::login_failed(Connector::Job job, const LoginFailure& failure) {
   Group& group = *job.backend->home;
   if (failure.is_refusal()) group.secret_known = false;
-  close(std::move(job.backend));
+  const std::string_view reason = log_server_failure(services_.runtime, *job.backend, failure);
+  close(std::move(job.backend), reason);
   note_refusal(group, job.waiting.secret, job.waiting.key.is_default(), failure);
   if (job.waiting.waiter == nullptr) {
     serve_waiters(group);
   } else {
     attempt_failed(group, std::move(job.waiting), failure);
   }
-  if (failure.is_outage()) tell_waiters(group.key.node, failure);
+  if (failure.is_outage()) tell_waiters(group.key, failure);
 }
 
 void BackendCache::attempt_failed(Group& group, Waiting waiting, const LoginFailure& failure) {
   const int node = group.key.node;
-  AcquireFailure told = connector_.failure_for(node, failure);
+  AcquireFailure told = connector_.failure_for(group.key, failure);
   if (failure.kind == LoginFailure::Kind::Saturated) {
     // A slot that is given up is free only once the server has noticed: whoever may wait tries
     // again shortly.
-    evict_on_node(node);
+    evict_on_server(group.key);
     group.saturated_until = services_.runtime.loop().now() + kSaturatedPause;
     if (waiting.request.may_wait && waiting.request.deadline > services_.runtime.loop().now()) {
       services_.cluster.recall_idle(node);
@@ -256,17 +264,31 @@ void BackendCache::attempt_failed(Group& group, Waiting waiting, const LoginFail
     }
     if (!waiting.request.may_wait) told.kind = AcquireFailure::Kind::Full;
   }
-  set_waiting(waiting_ - 1);
-  waiting.waiter->on_backend_failed(node, told);
+  // Repeating a wrong password for each waiting client could lock the account.
+  std::vector<BackendWaiter*> refused{waiting.waiter};
+  if (failure.error.sqlstate == sqlstate::kInvalidPassword && group.total == 0) {
+    std::erase_if(group.waiters, [&](const Waiting& other) {
+      const bool same =
+          other.key == waiting.key && !other.request.fresh &&
+          services_.credentials.for_server(other.key.target(), other.secret) == waiting.secret;
+      if (same) refused.push_back(other.waiter);
+      return same;
+    });
+    leases_->waiters_changed(group);
+  }
+  set_waiting(waiting_ - refused.size());
+  for (BackendWaiter* waiter : refused) waiter->on_backend_failed(node, told);
   serve_waiters(group);
 }
 
-// Those who wait for a connection to NODE that nobody has: they ask again, or go elsewhere.
-void BackendCache::tell_waiters(int node, const LoginFailure& failure) {
-  const AcquireFailure told = connector_.failure_for(node, failure);
+// Those who wait for a connection to that server that nobody has: they ask again, or go elsewhere.
+void BackendCache::tell_waiters(const PoolKey& pool, const LoginFailure& failure) {
+  const int node = pool.node;
+  const AcquireFailure told = connector_.failure_for(pool, failure);
   std::vector<BackendWaiter*> waiters;
   for (auto& [key, group] : groups_) {
-    if (key.node != node || group->total > 0 || group->waiters.empty()) continue;
+    if (!key.same_server(pool) || group->held || group->total > 0 || group->waiters.empty())
+      continue;
     for (const Waiting& waiting : group->waiters) waiters.push_back(waiting.waiter);
     group->waiters.clear();
     leases_->waiters_changed(*group);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "child/backend/internal_query.h"
+#include "child/backend/server_log.h"
 #include "child/state/login_defaults.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
@@ -12,7 +13,9 @@ namespace weir::child {
 
 void Connector::open(Job job) {
   Attempt& attempt = attempts_.emplace_back(Attempt{std::move(job), nullptr});
-  gate(attempt.backend->node()).begun(now());
+  if (const auto failing = gates_.find(server_of(attempt.backend->home->key));
+      failing != gates_.end())
+    failing->second.begun(now());
   attempt.login = std::make_unique<BackendLogin>(
       services_, *attempt.backend, attempt.waiting.secret,
       [this, &attempt](const LoginFailure* failure) { on_login(attempt, failure); });
@@ -23,8 +26,9 @@ void Connector::on_login(Attempt& attempt, const LoginFailure* failure) {
   const Backend& backend = *attempt.backend;
   services_.access.record(backend.key(), attempt.waiting.secret, backend, failure);
   services_.runtime.loop().destroy_later(std::move(attempt.login));
-  update_gate(backend.node(), failure);
+  update_gate(backend.home->key, failure);
   if (failure != nullptr) return finish(attempt, Outcome::LoginFailed, *failure);
+  log_server_opened(services_.runtime, backend);
   run_connect_query(attempt);
 }
 
@@ -52,7 +56,7 @@ void Connector::compare_defaults(Attempt& attempt) {
   Backend& backend = *attempt.backend;
   const std::uint64_t changes = services_.logins.changes();
   const int primary = services_.cluster.nodes().primary;
-  if (changes == 0 || primary < 0 || backend.node() == primary ||
+  if (changes == 0 || primary < 0 || services_.cluster.is_primary(backend.node()) ||
       backend.home->compared_change == changes)
     return finish(attempt, Outcome::Opened);
   const LoginInfoPtr info(&services_.logins.entry(backend.key().target()));
@@ -94,13 +98,12 @@ void Connector::query(Attempt& attempt, std::string_view sql, InternalQuery::Don
 }
 
 void Connector::query_lost(Attempt& attempt, const InternalResult& result, std::string_view what) {
-  const int node = attempt.backend->node();
   const char* verb = result.timed_out ? "did not answer" : "closed the connection at";
   LoginFailure failure;
   failure.kind = result.timed_out ? LoginFailure::Kind::Timeout : LoginFailure::Kind::Unreachable;
-  failure.error =
-      make_error(sqlstate::kConnectionFailure, fmt::format("node {} {} {}", node, verb, what));
-  update_gate(node, &failure);
+  failure.error = make_error(sqlstate::kConnectionFailure,
+                             fmt::format("{} {} {}", attempt.backend->name(), verb, what));
+  update_gate(attempt.backend->home->key, &failure);
   finish(attempt, Outcome::LoginFailed, failure);
 }
 
@@ -139,38 +142,44 @@ bool Connector::has_job(const BackendGroup& group) const {
                              [&](const Job& job) { return job.backend->home == &group; });
 }
 
-bool Connector::may_login(int node) const {
-  const auto logs_in = [node](const Attempt& one) {
-    return one.login && one.backend->node() == node;
+LoginGate Connector::gate(const PoolKey& pool) const {
+  const auto failing = gates_.empty() ? gates_.end() : gates_.find(server_of(pool));
+  return failing != gates_.end() ? failing->second : LoginGate();
+}
+
+bool Connector::may_login(const PoolKey& pool) const {
+  const auto logs_in = [&pool](const Attempt& one) {
+    return one.login && one.backend->home->key.same_server(pool);
   };
-  return gate(node).ask(now(), login_retry()) == LoginGate::Answer::Open &&
+  return gate(pool).ask(now(), login_retry()) == LoginGate::Answer::Open &&
          std::ranges::count_if(attempts_, logs_in) < kMaxLogins;
 }
 
-void Connector::update_gate(int node, const LoginFailure* failure) {
+void Connector::update_gate(const PoolKey& pool, const LoginFailure* failure) {
   if (failure == nullptr || !failure->is_outage()) {
-    gate(node).succeeded();
+    end_pause(pool);
     return on_capacity_();
   }
   const bool starting = failure->kind == LoginFailure::Kind::NotUsable;
-  gate(node).failed(failure->error, starting, now(), login_retry(),
-                    services_.runtime.random().unit());
-  if (!starting) services_.cluster.suspect(node);
+  gates_[server_of(pool)].failed(failure->error, starting, now(), login_retry(),
+                                 services_.runtime.random().unit());
+  if (!starting) services_.cluster.suspect(pool.node);
 }
 
-std::optional<AcquireFailure> Connector::cached_failure(int node) const {
-  if (!gate(node).failing()) return std::nullopt;
-  const LoginGate::Answer answer = gate(node).ask(now(), login_retry());
+std::optional<AcquireFailure> Connector::cached_failure(const PoolKey& pool) const {
+  if (gates_.empty()) return std::nullopt;
+  const LoginGate state = gate(pool);
+  const LoginGate::Answer answer = state.ask(now(), login_retry());
   if (answer == LoginGate::Answer::Open) return std::nullopt;
   AcquireFailure failure{AcquireFailure::Kind::Login, {}};
-  failure.login.error = login_has_been_failing(gate(node).last_error());
+  failure.login.error = login_has_been_failing(state.last_error());
   failure.give_up = answer == LoginGate::Answer::Fail;
   return failure;
 }
 
-AcquireFailure Connector::failure_for(int node, const LoginFailure& failure) const {
+AcquireFailure Connector::failure_for(const PoolKey& pool, const LoginFailure& failure) const {
   AcquireFailure result{AcquireFailure::Kind::Login, failure};
-  result.give_up = gate(node).gives_up(now(), login_retry());
+  result.give_up = gate(pool).gives_up(now(), login_retry());
   if (result.give_up) result.login.error = login_has_been_failing(failure.error);
   return result;
 }

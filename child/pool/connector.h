@@ -7,8 +7,8 @@
 // returns both, whatever the outcome. Counting, caching and closing are the caller's job.
 #pragma once
 
-#include <array>
 #include <list>
+#include <map>
 
 #include "child/pool/backend_group.h"
 #include "child/pool/pool_services.h"
@@ -51,26 +51,30 @@ public:
   void abort(int node, bool logins_only, const Error& reason);
   bool has_job(const BackendGroup& group) const;
 
-  bool may_login(int node) const;
-  // Set while logins to the node are paused after a failure (server_login_retry).
-  std::optional<AcquireFailure> cached_failure(int node) const;
+  // These apply to the pool's server: its node, or the hosts of its direct entry.
+  bool may_login(const PoolKey& pool) const;
+  // Set while logins are paused after a failure (server_login_retry).
+  std::optional<AcquireFailure> cached_failure(const PoolKey& pool) const;
   // What waiters are told about a failed login.
-  AcquireFailure failure_for(int node, const LoginFailure& failure) const;
-  void end_pause(int node) { gate(node).succeeded(); }
+  AcquireFailure failure_for(const PoolKey& pool, const LoginFailure& failure) const;
+  void end_pause(const PoolKey& pool) { gates_.erase(server_of(pool)); }
 
 private:
   struct Attempt : Job {
     std::unique_ptr<BackendLogin> login; // null after the login
   };
 
-  LoginGate& gate(int node) { return gates_.at(static_cast<std::size_t>(node)); }
-  const LoginGate& gate(int node) const { return gates_.at(static_cast<std::size_t>(node)); }
+  using Server = std::pair<int, std::string>; // the node, and the name of a direct entry
+  static Server server_of(const PoolKey& pool) {
+    return {pool.node, pool.node == shmem::kDirectNode ? pool.target.database : ""};
+  }
+  LoginGate gate(const PoolKey& pool) const;
   Monotonic now() const { return services_.runtime.loop().now(); }
   std::chrono::seconds login_retry() const {
     return std::chrono::seconds(services_.runtime.config().server_login_retry);
   }
   void on_login(Attempt& attempt, const LoginFailure* failure);
-  void update_gate(int node, const LoginFailure* failure);
+  void update_gate(const PoolKey& pool, const LoginFailure* failure);
   void run_connect_query(Attempt& attempt);
   void compare_defaults(Attempt& attempt);
   void query(Attempt& attempt, std::string_view sql, std::function<void(InternalResult&)> then);
@@ -81,7 +85,7 @@ private:
   Done done_;
   std::function<void()> on_capacity_;
   std::list<Attempt> attempts_;
-  std::array<LoginGate, shmem::kMaxNodes> gates_; // by node
+  std::map<Server, LoginGate> gates_; // of the servers that are failing
 };
 
 } // namespace weir::child

@@ -54,6 +54,11 @@ bool HandOver::give(std::unique_ptr<Backend>& backend, const ledger::CallIn& cal
   parcel.place = backend->place();
   parcel.database = backend->key().database;
   parcel.user = backend->key().user;
+  parcel.host = backend->server.host;
+  parcel.address = backend->server.address;
+  parcel.port = backend->server.port;
+  parcel.route = backend->home->times.route;
+  parcel.serial = backend->serial;
   parcel.backend_pid = backend->pid;
   parcel.cancel_key = backend->cancel_key;
   parcel.has_statements = !backend->shared.empty() || !backend->unusable.empty();
@@ -130,13 +135,18 @@ bool HandOver::adopt(Arrived& arrived) {
   for (const auto& [name, value] : parcel.parameters) {
     if (!backend->parameters.note(name, value)) return true;
   }
-  switch (cache_.leases().adopt(parcel.giver, parcel.lease, cache_.group_for(*backend),
-                                backend->lease)) {
+  BackendGroup& group = cache_.group_for(*backend);
+  // One of both has not seen the reload or the RECONNECT yet.
+  if (parcel.route != group.times.route || parcel.connected_ms < group.reconnect_at / 1000)
+    return true;
+  switch (cache_.leases().adopt(parcel.giver, parcel.lease, group, backend->lease)) {
   case Leases::Answer::Wait: return false;
   case Leases::Answer::NoRoom: return true;
   case Leases::Answer::Granted: break;
   }
   services_.runtime.wake_child(parcel.giver);
+  backend->server = {std::move(parcel.host), std::move(parcel.address), parcel.port};
+  backend->serial = parcel.serial;
   backend->pid = parcel.backend_pid;
   backend->cancel_key = std::move(parcel.cancel_key);
   backend->connected_at =
@@ -145,7 +155,7 @@ bool HandOver::adopt(Arrived& arrived) {
                    parcel.connected_ms, monotonic_milliseconds(services_.runtime.loop().now())))));
   backend->uses = parcel.uses;
   backend->login_change = parcel.login_change;
-  backend->generation = cache_.group_for(*backend).generation;
+  backend->generation = group.generation;
   backend->drawn_by = parcel.has_drawn ? Backend::kSeveral : 0;
   backend->image = cache_.images().intern(std::move(parcel.image));
   backend->applied = backend->image != nullptr ? Backend::kAsImage : 0;

@@ -49,6 +49,11 @@ struct Parcel {
   std::uint64_t login_change = 0;
   std::vector<std::pair<std::string, std::string>> parameters; // ParameterStatus
   StateImage image;
+  std::string host; // these three: Backend::server
+  std::string address;
+  std::int32_t port = 0;
+  std::uint64_t route = 0; // ConnectionTimes::route
+  std::uint64_t serial = 0;
   bool operator==(const Parcel& other) const;
 };
 

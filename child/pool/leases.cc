@@ -33,7 +33,7 @@ constexpr Milliseconds kReadsAskAgain{200};
 
 // Who asks there for a connection does not wait for it.
 bool is_read_only(const PoolServices& services, const BackendGroup& group) {
-  return group.waiters.empty() && group.key.node != services.cluster.nodes().primary;
+  return group.waiters.empty() && !services.cluster.is_primary(group.key.node);
 }
 
 } // namespace
@@ -43,7 +43,8 @@ class Leases::Ending final : public StreamHandler {
 public:
   Ending(Leases& owner, Backend& backend, std::unique_ptr<Stream> stream)
       : lease(backend.lease), node(backend.node()), since(owner.services_.runtime.loop().now()),
-        owner_(owner), pid_(backend.pid), key_(backend.cancel_key), stream_(std::move(stream)) {
+        owner_(owner), server_(backend.server), pid_(backend.pid), key_(backend.cancel_key),
+        stream_(std::move(stream)) {
     stream_->set_handler(*this);
     stream_->uncork();
     stream_->shutdown_write();
@@ -72,12 +73,13 @@ private:
     in_vain_ += got.count;
     if (in_vain_ < kReadInVain || cancelled_) return;
     cancelled_ = true;
-    cancel_ = CancelRequest::start(owner_.services_, node, pid_, key_, [this](bool) {
+    cancel_ = CancelRequest::start(owner_.services_, server_, pid_, key_, [this](bool) {
       owner_.services_.runtime.loop().destroy_later(std::move(cancel_));
     });
   }
 
   Leases& owner_;
+  const ServerAddress server_;
   const std::int32_t pid_;
   const std::string key_;
   std::unique_ptr<Stream> stream_;
@@ -131,7 +133,7 @@ config::RuntimeOverrides Leases::overrides_for(std::string_view database, std::s
 const ledger::Limits& Leases::limits(BackendGroup& group) {
   if (group.limits_version != version_) {
     group.limits_version = version_;
-    group.limits = limits_for(group.key.name());
+    group.limits = limits_for(group.ledger_name());
   }
   return group.limits;
 }
@@ -152,11 +154,11 @@ Leases::Answer Leases::ask(BackendGroup& group, Monotonic since, bool may_wait,
                            ledger::LeaseId& lease) {
   for (int i = 0; i < kAsks; ++i) {
     ledger::AcquireRequest request;
-    request.pool = group.key.name();
+    request.pool = group.ledger_name();
     request.limits = limits(group);
     request.overrides_epoch = epoch_;
     request.limits.tls = services_.runtime.security().server_tls.enabled() &&
-                         !plain_nodes_[static_cast<std::size_t>(request.pool.node)];
+                         !plain_nodes_[static_cast<std::size_t>(group.key.node)];
     request.since_ms = monotonic_milliseconds(since);
     request.demand = demand(group);
     // who asks is in no queue yet
@@ -190,7 +192,7 @@ Leases::Answer Leases::ask(BackendGroup& group, Monotonic since, bool may_wait,
 
 bool Leases::ask_minimum(BackendGroup& group, std::int32_t min, ledger::LeaseId& lease) {
   ledger::AcquireRequest request;
-  request.pool = group.key.name();
+  request.pool = group.ledger_name();
   request.limits = limits(group);
   request.limits.pool_size = std::min(request.limits.pool_size, min);
   request.limits.reserve_pool_size = 0;
@@ -206,7 +208,7 @@ bool Leases::ask_minimum(BackendGroup& group, std::int32_t min, ledger::LeaseId&
 }
 
 std::int32_t Leases::minimum(const BackendGroup& group) const {
-  const ledger::PoolName pool = group.key.name();
+  const ledger::PoolName pool = group.ledger_name();
   return config::effective_pool(services_.runtime.config(), pool.database, pool.user,
                                 overrides_for(pool))
       .min_pool_size;
@@ -217,7 +219,7 @@ std::size_t Leases::may_retire(const BackendGroup& group, std::size_t count) con
   if (min <= 0) return count;
   for (const ledger::PoolRow& pool : ledger_.pools()) {
     if (pool.database == group.key.target.database && pool.user == group.key.target.user &&
-        pool.node == group.key.node)
+        pool.node == group.counted_node)
       return pool.leased > min ? 1 : 0;
   }
   return 0; // somebody is at the ledger: in a second
@@ -251,7 +253,7 @@ void Leases::enforce_evictions() {
     log::warning(
         "closing a connection to node {} that is in use: there are more than a limit that was lowered allows",
         backend.node());
-    services_.detached_cancels.start(backend.node(), backend.pid, backend.cancel_key);
+    services_.detached_cancels.start(backend);
     backend.give_up(make_error(
         sqlstate::kAdminShutdown,
         "terminating connection: there are more server connections than a limit that was lowered allows",
@@ -280,7 +282,7 @@ std::int64_t Leases::own_since(const BackendGroup& group) {
 
 void Leases::waiters_changed(BackendGroup& group) {
   if (group.wait < 0) return;
-  if (const std::int64_t since = own_since(group); since > 0)
+  if (const std::int64_t since = own_since(group); since > 0 && !group.held)
     return ledger_.set_waiting_since(slot_, group.wait, since, demand(group));
   if (is_read_only(services_, group) &&
       services_.runtime.loop().now() < group.ask_at + kReadsAskAgain)
@@ -409,7 +411,7 @@ bool Leases::take_back(const Backend& backend) {
 
 Leases::Answer Leases::adopt(int giver, ledger::LeaseId given, BackendGroup& group,
                              ledger::LeaseId& lease) {
-  const ledger::PoolName pool = group.key.name();
+  const ledger::PoolName pool = group.ledger_name();
   notice_limits();
   for (int i = 0; i < kAsks; ++i) {
     const ledger::AcquireResult result =
@@ -452,7 +454,7 @@ void Leases::sweep() {
   enforce_evictions();
   std::vector<Ending*> over;
   for (const auto& ending : ending_) {
-    if (!services_.cluster.node_accepts(ending->node) &&
+    if ((ending->node == shmem::kDirectNode || !services_.cluster.node_accepts(ending->node)) &&
         services_.runtime.loop().now() - ending->since > kUnreachable)
       over.push_back(ending.get());
   }

@@ -137,7 +137,9 @@ BatchReader::Event BatchReader::read_copy_data() {
   bool ends = false;
   while (size < unread_.size() && !ends) {
     const auto header = wire::peek_frame(wire::Direction::FromClient, unread_.subspan(size));
-    if (header.status != wire::FrameStatus::Ok || !is_copy_message(header.tag)) break;
+    if (header.status != wire::FrameStatus::Ok || !is_copy_message(header.tag) ||
+        header.total() > max_length_)
+      break;
     size += header.total();
     ends = header.tag != 'd';
   }
@@ -158,6 +160,10 @@ BatchReader::Event BatchReader::read_copy_data() {
     return violation(fmt::format("invalid frontend message type {}",
                                  static_cast<int>(static_cast<unsigned char>(tag))));
   if (tag == 'X') return Event::Terminate;
+  if (header.total() > max_length_)
+    return violation(fmt::format("bad packet header: a message of {} bytes exceeds max_packet_size",
+                                 header.total()));
+  if (forbids_query_ && tag == 'Q') return violation("PQexec disallowed");
   if (skipping_) return skip_message(header);
   if (is_copy_message(tag))
     return batch_.extended() ? end_batch(Batch::End::CopyData) : read_copy_data();

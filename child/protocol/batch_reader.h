@@ -35,6 +35,11 @@ public:
   // Moves the unread input into the reader's own buffer.
   void keep();
   Event next();
+  // max_packet_size, where 0 is no limit, and disable_pqexec. Both lead to a Violation.
+  void restrict(std::int64_t max_length, bool forbids_query) {
+    max_length_ = max_length > 0 ? static_cast<std::uint32_t>(max_length) : UINT32_MAX;
+    forbids_query_ = forbids_query;
+  }
 
   Batch& batch() { return batch_; }
   const Batch& batch() const { return batch_; }
@@ -86,6 +91,8 @@ private:
   bool dropping_ = false; // applies to message_left_
   bool cuts_ = false;
   bool skipping_ = false;
+  bool forbids_query_ = false;
+  std::uint32_t max_length_ = UINT32_MAX;
 };
 
 } // namespace weir::child

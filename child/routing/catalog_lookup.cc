@@ -58,6 +58,7 @@ CatalogLookup::Database& CatalogLookup::entry(const std::string& name) {
 }
 
 void CatalogLookup::want(const std::string& database, std::span<const lb::Missing> names) {
+  if (config::is_direct_catalog(database)) return; // sessions look these up themselves
   Database& state = entry(database);
   if (state.wanted.empty()) state.waits_since = services_.runtime.loop().now();
   for (const lb::Missing& name : names) {
@@ -72,13 +73,15 @@ void CatalogLookup::want(const std::string& database, std::span<const lb::Missin
 
 bool CatalogLookup::will_answer(const std::string& database,
                                 std::span<const lb::Missing> names) const {
-  if (services_.credentials.service_user().empty()) return false;
+  if (services_.credentials.service_user().empty() || config::is_direct_catalog(database))
+    return false;
   const auto it = databases_.find(database);
   const auto rejected = [&](const auto& name) { return it->second.rejected.contains(id_of(name)); };
   return it == databases_.end() || (!it->second.failing && std::ranges::none_of(names, rejected));
 }
 
 bool CatalogLookup::ask_again(const std::string& database, const lb::Missing& name) {
+  if (config::is_direct_catalog(database)) return false;
   Database& state = entry(database);
   const std::string id = id_of(name);
   if (state.known.contains(id)) return true;
@@ -91,6 +94,10 @@ bool CatalogLookup::ask_again(const std::string& database, const lb::Missing& na
 }
 
 void CatalogLookup::suspect(const std::string& database) {
+  if (config::is_direct_catalog(database)) {
+    suspects_direct_ = true;
+    return sweep_direct(services_.runtime.loop().now());
+  }
   Database& state = entry(database);
   state.suspect = true;
   run(state);
@@ -197,7 +204,7 @@ void CatalogLookup::send(Database& database, std::string sql, std::string_view s
     waiters_.wake_soon();
   };
   database.busy = true;
-  const BackendKey login{database.name, services_.credentials.service_user(), {}, {}};
+  const BackendKey login{database.name, services_.credentials.service_user(), {}, {}, true};
   client_.run({login, std::move(sql), {}, ledger::ServiceUse::Lookup, setup, before_send}, guard_,
               finished);
 }
@@ -278,7 +285,16 @@ void CatalogLookup::give_up(Database& database, std::string_view cause) {
   database.one_by_one = 0;
 }
 
+// No service connection can compare the catalog of a direct entry, so a change is assumed.
+void CatalogLookup::sweep_direct(Monotonic now) {
+  constexpr std::chrono::seconds kBetweenFlushes{10};
+  if (now < flush_at_ || !std::exchange(suspects_direct_, false)) return;
+  flush_at_ = now + kBetweenFlushes;
+  shared_facts(services_.runtime).bump_epoch();
+}
+
 void CatalogLookup::sweep(Monotonic now) {
+  sweep_direct(now);
   for (auto& [name, database] : databases_) {
     std::erase_if(database.rejected, [now](const auto& one) { return now >= one.second; });
     if (now - database.sent_at >= kRejectedFor && database.known.empty()) database.doubted.clear();

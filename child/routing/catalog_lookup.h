@@ -66,6 +66,7 @@ private:
   };
 
   Database& entry(const std::string& name);
+  void sweep_direct(Monotonic now);
   void run(Database& database);
   void send(Database& database, std::string sql, std::string_view setup, ServiceClient::Done done);
   bool still_needed(const Database& database) const;
@@ -82,6 +83,8 @@ private:
   WaitQueue& waiters_;
   std::map<std::string, Database> databases_;
   bool warned_ = false;
+  bool suspects_direct_ = false;
+  Monotonic flush_at_{};
   bool asked_standby_ = false;
   CallbackGuard guard_;
 };

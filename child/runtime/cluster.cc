@@ -35,6 +35,21 @@ Cluster::Cluster(Runtime& runtime, SharedRows& rows, std::function<void()> on_is
     : runtime_(runtime), rows_(rows),
       isolation_(runtime.loop(), *runtime.context().mapping, std::move(on_isolation)) {}
 
+const shmem::NodeView& Cluster::direct_nodes() {
+  static const auto view = [] {
+    auto made = std::make_unique<shmem::NodeView>();
+    made->count = shmem::kMaxNodes;
+    made->primary = shmem::kDirectNode;
+    shmem::Node& node = made->nodes.back();
+    node.status = shmem::NodeStatus::Up;
+    node.role = shmem::NodeRole::Primary;
+    node.weight = 1;
+    node.always_primary = true;
+    return made;
+  }();
+  return *view;
+}
+
 bool Cluster::is_outdated() const {
   shmem::Mapping& mapping = *runtime_.context().mapping;
   return mapping.node_table().epoch() != nodes_.epoch ||
@@ -177,11 +192,13 @@ void Cluster::request_sample(std::int64_t written_at) {
 }
 
 void Cluster::suspect(int node) {
+  if (node == shmem::kDirectNode) return;
   runtime_.context().mapping->suspicions().add(node);
   runtime_.context().wakes->at(process::RoleContext::kHealthWake).notify();
 }
 
 void Cluster::recall_idle(int node) {
+  if (node == shmem::kDirectNode) return;
   Monotonic& last = recalled_.at(static_cast<std::size_t>(node));
   if (last != Monotonic{} && runtime_.loop().now() - last < kBetweenRecalls) return;
   last = runtime_.loop().now();

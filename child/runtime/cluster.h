@@ -37,6 +37,15 @@ struct Endpoint {
   int port = 0;
 };
 
+// An Endpoint that stays valid.
+struct ServerAddress {
+  std::string host;
+  std::string address;
+  int port = 0;
+
+  Endpoint view() const { return {host, address, port}; }
+};
+
 class Cluster {
 public:
   // `on_isolation` is called when the watchdog's state requires a refresh().
@@ -47,6 +56,10 @@ public:
   TopologyChange refresh();
 
   const shmem::NodeView& nodes() const { return nodes_; }
+  // What the clients of a [databases] entry with host= see: kDirectNode as a healthy primary.
+  static const shmem::NodeView& direct_nodes();
+  // Clients wait for such a node instead of going elsewhere.
+  bool is_primary(int node) const { return node == nodes_.primary || node == shmem::kDirectNode; }
   Endpoint endpoint(int node) const;
   // A hash of the host, address and port that new connections use, equal in all children.
   std::uint64_t place(int node) const { return places_.at(static_cast<std::size_t>(node)); }
@@ -57,13 +70,14 @@ public:
   }
   std::int64_t connect_timeout(int node) const; // ms
   bool node_accepts(int node) const {
-    return node >= 0 && node < nodes_.count &&
-           nodes_.nodes[static_cast<std::size_t>(node)].usable();
+    return node == shmem::kDirectNode || (node >= 0 && node < nodes_.count &&
+                                          nodes_.nodes[static_cast<std::size_t>(node)].usable());
   }
   // Also true for a suspected node, which still serves its open connections.
   bool keeps_connections(int node) const {
-    return node >= 0 && node < nodes_.count &&
-           nodes_.nodes[static_cast<std::size_t>(node)].keeps_connections();
+    return node == shmem::kDirectNode ||
+           (node >= 0 && node < nodes_.count &&
+            nodes_.nodes[static_cast<std::size_t>(node)].keeps_connections());
   }
   // Where to ask about roles and passwords: the primary, or while it is unusable a standby; -1 if
   // there is neither.
@@ -72,6 +86,10 @@ public:
   bool knows_roles() const;
   // No node has been reachable for server_login_retry.
   bool nothing_reachable() const;
+  // Starts that time again. After RESUME, health may not have seen the restarted servers yet.
+  void restart_outage() {
+    if (no_node_since_) no_node_since_ = runtime_.loop().now();
+  }
 
   Isolation& isolation() { return isolation_; }
   // Judged by the clock, because a process that was frozen reads its clients before its timers.

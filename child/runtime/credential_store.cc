@@ -6,6 +6,13 @@
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
+namespace {
+
+std::string user_of_account(const std::string& account) {
+  return account.substr(0, account.find('\0'));
+}
+
+} // namespace
 
 std::string stored_form(const auth::Secret& secret) {
   if (secret.kind() == auth::Secret::Kind::Plain) return "TEXT" + secret.plain();
@@ -32,8 +39,9 @@ CredentialStore::CredentialStore(Runtime& runtime, Siblings& siblings)
 
 void CredentialStore::reload() {
   keys_.set_iterations(static_cast<int>(runtime_.config().scram_iterations));
-  std::erase_if(accepted_,
-                [this](const auto& entry) { return entry.second.stored != find(entry.first); });
+  std::erase_if(accepted_, [this](const auto& entry) {
+    return entry.second.stored != find(user_of_account(entry.first));
+  });
   const auto& users = runtime_.security().passwords.users;
   const auto verifiers = std::ranges::count_if(users, [](const auto& entry) {
     return entry.second.secret && entry.second.secret->kind() == auth::Secret::Kind::Scram;
@@ -62,33 +70,51 @@ Result<std::optional<auth::Secret>> CredentialStore::for_service(const std::stri
   return std::optional(std::move(*secret));
 }
 
-std::optional<auth::Secret>
-CredentialStore::for_server(const std::string& user, const std::optional<auth::Secret>& own) const {
-  if (!own) return std::nullopt;
-  return current_secret(*own, latest(user), runtime_.security().passwords.find(user));
+std::optional<auth::Secret> CredentialStore::forced(const config::DatabaseRoute& route) const {
+  if (!route.password) return find(*route.user);
+  const auth::Secret secret = auth::Secret::from_stored(*route.password);
+  return secret.kind() == auth::Secret::Kind::Plain ? auth::Secret::from_plain(*route.password)
+                                                    : secret;
 }
 
-const auth::Secret* CredentialStore::latest(const std::string& user) const {
-  const auto it = accepted_.find(user);
+// The same name on unrelated servers is not the same role, and must not get the other's password.
+std::string CredentialStore::account_of(const DatabaseTarget& target) const {
+  const auto route = config::database_route(runtime_.config(), target.database);
+  return route && !route->direct() && !route->password ? target.user
+                                                       : target.user + '\0' + target.database;
+}
+
+std::optional<auth::Secret>
+CredentialStore::for_server(const DatabaseTarget& target,
+                            const std::optional<auth::Secret>& own) const {
+  const auto route = config::database_route(runtime_.config(), target.database);
+  if (route && route->user == target.user && route->password) return forced(*route);
+  if (!own) return std::nullopt;
+  return current_secret(*own, latest(target), runtime_.security().passwords.find(target.user));
+}
+
+const auth::Secret* CredentialStore::latest(const DatabaseTarget& target) const {
+  const auto it = accepted_.find(account_of(target));
   return it != accepted_.end() ? &it->second.secret : nullptr;
 }
 
 // True if the secret is new.
-bool CredentialStore::remember(const std::string& user, const auth::Secret& secret,
+bool CredentialStore::remember(const std::string& account, const auth::Secret& secret,
                                std::int64_t when_us) {
-  Accepted& known = accepted_[user];
+  Accepted& known = accepted_[account];
   if (when_us <= known.when_us) return false;
   const bool changed = known.secret != secret;
-  known = {secret, when_us, find(user)};
+  known = {secret, when_us, find(user_of_account(account))};
   return changed;
 }
 
-void CredentialStore::accepted(const std::string& user, const auth::Secret& secret,
+void CredentialStore::accepted(const DatabaseTarget& target, const auth::Secret& secret,
                                Monotonic when) {
   const std::int64_t when_us = monotonic_microseconds(when);
-  if (!remember(user, secret, when_us) || secret == find(user)) return;
+  const std::string account = account_of(target);
+  if (!remember(account, secret, when_us) || secret == find(target.user)) return;
   std::string message;
-  record::encode(message, std::tuple{user, stored_form(secret), secret.client_key(), when_us});
+  record::encode(message, std::tuple{account, stored_form(secret), secret.client_key(), when_us});
   const process::RoleContext& context = runtime_.context();
   for (int slot = 0; slot < context.mapping->children(); ++slot) {
     if (slot != context.slot && context.mapping->child_row(slot).pid != 0)
@@ -100,14 +126,15 @@ void CredentialStore::receive(Bytes message) {
   auto fields =
       record::decode<std::tuple<std::string, std::string, std::string, std::int64_t>>(message);
   if (!fields) return;
-  auto& [user, stored, client_key, when_us] = *fields;
+  auto& [account, stored, client_key, when_us] = *fields;
   auth::Secret secret = auth::Secret::from_stored(stored);
   secret.set_client_key(std::move(client_key));
-  remember(user, secret, when_us);
+  remember(account, secret, when_us);
 }
 
 void CredentialStore::forget_unless(const std::function<bool(const std::string&)>& in_use) {
-  std::erase_if(accepted_, [&](const auto& entry) { return !in_use(entry.first); });
+  std::erase_if(accepted_,
+                [&](const auto& entry) { return !in_use(user_of_account(entry.first)); });
 }
 
 } // namespace weir::child

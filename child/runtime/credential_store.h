@@ -7,7 +7,9 @@
 
 #include "child/runtime/runtime.h"
 #include "child/runtime/siblings.h"
+#include "child/state/database_target.h"
 #include "common/auth/key_cache.h"
+#include "common/config/database_route.h"
 
 namespace weir::child {
 
@@ -33,13 +35,15 @@ public:
   Result<std::optional<auth::Secret>> for_service(const std::string& user) const;
 
   // Follows password changes. A client that was admitted without a secret never gets one.
-  std::optional<auth::Secret> for_server(const std::string& user,
+  std::optional<auth::Secret> for_server(const DatabaseTarget& target,
                                          const std::optional<auth::Secret>& own) const;
+  // For a route with a forced user: its password=, or else the password file's entry.
+  std::optional<auth::Secret> forced(const config::DatabaseRoute& route) const;
   // A server accepted `secret` in a login that began at `when`. All children learn of it, because
   // only a client's login reveals the SCRAM key of a new password.
-  void accepted(const std::string& user, const auth::Secret& secret, Monotonic when);
+  void accepted(const DatabaseTarget& target, const auth::Secret& secret, Monotonic when);
   // Null if the password file's entry has changed since.
-  const auth::Secret* latest(const std::string& user) const;
+  const auth::Secret* latest(const DatabaseTarget& target) const;
   void forget_unless(const std::function<bool(const std::string& user)>& in_use);
 
 private:
@@ -49,13 +53,14 @@ private:
     std::optional<auth::Secret> stored; // the password file's entry at that time
   };
 
-  bool remember(const std::string& user, const auth::Secret& secret, std::int64_t when_us);
+  std::string account_of(const DatabaseTarget& target) const;
+  bool remember(const std::string& account, const auth::Secret& secret, std::int64_t when_us);
   void receive(Bytes message);
 
   Runtime& runtime_;
   Siblings& siblings_;
   auth::KeyCache keys_;
-  std::map<std::string, Accepted> accepted_;
+  std::map<std::string, Accepted> accepted_; // by account_of()
   bool mostly_scram_ = false;
 };
 

@@ -4,13 +4,27 @@
 #include <cstring>
 
 #include "common/auth/scram.h"
+#include "common/base/log.h"
 #include "common/config/effective.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
 namespace {
 
+// 0: for ever.
+std::chrono::seconds unused_lifetime(const config::Config& config, const LoginInfo& info) {
+  if (config.pool_idle_timeout > 0) return std::chrono::seconds(config.pool_idle_timeout);
+  return info.route && info.route->automatic ? std::chrono::seconds(config.autodb_idle_timeout)
+                                             : LoginCache::kUnusedLifetime;
+}
+
 void configure(LoginInfo& info, const config::Config& config) {
+  info.route = config::database_route(config, info.target.database);
+  if (info.route) {
+    if (std::string name = info.route->catalog_name(); name != *info.catalog)
+      info.catalog = std::make_shared<const std::string>(std::move(name));
+    info.direct = info.route->direct();
+  }
   info.limits = time_limits(config, info.target.database, info.target.user);
   info.causal_reads =
       config::effective_client(config, info.target.database, info.target.user).causal_reads;
@@ -23,8 +37,7 @@ namespace {
 // last contains a zero byte.
 shmem::LoginFacts::Key shared_facts_key(const Runtime& runtime, const LoginInfo& info,
                                         std::uint64_t change, const std::string& startup_set) {
-  std::string text = std::to_string(change) + '/' + std::to_string(info.target.cluster) + '\0' +
-                     info.target.database + '\0' + info.target.user;
+  std::string text = std::to_string(change) + '\0' + info.target.database + '\0' + info.target.user;
   if (!startup_set.empty()) text += '\0' + startup_set + '\0' + info.fingerprint;
   shmem::LoginFacts::Key key;
   std::memcpy(key.data(), auth::sha256(runtime.context().salt_seed + text).data(), sizeof key);
@@ -60,6 +73,8 @@ LoginInfo& LoginCache::entry(const DatabaseTarget& target) {
     slot = LoginInfoPtr(new LoginInfo);
     slot->target = target;
     configure(*slot, runtime_.config());
+    if (slot->route && slot->route->automatic && slot->direct)
+      log::info("registered new auto-database: {}", target.database);
   }
   slot->used_at = runtime_.loop().now();
   return *slot;
@@ -161,7 +176,7 @@ void LoginCache::merge(LoginInfo& info, const PairFacts& facts, ParameterList& r
 }
 
 bool LoginCache::has_user(const std::string& user) const {
-  const auto it = logins_.lower_bound({0, "", user});
+  const auto it = logins_.lower_bound({"", user});
   return it != logins_.end() && it->first.user == user;
 }
 
@@ -173,13 +188,30 @@ void LoginCache::expire(Monotonic now, const Release& release) {
       info.used_at = now;
       return false;
     }
-    return (now - info.used_at >= kUnusedLifetime || logins_.size() > kMaxEntries) &&
-           release(entry.first);
+    const std::chrono::seconds lifetime = unused_lifetime(runtime_.config(), info);
+    const bool unused = lifetime.count() > 0 && now - info.used_at >= lifetime;
+    if ((!unused && logins_.size() <= kMaxEntries) || !release(entry.first)) return false;
+    if (runtime_.config().pool_idle_timeout > 0)
+      log::info("cleaning up idle pool for user {} on db {} because: pool idle timeout",
+                info.target.user, info.target.database);
+    return true;
   });
 }
 
 void LoginCache::config_changed() {
-  for (auto& [target, info] : logins_) configure(*info, runtime_.config());
+  const auto fingerprint = [](const LoginInfo& info) {
+    return info.route ? info.route->fingerprint() : 0;
+  };
+  bool rerouted = false;
+  for (auto& [target, info] : logins_) {
+    const std::uint64_t before = fingerprint(*info);
+    configure(*info, runtime_.config());
+    if (fingerprint(*info) == before) continue;
+    // Another server may have the same role settings, and still report other parameters.
+    info->fingerprint.clear();
+    rerouted = true;
+  }
+  if (rerouted) invalidate();
 }
 
 } // namespace weir::child

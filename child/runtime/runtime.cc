@@ -36,6 +36,10 @@ void Runtime::configure(std::shared_ptr<const config::Config> config,
                         policy_.write_keeps() != lb::WriteKeeps::RecentTables;
 }
 
+std::uint64_t Runtime::next_serial() const {
+  return context_.mapping->status().connection_serial.fetch_add(1, std::memory_order_relaxed) + 1;
+}
+
 void Runtime::wake_child(int slot) const {
   context_.wakes->at(process::RoleContext::kFirstChildWake + static_cast<std::size_t>(slot))
       .notify();

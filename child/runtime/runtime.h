@@ -41,6 +41,12 @@ public:
   // Statements are logged or reported in notices, unless a session overrides that.
   bool tells_statements() const { return tells_statements_; }
 
+  // error_compatibility and log_format.
+  bool pgbouncer_errors() const { return config_->error_compatibility == "pgbouncer"; }
+  bool pgbouncer_log() const { return config_->log_format == "pgbouncer"; }
+  // For a new client or server connection. Unique over all children.
+  std::uint64_t next_serial() const;
+
   EventLoop& loop() { return loop_; }
   process::RoleContext& context() const { return context_; }
   Random& random() { return random_; }

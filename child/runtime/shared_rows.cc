@@ -129,7 +129,7 @@ shmem::NodeCounts& SharedRows::counts(int node) {
 
 void SharedRows::use_node(int node) {
   const auto index = static_cast<std::size_t>(node);
-  if (!node_seen_.at(index)) {
+  if (!node_seen_.at(index) && node != shmem::kDirectNode) {
     node_seen_.at(index) = true;
     if (context_.mapping->requests(context_.slot).push({shmem::Request::Kind::NodeSeen, node})) {
       context_.wakes->at(process::RoleContext::kParentWake).notify();

@@ -15,7 +15,7 @@ namespace weir::child {
 // too, because the primary may have been replaced and its commit would be lost.
 inline bool is_admitted(const ClientContext& client, const Transaction& transaction, int node) {
   const Cluster& cluster = client.services.cluster;
-  if (node < 0) return false;
+  if (node < 0 || client.direct) return node >= 0;
   if (node != transaction.node())
     return node != cluster.nodes().primary || (!cluster.nodes().held && !cluster.is_out_of_touch());
   if (transaction.status() != 'T' || transaction.on_standby() || !client.config().use_watchdog)
@@ -35,8 +35,8 @@ inline bool awaits_lookup_in_isolation(const ClientContext& client, const lb::Ta
     return one != nullptr && !one->resolved.missing.empty();
   };
   const auto fails = [&](const Resolution* one) {
-    return misses(one) && !client.services.catalog_lookup.will_answer(client.identity.key.database,
-                                                                      one->resolved.missing);
+    return misses(one) &&
+           !client.services.catalog_lookup.will_answer(client.catalog(), one->resolved.missing);
   };
   return plan.any([&](auto& one) { return misses(one.text) || misses(one.executed); }) &&
          !plan.any([&](auto& one) { return fails(one.text) || fails(one.executed); });
@@ -45,7 +45,9 @@ inline bool awaits_lookup_in_isolation(const ClientContext& client, const lb::Ta
 // Why a batch must not wait for admission any longer.
 inline std::optional<Error> admission_error(const ClientContext& client, Monotonic deadline) {
   if (client.services.cluster.isolation().refuses_writes()) return is_isolated();
-  if (client.services.cluster.nothing_reachable()) return nothing_is_reachable();
+  if (client.services.cluster.nothing_reachable() &&
+      !client.services.control.state().paused(client.identity.database))
+    return nothing_is_reachable();
   if (client.now() < deadline) return std::nullopt;
   return make_error(
       sqlstate::kCannotConnectNow, "query_wait_timeout: no primary server was found in time",

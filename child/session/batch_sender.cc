@@ -98,7 +98,7 @@ void BatchSender::send_plain(Backend& backend, const Batch& batch) {
       (attempt_.aside() || (transaction_.idle() ? attempt_.is_read() : movable)))
     return Retention::ForRetry;
   const bool alone = transaction_.idle() && !batch.more_follows && exchange_.at_sync_point();
-  if (alone && ((attempt_.is_balanced() && client_.nodes().count > 1) ||
+  if (alone && ((attempt_.is_balanced() && client_.has_other_nodes()) ||
                 (!attempt_.reprepared() && StatementMapper::relies_on_server(batch))))
     return Retention::UnlessPipelined;
   return sync_.in_prelude() ? Retention::ForPrelude : Retention::None;

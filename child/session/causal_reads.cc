@@ -14,6 +14,7 @@ std::uint64_t CausalReads::min_lsn() const {
 }
 
 lb::NodeSet CausalReads::behind(const Resolution& text) const {
+  if (client_.direct) return {};
   shmem::Visibility wanted{.lsn = min_lsn()};
   if (client_.services.runtime.checks_replay()) {
     const config::CausalMode mode = client_.causal_mode();
@@ -54,6 +55,7 @@ std::optional<Error> CausalReads::check_settings(const RoutePlan& plan) const {
 std::optional<std::uint64_t> CausalReads::last_lsn() const {
   const std::uint64_t given = min_lsn() == UINT64_MAX ? 0 : min_lsn();
   if (writes_.last_write() == 0) return given;
+  if (client_.direct) return std::nullopt;
   const std::uint64_t sampled = client_.services.cluster.primary_lsn_after(writes_.last_write());
   return sampled != 0 ? std::optional(std::max(sampled, given)) : std::nullopt;
 }

@@ -1,5 +1,6 @@
 #include "child/session/client_context.h"
 
+#include "child/login/client_log.h"
 #include "common/base/sqlstate.h"
 #include "common/config/log_settings.h"
 #include "common/shmem/mapping.h"
@@ -63,15 +64,11 @@ shmem::DatabaseCounts* ClientContext::statistics_row() const {
 }
 
 log::Context ClientContext::log_context() const {
-  log::Context context;
+  log::Context context = log_context_of(identity);
   if (overrides.config() != nullptr) {
     context.min_level = config::log_level(config());
     context.verbosity = config::log_verbosity(config());
   }
-  context.client = identity.peer;
-  context.database = identity.database;
-  context.user = identity.user;
-  context.application = identity.application_name;
   return context;
 }
 
@@ -81,6 +78,7 @@ void ClientContext::save(SessionSnapshot& snapshot) const {
   snapshot.application_name = identity.application_name;
   snapshot.peer = identity.peer;
   snapshot.peer_port = identity.peer_port;
+  snapshot.serial = identity.serial;
   snapshot.server_database = identity.key.database;
   snapshot.server_user = identity.key.user;
   snapshot.fixed = identity.key.fixed;
@@ -98,6 +96,7 @@ void ClientContext::restore(SessionSnapshot& snapshot) {
   identity.application_name = std::move(snapshot.application_name);
   identity.peer = std::move(snapshot.peer);
   identity.peer_port = snapshot.peer_port;
+  identity.serial = snapshot.serial;
   identity.key.database = std::move(snapshot.server_database);
   identity.key.user = std::move(snapshot.server_user);
   identity.key.fixed = std::move(snapshot.fixed);
@@ -105,6 +104,8 @@ void ClientContext::restore(SessionSnapshot& snapshot) {
   cancel_key = {snapshot.cancel_pid, snapshot.cancel_secret};
   pool_mode = snapshot.pool_mode;
   login = &services.logins.entry(identity.key.target());
+  direct = login->direct;
+  catalog_name = login->catalog;
   traffic.resume(statistics_row());
   if (snapshot.pair) services.logins.merge(*login, *snapshot.pair, snapshot.told);
 }

@@ -28,6 +28,10 @@ struct ClientContext {
   LoginInfoPtr login; // null before the login ends, and on the console
   std::optional<auth::Secret> secret;
   PoolMode pool_mode = PoolMode::Session;
+  // It uses the own server of a [databases] entry. After a reload these two follow `login`
+  // once the session holds no connection.
+  bool direct = false;
+  std::shared_ptr<const std::string> catalog_name;
   SessionSettings overrides; // PGPOOL SET
   SessionTraffic traffic;
 
@@ -35,7 +39,15 @@ struct ClientContext {
     return overrides.config() != nullptr ? *overrides.config() : services.runtime.config();
   }
   const lb::Policy& policy() const { return services.runtime.policy(); }
-  const shmem::NodeView& nodes() const { return services.cluster.nodes(); }
+  const shmem::NodeView& nodes() const {
+    return direct ? Cluster::direct_nodes() : services.cluster.nodes();
+  }
+  bool has_other_nodes() const { return !direct && nodes().count > 1; }
+  // The name of its database in the caches of catalog facts and recent writes.
+  const std::string& catalog() const {
+    return catalog_name != nullptr ? *catalog_name : *login->catalog;
+  }
+  bool is_rerouted() const { return catalog_name != login->catalog; }
   const shmem::Node& node(int id) const { return nodes().nodes[static_cast<std::size_t>(id)]; }
   EventLoop& loop() const { return services.runtime.loop(); }
   Monotonic now() const { return loop().now(); }
@@ -58,7 +70,9 @@ struct ClientContext {
   // By the health checks.
   bool is_primary(const Backend& backend) const { return backend.node() == nodes().primary; }
   // By the server's own report. Before PostgreSQL 14: unless it is known to be a standby.
+  // A direct entry may lead to a standby, which then takes the primary's place for the session.
   bool is_writable(const Backend& backend) const {
+    if (direct) return true;
     const auto standby = backend.parameters.standby();
     return standby ? !*standby : nodes().primary < 0 || is_primary(backend);
   }

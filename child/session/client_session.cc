@@ -281,6 +281,7 @@ ClientSession::Step ClientSession::acquire() {
 }
 
 ClientSession::Step ClientSession::request_connection(int node) {
+  if (client_.is_rerouted() && follow_route()) return Step::Restart;
   BackendCache::Acquired got = connections_.request(
       node, wait_deadline(), client_.shares_connections() ? sync_.image() : nullptr,
       attempt_.excluded().none(), *this);
@@ -298,12 +299,21 @@ ClientSession::Step ClientSession::request_connection(int node) {
   }
   if (got.failure) on_backend_failed(node, *got.failure);
   if (connections_.acquiring()) set_phase(ClientState::AwaitBackend);
+  if (connections_.empty() &&
+      client_.services.control.state().shutdown == shmem::PoolerAction::WaitForServers)
+    kill("server shutting down");
   return Step::Wait;
 }
 
 void ClientSession::hold(std::unique_ptr<Backend> backend) {
   client_.traffic.holds(client_.now(), connections_.empty());
+  // A reload has come while it waited.
+  if (client_.is_rerouted() && connections_.empty() && client_.direct && client_.login->direct) {
+    client_.catalog_name = client_.login->catalog;
+    parsing_.refresh();
+  }
   Backend& held = connections_.add(std::move(backend));
+  held.tainted |= held.home->times.use_once;
   held.set_user(this);
   held.resume_reading();
   held.poke(); // earlier messages must not pass for replies to the next batch
@@ -480,7 +490,8 @@ bool ClientSession::between_transactions() const {
 // Returns the connections to the pool if the session is between transactions and not pinned.
 void ClientSession::release() {
   const bool shares = client_.shares_connections();
-  if (effects_.awaits_catalog() && !closing() && (shares || client_.services.cluster.knows_roles()))
+  if (effects_.awaits_catalog() && !closing() &&
+      (shares || (client_.services.cluster.knows_roles() && !client_.direct)))
     client_.services.waiters.wait(*this);
   if (!between_transactions() || connections_.empty() || connections_.acquiring() ||
       cancel_.in_progress() || reader_.mid_message())
@@ -499,6 +510,7 @@ void ClientSession::release() {
 [[gnu::always_inline]] inline void ClientSession::release_unpinned(Pin pin) {
   connections_.release_unpinned(pin, state_.version(), sync_.image());
   if (!connections_.empty()) return;
+  if (client_.is_rerouted()) follow_route();
   client_.services.host.on_idle();
   if (move_to_ >= 0) client_.services.host.migrate_soon(slot_);
 }

@@ -69,6 +69,9 @@ public:
   // Enforces the time limits. Returns when to call it again.
   Monotonic check_times(Monotonic now);
   void shut_down();
+  // Cancels what the client runs, and disconnects it with this message.
+  void kill(std::string_view why);
+  bool is_console() const { return console_ != nullptr; }
 
   // For shared memory and the console.
   void publish() const;
@@ -178,6 +181,9 @@ private:
   bool is_in_use(const Backend& backend) const;
   Step examine_moved_primary();
   void close_outdated(bool keep_primary);
+  bool follow_route();
+  void restrict_messages();
+  void end(std::string_view why, const Error* last);
   void use_startup_packet();
   void cancel_waiting();
   void cancel_batch();

@@ -38,6 +38,7 @@ ClientSession::Step ClientSession::await_sync() {
 
 ClientSession::Step ClientSession::await_primary() {
   attempt_.use(-1);
+  if (follow_route()) return Step::Restart;
   std::optional<Error> error = admission_error(client_, wait_deadline());
   return error ? refuse(std::move(*error)) : wait(ClientState::AwaitPrimary);
 }
@@ -265,7 +266,22 @@ void ClientSession::close_outdated(bool keep_primary) {
   close(backend);
 }
 
+// A reload has moved the database to another server. True if the session
+// has followed now.
+bool ClientSession::follow_route() {
+  if (!client_.is_rerouted() || !connections_.empty() || connections_.acquiring() ||
+      transaction_.node() >= 0 || commit_.pending())
+    return false;
+  client_.direct = client_.login->direct;
+  client_.catalog_name = client_.login->catalog;
+  parsing_.refresh();
+  attempt_.choose_again();
+  plain_reads_ = false;
+  return true;
+}
+
 void ClientSession::nodes_changed(bool grown) {
+  if (client_.direct) return;
   balancer_.on_nodes_changed(grown);
   const shmem::NodeView& nodes = client_.nodes();
   // A frozen server never closes its connections, and a commit on a former primary would be lost.
@@ -307,6 +323,7 @@ void ClientSession::use_startup_packet() {
 
 // Nothing here may be deferred: the sender may send its next statement as soon as this returns.
 void ClientSession::cancel(std::int64_t received_ms) {
+  if (console_ != nullptr) return console_->cancel();
   // The statement arrives on another socket than the request, and may not have been read yet.
   if (!closing() && exchange_.idle() && stream_.reading()) receive();
   if (scheduler_.due()) run();
@@ -382,7 +399,7 @@ void ClientSession::abort_work() {
   const SetupQuery* query = runner_.foreground();
   if (query == nullptr && exchange_.at_sync_point()) return;
   Backend& backend = query != nullptr ? query->backend : *connections_.active();
-  client_.services.detached_cancels.start(backend.node(), backend.pid, backend.cancel_key);
+  client_.services.detached_cancels.start(backend);
   close(backend);
 }
 

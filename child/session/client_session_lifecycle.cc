@@ -1,8 +1,10 @@
 #include "child/session/client_session.h"
 
 #include "child/console/console_client.h"
+#include "child/login/client_log.h"
 #include "child/login/client_login.h"
 #include "child/pool/leases.h"
+#include "child/protocol/pgbouncer_errors.h"
 #include "common/admin/show_version.h"
 #include "common/base/sqlstate.h"
 #include "common/config/effective.h"
@@ -56,13 +58,13 @@ std::optional<Error> beyond_limits(const SessionServices& services, const Client
           of_database ? "database" : "user", of_database ? identity.database : identity.user));
 }
 
-void encode_console_parameters(std::string& out) {
+void encode_console_parameters(std::string& out, const config::Config& config) {
   static constexpr std::pair<std::string_view, std::string_view> kFixed[] = {
       {"client_encoding", "UTF8"}, {"server_encoding", "UTF8"},
       {"DateStyle", "ISO"},        {"TimeZone", "GMT"},
       {"integer_datetimes", "on"}, {"standard_conforming_strings", "on"},
       {"is_superuser", "on"}};
-  wire::encode_parameter_status(out, "server_version", admin::kConsoleVersion);
+  wire::encode_parameter_status(out, "server_version", admin::console_version(config));
   for (const auto& [name, value] : kFixed) wire::encode_parameter_status(out, name, value);
 }
 
@@ -93,6 +95,7 @@ ClientSession::ClientSession(const SessionServices& services, int slot, UniqueFd
   client_.connected_epoch = epoch_seconds(wall_now());
   client_.identity.peer = std::move(peer);
   client_.identity.peer_port = peer_port;
+  client_.identity.serial = services.runtime.next_serial();
   timers_.on_activity(client_.now());
   login_ = std::make_unique<ClientLogin>(services, static_cast<ClientConnection&>(*this),
                                          client_.identity,
@@ -106,6 +109,7 @@ ClientSession::ClientSession(const SessionServices& services, int slot, Transpor
               snapshot.number != 0 ? snapshot.number : services.host.next_session_number()),
       stream_(client_.loop(), std::move(transport), *this) {
   client_.restore(snapshot);
+  restrict_messages();
   state_.restore_saved(std::move(snapshot.state));
   parameters_.restore(snapshot);
   balancer_.restore(snapshot, active_at);
@@ -123,15 +127,25 @@ void ClientSession::welcome(LoginResult& login) {
   std::string out;
   out.reserve(1024);
   if (login.console != ConsoleAccess::None) {
+    const auto allowed =
+        config::effective_client(client_.config(), identity().database, identity().user);
+    if (auto error = login.console == ConsoleAccess::Stats &&
+                             client_.config().dialect == config::Dialect::PgBouncer
+                         ? beyond_limits(client_.services, *this, allowed)
+                         : std::nullopt)
+      return fail(std::move(*error));
     console_ = std::make_unique<ConsoleClient>(client_.services.console,
                                                static_cast<ClientConnection&>(*this),
                                                client_.traffic, login.console);
-    encode_console_parameters(out);
+    encode_console_parameters(out, client_.config());
   } else if (!begin_session(login, out)) {
     return;
   }
   client_.traffic.begin(client_.statistics_row());
   wire::encode_backend_key_data(out, cancel_key().pid, cancel_key().secret);
+  if (const std::string& text = client_.config().login_notify_message; !text.empty())
+    wire::encode_notice(
+        out, {Severity::Notice, std::string(sqlstate::kSuccessfulCompletion), text, {}, {}});
   wire::encode_ready_for_query(out, 'I');
   stream_.write(out);
   stream_.uncork();
@@ -139,9 +153,7 @@ void ClientSession::welcome(LoginResult& login) {
   set_phase(ClientState::Idle);
   release();
   resume_input();
-  if (client_.config().log_connections)
-    client_.write_log(log::Level::Log, "connection received: host={} port={}", identity().peer,
-                      identity().peer_port);
+  log_client_accepted(client_.services.runtime, client_.log_context());
 }
 
 bool ClientSession::begin_session(LoginResult& login, std::string& out) {
@@ -150,6 +162,9 @@ bool ClientSession::begin_session(LoginResult& login, std::string& out) {
   const std::string& user = identity().user;
   client_.secret = std::move(login.secret);
   client_.login = std::move(login.info);
+  client_.direct = login.backend != nullptr ? login.backend->is_direct() : client_.login->direct;
+  if (client_.direct == client_.login->direct) client_.catalog_name = client_.login->catalog;
+  restrict_messages();
   if (!identity().is_replication())
     client_.pool_mode =
         config::effective_pool(client_.config(), database, identity().key.user).pool_mode;
@@ -175,6 +190,14 @@ void ClientSession::resume_input() {
 void ClientSession::config_changed() {
   client_.overrides.rebase(client_.services.runtime.config());
   plain_reads_ = false;
+  if (client_.login == nullptr || closing()) return;
+  if (!client_.login->route) return kill("database removed");
+  restrict_messages();
+  if (between_transactions()) follow_route();
+}
+
+void ClientSession::restrict_messages() {
+  reader_.restrict(client_.config().max_packet_size, client_.config().disable_pqexec);
 }
 
 void ClientSession::keep_told(const LoginInfo& info) {
@@ -213,31 +236,42 @@ bool ClientSession::has_cancellable_work() const {
 }
 
 void ClientSession::shut_down() {
+  kill("terminating connection due to administrator command");
+}
+
+void ClientSession::kill(std::string_view why) {
   abort_work();
-  fail(make_fatal(sqlstate::kAdminShutdown, "terminating connection due to administrator command"));
+  fail(make_fatal(sqlstate::kAdminShutdown, std::string(why)));
 }
 
 void ClientSession::fail(Error error) {
   if (closing()) return;
   error.severity = Severity::Fatal;
+  if (client_.services.runtime.pgbouncer_errors()) error = as_pgbouncer(std::move(error));
   stream_.uncork();
-  if (output_.sent_partial_message()) {
+  // A script that sees the error may read the log at once.
+  const bool cut_off = output_.sent_partial_message();
+  if (cut_off) {
     client_.write_log(log::Level::Log, "client is cut off in the middle of an answer: {}",
                       error.one_line());
   } else {
-    output_.error(error);
-    stream_.discard_input(); // closing with unread input would discard the error
-    client_.write_log(log::Level::Log, "client is disconnected: {}", error.one_line());
+    log_client_error(client_.services.runtime, client_.log_context(), error);
   }
-  end(error.message);
+  end(error.message, cut_off ? nullptr : &error);
 }
 
 void ClientSession::end(std::string_view why) {
+  end(why, nullptr);
+}
+
+void ClientSession::end(std::string_view why, const Error* last) {
   if (closing()) return;
-  if (client_.login != nullptr && client_.config().log_disconnections)
-    client_.write_log(log::Level::Log, "disconnection: user={} database={} host={} port={}: {}",
-                      identity().user, identity().database, identity().peer, identity().peer_port,
-                      why);
+  log_client_closed(client_.services.runtime, client_.log_context(), why,
+                    epoch_seconds(wall_now()) - client_.connected_epoch, client_.login != nullptr);
+  if (last != nullptr) {
+    output_.error(*last);
+    stream_.discard_input(); // closing with unread input would discard the error
+  }
   set_phase(ClientState::Closing);
   if (login_ != nullptr) login_->abandon();
   if (console_ != nullptr) console_->abandon();
@@ -327,7 +361,7 @@ bool ClientSession::works_on_primary() const {
         client_.nodes().primary >= 0 ? client_.is_primary(one) : client_.node(one.node()).fenced;
     return primary && (one.status != 'I' || is_in_use(one));
   };
-  return !identity().is_replication() &&
+  return !identity().is_replication() && !client_.direct &&
          connections_.find(works) != nullptr; // streaming never ends
 }
 
@@ -361,6 +395,7 @@ admin::SocketFacts ClientSession::facts() const {
   facts.application_name = identity().application_name.substr(0, 63);
   facts.prepared_statements = static_cast<std::int32_t>(names_.size());
   facts.id = static_cast<std::int32_t>(cancel_key().pid);
+  facts.serial = identity().serial;
   facts.held_for = held_for();
   if (!connections_.empty()) facts.held_us = microseconds_since(client_.traffic.held_since());
   return facts;

@@ -284,18 +284,31 @@ void ClientStatements::update_portals(const BatchItem& item) {
   portals_.emplace(std::string(item.name), item.statement);
 }
 
+// PgBouncer counts only the named statements that it tracks.
+void ClientStatements::count(shmem::Traffic kind, const BatchItem& item) {
+  const config::Config& config = client_.config();
+  if (config.dialect == config::Dialect::Native ||
+      (item.statement != nullptr && !item.statement->name.empty() &&
+       config.max_prepared_statements > 0))
+    client_.traffic.count(kind);
+}
+
 void ClientStatements::on_sent(const BatchItem& item) {
   update_portals(item);
   switch (item.what) {
   case Sent::Parse:
-    client_.traffic.count(shmem::Traffic::ClientParses);
-    if (item.naming != Naming::AlreadyThere) client_.traffic.count(shmem::Traffic::ServerParses);
+    count(shmem::Traffic::ClientParses, item);
+    if (item.naming == Naming::AsSent && item.parses_named() && !item.closed_before &&
+        client_.services.runtime.pgbouncer_log() && names_.find(item.statement_name) != nullptr)
+      client_.write_log(log::Level::Error, "prepared statement '{}' was already prepared",
+                        item.statement_name);
+    if (item.naming != Naming::AlreadyThere) count(shmem::Traffic::ServerParses, item);
     if (item.naming == Naming::AsSent) return names_.parse_sent(item.statement, false);
     return names_.shared_parse_sent(item.statement, false, client_.catalog_epoch());
   case Sent::Close:
     return item.of_statement ? names_.close_sent(std::string(item.name), false)
                              : names_.unrelated_sent();
-  case Sent::Bind: return client_.traffic.count(shmem::Traffic::Binds);
+  case Sent::Bind: return count(shmem::Traffic::Binds, item);
   case Sent::Query: return names_.forget_unnamed();
   case Sent::DescribeStatement:
   case Sent::DescribePortal:
@@ -311,7 +324,7 @@ void ClientStatements::on_sent(const BatchItem& item) {
 void ClientStatements::on_plain_sent(const Batch& batch) {
   if (!batch.extended()) return names_.forget_unnamed();
   described_.clear();
-  client_.traffic.count(shmem::Traffic::Binds);
+  count(shmem::Traffic::Binds, batch.items.front());
   if (batch.items.front().parses()) on_sent(batch.items.front());
 }
 

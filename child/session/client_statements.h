@@ -77,6 +77,7 @@ private:
   void classify(PreparedStatement& statement) const;
   void on_prepare(ServerStatements& server, const parser::Statement& prepare,
                   const parser::StatementFacts& text);
+  void count(shmem::Traffic kind, const BatchItem& item);
   void update_portals(const BatchItem& item);
   PreparedUnder conditions() const {
     return {state_.version(), client_.catalog_epoch(), state_.has_local()};

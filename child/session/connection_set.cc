@@ -41,6 +41,7 @@ BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, Stat
                                             .secret = &client_.secret,
                                             .may_wait = primary || queues,
                                             .lent = client_.shares_connections(),
+                                            .holds_another = !empty(),
                                             .image = std::move(image),
                                             .deadline = deadline},
                                            waiter);

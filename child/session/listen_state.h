@@ -33,7 +33,8 @@ public:
 
   bool active() const { return state_ != nullptr; }
   bool applies() const {
-    return active() || (client_.shares_connections() && client_.config().shared_listen);
+    return active() ||
+           (client_.shares_connections() && client_.config().shared_listen && !client_.direct);
   }
   bool listens() const { return active() && state_->channels.listens(); }
   bool is_shared(std::string_view channel) const {

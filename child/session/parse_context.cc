@@ -46,7 +46,7 @@ void ParseContext::refresh() {
       "windows1252", "koi8",      "koi8r",    "eucjp",   "euckr",    "euccn",       "euctw"};
   ++version_;
   const Inputs inputs{state_.version(), client_.login->checked_change,
-                      client_.login->defaults_known, state_.has_local_path()};
+                      client_.login->defaults_known, state_.has_local_path(), &client_.catalog()};
   if (std::exchange(inputs_, inputs) == inputs) return;
   // The server ignores case and punctuation in the name of an encoding.
   std::string encoding = lower(setting("client_encoding").value_or("utf8"));
@@ -56,7 +56,7 @@ void ParseContext::refresh() {
   nonstandard_strings_ = !is_one_of(std::string_view(strings), "on", "true", "1");
 
   NameContext context;
-  context.database = client_.identity.key.database;
+  context.database = client_.catalog();
   context.foreign_encoding = encoding != "utf8" && encoding != "unicode";
   if (auto path = search_path()) {
     context.search_path = std::move(*path);

@@ -29,7 +29,7 @@ public:
   }
 
 private:
-  using Inputs = std::tuple<StateVersion, std::uint64_t, bool, bool>;
+  using Inputs = std::tuple<StateVersion, std::uint64_t, bool, bool, const std::string*>;
 
   std::optional<std::string_view> setting(std::string_view name) const;
   std::optional<std::vector<std::string>> search_path() const;

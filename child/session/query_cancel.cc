@@ -21,7 +21,7 @@ void QueryCancel::send(const std::function<void()>& done, int attempt) {
     }
     done();
   };
-  request_ = CancelRequest::start(client_.services, target->node(), target->pid, target->cancel_key,
+  request_ = CancelRequest::start(client_.services, target->server, target->pid, target->cancel_key,
                                   finished);
 }
 

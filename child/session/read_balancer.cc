@@ -63,7 +63,8 @@ lb::Redirect ReadBalancer::redirect() const {
 }
 
 bool ReadBalancer::has_standby() const {
-  return lb::choose(client_.nodes(),
+  return !client_.direct &&
+         lb::choose(client_.nodes(),
                     lb::eligible(client_.nodes(), lb::Candidates::Standbys) & ~avoided(), 0.5) >= 0;
 }
 
@@ -105,6 +106,7 @@ int ReadBalancer::choose(bool standby_only) {
 
 std::vector<int> ReadBalancer::candidates(const lb::Target& target, int current,
                                           const lb::NodeSet& behind) const {
+  if (client_.direct) return {shmem::kDirectNode};
   const shmem::NodeView& view = client_.nodes();
   lb::ReaderInputs choice = inputs(target.prefer_standby);
   choice.excluded |= behind;

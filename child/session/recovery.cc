@@ -2,6 +2,7 @@
 
 #include "child/pool/leases.h"
 #include "child/protocol/local_replies.h"
+#include "child/protocol/pgbouncer_errors.h"
 #include "child/protocol/retry.h"
 #include "child/session/admission.h"
 #include "common/base/sqlstate.h"
@@ -111,7 +112,7 @@ Recovery::Verdict Recovery::on_lost_exchange(const Backend& backend, const Error
       !client_.is_writable(backend) && exchange_.retention() == Retention::ForRetry &&
       (transaction_.node() < 0 || transaction_.can_move() || attempt_.aside());
   const bool primary_read = exchange_.retains() && attempt_.is_balanced() && transaction_.idle() &&
-                            client_.nodes().count > 1 && survives(backend) &&
+                            client_.has_other_nodes() && survives(backend) &&
                             error.sqlstate == sqlstate::kConnectionFailure;
   if (!exchange_.reply_begun() && (standby_read ? attempt_.failures() < kMaxRetries
                                                 : primary_read && !attempt_.overriding_reason())) {
@@ -278,6 +279,8 @@ Recovery::Verdict Recovery::on_acquire_failed(int node, const AcquireFailure& fa
     attempt_.exclude(node);
     return {attempt_.count_failure() ? Action::Continue : Action::Refuse, failure.login.error};
   }
+  if (failure.login.is_refusal() && client_.services.runtime.pgbouncer_errors())
+    return {Action::Disconnect, failure.login.error};
   attempt_.choose_again();
   const bool waits =
       is_one_of(failure.login.kind, Login::Unreachable, Login::NotUsable, Login::Timeout) &&
@@ -304,7 +307,10 @@ Recovery::Verdict Recovery::refuse(Error error, bool on_server) {
     transaction_.on_local_ready('E', true); // otherwise the next statements would autocommit
   }
   client_.write_log(log::Level::Error, "{}", error.one_line());
-  output_.error(error);
+  const bool no_connection =
+      is_one_of(error.sqlstate, sqlstate::kTooManyConnections, sqlstate::kCannotConnectNow);
+  output_.error(no_connection && client_.services.runtime.pgbouncer_errors() ? as_pgbouncer(error)
+                                                                             : error);
   batch.ends_exchange() ? output_.ready(transaction_.status()) : reader_.skip_to_sync();
   return {Action::Answered};
 }

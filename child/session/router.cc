@@ -226,6 +226,7 @@ Router::Choice Router::choose_node() {
   if (target.scope == lb::Scope::SameNode && current_node() >= 0) return {current_node()};
   const int primary = client_.nodes().primary;
   Choice choice{primary};
+  if (client_.direct) return choice;
   if (target.scope == lb::Scope::AnyReadable && !attempt_.primary_only()) {
     choice.node = balancer_.choose(target.prefer_standby);
     choice.behind = balancer_.fell_back();

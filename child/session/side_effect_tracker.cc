@@ -196,7 +196,7 @@ bool SideEffectTracker::is_verified(const lb::Unverified& use, bool finished) {
     verdict = {.effect = Harmless, .code = CodeEffects::of(Effect::CallsNextval)};
   // The object was dropped after its use, so its effects stay unknown.
   if (verdict.absent && transaction_.idle() && exchange_.idle() &&
-      !may_be_new(client_.services, client_.identity.key.database, use))
+      !may_be_new(client_.services, client_.catalog(), use))
     verdict = {.effect = Opaque, .absent = true, .code = absent_code(use)};
   if (verdict.effect == Unknown) return false;
   if (verdict.code.has(Effect::CallsNextval)) sequences_.set_confirmed(true);
@@ -288,7 +288,7 @@ void SideEffectTracker::publish() {
   if (!std::exchange(catalog_changed_, false)) return;
   const std::vector<std::string> objects = std::exchange(changed_objects_, {});
   if (std::exchange(changed_anything_, false)) return services.resolver.catalog_changed();
-  services.resolver.objects_changed(client_.identity.key.database, objects);
+  services.resolver.objects_changed(client_.catalog(), objects);
 }
 
 void SideEffectTracker::on_ready(Backend& backend, bool settings_changed) {
@@ -373,7 +373,7 @@ void SideEffectTracker::on_exchange_lost() {
 
 void SideEffectTracker::suspect_catalog() const {
   if (client_.identity.key.replication != "true")
-    client_.services.catalog_lookup.suspect(client_.identity.key.database);
+    client_.services.catalog_lookup.suspect(client_.catalog());
 }
 
 void SideEffectTracker::taint() {
@@ -404,7 +404,7 @@ std::vector<lb::Missing> SideEffectTracker::unanswered_lookups() {
                                             resolver.catalog(), &missing);
     if (verdict.effect != lb::Verification::Unknown ||
         (!missing.empty() &&
-         client_.services.catalog_lookup.will_answer(client_.identity.key.database, missing)))
+         client_.services.catalog_lookup.will_answer(client_.catalog(), missing)))
       return false;
     if (!missing.empty() && failed_lookups_ < kMaxFailedLookups) {
       names.insert(names.end(), missing.begin(), missing.end());

@@ -57,7 +57,7 @@ void StateProbe::on_catalog(const InternalResult& result) {
     return effects_.on_lookup_failed();
   }
   lookup_->graph.add(std::move(*objects));
-  client_.services.catalog_lookup.publish(client_.identity.key.database, lookup_->epoch,
+  client_.services.catalog_lookup.publish(client_.catalog(), lookup_->epoch,
                                           lookup_->graph.take_facts());
   if (!lookup_->graph.names().empty()) return;
   lookup_.reset();

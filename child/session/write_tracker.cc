@@ -37,7 +37,7 @@ void WriteTracker::add_keys(std::span<const std::uint64_t> keys) {
 
 void WriteTracker::add_unknown() {
   written_.add_everything();
-  add_keys(unknown_write_keys(client_.identity.key.database));
+  add_keys(unknown_write_keys(client_.catalog()));
 }
 
 void WriteTracker::add(const Resolution& text, bool executed) {
@@ -88,6 +88,7 @@ void WriteTracker::on_transaction_end() {
 // The loop's clock may be earlier than the commit (rule 13).
 void WriteTracker::publish() {
   last_write_ = monotonic_milliseconds(monotonic_now());
+  if (client_.direct) return;
   client_.services.recent_tables.note(keys_, last_write_);
   if (cluster_wide_) client_.services.recent_tables.note_everything(last_write_);
   if (client_.causal_mode() != config::CausalMode::Off && client_.services.runtime.checks_replay())

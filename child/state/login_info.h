@@ -8,6 +8,7 @@
 #include <boost/smart_ptr/intrusive_ref_counter.hpp>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -16,6 +17,7 @@
 #include "child/state/database_target.h"
 #include "child/state/time_limits.h"
 #include "common/auth/backend_auth.h"
+#include "common/config/database_route.h"
 
 namespace weir::child {
 
@@ -30,6 +32,11 @@ struct LoginInfo : boost::intrusive_ref_counter<LoginInfo, boost::thread_unsafe_
   std::vector<BackendGroup*> groups; // the cache's, by node, as far as they were asked for
   TimeLimits limits;                 // of its clients; the configuration's
   config::CausalMode causal_reads = config::CausalMode::Session; // likewise
+  std::optional<config::DatabaseRoute>
+      route; // likewise; empty if a reload has removed the database
+  // DatabaseRoute::catalog_name(). It is replaced only when the text changes.
+  std::shared_ptr<const std::string> catalog = std::make_shared<const std::string>();
+  bool direct = false; // DatabaseRoute::direct()
   bool from_primary = false;
   ParameterList parameters; // ParameterStatus of a fresh connection, in the server's order
   // What the server makes of startup parameters that clients sent, by their encoded list: the

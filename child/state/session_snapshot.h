@@ -81,6 +81,7 @@ struct SessionSnapshot {
   bool asks_sequences = false; // it has called currval() or lastval()
   std::optional<Pair> pair;
   std::int64_t last_write = 0; // monotonic milliseconds
+  std::uint64_t serial = 0;
 
   bool operator==(const SessionSnapshot&) const = default;
 };

@@ -87,7 +87,8 @@ struct ConnectorTest : SessionFixture, BackendWaiter {
     return outcome;
   }
 
-  process::RoleContext& context = configure("connect_timeout = 1000\nserver_check_delay = 0\n");
+  process::RoleContext& context = configure(
+      "backend_hostname0 = h\nbackend_port0 = 1\nconnect_timeout = 1000\nserver_check_delay = 0\n");
   Runtime runtime{context};
   ScriptedServer server{runtime.loop()};
   SharedRows rows{context};
@@ -97,12 +98,19 @@ struct ConnectorTest : SessionFixture, BackendWaiter {
   LoginCache logins{runtime, [](const LoginInfo&) {}, [](const LoginInfo&) {}};
   BackendRows backend_rows{context};
   AccessCache access{runtime, cluster};
-  const BackendServices backend_services{runtime, cluster, credentials, backend_rows, cancels};
+  DirectHosts hosts{runtime, [] {}};
+  PoolerView control{*context.mapping};
+  const BackendServices backend_services{runtime, cluster, credentials, backend_rows,
+                                         cancels, hosts,   control};
   DetachedCancels cancels{backend_services, [] {}};
   const PoolServices services{backend_services, rows, logins, access, siblings};
 
   const BackendKey key{"db", "ann", {}, {}};
-  BackendGroup group;
+  BackendGroup group = [] {
+    BackendGroup made;
+    made.key.node = 0;
+    return made;
+  }();
   Connector::Job job;
   Connector::Outcome outcome = Opened;
   LoginFailure failure;
@@ -135,18 +143,18 @@ TEST_F(ConnectorTest, OnlyAnOutagePausesLoginsToTheNode) {
   for (const std::string_view code : {"28000", "53300", "57P03"}) {
     open();
     EXPECT_EQ(play({fatal(code)}), LoginFailed);
-    EXPECT_EQ(connector.cached_failure(0).has_value(), code == "57P03");
-    EXPECT_EQ(connector.may_login(0), code != "57P03");
+    EXPECT_EQ(connector.cached_failure({{}, 0}).has_value(), code == "57P03");
+    EXPECT_EQ(connector.may_login({{}, 0}), code != "57P03");
   }
-  EXPECT_TRUE(connector.may_login(1));
-  connector.end_pause(0);
-  EXPECT_TRUE(connector.may_login(0));
+  EXPECT_TRUE(connector.may_login({{}, 1}));
+  connector.end_pause({{}, 0});
+  EXPECT_TRUE(connector.may_login({{}, 0}));
 }
 
 TEST_F(ConnectorTest, LimitsAndAbortsLoginsForEachNode) {
   for (int i = 0; i < Connector::kMaxLogins; ++i) open();
-  EXPECT_FALSE(connector.may_login(0));
-  EXPECT_TRUE(connector.may_login(1));
+  EXPECT_FALSE(connector.may_login({{}, 0}));
+  EXPECT_TRUE(connector.may_login({{}, 1}));
   connector.abort(1, true, {});
   EXPECT_TRUE(connector.has_job(group));
   connector.abort(0, true, {});

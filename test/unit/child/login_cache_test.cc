@@ -22,7 +22,7 @@ struct LoginCacheTest : SessionFixture {
     return reader.entry(wanted);
   }
 
-  const DatabaseTarget target = look_up_database("db", "ann");
+  const DatabaseTarget target = {"db", "ann"};
   int retirements = 0;
   Runtime runtime{configure("")};
   LoginCache writer{runtime, [](const LoginInfo&) {}, [](const LoginInfo&) {}};
@@ -34,9 +34,8 @@ TEST_F(LoginCacheTest, FactsApplyOnlyToTheirTargetAndStartupSet) {
   EXPECT_EQ(facts_of_pair(load(target)), facts_of_pair(published));
   EXPECT_TRUE(load(target, "other").startup_sets.empty());
   EXPECT_EQ(load(target, "set").startup_sets, published.startup_sets);
-  EXPECT_FALSE(load({0, "db", "bob"}).ready());
-  EXPECT_FALSE(load({0, "dba", "nn"}).ready());
-  EXPECT_FALSE(load({1, "db", "ann"}).ready());
+  EXPECT_FALSE(load({"db", "bob"}).ready());
+  EXPECT_FALSE(load({"dba", "nn"}).ready());
 }
 
 TEST_F(LoginCacheTest, InvalidatedFactsAreNeitherLoadedNorSharedAgain) {

@@ -31,7 +31,7 @@ TEST(AuthPolicy, AuthTypeSelectsTheMethodAndFailsClosed) {
   using enum auth::HbaMethod;
   const std::map<std::string, auth::HbaMethod> cases{
       {"trust", Trust}, {"plain", Password}, {"md5", Md5}, {"scram-sha-256", ScramSha256},
-      {"cert", Cert},   {"ldap", Ldap},      {"pam", Pam}, {"any", Reject},
+      {"cert", Cert},   {"ldap", Ldap},      {"pam", Pam}, {"any", Trust},
       {"hba", Reject}};
   config::Config config;
   EXPECT_FALSE(select_auth_rule(config, {}, {}, false).value());

@@ -23,7 +23,18 @@ std::shared_ptr<const config::Config> load(const std::string& text) {
 }
 
 ConnectionTimes times_of(const std::string& text, const char* database = "d") {
-  return connection_times(*load(text), database, "u");
+  ConnectionTimes times = connection_times(*load(text), database, "u");
+  times.route = 0;
+  return times;
+}
+
+TEST(Upkeep, a_shared_connection_is_discarded_whatever_the_ini_file_says) {
+  using Queries = std::vector<std::string>;
+  const auto config = load("[pgbouncer]\nserver_reset_query = RESET ALL");
+  ConnectionTimes pool;
+  EXPECT_EQ(reset_queries(*config, pool, 'T'), (Queries{"ABORT", "RESET ALL"}));
+  pool.shared = true;
+  EXPECT_EQ(reset_queries(*config, pool, 'I'), Queries{"DISCARD ALL"});
 }
 
 TEST(Upkeep, times_of_the_configuration) {

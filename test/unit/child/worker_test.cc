@@ -42,9 +42,9 @@ TEST_F(WorkerTest, LoginFactsExpireOnlyWithoutClientsAndConnections) {
   Runtime runtime(configure(""));
   LoginCache cache(
       runtime, [](const LoginInfo&) {}, [](const LoginInfo&) {});
-  const LoginInfoPtr client(&cache.entry({0, "db", "connected"}));
-  cache.entry({0, "db", "pooled"});
-  cache.entry({0, "db", "unused"});
+  const LoginInfoPtr client(&cache.entry({"db", "connected"}));
+  cache.entry({"db", "pooled"});
+  cache.entry({"db", "unused"});
   const auto release = [](const DatabaseTarget& target) { return target.user != "pooled"; };
   cache.expire(runtime.loop().now(), release);
   EXPECT_TRUE(cache.has_user("unused"));

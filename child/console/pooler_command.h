@@ -1,0 +1,44 @@
+// Runs one of PAUSE, RESUME, RELOAD, SET and the related commands. The parent changes the state.
+// The answer comes when every child has applied it, and for PAUSE and WAIT_CLOSE when their server
+// connections are closed.
+#pragma once
+
+#include "child/console/console.h"
+#include "common/admin/census.h"
+#include "common/admin/console_command.h"
+#include "common/base/event.h"
+
+namespace weir::child {
+
+class PoolerCommand {
+public:
+  using Done = std::function<void(Result<LocalAnswer>)>;
+
+  explicit PoolerCommand(const ConsoleServices& services);
+
+  // One at a time. `done` is called once, unless abandon() comes first.
+  void run(const admin::ConsoleCommand& command, Done done);
+  // A cancel request. It undoes a PAUSE that still waits.
+  void cancel();
+  // The console client has left. That ends its SUSPEND, but not a PAUSE.
+  void abandon();
+
+private:
+  void find_client(const admin::Census& census);
+  void ask_parent(std::uint64_t client = 0);
+  void on_outcome(const shmem::NodeOutcome& outcome);
+  void poll();
+  void on_census(const admin::Census& census);
+  void resume();
+  void finish(Result<LocalAnswer> answer);
+
+  const ConsoleServices& services_;
+  admin::ConsoleCommand command_;
+  Done done_;
+  Timer poll_;
+  std::string notice_;
+  bool waiting_ = false; // the parent has accepted the command
+  bool suspended_ = false;
+};
+
+} // namespace weir::child
