@@ -4,6 +4,7 @@
 #include <grp.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -14,8 +15,10 @@
 #include <cstring>
 #include <memory>
 
+#include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/base/stream.h"
+#include "common/process/socket_options.h"
 
 namespace weir::parent {
 namespace {
@@ -39,10 +42,20 @@ bool answers(const sockaddr_un& address) {
 ListenSockets::~ListenSockets() = default;
 
 Status ListenSockets::open(const config::Config& config) {
-  const int backlog = static_cast<int>(std::clamp<std::int64_t>(
-      config.listen_backlog_multiplier * config.num_init_children, 128, 10000));
-  for (const std::string& host : config.listen_addresses)
-    WEIR_TRY(open_tcp(host, static_cast<int>(config.port), backlog));
+  const int backlog = static_cast<int>(
+      config.listen_backlog > 0
+          ? config.listen_backlog
+          : std::clamp<std::int64_t>(config.listen_backlog_multiplier * config.num_init_children,
+                                     128, 10000));
+  Status last;
+  for (const std::string& host : config.listen_addresses) {
+    last = open_tcp(host, static_cast<int>(config.port), backlog, &config);
+    // PgBouncer starts if any address works, and files list addresses that come and go.
+    if (config.dialect != config::Dialect::PgBouncer) WEIR_TRY(last);
+    if (!last && config.listen_addresses.size() > 1) log::warning("{}", last.error().message);
+  }
+  if (sockets_.empty()) WEIR_TRY(last);
+  apply_tcp_parameters(config);
   for (const std::string& directory : config.unix_socket_directories)
     WEIR_TRY(open_unix(directory, config.port, config, backlog));
   return {};
@@ -63,7 +76,8 @@ Status ListenSockets::open_http(const config::Config& config) {
   return {};
 }
 
-Status ListenSockets::open_tcp(const std::string& host, int port, int backlog) {
+Status ListenSockets::open_tcp(const std::string& host, int port, int backlog,
+                               const config::Config* for_clients) {
   const std::string where = fmt::format("{} port {}", host, port);
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
@@ -84,6 +98,8 @@ Status ListenSockets::open_tcp(const std::string& host, int port, int backlog) {
     const int on = 1;
     set_tcp_options(fd.get()); // accepted sockets inherit them
     setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    if (for_clients != nullptr && for_clients->so_reuseport)
+      setsockopt(fd.get(), SOL_SOCKET, SO_REUSEPORT, &on, sizeof on);
     if (address->ai_family == AF_INET6)
       setsockopt(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on);
     if (::bind(fd.get(), address->ai_addr, address->ai_addrlen) != 0 ||
@@ -102,22 +118,21 @@ Status ListenSockets::open_unix(const std::string& directory, std::int64_t port,
                                 const config::Config& config, int backlog) {
   const std::string path = fmt::format("{}/.s.PGSQL.{}", directory, port);
   sockaddr_un address{};
-  address.sun_family = AF_UNIX;
-  if (path.size() >= sizeof address.sun_path)
-    return cannot(path, "the name is too long for a socket");
-  std::memcpy(address.sun_path, path.c_str(), path.size() + 1);
+  const socklen_t size = process::unix_address(directory, port, address);
+  if (size == 0) return cannot(path, "the name is too long for a socket");
+  const bool abstract = directory.starts_with('@');
   struct stat status {};
-  if (::lstat(path.c_str(), &status) == 0) {
+  if (!abstract && ::lstat(path.c_str(), &status) == 0) {
     if (!S_ISSOCK(status.st_mode))
       return cannot(path, "there is a file of that name which is no socket");
     if (answers(address)) return cannot(path, "another server listens there");
     ::unlink(path.c_str()); // left behind by a process that was killed
   }
   UniqueFd fd(::socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-  if (!fd.valid() || ::bind(fd.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) != 0)
+  if (!fd.valid() || ::bind(fd.get(), reinterpret_cast<sockaddr*>(&address), size) != 0)
     return cannot(path, std::strerror(errno));
-  files_.push_back(path);
-  if (!config.unix_socket_group.empty()) {
+  if (!abstract && ::lstat(path.c_str(), &status) == 0) files_.emplace_back(path, status.st_ino);
+  if (!abstract && !config.unix_socket_group.empty()) {
     const group* entry = getgrnam(config.unix_socket_group.c_str());
     if (entry == nullptr)
       return cannot(path,
@@ -125,7 +140,7 @@ Status ListenSockets::open_unix(const std::string& directory, std::int64_t port,
     if (::chown(path.c_str(), static_cast<uid_t>(-1), entry->gr_gid) != 0)
       return cannot(path, std::strerror(errno));
   }
-  if (::chmod(path.c_str(), static_cast<mode_t>(config.unix_socket_permissions)) != 0)
+  if (!abstract && ::chmod(path.c_str(), static_cast<mode_t>(config.unix_socket_permissions)) != 0)
     return cannot(path, std::strerror(errno));
   if (::listen(fd.get(), backlog) != 0) return cannot(path, std::strerror(errno));
   sockets_.push_back({std::move(fd), true});
@@ -133,8 +148,28 @@ Status ListenSockets::open_unix(const std::string& directory, std::int64_t port,
 }
 
 void ListenSockets::unlink_files() {
-  for (const std::string& file : files_) ::unlink(file.c_str());
+  for (const auto& [file, inode] : files_) {
+    struct stat status {};
+    // After -R the name belongs to the successor.
+    if (::lstat(file.c_str(), &status) == 0 && status.st_ino == inode) ::unlink(file.c_str());
+  }
   files_.clear();
+}
+
+void ListenSockets::close_tcp() {
+  for (process::ListenSocket& socket : sockets_) {
+    if (!socket.is_unix) socket.fd.reset();
+  }
+}
+
+void ListenSockets::apply_tcp_parameters(const config::Config& config) {
+  for (const process::ListenSocket& socket : sockets_) {
+    if (socket.is_unix || !socket.fd.valid()) continue;
+    const int defer = config.tcp_defer_accept ? 1 : 0;
+    set_tcp_options(socket.fd.get());
+    process::apply_tcp_parameters(socket.fd.get(), config);
+    setsockopt(socket.fd.get(), IPPROTO_TCP, TCP_DEFER_ACCEPT, &defer, sizeof defer);
+  }
 }
 
 } // namespace weir::parent

@@ -1,6 +1,8 @@
 // The sockets that clients and operators connect to, made before the first fork.
 #pragma once
 
+#include <sys/types.h>
+
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -23,14 +25,18 @@ public:
   std::vector<process::ListenSocket>& sockets() { return sockets_; }
   // Takes the socket files away; the parent only.
   void unlink_files();
+  void close_tcp();
+  // After a reload, for the connections that are accepted from now on.
+  void apply_tcp_parameters(const config::Config& config);
 
 private:
-  Status open_tcp(const std::string& host, int port, int backlog);
+  Status open_tcp(const std::string& host, int port, int backlog,
+                  const config::Config* for_clients = nullptr);
   Status open_unix(const std::string& directory, std::int64_t port, const config::Config& config,
                    int backlog);
 
   std::vector<process::ListenSocket> sockets_;
-  std::vector<std::string> files_;
+  std::vector<std::pair<std::string, ino_t>> files_;
 };
 
 } // namespace weir::parent

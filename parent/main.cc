@@ -19,6 +19,7 @@
 #include "parent/options.h"
 #include "parent/passphrase.h"
 #include "parent/password_key.h"
+#include "parent/pgbouncer_start.h"
 #include "parent/pid_file.h"
 #include "parent/reloader.h"
 #include "parent/sd_notify.h"
@@ -42,6 +43,11 @@ void print_errors(const weir::config::LoadOutcome& outcome) {
     std::fprintf(stderr, "%s\n", weir::parent::conf_error_text(error).c_str());
 }
 
+int exit_status(const weir::Status& status) {
+  if (!status) std::fprintf(stderr, "pgweir: %s\n", status.error().one_line().c_str());
+  return status ? 0 : 1;
+}
+
 weir::Result<weir::parent::Accepted> load_security(const weir::config::LoadOutcome& outcome,
                                                    weir::security::Inputs& inputs,
                                                    const Options& options) {
@@ -61,7 +67,8 @@ weir::Status use_state_directory(weir::config::LoadOutcome& outcome, bool create
   const auto directory = weir::parent::default_state_directory(config);
   if (!directory) return {};
   // If an instance runs, this start fails later and must not move its files.
-  if (create && weir::parent::running_pid(config.resolve_path(config.pid_file_name), true) == 0) {
+  if (create && !config.backends.empty() &&
+      weir::parent::running_pid(config.resolve_path(config.pid_file_name), true) == 0) {
     const int member = config.use_watchdog ? weir::watchdog::read_own_id(config).value_or(-1) : -1;
     outcome.notices.push_back(
         fmt::format("work_dir is not set: using \"{}\"{}", directory->string(),
@@ -104,11 +111,6 @@ int check_config(weir::config::LoadOutcome outcome, weir::security::Inputs& inpu
   return 0;
 }
 
-int exit_status(const weir::Status& status) {
-  if (!status) std::fprintf(stderr, "pgweir: %s\n", status.error().one_line().c_str());
-  return status ? 0 : 1;
-}
-
 int doctor(const weir::config::LoadOutcome& outcome, weir::security::Inputs& inputs,
            const Options& options) {
   const auto accepted = load_security(outcome, inputs, options);
@@ -126,13 +128,14 @@ void detach_log(const weir::config::Config& config) {
 int run(const weir::config::LoadOutcome& outcome, weir::security::Inputs& inputs,
         const Options& options) {
   auto accepted = load_security(outcome, inputs, options);
-  if (!accepted) {
-    std::fprintf(stderr, "pgweir: %s\n", accepted.error().one_line().c_str());
+  if (!accepted) return exit_status(weir::fail(accepted.error()));
+  if (options.as_pgbouncer &&
+      exit_status(weir::parent::prepare_as_pgbouncer(*outcome.config, options)) != 0)
     return 1;
-  }
+  if (options.quiet) weir::log::quiet();
   const int ready_pipe = options.foreground ? -1 : weir::parent::daemonize();
   auto settings = accepted->security;
-  weir::parent::Server server(*std::move(accepted), ready_pipe, options.discard_status);
+  weir::parent::Server server(*std::move(accepted), ready_pipe, options);
   if (const weir::Status prepared = server.prepare(inputs); !prepared) {
     std::fprintf(stderr, "pgweir: %s\n", prepared.error().one_line().c_str());
     return 1;
@@ -179,8 +182,9 @@ int run_witness(const weir::config::Config& config, const Options& options) {
 } // namespace
 
 int main(int argc, char** argv, char** envp) {
+  if (argc == 0) return 1;
   setproctitle_init(argc, argv, envp);
-  const auto parsed = weir::parent::parse_options({argv + 1, argv + argc});
+  const auto parsed = weir::parent::parse_options({argv + 1, argv + argc}, argv[0]);
   if (!parsed.error.empty()) {
     std::fprintf(stderr, "pgweir: %s\nTry \"pgweir --help\".\n", parsed.error.c_str());
     return 1;
@@ -197,7 +201,7 @@ int main(int argc, char** argv, char** envp) {
   weir::security::Inputs inputs;
   auto outcome = weir::config::load_with({ignored ? options.config_file : whole.string(),
                                           weir::config::pgweir_environment(),
-                                          weir::parent::overrides_of(options)},
+                                          weir::parent::overrides_of(options), options.dialect},
                                          inputs.reader());
   if (outcome.config == nullptr) {
     print_errors(outcome);
@@ -208,6 +212,8 @@ int main(int argc, char** argv, char** envp) {
   if (starts || options.action == Options::Action::CheckConfig ||
       options.action == Options::Action::Doctor)
     usable = weir::watchdog::check_settings(*outcome.config);
+  // The state directory depends on the user.
+  if (usable && starts && options.as_pgbouncer) usable = weir::parent::switch_user(*outcome.config);
   if (usable) usable = use_state_directory(outcome, starts);
   if (!usable) {
     std::fprintf(stderr, "pgweir: %s\n", usable.error().one_line().c_str());

@@ -131,6 +131,7 @@ NodeDecision decide(const shmem::NodeView& view, const shmem::NodeRequest& reque
   case NodeAction::ForcePromoteStandby: return may_promote_standby(view, id, streaming);
   case NodeAction::PauseFailover:
   case NodeAction::ResumeFailover:
+  case NodeAction::Pooler:
   case NodeAction::SignalPeers: break; // they name no node
   }
   return refuse("unknown request");

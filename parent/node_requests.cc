@@ -39,7 +39,8 @@ void NodeRequests::handle(shmem::NodeRequestDesk& desk, const Wake& asker,
           doers_.answered();
         };
     if (request.action == NodeAction::PauseFailover ||
-        request.action == NodeAction::ResumeFailover || request.action == NodeAction::SignalPeers) {
+        request.action == NodeAction::ResumeFailover || request.action == NodeAction::SignalPeers ||
+        request.action == NodeAction::Pooler) {
       doers_.control(request, answer_later);
       continue;
     }

@@ -7,6 +7,7 @@
 #include <filesystem>
 
 #include "parent/password_key.h"
+#include "parent/pgbouncer_options.h"
 
 namespace weir::parent {
 namespace {
@@ -91,6 +92,7 @@ std::string options_manual() {
       ".TH PGWEIR 1\n.SH NAME\npgweir \\- proxy in front of a PostgreSQL streaming\\-replication cluster\n.SH SYNOPSIS\n"
       ".B pgweir\n[\\-f FILE] [\\-n] [\\-k FILE] [\\-d]\n.br\n.B pgweir\n[\\-f FILE] [\\-m smart|fast|immediate] stop\n.br\n"
       ".B pgweir\n[\\-f FILE] reload\n.br\n.B pgweir\n\\-\\-check\\-config FILE\n.br\n.B pgweir\n\\-\\-show\\-config [FILE]\n"
+      ".br\n.B pgweir\n[\\-d] [\\-q] [\\-v] [\\-R] [\\-u USER] FILE.ini\n"
       ".SH DESCRIPTION\nPools connections, sends plain reads to the standbys by weight and everything else to the primary.\n"
       "Without a command it starts, detached unless \\-n is given, and returns when clients can connect.\n"
       "A start that fails exits with 1 and one line that says why.\n.SH OPTIONS\n";
@@ -107,13 +109,18 @@ std::string options_manual() {
       "and prints the SQL for the roles that they name. It changes no server and overwrites no file.\n"
       ".TP\n.B doctor\nTests the configuration against this machine and the servers, and prints a fix for each problem.\n"
       "Exits with status 1 if there is a problem.\n"
+      ".SH PGBOUNCER DIALECT\nWith a file that has a [pgbouncer] section, with \\-\\-dialect=pgbouncer or under the name pgbouncer,\n"
+      "the options are PgBouncer's: \\-d detaches, \\-q logs nothing to standard error, \\-v logs more,\n"
+      "\\-u switches the user, \\-R replaces a running instance and \\-V prints the version.\n"
+      "TERM waits for clients, INT waits for servers, QUIT stops at once, HUP reloads, USR1 pauses and USR2 resumes.\n"
       ".SH SIGNALS\nTERM stops smartly, INT fast, QUIT immediately; HUP reloads; USR1 reopens or rotates the log file.\n"
       ".SH ENVIRONMENT\n.TP\n.B PGWEIR_NAME\nSets the parameter NAME, over the file.\n.TP\n.B PGPOOLKEYFILE\nKey file, if \\-k is not given.\n"
       ".SH SEE ALSO\n.BR pgweir.conf (5)\n";
   return out;
 }
 
-ParsedOptions parse_options(const std::vector<std::string>& arguments) {
+ParsedOptions parse_options(const std::vector<std::string>& arguments, std::string_view program) {
+  if (is_pgbouncer_command(program, arguments)) return parse_pgbouncer_options(arguments);
   ParsedOptions parsed;
   Options& options = parsed.options;
   Words given;
@@ -131,6 +138,9 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments) {
     return parsed;
   }
   options.stop_mode = given.mode[0];
+  if (!given.dialect.empty())
+    options.dialect =
+        given.dialect == "pgpool" ? config::Dialect::Native : config::Dialect::PgBouncer;
   if (given.manual) {
     options.action = Options::Action::Help;
     parsed.text = options_manual();
@@ -143,9 +153,6 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments) {
   } else if (app.get_option("--show-config")->count() > 0) {
     options.action = Options::Action::ShowConfig;
     if (!given.show.empty()) options.config_file = given.show;
-  } else if (given.dialect == "pgbouncer" ||
-             (!given.commands.empty() && given.commands[0].ends_with(".ini"))) {
-    parsed.error = "PgBouncer's command line and file form come later; use: pgweir -f FILE";
   } else if (!given.commands.empty() && given.commands[0] == "init") {
     options.action = Options::Action::Init;
     options.conninfo = given.commands.back();
@@ -179,6 +186,8 @@ std::map<std::string, std::string> overrides_of(const Options& options) {
   if (!options.hba_file.empty())
     overrides.emplace("auth_hba_file", std::filesystem::absolute(options.hba_file).string());
   if (options.debug) overrides.emplace("log_min_messages", "debug1");
+  if (options.verbose > 0) overrides.emplace("verbose", std::to_string(options.verbose));
+  if (!options.user.empty()) overrides.emplace("user", options.user);
   return overrides;
 }
 

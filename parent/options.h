@@ -1,9 +1,11 @@
-// The command line, in Pgpool-II's dialect.
+// The command line, in Pgpool-II's dialect or PgBouncer's.
 #pragma once
 
 #include <map>
 #include <string>
 #include <vector>
+
+#include "common/config/config.h"
 
 namespace weir::parent {
 
@@ -29,7 +31,13 @@ struct Options {
   bool foreground = false;
   bool discard_status = false;
   bool debug = false;
-  char stop_mode = 's'; // s, f, i
+  char stop_mode = 's';                   // s, f, i
+  bool as_pgbouncer = false;              // PgBouncer's options and signals
+  std::optional<config::Dialect> dialect; // of the file; if empty, its content decides
+  bool quiet = false;
+  bool reboot = false;
+  int verbose = 0;
+  std::string user;
 };
 
 struct ParsedOptions {
@@ -40,7 +48,8 @@ struct ParsedOptions {
 
 // The manual page pgweir(1), made from the options.
 std::string options_manual();
-ParsedOptions parse_options(const std::vector<std::string>& arguments);
+ParsedOptions parse_options(const std::vector<std::string>& arguments,
+                            std::string_view program = "pgweir");
 // Parameters that the command line sets.
 std::map<std::string, std::string> overrides_of(const Options& options);
 

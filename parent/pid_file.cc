@@ -24,25 +24,30 @@ bool is_alive(pid_t pid) {
   return stat[name + 2] != 'Z' && stat[name + 2] != 'X';
 }
 
+bool is_pooler(pid_t pid) {
+  std::ifstream comm(fmt::format("/proc/{}/cmdline", pid));
+  std::string command;
+  std::getline(comm, command);
+  return command.empty() || command.find("pgweir") != std::string::npos ||
+         command.find("pgpool") != std::string::npos ||
+         command.find("pgbouncer") != std::string::npos;
+}
+
 pid_t running_pid(const std::string& file, bool remove_stale) {
   std::ifstream in(file);
   long pid = 0;
   if (!in) return 0;
   const bool number = static_cast<bool>(in >> pid) && pid > 0 && pid < (1L << 30);
-  if (number && pid != getpid() && is_alive(static_cast<pid_t>(pid))) {
-    // Another program may have got the number since.
-    std::ifstream comm(fmt::format("/proc/{}/cmdline", pid));
-    std::string command;
-    std::getline(comm, command);
-    if (command.empty() || command.find("pgweir") != std::string::npos ||
-        command.find("pgpool") != std::string::npos)
-      return static_cast<pid_t>(pid);
-  }
+  // Another program may have got the number since.
+  if (number && pid != getpid() && is_alive(static_cast<pid_t>(pid)) &&
+      is_pooler(static_cast<pid_t>(pid)))
+    return static_cast<pid_t>(pid);
   if (remove_stale) ::unlink(file.c_str());
   return 0;
 }
 
 Status pid_file_possible(const std::string& file) {
+  if (file.empty()) return {};
   const std::string scratch = file + ".new";
   const UniqueFd fd(::open(scratch.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0644));
   if (!fd.valid()) {
@@ -56,6 +61,7 @@ Status pid_file_possible(const std::string& file) {
 }
 
 Status write_pid_file(const std::string& file, pid_t pid) {
+  if (file.empty()) return {};
   const std::string scratch = file + ".new";
   UniqueFd fd(::open(scratch.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
   const std::string text = fmt::format("{}\n", pid);

@@ -11,6 +11,8 @@ namespace weir::parent {
 
 // False also of one that has ended, if only its own parent has not asked for its end yet.
 bool is_alive(pid_t pid);
+// By its command line. Also true if that cannot be read.
+bool is_pooler(pid_t pid);
 // The pid in FILE if such a process lives; 0: there is no file, or it is stale (and is removed with
 // REMOVE_STALE).
 pid_t running_pid(const std::string& file, bool remove_stale);

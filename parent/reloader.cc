@@ -7,13 +7,27 @@
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/config/diff.h"
+#include "common/config/pgbouncer.h"
 #include "common/security/load.h"
 #include "common/security/reload_channel.h"
 #include "parent/passphrase.h"
+#include "parent/sd_notify.h"
 #include "watchdog/settings.h"
 #include "watchdog/watchdog_main.h"
 
 namespace weir::parent {
+
+namespace {
+
+void assign_setting(config::SettingPairs& settings, const std::string& name,
+                    const std::string& value) {
+  std::erase_if(settings, [parameter = config::find_parameter(name)](const auto& one) {
+    return config::find_parameter(one.first) == parameter;
+  });
+  settings.emplace_back(name, value);
+}
+
+} // namespace
 
 Result<Accepted> accept_config(std::shared_ptr<const config::Config> config,
                                security::Inputs& inputs, const std::string& password_key,
@@ -42,9 +56,13 @@ Reloader::Reloader(EventLoop& loop, const process::RoleContext& context, Apply a
   report();
 }
 
-void Reloader::request() {
+void Reloader::request(Done done) {
+  if (done) waiting_.push_back(std::move(done));
   requested_again_ = state_.begun != state_.ended;
   if (requested_again_) return;
+  answering_ = std::exchange(waiting_, {});
+  sd_notify(fmt::format("RELOADING=1\nMONOTONIC_USEC={}", monotonic_microseconds(monotonic_now()))
+                .c_str());
   state_.begun = context_.reloads->begin_attempt();
   report();
   if (const Status read = read_config(); !read) return finish(read);
@@ -52,12 +70,48 @@ void Reloader::request() {
                    [this](const Status& fetched) { finish(fetched ? accept() : fetched); });
 }
 
+Result<std::string> Reloader::set(const std::string& name, const std::string& value) {
+  const auto refuse = [&name](std::string_view cause) {
+    return fail(make_error(sqlstate::kInvalidParameterValue, fmt::format("{}: {}", name, cause)));
+  };
+  const config::Parameter* parameter = config::find_parameter(name);
+  if (parameter == nullptr) return refuse("unknown parameter");
+  if (parameter->context == config::Context::Startup) return refuse("a change needs a restart");
+  // A console administrator must not be able to run shell commands.
+  if (!config::is_settable(*parameter))
+    return refuse("it can be set only in the configuration file");
+  if (state_.begun != state_.ended) return refuse("a reload is running");
+  Result<security::Inputs> accepted = context_.reloads->accepted_inputs();
+  if (!accepted) return fail(accepted.error());
+  inputs_ = *std::move(accepted);
+  inputs_.allow_fetching();
+  // A key and its certificate take two commands, and neither is valid alone.
+  const bool may_wait = context_.config->dialect == config::Dialect::PgBouncer &&
+                        name.find("_tls") != std::string_view::npos;
+  config::SettingPairs changes = may_wait ? pending_tls_ : config::SettingPairs();
+  assign_setting(changes, name, value);
+  config::SettingPairs settings = inputs_.console_settings();
+  for (const auto& [changed, text] : changes) assign_setting(settings, changed, text);
+  inputs_.set_console_settings(settings);
+  const Status read = read_config();
+  loaded_.notices.clear(); // they were logged when the files were read
+  const Status outcome = read ? accept() : read;
+  inputs_ = {};
+  loaded_ = {};
+  if (!outcome) log::error("SET failed: {}", outcome.error().one_line());
+  if (may_wait && read) pending_tls_ = outcome ? config::SettingPairs() : std::move(changes);
+  if (outcome) return std::string();
+  if (!may_wait || !read) return fail(outcome.error());
+  return "TLS settings could not be applied, still using old configuration: " +
+         outcome.error().one_line();
+}
+
 Status Reloader::read_config() {
   const auto refuse = [](std::string message) {
     return fail(make_error(sqlstate::kInvalidParameterValue, std::move(message)));
   };
   const config::Config& running = *context_.config;
-  loaded_ = config::load_with({running.file, config::pgweir_environment(), running.overrides},
+  loaded_ = config::load_with(config::reload_request(running, inputs_.console_settings()),
                               inputs_.reader());
   if (loaded_.config == nullptr) {
     for (const config::ConfError& error : loaded_.errors) log::error("{}", conf_error_text(error));
@@ -103,7 +157,10 @@ void Reloader::finish(const Status& outcome) {
   state_.ended = state_.begun;
   state_.error = outcome ? "" : outcome.error().one_line();
   if (outcome) {
+    pending_tls_.clear();
     log::info("reload: done");
+  } else if (context_.config->log_format == "pgbouncer") {
+    log::error("{} (reload failed, nothing is changed)", state_.error);
   } else {
     log::error("reload failed, nothing is changed: {}", state_.error);
   }
@@ -112,10 +169,14 @@ void Reloader::finish(const Status& outcome) {
   report();
   context_.reloads->end_attempt(outcome);
   context_.wakes->at(process::RoleContext::kPcpWake).notify();
+  sd_notify("READY=1");
+  for (const Done& done : std::exchange(answering_, {})) done(outcome);
   if (requested_again_) loop_.defer([this] { request(); });
 }
 
 void Reloader::report() const {
+  // With a pgbouncer.ini, the console reports the outcome.
+  if (context_.config->pid_file_name.empty()) return;
   const std::string path = reload_file_path(*context_.config);
   if (!write_reload_file(path, state_))
     log::warning("could not write \"{}\": \"pgweir reload\" cannot report its outcome", path);

@@ -38,7 +38,12 @@ public:
   Reloader(EventLoop& loop, const process::RoleContext& context, Apply apply);
 
   // A request during an attempt starts another one afterwards.
-  void request();
+  // It discards what SET has changed. `done` gets the outcome.
+  using Done = std::function<void(const Status&)>;
+  void request(Done done = {});
+  // SET on the console. It applies to the accepted files, and reads none of them again.
+  // Returns a notice for the client, or nothing.
+  Result<std::string> set(const std::string& name, const std::string& value);
 
 private:
   Status read_config();
@@ -52,7 +57,10 @@ private:
   Apply apply_;
   ReloadState state_;
   bool requested_again_ = false;
+  std::vector<Done> waiting_;        // for the next attempt
+  config::SettingPairs pending_tls_; // from SET; they apply once they are valid together
   // Of the current attempt.
+  std::vector<Done> answering_;
   security::Inputs inputs_;
   config::LoadOutcome loaded_;
   command::Command passphrase_command_;

@@ -8,6 +8,7 @@
 #include <csignal>
 #include <cstring>
 
+#include "common/admin/show_version.h"
 #include "common/base/log.h"
 #include "common/base/random.h"
 #include "common/base/sqlstate.h"
@@ -36,10 +37,24 @@ void warn_of_few_descriptors(std::int64_t limit, const config::Config& config) {
   if (!text.empty()) log::warning("{}", text);
 }
 
+void log_start(const config::Config& config, std::int64_t descriptor_limit) {
+  if (config.log_format != "pgbouncer")
+    return log::info("pgweir successfully started. version 0.1.0");
+  log::info("kernel file descriptor limit: {0} (hard: {0}); max_client_conn: {1}", descriptor_limit,
+            config.max_client_conn);
+  for (const std::string& host : config.listen_addresses)
+    log::info("listening on {}:{}", host == "*" ? "0.0.0.0" : host, config.port);
+  for (const std::string& directory : config.unix_socket_directories)
+    log::info("listening on unix:{}/.s.PGSQL.{}", directory, config.port);
+  log::info("process up: {}, {} child processes", admin::kPgBouncerVersion,
+            config.num_init_children);
+}
+
 } // namespace
 
-Server::Server(Accepted accepted, int ready_pipe, bool discard_status)
-    : ready_pipe_(ready_pipe), discard_status_(discard_status) {
+Server::Server(Accepted accepted, int ready_pipe, const Options& options)
+    : ready_pipe_(ready_pipe), discard_status_(options.discard_status),
+      pgbouncer_signals_(options.as_pgbouncer) {
   adopt(std::move(accepted));
   descriptor_limit_ = process::raise_descriptor_limit();
   context_.client_capacity = process::client_capacity(descriptor_limit_, config_->num_init_children,
@@ -52,10 +67,8 @@ std::string Server::pid_file() const {
   return config_->resolve_path(config_->pid_file_name);
 }
 
-Status Server::prepare(const security::Inputs& inputs) {
-  bool any = false;
-  for (const config::BackendConfig& backend : config_->backends) any = any || backend.port != 0;
-  if (!any)
+Status Server::open_sockets() {
+  if (config::nothing_to_serve(*config_))
     return fail(make_fatal(
         sqlstate::kInvalidParameterValue,
         fmt::format("{}: there is no backend node: set backend_hostname0 and backend_port0",
@@ -72,7 +85,11 @@ Status Server::prepare(const security::Inputs& inputs) {
   warn_of_few_descriptors(descriptor_limit_, *config_);
   WEIR_TRY(sockets_.open(*config_));
   WEIR_TRY(pcp_sockets_.open_pcp(*config_));
-  WEIR_TRY(http_sockets_.open_http(*config_));
+  return http_sockets_.open_http(*config_);
+}
+
+Status Server::prepare(const security::Inputs& inputs) {
+  WEIR_TRY(open_sockets());
   WEIR_TRY(log_rotation_.start(*config_));
   if (config_->use_watchdog) {
     const Result<int> id = watchdog::read_own_id(*config_);
@@ -182,12 +199,16 @@ int Server::run() {
   on_wake_.watch_read(loop_, wakes_[process::RoleContext::kParentWake].fd(), [this] { on_wake(); });
   tick_.set(loop_, [this] { tick(); });
   tick_.arm(kTick);
+  shutdown_.set(loop_, [this] { await_shutdown(); });
   draining_.set(loop_, [this] { handle_requests(); });
   loop_.run();
   sockets_.unlink_files();
   pcp_sockets_.unlink_files(); // until now, so that a smart stop can be made a fast one
-  ::unlink(reload_file_path(*config_).c_str());
-  if (ready_) ::unlink(pid_file().c_str());
+  // After -R the files belong to the successor.
+  if (!pid_file().empty() && running_pid(pid_file(), false) == 0) {
+    ::unlink(reload_file_path(*config_).c_str());
+    if (ready_) ::unlink(pid_file().c_str());
+  }
   log::info("pgweir has stopped");
   return exit_code_;
 }
@@ -195,13 +216,66 @@ int Server::run() {
 void Server::watch_signals() {
   std::signal(SIGPIPE, SIG_IGN);
   on_chld_.watch(loop_, SIGCHLD, [this] { supervisor_->reap(); });
-  on_term_.watch(loop_, SIGTERM, [this] { stop(StopMode::Smart); });
-  on_int_.watch(loop_, SIGINT, [this] { stop(StopMode::Fast); });
   on_quit_.watch(loop_, SIGQUIT, [this] { stop(StopMode::Immediate); });
   on_hup_.watch(loop_, SIGHUP, [this] { reloader_->request(); });
+  if (pgbouncer_signals_) {
+    on_term_.watch(loop_, SIGTERM, [this] { on_pgbouncer_signal(SIGTERM); });
+    on_int_.watch(loop_, SIGINT, [this] { on_pgbouncer_signal(SIGINT); });
+    on_usr1_.watch(loop_, SIGUSR1, [this] { on_pgbouncer_signal(SIGUSR1); });
+    on_usr2_.watch(loop_, SIGUSR2, [this] { on_pgbouncer_signal(SIGUSR2); });
+    return;
+  }
+  on_term_.watch(loop_, SIGTERM, [this] { stop(StopMode::Smart); });
+  on_int_.watch(loop_, SIGINT, [this] { stop(StopMode::Fast); });
   on_usr1_.watch(loop_, SIGUSR1, [this] { log_rotation_.rotate(*config_); });
   on_usr2_.watch(loop_, SIGUSR2,
                  [] { log::warning("SIGUSR2: an upgrade without a stop comes later"); });
+}
+
+void Server::on_pgbouncer_signal(int number) {
+  using enum shmem::PoolerAction;
+  shmem::PoolerRequest request;
+  const std::string name = fmt::format("SIG{}", sigabbrev_np(number));
+  if (number == SIGUSR1 || number == SIGUSR2) {
+    if (pooler_.shutting_down()) return log::info("got {} while shutting down, ignoring", name);
+    request.action = number == SIGUSR1 ? Pause : Resume;
+  } else {
+    request.action = number == SIGTERM ? WaitForClients : WaitForServers;
+    if (pooler_.shutting_down()) request.action = Shutdown;
+  }
+  run_pooler_command(request, name, [name](const shmem::NodeOutcome& outcome) {
+    if (!outcome.accepted) log::info("got {}, but {}", name, outcome.reason.view());
+  });
+}
+
+void Server::run_pooler_command(const shmem::PoolerRequest& request, std::string_view asked_by,
+                                NodeRequests::Answer answer) {
+  using enum shmem::PoolerAction;
+  if (request.action == Set) {
+    const auto notice =
+        reloader_->set(std::string(request.name.view()), std::string(request.value.view()));
+    shmem::NodeOutcome outcome = shmem::refusal(notice ? *notice : notice.error().one_line());
+    outcome.accepted = notice.has_value();
+    return answer(outcome);
+  }
+  const auto report = [answer = std::move(answer)](const Status& done) {
+    answer(done ? shmem::NodeOutcome{true, {}} : shmem::refusal(done.error().one_line()));
+  };
+  const bool was_shutting_down = pooler_.shutting_down();
+  const Status applied = pooler_.apply(request, asked_by);
+  if (applied && request.action == Reload) return reloader_->request(report);
+  if (applied && request.action == Shutdown) return stop(StopMode::Immediate);
+  if (pooler_.shutting_down() && !was_shutting_down) {
+    sd_notify("STOPPING=1");
+    sockets_.close_tcp();
+    consent_->hand_over();
+    await_shutdown();
+  }
+  report(applied);
+}
+
+void Server::await_shutdown() {
+  pooler_.may_exit() ? stop(StopMode::Fast) : shutdown_.arm(kDrainingLook);
 }
 
 void Server::on_wake() {
@@ -231,7 +305,7 @@ void Server::handle_requests() {
   consent_->look();
   pause_.merge(consent_->pause_stamp());
   consent_->share_pause(pause_.stamp());
-  failover_->pause(pause_.paused());
+  failover_->pause(pooler_.holds_failover(monotonic_now()) || pause_.paused());
   peers_->look();
   node_requests_->finish(monotonic_now());
   if (node_requests_->waiting()) draining_.arm(kDrainingLook);
@@ -299,6 +373,8 @@ FailoverHooks Server::failover_hooks() {
 }
 
 void Server::control(const shmem::NodeRequest& request, NodeRequests::Answer answer) {
+  if (request.action == shmem::NodeAction::Pooler)
+    return run_pooler_command(request.pooler, request.asked_by.view(), std::move(answer));
   if (request.action != shmem::NodeAction::SignalPeers) {
     const bool pause = request.action == shmem::NodeAction::PauseFailover;
     log::info("{} FAILOVER, asked by {}", pause ? "PAUSE" : "RESUME", request.asked_by.view());
@@ -328,6 +404,7 @@ void Server::fail_back() {
 void Server::tick() {
   tick_.arm(kTick);
   log_rotation_.check(*config_);
+  stats_log_.tick(*config_, *mapping_);
   fail_back();
   handle_requests();
   connection_reporter_->look(*config_, nodes_->view());
@@ -335,7 +412,7 @@ void Server::tick() {
   supervisor_->watch_beats();
   supervisor_->watch_ledger();
   announce_ready();
-  if (ready_ && !nodes_->any_serves() && ++waits_ == 3)
+  if (ready_ && nodes_->view().count > 0 && !nodes_->any_serves() && ++waits_ == 3)
     log::warning("no node can be used: clients wait for the first one");
   if (nodes_->any_serves()) waits_ = 0;
 }
@@ -354,7 +431,7 @@ void Server::announce_ready() {
     return stop(StopMode::Immediate);
   }
   sd_notify("READY=1");
-  log::info("pgweir successfully started. version 0.1.0");
+  log_start(*config_, descriptor_limit_);
   if (ready_pipe_ >= 0) {
     [[maybe_unused]] auto n = ::write(ready_pipe_, "", 1);
     ::close(ready_pipe_);
@@ -384,6 +461,7 @@ void Server::adopt(Accepted accepted) {
 void Server::reloaded(Accepted accepted) {
   adopt(std::move(accepted));
   log_rotation_.reloaded(*config_);
+  sockets_.apply_tcp_parameters(*config_);
   warn_of_few_descriptors(descriptor_limit_, *config_);
   context_.config_generation = mapping_->status().config_generation.fetch_add(1) + 1;
   supervisor_->signal_all(SIGHUP);

@@ -22,10 +22,13 @@
 #include "parent/node_events.h"
 #include "parent/node_requests.h"
 #include "parent/node_table_writer.h"
+#include "parent/options.h"
 #include "parent/peer_fence.h"
+#include "parent/pooler_control.h"
 #include "parent/primary_commands.h"
 #include "parent/recovery.h"
 #include "parent/reloader.h"
+#include "parent/stats_log.h"
 #include "parent/stored_state.h"
 #include "parent/supervisor.h"
 
@@ -33,16 +36,20 @@ namespace weir::parent {
 
 class Server {
 public:
-  // DISCARD_STATUS: what was detached before the last stop is not.
-  Server(Accepted accepted, int ready_pipe, bool discard_status);
+  Server(Accepted accepted, int ready_pipe, const Options& options);
   // Everything that can go wrong at a start. INPUTS: what the configuration was loaded from.
   Status prepare(const security::Inputs& inputs);
   // Until it is stopped; the exit code.
   int run();
 
 private:
+  Status open_sockets();
   void prepare_failover();
   void watch_signals();
+  void on_pgbouncer_signal(int number);
+  void run_pooler_command(const shmem::PoolerRequest& request, std::string_view asked_by,
+                          NodeRequests::Answer answer);
+  void await_shutdown();
   void on_wake();
   void tick();
   void stop(StopMode mode);
@@ -85,6 +92,9 @@ private:
   std::unique_ptr<PrimaryCommands> primary_commands_;
   std::array<Monotonic, shmem::kMaxNodes> failed_back_{}; // when that was last done, by node
   bool discard_status_;
+  bool pgbouncer_signals_;
+  PoolerControl pooler_{context_};
+  StatsLog stats_log_;
   std::unique_ptr<Supervisor> supervisor_;
   LogRotation log_rotation_{[this] {
     if (supervisor_ != nullptr) supervisor_->signal_all(SIGUSR1);
@@ -95,6 +105,7 @@ private:
   FdEvent on_wake_;
   Timer tick_;
   Timer draining_;
+  Timer shutdown_;
   bool ready_ = false;
   int exit_code_ = 0;
   int last_primary_ = -1;

@@ -1,5 +1,7 @@
 #include "parent/stored_state.h"
 
+#include <filesystem>
+
 namespace weir::parent {
 
 StoredState::StoredState(const config::Config& config, NodeTableWriter& nodes, FailoverPause& pause)
@@ -7,6 +9,8 @@ StoredState::StoredState(const config::Config& config, NodeTableWriter& nodes, F
 }
 
 void StoredState::restore(const config::Config& config, bool discard) {
+  without_nodes_ = config.backends.empty();
+  if (without_nodes_) return;
   const std::string text = file_.read();
   if (discard) return save();
   for (const int id : fenced_in(text, config.backends)) nodes_.fence(id, file_.path());
@@ -23,6 +27,11 @@ void StoredState::restore(const config::Config& config, bool discard) {
 
 void StoredState::save() {
   const shmem::NodeView& view = nodes_.view();
+  if (view.count == 0) return;
+  // The start creates the directory only if there are nodes, and a reload can add them.
+  std::error_code ignored;
+  if (std::exchange(without_nodes_, false))
+    std::filesystem::create_directories(std::filesystem::path(file_.path()).parent_path(), ignored);
   if (view.primary >= 0 && all_checked(view)) {
     LastPrimary now = last_primary(view, nodes_.observations());
     if (now.timeline != 0) primary_ = std::move(now);

@@ -25,6 +25,7 @@ private:
   NodeTableWriter& nodes_;
   FailoverPause& pause_;
   std::optional<LastPrimary> primary_;
+  bool without_nodes_ = false; // since the start
 };
 
 } // namespace weir::parent

@@ -111,6 +111,15 @@ struct Bad {
   const char* says; // a part of the message
 };
 
+TEST(Options, PgBouncersCommandLine) {
+  const Options options = parse_options({"-d", "-vv", "-u", "ann", "a.ini"}).options;
+  EXPECT_TRUE(options.as_pgbouncer && !options.foreground);
+  EXPECT_EQ(std::tuple(options.verbose, options.user, options.config_file),
+            std::tuple(2, "ann", "a.ini"));
+  EXPECT_TRUE(parse_options({"a.conf"}, "/usr/sbin/pgbouncer").options.as_pgbouncer);
+  EXPECT_FALSE(parse_options({"-f", "a.ini"}).options.as_pgbouncer);
+}
+
 TEST(Options, WhatIsNot) {
   for (const Bad& row : {
            Bad{{"start"}, "\"start\""},
@@ -127,9 +136,8 @@ TEST(Options, WhatIsNot) {
            Bad{{"-z"}, "-z"},
            Bad{{"-n", "-z"}, "-z"},
            Bad{{"--dialect", "mysql"}, "mysql"},
-           Bad{{"--dialect", "pgbouncer"}, "later"},
-           Bad{{"pgbouncer.ini"}, "later"},
-           Bad{{"-d", "/etc/pgbouncer/pgbouncer.ini"}, "later"},
+           Bad{{"--dialect", "pgbouncer"}, "no configuration file"},
+           Bad{{"-n", "pgbouncer.ini"}, "-n"},
            Bad{{"a.conf"}, "unknown command"},
        }) {
     const ParsedOptions parsed = parse_options(row.arguments);

@@ -1,0 +1,16 @@
+// What a start with PgBouncer's command line does before the sockets are opened.
+#pragma once
+
+#include "common/base/result.h"
+#include "parent/options.h"
+
+namespace weir::parent {
+
+// To the parameter user, if it is set. Security files are read afterwards, as in a reload.
+Status switch_user(const config::Config& config);
+
+// Refuses to run as root. With -R, tells the running instance
+// to wait for its clients and exit, and takes its TCP port, socket file and pid file.
+Status prepare_as_pgbouncer(const config::Config& config, const Options& options);
+
+} // namespace weir::parent

@@ -1,0 +1,64 @@
+#include "parent/pooler_control.h"
+
+#include "common/admin/pooler_rules.h"
+#include "common/base/log.h"
+
+namespace weir::parent {
+namespace {
+
+// In the order of shmem::PoolerAction.
+constexpr std::string_view kPoolerCommands[] = {"",
+                                                "PAUSE",
+                                                "RESUME",
+                                                "SUSPEND",
+                                                "DISABLE",
+                                                "ENABLE",
+                                                "KILL",
+                                                "KILL_CLIENT",
+                                                "RECONNECT",
+                                                "WAIT_CLOSE",
+                                                "SHUTDOWN",
+                                                "SHUTDOWN WAIT_FOR_CLIENTS",
+                                                "SHUTDOWN WAIT_FOR_SERVERS",
+                                                "RELOAD",
+                                                "SET"};
+static_assert(std::size(kPoolerCommands) == static_cast<std::size_t>(shmem::PoolerAction::Set) + 1);
+
+} // namespace
+
+Status PoolerControl::apply(const shmem::PoolerRequest& request, std::string_view asked_by) {
+  const Monotonic now = monotonic_now();
+  holds_failover(now);
+  if (!shutting_down()) shutdown_at_ = now;
+  WEIR_TRY(admin::apply_request(*state_, request, *context_.config, monotonic_microseconds(now)));
+  const std::string_view name = request.name.view();
+  log::info("{}{} command issued by {}", kPoolerCommands[static_cast<std::size_t>(request.action)],
+            name.empty() ? "" : fmt::format(" '{}'", name), asked_by);
+  context_.mapping->pooler().publish(*state_);
+  context_.mapping->status().pooler_changed_at.store(state_->changed_at, std::memory_order_release);
+  context_.wake_children();
+  return {};
+}
+
+bool PoolerControl::may_exit() const {
+  // The children need a moment to apply the command, and the console to answer it.
+  constexpr Milliseconds kSettle{100};
+  if (!shutting_down() || monotonic_now() - shutdown_at_ < kSettle) return false;
+  const bool by_servers = state_->shutdown == shmem::PoolerAction::WaitForServers;
+  for (int slot = 0; slot < context_.mapping->children(); ++slot) {
+    const shmem::ChildRow& row = context_.mapping->child_row(slot);
+    if (by_servers
+            ? std::ranges::any_of(row.connections, [](const auto& count) { return count > 0; })
+            : row.clients > 0)
+      return false;
+  }
+  return true;
+}
+
+bool PoolerControl::holds_failover(Monotonic now) {
+  constexpr std::chrono::seconds kAfterResume{10};
+  if (admin::pauses_nodes(*state_, *context_.config)) held_until_ = now + kAfterResume;
+  return now < held_until_;
+}
+
+} // namespace weir::parent
