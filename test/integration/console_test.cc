@@ -269,8 +269,8 @@ TEST_F(ConsoleTest, malformed_commands) {
   for (const char* text :
        {"SELECT 1", "SHOW", "SHOW POOLS; SHOW POOLS", "SET USER app = 'pool_size=-2'",
         "SET USER app = 'pool_size=2147483648'", "SET USER app = ''",
-        "SET POOL app = 'pool_size=1'", "SET DATABASE app = 'max_user_connections=1'", "PAUSE",
-        "RELOAD", "SET default_pool_size = 3", "DROP TABLE x", "SET USER \"app = 'x'",
+        "SET POOL app = 'pool_size=1'", "SET DATABASE app = 'max_user_connections=1'", "PAUSE a b",
+        "RELOAD now", "SET default_pool_size = x", "DROP TABLE x", "SET USER \"app = 'x'",
         "/**/SHOW POOLS", "'", "\"", "SHOW \"", "SET"}) {
     const Answer answer = console.exec(text);
     EXPECT_FALSE(answer.ok()) << text;

@@ -14,7 +14,8 @@ from pathlib import Path
 SANITIZED_FILES = {
     "access_test", "authentication_test", "hostile_test", "interleaving_test",
     "lending_test", "libpq_test", "login_test", "pooling_test",
-    "protocol_test", "shared_statements_test", "startup_test", "tls_test",
+    "pgbouncer_ini_test", "pooler_commands_test", "protocol_test",
+    "shared_statements_test", "startup_test", "tls_test",
 }
 
 # This takes up to two minutes when instrumented. The unit tests Deep.* parse

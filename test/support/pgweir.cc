@@ -139,8 +139,14 @@ void Pgweir::add_file(const std::string& name, const std::string& text) const {
 }
 
 void Pgweir::launch(const std::vector<std::string>& more, SpawnOptions options) {
-  options.argv = {binary_, "-n", "-f", config_file()};
-  options.argv.insert(options.argv.end(), more.begin(), more.end());
+  std::vector<std::string> arguments{"-n", "-f", config_file()};
+  arguments.insert(arguments.end(), more.begin(), more.end());
+  launch_with(arguments, std::move(options));
+}
+
+void Pgweir::launch_with(const std::vector<std::string>& arguments, SpawnOptions options) {
+  options.argv = {binary_};
+  options.argv.insert(options.argv.end(), arguments.begin(), arguments.end());
   options.folder = folder_;
   options.output = folder_ + "/log";
   process_ = ChildProcess(options);

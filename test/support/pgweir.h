@@ -49,6 +49,8 @@ public:
   // Starts the process without waiting. OPTIONS: of the command line, beside the usual ones. HOW:
   // in which network and with which rights.
   void launch(const std::vector<std::string>& options = {}, SpawnOptions how = {});
+  // With these arguments alone.
+  void launch_with(const std::vector<std::string>& arguments, SpawnOptions how = {});
   // Until the pid file is there. False if the process ended or did not get ready.
   bool wait_ready(std::chrono::milliseconds patience = kPatience);
   // Until it is ready and has seen every node of the cluster that answers.
