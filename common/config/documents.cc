@@ -263,6 +263,7 @@ std::string sections_part() {
   static constexpr std::pair<Section, const char*> kNames[] = {{Section::Databases, "databases"},
                                                                {Section::Users, "users"},
                                                                {Section::Pools, "pools"},
+                                                               {Section::Tenants, "tenants"},
                                                                {Section::Peers, "peers"}};
   std::string out(kSectionsHead);
   for (const SectionKey& key : section_keys()) {

@@ -25,6 +25,7 @@
 #include "common/config/pgbouncer.h"
 #include "common/config/redirect.h"
 #include "common/config/sections.h"
+#include "common/config/tenants.h"
 
 extern char** environ;
 
@@ -77,7 +78,8 @@ public:
     for (const auto& [name, value] : request_.overrides)
       set(name, value, value, {"command line", 0, "command line"});
     for (const auto& [name, value] : request_.console)
-      set_as_written(name, value, {"SET", 0, "console"});
+      name.starts_with(kTenantPrefix) ? set_tenant(name, value)
+                                      : set_as_written(name, value, {"SET", 0, "console"});
     indexed_.apply(config_);
     if (auto notices = legacy_.apply(config_)) {
       for (std::string& text : *notices) notice(std::move(text));
@@ -167,6 +169,24 @@ private:
     if (native.rounded)
       notice(fmt::format("parameter {} is rounded to whole seconds, and to at least 1", name));
     set(name, native.text, native.text, place);
+  }
+
+  // Keys that `text` does not name keep their values.
+  void set_tenant(const std::string& prefixed, const std::string& text) {
+    const std::string name = prefixed.substr(kTenantPrefix.size());
+    SettingPairs line = config_.sections["tenants"][name];
+    std::string message;
+    if (!add_section_entry(config_.sections, {"tenants", name, text, {}, 0, false}, message))
+      return error("SET", 0, std::move(message));
+    SettingPairs& stored = config_.sections["tenants"][name];
+    for (auto& [key, value] : stored) {
+      std::erase_if(line, [&named = key](const auto& one) { return one.first == named; });
+      line.emplace_back(key, std::move(value));
+    }
+    stored = line;
+    for (std::string& wrong : add_settings(config_.settings, "tenants", name, line))
+      error("SET", 0, std::move(wrong));
+    config_.sources.insert_or_assign(prefixed, "console");
   }
 
   void native_file(const std::string& path, std::string_view text) {
@@ -285,6 +305,25 @@ private:
     check_patterns();
     check_nodes();
     check_pgweirs();
+    check_budget();
+  }
+
+  void check_budget() {
+    if (const auto overlap = index_tenants(config_.settings))
+      error_in(std::string(kTenantPrefix) + overlap->second,
+               fmt::format("it overlaps with tenant {}", overlap->first));
+    const auto cap = budget_cap(config_);
+    if (!cap) error_in("connection_budget", "it must be auto or a number above 0");
+    if (config_.budget_coordination == "auto") {
+      const bool wanted =
+          config_.use_watchdog && (cap != kNoLimit || !config_.settings.tenants.empty());
+      if (wanted) config_.budget_coordination = "etcd";
+    }
+    if (!shares_budget(config_)) return;
+    if (!config_.use_watchdog && config_.wd_etcd_endpoints.empty())
+      error_in("budget_coordination", "etcd requires wd_etcd_endpoints or use_watchdog");
+    if (config_.sr_check_user.empty() && config_.health_check_user.empty())
+      error_in("budget_coordination", "a shared budget requires sr_check_user");
   }
 
   void check_pgweirs() {

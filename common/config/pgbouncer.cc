@@ -186,6 +186,7 @@ std::span<const std::string_view> pgbouncer_names() {
 
 bool is_settable(const Parameter& parameter) {
   return (parameter.kind != Kind::TEXT && parameter.kind != Kind::SECRET) ||
+         parameter.name == "connection_budget" ||
          std::ranges::any_of(kPgBouncerNames,
                              [&](auto name) { return find_parameter(name) == &parameter; });
 }

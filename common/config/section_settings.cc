@@ -16,11 +16,13 @@ namespace {
 
 constexpr std::size_t kMaxDatabaseName = 63;
 constexpr std::size_t kMaxUserName = 127;
+constexpr std::size_t kMaxTenantName = 50;
 constexpr std::size_t kMaxShown = 40;
 
 constexpr unsigned D = static_cast<unsigned>(Section::Databases);
 constexpr unsigned U = static_cast<unsigned>(Section::Users);
 constexpr unsigned P = static_cast<unsigned>(Section::Pools);
+constexpr unsigned T = static_cast<unsigned>(Section::Tenants);
 constexpr unsigned E = static_cast<unsigned>(Section::Peers);
 
 struct KeyRow {
@@ -54,7 +56,8 @@ struct SectionName {
   std::string_view name;
   unsigned bit;
 };
-constexpr SectionName kNames[] = {{"databases", D}, {"users", U}, {"pools", P}, {"peers", E}};
+constexpr SectionName kNames[] = {
+    {"databases", D}, {"users", U}, {"pools", P}, {"peers", E}, {"tenants", T}};
 
 unsigned bit_of(std::string_view section) {
   for (const SectionName& known : kNames) {
@@ -199,6 +202,8 @@ std::string check_name(unsigned section, const std::string& name) {
     if (name.size() > kMaxUserName + 1 + kMaxDatabaseName)
       return fmt::format("the name of pool \"{}\" is too long", shown(name));
   }
+  if (section == T && (name.size() > kMaxTenantName || name.find('/') != std::string::npos))
+    return fmt::format("a tenant's name has at most {} bytes and no slash", kMaxTenantName);
   if (section == E && !peer_id(name))
     return fmt::format("\"{}\" is no peer: peers are numbers from 1 to 65535", shown(name));
   return {};
@@ -210,6 +215,10 @@ std::string check_whole(unsigned section, const std::string& name,
   if (section == E && !settings.host) return fmt::format("peer {} has no host", name);
   if (section == D && settings.dbname && settings.dbname->empty()) return "dbname is empty";
   if (section == D && settings.user && settings.user->empty()) return "user is empty";
+  if (section == T && settings.user.value_or("").empty() && settings.database.value_or("").empty())
+    return fmt::format("tenant {} needs user=, database= or both", name);
+  if (section == T && settings.limit > 0 && settings.guarantee > settings.limit)
+    return fmt::format("the guarantee of tenant {} is above its limit", name);
   return {};
 }
 
@@ -218,6 +227,7 @@ void store(SectionTables& tables, unsigned section, const std::string& name,
   if (section == D) tables.databases.insert_or_assign(name, std::move(settings));
   if (section == U) tables.users.insert_or_assign(name, std::move(settings));
   if (section == P) tables.pools.insert_or_assign(name, std::move(settings));
+  if (section == T) tables.tenants.insert_or_assign(name, std::move(settings));
   if (section == E) tables.peers.insert_or_assign(*peer_id(name), std::move(settings));
 }
 

@@ -40,7 +40,7 @@ struct SectionSettings {
   bool operator==(const SectionSettings&) const = default;
 };
 
-enum class Section : std::uint8_t { Databases = 1, Users = 2, Pools = 4, Peers = 8 };
+enum class Section : std::uint8_t { Databases = 1, Users = 2, Pools = 4, Peers = 8, Tenants = 16 };
 
 // By PgBouncer's rules: the name "*" in [databases] stands for those without a line of their own;
 // [pools] has "user.database"; [peers] has numbers 1 ... 65535.
@@ -49,13 +49,15 @@ struct SectionTables {
   std::map<std::string, SectionSettings, std::less<>> users;
   std::map<std::string, SectionSettings, std::less<>> pools;
   std::map<int, SectionSettings> peers;
+  std::map<std::string, SectionSettings, std::less<>> tenants;
+  // Their names by user and database, where an empty text matches all. See tenants.h.
+  std::map<std::pair<std::string, std::string>, std::string> tenant_names;
 };
 
 using SettingPairs = std::vector<std::pair<std::string, std::string>>;
 
 // Checks a line and puts it in its table, in the place of an earlier one of the same name. Each
-// message says one thing that is wrong with the line; if there is any the tables are as before. A
-// section without typed keys ("tenants") is left alone.
+// message says one thing that is wrong with the line; if there is any the tables are as before.
 std::vector<std::string> add_settings(SectionTables& tables, std::string_view section,
                                       const std::string& name, const SettingPairs& settings);
 

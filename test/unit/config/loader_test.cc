@@ -348,7 +348,7 @@ TEST(loader, lines_of_sections_are_checked) {
             "/c/main.conf:5: host is no key of [users]: it belongs to [databases], [peers]\n"
             "/c/main.conf:7: \"x\" is no pool: its name is user.database\n");
   const LoadOutcome good = load_text(
-      "[databases]\napp = pool_size=3\napp = pool_size=4\n[tenants]\nt = any=thing\n[peers]\n7 = host=h port=1\n");
+      "[databases]\napp = pool_size=3\napp = pool_size=4\n[tenants]\nt = user=u\n[peers]\n7 = host=h port=1\n");
   ASSERT_NE(good.config, nullptr) << errors_of(good);
   EXPECT_EQ(good.config->settings.databases.at("app").pool_size, 4);
   EXPECT_EQ(good.config->settings.peers.at(7).port, 1);

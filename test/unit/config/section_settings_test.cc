@@ -138,7 +138,6 @@ TEST(section_settings, minus_one_is_not_said_and_a_later_line_counts) {
   EXPECT_EQ(add(tables, "databases", "a", {{"pool_size", "5"}, {"min_pool_size", "1"}}), "");
   EXPECT_EQ(add(tables, "databases", "a", {{"pool_size", "-1"}}), "");
   EXPECT_EQ(tables.databases.at("a"), SectionSettings{});
-  EXPECT_EQ(add(tables, "tenants", "t", {{"anything", "1"}}), "") << "its keys come later";
 }
 
 TEST(section_settings, secrets_are_not_shown) {
@@ -147,8 +146,8 @@ TEST(section_settings, secrets_are_not_shown) {
 }
 
 TEST(section_settings, one_notice_a_key_or_section_that_is_not_in_effect) {
-  EXPECT_EQ(section_notices({{"databases", {"host", "pool_size", "port"}}, {"tenants", {}}}),
-            (std::vector<std::string>{"section [tenants] is not yet in effect"}));
+  EXPECT_TRUE(
+      section_notices({{"databases", {"host", "pool_size"}}, {"tenants", {"user"}}}).empty());
   EXPECT_TRUE(section_notices({}).empty());
 }
 
