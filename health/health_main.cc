@@ -9,13 +9,14 @@
 #include "common/base/log.h"
 #include "common/config/config.h"
 #include "common/config/log_settings.h"
+#include "common/config/tenants.h"
+#include "common/ledger/other_clients.h"
 #include "common/security/reload.h"
 #include "common/security/service_login.h"
 #include "common/security/settings.h"
 #include "common/shmem/mapping.h"
 #include "health/node_watch.h"
 #include "health/orphans.h"
-#include "health/others.h"
 #include "health/replication.h"
 #include "health/wal_sampler.h"
 
@@ -64,7 +65,7 @@ private:
     std::unique_ptr<NodeWatch> watch; // null: no such node
     std::uint64_t suspicions = 0;
     std::uint64_t looks = 0;
-    Others others;
+    ledger::OtherClients others;
   };
 
   // A new tls_ makes the probes reconnect, so it is replaced only if it differs.
@@ -246,9 +247,13 @@ private:
   void told(int id, const ProbeAnswer& answer, shmem::Observation& seen) {
     orphans_.answered(id, answer);
     if (answer.answer == shmem::Answer::Ok) {
-      Others& others = nodes_[static_cast<std::size_t>(id)].others;
-      others.saw(answer.clients, context_.ledger->leased_on(id));
-      seen.reserved_connections = answer.reserved_connections + others.count();
+      ledger::OtherClients& others = nodes_[static_cast<std::size_t>(id)].others;
+      if (answer.clients >= 0)
+        others.saw(answer.clients - context_.ledger->leased_on(id),
+                   monotonic_milliseconds(monotonic_now()));
+      // With a shared budget, these would include the other proxies' pools.
+      seen.other_clients = config::shares_budget(*config_) ? 0 : others.peak();
+      seen.reserved_connections = answer.reserved_connections + seen.other_clients;
     }
     const bool ask_primary = replication_.answered(*config_, id, answer);
     seen.replication_state.assign(replication_.row(id).state);

@@ -305,6 +305,10 @@ void BackendCache::obey_ledger() {
     part_with(take_out(*group, which), call);
   }
   close_evicted();
+  for (auto& [key, group] : groups_) {
+    if (!leases.has_recalls()) break;
+    while (!group->idle.empty() && leases.take_recall(*group->idle.front())) make_room(*group);
+  }
   serve_all();
 }
 

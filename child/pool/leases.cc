@@ -11,6 +11,7 @@
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
+#include "common/config/tenants.h"
 #include "common/ledger/listener_budget.h"
 #include "common/shmem/mapping.h"
 
@@ -110,19 +111,19 @@ config::RuntimeOverrides Leases::overrides_for(const ledger::PoolName& pool) con
 }
 
 ledger::Limits Leases::limits_for(const ledger::PoolName& pool) const {
-  shmem::Mapping& mapping = *services_.runtime.context().mapping;
+  const config::Config& config = services_.runtime.config();
+  const bool on_node = pool.node >= 0 && pool.node < shmem::kDirectNode;
   shmem::Observation node;
   std::int32_t ceiling = config::kNoLimit;
-  if (pool.node >= 0 && pool.node < shmem::kMaxNodes &&
-      mapping.observations().read(pool.node, node)) {
-    const std::int32_t service = ledger::own_connections(
-        services_.runtime.config(), pool.node == services_.cluster.nodes().primary,
-        node.max_connections - node.reserved_connections, ledger_.listeners());
-    ceiling = ledger::node_ceiling(node.max_connections, node.reserved_connections, 0, service);
+  if (on_node) {
+    services_.runtime.context().mapping->observations().read(pool.node, node);
+    ceiling = ledger::node_budget(config, node, pool.node == services_.cluster.nodes().primary,
+                                  ledger_.listeners());
   }
-  return ledger::limits_of(config::effective_pool(services_.runtime.config(), pool.database,
-                                                  pool.user, overrides_for(pool)),
-                           ceiling);
+  ledger::Limits limits = ledger::limits_of(
+      config::effective_pool(config, pool.database, pool.user, overrides_for(pool)), ceiling);
+  limits.planned = on_node && config::plans_budget(config);
+  return limits;
 }
 
 config::RuntimeOverrides Leases::overrides_for(std::string_view database, std::string_view user) {
@@ -167,6 +168,8 @@ Leases::Answer Leases::ask(BackendGroup& group, Monotonic since, bool may_wait,
     request.may_wait = may_wait;
     const ledger::AcquireResult result = ledger_.acquire(slot_, request, now_ms());
     notify(result.wakes);
+    if (result.needs_plan)
+      services_.runtime.context().wakes->at(process::RoleContext::kBudgetWake).notify();
     group.wait = result.wait;
     switch (result.outcome) {
     case ledger::Outcome::Done:
@@ -376,7 +379,7 @@ void Leases::fulfil(const ledger::CallIn& call) {
 
 Leases::Fate Leases::fate_of(const BackendGroup& group, const Backend& backend) {
   notice_limits();
-  if (is_evicted(backend)) return {true, std::nullopt};
+  if (is_evicted(backend) || take_recall(backend)) return {true, std::nullopt};
   if (calls_.empty()) return {};
   const auto wish = [&] {
     return std::find_if(calls_.begin(), calls_.end(),

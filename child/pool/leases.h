@@ -84,6 +84,9 @@ public:
   // Takes in limits that were set at run time since, so that nothing is lent past them: true if
   // connections of this child are to go now (evictions()). One load if there is nothing new.
   bool notice_limits();
+  // The budget process wants connections back. If take_recall() is true, close that one.
+  bool has_recalls() const { return ledger_.has_recalls(); }
+  bool take_recall(const Backend& backend) { return ledger_.take_recall(slot_, backend.lease); }
   // BACKEND is one too many since a limit was lowered.
   bool is_evicted(const Backend& backend) const;
   // Limits set at run time that bear on USER in DATABASE.

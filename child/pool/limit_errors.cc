@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "common/base/sqlstate.h"
-#include "common/config/effective.h"
+#include "common/config/tenants.h"
 
 namespace weir::child {
 
@@ -53,7 +53,14 @@ Error no_connection_in_time(ledger::Limit limit, const ledger::PoolName& pool,
     break;
   case ledger::Limit::Node:
     detail = fmt::format("Node {} has no connection left.", pool.node);
-    remedy = "max_connections of the server";
+    remedy = config::plans_budget(config) || config::budget_cap(config) != config::kNoLimit
+                 ? "the connection budget (see SHOW BUDGET and SHOW TENANTS)"
+                 : "max_connections of the server";
+    break;
+  case ledger::Limit::Tenant:
+    detail = fmt::format("Tenant \"{}\" uses all of its connections on node {}.",
+                         config::tenant_of(config, pool.database, pool.user), pool.node);
+    remedy = "its limit in [tenants]";
     break;
   case ledger::Limit::None:
   case ledger::Limit::Turn:

@@ -157,7 +157,17 @@ Counts Books::counts(std::uint32_t pool) const {
   return {header_.pools[pool].leased.load(kRelaxed),
           header_.databases.rows[key.database].leased[key.node].load(kRelaxed),
           header_.users.rows[key.user].leased[key.node].load(kRelaxed),
-          header_.leased[key.node].load(kRelaxed)};
+          header_.leased[key.node].load(kRelaxed), header_.pools[pool].share.load(kRelaxed)};
+}
+
+Limits Books::planned(std::uint32_t pool, Limits limits) const {
+  if (!limits.planned) return limits;
+  const NodeGrant& grant = header_.grants[key_of(pool).node];
+  // The caller's time may be from before it was stopped.
+  const bool valid = header_.held_since_ms.load(kRelaxed) < grant.until_ms;
+  limits.node = std::min(limits.node, valid ? grant.slots : 0);
+  limits.tenant = header_.pools[pool].cap.load(kRelaxed);
+  return limits;
 }
 
 LeaseId Books::add_lease(int slot, std::uint32_t pool, std::int64_t now_ms) {
@@ -256,7 +266,7 @@ void Books::waiters(int slot, WaitId self, int node, std::vector<Waiter>& into,
            key,
            row.since_ms.load(kRelaxed),
            row.offered_ms.load(kRelaxed),
-           row.limits,
+           planned(pool, row.limits),
            counts(pool),
            {row.held.load(kRelaxed), row.clients.load(kRelaxed), row.gained_ms.load(kRelaxed)},
            header_.pools[pool].gained_ms.load(kRelaxed)});
@@ -319,6 +329,10 @@ std::optional<std::uint32_t> Books::try_pool(const PoolName& wanted) {
   header_.databases.rows[*database].pools.fetch_add(1, kRelaxed);
   header_.users.rows[*user].pools.fetch_add(1, kRelaxed);
   header_.pools[free].gained_ms.store(0, kRelaxed);
+  header_.pools[free].planned.store(0, kRelaxed);
+  for (auto* part :
+       {&header_.pools[free].share, &header_.pools[free].cap, &header_.pools[free].recall})
+    part->store(0, kRelaxed);
   header_.pools[free].key.store(key, std::memory_order_release);
   if (free == used) header_.pools_used.store(used + 1, std::memory_order_release);
   return free;

@@ -84,6 +84,11 @@ struct PoolEntry {
   std::atomic<std::int32_t> leased{0};
   std::atomic<std::int32_t> waits{0};
   std::atomic<std::int64_t> gained_ms{0}; // when it last got a lease
+  // Of Ledger::plan().
+  std::atomic<std::uint32_t> planned{0};
+  std::atomic<std::int32_t> share{0};
+  std::atomic<std::int32_t> cap{0};
+  std::atomic<std::int32_t> recall{0}; // children count it down
 };
 
 template <int N> struct NameTable {
@@ -109,6 +114,8 @@ struct Header {
   std::atomic<std::uint64_t> overrides_epoch{0};
   std::array<OverrideEntry, Ledger::kMaxOverrides> overrides{};
   std::array<std::atomic<std::int32_t>, shmem::kMaxNodes> leased{};
+  std::array<NodeGrant, shmem::kMaxNodes> grants{}; // only under the mutex
+  std::atomic<std::uint32_t> has_recalls{0};
   std::atomic<std::uint32_t> pools_used{0};
   std::array<PoolEntry, Ledger::kMaxPools> pools{};
   NameTable<Ledger::kMaxDatabases> databases;
@@ -146,6 +153,8 @@ public:
     return pool_key(header_.pools[pool].key.load(std::memory_order_relaxed));
   }
   Counts counts(std::uint32_t pool) const;
+  // `limits` with those of the plan, if they ask for it.
+  Limits planned(std::uint32_t pool, Limits limits) const;
   std::string_view database_name(PoolKey key) const {
     return header_.databases.rows[key.database].name.view();
   }

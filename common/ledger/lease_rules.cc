@@ -66,6 +66,7 @@ bool goes_before(const Held& a, const Held& b) {
 bool share(Limit limit, PoolKey a, PoolKey b) {
   switch (limit) {
   case Limit::Pool:
+  case Limit::Tenant:
   case Limit::Database:
   case Limit::User:
   case Limit::Node: return scope(limit, a) == scope(limit, b);
@@ -111,10 +112,22 @@ Verdict judge(const Counts& counts, const Limits& limits, std::int64_t waited_ms
       return {Limit::Pool, false};
     verdict.from_reserve = true;
   }
+  if (counts.pool >= limits.tenant) return {Limit::Tenant, false};
   if (counts.database >= limits.database) return {Limit::Database, false};
   if (counts.user >= limits.user) return {Limit::User, false};
   if (counts.node >= limits.node) return {Limit::Node, false};
   return verdict;
+}
+
+std::int32_t admissible(const Waiter& waiter, std::int32_t counted, std::int64_t now_ms) {
+  const Limits& limits = waiter.limits;
+  const bool reserve =
+      limits.reserve_after_ms > 0 && now_ms - waiter.since_ms >= limits.reserve_after_ms;
+  const std::int32_t room = std::min(
+      {(reserve ? limit_value(limits, Limit::Pool) : limits.pool_size) - waiter.counts.pool,
+       limits.database - waiter.counts.database, limits.user - waiter.counts.user});
+  return std::max(std::min(counted + std::max(waiter.demand.clients - waiter.demand.held, 1), room),
+                  0);
 }
 
 bool passed_over(const Waiter& waiter, std::int64_t now_ms) {
@@ -124,8 +137,8 @@ bool passed_over(const Waiter& waiter, std::int64_t now_ms) {
 bool precedes(const Waiter& a, const Waiter& b) {
   if (!(a.pool == b.pool)) {
     const auto rank = [](const Waiter& one) {
-      return std::tuple(one.counts.pool, one.pool_gained_ms, one.pool.database, one.pool.user,
-                        one.pool.node);
+      return std::tuple(one.counts.beyond_share(), one.pool_gained_ms, one.pool.database,
+                        one.pool.user, one.pool.node);
     };
     return rank(a) < rank(b);
   }
@@ -184,12 +197,16 @@ struct Party {
   std::int64_t gained_ms = 0; // the youngest of its leases
   // which it would give: the longest idle, else the one longest in use
   std::optional<std::size_t> lease;
+  std::int32_t share = 0; // of a pool
+
+  std::int32_t beyond_share() const { return held - share; }
 };
 
 void count(Party& party, std::span<const Held> held, std::size_t index, std::int64_t gained_ms,
            std::int64_t now_ms) {
   const Held& one = held[index];
   if (!one.idle || now_ms - one.since_ms < kUnusedMs) ++party.clients;
+  party.share = one.share;
   if (one.called) return;
   ++party.held;
   party.gained_ms = std::max(party.gained_ms, gained_ms);
@@ -214,7 +231,8 @@ std::optional<std::size_t> unused(std::span<const Held> held, const Waiter& me, 
   std::optional<std::size_t> longest;
   for (std::size_t i = 0; i < held.size(); ++i) {
     if (!held[i].idle || held[i].called || !share(limit, held[i].pool, me.pool)) continue;
-    const std::int32_t more = pools[party_key(held[i].pool)].held - me.counts.pool;
+    const std::int32_t more =
+        pools[party_key(held[i].pool)].beyond_share() - me.counts.beyond_share();
     const bool spares_it =
         held[i].pool == me.pool || more > 1 || (more == 1 && me.counts.pool == 0);
     std::int64_t free_at = held[i].since_ms + (spares_it ? kUnusedMs : kForgottenMs);
@@ -231,8 +249,8 @@ std::optional<std::size_t> unused(std::span<const Held> held, const Waiter& me, 
 // Does the party that has most give one to MINE, now or later?
 void from_other_pool(const Party& mine, std::int64_t my_gain_ms, const Party& most,
                      std::int64_t now_ms, Victim& victim) {
-  if (!most.lease || most.held <= mine.held) return;
-  if (most.held == mine.held + 1) {
+  if (!most.lease || most.beyond_share() <= mine.beyond_share()) return;
+  if (most.beyond_share() == mine.beyond_share() + 1) {
     const std::int64_t slice = mine.held == 0 ? kSliceMs : kEvenOutMs;
     const std::int64_t from = std::max(most.gained_ms, mine.held == 0 ? 0 : my_gain_ms) + slice;
     if (now_ms < from) return later(victim, from);
@@ -276,11 +294,12 @@ Victim choose_victim(const Waiter& me, Limit limit, std::span<const Held> held,
   const Party my_pool = pools[my_key];
   Party wanting = my_pool;
   wanting.held = me.counts.pool; // with what is on its way from child to child
+  wanting.share = me.counts.share;
   const Party* most = nullptr;
   for (const auto& [key, party] : pools) {
     if (key == my_key) continue;
-    if (most == nullptr || party.held > most->held ||
-        (party.held == most->held && party.gained_ms < most->gained_ms))
+    if (most == nullptr || party.beyond_share() > most->beyond_share() ||
+        (party.beyond_share() == most->beyond_share() && party.gained_ms < most->gained_ms))
       most = &party;
   }
   if (most != nullptr) from_other_pool(wanting, me.pool_gained_ms, *most, now_ms, victim);
@@ -294,6 +313,7 @@ Victim choose_victim(const Waiter& me, Limit limit, std::span<const Held> held,
     Victim theirs;
     Party they;
     they.held = other.counts.pool;
+    they.share = other.counts.share;
     from_other_pool(they, other.pool_gained_ms, my_pool, now_ms, theirs);
     if (!theirs.lease) continue;
     later(victim, now_ms + kChildSliceMs);

@@ -13,6 +13,9 @@
 // turns. That somebody has waited a little longer, or that a connection lies idle for an instant
 // between two transactions, moves nothing: a change of hands costs a login, or at least a message.
 //
+// With tenants, the budget process gives each pool a share, and the rules above apply to what a
+// pool holds beyond it.
+//
 // Order: what came free is for the pool that has least; of equals, for the one whose last gain is
 // the longest ago; in it, for the child that has none or least for its clients. Nobody is passed
 // over but who was offered a lease and did not come for it within kOfferPatience: it may be
@@ -60,8 +63,8 @@ inline constexpr std::int64_t kCallPatienceMs = 1000;
 inline constexpr std::int64_t kClaimAfterMs = 1000;
 
 // Turn: it would be allowed, but others have waited longer for the same slots.
-enum class Limit : std::uint8_t { None, Pool, Database, User, Node, Turn };
-BOOST_DESCRIBE_ENUM(Limit, None, Pool, Database, User, Node, Turn)
+enum class Limit : std::uint8_t { None, Pool, Database, User, Node, Turn, Tenant };
+BOOST_DESCRIBE_ENUM(Limit, None, Pool, Database, User, Node, Turn, Tenant)
 
 // kNoLimit or how many; 0 lets nobody in.
 struct Limits {
@@ -71,7 +74,9 @@ struct Limits {
   std::int32_t database = kNoLimit;
   std::int32_t user = kNoLimit;
   std::int32_t node = kNoLimit;
-  bool tls = false; // see kReconnectSliceMs
+  bool tls = false;               // see kReconnectSliceMs
+  bool planned = false;           // the ledger adds the limits of Ledger::plan()
+  std::int32_t tenant = kNoLimit; // this pool's part of its tenant's limit
   bool operator==(const Limits&) const = default;
 };
 
@@ -81,6 +86,9 @@ struct Counts {
   std::int32_t database = 0;
   std::int32_t user = 0;
   std::int32_t node = 0;
+  std::int32_t share = 0; // of the pool
+
+  std::int32_t beyond_share() const { return pool - share; }
 };
 
 // Numbers that stand for names: equal if and only if the names are.
@@ -138,6 +146,9 @@ struct Waiter {
   std::int64_t pool_gained_ms = 0; // when its pool last got a lease, in whatever child; 0: never
 };
 
+// `counted` plus the waiter's clients, but no more than its pool, database and user limits admit.
+std::int32_t admissible(const Waiter& waiter, std::int32_t counted, std::int64_t now_ms);
+
 // Is what comes free for A rather than for B, who both could have it? A strict order of all who
 // wait: were there a circle, each would leave it to another.
 bool precedes(const Waiter& a, const Waiter& b);
@@ -167,6 +178,7 @@ struct Held {
   std::int64_t since_ms = 0;       // idle, or in use, since
   std::int64_t gained_ms = 0;      // since when its child has it, ready for use
   std::int64_t pool_gained_ms = 0; // since when its pool has it
+  std::int32_t share = 0;          // of its pool
 };
 
 // Whose lease is asked for, when LIMIT refused ME, who has waited beside OTHERS. One that is in use

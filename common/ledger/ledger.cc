@@ -96,13 +96,14 @@ AcquireResult Ledger::acquire(int slot, const AcquireRequest& request, std::int6
                   books.key_of(*pool),
                   request.since_ms,
                   0,
-                  request.limits,
+                  books.planned(*pool, request.limits),
                   books.counts(*pool),
                   request.demand,
                   header_->pools[*pool].gained_ms.load(kRelaxed)};
   books.waiters(slot, self, request.pool.node, waiters_, wait_rows_);
   const TurnVerdict turn = judge_in_turn(me, waiters_, now_ms);
   result.refused_by = turn.verdict.refused_by;
+  result.needs_plan = request.limits.planned && header_->pools[*pool].planned.load(kRelaxed) == 0;
   if (turn.verdict.granted()) {
     result.lease = books.add_lease(slot, *pool, now_ms);
     result.outcome = result.lease >= 0 ? Outcome::Done : Outcome::Full;
@@ -147,12 +148,13 @@ void Ledger::collect_held(Limit limit, PoolKey pool, const WaitRow& mine, std::i
     const auto rows = Region::used_leases(*header_, child);
     for (std::size_t i = 0; i < rows.size(); ++i) {
       if (rows[i].state.load(std::memory_order_acquire) != LeaseState::Held) continue;
-      const PoolKey key = detail::pool_key(
-          header_->pools[rows[i].pool.load(kRelaxed) % kMaxPools].key.load(kRelaxed));
+      const detail::PoolEntry& entry = header_->pools[rows[i].pool.load(kRelaxed) % kMaxPools];
+      const PoolKey key = detail::pool_key(entry.key.load(kRelaxed));
       if (!share(limit, key, pool)) continue;
       held_.push_back({child, key, rows[i].idle.load(kRelaxed) != 0,
                        rows[i].evict_ms.load(kRelaxed) != 0, rows[i].since_ms.load(kRelaxed),
-                       rows[i].gained_ms.load(kRelaxed), rows[i].pool_gained_ms.load(kRelaxed)});
+                       rows[i].gained_ms.load(kRelaxed), rows[i].pool_gained_ms.load(kRelaxed),
+                       entry.share.load(kRelaxed)});
       held_rows_.push_back(static_cast<LeaseId>(i));
     }
   }
@@ -297,6 +299,17 @@ void Ledger::evictions(int slot, std::vector<Eviction>& into) {
 
 bool Ledger::is_evicted(int slot, LeaseId lease) const {
   return lease >= 0 && lease_row(*header_, slot, lease).evict_ms.load(kRelaxed) != 0;
+}
+
+bool Ledger::has_recalls() const {
+  return header_->has_recalls.load(kRelaxed) != 0;
+}
+
+bool Ledger::take_recall(int slot, LeaseId lease) {
+  if (!has_recalls() || lease < 0) return false;
+  auto& recall =
+      header_->pools[lease_row(*header_, slot, lease).pool.load(kRelaxed) % kMaxPools].recall;
+  return recall.load(kRelaxed) > 0 && recall.fetch_sub(1, kRelaxed) > 0;
 }
 
 void Ledger::hand_over(int slot, LeaseId lease, std::int64_t now_ms) {

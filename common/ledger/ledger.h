@@ -94,6 +94,7 @@ struct AcquireResult {
   Limit refused_by = Limit::None;
   LeaseId lease = -1; // Done: held from now on; the waiting row is gone
   bool from_reserve = false;
+  bool needs_plan = false; // the pool is new to the budget process: wake it
   WaitId wait = -1; // Refused or Busy or Stale: to be given with the next try, or to stop_waiting()
   // Refused: at this moment somebody will have to give one up; 0: not known
   std::int64_t ask_again_ms = 0;
@@ -140,6 +141,37 @@ struct PoolRow {
   int node = -1;
   std::int32_t leased = 0;  // held or closing
   std::int32_t waiting = 0; // children that wait for it
+};
+
+// What the budget process reads of a pool.
+struct PoolUse {
+  std::uint32_t index = 0; // these two identify it
+  std::uint64_t key = 0;
+  std::string database;
+  std::string user;
+  int node = 0;
+  std::int32_t held = 0;    // leases, also those that are closing
+  std::int32_t open = 0;    // without those
+  std::int32_t busy = 0;    // of those, used within the last second
+  std::int32_t waiting = 0; // clients, as far as the pool's other limits would admit them
+  std::int32_t cap = 0;     // of the last plan
+
+  std::int32_t demand() const { return busy + waiting; }
+};
+
+struct PoolPlan {
+  std::uint32_t index = 0;
+  std::uint64_t key = 0;
+  std::int32_t share = 0;      // it comes first while it holds less
+  std::int32_t cap = kNoLimit; // it gets no lease beyond this
+  std::int32_t recall = 0;     // so many close when they are next released; never by force
+  bool operator==(const PoolPlan&) const = default;
+};
+
+// The leases that this proxy may hold on a node. From `until_ms` on it gets no new one.
+struct NodeGrant {
+  std::int32_t slots = 0;
+  std::int64_t until_ms = 0;
 };
 
 enum class OverrideKind : std::uint8_t { None, Pool, User, Database };
@@ -211,6 +243,16 @@ public:
   // The connections of shared_listen: see listener_budget.h. reclaim() forgets those of its child.
   void add_listeners(int slot, std::int32_t count);
   std::int32_t listeners() const;
+
+  // ---- the connection budget; it binds requests with Limits::planned ----
+  // Nothing: Busy.
+  std::optional<std::vector<PoolUse>> usage(std::int64_t now_ms);
+  // `grants` is by node. False: Busy.
+  bool plan(std::span<const PoolPlan> pools, std::span<const NodeGrant> grants);
+  bool has_recalls() const;
+  // Whether the connection of LEASE, which is unused, must be closed for the plan. Counts it as
+  // done.
+  bool take_recall(int slot, LeaseId lease);
 
   // ---- limits set at run time ----
   std::uint64_t overrides_epoch() const;

@@ -228,6 +228,65 @@ std::vector<PoolRow> Ledger::pools() {
   return all;
 }
 
+std::optional<std::vector<PoolUse>> Ledger::usage(std::int64_t now_ms) {
+  constexpr std::int64_t kBusyMs = 1000;
+  Books books(*header_, hook_);
+  if (!books.held()) return std::nullopt;
+  std::vector<PoolUse> all(std::min<std::uint32_t>(header_->pools_used.load(kRelaxed), kMaxPools));
+  for (std::uint32_t i = 0; i < all.size(); ++i) {
+    const auto& entry = header_->pools[i];
+    const PoolKey key = books.key_of(i);
+    all[i] = {i,
+              entry.key.load(kRelaxed),
+              std::string(books.database_name(key)),
+              std::string(books.user_name(key)),
+              key.node,
+              entry.leased.load(kRelaxed),
+              0,
+              0,
+              0,
+              entry.cap.load(kRelaxed)};
+  }
+  for (int child = 0; child < header_->children; ++child) {
+    for (const LeaseRow& row : Region::used_leases(*header_, child)) {
+      const LeaseState state = row.state.load(std::memory_order_acquire);
+      const std::uint32_t pool = row.pool.load(kRelaxed);
+      if ((state != LeaseState::Held && state != LeaseState::Handed) || pool >= all.size())
+        continue;
+      ++all[pool].open;
+      if (row.idle.load(kRelaxed) == 0 || now_ms - row.since_ms.load(kRelaxed) < kBusyMs)
+        ++all[pool].busy;
+    }
+  }
+  books.waiters(-1, -1, -1, waiters_, wait_rows_);
+  for (std::size_t i = 0; i < waiters_.size(); ++i) {
+    const std::uint32_t pool = wait_rows_[i]->pool.load(kRelaxed);
+    if (pool < all.size()) all[pool].waiting = admissible(waiters_[i], all[pool].waiting, now_ms);
+  }
+  std::erase_if(
+      all, [](const PoolUse& pool) { return pool.key == 0 || pool.node == shmem::kDirectNode; });
+  return all;
+}
+
+bool Ledger::plan(std::span<const PoolPlan> pools, std::span<const NodeGrant> grants) {
+  Books books(*header_, hook_);
+  if (!books.held()) return false;
+  std::ranges::copy(grants.first(std::min(grants.size(), header_->grants.size())),
+                    header_->grants.begin());
+  for (const PoolPlan& pool : pools) {
+    auto& entry = header_->pools[pool.index % kMaxPools];
+    if (entry.key.load(kRelaxed) != pool.key) continue;
+    entry.planned.store(1, kRelaxed);
+    entry.share.store(pool.share, kRelaxed);
+    entry.cap.store(pool.cap, kRelaxed);
+    entry.recall.store(pool.recall, kRelaxed);
+  }
+  header_->has_recalls.store(
+      std::ranges::any_of(pools, [](const PoolPlan& pool) { return pool.recall > 0; }) ? 1 : 0,
+      kRelaxed);
+  return true;
+}
+
 std::int32_t Ledger::leased_on(int node) const {
   return header_->leased.at(static_cast<std::size_t>(node)).load(kRelaxed);
 }

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "common/config/config.h"
+#include "common/config/tenants.h"
 
 namespace weir::ledger {
 namespace {
@@ -29,6 +29,14 @@ std::int32_t own_connections(const config::Config& config, bool primary, std::in
   const std::int32_t others = other_service_connections(config);
   const std::int32_t reserve = std::min(wanted_listener_reserve(config), (slots - others) / 2);
   return others + std::max(reserve, listeners);
+}
+
+std::int32_t node_budget(const config::Config& config, const shmem::Observation& seen, bool primary,
+                         std::int32_t listeners) {
+  const std::int32_t own =
+      own_connections(config, primary, seen.max_connections - seen.reserved_connections, listeners);
+  return std::min(node_ceiling(seen.max_connections, seen.reserved_connections, 0, own),
+                  config::budget_cap(config).value_or(kNoLimit));
 }
 
 } // namespace weir::ledger

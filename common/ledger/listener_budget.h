@@ -3,6 +3,7 @@
 #pragma once
 
 #include "common/ledger/ledger.h"
+#include "common/shmem/observations.h"
 
 namespace weir::ledger {
 
@@ -15,6 +16,11 @@ bool listeners_fit(const config::Config& config, std::int32_t slots, std::int32_
 // The connections of a node that the pools must leave to pgweir itself.
 std::int32_t own_connections(const config::Config& config, bool primary, std::int32_t slots,
                              std::int32_t listeners);
+
+// The connections that clients may use on a node, by its last health check and connection_budget.
+// With a shared budget this is only an upper bound.
+std::int32_t node_budget(const config::Config& config, const shmem::Observation& seen, bool primary,
+                         std::int32_t listeners);
 
 // Counts one listener for its lifetime. Create it first and check listeners_fit() afterwards: of
 // two children that race, at least one then sees the other.

@@ -52,8 +52,8 @@ struct RoleContext {
   std::vector<ListenSocket>* sockets = nullptr;     // for clients
   std::vector<ListenSocket>* pcp_sockets = nullptr; // for operators
   std::vector<ListenSocket>* http_sockets = nullptr;
-  // One eventfd a process: [0] parent, [1] health, [2] pcp, [3] watchdog, [4 + slot] children. Wake
-  // others through it, watch your own.
+  // One eventfd a process: [0] parent, [1] health, [2] pcp, [3] watchdog, [4] budget, [5 + slot]
+  // children. Wake others through it, watch your own.
   std::vector<Wake>* wakes = nullptr;
   std::vector<ParcelChannel>* parcels = nullptr; // by child slot
 
@@ -68,7 +68,8 @@ struct RoleContext {
   static constexpr std::size_t kHealthWake = 1;
   static constexpr std::size_t kPcpWake = 2;
   static constexpr std::size_t kWatchdogWake = 3;
-  static constexpr std::size_t kFirstChildWake = 4;
+  static constexpr std::size_t kBudgetWake = 4;
+  static constexpr std::size_t kFirstChildWake = 5;
 
   void wake_children() const {
     for (std::size_t i = kFirstChildWake; i < wakes->size(); ++i) (*wakes)[i].notify();

@@ -121,11 +121,12 @@ std::vector<Conflict> database_conflicts(const Config& config) {
 
 std::vector<Conflict> etcd_conflicts(const Config& config) {
   const auto& endpoints = config.wd_etcd_endpoints;
-  const bool plain = config.use_watchdog && config.wd_etcd == "external" &&
-                     std::all_of(endpoints.begin(), endpoints.end(), [&](const std::string& url) {
-                       return url.starts_with("http://") ||
-                              (config.wd_etcd_ca_file.empty() && !url.starts_with("https://"));
-                     });
+  const bool plain =
+      (config.use_watchdog ? config.wd_etcd == "external" : config.budget_coordination == "etcd") &&
+      std::all_of(endpoints.begin(), endpoints.end(), [&](const std::string& url) {
+        return url.starts_with("http://") ||
+               (config.wd_etcd_ca_file.empty() && !url.starts_with("https://"));
+      });
   constexpr std::string_view kNeedsHttps = "requires https:// in wd_etcd_endpoints";
   return {{plain && !config.wd_etcd_ca_file.empty(), "wd_etcd_ca_file", kNeedsHttps},
           {plain && !config.wd_etcd_cert_file.empty(), "wd_etcd_cert_file", kNeedsHttps}};

@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <type_traits>
 
+#include "common/shmem/budget_board.h"
 #include "common/shmem/cancel_mailbox.h"
 #include "common/shmem/child_rows.h"
 #include "common/shmem/database_counts.h"
@@ -45,7 +46,9 @@ struct ServerStatus {
   std::atomic<std::uint64_t> health_beat{0}; // health counts its seconds here
   std::atomic<std::uint64_t> pcp_beat{0};    // the same for PCP
   std::atomic<std::uint64_t> http_beat{0};
-  std::atomic<std::uint64_t> primary_changes{0};              // writer: the parent
+  std::atomic<std::uint64_t> budget_beat{0};
+  std::atomic<std::uint64_t> instance_id{0};     // random, set by the parent at the start
+  std::atomic<std::uint64_t> primary_changes{0}; // writer: the parent
   std::atomic<FailoverMode> failover_mode{FailoverMode::Off}; // writer: the parent
   std::atomic<std::uint64_t> config_generation{0}; // grows with each reload that took effect
   // statements seen that may have changed what logins give: child/state/login_defaults.h
@@ -77,6 +80,7 @@ struct Head {
   DatabaseRecalls database_recalls;
   Published<PoolerState> pooler;
   HostCursors host_cursors;
+  Published<BudgetBoard> budget;
 };
 
 // The fixed part of a child; its rows follow behind.

@@ -41,6 +41,7 @@ public:
   WalPositions& wal_positions() { return head().wal_positions; }
   DatabaseRecalls& database_recalls() { return head().database_recalls; }
   Published<PoolerState>& pooler() { return head().pooler; }
+  Published<BudgetBoard>& budget() { return head().budget; }
   HostCursors& host_cursors() { return head().host_cursors; }
   NodeTable& node_table() { return head().nodes; }
   Observations& observations() { return head().observations; }

@@ -72,6 +72,7 @@ struct Observation {
   std::int32_t max_connections = 0; // as the server offers, 0: not known
   // for superusers, and what other programs have: not for pgweir
   std::int32_t reserved_connections = 0;
+  std::int32_t other_clients = 0; // included in reserved_connections
 };
 
 class Observations {
