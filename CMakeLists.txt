@@ -17,7 +17,7 @@ enable_testing()
 
 # The order is the layering: a folder may only use what stands above it (test/layering_test.cc holds the table).
 foreach(folder common/base common/wire common/config common/shmem common/ledger common/process common/command common/auth common/security common/admin
-        parser lb child health pcp monitor watchdog parent tools)
+        parser lb child health pcp monitor watchdog budget parent tools)
   add_subdirectory(${folder})
 endforeach()
 include(ColdCode)

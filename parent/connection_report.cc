@@ -15,8 +15,7 @@ ConnectionReport connection_report(const config::Config& config, const shmem::No
   if (seen.max_connections <= 0) return {};
   const std::int32_t service =
       ledger::own_connections(config, primary, seen.max_connections - seen.reserved_connections, 0);
-  const std::int32_t left =
-      ledger::node_ceiling(seen.max_connections, seen.reserved_connections, 0, service);
+  const std::int32_t left = ledger::node_budget(config, seen, primary, 0);
   ConnectionReport report;
   report.text = fmt::format(
       "node {} ({}:{}) offers {} connections: {} are reserved or in use by others, {} are for pgweir's own checks and look-ups, {} for clients",

@@ -8,6 +8,7 @@
 #include "common/base/sqlstate.h"
 #include "common/config/diff.h"
 #include "common/config/pgbouncer.h"
+#include "common/config/tenants.h"
 #include "common/security/load.h"
 #include "common/security/reload_channel.h"
 #include "parent/passphrase.h"
@@ -21,8 +22,11 @@ namespace {
 
 void assign_setting(config::SettingPairs& settings, const std::string& name,
                     const std::string& value) {
-  std::erase_if(settings, [parameter = config::find_parameter(name)](const auto& one) {
-    return config::find_parameter(one.first) == parameter;
+  // Changes of a tenant add up.
+  const config::Parameter* parameter = config::find_parameter(name);
+  std::erase_if(settings, [&](const auto& one) {
+    return parameter != nullptr ? config::find_parameter(one.first) == parameter
+                                : one == std::pair(name, value);
   });
   settings.emplace_back(name, value);
 }
@@ -75,10 +79,12 @@ Result<std::string> Reloader::set(const std::string& name, const std::string& va
     return fail(make_error(sqlstate::kInvalidParameterValue, fmt::format("{}: {}", name, cause)));
   };
   const config::Parameter* parameter = config::find_parameter(name);
-  if (parameter == nullptr) return refuse("unknown parameter");
-  if (parameter->context == config::Context::Startup) return refuse("a change needs a restart");
+  const bool tenant = name.starts_with(config::kTenantPrefix);
+  if (!tenant && parameter == nullptr) return refuse("unknown parameter");
+  if (!tenant && parameter->context == config::Context::Startup)
+    return refuse("a change needs a restart");
   // A console administrator must not be able to run shell commands.
-  if (!config::is_settable(*parameter))
+  if (!tenant && !config::is_settable(*parameter))
     return refuse("it can be set only in the configuration file");
   if (state_.begun != state_.ended) return refuse("a reload is running");
   Result<security::Inputs> accepted = context_.reloads->accepted_inputs();
@@ -86,7 +92,7 @@ Result<std::string> Reloader::set(const std::string& name, const std::string& va
   inputs_ = *std::move(accepted);
   inputs_.allow_fetching();
   // A key and its certificate take two commands, and neither is valid alone.
-  const bool may_wait = context_.config->dialect == config::Dialect::PgBouncer &&
+  const bool may_wait = context_.config->dialect == config::Dialect::PgBouncer && !tenant &&
                         name.find("_tls") != std::string_view::npos;
   config::SettingPairs changes = may_wait ? pending_tls_ : config::SettingPairs();
   assign_setting(changes, name, value);

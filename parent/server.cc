@@ -114,6 +114,7 @@ Status Server::prepare(const security::Inputs& inputs) {
       std::make_unique<ledger::Ledger>(ledger::Ledger::create(mapping_->ledger_region(), leases));
   mapping_->status().started_at = epoch_seconds(wall_now());
   mapping_->status().parent_pid = getpid();
+  mapping_->status().instance_id = secure_random_u64();
   wakes_ = std::vector<Wake>(process::RoleContext::kFirstChildWake +
                              static_cast<std::size_t>(plan.children));
   for (int slot = 0; slot < plan.children; ++slot) {

@@ -9,6 +9,7 @@
 #include <cstring>
 #include <utility>
 
+#include "budget/budget_main.h"
 #include "child/child_main.h"
 #include "common/base/log.h"
 #include "common/config/config.h"
@@ -219,9 +220,10 @@ void Supervisor::watch_beats() {
   for (auto& slot : slots_) {
     if (slot->child >= 0 || slot->role == Role::Watchdog) continue;
     const bool health = slot->role == Role::Health;
-    const std::uint64_t beat = health                    ? status.health_beat
-                               : slot->role == Role::Pcp ? status.pcp_beat
-                                                         : status.http_beat;
+    const std::uint64_t beat = health                       ? status.health_beat
+                               : slot->role == Role::Pcp    ? status.pcp_beat
+                               : slot->role == Role::Budget ? status.budget_beat
+                                                            : status.http_beat;
     if (std::exchange(slot->beat, beat) != beat || slot->pid == 0 || stopping_ != StopMode::None)
       slot->silent_seconds = 0;
     if (slot->silent_seconds++ < (health ? kHealthSilence : kPcpSilence)) continue;

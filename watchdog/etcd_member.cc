@@ -50,12 +50,17 @@ std::string EtcdMember::peer_url(int machine) const {
   return peer(machine).url();
 }
 
-std::vector<Endpoint> EtcdMember::endpoints() const {
-  std::vector<Endpoint> all{client(settings_.machine)};
-  for (int i = 0; i < static_cast<int>(settings_.machines.size()); ++i) {
-    if (i != settings_.machine) all.push_back(client(i));
-  }
+std::vector<Endpoint> client_endpoints(const MemberSettings& settings) {
+  std::vector<Endpoint> all;
+  for (const auto& machine : settings.machines)
+    all.push_back({machine.host, machine.port + 1, !settings.authkey.empty()});
+  const auto own = all.begin() + settings.machine;
+  std::rotate(all.begin(), own, own + 1);
   return all;
+}
+
+std::vector<Endpoint> EtcdMember::endpoints() const {
+  return client_endpoints(settings_);
 }
 
 Status EtcdMember::start() {

@@ -26,6 +26,9 @@
 
 namespace weir::watchdog {
 
+// Where the members serve clients, this machine's first.
+std::vector<Endpoint> client_endpoints(const MemberSettings& settings);
+
 class EtcdMember {
 public:
   EtcdMember(EventLoop& loop, MemberSettings settings);

@@ -169,13 +169,27 @@ Result<EtcdClientSettings> read_external_store(const config::Config& config) {
   return external_store(config, std::move(texts));
 }
 
+Result<EtcdClientSettings> client_settings(const config::Config& config, int self) {
+  if (!config.use_watchdog || config.wd_etcd == "external") return read_external_store(config);
+  EtcdClientSettings made;
+  made.any_cluster = true;
+  made.endpoints = client_endpoints(member_settings(config, self));
+  if (config.wd_authkey.empty()) return made;
+  const auto authority = Authority::derive(config.wd_authkey);
+  const auto own = authority ? authority->sign({}) : fail(authority.error());
+  if (!own) return fail(own.error());
+  made.credentials = *own;
+  return made;
+}
+
 IsolationMode isolation_mode(const config::Config& config) {
   if (config.isolation_mode == "refuse") return IsolationMode::Refuse;
   return config.isolation_mode == "serve" ? IsolationMode::Serve : IsolationMode::ReadOnly;
 }
 
 Status check_settings(const config::Config& config) {
-  if (!config.use_watchdog) return {};
+  if (!config.use_watchdog)
+    return config.budget_coordination == "etcd" ? check_external_store(config) : Status();
   const Result<int> self = read_own_id(config);
   if (!self) return fail(self.error());
   const MemberSettings member = member_settings(config, *self);

@@ -30,11 +30,13 @@ SurroundingsSettings surroundings_settings(const config::Config& config);
 Result<EtcdClientSettings> external_store(const config::Config& config, Credentials texts);
 // The same, with the texts read from wd_etcd_ca_file, wd_etcd_cert_file and wd_etcd_key_file.
 Result<EtcdClientSettings> read_external_store(const config::Config& config);
+// For another process than the watchdog: the managed members, or else the external etcd.
+Result<EtcdClientSettings> client_settings(const config::Config& config, int self);
 IsolationMode isolation_mode(const config::Config& config);
 
-// Fails, naming the parameter, if the watchdog or the witness can never work with CONFIG. Succeeds
-// if use_watchdog is off. Reads pgpool_node_id and the certificate files of an external etcd; it
-// writes nothing and uses no network.
+// Fails, naming the parameter, if the watchdog or the witness can never work with CONFIG. Without
+// use_watchdog it checks only the etcd of a shared budget. Reads pgpool_node_id and the certificate
+// files of an external etcd; it writes nothing and uses no network.
 Status check_settings(const config::Config& config);
 
 } // namespace weir::watchdog

@@ -1,0 +1,249 @@
+#include "budget/budget_main.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <csignal>
+#include <set>
+
+#include "budget/board.h"
+#include "budget/pool_plan.h"
+#include "budget/role_limits.h"
+#include "budget/shared_budget.h"
+#include "common/base/log.h"
+#include "common/config/log_settings.h"
+#include "common/ledger/listener_budget.h"
+#include "common/security/reload.h"
+#include "common/security/service_login.h"
+#include "common/shmem/mapping.h"
+#include "watchdog/settings.h"
+
+namespace weir::budget {
+namespace {
+
+class BudgetProcess {
+public:
+  explicit BudgetProcess(process::RoleContext& context)
+      : context_(context), config_(context.config) {}
+
+  int run() {
+    log::configure(config::log_settings(*config_));
+    Status started = adopt(context_.security);
+    if (started && config::shares_budget(*config_)) started = join();
+    if (!started) return log::error("budget: {}", started.error().one_line()), 1;
+    const Wake& wake = context_.wakes->at(process::RoleContext::kBudgetWake);
+    on_wake_.watch_read(loop_, wake.fd(), [this, &wake] {
+      wake.drain();
+      tick_soon(Milliseconds(2));
+    });
+    on_hup_.watch(loop_, SIGHUP, [this] { reload(); });
+    tick_.set(loop_, [this] { tick(); });
+    if (context_.mapping->status().config_generation != context_.config_generation) reload();
+    tick();
+    loop_.run();
+    return 0;
+  }
+
+private:
+  Status adopt(const std::shared_ptr<const security::Settings>& settings) {
+    auto tls = security::LibpqTls::create(*settings);
+    if (!tls) return fail(tls.error());
+    credentials_ = {settings, *std::move(tls)};
+    return {};
+  }
+
+  Status join() {
+    auto settings = watchdog::client_settings(*config_, context_.pgweir_id);
+    auto store =
+        settings ? watchdog::EtcdClient::make(loop_, *std::move(settings)) : fail(settings.error());
+    if (!store) return fail(store.error());
+    // The id must survive a restart of this process, because the children's connections do.
+    const std::string id = fmt::format("{:x}", context_.mapping->status().instance_id.load());
+    shared_ = std::make_unique<SharedBudget>(loop_, *std::move(store), *config_, id,
+                                             [this] { tick_soon(Milliseconds(20)); });
+    return {};
+  }
+
+  void reload() {
+    const auto reloaded = security::reload(*context_.reloads, *config_, *credentials_.settings);
+    const Status adopted = reloaded ? adopt(reloaded->security) : fail(reloaded.error());
+    if (!adopted) return log::error("reload failed: {}", adopted.error().one_line());
+    config_ = reloaded->config;
+    log::configure(config::log_settings(*config_));
+    overcommitted_.clear();
+    tick();
+  }
+
+  void tick_soon(Milliseconds after_last) {
+    const Monotonic due = std::max(ticked_at_ + after_last, monotonic_now());
+    if (due < next_tick_) tick_.arm((next_tick_ = due) - monotonic_now());
+  }
+
+  // Without tenants or other proxies the plan is only shown, and the ledger's own rules apply.
+  void tick() {
+    const bool planned = config::plans_budget(*config_);
+    const Milliseconds period(planned ? 100 : 1000);
+    ticked_at_ = monotonic_now();
+    next_tick_ = ticked_at_ + period;
+    tick_.arm(period);
+    ++context_.mapping->status().budget_beat;
+    const auto pools = context_.ledger->usage(monotonic_milliseconds(ticked_at_));
+    if (!pools) return tick_soon(Milliseconds(2));
+    read_nodes();
+    const auto turn = static_cast<std::uint64_t>(monotonic_milliseconds(ticked_at_) / 1000);
+    std::vector<TenantUse> use = tenant_use(*config_, *pools);
+    shared_ ? exchange(std::move(use), turn) : decide_alone(std::move(use), turn);
+    const std::vector<ledger::PoolPlan> plans =
+        plan_pools(*config_, *pools, shared_ ? shared_->grant() : own_.grant,
+                   !shared_ || shared_->has_leader(), turn);
+    apply(plans, planned);
+    if (shared_) announce();
+    publish(*pools, plans);
+  }
+
+  void read_nodes() {
+    if (context_.mapping->node_table().epoch() != view_.epoch)
+      context_.mapping->node_table().read(view_);
+    nodes_.clear();
+    for (int id = 0; id < view_.count && id < std::ssize(config_->backends); ++id) {
+      if (view_.nodes.at(static_cast<std::size_t>(id)).port != 0) nodes_.push_back(id);
+    }
+  }
+
+  shmem::Observation observation(int node) const {
+    shmem::Observation seen;
+    context_.mapping->observations().read(node, seen);
+    return seen;
+  }
+
+  std::int32_t own_budget(int node) const {
+    return ledger::node_budget(*config_, observation(node), node == view_.primary,
+                               context_.ledger->listeners());
+  }
+
+  void exchange(std::vector<TenantUse> use, std::uint64_t turn) {
+    shared_->keep_nodes(nodes_);
+    shared_->exchange(config_, std::move(use), turn,
+                      [this](const Proxies& proxies) { enforce(proxies); });
+    if (!shared_->leads()) roles_.resign();
+  }
+
+  void decide_alone(std::vector<TenantUse> use, std::uint64_t turn) {
+    std::vector<NodeState> nodes;
+    for (const int node : nodes_)
+      nodes.push_back({node, std::min(own_budget(node), kMaxSlots), {{"", 0}}});
+    own_.report = Report{0, std::move(use), {}};
+    own_.grant = plan_grants(*config_, {{"", own_}}, nodes, turn).at("");
+    enforce({{"", own_}});
+  }
+
+  void enforce(const Proxies& proxies) {
+    const bool wanted = config::plans_budget(*config_) || roles_.has_changes();
+    if (!wanted || !security::knows_roles(*config_) ||
+        std::ranges::count(nodes_, view_.primary) == 0)
+      return;
+    roles_.update(login(view_.primary, security::ServiceRole::Admin),
+                  config_->budget_enforce_roles ? role_limits(*config_, proxies)
+                                                : RoleLimits::Limits());
+  }
+
+  ServerLogin login(int node, security::ServiceRole role) const {
+    return security::service_login(*config_, view_, node, credentials_, role);
+  }
+
+  void apply(std::vector<ledger::PoolPlan> plans, bool planned) {
+    std::vector<ledger::NodeGrant> grants(shmem::kMaxNodes);
+    for (const int node : nodes_)
+      grants[static_cast<std::size_t>(node)] =
+          shared_ ? shared_->usable(node) : ledger::NodeGrant{kNoLimit, INT64_MAX};
+    for (ledger::PoolPlan& plan : plans)
+      plan = planned ? plan : ledger::PoolPlan{plan.index, plan.key};
+    applied_ = context_.ledger->plan(plans, grants);
+    if (!applied_) return tick_soon(Milliseconds(2));
+    if (shared_) shared_->applied();
+    Slots usable;
+    for (const ledger::NodeGrant& grant : grants)
+      usable.push_back(grant.until_ms > monotonic_milliseconds(ticked_at_) ? grant.slots : 0);
+    const bool changed = usable != last_usable_ || plans != last_plans_;
+    if (planned && (changed || context_.ledger->has_recalls())) context_.wake_children();
+    last_usable_ = std::move(usable);
+    last_plans_ = std::move(plans);
+  }
+
+  // A lower claim is announced only once the ledger enforces it.
+  void announce() {
+    for (const int node : applied_ ? nodes_ : std::vector<int>()) {
+      const shmem::Observation seen = observation(node);
+      const ServerLogin monitor = login(node, security::ServiceRole::Monitor);
+      const bool primary = node == view_.primary;
+      const std::int32_t service =
+          1 + (primary && config_->budget_enforce_roles && shared_->leads() ? 1 : 0) +
+          ledger::own_connections(*config_, primary,
+                                  seen.max_connections - seen.reserved_connections,
+                                  context_.ledger->listeners());
+      if (!monitor.address.empty())
+        shared_->presence(node).look(monitor, context_.ledger->leased_on(node), service,
+                                     config::budget_cap(*config_).value_or(kNoLimit));
+    }
+  }
+
+  void publish(std::span<const ledger::PoolUse> pools, std::span<const ledger::PoolPlan> plans) {
+    std::vector<shmem::NodeBudget> nodes;
+    for (const int node : nodes_) {
+      const std::int32_t budget = own_budget(node) == kNoLimit ? -1 : own_budget(node);
+      nodes.push_back(shared_ ? shared_->status(node)
+                              : shmem::NodeBudget{node, budget, observation(node).other_clients, 1,
+                                                  budget, budget});
+      check_guarantees(nodes.back());
+    }
+    const auto board = make_board(*config_, nodes, pools, plans);
+    const char* role = shared_ && shared_->leads() ? "leader" : "follower";
+    if (shared_ && !shared_->has_leader()) role = "disconnected";
+    board->coordination.assign(shared_ ? role : "none");
+    context_.mapping->budget().publish(*board);
+  }
+
+  // Once for each node and configuration.
+  void check_guarantees(const shmem::NodeBudget& node) {
+    if (std::exchange(summed_, config_) != config_) {
+      guaranteed_ = 0;
+      for (const auto& [name, line] : config_->settings.tenants)
+        guaranteed_ += line.guarantee.value_or(0);
+    }
+    if (node.budget >= 0 && guaranteed_ > node.budget && overcommitted_.insert(node.node).second)
+      log::warning(
+          "budget: the guarantees add up to {}, but node {} has a budget of {}; they are scaled down",
+          guaranteed_, node.node, node.budget);
+  }
+
+  process::RoleContext& context_;
+  EventLoop loop_;
+  std::shared_ptr<const config::Config> config_;
+  security::ServiceCredentials credentials_;
+  shmem::NodeView view_;
+  std::vector<int> nodes_;
+  std::unique_ptr<SharedBudget> shared_; // null: this proxy decides alone
+  ProxyState own_;                       // in that case
+  RoleLimits roles_{loop_};
+  std::vector<ledger::PoolPlan> last_plans_;
+  Slots last_usable_;
+  bool applied_ = false;
+  std::shared_ptr<const config::Config> summed_;
+  std::int64_t guaranteed_ = 0; // by `summed_`
+  std::set<int> overcommitted_;
+  Monotonic ticked_at_{};
+  Monotonic next_tick_{};
+  Timer tick_;
+  FdEvent on_wake_;
+  SignalEvent on_hup_;
+};
+
+} // namespace
+
+int budget_main(process::RoleContext& context) {
+  log::set_process_name("budget");
+  std::signal(SIGPIPE, SIG_IGN);
+  return BudgetProcess(context).run();
+}
+
+} // namespace weir::budget

@@ -1,0 +1,12 @@
+// Entry of the budget process. It divides each node's connection budget among tenants, and with
+// budget_coordination among proxies, and writes the plan into the ledger. Children enforce it
+// there, so no query waits for this process while its pool is within the plan.
+#pragma once
+
+#include "common/process/role_context.h"
+
+namespace weir::budget {
+
+int budget_main(process::RoleContext& context);
+
+} // namespace weir::budget

@@ -1,0 +1,113 @@
+#include "budget/grant_exchange.h"
+
+#include "common/base/log.h"
+
+namespace weir::budget {
+namespace {
+
+using watchdog::KvAnswer;
+using watchdog::KvStatus;
+using watchdog::RangeAnswer;
+
+constexpr Milliseconds kLeaseTtl{3000};
+constexpr Milliseconds kRenewEvery{500};
+
+// Whether a request may start now. If so, it counts as started.
+bool start_due(bool& running, Monotonic& last, Milliseconds period) {
+  if (running || monotonic_now() - last < period) return false;
+  last = monotonic_now();
+  return running = true;
+}
+
+} // namespace
+
+void StoreProblem::note(const std::string& problem) {
+  if (std::exchange(last_, problem) != problem) log::warning("budget: {}", problem);
+}
+
+bool GrantExchange::has_leader() const {
+  return !leader_.empty() && monotonic_now() - leader_seen_ < kLeaseTtl;
+}
+
+bool GrantExchange::succeeded(const KvAnswer& answer) {
+  if (answer.status == KvStatus::LeaseGone) lease_ = 0;
+  if (!answer.ok() && answer.status != KvStatus::LeaseGone && !has_leader())
+    unreachable_.note("this proxy stays within its last grant, because etcd does not work: " +
+                      std::string(enum_name(answer.status)));
+  return answer.ok();
+}
+
+void GrantExchange::update(const Report& report, bool urgent, bool may_lead) {
+  renew_lease();
+  if (lease_ == 0) return;
+  send(report, urgent);
+  read_grant();
+  elect(may_lead);
+}
+
+void GrantExchange::renew_lease() {
+  if (!start_due(renewing_, renewed_at_, kRenewEvery)) return;
+  const auto done = [this](const watchdog::LeaseAnswer& answer) {
+    renewing_ = false;
+    if (!succeeded(answer) || lease_ != 0) return;
+    lease_ = answer.lease;
+    sent_.reset();
+  };
+  lease_ == 0 ? store_.grant(kLeaseTtl, kStoreLimit, done)
+              : store_.keep_alive(lease_, kStoreLimit, done);
+}
+
+void GrantExchange::send(const Report& report, bool urgent) {
+  // Each write is a revision that etcd must keep. An unchanged report is repeated in case it was
+  // lost.
+  Milliseconds period(report == sent_ ? 10'000 : 1000);
+  if (urgent && report != sent_) period = Milliseconds(150);
+  if (!sent_ || sent_->applied != report.applied) period = Milliseconds(40);
+  if (!start_due(sending_, sent_at_, period)) return;
+  sent_ = report;
+  store_.commit({{}, {{prefix_ + "report/" + proxy_, encode(report), lease_}}, {}}, kStoreLimit,
+                [this](const KvAnswer& answer) {
+                  sending_ = false;
+                  if (!succeeded(answer)) sent_.reset();
+                });
+}
+
+void GrantExchange::read_grant() {
+  if (std::exchange(reading_, true)) return;
+  store_.get({prefix_ + "grant/" + proxy_, {}}, kStoreLimit, [this](const RangeAnswer& answer) {
+    reading_ = false;
+    if (!succeeded(answer) || answer.found.empty() || answer.found[0].modified == revision_) return;
+    auto grant = decode_grant(answer.found[0].value);
+    if (!grant)
+      return unreadable_.note("the value of " + answer.found[0].key +
+                              " in etcd is unreadable; the last grant stays");
+    unreadable_.clear();
+    grant_ = *std::move(grant);
+    revision_ = answer.found[0].modified;
+    on_grant_();
+  });
+}
+
+void GrantExchange::elect(bool may_lead) {
+  if (!start_due(electing_, elected_at_, has_leader() ? kRenewEvery : Milliseconds(100))) return;
+  const std::string key = prefix_ + "leader";
+  store_.get({key, {}}, kStoreLimit, [this, key, may_lead](const RangeAnswer& answer) {
+    electing_ = false;
+    if (!succeeded(answer)) return;
+    unreachable_.clear();
+    // A value without a lease is not a proxy's, and would never expire.
+    const watchdog::KeyValue found = answer.found.empty() ? watchdog::KeyValue() : answer.found[0];
+    const std::string leader = found.lease != 0 ? found.value : "";
+    if (std::exchange(leader_, leader) != leader && leader == proxy_)
+      log::info("budget: this proxy is the leader");
+    leader_seen_ = monotonic_now();
+    watchdog::Transaction change{
+        {{key, watchdog::Compare::What::Modified, found.modified}}, {}, {}};
+    if (leader.empty() && may_lead && lease_ != 0) change.puts.push_back({key, proxy_, lease_});
+    if (leader == proxy_ && !may_lead) change.deletes.push_back({key, {}});
+    if (!change.puts.empty() || !change.deletes.empty())
+      store_.commit(std::move(change), kStoreLimit, [](const KvAnswer&) {});
+  });
+}
+
+} // namespace weir::budget

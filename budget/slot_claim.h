@@ -1,0 +1,83 @@
+// Keeps all proxies within one server's budget, whatever etcd and the leader do.
+//
+// Each proxy has a session on the server whose application_name announces how many slots it
+// claims. It announces a higher number first, then reads pg_stat_activity, and uses the slots only
+// if all claims fit. Of two proxies that race, at least one sees the other. A claim is valid for
+// kClaimLeaseMs after each such look, and the others respect it that long after its session ends.
+// Pure. Times are monotonic milliseconds.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "budget/grant_plan.h"
+#include "common/ledger/ledger.h"
+#include "common/ledger/other_clients.h"
+
+namespace weir::budget {
+
+inline constexpr std::int64_t kClaimLeaseMs = 1500;
+
+struct Presence {
+  std::string proxy;
+  std::int32_t slots = 0;   // claimed
+  std::int32_t open = 0;    // of those, in use
+  std::int32_t service = 0; // kept for its own connections
+  bool operator==(const Presence&) const = default;
+};
+std::string application_name(const Presence& presence);
+std::optional<Presence> parse_presence(std::string_view name);
+
+struct ServerSight {
+  std::int32_t slots = 0;   // max_connections, less the reserved ones
+  std::int32_t clients = 0; // all connections but pgweir's service connections
+  std::vector<Presence> proxies;
+};
+
+class SlotClaim {
+public:
+  explicit SlotClaim(std::string proxy) : own_{std::move(proxy)} {}
+
+  // The leader's grant. A lower one applies at once.
+  void set_target(std::int32_t slots);
+  ledger::NodeGrant grant() const { return {honored_, valid_until_ms_}; }
+  // For the next look. Read `held` from the ledger after it has got grant().
+  const Presence& announce(std::int32_t held, std::int32_t service);
+  // The result of that look. `cap` is connection_budget.
+  void saw(const ServerSight& sight, std::int64_t sent_ms, std::int64_t now_ms, std::int32_t cap);
+  // The session has ended.
+  void lost() { continuous_ = false; }
+
+  // Nothing is waiting to be claimed or given up, so looks can be rare.
+  bool is_settled(std::int32_t held) const;
+  // For the leader. Nothing unless the server has been watched for long enough to know all claims.
+  std::optional<NodeState> state(int node, std::int64_t now_ms) const;
+  std::int32_t other_clients() const { return others_.peak(); }
+
+private:
+  struct Seen {
+    Presence presence;
+    std::int64_t gone_ms = 0; // when its session was first missed; 0: it is there
+  };
+  void note_proxies(const ServerSight& sight, std::int64_t now_ms);
+
+  Presence own_; // as last announced
+  std::int32_t target_ = 0;
+  std::int32_t honored_ = 0;
+  std::int32_t room_ = 0; // the budget, less the others' claims
+  std::int32_t budget_ = 0;
+  std::int64_t valid_until_ms_ = 0;
+  std::int64_t watched_since_ms_ = 0;
+  bool continuous_ = false; // the others have seen `honored_` all the time
+  std::map<std::string, Seen> proxies_;
+  ledger::OtherClients others_;
+  // Connections that proxies have left behind. They show as other clients beyond `baseline_`.
+  std::int32_t orphans_ = 0;
+  std::int32_t baseline_ = 0;
+};
+
+} // namespace weir::budget

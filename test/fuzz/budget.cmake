@@ -1,0 +1,1 @@
+fuzz_target(budget weir_budget)

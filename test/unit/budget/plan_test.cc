@@ -1,0 +1,84 @@
+#include <gtest/gtest.h>
+
+#include "budget/pool_plan.h"
+#include "budget/slot_claim.h"
+#include "common/config/loader.h"
+
+namespace weir::budget {
+namespace {
+
+config::Config example() {
+  return *config::load_with({"/c/a.conf", {}, {}}, [](const std::string&) -> Result<std::string> {
+            return "[tenants]\nweb = user=web guarantee=30\nbatch = user=worker guarantee=10 limit=80";
+          }).config;
+}
+
+ProxyState reporting(std::vector<TenantUse> use) {
+  return {Report{0, std::move(use), {}}, {}, true};
+}
+
+TEST(GrantPlan, TenantsAreFairOverAllProxies) {
+  const Proxies proxies{{"a", reporting({{"web", 0, 60, 0}, {"batch", 0, 10, 0}})},
+                        {"b", reporting({{"batch", 0, 80, 0}})}};
+  const auto grants = plan_grants(example(), proxies, {{0, 100, {{"a", 0}, {"b", 0}}}}, 0);
+  EXPECT_EQ(grants.at("a").slots, Slots{70});
+  EXPECT_EQ(grants.at("b").slots, Slots{30});
+  EXPECT_EQ(decode_grant(encode(grants.at("a"))), grants.at("a"));
+  EXPECT_EQ(decode_report(encode(*proxies.at("a").report)), proxies.at("a").report);
+}
+
+TEST(GrantPlan, AProxyThatIsCutOffKeepsItsClaimAndItsPartOfALimit) {
+  const Proxies proxies{{"a", reporting({{"batch", 0, 90, 0}})},
+                        {"cut", {std::nullopt, {{20}, {{"batch", 0, 20, 50, 50}}}, false}}};
+  const auto grants = plan_grants(example(), proxies, {{0, 100, {{"a", 0}, {"cut", 20}}}}, 0);
+  EXPECT_FALSE(grants.contains("cut"));
+  EXPECT_EQ(grants.at("a").slots, Slots{80});
+  EXPECT_EQ(grants.at("a").tenants.at(0).cap, 30);
+}
+
+TEST(PoolPlan, ALentGuaranteeIsRecalled) {
+  const std::vector<ledger::PoolUse> pools{{0, 1, "d", "web", 0, 0, 0, 0, 25, 0},
+                                           {1, 2, "d", "other", 0, 50, 50, 50, 40, 0}};
+  for (const bool has_leader : {true, false}) {
+    const auto plans =
+        plan_pools(example(), pools, {{50}, {{"web", 0, 25}, {"other/d", 0, 25}}}, has_leader, 0);
+    EXPECT_EQ(std::tuple(plans[0].share, plans[0].recall, plans[1].recall), std::tuple(25, 0, 25));
+  }
+}
+
+TEST(SlotClaim, OfTwoThatRaceAtLeastOneBacksOff) {
+  SlotClaim a("a");
+  SlotClaim b("b");
+  for (std::int64_t now = 1000; now < 5000; now += 100) {
+    if (now == 4000) {
+      a.set_target(8);
+      b.set_target(8);
+    }
+    const ServerSight sight{100, 0, {a.announce(0, 0), b.announce(0, 0)}};
+    a.saw(sight, now, now, 10);
+    b.saw(sight, now, now, 10);
+    ASSERT_LE(a.grant().slots + b.grant().slots, 10) << now;
+  }
+  EXPECT_GT(a.grant().slots + b.grant().slots, 0);
+  EXPECT_EQ(parse_presence(application_name({"a", 1, 2, 3})), (Presence{"a", 1, 2, 3}));
+}
+
+TEST(SlotClaim, ConnectionsOfADeadProxyCountUntilTheServerHasClosedThem) {
+  SlotClaim claim("a");
+  claim.set_target(10);
+  std::int64_t now = 1000;
+  const auto watch = [&](std::int32_t clients, std::vector<Presence> proxies) {
+    proxies.emplace_back();
+    for (const std::int64_t end = now + 5000; now < end; now += 100) {
+      proxies.back() = claim.announce(0, 0);
+      claim.saw({100, clients, proxies}, now, now, 10);
+    }
+    return claim.grant().slots;
+  };
+  EXPECT_EQ(watch(2 + 7, {{"b", 7, 7, 0}}), 3);
+  EXPECT_EQ(watch(2 + 4, {}), 6);
+  EXPECT_EQ(watch(2, {}), 10);
+}
+
+} // namespace
+} // namespace weir::budget
