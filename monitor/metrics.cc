@@ -150,6 +150,32 @@ void write_pools(const Snapshot& now, MetricsWriter& out) {
   each("pool_idle_connections", "Server connections not in use.", &PoolState::idle);
 }
 
+void write_budget(const Snapshot& now, MetricsWriter& out) {
+  const auto by_node = [&](std::string_view name, std::string_view help, auto field) {
+    out.family(name, help);
+    for (const shmem::NodeBudget& one : now.budgets) {
+      if (one.*field >= 0) out.add(one.*field, {{"node", std::to_string(one.node)}});
+    }
+  };
+  by_node("budget_connections", "The budget of all proxies.", &shmem::NodeBudget::budget);
+  by_node("budget_other_clients", "Recent peak of other programs' connections.",
+          &shmem::NodeBudget::other_clients);
+  by_node("budget_proxies", "Proxies that share the budget.", &shmem::NodeBudget::proxies);
+  by_node("budget_granted_connections", "This proxy's part of the budget.",
+          &shmem::NodeBudget::granted);
+  out.family("budget_disconnected", "1 if the budget is shared, and there is no etcd or no leader.")
+      .add(now.coordination == "disconnected");
+  const auto by_tenant = [&](std::string_view name, std::string_view help, auto field) {
+    out.family(name, help);
+    for (const auto& [key, tenant] : now.tenants)
+      out.add(tenant.*field, {{"tenant", key.first}, {"node", std::to_string(key.second)}});
+  };
+  by_tenant("tenant_demand_connections", "Connections that the tenant could use.",
+            &TenantState::demand);
+  by_tenant("tenant_granted_connections", "Its share on this proxy.", &TenantState::granted);
+  by_tenant("tenant_used_connections", "Connections that it holds.", &TenantState::used);
+}
+
 void write_databases(const Snapshot& now, MetricsWriter& out) {
   const auto of = [](const DatabaseState& one, Traffic kind) {
     return one.traffic[static_cast<std::size_t>(kind)];
@@ -184,6 +210,7 @@ std::string metrics_text(const Snapshot& snapshot, MetricsFormat format) {
   write_nodes(snapshot.nodes, out);
   write_routing(snapshot.nodes, out);
   write_pools(snapshot, out);
+  write_budget(snapshot, out);
   write_databases(snapshot, out);
   return out.finish();
 }

@@ -78,7 +78,21 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
 Snapshot SnapshotReader::read_all(const config::Config& config) {
   Snapshot out = read_cluster(config);
   for (int slot = 0; slot < mapping_.children(); ++slot) add_child(slot, out);
+  add_budget(out);
   return out;
+}
+
+void SnapshotReader::add_budget(Snapshot& snapshot) {
+  const auto board = std::make_unique<shmem::BudgetBoard>();
+  mapping_.budget().read(*board);
+  snapshot.coordination = board->coordination.view();
+  snapshot.budgets.assign(board->node_rows().begin(), board->node_rows().end());
+  for (const shmem::TenantStatus& row : board->tenant_rows()) {
+    TenantState& tenant = snapshot.tenants[{tenant_names_.admit(row.name.view()).first, row.node}];
+    tenant.demand += row.demand;
+    tenant.granted += row.granted;
+    tenant.used += row.used;
+  }
 }
 
 void SnapshotReader::add_nodes(Snapshot& snapshot) {

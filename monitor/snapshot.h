@@ -40,6 +40,12 @@ struct DatabaseState {
   shmem::BucketCounts wait_times{};
 };
 
+struct TenantState {
+  std::int64_t demand = 0;
+  std::int64_t granted = 0;
+  std::int64_t used = 0;
+};
+
 struct MemberState {
   int id = 0;
   std::string host;
@@ -53,6 +59,9 @@ struct Snapshot {
   std::vector<NodeState> nodes;
   std::map<std::pair<std::string, std::string>, PoolState> pools; // by database and user
   std::map<std::string, DatabaseState> databases;
+  std::vector<shmem::NodeBudget> budgets;
+  std::map<std::pair<std::string, int>, TenantState> tenants; // by name and node
+  std::string coordination;
   std::vector<MemberState> members; // empty without use_watchdog
   bool quorum = false;
   bool holds_vip = false;
@@ -86,6 +95,7 @@ public:
 
 private:
   void add_nodes(Snapshot& snapshot);
+  void add_budget(Snapshot& snapshot);
   void add_child(int slot, Snapshot& snapshot);
 
   shmem::Mapping& mapping_;
@@ -93,6 +103,7 @@ private:
   shmem::WatchdogWord watchdog_;
   NameLimit pool_names_;
   NameLimit database_names_;
+  NameLimit tenant_names_;
 };
 
 } // namespace weir::monitor

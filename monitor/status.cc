@@ -91,6 +91,15 @@ std::string StatusHistory::json(const Snapshot& now) const {
   for (const auto& [key, pool] : now.pools)
     pools.push_back(
         json::array{key.first, key.second, pool.clients, pool.waiting, pool.active, pool.idle});
+  json::array budgets;
+  for (const shmem::NodeBudget& one : now.budgets) {
+    if (one.budget >= 0)
+      budgets.push_back(
+          json::array{one.node, one.budget, one.proxies, one.granted, one.used, one.demand});
+  }
+  json::array tenants;
+  for (const auto& [key, one] : now.tenants)
+    tenants.push_back(json::array{key.first, key.second, one.demand, one.granted, one.used});
   json::array members;
   for (const MemberState& one : now.members)
     members.push_back(json::array{one.id, one.host, one.state});
@@ -102,6 +111,9 @@ std::string StatusHistory::json(const Snapshot& now) const {
                                       {"holds_vip", now.holds_vip},
                                       {"nodes", std::move(nodes)},
                                       {"pools", std::move(pools)},
+                                      {"budgets", std::move(budgets)},
+                                      {"tenants", std::move(tenants)},
+                                      {"coordination", now.coordination},
                                       {"members", std::move(members)},
                                       {"reasons", primary_reasons(now)},
                                       {"events", std::move(events)}});

@@ -47,11 +47,8 @@ std::vector<admin::NodeFacts> node_facts(const ConsoleServices& services) {
     const bool primary = static_cast<int>(id) == services.cluster.nodes().primary;
     facts[id].connections = services.runtime.context().ledger->leased_on(static_cast<int>(id));
     if (seen.max_connections > 0) {
-      facts[id].connection_limit = ledger::node_ceiling(
-          seen.max_connections, seen.reserved_connections, 0,
-          ledger::own_connections(services.runtime.config(), primary,
-                                  seen.max_connections - seen.reserved_connections,
-                                  services.runtime.context().ledger->listeners()));
+      facts[id].connection_limit = ledger::node_budget(
+          services.runtime.config(), seen, primary, services.runtime.context().ledger->listeners());
     }
     const bool standby = seen.in_recovery == 1 && !primary;
     if (standby)

@@ -149,6 +149,11 @@ admin::ConsoleView ConsoleRunner::view(admin::Census& census) {
   view.nodes = &services_.cluster.nodes();
   view.census = std::move(census);
   view.pooler = &services_.control.state();
+  if (command_.show == admin::ConsoleShow::Budget || command_.show == admin::ConsoleShow::Tenants) {
+    const auto board = std::make_shared<shmem::BudgetBoard>();
+    mapping.budget().read(*board);
+    view.budget = board;
+  }
   if (command_.show == admin::ConsoleShow::Users)
     view.clients_by_user = clients_by_user(services_.runtime);
   for (int slot = 0; slot < mapping.children(); ++slot) {

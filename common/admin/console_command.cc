@@ -13,6 +13,7 @@
 #include "common/admin/console_view.h"
 #include "common/base/ascii.h"
 #include "common/base/sqlstate.h"
+#include "common/config/tenants.h"
 
 namespace weir::admin {
 namespace {
@@ -278,6 +279,12 @@ Result<ConsoleCommand> parse_set(Words words, std::string_view text) {
   if (!is_parameter && word == "user") return parse_limits(words, text, config::Section::Users);
   if (!is_parameter && word == "database")
     return parse_limits(words, text, config::Section::Databases);
+  if (!is_parameter && word == "tenant") {
+    const auto tenant = words.name();
+    if (!tenant || !(words.take('=') || words.take_word("to")) || !words.at('\''))
+      return invalid(text, "SET TENANT name = 'key=value ...'");
+    return parse_value(words, text, std::string(config::kTenantPrefix) + *tenant);
+  }
   if (!is_parameter && word == "pool") return parse_limits(words, text, config::Section::Pools);
   Words parameter = behind_set;
   std::optional<std::string> name = parameter.name();
@@ -409,6 +416,7 @@ std::string console_help() {
       "\tPAUSE [db]\n\tRESUME [db]\n\tDISABLE db\n\tENABLE db\n\tRECONNECT [db]\n\tWAIT_CLOSE [db]\n";
   text += "\tKILL [db]\n\tKILL_CLIENT id\n\tSUSPEND\n\tRELOAD\n\tSET parameter = value\n";
   text += "\tSHUTDOWN [WAIT_FOR_SERVERS | WAIT_FOR_CLIENTS]\n";
+  text += "\tSET TENANT name = 'guarantee=N limit=N weight=N'\n";
   text += "\tSET USER name = 'max_user_connections=N pool_size=N ...'\n";
   text += "\tSET DATABASE name = 'max_db_connections=N pool_size=N ...'\n";
   text += "\tSET POOL user.database = 'pool_size=N ...'\n";

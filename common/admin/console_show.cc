@@ -79,6 +79,8 @@ std::vector<Column> console_columns(ConsoleShow show) {
   case ConsoleShow::Pins: return pins_columns();
   case ConsoleShow::Sockets:
   case ConsoleShow::ActiveSockets: return all_sockets_columns();
+  case ConsoleShow::Budget: return budget_columns();
+  case ConsoleShow::Tenants: return tenants_columns();
   case ConsoleShow::Fds: return fds_columns();
   case ConsoleShow::Peers: return show_peers({}).columns;
   case ConsoleShow::PeerPools: return show_peer_pools({}).columns;
@@ -110,6 +112,8 @@ Rowset console_rows(ConsoleShow show, const ConsoleView& view) {
   case ConsoleShow::Pins: return show_pins(view);
   case ConsoleShow::Sockets: return show_all_sockets(view.census, false);
   case ConsoleShow::ActiveSockets: return show_all_sockets(view.census, true);
+  case ConsoleShow::Budget: return show_budget(view);
+  case ConsoleShow::Tenants: return show_tenants(view);
   case ConsoleShow::Fds: return show_fds(view.census);
   case ConsoleShow::Peers: return show_peers(*view.config);
   case ConsoleShow::PeerPools: return show_peer_pools(view);

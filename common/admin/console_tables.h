@@ -18,6 +18,12 @@ Rowset show_all_sockets(const Census& census, bool only_active);
 std::vector<Column> fds_columns();
 Rowset show_fds(const Census& census);
 
+// console_budget.cc
+std::vector<Column> budget_columns();
+Rowset show_budget(const ConsoleView& view);
+std::vector<Column> tenants_columns();
+Rowset show_tenants(const ConsoleView& view);
+
 // console_network.cc
 Rowset show_peers(const config::Config& config);
 Rowset show_peer_pools(const ConsoleView& view);

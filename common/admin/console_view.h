@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -11,6 +12,7 @@
 #include "common/config/config.h"
 #include "common/config/effective.h"
 #include "common/ledger/ledger.h"
+#include "common/shmem/budget_board.h"
 #include "common/shmem/database_counts.h"
 #include "common/shmem/node_view.h"
 #include "common/shmem/pooler_state.h"
@@ -41,7 +43,8 @@ struct ConsoleView {
   std::vector<ledger::PoolRow> leases;
   std::vector<ledger::Override> overrides;
   std::vector<DatabaseTraffic> traffic;
-  const shmem::PoolerState* pooler = nullptr; // null: no command has set anything
+  std::shared_ptr<const shmem::BudgetBoard> budget; // for SHOW BUDGET and SHOW TENANTS
+  const shmem::PoolerState* pooler = nullptr;       // null: no command has set anything
   // By the name with which they logged in. The users of the password file are listed too.
   std::map<std::string, std::int32_t> clients_by_user;
 
