@@ -7,6 +7,8 @@ find_package(benchmark QUIET)
 if(benchmark_FOUND)
   add_executable(bench_classify EXCLUDE_FROM_ALL classify_bench.cc)
   target_link_libraries(bench_classify PRIVATE weir_parser weir_warnings benchmark::benchmark)
+  add_executable(bench_allocator EXCLUDE_FROM_ALL allocator_bench.cc)
+  target_link_libraries(bench_allocator PRIVATE weir_budget weir_warnings benchmark::benchmark)
 endif()
 
 if(WEIR_TESTS AND NOT WEIR_FUZZ)
