@@ -40,4 +40,20 @@ std::unique_ptr<shmem::BudgetBoard> make_board(const config::Config& config,
   return board;
 }
 
+Grant last_grant(const config::Config& config, const shmem::BudgetBoard& board,
+                 std::span<const ledger::PoolUse> pools) {
+  Grant grant;
+  for (const shmem::NodeBudget& node : board.node_rows()) {
+    grant.slots.resize(static_cast<std::size_t>(node.node) + 1);
+    grant.slots.back() = node.granted;
+  }
+  std::map<std::pair<std::string, int>, std::int32_t> caps;
+  for (const ledger::PoolUse& pool : pools) {
+    if (pool.cap > 0 && pool.cap != kNoLimit)
+      caps[{config::tenant_of(config, pool.database, pool.user), pool.node}] += pool.cap;
+  }
+  for (const auto& [key, cap] : caps) grant.tenants.push_back({key.first, key.second, 0, cap, cap});
+  return grant;
+}
+
 } // namespace weir::budget

@@ -16,4 +16,8 @@ std::unique_ptr<shmem::BudgetBoard> make_board(const config::Config& config,
                                                std::span<const ledger::PoolUse> pools,
                                                std::span<const ledger::PoolPlan> plans);
 
+// The grant of an earlier budget process, from what it has left in shared memory.
+Grant last_grant(const config::Config& config, const shmem::BudgetBoard& board,
+                 std::span<const ledger::PoolUse> pools);
+
 } // namespace weir::budget

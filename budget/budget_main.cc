@@ -89,6 +89,11 @@ private:
     ++context_.mapping->status().budget_beat;
     const auto pools = context_.ledger->usage(monotonic_milliseconds(ticked_at_));
     if (!pools) return tick_soon(Milliseconds(2));
+    // A slot passes several steps between two proxies, and each takes a tick.
+    if (shared_ &&
+        std::ranges::any_of(*pools, [](const ledger::PoolUse& pool) { return pool.waiting > 0; }))
+      tick_soon(period / 2);
+    if (shared_ && !std::exchange(resumed_, true)) resume(*pools);
     read_nodes();
     const auto turn = static_cast<std::uint64_t>(monotonic_milliseconds(ticked_at_) / 1000);
     std::vector<TenantUse> use = tenant_use(*config_, *pools);
@@ -99,6 +104,13 @@ private:
     apply(plans, planned);
     if (shared_) announce();
     publish(*pools, plans);
+  }
+
+  // etcd may be down when this process is replaced.
+  void resume(std::span<const ledger::PoolUse> pools) {
+    const auto board = std::make_unique<shmem::BudgetBoard>();
+    context_.mapping->budget().read(*board);
+    shared_->assume(last_grant(*config_, *board, pools));
   }
 
   void read_nodes() {
@@ -228,6 +240,7 @@ private:
   std::vector<ledger::PoolPlan> last_plans_;
   Slots last_usable_;
   bool applied_ = false;
+  bool resumed_ = false;
   std::shared_ptr<const config::Config> summed_;
   std::int64_t guaranteed_ = 0; // by `summed_`
   std::set<int> overcommitted_;

@@ -22,7 +22,7 @@ bool start_due(bool& running, Monotonic& last, Milliseconds period) {
 } // namespace
 
 void StoreProblem::note(const std::string& problem) {
-  if (std::exchange(last_, problem) != problem) log::warning("budget: {}", problem);
+  if (!std::exchange(logged_, true)) log::warning("budget: {}", problem);
 }
 
 bool GrantExchange::has_leader() const {
@@ -33,7 +33,7 @@ bool GrantExchange::succeeded(const KvAnswer& answer) {
   if (answer.status == KvStatus::LeaseGone) lease_ = 0;
   if (!answer.ok() && answer.status != KvStatus::LeaseGone && !has_leader())
     unreachable_.note("this proxy stays within its last grant, because etcd does not work: " +
-                      std::string(enum_name(answer.status)));
+                      answer.message);
   return answer.ok();
 }
 
@@ -61,7 +61,7 @@ void GrantExchange::send(const Report& report, bool urgent) {
   // Each write is a revision that etcd must keep. An unchanged report is repeated in case it was
   // lost.
   Milliseconds period(report == sent_ ? 10'000 : 1000);
-  if (urgent && report != sent_) period = Milliseconds(150);
+  if (urgent && report != sent_) period = Milliseconds(90);
   if (!sent_ || sent_->applied != report.applied) period = Milliseconds(40);
   if (!start_due(sending_, sent_at_, period)) return;
   sent_ = report;

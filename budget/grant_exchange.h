@@ -18,14 +18,14 @@ namespace weir::budget {
 
 inline constexpr Milliseconds kStoreLimit{1500};
 
-// Logs a problem with etcd once, until it changes.
+// Logs a problem with etcd once, until it is cleared.
 class StoreProblem {
 public:
   void note(const std::string& problem);
-  void clear() { last_.clear(); }
+  void clear() { logged_ = false; }
 
 private:
-  std::string last_;
+  bool logged_ = false;
 };
 
 class GrantExchange {
@@ -39,6 +39,8 @@ public:
   // Call about ten times a second. `urgent`: clients wait. `may_lead`: this proxy sees a server.
   void update(const Report& report, bool urgent, bool may_lead);
 
+  // Stands in until one has been read.
+  void assume(Grant grant) { grant_ = std::move(grant); }
   // The last one that could be read.
   const Grant& grant() const { return grant_; }
   watchdog::Revision revision() const { return revision_; }

@@ -55,16 +55,18 @@ void RoleLimits::update(const ServerLogin& primary, const Limits& limits) {
     query_ = std::make_unique<ServerQuery>(loop_, primary);
   sent_at_ = monotonic_now();
   has_changes_ |= !limits.empty();
-  query_->ask(fmt::format(fmt::runtime(kSetLimits), limit_list(limits)), kLimit,
-              [this, limits](const Result<SqlRows>& done) {
-                if (!done && !failing_)
-                  log::warning("budget: could not set the CONNECTION LIMIT of roles: {}",
-                               done.error().one_line());
-                failing_ = !done;
-                applied_ = done ? std::optional(limits) : std::nullopt;
-                if (done && limits.empty()) has_changes_ = false;
-                if (limits.empty()) query_->close();
-              });
+  query_->ask(
+      fmt::format(fmt::runtime(kSetLimits), limit_list(limits)), kLimit,
+      [this, limits, user = primary.user](const Result<SqlRows>& done) {
+        if (!done && !failing_)
+          log::warning(
+              "budget: could not set or restore the CONNECTION LIMIT of roles as {}, who must be a superuser: {}",
+              user, done.error().one_line());
+        failing_ = !done;
+        applied_ = done ? std::optional(limits) : std::nullopt;
+        if (done && limits.empty()) has_changes_ = false;
+        if (limits.empty()) query_->close();
+      });
 }
 
 } // namespace weir::budget

@@ -21,6 +21,7 @@ public:
   // Sends the report. As the leader, also starts a round, whose state goes to `on_round`.
   void exchange(const std::shared_ptr<const config::Config>& config, std::vector<TenantUse> use,
                 std::uint64_t turn, std::function<void(const Proxies&)> on_round);
+  void assume(Grant grant) { exchange_.assume(std::move(grant)); }
   const Grant& grant() const { return exchange_.grant(); }
   bool has_leader() const { return exchange_.has_leader(); }
   bool leads() const { return exchange_.leads(); }

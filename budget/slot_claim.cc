@@ -39,7 +39,10 @@ void SlotClaim::note_proxies(const ServerSight& sight, std::int64_t now_ms) {
   const bool complete = orphans_ == 0 && std::ranges::none_of(proxies_, [](const auto& one) {
                           return one.second.gone_ms != 0;
                         });
-  if (complete) baseline_ = others_.lasting();
+  // A baseline that is too low would count other programs as orphans for ever. Single samples are
+  // often too low while connections change hands, and the peak needs some time.
+  const bool has_peak = now_ms - watched_since_ms_ > kClaimLeaseMs;
+  if (complete) baseline_ = std::max(others_.peak(), has_peak ? 0 : others_.highest_since(0));
   for (auto& [id, seen] : proxies_) seen.gone_ms = seen.gone_ms != 0 ? seen.gone_ms : now_ms;
   for (const Presence& one : sight.proxies) {
     // An old session of the same proxy may still be there.
@@ -67,7 +70,9 @@ void SlotClaim::saw(const ServerSight& sight, std::int64_t sent_ms, std::int64_t
     claimed.push_back(id != own_.proxy ? seen.presence.slots : 0);
   }
   others_.saw(sight.clients - total(open), now_ms);
-  orphans_ = std::clamp(others_.highest_sample() - baseline_, 0, orphans_);
+  // A proxy announces a closed connection within kCalmMs. Until then the samples are too low.
+  constexpr std::int64_t kCalmMs = 400;
+  orphans_ = std::clamp(others_.highest_since(now_ms - kCalmMs) - baseline_, 0, orphans_);
   budget_ = std::max(
       std::min(std::max(sight.slots - total(service) - others_.peak(), 1), cap - orphans_), 0);
   room_ = std::max(budget_ - total(claimed), 0);

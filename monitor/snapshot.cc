@@ -70,6 +70,10 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
   if (out.failover_mode == "armed" && watchdog_.alone && config.wd_fence_command.empty())
     out.failover_mode = "off";
   if (std::ranges::none_of(out.nodes, &NodeState::up)) out.not_ready = "no node is up";
+  add_budget(out);
+  const auto has_slots = [](const shmem::NodeBudget& one) { return one.granted > 0; };
+  if (out.coordination == "disconnected" && std::ranges::none_of(out.budgets, has_slots))
+    out.not_ready = "this proxy has no part of the connection budget";
   if (refuses_clients(mapping_.watchdog())) out.not_ready = "this member is isolated";
   if (out.children == 0) out.not_ready = "no child accepts clients";
   return out;
@@ -78,7 +82,6 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
 Snapshot SnapshotReader::read_all(const config::Config& config) {
   Snapshot out = read_cluster(config);
   for (int slot = 0; slot < mapping_.children(); ++slot) add_child(slot, out);
-  add_budget(out);
   return out;
 }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "common/base/log.h"
+#include "common/config/tenants.h"
 #include "common/ledger/lease_rules.h"
 #include "common/ledger/listener_budget.h"
 
@@ -21,6 +22,8 @@ ConnectionReport connection_report(const config::Config& config, const shmem::No
       "node {} ({}:{}) offers {} connections: {} are reserved or in use by others, {} are for pgweir's own checks and look-ups, {} for clients",
       id, node.hostname.view(), node.port, seen.max_connections, seen.reserved_connections, service,
       left);
+  if (config::shares_budget(config))
+    report.text += ", less what other proxies and programs use (see SHOW BUDGET)";
   const std::int64_t wanted = config.num_init_children * config.max_pool;
   if (config.max_pool > 0 && wanted > left) {
     report.short_of = true;

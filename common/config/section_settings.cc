@@ -216,7 +216,7 @@ std::string check_whole(unsigned section, const std::string& name,
   if (section == D && settings.dbname && settings.dbname->empty()) return "dbname is empty";
   if (section == D && settings.user && settings.user->empty()) return "user is empty";
   if (section == T && settings.user.value_or("").empty() && settings.database.value_or("").empty())
-    return fmt::format("tenant {} needs user=, database= or both", name);
+    return fmt::format("a new tenant, {}, needs user=, database= or both", name);
   if (section == T && settings.limit > 0 && settings.guarantee > settings.limit)
     return fmt::format("the guarantee of tenant {} is above its limit", name);
   return {};

@@ -12,8 +12,10 @@ constexpr std::string_view kSections[] = {"databases", "users", "pools", "tenant
 bool pairs(std::string_view text, std::vector<std::pair<std::string, std::string>>& out) {
   std::size_t i = 0;
   const auto blank = [](char c) { return c == ' ' || c == '\t'; };
+  // A line that was copied from a web page may have no-break spaces.
+  const auto at_no_break = [&] { return text.substr(i).starts_with("\xc2\xa0"); };
   const auto skip = [&] {
-    while (i < text.size() && blank(text[i])) ++i;
+    while (i < text.size() && (blank(text[i]) || at_no_break())) i += at_no_break() ? 2U : 1U;
   };
   for (skip(); i < text.size(); skip()) {
     const std::size_t equals = text.find('=', i);
@@ -35,7 +37,7 @@ bool pairs(std::string_view text, std::vector<std::pair<std::string, std::string
       }
       ++i;
     } else {
-      while (i < text.size() && !blank(text[i])) value += text[i++];
+      while (i < text.size() && !blank(text[i]) && !at_no_break()) value += text[i++];
       if (value.empty()) return false;
     }
     out.emplace_back(key, std::move(value));

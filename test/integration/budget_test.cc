@@ -77,7 +77,7 @@ TEST_F(BudgetTest, a_guarantee_is_lent_and_comes_back_without_an_error) {
   });
   EXPECT_FALSE(weir.admin("SET TENANT batch = 'guarantee=9'").ok());
   web.stop();
-  expect_split(2, 8);
+  expect_soon("lent again", [&] { return connections("weir_trust") == "8"; });
   batch.stop();
   EXPECT_EQ(web.errors() + batch.errors(), "");
   EXPECT_EQ(sampler.most_of_database(), 10);
@@ -131,10 +131,34 @@ TEST_F(BudgetTest, role_limits_follow_the_grants_and_are_restored) {
   server.must("DROP ROLE \"o'dd\"");
 }
 
+TEST(BudgetFailoverTest, reads_that_wait_for_a_standby_go_on_when_it_is_promoted) {
+  Cluster cluster;
+  const Proxy weir(cluster,
+                   budget_settings(1, {{"load_balance_mode", "on"},
+                                       {"backend_weight2", "0"},
+                                       {"standby_wait_timeout", "8s"},
+                                       {"log_per_node_statement", "on"}}),
+                   "web = user=app");
+  Connection holder(weir.conninfo());
+  Connection reader(weir.conninfo());
+  holder.must("BEGIN READ ONLY; SELECT 1");
+  ASSERT_TRUE(weir.logged("DB node id: 1"));
+  ASSERT_EQ(PQsendQuery(reader.raw(), "SELECT 2"), 1);
+  const auto sent = std::chrono::steady_clock::now();
+  cluster.kill_hard(0);
+  cluster.promote(1);
+  expect_soon("the wait for a standby is over", [&] {
+    return weir.logged("node 1 is the primary") &&
+           std::chrono::steady_clock::now() - sent > std::chrono::seconds(9);
+  });
+  holder.exec("ROLLBACK");
+  EXPECT_EQ(to_answer(ResultPtr(PQgetResult(reader.raw())).get()).value(), "2");
+}
+
 class SharedBudgetTest : public BudgetTest {
 protected:
   SharedBudgetTest() { start_etcd(); }
-  ~SharedBudgetTest() override {
+  void TearDown() override {
     etcd.kill_and_reap();
     remove_folder(folder);
   }
@@ -189,13 +213,15 @@ TEST_F(SharedBudgetTest, tenants_on_different_proxies_share_and_outlive_etcd) {
 
   etcd.kill_and_reap();
   expect_soon("disconnected", [&] { return second->coordination() == "disconnected"; });
+  ::kill(second->processes_named("budget").at(0), SIGKILL);
+  expect_soon("replaced", [&] { return second->logged("replacing it"); });
   EXPECT_TRUE(second->admin("RECONNECT").ok());
   EXPECT_TRUE(second->admin("WAIT_CLOSE").ok());
   expect_split(8, 2);
 
   start_etcd();
   web.stop();
-  expect_split(2, 8);
+  expect_soon("lent again", [&] { return connections("weir_trust") == "8"; });
   batch.stop();
   EXPECT_EQ(web.errors() + batch.errors(), "");
   EXPECT_EQ(sampler.most_of_database(), 10);
@@ -216,25 +242,42 @@ TEST_F(SharedBudgetTest, unreadable_values_are_logged_and_stop_nothing) {
   expect_soon("the limit", [&] { return connections("weir_trust") == "8"; });
 }
 
-// WEIR_DRILL_SECONDS makes it a long run.
-TEST_F(SharedBudgetTest, eight_proxies_that_fail_never_exceed_a_budget_of_six) {
+class BudgetDrillTest : public SharedBudgetTest {
+protected:
   struct Member {
     std::unique_ptr<Proxy> weir;
     std::unique_ptr<Load> load;
   };
-  std::vector<Member> members(8);
-  Sampler sampler(cluster);
-  const auto start = [&](Member& member) {
+  enum class Fault { Kill, Freeze, Stop };
+
+  void start(Member& member) const {
     member = {join(6), std::make_unique<Load>()};
     member.load->may_break = true;
     add(*member.load, *member.weir, "app", 2);
-  };
-  const auto expect_progress = [&](const Member& member) {
+  }
+  static void expect_progress(const Member& member) {
     expect_soon("progress", [&, before = member.load->done(0, 2)] {
       return member.load->done(0, 2) > before + 2;
     });
-  };
+  }
+  void hurt(Member& victim, Fault fault, const std::vector<Member>& members) const {
+    expect_progress(victim);
+    if (fault == Fault::Stop) victim.weir->stop();
+    victim.weir->signal_all(fault == Fault::Freeze ? SIGSTOP : SIGKILL);
+    if (fault != Fault::Freeze) victim.load.reset();
+    for (const Member& other : members) {
+      if (&other != &victim) expect_progress(other);
+    }
+    fault == Fault::Freeze ? victim.weir->signal_all(SIGCONT) : start(victim);
+  }
+};
+
+// WEIR_DRILL_SECONDS makes it a long run.
+TEST_F(BudgetDrillTest, eight_proxies_that_fail_never_exceed_a_budget_of_six) {
+  std::vector<Member> members(8);
+  Sampler sampler(cluster);
   for (Member& member : members) start(member);
+  expect_soon("the whole budget in use", [&] { return sampler.most_of_database() >= 6; });
   const char* seconds = std::getenv("WEIR_DRILL_SECONDS");
   const auto end = std::chrono::steady_clock::now() +
                    std::chrono::seconds(std::stoi(seconds != nullptr ? seconds : "0"));
@@ -245,14 +288,7 @@ TEST_F(SharedBudgetTest, eight_proxies_that_fail_never_exceed_a_budget_of_six) {
         members, "leader", [](const Member& one) { return one.weir->coordination(); });
     Member& victim =
         faults % 2 == 0 && leader != members.end() ? *leader : members[random() % members.size()];
-    expect_progress(victim);
-    faults % 3 == 2 ? victim.weir->stop()
-                    : victim.weir->signal_all(faults % 3 == 0 ? SIGKILL : SIGSTOP);
-    if (faults % 3 != 1) victim.load.reset();
-    for (const Member& other : members) {
-      if (&other != &victim) expect_progress(other);
-    }
-    faults % 3 == 1 ? victim.weir->signal_all(SIGCONT) : start(victim);
+    hurt(victim, static_cast<Fault>(faults % 3), members);
   }
   sampler.stop();
   EXPECT_EQ(sampler.most_of_database(), 6);

@@ -63,6 +63,18 @@ TEST(SlotClaim, OfTwoThatRaceAtLeastOneBacksOff) {
   EXPECT_EQ(parse_presence(application_name({"a", 1, 2, 3})), (Presence{"a", 1, 2, 3}));
 }
 
+TEST(SlotClaim, ALowSampleBeforeAProxyDiesLeavesNoOrphans) {
+  SlotClaim claim("a");
+  claim.set_target(10);
+  for (std::int64_t now = 1000; now < 10'000; now += 100) {
+    ServerSight sight{100, 2, {claim.announce(0, 0)}};
+    if (now < 5000) sight.proxies.push_back({"b", 3, 3, 0});
+    if (now < 5000 && now != 4800) sight.clients += 3;
+    claim.saw(sight, now, now, 10);
+  }
+  EXPECT_EQ(claim.grant().slots, 10);
+}
+
 TEST(SlotClaim, ConnectionsOfADeadProxyCountUntilTheServerHasClosedThem) {
   SlotClaim claim("a");
   claim.set_target(10);

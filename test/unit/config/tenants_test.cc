@@ -28,7 +28,7 @@ TEST(Tenants, APoolBelongsToItsLineOrToItself) {
 
 TEST(Tenants, BadLinesAreErrorsWithTheirLine) {
   for (const char* lines :
-       {"a = user=u\nb = user=u", "a = user=u\nb = user=u database=d",
+       {"a = user=u\nb = user=u", "a = user=u\na = user=v", "a = user=u\nb = user=u database=d",
         "a = database=d\nb = user=u database=d", "a = database=d\nb = user=u",
         "\nb = user=u guarantee=2 limit=1", "\nb = user=u weight=0", "\nb = guarantee=1"}) {
     const LoadOutcome outcome = load_tenants(lines);
