@@ -263,7 +263,9 @@ Recovery::Verdict Recovery::on_acquire_failed(int node, const AcquireFailure& fa
   using Login = LoginFailure::Kind;
   const bool primary = node == client_.nodes().primary;
   if (failure.kind == Kind::NoRoom) return {Action::Refuse, no_room_in_ledger()};
-  if (failure.kind == Kind::Timeout && !primary && client_.now() < deadline) {
+  if (failure.kind == Kind::Timeout && client_.now() < deadline) {
+    // A read has waited its short time for a standby, which may have been promoted meanwhile.
+    if (primary) return attempt_.choose_again(), Verdict{Action::Continue};
     attempt_.exclude(node);
     attempt_.override_reason(lb::Reason::StandbyBusy);
     return {Action::Continue};
