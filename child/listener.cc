@@ -2,6 +2,7 @@
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <sys/socket.h>
 
 #include <cerrno>
@@ -50,7 +51,7 @@ Listener::Listener(const LoginServices& services, SessionTable& sessions)
       most_clients_(static_cast<std::size_t>(services.runtime.context().client_capacity)) {
   retry_.set(services.runtime.loop(), [this] {
     if (stopped_) return;
-    overdue_ = true;
+    overdue_ = has_waiting_client();
     accepting_ = true;
     arm_all();
   });
@@ -85,6 +86,13 @@ void Listener::stop_tcp() {
     events_[i].reset();
     sockets[i].fd.reset();
   }
+}
+
+bool Listener::has_waiting_client() const {
+  return std::ranges::any_of(*services_.runtime.context().sockets, [](const auto& socket) {
+    pollfd waiting{socket.fd.get(), POLLIN, 0};
+    return ::poll(&waiting, 1, 0) > 0;
+  });
 }
 
 void Listener::arm_all() {

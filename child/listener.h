@@ -26,6 +26,7 @@ public:
   void reconsider();
 
 private:
+  bool has_waiting_client() const;
   void arm_all();
   bool may_accept();
   void accept_from(std::size_t index);

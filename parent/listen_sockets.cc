@@ -147,7 +147,22 @@ Status ListenSockets::open_unix(const std::string& directory, std::int64_t port,
   return {};
 }
 
+void ListenSockets::protect_files() {
+  for (const auto& [file, inode] : files_) {
+    const std::string spare = fmt::format("{}.{}", file, ::getpid());
+    if (::link(file.c_str(), spare.c_str()) == 0) spares_.emplace_back(spare, file);
+  }
+}
+
+void ListenSockets::restore_files() const {
+  for (const auto& [spare, file] : spares_) {
+    if (::link(spare.c_str(), file.c_str()) == 0)
+      log::info("restored {}, which another process had removed", file);
+  }
+}
+
 void ListenSockets::unlink_files() {
+  for (const auto& [spare, file] : std::exchange(spares_, {})) ::unlink(spare.c_str());
   for (const auto& [file, inode] : files_) {
     struct stat status {};
     // After -R the name belongs to the successor.

@@ -25,6 +25,10 @@ public:
   std::vector<process::ListenSocket>& sockets() { return sockets_; }
   // Takes the socket files away; the parent only.
   void unlink_files();
+  // PgBouncer removes the socket files when it exits, also after -R. A second link to each lets
+  // restore_files() put them back.
+  void protect_files();
+  void restore_files() const;
   void close_tcp();
   // After a reload, for the connections that are accepted from now on.
   void apply_tcp_parameters(const config::Config& config);
@@ -37,6 +41,7 @@ private:
 
   std::vector<process::ListenSocket> sockets_;
   std::vector<std::pair<std::string, ino_t>> files_;
+  std::vector<std::pair<std::string, std::string>> spares_; // the second link, and its file
 };
 
 } // namespace weir::parent

@@ -36,6 +36,7 @@ bool is_pgbouncer_command(std::string_view program, const std::vector<std::strin
     if (arguments[i] == "--dialect" && i + 1 < arguments.size())
       return arguments[i + 1] == "pgbouncer";
   }
+  if (arguments == std::vector<std::string>{"-V"}) return true;
   const std::filesystem::path name = std::filesystem::path(program).filename();
   return name == "pgbouncer" || (name != "pgpool" && std::ranges::any_of(arguments, is_ini_file));
 }

@@ -151,10 +151,12 @@ Status Reloader::accept() {
 void Reloader::log_changes() const {
   for (const config::Change& change : config::diff(*context_.config, *loaded_.config)) {
     if (change.needs_restart) {
-      log::warning("reload: {} stays \"{}\": a change to \"{}\" needs a restart", change.name,
-                   change.before, change.after);
+      log::warning("reload: {} stays \"{}\": a change to \"{}\" needs a restart",
+                   config::name_in_file(*context_.config, change.name), change.before,
+                   change.after);
     } else {
-      log::info("reload: {} is \"{}\" now, was \"{}\"", change.name, change.after, change.before);
+      log::info("reload: {} is \"{}\" now, was \"{}\"",
+                config::name_in_file(*context_.config, change.name), change.after, change.before);
     }
   }
 }

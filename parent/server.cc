@@ -54,7 +54,7 @@ void log_start(const config::Config& config, std::int64_t descriptor_limit) {
 
 Server::Server(Accepted accepted, int ready_pipe, const Options& options)
     : ready_pipe_(ready_pipe), discard_status_(options.discard_status),
-      pgbouncer_signals_(options.as_pgbouncer) {
+      pgbouncer_signals_(options.as_pgbouncer), replaces_(options.reboot) {
   adopt(std::move(accepted));
   descriptor_limit_ = process::raise_descriptor_limit();
   context_.client_capacity = process::client_capacity(descriptor_limit_, config_->num_init_children,
@@ -84,6 +84,7 @@ Status Server::open_sockets() {
         make_fatal(sqlstate::kInternalError, descriptor_shortage(descriptor_limit_, *config_)));
   warn_of_few_descriptors(descriptor_limit_, *config_);
   WEIR_TRY(sockets_.open(*config_));
+  if (replaces_) sockets_.protect_files();
   WEIR_TRY(pcp_sockets_.open_pcp(*config_));
   return http_sockets_.open_http(*config_);
 }
@@ -275,6 +276,13 @@ void Server::run_pooler_command(const shmem::PoolerRequest& request, std::string
   report(applied);
 }
 
+void Server::restore_files() {
+  sockets_.restore_files();
+  if (pid_file().empty() || ::access(pid_file().c_str(), F_OK) == 0) return;
+  if (const Status written = write_pid_file(pid_file(), getpid()); !written)
+    log::warning("{}", written.error().one_line());
+}
+
 void Server::await_shutdown() {
   pooler_.may_exit() ? stop(StopMode::Fast) : shutdown_.arm(kDrainingLook);
 }
@@ -405,6 +413,7 @@ void Server::fail_back() {
 void Server::tick() {
   tick_.arm(kTick);
   log_rotation_.check(*config_);
+  if (replaces_ && ready_ && !pooler_.shutting_down()) restore_files();
   stats_log_.tick(*config_, *mapping_);
   fail_back();
   handle_requests();

@@ -50,6 +50,7 @@ private:
   void run_pooler_command(const shmem::PoolerRequest& request, std::string_view asked_by,
                           NodeRequests::Answer answer);
   void await_shutdown();
+  void restore_files();
   void on_wake();
   void tick();
   void stop(StopMode mode);
@@ -93,6 +94,7 @@ private:
   std::array<Monotonic, shmem::kMaxNodes> failed_back_{}; // when that was last done, by node
   bool discard_status_;
   bool pgbouncer_signals_;
+  bool replaces_; // started with -R
   PoolerControl pooler_{context_};
   StatsLog stats_log_;
   std::unique_ptr<Supervisor> supervisor_;

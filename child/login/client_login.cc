@@ -250,7 +250,10 @@ void ClientLogin::add_host_to_name() {
 
 // max_client_conn and reserved_connections, over all children; nobody while pgweir stops.
 bool ClientLogin::admit() {
-  const bool shuts_down = services_.control.state().shutdown != shmem::PoolerAction::None;
+  // The TCP port is closed by then, so such a client connected in time.
+  const shmem::PoolerAction shutdown = services_.control.state().shutdown;
+  const bool shuts_down = shutdown == shmem::PoolerAction::WaitForServers ||
+                          (shutdown != shmem::PoolerAction::None && identity_.is_local());
   if (services_.runtime.stopping() || (shuts_down && !admin::is_console(identity_.database))) {
     fail(make_fatal(sqlstate::kCannotConnectNow, "pgweir is shutting down"));
     return false;

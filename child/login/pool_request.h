@@ -31,6 +31,7 @@ private:
   const BackendKey& key_;
   const std::optional<auth::Secret>& secret_;
   const bool fresh_;
+  bool has_waited_ = false;
   Done done_;
   const std::int64_t timeout_; // seconds; 0: none
   const Monotonic deadline_;

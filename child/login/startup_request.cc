@@ -131,7 +131,8 @@ std::string kept_options(std::string_view text, const config::Config& config) {
         (ignores_all || is_listed(config.ignore_startup_parameters, name)))
       continue;
     kept += " -c";
-    for (const char c : name + '=' + value) (kept += '\\') += c;
+    const std::string setting = (name + '=').append(value);
+    for (const char c : setting) (kept += '\\') += c;
   }
   return kept;
 }

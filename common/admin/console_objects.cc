@@ -48,7 +48,8 @@ Row console_row(const ConsoleView& view, const std::string& name, const Sums& su
           "0",         std::nullopt, "0",
           "statement", std::nullopt, "0",
           "0",         most_clients, std::to_string(sums.clients),
-          "0",         "0",          "0"};
+          "0",         "0",          "0",
+          "0"};
   return row;
 }
 
@@ -92,6 +93,7 @@ Row database_row(const ConsoleView& view, const std::string& name, const Sums& s
   row.emplace_back(paused ? "1" : "0");
   row.emplace_back(disabled ? "1" : "0");
   row.emplace_back(blocked ? "1" : "0");
+  row.emplace_back(std::to_string(pool.reserve_pool_size));
   return row;
 }
 
@@ -168,7 +170,8 @@ std::vector<Column> databases_columns() {
           {"current_client_connections", kInt4},
           {"paused", kInt4},
           {"disabled", kInt4},
-          {"blocked", kInt4}};
+          {"blocked", kInt4},
+          {"reserve_pool", kInt4}}; // the name before PgBouncer 1.24, which exporters read
 }
 
 Rowset show_databases(const ConsoleView& view) {

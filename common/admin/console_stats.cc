@@ -92,6 +92,8 @@ std::vector<Column> stats_columns(StatsPart part) {
   if (part == StatsPart::Both) add(&Names::stats_average);
   if (part == StatsPart::Totals) add(&Names::total);
   if (part == StatsPart::Averages) add(&Names::average);
+  // The name before PgBouncer 1.8, which Debian 12's exporter reads.
+  if (part == StatsPart::Both) columns.push_back({"total_requests", kNumeric});
   return columns;
 }
 
@@ -106,6 +108,8 @@ Rowset show_stats(const ConsoleView& view, StatsPart part) {
       for (std::size_t kind = 0; kind < shmem::kTrafficKinds; ++kind)
         row.emplace_back(std::to_string(average(traffic, kind)));
     }
+    if (part == StatsPart::Both)
+      row.emplace_back(std::to_string(traffic.totals[static_cast<std::size_t>(Traffic::Queries)]));
     out.rows.push_back(std::move(row));
   }
   return out;

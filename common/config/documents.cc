@@ -237,6 +237,7 @@ If a parameter appears more than once, the last value applies.
   [Sections](#sections).
 - Environment variables override the file: `PGWEIR_NUM_INIT_CHILDREN=2` sets `num_init_children`. The command line overrides
   both. A `PGWEIR_` variable that matches no parameter is ignored with a notice.
+- A [`pgbouncer.ini`](migrating-from-pgbouncer.md) has PgBouncer's syntax, defaults and signals instead. Its relative paths start at the working directory.
 - `pgweir --show-config FILE` prints each value and its source.
 - An unknown parameter name is an error. pgweir reports all errors at once, each with its file name and line number.
 - A reload applies either all changes or none. If the "change" column says restart, the old value stays in effect until

@@ -227,6 +227,8 @@ private:
   }
 
   void section_entry(const std::string& path, const ConfEntry& entry) {
+    if (entry.section == "tenants" && config_.settings.tenants.contains(entry.name))
+      error(path, entry.line, fmt::format("tenant {} has an earlier line", entry.name));
     const SettingPairs& line = config_.sections.at(entry.section).at(entry.name);
     for (std::string& wrong : add_settings(config_.settings, entry.section, entry.name, line))
       error(path, entry.line, std::move(wrong));

@@ -191,6 +191,14 @@ bool is_settable(const Parameter& parameter) {
                              [&](auto name) { return find_parameter(name) == &parameter; });
 }
 
+std::string_view name_in_file(const Config& config, std::string_view name) {
+  const Parameter* parameter =
+      config.dialect == Dialect::PgBouncer ? find_parameter(name) : nullptr;
+  const auto* own =
+      std::ranges::find(kPgBouncerNames, parameter, [](auto one) { return find_parameter(one); });
+  return own != std::end(kPgBouncerNames) ? *own : name;
+}
+
 Config default_config(Dialect dialect) {
   Config config;
   config.dialect = dialect;

@@ -17,6 +17,10 @@ std::span<const std::string_view> pgbouncer_names();
 // are not free text. So no command line can be set.
 bool is_settable(const Parameter& parameter);
 
+// For messages: PgBouncer's name for the parameter if the file is a pgbouncer.ini, otherwise
+// `name`.
+std::string_view name_in_file(const Config& config, std::string_view name);
+
 // Every parameter at its default.
 Config default_config(Dialect dialect);
 

@@ -6,7 +6,7 @@
 #include <array>
 
 #include "common/base/sqlstate.h"
-#include "common/config/parameter.h"
+#include "common/config/pgbouncer.h"
 
 namespace weir::security {
 namespace {
@@ -165,7 +165,7 @@ Error setting_error(const Config& config, const std::string& name, std::string_v
   const auto source = config.sources.find(name);
   const std::string& place = source != config.sources.end() ? source->second : config.file;
   return make_error(sqlstate::kInvalidParameterValue,
-                    fmt::format("{}: {}: {}", place, name, cause));
+                    fmt::format("{}: {}: {}", place, config::name_in_file(config, name), cause));
 }
 
 Status check_policy(const Config& config) {
@@ -198,7 +198,9 @@ std::vector<std::string> policy_warnings(const Config& config) {
         "health checks, failover and recovery use libpq, which takes its cipher suites from openssl.cnf");
   }
   if (!uses_hba(config))
-    warn({"auth_hba_file", "auth_ident_file"}, "not used, because enable_pool_hba is off");
+    warn({"auth_hba_file", "auth_ident_file"}, config.auth_type.empty()
+                                                   ? "not used, because enable_pool_hba is off"
+                                                   : "not used, because auth_type is not hba");
   if (!has_auth_user(config))
     warn({"auth_query", "auth_dbname"}, "not used, because auth_user is not set");
   if (config.use_watchdog && config.wd_etcd != "external")

@@ -24,6 +24,14 @@ constexpr const char* kUsers = "op:5ebe2294ecd0e0f08eab7690d2a6ee69\n"; // "secr
 constexpr const char* kTheirs = "/usr/sbin/";
 const std::string kOurs = program_under_test("");
 
+// Of the installed programs, as pcp_compat_version takes it.
+std::string stock_version() {
+  SpawnOptions options;
+  options.argv = {"/usr/sbin/pgpool", "--version"};
+  const std::string text = run(options).out;
+  return "'" + text.substr(text.find("version 4.") + 8, 3) + "'";
+}
+
 bool have_pgpool() {
   return ::access("/usr/sbin/pgpool", X_OK) == 0 && ::access("/usr/sbin/pcp_node_info", X_OK) == 0;
 }
@@ -204,6 +212,8 @@ TEST_F(PcpTest, a_killed_process_is_replaced) {
 
 TEST_F(PcpTest, stock_commands_against_pgweir) {
   if (!have_pgpool()) GTEST_SKIP() << "the package pgpool2 is not installed";
+  weir_.set("pcp_compat_version", stock_version());
+  weir_.reload();
   Connection client(weir_.conninfo());
   client.must("SELECT 1");
   for (const Words& question : questions()) operator_.expect_same(question);

@@ -152,9 +152,14 @@ TEST_F(IniTest, parameters_for_startup_packets_and_messages) {
 TEST_F(IniTest, logins_fail_fast_while_their_server_is_down_and_others_go_on) {
   const IniPgweir weir(cluster,
                        "app = @0\ndown = host=127.0.0.1 port=" + std::to_string(reserve_port()),
-                       "server_login_retry = 1");
-  EXPECT_TRUE(
-      contains(Connection(weir.conninfo("app", "down")).error(), "server login has been failing"));
+                       "server_login_retry = 1\nclient_login_timeout = 3");
+  EXPECT_TRUE(contains(Connection(weir.conninfo("app", "down")).error(),
+                       "client_login_timeout (server down)"));
+  // Each child learns of the outage by itself.
+  expect_soon("a fast failure", [&] {
+    return contains(Connection(weir.conninfo("app", "down")).error(),
+                    "server login has been failing");
+  });
   EXPECT_TRUE(weir.logged("closing because: connect failed"));
   Connection(weir.conninfo()).must("SELECT 1");
 }

@@ -1,6 +1,7 @@
 // PAUSE, KILL, SET, SHUTDOWN and the related commands, and PgBouncer's signals.
 #include <gtest/gtest.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include <csignal>
 #include <future>
@@ -151,6 +152,29 @@ TEST(RollingRestartTest, new_clients_reach_the_second_instance) {
     return standby == 20;
   });
   EXPECT_EQ(client.value("SELECT pg_is_in_recovery()"), "f");
+}
+
+TEST(RollingRestartTest, reboot_takes_the_port_and_restores_files_that_the_predecessor_removes) {
+  IniPgweir old(Cluster::shared(), "app = @0");
+  Connection client(old.conninfo());
+  SpawnOptions options;
+  options.argv = {old.binary(), "-R", "pgbouncer.ini"};
+  options.folder = old.folder();
+  options.output = old.folder() + "/next.log";
+  ChildProcess next(options);
+  const auto has_pid_file = [&] {
+    return read_file(old.pid_file()).starts_with(std::to_string(next.pid()));
+  };
+  expect_soon("the successor", has_pid_file);
+  client.must("SELECT 1");
+  ::unlink(old.pid_file().c_str());
+  ::unlink(old.socket_path().c_str());
+  expect_soon("restored", [&] { return has_pid_file() && Connection(old.socket_conninfo()).ok(); });
+  ::shutdown(client.socket(), SHUT_RDWR);
+  EXPECT_EQ(old.wait_end(), 0);
+  Connection(old.conninfo()).must("SELECT 1");
+  next.signal(SIGINT);
+  EXPECT_EQ(next.wait(), 0);
 }
 
 TEST(PausedRestartTest, a_restart_of_the_primary_gives_no_error_and_no_failover) {

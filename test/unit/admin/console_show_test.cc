@@ -105,6 +105,9 @@ TEST_F(ConsoleShowTest, each_row_has_as_many_values_as_columns) {
   view_.census.clients.push_back(socket);
   view_.census.servers.push_back(socket);
   view_.census.hosts.push_back({"h", 1, "10.0.0.1"});
+  const auto board = std::make_shared<shmem::BudgetBoard>();
+  board->node_count = board->tenant_count = 1;
+  view_.budget = board;
   view_.census.peers.push_back({1, 0, 0});
   view_.census.memory.push_back({1, 1});
   view_.traffic.push_back({"shop", {}, {}, {}, {}});

@@ -352,7 +352,7 @@ TEST(loader, lines_of_sections_are_checked) {
   ASSERT_NE(good.config, nullptr) << errors_of(good);
   EXPECT_EQ(good.config->settings.databases.at("app").pool_size, 4);
   EXPECT_EQ(good.config->settings.peers.at(7).port, 1);
-  EXPECT_EQ(good.notices.size(), 1u) << "of what has no effect";
+  EXPECT_TRUE(good.notices.empty());
 }
 
 TEST(loader, nobody_could_connect) {

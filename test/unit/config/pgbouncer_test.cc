@@ -48,6 +48,7 @@ TEST(PgBouncerDialect, LineEndsMarksAndSpacingChangeNothing) {
   for (const char* text :
        {"\xef\xbb\xbf[databases]\r\na = host=h port=1\r\n[pgbouncer]\r\nlisten_port = 7\r\n",
         " [ databases ] ; c\n\t'a'=host = h\tport='1'  \n# c\n[PgBouncer]\nlisten_port\t=7",
+        "[databases]\na = host=h\xc2\xa0port=1\n[pgbouncer]\nlisten_port = 7",
         "[databases]\n%include more.ini\nlisten_port = 7"}) {
     const auto other = load_ini(text, "a = host=h port=1\n[pgbouncer]").config;
     ASSERT_NE(other, nullptr) << text;
