@@ -18,8 +18,12 @@ constexpr const char* kLookQuery =
     "SELECT current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int - "
     "coalesce(current_setting('reserved_connections', true)::int, 0), "
     "count(*) FILTER (WHERE NOT claims AND application_name IS DISTINCT FROM 'pgweir service'), "
-    "string_agg(application_name, E'\\n') FILTER (WHERE claims) "
-    "FROM (SELECT application_name, usename = current_user AND application_name LIKE 'pgweir budget %' AS claims FROM pg_stat_activity "
+    "string_agg(host || ' ' || application_name, E'\\n') FILTER (WHERE claims), "
+    "string_agg(concat_ws(' ', host, (1000 * extract(epoch FROM clock_timestamp() - coalesce(query_start, backend_start)))::bigint, "
+    "coalesce((1000 * extract(epoch FROM clock_timestamp() - xact_start))::bigint, -1)), E'\\n') FILTER (WHERE {} AND backend_start IS NOT NULL) "
+    "FROM (SELECT application_name, coalesce(host(client_addr), 'local') AS host, backend_start, query_start, "
+    "CASE WHEN application_name <> 'pgweir service' THEN xact_start END AS xact_start, "
+    "usename = current_user AND application_name LIKE 'pgweir budget %' AS claims FROM pg_stat_activity "
     "WHERE datid IS NOT NULL AND usesysid IS NOT NULL AND backend_type IS DISTINCT FROM 'parallel worker') sessions";
 
 ServerSight read_sight(const SqlRow& row) {
@@ -28,9 +32,16 @@ ServerSight read_sight(const SqlRow& row) {
   };
   ServerSight sight{number(row[0]), number(row[1]), {}};
   std::istringstream names(row[2].value_or(""));
-  for (std::string name; std::getline(names, name);) {
-    if (auto presence = parse_presence(name)) sight.proxies.push_back(*std::move(presence));
+  for (std::string address, name; names >> address >> std::ws && std::getline(names, name);) {
+    auto presence = parse_presence(name);
+    if (!presence) continue;
+    presence->address = address;
+    sight.proxies.push_back(*std::move(presence));
   }
+  std::istringstream sessions(row[3].value_or(""));
+  for (ServerSession one;
+       sessions >> one.address >> one.statement_age_ms >> one.transaction_age_ms;)
+    sight.sessions.push_back(one);
   return sight;
 }
 
@@ -52,13 +63,14 @@ void ServerPresence::look(const ServerLogin& login, std::int32_t held, std::int3
     query_ = std::make_unique<ServerQuery>(loop_, login);
   }
   sent_ms_ = now;
-  query_->ask(
-      fmt::format(fmt::runtime(kLookQuery), application_name(claim_.announce(held, service))),
-      kLimit, [this, cap](const Result<SqlRows>& rows) { on_answer(rows, cap); });
+  query_->ask(fmt::format(fmt::runtime(kLookQuery),
+                          application_name(claim_.announce(held, service)),
+                          claim_.needs_sessions()),
+              kLimit, [this, cap](const Result<SqlRows>& rows) { on_answer(rows, cap); });
 }
 
 void ServerPresence::on_answer(const Result<SqlRows>& rows, std::int32_t cap) {
-  if (rows && rows->size() == 1 && rows->front().size() == 3) {
+  if (rows && rows->size() == 1 && rows->front().size() == 4) {
     failing_ = false;
     claim_.saw(read_sight(rows->front()), sent_ms_, monotonic_milliseconds(monotonic_now()), cap);
     return on_look_();

@@ -6,6 +6,27 @@
 #include <sstream>
 
 namespace weir::budget {
+namespace {
+
+// The most connections that a proxy can still have, whose session was missed at `gone_ms`. If its
+// machine has sent anything since, the kernel there has closed the idle ones, and only the
+// transactions that began within the claim remain.
+std::int32_t left_behind(const std::string& address, std::int64_t gone_ms,
+                         const std::vector<ServerSession>& sessions, std::int64_t sent_ms) {
+  bool machine_lives = false;
+  std::int32_t all = 0;
+  std::int32_t old_transactions = 0;
+  for (const ServerSession& one : sessions) {
+    if (one.address != address) continue;
+    ++all;
+    machine_lives |= sent_ms - one.statement_age_ms > gone_ms;
+    if (one.transaction_age_ms >= 0 && sent_ms - one.transaction_age_ms <= gone_ms + kClaimLeaseMs)
+      ++old_transactions;
+  }
+  return machine_lives ? old_transactions : all;
+}
+
+} // namespace
 
 std::string application_name(const Presence& presence) {
   return fmt::format("pgweir budget {} {} {} {}", presence.proxy, presence.slots, presence.open,
@@ -35,46 +56,45 @@ const Presence& SlotClaim::announce(std::int32_t held, std::int32_t service) {
   return own_;
 }
 
-void SlotClaim::note_proxies(const ServerSight& sight, std::int64_t now_ms) {
-  const bool complete = orphans_ == 0 && std::ranges::none_of(proxies_, [](const auto& one) {
-                          return one.second.gone_ms != 0;
-                        });
-  // A baseline that is too low would count other programs as orphans for ever. Single samples are
-  // often too low while connections change hands, and the peak needs some time.
-  const bool has_peak = now_ms - watched_since_ms_ > kClaimLeaseMs;
-  if (complete) baseline_ = std::max(others_.peak(), has_peak ? 0 : others_.highest_since(0));
+bool SlotClaim::needs_sessions() const {
+  return std::ranges::any_of(proxies_, [](const auto& one) { return one.second.gone_ms != 0; });
+}
+
+void SlotClaim::note_proxies(const ServerSight& sight, std::int64_t sent_ms, std::int64_t now_ms) {
   for (auto& [id, seen] : proxies_) seen.gone_ms = seen.gone_ms != 0 ? seen.gone_ms : now_ms;
   for (const Presence& one : sight.proxies) {
     // An old session of the same proxy may still be there.
     Seen& seen = proxies_.try_emplace(one.proxy, Seen{one}).first->second;
     if (seen.gone_ms != 0 || one.slots > seen.presence.slots) seen = {one};
   }
-  std::erase_if(proxies_, [&](const auto& one) {
-    const bool expired = one.second.gone_ms != 0 && now_ms - one.second.gone_ms > kClaimLeaseMs;
-    if (expired) orphans_ = std::min(orphans_ + one.second.presence.slots, kMaxSlots);
-    return expired;
-  });
+  for (auto one = proxies_.begin(); one != proxies_.end();) {
+    auto& [presence, gone_ms] = one->second;
+    const bool expired = gone_ms != 0 && sent_ms - gone_ms > kClaimLeaseMs;
+    if (gone_ms != 0) presence.open = 0;
+    if (expired) {
+      presence.open = presence.slots =
+          std::min(presence.slots, left_behind(presence.address, gone_ms, sight.sessions, sent_ms));
+      presence.service = 0;
+    }
+    one = expired && presence.slots == 0 ? proxies_.erase(one) : std::next(one);
+  }
 }
 
 void SlotClaim::saw(const ServerSight& sight, std::int64_t sent_ms, std::int64_t now_ms,
                     std::int32_t cap) {
   // During a gap, a claim may have come and gone unseen.
   if (now_ms > valid_until_ms_) watched_since_ms_ = now_ms;
-  note_proxies(sight, now_ms);
+  note_proxies(sight, sent_ms, now_ms);
   Slots open;
   Slots service;
   Slots claimed;
   for (const auto& [id, seen] : proxies_) {
-    open.push_back(seen.gone_ms == 0 ? seen.presence.open : 0);
+    open.push_back(seen.presence.open);
     service.push_back(seen.presence.service);
     claimed.push_back(id != own_.proxy ? seen.presence.slots : 0);
   }
   others_.saw(sight.clients - total(open), now_ms);
-  // A proxy announces a closed connection within kCalmMs. Until then the samples are too low.
-  constexpr std::int64_t kCalmMs = 400;
-  orphans_ = std::clamp(others_.highest_since(now_ms - kCalmMs) - baseline_, 0, orphans_);
-  budget_ = std::max(
-      std::min(std::max(sight.slots - total(service) - others_.peak(), 1), cap - orphans_), 0);
+  budget_ = std::min(std::max(sight.slots - total(service) - others_.peak(), 1), cap);
   room_ = std::max(budget_ - total(claimed), 0);
   const bool knows_all = now_ms - watched_since_ms_ > kClaimLeaseMs;
   honored_ =

@@ -4,6 +4,7 @@
 // claims. It announces a higher number first, then reads pg_stat_activity, and uses the slots only
 // if all claims fit. Of two proxies that race, at least one sees the other. A claim is valid for
 // kClaimLeaseMs after each such look, and the others respect it that long after its session ends.
+// After that it shrinks to the connections that the proxy may have left on the server.
 // Pure. Times are monotonic milliseconds.
 #pragma once
 
@@ -27,15 +28,24 @@ struct Presence {
   std::int32_t slots = 0;   // claimed
   std::int32_t open = 0;    // of those, in use
   std::int32_t service = 0; // kept for its own connections
+  std::string address{};    // as the server sees it; not announced
   bool operator==(const Presence&) const = default;
 };
 std::string application_name(const Presence& presence);
 std::optional<Presence> parse_presence(std::string_view name);
 
+// A row of pg_stat_activity.
+struct ServerSession {
+  std::string address;
+  std::int64_t statement_age_ms = 0;    // since its last statement began, or since the login
+  std::int64_t transaction_age_ms = -1; // -1: it has none, or it is a service connection
+};
+
 struct ServerSight {
   std::int32_t slots = 0;   // max_connections, less the reserved ones
   std::int32_t clients = 0; // all connections but pgweir's service connections
   std::vector<Presence> proxies;
+  std::vector<ServerSession> sessions{}; // only while SlotClaim::needs_sessions()
 };
 
 class SlotClaim {
@@ -47,6 +57,7 @@ public:
   ledger::NodeGrant grant() const { return {honored_, valid_until_ms_}; }
   // For the next look. Read `held` from the ledger after it has got grant().
   const Presence& announce(std::int32_t held, std::int32_t service);
+  bool needs_sessions() const;
   // The result of that look. `cap` is connection_budget.
   void saw(const ServerSight& sight, std::int64_t sent_ms, std::int64_t now_ms, std::int32_t cap);
   // The session has ended.
@@ -63,7 +74,7 @@ private:
     Presence presence;
     std::int64_t gone_ms = 0; // when its session was first missed; 0: it is there
   };
-  void note_proxies(const ServerSight& sight, std::int64_t now_ms);
+  void note_proxies(const ServerSight& sight, std::int64_t sent_ms, std::int64_t now_ms);
 
   Presence own_; // as last announced
   std::int32_t target_ = 0;
@@ -75,9 +86,6 @@ private:
   bool continuous_ = false; // the others have seen `honored_` all the time
   std::map<std::string, Seen> proxies_;
   ledger::OtherClients others_;
-  // Connections that proxies have left behind. They show as other clients beyond `baseline_`.
-  std::int32_t orphans_ = 0;
-  std::int32_t baseline_ = 0;
 };
 
 } // namespace weir::budget

@@ -27,13 +27,6 @@ public:
     if (recent_.size() < kSamples || recent_.back().at - recent_.front().at < kLastsMs) return 0;
     return std::ranges::min(recent_, {}, &Sample::count).count;
   }
-  // The highest sample since that time.
-  std::int32_t highest_since(std::int64_t since_ms) const {
-    std::int32_t highest = 0;
-    for (const Sample& one : recent_)
-      highest = one.at >= since_ms ? std::max(highest, one.count) : highest;
-    return highest;
-  }
   // The highest lasting() within kPeakMs.
   std::int32_t peak() const { return peaks_.empty() ? 0 : peaks_.front().count; }
 

@@ -242,6 +242,28 @@ TEST_F(SharedBudgetTest, unreadable_values_are_logged_and_stop_nothing) {
   expect_soon("the limit", [&] { return connections("weir_trust") == "8"; });
 }
 
+TEST_F(SharedBudgetTest, a_query_of_a_dead_proxy_keeps_its_slot_until_it_ends) {
+  const auto dying = join(3);
+  const auto survivor = join(3);
+  Sampler sampler(cluster);
+  Connection client(dying->conninfo());
+  ASSERT_EQ(PQsendQuery(client.raw(), "SELECT pg_sleep(60) FOR UPDATE"), 1);
+  const std::string sleeper = "FROM pg_stat_activity WHERE query LIKE 'SELECT pg_sleep(60)%'";
+  expect_soon("it runs", [&] { return server.value("SELECT count(*) " + sleeper) == "1"; });
+  Load load;
+  add(load, *survivor, "weir_trust", 6);
+  expect_split(1, 2);
+  dying->signal_all(SIGKILL);
+  const auto killed = std::chrono::steady_clock::now();
+  expect_soon("its claim and its report have expired", [&] {
+    return survivor->coordination() == "leader" &&
+           std::chrono::steady_clock::now() - killed > std::chrono::seconds(5);
+  });
+  server.must("SELECT pg_terminate_backend(pid) " + sleeper);
+  expect_split(0, 3);
+  EXPECT_EQ(sampler.most_of_database(), 3);
+}
+
 class BudgetDrillTest : public SharedBudgetTest {
 protected:
   struct Member {

@@ -63,33 +63,47 @@ TEST(SlotClaim, OfTwoThatRaceAtLeastOneBacksOff) {
   EXPECT_EQ(parse_presence(application_name({"a", 1, 2, 3})), (Presence{"a", 1, 2, 3}));
 }
 
-TEST(SlotClaim, ALowSampleBeforeAProxyDiesLeavesNoOrphans) {
-  SlotClaim claim("a");
-  claim.set_target(10);
-  for (std::int64_t now = 1000; now < 10'000; now += 100) {
-    ServerSight sight{100, 2, {claim.announce(0, 0)}};
-    if (now < 5000) sight.proxies.push_back({"b", 3, 3, 0});
-    if (now < 5000 && now != 4800) sight.clients += 3;
-    claim.saw(sight, now, now, 10);
+// A proxy with a claim of 7 out of 10 has vanished at 6000 ms.
+class DeadProxy : public testing::Test {
+protected:
+  DeadProxy() {
+    claim.set_target(10);
+    EXPECT_EQ(watch({}, {{"b", 7, 7, 0, "host"}}), 3);
   }
-  EXPECT_EQ(claim.grant().slots, 10);
-}
-
-TEST(SlotClaim, ConnectionsOfADeadProxyCountUntilTheServerHasClosedThem) {
-  SlotClaim claim("a");
-  claim.set_target(10);
-  std::int64_t now = 1000;
-  const auto watch = [&](std::int32_t clients, std::vector<Presence> proxies) {
+  // The sessions have times in place of ages.
+  std::int32_t watch(const std::vector<ServerSession>& sessions,
+                     std::vector<Presence> proxies = {}) {
     proxies.emplace_back();
     for (const std::int64_t end = now + 5000; now < end; now += 100) {
       proxies.back() = claim.announce(0, 0);
-      claim.saw({100, clients, proxies}, now, now, 10);
+      ServerSight sight{100, 9, proxies};
+      for (const auto& [address, statement, transaction] : sessions) {
+        if (claim.needs_sessions() && statement <= now)
+          sight.sessions.push_back(
+              {address, now - statement, transaction < 0 ? -1 : now - transaction});
+      }
+      claim.saw(sight, now, now, 10);
     }
     return claim.grant().slots;
-  };
-  EXPECT_EQ(watch(2 + 7, {{"b", 7, 7, 0}}), 3);
-  EXPECT_EQ(watch(2 + 4, {}), 6);
-  EXPECT_EQ(watch(2, {}), 10);
+  }
+  SlotClaim claim{"a"};
+  std::int64_t now = 1000;
+};
+
+TEST_F(DeadProxy, ItsTransactionsCountUntilTheyEnd) {
+  const ServerSession old{"host", 5000, 5000};
+  const ServerSession idle{"host", 5000, -1};
+  EXPECT_EQ(watch({old, old, idle, {"host", 8000, 8000}, {"other", 5000, 5000}}), 8);
+  EXPECT_EQ(watch({old, idle, {"host", 8000, 8000}}), 9);
+  EXPECT_EQ(watch({idle, {"host", 8000, 8000}}), 10);
+  EXPECT_FALSE(claim.needs_sessions());
+}
+
+TEST_F(DeadProxy, IdleConnectionsCountWhileItsMachineIsSilent) {
+  const ServerSession idle{"host", 5000, -1};
+  EXPECT_EQ(watch({idle, idle, idle, idle, {"other", 7000, -1}}), 6);
+  EXPECT_EQ(watch({idle, {"other", 12'000, -1}}), 9);
+  EXPECT_EQ(watch({}), 10);
 }
 
 } // namespace
