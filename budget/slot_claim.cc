@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <sstream>
+#include <utility>
 
 namespace weir::budget {
 namespace {
@@ -67,9 +68,14 @@ void SlotClaim::note_proxies(const ServerSight& sight, std::int64_t sent_ms, std
     Seen& seen = proxies_.try_emplace(one.proxy, Seen{one}).first->second;
     if (seen.gone_ms != 0 || one.slots > seen.presence.slots) seen = {one};
   }
+  // A proxy that has just gone may have raised its claim since the last look.
+  std::int32_t unclaimed = budget_ - honored_;
+  for (const auto& [id, seen] : proxies_)
+    unclaimed = std::max(unclaimed - (id != own_.proxy ? seen.presence.slots : 0), 0);
   for (auto one = proxies_.begin(); one != proxies_.end();) {
     auto& [presence, gone_ms] = one->second;
     const bool expired = gone_ms != 0 && sent_ms - gone_ms > kClaimLeaseMs;
+    if (gone_ms == now_ms) presence.slots += std::exchange(unclaimed, 0);
     if (gone_ms != 0) presence.open = 0;
     if (expired) {
       presence.open = presence.slots =

@@ -63,6 +63,18 @@ TEST(SlotClaim, OfTwoThatRaceAtLeastOneBacksOff) {
   EXPECT_EQ(parse_presence(application_name({"a", 1, 2, 3})), (Presence{"a", 1, 2, 3}));
 }
 
+TEST(SlotClaim, AProxyMayHaveRaisedItsClaimJustBeforeItDied) {
+  SlotClaim claim("a");
+  for (std::int64_t now = 1000; now < 9000; now += 100) {
+    ServerSight sight{100, 0, {claim.announce(0, 0)}};
+    if (now < 5000) sight.proxies.push_back({"b", 0, 0, 0});
+    if (now == 5000) claim.set_target(10);
+    claim.saw(sight, now, now, 10);
+    ASSERT_TRUE(now > 5000 + kClaimLeaseMs || claim.grant().slots == 0) << now;
+  }
+  EXPECT_EQ(claim.grant().slots, 10);
+}
+
 // A proxy with a claim of 7 out of 10 has vanished at 6000 ms.
 class DeadProxy : public testing::Test {
 protected:
