@@ -64,7 +64,9 @@ private:
     while (!stopping_) {
       const Answer answer = server.exec(
           "SELECT usename, datname, count(*) FROM pg_stat_activity WHERE backend_type = 'client backend' "
-          "AND usename <> 'postgres' AND application_name <> 'pgweir service' AND usename <> 'weir_check' GROUP BY 1, 2");
+          "AND usename <> 'postgres' AND application_name <> 'pgweir service' AND usename <> 'weir_check' "
+          // A starting backend appears a moment before its application_name does.
+          "AND state IS NOT NULL GROUP BY 1, 2");
       EXPECT_TRUE(answer.ok()) << answer.text();
       if (!answer.ok()) return;
       take(answer);
