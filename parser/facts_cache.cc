@@ -1,5 +1,6 @@
 #include "parser/facts_cache.h"
 
+#include <algorithm>
 #include <cstring>
 
 #include "common/base/random.h"
@@ -134,6 +135,22 @@ bool FactsCache::seen_before(std::string_view text) {
   return false;
 }
 
+std::shared_ptr<const Entry> FactsCache::get_by_pattern(std::string_view text) {
+  if (!values_.read(text)) return nullptr;
+  auto& entry = *std::find_if(filled_.begin(), filled_.end() - 1,
+                              [](const auto& one) { return one.use_count() <= 1; });
+  if (entry.use_count() != 1) entry = std::make_shared<Entry>();
+  if (const auto* known = exact_.find(values_.pattern())) {
+    entry->pattern = *known;
+  } else {
+    ++counters_.misses;
+    entry->pattern = std::make_shared<Entry>(Entry{classify(values_.pattern())});
+    exact_.insert(values_.pattern(), entry->pattern);
+  }
+  entry->facts = entry->pattern->facts;
+  return values_.fill(entry->facts) ? entry : nullptr;
+}
+
 std::shared_ptr<const Entry> FactsCache::get(std::string_view text) {
   const bool kept = text.size() <= kMaxText;
   std::string_view key;
@@ -150,6 +167,7 @@ std::shared_ptr<const Entry> FactsCache::get(std::string_view text) {
       return *hit;
     }
     marked = hit != nullptr;
+    if (auto filled = get_by_pattern(text)) return filled;
   }
   ++counters_.misses;
   auto entry = std::make_shared<Entry>();

@@ -1,5 +1,6 @@
-// Bounded cache text -> facts: by the exact text, then by the text without literals, then
-// libpg_query. A hit allocates nothing. One a process; not for several threads.
+// Bounded cache text -> facts: by the exact text, then by the text without literals, then by the
+// text without the values that it sets, then libpg_query. A hit allocates nothing. One a process;
+// not for several threads.
 #pragma once
 
 #include <array>
@@ -13,6 +14,7 @@
 #include <string_view>
 
 #include "parser/facts.h"
+#include "parser/set_values.h"
 
 namespace weir::parser {
 
@@ -26,6 +28,8 @@ struct Entry {
   };
   StatementFacts facts;
   mutable std::array<Memo, 4> memo{};
+  // If set, a lasting entry that differs only in the values given to custom parameters.
+  std::shared_ptr<const Entry> pattern{};
 };
 
 // An estimate, in bytes.
@@ -88,6 +92,7 @@ private:
         index_;
   };
 
+  std::shared_ptr<const Entry> get_by_pattern(std::string_view text);
   bool seen_before(std::string_view text);
 
   Hash hash_;
@@ -97,6 +102,8 @@ private:
       hangs_on_literals_; // marks a skeleton whose facts are those of exact texts only
   std::array<std::uint64_t, 1024> sighted_{}; // hashes of texts seen once and not kept
   std::string scratch_;
+  SetValues values_;
+  std::array<std::shared_ptr<Entry>, 32> filled_{}; // reused when the caller has dropped them
   Counters counters_;
 };
 

@@ -70,8 +70,56 @@ TEST(FactsCache, FactsOfLiteralsAreNotShared) {
   ASSERT_EQ(a->facts.statements.front().sets.size(), 1U);
   EXPECT_EQ(a->facts.statements.front().sets.front().literal, "x");
   EXPECT_EQ(b->facts.statements.front().sets.front().literal, "y");
-  EXPECT_EQ(cache.get("SELECT set_config('a.b', 'x', false)"), a);
+  const auto builtin = cache.get("SET work_mem = 100");
+  EXPECT_EQ(cache.get("SET work_mem = 100"), builtin);
   EXPECT_EQ(cache.counters().exact, 1U);
+}
+
+TEST(FactsCache, NewValuesOfCustomParametersNeedNoParseAndNoAllocation) {
+  for (const std::string before :
+       {"SET LOCAL app.tenant = ", "BEGIN; set a.b to 'x'; /* c */ SET \"a\".c TO "}) {
+    FactsCache cache;
+    const std::string texts[] = {before + "'it''s'", before + "12345678901", before + "0"};
+    for (const std::string& text : texts)
+      EXPECT_EQ(cache.get(text)->facts.statements, classify(text).statements) << text;
+    const long allocated = allocations;
+    for (const std::string& text : texts) cache.get(text);
+    EXPECT_EQ(allocations - allocated, 0);
+    EXPECT_EQ(cache.counters().misses, 1U);
+  }
+}
+
+TEST(FactsCache, ValuesOfCustomParametersGiveTheParsersFacts) {
+  const std::string_view forms[] = {
+      "SET a.b = @",
+      "SET LOCAL a.b TO @;",
+      "SET a.b = @, 2",
+      "SET a.b = @\n'more'",
+      "SET a.b = -@",
+      "SET pgweir.min_lsn = @",
+      "SET a.b = @; SET a.c = E'\\001'",
+      "SET a.b = @; SELECT 1 FROM t WHERE t.a = 5",
+      "SELECT set_config('a.b', @, true)",
+      "SELECT pg_catalog.set_config('a.b', @::text, false), set_config('c.d', 'e', true)",
+      "SELECT set_config('a.b', @, true) FROM t",
+      "SELECT set_config('a.b', @, $1)",
+      "SELECT set_config('a.b', @::regclass::text, true)",
+      "PREPARE p AS SELECT set_config('a.b', @, true)",
+      "EXPLAIN SELECT set_config('a.b', @, true)"};
+  const std::string_view values[] = {"1",  "007",    "1.50",  "'x'",       "''",     "'x''y'",
+                                     "5x", "'a\\b'", "'now'", "'pg_temp'", "'\x01'", "$$x$$"};
+  FactsCache cache;
+  std::vector<std::pair<std::string, std::shared_ptr<const Entry>>> held;
+  for (const std::string_view form : forms) {
+    for (const std::string_view value : values) {
+      const std::string text = std::string(form).replace(form.find('@'), 1, value);
+      held.emplace_back(text, cache.get(text));
+    }
+  }
+  for (const auto& [text, entry] : held) {
+    EXPECT_EQ(entry->facts.statements, classify(text).statements) << text;
+    EXPECT_FALSE(entry->pattern != nullptr && text.starts_with("SET pgweir.")) << text;
+  }
 }
 
 TEST(FactsCache, AWordThatMattersIsNotHiddenByOneThatDoesNot) {
