@@ -101,17 +101,23 @@ FactsPtr Resolver::long_facts(parser::StatementFacts facts) {
 }
 
 ContextId Resolver::context(NameContext context) {
-  const auto it = std::find(contexts_.begin(), contexts_.end(), context);
-  if (it != contexts_.end()) return static_cast<ContextId>(it - contexts_.begin());
+  if (const auto it = context_ids_.find(context); it != context_ids_.end()) return it->second;
   if (contexts_.size() >= kMaxContexts) {
     // More search paths than anybody has: the context without one is always right.
     context.search_path_known = false;
     context.search_path.clear();
-    const auto plain = std::find(contexts_.begin(), contexts_.end(), context);
-    if (plain != contexts_.end()) return static_cast<ContextId>(plain - contexts_.begin());
   }
-  contexts_.push_back(std::move(context));
-  return static_cast<ContextId>(contexts_.size() - 1);
+  const auto [it, added] =
+      context_ids_.try_emplace(context, static_cast<ContextId>(contexts_.size()));
+  if (added) contexts_.push_back(std::move(context));
+  return it->second;
+}
+
+std::size_t Resolver::ContextHash::operator()(const NameContext& context) const {
+  std::size_t hash = std::hash<std::string>()(context.database);
+  for (const std::string& schema : context.search_path)
+    hash = hash * 31 + std::hash<std::string>()(schema);
+  return hash;
 }
 
 lb::ResolveInput Resolver::input(ContextId context) const {
@@ -144,7 +150,8 @@ void Resolver::refresh() {
   epoch_ = epoch;
 }
 
-const Resolution& Resolver::resolve(const FactsPtr& facts, ContextId context) {
+const Resolution& Resolver::resolve(const FactsPtr& text, ContextId context) {
+  const FactsPtr& facts = text->pattern != nullptr ? text->pattern : text;
   auto& slot = resolutions_[Key{facts.get(), context}];
   if (slot == nullptr) {
     facts_memory_ += parser::memory_of(*facts);

@@ -74,8 +74,8 @@ public:
   // made doubtful.
   void refresh();
   // Lives until the end of this turn of the event loop; unknown names are asked for, old answers
-  // asked again.
-  const Resolution& resolve(const FactsPtr& facts, ContextId context);
+  // asked again. The result's facts may lack the values that the text gives to custom parameters.
+  const Resolution& resolve(const FactsPtr& text, ContextId context);
   // For facts that no other text will have: lives until the next call.
   const Resolution& resolve_once(const FactsPtr& facts, ContextId context);
   lb::Verified verify(const lb::Unverified& use, ContextId context);
@@ -96,6 +96,9 @@ private:
       return std::hash<const void*>()(key.facts) * 31 + key.context;
     }
   };
+  struct ContextHash {
+    std::size_t operator()(const NameContext& context) const;
+  };
   void fill(Resolution& resolution, ContextId context);
   bool expired(const Resolution& resolution) const;
 
@@ -105,6 +108,7 @@ private:
   FactsPtr unclassified_;
   std::map<std::string, FactsPtr> long_facts_; // by kind and names
   std::vector<NameContext> contexts_;
+  boost::unordered_flat_map<NameContext, ContextId, ContextHash> context_ids_;
   boost::unordered_flat_map<Key, std::unique_ptr<Resolution>, KeyHash> resolutions_;
   std::size_t facts_memory_ = 0; // kept alive by resolutions_
   Resolution once_;
