@@ -9,6 +9,7 @@
 #include "child/listener.h"
 #include "child/notify/shared_listener.h"
 #include "child/routing/catalog_lookup.h"
+#include "child/routing/write_predictor.h"
 #include "child/session_table.h"
 #include "child/time_sweep.h"
 #include "child/vip_clients.h"
@@ -87,17 +88,15 @@ private:
   CatalogLookup catalog_lookup_{backend_services_, service_client_, waiters_};
   Resolver resolver_{runtime_, catalog_lookup_};
   RecentTables recent_tables_{runtime_, cluster_};
+  WritePredictor write_predictor_;
   SharedListener shared_listener_{backend_services_, waiters_};
   Survey survey_;
   NodeAsker node_asker_{runtime_};
   const SessionServices session_services_{
-      login_services_,
-      waiters_,
-      resolver_,
-      catalog_lookup_,
-      recent_tables_,
-      shared_listener_,
-      {runtime_, cluster_, backends_.leases(), survey_, node_asker_, control_}};
+      login_services_,  waiters_,
+      resolver_,        catalog_lookup_,
+      recent_tables_,   write_predictor_,
+      shared_listener_, {runtime_, cluster_, backends_.leases(), survey_, node_asker_, control_}};
 
   SessionTable sessions_{session_services_, [this] { on_session_removed(); }};
   TimeSweep times_{runtime_, sessions_};

@@ -20,6 +20,7 @@ struct RoutePlan {
   static constexpr std::size_t kInline = 32;
 
   boost::container::small_vector<Entry, kInline> entries;
+  std::uint64_t opening = 0;   // for WritePredictor; 0 unless it starts a balanced transaction
   bool shows_prepared = false; // it reads pg_prepared_statements on a shared connection
 
   template <typename Test> bool any(Test test) const {

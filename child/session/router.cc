@@ -1,6 +1,7 @@
 #include "child/session/router.h"
 
 #include "child/protocol/small_map.h"
+#include "child/routing/write_predictor.h"
 #include "common/wire/frontend.h"
 #include "lb/explain.h"
 #include "parser/names.h"
@@ -95,9 +96,26 @@ void Router::plan(const Batch& batch, RoutePlan& plan) {
       (batch.end != Batch::End::Flush || batch.has_execute() || batch.leaves_portal()))
     attempt_.require_primary(batch.end == Batch::End::Oversize ? lb::Reason::TooLong
                                                                : lb::Reason::Unfinished);
-  attempt_.set_target(decide(batch, plan, {items.data(), items.size()}, all_known));
+  lb::Target target = decide(batch, plan, {items.data(), items.size()}, all_known);
+  plan.opening = opening_of(target, {items.data(), items.size()});
+  if (plan.opening != 0 && client_.services.write_predictor.predicts_write(plan.opening))
+    target = make_target(lb::Scope::Primary, lb::Reason::LikelyWrite, lb::Reason::LikelyWrite);
+  attempt_.set_target(target);
   if (attempt_.is_read() || transaction_.on_standby()) avoid_stale_standbys(plan);
   if (client_.config().routing_dry_run) apply_dry_run();
+}
+
+// Statements that differ only in their constants share their facts, so the address identifies them.
+std::uint64_t Router::opening_of(const lb::Target& target,
+                                 std::span<const lb::RouteItem> items) const {
+  constexpr std::uint64_t kMultiplier = 0x9e3779b97f4a7c15ULL;
+  if (target.reason != lb::Reason::BeginBalanced || !client_.config().predict_writes ||
+      (transaction_.deferred() && state_.block_modes().read_only == parser::Tristate::Yes))
+    return 0;
+  std::uint64_t hash = parsing_.id();
+  for (const lb::RouteItem& item : items)
+    hash = hash * kMultiplier + std::hash<const void*>()(item.facts);
+  return hash;
 }
 
 void Router::avoid_stale_standbys(const RoutePlan& plan) {
@@ -257,6 +275,10 @@ RouteAnswer Router::explain(const Batch& batch, std::string_view text) const {
   answer.target = only != nullptr && may_defer(*only)
                       ? make_target(lb::Scope::Local, lb::Reason::BlockHeld, lb::Reason::BlockHeld)
                       : lb::route({&item, 1}, session, client_.policy());
+  if (const std::uint64_t opening = opening_of(answer.target, {&item, 1});
+      opening != 0 && client_.services.write_predictor.predicts_write(opening))
+    answer.target =
+        make_target(lb::Scope::Primary, lb::Reason::LikelyWrite, lb::Reason::LikelyWrite);
   const lb::NodeSet lagging = behind(entry);
   if (must_move(answer.target, lagging))
     answer.target =

@@ -11,12 +11,14 @@ class CatalogLookup;
 class RecentTables;
 class Resolver;
 class SharedListener;
+class WritePredictor;
 
 struct SessionServices : LoginServices {
   WaitQueue& waiters;
   Resolver& resolver;
   CatalogLookup& catalog_lookup;
   const RecentTables& recent_tables;
+  WritePredictor& write_predictor;
   SharedListener& shared_listener;
   ConsoleServices console;
 };

@@ -1,5 +1,7 @@
 #include "child/session/write_tracker.h"
 
+#include "child/routing/write_predictor.h"
+
 namespace weir::child {
 namespace {
 
@@ -12,6 +14,7 @@ bool is_execute(const parser::Statement& statement) {
 } // namespace
 
 void WriteTracker::on_sent(const Batch& batch, const RoutePlan& plan, const Attempt& attempt) {
+  if (plan.opening != 0) opening_ = plan.opening;
   if (batch.extended() && !batch.has_execute()) return;
   for (const RoutePlan::Entry& entry : plan.entries) {
     if (entry.executed != nullptr) add_keys({entry.text->writes.data(), entry.text->writes.size()});
@@ -77,6 +80,8 @@ void WriteTracker::on_command_tag(std::string_view tag) {
 }
 
 void WriteTracker::on_transaction_end() {
+  if (opening_ != 0)
+    client_.services.write_predictor.record(std::exchange(opening_, 0), !keys_.empty());
   if (idle()) return;
   if (!keys_.empty()) publish();
   if (exchange_.replies().exchanges() > 0 || exchange_.replies().unsynced()) return;

@@ -1,4 +1,4 @@
-// What a session has written, for causal reads and disable_load_balance_on_write.
+// What a session has written, for causal reads, disable_load_balance_on_write and predict_writes.
 #pragma once
 
 #include "child/protocol/exchange.h"
@@ -63,7 +63,8 @@ private:
   const Transaction& transaction_;
   const Exchange& exchange_;
   const SideEffectTracker& effects_;
-  // Both of the current transaction.
+  // These three are of the current transaction.
+  std::uint64_t opening_ = 0; // see RoutePlan
   lb::WrittenTables written_; // for reads aside
   std::vector<std::uint64_t> keys_;
   std::int64_t last_write_ = 0;

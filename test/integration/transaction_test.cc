@@ -61,6 +61,28 @@ TEST_F(TransactionTest, reads_before_the_first_write_run_on_a_standby) {
   }
 }
 
+TEST_F(TransactionTest, an_opening_that_leads_to_writes_starts_on_the_primary) {
+  int tenant = 0;
+  const auto node_of_read = [&](const char* begin, bool writes) {
+    const std::string value = std::to_string(++tenant);
+    client_.must(begin);
+    client_.must("SET LOCAL app.tenant = " + value);
+    const int node = weir_.node_of(client_, kRead);
+    if (writes) client_.must("INSERT INTO written(v) VALUES ('predicted')");
+    EXPECT_EQ(client_.value("SELECT current_setting('app.tenant')"), value);
+    client_.must("ROLLBACK");
+    return node;
+  };
+  for (int i = 0; i < 20; ++i) ASSERT_GT(node_of_read("BEGIN", true), 0) << i;
+  EXPECT_EQ(node_of_read("BEGIN", true), 0);
+  EXPECT_GT(node_of_read("BEGIN READ ONLY", false), 0);
+  client_.must("PGPOOL SET predict_writes = off");
+  EXPECT_GT(node_of_read("BEGIN", false), 0);
+  client_.must("PGPOOL RESET predict_writes");
+  EXPECT_EQ(node_of_read("BEGIN", false), 0);
+  EXPECT_GT(node_of_read("BEGIN", false), 0);
+}
+
 TEST_F(TransactionTest, the_first_write_goes_to_the_primary_alone) {
   client_.must("BEGIN");
   client_.must("INSERT INTO written(v) VALUES ('first')");
