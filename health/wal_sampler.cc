@@ -11,6 +11,7 @@ namespace {
 
 // All in milliseconds.
 constexpr std::int64_t kBusyPeriod = 5;
+constexpr std::int64_t kUnawaitedPeriod = 50;
 constexpr std::int64_t kLaggingPeriod = 100;
 constexpr std::int64_t kIdlePeriod = 1000;
 constexpr std::int64_t kLifetime = 3000; // of a standby's sample
@@ -83,20 +84,20 @@ void WalSampler::reset(int node) {
 std::int64_t WalSampler::due(const Node& node, std::int64_t requested) const {
   const WalSample latest = history_.latest();
   const bool waits = !node.failing && node.horizon <= requested;
-  if (node.primary && waits) return std::max(node.sent_at + kBusyPeriod, requested + 1);
+  if (node.primary && waits) return std::max(node.sent_at + period_, requested + 1);
   if (node.primary && unflushed_lsn_ != 0 && !node.failing) return node.sent_at + kFlushPatience;
   if (node.primary) return node.failing ? node.sent_at + kIdlePeriod : INT64_MAX;
   if (!waits || node.horizon >= latest.sent_at) return node.sent_at + kIdlePeriod;
   if (node.sent_at <= latest.sent_at) return node.sent_at + 1;
   // The longer a standby has been lagging behind the last write, the less a delay matters.
-  return node.sent_at +
-         std::clamp((node.sent_at - latest.sent_at) / 8, kBusyPeriod, kLaggingPeriod);
+  return node.sent_at + std::clamp((node.sent_at - latest.sent_at) / 8, period_, kLaggingPeriod);
 }
 
 void WalSampler::sample() {
   follow_nodes();
   const std::int64_t now = clock_ms();
   const std::int64_t requested = positions_.requested();
+  period_ = now - positions_.awaited_at() < kIdlePeriod ? kBusyPeriod : kUnawaitedPeriod;
   for (int id = 0; std::cmp_less(id, nodes_.size()); ++id) {
     const Node& node = at(id);
     if (node.query == nullptr || node.query->busy() || due(node, requested) > now) continue;
@@ -111,9 +112,9 @@ void WalSampler::schedule(std::int64_t now, std::int64_t requested) {
     if (node.query != nullptr && !node.query->busy()) next = std::min(next, due(node, requested));
   }
   // During a stream of writes, polling is cheaper than a wake-up from every writer.
-  if (now - requested < 2 * kBusyPeriod) next = std::min(next, now + kBusyPeriod);
-  positions_.set_sleeping(next > now + kBusyPeriod);
-  if (positions_.requested() != requested) next = std::min(next, now + kBusyPeriod);
+  if (now - requested < 2 * period_) next = std::min(next, now + period_);
+  positions_.set_sleeping(next > now + period_);
+  if (positions_.requested() != requested) next = std::min(next, now + period_);
   timer_.arm(Milliseconds(std::max<std::int64_t>(next - now, 1)));
 }
 

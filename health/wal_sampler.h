@@ -1,7 +1,7 @@
 // Samples the primary's WAL position and the standbys' replay positions, and publishes the
 // standbys' horizons in WalPositions (rule 13). It connects at the first request of a child, with
-// one connection to each usable node. It samples every 5 ms while a request is unmet, and otherwise
-// checks the standbys once a second.
+// one connection to each usable node. While a request is unmet it samples every 50 ms, or every 5
+// ms if a read has waited in the last second. Otherwise it checks the standbys once a second.
 #pragma once
 
 #include <functional>
@@ -57,6 +57,7 @@ private:
   shmem::NodeView view_;
   std::vector<Node> nodes_;
   WalHistory history_;
+  std::int64_t period_ = 0; // between samples while a request is unmet
   std::int64_t timeline_changed_at_ = 0;
   std::uint64_t unflushed_lsn_ = 0; // the earliest sample that the primary has not flushed
   std::int64_t unflushed_since_ = 0;

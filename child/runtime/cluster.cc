@@ -177,17 +177,24 @@ lb::NodeSet Cluster::standbys_behind(const shmem::Visibility& wanted) {
     if (id != nodes_.primary && !positions.has_replayed(id, wanted, now))
       behind.set(static_cast<std::size_t>(id));
   }
-  if (behind.any()) request_sample(wanted.lsn != 0 ? now : wanted.written_at);
+  if (behind.any()) await_sample(wanted.lsn != 0 ? now : wanted.written_at);
   return behind;
 }
 
 std::uint64_t Cluster::primary_lsn_after(std::int64_t written_at) {
-  request_sample(written_at);
+  await_sample(written_at);
   return runtime_.context().mapping->wal_positions().primary_lsn_after(written_at);
 }
 
 void Cluster::request_sample(std::int64_t written_at) {
   if (runtime_.context().mapping->wal_positions().request(written_at))
+    runtime_.context().wakes->at(process::RoleContext::kHealthWake).notify();
+}
+
+void Cluster::await_sample(std::int64_t written_at) {
+  request_sample(written_at);
+  if (runtime_.context().mapping->wal_positions().await(
+          monotonic_milliseconds(runtime_.loop().now())))
     runtime_.context().wakes->at(process::RoleContext::kHealthWake).notify();
 }
 

@@ -121,6 +121,8 @@ public:
   NodeMask take_recalls();
 
 private:
+  void await_sample(std::int64_t written_at);
+
   void compare_node(int id, const shmem::NodeView& old, TopologyChange& change);
   bool is_earlier_place(int node, std::uint64_t place) const;
 

@@ -42,9 +42,15 @@ public:
   bool request(std::int64_t time) {
     return raise_to(requested_, time) && sampler_sleeps_ && sampler_sleeps_.exchange(false);
   }
+  // A read is waiting for a sample. If it returns true, the caller must wake health.
+  bool await(std::int64_t now) {
+    constexpr std::int64_t kResolution = 100;
+    return now - awaited_at_ >= kResolution && raise_to(awaited_at_, now);
+  }
 
   // For health. After set_sleeping(true) it must read requested() once more.
   std::int64_t requested() const { return requested_; }
+  std::int64_t awaited_at() const { return awaited_at_; }
   void set_sleeping(bool sleeping) { sampler_sleeps_ = sleeping; }
   void publish(int node, const Replay& replay) {
     Standby& standby = standbys_.at(static_cast<std::size_t>(node));
@@ -68,6 +74,7 @@ private:
   std::atomic<std::uint64_t> primary_lsn_{0};
   std::atomic<std::int64_t> primary_sampled_at_{0};
   std::atomic<std::int64_t> requested_{0};
+  std::atomic<std::int64_t> awaited_at_{0};
   std::atomic<bool> sampler_sleeps_{false};
 };
 
