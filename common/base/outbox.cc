@@ -1,7 +1,10 @@
 #include "common/base/outbox.h"
 
 #include <liburing.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -12,6 +15,28 @@
 #include "common/base/stream.h"
 
 namespace weir {
+namespace {
+
+// A seccomp filter may kill the process that calls io_uring, so another process tries it first.
+bool is_io_uring_fatal() {
+  if (::prctl(PR_GET_SECCOMP) <= 0) return false;
+  const pid_t pid = ::fork();
+  if (pid == 0) {
+    ::prctl(PR_SET_DUMPABLE, 0);
+    io_uring ring{};
+    if (io_uring_queue_init(1, &ring, 0) == 0) {
+      io_uring_prep_nop(io_uring_get_sqe(&ring));
+      io_uring_submit(&ring);
+    }
+    ::_exit(0);
+  }
+  int status = -1;
+  while (pid > 0 && ::waitpid(pid, &status, 0) < 0 && errno == EINTR) {
+  }
+  return status != 0;
+}
+
+} // namespace
 
 void Outbox::CloseRing::operator()(io_uring* ring) const {
   io_uring_queue_exit(ring);
@@ -19,6 +44,8 @@ void Outbox::CloseRing::operator()(io_uring* ring) const {
 }
 
 Status Outbox::open() {
+  if (is_io_uring_fatal())
+    return fail(make_error(sqlstate::kFeatureNotSupported, "a seccomp filter forbids it"));
   auto ring = std::make_unique<io_uring>();
   if (const int result = io_uring_queue_init(kMost, ring.get(), 0); result < 0)
     return fail(make_error(sqlstate::kFeatureNotSupported, std::strerror(-result)));

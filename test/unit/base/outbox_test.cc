@@ -1,7 +1,11 @@
 #include "common/base/outbox.h"
 
 #include <gtest/gtest.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 
 #include <array>
 #include <list>
@@ -38,6 +42,35 @@ struct Pair final : StreamHandler {
   std::string written;
   std::string read;
 };
+
+// Exits with 0 if two streams get their bytes under a seccomp filter for this system call.
+[[noreturn]] void write_under_filter(std::uint32_t call, std::uint32_t action) {
+  std::array<sock_filter, 4> code{{{BPF_LD | BPF_W | BPF_ABS, 0, 0, offsetof(seccomp_data, nr)},
+                                   {BPF_JMP | BPF_JEQ | BPF_K, 0, 1, call},
+                                   {BPF_RET | BPF_K, 0, 0, action},
+                                   {BPF_RET | BPF_K, 0, 0, SECCOMP_RET_ALLOW}}};
+  const sock_fprog program{code.size(), code.data()};
+  if (::prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 ||
+      ::prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) != 0)
+    ::_exit(2);
+  EventLoop loop;
+  static_cast<void>(loop.outbox().open());
+  Pair first(loop);
+  Pair second(loop);
+  first.soon("one");
+  second.soon("two");
+  loop.outbox().send();
+  ::_exit(first.received() == "one" && second.received() == "two" ? 0 : 1);
+}
+
+TEST(OutboxDeathTest, a_seccomp_filter_leads_to_plain_writes) {
+  const std::array<std::uint32_t, 3> actions{SECCOMP_RET_KILL_PROCESS, SECCOMP_RET_TRAP,
+                                             SECCOMP_RET_ERRNO | EPERM};
+  for (const std::uint32_t action : actions) {
+    EXPECT_EXIT(write_under_filter(SYS_io_uring_setup, action), testing::ExitedWithCode(0), "");
+    EXPECT_EXIT(write_under_filter(SYS_io_uring_enter, action), testing::ExitedWithCode(0), "");
+  }
+}
 
 // With and without io_uring.
 class OutboxTest : public testing::TestWithParam<bool> {
