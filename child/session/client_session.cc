@@ -141,7 +141,8 @@ ClientSession::Step ClientSession::serve(Batch& batch) {
 [[gnu::always_inline]] inline bool ClientSession::route_plain(Batch& batch) {
   if (!exchange_.at_sync_point() || attempt_.resent() || attempt_.overriding_reason() ||
       connections_.find([this](Backend& held) {
-        return held.node() != attempt_.node() || held.has_moved();
+        return (client_.shares_connections() && held.node() != attempt_.node()) ||
+               held.status != 'I' || held.has_moved();
       }) != nullptr)
     return false;
   const FactsPtr* facts = statements_.resolve_single(batch);
@@ -359,7 +360,7 @@ std::size_t ClientSession::on_backend_bytes(Backend& backend, Bytes bytes) {
         relay_.feed_plain(backend, bytes)) {
       client_.traffic.count(shmem::Traffic::Sent, bytes.size());
       finish(Outcome::Relayed);
-      release_unpinned(Pin::None);
+      if (client_.shares_connections()) release_unpinned(Pin::None);
       return bytes.size();
     }
     balancer_.on_reply(backend.node());
@@ -504,6 +505,8 @@ void ClientSession::release() {
   } else if (shares) {
     release_unpinned(effects_.pin(names_.has_unrepeatable()));
     plain_reads_ = connections_.empty() && router_.allows_plain_reads();
+  } else {
+    plain_reads_ = !identity().is_replication() && router_.allows_plain_reads();
   }
 }
 

@@ -145,6 +145,10 @@ TEST_F(PlainReadsTest, three_nodes_answer_as_the_server_does) {
           2, 400);
 }
 
+TEST_F(PlainReadsTest, session_pooling_answers_as_the_server_does) {
+  compare({{"pool_mode", "'session'"}, {"statement_level_load_balance", "on"}}, 3, 400);
+}
+
 TEST_F(PlainReadsTest, are_counted_as_selects_in_both_protocols) {
   Pgweir weir(
       Cluster::shared(),
