@@ -25,8 +25,9 @@ Replay StateSync::missing(const Backend& backend) {
   if (backend.applied == wanted_version()) return {};
   if (backend.applied != Backend::kAsImage)
     return state_.difference(backend.applied, before_begin());
-  const StateImagePtr wanted =
-      before_begin() ? client_.services.backends.images().intern(state_.image(true)) : image();
+  const StateImagePtr wanted = before_begin() && state_.has_uncommitted()
+                                   ? client_.services.backends.images().intern(state_.image(true))
+                                   : image();
   return difference(backend.image.get(), wanted.get());
 }
 

@@ -20,7 +20,7 @@ public:
       : client_(client), transaction_(transaction), attempt_(attempt), effects_(effects),
         state_(state), parameters_(parameters) {}
 
-  // The session's settings between transactions.
+  // The session's settings, including uncommitted ones.
   const StateImagePtr& image() {
     if (image_version_ != state_.version()) update_image();
     return image_;

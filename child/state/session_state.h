@@ -117,6 +117,8 @@ public:
   StateVersion version() const { return version_; }
   // ... and before the open block changed anything.
   StateVersion block_version() const { return block_version_; }
+  // A rollback may change the session's settings.
+  bool has_uncommitted() const { return base_.has_value(); }
   // SET LOCAL or its kin has succeeded in the transaction at hand.
   bool has_local() const { return has_local_; }
   // ... and may have changed what names mean.
