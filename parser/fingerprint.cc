@@ -1,8 +1,10 @@
 #include "parser/fingerprint.h"
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <cstring>
+#include <utility>
 
 #include "common/base/ascii.h"
 #include "parser/hints.h"
@@ -95,9 +97,9 @@ public:
   bool run() {
     while (at_ != end_) {
       switch (class_of(*at_)) {
-      case kOther: *out_++ = *at_++; break;
+      case kOther:
       case kWord:
-        if (!word()) return false;
+        if (!words()) return false;
         break;
       case kDigit:
         if (!number(false)) return false;
@@ -128,25 +130,38 @@ public:
   char* out() const { return out_; }
 
 private:
-  bool word() {
-    const char* start = at_;
+  // Words, blanks and operators, up to the next byte that may start something else.
+  bool words() {
     const char* at = at_;
-    char* out = out_;
+    bool in_word = false;
     do {
-      *out++ = *at++;
-    } while (at != end_ && kWordPart[static_cast<unsigned char>(*at)]);
-    at_ = at;
-    out_ = out;
+      while (at != end_ && class_of(*at) <= kWord) ++at;
+      in_word = kWordPart[static_cast<unsigned char>(at[-1])];
+      while (in_word && at != end_ && kWordPart[static_cast<unsigned char>(*at)]) ++at;
+    } while (at != end_ && class_of(*at) <= kWord);
+    out_ = std::copy(std::exchange(at_, at), at, out_);
     // E'', B'', X'', N'' or a typed literal glued on.
-    if (at_ != end_ && *at_ == '\'') return false;
-    // FLOAT(24) and FLOAT(25) are different types.
+    return !in_word || at == end_ || *at != '\'';
+  }
+
+  // FLOAT(24) and FLOAT(25) are different types.
+  bool is_float_precision() const {
     constexpr std::string_view kFloat = "float";
-    return static_cast<std::size_t>(at_ - start) != kFloat.size() ||
-           lower({start, kFloat.size()}) != kFloat;
+    std::string_view before(out_begin_, out_);
+    const auto trim = [&before] {
+      while (!before.empty() && is_blank(before.back())) before.remove_suffix(1);
+    };
+    trim();
+    if (!before.ends_with('(')) return false;
+    before.remove_suffix(1);
+    trim();
+    return before.size() >= kFloat.size() &&
+           is_same_word(before.substr(before.size() - kFloat.size()), kFloat);
   }
 
   // AFTER_POINT: a point stands in front and belongs to it, so that it has no other.
   bool number(bool after_point) {
+    if (is_float_precision()) return false;
     const char* start = at_;
     bool integer = !after_point;
     digits();

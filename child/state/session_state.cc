@@ -31,11 +31,13 @@ bool back_to_default(const parser::SetChange& change) {
 }
 
 std::string set_text(std::string_view parameter, std::string_view value, bool local) {
-  std::string text = "SELECT pg_catalog.set_config(";
-  text += sql_literal(parameter);
-  text += ", ";
-  text += sql_literal(value);
-  return text + (local ? ", true)" : ", false)");
+  constexpr std::size_t kFixedPart = 48;
+  std::string text;
+  text.reserve(kFixedPart + parameter.size() + value.size());
+  append_sql_literal(text += "SELECT pg_catalog.set_config(", parameter);
+  append_sql_literal(text += ", ", value);
+  text += local ? ", true)" : ", false)";
+  return text;
 }
 
 // VALUE, given in ENCODING, as a statement that any connection reads alike, whatever its

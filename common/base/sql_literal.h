@@ -7,13 +7,22 @@
 
 namespace weir {
 
-inline std::string sql_literal(std::string_view text) {
-  std::string out = "E'";
-  for (const char c : text.substr(0, text.find('\0'))) {
-    if (c == '\'' || c == '\\') out += c;
-    out += c;
+inline void append_sql_literal(std::string& out, std::string_view text) {
+  text = text.substr(0, text.find('\0'));
+  out += "E'";
+  std::size_t copied = 0;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    if (text[i] != '\'' && text[i] != '\\') continue;
+    out += text.substr(copied, i + 1 - copied);
+    copied = i; // so it is written twice
   }
-  return out + "'";
+  (out += text.substr(copied)) += '\'';
+}
+
+inline std::string sql_literal(std::string_view text) {
+  std::string out;
+  append_sql_literal(out, text);
+  return out;
 }
 
 } // namespace weir

@@ -144,7 +144,13 @@ void encode_authentication_sasl_final(std::string& out, std::string_view data) {
 }
 
 void encode_parameter_status(std::string& out, std::string_view name, std::string_view value) {
-  message(out, 'S', [&](ByteWriter& writer) { writer.cstring(name).cstring(value); });
+  // Every login sends a dozen of these, so the string grows only once for each.
+  const std::size_t start = out.size();
+  const std::size_t length = 4 + name.size() + 1 + value.size() + 1;
+  out.resize(start + 1 + length);
+  out[start] = 'S';
+  ByteWriter(out).patch_u32(start + 1, static_cast<std::uint32_t>(length));
+  value.copy(&out[start + 5 + name.copy(&out[start + 5], name.size()) + 1], value.size());
 }
 
 void encode_backend_key_data(std::string& out, std::uint32_t pid, std::uint32_t key) {
