@@ -66,8 +66,8 @@ ResultShape columns_on(const ServerStatements& server, const BatchItem& item) {
   return there != server.shared.end() ? there->second.shape : 0;
 }
 
-boost::container::small_vector<std::uint64_t, 8>
-statements_to_evict(const ServerStatements& server, const Batch& batch, std::int64_t limit) {
+std::vector<std::uint64_t> statements_to_evict(const ServerStatements& server, const Batch& batch,
+                                               std::int64_t limit) {
   if (std::ssize(server.shared) < limit) return {};
   SmallMap<std::uint64_t, bool> needed;
   for (const BatchItem& item : batch.items) needed[item.shared_number()] = true;
@@ -78,7 +78,7 @@ statements_to_evict(const ServerStatements& server, const Batch& batch, std::int
   const auto end =
       by_use.begin() + std::min(std::ssize(by_use), std::ssize(server.shared) - limit + 1);
   std::partial_sort(by_use.begin(), end, by_use.end());
-  boost::container::small_vector<std::uint64_t, 8> numbers;
+  std::vector<std::uint64_t> numbers;
   for (auto oldest = by_use.begin(); oldest != end; ++oldest) numbers.push_back(oldest->second);
   return numbers;
 }

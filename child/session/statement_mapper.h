@@ -19,8 +19,8 @@ bool relies_on_columns(const Batch& batch, const BatchItem& item);
 // Of the item's shared statement on this connection; 0 if unknown.
 ResultShape columns_on(const ServerStatements& server, const BatchItem& item);
 // The least recently used statements that the batch does not need, to get below `limit`.
-boost::container::small_vector<std::uint64_t, 8>
-statements_to_evict(const ServerStatements& server, const Batch& batch, std::int64_t limit);
+std::vector<std::uint64_t> statements_to_evict(const ServerStatements& server, const Batch& batch,
+                                               std::int64_t limit);
 // Appends the message under its planned name.
 void append_renamed(std::string& out, const Batch& batch, const BatchItem& item);
 
