@@ -440,7 +440,9 @@ SideEffectTracker::Probe SideEffectTracker::next_probe() {
     return {};
   }
   if (pins_.is_permanent() || !usable) return {};
-  return pins_.has(Pin::Code) ? probe_code(pinned) : Probe{Probe::Kind::Pins};
+  if (pins_.has(Pin::Code)) return probe_code(pinned);
+  const bool other_pins = pins_.has(Pin::HoldCursor, Pin::Listen, Pin::Locks, Pin::Prepared);
+  return {other_pins || sql_prepared_ ? Probe::Kind::Pins : Probe::Kind::TempObjects};
 }
 
 SideEffectTracker::Probe SideEffectTracker::probe_code(bool pinned) {

@@ -32,6 +32,7 @@ public:
     enum class Kind : std::uint8_t {
       None,
       Catalog, // no service connection will look up `names`
+      TempObjects,
       Pins,
       PinsAndSettings,
     } kind = Kind::None;

@@ -16,17 +16,19 @@ SetupQueryPtr StateProbe::next_query() {
   std::vector<std::string> settings = state_.known_parameters();
   settings.insert(settings.end(), effects_.parameters().begin(), effects_.parameters().end());
   const std::string& user = client_.identity.key.user;
-  return setup_messages(backend,
-                        probe.kind == Kind::Pins && timeout_ == Limit::AsItIs
-                            ? ask_pins(user)
-                            : ask_findings(settings, user, timeout_),
-                        [this, &backend](InternalResult& result) {
-                          const bool repeat = timeout_ == Limit::AsItIs && result.error &&
-                                              result.error->sqlstate == sqlstate::kQueryCanceled;
-                          timeout_ = repeat ? Limit::Lifted : Limit::AsItIs;
-                          if (!repeat) on_state(backend, result);
-                          return SetupOutcome::Release;
-                        });
+  std::string messages;
+  if (probe.kind == Kind::PinsAndSettings || timeout_ != Limit::AsItIs) {
+    messages = ask_findings(settings, user, timeout_);
+  } else {
+    messages = probe.kind == Kind::Pins ? ask_pins(user) : ask_temp_objects();
+  }
+  return setup_messages(backend, std::move(messages), [this, &backend](InternalResult& result) {
+    const bool repeat = timeout_ == Limit::AsItIs && result.error &&
+                        result.error->sqlstate == sqlstate::kQueryCanceled;
+    timeout_ = repeat ? Limit::Lifted : Limit::AsItIs;
+    if (!repeat) on_state(backend, result);
+    return SetupOutcome::Release;
+  });
 }
 
 // One round of the lookup that a service connection would otherwise do.

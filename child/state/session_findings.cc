@@ -10,6 +10,11 @@ namespace {
 
 // Temporary objects are what DISCARD TEMP would drop: all that depends on the session's own schema.
 // A role that is nobody's, or was set back, is 'none'.
+constexpr std::string_view kTempQuestion = R"(
+SELECT 'role', 'role', pg_catalog.current_setting('role')
+UNION ALL SELECT 'temp', '', '' FROM (SELECT FROM pg_catalog.pg_depend d
+  WHERE d.refclassid = 'pg_catalog.pg_namespace'::pg_catalog.regclass AND d.refobjid = pg_catalog.pg_my_temp_schema() LIMIT 1) d)";
+constexpr std::string_view kTag = "/* pgweir: what is left of the session? */";
 constexpr std::string_view kQuestion = R"(
 SELECT 'set', s.name, pg_catalog.current_setting(s.name) FROM settings s WHERE s.source = 'session'
 UNION ALL SELECT CASE WHEN s.name IS NULL THEN 'own' ELSE 'unset' END, w.name, CASE WHEN s.name IS NULL THEN pg_catalog.current_setting(w.name, true) END
@@ -18,9 +23,6 @@ UNION ALL SELECT CASE WHEN s.name IS NULL THEN 'own' ELSE 'unset' END, w.name, C
 UNION ALL SELECT 'user', 'session_authorization', CASE WHEN session_user <> u.name THEN session_user::pg_catalog.text END FROM login u
 UNION ALL SELECT 'privileged', s.name, '' FROM settings s WHERE s.source = 'session' AND s.context = 'superuser'
   AND NOT EXISTS (SELECT FROM pg_catalog.pg_roles r, login u WHERE r.rolname = u.name AND r.rolsuper)
-UNION ALL SELECT 'role', 'role', pg_catalog.current_setting('role')
-UNION ALL SELECT 'temp', '', '' WHERE pg_catalog.pg_my_temp_schema() <> 0 AND EXISTS (SELECT FROM pg_catalog.pg_depend d
-  WHERE d.refclassid = 'pg_catalog.pg_namespace'::pg_catalog.regclass AND d.refobjid = pg_catalog.pg_my_temp_schema())
 UNION ALL SELECT 'lock', '', '' WHERE EXISTS (SELECT FROM pg_catalog.pg_locks l WHERE l.locktype = 'advisory' AND l.pid = pg_catalog.pg_backend_pid())
 UNION ALL SELECT 'listen', '', '' WHERE EXISTS (SELECT FROM pg_catalog.pg_listening_channels())
 UNION ALL SELECT 'cursor', '', '' WHERE EXISTS (SELECT FROM pg_catalog.pg_cursors c WHERE c.is_holdable)
@@ -33,7 +35,8 @@ constexpr std::string_view kLift =
 
 std::string findings_query(std::span<const std::string> parameters, std::string_view user,
                            bool settings) {
-  std::string text = "/* pgweir: what is left of the session? */ WITH login (name) AS (SELECT ";
+  std::string text(kTag);
+  text += " WITH login (name) AS (SELECT ";
   text += sql_literal(user);
   text += "::pg_catalog.text), wanted (name) AS (SELECT * FROM pg_catalog.unnest(ARRAY[";
   for (const std::string& name : parameters) {
@@ -44,7 +47,7 @@ std::string findings_query(std::span<const std::string> parameters, std::string_
   text +=
       "]::pg_catalog.text[])), settings (key, name, source, context) AS (SELECT pg_catalog.lower(s.name), s.name, s.source, s.context FROM pg_catalog.pg_settings s";
   text += settings ? ")" : " WHERE false)";
-  return text += kQuestion;
+  return text.append(kQuestion).append(" UNION ALL").append(kTempQuestion);
 }
 
 } // namespace
@@ -52,6 +55,12 @@ std::string findings_query(std::span<const std::string> parameters, std::string_
 std::string ask_pins(std::string_view user) {
   std::string out;
   wire::encode_query(out, findings_query({}, user, false));
+  return out;
+}
+
+std::string ask_temp_objects() {
+  std::string out;
+  wire::encode_query(out, std::string(kTag).append(kTempQuestion));
   return out;
 }
 

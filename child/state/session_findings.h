@@ -37,6 +37,8 @@ std::string ask_findings(std::span<const std::string> parameters, std::string_vi
                          Limit limit = Limit::AsItIs);
 // The same without the settings, which take the server most of the time.
 std::string ask_pins(std::string_view user);
+// For a session that can have no other pin. The server plans this much faster.
+std::string ask_temp_objects();
 
 // Nothing if the rows are not of the expected form.
 std::optional<Findings>
