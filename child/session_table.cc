@@ -14,6 +14,8 @@ namespace {
 // kSuspendCheck.
 constexpr Milliseconds kSleepAfter{1000};
 constexpr std::size_t kAwake = 128;
+// That is skipped for a client that has come back so often in a row within kSleepAfter.
+constexpr std::uint8_t kFrequent = 2;
 // A client that has said something within that time is moved with its load.
 constexpr std::chrono::seconds kActive{1};
 // A session of which the snapshot has more bytes stays as it is.
@@ -33,7 +35,9 @@ int SessionTable::take_slot() {
     free_slots_.pop_back();
   } else {
     sessions_.emplace_back();
+    quick_returns_.emplace_back();
   }
+  quick_returns_[static_cast<std::size_t>(slot)] = 0;
   ++session_count_;
   rows_.set_clients(session_count_);
   return slot;
@@ -76,7 +80,8 @@ void SessionTable::suspend_idle() {
   for (auto& session : sessions_) {
     if (session == nullptr) continue;
     if (!session->keeps_its_set() && !session->is_too_large()) services_.host.on_idle();
-    if (session->idle_for(now, after) && may(session)) suspend(session);
+    const bool frequent = quick_returns_[static_cast<std::size_t>(session->slot())] >= kFrequent;
+    if (session->idle_for(now, frequent ? kSleepAfter : after) && may(session)) suspend(session);
   }
   rows_.set_asleep(sleepers_.count());
 }
@@ -110,6 +115,9 @@ void SessionTable::make_room_for_newcomer(int slot) {
 void SessionTable::resume(int slot) {
   Sleepers::Asleep asleep = sleepers_.take(slot);
   if (!asleep.valid()) return;
+  std::uint8_t& returns = quick_returns_[static_cast<std::size_t>(slot)];
+  const bool quick = runtime_.loop().now() - asleep.active_at < kSleepAfter;
+  returns = quick ? std::min<std::uint8_t>(returns + 1, kFrequent) : 0;
   restore(slot, std::move(asleep)).wake();
   rows_.set_asleep(sleepers_.count());
   services_.host.on_idle();
