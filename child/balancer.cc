@@ -24,7 +24,9 @@ std::int64_t processor_time_ns() {
 Balancer::Balancer(Runtime& runtime, SessionTable& sessions)
     : runtime_(runtime), sessions_(sessions), measured_at_(monotonic_now()),
       used_at_then_ns_(processor_time_ns()),
-      most_clients_(static_cast<std::size_t>(runtime.context().client_capacity)) {}
+      most_clients_(static_cast<std::size_t>(runtime.context().client_capacity)) {
+  publish(measured_at_); // the first clients are placed by it too
+}
 
 void Balancer::look(Monotonic now) {
   if (!measure(now)) return;
@@ -50,10 +52,14 @@ bool Balancer::measure(Monotonic now) {
   busy_ = (busy_ + busy) / 2;
   measured_at_ = now;
   used_at_then_ns_ = used;
+  publish(now);
+  return true;
+}
+
+void Balancer::publish(Monotonic now) {
   shmem::ChildRow& row = runtime_.context().mapping->child_row(runtime_.context().slot);
   row.busy.store(static_cast<std::uint32_t>(busy_), std::memory_order_relaxed);
   row.busy_at_ms.store(monotonic_milliseconds(now), std::memory_order_relaxed);
-  return true;
 }
 
 void read_loads(shmem::Mapping& mapping, Monotonic now, std::size_t most_clients,
@@ -67,6 +73,8 @@ void read_loads(shmem::Mapping& mapping, Monotonic now, std::size_t most_clients
     load.serves = row.running() && age <= kFreshMs &&
                   row.clients.load(std::memory_order_relaxed) < most_clients;
     load.busy = static_cast<int>(row.busy.load(std::memory_order_relaxed));
+    load.clients = row.clients.load(std::memory_order_relaxed);
+    load.has_waiters = row.waiting.load(std::memory_order_relaxed) > 0;
   }
 }
 

@@ -28,6 +28,7 @@ public:
 
 private:
   bool measure(Monotonic now);
+  void publish(Monotonic now);
 
   Runtime& runtime_;
   SessionTable& sessions_;

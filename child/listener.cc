@@ -3,9 +3,12 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <poll.h>
+#include <sched.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <cerrno>
+#include <charconv>
 #include <cstring>
 
 #include "child/balancer.h"
@@ -26,13 +29,26 @@ constexpr Milliseconds kLongPause{50}; // for one that has nothing else to do, u
 // a session that ends in the meantime ends the pause too
 constexpr Milliseconds kExhaustedPause{200};
 
+// With fewer, one child's failure would disconnect too many clients.
+int least_spread() {
+  constexpr int kLeast = 4;
+  cpu_set_t usable;
+  return ::sched_getaffinity(0, sizeof usable, &usable) == 0 ? std::max(CPU_COUNT(&usable), kLeast)
+                                                             : CPU_SETSIZE;
+}
+
 std::string peer_text(const sockaddr_storage& address, int& port) {
   char text[INET6_ADDRSTRLEN] = {};
   if (address.ss_family == AF_INET) {
     const auto& v4 = reinterpret_cast<const sockaddr_in&>(address);
     port = ntohs(v4.sin_port);
-    inet_ntop(AF_INET, &v4.sin_addr, text, sizeof text);
-    return text;
+    // inet_ntop() uses sprintf(), which would be a noticeable part of a login.
+    char* end = text;
+    for (const std::byte part : std::as_bytes(std::span(&v4.sin_addr, 1))) {
+      end = std::to_chars(end, end + 3, static_cast<int>(part)).ptr;
+      *end++ = '.';
+    }
+    return {text, end - 1};
   }
   if (address.ss_family == AF_INET6) {
     const auto& v6 = reinterpret_cast<const sockaddr_in6&>(address);
@@ -48,10 +64,12 @@ std::string peer_text(const sockaddr_storage& address, int& port) {
 
 Listener::Listener(const LoginServices& services, SessionTable& sessions)
     : services_(services), sessions_(sessions),
-      most_clients_(static_cast<std::size_t>(services.runtime.context().client_capacity)) {
+      most_clients_(static_cast<std::size_t>(services.runtime.context().client_capacity)),
+      spread_(least_spread()) {
   retry_.set(services.runtime.loop(), [this] {
     if (stopped_) return;
-    overdue_ = has_waiting_client();
+    // A full child would refuse a client that another one can take.
+    overdue_ = sessions_.size() < most_clients_ && has_waiting_client();
     accepting_ = true;
     arm_all();
   });
@@ -102,23 +120,17 @@ void Listener::arm_all() {
 }
 
 bool Listener::may_accept() {
-  pause_ = kPause;
+  const Runtime& runtime = services_.runtime;
+  const int me = runtime.context().slot;
+  read_loads(*runtime.context().mapping, services_.runtime.loop().now(), most_clients_, loads_);
   // TLS clients cannot migrate when the load grows, so they are spread from the start.
-  if (services_.runtime.config().pool_mode != "session" &&
-      !services_.runtime.security().client_tls.enabled()) {
-    read_loads(*services_.runtime.context().mapping, services_.runtime.loop().now(), most_clients_,
-               loads_);
-    const NewClient whose = whose_new_client(services_.runtime.context().slot, loads_);
-    if (whose == NewClient::Mine) return true;
-    if (whose == NewClient::Anothers) {
-      pause_ = kLongPause;
-      return false;
-    }
-  }
-  bool sibling_has_room = false;
-  const double mean = services_.rows.siblings_mean(sibling_has_room);
-  if (services_.backends.waiting() > 0 && sibling_has_room) return false;
-  return static_cast<double>(sessions_.size()) <= mean;
+  const bool movable =
+      runtime.config().pool_mode != "session" && !runtime.security().client_tls.enabled();
+  NewClient whose = movable ? whose_new_client(me, loads_) : NewClient::Whoevers;
+  if (whose == NewClient::Whoevers)
+    whose = whose_spread_client(me, loads_, spread_, runtime.config().max_pool);
+  pause_ = whose == NewClient::Anothers ? kLongPause : kPause;
+  return whose == NewClient::Mine;
 }
 
 void Listener::pause(Milliseconds time) {

@@ -1,5 +1,7 @@
 #include "child/placement.h"
 
+#include <algorithm>
+
 namespace weir::child {
 
 Move choose_move(int me, std::span<const ChildLoad> children) {
@@ -36,6 +38,30 @@ NewClient whose_new_client(int me, std::span<const ChildLoad> children) {
     others = others || !one_is_enough;
   }
   return others ? NewClient::Whoevers : NewClient::Mine;
+}
+
+NewClient whose_spread_client(int me, std::span<const ChildLoad> children, int spread,
+                              std::int64_t max_pool) {
+  const ChildLoad& mine = children[static_cast<std::size_t>(me)];
+  std::int64_t used = 0;
+  std::int64_t clients = 0;
+  bool has_room = false;
+  bool without_waiters = false;
+  for (const ChildLoad& one : children) {
+    if (used >= spread && has_room) {
+      if (&one <= &mine) return NewClient::Anothers;
+      break;
+    }
+    if (!one.serves) continue;
+    ++used;
+    clients += one.clients;
+    has_room |= max_pool == 0 || one.clients < max_pool;
+    without_waiters |= !one.has_waiters;
+  }
+  if (used == 0) return NewClient::Mine;
+  if (!mine.serves) return NewClient::Anothers;
+  const bool fewest = mine.clients * used <= clients;
+  return fewest && !(mine.has_waiters && without_waiters) ? NewClient::Mine : NewClient::Whoevers;
 }
 
 } // namespace weir::child

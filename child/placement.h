@@ -19,6 +19,8 @@ inline constexpr int kCalm = 500; // ... to one that is no busier than that
 struct ChildLoad {
   bool serves = false; // runs, has room for clients, and has lately said how busy it is
   int busy = 0;        // thousandths
+  std::int64_t clients = 0;
+  bool has_waiters = false; // some of them wait for a server connection
 };
 
 struct Move {
@@ -38,5 +40,11 @@ enum class NewClient : std::uint8_t {
   Whoevers, // there is enough to do for several
 };
 NewClient whose_new_client(int me, std::span<const ChildLoad> children);
+
+// The same where clients are spread, because they cannot move later or one child is not enough.
+// More active children than processors only cost CPU time, so the lowest `spread` take the clients.
+// More join when each of those has `max_pool` clients, unless that is 0.
+NewClient whose_spread_client(int me, std::span<const ChildLoad> children, int spread,
+                              std::int64_t max_pool);
 
 } // namespace weir::child

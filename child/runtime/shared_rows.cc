@@ -65,21 +65,6 @@ std::int64_t SharedRows::authenticated_clients() const {
   return sum;
 }
 
-double SharedRows::siblings_mean(bool& sibling_has_room) const {
-  double sum = 0;
-  int running = 0;
-  sibling_has_room = false;
-  for (int slot = 0; slot < context_.mapping->children(); ++slot) {
-    if (slot == context_.slot) continue;
-    const shmem::ChildRow& row = context_.mapping->child_row(slot);
-    if (row.state.load(std::memory_order_relaxed) != shmem::ChildState::Running) continue;
-    sum += row.clients.load(std::memory_order_relaxed);
-    sibling_has_room = sibling_has_room || row.waiting.load(std::memory_order_relaxed) == 0;
-    ++running;
-  }
-  return running > 0 ? sum / running : 1e18;
-}
-
 void SharedRows::publish_session(int slot, const shmem::SessionRow& row) {
   if (slot >= context_.mapping->plan().sessions_per_child) return;
   shmem::ChildRow& child = context_.mapping->child_row(context_.slot);

@@ -28,8 +28,6 @@ public:
   void set_unauthenticated(std::size_t clients);
   // Over all children.
   std::int64_t authenticated_clients() const;
-  // Clients of the other running children on average, and whether one of them has nobody waiting.
-  double siblings_mean(bool& sibling_has_room) const;
 
   void publish_session(int slot, const shmem::SessionRow& row);
   // Only its state and transaction status have changed.

@@ -248,6 +248,16 @@ TEST_F(ServiceTest, sessions_leave_descriptors_for_each_node) {
   EXPECT_EQ(process.wait(), 0);
 }
 
+TEST_F(ServiceTest, a_full_child_leaves_new_clients_to_the_others) {
+  const Pgweir weir(cluster_, pooled({{"num_init_children", "2"}}), Pgweir::Unstarted{});
+  ChildProcess process = start_with_open_files(weir, 1000);
+  ASSERT_TRUE(wait_until([&] { return weir.logged("is the primary"); }));
+  std::list<Connection> clients;
+  for (int i = 0; i < 800; ++i) ASSERT_TRUE(clients.emplace_back(weir.conninfo()).ok()) << i;
+  process.signal(SIGINT);
+  EXPECT_EQ(process.wait(), 0);
+}
+
 TEST_F(ServiceTest, silent_sockets_do_not_hold_up_a_cancel_request) {
   const Pgweir weir(cluster_, pooled({{"load_balance_mode", "off"}}), Pgweir::Unstarted{});
   ChildProcess process = start_with_open_files(weir, 60);

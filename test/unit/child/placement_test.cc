@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <tuple>
+#include <utility>
 #include <vector>
 
 namespace weir::child {
@@ -58,6 +60,28 @@ TEST(Placement, NobodyIsMovedToAndFro) {
         EXPECT_LE(after[static_cast<std::size_t>(move.to)].busy, kFull);
       }
     }
+  }
+}
+
+TEST(Placement, SpreadClientsUseFewChildren) {
+  const auto with = [](std::int64_t clients, bool waiters = false) {
+    return ChildLoad{true, 0, clients, waiters};
+  };
+  using enum NewClient;
+  const std::tuple<Loads, std::int64_t, std::vector<NewClient>> cases[] = {
+      {{with(0), with(0), with(0)}, 0, {Mine, Mine, Anothers}},
+      {{with(9), with(8), with(0)}, 0, {Whoevers, Mine, Anothers}},
+      {{with(4), with(3), with(0)}, 4, {Whoevers, Mine, Anothers}},
+      {{with(4), with(4), with(0), with(0)}, 4, {Whoevers, Whoevers, Mine, Anothers}},
+      {{with(5), with(4), with(4)}, 4, {Whoevers, Mine, Mine}},
+      {{with(1, true), with(1)}, 0, {Whoevers, Mine}},
+      {{kGone, with(1), with(1), with(0)}, 0, {Anothers, Mine, Mine, Anothers}},
+      {{kGone, kGone}, 0, {Mine, Mine}}};
+  for (const auto& [loads, max_pool, expected] : cases) {
+    std::vector<NewClient> found;
+    for (int me = 0; std::cmp_less(me, loads.size()); ++me)
+      found.push_back(whose_spread_client(me, loads, 2, max_pool));
+    EXPECT_EQ(found, expected);
   }
 }
 
