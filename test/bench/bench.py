@@ -6,6 +6,7 @@
 """
 
 import argparse
+import glob
 import os
 import shutil
 import signal
@@ -34,15 +35,15 @@ def parse_options(arguments):
     parser.add_argument("--quick", action="store_true")
     parser.add_argument("--rounds", type=positive)
     parser.add_argument("--seconds", type=positive)
-    parser.add_argument("--peers", default=",".join(peers.PEERS))
+    parser.add_argument("--peers", default="pgweir-transaction")
     parser.add_argument("--workloads")
     parser.add_argument("--output", default=ROOT)
     options = parser.parse_args(arguments)
-    options.rounds = options.rounds or (1 if options.quick else 3)
-    options.seconds = options.seconds or (2 if options.quick else 6)
+    options.rounds = options.rounds or (1 if options.quick else 5)
+    options.seconds = options.seconds or (2 if options.quick else 3)
     try:
         options.peers = peers.parse_list(options.peers)
-        default = workloads.QUICK if options.quick else ",".join(workloads.WORKLOADS)
+        default = workloads.QUICK if options.quick else workloads.DEFAULT
         options.workloads = workloads.parse_list(options.workloads or default)
     except ValueError as error:
         parser.error(str(error))
@@ -108,21 +109,33 @@ class Bench:
             self.cluster.tidy()
         self.cluster.settle()
         before = self.cluster.transactions()
-        count, cpu, rate, error = 0, 0.0, 0.0, ""
+        count, cpu, rate, error, p99, server_cpu = 0, 0.0, 0.0, "", 0.0, 0.0
         try:
-            peer.start(clients)
-            self.pgbench(peer, workload, clients, "-t", "10")  # fills its pool and caches
-            cpu = peer.cpu_ns()
-            count, rate = self.pgbench(peer, workload, clients, "-T", str(self.options.seconds))
-            cpu = (peer.cpu_ns() - cpu) / 1000 / count
+            peer.start(clients, workloads.login(workload))
+            self.pgbench(peer, workload, clients, "-T", "1")  # fills its pool and caches
+            count, cpu, rate, p99, server_cpu = self.timed(peer, workload, clients)
         except (ValueError, servers.Failure, subprocess.TimeoutExpired) as failure:
-            count, cpu, rate, error = 0, 0.0, 0.0, str(failure)
+            error = str(failure)
         finally:
             peer.stop()
         # A server tells its counts when a connection ends: the peer, and with it its pool, is gone now.
         nodes = [after - b for after, b in zip(self.settled_counts(), before)]
         share = sum(nodes[1:]) / sum(nodes) if sum(nodes) > 0 else 0.0
-        return summary.Measurement(number, workload, clients, peer.name, count, cpu, rate, share, error)
+        return summary.Measurement(number, workload, clients, peer.name, count, cpu, rate, share, error, p99, server_cpu,
+                                   peer.version_text())
+
+    def timed(self, peer, workload, clients):
+        """Transactions, the proxy's CPU for each, their rate, their p99 and the servers' CPU for each."""
+        log = f"{self.runner.folder}/latency"
+        server_cpu, cpu = self.cluster.cpu_ns(), peer.cpu_ns()
+        count, rate = self.pgbench(peer, workload, clients, "-T", str(self.options.seconds), "-l", f"--log-prefix={log}")
+        cpu, server_cpu = peer.cpu_ns() - cpu, self.cluster.cpu_ns() - server_cpu
+        lines = []
+        for path in glob.glob(f"{log}.*"):
+            with open(path) as file:
+                lines += file
+            os.remove(path)
+        return count, cpu / 1000 / count, rate, workloads.p99_ms(lines), server_cpu / 1000 / count
 
     def settled_counts(self):
         connections = f"SELECT count(*) FROM pg_stat_activity WHERE datname = '{servers.DATABASE}'"
@@ -160,7 +173,7 @@ def progress(measured):
 def write_results(measurements, options, with_tsv=True):
     rows = summary.summarize(measurements)
     rounds = max((m.round for m in measurements), default=0)
-    note = f"median of {rounds} round{'s' if rounds != 1 else ''} on one machine, servers and clients included"
+    note = f"median of {rounds} round{'s' if rounds != 1 else ''} on one machine; {summary.versions(measurements)}"
     os.makedirs(f"{options.output}/doc", exist_ok=True)
     written = [(f"{options.output}/doc/bench.svg", chart.draw(rows, note))]
     if with_tsv:
@@ -169,7 +182,7 @@ def write_results(measurements, options, with_tsv=True):
         with open(path, "w") as file:
             file.write(text)
         say(f"wrote {path}")
-    print(f"\nRatios to the plain forwarder, medians over {rounds} round(s). CPU: of the proxy per transaction, less is better.\n")
+    print(f"\nRatios to PgBouncer in transaction pooling: {note}.\n")
     print(summary.table(rows))
 
 

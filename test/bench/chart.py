@@ -81,7 +81,7 @@ def draw(rows, note):
     highest = max([1.0] + [row.cpu for g in groups.values() for row in g])
     scale = (WIDTH - LEFT - RIGHT) / highest
     peers = list(dict.fromkeys(row.peer for g in groups.values() for row in g))
-    title = "CPU time of the proxy per transaction, as a multiple of a plain TCP forwarder's (less is better)"
+    title = "CPU time of the proxy per transaction, as a multiple of PgBouncer's (less is better)"
     parts = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{height}" viewBox="0 0 {WIDTH} {height}" role="img">',
              f"<title>{escape(title)}</title>",
              f'<rect width="{WIDTH}" height="{height}" rx="6" fill="#ffffff"/>',

@@ -1,4 +1,4 @@
-"""The proxies that are compared: how each is configured, started and stopped. All of them trust everybody, speak plain TCP
+"""The proxies that are compared: how each is configured, started and stopped. All of them speak plain TCP to the servers
 and log next to nothing."""
 
 import os
@@ -8,7 +8,8 @@ import signal
 import subprocess
 
 import process_tree
-from servers import DATABASE, ROLE, SERVICE_DATABASE, Failure, wait_for
+import workloads
+from servers import DATABASE, PASSWORD, ROLE, SERVICE_DATABASE, Failure, wait_for
 
 CLIENTS = 100  # at most, of any workload
 
@@ -18,6 +19,10 @@ class Peer:
     package = ""    # Debian's, if it is one
     splits = False  # reads go to standbys: ready when it says that all three nodes are up
     stop_signal = signal.SIGTERM
+    logins = ("trust",)  # that it is configured for; see workloads.login()
+    login = "trust"
+    max_clients = 1000
+    users = (ROLE,)
 
     def __init__(self, runner, cluster, port):
         self.runner, self.cluster, self.port = runner, cluster, port
@@ -30,7 +35,21 @@ class Peer:
 
     def lacks(self, workload):
         """Why a workload cannot be run through it, or nothing."""
-        return ""
+        return "" if workloads.login(workload) in self.logins else "it is not configured for that login"
+
+    def version_text(self):
+        said = subprocess.run([self.program(), "--version"], capture_output=True, text=True)
+        return (said.stdout + said.stderr).partition("\n")[0]
+
+    def certificate(self):
+        """Paths of a self-signed P-256 certificate and of its key."""
+        paths = f"{self.folder}/server.crt", f"{self.folder}/server.key"
+        self.runner.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
+                         "-subj", "/CN=localhost", "-out", paths[0], "-keyout", paths[1]])
+        return paths
+
+    def write_users(self):
+        self.runner.write(f"{self.folder}/users", "".join(f'"{user}" "{PASSWORD}"\n' for user in self.users))
 
     def command(self, clients):
         """Writes the configuration; returns program and arguments, to run in the foreground."""
@@ -52,8 +71,10 @@ class Peer:
         except OSError:
             return "no log"
 
-    def start(self, clients):
+    def start(self, clients, login="trust"):
         """Ready for a workload of so many clients."""
+        self.login = login
+        self.runner.environment["PGSSLMODE"] = "require" if login == "tls" else "disable"
         self.runner.run(["mkdir", "-p", self.folder])
         command = self.command(clients)
         self.process = self.runner.start(command, f"{self.folder}/log")
@@ -64,6 +85,7 @@ class Peer:
             raise Failure(f"{failure}: {self._last_words()}") from failure
 
     def stop(self):
+        self.runner.environment["PGSSLMODE"] = "disable"
         if self.process is None:
             return
         processes = process_tree.tree(process_tree.snapshot(), self.process.pid)
@@ -89,6 +111,9 @@ class Forwarder(Peer):
     def program(self):
         return f"{self.runner.folder}/bin/bench_forwarder"
 
+    def version_text(self):
+        return ""
+
     def command(self, clients):
         return [self.program(), str(self.port), str(self.cluster.port)]
 
@@ -96,15 +121,20 @@ class Forwarder(Peer):
 class PgBouncer(Peer):
     package = "pgbouncer"
     mode = ""
+    logins = ("trust", "tls", "scram")
+
+    def program(self):
+        return os.environ.get("PGWEIR_BENCH_PGBOUNCER") or super().program()
 
     def version(self):
-        text = subprocess.run([self.program(), "--version"], capture_output=True, text=True).stdout
-        found = re.search(r"PgBouncer (\d+)\.(\d+)", text)
+        found = re.search(r"PgBouncer (\d+)\.(\d+)", self.version_text())
         return (int(found[1]), int(found[2])) if found else (0, 0)
 
     def command(self, clients):
         prepared = "max_prepared_statements = 200\n" if self.version() >= (1, 21) else ""
-        self.runner.write(f"{self.folder}/users", f'"{ROLE}" ""\n')
+        tls = ("client_tls_sslmode = require\nclient_tls_cert_file = {}\nclient_tls_key_file = {}\n".format(*self.certificate())
+               if self.login == "tls" else "")
+        self.write_users()
         self.runner.write(f"{self.folder}/pgbouncer.ini", f"""
 [databases]
 {DATABASE} = host=127.0.0.1 port={self.cluster.port} dbname={DATABASE}
@@ -112,14 +142,15 @@ class PgBouncer(Peer):
 listen_addr = 127.0.0.1
 listen_port = {self.port}
 unix_socket_dir =
-auth_type = trust
+auth_type = {"scram-sha-256" if self.login == "scram" else "trust"}
+server_tls_sslmode = disable
 auth_file = {self.folder}/users
 pool_mode = {self.mode}
 default_pool_size = {CLIENTS if self.mode == "session" else 20}
-max_client_conn = 1000
+max_client_conn = {self.max_clients}
 log_connections = 0
 log_disconnections = 0
-{prepared}""")
+{prepared}{tls}""")
         return [self.program(), f"{self.folder}/pgbouncer.ini"]
 
 
@@ -180,6 +211,8 @@ log_min_messages = warning
 class Pgweir(Peer):
     name, splits, stop_signal = "pgweir", True, signal.SIGINT
     mode = "session"
+    logins = ("trust", "tls", "scram")
+    children, max_pool, io_uring = 2, CLIENTS, "on"
 
     def program(self):
         return f"{self.runner.folder}/bin/pgweir"
@@ -187,6 +220,8 @@ class Pgweir(Peer):
     def command(self, clients):
         nodes = "".join(f"backend_hostname{i} = '127.0.0.1'\nbackend_port{i} = {port}\nbackend_weight{i} = 1\n"
                         for i, port in enumerate(self.cluster.ports))
+        tls = "ssl = on\nssl_cert = '{}'\nssl_key = '{}'\n".format(*self.certificate()) if self.login == "tls" else ""
+        self.write_users()
         self.runner.write(f"{self.folder}/pgweir.conf", f"""
 listen_addresses = '127.0.0.1'
 port = {self.port}
@@ -196,15 +231,20 @@ pcp_port = {self.port + 1}
 pcp_socket_dir = '{self.folder}'
 pid_file_name = '{self.folder}/pid'
 work_dir = '{self.folder}'
-num_init_children = 2
-max_pool = {CLIENTS}
+num_init_children = {self.children}
+max_pool = {self.max_pool}
+max_client_conn = {self.max_clients}
+use_io_uring = {self.io_uring}
+pool_passwd = '{self.folder}/users'
+auth_type = {'scram-sha-256' if self.login == 'scram' else 'trust'}
+server_tls_sslmode = disable
 default_pool_size = {CLIENTS if self.mode == 'session' else 20}
 pool_mode = '{self.mode}'
 load_balance_mode = on
 enable_pool_hba = off
 sr_check_user = '{ROLE}'
 sr_check_database = '{SERVICE_DATABASE}'
-{nodes}""")
+{nodes}{tls}""")
         return [self.program(), "-n", "-f", f"{self.folder}/pgweir.conf"]
 
 
@@ -213,13 +253,22 @@ class PgweirTransaction(Pgweir):
     mode = "transaction"
 
 
-PEERS = {peer.name: peer for peer in (Forwarder, PgBouncerSession, PgBouncerTransaction, Pgpool, Pgweir, PgweirTransaction)}
+class PgweirWithoutIoUring(PgweirTransaction):
+    name, io_uring = "pgweir-no-io-uring", "off"
+
+
+class PgweirWithPgpoolSizes(Pgweir):
+    name, children, max_pool = "pgweir-32", 32, 4
+
+
+PEERS = {peer.name: peer for peer in (Forwarder, PgBouncerSession, PgBouncerTransaction, Pgpool, Pgweir, PgweirTransaction,
+                                      PgweirWithoutIoUring, PgweirWithPgpoolSizes)}
 
 
 def parse_list(text):
-    """Classes of the peers named, in the order of PEERS; the forwarder is always among them, as the base."""
+    """Classes of the peers named, in the order of PEERS; PgBouncer is always among them, as the base."""
     names = [name.strip() for name in text.split(",")]
     for name in names:
         if name not in PEERS:
             raise ValueError(f"no peer '{name}': there are {', '.join(PEERS)}")
-    return [peer for name, peer in PEERS.items() if name in names or peer is Forwarder]
+    return [peer for name, peer in PEERS.items() if name in names or peer is PgBouncerTransaction]

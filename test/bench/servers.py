@@ -5,13 +5,16 @@ import os
 import subprocess
 import time
 
+import process_tree
+
 ROLE, DATABASE = "bench", "bench"
+PASSWORD = "bench"  # only the proxies ask for it
 SERVICE_DATABASE = "postgres"  # of all that is no workload, so that DATABASE's statistics are the workload's
 SETTINGS = """
 listen_addresses = '127.0.0.1'
 unix_socket_directories = '{folder}'
 port = {port}
-max_connections = 300
+max_connections = {connections}
 shared_buffers = 128MB
 max_wal_size = 4GB
 checkpoint_timeout = 1h
@@ -51,7 +54,7 @@ class Runner:
         self.folder = folder
         self.user = "postgres" if os.geteuid() == 0 else None
         self.environment = {"PATH": os.environ.get("PATH", "") + ":/usr/sbin:/sbin", "HOME": folder, "LC_ALL": "C",
-                            "PGSSLMODE": "disable", "PGCONNECT_TIMEOUT": "10"}
+                            "PGSSLMODE": "disable", "PGPASSWORD": PASSWORD, "PGCONNECT_TIMEOUT": "10"}
 
     def _options(self):
         options = {"cwd": self.folder, "env": self.environment, "stdin": subprocess.DEVNULL}
@@ -82,6 +85,8 @@ class Runner:
 
 
 class Cluster:
+    connections = 300
+
     def __init__(self, runner, port, scale):
         self.runner, self.port, self.scale = runner, port, scale
         self.bin = find_bin()
@@ -97,7 +102,7 @@ class Cluster:
         return self.runner.run(arguments, check=check, timeout=timeout).stdout.strip()
 
     def _configure(self, i):
-        self.runner.write(f"{self.node(i)}/postgresql.auto.conf.bench", SETTINGS.format(folder=self.runner.folder, port=self.ports[i]))
+        self.runner.write(f"{self.node(i)}/postgresql.auto.conf.bench", SETTINGS.format(folder=self.runner.folder, port=self.ports[i], connections=self.connections))
         with open(f"{self.node(i)}/postgresql.auto.conf.bench") as more, open(f"{self.node(i)}/postgresql.auto.conf", "a") as conf:
             conf.write(more.read())
 
@@ -132,6 +137,13 @@ class Cluster:
     def tidy(self):
         """Before a workload that writes: each run finds tables of the same size."""
         self.sql(self.port, "VACUUM pgbench_branches", "VACUUM pgbench_tellers", "TRUNCATE pgbench_history", database=DATABASE)
+
+    def cpu_ns(self):
+        total = 0
+        for i in range(len(self.ports)):
+            with open(f"{self.node(i)}/postmaster.pid") as file:
+                total += process_tree.cpu_ns(int(file.readline()))
+        return total
 
     def transactions(self):
         """Committed transactions in the database so far, a node."""

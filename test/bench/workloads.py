@@ -7,17 +7,36 @@ import re
 SCRIPTS = {
     "select1.sql": "SELECT 1;\n",
     "rows.sql": "SELECT generate_series(1, 100000);\n",
+    "tagged.sql": """\\set id random(1, 100000)
+\\set span random(1, 1000000000000)
+SELECT a.aid, a.abalance, b.bbalance FROM pgbench_accounts a JOIN pgbench_branches b USING (bid)
+WHERE a.aid = :id ORDER BY a.aid LIMIT 21 /*action='show',traceparent='00-:span-01'*/;
+""",
+    "orm.sql": """\\set id random(1, 100000)
+BEGIN;
+SET LOCAL app.tenant = :id;
+SELECT abalance FROM pgbench_accounts WHERE aid = :id;
+SELECT bbalance FROM pgbench_branches WHERE bid = 1;
+UPDATE pgbench_accounts SET abalance = abalance + 1 WHERE aid = :id;
+COMMIT;
+""",
 }
 WORKLOADS = {
-    "simple": (["-S", "-M", "simple"], [1, 16, 64], False, "a select by key, simple protocol"),
-    "extended": (["-S", "-M", "extended"], [1, 16, 64], False, "the same, extended protocol"),
-    "prepared": (["-S", "-M", "prepared"], [1, 16, 64], False, "the same, prepared"),
+    "simple": (["-S", "-M", "simple"], [1, 16], False, "a select by key, simple protocol"),
+    "extended": (["-S", "-M", "extended"], [16], False, "the same, extended protocol"),
+    "prepared": (["-S", "-M", "prepared"], [16], False, "the same, prepared"),
+    "tagged": (["-f", "{tagged.sql}"], [16], False, "a join with a different comment each time"),
     "tpcb": (["-b", "tpcb-like"], [16], True, "TPC-B: a transaction of seven statements that writes"),
+    "orm": (["-f", "{orm.sql}"], [16], True, "BEGIN, SET LOCAL, two reads, UPDATE and COMMIT"),
     "select1": (["-f", "{select1.sql}"], [16], False, "SELECT 1"),
     "rows": (["-f", "{rows.sql}"], [4], False, "a result of 100,000 rows"),
     "connect": (["-S", "-C"], [8], False, "a select with a connection of its own"),
+    "tls-simple": (["-S"], [16], False, "simple over TLS"),
+    "tls-connect": (["-S", "-C"], [8], False, "connect over TLS"),
+    "scram-connect": (["-S", "-C"], [8], False, "connect with a SCRAM login"),
 }
-QUICK = "simple:16,prepared:16,tpcb:16,rows:4,connect:8"
+DEFAULT = ",".join(name for name in WORKLOADS if name != "select1")
+QUICK = "simple:16,prepared:16,orm:16,rows:4,connect:8"
 
 
 def parse_list(text):
@@ -35,6 +54,17 @@ def parse_list(text):
 
 def arguments(name, folder):
     return [f"{folder}/{a[1:-1]}" if a.startswith("{") else a for a in WORKLOADS[name][0]]
+
+
+def login(name):
+    """How the workload's clients connect: trust, tls or scram."""
+    return name.partition("-")[0] if "-" in name else "trust"
+
+
+def p99_ms(log_lines):
+    """The 99th percentile of the latencies in pgbench's transaction log."""
+    latencies = sorted(int(line.split()[2]) for line in log_lines)
+    return latencies[len(latencies) * 99 // 100] / 1000 if latencies else 0.0
 
 
 def parse_report(text):
