@@ -35,6 +35,24 @@ bool reads_prepared_view(const RoutePlan::Entry& entry) {
          (entry.executed != nullptr && entry.executed->prepared == lb::PreparedUse::Shown);
 }
 
+// Statements that differ only in their constants share their facts, so the address identifies them.
+std::uint64_t add_to_opening(std::uint64_t hash, const parser::Entry* facts) {
+  constexpr std::uint64_t kMultiplier = 0x9e3779b97f4a7c15ULL;
+  return hash * kMultiplier +
+         std::hash<const void*>()(facts->pattern != nullptr ? facts->pattern.get() : facts);
+}
+
+// Bound values do not count, also not those of set_config().
+std::uint64_t opening_of(std::uint64_t hash, const Batch& batch) {
+  const parser::Entry* last = nullptr;
+  for (const BatchItem& item : batch.items) {
+    const parser::Entry* facts =
+        (item.statement != nullptr ? item.statement->facts : item.facts).get();
+    if (facts != nullptr && std::exchange(last, facts) != facts) hash = add_to_opening(hash, facts);
+  }
+  return hash;
+}
+
 lb::Target make_target(lb::Scope scope, lb::Reason reason, lb::Reason cause) {
   lb::Target target;
   target.scope = scope;
@@ -97,7 +115,7 @@ void Router::plan(const Batch& batch, RoutePlan& plan) {
     attempt_.require_primary(batch.end == Batch::End::Oversize ? lb::Reason::TooLong
                                                                : lb::Reason::Unfinished);
   lb::Target target = decide(batch, plan, {items.data(), items.size()}, all_known);
-  plan.opening = opening_of(target, {items.data(), items.size()});
+  if (is_predictable(target)) plan.opening = opening_of(parsing_.id(), batch);
   if (plan.opening != 0 && client_.services.write_predictor.predicts_write(plan.opening))
     target = make_target(lb::Scope::Primary, lb::Reason::LikelyWrite, lb::Reason::LikelyWrite);
   attempt_.set_target(target);
@@ -105,17 +123,9 @@ void Router::plan(const Batch& batch, RoutePlan& plan) {
   if (client_.config().routing_dry_run) apply_dry_run();
 }
 
-// Statements that differ only in their constants share their facts, so the address identifies them.
-std::uint64_t Router::opening_of(const lb::Target& target,
-                                 std::span<const lb::RouteItem> items) const {
-  constexpr std::uint64_t kMultiplier = 0x9e3779b97f4a7c15ULL;
-  if (target.reason != lb::Reason::BeginBalanced || !client_.config().predict_writes ||
-      (transaction_.deferred() && state_.block_modes().read_only == parser::Tristate::Yes))
-    return 0;
-  std::uint64_t hash = parsing_.id();
-  for (const lb::RouteItem& item : items)
-    hash = hash * kMultiplier + std::hash<const void*>()(item.facts);
-  return hash;
+bool Router::is_predictable(const lb::Target& target) const {
+  return target.reason == lb::Reason::BeginBalanced && client_.config().predict_writes &&
+         !(transaction_.deferred() && state_.block_modes().read_only == parser::Tristate::Yes);
 }
 
 void Router::avoid_stale_standbys(const RoutePlan& plan) {
@@ -275,8 +285,8 @@ RouteAnswer Router::explain(const Batch& batch, std::string_view text) const {
   answer.target = only != nullptr && may_defer(*only)
                       ? make_target(lb::Scope::Local, lb::Reason::BlockHeld, lb::Reason::BlockHeld)
                       : lb::route({&item, 1}, session, client_.policy());
-  if (const std::uint64_t opening = opening_of(answer.target, {&item, 1});
-      opening != 0 && client_.services.write_predictor.predicts_write(opening))
+  if (is_predictable(answer.target) && client_.services.write_predictor.predicts_write(
+                                           add_to_opening(parsing_.id(), entry.text->facts.get())))
     answer.target =
         make_target(lb::Scope::Primary, lb::Reason::LikelyWrite, lb::Reason::LikelyWrite);
   const lb::NodeSet lagging = behind(entry);

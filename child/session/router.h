@@ -63,7 +63,7 @@ private:
                     bool all_known);
   std::optional<lb::Reason> protocol_objection(const Batch& batch, const RoutePlan& plan) const;
   bool may_read_aside(const Batch& batch) const;
-  std::uint64_t opening_of(const lb::Target& target, std::span<const lb::RouteItem> items) const;
+  bool is_predictable(const lb::Target& target) const;
   int current_node() const;
   void avoid_stale_standbys(const RoutePlan& plan);
   void apply_dry_run();

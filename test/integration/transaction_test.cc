@@ -83,6 +83,20 @@ TEST_F(TransactionTest, an_opening_that_leads_to_writes_starts_on_the_primary) {
   EXPECT_GT(node_of_read("BEGIN", false), 0);
 }
 
+TEST_F(TransactionTest, bound_values_do_not_hide_an_opening_that_leads_to_writes) {
+  for (int i = 0; i <= 20; ++i) {
+    const std::string tenant = std::to_string(i);
+    const char* value = tenant.c_str();
+    client_.must("BEGIN");
+    const ResultPtr set(PQexecParams(client_.raw(), "SELECT set_config('app.tenant', $1, true)", 1,
+                                     nullptr, &value, nullptr, nullptr, 0));
+    ASSERT_EQ(to_answer(set.get()).value(), tenant);
+    ASSERT_EQ(weir_.node_of(client_, kRead) == 0, i == 20) << i;
+    client_.must("INSERT INTO written(v) VALUES ('predicted')");
+    client_.must("ROLLBACK");
+  }
+}
+
 TEST_F(TransactionTest, the_first_write_goes_to_the_primary_alone) {
   client_.must("BEGIN");
   client_.must("INSERT INTO written(v) VALUES ('first')");
