@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <charconv>
 #include <cstring>
+#include <utility>
 
 #include "child/balancer.h"
 #include "child/pool/backend_cache.h"
@@ -68,8 +69,7 @@ Listener::Listener(const LoginServices& services, SessionTable& sessions)
       spread_(least_spread()) {
   retry_.set(services.runtime.loop(), [this] {
     if (stopped_) return;
-    // A full child would refuse a client that another one can take.
-    overdue_ = sessions_.size() < most_clients_ && has_waiting_client();
+    overdue_ = has_waiting_client();
     accepting_ = true;
     arm_all();
   });
@@ -126,7 +126,9 @@ bool Listener::may_accept() {
   // TLS clients cannot migrate when the load grows, so they are spread from the start.
   const bool movable =
       runtime.config().pool_mode != "session" && !runtime.security().client_tls.enabled();
-  NewClient whose = movable ? whose_new_client(me, loads_) : NewClient::Whoevers;
+  // So are the first clients: after a restart many come at once, and no load is measured yet.
+  const bool measured = services_.runtime.loop().now() - created_at_ > std::chrono::seconds(1);
+  NewClient whose = movable && measured ? whose_new_client(me, loads_) : NewClient::Whoevers;
   if (whose == NewClient::Whoevers)
     whose = whose_spread_client(me, loads_, spread_, runtime.config().max_pool);
   pause_ = whose == NewClient::Anothers ? kLongPause : kPause;
@@ -158,8 +160,10 @@ void Listener::reconsider() {
 
 void Listener::accept_from(std::size_t index) {
   if (stopped_) return;
-  if (!overdue_ && !may_accept()) return pause(pause_);
-  overdue_ = false;
+  const bool overdue = std::exchange(overdue_, false);
+  if (!may_accept() && (!overdue || is_overfull(services_.runtime.context().slot, loads_,
+                                                services_.runtime.config().max_pool)))
+    return pause(pause_);
   const bool full = sessions_.size() >= most_clients_ + process::kSpareClients;
   const auto most_pending = static_cast<std::size_t>(services_.runtime.config().max_pending_logins);
   const Monotonic now = services_.runtime.loop().now();

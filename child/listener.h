@@ -40,7 +40,8 @@ private:
   Timer retry_;
   std::vector<ChildLoad> loads_;
   const std::size_t most_clients_;
-  const int spread_;     // see whose_spread_client()
+  const int spread_; // see whose_spread_client()
+  const Monotonic created_at_ = monotonic_now();
   Milliseconds pause_{}; // how long others are given who should have the client
   SpacedReports failures_{std::chrono::seconds(1)};
   bool accepting_ = false;

@@ -59,9 +59,17 @@ NewClient whose_spread_client(int me, std::span<const ChildLoad> children, int s
     without_waiters |= !one.has_waiters;
   }
   if (used == 0) return NewClient::Mine;
-  if (!mine.serves) return NewClient::Anothers;
+  if (is_overfull(me, children, max_pool)) return NewClient::Anothers;
   const bool fewest = mine.clients * used <= clients;
   return fewest && !(mine.has_waiters && without_waiters) ? NewClient::Mine : NewClient::Whoevers;
+}
+
+bool is_overfull(int me, std::span<const ChildLoad> children, std::int64_t max_pool) {
+  const ChildLoad& mine = children[static_cast<std::size_t>(me)];
+  if (mine.serves && (max_pool == 0 || mine.clients < max_pool)) return false;
+  return std::ranges::any_of(children, [&](const ChildLoad& other) {
+    return other.serves && (!mine.serves || other.clients < max_pool);
+  });
 }
 
 } // namespace weir::child

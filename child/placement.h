@@ -47,4 +47,7 @@ NewClient whose_new_client(int me, std::span<const ChildLoad> children);
 NewClient whose_spread_client(int me, std::span<const ChildLoad> children, int spread,
                               std::int64_t max_pool);
 
+// A further client of this child would be refused or wait, while another child could serve it.
+bool is_overfull(int me, std::span<const ChildLoad> children, std::int64_t max_pool);
+
 } // namespace weir::child

@@ -258,6 +258,14 @@ TEST_F(ServiceTest, a_full_child_leaves_new_clients_to_the_others) {
   EXPECT_EQ(process.wait(), 0);
 }
 
+TEST_F(ServiceTest, a_burst_of_sessions_fills_max_pool_of_every_child) {
+  const Pgweir weir(cluster_,
+                    {{"num_init_children", "8"}, {"max_pool", "4"}, {"query_wait_timeout", "5"}});
+  std::list<Connection> clients;
+  for (int i = 0; i < 32; ++i) clients.emplace_back(weir.conninfo());
+  for (Connection& client : clients) ASSERT_TRUE(client.exec("SELECT txid_current()").ok());
+}
+
 TEST_F(ServiceTest, silent_sockets_do_not_hold_up_a_cancel_request) {
   const Pgweir weir(cluster_, pooled({{"load_balance_mode", "off"}}), Pgweir::Unstarted{});
   ChildProcess process = start_with_open_files(weir, 60);

@@ -71,8 +71,9 @@ TEST(Placement, SpreadClientsUseFewChildren) {
   const std::tuple<Loads, std::int64_t, std::vector<NewClient>> cases[] = {
       {{with(0), with(0), with(0)}, 0, {Mine, Mine, Anothers}},
       {{with(9), with(8), with(0)}, 0, {Whoevers, Mine, Anothers}},
-      {{with(4), with(3), with(0)}, 4, {Whoevers, Mine, Anothers}},
-      {{with(4), with(4), with(0), with(0)}, 4, {Whoevers, Whoevers, Mine, Anothers}},
+      {{with(4), with(3), with(0)}, 4, {Anothers, Mine, Anothers}},
+      {{with(4), with(4), with(0), with(0)}, 4, {Anothers, Anothers, Mine, Anothers}},
+      {{with(4), with(9), with(3)}, 4, {Anothers, Anothers, Mine}},
       {{with(5), with(4), with(4)}, 4, {Whoevers, Mine, Mine}},
       {{with(1, true), with(1)}, 0, {Whoevers, Mine}},
       {{kGone, with(1), with(1), with(0)}, 0, {Anothers, Mine, Mine, Anothers}},
