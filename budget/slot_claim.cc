@@ -61,13 +61,17 @@ bool SlotClaim::needs_sessions() const {
   return std::ranges::any_of(proxies_, [](const auto& one) { return one.second.gone_ms != 0; });
 }
 
-void SlotClaim::note_proxies(const ServerSight& sight, std::int64_t sent_ms, std::int64_t now_ms) {
+void SlotClaim::note_proxies(const ServerSight& sight, std::int64_t now_ms) {
   for (auto& [id, seen] : proxies_) seen.gone_ms = seen.gone_ms != 0 ? seen.gone_ms : now_ms;
   for (const Presence& one : sight.proxies) {
     // An old session of the same proxy may still be there.
     Seen& seen = proxies_.try_emplace(one.proxy, Seen{one}).first->second;
     if (seen.gone_ms != 0 || one.slots > seen.presence.slots) seen = {one};
   }
+}
+
+void SlotClaim::update_departed(const ServerSight& sight, std::int64_t sent_ms,
+                                std::int64_t now_ms) {
   // A proxy that has just gone may have raised its claim since the last look.
   std::int32_t unclaimed = budget_ - honored_;
   for (const auto& [id, seen] : proxies_)
@@ -90,7 +94,8 @@ void SlotClaim::saw(const ServerSight& sight, std::int64_t sent_ms, std::int64_t
                     std::int32_t cap) {
   // During a gap, a claim may have come and gone unseen.
   if (now_ms > valid_until_ms_) watched_since_ms_ = now_ms;
-  note_proxies(sight, sent_ms, now_ms);
+  note_proxies(sight, now_ms);
+  update_departed(sight, sent_ms, now_ms);
   Slots open;
   Slots service;
   Slots claimed;

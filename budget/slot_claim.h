@@ -74,7 +74,8 @@ private:
     Presence presence;
     std::int64_t gone_ms = 0; // when its session was first missed; 0: it is there
   };
-  void note_proxies(const ServerSight& sight, std::int64_t sent_ms, std::int64_t now_ms);
+  void note_proxies(const ServerSight& sight, std::int64_t now_ms);
+  void update_departed(const ServerSight& sight, std::int64_t sent_ms, std::int64_t now_ms);
 
   Presence own_; // as last announced
   std::int32_t target_ = 0;
