@@ -1,9 +1,9 @@
-"""Measures many clients, many pools, many children and a long run. Run ./bench --quick once before it.
+"""Measures many clients, many pools, many children and a long run.
 
   scale.py clients|pools|children
   scale.py soak [MINUTES]
 
-The methods are in doc/benchmarks.md.
+Run ./bench --quick once before it. The methods are in doc/benchmarks.md.
 """
 
 import os
@@ -25,7 +25,11 @@ import workloads
 
 ROUNDS = 3
 READY = b"Z\0\0\0\5I"
-TEMP_TABLE = "CREATE TEMP TABLE t (a int);\nINSERT INTO t VALUES (1);\nSELECT * FROM t;\nDROP TABLE t;\n"
+TEMP_TABLE = """CREATE TEMP TABLE t (a int);
+INSERT INTO t VALUES (1);
+SELECT * FROM t;
+DROP TABLE t;
+"""
 
 
 def send_select(client):
@@ -53,22 +57,36 @@ def connect(peer, user=servers.ROLE):
 
 
 def footprint(peer):
-    """Anonymous and shared memory in kB, and open descriptors, of the peer's processes."""
+    """The peer's anonymous and shared memory in kB, and its descriptors."""
     memory = descriptors = 0
     for pid in process_tree.tree(process_tree.snapshot(), peer.process.pid):
         with open(f"/proc/{pid}/smaps_rollup") as file:
-            memory += sum(int(line.split()[1]) for line in file if line.startswith(("Pss_Anon:", "Pss_Shmem:")))
+            memory += sum(
+                int(line.split()[1])
+                for line in file
+                if line.startswith(("Pss_Anon:", "Pss_Shmem:"))
+            )
         descriptors += len(os.listdir(f"/proc/{pid}/fd"))
     return memory, descriptors
 
 
 def report(name, samples):
-    print(name, *(f"{statistics.median(column):.2f}" for column in zip(*samples)), sep="\t", flush=True)
+    print(
+        name,
+        *(f"{statistics.median(column):.2f}" for column in zip(*samples)),
+        sep="\t",
+        flush=True,
+    )
 
 
 def many_clients(run):
-    idle_count = min(20_000, resource.getrlimit(resource.RLIMIT_NOFILE)[0] - 1500)
-    print(f"{idle_count} idle clients; columns: CPU us with 16 clients, with 1,000 active ones, p99 ms, bytes per idle client")
+    idle_count = min(
+        20_000, resource.getrlimit(resource.RLIMIT_NOFILE)[0] - 1500
+    )
+    print(
+        f"{idle_count} idle clients; columns: CPU us with 16 clients, "
+        "with 1,000 active ones, p99 ms, bytes per idle client"
+    )
     for peer in run.peers:
         peer.max_clients = 25_000
         peer.start(16)
@@ -81,14 +99,17 @@ def many_clients(run):
         idle = [connect(peer) for _ in range(idle_count)]
         each = (footprint(peer)[0] - before) * 1024 / idle_count
         large = [run.timed(peer, "simple", 1000) for _ in range(ROUNDS)]
-        report(peer.name, [(cpu, one[1], one[3], each) for cpu, one in zip(small, large)])
+        report(
+            peer.name,
+            [(cpu, one[1], one[3], each) for cpu, one in zip(small, large)],
+        )
         for client in idle:
             client.close()
         peer.stop()
 
 
 def take_turns(peer, clients, count):
-    """CPU microseconds of the peer for each query, with 16 of the clients active at a time."""
+    """The peer's CPU microseconds per query, with 16 active at a time."""
     with selectors.DefaultSelector() as selector:
         for client in clients:
             selector.register(client, selectors.EVENT_READ)
@@ -105,14 +126,22 @@ def take_turns(peer, clients, count):
 
 def many_pools(run):
     users = [f"user{i}" for i in range(1000)]
-    run.cluster.sql(run.cluster.port, ";".join(f"CREATE ROLE {user} LOGIN" for user in users))
+    run.cluster.sql(
+        run.cluster.port,
+        ";".join(f"CREATE ROLE {user} LOGIN" for user in users),
+    )
     run.cluster.settle()
     print("1,000 clients; columns: CPU us with one pool, with 1,000 pools")
     for peer in run.peers:
         peer.users, peer.max_clients = [servers.ROLE, *users], 5000
         peer.start(16)
-        groups = [connect(peer) for _ in users], [connect(peer, user) for user in users]
-        samples = [[take_turns(peer, clients, 20_000) for clients in groups] for _ in range(ROUNDS + 1)]
+        groups = [connect(peer) for _ in users], [
+            connect(peer, user) for user in users
+        ]
+        samples = [
+            [take_turns(peer, clients, 20_000) for clients in groups]
+            for _ in range(ROUNDS + 1)
+        ]
         report(peer.name, samples[1:])
         for client in groups[0] + groups[1]:
             client.close()
@@ -121,7 +150,10 @@ def many_pools(run):
 
 def many_children(run):
     """Rates with Pgpool-II's default sizes and with two children."""
-    print("columns: tps in the first second, in the second, later, and of the temporary table loop as a share of direct")
+    print(
+        "columns: tps in the first second, in the second, later, "
+        "and of the temporary table loop as a share of direct"
+    )
     peer = run.peers[-1]
     samples = {}
     for _ in range(ROUNDS):
@@ -129,9 +161,16 @@ def many_children(run):
         for peer.mode in ("session", "transaction"):
             for peer.children, peer.max_pool in ((2, 100), (32, 4)):
                 peer.start(20)
-                rates = [run.pgbench(peer, "simple", 20, "-T", seconds)[1] for seconds in "113"]
-                rates.append(run.pgbench(peer, "temp", 20, "-T", "3")[1] / direct)
-                samples.setdefault(f"{peer.mode}, {peer.children} children", []).append(rates)
+                rates = [
+                    run.pgbench(peer, "simple", 20, "-T", seconds)[1]
+                    for seconds in "113"
+                ]
+                rates.append(
+                    run.pgbench(peer, "temp", 20, "-T", "3")[1] / direct
+                )
+                samples.setdefault(
+                    f"{peer.mode}, {peer.children} children", []
+                ).append(rates)
                 peer.stop()
     for name, rates in samples.items():
         report(name, rates)
@@ -146,10 +185,34 @@ def soak(run, minutes="60"):
     count = 0
     for minute in range(1, int(minutes) + 1):
         end = time.monotonic() + 60
-        for workload in ("simple", "extended", "prepared", "tagged", "orm", "tpcb", "temp", "connect"):
-            arguments = [f"{run.cluster.bin}/pgbench", "-n", *workloads.arguments(workload, run.runner.folder), "-c", "8",
-                         "-R", "100", "-T", "7", "-h", "127.0.0.1", "-p", str(peer.port), "-U", servers.ROLE,
-                         servers.DATABASE]
+        for workload in (
+            "simple",
+            "extended",
+            "prepared",
+            "tagged",
+            "orm",
+            "tpcb",
+            "temp",
+            "connect",
+        ):
+            arguments = [
+                f"{run.cluster.bin}/pgbench",
+                "-n",
+                *workloads.arguments(workload, run.runner.folder),
+                "-c",
+                "8",
+                "-R",
+                "100",
+                "-T",
+                "7",
+                "-h",
+                "127.0.0.1",
+                "-p",
+                str(peer.port),
+                "-U",
+                servers.ROLE,
+                servers.DATABASE,
+            ]
             load = run.runner.start(arguments, f"{run.runner.folder}/load")
             time.sleep(3)
             peer.process.send_signal(signal.SIGHUP)
@@ -166,18 +229,36 @@ def soak(run, minutes="60"):
 
 
 def main(arguments):
-    cases = {"clients": many_clients, "pools": many_pools, "children": many_children, "soak": soak}
+    cases = {
+        "clients": many_clients,
+        "pools": many_pools,
+        "children": many_children,
+        "soak": soak,
+    }
     if not arguments or arguments[0] not in cases:
         sys.exit(__doc__)
     most_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
     signal.signal(signal.SIGTERM, bench.interrupt)
     folder = bench.make_folder()
-    run = bench.Bench(bench.parse_options(["--peers", peers.PgweirTransaction.name, "--seconds", "5"]), folder)
+    run = bench.Bench(
+        bench.parse_options(
+            ["--peers", peers.PgweirTransaction.name, "--seconds", "5"]
+        ),
+        folder,
+    )
     run.cluster.connections = 1300
-    workloads.WORKLOADS["temp"] = (["-f", "{temp.sql}"], [20], False, "a temporary table")
+    workloads.WORKLOADS["temp"] = (
+        ["-f", "{temp.sql}"],
+        [20],
+        False,
+        "a temporary table",
+    )
     try:
-        for name, text in {**workloads.SCRIPTS, "temp.sql": TEMP_TABLE}.items():
+        for name, text in {
+            **workloads.SCRIPTS,
+            "temp.sql": TEMP_TABLE,
+        }.items():
             run.runner.write(f"{folder}/{name}", text)
         run.cluster.start()
         cases[arguments[0]](run, *arguments[1:])
