@@ -25,7 +25,7 @@ cp /etc/hosts /etc/resolv.conf "$root/etc/"
 printf '#!/bin/sh\nexit 101\n' >"$root/usr/sbin/policy-rc.d"
 chmod 755 "$root/usr/sbin/policy-rc.d"
 git clone --quiet --bare --no-hardlinks . "$root/srv/pgweir.git"
-cp test/install/as_new_user.sh "$root/root/"
+cp test/install/as_new_user.sh "$root/srv/"
 
 # The namespaces take all mounts and processes with them when the script ends. `ip netns` needs / to be a mount point.
 # shellcheck disable=SC2016 # expanded by the inner shell
@@ -38,7 +38,7 @@ unshare --mount --pid --fork --kill-child bash -ec '
   mkdir old-root
   pivot_root . old-root
   umount --lazy /old-root
-  env -i HOME=/root LANG=C.UTF-8 PATH=/usr/sbin:/usr/bin bash /root/as_new_user.sh "$2"
+  env -i HOME=~root LANG=C.UTF-8 PATH=/usr/sbin:/usr/bin bash /srv/as_new_user.sh "$2"
 ' - "$root" "${2:-}"
 rm -rf --one-file-system "$root" "$root.log"
 say "$1: passed"
