@@ -44,9 +44,9 @@ Worker::~Worker() {
 
 int Worker::run() {
   watch_signals();
-  if (const Status opened = runtime_.config().use_io_uring ? loop().outbox().open() : Status();
+  if (const Status opened = runtime_.config().use_io_uring ? loop().use_io_uring() : Status();
       !opened && context_.slot == 0) {
-    log::info("io_uring cannot be used, so each write takes a system call: {}",
+    log::info("io_uring cannot be used, so each read and write takes a system call: {}",
               opened.error().message);
   }
   reload();

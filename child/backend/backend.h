@@ -156,6 +156,8 @@ public:
   bool alive() const { return stream_ != nullptr; }
   // Nothing that was read or written is still here.
   bool quiet() const { return left_over_.empty() && pending() == 0; }
+  // See Stream::has_buffered_input().
+  bool has_buffered_input() const { return stream_ && stream_->has_buffered_input(); }
   // Says Terminate where that makes sense and closes the socket, or leaves that to Leases, who wait
   // for the server.
   void close();

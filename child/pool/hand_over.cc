@@ -40,7 +40,7 @@ bool HandOver::may_give(const Backend& backend) const {
       backend.prepared.size() > (backend.prepared.contains(std::string_view()) ? 1U : 0U);
   return backend.alive() && backend.tls() == nullptr && backend.quiet() && backend.lease >= 0 &&
          backend.pid > 0 && backend.state() == BackendState::Idle && backend.status == 'I' &&
-         !backend.tainted && !named && backend.key().is_default();
+         !backend.tainted && !named && backend.key().is_default() && !backend.has_buffered_input();
 }
 
 bool HandOver::give(std::unique_ptr<Backend>& backend, const ledger::CallIn& call) {

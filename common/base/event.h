@@ -47,6 +47,7 @@ protected:
     event_ = event_new(loop.base(), fd, what, &Event::trampoline, this);
     WEIR_CHECK(event_ != nullptr);
   }
+  void fire_again() { event_active(event_, EV_TIMEOUT, 0); }
   void add(const timeval* timeout) { WEIR_CHECK(event_add(event_, timeout) == 0); }
 
 private:
@@ -114,7 +115,12 @@ private:
 class Timer : public Event {
 public:
   void set(EventLoop& loop, std::function<void()> callback) {
-    assign(loop, -1, 0, [cb = std::move(callback)](short) { cb(); });
+    assign(loop, -1, 0, [this, &loop, cb = std::move(callback)](short) {
+      if (!loop.inbox().has_waiting()) return cb();
+      // Input that has arrived comes first, and its handler may disarm this timer.
+      fire_again();
+      loop.inbox().deliver();
+    });
   }
   template <typename Duration> void arm(Duration delay) {
     auto us = std::chrono::duration_cast<std::chrono::microseconds>(delay).count();

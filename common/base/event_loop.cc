@@ -26,12 +26,14 @@ void EventLoop::run() {
 
 bool EventLoop::turn() {
   outbox_.send();
+  inbox_.signal_unread();
   const bool pending = !deferred_.empty() || !doomed_.empty();
   is_current_ = events_are_done_ = false;
   if (streams_heard_ >= room_ && room_ < kMostRoom) room_ = static_cast<std::uint16_t>(room_ * 2);
   streams_heard_ = 0;
   now_ = monotonic_now();
   const int result = event_base_loop(base_, EVLOOP_ONCE | (pending ? EVLOOP_NONBLOCK : 0));
+  if (inbox_.has_waiting()) inbox_.deliver();
   events_are_done_ = true;
   run_deferred();
   outbox_.send();

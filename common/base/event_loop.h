@@ -11,6 +11,8 @@
 #include <vector>
 
 #include "common/base/clock.h"
+#include "common/base/inbox.h"
+#include "common/base/io_ring.h"
 #include "common/base/outbox.h"
 
 namespace weir {
@@ -61,6 +63,9 @@ public:
     return now_;
   }
 
+  // Lets streams batch their reads and writes: see IoRing::open().
+  Status use_io_uring() { return ring_.open(); }
+  Inbox& inbox() { return inbox_; }
   Outbox& outbox() { return outbox_; }
   event_base* base() { return base_; }
 
@@ -80,7 +85,9 @@ private:
   void run_deferred();
 
   event_base* base_;
-  Outbox outbox_;
+  IoRing ring_;
+  Inbox inbox_{ring_};
+  Outbox outbox_{ring_};
   std::vector<std::function<void()>> deferred_;
   std::vector<std::function<void()>> running_; // of deferred_, empty between turns
   std::vector<std::shared_ptr<void>> doomed_;

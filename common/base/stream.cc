@@ -22,7 +22,8 @@ Stream::Stream(EventLoop& loop, Transport transport, StreamHandler& handler)
 void Stream::readable(int, short, void* self) noexcept {
   auto* stream = static_cast<Stream*>(self);
   stream->loop_->heard_stream();
-  stream->handler_->on_readable();
+  if (!stream->reads_ahead_ || !stream->loop_->inbox().add(*stream))
+    stream->handler_->on_readable();
 }
 
 void Stream::await_connect() {
@@ -45,6 +46,9 @@ int Stream::connect_error() const {
 
 void Stream::start_tls(std::unique_ptr<TlsSession> session, Bytes already_read) {
   WEIR_CHECK(session != nullptr && tls_ == nullptr);
+  // Bytes that were read ahead must not pass for decrypted ones.
+  if (slot_ != nullptr) loop_->inbox().remove(*this);
+  reads_ahead_ = false;
   tls_ = std::move(session);
   if (const Bytes hello = tls_->start(fd_.get(), already_read); !hello.empty()) write_raw(hello);
   signal_buffered_input();
@@ -117,8 +121,14 @@ void Stream::trim() {
 
 Stream::ReadResult Stream::read(std::span<std::byte> into) {
   if (tls_) return read_tls(into);
-  const ssize_t got = ::recv(fd_.get(), into.data(), into.size(), 0);
-  if (got > 0) return {Outcome::Data, static_cast<std::size_t>(got)};
+  const ssize_t got = has_buffered_input() ? loop_->inbox().take(*this, into)
+                                           : ::recv(fd_.get(), into.data(), into.size(), 0);
+  if (got > 0) {
+    const auto count = static_cast<std::size_t>(got);
+    // An owner that limits its reads leaves the rest in the socket, and bulk data is not copied.
+    reads_ahead_ = into.size() >= Inbox::kSlotSize && count < Inbox::kSlotSize;
+    return {Outcome::Data, count};
+  }
   if (got == 0) return {Outcome::Closed, 0};
   if (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR) return {Outcome::WouldBlock, 0};
   return {Outcome::Failed, 0};
@@ -269,6 +279,7 @@ void Stream::close() {
     if (const Bytes alert = tls_->close_notify(); !alert.empty())
       ::send(fd_.get(), alert.data(), alert.size(), MSG_NOSIGNAL);
   }
+  if (slot_ != nullptr) loop_->inbox().remove(*this);
   read_event_.release();
   write_event_.release();
   reading_ = false;

@@ -59,7 +59,9 @@ public:
   const TlsSession* tls() const { return tls_.get(); }
   // Input has left the socket but read() has not returned it yet, so poll() cannot see it. The
   // stream calls on_readable for it unless reading is paused.
-  bool has_buffered_input() const { return tls_ && tls_->has_buffered_input(); }
+  bool has_buffered_input() const {
+    return tls_ ? tls_->has_buffered_input() : slot_ != nullptr && slot_->filled;
+  }
   // Frees the buffers of an idle stream. They come back with the next read or write.
   void trim();
 
@@ -94,10 +96,11 @@ public:
   void shutdown_write();
   // Stops all events and closes the socket.
   void close();
-  // ... and leaves it open: it is the caller's. Nothing may be pending.
+  // ... and leaves it open: it is the caller's. Nothing may be pending or buffered.
   Transport release();
 
 private:
+  friend class Inbox;
   friend class Outbox;
 
   std::size_t unsent() const { return out_.size() - out_sent_; }
@@ -122,12 +125,14 @@ private:
   StreamHandler* handler_;
   UniqueFd fd_;
   std::unique_ptr<TlsSession> tls_;
+  Inbox::Slot* slot_ = nullptr; // owned by the inbox, which sets it
   ReadEvent read_event_;
   FdEvent write_event_;
   std::string out_; // not yet written: [out_sent_, size)
   std::size_t out_sent_ = 0;
   bool reading_ = false;
-  bool queued_ = false; // the outbox has something of it
+  bool reads_ahead_ = false; // the inbox may read for it
+  bool queued_ = false;      // the outbox has something of it
   bool corked_ = false;
   bool write_armed_ = false;
   bool broken_ = false;

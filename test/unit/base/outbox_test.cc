@@ -54,7 +54,7 @@ struct Pair final : StreamHandler {
       ::prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) != 0)
     ::_exit(2);
   EventLoop loop;
-  static_cast<void>(loop.outbox().open());
+  static_cast<void>(loop.use_io_uring());
   Pair first(loop);
   Pair second(loop);
   first.soon("one");
@@ -76,7 +76,7 @@ TEST(OutboxDeathTest, a_seccomp_filter_leads_to_plain_writes) {
 class OutboxTest : public testing::TestWithParam<bool> {
 protected:
   void SetUp() override {
-    if (GetParam() && !loop_.outbox().open()) GTEST_SKIP() << "this system has no io_uring";
+    if (GetParam() && !loop_.use_io_uring()) GTEST_SKIP() << "this system has no io_uring";
   }
   void turn() {
     loop_.defer([] {});

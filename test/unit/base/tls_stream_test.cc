@@ -39,7 +39,7 @@ struct TlsStreamTest : testing::Test {
   TlsStreamTest() {
     identify(accepting, ca.issue_for_loopback());
     accepting.groups = connecting.groups = "X25519:P-256"; // whatever openssl.cnf prefers
-    static_cast<void>(loop.outbox().open());               // where the system allows it
+    static_cast<void>(loop.use_io_uring());                // where the system allows it
   }
 
   static void identify(TlsOptions& options, const test::Identity& identity) {
