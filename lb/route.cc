@@ -34,12 +34,6 @@ bool plain_set(const SetChange& change) {
          !name.starts_with("default_transaction_");
 }
 
-// It cannot change what a later statement means or where that may run.
-bool is_custom(const SetChange& change) {
-  return change.parameter.find('.') != std::string::npos &&
-         !change.parameter.starts_with("pgweir.");
-}
-
 bool is_read(const Statement& statement, const RouteItem& item) {
   switch (statement.kind) {
   case StatementKind::Select: return statement.sets.empty();
@@ -225,7 +219,7 @@ private:
     if (!std::all_of(statement.sets.begin(), statement.sets.end(), plain_set))
       return Reason::SessionChange;
     if (block_ == Block::None && objection_of_session(session_)) return Reason::SessionChange;
-    state_changed_ |= !std::all_of(statement.sets.begin(), statement.sets.end(), is_custom);
+    state_changed_ |= !std::ranges::all_of(statement.sets, &SetChange::is_custom);
     return std::nullopt;
   }
 

@@ -84,6 +84,10 @@ struct SetChange {
   std::string literal; // the value, if it is one plain string/number/word; else empty
   bool has_literal = false;
   bool to_default = false; // a Value that is DEFAULT
+  // An application's own parameter: its value means nothing to pgweir.
+  bool is_custom() const {
+    return parameter.find('.') != std::string::npos && !parameter.starts_with("pgweir.");
+  }
   bool operator==(const SetChange&) const = default;
 };
 

@@ -19,6 +19,7 @@
 #include "lb/resolve.h"
 #include "lb/sequence_use.h"
 #include "lb/target.h"
+#include "parser/bound_set_cache.h"
 #include "parser/facts_cache.h"
 
 namespace weir::child {
@@ -66,6 +67,10 @@ public:
   // An entry with these FACTS of a text that was too long to be kept; shared if they are names
   // only.
   FactsPtr long_facts(parser::StatementFacts facts);
+  // See BoundSetCache::get().
+  FactsPtr bound_facts(const FactsPtr& select, std::span<const parser::BoundValue> values) {
+    return bound_sets_.get(select, values);
+  }
   ContextId context(NameContext context);
   const NameContext& context_of(ContextId id) const { return contexts_[id]; }
   // As lb::resolve() takes it; lives until the next call of context().
@@ -105,6 +110,7 @@ private:
   Runtime& runtime_;
   CatalogLookup& lookup_;
   parser::FactsCache cache_;
+  parser::BoundSetCache bound_sets_;
   FactsPtr unclassified_;
   std::map<std::string, FactsPtr> long_facts_; // by kind and names
   std::vector<NameContext> contexts_;

@@ -95,7 +95,7 @@ bool has_bound_sets(const BatchItem& item) {
 
 // The facts of set_config($1, $2, ...) with the values of its Bind, so that it is tracked like SET.
 // Null if they are not known; the statement's own facts then lead to a probe.
-FactsPtr bound_facts(const Batch& batch, const BatchItem* bind) {
+FactsPtr bound_facts(Resolver& resolver, const Batch& batch, const BatchItem* bind) {
   if (bind == nullptr || batch.is_oversize(*bind)) return nullptr;
   const wire::BindMessage message = *wire::parse_bind(batch.body(*bind));
   std::vector<parser::BoundValue> values(message.value_count);
@@ -104,12 +104,7 @@ FactsPtr bound_facts(const Batch& batch, const BatchItem* bind) {
     if (const std::int32_t length = reader.i32(); length >= 0)
       value = as_text(reader.take(static_cast<std::size_t>(length)));
   }
-  auto statement = parser::bind_set_config(*only_statement(bind->statement->facts), values);
-  if (!statement) return nullptr;
-  auto entry = std::make_shared<parser::Entry>();
-  entry->facts.hint = bind->statement->facts->facts.hint;
-  entry->facts.statements.push_back(std::move(*statement));
-  return entry;
+  return resolver.bound_facts(bind->statement->facts, values);
 }
 
 } // namespace
@@ -227,7 +222,7 @@ void ClientStatements::resolve(Batch& batch, bool names_only) const {
     item.facts = nullptr;
     if (!has_bound_sets(item)) continue;
     // Only its Execute has an effect.
-    item.facts = item.executes() ? bound_facts(batch, binds[item.name])
+    item.facts = item.executes() ? bound_facts(client_.services.resolver, batch, binds[item.name])
                                  : client_.services.resolver.facts("SELECT");
   }
   for (BatchItem& item : batch.items) {
