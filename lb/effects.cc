@@ -81,7 +81,8 @@ void add_temp(const Statement& statement, Effects& out) {
   const bool ddl = statement.kind == StatementKind::Ddl || statement.select_into;
   if (makes_only_temp(statement)) {
     out.named.push_back({NamedChange::CreateTemp, statement.written_relations.front().name});
-  } else if (ddl && statement.temp_use != parser::TempUse::None) {
+  } else if (ddl && statement.temp_use != parser::TempUse::None &&
+             statement.temp_use != parser::TempUse::Drops) {
     out.temp_unclear = true;
   }
   if (statement.creates_temp) out.may_have_temp = true;
@@ -171,6 +172,8 @@ Effects effects(const parser::StatementFacts& facts, const Resolved& resolved) {
   };
   out.catalog_by_tag = out.changes_catalog &&
                        std::all_of(facts.statements.begin(), facts.statements.end(), unclassified);
+  out.only_drops = facts.statements.size() == 1 && out.changed_objects &&
+                   facts.statements.front().temp_use == parser::TempUse::Drops;
   if (resolved.user_functions) out.opaque_state = true;
   out.code.add(resolved.code);
   out.session_locks = resolved.session_locks;

@@ -64,6 +64,8 @@ struct Effects {
   parser::CodeEffects code = {}; // behind opaque_state; it may turn out to be quiet
   // With changes_catalog: the objects that it may change. Nothing if they could be any.
   std::optional<std::vector<std::string>> changed_objects = std::vector<std::string>();
+  // The text only drops the relations in changed_objects, which may be temporary ones.
+  bool only_drops = false;
 
   // Nothing at all happens to the session, as with most statements.
   bool none() const {

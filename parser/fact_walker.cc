@@ -118,6 +118,7 @@ void FactWalker::statement(const Message& message) {
     plain_set_configs_ = read_set_config(*select, statement_);
   visit(message, false);
   statement_.temp_use = temp_use(message, statement_);
+  statement_.on_commit_drop = drops_on_commit(message);
   if (too_deep_) return;
   if (statement_.kind == StatementKind::Ddl || statement_.select_into)
     read_ddl(message, statement_);

@@ -126,6 +126,7 @@ enum class TempUse : std::uint8_t {
   Unclear, // give one a name that the text does not tell, or hang code on one
   None,    // nothing of the kind
   Names,   // makes those that `written_relations` names, which are temporary, and nothing else
+  Drops,   // drops only the relations in `changed_objects`, which are named without a schema
 };
 
 // One statement of the text.
@@ -156,6 +157,7 @@ struct Statement {
   bool creates_temp = false;           // CREATE TEMP ..., SELECT INTO TEMP, or a name in pg_temp
   bool mentions_temp = false;          // pg_temp named anywhere (schema, search_path value, ...)
   TempUse temp_use = TempUse::Unclear; // of DDL and SELECT INTO
+  bool on_commit_drop = false;         // CREATE TEMP TABLE ... ON COMMIT DROP
   bool now_like =
       false; // now(), CURRENT_TIMESTAMP, transaction ids, pids: fixes a transaction to its node
   bool no_transaction_block =

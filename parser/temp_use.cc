@@ -1,5 +1,7 @@
 #include "parser/temp_use.h"
 
+#include <algorithm>
+
 #include "parser/names.h"
 
 namespace weir::parser {
@@ -33,12 +35,32 @@ bool cannot_touch_temp(const Message& statement) {
          is<PgQuery__GrantStmt>(statement);
 }
 
+bool drops_unqualified_relations(const Message& statement) {
+  const auto* drop = as<PgQuery__DropStmt>(statement);
+  const auto is_unqualified = [](const PgQuery__Node* name) {
+    return name->node_case == PG_QUERY__NODE__NODE_LIST && name->list->n_items == 1;
+  };
+  return drop != nullptr && drop->behavior != PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE &&
+         (drop->remove_type == PG_QUERY__OBJECT_TYPE__OBJECT_TABLE ||
+          drop->remove_type == PG_QUERY__OBJECT_TYPE__OBJECT_VIEW ||
+          drop->remove_type == PG_QUERY__OBJECT_TYPE__OBJECT_SEQUENCE) &&
+         std::all_of(drop->objects, drop->objects + drop->n_objects, is_unqualified);
+}
+
 } // namespace
+
+bool drops_on_commit(const Message& statement) {
+  constexpr auto kDrop = PG_QUERY__ON_COMMIT_ACTION__ONCOMMIT_DROP;
+  if (const auto* table = as<PgQuery__CreateStmt>(statement)) return table->oncommit == kDrop;
+  const auto* table = as<PgQuery__CreateTableAsStmt>(statement);
+  return table != nullptr && table->into != nullptr && table->into->on_commit == kDrop;
+}
 
 TempUse temp_use(const Message& statement, const Statement& facts) {
   if (is_temp(relation_made(statement)))
     return facts.written_relations.size() == 1 ? TempUse::Names : TempUse::Unclear;
   if (facts.creates_temp && !is<PgQuery__DropStmt>(statement)) return TempUse::Unclear;
+  if (drops_unqualified_relations(statement)) return TempUse::Drops;
   return cannot_touch_temp(statement) ? TempUse::None : TempUse::Unclear;
 }
 

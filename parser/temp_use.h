@@ -8,5 +8,6 @@ namespace weir::parser {
 
 // FACTS are those of STATEMENT, all but this one collected.
 TempUse temp_use(const Message& statement, const Statement& facts);
+bool drops_on_commit(const Message& statement);
 
 } // namespace weir::parser

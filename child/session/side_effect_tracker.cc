@@ -37,6 +37,11 @@ CodeEffects absent_code(const lb::Unverified& use) {
   return code;
 }
 
+bool makes_lasting_temp(const parser::Statement& statement) {
+  return statement.kind == StatementKind::Ddl && statement.creates_temp &&
+         statement.temp_use == parser::TempUse::Names && !statement.on_commit_drop;
+}
+
 // Parse, unlike PREPARE, accepts any statement.
 bool is_preparable(const parser::Statement& statement) {
   using enum StatementKind;
@@ -139,7 +144,9 @@ void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
   if (effects.session_locks) pins_.add(Pin::Locks);
   isolation_.unusual |= effects.unusual_isolation;
   isolation_.serializable |= effects.serializable_default;
-  if (effects.changes_catalog && !effects.catalog_by_tag)
+  // The shared facts do not describe temporary tables.
+  if (effects.changes_catalog && !effects.catalog_by_tag &&
+      !(effects.only_drops && pins_.are_temp_tables(*effects.changed_objects)))
     add_catalog_change(effects.changed_objects);
   needs_probe_ |= effects.may_have_temp || effects.session_locks || effects.changes_catalog;
   add_lookups(unverified_now_, effects.unverified);
@@ -235,6 +242,7 @@ void SideEffectTracker::on_command_tag(std::string_view tag, const Exchange::Com
 void SideEffectTracker::on_completed(Backend& backend, const Exchange::Completion& done) {
   using enum StatementKind;
   const parser::Statement& statement = *done.statement;
+  if (statement.kind != Commit) made_temp_ = makes_lasting_temp(statement);
   if (statement.kind == Discard) on_discard(backend, done);
   if (statement.kind == Commit) on_commit();
   if (statement.needs_unused_database) client_.services.cluster.end_recall(statement.identifier);
@@ -294,6 +302,7 @@ void SideEffectTracker::publish() {
 void SideEffectTracker::on_ready(Backend& backend, bool settings_changed) {
   const bool last = exchange_.replies().exchanges() == 0;
   const bool nothing_ran = exchange_.idle() && exchange_.failed() && !exchange_.completed_any();
+  if (exchange_.failed()) made_temp_ = false;
   if (nothing_ran) {
     roll_back(before_);
     unverified_now_.clear();
@@ -387,7 +396,7 @@ void SideEffectTracker::forget_code() {
     if (called_unknown_function()) suspect_catalog(); // its lookup will not be awaited
     code_ = {};
   }
-  needs_probe_ = false;
+  needs_probe_ = made_temp_ = false;
   failed_lookups_ = 0;
   pins_.set_permanent(Pin::None);
 }
@@ -442,7 +451,10 @@ SideEffectTracker::Probe SideEffectTracker::next_probe() {
   if (pins_.is_permanent() || !usable) return {};
   if (pins_.has(Pin::Code)) return probe_code(pinned);
   const bool other_pins = pins_.has(Pin::HoldCursor, Pin::Listen, Pin::Locks, Pin::Prepared);
-  return {other_pins || sql_prepared_ ? Probe::Kind::Pins : Probe::Kind::TempObjects};
+  if (other_pins || sql_prepared_) return {Probe::Kind::Pins};
+  if (!made_temp_) return {Probe::Kind::TempObjects};
+  forget_code();
+  return {};
 }
 
 SideEffectTracker::Probe SideEffectTracker::probe_code(bool pinned) {

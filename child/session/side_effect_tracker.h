@@ -158,6 +158,7 @@ private:
   bool changed_anything_ = false; // not only changed_objects_
   bool catalog_suspect_ = false;  // user-defined code may have run DDL
   bool needs_probe_ = false;      // a pin may have been added or removed since the last probe
+  bool made_temp_ = false;        // the last change made a temporary relation, which must exist
   bool sql_prepared_ = false;
   bool committed_unknown_ = false; // a finished transaction may have left session state
   bool lost_unverified_ = false;   // the connection that used unverified_ is gone

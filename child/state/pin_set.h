@@ -57,6 +57,10 @@ public:
   bool is_temp_table(std::string_view name) const {
     return knows_temp_names_ && std::ranges::find(temp_names_, name) != temp_names_.end();
   }
+  bool are_temp_tables(std::span<const std::string> names) const {
+    return has(Pin::Temporary) &&
+           std::ranges::all_of(names, [this](auto& one) { return is_temp_table(one); });
+  }
 
   // Takes back what was assumed for a statement that did not run.
   Checkpoint checkpoint() const { return {bits_, knows_temp_names_}; }

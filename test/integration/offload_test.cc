@@ -22,13 +22,23 @@ protected:
     super_.must("SET ROLE app; " + objects + "; RESET ROLE");
     cluster_.wait_replayed();
   }
+  void log_all_statements() {
+    super_.must("ALTER SYSTEM SET log_statement = 'all'");
+    super_.must("SELECT pg_reload_conf()");
+    expect_soon("logging", [&] { return super_.value("SHOW log_statement") == "all"; });
+  }
+  // How often the text occurs in the primary's log from that offset on.
+  long logged_since(std::size_t start, const std::string& text) const {
+    const std::string log = cluster_.log(0);
+    long count = 0;
+    for (std::size_t at = start; (at = log.find(text, at)) != std::string::npos; ++at) ++count;
+    return count;
+  }
   // After a warm-up, `work` and the reads around it send nothing else to the primary.
   void expect_no_extra_work(Pgweir& weir, Connection& client, const std::function<void()>& work) {
     work();
     ASSERT_TRUE(weir.reaches_standby(client, kRead));
-    super_.must("ALTER SYSTEM SET log_statement = 'all'");
-    super_.must("SELECT pg_reload_conf()");
-    expect_soon("logging", [&] { return super_.value("SHOW log_statement") == "all"; });
+    log_all_statements();
     const std::size_t start = cluster_.log(0).size();
     for (int i = 0; i < 20; ++i) {
       work();
@@ -109,6 +119,36 @@ TEST_P(OffloadTest, triggers_and_sequences_cost_nothing) {
     ASSERT_TRUE(weir.reaches_standby(other, kRead));
     other.must("INSERT INTO t DEFAULT VALUES");
   });
+}
+
+TEST_P(OffloadTest, a_temporary_table_costs_one_probe_and_no_catalog_lookup) {
+  Pgweir weir(cluster_, with({{"num_init_children", "1"}}));
+  Connection client(weir.conninfo());
+  log_all_statements();
+  const std::size_t start = cluster_.log(0).size();
+  constexpr int kRounds = 40;
+  for (int i = 0; i < kRounds; ++i) {
+    for (const char* sql : {"CREATE TEMP TABLE t (x int)", "INSERT INTO t VALUES (1)",
+                            "SELECT * FROM t", "DROP TABLE t"})
+      client.must(sql);
+  }
+  EXPECT_TRUE(weir.reaches_standby(client, kRead));
+  EXPECT_LE(logged_since(start, "what is left of the session"), kRounds + 5);
+  EXPECT_LT(logged_since(start, "EXECUTE weir_objects"), kRounds / 2);
+}
+
+TEST_P(OffloadTest, wal_positions_are_sampled_rarely_while_no_read_waits) {
+  Pgweir weir(cluster_, with({{"causal_reads", "'global'"}}));
+  Connection client(weir.conninfo());
+  log_all_statements();
+  const std::size_t start = cluster_.log(0).size();
+  const auto began = std::chrono::steady_clock::now();
+  for (int i = 0; i < 1000; ++i) client.must("INSERT INTO written(v) VALUES ('sampled')");
+  const auto samples = [&] { return logged_since(start, "pg_current_wal_insert_lsn"); };
+  expect_soon("a sample", [&] { return samples() > 0; });
+  const long count = samples();
+  // The period is 50 ms, and 5 ms while reads wait.
+  EXPECT_LE(count, 5 + (std::chrono::steady_clock::now() - began) / std::chrono::milliseconds(25));
 }
 
 TEST_P(OffloadTest, other_c_functions_must_be_listed) {

@@ -152,6 +152,28 @@ TEST_F(PinsTest, the_server_is_asked_only_when_something_may_have_changed) {
   EXPECT_TRUE(expect_soon("it is asked again", [&] { return questions(pid) == 2; }));
 }
 
+TEST_F(PinsTest, a_temporary_table_that_does_not_outlast_its_transaction_pins_nothing) {
+  Connection client(weir_.conninfo());
+  Connection other(weir_.conninfo()); // it needs the only server connection
+  const std::string create = "CREATE TEMP TABLE t (x int)";
+  for (const auto& steps : std::vector<std::vector<std::string>>{
+           {create + " ON COMMIT DROP"},
+           {"BEGIN", "CREATE TEMP TABLE t ON COMMIT DROP AS SELECT 1", "COMMIT"},
+           {"BEGIN", create, "ROLLBACK"},
+           {"BEGIN", create, "SELECT 1 / 0", "COMMIT"},
+           {"BEGIN", "SAVEPOINT s", create, "ROLLBACK TO s", "COMMIT"},
+           {"BEGIN", create, "DO 'BEGIN DROP TABLE t; END'", "COMMIT"},
+           {"BEGIN", "CREATE TEMP TABLE t (x int UNIQUE INITIALLY DEFERRED)",
+            "INSERT INTO t VALUES (1), (1)", "COMMIT"},
+           {create + "; SELECT 1 / 0"},
+           {create + "; DROP TABLE t"},
+           {create, "DROP TABLE t"}}) {
+    for (const std::string& sql : steps) client.exec_all(sql);
+    ASSERT_EQ(other.value("SELECT to_regclass('pg_temp.t') IS NULL"), "t")
+        << testing::PrintToString(steps);
+  }
+}
+
 // What has gone before anybody could ask about it leaves no trace either.
 TEST_F(PinsTest, who_leaves_at_once_leaves_nothing) {
   Connection other(weir_.conninfo());

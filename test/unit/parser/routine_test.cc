@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "parser/bound_set_cache.h"
 #include "parser/bound_sets.h"
 #include "parser/classify.h"
 #include "parser/guess.h"
@@ -164,6 +165,42 @@ TEST(BoundSets, ValuesMakeItAsPlainAsSet) {
   for (const std::vector<BoundValue>& values : std::vector<std::vector<BoundValue>>{
            {"a.b", "x"}, {std::nullopt, "x", "t"}, {"seed", "1", "f"}, {"a.b", "x", "maybe"}})
     EXPECT_FALSE(bind_set_config(select, values));
+}
+
+std::shared_ptr<const Entry> bound_request(BoundSetCache& cache,
+                                           const std::shared_ptr<const Entry>& select,
+                                           const std::vector<BoundValue>& values) {
+  auto entry = cache.get(select, values);
+  EXPECT_EQ(entry->facts.statements.at(0), bind_set_config(select->facts.statements.at(0), values));
+  return entry->pattern;
+}
+
+TEST(BoundSetCache, OnlyValuesOfCustomParametersShareAPattern) {
+  FactsCache facts;
+  BoundSetCache cache;
+  const auto select = facts.get("SELECT set_config($1, $2, $3), set_config('role', $4, true)");
+  const auto first = bound_request(cache, select, {"app.token", "secret", "t", "web"});
+  ASSERT_NE(first, nullptr);
+  EXPECT_EQ(first->facts.statements.at(0).sets.at(0).literal, "");
+  EXPECT_EQ(bound_request(cache, select, {"app.token", "other", "t", "web"}), first);
+  for (const auto& values :
+       std::vector<std::vector<BoundValue>>{{"app.user", "secret", "t", "web"},
+                                            {"app.token", "secret", "f", "web"},
+                                            {"app.token", "secret", "t", "admin"},
+                                            {"app.token", std::nullopt, "f", "web"},
+                                            {"app.token", "pg_temp", "t", "web"}})
+    EXPECT_NE(bound_request(cache, select, values), first);
+  EXPECT_NE(bound_request(cache, select, {"pgweir.causal_reads", "off", "t", "web"}),
+            bound_request(cache, select, {"pgweir.causal_reads", "global", "t", "web"}));
+  EXPECT_EQ(cache.get(select, std::vector<BoundValue>{"app.token"}), nullptr);
+}
+
+TEST(DdlFacts, DropsThatMayTouchOnlyTemporaryRelations) {
+  for (const char* text : {"DROP TABLE a", "DROP TABLE IF EXISTS a, b", "DROP VIEW a"})
+    EXPECT_EQ(classify(text).statements.at(0).temp_use, TempUse::Drops) << text;
+  for (const char* text :
+       {"DROP TABLE s.a", "DROP TABLE a, s.b", "DROP TABLE a CASCADE", "DROP SCHEMA a"})
+    EXPECT_EQ(classify(text).statements.at(0).temp_use, TempUse::None) << text;
 }
 
 TEST(DdlFacts, ChangedObjectsAndUnusedDatabases) {
