@@ -10,12 +10,6 @@
 namespace weir::child {
 namespace {
 
-// Idle sessions become snapshots after kSleepAfter; if more than kAwake are idle, after
-// kSuspendCheck.
-constexpr Milliseconds kSleepAfter{1000};
-constexpr std::size_t kAwake = 128;
-// That is skipped for a client that has come back so often in a row within kSleepAfter.
-constexpr std::uint8_t kFrequent = 2;
 // A client that has said something within that time is moved with its load.
 constexpr std::chrono::seconds kActive{1};
 // A session of which the snapshot has more bytes stays as it is.
@@ -35,9 +29,9 @@ int SessionTable::take_slot() {
     free_slots_.pop_back();
   } else {
     sessions_.emplace_back();
-    quick_returns_.emplace_back();
+    returns_.emplace_back();
   }
-  quick_returns_[static_cast<std::size_t>(slot)] = 0;
+  returns_[static_cast<std::size_t>(slot)] = {};
   ++session_count_;
   rows_.set_clients(session_count_);
   return slot;
@@ -76,12 +70,12 @@ void SessionTable::suspend_idle() {
   };
   const auto idle =
       static_cast<std::size_t>(std::count_if(sessions_.begin(), sessions_.end(), may));
-  const Milliseconds after = idle > kAwake ? kSuspendCheck : kSleepAfter;
   for (auto& session : sessions_) {
     if (session == nullptr) continue;
     if (!session->keeps_its_set() && !session->is_too_large()) services_.host.on_idle();
-    const bool frequent = quick_returns_[static_cast<std::size_t>(session->slot())] >= kFrequent;
-    if (session->idle_for(now, frequent ? kSleepAfter : after) && may(session)) suspend(session);
+    const ReturnHistory& history = returns_[static_cast<std::size_t>(session->slot())];
+    if (session->idle_for(now, history.suspend_after(idle, kSuspendCheck)) && may(session))
+      suspend(session);
   }
   rows_.set_asleep(sleepers_.count());
 }
@@ -105,7 +99,7 @@ void SessionTable::suspend(std::unique_ptr<ClientSession>& session) {
 void SessionTable::make_room_for_newcomer(int slot) {
   const int earlier = std::exchange(newcomers_[served_ % newcomers_.size()], slot);
   const ClientSession* session = at(earlier);
-  if (session == nullptr || session_count_ <= kAwake ||
+  if (session == nullptr || session_count_ <= ReturnHistory::kAwake ||
       !session->idle_for(runtime_.loop().now(), Milliseconds(1)))
     return;
   if (!session->is_too_large() && session->can_sleep())
@@ -115,9 +109,7 @@ void SessionTable::make_room_for_newcomer(int slot) {
 void SessionTable::resume(int slot) {
   Sleepers::Asleep asleep = sleepers_.take(slot);
   if (!asleep.valid()) return;
-  std::uint8_t& returns = quick_returns_[static_cast<std::size_t>(slot)];
-  const bool quick = runtime_.loop().now() - asleep.active_at < kSleepAfter;
-  returns = quick ? std::min<std::uint8_t>(returns + 1, kFrequent) : 0;
+  returns_[static_cast<std::size_t>(slot)].on_return(runtime_.loop().now() - asleep.active_at);
   restore(slot, std::move(asleep)).wake();
   rows_.set_asleep(sleepers_.count());
   services_.host.on_idle();

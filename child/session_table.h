@@ -10,6 +10,7 @@
 
 #include "child/session/client_session.h"
 #include "child/sleepers.h"
+#include "child/suspension.h"
 
 namespace weir::child {
 
@@ -70,7 +71,7 @@ private:
   std::function<void()> on_removed_;
   Sleepers sleepers_;
   std::vector<std::unique_ptr<ClientSession>> sessions_; // null: free or suspended
-  std::vector<std::uint8_t> quick_returns_;              // from suspension, by slot
+  std::vector<ReturnHistory> returns_;                   // by slot
   std::vector<int> free_slots_;
   std::array<int, 128> newcomers_{}; // slots of the most recent clients
   // Slots of adopted sessions by the pid in their cancel key, which is not unique.
