@@ -3,7 +3,6 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <poll.h>
-#include <sched.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -16,6 +15,7 @@
 #include "child/pool/backend_cache.h"
 #include "child/runtime/shared_rows.h"
 #include "child/session_table.h"
+#include "common/base/cpu_count.h"
 #include "common/base/log.h"
 #include "common/base/stream.h"
 #include "common/config/config.h"
@@ -31,12 +31,7 @@ constexpr Milliseconds kLongPause{50}; // for one that has nothing else to do, u
 constexpr Milliseconds kExhaustedPause{200};
 
 // With fewer, one child's failure would disconnect too many clients.
-int least_spread() {
-  constexpr int kLeast = 4;
-  cpu_set_t usable;
-  return ::sched_getaffinity(0, sizeof usable, &usable) == 0 ? std::max(CPU_COUNT(&usable), kLeast)
-                                                             : CPU_SETSIZE;
-}
+constexpr int kLeastSpread = 4;
 
 std::string peer_text(const sockaddr_storage& address, int& port) {
   char text[INET6_ADDRSTRLEN] = {};
@@ -66,7 +61,7 @@ std::string peer_text(const sockaddr_storage& address, int& port) {
 Listener::Listener(const LoginServices& services, SessionTable& sessions)
     : services_(services), sessions_(sessions),
       most_clients_(static_cast<std::size_t>(services.runtime.context().client_capacity)),
-      spread_(least_spread()) {
+      spread_(std::max(usable_cpus(), kLeastSpread)) {
   retry_.set(services.runtime.loop(), [this] {
     if (stopped_) return;
     overdue_ = has_waiting_client();

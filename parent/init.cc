@@ -7,8 +7,8 @@
 #include <algorithm>
 #include <cstring>
 #include <filesystem>
-#include <thread>
 
+#include "common/base/cpu_count.h"
 #include "common/base/random.h"
 #include "common/base/sqlstate.h"
 #include "common/base/unique_fd.h"
@@ -57,7 +57,7 @@ Result<InitPlan> discover(const SetupConnection& primary, const Options& options
   plan.nodes.push_back({PQhost(primary.get()), std::stoi(PQport(primary.get())), "", true});
   plan.database = PQdb(primary.get());
   plan.server_version = PQserverVersion(primary.get());
-  plan.children = std::clamp(std::thread::hardware_concurrency(), 1U, 8U);
+  plan.children = static_cast<unsigned>(std::min(usable_cpus(), 8));
   plan.auto_promote = options.auto_promote;
   if (PQsslInUse(primary.get()) != 0) plan.sslmode = connection_option(primary, "sslmode");
   if (const std::string ca = connection_option(primary, "sslrootcert"); !ca.empty())

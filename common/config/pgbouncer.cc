@@ -1,7 +1,6 @@
 #include "common/config/pgbouncer.h"
 
 #include <fmt/format.h>
-#include <sched.h>
 
 #include <algorithm>
 #include <cmath>
@@ -9,6 +8,7 @@
 
 #include "common/base/ascii.h"
 #include "common/base/check.h"
+#include "common/base/cpu_count.h"
 #include "common/config/conf_lexer.h"
 #include "common/config/units.h"
 
@@ -151,10 +151,7 @@ constexpr std::pair<std::string_view, std::string_view> kPgBouncerDefaults[] = {
 
 std::int64_t default_children() {
   constexpr int kMost = 8;
-  cpu_set_t usable;
-  return ::sched_getaffinity(0, sizeof usable, &usable) == 0
-             ? std::clamp(CPU_COUNT(&usable), 1, kMost)
-             : 1;
+  return std::min(usable_cpus(), kMost);
 }
 
 // PgBouncer reads integers with strtol(): 0777 is octal.
