@@ -10,6 +10,15 @@ void Outbox::add(Stream& stream, Bytes bytes) {
   if (items_.size() == IoRing::kEntries) send();
 }
 
+bool Outbox::extend(const Stream& stream, Bytes bytes) {
+  if (items_.empty() || items_.back().stream != &stream ||
+      items_.back().size + bytes.size() > kLongest)
+    return false;
+  items_.back().size += bytes.size();
+  bytes_.append(as_text(bytes));
+  return true;
+}
+
 void Outbox::send() {
   for (std::size_t i = items_.size() > 1 && ring_.is_open() ? send_together() : 0;
        i < items_.size(); ++i)

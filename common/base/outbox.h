@@ -22,6 +22,8 @@ public:
   bool takes(Bytes bytes) const { return ring_.is_open() && bytes.size() <= kLongest; }
   // STREAM must have nothing here yet, and must not go before send().
   void add(Stream& stream, Bytes bytes);
+  // Adds to what the stream has here. False unless that was added last and stays small.
+  bool extend(const Stream& stream, Bytes bytes);
   // Does not wait, and calls no handler: what a socket does not take is its stream's again.
   void send();
 

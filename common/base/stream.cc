@@ -143,6 +143,7 @@ void Stream::write_soon(Bytes bytes) {
 }
 
 void Stream::write_raw_soon(Bytes bytes) {
+  if (queued_ && !corked_ && loop_->outbox().extend(*this, bytes)) return;
   if (queued_ || broken_ || corked_ || unsent() > 0 || !fd_.valid() ||
       !loop_->outbox().takes(bytes)) {
     write_raw(bytes);

@@ -93,6 +93,20 @@ TEST_P(OutboxTest, each_gets_its_own_by_the_end_of_the_turn) {
   for (Pair& pair : pairs) EXPECT_EQ(pair.received(), pair.written);
 }
 
+TEST_P(OutboxTest, consecutive_writes_to_one_stream_keep_the_batch_together) {
+  Pair first(loop_);
+  Pair second(loop_);
+  first.soon("a");
+  second.soon("b");
+  second.soon("c");
+  EXPECT_EQ(first.received().empty(), GetParam());
+  first.soon("d");
+  first.soon(std::string(4096, 'e'));
+  turn();
+  EXPECT_EQ(first.received(), first.written);
+  EXPECT_EQ(second.received(), "bc");
+}
+
 TEST_P(OutboxTest, nothing_overtakes_it) {
   Pair pair(loop_);
   pair.soon("a");
