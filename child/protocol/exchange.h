@@ -61,8 +61,12 @@ public:
 
   // Sending: start(), then one call for each message in wire order.
   void start(const Batch& batch);
-  // `added_sync`: pgweir appends a Sync to this Query.
+  // `added_sync`: this Query may need a Sync; see ReplyTracker::sent_query_and_sync().
   void sent(const BatchItem& item, bool added_sync);
+  // The withheld Sync message if there is one, else empty. The caller must send it.
+  Bytes take_withheld_sync() {
+    return as_bytes(std::string_view("S\0\0\0\4", tracker_.take_withheld_sync() ? 5 : 0));
+  }
   void injected(Sent what, std::uint64_t label = 0) { tracker_.sent(what, true, label); }
   void sent_copy_end() { tracker_.sent(Sent::CopyEnd); }
   // Replaces start() and sent() for a plain read.

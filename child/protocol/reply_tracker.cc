@@ -78,6 +78,15 @@ void ReplyTracker::sent_query_and_sync() {
   if (skipping_) return;
   queue_.back().ready_hidden = true;
   sent(Sent::Sync);
+  withheld_ = true;
+}
+
+// All messages ahead of the Query have succeeded.
+void ReplyTracker::drop_withheld_sync() {
+  withheld_ = false;
+  queue_[head_].ready_hidden = false;
+  queue_.pop_back();
+  count(Sent::Sync, -1);
 }
 
 void ReplyTracker::pop() {
@@ -155,6 +164,7 @@ void ReplyTracker::begin_copy_in() {
 
 Progress ReplyTracker::feed(char tag) {
   using Event = Progress::Event;
+  if (withheld_ && queue_.size() - head_ == 2 && queue_[head_].ready_hidden) drop_withheld_sync();
   if (tag == 'E') return error();
   if (idle()) {
     // A Sync that a COPY IN swallowed on our side may have reached a server that had failed

@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 namespace weir::child {
@@ -60,10 +61,13 @@ public:
   // A Close of what does not exist, in the place of a Parse of what the server has already: it
   // fails, is skipped and is answered just where that would be.
   void sent_close_for_parse();
-  // A Query with a Sync of pgweir's own behind it, because messages of its own without a Sync stand
-  // before it: two ReadyForQuery come, of which the owner sees one. Not for a text that may copy
-  // in: a Sync is lost in the data.
+  // A Query behind pgweir's own messages. If one of those fails, the server waits for a Sync.
+  // Otherwise a Sync would only cost a second ReadyForQuery, so the owner withholds it. Not for a
+  // text that may copy in: a Sync is lost in the data.
   void sent_query_and_sync();
+  // True, once, if the owner must send the withheld Sync now. Call it before sending anything else,
+  // and after an error. The owner still sees only one ReadyForQuery.
+  bool take_withheld_sync() { return std::exchange(withheld_, false); }
   // A reply of the server (never called for NoticeResponse, ParameterStatus and
   // NotificationResponse).
   Progress feed(char tag);
@@ -97,6 +101,7 @@ private:
   void pop();
   Progress error();
   void begin_copy_in();
+  void drop_withheld_sync();
   void count(Sent what, int delta);
 
   std::vector<Item> queue_; // [head_, size) is outstanding
@@ -107,6 +112,7 @@ private:
   bool unsynced_ = false;
   bool skipping_ = false;
   bool copy_in_ = false;
+  bool withheld_ = false; // the last Sync in the queue has not been sent
   // the Query or FunctionCall at the head has got what must come before ReadyForQuery
   bool answered_ = false;
   std::uint32_t swallowed_ = 0; // Syncs taken for ignored by a server that copies in

@@ -201,7 +201,7 @@ bool BatchSender::supply(Backend& backend, const Batch& batch, std::string_view 
 
 void BatchSender::write(Backend& backend, const Batch& batch, const RoutePlan& plan, bool set_up) {
   std::string& out = client_.services.runtime.message_room();
-  out.clear();
+  out = as_text(exchange_.take_withheld_sync());
   const bool skipped = exchange_.replies().skipping();
   bool adds_sync = !skipped && write_prefix(backend, batch, plan, out) && !batch.extended();
   const bool supplies = !set_up && !skipped && may_need_supply(statements_, batch, plan);
@@ -217,7 +217,6 @@ void BatchSender::write(Backend& backend, const Batch& batch, const RoutePlan& p
     if (!skipped) statements_.on_sent(item);
   }
   if (!out.empty()) out += as_text(batch.bytes.subspan(copied));
-  if (adds_sync) wire::encode_sync(out);
   if (!out.empty() || batch.length > 0)
     backend.send_soon(sync_.with_prelude(out.empty() ? batch.bytes : as_bytes(out)));
 }
@@ -246,6 +245,7 @@ void BatchSender::start_scan(const Batch& batch) {
 }
 
 void BatchSender::pass_through(Backend& backend, Bytes bytes, bool complete) {
+  if (const Bytes sync = exchange_.take_withheld_sync(); !sync.empty()) backend.send_soon(sync);
   if (scan_ != nullptr) {
     const std::size_t header = std::min(bytes.size(), scan_->header_left);
     scan_->header_left -= header;

@@ -72,7 +72,7 @@ bool ConnectionSetup::opens_with_batch(const Batch& batch) const {
   using enum parser::StatementKind;
   if (!transaction_.deferred() || !batch.complete() || abandoned() != nullptr) return false;
   if (batch.kind != Batch::Kind::Simple) return batch.extended();
-  // A Query then gets a Sync appended, which COPY FROM STDIN would swallow.
+  // A Query may then need a Sync behind it, which COPY FROM STDIN would swallow.
   return !batch.items.front().facts->facts.statements.empty() &&
          !batch.any_executed(
              [](auto& statement) { return is_one_of(statement.kind, Unknown, CopyOther); });

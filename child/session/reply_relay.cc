@@ -242,6 +242,7 @@ std::optional<ReplyRelay::Event> ReplyRelay::check_memory() {
 
 std::optional<ReplyRelay::Event> ReplyRelay::on_error(Backend& backend, Bytes message,
                                                       const Progress& progress, Run& run) {
+  if (const Bytes sync = exchange_.take_withheld_sync(); !sync.empty()) backend.send_soon(sync);
   const auto fields = wire::parse_error_fields(message.subspan(5)).value_or(wire::ErrorFields{});
   const std::string translated =
       mapper_.translate_error(reader_.batch(), message, progress, fields.sqlstate);

@@ -425,6 +425,33 @@ TEST(transaction, a_begin_that_the_primary_refuses) {
   }
 }
 
+TEST(transaction, messages_that_follow_the_first_statement_at_once) {
+  using namespace msg;
+  const Cluster& cluster = Cluster::shared();
+  Meddler primary(cluster.port(0));
+  Pgweir weir(cluster, {{"backend_port0", std::to_string(primary.port())}});
+  RawClient client(weir.port());
+  client.login();
+  const std::string insert = query("INSERT INTO written(v) VALUES ('pipelined')");
+  const std::string copy_data("d\0\0\0\5x", 6);
+  for (const bool refused : {false, true}) {
+    for (const std::string& between : {std::string(), copy_data}) {
+      SCOPED_TRACE(std::string(refused ? "refused " : "accepted ") + (between.empty() ? "" : "d"));
+      client.ask(query("DELETE FROM written WHERE v = 'pipelined'"));
+      EXPECT_EQ(outline(client.ask(query("BEGIN"))), "C:BEGIN Z:T");
+      if (refused) primary.change("BEGIN", "BEGIX");
+      client.send(insert + between + query("SELECT 1"));
+      EXPECT_EQ(outline(client.read_to_ready()), refused ? "E:42601 Z:E" : "C:INSERT 0 1 Z:T");
+      EXPECT_EQ(outline(client.read_to_ready()), refused ? "E:25P02 Z:E" : "T D:1 C:SELECT 1 Z:T");
+      primary.change("", "");
+      EXPECT_EQ(outline(client.ask(query("COMMIT"))), refused ? "C:ROLLBACK Z:I" : "C:COMMIT Z:I");
+      EXPECT_EQ(Connection(cluster.conninfo(0))
+                    .value("SELECT count(*) FROM written WHERE v = 'pipelined'"),
+                refused ? "0" : "1");
+    }
+  }
+}
+
 TEST(transaction, a_begin_that_a_standby_refuses) {
   const Cluster& cluster = Cluster::shared();
   Meddler standby(cluster.port(1));

@@ -70,10 +70,12 @@ Progress play(ReplyTracker& tracker, const std::string& script) {
       tracker.sent_close_for_parse();
       continue;
     }
-    if (word == ">G") {
-      tracker.sent_query_and_sync();
-      continue;
+    // With G the Sync is sent at once, with W it is withheld, and with + it is sent late.
+    if (word == ">G" || word == ">W") tracker.sent_query_and_sync();
+    if (word == ">G" || word == ">+") {
+      EXPECT_TRUE(tracker.take_withheld_sync()) << script;
     }
+    if (word == ">G" || word == ">W" || word == ">+") continue;
     if (word[0] == '>') {
       tracker.sent(sent_of(word.back()), word[1] == '~');
       continue;
@@ -81,6 +83,7 @@ Progress play(ReplyTracker& tracker, const std::string& script) {
     last = tracker.feed(word[0]);
     EXPECT_EQ(letter_of(last.event), word[1]) << "at " << word << " of " << script;
   }
+  EXPECT_FALSE(tracker.take_withheld_sync()) << script;
   return last;
 }
 
@@ -145,6 +148,11 @@ constexpr Row kRows[] = {
     {"... at its Execute", ">~P >~B >~E >G 1p 2o Ee Zr", "idle"},
     {"... a server that copies in after all", ">G Gi >x Cd Zr", "idle"},
     {"... ReadyForQuery without an answer", ">~P >~B >~E >G 1p 2o Cd Z!", "2/1"},
+    {"a withheld Sync is not needed", ">~P >~B >~E >W 1p 2o Cd To Da Cd Zr", "idle"},
+    {"... nor if the Query fails", ">~P >~B >~E >W 1p 2o Cd Ee Zr", "idle"},
+    {"... but if BEGIN fails", ">~P >~B >~E >W 1p 2o Ee >+ Zr", "idle"},
+    {"... and ahead of the next Query", ">~P >~B >~E >W 1p >+ >Q 2o Cd Cd Zo Zr Cd Zr", "idle"},
+    {"... but not once its Query replies", ">~P >~B >~E >W 1p 2o Cd To >Q Cd Zr Cd Zr", "idle"},
     {"an error out of turn", "Ee", "idle"},
     {"... and what was sent then", "Ee >Q Cd Zr", "idle"},
     // COPY.
