@@ -81,7 +81,8 @@ public:
   void set_oversize_facts(const FactsPtr& facts);
   // The next batch depends on this one's result.
   void forbid_pipelining() { now_.barrier = true; }
-  bool allows_pipelining() const { return !now_.barrier && !now_.guards_begin; }
+  // Behind a BEGIN that may still fail, the next batch would commit by itself.
+  bool allows_pipelining() const { return !now_.barrier && !now_.guards_begin && !opening(); }
   // True, once, if the server needs a Flush to send the outstanding replies.
   bool take_flush() { return tracker_.exchanges() == 0 && !std::exchange(now_.flushed, true); }
   void retain(Retention retention) { now_.retention = retention; }

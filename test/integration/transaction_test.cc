@@ -430,14 +430,17 @@ TEST(transaction, messages_that_follow_the_first_statement_at_once) {
   const Cluster& cluster = Cluster::shared();
   Meddler primary(cluster.port(0));
   Pgweir weir(cluster, {{"backend_port0", std::to_string(primary.port())}});
-  RawClient client(weir.port());
-  client.login();
+  Connection direct(cluster.conninfo(0));
+  Connection reader(weir.conninfo());
+  ASSERT_TRUE(weir.reaches_standby(reader, kRead)); // BEGIN is deferred only with a standby
   const std::string insert = query("INSERT INTO written(v) VALUES ('pipelined')");
   const std::string copy_data("d\0\0\0\5x", 6);
   for (const bool refused : {false, true}) {
     for (const std::string& between : {std::string(), copy_data}) {
       SCOPED_TRACE(std::string(refused ? "refused " : "accepted ") + (between.empty() ? "" : "d"));
-      client.ask(query("DELETE FROM written WHERE v = 'pipelined'"));
+      direct.must("DELETE FROM written WHERE v = 'pipelined'");
+      RawClient client(weir.port());
+      client.login();
       EXPECT_EQ(outline(client.ask(query("BEGIN"))), "C:BEGIN Z:T");
       if (refused) primary.change("BEGIN", "BEGIX");
       client.send(insert + between + query("SELECT 1"));
@@ -445,8 +448,7 @@ TEST(transaction, messages_that_follow_the_first_statement_at_once) {
       EXPECT_EQ(outline(client.read_to_ready()), refused ? "E:25P02 Z:E" : "T D:1 C:SELECT 1 Z:T");
       primary.change("", "");
       EXPECT_EQ(outline(client.ask(query("COMMIT"))), refused ? "C:ROLLBACK Z:I" : "C:COMMIT Z:I");
-      EXPECT_EQ(Connection(cluster.conninfo(0))
-                    .value("SELECT count(*) FROM written WHERE v = 'pipelined'"),
+      EXPECT_EQ(direct.value("SELECT count(*) FROM written WHERE v = 'pipelined'"),
                 refused ? "0" : "1");
     }
   }
