@@ -187,6 +187,13 @@ lb::Verified Resolver::verify(const lb::Unverified& use, ContextId context) {
   return verdict;
 }
 
+bool Resolver::may_have_relation(std::string_view name, ContextId context) {
+  const std::string& database = contexts_[context].database;
+  catalog_->set_now(whole_seconds(runtime_.loop().now()));
+  const shmem::CatalogAnswer answer = catalog_->find(database, shmem::FactKind::Relation, name);
+  return answer.known == shmem::Known::Unknown || !answer.schemas.empty();
+}
+
 void Resolver::catalog_changed() {
   shmem::CatalogFacts::attach(runtime_.context().mapping->catalog_region()).bump_epoch();
 }

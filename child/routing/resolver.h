@@ -84,6 +84,8 @@ public:
   // For facts that no other text will have: lives until the next call.
   const Resolution& resolve_once(const FactsPtr& facts, ContextId context);
   lb::Verified verify(const lb::Unverified& use, ContextId context);
+  // False if the catalog is known to have no permanent relation with that name in any schema.
+  bool may_have_relation(std::string_view name, ContextId context);
   // Something passed that may have changed the catalogue.
   void catalog_changed();
   void objects_changed(std::string_view database, std::span<const std::string> names);

@@ -254,7 +254,8 @@ ClientSession::Step ClientSession::admit_pipelined(const Batch& batch, const Rou
              !exchange_.allows_pipelining() || state_.leaves_out() ||
              preparer_.needs_idle_connection(backend, batch, plan,
                                              exchange_.replies().exchanges() > 0) ||
-             effects_.sequences().must_discard(backend, batch, plan)) {
+             effects_.sequences().must_discard(backend, batch, plan) ||
+             setup_.must_discard_plans(backend, plan)) {
     return await_replies();
   }
   attempt_.use(backend.node());
@@ -480,6 +481,7 @@ void ClientSession::next_batch() {
   names_.commit();
   attempt_ = {};
   sync_.next_batch();
+  setup_.next_batch();
   preparer_.next_batch();
 }
 

@@ -18,8 +18,10 @@ SetupQueryPtr discard_sequences(Backend& backend) {
 
 SetupQueryPtr ConnectionSetup::next_query(Backend& backend, const Batch& batch,
                                           const RoutePlan& plan) {
-  if (backend.node() != transaction_.node()) {
-    if (backend.status != 'I') return roll_back_abandoned();
+  const bool outside = backend.node() != transaction_.node();
+  if (outside && backend.status != 'I') return roll_back_abandoned();
+  if (must_discard_plans(backend, plan)) return discard_plans(backend);
+  if (outside) {
     if (auto query = check_role(backend)) return query;
     plan_prelude(backend, batch, plan);
     if (auto query = sync_.replay(backend, batch)) return query;
@@ -37,6 +39,27 @@ SetupQueryPtr ConnectionSetup::next_query(Backend& backend, const Batch& batch,
   if (transaction_.node() < 0 || transaction_.can_move()) return open_transaction(backend);
   attempt_.use(transaction_.node()); // the standby will refuse what it cannot do
   return nullptr;
+}
+
+// A Query message would destroy the client's unnamed statement and portal.
+SetupQueryPtr ConnectionSetup::discard_plans(Backend& backend) {
+  constexpr std::string_view kName = "pgweir_discard";
+  std::string messages;
+  wire::encode_close(messages, 'S', kName); // an error may have left it
+  wire::encode_parse(messages, kName, "DISCARD PLANS");
+  wire::encode_bind(messages, kName, kName, {});
+  wire::encode_execute(messages, kName, 0);
+  wire::encode_close(messages, 'P', kName);
+  wire::encode_close(messages, 'S', kName);
+  wire::encode_sync(messages);
+  auto query =
+      setup_messages(backend, std::move(messages), [this, &backend](InternalResult& result) {
+        if (result.error) return SetupOutcome::Refuse;
+        plans_discarded_on_ = backend.serial;
+        return SetupOutcome::Continue;
+      });
+  query->keeps_unnamed = true;
+  return query;
 }
 
 // The health checks call the node the primary, but it last reported being a standby. Any reply

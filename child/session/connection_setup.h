@@ -34,8 +34,16 @@ public:
   }
   // Rolls back, in the background, a transaction that the session has left on a connection.
   SetupQueryPtr roll_back_abandoned() const;
+  // PostgreSQL plans cached statements again only when a connection gets its first temporary
+  // object. On a reused connection they would keep using the table that a temporary one hides.
+  bool must_discard_plans(const Backend& backend, const RoutePlan& plan) const {
+    return backend.uses > 1 && effects_.may_hide_relation(plan) && backend.status != 'E' &&
+           plans_discarded_on_ != backend.serial;
+  }
+  void next_batch() { plans_discarded_on_ = 0; }
 
 private:
+  SetupQueryPtr discard_plans(Backend& backend);
   SetupQueryPtr check_role(Backend& backend);
   void plan_prelude(Backend& backend, const Batch& batch, const RoutePlan& plan);
   bool opens_with_batch(const Batch& batch) const;
@@ -52,6 +60,7 @@ private:
   ListenState& listen_;
   StateSync& sync_;
   StatementSetup& preparer_;
+  std::uint64_t plans_discarded_on_ = 0; // the connection's serial, for the current batch
 };
 
 } // namespace weir::child

@@ -76,6 +76,14 @@ void SideEffectTracker::describe(lb::SessionRouting& session) const {
   }
 }
 
+bool SideEffectTracker::may_hide_relation(const RoutePlan& plan) const {
+  const auto hides = [this](const lb::NamedEffect& effect) {
+    return effect.change == lb::NamedChange::CreateTemp &&
+           client_.services.resolver.may_have_relation(effect.name, parsing_.id());
+  };
+  return plan.any([&](auto& one) { return std::ranges::any_of(one.text->effects.named, hides); });
+}
+
 bool SideEffectTracker::allows_plain_reads() const {
   return idle() && isolation_ == IsolationDefaults{} && code_.none() && sequences_.idle() &&
          !may_have_changed_catalog() && login_change_ == LoginChange::None;

@@ -52,6 +52,8 @@ public:
   const SequenceTracker& sequences() const { return sequences_; }
   // Adds the pins, the isolation defaults and the outstanding lookups.
   void describe(lb::SessionRouting& session) const;
+  // The batch creates a temporary relation that may have the name of a permanent one.
+  bool may_hide_relation(const RoutePlan& plan) const;
   // Finished statements used objects that are still being looked up.
   bool awaits_catalog() const { return !unverified_.empty(); }
   bool may_have_changed_catalog() const { return catalog_changed_ || catalog_suspect_; }

@@ -135,6 +135,29 @@ TEST_P(OffloadTest, a_temporary_table_costs_one_probe_and_no_catalog_lookup) {
   EXPECT_TRUE(weir.reaches_standby(client, kRead));
   EXPECT_LE(logged_since(start, "what is left of the session"), kRounds + 5);
   EXPECT_LT(logged_since(start, "EXECUTE weir_objects"), kRounds / 2);
+  EXPECT_LT(logged_since(start, "DISCARD PLANS"), kRounds / 2);
+}
+
+TEST_P(OffloadTest, a_temporary_table_hides_a_permanent_one_on_a_reused_connection) {
+  create("CREATE TABLE stage (v text); CREATE FUNCTION put(x text) RETURNS void LANGUAGE plpgsql"
+         " AS 'BEGIN INSERT INTO stage VALUES (x); END'");
+  Pgweir weir(cluster_, with({{"num_init_children", "1"}, {"max_pool", "1"}}));
+  Connection(weir.conninfo()).must("CREATE TEMP TABLE z (i int) ON COMMIT DROP");
+  for (const auto& steps : std::vector<std::vector<std::string>>{
+           {"CREATE TEMP TABLE stage (v text)"},
+           {"BEGIN", "CREATE TEMP TABLE stage (v text)", "COMMIT"},
+           {"BEGIN", "SELECT put('public')", "SELECT ''::text v INTO TEMP stage LIMIT 0", "END"}}) {
+    SCOPED_TRACE(testing::PrintToString(steps));
+    Connection(weir.conninfo()).must("SELECT put('public')");
+    Connection client(weir.conninfo());
+    ASSERT_TRUE(client.prepare("s", "INSERT INTO stage VALUES ($1)").ok());
+    ASSERT_TRUE(client.exec_prepared("s", {"public"}).ok());
+    for (const std::string& sql : steps) client.must(sql);
+    client.must("SELECT put('private')");
+    ASSERT_TRUE(client.exec_prepared("s", {"private"}).ok());
+    EXPECT_EQ(client.value("SELECT count(*) FROM pg_temp.stage"), "2");
+    EXPECT_EQ(super_.value("SELECT count(*) FROM stage WHERE v = 'private'"), "0");
+  }
 }
 
 TEST_P(OffloadTest, wal_positions_are_sampled_rarely_while_no_read_waits) {
