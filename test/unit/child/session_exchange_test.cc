@@ -52,9 +52,11 @@ TEST_F(ExchangeTest, APlainReplyIsWholeAndHasNothingElse) {
 
 TEST_F(BatchSenderTest, AFailedDeferredBeginSkipsTheQuery) {
   defer_begin();
-  EXPECT_EQ(msg::tags(send(primary, msg::query("DELETE FROM t"))), "PBEQS");
+  EXPECT_EQ(msg::tags(send(primary, msg::query("DELETE FROM t"))), "PBEQ");
   EXPECT_FALSE(exchange.retains());
+  EXPECT_FALSE(exchange.allows_pipelining());
   EXPECT_EQ(reply(msg::error("57014")), msg::error("57014", 'E'));
+  EXPECT_EQ(msg::tags(drain(to_primary)), "S");
   EXPECT_TRUE(transaction.lost());
 }
 
