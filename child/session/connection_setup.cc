@@ -18,14 +18,7 @@ SetupQueryPtr discard_sequences(Backend& backend) {
 
 SetupQueryPtr ConnectionSetup::next_query(Backend& backend, const Batch& batch,
                                           const RoutePlan& plan) {
-  const bool outside = backend.node() != transaction_.node();
-  if (outside && backend.status != 'I') return roll_back_abandoned();
-  if (must_discard_plans(backend, plan)) return discard_plans(backend);
-  if (outside) {
-    if (auto query = check_role(backend)) return query;
-    plan_prelude(backend, batch, plan);
-    if (auto query = sync_.replay(backend, batch)) return query;
-  }
+  if (auto query = catch_up(backend, batch, plan)) return query;
   if (auto query = preparer_.read_settings(backend)) return query;
   if (auto query = preparer_.prepare(backend, batch, plan);
       query || attempt_.node() != backend.node())
@@ -39,6 +32,18 @@ SetupQueryPtr ConnectionSetup::next_query(Backend& backend, const Batch& batch,
   if (transaction_.node() < 0 || transaction_.can_move()) return open_transaction(backend);
   attempt_.use(transaction_.node()); // the standby will refuse what it cannot do
   return nullptr;
+}
+
+// Removes what earlier users have left on the connection, and applies the session's settings.
+SetupQueryPtr ConnectionSetup::catch_up(Backend& backend, const Batch& batch,
+                                        const RoutePlan& plan) {
+  const bool in_transaction = backend.node() == transaction_.node();
+  if (!in_transaction && backend.status != 'I') return roll_back_abandoned();
+  if (must_discard_plans(backend, plan)) return discard_plans(backend);
+  if (in_transaction) return nullptr;
+  if (auto query = check_role(backend)) return query;
+  plan_prelude(backend, batch, plan);
+  return sync_.replay(backend, batch);
 }
 
 // A Query message would destroy the client's unnamed statement and portal.

@@ -43,6 +43,7 @@ public:
   void next_batch() { plans_discarded_on_ = 0; }
 
 private:
+  SetupQueryPtr catch_up(Backend& backend, const Batch& batch, const RoutePlan& plan);
   SetupQueryPtr discard_plans(Backend& backend);
   SetupQueryPtr check_role(Backend& backend);
   void plan_prelude(Backend& backend, const Batch& batch, const RoutePlan& plan);
