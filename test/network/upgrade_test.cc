@@ -11,7 +11,7 @@ TEST_P(UpgradeTest, OneMachineAtATime) {
   if (previous == nullptr) GTEST_SKIP() << "PGWEIR_PREVIOUS_BINARY is not set";
   const std::string current = program_under_test();
   ::setenv("PGWEIR_TEST_BINARY", previous, 1);
-  make(GetParam(), {{"login_cache_ttl", ""}});
+  make(GetParam(), {{"causal_reads", ""}, {"login_cache_ttl", ""}});
   ::setenv("PGWEIR_TEST_BINARY", current.c_str(), 1);
   const int first = holder();
   ASSERT_TRUE(console(first, "DETACH NODE 2").ok());
