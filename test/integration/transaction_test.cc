@@ -84,6 +84,9 @@ TEST_F(TransactionTest, an_opening_that_leads_to_writes_starts_on_the_primary) {
 }
 
 TEST_F(TransactionTest, bound_values_do_not_hide_an_opening_that_leads_to_writes) {
+  // Until the function has been looked up, the session's reads need the primary.
+  ASSERT_TRUE(client_.exec_params("SELECT set_config('app.tenant', $1, true)", {"0"}).ok());
+  ASSERT_TRUE(weir_.reaches_standby(client_, kRead));
   for (int i = 0; i <= 20; ++i) {
     const std::string tenant = std::to_string(i);
     const char* value = tenant.c_str();
