@@ -56,18 +56,20 @@ install_packages() {
   case " ${chosen[*]} " in *" etcd-server "*) stop_etcd_service ;; esac
   # The tests need only promtool, which Debian 12 has in the server's package.
   if [[ " ${chosen[*]} " = *" prometheus "* && -d /run/systemd/system ]]; then
-    as_root systemctl disable --now prometheus.service >/dev/null 2>&1 || true
+    as_root systemctl disable --now prometheus.service >/dev/null 2>&1 || still_enabled prometheus
   fi
 }
+
+still_enabled() { echo "warning: cannot disable the $1 service that its package has enabled" >&2; }
 
 # The package starts an etcd of its own on port 2379. pgweir's members are others, and nobody has asked for that one.
 stop_etcd_service() {
   if [ -d /run/systemd/system ]; then
-    as_root systemctl disable --now etcd.service >/dev/null 2>&1 || true
+    as_root systemctl disable --now etcd.service >/dev/null 2>&1 || still_enabled etcd
   elif [ -x /etc/init.d/etcd ]; then
     # Its own script would stop every etcd of the machine.
     if [ -s /run/etcd.pid ]; then as_root kill "$(cat /run/etcd.pid)" 2>/dev/null || true; fi
-    as_root update-rc.d etcd disable >/dev/null 2>&1 || true
+    as_root update-rc.d etcd disable >/dev/null 2>&1 || still_enabled etcd
   fi
 }
 
