@@ -3,7 +3,6 @@
 #include <gtest/gtest.h>
 #include <sys/socket.h>
 
-#include <array>
 #include <functional>
 #include <list>
 #include <optional>
@@ -12,16 +11,16 @@
 #include <vector>
 
 #include "common/base/stream.h"
+#include "test/unit/socket_pair.h"
 
 namespace weir {
 namespace {
 
 struct InboxReader final : StreamHandler {
   explicit InboxReader(EventLoop& loop) {
-    std::array<int, 2> ends{};
-    EXPECT_EQ(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()), 0);
-    stream.emplace(loop, UniqueFd(ends[0]), *this);
-    peer = UniqueFd(ends[1]);
+    SocketPair sockets;
+    stream.emplace(loop, std::move(sockets.near), *this);
+    peer = std::move(sockets.far);
   }
   void on_readable() override {
     batched += stream->has_buffered_input() ? 1 : 0;

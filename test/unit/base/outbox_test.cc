@@ -13,16 +13,16 @@
 #include <string>
 
 #include "common/base/stream.h"
+#include "test/unit/socket_pair.h"
 
 namespace weir {
 namespace {
 
 struct Pair final : StreamHandler {
   explicit Pair(EventLoop& loop) {
-    std::array<int, 2> ends{};
-    EXPECT_EQ(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()), 0);
-    stream.emplace(loop, UniqueFd(ends[0]), *this);
-    peer = UniqueFd(ends[1]);
+    SocketPair sockets;
+    stream.emplace(loop, std::move(sockets.near), *this);
+    peer = std::move(sockets.far);
   }
   void on_readable() override {}
   void on_drained() override {}

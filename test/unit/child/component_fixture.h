@@ -4,18 +4,9 @@
 
 #include "test/unit/child/messages.h"
 #include "test/unit/child/session_fixture.h"
+#include "test/unit/socket_pair.h"
 
 namespace weir::child {
-
-struct SocketPair {
-  SocketPair() {
-    std::array<int, 2> ends{-1, -1};
-    EXPECT_EQ(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()), 0);
-    near = UniqueFd(ends[0]);
-    far = UniqueFd(ends[1]);
-  }
-  UniqueFd near, far;
-};
 
 struct ComponentFixture : SessionFixture, StreamHandler {
   explicit ComponentFixture(const std::string& settings = {}) : process(configure(settings)) {
