@@ -26,6 +26,12 @@ Move choose_move(int me, std::span<const ChildLoad> children) {
   return {calmest, surplus * 1000 / mine.busy};
 }
 
+std::int64_t migration_room(std::int64_t clients, std::int64_t capacity, int children) {
+  const std::int64_t room = std::max<std::int64_t>(0, capacity / 2 - clients);
+  const int senders = std::max(1, children - 1);
+  return (room + senders - 1) / senders;
+}
+
 NewClient whose_new_client(int me, std::span<const ChildLoad> children) {
   const ChildLoad& mine = children[static_cast<std::size_t>(me)];
   if (!mine.serves) return NewClient::Whoevers;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "child/placement.h"
 #include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/shmem/mapping.h"
@@ -162,10 +163,18 @@ void SessionTable::migrate_share(int child, int thousandths) {
   }
   if (child < 0) return;
   const std::size_t count = (active.size() * static_cast<std::size_t>(thousandths) + 999) / 1000;
-  for (std::size_t i = 0; i < std::min(count, active.size()); ++i) {
-    active[i]->should_move(child);
-    migrate(*active[i], child);
+  active.resize(std::min({count, active.size(), room_in(child)}));
+  for (ClientSession* session : active) {
+    session->should_move(child);
+    migrate(*session, child);
   }
+}
+
+std::size_t SessionTable::room_in(int child) const {
+  const process::RoleContext& context = runtime_.context();
+  return static_cast<std::size_t>(migration_room(context.mapping->child_row(child).clients.load(),
+                                                 context.client_capacity,
+                                                 context.mapping->children()));
 }
 
 bool SessionTable::migrate(ClientSession& session, int child) {
@@ -188,18 +197,24 @@ bool SessionTable::migrate(ClientSession& session, int child) {
 // follows when it is.
 void SessionTable::migrate_idle() {
   if (runtime_.stopping()) return;
-  std::vector<int> others;
+  struct Recipient {
+    int child;
+    std::size_t room;
+  };
+  std::vector<Recipient> others;
   for (int slot = 0; slot < runtime_.context().mapping->children(); ++slot) {
-    if (slot != runtime_.context().slot && runtime_.context().mapping->child_row(slot).running())
-      others.push_back(slot);
+    if (slot == runtime_.context().slot || !runtime_.context().mapping->child_row(slot).running())
+      continue;
+    if (const std::size_t room = room_in(slot); room > 0) others.push_back({slot, room});
   }
   if (others.empty()) return;
   resume_all();
   std::size_t next = 0;
-  for (std::size_t i = 0; i < sessions_.size(); ++i) {
+  for (std::size_t i = 0; i < sessions_.size() && !others.empty(); ++i) {
     ClientSession* session = at(static_cast<int>(i));
     if (session == nullptr || !session->may_move() || !session->can_sleep()) continue;
-    migrate(*session, others[next++ % others.size()]);
+    const auto to = others.begin() + static_cast<std::ptrdiff_t>(next++ % others.size());
+    if (migrate(*session, to->child) && --to->room == 0) others.erase(to);
   }
   rows_.set_asleep(sleepers_.count());
 }

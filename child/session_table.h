@@ -49,16 +49,17 @@ public:
   Monotonic check_times(Monotonic now);
 
   // Assigns that share of the active sessions to `child`; each migrates when it is next idle. Child
-  // -1 cancels the assignments.
+  // -1 cancels the assignments. Sessions stay if migration_room() has no place for them.
   void migrate_share(int child, int thousandths);
   void migrate_soon(int slot);
-  // For a draining child: distributes the idle sessions over the other children.
+  // For a draining child: distributes the idle sessions over the other children that have room.
   void migrate_idle();
 
 private:
   int take_slot();
   void free_slot(int slot);
   void forget_moved(const ClientSession& session);
+  std::size_t room_in(int child) const;
   bool migrate(ClientSession& session, int child);
   void suspend(std::unique_ptr<ClientSession>& session);
   void make_room_for_newcomer(int slot);

@@ -63,6 +63,25 @@ TEST(Placement, NobodyIsMovedToAndFro) {
   }
 }
 
+TEST(Placement, MigrationsFillAChildToHalf) {
+  const struct {
+    const char* what;
+    std::int64_t clients;
+    int children;
+    std::int64_t room;
+  } cases[] = {
+      {"empty", 0, 2, 50},
+      {"one place left", 49, 2, 1},
+      {"half full", 50, 2, 0},
+      {"more than full", 120, 2, 0},
+      {"five senders share the room", 10, 6, 8},
+      {"more senders than places", 49, 32, 1},
+      {"no sibling", 0, 1, 50},
+  };
+  for (const auto& one : cases)
+    EXPECT_EQ(migration_room(one.clients, 100, one.children), one.room) << one.what;
+}
+
 TEST(Placement, SpreadClientsUseFewChildren) {
   const auto with = [](std::int64_t clients, bool waiters = false) {
     return ChildLoad{true, 0, clients, waiters};
