@@ -293,6 +293,14 @@ void Worker::tick() {
   const bool old = runtime_.config().child_life_time > 0 && sessions_.served() > 0 &&
                    sessions_.size() == 0 &&
                    now - last_activity_ >= std::chrono::seconds(runtime_.config().child_life_time);
+  // Without a successor, nobody might be left to accept clients.
+  if (many && sessions_.size() > 0 && !rows_.has_spare_slot()) {
+    if (postponed_retirements_.happened(now)) {
+      log::info("child_max_connections is reached, but this child keeps serving until a retired "
+                "child has exited");
+    }
+    return;
+  }
   if (many) log::info("child exiting, {} connections reached", sessions_.served());
   if (many || old) {
     runtime_.enter(Runtime::Phase::Draining);

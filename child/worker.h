@@ -13,6 +13,7 @@
 #include "child/session_table.h"
 #include "child/time_sweep.h"
 #include "child/vip_clients.h"
+#include "common/base/spaced_reports.h"
 
 namespace weir::child {
 
@@ -113,6 +114,7 @@ private:
   Timer unfinished_timer_; // while the primary is held
   std::uint64_t config_generation_ = context_.config_generation;
   Monotonic last_activity_ = monotonic_now();
+  SpacedReports postponed_retirements_{std::chrono::hours(1)};
   Monotonic may_exit_at_{}; // what is being closed is waited for till then
 };
 

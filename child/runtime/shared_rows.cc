@@ -28,6 +28,13 @@ void SharedRows::draining() {
   context_.mapping->child_row(context_.slot).state = shmem::ChildState::Draining;
 }
 
+bool SharedRows::has_spare_slot() const {
+  for (int slot = 0; slot < context_.mapping->children(); ++slot) {
+    if (context_.mapping->child_row(slot).state == shmem::ChildState::Empty) return true;
+  }
+  return false;
+}
+
 void SharedRows::set_clients(std::size_t clients) {
   context_.mapping->child_row(context_.slot)
       .clients.store(static_cast<std::uint32_t>(clients), std::memory_order_relaxed);

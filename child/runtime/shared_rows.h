@@ -19,6 +19,8 @@ public:
 
   void started();
   void draining();
+  // Whether the parent could start a successor while this child still runs.
+  bool has_spare_slot() const;
   void set_clients(std::size_t clients);
   void count_served();
   void set_waiting(std::size_t waiting);

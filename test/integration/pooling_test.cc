@@ -308,6 +308,23 @@ TEST_F(PoolingTest, child_max_connections_drains_a_child_and_cuts_nobody) {
   EXPECT_TRUE(connect(weir)->exec(kWrite).ok());
 }
 
+TEST_F(PoolingTest, a_child_keeps_serving_while_no_successor_can_start) {
+  Pgweir weir(cluster_, {{"num_init_children", "1"}, {"child_max_connections", "1"}});
+  auto first = connect(weir);
+  expect_soon("a successor", [&] { return weir.processes_named("child").size() == 2; });
+  const auto both = weir.processes_named("child");
+  const auto second = connect(weir);
+  ASSERT_TRUE(expect_soon("the limit", [&] { return weir.logged("this child keeps serving"); }));
+  EXPECT_TRUE(connect(weir)->exec(kWrite).ok());
+  first.reset();
+  expect_soon("the postponed successor", [&] {
+    const auto now = weir.processes_named("child");
+    return now.size() == 2 && now != both;
+  });
+  EXPECT_TRUE(second->exec(kWrite).ok());
+  EXPECT_TRUE(connect(weir)->exec(kWrite).ok());
+}
+
 TEST_F(PoolingTest, child_life_time_renews_idle_children) {
   Pgweir weir(cluster_, {{"num_init_children", "1"}, {"child_life_time", "1"}});
   expect_soon("the child", [&] { return weir.processes_named("child").size() == 1; });
