@@ -86,7 +86,7 @@ bool SideEffectTracker::may_hide_relation(const RoutePlan& plan) const {
 
 bool SideEffectTracker::allows_plain_reads() const {
   return idle() && isolation_ == IsolationDefaults{} && code_.none() && sequences_.idle() &&
-         !may_have_changed_catalog() && login_change_ == LoginChange::None;
+         changes_.empty();
 }
 
 void SideEffectTracker::roll_back(const Checkpoint& saved) {
@@ -98,15 +98,7 @@ void SideEffectTracker::roll_back(const Checkpoint& saved) {
 void SideEffectTracker::add_code(const CodeEffects& code) {
   pins_.add(Pin::Code);
   code_.add(code);
-  catalog_suspect_ |= code.has(Effect::RunsDdl);
-}
-
-void SideEffectTracker::add_catalog_change(const std::optional<std::vector<std::string>>& objects) {
-  constexpr std::size_t kMaxObjects = 1000;
-  catalog_changed_ = true;
-  changed_anything_ |= !objects || changed_objects_.size() > kMaxObjects;
-  if (!changed_anything_)
-    changed_objects_.insert(changed_objects_.end(), objects->begin(), objects->end());
+  if (code.has(Effect::RunsDdl)) changes_.add_suspect_code();
 }
 
 void SideEffectTracker::on_sent(Backend& backend, const Batch& batch, const RoutePlan& plan,
@@ -155,7 +147,7 @@ void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
   // The shared facts do not describe temporary tables.
   if (effects.changes_catalog && !effects.catalog_by_tag &&
       !(effects.only_drops && pins_.are_temp_tables(*effects.changed_objects)))
-    add_catalog_change(effects.changed_objects);
+    changes_.add(effects.changed_objects);
   needs_probe_ |= effects.may_have_temp || effects.session_locks || effects.changes_catalog;
   add_lookups(unverified_now_, effects.unverified);
   if (!with_names) return;
@@ -222,7 +214,7 @@ bool SideEffectTracker::is_verified(const lb::Unverified& use, bool finished) {
                       verdict.absent ? "it is not in the catalog" : "it runs code");
   // Its transaction is over, and the client may send nothing more.
   if (finished && transaction_.idle() && verdict.code.has(Effect::RunsDdl)) {
-    suspect_catalog();
+    changes_.recheck_catalog();
     client_.services.access.invalidate_soon();
     verdict.code.remove(Effect::RunsDdl);
   }
@@ -237,10 +229,9 @@ bool SideEffectTracker::is_verified(const lb::Unverified& use, bool finished) {
 }
 
 void SideEffectTracker::on_command_tag(std::string_view tag, const Exchange::Completion& done) {
-  login_change_ = std::max(login_change_, login_change_of(tag));
+  changes_.on_command_tag(tag);
   if (!done.unparsed) return;
-  if (done.statement != nullptr && lb::tag_may_change_catalog(tag))
-    add_catalog_change(std::nullopt);
+  if (done.statement != nullptr && lb::tag_may_change_catalog(tag)) changes_.add(std::nullopt);
   if (tag != "PREPARE" && !tag.starts_with("DEALLOCATE")) return;
   pins_.add(Pin::Prepared);
   sql_prepared_ = needs_probe_ = true;
@@ -293,18 +284,7 @@ void SideEffectTracker::on_execution_error() {
 }
 
 void SideEffectTracker::publish() {
-  const SessionServices& services = client_.services;
-  const LoginChange change = std::exchange(login_change_, LoginChange::None);
-  if (change == LoginChange::Defaults) services.logins.invalidate();
-  if (change >= LoginChange::Access) {
-    services.access.invalidate();
-  } else if (change == LoginChange::Indirect || catalog_suspect_ || called_unknown_function()) {
-    services.access.invalidate_soon();
-  }
-  if (!std::exchange(catalog_changed_, false)) return;
-  const std::vector<std::string> objects = std::exchange(changed_objects_, {});
-  if (std::exchange(changed_anything_, false)) return services.resolver.catalog_changed();
-  services.resolver.objects_changed(client_.catalog(), objects);
+  changes_.publish(called_unknown_function());
 }
 
 void SideEffectTracker::on_ready(Backend& backend, bool settings_changed) {
@@ -322,7 +302,7 @@ void SideEffectTracker::on_ready(Backend& backend, bool settings_changed) {
     on_commit();
 
     if (!pins_.has(Pin::HoldCursor)) pins_.remove(Pin::Cursor);
-    if (std::exchange(catalog_suspect_, false)) suspect_catalog();
+    changes_.on_transaction_end();
   }
   if (settings_changed) parsing_.refresh();
   if (!last) return;
@@ -388,11 +368,6 @@ void SideEffectTracker::on_exchange_lost() {
   on_settings_changed();
 }
 
-void SideEffectTracker::suspect_catalog() const {
-  if (client_.identity.key.replication != "true")
-    client_.services.catalog_lookup.suspect(client_.catalog());
-}
-
 void SideEffectTracker::taint() {
   if (Backend* primary = connections_.primary())
     primary->tainted |= code_.has(Effect::OutlivesReset) || called_unknown_function();
@@ -401,7 +376,7 @@ void SideEffectTracker::taint() {
 void SideEffectTracker::forget_code() {
   if (!code_.none() || has_lookups()) {
     taint();
-    if (called_unknown_function()) suspect_catalog(); // its lookup will not be awaited
+    if (called_unknown_function()) changes_.recheck_catalog(); // its lookup will not be awaited
     code_ = {};
   }
   needs_probe_ = made_temp_ = false;

@@ -6,12 +6,12 @@
 #include "child/protocol/exchange.h"
 #include "child/routing/attempt.h"
 #include "child/routing/route_plan.h"
+#include "child/session/catalog_changes.h"
 #include "child/session/client_context.h"
 #include "child/session/connection_set.h"
 #include "child/session/listen_state.h"
 #include "child/session/parse_context.h"
 #include "child/session/sequence_tracker.h"
-#include "child/state/login_defaults.h"
 #include "child/state/session_findings.h"
 #include "child/state/session_state.h"
 #include "child/state/transaction.h"
@@ -56,7 +56,7 @@ public:
   bool may_hide_relation(const RoutePlan& plan) const;
   // Finished statements used objects that are still being looked up.
   bool awaits_catalog() const { return !unverified_.empty(); }
-  bool may_have_changed_catalog() const { return catalog_changed_ || catalog_suspect_; }
+  bool may_have_changed_catalog() const { return changes_.may_have_changed_catalog(); }
   bool used_sql_prepare() const { return sql_prepared_; }
   bool needs_probe() const { return needs_probe_ || pins_.has(Pin::Code); }
   // A lookup has shown that a lost connection may have had session state.
@@ -122,7 +122,6 @@ private:
   void roll_back(const Checkpoint& saved);
   bool has_lookups() const { return !unverified_.empty() || !unverified_now_.empty(); }
   void add_code(const parser::CodeEffects& code);
-  void add_catalog_change(const std::optional<std::vector<std::string>>& objects);
   void add_batch(const Batch& batch, const RoutePlan& plan);
   void add(const lb::Effects& effects, bool with_names = true);
   void add_named(const lb::NamedEffect& effect);
@@ -135,7 +134,6 @@ private:
   void on_commit();
   void update_isolation();
   Probe probe_code(bool pinned);
-  void suspect_catalog() const;
   void taint();
 
   const ClientContext& client_;
@@ -148,19 +146,15 @@ private:
   PinSet pins_;
   SequenceTracker sequences_{client_, transaction_};
   parser::CodeEffects code_; // behind Pin::Code
-  std::vector<std::string> changed_objects_;
+  CatalogChanges changes_{client_};
   std::vector<lb::Unverified> unverified_;
   std::vector<lb::Unverified> unverified_now_; // of the exchanges in progress
   Checkpoint before_;                          // the exchanges in progress
   Checkpoint before_scan_;                     // the oversize message
   IsolationDefaults isolation_;
-  LoginChange login_change_ = LoginChange::None;
   std::uint8_t failed_lookups_ = 0;
-  bool catalog_changed_ = false;
-  bool changed_anything_ = false; // not only changed_objects_
-  bool catalog_suspect_ = false;  // user-defined code may have run DDL
-  bool needs_probe_ = false;      // a pin may have been added or removed since the last probe
-  bool made_temp_ = false;        // the last change made a temporary relation, which must exist
+  bool needs_probe_ = false; // a pin may have been added or removed since the last probe
+  bool made_temp_ = false;   // the last change made a temporary relation, which must exist
   bool sql_prepared_ = false;
   bool committed_unknown_ = false; // a finished transaction may have left session state
   bool lost_unverified_ = false;   // the connection that used unverified_ is gone
