@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "test/support/shown.h"
+#include "test/support/slot_filler.h"
 
 namespace weir::test {
 namespace {
@@ -186,13 +187,13 @@ public:
     }
   }
   void fill_standby() {
-    std::vector<std::unique_ptr<Connection>> others;
-    do {
-      others.push_back(std::make_unique<Connection>(cluster_.conninfo(1)));
-    } while (others.back()->ok() && others.size() < 250);
-    expect_soon("it is known to be full", [&] { return !shown(*weir_, 1, "reason").empty(); });
+    SlotFiller others(cluster_.conninfo(1));
+    expect_soon("it is known to be full", [&] {
+      others.fill();
+      return !shown(*weir_, 1, "reason").empty();
+    });
     EXPECT_FALSE(is_down(*weir_, 1));
-    others.clear();
+    others.release();
     until_well(1);
   }
   void freeze_standby() {

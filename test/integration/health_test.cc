@@ -9,6 +9,7 @@
 
 #include "test/support/load.h"
 #include "test/support/shown.h"
+#include "test/support/slot_filler.h"
 
 namespace weir::test {
 namespace {
@@ -53,15 +54,9 @@ TEST_F(HealthTest, a_full_standby_is_no_dead_one) {
   Connection early(weir.conninfo());
   ASSERT_TRUE(early.ok()) << early.error();
   expect_soon("reads on node 1", [&] { return weir.node_of(early, kRead) == 1; });
-  std::vector<std::unique_ptr<Connection>> others;
-  do {
-    others.push_back(std::make_unique<Connection>(cluster_.conninfo(1)));
-  } while (others.back()->ok() && others.size() < 250);
-  ASSERT_LT(others.size(), 250U);
+  SlotFiller others(cluster_.conninfo(1));
   expect_soon("it is known to be full", [&] {
-    // A health check may have held a slot while the others were being filled.
-    if (auto one = std::make_unique<Connection>(cluster_.conninfo(1)); one->ok())
-      others.push_back(std::move(one));
+    others.fill();
     return shown(weir, 1, "reason") == "all its connection slots are taken";
   });
   EXPECT_NE(shown(weir, 1, "status"), "down");
@@ -72,7 +67,7 @@ TEST_F(HealthTest, a_full_standby_is_no_dead_one) {
     const Answer answer = late.exec(kRead);
     ASSERT_TRUE(answer.ok()) << answer.text();
   }
-  others.clear();
+  others.release();
   expect_soon("it has room again", [&] { return shown(weir, 1, "reason").empty(); });
   Connection late(weir.conninfo());
   expect_soon("new clients read there", [&] { return weir.node_of(late, kRead) == 1; });
