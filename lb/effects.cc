@@ -84,6 +84,7 @@ void add_temp(const Statement& statement, Effects& out) {
   } else if (ddl && statement.temp_use != parser::TempUse::None &&
              statement.temp_use != parser::TempUse::Drops) {
     out.temp_unclear = true;
+    out.unnamed_temp |= statement.creates_temp && !statement.written_relations.empty();
   }
   if (statement.creates_temp) out.may_have_temp = true;
   if (!statement.mentions_temp || statement.kind == StatementKind::Discard) return;

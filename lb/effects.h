@@ -43,6 +43,8 @@ struct Effects {
   // A session that has temporary objects may have others afterwards than those whose names are told
   // by CreateTemp, or user-defined code may hang on one.
   bool temp_unclear = false;
+  // It may create a temporary relation for which `named` has no CreateTemp.
+  bool unnamed_temp = false;
   // session state may change in ways that the text does not tell (temp objects included)
   bool opaque_state = false;
   bool session_locks = false; // session-level advisory locks may be held afterwards

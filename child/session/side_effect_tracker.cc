@@ -81,7 +81,9 @@ bool SideEffectTracker::may_hide_relation(const RoutePlan& plan) const {
     return effect.change == lb::NamedChange::CreateTemp &&
            client_.services.resolver.may_have_relation(effect.name, parsing_.id());
   };
-  return plan.any([&](auto& one) { return std::ranges::any_of(one.text->effects.named, hides); });
+  return plan.any([&](auto& one) {
+    return one.text->effects.unnamed_temp || std::ranges::any_of(one.text->effects.named, hides);
+  });
 }
 
 bool SideEffectTracker::allows_plain_reads() const {

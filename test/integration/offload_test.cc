@@ -146,6 +146,9 @@ TEST_P(OffloadTest, a_temporary_table_hides_a_permanent_one_on_a_reused_connecti
   for (const auto& steps : std::vector<std::vector<std::string>>{
            {"CREATE TEMP TABLE stage (v text)"},
            {"BEGIN", "CREATE TEMP TABLE stage (v text)", "COMMIT"},
+           {"EXPLAIN ANALYZE CREATE TEMP TABLE stage AS SELECT ''::text v LIMIT 0"},
+           {"EXPLAIN ANALYZE SELECT ''::text v INTO pg_temp.stage LIMIT 0"},
+           {"CREATE TEMP TABLE parent (v text)", "CREATE TEMP TABLE stage () INHERITS (parent)"},
            {"BEGIN", "SELECT put('public')", "SELECT ''::text v INTO TEMP stage LIMIT 0", "END"}}) {
     SCOPED_TRACE(testing::PrintToString(steps));
     Connection(weir.conninfo()).must("SELECT put('public')");
