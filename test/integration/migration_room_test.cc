@@ -8,6 +8,7 @@
 #include <optional>
 #include <thread>
 
+#include "test/support/open_files.h"
 #include "test/support/pgweir.h"
 
 namespace weir::test {
@@ -18,11 +19,7 @@ protected:
   void start_with_160_open_files(Settings settings) {
     settings.insert({"pool_mode", "'transaction'"});
     weir_.emplace(Cluster::shared(), settings, Pgweir::Unstarted{});
-    SpawnOptions options;
-    options.argv = {"/usr/bin/prlimit",  "--nofile=160", weir_->binary(), "-n", "-f",
-                    weir_->config_file()};
-    options.output = weir_->folder() + "/log";
-    process_.emplace(options);
+    process_.emplace(start_with_open_files(*weir_, 160));
     ASSERT_TRUE(wait_until([&] { return weir_->logged("is the primary"); }));
   }
 

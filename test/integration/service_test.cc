@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "test/support/meddler.h"
+#include "test/support/open_files.h"
 #include "test/support/pgweir.h"
 #include "test/support/raw_client.h"
 
@@ -224,15 +225,6 @@ TEST_F(ServiceTest, clients_leave_descriptors_for_server_connections) {
   expect_soon("room for a client", [&] { return Connection(weir.conninfo()).ok(); });
   process.signal(SIGINT);
   EXPECT_EQ(process.wait(), 0);
-}
-
-ChildProcess start_with_open_files(const Pgweir& weir, int limit) {
-  SpawnOptions options;
-  options.argv = {
-      "/usr/bin/prlimit", "--nofile=" + std::to_string(limit), weir.binary(), "-n", "-f",
-      weir.config_file()};
-  options.output = weir.folder() + "/log";
-  return ChildProcess(options);
 }
 
 TEST_F(ServiceTest, sessions_leave_descriptors_for_each_node) {
