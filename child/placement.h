@@ -33,8 +33,8 @@ struct Move {
 Move choose_move(int me, std::span<const ChildLoad> children);
 
 // How many clients one child may send at a time to a sibling that has `clients` and descriptors for
-// `capacity`. All siblings together fill it to half: the rest is for the clients that it accepts
-// while these are on their way.
+// `capacity`. All siblings together fill it to about half: the rest is for the clients that it
+// accepts while these are on their way.
 std::int64_t migration_room(std::int64_t clients, std::int64_t capacity, int children);
 
 // Whose a new client is, as the child ME sees it. One that nobody has to wake the others for, and
