@@ -57,7 +57,7 @@ Result<std::optional<auth::HbaRule>> select_auth_rule(const config::Config& conf
 
 Status check_client_certificate(const auth::HbaRule& rule, const auth::IdentMaps& maps,
                                 const std::optional<PeerCertificate>& certificate,
-                                const std::string& user) {
+                                const std::string& user, bool match_dns_names) {
   if (rule.client_cert == auth::ClientCert::Off) return {};
   const auto refuse = [&](std::string detail) {
     return unauthorized(fmt::format("certificate authentication failed for user \"{}\"", user),
@@ -70,7 +70,8 @@ Status check_client_certificate(const auth::HbaRule& rule, const auth::IdentMaps
   };
   const bool by_subject = rule.client_name == auth::ClientName::DistinguishedName;
   const std::string& name = by_subject ? certificate->subject : certificate->common_name;
-  if (allowed(name) || (!by_subject && std::ranges::any_of(certificate->dns_names, allowed)))
+  if (allowed(name)) return {};
+  if (match_dns_names && !by_subject && std::ranges::any_of(certificate->dns_names, allowed))
     return {};
   return refuse(
       fmt::format("TLS certificate name mismatch: \"{}\" may not log in as this user.", name));

@@ -15,10 +15,11 @@ Result<std::optional<auth::HbaRule>> select_auth_rule(const config::Config& conf
                                                       const security::Settings& settings,
                                                       const ClientIdentity& client, bool tls);
 
-// Applies the rule's clientcert option. `certificate` is the client's, if it was verified.
+// Applies the rule's clientcert option. `certificate` is the client's, if it was verified. Its DNS
+// names identify the user only with `match_dns_names`.
 Status check_client_certificate(const auth::HbaRule& rule, const auth::IdentMaps& maps,
                                 const std::optional<PeerCertificate>& certificate,
-                                const std::string& user);
+                                const std::string& user, bool match_dns_names);
 
 // The exchange for the password, md5 or scram-sha-256 method. Under md5 it depends on the kind of
 // secret, so an unknown user gets the exchange that most users get.

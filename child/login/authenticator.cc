@@ -64,7 +64,7 @@ void Authenticator::start(std::function<void()> on_prompt) {
   if (rule_ && rule_->client_cert != auth::ClientCert::Off) {
     const Status valid = check_client_certificate(
         *rule_, settings.ident, tls != nullptr ? tls->peer_certificate() : std::nullopt,
-        client_.user);
+        client_.user, services_.runtime.config().ssl_cert_match_dns_names);
     if (!valid) return refuse(valid.error());
   }
   if (rule_) {

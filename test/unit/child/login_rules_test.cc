@@ -39,8 +39,20 @@ TEST(AuthPolicy, AuthTypeSelectsTheMethodAndFailsClosed) {
     config.auth_type = type;
     const auth::HbaRule rule = select_auth_rule(config, {}, {}, false).value().value();
     EXPECT_EQ(rule.method, method) << type;
-    EXPECT_EQ(!check_client_certificate(rule, {}, std::nullopt, "ann"), method == Cert) << type;
+    EXPECT_EQ(!check_client_certificate(rule, {}, std::nullopt, "ann", true), method == Cert)
+        << type;
   }
+}
+
+TEST(AuthPolicy, DnsNamesIdentifyTheUserOnlyByOption) {
+  auth::HbaRule rule;
+  rule.client_cert = auth::ClientCert::VerifyFull;
+  PeerCertificate certificate;
+  certificate.common_name = "bob";
+  certificate.dns_names = {"alice"};
+  EXPECT_TRUE(check_client_certificate(rule, {}, certificate, "alice", true));
+  EXPECT_FALSE(check_client_certificate(rule, {}, certificate, "alice", false));
+  EXPECT_TRUE(check_client_certificate(rule, {}, certificate, "bob", false));
 }
 
 TEST(AuthQuery, OnlyOneRowForTheUserGivesASecret) {
