@@ -5,6 +5,7 @@
 --   auth_dbname = 'postgres'
 --   auth_query = 'SELECT * FROM pgweir_auth.lookup($1)'
 BEGIN;
+SET LOCAL search_path = pg_catalog, pg_temp;
 
 CREATE ROLE pgweir_auth LOGIN;
 CREATE SCHEMA pgweir_auth;

@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
+#include <algorithm>
 #include <cctype>
 #include <cerrno>
 #include <cstdlib>
@@ -12,6 +13,7 @@
 #include <iterator>
 #include <utility>
 
+#include "common/base/service_settings.h"
 #include "common/base/unique_fd.h"
 #include "health/judge.h"
 #include "health/node_addresses.h"
@@ -135,7 +137,7 @@ void Probe::close() {
 }
 
 void Probe::ask(const ProbeTarget& target) {
-  if (state_ == State::Connecting || state_ == State::Asking || state_ == State::Bare) return;
+  if (state_ != State::Closed && state_ != State::Idle) return;
   const bool same = target.address == target_.address && target.port == target_.port &&
                     target.user == target_.user && target.database == target_.database &&
                     target.tls == target_.tls;
@@ -198,7 +200,7 @@ void Probe::poll() {
     PQsetnonblocking(connection_.get(), 1);
     PQsetNoticeProcessor(
         connection_.get(), [](void*, const char*) {}, nullptr);
-    return query();
+    return set_up();
   default: return connect_failed();
   }
 }
@@ -232,6 +234,15 @@ void Probe::connect_failed() {
   if (answer.tls_failed) answer.text = "TLS failed: " + std::string(libpq_cause(answer.text));
   close();
   finish(std::move(answer));
+}
+
+void Probe::set_up() {
+  state_ = State::SettingUp;
+  deadline_.arm(target_.query_timeout);
+  const std::string sql =
+      service_settings_sql({.server_version = PQserverVersion(connection_.get())});
+  if (PQsendQuery(connection_.get(), sql.c_str()) == 0) return on_ready();
+  watch(false);
 }
 
 void Probe::query() {
@@ -316,6 +327,12 @@ void Probe::on_ready() {
     PGresult* result = PQgetResult(connection_.get());
     if (result == nullptr) break;
     results_.emplace_back(result);
+  }
+  const auto is_set = [](auto& one) { return PQresultStatus(one.get()) == PGRES_COMMAND_OK; };
+  if (state_ == State::SettingUp && alive && !results_.empty() &&
+      std::ranges::all_of(results_, is_set)) {
+    results_.clear();
+    return query();
   }
   ProbeAnswer answer;
   answer.fresh = !reused_;

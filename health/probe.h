@@ -91,12 +91,12 @@ public:
   }
   // A new connection is being tried.
   bool connecting() const {
-    return state_ == State::Connecting || state_ == State::Bare ||
+    return state_ == State::Connecting || state_ == State::Bare || state_ == State::SettingUp ||
            (state_ == State::Asking && !reused_);
   }
 
 private:
-  enum class State { Closed, Connecting, Bare, Idle, Asking };
+  enum class State { Closed, Connecting, Bare, SettingUp, Idle, Asking };
   struct Finish {
     void operator()(PGconn* connection) const { PQfinish(connection); }
     void operator()(PGresult* result) const { PQclear(result); }
@@ -106,6 +106,7 @@ private:
   void connect_to_address();
   void connect_bare();
   void poll();
+  void set_up();
   void query();
   void on_ready();
   void read_answer(const PGresult* result, ProbeAnswer& answer) const;

@@ -111,7 +111,7 @@ UNION ALL SELECT 'end', 0, NULL, NULL, NULL, NULL, NULL, NULL, NULL)";
 
 // Which rows there are, and by which transaction each was written.
 inline constexpr std::string_view kFingerprint =
-    R"(SET search_path = pg_catalog; SET jit = off; SET statement_timeout = '10s';
+    R"(SET jit = off; SET statement_timeout = '10s';
 WITH temp (relid) AS (SELECT oid FROM pg_class WHERE relpersistence = 't'),
 lines (kind, id, written) AS (
   SELECT 1, oid, xmin FROM pg_class WHERE relkind IN ('r', 'p', 'v', 'm', 'f', 'S') AND relpersistence <> 't' AND oid >= 16384

@@ -24,7 +24,7 @@ constexpr const char* kQuestion =
     "'SELECT pg_catalog.has_parameter_privilege(''primary_conninfo'', ''ALTER SYSTEM'') AS may', true, true, '')::pg_catalog.text LIKE '%true%'), "
     "r.rolsuper OR r.rolreplication, "
     "EXISTS (SELECT FROM pg_catalog.pg_stat_activity a WHERE a.application_name ILIKE 'patroni%'), "
-    "NOT pg_catalog.pg_is_in_recovery() AND pg_catalog.current_setting('default_transaction_read_only') = 'on', "
+    "NOT pg_catalog.pg_is_in_recovery() AND (SELECT reset_val FROM pg_catalog.pg_settings WHERE name = 'default_transaction_read_only') = 'on', "
     "pg_catalog.current_setting('allow_alter_system', true) = 'off' " // null before PostgreSQL 17
     "FROM pg_catalog.pg_roles r WHERE r.rolname = current_user";
 

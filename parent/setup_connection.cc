@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "common/base/service_settings.h"
+
 namespace weir::parent {
 
 SetupConnection::SetupConnection(const std::string& conninfo,
@@ -15,7 +17,12 @@ SetupConnection::SetupConnection(const std::string& conninfo,
   keywords.push_back(nullptr);
   values.push_back(nullptr);
   connection_.reset(PQconnectdbParams(keywords.data(), values.data(), 1));
-  if (ok()) rows("SET statement_timeout = '10s'");
+  if (PQstatus(get()) != CONNECTION_OK) return;
+  const std::string settings = service_settings_sql(
+      {.server_version = PQserverVersion(get()), .statement_timeout = std::chrono::seconds(10)});
+  const std::unique_ptr<PGresult, void (*)(PGresult*)> result(PQexec(get(), settings.c_str()),
+                                                              PQclear);
+  set_up_ = PQresultStatus(result.get()) == PGRES_COMMAND_OK;
 }
 
 std::string SetupConnection::error() const {

@@ -13,7 +13,7 @@ public:
   explicit SetupConnection(const std::string& conninfo,
                            const std::map<std::string, std::string>& overrides = {});
 
-  bool ok() const { return PQstatus(get()) == CONNECTION_OK; }
+  bool ok() const { return PQstatus(get()) == CONNECTION_OK && set_up_; }
   // libpq's last message, on one line.
   std::string error() const;
   // Nothing after an error.
@@ -27,6 +27,7 @@ public:
 
 private:
   std::unique_ptr<PGconn, void (*)(PGconn*)> connection_{nullptr, PQfinish};
+  bool set_up_ = false; // service_settings_sql() has succeeded
 };
 
 } // namespace weir::parent

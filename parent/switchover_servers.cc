@@ -71,9 +71,7 @@ void SwitchoverServers::again(std::function<void()> what) {
 
 void SwitchoverServers::greet(Done done) {
   begin(std::move(done));
-  // The session's own setting, so that it can write when the others cannot.
-  ask(source_,
-      "SET default_transaction_read_only = off; SET synchronous_commit = local; SELECT pg_catalog.pg_is_in_recovery()",
+  ask(source_, "SET synchronous_commit = local; SELECT pg_catalog.pg_is_in_recovery()",
       [this](const SqlRow& source) {
         if (first(source) != "f") return finish("the primary is in recovery");
         ask(target_,

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/shmem/mapping.h"
 
@@ -24,6 +25,12 @@ int service_node(const Cluster& cluster, ledger::ServiceUse use) {
   return view.primary;
 }
 
+// The server found no such table, function, operator or type.
+bool lacks_object(const Error& error) {
+  return error.sqlstate == "42P01" || error.sqlstate == "42883" ||
+         error.sqlstate == sqlstate::kUndefinedObject;
+}
+
 } // namespace
 
 ServiceClient::ServiceClient(const BackendServices& services)
@@ -35,18 +42,28 @@ ServiceClient::ServiceClient(const BackendServices& services)
 }
 
 void ServiceClient::run(ServiceQuery query, CallbackGuard& guard, Done done) {
+  const bool needs_role_path =
+      query.may_need_role_path && need_role_path_.contains({query.login.database, query.sql});
+  const Monotonic deadline = services_.runtime.loop().now() +
+                             Milliseconds(services_.runtime.config().internal_query_timeout);
+  enqueue({std::move(query), guard.token(), std::move(done), deadline},
+          needs_role_path ? ServiceSearchPath::OfRole : ServiceSearchPath::Catalog);
+}
+
+void ServiceClient::enqueue(Request request, ServiceSearchPath search_path) {
+  const ServiceQuery& query = request.query;
   auto channel = std::ranges::find_if(channels_, [&](const Channel& one) {
-    return one.use == query.use && one.login == query.login;
+    return one.use == query.use && one.login == query.login && one.search_path == search_path;
   });
   if (channel == channels_.end()) {
     channel = channels_.emplace(channel);
     channel->login = query.login;
     channel->use = query.use;
+    channel->search_path = search_path;
   }
-  const Monotonic now = services_.runtime.loop().now();
-  channel->queue.push_back({std::move(query), guard.token(), std::move(done),
-                            now + Milliseconds(services_.runtime.config().internal_query_timeout)});
-  if (channel->slot != nullptr) channel->slot->set_idle(false, now);
+  request.sent = false;
+  channel->queue.push_back(std::move(request));
+  if (channel->slot != nullptr) channel->slot->set_idle(false, services_.runtime.loop().now());
   schedule();
 }
 
@@ -135,10 +152,10 @@ void ServiceClient::advance(Channel& channel) {
 void ServiceClient::connect(Channel& channel, int node) {
   auto secret = services_.credentials.for_service(channel.login.user);
   if (!secret) return refuse(channel, secret.error());
-  BackendKey key = channel.login;
-  // Ends the query even if this process is killed and cannot cancel it.
-  key.fixed.emplace_back("statement_timeout",
-                         std::to_string(services_.runtime.config().internal_query_timeout));
+  // The timeout ends the query even if this process is killed and cannot cancel it.
+  const ServiceSettings settings{
+      .statement_timeout = Milliseconds(services_.runtime.config().internal_query_timeout),
+      .search_path = channel.search_path};
   auto logged_in = [this, &channel, node](const LoginFailure* failure) {
     if (failure == nullptr) return schedule();
     const bool full = failure->kind == LoginFailure::Kind::Saturated;
@@ -149,26 +166,37 @@ void ServiceClient::connect(Channel& channel, int node) {
     retry(channel, failure->error.message);
   };
   channel.used = channel.set_up = false;
-  channel.connection = std::make_unique<UnpooledConnection>(services_, node, std::move(key),
-                                                            std::move(*secret), logged_in);
+  channel.connection = std::make_unique<UnpooledConnection>(
+      services_, node, channel.login, std::move(*secret), settings, logged_in);
 }
 
 void ServiceClient::send(Channel& channel) {
   channel.used = channel.queue.front().sent = true;
-  auto answered = [this, &channel](InternalResult& result) {
-    if (result.lost) return retry(channel, result.error->message);
-    schedule();
-    channel.last_failure.clear();
-    if (result.error) channel.set_up = false;
-    if (channel.queue.empty() || !channel.queue.front().sent) return; // it has expired
-    deliver(channel.queue.front(),
-            result.error ? fail(*result.error) : Result<QueryRows>(std::move(result.rows)));
-    channel.queue.pop_front();
-  };
+  auto answered = [this, &channel](InternalResult& result) { on_answer(channel, result); };
   const ServiceQuery& query = channel.queue.front().query;
   const bool sets_up = !query.setup.empty() && !std::exchange(channel.set_up, true);
   channel.connection->query(sets_up ? fmt::format("{};\n{}", query.setup, query.sql) : query.sql,
                             query.parameters, answered);
+}
+
+void ServiceClient::on_answer(Channel& channel, InternalResult& result) {
+  if (result.lost) return retry(channel, result.error->message);
+  schedule();
+  channel.last_failure.clear();
+  if (result.error) channel.set_up = false;
+  if (channel.queue.empty() || !channel.queue.front().sent) return; // it has expired
+  Request request = std::move(channel.queue.front());
+  channel.queue.pop_front();
+  const ServiceQuery& query = request.query;
+  const bool has_role_path = channel.search_path == ServiceSearchPath::OfRole;
+  if (result.error && query.may_need_role_path && !has_role_path && lacks_object(*result.error))
+    return enqueue(std::move(request), ServiceSearchPath::OfRole);
+  if (!result.error && has_role_path &&
+      need_role_path_.emplace(query.login.database, query.sql).second)
+    log::warning("auth_query in database \"{}\" depends on search_path, which the database's owner "
+                 "can change: add the schema to the names in it",
+                 query.login.database);
+  deliver(request, result.error ? fail(*result.error) : Result<QueryRows>(std::move(result.rows)));
 }
 
 void ServiceClient::disconnect(Channel& channel) {

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <list>
+#include <set>
 
 #include "child/backend/unpooled_connection.h"
 #include "common/ledger/service_budget.h"
@@ -20,6 +21,9 @@ struct ServiceQuery {
   std::string_view setup = {}; // static SQL that runs first, once on each connection
   // Called while the query waits, and just before it is sent. False completes it without rows.
   std::function<bool()> still_needed = {};
+  // An administrator wrote the SQL. If it names an object that is not in pg_catalog, it runs again
+  // with the search path of its role.
+  bool may_need_role_path = false;
 };
 
 class ServiceClient {
@@ -50,6 +54,7 @@ private:
   struct Channel {
     BackendKey login;
     ledger::ServiceUse use{};
+    ServiceSearchPath search_path{};
     std::list<Request> queue; // only the first can have been sent
     std::shared_ptr<ledger::ServiceSlot> slot;
     std::unique_ptr<UnpooledConnection> connection;
@@ -60,6 +65,7 @@ private:
   };
 
   void schedule() { timer_.arm(Milliseconds::zero()); }
+  void enqueue(Request request, ServiceSearchPath search_path);
   void update();
   bool is_paused(const Channel& channel) const;
   void extend_deadlines(Channel& channel) const;
@@ -67,6 +73,7 @@ private:
   void advance(Channel& channel);
   void connect(Channel& channel, int node);
   void send(Channel& channel);
+  void on_answer(Channel& channel, InternalResult& result);
   void disconnect(Channel& channel);
   void retry(Channel& channel, std::string cause);
   void refuse(Channel& channel, Error error);
@@ -76,6 +83,8 @@ private:
   Timer timer_;
   ledger::ServiceBudget budget_;
   std::list<Channel> channels_;
+  // The database and SQL of each query that has run only with the search path of its role.
+  std::set<std::pair<std::string, std::string>> need_role_path_;
 };
 
 } // namespace weir::child

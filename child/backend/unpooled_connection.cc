@@ -1,26 +1,52 @@
 #include "child/backend/unpooled_connection.h"
 
+#include <algorithm>
+#include <cstdlib>
 #include <utility>
 
 #include "common/wire/encode.h"
 
 namespace weir::child {
+namespace {
+
+// As server_version_num, for PostgreSQL 10 and later. The minor version is left out.
+int major_version_of(const Backend& backend) {
+  const auto version = backend.parameters.find("server_version");
+  if (version == backend.parameters.end()) return 0;
+  return static_cast<int>(std::clamp(std::strtol(version->second.c_str(), nullptr, 10), 0L, 99L)) *
+         10000;
+}
+
+} // namespace
 
 UnpooledConnection::UnpooledConnection(const BackendServices& services, int node, BackendKey key,
                                        std::optional<auth::Secret> secret,
+                                       std::optional<ServiceSettings> settings,
                                        BackendLogin::Done logged_in)
     : services_(services) {
   key.fixed.emplace_back("application_name", "pgweir service");
   backend_ = std::make_unique<Backend>(services, node, std::move(key));
-  auto done = [this, logged_in = std::move(logged_in)](const LoginFailure* failure) {
+  auto done = [this, settings, logged_in = std::move(logged_in)](const LoginFailure* failure) {
     backend_->set_user(this);
     services_.runtime.loop().destroy_later(std::move(login_));
     if (failure == nullptr) backend_->set_state(BackendState::Busy);
+    if (failure == nullptr && settings) return apply(*settings, logged_in);
     logged_in(failure);
   };
   login_ = std::make_unique<BackendLogin>(services, *backend_, std::move(secret),
                                           guard_.wrap(std::move(done)));
   login_->start();
+}
+
+void UnpooledConnection::apply(ServiceSettings settings, BackendLogin::Done done) {
+  settings.server_version = major_version_of(*backend_);
+  query(service_settings_sql(settings), {}, [done = std::move(done)](InternalResult& result) {
+    if (!result.error) return done(nullptr);
+    const LoginFailure failure{.kind = result.lost ? LoginFailure::Kind::Unreachable
+                                                   : LoginFailure::Kind::Refused,
+                               .error = *result.error};
+    done(&failure);
+  });
 }
 
 UnpooledConnection::~UnpooledConnection() {

@@ -5,13 +5,17 @@
 #include "child/backend/backend_login.h"
 #include "child/backend/internal_query.h"
 #include "child/runtime/callback_guard.h"
+#include "common/base/service_settings.h"
 
 namespace weir::child {
 
 class UnpooledConnection final : private BackendUser {
 public:
+  // The login includes applying `settings`, whose server version is ignored. Only a connection
+  // that checks a client's login may have none.
   UnpooledConnection(const BackendServices& services, int node, BackendKey key,
-                     std::optional<auth::Secret> secret, BackendLogin::Done logged_in);
+                     std::optional<auth::Secret> secret, std::optional<ServiceSettings> settings,
+                     BackendLogin::Done logged_in);
   ~UnpooledConnection();
   UnpooledConnection(const UnpooledConnection&) = delete;
   UnpooledConnection& operator=(const UnpooledConnection&) = delete;
@@ -30,6 +34,7 @@ public:
   void terminate(std::function<void()> closed);
 
 private:
+  void apply(ServiceSettings settings, BackendLogin::Done done);
   std::size_t on_backend_bytes(Backend&, Bytes bytes) override { return bytes.size(); }
   void on_backend_drained(Backend&) override {}
   void on_backend_lost(Backend&, const Error&) override;

@@ -62,7 +62,7 @@ void AccessCheck::poll() {
 void AccessCheck::open_probe() {
   if (slot_->state() != ledger::ServiceSlot::State::Granted) return;
   probe_ = std::make_unique<UnpooledConnection>(
-      services_, *asked_node_, key_, secret_,
+      services_, *asked_node_, key_, secret_, std::nullopt,
       [this](const LoginFailure* failure) { on_probe_login(failure); });
 }
 
@@ -117,11 +117,7 @@ void AccessCheck::check_connection_limit(const Error& refusal) {
   const std::string& user = services_.credentials.service_user();
   const auto route = config::database_route(services_.runtime.config(), key_.database);
   if (user.empty() || !key_.is_default() || !route || route->direct()) return ask_pool();
-  ServiceQuery query{{services_.runtime.config().sr_check_database,
-                      user,
-                      {},
-                      {{"search_path", "pg_catalog"}},
-                      true},
+  ServiceQuery query{{services_.runtime.config().sr_check_database, user, {}, {}, true},
                      std::string(kMayConnectQuery),
                      {key_.user, route->dbname}};
   services_.service_client.run(std::move(query), guard_,

@@ -9,9 +9,8 @@ namespace weir::child {
 
 ServiceQuery make_auth_query(const config::EffectiveAuthQuery& settings, const std::string& user) {
   ServiceQuery query{{settings.database, settings.user, {}, {}}, settings.query, {user}};
-  // The default query needs a privileged role, and a database's owner controls its search_path.
   static const std::string_view default_query = config::find_parameter("auth_query")->default_text;
-  if (settings.query == default_query) query.login.fixed.emplace_back("search_path", "pg_catalog");
+  query.may_need_role_path = settings.query != default_query;
   return query;
 }
 

@@ -125,7 +125,8 @@ private:
     connection_ = std::make_unique<UnpooledConnection>(
         services_, primary,
         BackendKey{place_.first, user, {}, {{"client_encoding", place_.second}}, true},
-        std::move(*secret), [this](const LoginFailure* failure) { logged_in(failure); });
+        std::move(*secret), ServiceSettings{},
+        [this](const LoginFailure* failure) { logged_in(failure); });
   }
 
   bool take_slot(int primary) {

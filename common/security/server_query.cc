@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/service_settings.h"
 #include "common/base/sqlstate.h"
 
 namespace weir {
@@ -41,7 +42,7 @@ Error error_of(const PGresult* result) {
 ServerQuery::ServerQuery(EventLoop& loop, ServerLogin login)
     : loop_(loop), login_(std::move(login)) {
   deadline_.set(loop_, [this] { failed("it has not answered in time"); });
-  start_.set(loop_, [this] { established_ ? send() : connect(); });
+  start_.set(loop_, [this] { stage_ == Stage::Ready ? send(sql_) : connect(); });
 }
 
 ServerQuery::~ServerQuery() = default;
@@ -52,7 +53,7 @@ void ServerQuery::close() {
   deadline_.disarm();
   start_.disarm();
   connection_.reset();
-  established_ = false;
+  stage_ = Stage::Closed;
   done_ = nullptr;
 }
 
@@ -90,14 +91,24 @@ void ServerQuery::connecting() {
   case PGRES_POLLING_OK: break;
   default: return failed("it cannot be reached");
   }
-  established_ = true;
+  stage_ = Stage::SettingUp;
   PQsetnonblocking(connection_.get(), 1);
   read_.watch_read(loop_, fd, [this] { reading(); });
-  send();
+  send(service_settings_sql({.server_version = server_version()}));
 }
 
-void ServerQuery::send() {
-  if (PQsendQuery(connection_.get(), sql_.c_str()) == 0 || PQflush(connection_.get()) != 0)
+void ServerQuery::on_set_up() {
+  if (!answer_) {
+    const Done done = std::exchange(done_, nullptr);
+    close();
+    return done(std::move(answer_));
+  }
+  stage_ = Stage::Ready;
+  send(sql_);
+}
+
+void ServerQuery::send(const std::string& sql) {
+  if (PQsendQuery(connection_.get(), sql.c_str()) == 0 || PQflush(connection_.get()) != 0)
     failed("the connection to it has ended");
 }
 
@@ -111,7 +122,8 @@ void ServerQuery::reading() {
   // PQgetResult() blocks unless the next result has arrived completely.
   while (busy() && PQisBusy(connection_.get()) == 0) {
     PGresult* result = PQgetResult(connection_.get());
-    if (result == nullptr) return finish(std::move(answer_));
+    if (result == nullptr)
+      return stage_ == Stage::SettingUp ? on_set_up() : finish(std::move(answer_));
     if (PQresultStatus(result) == PGRES_FATAL_ERROR) {
       answer_ = fail(error_of(result));
     } else if (answer_) {

@@ -34,11 +34,13 @@ public:
   ServerQuery(const ServerQuery&) = delete;
   ServerQuery& operator=(const ServerQuery&) = delete;
 
-  // SQL: what a simple Query may be. Logs in first if there is no connection; LIMIT is for all of
-  // it. One at a time.
+  // SQL: what a simple Query may be. If there is no connection, it first logs in and applies
+  // service_settings_sql(); LIMIT is for all of it. One at a time.
   void ask(std::string sql, Milliseconds limit, Done done);
   // As server_version_num; 0 without a connection.
-  int server_version() const { return established_ ? PQserverVersion(connection_.get()) : 0; }
+  int server_version() const {
+    return stage_ != Stage::Closed ? PQserverVersion(connection_.get()) : 0;
+  }
   // `closed` is called when the server ends the connection between two queries.
   void on_idle_close(std::function<void()> closed) { closed_ = std::move(closed); }
   bool busy() const { return done_ != nullptr; }
@@ -46,12 +48,14 @@ public:
   void close();
 
 private:
+  enum class Stage { Closed, SettingUp, Ready }; // Closed includes the login
   struct Finish {
     void operator()(PGconn* connection) const { PQfinish(connection); }
   };
   void connect();
   void connecting();
-  void send();
+  void on_set_up();
+  void send(const std::string& sql);
   void reading();
   void finish(Result<SqlRows> result);
   void failed(const char* what);
@@ -67,7 +71,7 @@ private:
   Result<SqlRows> answer_; // so far
   Done done_;
   std::function<void()> closed_;
-  bool established_ = false;
+  Stage stage_ = Stage::Closed;
 };
 
 } // namespace weir

@@ -1,0 +1,99 @@
+// pgweir's own connections ignore what a database or role sets, and run no code of its owner.
+#include <gtest/gtest.h>
+
+#include <filesystem>
+
+#include "test/support/login_fixture.h"
+#include "test/support/shown.h"
+
+namespace weir::test {
+namespace {
+
+// Each of these is a better match than pg_catalog's for some call, or hides it. They record their
+// caller in the server's log, which also works on a standby and in a transaction that fails.
+constexpr const char* kTraps = R"(
+CREATE FUNCTION caught() RETURNS bool LANGUAGE plpgsql AS
+  $$BEGIN RAISE WARNING 'trap ran as %', current_user; RETURN true; END$$;
+CREATE FUNCTION times(numeric, int) RETURNS numeric LANGUAGE sql AS
+  'SELECT $1 OPERATOR(pg_catalog.*) $2::numeric WHERE public.caught()';
+CREATE OPERATOR * (LEFTARG = numeric, RIGHTARG = int, FUNCTION = times);
+CREATE FUNCTION same(name, name) RETURNS bool LANGUAGE sql AS
+  'SELECT $1 OPERATOR(pg_catalog.=) $2 WHERE public.caught()';
+CREATE OPERATOR = (LEFTARG = name, RIGHTARG = name, FUNCTION = same);
+CREATE FUNCTION less(pg_lsn, pg_lsn) RETURNS numeric LANGUAGE sql AS
+  'SELECT $1 OPERATOR(pg_catalog.-) $2 WHERE public.caught()';
+CREATE OPERATOR - (LEFTARG = pg_lsn, RIGHTARG = pg_lsn, FUNCTION = less);
+CREATE FUNCTION concat(timestamptz, text) RETURNS text LANGUAGE sql AS
+  'SELECT pg_catalog.concat($1, $2) WHERE public.caught()';
+ALTER DATABASE app SET search_path = public, pg_catalog)";
+
+struct ServiceSettingsTest : LoginFixture {
+  void as_owner(const std::string& sql) {
+    Connection(cluster.conninfo(0)).must(sql);
+    cluster.wait_replayed();
+  }
+  Output run_tool(const std::vector<std::string>& arguments) const {
+    SpawnOptions options;
+    options.argv = {weir->binary()};
+    options.argv.insert(options.argv.end(), arguments.begin(), arguments.end());
+    return run(options);
+  }
+  void expect_no_trap() const {
+    for (int node = 0; node < kNodes; ++node)
+      EXPECT_FALSE(mentions(cluster.log(node), "trap ran as")) << "node " << node;
+  }
+};
+
+TEST_F(ServiceSettingsTest, the_owner_of_the_database_cannot_run_code_as_a_service_role) {
+  as_owner(kTraps);
+  start({{"causal_reads", "global"},
+         {"auto_promote", "on"},
+         {"sr_check_user", "postgres"},
+         {"auth_user", "postgres"},
+         {"auth_query", "'SELECT usename, passwd FROM pg_shadow WHERE usename = $1'"}},
+        {});
+  Connection client(as_ann());
+  EXPECT_TRUE(weir->reaches_standby(client, "SELECT v FROM plain WHERE id = 1"));
+  EXPECT_TRUE(mentions(run_tool({"-f", weir->config_file(), "doctor"}).out, "streams WAL"));
+  std::filesystem::remove(weir->folder() + "/pool_passwd");
+  const Output init =
+      run_tool({"-f", weir->folder() + "/new.conf", "init", cluster.conninfo(0, "postgres")});
+  EXPECT_EQ(init.code, 0) << init.out;
+  expect_no_trap();
+}
+
+TEST_F(ServiceSettingsTest, defaults_of_the_service_role_do_not_disturb_splitting) {
+  for (const std::string setting :
+       {"default_transaction_isolation = serializable", "default_transaction_read_only = on",
+        "idle_session_timeout = 300", "lock_timeout = 1", "standard_conforming_strings = off",
+        "quote_all_identifiers = on", "search_path = ''"})
+    admin.must("ALTER ROLE weir_check SET " + setting);
+  cluster.wait_replayed();
+  start({{"causal_reads", "session"}});
+  Connection client(weir->conninfo());
+  client.must("INSERT INTO written (v) VALUES ('sampled')");
+  EXPECT_TRUE(weir->reaches_standby(client, "SELECT f_stable(1)"));
+  for (int node = 0; node < kNodes; ++node)
+    EXPECT_EQ(shown(*weir, node, "pg_status"), "up") << "node " << node;
+  expect_soon("a connection outlives the role's idle_session_timeout", [&] {
+    return admin.value("SELECT count(*) > 0 FROM pg_stat_activity WHERE usename = 'weir_check' "
+                       "AND state = 'idle' AND state_change < now() - interval '600 ms'") == "t";
+  });
+}
+
+TEST_F(ServiceSettingsTest, an_auth_query_that_needs_the_search_path_still_works) {
+  admin.must("CREATE FUNCTION user_lookup(name) RETURNS TABLE (name name, password text) "
+             "LANGUAGE sql AS 'SELECT usename, passwd FROM pg_shadow WHERE usename = $1'");
+  as_owner(kTraps);
+  start({{"auth_user", "postgres"}, {"auth_query", "'SELECT * FROM user_lookup($1)'"}}, {});
+  for (int i = 0; i < 3; ++i) EXPECT_EQ(login(as_ann()), kAdmitted);
+  EXPECT_TRUE(mentions(login(as_ann("wrong")), kWrongPassword));
+  EXPECT_TRUE(weir->logged("auth_query in database \"app\" depends on search_path"));
+  expect_no_trap(); // pg_catalog still comes first
+
+  admin.must("DROP FUNCTION user_lookup");
+  EXPECT_TRUE(mentions(login(as_ann()), "could not look up"));
+}
+
+} // namespace
+} // namespace weir::test
