@@ -57,6 +57,11 @@ lb::NodeSet ReadBalancer::avoided() const {
           .now = monotonic_milliseconds(client_.now())};
 }
 
+bool ReadBalancer::may_read(int node, bool standby_only) const {
+  return lb::may_read(inputs(standby_only), node) &&
+         !attempt_.behind().test(static_cast<std::size_t>(node));
+}
+
 lb::Redirect ReadBalancer::redirect() const {
   const ClientIdentity& identity = client_.identity;
   return client_.policy().redirect(identity.application_name, identity.database, identity.user);

@@ -21,10 +21,7 @@ public:
   // Every node that the target may lead to, for SHOW ROUTE. `current`: where the session is.
   std::vector<int> candidates(const lb::Target& target, int current,
                               const lb::NodeSet& behind) const;
-  bool may_read(int node, bool standby_only) const {
-    return lb::may_read(inputs(standby_only), node) &&
-           !attempt_.behind().test(static_cast<std::size_t>(node));
-  }
+  bool may_read(int node, bool standby_only) const;
   bool has_standby() const;
   // The latest choice was the primary only because standbys are behind.
   bool fell_back() const { return fell_back_; }
