@@ -79,13 +79,11 @@ void log_statements(const ClientContext& client, const Batch& batch, const Attem
   for (const BatchItem& item : batch.items) {
     if (!item.executes() && !is_one_of(item.what, Sent::Parse, Sent::FunctionCall)) continue;
     const auto [prefix, text] = logged_text(batch, item);
-    const std::string_view safe = before_password(text);
-    const std::string_view mark = safe.size() < text.size() ? " [redacted]" : "";
-    if (config.log_statement)
-      client.write_log(log::Level::Log, "statement: {}{}{}", prefix, safe, mark);
+    const std::string safe = redact_passwords(text);
+    if (config.log_statement) client.write_log(log::Level::Log, "statement: {}{}", prefix, safe);
     if (config.log_per_node_statement)
-      log::print(log::Level::Log, context, "DB node id: {} backend pid: {} statement: {}{}{} ({})",
-                 node, backend.pid, prefix, safe, mark,
+      log::print(log::Level::Log, context, "DB node id: {} backend pid: {} statement: {}{} ({})",
+                 node, backend.pid, prefix, safe,
                  describe_decision(attempt, actual_reason(client, attempt, node)));
     if (!config.notice_per_node_statement || output.full() ||
         is_one_of(config.client_min_messages, "warning", "error", "fatal", "panic"))

@@ -4,7 +4,6 @@
 #include "child/login/auth_policy.h"
 #include "child/login/auth_query.h"
 #include "child/login/startup_request.h"
-#include "child/protocol/password_redaction.h"
 #include "child/state/login_defaults.h"
 
 namespace weir::child {
@@ -85,16 +84,6 @@ TEST(CurrentSecret, IsTheNewestThatOpensAServer) {
       {&old_key, &new_key, &verifier, &new_key},
   };
   for (const auto& row : cases) EXPECT_EQ(&current_secret(*row[0], row[1], row[2]), row[3]);
-}
-
-TEST(PasswordRedaction, CutsBeforeTheValue) {
-  const ParameterList cases{{"ALTER ROLE a PASSWORD", " 'x'"},
-                            {"create user a password", "\nE'x' login"},
-                            {"CREATE SUBSCRIPTION s CONNECTION 'password", "=x'"},
-                            {"CREATE TABLE t (password text)", ""},
-                            {"SELECT 1 FROM t WHERE password = $1", ""},
-                            {"ALTER ROLE a PASSWORD", ""}};
-  for (const auto& [kept, hidden] : cases) EXPECT_EQ(before_password(kept + hidden), kept);
 }
 
 TEST(LoginChange, FollowsTheCommandTag) {
