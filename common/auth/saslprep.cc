@@ -10,6 +10,7 @@ namespace weir::auth {
 
 std::string saslprep(std::string_view password) {
   std::string text(password);
+  if (text.size() > kMaxSaslprepInput) return text;
   if (std::all_of(text.begin(), text.end(), [](unsigned char c) { return c < 0x80; })) return text;
   char* prepared = nullptr;
   if (stringprep_profile(text.c_str(), &prepared, "SASLprep", STRINGPREP_NO_UNASSIGNED) !=
