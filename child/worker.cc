@@ -50,6 +50,7 @@ int Worker::run() {
               opened.error().message);
   }
   reload();
+  hba_hosts_.refresh();
   cluster_.isolation().look();
   refresh_nodes();
   on_wake_.watch_read(
@@ -100,6 +101,7 @@ void Worker::reload() {
   sessions_.for_each([](ClientSession& session) { session.config_changed(); });
   times_.expect(loop().now());
   refresh_nodes();
+  hba_hosts_.config_changed();
 }
 
 void Worker::apply_control() {
@@ -267,6 +269,7 @@ void Worker::tick() {
   logins_.expire(now,
                  [this](const DatabaseTarget& target) { return backends_.forget_pair(target); });
   credentials_.forget_unless([this](const std::string& user) { return logins_.has_user(user); });
+  hba_hosts_.refresh();
   survey_.sweep();
   cancels_.sweep(now);
   context_.mapping->databases(context_.slot)

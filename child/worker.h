@@ -83,8 +83,10 @@ private:
   ServiceClient service_client_{backend_services_};
   AuthThreads auth_threads_{ThreadPool(loop()), ThreadPool(loop()), ThreadPool(loop())};
   PendingLogins pending_logins_{rows_};
+  HbaHosts hba_hosts_{runtime_};
   const LoginServices login_services_{pool_services_, backends_,       service_client_,
-                                      auth_threads_,  pending_logins_, *this};
+                                      auth_threads_,  pending_logins_, hba_hosts_,
+                                      *this};
 
   CatalogLookup catalog_lookup_{backend_services_, service_client_, waiters_};
   Resolver resolver_{runtime_, catalog_lookup_};

@@ -31,7 +31,8 @@ auth::HbaRule rule_of_auth_type(std::string_view type, const security::Settings&
 
 Result<std::optional<auth::HbaRule>> select_auth_rule(const config::Config& config,
                                                       const security::Settings& settings,
-                                                      const ClientIdentity& client, bool tls) {
+                                                      const ClientIdentity& client, bool tls,
+                                                      const auth::HostNetworks& hosts) {
   if (settings.client_tls.required() && !tls && !client.is_local())
     return unauthorized("SSL required",
                         "client_tls_sslmode does not allow unencrypted connections.");
@@ -42,7 +43,7 @@ Result<std::optional<auth::HbaRule>> select_auth_rule(const config::Config& conf
   const bool physical = client.key.replication == "true";
   const std::string_view address = client.is_local() ? std::string_view() : client.peer;
   const auth::HbaRule* rule =
-      settings.hba->match({address, tls, client.database, client.user, physical});
+      settings.hba->match({address, tls, client.database, client.user, physical}, hosts);
   if (rule != nullptr && rule->method != auth::HbaMethod::Reject) return *rule;
   const std::string who =
       fmt::format("host \"{}\", user \"{}\", database \"{}\", SSL {}", client.peer, client.user,

@@ -13,7 +13,8 @@ namespace weir::child {
 // asked for what the server asks of pgweir.
 Result<std::optional<auth::HbaRule>> select_auth_rule(const config::Config& config,
                                                       const security::Settings& settings,
-                                                      const ClientIdentity& client, bool tls);
+                                                      const ClientIdentity& client, bool tls,
+                                                      const auth::HostNetworks& hosts = {});
 
 // Applies the rule's clientcert option. `certificate` is the client's, if it was verified. Its DNS
 // names identify the user only with `match_dns_names`.

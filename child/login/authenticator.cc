@@ -58,7 +58,8 @@ void Authenticator::start(std::function<void()> on_prompt) {
   if (!is_console()) route_ = config::database_route(services_.runtime.config(), client_.database);
   const security::Settings& settings = services_.runtime.security();
   const TlsSession* tls = stream_.tls();
-  auto rule = select_auth_rule(services_.runtime.config(), settings, client_, tls != nullptr);
+  auto rule = select_auth_rule(services_.runtime.config(), settings, client_, tls != nullptr,
+                               services_.hba_hosts.networks());
   if (!rule) return refuse(rule.error());
   rule_ = std::move(*rule);
   if (rule_ && rule_->client_cert != auth::ClientCert::Off) {

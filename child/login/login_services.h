@@ -2,6 +2,7 @@
 #pragma once
 
 #include "child/backend/service_client.h"
+#include "child/login/hba_hosts.h"
 #include "child/login/pending_logins.h"
 #include "child/pool/backend_cache.h"
 #include "child/runtime/session_host.h"
@@ -21,6 +22,7 @@ struct LoginServices : PoolServices {
   ServiceClient& service_client;
   AuthThreads& threads;
   PendingLogins& pending_logins;
+  const HbaHosts& hba_hosts;
   SessionHost& host;
 };
 

@@ -20,20 +20,22 @@ bool matches_database(const HbaNames& field, const HbaClient& client) {
          matches_name(field, client.database);
 }
 
-bool matches_address(const HbaEntry& entry, const std::optional<IpAddress>& address) {
+bool matches_address(const HbaEntry& entry, const std::optional<IpAddress>& address,
+                     const HostNetworks& hosts) {
   if (!address) return false;
+  const auto newer = hosts.find(entry.host);
   return entry.any_address ||
-         std::any_of(entry.networks.begin(), entry.networks.end(),
-                     [&](const IpNetwork& network) { return network.contains(*address); });
+         std::ranges::any_of(newer != hosts.end() ? newer->second : entry.networks,
+                             [&](const IpNetwork& network) { return network.contains(*address); });
 }
 
 bool matches_connection(const HbaEntry& entry, const HbaClient& client,
-                        const std::optional<IpAddress>& address) {
+                        const std::optional<IpAddress>& address, const HostNetworks& hosts) {
   switch (entry.type) {
   case HbaEntry::Type::Local: return client.address.empty();
-  case HbaEntry::Type::Host: return matches_address(entry, address);
-  case HbaEntry::Type::HostSsl: return client.tls && matches_address(entry, address);
-  case HbaEntry::Type::HostNoSsl: return !client.tls && matches_address(entry, address);
+  case HbaEntry::Type::Host: return matches_address(entry, address, hosts);
+  case HbaEntry::Type::HostSsl: return client.tls && matches_address(entry, address, hosts);
+  case HbaEntry::Type::HostNoSsl: return !client.tls && matches_address(entry, address, hosts);
   case HbaEntry::Type::HostGssEnc: break; // pgweir never negotiates GSSAPI encryption
   }
   return false;
@@ -41,11 +43,11 @@ bool matches_connection(const HbaEntry& entry, const HbaClient& client,
 
 } // namespace
 
-const HbaRule* Hba::match(const HbaClient& client) const {
+const HbaRule* Hba::match(const HbaClient& client, const HostNetworks& hosts) const {
   const auto address = parse_ip_address(client.address);
   for (const HbaEntry& entry : entries) {
-    if (matches_connection(entry, client, address) && matches_database(entry.databases, client) &&
-        matches_name(entry.users, client.user))
+    if (matches_connection(entry, client, address, hosts) &&
+        matches_database(entry.databases, client) && matches_name(entry.users, client.user))
       return &entry.rule;
   }
   return nullptr;

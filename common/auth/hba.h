@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -63,15 +64,19 @@ struct HbaEntry {
   HbaNames databases;
   HbaNames users;
   bool any_address = false;
-  std::vector<IpNetwork> networks;
+  std::string host;                // a host name, samehost or samenet; empty for a numeric address
+  std::vector<IpNetwork> networks; // of a `host`: as it was resolved when the file was read
   HbaRule rule;
 };
+
+// Later answers for HbaEntry::host.
+using HostNetworks = std::map<std::string, std::vector<IpNetwork>>;
 
 struct Hba {
   std::vector<HbaEntry> entries;
 
   // The first matching rule, or null: the client must be refused. Does no I/O.
-  const HbaRule* match(const HbaClient& client) const;
+  const HbaRule* match(const HbaClient& client, const HostNetworks& hosts = {}) const;
 };
 
 using ResolveNetworks = std::function<Result<std::vector<IpNetwork>>(const std::string& name)>;

@@ -188,6 +188,7 @@ Result<HbaEntry> parse_entry(Fields fields, const ResolveNetworks& resolve) {
   auto networks = resolve(*host);
   if (!networks)
     return invalid_setting("could not resolve \"" + *host + "\": " + networks.error().message);
+  entry.host = *host;
   entry.networks = std::move(*networks);
   return entry;
 }

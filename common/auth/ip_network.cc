@@ -114,8 +114,11 @@ Result<std::vector<IpNetwork>> resolve_networks(const std::string& name) {
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* first = nullptr;
-  if (const int code = ::getaddrinfo(name.c_str(), nullptr, &hints, &first); code != 0)
-    return fail(make_error(sqlstate::kInvalidParameterValue, ::gai_strerror(code)));
+  if (const int code = ::getaddrinfo(name.c_str(), nullptr, &hints, &first); code != 0) {
+    const bool absent = code == EAI_NONAME || code == EAI_NODATA;
+    return fail(make_error(absent ? sqlstate::kUndefinedObject : sqlstate::kInvalidParameterValue,
+                           ::gai_strerror(code)));
+  }
   const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owner(first, &::freeaddrinfo);
   std::vector<IpNetwork> networks;
   for (const addrinfo* each = first; each != nullptr; each = each->ai_next) {

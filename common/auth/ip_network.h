@@ -31,7 +31,8 @@ std::optional<IpNetwork> parse_cidr(std::string_view text);
 // "10.0.0.0" and "255.0.0.0", both of the same family.
 std::optional<IpNetwork> parse_masked_network(std::string_view address, std::string_view mask);
 
-// The networks of "samehost", "samenet" or a host name. Blocks.
+// The networks of "samehost", "samenet" or a host name. Blocks. Fails with 42704 if the name does
+// not exist, and with another code if the answer is unknown.
 Result<std::vector<IpNetwork>> resolve_networks(const std::string& name);
 
 } // namespace weir::auth
