@@ -89,7 +89,8 @@ void SessionTable::suspend(std::unique_ptr<ClientSession>& session) {
   }
   Sleepers::Asleep asleep{session->leave(),      std::make_unique<char[]>(snapshot->size()),
                           snapshot->size(),      session->active_at(),
-                          session->idle_until(), session->login_info()};
+                          session->idle_until(), session->login_info(),
+                          session->may_move()};
   std::copy(snapshot->begin(), snapshot->end(), asleep.snapshot.get());
   const int slot = session->slot();
   runtime_.loop().destroy_later(std::move(session));
@@ -183,8 +184,14 @@ bool SessionTable::migrate(ClientSession& session, int child) {
   const std::optional<std::string> snapshot = session.snapshot(ClientSession::For::Another);
   if (!snapshot) return false;
   const int slot = session.slot();
-  if (!services_.siblings.send(child, Siblings::Kind::Client, *snapshot, session.fd()))
+  shmem::ChildRow& recipient = runtime_.context().mapping->child_row(child);
+  ++recipient.arriving;
+  const bool runs = recipient.state == shmem::ChildState::Running;
+  if (!runs || !services_.siblings.send(child, Siblings::Kind::Client, *snapshot, session.fd())) {
+    recipient.end_arrival();
+    if (!runs) session.should_move(-1);
     return false;
+  }
   forget_moved(session);
   session.leave();
   rows_.count_moved();
@@ -207,14 +214,16 @@ void SessionTable::migrate_idle() {
       continue;
     if (const std::size_t room = room_in(slot); room > 0) others.push_back({slot, room});
   }
-  if (others.empty()) return;
-  resume_all();
   std::size_t next = 0;
-  for (std::size_t i = 0; i < sessions_.size() && !others.empty(); ++i) {
-    ClientSession* session = at(static_cast<int>(i));
+  for (int slot = 0; std::cmp_less(slot, sessions_.size()) && !others.empty(); ++slot) {
+    const bool suspended = sleepers_.has_movable(slot);
+    ClientSession* session = suspended ? &restore(slot, sleepers_.take(slot)) : at(slot);
+    if (suspended) services_.host.on_idle(); // it is suspended again if it stays
     if (session == nullptr || !session->may_move() || !session->can_sleep()) continue;
     const auto to = others.begin() + static_cast<std::ptrdiff_t>(next++ % others.size());
-    if (migrate(*session, to->child) && --to->room == 0) others.erase(to);
+    const bool moved = migrate(*session, to->child);
+    // A session that was suspended is small, so the failure lies with the recipient.
+    if (moved ? --to->room == 0 : suspended) others.erase(to);
   }
   rows_.set_asleep(sleepers_.count());
 }
@@ -228,6 +237,7 @@ void SessionTable::forget_moved(const ClientSession& session) {
 }
 
 void SessionTable::adopt(Bytes bytes, UniqueFd socket) {
+  runtime_.context().mapping->child_row(runtime_.context().slot).end_arrival();
   std::optional<SessionSnapshot> snapshot = decode_snapshot(bytes);
   if (!snapshot || !socket.valid()) {
     log::error("a client that came from another child is not understood, and is cut off");

@@ -27,6 +27,7 @@ public:
     Monotonic active_at{};              // the client's last sign of life
     Monotonic until = Monotonic::max(); // when its time is over (client_idle_timeout)
     LoginInfoPtr login;
+    bool movable = false; // ClientSession::may_move()
     bool valid() const { return socket.valid(); }
     std::string_view bytes() const { return {snapshot.get(), size}; }
   };
@@ -42,6 +43,9 @@ public:
   bool has(int slot) const {
     return slot >= 0 && static_cast<std::size_t>(slot) < slots_.size() &&
            slots_[static_cast<std::size_t>(slot)].valid();
+  }
+  bool has_movable(int slot) const {
+    return has(slot) && slots_[static_cast<std::size_t>(slot)].movable;
   }
   std::size_t count() const { return count_; }
   // Calls EACH(slot, asleep) for all; it must not add or take.

@@ -250,8 +250,9 @@ void Worker::maybe_exit() {
     backends_.drop_idle();
     // What the servers have not ended when this process goes, health has to find out.
     if (may_exit_at_ == Monotonic{}) may_exit_at_ = loop().now() + kEnding;
-    if (backends_.leases().ending() > 0 && !runtime_.stopping() && loop().now() < may_exit_at_)
-      return;
+    const bool closing = backends_.leases().ending() > 0 && !runtime_.stopping();
+    const bool client_arrives = context_.mapping->child_row(context_.slot).arriving > 0;
+    if ((closing || client_arrives) && loop().now() < may_exit_at_) return;
     loop().stop();
   }
 }

@@ -36,12 +36,25 @@ struct ChildRow {
   // begins.
   std::atomic<std::uint32_t> unfinished{0};
   std::atomic<std::uint64_t> quiet_epoch{0};
+  // The ServerStatus::config_generation that it has applied.
+  std::atomic<std::uint64_t> config_generation{0};
+  // Clients that other children have sent, or are about to send, and that this one has not read.
+  // The sender adds, and then checks the state. This child sets Draining, and then checks this
+  // count before it exits. So at least one of them sees the other.
+  std::atomic<std::int32_t> arriving{0};
   // to each node: in use by clients, or being opened
   std::array<std::atomic<std::uint32_t>, kMaxNodes> connections{};
   // of reads on each node, microseconds, smoothed
   std::array<std::atomic<std::uint32_t>, kMaxNodes> latency{};
 
   bool running() const { return state.load(std::memory_order_relaxed) == ChildState::Running; }
+
+  // An announced client has arrived, or was not sent. reset() may have cleared the count since.
+  void end_arrival() {
+    std::int32_t count = arriving;
+    while (count > 0 && !arriving.compare_exchange_weak(count, count - 1)) {
+    }
+  }
 
   // The parent, for a child that is gone. The slots used stay: the rows were touched.
   void reset() {
@@ -59,6 +72,8 @@ struct ChildRow {
     moved_away = 0;
     unfinished = 0;
     quiet_epoch = 0;
+    config_generation = 0;
+    arriving = 0;
     for (auto& count : connections) count.store(0, std::memory_order_relaxed);
     for (auto& time : latency) time.store(0, std::memory_order_relaxed);
   }
