@@ -118,9 +118,9 @@ bool Listener::may_accept() {
   const Runtime& runtime = services_.runtime;
   const int me = runtime.context().slot;
   read_loads(*runtime.context().mapping, services_.runtime.loop().now(), most_clients_, loads_);
-  // TLS clients cannot migrate when the load grows, so they are spread from the start.
-  const bool movable =
-      runtime.config().pool_mode != "session" && !runtime.security().client_tls.enabled();
+  // TLS clients and those of session pools cannot migrate when the load grows. A new client may be
+  // one of them, so all are spread from the start.
+  const bool movable = !runtime.has_session_pools() && !runtime.security().client_tls.enabled();
   // So are the first clients: after a restart many come at once, and no load is measured yet.
   const bool measured = services_.runtime.loop().now() - created_at_ > std::chrono::seconds(1);
   NewClient whose = movable && measured ? whose_new_client(me, loads_) : NewClient::Whoevers;

@@ -34,6 +34,7 @@ public:
   const lb::Policy& policy() const { return policy_; }
   // Some pool uses transaction or statement pooling.
   bool lends() const { return lends_; }
+  bool has_session_pools() const { return has_session_pools_; }
   // Plain reads may take the fast path.
   bool lets_reads_through() const { return lets_reads_through_; }
   // Reads may go to standbys whose WAL positions are known, so causal_reads applies.
@@ -71,6 +72,7 @@ private:
   std::uint32_t server_tls_version_ = 0;
   lb::Policy policy_;
   bool lends_ = false;
+  bool has_session_pools_ = false;
   bool checks_replay_ = false;
   bool lets_reads_through_ = false;
   bool tells_statements_ = false;

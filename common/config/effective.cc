@@ -106,6 +106,17 @@ bool lends_connections(const Config& config) {
          lends(lines.databases) || lends(lines.users) || lends(lines.pools);
 }
 
+bool has_session_pools(const Config& config) {
+  const auto has_one = [](const auto& table) {
+    return std::any_of(table.begin(), table.end(), [](const auto& entry) {
+      return entry.second.pool_mode == PoolMode::Session;
+    });
+  };
+  const SectionTables& lines = config.settings;
+  return parse_pool_mode(config.pool_mode).value_or(PoolMode::Session) == PoolMode::Session ||
+         has_one(lines.databases) || has_one(lines.users) || has_one(lines.pools);
+}
+
 EffectivePool effective_pool(const Config& config, std::string_view database, std::string_view user,
                              const RuntimeOverrides& runtime) {
   const Levels said = levels(config, database, user);
