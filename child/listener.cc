@@ -58,8 +58,9 @@ std::string peer_text(const sockaddr_storage& address, int& port) {
 
 } // namespace
 
-Listener::Listener(const LoginServices& services, SessionTable& sessions)
-    : services_(services), sessions_(sessions),
+Listener::Listener(const LoginServices& services, SessionTable& sessions,
+                   std::function<void()> before_accept)
+    : services_(services), sessions_(sessions), before_accept_(std::move(before_accept)),
       most_clients_(static_cast<std::size_t>(services.runtime.context().client_capacity)),
       spread_(std::max(usable_cpus(), kLeastSpread)) {
   retry_.set(services.runtime.loop(), [this] {
@@ -155,6 +156,7 @@ void Listener::reconsider() {
 
 void Listener::accept_from(std::size_t index) {
   if (stopped_) return;
+  before_accept_();
   const bool overdue = std::exchange(overdue_, false);
   if (!may_accept() && (!overdue || is_overfull(services_.runtime.context().slot, loads_,
                                                 services_.runtime.config().max_pool)))

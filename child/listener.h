@@ -16,7 +16,9 @@ class SessionTable;
 
 class Listener {
 public:
-  Listener(const LoginServices& services, SessionTable& sessions);
+  // `before_accept` lets a reload apply to a client that has arrived before the signal is handled.
+  Listener(const LoginServices& services, SessionTable& sessions,
+           std::function<void()> before_accept);
   void start();
   // For good: this process closes its copies of the sockets.
   // The Unix sockets stay open, for the console.
@@ -36,6 +38,7 @@ private:
 
   const LoginServices& services_;
   SessionTable& sessions_;
+  std::function<void()> before_accept_;
   std::vector<std::unique_ptr<FdEvent>> events_;
   Timer retry_;
   std::vector<ChildLoad> loads_;

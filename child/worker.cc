@@ -49,6 +49,7 @@ int Worker::run() {
     log::info("io_uring cannot be used, so each read and write takes a system call: {}",
               opened.error().message);
   }
+  rows_.set_config_generation(config_generation_);
   reload();
   hba_hosts_.refresh();
   cluster_.isolation().look();
@@ -102,6 +103,7 @@ void Worker::reload() {
   times_.expect(loop().now());
   refresh_nodes();
   hba_hosts_.config_changed();
+  rows_.set_config_generation(generation);
 }
 
 void Worker::apply_control() {

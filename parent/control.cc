@@ -16,10 +16,12 @@ namespace weir::parent {
 namespace {
 
 int await_reload(const std::string& path, pid_t pid, std::uint64_t attempt) {
-  // Long enough for two runs of ssl_passphrase_command.
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(70);
+  // Long enough for two attempts, with ssl_passphrase_command and the wait for the children.
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(80);
   while (is_alive(pid) && std::chrono::steady_clock::now() < deadline) {
     if (const auto state = read_reload_file(path); state && state->ended >= attempt) {
+      if (!state->warning.empty())
+        std::fprintf(stderr, "pgweir: warning: %s\n", state->warning.c_str());
       if (state->error.empty()) return 0;
       std::fprintf(stderr, "pgweir: reload failed, nothing is changed: %s\n", state->error.c_str());
       return 1;

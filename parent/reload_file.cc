@@ -21,7 +21,8 @@ bool write_reload_file(const std::string& path, const ReloadState& state) {
   std::string scratch = path + ".XXXXXX";
   const UniqueFd fd(::mkostemp(scratch.data(), O_CLOEXEC));
   if (!fd.valid()) return false;
-  const std::string text = fmt::format("{} {}\n{}\n", state.begun, state.ended, state.error);
+  const std::string text =
+      fmt::format("{} {}\n{}\n{}\n", state.begun, state.ended, state.error, state.warning);
   if (::write(fd.get(), text.data(), text.size()) == static_cast<ssize_t>(text.size()) &&
       ::rename(scratch.c_str(), path.c_str()) == 0)
     return true;
@@ -33,7 +34,9 @@ std::optional<ReloadState> read_reload_file(const std::string& path) {
   std::ifstream file(path);
   ReloadState state;
   if (!(file >> state.begun >> state.ended)) return std::nullopt;
-  std::getline(file >> std::ws, state.error);
+  file.ignore(); // the end of the first line
+  std::getline(file, state.error);
+  std::getline(file, state.warning);
   return state;
 }
 

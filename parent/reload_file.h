@@ -13,7 +13,8 @@ namespace weir::parent {
 struct ReloadState {
   std::uint64_t begun = 0; // number of attempts
   std::uint64_t ended = 0;
-  std::string error; // of the attempt that ended last; empty: it succeeded
+  std::string error;     // of the attempt that ended last; empty: it succeeded
+  std::string warning{}; // about an attempt that succeeded
 };
 
 std::string reload_file_path(const config::Config& config);

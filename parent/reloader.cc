@@ -11,6 +11,7 @@
 #include "common/config/tenants.h"
 #include "common/security/load.h"
 #include "common/security/reload_channel.h"
+#include "common/shmem/mapping.h"
 #include "parent/passphrase.h"
 #include "parent/sd_notify.h"
 #include "watchdog/settings.h"
@@ -57,6 +58,7 @@ void log_load_messages(const config::LoadOutcome& outcome, const security::Setti
 
 Reloader::Reloader(EventLoop& loop, const process::RoleContext& context, Apply apply)
     : loop_(loop), context_(context), apply_(std::move(apply)), passphrase_command_(loop) {
+  children_poll_.set(loop, [this] { await_children(); });
   report();
 }
 
@@ -68,10 +70,37 @@ void Reloader::request(Done done) {
   sd_notify(fmt::format("RELOADING=1\nMONOTONIC_USEC={}", monotonic_microseconds(monotonic_now()))
                 .c_str());
   state_.begun = context_.reloads->begin_attempt();
+  state_.warning.clear();
   report();
   if (const Status read = read_config(); !read) return finish(read);
   fetch_passphrase(passphrase_command_, *loaded_.config, inputs_,
-                   [this](const Status& fetched) { finish(fetched ? accept() : fetched); });
+                   [this](const Status& fetched) { apply(fetched); });
+}
+
+void Reloader::apply(const Status& fetched) {
+  if (const Status accepted = fetched ? accept() : fetched; !accepted) return finish(accepted);
+  pending_tls_.clear();
+  children_deadline_ = monotonic_now() + kChildPatience;
+  await_children();
+}
+
+void Reloader::await_children() {
+  constexpr Milliseconds kPoll{2};
+  std::vector<std::int32_t> late;
+  for (int slot = 0; slot < context_.mapping->children(); ++slot) {
+    const shmem::ChildRow& row = context_.mapping->child_row(slot);
+    // A child that is starting checks the generation before it accepts a client.
+    if (row.pid != 0 && row.config_generation < context_.config_generation) late.push_back(row.pid);
+  }
+  if (!late.empty() && monotonic_now() < children_deadline_) return children_poll_.arm(kPoll);
+  children_deadline_.reset();
+  if (!late.empty()) {
+    state_.warning =
+        fmt::format("these child processes have not applied the reload within {} s: {}",
+                    kChildPatience.count(), fmt::join(late, ", "));
+    log::warning("{}", state_.warning);
+  }
+  finish({});
 }
 
 Result<std::string> Reloader::set(const std::string& name, const std::string& value) {
@@ -86,7 +115,7 @@ Result<std::string> Reloader::set(const std::string& name, const std::string& va
   // A console administrator must not be able to run shell commands.
   if (!tenant && !config::is_settable(*parameter))
     return refuse("it can be set only in the configuration file");
-  if (state_.begun != state_.ended) return refuse("a reload is running");
+  if (is_loading()) return refuse("a reload is running");
   Result<security::Inputs> accepted = context_.reloads->accepted_inputs();
   if (!accepted) return fail(accepted.error());
   inputs_ = *std::move(accepted);
@@ -165,7 +194,6 @@ void Reloader::finish(const Status& outcome) {
   state_.ended = state_.begun;
   state_.error = outcome ? "" : outcome.error().one_line();
   if (outcome) {
-    pending_tls_.clear();
     log::info("reload: done");
   } else if (context_.config->log_format == "pgbouncer") {
     log::error("{} (reload failed, nothing is changed)", state_.error);

@@ -1,10 +1,12 @@
 // The parent's side of a reload. It loads the configuration and every security file, and applies
-// all of them or none. The loop keeps running while ssl_passphrase_command does.
+// all of them or none. The loop keeps running while ssl_passphrase_command does. An attempt
+// ends when every child has applied the result, or after kChildPatience.
 #pragma once
 
 #include <functional>
 #include <memory>
 
+#include "common/base/event.h"
 #include "common/base/event_loop.h"
 #include "common/command/command.h"
 #include "common/config/loader.h"
@@ -33,6 +35,8 @@ void log_load_messages(const config::LoadOutcome& outcome, const security::Setti
 
 class Reloader {
 public:
+  static constexpr std::chrono::seconds kChildPatience{5};
+
   // CONTEXT holds the running settings. APPLY replaces them and signals the other processes.
   using Apply = std::function<void(Accepted)>;
   Reloader(EventLoop& loop, const process::RoleContext& context, Apply apply);
@@ -46,9 +50,13 @@ public:
   Result<std::string> set(const std::string& name, const std::string& value);
 
 private:
+  // An attempt has begun and has not yet reached the children.
+  bool is_loading() const { return state_.begun != state_.ended && !children_deadline_; }
   Status read_config();
   Status accept();
   void log_changes() const;
+  void apply(const Status& fetched);
+  void await_children();
   void finish(const Status& outcome);
   void report() const;
 
@@ -64,6 +72,8 @@ private:
   security::Inputs inputs_;
   config::LoadOutcome loaded_;
   command::Command passphrase_command_;
+  std::optional<Monotonic> children_deadline_; // set while the children apply it
+  Timer children_poll_;
 };
 
 } // namespace weir::parent

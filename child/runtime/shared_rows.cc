@@ -72,6 +72,10 @@ std::int64_t SharedRows::authenticated_clients() const {
   return sum;
 }
 
+void SharedRows::set_config_generation(std::uint64_t generation) {
+  context_.mapping->child_row(context_.slot).config_generation = generation;
+}
+
 void SharedRows::publish_session(int slot, const shmem::SessionRow& row) {
   if (slot >= context_.mapping->plan().sessions_per_child) return;
   shmem::ChildRow& child = context_.mapping->child_row(context_.slot);

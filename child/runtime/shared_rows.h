@@ -31,6 +31,8 @@ public:
   // Over all children.
   std::int64_t authenticated_clients() const;
 
+  void set_config_generation(std::uint64_t generation);
+
   void publish_session(int slot, const shmem::SessionRow& row);
   // Only its state and transaction status have changed.
   void publish_phase(int slot, char status, std::uint8_t state);
