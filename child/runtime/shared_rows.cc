@@ -76,7 +76,52 @@ void SharedRows::set_config_generation(std::uint64_t generation) {
   context_.mapping->child_row(context_.slot).config_generation = generation;
 }
 
+SharedRows::Clients SharedRows::count_clients(std::string_view database,
+                                              std::string_view user) const {
+  shmem::SessionRow names; // truncated like those in the rows
+  names.database.assign(database);
+  names.user.assign(user);
+  const auto database_key = shmem::ClientCounts::database_key(names.database.view());
+  const auto user_key = shmem::ClientCounts::user_key(names.user.view());
+  shmem::Mapping& mapping = *context_.mapping;
+  Clients clients;
+  for (int child = 0; child < mapping.children(); ++child) {
+    if (mapping.child_row(child).clients == 0) continue; // reading would allocate its pages
+    const auto of_database = mapping.client_counts(child).count(database_key);
+    const auto of_user = mapping.client_counts(child).count(user_key);
+    if (of_database && of_user) {
+      clients.of_database += *of_database;
+      clients.of_user += *of_user;
+      continue;
+    }
+    shmem::SessionRow row;
+    for (const shmem::SessionSlot& slot : mapping.used_session_rows(child)) {
+      if (!slot.read(row) || !row.in_use) continue;
+      if (row.database.view() == names.database.view()) ++clients.of_database;
+      if (row.user.view() == names.user.view()) ++clients.of_user;
+    }
+  }
+  return clients;
+}
+
+// The names of a session do not change while its row is in use.
+void SharedRows::update_counts(int slot, const shmem::SessionRow& row) {
+  const auto index = static_cast<std::size_t>(slot);
+  if (counted_.size() <= index) counted_.resize(index + 1);
+  std::optional<Counted>& counted = counted_[index];
+  shmem::ClientCounts& counts = context_.mapping->client_counts(context_.slot);
+  if (row.in_use && !counted) {
+    counted = Counted{counts.add(shmem::ClientCounts::database_key(row.database.view())),
+                      counts.add(shmem::ClientCounts::user_key(row.user.view()))};
+  } else if (!row.in_use && counted) {
+    counts.remove(counted->database);
+    counts.remove(counted->user);
+    counted.reset();
+  }
+}
+
 void SharedRows::publish_session(int slot, const shmem::SessionRow& row) {
+  update_counts(slot, row);
   if (slot >= context_.mapping->plan().sessions_per_child) return;
   shmem::ChildRow& child = context_.mapping->child_row(context_.slot);
   const auto used = static_cast<std::uint32_t>(slot + 1);
@@ -91,6 +136,7 @@ void SharedRows::publish_phase(int slot, char status, std::uint8_t state) {
 }
 
 void SharedRows::forget_session(int slot) {
+  update_counts(slot, {});
   if (slot < context_.mapping->plan().sessions_per_child)
     context_.mapping->session_row(context_.slot, slot).publish(shmem::SessionRow{});
 }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "common/process/role_context.h"
+#include "common/shmem/client_counts.h"
 #include "common/shmem/session_rows.h"
 #include "common/shmem/statement_counts.h"
 #include "lb/choose.h"
@@ -33,6 +34,13 @@ public:
 
   void set_config_generation(std::uint64_t generation);
 
+  struct Clients {
+    std::int64_t of_database = 0;
+    std::int64_t of_user = 0;
+  };
+  // Those whose row is published and in use, over all children.
+  Clients count_clients(std::string_view database, std::string_view user) const;
+
   void publish_session(int slot, const shmem::SessionRow& row);
   // Only its state and transaction status have changed.
   void publish_phase(int slot, char status, std::uint8_t state);
@@ -48,8 +56,15 @@ public:
   shmem::NodeCounts& counts(int node);
 
 private:
+  struct Counted {
+    shmem::ClientCounts::Place database;
+    shmem::ClientCounts::Place user;
+  };
+  void update_counts(int slot, const shmem::SessionRow& row);
+
   process::RoleContext& context_;
   std::vector<bool> node_seen_;
+  std::vector<std::optional<Counted>> counted_; // by session slot
 };
 
 } // namespace weir::child

@@ -14,28 +14,6 @@
 namespace weir::child {
 namespace {
 
-struct Clients {
-  std::int64_t of_database = 0;
-  std::int64_t of_user = 0;
-};
-
-// Those that are logged in, over all children.
-Clients count_clients(shmem::Mapping& mapping, std::string_view database, std::string_view user) {
-  Clients clients;
-  shmem::SessionRow row;
-  shmem::SessionRow name;
-  name.database.assign(database);
-  name.user.assign(user);
-  for (int child = 0; child < mapping.children(); ++child) {
-    for (const shmem::SessionSlot& slot : mapping.used_session_rows(child)) {
-      if (!slot.read(row) || !row.in_use) continue;
-      if (row.database.view() == name.database.view()) ++clients.of_database;
-      if (row.user.view() == name.user.view()) ++clients.of_user;
-    }
-  }
-  return clients;
-}
-
 // max_db_client_connections and max_user_client_connections. The client counts itself first: of two
 // that come at the same time and are one too many together at least one is refused.
 std::optional<Error> beyond_limits(const SessionServices& services, const ClientSession& session,
@@ -45,8 +23,7 @@ std::optional<Error> beyond_limits(const SessionServices& services, const Client
     return std::nullopt;
   const ClientIdentity& identity = session.identity();
   session.publish();
-  const Clients clients =
-      count_clients(*services.runtime.context().mapping, identity.database, identity.user);
+  const SharedRows::Clients clients = services.rows.count_clients(identity.database, identity.user);
   const bool of_database = clients.of_database > allowed.max_db_client_connections;
   if (!of_database && clients.of_user <= allowed.max_user_client_connections) return std::nullopt;
   const char* name = of_database ? "max_db_client_connections" : "max_user_client_connections";

@@ -17,6 +17,7 @@
 #include "common/shmem/budget_board.h"
 #include "common/shmem/cancel_mailbox.h"
 #include "common/shmem/child_rows.h"
+#include "common/shmem/client_counts.h"
 #include "common/shmem/database_counts.h"
 #include "common/shmem/database_recalls.h"
 #include "common/shmem/host_cursors.h"
@@ -93,6 +94,7 @@ struct ChildPart {
   std::array<NodeCounts, kMaxNodes> counts; // only those of nodes in use are ever touched
   ReportHead report;
   DatabaseTable databases;
+  ClientCounts clients;
 };
 
 using BackendSlot = Published<BackendRow>;
