@@ -91,6 +91,17 @@ bool trust_needs_known_user(const config::Config& config, bool has_auth_query) {
   return !config.enable_pool_hba && config.auth_type != "any" && (has_file || has_auth_query);
 }
 
+Error no_password_for_server(const std::string& user) {
+  return make_fatal(sqlstate::kInvalidPassword,
+                    fmt::format("cannot log in to the server as user \"{}\"", user),
+                    "The server asks for a password, and pgweir has none for this user.",
+                    "Add the password to pool_passwd, or use a password method for this client.");
+}
+
+bool is_administrator(const config::Config& config, const std::string& user) {
+  return std::ranges::count(config.admin_users, user) > 0;
+}
+
 Result<ConsoleAccess> console_access(const config::Config& config, const std::string& user) {
   if (std::ranges::count(config.admin_users, user) > 0) return ConsoleAccess::Admin;
   if (std::ranges::count(config.stats_users, user) > 0 || config.auth_type == "any")

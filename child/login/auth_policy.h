@@ -30,6 +30,10 @@ auth::Method password_exchange(auth::HbaMethod method, const std::optional<auth:
 // As in PgBouncer, trust under auth_type admits only known users, if there is a list of them.
 bool trust_needs_known_user(const config::Config& config, bool has_auth_query);
 
+Error no_password_for_server(const std::string& user);
+
+// Whether `user` is in admin_users.
+bool is_administrator(const config::Config& config, const std::string& user);
 Result<ConsoleAccess> console_access(const config::Config& config, const std::string& user);
 
 } // namespace weir::child

@@ -273,11 +273,14 @@ void Authenticator::method_passed() {
   if (is_console()) return accept();
   if (route_ && route_->user && (route_->password || *route_->user != client_.user))
     use_forced_secret();
-  // The server may be restarting. The pool has no connections, so the next ones check the login.
+  // During PAUSE the server may be restarting, so the client is admitted and the session makes the
+  // check later. A replication client opens its own connection, which is a check.
   const LoginInfo* known = services_.logins.find(client_.key.target());
   if (rule_ && known != nullptr && known->ready() &&
-      services_.control.state().paused(client_.database))
+      services_.control.state().paused(client_.database)) {
+    result_.check_deferred = !client_.is_replication();
     return accept();
+  }
   ask_server();
 }
 
@@ -304,13 +307,7 @@ void Authenticator::on_verdict(const Result<AccessVerdict>& verdict) {
     server_method_ = verdict->method;
     return look_up_secret();
   }
-  if (!verdict->accepted) {
-    return refuse(
-        make_fatal(sqlstate::kInvalidPassword,
-                   fmt::format("cannot log in to the server as user \"{}\"", client_.user),
-                   "The server asks for a password, and pgweir has none for this user.",
-                   "Add the password to pool_passwd, or use a password method for this client."));
-  }
+  if (!verdict->accepted) return refuse(no_password_for_server(client_.user));
   if (verdict->method != auth::AskedMethod::Trust) {
     services_.credentials.accepted(client_.key.target(), *result_.secret, verdict->began);
   } else if (!rule_ && !stored_.secret) {

@@ -18,7 +18,8 @@ namespace weir::child {
 struct Authenticated {
   std::optional<auth::Secret> secret; // for server logins
   ConsoleAccess console = ConsoleAccess::None;
-  std::string reply; // still to be sent; ends with AuthenticationOk
+  bool check_deferred = false; // no server has confirmed the login: see DeferredCheck
+  std::string reply;           // still to be sent; ends with AuthenticationOk
 };
 
 class Authenticator {

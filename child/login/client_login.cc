@@ -187,6 +187,7 @@ void ClientLogin::authenticated(Result<Authenticated> result) {
     return finish(std::move(console));
   }
   secret_ = std::move(result->secret);
+  check_deferred_ = result->check_deferred;
   info_ = &services_.logins.entry(identity_.key.target());
   phase_ = Phase::Server;
   proceed();
@@ -445,7 +446,7 @@ void ClientLogin::welcome() {
     give_backend_back();
   }
   finish({ConsoleAccess::None, std::move(parameters_), std::move(secret_), info_,
-          std::move(reported_), std::move(backend_)});
+          std::move(reported_), std::move(backend_), check_deferred_});
 }
 
 // The session uncorks the stream, so that the whole welcome takes one write.

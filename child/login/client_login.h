@@ -103,6 +103,7 @@ private:
   ParameterList reported_;
   int requests_ = 0;          // SSLRequest and GSSENCRequest seen
   bool opened_fresh_ = false; // what was asked for last is a login of its own
+  bool check_deferred_ = false;
   bool asked_defaults_ = false;
   bool defaults_checked_ = false; // ... or cannot be now
   bool startup_checked_ = false;

@@ -33,6 +33,7 @@ struct LoginResult {
   LoginInfoPtr info;
   ParameterList reported;           // ParameterStatus values that differ from the pair's
   std::unique_ptr<Backend> backend; // a connection opened with this client's startup parameters
+  bool check_deferred = false;      // no server has confirmed the login: see DeferredCheck
 };
 
 } // namespace weir::child

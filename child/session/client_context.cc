@@ -86,6 +86,7 @@ void ClientContext::save(SessionSnapshot& snapshot) const {
   snapshot.cancel_pid = cancel_key.pid;
   snapshot.cancel_secret = cancel_key.secret;
   snapshot.pool_mode = pool_mode;
+  snapshot.check_deferred = check_deferred;
   if (secret) save_secret(snapshot, *secret, services.credentials.find(identity.user));
 }
 
@@ -103,6 +104,7 @@ void ClientContext::restore(SessionSnapshot& snapshot) {
   connected_epoch = snapshot.connected_epoch;
   cancel_key = {snapshot.cancel_pid, snapshot.cancel_secret};
   pool_mode = snapshot.pool_mode;
+  check_deferred = snapshot.check_deferred;
   login = &services.logins.entry(identity.key.target());
   direct = login->direct;
   catalog_name = login->catalog;

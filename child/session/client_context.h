@@ -27,6 +27,7 @@ struct ClientContext {
   ClientIdentity identity;
   LoginInfoPtr login; // null before the login ends, and on the console
   std::optional<auth::Secret> secret;
+  bool check_deferred = false; // no server has confirmed the login: see DeferredCheck
   PoolMode pool_mode = PoolMode::Session;
   // It uses the own server of a [databases] entry. After a reload these two follow `login`
   // once the session holds no connection.

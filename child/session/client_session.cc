@@ -127,6 +127,7 @@ ClientSession::Step ClientSession::read_raw() {
 ClientSession::Step ClientSession::serve(Batch& batch) {
   RoutePlan plan;
   timers_.on_query(client_.now());
+  if (client_.check_deferred && awaits_login_check(batch)) return Step::Wait;
   plain_reads_ = plain_reads_ && route_plain(batch);
   Step step = plain_reads_ ? Step::Next : route(batch, plan);
   if (step == Step::Next) step = admit(batch, plan);

@@ -20,6 +20,7 @@ namespace weir::child {
 
 class ClientLogin;
 class ConsoleClient;
+class DeferredCheck;
 
 enum class ClientState : std::uint8_t {
   // The loop reads input in these three.
@@ -197,6 +198,8 @@ private:
   void end(std::string_view why) override;
   void welcome(LoginResult& login);
   bool begin_session(LoginResult& login, std::string& out);
+  bool awaits_login_check(Batch& batch);
+  void on_login_checked(const Status& outcome);
   void on_end_of_input(Stream::Outcome outcome);
   bool owes_replies() const;
   bool has_cancellable_work() const;
@@ -211,6 +214,7 @@ private:
   ClientContext client_;
   Stream stream_;
   std::unique_ptr<ClientLogin> login_;
+  std::unique_ptr<DeferredCheck> login_check_;
   std::unique_ptr<ConsoleClient> console_;
   InputScheduler scheduler_{client_.loop(), [this] { run(); }};
   HalfClose half_close_;

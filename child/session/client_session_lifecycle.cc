@@ -3,6 +3,7 @@
 #include "child/console/console_client.h"
 #include "child/login/client_log.h"
 #include "child/login/client_login.h"
+#include "child/login/deferred_check.h"
 #include "child/pool/leases.h"
 #include "child/protocol/pgbouncer_errors.h"
 #include "common/admin/show_version.h"
@@ -138,6 +139,7 @@ bool ClientSession::begin_session(LoginResult& login, std::string& out) {
   const std::string& database = identity().database;
   const std::string& user = identity().user;
   client_.secret = std::move(login.secret);
+  client_.check_deferred = login.check_deferred;
   client_.login = std::move(login.info);
   client_.direct = login.backend != nullptr ? login.backend->is_direct() : client_.login->direct;
   if (client_.direct == client_.login->direct) client_.catalog_name = client_.login->catalog;
@@ -157,6 +159,35 @@ bool ClientSession::begin_session(LoginResult& login, std::string& out) {
   plain_reads_ = client_.shares_connections() && router_.allows_plain_reads();
   services.host.on_idle();
   return true;
+}
+
+// While the pause lasts, pgweir's own SHOW and PGPOOL commands are answered without the check.
+bool ClientSession::awaits_login_check(Batch& batch) {
+  plain_reads_ = false;
+  if (client_.services.control.state().paused(identity().database)) {
+    statements_.resolve(batch, commands_.in_progress());
+    if (commands_.handles(batch)) return false;
+  }
+  set_phase(ClientState::AwaitBackend);
+  if (login_check_ == nullptr) {
+    login_check_ = std::make_unique<DeferredCheck>(
+        client_.services, identity(), client_.secret,
+        [this](const Status& outcome) { on_login_checked(outcome); });
+  }
+  return true;
+}
+
+void ClientSession::on_login_checked(const Status& outcome) {
+  login_check_.reset();
+  // The statement was canceled. The next one starts another check.
+  if (phase_ != ClientState::AwaitBackend) return;
+  if (!outcome) {
+    client_.write_log(log::Level::Log, "login failed: {}", outcome.error().message);
+    return fail(outcome.error());
+  }
+  client_.check_deferred = false;
+  set_phase(ClientState::Idle);
+  run();
 }
 
 void ClientSession::resume_input() {
@@ -251,6 +282,7 @@ void ClientSession::end(std::string_view why, const Error* last) {
   }
   set_phase(ClientState::Closing);
   if (login_ != nullptr) login_->abandon();
+  login_check_.reset();
   if (console_ != nullptr) console_->abandon();
   listen_.stop();
   effects_.publish();

@@ -82,6 +82,7 @@ struct SessionSnapshot {
   std::optional<Pair> pair;
   std::int64_t last_write = 0; // monotonic milliseconds
   std::uint64_t serial = 0;
+  bool check_deferred = false; // see ClientContext
 
   bool operator==(const SessionSnapshot&) const = default;
 };
