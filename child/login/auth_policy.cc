@@ -103,7 +103,7 @@ bool is_administrator(const config::Config& config, const std::string& user) {
 }
 
 Result<ConsoleAccess> console_access(const config::Config& config, const std::string& user) {
-  if (std::ranges::count(config.admin_users, user) > 0) return ConsoleAccess::Admin;
+  if (is_administrator(config, user)) return ConsoleAccess::Admin;
   if (std::ranges::count(config.stats_users, user) > 0 || config.auth_type == "any")
     return ConsoleAccess::Stats;
   return unauthorized("not allowed", fmt::format("User \"{}\" may not use the console.", user),

@@ -1,5 +1,6 @@
 #include "child/session/client_context.h"
 
+#include "child/login/auth_policy.h"
 #include "child/login/client_log.h"
 #include "common/base/sqlstate.h"
 #include "common/config/log_settings.h"
@@ -56,6 +57,10 @@ std::unique_ptr<Error> ClientContext::check_memory(std::size_t bytes) const {
           "The session's prepared statements, portals, settings, savepoints and channels need more than {} bytes.",
           limit),
       "Close or release those that are no longer needed, or raise max_client_state_size."));
+}
+
+bool ClientContext::is_administrator() const {
+  return child::is_administrator(services.runtime.config(), identity.user);
 }
 
 shmem::DatabaseCounts* ClientContext::statistics_row() const {

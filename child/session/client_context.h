@@ -62,6 +62,8 @@ struct ClientContext {
   bool may_log_traffic() const {
     return services.runtime.tells_statements() || overrides.config() != nullptr;
   }
+  // The user is in admin_users.
+  bool is_administrator() const;
   // Transaction or statement pooling.
   bool shares_connections() const { return pool_mode != PoolMode::Session; }
   // Prepared statements get pgweir's own names on the servers.

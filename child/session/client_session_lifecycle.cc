@@ -196,7 +196,7 @@ void ClientSession::resume_input() {
 }
 
 void ClientSession::config_changed() {
-  client_.overrides.rebase(client_.services.runtime.config());
+  client_.overrides.rebase(client_.services.runtime.config(), client_.is_administrator());
   plain_reads_ = false;
   if (client_.login == nullptr || closing()) return;
   if (!client_.login->route) return kill("database removed");

@@ -179,8 +179,9 @@ Result<LocalAnswer> LocalExecutor::run_pgpool(std::string_view words) {
   if (!parameter) return fail(parameter.error());
   const config::Config& base = client_.services.runtime.config();
   const bool set = command->kind == Kind::Set;
-  WEIR_TRY(set ? overrides_.set(base, **parameter, command->value)
-               : overrides_.reset(base, **parameter));
+  const bool administrator = client_.is_administrator();
+  WEIR_TRY(set ? overrides_.set(base, **parameter, command->value, administrator)
+               : overrides_.reset(base, **parameter, administrator));
   LocalAnswer result{{}, "SET", {}};
   if (auto warning = without_effect(**parameter); warning && set)
     result.notices.push_back(std::move(*warning));

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/sqlstate.h"
+#include "common/config/log_settings.h"
 
 namespace weir::child {
 namespace {
@@ -20,7 +21,7 @@ Status check_context(const config::Parameter& parameter) {
 } // namespace
 
 Status SessionSettings::set(const config::Config& base, const config::Parameter& parameter,
-                            std::string value) {
+                            std::string value, bool administrator) {
   WEIR_TRY(check_context(parameter));
   config::Config changed = config_ != nullptr ? *config_ : base;
   if (const Status status = config::set_parameter(changed, parameter, value); !status) {
@@ -29,6 +30,12 @@ Status SessionSettings::set(const config::Config& base, const config::Parameter&
                            "invalid value for parameter \"" + std::string(parameter.name) +
                                "\": \"" + value.substr(0, kLongestShown) + "\"",
                            status.error().message));
+  }
+  if (!administrator && config::logs_less(changed, base)) {
+    return fail(
+        make_error(sqlstate::kInsufficientPrivilege,
+                   "permission denied to set parameter \"" + std::string(parameter.name) + "\"",
+                   "Only users in admin_users can log less than the configuration does."));
   }
   const auto known = std::find_if(values_.begin(), values_.end(),
                                   [&](const auto& each) { return each.first == &parameter; });
@@ -41,10 +48,11 @@ Status SessionSettings::set(const config::Config& base, const config::Parameter&
   return {};
 }
 
-Status SessionSettings::reset(const config::Config& base, const config::Parameter& parameter) {
+Status SessionSettings::reset(const config::Config& base, const config::Parameter& parameter,
+                              bool administrator) {
   WEIR_TRY(check_context(parameter));
   std::erase_if(values_, [&](const auto& each) { return each.first == &parameter; });
-  rebase(base);
+  rebase(base, administrator);
   return {};
 }
 
@@ -53,12 +61,14 @@ void SessionSettings::reset_all() {
   config_.reset();
 }
 
-void SessionSettings::rebase(const config::Config& base) {
+void SessionSettings::rebase(const config::Config& base, bool administrator) {
   if (values_.empty()) return config_.reset();
   config_ = std::make_unique<config::Config>(base);
   for (const auto& [parameter, value] : values_) {
     // It was a value before, and what is one does not hang on the others.
     static_cast<void>(config::set_parameter(*config_, *parameter, value));
+    if (!administrator && config::logs_less(*config_, base))
+      std::visit([&](auto field) { (*config_).*field = base.*field; }, parameter->field);
   }
 }
 

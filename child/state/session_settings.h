@@ -15,13 +15,17 @@ namespace weir::child {
 class SessionSettings {
 public:
   // Sets PARAMETER for the session; BASE is the configuration in effect. Fails (55P02) for one that
-  // a session may not set, (22023) for a value that is none.
-  Status set(const config::Config& base, const config::Parameter& parameter, std::string value);
+  // a session may not set, (22023) for a value that is none, (42501) if the session would log less
+  // than BASE and is not an ADMINISTRATOR's.
+  Status set(const config::Config& base, const config::Parameter& parameter, std::string value,
+             bool administrator = false);
   // Back to BASE's value. Fails (55P02) as set() does.
-  Status reset(const config::Config& base, const config::Parameter& parameter);
+  Status reset(const config::Config& base, const config::Parameter& parameter,
+               bool administrator = false);
   void reset_all();
-  // The configuration has changed: what was set stays set.
-  void rebase(const config::Config& base);
+  // The configuration has changed: what was set stays set, except that only an ADMINISTRATOR's
+  // session logs less than BASE.
+  void rebase(const config::Config& base, bool administrator = false);
 
   // As the session has it; null: as the configuration is.
   const config::Config* config() const { return config_.get(); }

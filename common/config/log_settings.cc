@@ -33,6 +33,22 @@ log::Verbosity log_verbosity(const Config& config) {
                                                  : log::Verbosity::Default;
 }
 
+bool logs_less(const Config& session, const Config& configured) {
+  const auto turned_off = [&](bool Config::*field) {
+    return configured.*field && !(session.*field);
+  };
+  const auto backend_detail = [](const Config& config) {
+    if (config.log_backend_messages == "verbose") return 2;
+    return config.log_backend_messages == "terse" ? 1 : 0;
+  };
+  if (turned_off(&Config::log_statement) || turned_off(&Config::log_per_node_statement) ||
+      turned_off(&Config::log_client_messages))
+    return true;
+  if (backend_detail(session) < backend_detail(configured)) return true;
+  return log_level(session) > log_level(configured) ||
+         log_verbosity(session) < log_verbosity(configured);
+}
+
 log::Settings log_settings(const Config& config) {
   log::Settings settings;
   settings.min_level = log_level(config);

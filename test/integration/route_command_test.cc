@@ -337,6 +337,8 @@ TEST_F(RouteCommandTest, session_parameters_take_effect) {
   EXPECT_EQ(client_.notices().size(), 1U);
   client_.must("PGPOOL RESET ALL");
   EXPECT_EQ(at(route(read), 0, "nodes").size(), 1U);
+  weir_.set("admin_users", "'app'");
+  weir_.reload();
   client_.must("PGPOOL SET log_min_messages = fatal");
   EXPECT_EQ(weir_.node_of(client_, read), -1); // nothing of this session is logged
   client_.must("PGPOOL SET client_idle_limit = 1");
