@@ -95,24 +95,18 @@ CommandRunner::Outcome CommandRunner::run(const Request& request, const std::str
   if (const int signal = cluster_signal(request); signal != 0)
     return ask_parent(request, user, NodeAction::SignalPeers, signal);
   const auto command = node_command(request);
-  if (!command) return run_here(request, user);
+  if (!command) return run_here(request);
   const bool replaces = command->action == NodeAction::PromoteAndSwitchover && nodes().primary < 0;
   return ask_parent(request, user, replaces ? NodeAction::PromoteStandby : command->action,
                     request.id);
 }
 
-CommandRunner::Outcome CommandRunner::run_here(const Request& request, const std::string& user) {
+CommandRunner::Outcome CommandRunner::run_here(const Request& request) {
   Outcome outcome;
   const Status done = answer(request, outcome);
   if (!done) {
     outcome = {};
     add_error(outcome.answer, done.error());
-  } else if (outcome.signal != 0) {
-    log::info("{} by PCP, asked by user \"{}\"",
-              outcome.signal == SIGHUP    ? "reload"
-              : outcome.signal == SIGUSR1 ? "log rotation"
-                                          : "stop",
-              user);
   }
   return outcome;
 }
@@ -217,8 +211,7 @@ CommandRunner::Outcome CommandRunner::ask_parent(const Request& request, const s
   return outcome;
 }
 
-std::optional<CommandRunner::Outcome>
-CommandRunner::resume(const Request& request, const std::string& user, Ticket ticket) {
+std::optional<CommandRunner::Outcome> CommandRunner::resume(const Request& request, Ticket ticket) {
   Outcome next;
   if (const auto* attempt = std::get_if<std::uint64_t>(&ticket)) {
     auto answer = answer_of_reload(*attempt);
@@ -232,7 +225,7 @@ CommandRunner::resume(const Request& request, const std::string& user, Ticket ti
   const std::string reason(decided->reason.view());
   if (cluster_signal(request) != 0) {
     // This member obeys even if the others could not be told.
-    next = run_here(request, user);
+    next = run_here(request);
     if (decided->accepted) return next;
     next = {{}, std::nullopt, next.signal};
     add_error(next.answer, refusal_of(request, reason + ". It was carried out on this member"));

@@ -37,12 +37,12 @@ public:
   // USER: who asks, for the log. A request that is about logging in is not for here.
   Outcome run(const Request& request, const std::string& user);
   // The next step of REQUEST, once the parent has decided; nothing: it has not yet.
-  std::optional<Outcome> resume(const Request& request, const std::string& user, Ticket ticket);
+  std::optional<Outcome> resume(const Request& request, Ticket ticket);
   void signal_parent(int signal) const;
 
 private:
   Status answer(const Request& request, Outcome& outcome);
-  Outcome run_here(const Request& request, const std::string& user);
+  Outcome run_here(const Request& request);
   Outcome ask_parent(const Request& request, const std::string& user, shmem::NodeAction action,
                      int node);
   int cluster_signal(const Request& request) const;

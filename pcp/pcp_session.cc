@@ -31,6 +31,28 @@ std::string new_salt() {
   return salt;
 }
 
+// The tool that sends a request which changes something. Nothing for other requests.
+std::optional<std::string> logged_action(const Request& request) {
+  const auto on_node = [&request](std::string_view tool) {
+    return fmt::format("{} -n {}", tool, request.id);
+  };
+  const std::string switchover = request.letter == 's' ? " --switchover" : "";
+  const std::string scope = request.letter == 'c' ? " -s cluster" : "";
+  switch (request.command) {
+  case Command::AttachNode: return on_node("pcp_attach_node");
+  case Command::DetachNode: return on_node("pcp_detach_node");
+  case Command::DetachGracefully: return on_node("pcp_detach_node -g");
+  case Command::PromoteNode: return on_node("pcp_promote_node") + switchover;
+  case Command::PromoteGracefully: return on_node("pcp_promote_node -g") + switchover;
+  case Command::RecoverNode: return on_node("pcp_recovery_node");
+  case Command::Stop: return "pcp_stop_pgpool";
+  case Command::StopCluster: return "pcp_stop_pgpool -s cluster";
+  case Command::ReloadConfig: return "pcp_reload_config" + scope;
+  case Command::RotateLog: return "pcp_log_rotate" + scope;
+  default: return std::nullopt;
+  }
+}
+
 } // namespace
 
 PcpSession::PcpSession(EventLoop& loop, UniqueFd fd, std::string peer, CommandRunner& commands,
@@ -145,6 +167,8 @@ bool PcpSession::knows_password(const Request& login) const {
 
 void PcpSession::run(const Request& request) {
   request_ = request;
+  if (const auto action = logged_action(request))
+    log::info("{} at {} over PCP runs: {}", user_, peer_, *action);
   carry_out(commands_.run(request, user_));
 }
 
@@ -160,7 +184,7 @@ void PcpSession::carry_out(const CommandRunner::Outcome& outcome) {
 
 void PcpSession::look_for_outcome() {
   if (state_ != State::Awaiting) return;
-  const auto outcome = commands_.resume(request_, user_, ticket_);
+  const auto outcome = commands_.resume(request_, ticket_);
   if (!outcome) return;
   state_ = State::Ready;
   carry_out(*outcome);

@@ -26,12 +26,21 @@ Error too_many(const char* what) {
                     fmt::format("The console keeps at most {} of a client.", kMaxNames));
 }
 
+// The value of SET can be a secret. The parent logs the change without secrets.
+Result<admin::ConsoleCommand> parse_console_command(std::string_view text) {
+  auto command = admin::parse_console(text);
+  if (!command || !command->needs_admin()) return command;
+  command->logged_text =
+      command->pooler == shmem::PoolerAction::Set ? "SET " + command->parameter : std::string(text);
+  return command;
+}
+
 } // namespace
 
 ConsoleClient::ConsoleClient(const ConsoleServices& services, ClientConnection& session,
-                             SessionTraffic& traffic, ConsoleAccess access)
-    : services_(services), session_(session), traffic_(traffic), access_(access),
-      runner_(services) {}
+                             SessionTraffic& traffic, ConsoleUser user)
+    : services_(services), session_(session), traffic_(traffic), user_(std::move(user)),
+      runner_(services, user_) {}
 
 std::size_t ConsoleClient::take(Bytes bytes) {
   if (busy_ || bytes.empty()) return 0;
@@ -121,10 +130,12 @@ std::size_t ConsoleClient::memory() const {
 // No message is taken while it runs: the portal stays.
 void ConsoleClient::run_portal(Portal& portal, std::size_t limit) {
   const admin::ConsoleCommand& command = portal.command;
-  if (command.needs_admin() && access_ != ConsoleAccess::Admin) {
+  if (command.needs_admin() && !user_.is_administrator()) {
+    log::info("{} may not run: {}", user_.description, command.logged_text);
     return refuse(make_error(sqlstate::kInsufficientPrivilege, "admin access needed", {},
                              "admin_users names those who may change something."));
   }
+  if (command.needs_admin()) log::info("{} runs: {}", user_.description, command.logged_text);
   busy_ = true;
   runner_.run(command, [this, &portal, limit](Result<LocalAnswer> answer) {
     busy_ = false;
@@ -143,7 +154,7 @@ void ConsoleClient::query(std::string_view text) {
   extended_ = false;
   traffic_.count(shmem::Traffic::Queries);
   traffic_.count(shmem::Traffic::Transactions);
-  const auto command = admin::parse_console(text);
+  const auto command = parse_console_command(text);
   if (!command) return refuse(command.error());
   simple_ = {*command, LocalPortal()};
   run_portal(simple_, 0);
@@ -156,7 +167,7 @@ bool ConsoleClient::parse(Bytes body) {
   const auto message = wire::parse_parse(body);
   if (!message) return false;
   extended_ = true;
-  auto command = admin::parse_console(message->query);
+  auto command = parse_console_command(message->query);
   if (!command) return refuse(command.error()), true;
   if (!message->name.empty() && statements_.contains(message->name)) {
     refuse(make_error(sqlstate::kDuplicatePreparedStatement,

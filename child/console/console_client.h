@@ -24,7 +24,7 @@ namespace weir::child {
 class ConsoleClient {
 public:
   ConsoleClient(const ConsoleServices& services, ClientConnection& session, SessionTraffic& traffic,
-                ConsoleAccess access);
+                ConsoleUser user);
 
   // Bytes of the client; returns how many were taken (0: more are needed, or a command is under
   // way).
@@ -59,7 +59,7 @@ private:
   const ConsoleServices& services_;
   ClientConnection& session_;
   SessionTraffic& traffic_;
-  const ConsoleAccess access_;
+  const ConsoleUser user_;
   ConsoleRunner runner_;
   std::map<std::string, admin::ConsoleCommand, std::less<>> statements_;
   std::map<std::string, Portal, std::less<>> portals_;

@@ -75,7 +75,8 @@ std::vector<admin::Column> command_columns(const admin::ConsoleCommand& command)
   return {};
 }
 
-ConsoleRunner::ConsoleRunner(const ConsoleServices& services) : services_(services) {
+ConsoleRunner::ConsoleRunner(const ConsoleServices& services, const ConsoleUser& user)
+    : services_(services), user_(user) {
   retry_.set(services.runtime.loop(), [this] { try_to_set(); });
 }
 
@@ -184,7 +185,7 @@ void ConsoleRunner::ask_for_node() {
   request.action = command_.action;
   request.node = command_.node;
   request.timeout = command_.timeout;
-  request.asked_by.assign("the console");
+  request.asked_by.assign(user_.description);
   const bool asked =
       services_.node_asker.ask(request, this, [this](const shmem::NodeOutcome& outcome) {
         LocalAnswer done{{}, command_.name, {}};
@@ -236,12 +237,12 @@ ledger::Outcome ConsoleRunner::set_limits() {
   static_cast<void>(config::parse_runtime_limits(command_.section, command_.limits, wanted.limits));
   const ledger::Outcome outcome = ledger.set_override(wanted, epoch);
   if (outcome != ledger::Outcome::Done) return outcome;
-  log::print(log::Level::Log, {}, "the console has set {} {}{}{}: {}",
+  log::print(log::Level::Log, {}, "the console has set {} {}{}{}: {}, as asked by {}",
              command_.section == config::Section::Users       ? "user"
              : command_.section == config::Section::Databases ? "database"
                                                               : "pool",
              command_.user, command_.section == config::Section::Pools ? "." : "",
-             command_.database, command_.limits);
+             command_.database, command_.limits, user_.description);
   services_.leases.sweep();
   services_.runtime.wake_children();
   return outcome;

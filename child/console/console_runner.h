@@ -19,6 +19,13 @@ namespace weir::child {
 // What a user may do on the console: admin_users all, stats_users SHOW.
 enum class ConsoleAccess : std::uint8_t { None, Stats, Admin };
 
+struct ConsoleUser {
+  ConsoleAccess access = ConsoleAccess::None;
+  std::string description; // the name and address, for the log
+
+  bool is_administrator() const { return access == ConsoleAccess::Admin; }
+};
+
 // The columns that COMMAND answers with; none: a tag alone.
 std::vector<admin::Column> command_columns(const admin::ConsoleCommand& command);
 
@@ -26,7 +33,8 @@ class ConsoleRunner {
 public:
   using Done = std::function<void(Result<LocalAnswer>)>;
 
-  explicit ConsoleRunner(const ConsoleServices& services);
+  // `user` must outlive the runner.
+  ConsoleRunner(const ConsoleServices& services, const ConsoleUser& user);
   ~ConsoleRunner();
   ConsoleRunner(const ConsoleRunner&) = delete;
   ConsoleRunner& operator=(const ConsoleRunner&) = delete;
@@ -46,9 +54,10 @@ private:
   void finish(Result<LocalAnswer> answer);
 
   const ConsoleServices& services_;
+  const ConsoleUser& user_;
   admin::ConsoleCommand command_;
   Done done_;
-  PoolerCommand pooler_{services_};
+  PoolerCommand pooler_{services_, user_.description};
   Timer retry_;
   Monotonic give_up_at_{};
 };

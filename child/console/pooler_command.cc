@@ -11,10 +11,11 @@ namespace {
 
 using shmem::PoolerAction;
 
-shmem::NodeRequest pooler_request(PoolerAction action, std::string_view name) {
+shmem::NodeRequest pooler_request(PoolerAction action, std::string_view name,
+                                  std::string_view asked_by) {
   shmem::NodeRequest request;
   request.action = shmem::NodeAction::Pooler;
-  request.asked_by.assign("the console");
+  request.asked_by.assign(asked_by);
   request.pooler.action = action;
   request.pooler.name.assign(name);
   return request;
@@ -31,7 +32,8 @@ Error parent_refusal(PoolerAction action, std::string reason) {
 
 } // namespace
 
-PoolerCommand::PoolerCommand(const ConsoleServices& services) : services_(services) {
+PoolerCommand::PoolerCommand(const ConsoleServices& services, std::string asked_by)
+    : services_(services), asked_by_(std::move(asked_by)) {
   poll_.set(services.runtime.loop(), [this] { poll(); });
 }
 
@@ -55,9 +57,9 @@ void PoolerCommand::find_client(const admin::Census& census) {
 }
 
 void PoolerCommand::ask_parent(std::uint64_t client) {
-  shmem::NodeRequest request =
-      pooler_request(command_.pooler,
-                     command_.pooler == PoolerAction::Set ? command_.parameter : command_.database);
+  shmem::NodeRequest request = pooler_request(
+      command_.pooler,
+      command_.pooler == PoolerAction::Set ? command_.parameter : command_.database, asked_by_);
   request.pooler.value.assign(command_.value);
   request.pooler.client = client;
   if (!services_.node_asker.ask(request, this,
@@ -109,7 +111,8 @@ void PoolerCommand::on_census(const admin::Census& census) {
 
 void PoolerCommand::resume() {
   services_.node_asker.ask(
-      pooler_request(PoolerAction::Resume, suspended_ ? "" : command_.database), nullptr, nullptr);
+      pooler_request(PoolerAction::Resume, suspended_ ? "" : command_.database, asked_by_), nullptr,
+      nullptr);
 }
 
 void PoolerCommand::cancel() {

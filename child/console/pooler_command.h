@@ -14,7 +14,8 @@ class PoolerCommand {
 public:
   using Done = std::function<void(Result<LocalAnswer>)>;
 
-  explicit PoolerCommand(const ConsoleServices& services);
+  // `asked_by` is for the parent's log.
+  PoolerCommand(const ConsoleServices& services, std::string asked_by);
 
   // One at a time. `done` is called once, unless abandon() comes first.
   void run(const admin::ConsoleCommand& command, Done done);
@@ -33,6 +34,7 @@ private:
   void finish(Result<LocalAnswer> answer);
 
   const ConsoleServices& services_;
+  const std::string asked_by_;
   admin::ConsoleCommand command_;
   Done done_;
   Timer poll_;

@@ -36,6 +36,11 @@ std::optional<Error> beyond_limits(const SessionServices& services, const Client
           of_database ? "database" : "user", of_database ? identity.database : identity.user));
 }
 
+std::string describe_console_user(const ClientIdentity& client) {
+  const std::string port = client.is_local() ? "" : fmt::format(" port {}", client.peer_port);
+  return fmt::format("{} at {}{} on the console", client.user, client.peer, port);
+}
+
 void encode_console_parameters(std::string& out, const config::Config& config) {
   static constexpr std::pair<std::string_view, std::string_view> kFixed[] = {
       {"client_encoding", "UTF8"}, {"server_encoding", "UTF8"},
@@ -112,9 +117,9 @@ void ClientSession::welcome(LoginResult& login) {
                          ? beyond_limits(client_.services, *this, allowed)
                          : std::nullopt)
       return fail(std::move(*error));
-    console_ = std::make_unique<ConsoleClient>(client_.services.console,
-                                               static_cast<ClientConnection&>(*this),
-                                               client_.traffic, login.console);
+    console_ = std::make_unique<ConsoleClient>(
+        client_.services.console, static_cast<ClientConnection&>(*this), client_.traffic,
+        ConsoleUser{login.console, describe_console_user(identity())});
     encode_console_parameters(out, client_.config());
   } else if (!begin_session(login, out)) {
     return;

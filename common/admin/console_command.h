@@ -81,6 +81,7 @@ struct ConsoleCommand {
   shmem::PoolerAction pooler = shmem::PoolerAction::None;
   std::string parameter;
   std::int64_t client_id = 0; // of KILL_CLIENT
+  std::string logged_text;    // of a command that needs an administrator; the caller sets it
 
   bool needs_admin() const {
     return kind == Kind::SetLimits || kind == Kind::Node || kind == Kind::Pooler ||
