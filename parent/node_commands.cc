@@ -100,7 +100,7 @@ void NodeCommands::next(Kind& kind) {
   if (kind.waiting.empty() || kind.command->running()) return;
   Run run = std::move(kind.waiting.front());
   kind.waiting.pop_front();
-  log::info("{}: runs {}", run.title, run.order.line);
+  log::info("{}: runs now", run.title); // the command line can contain a password
   kind.command->run(std::move(run.order),
                     [this, &kind, title = run.title,
                      ended = std::move(run.ended)](const command::Outcome& outcome) {

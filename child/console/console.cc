@@ -8,6 +8,7 @@
 #include "common/base/byte_writer.h"
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
+#include "common/config/sensitive.h"
 #include "common/ledger/ledger.h"
 #include "common/ledger/listener_budget.h"
 #include "common/shmem/mapping.h"
@@ -129,7 +130,7 @@ std::string binary(std::string_view text, std::uint32_t type) {
 } // namespace
 
 Result<admin::Rowset> run_show(const ConsoleServices& services, std::string_view name,
-                               int load_balance_node) {
+                               int load_balance_node, bool administrator) {
   const auto command = admin::show_command(name);
   if (!command) return not_yet(name);
   const bool streaming =
@@ -151,9 +152,11 @@ Result<admin::Rowset> run_show(const ConsoleServices& services, std::string_view
     return admin::show_processes(admin::process_facts(*services.runtime.context().mapping));
   case admin::ShowCommand::Pools:
     return admin::show_pools(admin::process_facts(*services.runtime.context().mapping));
-  case admin::ShowCommand::Status:
-    return admin::show_status(services.runtime.config(), services.cluster.nodes(),
-                              delays(services));
+  case admin::ShowCommand::Status: {
+    const config::Config& config = services.runtime.config();
+    return admin::show_status(administrator ? config : config::without_sensitive_values(config),
+                              services.cluster.nodes(), delays(services));
+  }
   case admin::ShowCommand::Version: return admin::show_version();
   case admin::ShowCommand::Watchdog:
     return admin::show_watchdog(services.runtime.config(), watchdog_word(services));

@@ -52,8 +52,9 @@ void encode_description(std::string& out, const std::vector<admin::Column>& colu
                         const LocalPortal* portal);
 
 // The answer to SHOW NAME for a session whose reads go to LOAD_BALANCE_NODE (-1: none drawn yet).
+// Only an ADMINISTRATOR sees the values of sensitive parameters.
 Result<admin::Rowset> run_show(const ConsoleServices& services, std::string_view name,
-                               int load_balance_node);
+                               int load_balance_node, bool administrator);
 // Its columns, for Describe; an error for what is not there yet.
 Result<std::vector<admin::Column>> describe_show(std::string_view name);
 

@@ -11,6 +11,7 @@
 #include "common/admin/console_show.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
+#include "common/config/sensitive.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
@@ -111,9 +112,10 @@ void ConsoleRunner::run(const admin::ConsoleCommand& command, Done done) {
     return show(nothing);
   }
   case CommandKind::ShowPool:
-    return finish(run_show(services_, command.name, kNoNode).map([](admin::Rowset rows) {
-      return LocalAnswer{std::move(rows), {}, {}};
-    }));
+    return finish(run_show(services_, command.name, kNoNode, user_.is_administrator())
+                      .map([](admin::Rowset rows) {
+                        return LocalAnswer{std::move(rows), {}, {}};
+                      }));
   case CommandKind::ShowParameter:
     return finish(LocalAnswer{{command_columns(command), {admin::Row{command.value}}}, {}, {}});
   case CommandKind::Ignored: return finish(LocalAnswer{{}, "SET", {notice("SET ignored")}});
@@ -139,7 +141,11 @@ void ConsoleRunner::show(admin::Census& census) {
     return finish(std::move(answer));
   }
   if (!census.silent.empty()) answer.notices.push_back(silence(census.silent));
-  answer.rows = admin::console_rows(command_.show, view(census));
+  admin::ConsoleView shown = view(census);
+  std::optional<config::Config> masked;
+  if (command_.show == admin::ConsoleShow::Config && !user_.is_administrator())
+    shown.config = &masked.emplace(config::without_sensitive_values(*shown.config));
+  answer.rows = admin::console_rows(command_.show, shown);
   finish(std::move(answer));
 }
 

@@ -6,6 +6,7 @@
 #include "common/base/sqlstate.h"
 #include "common/config/indexed.h"
 #include "common/config/parameter.h"
+#include "common/config/sensitive.h"
 #include "common/wire/encode.h"
 #include "common/wire/frontend.h"
 
@@ -69,7 +70,7 @@ config::Config LocalExecutor::shown_config() const {
   constexpr std::array kModes = {"off", "session", "global"};
   config::Config shown = client_.config();
   shown.causal_reads = kModes.at(static_cast<std::size_t>(client_.causal_mode()));
-  return shown;
+  return client_.is_administrator() ? shown : config::without_sensitive_values(shown);
 }
 
 LocalReply LocalExecutor::execute(const Batch& batch, std::string& out) {
@@ -141,10 +142,10 @@ Status LocalExecutor::fetch(const Batch& batch, const BatchItem& item, LocalPort
 Result<LocalAnswer> LocalExecutor::run(const Batch& batch, const parser::Statement& command) {
   if (command.identifier == "pgpool") return run_pgpool(command.argument);
   if (command.identifier == CausalReads::kLastLsn) return show_last_lsn();
-  Result<admin::Rowset> rows =
-      command.identifier == "route"
-          ? show_route(router_.explain(batch, command.argument))
-          : run_show(client_.services.console, command.identifier, balancer_.node());
+  Result<admin::Rowset> rows = command.identifier == "route"
+                                   ? show_route(router_.explain(batch, command.argument))
+                                   : run_show(client_.services.console, command.identifier,
+                                              balancer_.node(), client_.is_administrator());
   if (!rows) return fail(rows.error());
   return LocalAnswer{std::move(*rows), {}, {}};
 }

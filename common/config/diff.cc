@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "common/config/parameter.h"
+#include "common/config/sensitive.h"
 
 namespace weir::config {
 
@@ -39,7 +40,12 @@ std::string text_of_line(const Config& config, const std::string& section,
   const auto entries = config.sections.find(section);
   if (entries == config.sections.end()) return "not there";
   const auto line = entries->second.find(name);
-  return line == entries->second.end() ? "not there" : settings_text(line->second);
+  if (line == entries->second.end()) return "not there";
+  SettingPairs shown = line->second;
+  for (auto& [key, value] : shown) {
+    if (key == "auth_query" || key == "connect_query") value = "*****";
+  }
+  return settings_text(shown);
 }
 
 // Lines of sections that came, went or changed. The same texts on both sides: a secret differs.
@@ -66,12 +72,15 @@ void diff_sections(const Config& before, const Config& after, std::vector<Change
 
 std::vector<Change> diff(const Config& before, const Config& after) {
   std::vector<Change> changes;
+  const Config shown_before = without_sensitive_values(before);
+  const Config shown_after = without_sensitive_values(after);
   for (const Parameter& parameter : parameters()) {
     const bool differs =
         std::visit([&](auto field) { return before.*field != after.*field; }, parameter.field);
     if (!differs) continue;
-    changes.push_back({std::string(parameter.name), show_parameter(before, parameter),
-                       show_parameter(after, parameter), parameter.context == Context::Startup});
+    changes.push_back({std::string(parameter.name), show_parameter(shown_before, parameter),
+                       show_parameter(shown_after, parameter),
+                       parameter.context == Context::Startup});
   }
   const std::size_t nodes = std::max(before.backends.size(), after.backends.size());
   const BackendConfig none;

@@ -15,6 +15,7 @@ struct Change {
   bool needs_restart = false;
 };
 
+// The texts are for the log: secrets and sensitive values are *****.
 std::vector<Change> diff(const Config& before, const Config& after);
 
 // AFTER with every parameter that needs a restart as it was in BEFORE.
