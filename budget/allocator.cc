@@ -90,6 +90,16 @@ Slots with_spare(std::int32_t slots, Slots shares, std::span<const std::int32_t>
   return shares;
 }
 
+Slots with_one_each(std::int32_t slots, Slots shares) {
+  std::int32_t left = slots - total(shares);
+  for (std::int32_t& share : shares) {
+    if (share > 0 || left <= 0) continue;
+    share = 1;
+    --left;
+  }
+  return shares;
+}
+
 Slots next_caps(std::int32_t limit, std::span<const std::int32_t> targets,
                 std::span<const std::int32_t> occupied) {
   Slots rises(targets.size());

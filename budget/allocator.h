@@ -33,6 +33,9 @@ Slots divide(std::int32_t slots, std::span<const std::int32_t> demands, std::uin
 // are served first, so that idle connections stay open.
 Slots with_spare(std::int32_t slots, Slots shares, std::span<const std::int32_t> held);
 
+// Raises shares of 0 to 1, as far as `shares` leave any of `slots`.
+Slots with_one_each(std::int32_t slots, Slots shares);
+
 // Moves caps towards `targets` without exceeding `limit` in between: a cap rises only by slots
 // that nobody occupies. `occupied` is what each party may hold until it has seen its new cap.
 Slots next_caps(std::int32_t limit, std::span<const std::int32_t> targets,

@@ -4,12 +4,14 @@
 
 #include <algorithm>
 #include <csignal>
+#include <map>
 #include <set>
 
 #include "budget/board.h"
 #include "budget/pool_plan.h"
 #include "budget/role_limits.h"
 #include "budget/shared_budget.h"
+#include "budget/starvation.h"
 #include "common/base/log.h"
 #include "common/config/log_settings.h"
 #include "common/ledger/listener_budget.h"
@@ -135,6 +137,7 @@ private:
 
   void exchange(std::vector<TenantUse> use, std::uint64_t turn) {
     shared_->keep_nodes(nodes_);
+    add_unused_tenants(*config_, nodes_, use);
     shared_->exchange(config_, std::move(use), turn,
                       [this](const Proxies& proxies) { enforce(proxies); });
     if (!shared_->leads()) roles_.resign();
@@ -207,12 +210,29 @@ private:
                               : shmem::NodeBudget{node, budget, observation(node).other_clients, 1,
                                                   budget, budget});
       check_guarantees(nodes.back());
+      if (shared_) nodes.back().starved = check_starvation(nodes.back(), pools);
     }
     const auto board = make_board(*config_, nodes, pools, plans);
     const char* role = shared_ && shared_->leads() ? "leader" : "follower";
     if (shared_ && !shared_->has_leader()) role = "disconnected";
     board->coordination.assign(shared_ ? role : "none");
     context_.mapping->budget().publish(*board);
+  }
+
+  bool check_starvation(const shmem::NodeBudget& node, std::span<const ledger::PoolUse> pools) {
+    const bool clients_wait = std::ranges::any_of(pools, [&node](const ledger::PoolUse& pool) {
+      return pool.node == node.node && pool.waiting > 0;
+    });
+    // Waits during an outage of the node say nothing about the budget.
+    Starvation& starvation = starvation_[node.node];
+    if (!view_.nodes.at(static_cast<std::size_t>(node.node)).usable()) starvation = {};
+    const bool was_starved = starvation.starved();
+    starvation.observe(node.granted, clients_wait, monotonic_milliseconds(ticked_at_));
+    if (starvation.starved() && !was_starved)
+      log::warning("budget: clients wait for node {}, and this proxy has no part of its budget; "
+                   "see SHOW BUDGET",
+                   node.node);
+    return starvation.starved();
   }
 
   // Once for each node and configuration.
@@ -244,6 +264,7 @@ private:
   std::shared_ptr<const config::Config> summed_;
   std::int64_t guaranteed_ = 0; // by `summed_`
   std::set<int> overcommitted_;
+  std::map<int, Starvation> starvation_; // by node
   Monotonic ticked_at_{};
   Monotonic next_tick_{};
   Timer tick_;

@@ -32,7 +32,8 @@ bool GrantExchange::has_leader() const {
 bool GrantExchange::succeeded(const KvAnswer& answer) {
   if (answer.status == KvStatus::LeaseGone) lease_ = 0;
   if (!answer.ok() && answer.status != KvStatus::LeaseGone && !has_leader())
-    unreachable_.note("this proxy stays within its last grant, because etcd does not work: " +
+    unreachable_.note("this proxy uses its last grant and the free connections of each server, "
+                      "because etcd does not work: " +
                       answer.message);
   return answer.ok();
 }

@@ -33,12 +33,24 @@ bool is_enforced(const config::Config& config, std::string_view tenant) {
   return role.empty() || (line != config.settings.tenant_names.end() && line->first.first == role);
 }
 
+// Moves one slot to each share of 0. The shares must add up to at least their number.
+Slots take_from_largest(Slots shares) {
+  for (std::int32_t& share : shares) {
+    if (share > 0) continue;
+    --*std::ranges::max_element(shares);
+    share = 1;
+  }
+  return shares;
+}
+
 class NodePlanner {
 public:
   NodePlanner(const config::Config& config, const NodeState& node, std::uint64_t turn)
       : config_(config), node_(node), turn_(turn), available_(node.budget) {
-    for (const auto& [id, claimed] : node.claims)
+    for (const auto& [id, claimed] : node.claims) {
       available_ = std::max(available_ - claimed, -kMaxSlots);
+      if (claimed == 0) ++cut_off_without_slot_;
+    }
   }
 
   // `grant` receives the proxy's part. It is null if the proxy gets no new grant now.
@@ -50,8 +62,10 @@ public:
     }
     if (proxy.report && claim != node_.claims.end()) {
       available_ += claim->second;
+      if (claim->second == 0) --cut_off_without_slot_;
       grants_.push_back(grant);
       held_.push_back(0);
+      demands_.push_back(0);
       for (const TenantUse& use : proxy.report->tenants) {
         if (use.node != node_.node) continue;
         const auto before = capped.extract(use.tenant);
@@ -80,12 +94,19 @@ public:
           std::max(std::min(policy.limit, kMaxSlots) - tenant.withheld, 0);
       claims.push_back({total(tenant.demands), policy});
     }
-    const Slots allotted = allocate(available_, claims, turn_);
+    // Every proxy keeps one slot, so that it can serve clients when the others freeze or etcd
+    // fails. With more proxies than slots, those with demand take turns instead.
+    if (available_ >= std::ssize(grants_) + cut_off_without_slot_)
+      available_ -= cut_off_without_slot_;
+    const bool one_each = available_ >= std::ssize(grants_);
+    const auto idle_proxies = static_cast<std::int32_t>(std::ranges::count(demands_, 0));
+    const Slots allotted = allocate(available_ - (one_each ? idle_proxies : 0), claims, turn_);
     const std::int32_t spare = std::max(available_ - total(allotted), 0);
     Slots shares(grants_.size(), 0);
     std::size_t index = 0;
     for (const auto& [name, tenant] : tenants_)
       plan_tenant(name, tenant, allotted[index++], spare, shares);
+    if (one_each) shares = take_from_largest(with_one_each(available_, std::move(shares)));
     shares = with_spare(available_, std::move(shares), held_);
     for (std::size_t i = 0; i < grants_.size(); ++i) {
       if (grants_[i] != nullptr)
@@ -115,6 +136,7 @@ private:
     tenant.held.push_back(use.held);
     tenant.occupied.push_back(std::max(occupied, use.held));
     held_.back() = std::min(held_.back() + use.held, kMaxSlots);
+    demands_.back() = std::min(demands_.back() + use.demand, kMaxSlots);
   }
 
   void plan_tenant(std::string_view name, const Tenant& tenant, std::int32_t allotted,
@@ -124,7 +146,8 @@ private:
     if (tenant.capped) {
       const std::int32_t most =
           is_enforced(config_, name) ? std::min(tenant.limit, allotted + spare) : tenant.limit;
-      caps = next_caps(tenant.limit, with_spare(most, shares, tenant.held), tenant.occupied);
+      const Slots targets = with_spare(most, with_one_each(most, shares), tenant.held);
+      caps = next_caps(tenant.limit, targets, tenant.occupied);
     }
     for (std::size_t i = 0; i < shares.size(); ++i) {
       of_proxies[tenant.proxies[i]] += shares[i];
@@ -139,8 +162,11 @@ private:
   const NodeState& node_;
   std::uint64_t turn_;
   std::int32_t available_;
+  // Proxies without a report and a claim. Each claims the slot that is left free for it.
+  std::int32_t cut_off_without_slot_ = 0;
   std::vector<Grant*> grants_; // of the proxies that take part on this node
   Slots held_;                 // by each of those
+  Slots demands_;              // of each of those
   std::map<std::string_view, Tenant> tenants_;
 };
 

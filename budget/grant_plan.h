@@ -23,8 +23,9 @@ struct NodeState {
   std::map<std::string, std::int32_t> claims; // the slots that each proxy has claimed on the server
 };
 
-// New grants for the proxies that have applied their last one. A proxy without a report keeps what
-// it has claimed, and its part of each tenant's limit. Grants on other nodes than `nodes` stay.
+// New grants for the proxies that have applied their last one. Each gets at least one slot on a
+// node that has enough for all. A proxy without a report keeps what it has claimed, and its part of
+// each tenant's limit. Grants on other nodes than `nodes` stay.
 std::map<std::string, Grant> plan_grants(const config::Config& config, const Proxies& proxies,
                                          const std::vector<NodeState>& nodes, std::uint64_t turn);
 

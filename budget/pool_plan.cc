@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 
 namespace weir::budget {
 namespace {
@@ -112,6 +113,20 @@ std::vector<TenantUse> tenant_use(const config::Config& config, std::span<const 
     }
   }
   return uses;
+}
+
+void add_unused_tenants(const config::Config& config, std::span<const int> nodes,
+                        std::vector<TenantUse>& uses) {
+  std::set<std::pair<std::string, int>> listed;
+  for (const TenantUse& use : uses) listed.emplace(use.tenant, use.node);
+  const std::size_t most = uses.size() + kMaxUnusedTenants;
+  for (const auto& [name, line] : config.settings.tenants) {
+    if (config::tenant_policy(config, name).limit == kNoLimit) continue;
+    for (const int node : nodes) {
+      if (uses.size() == most) return;
+      if (!listed.contains({name, node})) uses.push_back({name, node, 0, 0});
+    }
+  }
 }
 
 std::vector<PoolPlan> plan_pools(const config::Config& config, std::span<const PoolUse> pools,

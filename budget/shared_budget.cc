@@ -2,8 +2,13 @@
 
 #include <algorithm>
 
+#include "budget/fallback_grant.h"
+
 namespace weir::budget {
 namespace {
+
+// Longer than an election takes, also the first one after a start.
+constexpr Milliseconds kFallbackDelay{3000};
 
 // Beside the watchdog's prefix and not under it, because members read all keys under theirs.
 std::string key_prefix(std::string watchdog_prefix) {
@@ -43,6 +48,10 @@ void SharedBudget::exchange(const std::shared_ptr<const config::Config>& config,
     if (auto state = presence.claim().state(node, monotonic_milliseconds(monotonic_now())))
       nodes.push_back(*std::move(state));
   }
+  if (has_leader()) had_leader_at_ = monotonic_now();
+  fallback_.reset();
+  if (monotonic_now() - had_leader_at_ > kFallbackDelay)
+    fallback_ = fallback_grant(*config, exchange_.grant(), proxy_, nodes, use);
   const bool urgent =
       std::ranges::any_of(use, [](const TenantUse& one) { return one.demand > one.held; });
   exchange_.update({applied_, std::move(use), overrides_}, urgent, !nodes.empty());

@@ -5,6 +5,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 
 #include "budget/leader_round.h"
 #include "budget/server_presence.h"
@@ -22,7 +23,8 @@ public:
   void exchange(const std::shared_ptr<const config::Config>& config, std::vector<TenantUse> use,
                 std::uint64_t turn, std::function<void(const Proxies&)> on_round);
   void assume(Grant grant) { exchange_.assume(std::move(grant)); }
-  const Grant& grant() const { return exchange_.grant(); }
+  // The leader's last grant, or the fallback_grant() once there has been no leader for a while.
+  const Grant& grant() const { return fallback_ ? *fallback_ : exchange_.grant(); }
   bool has_leader() const { return exchange_.has_leader(); }
   bool leads() const { return exchange_.leads(); }
 
@@ -46,6 +48,8 @@ private:
   std::vector<TenantOverride> overrides_;
   std::shared_ptr<const config::Config> overrides_of_;
   watchdog::Revision applied_ = 0;
+  Monotonic had_leader_at_ = monotonic_now();
+  std::optional<Grant> fallback_;
 };
 
 } // namespace weir::budget

@@ -19,6 +19,7 @@ struct NodeBudget {
   std::int32_t granted = 0; // -1: no limit is known
   std::int32_t used = 0;
   std::int32_t demand = 0;
+  bool starved = false; // see budget/starvation.h
 };
 
 // On this proxy.

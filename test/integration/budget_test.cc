@@ -6,6 +6,7 @@
 #include <list>
 #include <random>
 
+#include "test/support/etcd_server.h"
 #include "test/support/load.h"
 #include "test/support/pgweir.h"
 
@@ -157,43 +158,19 @@ TEST(BudgetFailoverTest, reads_that_wait_for_a_standby_go_on_when_it_is_promoted
 
 class SharedBudgetTest : public BudgetTest {
 protected:
-  SharedBudgetTest() { start_etcd(); }
-  void TearDown() override {
-    etcd.kill_and_reap();
-    remove_folder(folder);
-  }
+  SharedBudgetTest() { etcd.start(); }
 
-  void start_etcd() {
-    SpawnOptions options;
-    options.argv = {"/usr/bin/etcd",
-                    "--data-dir",
-                    folder + "/data",
-                    "--listen-client-urls",
-                    url,
-                    "--advertise-client-urls",
-                    url,
-                    "--listen-peer-urls",
-                    peer_url,
-                    "--initial-advertise-peer-urls",
-                    peer_url,
-                    "--initial-cluster",
-                    "default=" + peer_url};
-    options.output = folder + "/log";
-    etcd = ChildProcess(options);
-  }
   std::unique_ptr<Proxy> join(int budget) const {
-    return std::make_unique<Proxy>(cluster,
-                                   budget_settings(budget, {{"budget_coordination", "etcd"},
-                                                            {"wd_etcd_endpoints", "'" + url + "'"},
-                                                            {"num_init_children", "1"},
-                                                            {"max_service_connections", "2"}}),
-                                   kTenants);
+    return std::make_unique<Proxy>(
+        cluster,
+        budget_settings(budget, {{"budget_coordination", "etcd"},
+                                 {"wd_etcd_endpoints", "'" + etcd.url() + "'"},
+                                 {"num_init_children", "1"},
+                                 {"max_service_connections", "2"}}),
+        kTenants);
   }
 
-  std::string folder = make_folder("etcd");
-  std::string url = "http://127.0.0.1:" + std::to_string(reserve_port());
-  std::string peer_url = "http://127.0.0.1:" + std::to_string(reserve_port());
-  ChildProcess etcd;
+  EtcdServer etcd;
 };
 
 TEST_F(SharedBudgetTest, tenants_on_different_proxies_share_and_outlive_etcd) {
@@ -211,7 +188,7 @@ TEST_F(SharedBudgetTest, tenants_on_different_proxies_share_and_outlive_etcd) {
                   .ok());
   expect_split(8, 2);
 
-  etcd.kill_and_reap();
+  etcd.kill();
   expect_soon("disconnected", [&] { return second->coordination() == "disconnected"; });
   ::kill(second->processes_named("budget").at(0), SIGKILL);
   expect_soon("replaced", [&] { return second->logged("replacing it"); });
@@ -219,7 +196,7 @@ TEST_F(SharedBudgetTest, tenants_on_different_proxies_share_and_outlive_etcd) {
   EXPECT_TRUE(second->admin("WAIT_CLOSE").ok());
   expect_split(8, 2);
 
-  start_etcd();
+  etcd.start();
   web.stop();
   expect_soon("lent again", [&] { return connections("weir_trust") == "8"; });
   batch.stop();
@@ -232,8 +209,9 @@ TEST_F(SharedBudgetTest, unreadable_values_are_logged_and_stop_nothing) {
   Connection(weir->conninfo()).must("SELECT 1");
   for (const char* key : {"report/x", "grant/x", "leader"}) {
     SpawnOptions put;
-    put.argv = {"/usr/bin/etcdctl", "--endpoints", url, "put", std::string("/pgweir-budget/") + key,
-                "nonsense"};
+    put.argv = {
+        "/usr/bin/etcdctl", "--endpoints", etcd.url(), "put", std::string("/pgweir-budget/") + key,
+        "nonsense"};
     ASSERT_EQ(run(put).code, 0);
   }
   expect_soon("logged", [&] { return weir->logged("in etcd is unreadable"); });
