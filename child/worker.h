@@ -7,6 +7,7 @@
 #include "child/console/node_asker.h"
 #include "child/console/survey.h"
 #include "child/listener.h"
+#include "child/login/lookup_monitor.h"
 #include "child/notify/shared_listener.h"
 #include "child/routing/catalog_lookup.h"
 #include "child/routing/write_predictor.h"
@@ -81,6 +82,7 @@ private:
   BackendCache backends_{pool_services_};
 
   ServiceClient service_client_{backend_services_};
+  LookupMonitor lookup_monitor_{backend_services_, service_client_};
   AuthThreads auth_threads_{ThreadPool(loop()), ThreadPool(loop()), ThreadPool(loop())};
   PendingLogins pending_logins_{rows_};
   HbaHosts hba_hosts_{runtime_};

@@ -9,6 +9,8 @@
 #include "common/admin/show_watchdog.h"
 #include "common/base/clock.h"
 #include "common/base/utf8.h"
+#include "common/config/database_route.h"
+#include "monitor/readiness.h"
 
 namespace weir::monitor {
 namespace {
@@ -44,6 +46,15 @@ bool refuses_clients(const shmem::WatchdogBoard& board) {
          board.passage == shmem::Passage::None;
 }
 
+// Connections that have not logged in do not count against max_client_conn.
+bool is_at_client_limit(const config::Config& config, shmem::Mapping& mapping) {
+  std::int64_t logged_in = mapping.total_clients();
+  for (int slot = 0; slot < mapping.children(); ++slot)
+    logged_in -= mapping.child_row(slot).unauthenticated;
+  return config.max_client_conn > 0 &&
+         logged_in >= config.max_client_conn - config.reserved_connections;
+}
+
 } // namespace
 
 std::pair<std::string, std::string> NameLimit::admit(std::string_view database,
@@ -69,13 +80,13 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
   out.failover_mode = admin::failover_mode_name(status.failover_mode);
   if (out.failover_mode == "armed" && watchdog_.alone && config.wd_fence_command.empty())
     out.failover_mode = "off";
-  if (std::ranges::none_of(out.nodes, &NodeState::up)) out.not_ready = "no node is up";
   add_budget(out);
-  const auto has_slots = [](const shmem::NodeBudget& one) { return one.granted > 0; };
-  if (out.coordination == "disconnected" && std::ranges::none_of(out.budgets, has_slots))
-    out.not_ready = "this proxy has no part of the connection budget";
-  if (refuses_clients(mapping_.watchdog())) out.not_ready = "this member is isolated";
-  if (out.children == 0) out.not_ready = "no child accepts clients";
+  out.at_client_limit = is_at_client_limit(config, mapping_);
+  out.isolated = refuses_clients(mapping_.watchdog());
+  out.needs_nodes = config::has_nodes(config) || config.settings.databases.empty();
+  mapping_.login_problem().read(login_problem_);
+  out.login_problem = valid_utf8(login_problem_.view());
+  out.not_ready = why_not_ready(out);
   return out;
 }
 

@@ -71,7 +71,11 @@ struct Snapshot {
   std::uint64_t children = 0; // that accept clients
   std::uint64_t clients = 0;
   std::int64_t max_clients = 0;
-  std::string_view not_ready; // why clients cannot be served; empty if they can
+  bool at_client_limit = false;
+  bool isolated = false;     // a watchdog member that refuses clients
+  bool needs_nodes = true;   // false if only [databases] entries with host= are served
+  std::string login_problem; // see shmem::LoginProblem
+  std::string not_ready;     // see why_not_ready()
 };
 
 // Clients choose database and user names. The first names that are seen become label values, and
@@ -101,6 +105,7 @@ private:
   shmem::Mapping& mapping_;
   shmem::NodeView view_;
   shmem::WatchdogWord watchdog_;
+  shmem::LoginProblem login_problem_;
   NameLimit pool_names_;
   NameLimit database_names_;
   NameLimit tenant_names_;

@@ -61,6 +61,9 @@ struct ServerStatus {
   std::atomic<bool> currval_called{false}; // or lastval(), on a shared connection
 };
 
+// Why no client's password can be looked up; empty if one can. The first running child writes it.
+using LoginProblem = FixedText<512>;
+
 // The fixed part at the start of the segment.
 struct Head {
   ServerStatus status;
@@ -82,6 +85,7 @@ struct Head {
   Published<PoolerState> pooler;
   HostCursors host_cursors;
   Published<BudgetBoard> budget;
+  Published<LoginProblem> login_problem;
 };
 
 // The fixed part of a child; its rows follow behind.

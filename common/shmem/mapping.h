@@ -42,6 +42,7 @@ public:
   DatabaseRecalls& database_recalls() { return head().database_recalls; }
   Published<PoolerState>& pooler() { return head().pooler; }
   Published<BudgetBoard>& budget() { return head().budget; }
+  Published<LoginProblem>& login_problem() { return head().login_problem; }
   HostCursors& host_cursors() { return head().host_cursors; }
   NodeTable& node_table() { return head().nodes; }
   Observations& observations() { return head().observations; }

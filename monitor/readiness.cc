@@ -1,0 +1,37 @@
+#include "monitor/readiness.h"
+
+#include <algorithm>
+
+namespace weir::monitor {
+namespace {
+
+// The primary's budget decides, since logins and writes need it. During a failover, a part of any
+// standby's budget is enough.
+bool lacks_budget(const Snapshot& now) {
+  const auto is_working_primary = [](const NodeState& node) { return node.primary && node.up(); };
+  const bool has_primary = std::ranges::any_of(now.nodes, is_working_primary);
+  const bool has_leader = now.coordination != "disconnected";
+  bool lacks = false;
+  for (const shmem::NodeBudget& budget : now.budgets) {
+    const auto node = std::ranges::find(now.nodes, budget.node, &NodeState::id);
+    if (node == now.nodes.end() || !node->up() || (has_primary && !node->primary)) continue;
+    // A leader may grant slots as soon as there is demand.
+    lacks = budget.starved || (budget.granted == 0 && !has_leader);
+    if (!lacks) break;
+  }
+  return lacks;
+}
+
+} // namespace
+
+std::string why_not_ready(const Snapshot& now) {
+  if (now.children == 0) return "no child accepts clients";
+  if (now.isolated) return "this member is isolated";
+  if (now.needs_nodes && std::ranges::none_of(now.nodes, &NodeState::up)) return "no node is up";
+  if (lacks_budget(now)) return "this proxy has no part of the connection budget";
+  if (!now.login_problem.empty()) return "clients cannot log in: " + now.login_problem;
+  if (now.at_client_limit) return "clients cannot log in: max_client_conn is reached";
+  return {};
+}
+
+} // namespace weir::monitor
