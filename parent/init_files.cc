@@ -43,6 +43,22 @@ std::string node_lines(const InitPlan& plan) {
   return out;
 }
 
+// The statements of etc/auth_query.sql that follow CREATE ROLE.
+std::string_view lookup_function_sql() {
+  const std::string_view file = auth_query_sql();
+  const std::size_t begin = file.find("CREATE SCHEMA");
+  return file.substr(begin, file.rfind("COMMIT;") - begin);
+}
+
+std::string_view promotion_sql(int server_version) {
+  if (server_version < 150000)
+    return "-- Before PostgreSQL 15, only a superuser can point a standby to a new primary.\n"
+           "ALTER ROLE pgweir SUPERUSER;\n";
+  return "ALTER ROLE pgweir REPLICATION;\nGRANT pg_signal_backend TO pgweir;\n"
+         "GRANT EXECUTE ON FUNCTION pg_promote(boolean, integer), pg_reload_conf() TO pgweir;\n"
+         "GRANT ALTER SYSTEM ON PARAMETER primary_conninfo, wal_receiver_timeout, default_transaction_read_only TO pgweir;\n";
+}
+
 } // namespace
 
 std::string init_config(const InitPlan& plan) {
@@ -66,6 +82,7 @@ auth_user = 'pgweir_auth'         # looks up the passwords of clients
 auth_dbname = {database}
 auth_query = 'SELECT * FROM pgweir_auth.lookup($1)'
 auth_type = scram-sha-256
+ssl_cert_match_dns_names = off    # only the common name of a client certificate names its user
 
 )",
       plan.children, plan.auto_promote ? "on " : "off",
@@ -82,21 +99,25 @@ auth_type = scram-sha-256
 
 std::string init_sql(const InitPlan& plan, std::string_view monitor_verifier,
                      std::string_view auth_verifier) {
-  std::string_view lookup = auth_query_sql();
-  lookup.remove_prefix(lookup.find("BEGIN;"));
-  std::string out = "-- Run this as a superuser on the primary, in the database that init used.\n";
-  out +=
-      fmt::format("{}\nALTER ROLE pgweir_auth PASSWORD {};\n"
-                  "CREATE ROLE pgweir LOGIN IN ROLE pg_monitor;\nALTER ROLE pgweir PASSWORD {};\n",
-                  lookup, sql_literal(auth_verifier), sql_literal(monitor_verifier));
-  if (!plan.auto_promote) return out;
-  if (plan.server_version < 150000)
-    return out + "-- Before PostgreSQL 15, only a superuser can point a standby to a new primary.\n"
-                 "ALTER ROLE pgweir SUPERUSER;\n";
-  return out +
-         "ALTER ROLE pgweir REPLICATION;\nGRANT pg_signal_backend TO pgweir;\n"
-         "GRANT EXECUTE ON FUNCTION pg_promote(boolean, integer), pg_reload_conf() TO pgweir;\n"
-         "GRANT ALTER SYSTEM ON PARAMETER primary_conninfo, wal_receiver_timeout, default_transaction_read_only TO pgweir;\n";
+  // Without the first line, psql would exit with 0 after a rollback.
+  std::string out = "\\set ON_ERROR_STOP on\n"
+                    "-- Run this as a superuser on the primary, in the database that init used.\n"
+                    "BEGIN;\nSET LOCAL search_path = pg_catalog, pg_temp;\n\n";
+  out += plan.existing.monitor_role
+             ? "-- The role pgweir exists and keeps its password.\n"
+             : fmt::format("CREATE ROLE pgweir LOGIN PASSWORD {} IN ROLE pg_monitor;\n",
+                           sql_literal(monitor_verifier));
+  out += plan.existing.lookup_role ? "-- The role pgweir_auth exists and keeps its password.\n"
+                                   : fmt::format("CREATE ROLE pgweir_auth LOGIN PASSWORD {};\n",
+                                                 sql_literal(auth_verifier));
+  if (!plan.existing.lookup_function) {
+    out += lookup_function_sql();
+  } else if (!plan.existing.lookup_role) {
+    out += "GRANT USAGE ON SCHEMA pgweir_auth TO pgweir_auth;\n"
+           "GRANT EXECUTE ON FUNCTION pgweir_auth.lookup(name) TO pgweir_auth;\n";
+  }
+  if (plan.auto_promote) out += promotion_sql(plan.server_version);
+  return out + "COMMIT;\n";
 }
 
 } // namespace weir::parent

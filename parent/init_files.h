@@ -13,8 +13,16 @@ struct InitNode {
   bool verified = false; // otherwise its lines are commented out
 };
 
+// What the cluster already has, usually from the installation of another proxy.
+struct ExistingObjects {
+  bool monitor_role = false;    // pgweir
+  bool lookup_role = false;     // pgweir_auth
+  bool lookup_function = false; // in the database that init uses
+};
+
 struct InitPlan {
   std::vector<InitNode> nodes; // the primary first
+  ExistingObjects existing;
   std::string database;
   std::string sslmode; // empty: the primary's connection had no TLS
   std::string ca_file;
@@ -25,6 +33,7 @@ struct InitPlan {
 };
 
 std::string init_config(const InitPlan& plan);
+// One transaction that creates what does not exist. It never changes an existing role's password.
 // The arguments are SCRAM verifiers, so that no password reaches the server's log.
 std::string init_sql(const InitPlan& plan, std::string_view monitor_verifier,
                      std::string_view auth_verifier);
