@@ -4,13 +4,11 @@
 #include <unistd.h>
 
 #include <filesystem>
-#include <set>
 
-#include "common/auth/service_password.h"
 #include "common/process/descriptors.h"
 #include "common/security/service_login.h"
 #include "parent/connection_report.h"
-#include "parent/conninfo.h"
+#include "parent/doctor_logins.h"
 #include "parent/failover_warnings.h"
 #include "parent/listen_sockets.h"
 #include "parent/log_rotation.h"
@@ -28,27 +26,17 @@ bool has_program(const std::string& name) {
       [&](const char* dir) { return ::access((dir + name).c_str(), X_OK) == 0; });
 }
 
-std::string connection_fix(const std::string& error, const std::string& user) {
-  const auto mentions = [&](std::string_view text) { return error.find(text) != error.npos; };
-  if (mentions("pg_hba.conf"))
-    return fmt::format("allow the role {} from this machine in the server's pg_hba.conf", user);
-  if (mentions("password") || mentions("does not exist"))
-    return fmt::format(
-        "create the role {} (init prints the SQL), and put its password in pool_passwd", user);
-  if (mentions("SSL") || mentions("certificate"))
-    return "check server_tls_sslmode, server_tls_ca_file and the server's certificate";
-  return "start the server, or check the node's host and port, the server's listen_addresses, and firewalls";
-}
-
 // Leaves out base backups and logical replication.
-std::vector<std::string> streaming_standbys(const SetupConnection& primary) {
-  std::vector<std::string> addresses;
-  const auto rows = primary.rows(
-      "SELECT host(r.client_addr) FROM pg_stat_replication r JOIN pg_stat_activity a USING (pid) "
-      "WHERE r.state = 'streaming' AND r.replay_lsn IS NOT NULL AND a.datid IS NULL");
-  for (const SqlRow& row : rows.value_or(SqlRows()))
-    addresses.push_back(row.at(0).value_or("local"));
-  return addresses;
+constexpr const char* kStreamingStandbys =
+    "SELECT host(r.client_addr) FROM pg_stat_replication r JOIN pg_stat_activity a USING (pid) "
+    "WHERE r.state = 'streaming' AND r.replay_lsn IS NOT NULL AND a.datid IS NULL";
+
+bool matches_certificate_names(const config::Config& config, const security::Settings& settings) {
+  if (!settings.hba) return config.auth_type == "cert";
+  return std::ranges::any_of(settings.hba->entries, [](const auth::HbaEntry& entry) {
+    return entry.rule.client_cert == auth::ClientCert::VerifyFull &&
+           entry.rule.client_name == auth::ClientName::CommonName;
+  });
 }
 
 class Doctor {
@@ -60,25 +48,43 @@ public:
     check_machine();
     if (config_.use_watchdog) check_watchdog();
     for (const std::string& text : credentials_.settings->warnings) warn(text);
+    check_certificate_names();
     for (const std::string& text :
          failover_warnings(config_, config_.resolve_path(config_.work_dir)))
       warn(text);
     for (int id = 0; id < std::ssize(config_.backends); ++id) {
       if (config_.backends[static_cast<std::size_t>(id)].port != 0) check_node(id);
     }
-    if (streams()) check_primaries();
-    fmt::print("problems: {}\n", problems_);
-    return problems_ > 0 ? 1 : 0;
+    if (streams() && config::has_nodes(config_)) check_primaries();
+    logins_.check_direct_entries();
+    fmt::print("problems: {}\n", report_.problems());
+    return report_.problems() > 0 ? 1 : 0;
   }
 
 private:
   bool streams() const { return config_.backend_clustering_mode == "streaming_replication"; }
-  static void warn(const std::string& text) { fmt::print("warning  {}\n", text); }
+  static void warn(const std::string& text) { DoctorReport::warn(text); }
   bool check(bool passed, const std::string& subject, const std::string& fix) {
-    fmt::print("{}  {}\n", passed ? "ok     " : "PROBLEM", subject);
-    if (!passed) fmt::print("         fix: {}\n", fix);
-    problems_ += passed ? 0 : 1;
-    return passed;
+    return report_.check(passed, subject, fix);
+  }
+
+  // A query that pgweir also runs has failed. The checks that need its answer are left out.
+  void query_failed(int id, const char* what, const Error& error) {
+    report_.problem(
+        fmt::format("node {}: could not read {}: {}", id, what, error.message),
+        "see the server's log, and the privileges and settings of the role and database");
+  }
+  // The same for a query that only doctor runs.
+  static void not_checked(int id, const char* what, const Error& error) {
+    warn(fmt::format("node {}: could not check {}: {}", id, what, error.message));
+  }
+
+  // A pgbouncer.ini keeps PgBouncer's behaviour.
+  void check_certificate_names() const {
+    if (config_.ssl_cert_match_dns_names && config_.dialect != config::Dialect::PgBouncer &&
+        matches_certificate_names(config_, *credentials_.settings))
+      warn("a client certificate logs in as any user that one of its DNS names matches. Set "
+           "ssl_cert_match_dns_names = off, so that only its common name counts, as in PostgreSQL");
   }
 
   // pgweir creates some directories itself, so the parent of those may do.
@@ -94,7 +100,8 @@ private:
   void check_machine() {
     if (::geteuid() == 0) warn("root can access any file; run doctor as the user that runs pgweir");
     const std::filesystem::path pid_file = config_.resolve_path(config_.pid_file_name);
-    check_directory("pid_file_name", pid_file.parent_path(), false);
+    if (!config_.pid_file_name.empty())
+      check_directory("pid_file_name", pid_file.parent_path(), false);
     check_directory("work_dir", config_.resolve_path(config_.work_dir),
                     !config_.sources.contains("work_dir"));
     for (const std::string& directory : config_.unix_socket_directories)
@@ -135,7 +142,6 @@ private:
           "this process lacks CAP_NET_ADMIN, which the virtual IP needs; pgweir.service grants it");
   }
 
-  // libpq resolves the name here, as no event loop runs.
   security::ServiceLogin login_to(int id, security::ServiceRole role) const {
     const auto view = std::make_unique<shmem::NodeView>();
     const config::BackendConfig& backend = config_.backends[static_cast<std::size_t>(id)];
@@ -144,21 +150,7 @@ private:
     login.address = backend.hostname.empty() ? "/tmp" : backend.hostname;
     return login;
   }
-  std::optional<SetupConnection> connect(int id, const security::ServiceLogin& login) {
-    std::string conninfo = security::service_conninfo(login);
-    if (!login.address.starts_with('/'))
-      conninfo += " hostaddr='' host=" + conninfo_value(login.host);
-    SetupConnection server(conninfo);
-    const std::string subject =
-        fmt::format("node {} ({}:{}): login as {}", id, login.address, login.port, login.user);
-    if (!server.ok()) {
-      check(false, subject + ": " + server.error(), connection_fix(server.error(), login.user));
-      return std::nullopt;
-    }
-    if (logins_.insert(subject).second)
-      check(true, subject + (PQsslInUse(server.get()) != 0 ? ", with TLS" : ", without TLS"), "");
-    return server;
-  }
+  static std::string node_label(int id) { return fmt::format("node {}", id); }
 
   void check_primaries() {
     if (primaries_.size() > 1)
@@ -180,31 +172,18 @@ private:
       check(false, fmt::format("node {}: a role for health checks", id), "set sr_check_user");
       return;
     }
-    const auto server = connect(id, login);
+    const auto server = logins_.connect(node_label(id), login);
     if (!server) return;
-    const bool monitors =
-        check(server->value("SELECT pg_has_role('pg_monitor', 'USAGE')") == "t",
-              fmt::format("node {}: {} is a member of pg_monitor", id, login.user),
-              fmt::format("GRANT pg_monitor TO \"{}\";", login.user));
-    const bool standby = server->is_standby();
+    const bool monitors = check_monitor_role(id, *server, login.user);
+    const Result<bool> is_standby = server->is_standby();
+    if (!is_standby) return query_failed(id, "its role", is_standby.error());
+    const bool standby = *is_standby;
     --unreached_;
-    const auto [first, distinct] = servers_.emplace(
-        server->value("SELECT concat(pg_postmaster_start_time(), current_setting('port'))"), id);
-    if (!distinct) {
-      check(false, fmt::format("node {} is the same server as node {}", id, first->second),
-            fmt::format("correct backend_hostname{0} and backend_port{0}", id));
-      return;
-    }
+    if (!check_distinct(id, *server)) return;
     standby ? void(++standbys_) : primaries_.push_back(id);
-    if (!standby && monitors) streaming_ = streaming_standbys(*server);
-    if (cluster_.empty()) cluster_ = server->cluster();
-    if (streams() && standby && monitors)
-      check(server->value("SELECT status FROM pg_stat_wal_receiver") == "streaming",
-            fmt::format("node {}: streams WAL", id),
-            "see primary_conninfo and the log of that standby");
-    if (streams() && server->cluster() != cluster_)
-      check(false, fmt::format("node {}: belongs to the same cluster", id),
-            "correct its host and port");
+    if (!standby && monitors) read_streaming_standbys(id, *server);
+    if (streams() && standby && monitors) check_wal_receiver(id, *server);
+    if (streams()) check_cluster(id, *server);
     check_connections(id, *server, !standby);
     if (!standby && !config_.auth_user.empty()) check_auth_query(id, login);
     if (standby && config_.auto_promote && config_.failover_command.empty() &&
@@ -212,58 +191,106 @@ private:
       check_promotion(id);
   }
 
-  void check_connections(int id, const SetupConnection& server, bool primary) const {
-    const auto setting = [&](const char* name) {
-      return std::stoi('0' + server.value(fmt::format("SELECT current_setting('{}', true)", name)));
-    };
+  // Whether the role is known to have pg_monitor, without which some views hide their values.
+  bool check_monitor_role(int id, const SetupConnection& server, const std::string& user) {
+    const auto member = server.value("SELECT pg_has_role('pg_monitor', 'USAGE')");
+    if (!member) {
+      not_checked(id, "the membership in pg_monitor", member.error());
+      return false;
+    }
+    return check(*member == "t", fmt::format("node {}: {} is a member of pg_monitor", id, user),
+                 fmt::format("GRANT pg_monitor TO \"{}\";", user));
+  }
+
+  // False if an earlier node is known to be the same server.
+  bool check_distinct(int id, const SetupConnection& server) {
+    const auto identity =
+        server.value("SELECT concat(pg_postmaster_start_time(), current_setting('port'))");
+    if (!identity) {
+      not_checked(id, "whether another node is the same server", identity.error());
+      return true;
+    }
+    const auto [first, distinct] = servers_.emplace(*identity, id);
+    if (!distinct)
+      report_.problem(fmt::format("node {} is the same server as node {}", id, first->second),
+                      fmt::format("correct backend_hostname{0} and backend_port{0}", id));
+    return distinct;
+  }
+
+  void read_streaming_standbys(int id, const SetupConnection& primary) {
+    const auto rows = primary.rows(kStreamingStandbys);
+    if (!rows) return not_checked(id, "its standbys", rows.error());
+    streaming_.clear();
+    for (const SqlRow& row : *rows) streaming_.push_back(row.at(0).value_or("local"));
+  }
+
+  void check_wal_receiver(int id, const SetupConnection& standby) {
+    const auto status = standby.value("SELECT status FROM pg_stat_wal_receiver");
+    if (!status) return query_failed(id, "pg_stat_wal_receiver", status.error());
+    check(*status == "streaming", fmt::format("node {}: streams WAL", id),
+          "see primary_conninfo and the log of that standby");
+  }
+
+  void check_cluster(int id, const SetupConnection& server) {
+    const auto cluster = server.cluster();
+    if (!cluster) return not_checked(id, "its system identifier", cluster.error());
+    if (cluster_.empty()) cluster_ = *cluster;
+    if (*cluster != cluster_)
+      report_.problem(fmt::format("node {}: belongs to the same cluster", id),
+                      "correct its host and port");
+  }
+
+  void check_connections(int id, const SetupConnection& server, bool primary) {
+    const auto rows =
+        server.rows("SELECT current_setting('max_connections')::int, "
+                    "current_setting('superuser_reserved_connections')::int + "
+                    "coalesce(current_setting('reserved_connections', true)::int, 0)");
+    if (!rows) return query_failed(id, "max_connections", rows.error());
     shmem::Observation seen;
-    seen.max_connections = setting("max_connections");
-    seen.reserved_connections =
-        setting("superuser_reserved_connections") + setting("reserved_connections");
+    seen.max_connections = std::stoi(rows->at(0).at(0).value_or("0"));
+    seen.reserved_connections = std::stoi(rows->at(0).at(1).value_or("0"));
     shmem::Node node;
     node.hostname.assign(config_.backends[static_cast<std::size_t>(id)].hostname);
     node.port = static_cast<int>(config_.backends[static_cast<std::size_t>(id)].port);
     const ConnectionReport report = connection_report(config_, node, id, primary, seen);
     if (report.short_of)
       return warn(report.text + ". Lower the pool size or raise max_connections");
-    fmt::print("ok       {}\n", report.text);
+    DoctorReport::ok(report.text);
   }
 
   void check_auth_query(int id, security::ServiceLogin login) {
-    login.user = config_.auth_user;
-    if (!config_.auth_dbname.empty()) login.database = config_.auth_dbname;
-    login.password = auth::service_password(credentials_.settings->passwords, login.user, "",
-                                            credentials_.settings->password_key)
-                         .value_or("");
-    const auto server = connect(id, login);
-    if (!server) return;
-    const bool runs = server->rows(config_.auth_query, login.user.c_str()).has_value();
-    check(runs, runs ? "auth_query runs" : "auth_query: " + server->error(),
-          "correct auth_query, or run /usr/share/pgweir/auth_query.sql in the database " +
-              login.database);
+    if (!config_.auth_dbname.empty()) {
+      const auto route = config::database_route(config_, config_.auth_dbname);
+      if (route && route->direct()) return; // the lookup does not run on the nodes
+      login.database = route ? route->dbname : config_.auth_dbname;
+    }
+    logins_.check_auth_query(node_label(id), login,
+                             {config_.auth_user, config_.auth_query, login.database});
   }
 
   void check_promotion(int id) {
-    const auto server = connect(id, login_to(id, security::ServiceRole::Admin));
+    const auto server = logins_.connect(node_label(id), login_to(id, security::ServiceRole::Admin));
     if (!server) return;
     const auto rows = server->rows(rights_query());
-    const auto rights = rows ? rights_in(*rows) : std::nullopt;
+    if (!rows) return query_failed(id, "the privileges for auto_promote", rows.error());
+    const auto rights = rights_in(*rows);
     if (rights && rights->managed)
       return warn("Patroni manages the servers, so pgweir promotes none");
-    const std::string missing = rights ? missing_rights(*rights) : server->error();
+    const std::string missing =
+        rights ? missing_rights(*rights) : "the server's answer is malformed";
     check(missing.empty(), fmt::format("node {}: privileges for auto_promote", id), missing);
   }
 
   const config::Config& config_;
   security::ServiceCredentials credentials_;
+  DoctorReport report_;
+  DoctorLogins logins_{config_, credentials_, report_};
   std::string cluster_;
   std::map<std::string, int> servers_; // node by start time and port
-  std::set<std::string> logins_;       // already reported
   std::vector<int> primaries_;
   std::vector<std::string> streaming_; // addresses of the primary's standbys
   int standbys_ = 0;
   int unreached_ = 0;
-  int problems_ = 0;
 };
 
 } // namespace

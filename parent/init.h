@@ -1,5 +1,6 @@
 // "pgweir init": writes a configuration and a password file for an existing cluster, and prints the
-// SQL for its roles on standard output. It changes no server and overwrites no file.
+// SQL for its roles on standard output. It changes no server and overwrites no file. Roles that
+// exist keep their passwords, so a second proxy does not lock out the first.
 #pragma once
 
 #include "common/base/result.h"

@@ -2,12 +2,20 @@
 
 #include <algorithm>
 
-#include "common/base/service_settings.h"
+#include "common/base/sqlstate.h"
 
 namespace weir::parent {
+namespace {
+
+bool succeeded(const PGresult* result) {
+  return PQresultStatus(result) == PGRES_TUPLES_OK || PQresultStatus(result) == PGRES_COMMAND_OK;
+}
+
+} // namespace
 
 SetupConnection::SetupConnection(const std::string& conninfo,
-                                 const std::map<std::string, std::string>& overrides) {
+                                 const std::map<std::string, std::string>& overrides,
+                                 ServiceSearchPath search_path) {
   std::vector<const char*> keywords{"connect_timeout", "dbname"};
   std::vector<const char*> values{"5", conninfo.c_str()};
   for (const auto& [keyword, value] : overrides) {
@@ -18,11 +26,12 @@ SetupConnection::SetupConnection(const std::string& conninfo,
   values.push_back(nullptr);
   connection_.reset(PQconnectdbParams(keywords.data(), values.data(), 1));
   if (PQstatus(get()) != CONNECTION_OK) return;
-  const std::string settings = service_settings_sql(
-      {.server_version = PQserverVersion(get()), .statement_timeout = std::chrono::seconds(10)});
+  const std::string settings = service_settings_sql({.server_version = PQserverVersion(get()),
+                                                     .statement_timeout = std::chrono::seconds(10),
+                                                     .search_path = search_path});
   const std::unique_ptr<PGresult, void (*)(PGresult*)> result(PQexec(get(), settings.c_str()),
                                                               PQclear);
-  set_up_ = PQresultStatus(result.get()) == PGRES_COMMAND_OK;
+  set_up_ = succeeded(result.get());
 }
 
 std::string SetupConnection::error() const {
@@ -32,12 +41,17 @@ std::string SetupConnection::error() const {
   return text.substr(0, text.find_last_not_of(' ') + 1);
 }
 
-std::optional<SqlRows> SetupConnection::rows(const std::string& sql, const char* parameter) const {
+Result<SqlRows> SetupConnection::rows(const std::string& sql, const char* parameter) const {
   const std::unique_ptr<PGresult, void (*)(PGresult*)> result(
       PQexecParams(get(), sql.c_str(), parameter != nullptr ? 1 : 0, nullptr, &parameter, nullptr,
                    nullptr, 0),
       PQclear);
-  if (PQresultStatus(result.get()) != PGRES_TUPLES_OK) return std::nullopt;
+  if (!succeeded(result.get())) {
+    const char* code = PQresultErrorField(result.get(), PG_DIAG_SQLSTATE);
+    const char* message = PQresultErrorField(result.get(), PG_DIAG_MESSAGE_PRIMARY);
+    return fail(make_error(code != nullptr ? code : sqlstate::kConnectionFailure,
+                           message != nullptr ? message : error()));
+  }
   SqlRows rows;
   for (int row = 0; row < PQntuples(result.get()); ++row) {
     SqlRow& cells = rows.emplace_back();
@@ -50,13 +64,20 @@ std::optional<SqlRows> SetupConnection::rows(const std::string& sql, const char*
   return rows;
 }
 
-std::string SetupConnection::value(const std::string& sql) const {
+Result<std::string> SetupConnection::value(const std::string& sql) const {
   const auto found = rows(sql);
-  return found && !found->empty() && !found->front().empty() ? found->front()[0].value_or("") : "";
+  if (!found) return fail(found.error());
+  return found->empty() || found->front().empty() ? "" : found->front()[0].value_or("");
 }
 
-std::string SetupConnection::cluster() const {
+Result<std::string> SetupConnection::cluster() const {
   return value("SELECT system_identifier FROM pg_catalog.pg_control_system()");
+}
+
+Result<bool> SetupConnection::is_standby() const {
+  const auto answer = value("SELECT pg_catalog.pg_is_in_recovery()");
+  if (!answer) return fail(answer.error());
+  return *answer == "t";
 }
 
 } // namespace weir::parent

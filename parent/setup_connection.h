@@ -3,6 +3,7 @@
 
 #include <map>
 
+#include "common/base/service_settings.h"
 #include "common/security/server_query.h"
 
 namespace weir::parent {
@@ -11,18 +12,19 @@ class SetupConnection {
 public:
   // `overrides` are libpq keywords that take precedence over `conninfo`.
   explicit SetupConnection(const std::string& conninfo,
-                           const std::map<std::string, std::string>& overrides = {});
+                           const std::map<std::string, std::string>& overrides = {},
+                           ServiceSearchPath search_path = ServiceSearchPath::Catalog);
 
   bool ok() const { return PQstatus(get()) == CONNECTION_OK && set_up_; }
   // libpq's last message, on one line.
   std::string error() const;
-  // Nothing after an error.
-  std::optional<SqlRows> rows(const std::string& sql, const char* parameter = nullptr) const;
-  // The first cell; empty after an error or for NULL.
-  std::string value(const std::string& sql) const;
+  // The rows, or the server's error.
+  Result<SqlRows> rows(const std::string& sql, const char* parameter = nullptr) const;
+  // The first cell, or the server's error. Empty for NULL and for a result without rows.
+  Result<std::string> value(const std::string& sql) const;
   // The system identifier, which a primary and its standbys share.
-  std::string cluster() const;
-  bool is_standby() const { return value("SELECT pg_catalog.pg_is_in_recovery()") == "t"; }
+  Result<std::string> cluster() const;
+  Result<bool> is_standby() const;
   PGconn* get() const { return connection_.get(); }
 
 private:

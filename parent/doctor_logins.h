@@ -1,0 +1,58 @@
+// The checks of "pgweir doctor" that log in: as pgweir's own roles, and to the servers of
+// [databases] entries with host=.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "common/config/database_route.h"
+#include "common/config/effective.h"
+#include "common/security/service_login.h"
+#include "parent/doctor_report.h"
+#include "parent/setup_connection.h"
+
+namespace weir::parent {
+
+// The advice for libpq's message about a failed login as `user`. Pure.
+std::string login_fix(std::string_view error, const std::string& user);
+
+class DoctorLogins {
+public:
+  DoctorLogins(const config::Config& config, const security::ServiceCredentials& credentials,
+               DoctorReport& report)
+      : config_(config), credentials_(credentials), report_(report) {}
+
+  // Reports the result, once for each login. `label` names the node or the entry. With
+  // `password_is_hash`, a server that asks for the password is only a warning: pgweir's children
+  // may be able to use a hash, but libpq cannot.
+  std::optional<SetupConnection> connect(const std::string& label,
+                                         const security::ServiceLogin& login,
+                                         bool password_is_hash = false);
+  // Runs the lookup on the server of `login`, in the database `login.database`.
+  void check_auth_query(const std::string& label, security::ServiceLogin login,
+                        const config::EffectiveAuthQuery& lookup);
+  // Each server must answer. Also tests an entry's forced user and its password lookup.
+  void check_direct_entries();
+
+private:
+  security::ServiceLogin login_to(const config::DatabaseRoute& route,
+                                  const std::string& host) const;
+  bool answers(const std::string& label, const security::ServiceLogin& login);
+  void check_forced_user(const std::string& label, security::ServiceLogin login,
+                         const config::DatabaseRoute& route);
+  void check_entry_lookup(const std::string& entry);
+  // Also puts the password of `secret` into `login`.
+  std::optional<SetupConnection>
+  connect_with(const std::string& label, security::ServiceLogin& login, const auth::Secret* secret);
+
+  const config::Config& config_;
+  const security::ServiceCredentials& credentials_;
+  DoctorReport& report_;
+  std::set<std::string> reported_; // logins
+  std::set<std::string> tested_lookups_;
+  std::map<std::string, bool> answers_; // by host and port
+};
+
+} // namespace weir::parent
