@@ -475,7 +475,7 @@ void Server::reloaded(Accepted accepted) {
   warn_of_few_descriptors(descriptor_limit_, *config_);
   context_.config_generation = mapping_->status().config_generation.fetch_add(1) + 1;
   supervisor_->signal_all(SIGHUP);
-  if (nodes_->update(*config_)) context_.wake_children();
+  publish_nodes();
 }
 
 } // namespace weir::parent
