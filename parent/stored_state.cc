@@ -14,8 +14,10 @@ void StoredState::restore(const config::Config& config, bool discard) {
   const std::string text = file_.read();
   if (discard) return save();
   for (const int id : fenced_in(text, config.backends)) nodes_.fence(id, file_.path());
-  for (const int id : detached_in(text, config.backends))
-    nodes_.set_admin(id, shmem::NodeAdmin::Detached, file_.path());
+  for (const int id : detached_in(text, config.backends)) {
+    if (!nodes_.view().nodes.at(static_cast<std::size_t>(id)).fenced)
+      nodes_.set_admin(id, shmem::NodeAdmin::Detached, file_.path());
+  }
   for (const int id : outdated_in(text, config.backends)) nodes_.overtaken(id);
   if (may_describe(text, config.backends)) {
     pause_.merge(pause_stamp_in(text));
