@@ -78,6 +78,12 @@ void NodeCommands::run(NodeEvent event, const NodeChange& change, const config::
   const NodeCommand configured = node_command(config, event);
   if (configured.line.empty()) return later({});
   const std::string title = fmt::format("{} for node {}", configured.name, change.node);
+  // A follow command stops the standby on purpose, and may have created a slot that this one drops.
+  const Kind& follow = kinds_.at(static_cast<std::size_t>(NodeEvent::Follow));
+  if (event == NodeEvent::StandbyLost && follow.command->running() && follow.node == change.node) {
+    log::info("{} is not run, because follow_primary_command is running for that node", title);
+    return later({});
+  }
   auto line = command::expand(configured.line, node_placeholders(config, change));
   if (!line) {
     log::error("{} is not run: {}", title, line.error().message);
@@ -92,7 +98,7 @@ void NodeCommands::run(NodeEvent event, const NodeChange& change, const config::
   order.line = std::move(*line);
   order.limit = configured.limit;
   order.on_line = into_log(title);
-  kind.waiting.push_back({title, std::move(order), std::move(ended)});
+  kind.waiting.push_back({title, std::move(order), std::move(ended), change.node});
   next(kind);
 }
 
@@ -100,6 +106,7 @@ void NodeCommands::next(Kind& kind) {
   if (kind.waiting.empty() || kind.command->running()) return;
   Run run = std::move(kind.waiting.front());
   kind.waiting.pop_front();
+  kind.node = run.node;
   log::info("{}: runs now", run.title); // the command line can contain a password
   kind.command->run(std::move(run.order),
                     [this, &kind, title = run.title,

@@ -53,10 +53,12 @@ private:
     std::string title;
     command::Order order;
     Ended ended;
+    int node = -1;
   };
   struct Kind {
     std::unique_ptr<command::Command> command;
     std::deque<Run> waiting;
+    int node = -1; // of the command that was started last
   };
   void next(Kind& kind);
 
