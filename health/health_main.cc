@@ -253,7 +253,8 @@ private:
                    monotonic_milliseconds(monotonic_now()));
       // With a shared budget, these would include the other proxies' pools.
       seen.other_clients = config::shares_budget(*config_) ? 0 : others.peak();
-      seen.reserved_connections = answer.reserved_connections + seen.other_clients;
+      if (answer.max_connections > 0)
+        seen.reserved_connections = answer.reserved_connections + seen.other_clients;
     }
     const bool ask_primary = replication_.answered(*config_, id, answer);
     seen.replication_state.assign(replication_.row(id).state);

@@ -34,6 +34,7 @@ Finding find(Kept kept, Answer fresh) {
   switch (fresh) {
   case Answer::Ok:
   case Answer::WrongRole:
+  case Answer::Error:
   // a live postmaster, whatever it thinks of our password
   case Answer::BadCredentials: return Finding::Good;
   case Answer::Saturated: return Finding::Full;
@@ -127,18 +128,38 @@ const char* answer_text(shmem::Answer answer) {
   case shmem::Answer::BadCredentials: return "it does not let the check user in";
   case shmem::Answer::Unresolved: return "its host name cannot be resolved";
   case shmem::Answer::Garbled: return "it does not answer as PostgreSQL does";
+  case shmem::Answer::Error: return "it answers the health check with an error";
   }
   return "";
+}
+
+ServerError login_error(std::string_view message) {
+  // "connection to server ... failed: FATAL:  28P01: password authentication failed ...\n"
+  constexpr std::string_view kSeverityEnd = ":  ";
+  constexpr std::size_t kCodeSize = 5;
+  const std::size_t found = message.rfind("\nconnection to server");
+  const std::size_t attempt = found == std::string_view::npos ? 0 : found + 1;
+  const std::size_t severity_end = message.find(kSeverityEnd, attempt);
+  if (severity_end == std::string_view::npos) return {};
+  std::string_view rest = message.substr(severity_end + kSeverityEnd.size());
+  const bool has_code =
+      rest.find_first_not_of("0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ") == kCodeSize &&
+      rest.substr(kCodeSize).starts_with(": ");
+  if (!has_code) return {};
+  rest = rest.substr(0, rest.find('\n'));
+  return {std::string(rest.substr(0, kCodeSize)), std::string(rest.substr(kCodeSize + 2)),
+          std::string(message.substr(0, attempt))};
 }
 
 shmem::Answer answer_of_sqlstate(const char* sqlstate) {
   const std::string_view state(sqlstate);
   if (state == "53300") return shmem::Answer::Saturated;
   if (state == "57P03") return shmem::Answer::Starting;
-  if (state.starts_with("57P")) return shmem::Answer::Stopping;
+  // A shutdown or a crash has ended this connection. The next one shows what has become of it.
+  if (state == "57P01" || state == "57P02") return shmem::Answer::Stopping;
   if (state.starts_with("28") || state.starts_with("3D") || state.starts_with("42"))
     return shmem::Answer::BadCredentials;
-  return shmem::Answer::Starting;
+  return shmem::Answer::Error;
 }
 
 std::string_view libpq_cause(std::string_view message) {

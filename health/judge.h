@@ -66,7 +66,16 @@ std::string evidence(const NodeHealth& health, const Rules& rules, std::int64_t 
 // Words for an answer; empty for Ok.
 const char* answer_text(shmem::Answer answer);
 
-// SQLSTATE of a refused login -> the kind of answer.
+struct ServerError {
+  std::string sqlstate; // empty: the server sent no error
+  std::string message;
+  std::string earlier_attempts; // of a login: what libpq reports before its last attempt
+  std::string text() const { return message + " (SQLSTATE " + sqlstate + ")"; }
+};
+// The server's error in libpq's message about a failed login, with PQERRORS_VERBOSE.
+ServerError login_error(std::string_view message);
+
+// Classifies a server's error. Only 57P03 means that it is starting.
 shmem::Answer answer_of_sqlstate(const char* sqlstate);
 
 // A connection error of libpq without its prefix, which names the server.

@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -11,6 +12,8 @@ namespace {
 
 // An answer over an open connection takes a millisecond. After this a new one is tried beside it.
 constexpr Milliseconds kLate{2000};
+// A WAL receiver that the primary rejects has exited by then.
+constexpr Milliseconds kSecondLook{100};
 
 bool is_good(Finding finding) {
   return finding == Finding::Good || finding == Finding::Full;
@@ -23,7 +26,7 @@ bool ended_all(Finding finding) {
 // Something that the parent makes the node table of. Positions move all the time.
 bool is_news(const shmem::Observation& a, const shmem::Observation& b) {
   return a.belief != b.belief || a.saturated != b.saturated || a.gone != b.gone ||
-         a.in_recovery != b.in_recovery || a.streams != b.streams || a.timeline != b.timeline ||
+         a.in_recovery != b.in_recovery || a.receiver != b.receiver || a.timeline != b.timeline ||
          a.system != b.system || a.port != b.port || a.hostname.view() != b.hostname.view() ||
          a.address.view() != b.address.view() || a.text.view() != b.text.view();
 }
@@ -35,6 +38,7 @@ NodeWatch::NodeWatch(EventLoop& loop, shmem::Observations& observations, int nod
       kept_(loop, [this](const ProbeAnswer& answer) { kept_answered(answer); }),
       fresh_(loop, [this](const ProbeAnswer& answer) { fresh_answered(answer); }) {
   next_.set(loop, [this] { check(); });
+  second_look_.set(loop, [this] { look(); });
   shmem::CheckCounts counts;
   if (observations.read_checks(node, counts)) tally_ = CheckTally(counts);
 }
@@ -122,6 +126,7 @@ void NodeWatch::begin_anew(const ProbeTarget& target, bool moved) {
   seen_.port = target.port;
   seen_.hostname.assign(target.host);
   last_fresh_ = shmem::Answer::None;
+  query_errors_.clear();
   late_ = false;
   full_.reset();
   check_soon();
@@ -166,25 +171,9 @@ void NodeWatch::kept_answered(const ProbeAnswer& answer) {
   late_ = false;
   note_address(answer);
   if (good) {
-    // a standby whose primary is gone tells none, but has what it had
-    if (answer.timeline != 0) seen_.timeline = answer.timeline;
-    if (seen_.timeline == 0) seen_.timeline = answer.least_timeline;
-    if (answer.fresh) seen_.system = answer.system;
-    seen_.asked_at_ms = monotonic_milliseconds(answer.asked);
-    seen_.in_recovery = static_cast<std::int8_t>(answer.in_recovery);
-    const std::int64_t answered_ms = monotonic_milliseconds(answer.answered);
-    if (answer.streams || answer.in_recovery == 0) {
-      seen_.disconnected_at_ms = 0;
-    } else if (seen_.disconnected_at_ms == 0) {
-      seen_.disconnected_at_ms = answered_ms;
-    }
-    if (answer.lsn != seen_.lsn) seen_.lsn_moved_at_ms = answered_ms;
-    seen_.streams = answer.streams;
-    seen_.synchronous = answer.synchronous;
-    seen_.lsn = answer.lsn;
-    seen_.next_xid = answer.in_recovery == 0 ? answer.next_xid : 0;
-    seen_.max_connections = answer.max_connections;
-    seen_.observed_at = epoch_seconds(wall_now());
+    store_role_and_position(answer);
+    store_receiver(answer);
+    log_query_errors(answer.errors);
   }
   owner_.told(answer, seen_);
   if (auto full = std::exchange(full_, std::nullopt); full && good && !answer.fresh) {
@@ -199,6 +188,61 @@ void NodeWatch::kept_answered(const ProbeAnswer& answer) {
   if (fresh_at_ < answer.asked) last_fresh_ = shmem::Answer::None;
   learn(Kept::Silent, nullptr, answer.asked);
   check_soon();
+}
+
+void NodeWatch::store_role_and_position(const ProbeAnswer& answer) {
+  const bool writable = answer.in_recovery == 0;
+  const bool same_role = answer.in_recovery == seen_.in_recovery;
+  // A standby whose primary is gone reports no timeline, but has what it had.
+  if (answer.timeline != 0 || !same_role) seen_.timeline = answer.timeline;
+  if (seen_.timeline == 0) seen_.timeline = answer.least_timeline;
+  // Without pg_stat_wal_receiver, a standby's next timeline would go unnoticed.
+  if (!writable && answer.receiver_pid < 0) seen_.timeline = 0;
+  if (answer.fresh || answer.system != 0) seen_.system = answer.system;
+  if (answer.fresh || answer.started_at != 0) seen_.started_at = answer.started_at;
+  seen_.asked_at_ms = monotonic_milliseconds(answer.asked);
+  seen_.in_recovery = static_cast<std::int8_t>(answer.in_recovery);
+  // The primary's last known position limits what a failover may lose, so an error keeps it.
+  const bool keeps_position = answer.lsn == 0 && writable && same_role;
+  if (answer.lsn != seen_.lsn && !keeps_position) {
+    seen_.lsn = answer.lsn;
+    seen_.lsn_moved_at_ms = monotonic_milliseconds(answer.answered);
+  }
+  seen_.insert_lsn = answer.insert_lsn;
+  seen_.promoted_at_lsn = writable ? answer.replayed : 0;
+  seen_.next_xid = answer.next_xid;
+  if (answer.max_connections > 0) {
+    seen_.max_connections = answer.max_connections;
+    seen_.synchronous = answer.synchronous;
+  }
+  seen_.observed_at = epoch_seconds(wall_now());
+}
+
+void NodeWatch::store_receiver(const ProbeAnswer& answer) {
+  const std::int32_t pid = answer.receiver_pid;
+  const std::int32_t before = std::exchange(receiver_pid_, pid);
+  seen_.streams = pid > 0;
+  if (seen_.streams) {
+    seen_.receiver = pid == before ? shmem::Receiver::Steady : shmem::Receiver::New;
+  } else {
+    seen_.receiver = pid == 0 ? shmem::Receiver::None : shmem::Receiver::Unknown;
+  }
+  if (seen_.receiver == shmem::Receiver::New) second_look_.arm(kSecondLook);
+  if (seen_.receiver != shmem::Receiver::None) {
+    seen_.disconnected_at_ms = 0;
+  } else if (seen_.disconnected_at_ms == 0) {
+    seen_.disconnected_at_ms = monotonic_milliseconds(answer.answered);
+  }
+  seen_.restores = answer.restores;
+  seen_.segment_bytes = answer.segment_bytes;
+}
+
+void NodeWatch::log_query_errors(const std::vector<std::string>& errors) {
+  for (const std::string& error : errors) {
+    if (std::ranges::count(query_errors_, error) == 0) log::warning("node {}: {}", node_, error);
+  }
+  query_errors_ = errors;
+  seen_.failed_queries = static_cast<std::int32_t>(errors.size());
 }
 
 void NodeWatch::fresh_answered(const ProbeAnswer& answer) {
@@ -252,9 +296,11 @@ void NodeWatch::learn(Kept kept, const ProbeAnswer* fresh, std::optional<Monoton
   if (before.belief != health_.belief || before.finding != health_.finding)
     seen_.text.assign(evidence(health_, policy.rules, now_ms()));
   if (health_.finding == Finding::Good && health_.belief == shmem::Belief::Up) {
-    const bool shut_out = last_fresh_ == shmem::Answer::BadCredentials;
-    seen_.text.assign(shut_out ? fmt::format("{}: {}", answer_text(last_fresh_), last_text_)
-                               : std::string());
+    if (last_fresh_ == shmem::Answer::BadCredentials || last_fresh_ == shmem::Answer::Error) {
+      seen_.text.assign(fmt::format("{}: {}", answer_text(last_fresh_), last_text_));
+    } else {
+      seen_.text.assign(query_errors_.empty() ? std::string() : query_errors_.front());
+    }
   }
   publish();
 

@@ -68,6 +68,9 @@ private:
   void note_address(const ProbeAnswer& answer);
   void check();
   void kept_answered(const ProbeAnswer& answer);
+  void store_role_and_position(const ProbeAnswer& answer);
+  void store_receiver(const ProbeAnswer& answer);
+  void log_query_errors(const std::vector<std::string>& errors);
   void fresh_answered(const ProbeAnswer& answer);
   // ASKED: when the question was sent over the kept connection that this is about.
   void learn(Kept kept, const ProbeAnswer* fresh, std::optional<Monotonic> asked = {});
@@ -84,12 +87,15 @@ private:
   Probe kept_;
   Probe fresh_;
   Timer next_;
+  Timer second_look_; // at a new WAL receiver
   NodeHealth health_;
   CheckTally tally_;
   shmem::Observation seen_;
   shmem::Observation published_;
   shmem::Answer last_fresh_ = shmem::Answer::None;
-  std::string last_text_; // that came with it
+  std::string last_text_;                 // that came with it
+  std::vector<std::string> query_errors_; // of the last answer
+  std::int32_t receiver_pid_ = 0;         // of the last answer
   Monotonic fresh_at_{};
   // a new connection got 53300: what that means the open one is being asked
   std::optional<ProbeAnswer> full_;

@@ -6,11 +6,8 @@
 #include <sys/un.h>
 
 #include <algorithm>
-#include <cctype>
 #include <cerrno>
-#include <cstdlib>
 #include <cstring>
-#include <iterator>
 #include <utility>
 
 #include "common/base/service_settings.h"
@@ -20,78 +17,6 @@
 
 namespace weir::health {
 namespace {
-
-// A role without pg_read_all_stats sees only whether there is a WAL receiver.
-constexpr const char* kQuestion =
-    "SELECT pg_catalog.pg_is_in_recovery(), CASE WHEN pg_catalog.pg_is_in_recovery() "
-    "THEN GREATEST(pg_catalog.pg_last_wal_receive_lsn(), pg_catalog.pg_last_wal_replay_lsn()) - '0/0'::pg_catalog.pg_lsn "
-    "ELSE pg_catalog.pg_current_wal_lsn() - '0/0'::pg_catalog.pg_lsn END, "
-    "pg_catalog.current_setting('max_connections'), "
-    // reserved_connections exists from PostgreSQL 16 on
-    "pg_catalog.current_setting('superuser_reserved_connections')::pg_catalog.int4 + "
-    "COALESCE(pg_catalog.current_setting('reserved_connections', true)::pg_catalog.int4, 0), "
-    "pg_catalog.pg_last_wal_replay_lsn() - '0/0'::pg_catalog.pg_lsn, "
-    "(EXTRACT(EPOCH FROM pg_catalog.clock_timestamp() - pg_catalog.pg_last_xact_replay_timestamp()) * 1000000)::pg_catalog.int8, "
-    "(SELECT w.status IS NULL OR w.status = 'streaming' FROM pg_catalog.pg_stat_wal_receiver w), "
-    "CASE WHEN pg_catalog.pg_is_in_recovery() THEN (SELECT w.received_tli FROM pg_catalog.pg_stat_wal_receiver w) "
-    "ELSE ('x' || pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 8))::pg_catalog.bit(32)::pg_catalog.int4 END, "
-    "pg_catalog.current_setting('synchronous_standby_names') <> '', pg_catalog.txid_snapshot_xmax(pg_catalog.txid_current_snapshot())";
-
-// With the one above in a string of two statements. A walsender is a connection: there are not
-// many.
-constexpr const char* kReplicationQuestion =
-    "; SELECT application_name, state, sync_state, (EXTRACT(EPOCH FROM replay_lag) * 1000000)::pg_catalog.int8 "
-    "FROM pg_catalog.pg_stat_replication";
-
-// Likewise. The column's name tells its rows apart from the others.
-constexpr const char* kPidsQuestion =
-    "; SELECT pid AS living FROM pg_catalog.pg_stat_activity WHERE pid IN (";
-constexpr const char* kLiving = "living";
-
-// Likewise. Who may not see the application's name of others counts their services as clients.
-constexpr const char* kClientsQuestion =
-    "; SELECT pg_catalog.count(*) FILTER (WHERE application_name IS DISTINCT FROM 'pgweir service') AS clients, pg_catalog.count(*) "
-    "FROM pg_catalog.pg_stat_activity WHERE datid IS NOT NULL AND usesysid IS NOT NULL AND backend_type IS DISTINCT FROM 'parallel worker'";
-constexpr const char* kClients = "clients";
-
-// Ends a server process, if the check user may: else the whole string would fail. Its column's name
-// is nobody's.
-constexpr const char* kEndQuestion =
-    "; SELECT pg_catalog.pg_terminate_backend(a.pid) AS ended FROM pg_catalog.pg_stat_activity a JOIN pg_catalog.pg_roles r ON r.oid = a.usesysid "
-    "WHERE a.pid = {} AND a.backend_start < pg_catalog.clock_timestamp() - pg_catalog.make_interval(secs => {}) "
-    "AND ((SELECT rolsuper FROM pg_catalog.pg_roles WHERE rolname = current_user) "
-    "OR (NOT r.rolsuper AND (pg_catalog.pg_has_role(a.usesysid, 'USAGE') OR pg_catalog.pg_has_role('pg_signal_backend', 'USAGE'))))";
-
-// Once a connection, and last, since some providers forbid it. The timeline is for a standby that
-// receives nothing, and only for a user who will be told the next one.
-constexpr const char* kControlQuestion =
-    "; SELECT s.system_identifier, CASE WHEN pg_catalog.pg_has_role('pg_read_all_stats', 'USAGE') THEN r.min_recovery_end_timeline END "
-    "FROM pg_catalog.pg_control_system() s, pg_catalog.pg_control_recovery() r";
-constexpr const char* kSystem = "system_identifier";
-
-constexpr int kFields = 10;
-constexpr int kReplicationFields = 4;
-
-// A number that may be missing, or, of a clock that is behind the primary's, negative.
-std::int64_t microseconds_in(const PGresult* result, int row, int column) {
-  if (PQgetisnull(result, row, column) != 0) return -1;
-  const std::int64_t value = std::strtoll(PQgetvalue(result, row, column), nullptr, 10);
-  return value < 0 ? 0 : value;
-}
-
-// The SQLSTATE at the end of a message of verbosity PQERRORS_SQLSTATE ("FATAL:  53300"); empty if
-// there is none.
-std::string sqlstate_in(const char* message) {
-  std::string text = message != nullptr ? message : "";
-  while (!text.empty() && std::isspace(static_cast<unsigned char>(text.back())) != 0)
-    text.pop_back();
-  if (text.size() < 7) return {};
-  const std::string last = text.substr(text.size() - 5);
-  for (char c : last) {
-    if (std::isdigit(static_cast<unsigned char>(c)) == 0 && (c < 'A' || c > 'Z')) return {};
-  }
-  return text[text.size() - 6] == ' ' ? last : std::string();
-}
 
 // Where a connect fails like this nobody is there to refuse it, and connections that exist never
 // end by themselves.
@@ -107,6 +32,12 @@ std::string one_line(const char* message) {
   for (char& c : text) c = c == '\n' ? ' ' : c;
   while (!text.empty() && text.back() == ' ') text.pop_back();
   return text;
+}
+
+ServerError error_of(const PGresult* result) {
+  return {one_line(PQresultErrorField(result, PG_DIAG_SQLSTATE)),
+          one_line(PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY)),
+          {}};
 }
 
 } // namespace
@@ -166,7 +97,7 @@ void Probe::connect_to_address() {
   connection_.reset(PQconnectStart(security::service_conninfo(target_).c_str()));
   if (connection_ == nullptr || PQstatus(connection_.get()) == CONNECTION_BAD)
     return connect_failed();
-  PQsetErrorVerbosity(connection_.get(), PQERRORS_SQLSTATE);
+  PQsetErrorVerbosity(connection_.get(), PQERRORS_VERBOSE);
   watch(true);
 }
 
@@ -197,6 +128,7 @@ void Probe::poll() {
       close();
       return finish(std::move(answer));
     }
+    queries_.connected();
     PQsetnonblocking(connection_.get(), 1);
     PQsetNoticeProcessor(
         connection_.get(), [](void*, const char*) {}, nullptr);
@@ -209,19 +141,19 @@ void Probe::connect_failed() {
   ProbeAnswer answer;
   const char* message =
       connection_ != nullptr ? PQerrorMessage(connection_.get()) : "out of memory";
-  const std::string sqlstate = sqlstate_in(message);
+  const ServerError error = login_error(message);
   answer.text = one_line(message);
   answer.fresh = true;
   const bool wants_password =
       connection_ != nullptr && PQconnectionNeedsPassword(connection_.get()) != 0;
   if (wants_password) {
     answer.answer = shmem::Answer::BadCredentials;
-  } else if (!sqlstate.empty()) {
-    answer.answer = answer_of_sqlstate(sqlstate.c_str());
+  } else if (!error.sqlstate.empty()) {
+    answer.answer = answer_of_sqlstate(error.sqlstate.c_str());
     const bool refused = answer.answer == shmem::Answer::BadCredentials;
     // With sslmode=prefer this may be the answer to a second attempt, without TLS.
-    answer.tls_failed = refused && is_tls_failure(answer.text, false);
-    if (refused && !answer.tls_failed) answer.text = "the server answers with SQLSTATE " + sqlstate;
+    answer.tls_failed = refused && is_tls_failure(error.earlier_attempts, false);
+    if (!answer.tls_failed) answer.text = error.text();
   } else if (target_.tls != nullptr && reached_ && !is_unreachable(answer.text) &&
              is_tls_failure(answer.text, tls_begun_)) {
     answer.answer = shmem::Answer::BadCredentials; // the server is alive: no failover
@@ -239,10 +171,7 @@ void Probe::connect_failed() {
 void Probe::set_up() {
   state_ = State::SettingUp;
   deadline_.arm(target_.query_timeout);
-  const std::string sql =
-      service_settings_sql({.server_version = PQserverVersion(connection_.get())});
-  if (PQsendQuery(connection_.get(), sql.c_str()) == 0) return on_ready();
-  watch(false);
+  send(service_settings_sql({.server_version = PQserverVersion(connection_.get())}));
 }
 
 void Probe::query() {
@@ -250,66 +179,15 @@ void Probe::query() {
   deadline_.arm(target_.query_timeout);
   asked_ = monotonic_now();
   if (reused_) begun_ = asked_;
-  std::string question = kQuestion;
-  if (target_.replication) question += kReplicationQuestion;
-  for (std::size_t i = 0; i < target_.pids.size(); ++i)
-    fmt::format_to(std::back_inserter(question), "{}{}", i == 0 ? kPidsQuestion : ", ",
-                   target_.pids[i]);
-  if (!target_.pids.empty()) question += ')';
-  question += kClientsQuestion;
-  for (const auto& [pid, ago] : target_.end)
-    fmt::format_to(std::back_inserter(question), fmt::runtime(kEndQuestion), pid,
-                   static_cast<double>(ago) / 1000);
-  if (!reused_) question += kControlQuestion;
-  if (PQsendQuery(connection_.get(), question.c_str()) == 0) return on_ready();
-  watch(false);
-  if (PQflush(connection_.get()) != 0) {
-    // A question of a kilobyte that does not fit into an idle socket: the peer has gone.
-    return on_ready();
-  }
+  pending_.clear();
+  send(kRoleQuery);
 }
 
-void Probe::read_answer(const PGresult* result, ProbeAnswer& answer) const {
-  if (PQntuples(result) == 1 && PQnfields(result) == kFields) {
-    answer.answer = shmem::Answer::Ok;
-    answer.in_recovery = PQgetvalue(result, 0, 0)[0] == 't' ? 1 : 0;
-    answer.lsn = std::strtoull(PQgetvalue(result, 0, 1), nullptr, 10);
-    answer.max_connections = std::atoi(PQgetvalue(result, 0, 2));
-    answer.reserved_connections = std::atoi(PQgetvalue(result, 0, 3));
-    answer.replayed = std::strtoull(PQgetvalue(result, 0, 4), nullptr, 10);
-    answer.commit_age = microseconds_in(result, 0, 5);
-    answer.streams = PQgetvalue(result, 0, 6)[0] == 't';
-    answer.timeline =
-        static_cast<std::uint32_t>(std::strtoul(PQgetvalue(result, 0, 7), nullptr, 10));
-    answer.synchronous = PQgetvalue(result, 0, 8)[0] == 't';
-    answer.next_xid = std::strtoull(PQgetvalue(result, 0, 9), nullptr, 10);
-    return;
-  }
-  if (PQnfields(result) == 1 && std::strcmp(PQfname(result, 0), kLiving) == 0) {
-    answer.pids_told = true;
-    for (int row = 0; row < PQntuples(result); ++row)
-      answer.living.push_back(std::atoi(PQgetvalue(result, row, 0)));
-    return;
-  }
-  if (PQntuples(result) == 1 && PQnfields(result) == 2 &&
-      std::strcmp(PQfname(result, 0), kClients) == 0) {
-    answer.clients = std::atoi(PQgetvalue(result, 0, 0));
-    answer.taken = std::atoi(PQgetvalue(result, 0, 1));
-    return;
-  }
-  if (PQntuples(result) == 1 && PQnfields(result) == 2 &&
-      std::strcmp(PQfname(result, 0), kSystem) == 0) {
-    answer.system = std::strtoull(PQgetvalue(result, 0, 0), nullptr, 10);
-    answer.least_timeline =
-        static_cast<std::uint32_t>(std::strtoul(PQgetvalue(result, 0, 1), nullptr, 10));
-    return;
-  }
-  if (PQnfields(result) != kReplicationFields) return;
-  answer.replication_told = true;
-  for (int row = 0; row < PQntuples(result); ++row) {
-    answer.replication.push_back({PQgetvalue(result, row, 0), PQgetvalue(result, row, 1),
-                                  PQgetvalue(result, row, 2), microseconds_in(result, row, 3)});
-  }
+void Probe::send(const std::string& sql) {
+  // A few kilobytes always fit into an idle socket, unless the peer has gone.
+  if (PQsendQuery(connection_.get(), sql.c_str()) == 0 || PQflush(connection_.get()) != 0)
+    return query_failed();
+  watch(false);
 }
 
 void Probe::on_ready() {
@@ -334,31 +212,69 @@ void Probe::on_ready() {
     results_.clear();
     return query();
   }
-  ProbeAnswer answer;
-  answer.fresh = !reused_;
-  answer.asked = asked_;
-  answer.pids = target_.pids;
-  answer.answered = monotonic_now();
-  std::string failure;
-  for (const auto& result : std::exchange(results_, {})) {
-    if (PQresultStatus(result.get()) != PGRES_TUPLES_OK) {
-      failure = one_line(PQresultErrorMessage(result.get()));
-    } else if (alive) {
-      read_answer(result.get(), answer);
+  if (!alive || results_.empty()) return query_failed();
+  pending_.empty() ? role_answered() : details_answered();
+}
+
+void Probe::role_answered() {
+  const PGresult* result = results_.front().get();
+  if (PQntuples(result) != 1 || PQnfields(result) != 1) return query_failed();
+  answer_ = {};
+  answer_.answer = shmem::Answer::Ok;
+  answer_.fresh = !reused_;
+  answer_.asked = asked_;
+  answer_.pids = target_.pids;
+  answer_.in_recovery = PQgetvalue(result, 0, 0)[0] == 't' ? 1 : 0;
+  pending_ = queries_.due(target_, answer_.in_recovery == 1, monotonic_now());
+  ask_details();
+}
+
+// The server stops at the first error, so the queries behind that one are sent again.
+void Probe::details_answered() {
+  for (const auto& result : results_) {
+    if (pending_.empty()) break;
+    const CheckQuery query = pending_.front();
+    pending_.erase(pending_.begin());
+    if (PQresultStatus(result.get()) == PGRES_TUPLES_OK) {
+      read_check_result(query, result.get(), answer_);
+      queries_.succeeded(query);
+    } else {
+      queries_.failed(query, error_of(result.get()).text(), monotonic_now());
     }
   }
-  if (answer.answer == shmem::Answer::Ok) {
-    state_ = State::Idle;
-    deadline_.disarm();
-    return finish(std::move(answer));
-  }
-  // The kept connection has failed, which proves nothing: only a fresh connect tells.
-  const bool again = reused_;
+  ask_details();
+}
+
+void Probe::ask_details() {
+  results_.clear();
+  std::string sql;
+  for (const CheckQuery query : pending_) sql += check_sql(query, target_) + ';';
+  if (!sql.empty()) return send(sql);
+  answer_.errors = queries_.errors();
+  answer_.answered = monotonic_now();
+  state_ = State::Idle;
+  deadline_.disarm();
+  finish(std::move(answer_));
+}
+
+// The connection has ended, or the server has not returned its role.
+void Probe::query_failed() {
+  const ServerError error = results_.empty() ? ServerError{} : error_of(results_.back().get());
   close();
-  if (again) return connect();
-  const std::string sqlstate = sqlstate_in(failure.c_str());
-  answer.answer = sqlstate.empty() ? shmem::Answer::Garbled : answer_of_sqlstate(sqlstate.c_str());
-  answer.text = failure.empty() ? "the connection ended during the check" : failure;
+  // The kept connection has failed, which proves nothing: only a fresh connect tells.
+  if (reused_) return connect();
+  ProbeAnswer answer;
+  answer.fresh = true;
+  answer.asked = asked_;
+  if (error.sqlstate.empty()) {
+    answer.answer = shmem::Answer::Garbled;
+    answer.text = "the connection ended during the check";
+  } else {
+    answer.answer = answer_of_sqlstate(error.sqlstate.c_str());
+    // The login has succeeded, so this is not about credentials.
+    if (answer.answer == shmem::Answer::BadCredentials) answer.answer = shmem::Answer::Error;
+    answer.text = error.text();
+  }
   finish(std::move(answer));
 }
 

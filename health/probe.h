@@ -15,6 +15,7 @@
 #include "common/base/unique_fd.h"
 #include "common/security/libpq_tls.h"
 #include "common/shmem/observations.h"
+#include "health/check_queries.h"
 
 namespace weir::health {
 
@@ -48,9 +49,14 @@ struct ProbeAnswer {
   bool tls_failed = false; // the cause of BadCredentials
   int in_recovery = -1;
   std::uint64_t lsn = 0; // writable: current position; standby: greatest of received and replayed
-  std::uint64_t replayed = 0; // of a standby
-  std::uint64_t next_xid = 0; // no transaction has begun that has this number or a higher one
-  bool streams = false;       // a standby that receives WAL
+  std::uint64_t insert_lsn = 0; // of a writable server
+  std::uint64_t replayed =
+      0; // of a standby, or of a server that this connection saw being promoted
+  std::uint64_t next_xid = 0;      // no transaction has begun that has this number or a higher one
+  std::int32_t receiver_pid = -1;  // of a standby that receives WAL; 0: it does not; -1: unknown
+  bool restores = false;           // restore_command is set
+  std::uint64_t segment_bytes = 0; // wal_segment_size
+  std::int64_t started_at = 0; // of the postmaster, in epoch microseconds; read once per connection
   // that it writes, or has received last; 0: a standby tells it only while it has a receiver
   std::uint32_t timeline = 0;
   std::uint32_t least_timeline = 0; // of a standby, by its control file; 0: not told
@@ -67,6 +73,7 @@ struct ProbeAnswer {
   bool pids_told = false;
   std::vector<std::int32_t> pids;   // those that were asked for,
   std::vector<std::int32_t> living; // and those of them that live
+  std::vector<std::string> errors;  // of the optional queries that fail; their fields are unknown
   Monotonic begun; // when the connect began, or the question over an older connection
   Monotonic asked; // when the question was sent, and when its answer had come
   Monotonic answered;
@@ -109,7 +116,11 @@ private:
   void set_up();
   void query();
   void on_ready();
-  void read_answer(const PGresult* result, ProbeAnswer& answer) const;
+  void send(const std::string& sql);
+  void role_answered();
+  void details_answered();
+  void ask_details();
+  void query_failed();
   void connect_failed();
   void finish(ProbeAnswer answer);
   void watch(bool write);
@@ -120,6 +131,9 @@ private:
   State state_ = State::Closed;
   std::unique_ptr<PGconn, Finish> connection_;
   std::vector<std::unique_ptr<PGresult, Finish>> results_; // of the running query
+  CheckQueries queries_;
+  std::vector<CheckQuery> pending_; // of the running check; empty while it asks for the role
+  ProbeAnswer answer_;              // of the running check, so far
   UniqueFd bare_;
   FdEvent read_;
   FdEvent write_;

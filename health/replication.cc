@@ -91,6 +91,7 @@ bool Replication::answered(const config::Config& config, int node, const ProbeAn
   const std::int64_t came = monotonic_microseconds(answer.answered);
   if (node == primary_ && answer.in_recovery == 0) {
     if (answer.replication_told) learn_rows(config, answer.replication);
+    if (answer.lsn == 0) return false; // unknown
     const auto replay_lag = [this](int id) { return row(id).replay_lag; };
     for (const DelayMeter::Measured& measured :
          meter_.primary_answered(answer.lsn, asked, came, replay_lag))
@@ -99,6 +100,7 @@ bool Replication::answered(const config::Config& config, int node, const ProbeAn
   }
   if (node == primary_ || answer.in_recovery != 1 || !due_.at(index)) return false;
   due_.at(index) = false;
+  if (answer.replayed == 0) return false; // unknown
   meter_.standby_answered(node, {answer.replayed, asked, came, answer.commit_age});
   return true;
 }

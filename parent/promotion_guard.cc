@@ -39,12 +39,11 @@ void PromotionGuard::ask_all() {
   if (due_ == 0) return judge();
   for (auto& [id, standby] : standbys_) {
     standby.pinged = standby.ping != nullptr && standby.ping->state() == ReceiverPing::State::Done;
-    standby.query->ask(kStandbyQuestion, kReportLimit,
-                       [this, node = id](const Result<SqlRows>& rows) {
-                         if (auto report = rows ? standby_report(node, *rows) : std::nullopt)
-                           reports_.push_back(*std::move(report));
-                         if (--due_ == 0) judge();
-                       });
+    ask_standby(*standby.query, kReportLimit, [this, node = id](const Result<SqlRows>& rows) {
+      if (auto report = rows ? standby_report(node, *rows) : std::nullopt)
+        reports_.push_back(*std::move(report));
+      if (--due_ == 0) judge();
+    });
   }
 }
 

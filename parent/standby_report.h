@@ -1,4 +1,4 @@
-// What the standbys say about a primary that pgweir cannot reach. Pure.
+// What the standbys say about a primary that pgweir cannot reach. Pure, except ask_standby().
 #pragma once
 
 #include <cstdint>
@@ -25,7 +25,9 @@ struct StandbyReport {
   Milliseconds receiver_timeout{0};
 };
 
-extern const char* const kStandbyQuestion;
+// Queries a standby for the rows of standby_report(). If pg_stat_wal_receiver cannot be read, it
+// uses pg_stat_activity, which has no details, and no row for a role without pg_read_all_stats.
+void ask_standby(ServerQuery& query, Milliseconds limit, ServerQuery::Done done);
 std::optional<StandbyReport> standby_report(int node, const SqlRows& rows);
 
 // Whether the receiver of `report` is connected to the node `primary`, and not to a standby.

@@ -15,6 +15,7 @@ bool answers(shmem::Answer answer) {
   case shmem::Answer::Ok:
   case shmem::Answer::Saturated:
   case shmem::Answer::WrongRole:
+  case shmem::Answer::Error:
   case shmem::Answer::BadCredentials: return true;
   default: return false;
   }

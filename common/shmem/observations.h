@@ -16,6 +16,7 @@ namespace weir::shmem {
 // The answer of a node to the last attempt to talk to it, which tells the states of its postmaster
 // apart: Saturated, Starting, Stopping, WrongRole and BadCredentials are answers of a live one.
 // Garbled: something is there that does not speak as PostgreSQL does, or breaks off.
+// Error: a live server returned any other error.
 enum class Answer : std::uint8_t {
   None,
   Ok,
@@ -27,15 +28,20 @@ enum class Answer : std::uint8_t {
   WrongRole,
   BadCredentials,
   Unresolved,
-  Garbled
+  Garbled,
+  Error
 };
 BOOST_DESCRIBE_ENUM(Answer, None, Ok, Saturated, Starting, Stopping, Refused, Silent, WrongRole,
-                    BadCredentials, Unresolved, Garbled)
+                    BadCredentials, Unresolved, Garbled, Error)
 
 // What health makes of the answers. Unknown: there was none yet. Doubtful: something is wrong, and
 // no verdict yet, or none possible. Only Down is a verdict.
 enum class Belief : std::uint8_t { Unknown, Up, Doubtful, Down };
 BOOST_DESCRIBE_ENUM(Belief, Unknown, Up, Doubtful, Down)
+
+// A standby's WAL receiver. Unknown: pg_stat_wal_receiver cannot be read. A receiver that the
+// primary rejects is visible for a moment, so only one that two checks have seen is Steady.
+enum class Receiver : std::uint8_t { Unknown, None, New, Steady };
 
 struct Observation {
   Answer answer = Answer::None;
@@ -72,7 +78,16 @@ struct Observation {
   std::int32_t max_connections = 0; // as the server offers, 0: not known
   // for superusers, and what other programs have: not for pgweir
   std::int32_t reserved_connections = 0;
-  std::int32_t other_clients = 0; // included in reserved_connections
+  std::int32_t other_clients = 0;  // included in reserved_connections
+  std::int32_t failed_queries = 0; // optional queries of the check that currently fail
+  std::int64_t started_at = 0;     // of the postmaster, in epoch microseconds; 0: unknown
+  Receiver receiver = Receiver::Unknown;
+  bool restores = false;           // restore_command is set
+  std::uint64_t segment_bytes = 0; // wal_segment_size; 0: unknown
+  std::uint64_t insert_lsn = 0;    // of a writable server; 0: unknown
+  // Of a writable server: the end of the WAL that it had replayed when it was promoted. 0 unless
+  // one check connection has seen it in both roles.
+  std::uint64_t promoted_at_lsn = 0;
 };
 
 class Observations {

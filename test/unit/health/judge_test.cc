@@ -36,6 +36,7 @@ constexpr Pair kPairs[] = {
     {Answer::Refused, {Finding::Refused, Finding::Closed, Finding::Refused, Finding::Refused}},
     {Answer::Silent, {Finding::Silent, Finding::Closed, Finding::Silent, Finding::Silent}},
     {Answer::WrongRole, {Finding::Good, Finding::Good, Finding::Good, Finding::Good}},
+    {Answer::Error, {Finding::Good, Finding::Good, Finding::Good, Finding::Good}},
     {Answer::BadCredentials, {Finding::Good, Finding::Good, Finding::Good, Finding::Good}},
     {Answer::Unresolved, {Finding::Nothing, Finding::Good, Finding::Late, Finding::Silent}},
     {Answer::Garbled, {Finding::Garbled, Finding::Closed, Finding::Garbled, Finding::Garbled}},
@@ -180,18 +181,18 @@ TEST(AnswerOfSqlstate, Table) {
            Refusal{"57P03", Answer::Starting},       // cannot connect now
            Refusal{"57P01", Answer::Stopping},       // an administrator's shutdown
            Refusal{"57P02", Answer::Stopping},       // a crash
-           Refusal{"57P04", Answer::Stopping},       // the database was dropped
-           Refusal{"57P05", Answer::Stopping},       // idle too long
+           Refusal{"57P04", Answer::Error},          // the database was dropped
+           Refusal{"57P05", Answer::Error},          // idle too long
            Refusal{"28000", Answer::BadCredentials}, // pg_hba.conf does not let the user in
            Refusal{"28P01", Answer::BadCredentials}, // a wrong password
            Refusal{"3D000", Answer::BadCredentials}, // no such database
            Refusal{"42501", Answer::BadCredentials}, // no right to connect
-           Refusal{"53200", Answer::Starting},       // out of memory
-           Refusal{"57014", Answer::Starting},       // cancelled
-           Refusal{"XX000", Answer::Starting},       // an internal error
-           Refusal{"08P01", Answer::Starting},       // a violation of the protocol
-           Refusal{"", Answer::Starting},
-           Refusal{"5", Answer::Starting},
+           Refusal{"53200", Answer::Error},          // out of memory
+           Refusal{"57014", Answer::Error},          // cancelled
+           Refusal{"XX000", Answer::Error},          // an internal error
+           Refusal{"08P01", Answer::Error},          // a violation of the protocol
+           Refusal{"", Answer::Error},
+           Refusal{"5", Answer::Error},
        }) {
     EXPECT_EQ(answer_of_sqlstate(row.sqlstate), row.answer) << row.sqlstate;
   }

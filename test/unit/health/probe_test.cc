@@ -101,6 +101,7 @@ TEST(Probe, WhateverIsSent) {
            Case{"no slot is free", error("53300"), true, Answer::Saturated},
            Case{"starting", error("57P03"), true, Answer::Starting},
            Case{"a wrong password", error("28P01"), true, Answer::BadCredentials},
+           Case{"any other error", error("XX000"), true, Answer::Error},
            Case{"another protocol", "HTTP/1.1 400 Bad Request\r\n\r\n", true, Answer::Garbled},
            Case{"binary rubbish", std::string("\xff\xfe\0\0\1\2\3\4\5\6\7\x8", 12), true,
                 Answer::Garbled},

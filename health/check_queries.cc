@@ -1,0 +1,239 @@
+#include "health/check_queries.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <cstdlib>
+#include <iterator>
+#include <string_view>
+
+#include "health/probe.h"
+
+namespace weir::health {
+namespace {
+
+constexpr Milliseconds kFirstRetry{500};
+constexpr Milliseconds kLongestRetry{16000};
+
+struct QueryText {
+  CheckQuery query;
+  std::string_view purpose; // completes "the health check cannot"
+  std::string_view sql;
+};
+
+constexpr std::array kQueryTexts{
+    QueryText{
+        CheckQuery::WritePosition, "read the WAL position",
+        "SELECT pg_catalog.pg_current_wal_lsn() - '0/0'::pg_catalog.pg_lsn, "
+        "pg_catalog.pg_current_wal_insert_lsn() - '0/0'::pg_catalog.pg_lsn, "
+        "('x' || pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), "
+        "8))::pg_catalog.bit(32)::pg_catalog.int4"},
+    QueryText{CheckQuery::NextTransaction, "read the next transaction ID",
+              "SELECT pg_catalog.txid_snapshot_xmax(pg_catalog.txid_current_snapshot())"},
+    QueryText{CheckQuery::ReplayPosition, "read the replayed WAL position",
+              "SELECT pg_catalog.pg_last_wal_replay_lsn() - '0/0'::pg_catalog.pg_lsn"},
+    QueryText{CheckQuery::ReceivePosition, "read the received WAL position",
+              "SELECT pg_catalog.pg_last_wal_receive_lsn() - '0/0'::pg_catalog.pg_lsn"},
+    QueryText{CheckQuery::ReplayTime, "read the time of the last replayed commit",
+              "SELECT (EXTRACT(EPOCH FROM pg_catalog.clock_timestamp() - "
+              "pg_catalog.pg_last_xact_replay_timestamp()) * 1000000)::pg_catalog.int8"},
+    // a role without pg_read_all_stats sees only the pid
+    QueryText{CheckQuery::Receiver, "read pg_stat_wal_receiver",
+              "SELECT pid, received_tli FROM pg_catalog.pg_stat_wal_receiver "
+              "WHERE status IS NULL OR status = 'streaming'"},
+    // reserved_connections exists from PostgreSQL 16 on
+    QueryText{
+        CheckQuery::Settings, "read the server's settings",
+        "SELECT pg_catalog.current_setting('max_connections'), "
+        "pg_catalog.current_setting('superuser_reserved_connections')::pg_catalog.int4 + "
+        "COALESCE(pg_catalog.current_setting('reserved_connections', true)::pg_catalog.int4, 0), "
+        "pg_catalog.current_setting('synchronous_standby_names') <> ''"},
+    QueryText{CheckQuery::Archive, "read restore_command",
+              "SELECT pg_catalog.current_setting('restore_command', true) <> '', "
+              "pg_catalog.pg_size_bytes(pg_catalog.current_setting('wal_segment_size'))"},
+    QueryText{CheckQuery::Replication, "read pg_stat_replication",
+              "SELECT application_name, state, sync_state, "
+              "(EXTRACT(EPOCH FROM replay_lag) * 1000000)::pg_catalog.int8 "
+              "FROM pg_catalog.pg_stat_replication"},
+    QueryText{CheckQuery::LivingBackends, "look up the backends of a dead child",
+              "SELECT pid FROM pg_catalog.pg_stat_activity WHERE pid IN ({})"},
+    // A role that cannot see the application names of others counts their services as clients.
+    QueryText{CheckQuery::Clients, "count the connections",
+              "SELECT pg_catalog.count(*) FILTER (WHERE application_name IS DISTINCT FROM "
+              "'pgweir service') AS clients, pg_catalog.count(*) FROM pg_catalog.pg_stat_activity "
+              "WHERE datid IS NOT NULL AND usesysid IS NOT NULL "
+              "AND backend_type IS DISTINCT FROM 'parallel worker'"},
+    // only those that the role may terminate
+    QueryText{CheckQuery::Terminate, "terminate the backends of a dead child",
+              "SELECT pg_catalog.pg_terminate_backend(a.pid) FROM pg_catalog.pg_stat_activity a "
+              "JOIN pg_catalog.pg_roles r ON r.oid = a.usesysid "
+              "JOIN (VALUES {}) AS o (pid, age) ON o.pid = a.pid "
+              "WHERE a.backend_start < pg_catalog.clock_timestamp() - "
+              "pg_catalog.make_interval(secs => o.age / 1000.0) "
+              "AND ((SELECT rolsuper FROM pg_catalog.pg_roles WHERE rolname = current_user) "
+              "OR (NOT r.rolsuper AND (pg_catalog.pg_has_role(a.usesysid, 'USAGE') "
+              "OR pg_catalog.pg_has_role('pg_signal_backend', 'USAGE'))))"},
+    QueryText{CheckQuery::StartTime, "read the server's start time",
+              "SELECT (EXTRACT(EPOCH FROM pg_catalog.pg_postmaster_start_time()) * "
+              "1000000)::pg_catalog.int8"},
+    // The timeline is for a standby that receives nothing, and only for a role that could see the
+    // next one in pg_stat_wal_receiver.
+    QueryText{CheckQuery::Control, "read the control file",
+              "SELECT s.system_identifier, CASE WHEN pg_catalog.pg_has_role('pg_read_all_stats', "
+              "'USAGE') THEN r.min_recovery_end_timeline END "
+              "FROM pg_catalog.pg_control_system() s, pg_catalog.pg_control_recovery() r"},
+};
+static_assert(kQueryTexts.size() == static_cast<std::size_t>(CheckQuery::Control) + 1);
+
+const QueryText& text_of(CheckQuery query) {
+  return *std::ranges::find(kQueryTexts, query, &QueryText::query);
+}
+
+// A missing cell reads as NULL, and NULL as zero.
+class ResultRow {
+public:
+  ResultRow(const PGresult* result, int row) : result_(result), row_(row) {}
+  const char* text(int column) const {
+    const bool exists = row_ < PQntuples(result_) && column < PQnfields(result_);
+    return exists ? PQgetvalue(result_, row_, column) : "";
+  }
+  bool is_true(int column) const { return *text(column) == 't'; }
+  template <typename Number = std::uint64_t> Number number(int column) const {
+    return static_cast<Number>(std::strtoull(text(column), nullptr, 10));
+  }
+  // -1 for NULL. A clock that is behind the primary's gives a negative value, which counts as 0.
+  std::int64_t microseconds(int column) const {
+    return *text(column) == '\0' ? -1 : std::max<std::int64_t>(number<std::int64_t>(column), 0);
+  }
+
+private:
+  const PGresult* result_;
+  int row_;
+};
+
+} // namespace
+
+std::string check_sql(CheckQuery query, const ProbeTarget& target) {
+  const std::string_view sql = text_of(query).sql;
+  std::string list;
+  if (query == CheckQuery::LivingBackends) {
+    for (const std::int32_t pid : target.pids) fmt::format_to(std::back_inserter(list), ",{}", pid);
+  } else if (query == CheckQuery::Terminate) {
+    for (const auto& [pid, age] : target.end)
+      fmt::format_to(std::back_inserter(list), ",({},{})", pid, age);
+  }
+  return list.empty() ? std::string(sql) : fmt::format(fmt::runtime(sql), list.substr(1));
+}
+
+void read_check_result(CheckQuery query, const PGresult* result, ProbeAnswer& answer) {
+  const ResultRow first(result, 0);
+  switch (query) {
+  case CheckQuery::WritePosition:
+    answer.lsn = first.number(0);
+    answer.insert_lsn = first.number(1);
+    answer.timeline = first.number<std::uint32_t>(2);
+    break;
+  case CheckQuery::NextTransaction: answer.next_xid = first.number(0); break;
+  case CheckQuery::ReplayPosition:
+    answer.replayed = first.number(0);
+    if (answer.in_recovery == 1) answer.lsn = std::max(answer.lsn, answer.replayed);
+    break;
+  case CheckQuery::ReceivePosition: answer.lsn = std::max(answer.lsn, first.number(0)); break;
+  case CheckQuery::ReplayTime: answer.commit_age = first.microseconds(0); break;
+  case CheckQuery::Receiver:
+    answer.receiver_pid = first.number<std::int32_t>(0);
+    answer.timeline = first.number<std::uint32_t>(1);
+    break;
+  case CheckQuery::Settings:
+    answer.max_connections = first.number<int>(0);
+    answer.reserved_connections = first.number<int>(1);
+    answer.synchronous = first.is_true(2);
+    break;
+  case CheckQuery::Archive:
+    answer.restores = first.is_true(0);
+    answer.segment_bytes = first.number(1);
+    break;
+  case CheckQuery::Replication:
+    answer.replication_told = true;
+    for (int i = 0; i < PQntuples(result); ++i) {
+      const ResultRow row(result, i);
+      answer.replication.push_back({row.text(0), row.text(1), row.text(2), row.microseconds(3)});
+    }
+    break;
+  case CheckQuery::LivingBackends:
+    answer.pids_told = true;
+    for (int i = 0; i < PQntuples(result); ++i)
+      answer.living.push_back(ResultRow(result, i).number<std::int32_t>(0));
+    break;
+  case CheckQuery::Clients:
+    answer.clients = first.number<int>(0);
+    answer.taken = first.number<int>(1);
+    break;
+  case CheckQuery::Terminate: break;
+  case CheckQuery::StartTime: answer.started_at = first.number<std::int64_t>(0); break;
+  case CheckQuery::Control:
+    answer.system = first.number(0);
+    answer.least_timeline = first.number<std::uint32_t>(1);
+    break;
+  }
+}
+
+void CheckQueries::connected() {
+  answered_.clear();
+  was_in_recovery_ = false;
+  for (auto& [query, failure] : failures_) failure.retry_at = {};
+}
+
+std::vector<CheckQuery> CheckQueries::due(const ProbeTarget& target, bool in_recovery,
+                                          Monotonic now) {
+  using enum CheckQuery;
+  was_in_recovery_ = was_in_recovery_ || in_recovery;
+  std::vector<CheckQuery> queries{Settings, Clients};
+  if (in_recovery) {
+    queries.insert(queries.end(), {ReplayPosition, ReceivePosition, ReplayTime, Receiver, Archive});
+  } else {
+    queries.insert(queries.end(), {WritePosition, NextTransaction});
+    // After a promotion this is where its timeline forked, but only until the server restarts.
+    if (was_in_recovery_) queries.push_back(ReplayPosition);
+  }
+  // The error of pg_stat_replication must not come and go with sr_check_period.
+  if (target.replication || failures_.contains(Replication)) queries.push_back(Replication);
+  if (!target.pids.empty()) queries.push_back(LivingBackends);
+  if (!target.end.empty()) queries.push_back(Terminate);
+  for (const CheckQuery once : {StartTime, Control}) {
+    if (!answered_.contains(once)) queries.push_back(once);
+  }
+
+  std::erase_if(failures_,
+                [&](const auto& entry) { return std::ranges::count(queries, entry.first) == 0; });
+  std::erase_if(queries, [&](CheckQuery query) {
+    const auto failure = failures_.find(query);
+    return failure != failures_.end() && now < failure->second.retry_at;
+  });
+  return queries;
+}
+
+void CheckQueries::succeeded(CheckQuery query) {
+  answered_.insert(query);
+  failures_.erase(query);
+}
+
+void CheckQueries::failed(CheckQuery query, const std::string& error, Monotonic now) {
+  Failure& failure = failures_[query];
+  // The first text stays, so that a message with changing details is logged only once.
+  if (failure.error.empty()) failure.error = error;
+  failure.pause = std::clamp(2 * failure.pause, kFirstRetry, kLongestRetry);
+  failure.retry_at = now + failure.pause;
+}
+
+std::vector<std::string> CheckQueries::errors() const {
+  std::vector<std::string> sentences;
+  sentences.reserve(failures_.size());
+  for (const auto& [query, failure] : failures_)
+    sentences.push_back(
+        fmt::format("the health check cannot {}: {}", text_of(query).purpose, failure.error));
+  return sentences;
+}
+
+} // namespace weir::health
