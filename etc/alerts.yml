@@ -22,6 +22,16 @@ groups:
         for: 0s
         labels: {severity: warning}
         annotations: {summary: "Another node has become the primary."}
+      - alert: PgweirFailoverBlocked
+        expr: pgweir_failover_blocked == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "A failed primary would not be replaced. SHOW POOL_FAILOVER has the reason."}
+      - alert: PgweirStandbyNotFollowing
+        expr: pgweir_node_not_following == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "Node {{ $labels.node }} does not follow the primary and gets no reads."}
       - alert: PgweirReplicationLag
         expr: pgweir_node_replication_lag_seconds > 30
         for: 5m

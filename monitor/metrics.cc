@@ -77,8 +77,10 @@ void write_process(const Snapshot& now, MetricsWriter& out) {
   out.family("max_clients", "max_client_conn; 0 is no limit.").add(now.max_clients);
   out.family("reloads_total", "Successful reloads.").add(now.reloads);
   out.family("primary_changes_total", "Failovers and switchovers.").add(now.primary_changes);
-  out.family("failover_armed", "1 if a failed primary is replaced automatically.")
+  out.family("failover_armed", "1 if a standby could be promoted automatically now.")
       .add(now.failover_mode == "armed");
+  out.family("failover_blocked", "1 if automatic promotion is configured but could not succeed.")
+      .add(now.failover_mode == "blocked");
   if (now.members.empty()) return;
   out.family("watchdog_quorum", "1 if this member reaches etcd's majority.").add(now.quorum);
   out.family("watchdog_holds_vip", "1 if this member holds the virtual IP.").add(now.holds_vip);
@@ -102,6 +104,10 @@ void write_nodes(const std::vector<NodeState>& nodes, MetricsWriter& out) {
   each("node_weight", "backend_weight.", &NodeState::weight);
   each("node_connections", "Pooled connections to the node.", &NodeState::connections);
   each("node_failed_checks_total", "Failed health checks.", &NodeState::failed_checks);
+  each("node_failing_check_queries", "Optional queries of the health check that fail now.",
+       &NodeState::failed_queries);
+  each("node_not_following", "1 if a standby gets no reads until it follows the primary.",
+       &NodeState::not_following);
   out.family("node_replication_lag_bytes", "WAL that a standby has not replayed.");
   for (const NodeState& node : nodes) {
     if (node.lag.measured_at != 0 && node.lag.bytes >= 0)

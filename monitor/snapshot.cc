@@ -77,9 +77,10 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
   add_nodes(out);
   mapping_.watchdog().watchdog.read(watchdog_);
   if (config.use_watchdog) add_members(config, watchdog_, out);
-  out.failover_mode = admin::failover_mode_name(status.failover_mode);
-  if (out.failover_mode == "armed" && watchdog_.alone && config.wd_fence_command.empty())
-    out.failover_mode = "off";
+  shmem::FailoverStatus failover;
+  status.failover.read(failover);
+  out.failover_mode = admin::failover_mode_name(failover.mode);
+  out.failover_obstacle = valid_utf8(failover.obstacle.view());
   add_budget(out);
   out.at_client_limit = is_at_client_limit(config, mapping_);
   out.isolated = refuses_clients(mapping_.watchdog());
@@ -126,6 +127,9 @@ void SnapshotReader::add_nodes(Snapshot& snapshot) {
     shmem::CheckCounts checks;
     mapping_.observations().read_checks(id, checks);
     state.failed_checks = checks.failed;
+    state.not_following = node.stands_still;
+    if (shmem::Observation seen; mapping_.observations().read(id, seen))
+      state.failed_queries = seen.failed_queries;
   }
 }
 

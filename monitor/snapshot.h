@@ -21,6 +21,8 @@ struct NodeState {
   shmem::ReplicationDelay lag;
   shmem::NodeTotals totals;
   std::uint64_t failed_checks = 0;
+  std::int64_t failed_queries = 0; // optional queries of the health check
+  bool not_following = false;
   std::uint64_t connections = 0;
 
   bool up() const { return status == "up"; }
@@ -66,6 +68,7 @@ struct Snapshot {
   bool quorum = false;
   bool holds_vip = false;
   std::string_view failover_mode;
+  std::string failover_obstacle; // why the mode is "blocked"
   std::uint64_t primary_changes = 0;
   std::uint64_t reloads = 0;
   std::uint64_t children = 0; // that accept clients

@@ -108,6 +108,7 @@ std::string StatusHistory::json(const Snapshot& now) const {
   return json::serialize(json::object{{"not_ready", now.not_ready},
                                       {"clients", now.clients},
                                       {"failover", now.failover_mode},
+                                      {"failover_obstacle", now.failover_obstacle},
                                       {"holds_vip", now.holds_vip},
                                       {"nodes", std::move(nodes)},
                                       {"pools", std::move(pools)},

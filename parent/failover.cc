@@ -20,8 +20,6 @@ constexpr Milliseconds kRepointLimit{30000};
 // a standby is given so long to follow the new primary by itself
 constexpr Milliseconds kComeAlong{5000};
 constexpr Milliseconds kHelpAgain{300000};
-// ... and after that nothing is read there until it does
-constexpr Milliseconds kStandsStill{10000};
 // so soon after the delay the positions of all standbys are known
 constexpr std::int64_t kNewsMs = 2000;
 constexpr std::int64_t kReopeningMs = 500;
@@ -44,8 +42,17 @@ Failover::Failover(EventLoop& loop, shmem::Mapping& mapping, const Wake& health,
                    const ServiceCredentials& credentials)
     : loop_(loop), mapping_(mapping), health_(health), nodes_(nodes), publish_(std::move(publish)),
       credentials_(credentials), rights_(loop),
-      guard_(loop, nodes.view(), [this](int node, security::ServiceRole role) {
-        return service_login(*config_, nodes_.view(), node, credentials_, role);
+      guard_(loop, nodes.view(),
+             [this](int node, security::ServiceRole role) {
+               return service_login(*config_, nodes_.view(), node, credentials_, role);
+             }),
+      readiness_(loop,
+                 [this](int node, security::ServiceRole role) {
+                   return service_login(*config_, nodes_.view(), node, credentials_, role);
+                 }),
+      rivals_(mapping, nodes, publish_, [this](int node) {
+        mapping_.looks().add(node);
+        health_.notify();
       }) {
   next_.set(loop_, [this] { look(config_); });
 }
@@ -66,12 +73,52 @@ shmem::FailoverMode Failover::mode() const {
   return config_->auto_promote && config_->backends.size() > 1 ? Armed : Off;
 }
 
-void Failover::report_mode() {
-  const shmem::FailoverMode now = mode();
-  mapping_.status().failover_mode = now;
-  if (std::exchange(reported_, now) != now)
-    log::info("automatic promotion is {}: {}", admin::failover_mode_name(now),
-              admin::failover_mode_text(now));
+// The configured mode, unless a promotion could not happen now.
+shmem::FailoverStatus Failover::status() {
+  using enum shmem::FailoverMode;
+  shmem::FailoverStatus status{mode(), {}};
+  if (status.mode != Armed && status.mode != Command) return status;
+  if (hooks_.alone && hooks_.alone() && !hooks_.may_fence()) return {Alone, {}};
+  status.obstacle.assign(obstacle());
+  if (!status.obstacle.view().empty()) status.mode = Blocked;
+  return status;
+}
+
+std::string Failover::obstacle() {
+  const shmem::NodeView& view = nodes_.view();
+  const std::vector<shmem::Observation> seen = nodes_.observations();
+  const std::string of_standbys =
+      readiness_.look(view, seen, memory_.lost, policy(), mode() == shmem::FailoverMode::Command);
+  if (!idle() || still_) return {}; // the primary is being replaced
+  if (hooks_.has_quorum && !hooks_.has_quorum() && !hooks_.may_fence()) return "etcd has no quorum";
+  if (!of_standbys.empty() || memory_.down_since_ms == 0) return of_standbys;
+  // The primary is down, so the failover itself knows more.
+  if (memory_.commanded) return "the failover command has run, and no server has become writable";
+  if (memory_.given_up_ms != 0)
+    return "the last promotion failed, and will be retried: see the log";
+  if (clearance_.loss_ms == memory_.down_since_ms && !clearance_.objection.empty())
+    return clearance_.objection;
+  const FailoverPlan plan = world(seen).plan;
+  return plan.verdict == FailoverPlan::Verdict::Nothing ? plan.reason : "";
+}
+
+void Failover::report_status() {
+  const shmem::FailoverStatus now = status();
+  mapping_.status().failover.publish(now);
+  const bool blocked = now.mode == shmem::FailoverMode::Blocked;
+  if (blocked && nodes_.awaits_checks()) return;
+  const std::string text =
+      fmt::format("automatic promotion is {}: {}", admin::failover_mode_name(now.mode),
+                  admin::failover_detail(now));
+  if (std::exchange(reported_, text) != text)
+    log::print(blocked ? log::Level::Warning : log::Level::Log, {}, "{}", text);
+}
+
+RivalArbiter::Policy Failover::rival_policy() const {
+  using enum RivalArbiter::Policy;
+  if (still_) return Ignore;
+  if (hooks_.may_lead) return hooks_.may_lead() ? Detach : Ignore;
+  return config_->detach_false_primary ? KeepIfFollowed : AdoptIfComplete;
 }
 
 std::int64_t Failover::delay_ms(const std::vector<shmem::Observation>& seen) const {
@@ -146,18 +193,21 @@ std::vector<int> Failover::told_before() const {
 }
 
 void Failover::look(std::shared_ptr<const config::Config> config) {
-  if (looking_ || !security::knows_roles(*config)) return; // what publish_ sets off comes back here
+  if (looking_) return; // what publish_ sets off comes back here
+  if (!security::knows_roles(*config)) return mapping_.status().failover.publish({});
   looking_ = true;
+  if (config != config_) readiness_.rehearse_soon();
   config_ = std::move(config);
   // From now on a primary that has never answered is one with a new address.
   if (nodes_.view().primary >= 0) stored_.reset();
-  report_mode();
+  rivals_.look(rival_policy());
   look_after_overtaken();
   while (turn()) {
   }
+  report_status();
   looking_ = false;
   const std::int64_t down_ms = monotonic_milliseconds(monotonic_now()) - memory_.down_since_ms;
-  if (memory_.state != FailoverState::Idle ||
+  if (memory_.state != FailoverState::Idle || rivals_.busy() ||
       (memory_.down_since_ms != 0 && down_ms < config_->promote_delay + kNewsMs))
     next_.arm(kSoon);
 }
@@ -328,7 +378,8 @@ void Failover::look_after_overtaken() {
     }
   }
   for (int id = 0; id < view.count; ++id) {
-    if (may_rejoin(view, id, seen)) {
+    if (may_rejoin(view, id, seen) ||
+        (idle() && !still_ && was_chosen_outside(view, id, memory_.lost, seen))) {
       nodes_.release(id);
       changed = true;
     }
@@ -339,7 +390,6 @@ void Failover::look_after_overtaken() {
       rights_.look(id, node_address(*config_, view, id, credentials_).login, wanted);
   }
   changed = undo_abandoned_change(seen) || changed;
-  changed = mark_standing_still(seen) || changed;
   if (changed) publish_();
   look_after_left_behind(seen);
 }
@@ -369,30 +419,6 @@ bool Failover::undo_abandoned_change(const std::vector<shmem::Observation>& seen
   return true;
 }
 
-// While there is no primary nobody can tell who follows it: all stays as it was.
-bool Failover::mark_standing_still(const std::vector<shmem::Observation>& seen) {
-  const shmem::NodeView& view = nodes_.view();
-  if (view.primary < 0) return false;
-  const std::vector<int> behind = left_behind(view, seen);
-  const Monotonic now = monotonic_now();
-  bool changed = false;
-  for (int id = 0; id < view.count; ++id) {
-    const shmem::Node& node = view.nodes.at(static_cast<std::size_t>(id));
-    Monotonic& since = behind_since_.at(static_cast<std::size_t>(id));
-    const bool is_behind = std::find(behind.begin(), behind.end(), id) != behind.end();
-    const bool known =
-        node.status == shmem::NodeStatus::Up && seen.at(static_cast<std::size_t>(id)).timeline != 0;
-    if (!known) continue; // what is not seen now has not moved
-    if (!is_behind) since = {};
-    if (is_behind && since == Monotonic{}) since = now;
-    const bool still = is_behind && now - since >= kStandsStill;
-    if (still == node.stands_still || (is_behind && !still)) continue;
-    nodes_.set_standing_still(id, still);
-    changed = true;
-  }
-  return changed;
-}
-
 // Who was away during the failover still follows the old primary.
 void Failover::look_after_left_behind(const std::vector<shmem::Observation>& seen) {
   const bool leads = !hooks_.may_lead || hooks_.may_lead();
@@ -409,11 +435,10 @@ void Failover::look_after_left_behind(const std::vector<shmem::Observation>& see
       at = {};
     } else if (at == Monotonic{}) {
       at = now + kComeAlong;
+      behind_since_[id] = now;
     } else if (now >= at && repointing_ == nullptr) {
-      const Monotonic since =
-          behind_since_[id] != Monotonic{} ? behind_since_[id] : now - kHelpAgain;
-      at = now + std::clamp(std::chrono::duration_cast<Milliseconds>(now - since) / 4, kComeAlong,
-                            kHelpAgain);
+      at = now + std::clamp(std::chrono::duration_cast<Milliseconds>(now - behind_since_[id]) / 4,
+                            kComeAlong, kHelpAgain);
       due.push_back(static_cast<int>(id));
     }
   }

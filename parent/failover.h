@@ -19,8 +19,10 @@
 #include "parent/node_table_writer.h"
 #include "parent/promote.h"
 #include "parent/promotion_guard.h"
+#include "parent/promotion_readiness.h"
 #include "parent/repoint.h"
 #include "parent/rights.h"
+#include "parent/rival_arbiter.h"
 
 namespace weir::parent {
 
@@ -38,6 +40,9 @@ struct FailoverHooks {
   std::function<bool()> may_lead;
   // It does not lead, but may promote if `agree` succeeds: it is alone and can fence its peer.
   std::function<bool()> may_fence;
+  // It is one of a pair, and cannot reach the other.
+  std::function<bool()> alone;
+  std::function<bool()> has_quorum;
   // A promotion that was begun by another: who takes whose place; -1: there is none.
   std::function<std::pair<int, int>()> begun;
   // CANDIDATE shall take the place of LOST: calls back when all others know, or with the reason why
@@ -84,7 +89,10 @@ public:
 
 private:
   shmem::FailoverMode mode() const;
-  void report_mode();
+  shmem::FailoverStatus status();
+  std::string obstacle();
+  void report_status();
+  RivalArbiter::Policy rival_policy() const;
   std::int64_t delay_ms(const std::vector<shmem::Observation>& seen) const;
   void consult_guard(FailoverWorld& world, std::int64_t delay_ms);
   FailoverPolicy policy() const;
@@ -99,7 +107,6 @@ private:
   void repointed(const std::vector<Repointing::Outcome>& outcomes);
   void look_after_overtaken();
   bool undo_abandoned_change(const std::vector<shmem::Observation>& seen);
-  bool mark_standing_still(const std::vector<shmem::Observation>& seen);
   void look_after_left_behind(const std::vector<shmem::Observation>& seen);
   void say(const std::string& text);
 
@@ -119,17 +126,19 @@ private:
   bool following_ = false; // a command lets the standbys follow
   RightsReporter rights_;
   PromotionGuard guard_;
+  PromotionReadiness readiness_;
+  RivalArbiter rivals_;
   struct Clearance {
     std::string objection;
     std::int64_t loss_ms = 0; // FailoverMemory::down_since_ms of the loss that it is about
     std::int64_t until_ms = 0;
   } clearance_;
   std::optional<LastPrimary> stored_;
-  std::optional<shmem::FailoverMode> reported_;
+  std::string reported_; // the last status in the log
   bool paused_ = false;
   // when a standby that follows nobody is helped; {}: none such
   std::array<Monotonic, shmem::kMaxNodes> repoint_at_{};
-  std::array<Monotonic, shmem::kMaxNodes> behind_since_{}; // {}: it follows the primary
+  std::array<Monotonic, shmem::kMaxNodes> behind_since_{}; // since repoint_at_ was first set
   std::int64_t abandoned_since_ms_ = 0; // a change that nobody looks after; 0: there is none
   Timer next_;
   std::string said_;

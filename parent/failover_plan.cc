@@ -85,14 +85,6 @@ int may_have_confirmed(const shmem::NodeView& view, const std::vector<Observatio
   return -1;
 }
 
-// Its receiver was gone, or was connected and got nothing, while the primary went on.
-bool had_stopped(const Observation& standby, const Observation& primary) {
-  constexpr std::int64_t kStalledMs = 2000;
-  return was_disconnected(standby, primary) ||
-         (standby.lsn < primary.lsn && standby.lsn_moved_at_ms != 0 &&
-          standby.lsn_moved_at_ms + kStalledMs < primary.asked_at_ms);
-}
-
 bool was_streaming(const Node& node, const Observation& seen, const LastPrimary& last) {
   return seen.system == last.system &&
          std::ranges::find(last.standbys, server_name(node)) != last.standbys.end();
@@ -110,7 +102,7 @@ std::optional<FailoverPlan> doubt_of_record(const shmem::NodeView& view,
         fmt::format("node {} has never answered at the address that it has now", facts.lost));
   for (int id = 0; id < view.count; ++id) {
     const Node& node = at(view.nodes, id);
-    if (at(observations, id).timeline > facts.stored->timeline)
+    if (!node.fenced && at(observations, id).timeline > facts.stored->timeline)
       return nothing(
           fmt::format("node {} has followed a later primary than node {}", id, facts.lost));
     if (facts.stored->synchronous && node.status != NodeStatus::Up &&
@@ -150,6 +142,7 @@ std::optional<FailoverPlan> find_candidates(const shmem::NodeView& view,
     const Standby standby{id, seen(id).timeline, seen(id).lsn, priority_of(policy, id)};
     const bool excluded =
         contains(facts.excluded, id) || standby.priority == 0 || node(id).stands_still;
+    if (node(id).stands_still && node(id).usable()) stopped = id;
     barred = barred || (standby.priority == 0 && node(id).usable());
     if (excluded || node(id).admin != NodeAdmin::Ready || node(id).status != NodeStatus::Up) {
       // Who is in doubt may be the best, and a verdict comes soon.
@@ -237,14 +230,25 @@ bool was_disconnected(const Observation& standby, const Observation& primary) {
   return standby.disconnected_at_ms != 0 && standby.disconnected_at_ms < primary.asked_at_ms;
 }
 
+bool had_stopped(const Observation& standby, const Observation& primary) {
+  constexpr std::int64_t kStalledMs = 2000;
+  return was_disconnected(standby, primary) ||
+         (standby.lsn < primary.lsn && standby.lsn_moved_at_ms != 0 &&
+          standby.lsn_moved_at_ms + kStalledMs < primary.asked_at_ms);
+}
+
 LastPrimary last_primary(const shmem::NodeView& view,
                          const std::vector<Observation>& observations) {
   // When a site loses power, the last answers of its servers are this far apart.
   constexpr std::int64_t kSameMomentMs = 3000;
   const auto index = static_cast<std::size_t>(view.primary);
   const Observation& primary = observations.at(index);
-  LastPrimary last{
-      server_name(view.nodes.at(index)), primary.timeline, primary.system, primary.synchronous, {}};
+  LastPrimary last{server_name(view.nodes.at(index)),
+                   primary.timeline,
+                   primary.system,
+                   primary.synchronous,
+                   {},
+                   primary.started_at};
   for (std::size_t id = 0; id < observations.size(); ++id) {
     const Observation& seen = observations[id];
     if (seen.in_recovery == 1 && !was_disconnected(seen, primary) &&
@@ -320,8 +324,8 @@ std::vector<int> left_behind(const shmem::NodeView& view,
     const Node& node = view.nodes.at(static_cast<std::size_t>(id));
     const bool ours = node.admin == NodeAdmin::Ready || node.fenced;
     const Observation& seen = observations.at(static_cast<std::size_t>(id));
-    if (ours && node.status == NodeStatus::Up && node.role == NodeRole::Standby &&
-        seen.timeline < timeline)
+    const bool behind = seen.timeline < timeline && (seen.timeline != 0 || node.stands_still);
+    if (ours && node.status == NodeStatus::Up && node.role == NodeRole::Standby && behind)
       found.push_back(id);
   }
   return found;
@@ -332,9 +336,22 @@ bool may_rejoin(const shmem::NodeView& view, int id, const std::vector<Observati
   const Node& node = view.nodes.at(static_cast<std::size_t>(id));
   const Observation& seen = observations.at(static_cast<std::size_t>(id));
   const std::uint32_t timeline = observations.at(static_cast<std::size_t>(view.primary)).timeline;
+  // Where the timeline is hidden, the WAL positions decide (standby_progress.h).
+  const bool follows = seen.timeline != 0 ? seen.streams && seen.timeline == timeline
+                                          : seen.lsn != 0 && !node.stands_still;
   return node.fenced && node.admin == NodeAdmin::Detached && node.status == NodeStatus::Up &&
-         node.role == NodeRole::Standby && seen.streams && timeline != 0 &&
-         seen.timeline == timeline;
+         node.role == NodeRole::Standby && follows;
+}
+
+bool was_chosen_outside(const shmem::NodeView& view, int id, int last,
+                        const std::vector<Observation>& observations) {
+  if (view.primary >= 0 || last < 0 || last >= view.count) return false;
+  const Observation& chosen = observations.at(static_cast<std::size_t>(id));
+  const Observation& former = observations.at(static_cast<std::size_t>(last));
+  const bool both_up = chosen.belief == shmem::Belief::Up && former.belief == shmem::Belief::Up;
+  const bool follows = former.streams && former.timeline != 0 && former.timeline == chosen.timeline;
+  return view.nodes.at(static_cast<std::size_t>(id)).fenced && both_up && chosen.in_recovery == 0 &&
+         follows;
 }
 
 bool is_unchanged(const shmem::NodeView& view, const std::vector<Observation>& observations,

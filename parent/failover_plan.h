@@ -24,6 +24,7 @@ struct LastPrimary {
   std::uint64_t system = 0;
   bool synchronous = false;
   std::vector<std::string> standbys; // that were streaming
+  std::int64_t started_at = 0;       // of its postmaster, in epoch microseconds; 0: unknown
   bool operator==(const LastPrimary&) const = default;
 };
 std::string server_name(const shmem::Node& node);
@@ -70,6 +71,9 @@ FailoverPlan plan_failover(const shmem::NodeView& view,
 // The primary still answered when STANDBY had no WAL receiver. Pure.
 bool was_disconnected(const shmem::Observation& standby, const shmem::Observation& primary);
 
+// Its receiver was gone, or was connected and got nothing, while the primary went on. Pure.
+bool had_stopped(const shmem::Observation& standby, const shmem::Observation& primary);
+
 // Of the standbys that are well the one that a planned change makes the primary if nobody names
 // one; -1: there is none. Pure.
 int successor(const shmem::NodeView& view, const std::vector<shmem::Observation>& observations,
@@ -89,6 +93,11 @@ std::vector<int> left_behind(const shmem::NodeView& view,
 // Pure.
 bool may_rejoin(const shmem::NodeView& view, int node,
                 const std::vector<shmem::Observation>& observations);
+
+// There is no primary, and LAST, the last one, now streams from NODE, which is fenced and writable:
+// an operator or another tool has chosen NODE. Pure.
+bool was_chosen_outside(const shmem::NodeView& view, int node, int last,
+                        const std::vector<shmem::Observation>& observations);
 
 // CANDIDATE was to take the place of LOST, which is fenced for that; but LOST is well, and
 // CANDIDATE still receives its WAL. Pure.

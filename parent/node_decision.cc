@@ -55,7 +55,9 @@ NodeDecision may_promote(const shmem::NodeView& view, int id, bool switchover, b
     return refuse(
         fmt::format("specified node is already primary node, can't promote node id {}", id));
   const shmem::Node& node = view.nodes[static_cast<std::size_t>(id)];
-  if (node.admin != NodeAdmin::Ready) return refuse(fmt::format("node {} is detached", id));
+  const bool fenced_rival = !switchover && node.fenced && node.role == shmem::NodeRole::Primary;
+  if (node.admin != NodeAdmin::Ready && !fenced_rival)
+    return refuse(fmt::format("node {} is detached", id));
   if (!switchover) {
     if (node.role == shmem::NodeRole::Primary && node.status != shmem::NodeStatus::Down)
       return accept();
@@ -75,8 +77,7 @@ NodeDecision may_promote(const shmem::NodeView& view, int id, bool switchover, b
   if (!node.usable() || node.role != shmem::NodeRole::Standby)
     return refuse(fmt::format("node {} is no standby that is well", id));
   if (node.stands_still)
-    return refuse(
-        fmt::format("node {} does not follow the primary: it has to be rebuilt first", id));
+    return refuse(fmt::format("node {} does not follow the primary: {}", id, node.reason.view()));
   if (!primary.usable())
     return refuse(
         fmt::format("node {}, the primary, is not well: {}", view.primary, primary.reason.view()));

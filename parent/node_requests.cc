@@ -60,6 +60,8 @@ void NodeRequests::handle(shmem::NodeRequestDesk& desk, const Wake& asker,
       continue;
     }
     if (decision.accepted && request.action == NodeAction::Promote) {
+      if (doers_.send_to_leader(request, answer_later)) continue;
+      nodes_.set_admin(request.node, NodeAdmin::Ready, request.asked_by.view());
       // The others that can be written to are not.
       for (int id = 0; id < nodes_.view().count; ++id) {
         if (id != request.node &&

@@ -32,6 +32,9 @@ public:
     // A request has been answered: call answer() soon.
     std::function<void()> answered;
     // A change of the primary is under way: until it is over nobody may take a node away from it.
+    // False if this pgweir decides itself. Only the leader's choice of a primary reaches all
+    // members.
+    std::function<bool(const shmem::NodeRequest&, Answer)> send_to_leader;
     std::function<bool()> changing;
   };
   NodeRequests(NodeTableWriter& nodes, Doers doers) : nodes_(nodes), doers_(std::move(doers)) {}

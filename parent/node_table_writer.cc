@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <cstring>
-#include <functional>
 #include <map>
 #include <memory>
 #include <utility>
@@ -14,6 +13,9 @@
 
 namespace weir::parent {
 namespace {
+
+// How long the first checks may delay a primary that could be a rival of the real one.
+constexpr std::chrono::seconds kFirstChecks{5};
 
 // Two rows say the same but for the time of their change.
 bool same(const shmem::Node& a, const shmem::Node& b) {
@@ -76,26 +78,6 @@ int doubtful_holder(const shmem::NodeView& old, const shmem::NodeView& view, boo
   return -1;
 }
 
-// Of several WRITABLE servers the one that was promoted last, which has the highest timeline. Two
-// that have it cannot both be right, and nothing is written. Where timelines are not known, the
-// KNOWN one stays.
-int newest(const std::vector<int>& writable, const std::vector<shmem::Observation>& observations,
-           const std::function<bool(int)>& known) {
-  if (writable.size() == 1) return writable[0];
-  const auto timeline = [&](int id) { return observations[static_cast<std::size_t>(id)].timeline; };
-  if (std::any_of(writable.begin(), writable.end(), [&](int id) { return timeline(id) == 0; })) {
-    const auto it = std::find_if(writable.begin(), writable.end(), known);
-    return it != writable.end() ? *it : -1;
-  }
-  const auto best = std::max_element(writable.begin(), writable.end(),
-                                     [&](int a, int b) { return timeline(a) < timeline(b); });
-  if (best == writable.end()) return -1;
-  return std::count_if(writable.begin(), writable.end(),
-                       [&](int id) { return timeline(id) == timeline(*best); }) == 1
-             ? *best
-             : -1;
-}
-
 std::vector<int> writable_in(const shmem::NodeView& view) {
   std::vector<int> writable;
   for (int id = 0; id < view.count; ++id) {
@@ -107,7 +89,7 @@ std::vector<int> writable_in(const shmem::NodeView& view) {
 }
 
 int find_primary(const shmem::NodeView& old, const shmem::NodeView& view, bool by_place,
-                 const std::vector<shmem::Observation>& observations) {
+                 const std::vector<shmem::Observation>& observations, const Incumbent& incumbent) {
   const auto node = [&](int id) -> const shmem::Node& {
     return view.nodes[static_cast<std::size_t>(id)];
   };
@@ -122,16 +104,16 @@ int find_primary(const shmem::NodeView& old, const shmem::NodeView& view, bool b
     const auto overtakes = [&](int id) {
       return seen(holder).timeline != 0 && seen(id).timeline > seen(holder).timeline;
     };
+    // It still answers on open connections, or may answer the other members.
+    const bool may_work = seen(holder).saturated || (incumbent.shared && !seen(holder).gone);
     // what is gone is waited for, and not talked to
-    if (std::none_of(writable.begin(), writable.end(), overtakes))
+    if (may_work || std::none_of(writable.begin(), writable.end(), overtakes))
       return seen(holder).gone ? -1 : holder;
   }
   for (int id = 0; by_place && id < view.count; ++id) {
     if (node(id).usable()) return id;
   }
-  return newest(writable, observations, [&](int id) {
-    return id < old.count && old.nodes[static_cast<std::size_t>(id)].holds_place;
-  });
+  return choose_primary(view, writable, observations, incumbent);
 }
 
 // Servers of another cluster have no role in this one. Which one is meant: a primary counts for
@@ -173,9 +155,31 @@ std::string_view reason_of(const shmem::Node& node, const shmem::Observation& se
     return "it will be detached when nobody uses it any more";
   if (node.status == shmem::NodeStatus::Unknown && seen.text.view().empty())
     return "not checked yet";
-  if (node.stands_still && seen.text.view().empty())
-    return "it does not follow the new primary: what it has is old, and nothing is read there";
   return seen.text.view();
+}
+
+// The reason of a writable node that is not the primary. `contested` are the nodes that could be.
+std::string_view why_not_primary(const shmem::NodeView& view, int id,
+                                 const std::vector<shmem::Observation>& observations,
+                                 const std::vector<int>& contested, const Incumbent& incumbent) {
+  const shmem::Node& node = view.nodes[static_cast<std::size_t>(id)];
+  const auto timeline = [&](int of) { return observations[static_cast<std::size_t>(of)].timeline; };
+  if (view.primary >= 0 && timeline(id) != 0 && timeline(id) >= timeline(view.primary))
+    return "it is writable, but another node is the primary and may have commits that it lacks: "
+           "rebuild it, or choose it with pcp_promote_node";
+  if (view.primary >= 0) return "it is writable, but another node is the primary";
+  if (node.overtaken)
+    return "a newer primary was seen, and what was written there is missing here: attach it if it shall be the primary all the same";
+  if (node.fenced)
+    return "another node was to take its place as the primary, and none has yet: attach it if it shall go on";
+  if (node.admin != shmem::NodeAdmin::Ready)
+    return "it is detached, and no other node is the primary";
+  if (incumbent.awaits_checks || contested.size() < 2)
+    return "it is writable, but another node may be the primary: waiting for the health checks";
+  if (std::ranges::count(contested, timeline(id), timeline) > 1)
+    return "it is writable, and so is another that is as new: nothing is written until one of them is detached";
+  return "it is writable, and so is another node; each may have commits that the other lacks: "
+         "nothing is written until one of them is detached";
 }
 
 } // namespace
@@ -183,7 +187,7 @@ std::string_view reason_of(const shmem::Node& node, const shmem::Observation& se
 shmem::NodeView next_view(const shmem::NodeView& old,
                           const std::vector<config::BackendConfig>& backends, Clustering clustering,
                           bool roles_known, const std::vector<shmem::Observation>& seen_by_health,
-                          std::int64_t now) {
+                          std::int64_t now, const Incumbent& incumbent) {
   std::vector<shmem::Observation> observations(backends.size());
   for (std::size_t id = 0; id < std::min(observations.size(), seen_by_health.size()); ++id)
     observations[id] = of_this(backends[id], seen_by_health[id]);
@@ -208,8 +212,6 @@ shmem::NodeView next_view(const shmem::NodeView& old,
     node.admin = before.admin;
     node.detached_by = before.detached_by;
     node.fenced = before.fenced && node.admin == shmem::NodeAdmin::Detached;
-    node.stands_still = before.stands_still && before.hostname.view() == backend.hostname &&
-                        before.port == node.port;
     node.status = status_of(seen.belief);
     node.saturated = seen.saturated;
     const bool down = node.status == shmem::NodeStatus::Down;
@@ -226,8 +228,8 @@ shmem::NodeView next_view(const shmem::NodeView& old,
   }
   const bool by_place = clustering != Clustering::Streaming || !roles_known;
   if (!by_place) shut_out_strangers(old, view, observations);
-  view.primary = find_primary(old, view, by_place, observations);
-  const bool torn = !by_place && view.primary < 0 && writable_in(view).size() > 1;
+  view.primary = find_primary(old, view, by_place, observations, incumbent);
+  const std::vector<int> contested = writable_in(view);
   for (int id = 0; id < view.count; ++id) {
     const auto index = static_cast<std::size_t>(id);
     shmem::Node& node = view.nodes[index];
@@ -258,15 +260,7 @@ shmem::NodeView next_view(const shmem::NodeView& old,
                              observations[index].timeline < newest);
       node.status = shmem::NodeStatus::Suspect;
       node.saturated = false; // nobody is served there
-      node.reason.assign(
-          torn
-              ? "it is writable, and so is another that is as new: nothing is written until one of them is detached"
-          : view.primary >= 0 ? "it is writable, but another node is the primary"
-          : node.overtaken
-              ? "a newer primary was seen, and what was written there is missing here: attach it if it shall be the primary all the same"
-          : node.fenced
-              ? "another node was to take its place as the primary, and none has yet: attach it if it shall go on"
-              : "it is detached, and no other node is the primary");
+      node.reason.assign(why_not_primary(view, id, observations, contested, incumbent));
     }
     if (before.status != node.status || before.role != node.role || before.admin != node.admin)
       node.changed_at = now;
@@ -278,6 +272,7 @@ bool NodeTableWriter::update(const config::Config& config) {
   std::vector<shmem::Observation> observations(config.backends.size());
   for (std::size_t id = 0; id < config.backends.size() && id < shmem::kMaxNodes; ++id) {
     mapping_.observations().read(static_cast<int>(id), observations[id]);
+    observations[id] = of_this(config.backends[id], observations[id]);
     if (agreed_) observations[id] = as_agreed(observations[id], (*agreed_)[id].down);
   }
   const Clustering clustering = config.backend_clustering_mode == "raw" ? Clustering::Raw
@@ -286,8 +281,18 @@ bool NodeTableWriter::update(const config::Config& config) {
                                     : Clustering::Streaming;
   const bool roles_known = !config.sr_check_user.empty() || !config.health_check_user.empty();
   if (clustering == Clustering::Streaming) mark_overtaken(observations);
-  auto next = std::make_unique<shmem::NodeView>(next_view(
-      view_, config.backends, clustering, roles_known, observations, epoch_seconds(wall_now())));
+  update_incumbent(config, observations);
+  auto next = std::make_unique<shmem::NodeView>(next_view(view_, config.backends, clustering,
+                                                          roles_known, observations,
+                                                          epoch_seconds(wall_now()), incumbent_));
+  if (clustering == Clustering::Streaming && roles_known)
+    progress_.apply(*next, observations, incumbent_.awaits_checks);
+  if (next->primary >= 0 && !incumbent_.awaits_checks) {
+    const auto primary = static_cast<std::size_t>(next->primary);
+    incumbent_server_ = server_name(next->nodes.at(primary));
+    incumbent_.started_at = observations.at(primary).started_at;
+    incumbent_.watched = true;
+  }
   for (const auto& [id, note] : notes_) {
     shmem::Node& node = next->nodes.at(static_cast<std::size_t>(id));
     if (id < next->count && node.admin == shmem::NodeAdmin::Detached) node.reason.assign(note);
@@ -316,6 +321,21 @@ std::vector<shmem::Observation> NodeTableWriter::observations() const {
   return seen;
 }
 
+void NodeTableWriter::update_incumbent(const config::Config& config,
+                                       const std::vector<shmem::Observation>& observations) {
+  bool unchecked = false;
+  incumbent_.node = -1;
+  for (std::size_t id = 0; id < observations.size(); ++id) {
+    const config::BackendConfig& backend = config.backends[id];
+    if (backend.port == 0) continue;
+    unchecked = unchecked || observations[id].belief == shmem::Belief::Unknown;
+    if (fmt::format("{}:{}", backend.hostname, backend.port) == incumbent_server_)
+      incumbent_.node = static_cast<int>(id);
+  }
+  incumbent_.shared = config.use_watchdog;
+  if (!unchecked || monotonic_now() - created_at_ >= kFirstChecks) incumbent_.awaits_checks = false;
+}
+
 void NodeTableWriter::mark_overtaken(const std::vector<shmem::Observation>& observations) {
   const bool starting = heeds_standbys_ && !all_checked(view_);
   heeds_standbys_ = starting;
@@ -328,8 +348,9 @@ void NodeTableWriter::mark_overtaken(const std::vector<shmem::Observation>& obse
   for (std::size_t id = 0; id < count; ++id) {
     const shmem::Observation& seen = observations[id];
     const bool leads = static_cast<int>(id) == view_.primary;
-    if (!is_known(id) || !(leads || (starting && view_.nodes[id].admin == shmem::NodeAdmin::Ready)))
-      continue;
+    const bool witness =
+        starting && seen.in_recovery == 1 && view_.nodes[id].admin == shmem::NodeAdmin::Ready;
+    if (!is_known(id) || !(leads || witness)) continue;
     if (seen.system == newest_.system ? seen.timeline > newest_.number
                                       : leads || newest_.system == 0)
       newest_ = {seen.system, seen.timeline};
@@ -421,11 +442,10 @@ void NodeTableWriter::release(int node) {
     set_admin(node, shmem::NodeAdmin::Ready, {});
 }
 
-void NodeTableWriter::set_standing_still(int node, bool still) {
-  if (node < 0 || node >= view_.count) return;
-  shmem::Node& it = view_.nodes[static_cast<std::size_t>(node)];
-  admin_changed_ = admin_changed_ || it.stands_still != still;
-  it.stands_still = still;
+void NodeTableWriter::remember(const LastPrimary& primary) {
+  newest_ = {primary.system, primary.timeline};
+  incumbent_server_ = primary.server;
+  incumbent_.started_at = primary.started_at;
 }
 
 void NodeTableWriter::set_note(int node, std::string note) {

@@ -8,9 +8,13 @@
 #include <string_view>
 #include <vector>
 
+#include "common/base/clock.h"
 #include "common/config/config.h"
 #include "common/shmem/mapping.h"
 #include "parent/agreed_nodes.h"
+#include "parent/failover_plan.h"
+#include "parent/rival_primary.h"
+#include "parent/standby_progress.h"
 
 namespace weir::parent {
 
@@ -20,7 +24,7 @@ enum class Clustering { Streaming, Logical, Raw };
 shmem::NodeView next_view(const shmem::NodeView& old,
                           const std::vector<config::BackendConfig>& backends, Clustering clustering,
                           bool roles_known, const std::vector<shmem::Observation>& observations,
-                          std::int64_t now);
+                          std::int64_t now, const Incumbent& incumbent = {});
 
 struct Timeline {
   std::uint64_t system = 0; // the cluster's identifier
@@ -46,31 +50,37 @@ public:
   void release(int node);
   // Known from before a restart: NODE lacks what a newer primary has written.
   void overtaken(int node);
-  // A primary has had that timeline. A writable server on an earlier one is overtaken.
-  void saw_timeline(Timeline timeline) { newest_ = timeline; }
+  // The primary before this start. A writable server on an earlier timeline is overtaken.
+  void remember(const LastPrimary& primary);
   // Until all nodes are checked, the timelines of standbys count too.
   void heed_standbys_at_start() { heeds_standbys_ = true; }
   // What is said of NODE as long as it is detached, in place of that; empty: nothing.
   void set_note(int node, std::string note);
-  // A standby has not come along to the new primary, or has by now.
-  void set_standing_still(int node, bool still);
   // Of several pgweirs: what health sees counts only as far as the others agree. See
   // agreed_nodes.h.
   void agree_on(const std::optional<AgreedNodes>& agreed) { agreed_ = agreed; }
   // What health has seen of each node of view().
   std::vector<shmem::Observation> observations() const;
   const shmem::NodeView& view() const { return view_; }
+  // pgweir has just started, and still waits for the first check of some node.
+  bool awaits_checks() const { return incumbent_.awaits_checks; }
   // Clients are served, if only those that have a connection.
   bool any_serves() const;
 
 private:
   void mark_overtaken(const std::vector<shmem::Observation>& observations);
+  void update_incumbent(const config::Config& config,
+                        const std::vector<shmem::Observation>& observations);
   void log_changes(const shmem::NodeView& old) const;
 
   shmem::Mapping& mapping_;
   shmem::NodeView view_;
   bool admin_changed_ = false;
   Timeline newest_;
+  Incumbent incumbent_{.awaits_checks = true};
+  std::string incumbent_server_; // host:port, because a reload can renumber the nodes
+  Monotonic created_at_ = monotonic_now();
+  StandbyProgress progress_;
   bool heeds_standbys_ = false;
   std::optional<AgreedNodes> agreed_;
   std::map<int, std::string> notes_; // by node

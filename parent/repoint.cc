@@ -130,9 +130,10 @@ private:
     shmem::Observation primary;
     const bool read = mapping_.observations().read(standby_.node, standby) &&
                       mapping_.observations().read(primary_.node, primary);
-    if (read && standby.streams && primary.in_recovery == 0 && standby.timeline != 0 &&
-        standby.timeline == primary.timeline)
-      return end({});
+    const bool follows = standby.timeline != 0
+                             ? standby.streams && standby.timeline == primary.timeline
+                             : primary.lsn != 0 && standby.lsn == primary.lsn;
+    if (read && primary.in_recovery == 0 && follows) return end({});
     if (monotonic_now() >= until_) {
       return end(
           fail(make_error(sqlstate::kConnectionFailure,

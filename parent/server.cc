@@ -184,6 +184,11 @@ void Server::prepare_failover() {
   };
   doers.control = std::bind_front(&Server::control, this);
   doers.managed = [this] { return failover_->managed_by_patroni(); };
+  doers.send_to_leader = [this](const NodeRequest& request, NodeRequests::Answer answer) {
+    if (consent_->may_lead() || consent_->alone() || !consent_->has_quorum()) return false;
+    peers_->send(request, std::move(answer));
+    return true;
+  };
   doers.answered = look_soon;
   doers.changing = [this] { return primary_commands_->active(); };
   node_requests_ = std::make_unique<NodeRequests>(*nodes_, std::move(doers));
@@ -354,6 +359,8 @@ FailoverHooks Server::failover_hooks() {
   if (consent_->used()) {
     hooks.may_lead = [this] { return consent_->may_lead(); };
     hooks.may_fence = [this] { return consent_->alone() && !config_->wd_fence_command.empty(); };
+    hooks.alone = [this] { return consent_->alone(); };
+    hooks.has_quorum = [this] { return consent_->has_quorum(); };
     hooks.begun = [this] { return std::pair(consent_->candidate(), consent_->lost()); };
     hooks.agree = [this](int candidate, int lost, std::function<void(Status)> agreed) {
       if (consent_->alone() && !config_->wd_fence_command.empty() && watchdog::is_pair(*config_))

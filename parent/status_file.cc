@@ -25,6 +25,7 @@ constexpr std::string_view kFenced = "# overtaken:";
 constexpr std::string_view kOutdated = "# outdated:";
 constexpr std::string_view kPrimary = "# primary:";
 constexpr std::string_view kStreaming = "# streaming:";
+constexpr std::string_view kStartedLine = "# started:";
 constexpr std::string_view kPauseLine = "# pause:";
 constexpr std::size_t kMostBytes = 65536;
 
@@ -175,6 +176,7 @@ std::string history_text(const std::optional<LastPrimary>& primary, std::int64_t
                        primary->system, primary->synchronous ? "sync" : "async", kStreaming);
     for (const std::string& standby : primary->standbys) text += ' ' + standby;
     text += '\n';
+    if (primary->started_at != 0) text += fmt::format("{} {}\n", kStartedLine, primary->started_at);
   }
   return pause_stamp == 0 ? text : fmt::format("{}{} {}\n", text, kPauseLine, pause_stamp);
 }
@@ -189,6 +191,8 @@ std::optional<LastPrimary> last_primary_in(std::string_view text) {
   last.synchronous = words[3] != "async";
   for (const std::string_view standby : words_behind(kStreaming, text))
     last.standbys.emplace_back(standby);
+  const std::vector<std::string_view> started = words_behind(kStartedLine, text);
+  if (started.empty() || !parse_whole(started[0], last.started_at)) last.started_at = 0;
   return last;
 }
 

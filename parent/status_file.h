@@ -7,6 +7,7 @@
 // Further comments, which earlier releases skip:
 //   # primary: HOST:PORT TIMELINE SYSTEM_IDENTIFIER sync|async
 //   # streaming: HOST:PORT ...
+//   # started: EPOCH_MICROSECONDS        of the primary's postmaster
 //   # pause: STAMP
 #pragma once
 

@@ -23,7 +23,7 @@ void StoredState::restore(const config::Config& config, bool discard) {
     pause_.merge(pause_stamp_in(text));
     primary_ = last_primary_in(text);
   }
-  if (primary_) nodes_.saw_timeline({primary_->system, primary_->timeline});
+  if (primary_) nodes_.remember(*primary_);
   nodes_.update(config);
 }
 

@@ -15,9 +15,9 @@ constexpr Milliseconds kSignalReplyLimit{5000};
 constexpr Milliseconds kSignalDelay{500};
 
 bool is_for_leader(NodeAction action) {
-  return action == NodeAction::PromoteAndSwitchover || action == NodeAction::Detach ||
-         action == NodeAction::DetachGracefully || action == NodeAction::PromoteStandby ||
-         action == NodeAction::ForcePromoteStandby;
+  return action == NodeAction::Promote || action == NodeAction::PromoteAndSwitchover ||
+         action == NodeAction::Detach || action == NodeAction::DetachGracefully ||
+         action == NodeAction::PromoteStandby || action == NodeAction::ForcePromoteStandby;
 }
 
 bool is_relayed_signal(int signal) {

@@ -161,9 +161,7 @@ Result<admin::Rowset> run_show(const ConsoleServices& services, std::string_view
   case admin::ShowCommand::Watchdog:
     return admin::show_watchdog(services.runtime.config(), watchdog_word(services));
   case admin::ShowCommand::Failover:
-    return admin::show_failover(services.runtime.context().mapping->status().failover_mode,
-                                watchdog_word(services).alone &&
-                                    services.runtime.config().wd_fence_command.empty());
+    return admin::show_failover(services.runtime.context().mapping->status());
   case admin::ShowCommand::NotYet: break;
   }
   return not_yet(name);

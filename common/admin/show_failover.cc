@@ -1,5 +1,7 @@
 #include "common/admin/show_failover.h"
 
+#include "common/base/utf8.h"
+
 namespace weir::admin {
 
 std::string_view failover_mode_name(shmem::FailoverMode mode) {
@@ -7,19 +9,23 @@ std::string_view failover_mode_name(shmem::FailoverMode mode) {
   case shmem::FailoverMode::Armed:
   case shmem::FailoverMode::Command: return "armed";
   case shmem::FailoverMode::Paused: return "paused";
+  case shmem::FailoverMode::Blocked: return "blocked";
   case shmem::FailoverMode::Off:
+  case shmem::FailoverMode::Alone:
   case shmem::FailoverMode::Patroni: break;
   }
   return "off";
 }
 
-std::string_view failover_mode_text(shmem::FailoverMode mode) {
-  switch (mode) {
+std::string_view failover_detail(const shmem::FailoverStatus& status) {
+  switch (status.mode) {
   case shmem::FailoverMode::Armed: return "pgweir promotes a standby when the primary fails";
   case shmem::FailoverMode::Command:
     return "pgweir runs the failover command when the primary fails";
   case shmem::FailoverMode::Paused: return "nothing is promoted until RESUME FAILOVER";
   case shmem::FailoverMode::Patroni: return "Patroni manages the servers";
+  case shmem::FailoverMode::Alone: return "the other member of the pair is absent";
+  case shmem::FailoverMode::Blocked: return status.obstacle.view();
   case shmem::FailoverMode::Off: break;
   }
   return "pgweir follows a promotion by others";
@@ -29,11 +35,11 @@ std::vector<Column> failover_columns() {
   return {{"automatic_promotion"}, {"detail"}};
 }
 
-Rowset show_failover(shmem::FailoverMode mode, bool needs_peer) {
-  if (needs_peer && failover_mode_name(mode) == "armed")
-    return {failover_columns(), {Row{"off", "the other member of the pair is absent"}}};
+Rowset show_failover(const shmem::ServerStatus& server) {
+  shmem::FailoverStatus status;
+  server.failover.read(status);
   return {failover_columns(),
-          {Row{std::string(failover_mode_name(mode)), std::string(failover_mode_text(mode))}}};
+          {Row{std::string(failover_mode_name(status.mode)), valid_utf8(failover_detail(status))}}};
 }
 
 } // namespace weir::admin

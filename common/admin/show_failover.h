@@ -10,10 +10,10 @@
 namespace weir::admin {
 
 std::string_view failover_mode_name(shmem::FailoverMode mode);
-std::string_view failover_mode_text(shmem::FailoverMode mode);
+// Points into `status` or to a constant.
+std::string_view failover_detail(const shmem::FailoverStatus& status);
 
 std::vector<Column> failover_columns();
-// `needs_peer`: this member of a pair is alone and cannot fence the other.
-Rowset show_failover(shmem::FailoverMode mode, bool needs_peer);
+Rowset show_failover(const shmem::ServerStatus& server);
 
 } // namespace weir::admin

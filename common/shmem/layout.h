@@ -38,8 +38,14 @@
 
 namespace weir::shmem {
 
-// What happens when the primary fails.
-enum class FailoverMode : std::uint8_t { Off, Armed, Command, Paused, Patroni };
+// What happens when the primary fails. Alone: this member of a pair cannot reach or fence the
+// other. Blocked: promotion is configured, but could not succeed now.
+enum class FailoverMode : std::uint8_t { Off, Armed, Command, Paused, Patroni, Alone, Blocked };
+
+struct FailoverStatus {
+  FailoverMode mode = FailoverMode::Off;
+  FixedText<400> obstacle; // why it is Blocked
+};
 
 struct ServerStatus {
   std::atomic<std::int64_t> started_at{0}; // epoch seconds
@@ -48,9 +54,9 @@ struct ServerStatus {
   std::atomic<std::uint64_t> pcp_beat{0};    // the same for PCP
   std::atomic<std::uint64_t> http_beat{0};
   std::atomic<std::uint64_t> budget_beat{0};
-  std::atomic<std::uint64_t> instance_id{0};     // random, set by the parent at the start
-  std::atomic<std::uint64_t> primary_changes{0}; // writer: the parent
-  std::atomic<FailoverMode> failover_mode{FailoverMode::Off}; // writer: the parent
+  std::atomic<std::uint64_t> instance_id{0};       // random, set by the parent at the start
+  std::atomic<std::uint64_t> primary_changes{0};   // writer: the parent
+  Published<FailoverStatus> failover;              // writer: the parent
   std::atomic<std::uint64_t> config_generation{0}; // grows with each reload that took effect
   // statements seen that may have changed what logins give: child/state/login_defaults.h
   std::atomic<std::uint64_t> login_changes{0};

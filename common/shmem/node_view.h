@@ -69,8 +69,7 @@ struct Node {
   // writable, and seen beside a newer primary: it lacks what was written there, and takes its place
   // only by an operator's word
   bool overtaken = false;
-  // a standby that has not come along to the new primary: what it shows is old, and nothing new is
-  // read there
+  // a standby that does not follow the primary, or has not shown yet that it does: it gets no reads
   bool stands_still = false;
   bool seen_connected = false; // a client was served there: Pgpool's "up" as opposed to "waiting"
   std::int64_t changed_at = 0; // epoch seconds of the last change of status or role

@@ -107,6 +107,19 @@ public:
   std::array<std::unique_ptr<Pgweir>, 3> weirs_;
 };
 
+TEST_F(WatchdogTest, a_standby_promoted_by_mistake_is_detached_everywhere) {
+  make();
+  cluster_.promote(1);
+  ASSERT_TRUE(expect_soon("all detach it",
+                          [this] { return everywhere(1, "status") == "down down down "; }));
+  EXPECT_EQ(everywhere(0, "role"), "primary primary primary ");
+  const Pgweir& follower = *weirs_.at(static_cast<std::size_t>(leader() + 1) % 3);
+  const Output chosen = run_pcp(follower, {"pcp_promote_node", "1"});
+  EXPECT_EQ(chosen.code, 0) << chosen.out;
+  expect_soon("all take the operator's choice",
+              [this] { return everywhere(1, "role") == "primary primary primary "; });
+}
+
 TEST_F(WatchdogTest, what_one_is_told_all_do) {
   make();
   Connection console(weirs_[1]->conninfo("app", "pgweir"));

@@ -9,6 +9,8 @@ tests:
       - {series: 'pgweir_primary_changes_total', values: 0x12 1x7}
       - {series: 'pgweir_node_replication_lag_seconds{node="0"}', values: 0x9 60x10}
       - {series: 'pgweir_pool_waiting_clients{database="app"}', values: 0x9 3x10}
+      - {series: 'pgweir_failover_blocked', values: 0x9 1x10}
+      - {series: 'pgweir_node_not_following{node="1"}', values: 0x9 1x10}
       - {series: 'pgweir_clients', values: 10x9 95x10}
       - {series: 'pgweir_max_clients', values: 100x20}
       - {series: 'pgweir_watchdog_quorum', values: 1x9 0x10}
@@ -21,6 +23,8 @@ tests:
           - {labels: '{alertname="PgweirNotReady"}', value: 1}
           - {labels: '{alertname="PgweirNodeDown"}', value: 1}
           - {labels: '{alertname="PgweirPrimaryChanged"}', value: 1}
+          - {labels: '{alertname="PgweirFailoverBlocked"}', value: 1}
+          - {labels: '{alertname="PgweirStandbyNotFollowing"}', value: 1}
           - {labels: '{alertname="PgweirReplicationLag"}', value: 1}
           - {labels: '{alertname="PgweirClientsWaiting"}', value: 1}
           - {labels: '{alertname="PgweirClientLimit"}', value: 1}

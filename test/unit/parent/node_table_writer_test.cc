@@ -57,10 +57,19 @@ std::vector<Observation> observed(const std::string& letters) {
   return made;
 }
 
+Incumbent incumbent_of(const NodeView& old) {
+  for (int id = 0; id < old.count; ++id) {
+    if (old.nodes.at(static_cast<std::size_t>(id)).holds_place)
+      return {.node = id, .watched = true};
+  }
+  return {};
+}
+
 NodeView next(const NodeView& old, const std::string& letters,
               Clustering clustering = Clustering::Streaming, bool roles_known = true,
               std::int64_t now = 100) {
-  return next_view(old, backends(letters.size()), clustering, roles_known, observed(letters), now);
+  return next_view(old, backends(letters.size()), clustering, roles_known, observed(letters), now,
+                   incumbent_of(old));
 }
 
 // The same letters from the view's roles and states: upper case for up, lower case for down, P S U;
@@ -132,21 +141,22 @@ TEST(NextView, StreamingReplication) {
 }
 
 // Two letters a node: as above, and its timeline.
-TEST(NextView, the_highest_timeline_wins) {
+TEST(NextView, the_highest_timeline_wins_unless_the_primary_works) {
   const auto with = [](const NodeView& old, const std::string& text) {
     std::string letters;
     for (std::size_t i = 0; i < text.size(); i += 2) letters += text[i];
     auto seen = observed(letters);
     for (std::size_t id = 0; id < seen.size(); ++id)
       seen[id].timeline = static_cast<std::uint32_t>(text[2 * id + 1] - '0');
-    return next_view(old, backends(seen.size()), Clustering::Streaming, true, seen, 100);
+    return next_view(old, backends(seen.size()), Clustering::Streaming, true, seen, 100,
+                     incumbent_of(old));
   };
   for (const Row& row : {
            Row{"from the start", {"P1P2S2"}, "!PS 1"},
-           Row{"the old primary goes on beside the new one", {"P1S1S1", "P1P2S1"}, "!PS 1"},
-           Row{"... also while it is in doubt", {"P1S1S1", "q1S1S1", "q1P2S1"}, "!PS 1"},
+           Row{"a working primary stays", {"P1S1S1", "P1P2S1"}, "P!S 0"},
+           Row{"... but not while it is in doubt", {"P1S1S1", "q1S1S1", "q1P2S1"}, "!PS 1"},
            Row{"... or restarts", {"P1S1S1", "w1S1S1", "w1P2S1", "P1P2S2"}, "!PS 1"},
-           Row{"equal: nobody knows who is right", {"P1S1S1", "P1P1S1"}, "!!S -1"},
+           Row{"a copy on the same timeline", {"P1S1S1", "P1P1S1"}, "P!S 0"},
            Row{"two were promoted", {"P1S1S1", "p1P2P2"}, "p!! -1"},
            Row{"until one is down", {"P1P1S1", "p1P1S1"}, "pPS 1"},
            Row{"one in doubt keeps its place before an equal", {"P1S1S1", "q1P1S1"}, "!!S 0"},

@@ -1,0 +1,88 @@
+#include "parent/rival_primary.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <iterator>
+
+namespace weir::parent {
+namespace {
+
+using shmem::Observation;
+
+const Observation& seen_of(const std::vector<Observation>& seen, int id) {
+  return seen.at(static_cast<std::size_t>(id));
+}
+
+// -1 if several have the highest timeline, or if one is unknown.
+int on_highest_timeline(const std::vector<int>& writable, const std::vector<Observation>& seen) {
+  const auto timeline = [&](int id) { return seen_of(seen, id).timeline; };
+  const int best = *std::ranges::max_element(writable, {}, timeline);
+  const bool unique = std::ranges::count(writable, timeline(best), timeline) == 1;
+  return unique && std::ranges::count(writable, 0U, timeline) == 0 ? best : -1;
+}
+
+} // namespace
+
+bool has_follower(const shmem::NodeView& view, const std::vector<Observation>& seen, int node) {
+  for (int id = 0; id < view.count; ++id) {
+    const Observation& standby = seen_of(seen, id);
+    const bool streams = standby.belief == shmem::Belief::Up && standby.streams;
+    if (streams && standby.timeline != 0 && standby.timeline == seen_of(seen, node).timeline &&
+        view.nodes.at(static_cast<std::size_t>(id)).role == shmem::NodeRole::Standby)
+      return true;
+  }
+  return false;
+}
+
+int choose_primary(const shmem::NodeView& view, const std::vector<int>& writable,
+                   const std::vector<Observation>& seen, const Incumbent& incumbent) {
+  if (writable.empty()) return -1;
+  if (writable.size() == 1) {
+    // A server that was promoted while pgweir was stopped may answer before the real primary does.
+    const int only = writable.front();
+    const bool may_be_rival = only != incumbent.node && seen_of(seen, only).timeline > 1 &&
+                              !has_follower(view, seen, only);
+    return incumbent.awaits_checks && may_be_rival ? -1 : only;
+  }
+  const bool contends = std::ranges::count(writable, incumbent.node) > 0;
+  const bool never_left =
+      contends && seen_of(seen, incumbent.node).started_at == incumbent.started_at;
+  if (never_left && incumbent.watched) return incumbent.node;
+  const int highest = on_highest_timeline(writable, seen);
+  if (contends && highest == incumbent.node) return highest;
+  if (incumbent.awaits_checks) return -1;
+
+  std::vector<int> followed;
+  std::ranges::copy_if(writable, std::back_inserter(followed),
+                       [&](int id) { return has_follower(view, seen, id); });
+  if (followed.size() == 1) {
+    const bool evidence_conflicts = never_left && followed.front() != incumbent.node;
+    return evidence_conflicts ? -1 : followed.front();
+  }
+  if (never_left) return incumbent.node;
+  return contends ? -1 : highest;
+}
+
+int find_rival(const shmem::NodeView& view, const std::vector<Observation>& seen) {
+  if (view.primary < 0) return -1;
+  const shmem::Node& primary = view.nodes.at(static_cast<std::size_t>(view.primary));
+  const std::uint32_t timeline = seen_of(seen, view.primary).timeline;
+  if (primary.always_primary || timeline == 0) return -1;
+  for (int id = 0; id < view.count; ++id) {
+    const shmem::Node& node = view.nodes.at(static_cast<std::size_t>(id));
+    const bool writable =
+        node.role == shmem::NodeRole::Primary && seen_of(seen, id).belief == shmem::Belief::Up;
+    if (id != view.primary && writable && node.admin == shmem::NodeAdmin::Ready &&
+        seen_of(seen, id).timeline >= timeline)
+      return id;
+  }
+  return -1;
+}
+
+bool has_all_commits(const Observation& rival, const Observation& primary) {
+  // The insert position includes asynchronous commits that are not written yet.
+  return rival.timeline > primary.timeline && primary.insert_lsn != 0 &&
+         primary.insert_lsn <= rival.promoted_at_lsn;
+}
+
+} // namespace weir::parent
