@@ -61,11 +61,7 @@ public:
       if (one.node == node_.node && one.cap != kNoLimit) capped[one.tenant] = &one;
     }
     if (proxy.report && claim != node_.claims.end()) {
-      available_ += claim->second;
-      if (claim->second == 0) --cut_off_without_slot_;
-      grants_.push_back(grant);
-      held_.push_back(0);
-      demands_.push_back(0);
+      add_participant(claim->second, grant);
       for (const TenantUse& use : proxy.report->tenants) {
         if (use.node != node_.node) continue;
         const auto before = capped.extract(use.tenant);
@@ -127,6 +123,15 @@ private:
 
   static std::int32_t occupancy(const TenantGrant& grant, bool applied) {
     return applied ? grant.cap : std::max(grant.cap, grant.occupied);
+  }
+
+  // The proxy's claim returns to the slots that are divided.
+  void add_participant(std::int32_t claimed, Grant* grant) {
+    available_ += claimed;
+    if (claimed == 0) --cut_off_without_slot_;
+    grants_.push_back(grant);
+    held_.push_back(0);
+    demands_.push_back(0);
   }
 
   void add_use(const TenantUse& use, std::int32_t occupied) {
