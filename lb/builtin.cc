@@ -235,6 +235,11 @@ bool outlives_reset(std::string_view function) {
   return contains(kOutlivesReset, function);
 }
 
+bool takes_transaction_lock(std::string_view function) {
+  return function.starts_with("pg_advisory_xact_lock") ||
+         function.starts_with("pg_try_advisory_xact_lock");
+}
+
 bool looks_names_up(std::string_view function) {
   // Of text, numbers and types that have been looked up.
   if (function.starts_with("regexp_") || function.starts_with("regr_")) return false;

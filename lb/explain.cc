@@ -85,6 +85,7 @@ std::vector<std::string_view> explain_session(const SessionRouting& session) {
   add(session.opaque_state, "it ran something whose effects on its state are not known");
   add(session.open_cursor, "it has an open cursor");
   add(session.listening || session.shared_listening, "it listens for notifications");
+  add(session.advisory_locks, "it may hold an advisory lock");
   add(session.unusual_isolation,
       "its transactions may not be READ COMMITTED READ WRITE by default");
   add(session.serializable_default, "its transactions may be SERIALIZABLE by default");

@@ -107,6 +107,8 @@ CodeEffects builtin_effects(std::string_view function, bool analyzed) {
   if (function == "currval" || function == "lastval") code.add(CallsCurrval);
   if (function == "pg_prepared_statement") code.add(ListsStatements);
   if (kind == BuiltinFunction::SessionLock) code.add(ChangesSession, MayUnpin);
+  // The transaction's later reads must not run on a standby beside it.
+  if (takes_transaction_lock(function)) code.add(ChangesTransaction);
   if (function == "set_config" && !analyzed) code.add(ChangesSession, UnknownParameters);
   if (outlives_reset(function)) {
     code.add(ChangesSession, OutlivesReset);

@@ -76,6 +76,7 @@ std::optional<Reason> objection_of_session(const SessionRouting& session) {
   if (session.opaque_state) return Reason::OpaqueState;
   if (session.open_cursor) return Reason::OpenCursor;
   if (session.listening || session.shared_listening) return Reason::Listening;
+  if (session.advisory_locks) return Reason::AdvisoryLock;
   if (session.unverified_writes) return Reason::UnverifiedWrites;
   if (session.unverified_effects) return Reason::UnverifiedEffects;
   if (session.reads_kept) return Reason::ReadsKept;

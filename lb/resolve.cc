@@ -149,6 +149,7 @@ private:
         (use == NameUse::Function && builtin_function(name.name) == BuiltinFunction::SessionLock))
       out_.session_locks = true;
     if (use == NameUse::Function && outlives_reset(name.name)) out_.outlives_reset = true;
+    out_.transaction_locks |= use == NameUse::Function && takes_transaction_lock(name.name);
     if (judgement.late) out_.late_names = true;
     if (judgement.clock) out_.tells_time = true;
     note_code(use, judgement);

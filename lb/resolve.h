@@ -105,6 +105,10 @@ struct Resolved {
 
   // The connection may keep something that a reset leaves there.
   bool outlives_reset = false;
+
+  // The text itself takes a transaction-level advisory lock. In a function, that counts as
+  // Effect::ChangesTransaction.
+  bool transaction_locks = false;
 };
 
 Resolved resolve(const parser::StatementFacts& facts, const ResolveInput& input,

@@ -45,6 +45,8 @@ struct SessionRouting {
   bool opaque_state = false;
   bool open_cursor = false; // DECLAREd and not closed
   bool listening = false;   // on its own connection
+  // It may hold a session-level advisory lock. A standby may lack what the last holder wrote.
+  bool advisory_locks = false;
   // through the shared one; what it is told of may not be on a standby yet
   bool shared_listening = false;
   bool nonstandard_strings = false; // standard_conforming_strings = off

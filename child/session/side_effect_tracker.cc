@@ -69,6 +69,7 @@ void SideEffectTracker::describe(lb::SessionRouting& session) const {
   session.opaque_state = pins_.has(Pin::Code);
   session.open_cursor = pins_.has(Pin::Cursor);
   session.listening = pins_.has(Pin::Listen);
+  session.advisory_locks = pins_.has(Pin::Locks);
   for (const auto* list : {&unverified_, &unverified_now_}) {
     for (const lb::Unverified& use : *list)
       (use.use == lb::NameUse::Written ? session.unverified_writes : session.unverified_effects) =

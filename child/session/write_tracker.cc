@@ -53,6 +53,8 @@ void WriteTracker::add(const Resolution& text, bool executed) {
 
 void WriteTracker::apply_mode(const Resolution& text, bool executed) {
   const parser::StatementFacts& facts = text.facts->facts;
+  // No read may run aside under a lock: a standby may lack what its last holder wrote.
+  if (text.resolved.transaction_locks) written_.add_everything();
   switch (mode()) {
   case WriteKeeps::Transaction:
   case WriteKeeps::RecentTables: return;

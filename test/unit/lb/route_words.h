@@ -63,6 +63,7 @@ inline void apply_session_word(SessionRouting& session, PolicySettings& settings
       {"opaque", [&] { session.opaque_state = true; }},
       {"cursor", [&] { session.open_cursor = true; }},
       {"listening", [&] { session.listening = true; }},
+      {"locks", [&] { session.advisory_locks = true; }},
       {"strings", [&] { session.nonstandard_strings = true; }},
       {"encoding", [&] { session.unsafe_encoding = true; }},
       {"replication", [&] { session.replication = true; }},
