@@ -73,6 +73,7 @@ std::optional<Reason> objection_of_text(const SessionRouting& session) {
 
 std::optional<Reason> objection_of_session(const SessionRouting& session) {
   if (session.may_have_temp && !session.temp_names_known) return Reason::TempObjects;
+  if (session.standby_lost) return Reason::StandbyLost;
   if (session.opaque_state) return Reason::OpaqueState;
   if (session.open_cursor) return Reason::OpenCursor;
   if (session.listening || session.shared_listening) return Reason::Listening;

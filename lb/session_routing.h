@@ -15,6 +15,8 @@ struct SessionRouting {
   char transaction_status = 'I';
   // The open block is on a standby: READ COMMITTED, and only plain reads have run in it.
   bool block_on_standby = false;
+  // The transaction has read on a standby and lost it. Another standby may be further behind.
+  bool standby_lost = false;
   // The block that the client has begun is open nowhere yet; what BEGIN and SET TRANSACTION have
   // said of it.
   bool block_held = false;

@@ -68,6 +68,7 @@ lb::SessionRouting Router::session_facts(bool reads_aside) const {
   session.transaction_status = transaction_.status();
   session.block_on_standby = transaction_.on_standby();
   session.block_held = transaction_.deferred();
+  session.standby_lost = transaction_.deferred() && !state_.before_queries();
   session.block_modes = state_.block_modes();
   session.chained_modes = state_.inherited_modes();
   session.reads_aside = reads_aside;
