@@ -72,6 +72,7 @@ void add(Judgement& sum, const Judgement& one) {
   sum.late = sum.late || one.late;
   sum.clock = sum.clock || one.clock;
   sum.beyond = sum.beyond || one.beyond;
+  sum.user_defined = sum.user_defined || one.user_defined;
   sum.code.add(one.code);
   sum.reads.add(one.reads);
   sum.writes.add(one.writes);
@@ -101,6 +102,12 @@ Judgement system_relation(std::string_view schema, std::string_view name, bool w
   return result;
 }
 
+// Their arguments or default_text_search_config may name a user's configuration or dictionary.
+bool uses_text_search_objects(std::string_view function) {
+  return function.ends_with("to_tsvector") || function.ends_with("to_tsquery") ||
+         function.starts_with("ts_");
+}
+
 Judgement own_function(std::string_view name) {
   Judgement result;
   switch (builtin_function(name)) {
@@ -119,6 +126,7 @@ Judgement own_function(std::string_view name) {
   result.code = builtin_effects(name, true);
   result.code.remove(Effect::CallsCurrval); // a statement's own calls are found by their names
   result.late = looks_names_up(name);
+  result.user_defined = uses_text_search_objects(name);
   result.beyond = result.late || result.effect == Verification::Opaque;
   if (result.late) result.reads.add_all();
   return result;
@@ -216,6 +224,7 @@ Judgement Judge::user_fact(const shmem::SchemaFact& fact, Reason reason) const {
   if (!plain) result.cause = fact.cause;
   result.late = fact.late;
   result.clock = fact.tells_time;
+  result.user_defined = true;
   result.beyond = true;
   add_reach(fact.on_use, result);
   if (!fact.on_use.known) result.reads.add_all();
@@ -282,6 +291,7 @@ Judgement Judge::function(const Name& name) const {
     listed.must_ask = known.must_ask;
     listed.beyond = true;
     listed.reads = known.reads;
+    listed.user_defined = true;
     return listed;
   }
   Judgement result = function_by_catalog(name);

@@ -23,7 +23,8 @@ struct Judgement {
   bool clock = false;    // the time of the transaction may be told by what runs with it
   // it may reach relations that the text does not name (which it reads, unless it is no plain read)
   bool beyond = false;
-  parser::CodeEffects code; // of what runs with it
+  bool user_defined = false; // DDL or a change of privileges can alter what it does
+  parser::CodeEffects code;  // of what runs with it
   TableSet reads;
   TableSet writes;
   std::vector<std::string> row_functions; // of a relation

@@ -173,6 +173,7 @@ private:
   void note_code(NameUse use, const Judgement& judgement) {
     out_.code.add(judgement.code);
     out_.reads.add(judgement.reads);
+    out_.uses_user_objects |= judgement.user_defined;
     out_.writes.add(judgement.writes);
     if (judgement.code.has(Effect::WritesAnywhere)) out_.writes.add_all();
     const bool unknown = judgement.effect == Verification::Unknown;

@@ -99,6 +99,8 @@ struct Resolved {
   // For causal reads. A PREPARE counts like its statement, and an EXECUTE only for its arguments.
   TableSet reads = {};
   TableSet writes = {};
+  // Its result may depend on DDL or privileges even if it reads no table.
+  bool uses_user_objects = false;
 
   // It may show what its connection has (pg_prepared_statements, say) without naming that.
   bool shows_session = false;

@@ -26,9 +26,10 @@ TableKeys keys_of(std::string_view database, const lb::TableSet& tables, std::st
 
 } // namespace
 
-TableKeys read_keys(std::string_view database, const lb::TableSet& tables) {
-  if (tables.all()) return {key_of(database, kSomeTable)};
-  return keys_of(database, tables, kAllTables);
+TableKeys read_keys(std::string_view database, const lb::Resolved& read) {
+  if (read.reads.all()) return {key_of(database, kSomeTable)};
+  if (read.reads.empty() && read.uses_user_objects) return {key_of(database, kAllTables)};
+  return keys_of(database, read.reads, kAllTables);
 }
 
 TableKeys write_keys(std::string_view database, const lb::TableSet& tables) {

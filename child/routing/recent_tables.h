@@ -7,7 +7,7 @@
 #include "child/runtime/cluster.h"
 #include "common/shmem/recent_writes.h"
 #include "lb/recent.h"
-#include "lb/table_set.h"
+#include "lb/resolve.h"
 
 namespace weir::child {
 
@@ -15,7 +15,7 @@ namespace weir::child {
 using TableKeys = boost::container::small_vector<std::uint64_t, 4>;
 
 // A write meets a read if they have a key in common.
-TableKeys read_keys(std::string_view database, const lb::TableSet& tables);
+TableKeys read_keys(std::string_view database, const lb::Resolved& read);
 TableKeys write_keys(std::string_view database, const lb::TableSet& tables);
 // Of a write whose targets are unknown.
 std::array<std::uint64_t, 2> unknown_write_keys(std::string_view database);

@@ -135,7 +135,7 @@ void Resolver::fill(Resolution& resolution, ContextId context) {
   resolution.sequences = lb::sequence_use(resolution.facts->facts, resolution.resolved, false);
   resolution.sequences_told = lb::sequence_use(resolution.facts->facts, resolution.resolved, true);
   resolution.prepared = lb::prepared_use(resolution.facts->facts, resolution.resolved);
-  resolution.reads = read_keys(contexts_[context].database, resolution.resolved.reads);
+  resolution.reads = read_keys(contexts_[context].database, resolution.resolved);
   resolution.writes = write_keys(contexts_[context].database, resolution.resolved.writes);
   resolution.plain = plain_target(resolution, runtime_.policy());
   if (!resolution.resolved.missing.empty())

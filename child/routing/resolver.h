@@ -78,6 +78,8 @@ public:
   // To be called before the texts of a batch are resolved: drops what a change of the catalogue has
   // made doubtful.
   void refresh();
+  // The catalog's epoch at the last refresh(). Resolutions are no older than that.
+  std::uint64_t epoch() const { return epoch_; }
   // Lives until the end of this turn of the event loop; unknown names are asked for, old answers
   // asked again. The result's facts may lack the values that the text gives to custom parameters.
   const Resolution& resolve(const FactsPtr& text, ContextId context);

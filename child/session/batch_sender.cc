@@ -66,7 +66,7 @@ void BatchSender::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
   write(backend, batch, plan, set_up);
   if (batch.kind == Batch::Kind::Simple && !skipped && !backend.prepared.empty())
     backend.prepared.erase(std::string());
-  writes_.on_sent(batch, plan, attempt_);
+  writes_.on_sent(backend, batch, plan, attempt_);
 }
 
 void BatchSender::send_plain(Backend& backend, const Batch& batch) {

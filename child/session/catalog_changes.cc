@@ -31,6 +31,9 @@ void CatalogChanges::publish(bool unknown_code) {
   const std::vector<std::string> objects = std::exchange(objects_, {});
   if (std::exchange(changed_anything_, false)) return services.resolver.catalog_changed();
   services.resolver.objects_changed(client_.catalog(), objects);
+  // The server of a host= entry may be the nodes' primary.
+  if (client_.direct && client_.login->route)
+    services.resolver.objects_changed(client_.login->route->dbname, objects);
 }
 
 void CatalogChanges::recheck_catalog() const {

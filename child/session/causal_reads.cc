@@ -18,9 +18,12 @@ lb::NodeSet CausalReads::behind(const Resolution& text) const {
   shmem::Visibility wanted{.lsn = min_lsn()};
   if (client_.services.runtime.checks_replay()) {
     const config::CausalMode mode = client_.causal_mode();
-    if (mode == config::CausalMode::Session) wanted.written_at = writes_.last_write();
+    // The session's own write counts for all tables in every mode (rule 38): it may have depended
+    // on rows, or fired triggers, that this pgweir knows nothing about.
+    if (mode != config::CausalMode::Off) wanted.written_at = writes_.last_write();
     if (mode == config::CausalMode::Global)
-      wanted.written_at = client_.services.recent_tables.last_write(text.reads);
+      wanted.written_at =
+          std::max(wanted.written_at, client_.services.recent_tables.last_write(text.reads));
   }
   return wanted.none() ? lb::NodeSet{} : client_.services.cluster.standbys_behind(wanted);
 }

@@ -13,7 +13,9 @@ bool is_execute(const parser::Statement& statement) {
 
 } // namespace
 
-void WriteTracker::on_sent(const Batch& batch, const RoutePlan& plan, const Attempt& attempt) {
+void WriteTracker::on_sent(const Backend& backend, const Batch& batch, const RoutePlan& plan,
+                           const Attempt& attempt) {
+  if (client_.direct && backend.parameters.standby() == true) return; // nothing can be written
   if (plan.opening != 0) opening_ = plan.opening;
   if (batch.extended() && !batch.has_execute()) return;
   for (const RoutePlan::Entry& entry : plan.entries) {
@@ -29,6 +31,7 @@ void WriteTracker::on_sent(const Batch& batch, const RoutePlan& plan, const Atte
 
 void WriteTracker::add_keys(std::span<const std::uint64_t> keys) {
   constexpr std::size_t kMaxKeys = 256;
+  if (keys_.empty()) keys_epoch_ = client_.services.resolver.epoch();
   if (keys_.size() >= kMaxKeys) {
     keys_.clear();
     add_unknown();
@@ -95,11 +98,22 @@ void WriteTracker::on_transaction_end() {
 // The loop's clock may be earlier than the commit (rule 13).
 void WriteTracker::publish() {
   last_write_ = monotonic_milliseconds(monotonic_now());
-  if (client_.direct) return;
-  client_.services.recent_tables.note(keys_, last_write_);
   if (cluster_wide_) client_.services.recent_tables.note_everything(last_write_);
+  if (client_.direct) return publish_direct();
+  // The write may have waited for DDL that gave it more targets, such as CREATE TRIGGER.
+  if (client_.catalog_epoch() != keys_epoch_) add_unknown();
+  client_.services.recent_tables.note(keys_, last_write_);
   if (client_.causal_mode() != config::CausalMode::Off && client_.services.runtime.checks_replay())
     client_.services.cluster.request_sample(last_write_);
+}
+
+// The server of a host= entry may be the nodes' primary under any name. The facts about its tables
+// are kept apart and miss DDL through other entries, so the write counts for the whole database.
+void WriteTracker::publish_direct() const {
+  const RecentTables& recent = client_.services.recent_tables;
+  const auto& route = client_.login->route;
+  route ? recent.note(unknown_write_keys(route->dbname), last_write_)
+        : recent.note_everything(last_write_);
 }
 
 std::optional<lb::Reason> WriteTracker::objection(const Resolution& text) const {

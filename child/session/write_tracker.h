@@ -18,7 +18,8 @@ public:
       : client_(client), transaction_(transaction), exchange_(exchange), effects_(effects) {}
 
   // Call after the exchange has recorded the batch.
-  void on_sent(const Batch& batch, const RoutePlan& plan, const Attempt& attempt);
+  void on_sent(const Backend& backend, const Batch& batch, const RoutePlan& plan,
+               const Attempt& attempt);
   // `executed`: the text is a prepared statement that EXECUTE runs.
   void add(const Resolution& text, bool executed);
   // The next two must be called before the client sees the message.
@@ -58,15 +59,17 @@ private:
   void add_unknown();
   void apply_mode(const Resolution& text, bool executed);
   void publish();
+  void publish_direct() const;
 
   const ClientContext& client_;
   const Transaction& transaction_;
   const Exchange& exchange_;
   const SideEffectTracker& effects_;
-  // These three are of the current transaction.
+  // These four are of the current transaction.
   std::uint64_t opening_ = 0; // see RoutePlan
   lb::WrittenTables written_; // for reads aside
   std::vector<std::uint64_t> keys_;
+  std::uint64_t keys_epoch_ = 0; // of the catalog from which the first of keys_ was taken
   std::int64_t last_write_ = 0;
   bool cluster_wide_ = false; // it has changed roles or databases
   bool keeps_reads_ = false;
