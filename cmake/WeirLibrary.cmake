@@ -46,12 +46,17 @@ function(weir_library name)
   set_target_properties(${name} PROPERTIES VERIFY_INTERFACE_HEADER_SETS ON)
 endfunction()
 
-# embed_file(TARGET FILE FUNCTION): defines `std::string_view weir::FUNCTION()`, which returns the text of FILE.
-function(embed_file target file function)
-  file(READ ${file} content)
+# embed_text(TARGET CONTENT FUNCTION): defines `std::string_view weir::FUNCTION()`, which returns CONTENT.
+function(embed_text target content function)
   file(CONFIGURE OUTPUT ${function}.cc @ONLY CONTENT "#include <string_view>
 namespace weir { std::string_view @function@(); std::string_view @function@() { return R\"embedded(@content@)embedded\"; } }
 ")
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
   target_sources(${target} PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/${function}.cc)
+endfunction()
+
+# embed_file(TARGET FILE FUNCTION): the same for the text of FILE.
+function(embed_file target file function)
+  file(READ ${file} content)
+  embed_text(${target} "${content}" ${function})
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
 endfunction()

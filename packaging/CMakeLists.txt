@@ -16,7 +16,8 @@ install(DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/links/ DESTINATION ${tools})
 
 # install_compressed(SOURCE NAME DESTINATION)
 function(install_compressed source name destination)
-  install(CODE "execute_process(COMMAND gzip -9nc \"${PROJECT_SOURCE_DIR}/${source}\"
+  cmake_path(ABSOLUTE_PATH source BASE_DIRECTORY ${PROJECT_SOURCE_DIR})
+  install(CODE "execute_process(COMMAND gzip -9nc \"${source}\"
     OUTPUT_FILE \"${CMAKE_CURRENT_BINARY_DIR}/${name}.gz\" COMMAND_ERROR_IS_FATAL ANY)")
   install(FILES ${CMAKE_CURRENT_BINARY_DIR}/${name}.gz DESTINATION ${destination})
 endfunction()
@@ -25,7 +26,8 @@ install_compressed(doc/man/pcp.1 pgweir-pcp.1 share/man/man1)
 install_compressed(doc/man/pg_enc.1 pgweir-pg_enc.1 share/man/man1)
 install_compressed(doc/man/pgweir.conf.5 pgweir.conf.5 share/man/man5)
 install_compressed(NEWS.md NEWS.md share/doc/pgweir)
-install_compressed(packaging/changelog changelog share/doc/pgweir)
+configure_file(changelog changelog @ONLY)
+install_compressed(${CMAKE_CURRENT_BINARY_DIR}/changelog changelog share/doc/pgweir)
 
 install(DIRECTORY ../etc/ DESTINATION share/pgweir USE_SOURCE_PERMISSIONS)
 install(DIRECTORY ../doc/ DESTINATION share/doc/pgweir/doc PATTERN man EXCLUDE)

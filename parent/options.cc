@@ -6,13 +6,13 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "common/base/version.h"
 #include "parent/password_key.h"
 #include "parent/pgbouncer_options.h"
 
 namespace weir::parent {
 namespace {
 
-constexpr const char* kVersion = "pgweir version 0.1.0";
 constexpr const char* kDefaultFile = "/etc/pgweir/pgweir.conf";
 
 // What the options say before it is known what they mean together.
@@ -146,7 +146,7 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments, std::stri
     parsed.text = options_manual();
   } else if (given.version) {
     options.action = Options::Action::Version;
-    parsed.text = std::string(kVersion) + "\n";
+    parsed.text = "pgweir version " + std::string(release_version()) + "\n";
   } else if (!given.check.empty()) {
     options.action = Options::Action::CheckConfig;
     options.config_file = given.check;

@@ -75,7 +75,7 @@ ParsedOptions parse_pgbouncer_options(const std::vector<std::string>& arguments)
   if (version) {
     options.action = Options::Action::Version;
     parsed.text = fmt::format("{}\nlibevent {}\nadns: c-ares\ntls: {}\nsystemd: yes\n",
-                              admin::kPgBouncerVersion, event_get_version(),
+                              admin::pgbouncer_version(), event_get_version(),
                               OpenSSL_version(OPENSSL_VERSION));
   } else if (options.config_file.empty()) {
     parsed.error = "no configuration file specified";

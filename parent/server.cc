@@ -12,6 +12,7 @@
 #include "common/base/log.h"
 #include "common/base/random.h"
 #include "common/base/sqlstate.h"
+#include "common/base/version.h"
 #include "common/config/log_settings.h"
 #include "common/process/descriptors.h"
 #include "parent/node_decision.h"
@@ -39,14 +40,14 @@ void warn_of_few_descriptors(std::int64_t limit, const config::Config& config) {
 
 void log_start(const config::Config& config, std::int64_t descriptor_limit) {
   if (config.log_format != "pgbouncer")
-    return log::info("pgweir successfully started. version 0.1.0");
+    return log::info("pgweir successfully started. version {}", release_version());
   log::info("kernel file descriptor limit: {0} (hard: {0}); max_client_conn: {1}", descriptor_limit,
             config.max_client_conn);
   for (const std::string& host : config.listen_addresses)
     log::info("listening on {}:{}", host == "*" ? "0.0.0.0" : host, config.port);
   for (const std::string& directory : config.unix_socket_directories)
     log::info("listening on unix:{}/.s.PGSQL.{}", directory, config.port);
-  log::info("process up: {}, {} child processes", admin::kPgBouncerVersion,
+  log::info("process up: {}, {} child processes", admin::pgbouncer_version(),
             config.num_init_children);
 }
 

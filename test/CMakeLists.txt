@@ -23,7 +23,8 @@ endif()
 
 # The only file that knows where it lies: everything else compiles to the same in each checkout, which compiler caches like.
 add_library(weir_test_paths STATIC support/paths.cc)
-target_compile_definitions(weir_test_paths PRIVATE WEIR_SOURCE_DIR="${CMAKE_SOURCE_DIR}" WEIR_BINARY_DIR="${CMAKE_BINARY_DIR}")
+target_compile_definitions(weir_test_paths PRIVATE WEIR_SOURCE_DIR="${CMAKE_SOURCE_DIR}" WEIR_BINARY_DIR="${CMAKE_BINARY_DIR}"
+  WEIR_VERSION="${PROJECT_VERSION}")
 target_include_directories(weir_test_paths PUBLIC ${CMAKE_SOURCE_DIR})
 target_compile_options(weir_test_paths PRIVATE -fno-sanitize=all) # the integration tests link it too
 set(weir_test_header_list ${weir_common_headers} <filesystem> <random> <thread> <gtest/gtest.h>)

@@ -8,6 +8,8 @@
 #include <iterator>
 #include <optional>
 
+#include "common/base/version.h"
+
 namespace weir::pcp {
 namespace {
 
@@ -242,9 +244,10 @@ ParsedLine parse_line(const std::vector<std::string>& arguments) {
     const bool help = found == kHelp || (found == '?' && optopt == '?');
     if (help || found == kManual || found == 'V') {
       line.kind = ParsedLine::Kind::Print;
-      line.text = help               ? help_of(*tool)
-                  : found == kManual ? client_manual()
-                                     : fmt::format("{} (pgweir) 0.1.0\n", tool->name);
+      line.text = help ? help_of(*tool)
+                  : found == kManual
+                      ? client_manual()
+                      : fmt::format("{} (pgweir) {}\n", tool->name, release_version());
       return line;
     }
     if (found == '?' || found == ':') {

@@ -10,11 +10,14 @@
 #include <thread>
 
 #include "test/support/load.h"
+#include "test/support/paths.h"
 #include "test/support/pgweir.h"
 #include "test/support/raw_client.h"
 
 namespace weir::test {
 namespace {
+
+const std::string kVersion = "pgweir " + project_version();
 
 using Moment = std::chrono::steady_clock;
 
@@ -76,7 +79,7 @@ TEST_F(ConsoleTest, every_show_in_both_protocols) {
   for (const char* database : {"pgweir", "pgbouncer"}) {
     Connection console(weir.conninfo("postgres", database));
     ASSERT_TRUE(console.ok()) << console.error();
-    EXPECT_EQ(console.value("SHOW VERSION"), "pgweir 0.1.0");
+    EXPECT_EQ(console.value("SHOW VERSION"), kVersion);
     for (const char* what : kShows) {
       const Answer simple = console.exec(std::string("SHOW ") + what);
       const Answer extended = console.exec_params(std::string("SHOW ") + what, {});
@@ -145,7 +148,7 @@ TEST_F(ConsoleTest, the_servers_own_user_over_a_unix_socket_with_psql) {
     options.as_server_user = as_server_user;
     return run(options);
   };
-  EXPECT_EQ(psql("pgbouncer", "SHOW VERSION", true).out, "pgweir 0.1.0\n");
+  EXPECT_EQ(psql("pgbouncer", "SHOW VERSION", true).out, kVersion + "\n");
   EXPECT_EQ(psql("pgweir", "SET USER nobody = 'pool_size=3'", true).out, "SET\n");
   EXPECT_NE(psql("pgweir", "SHOW LIMITS", true).out.find("user|nobody||3"), std::string::npos);
   if (run_as().other) {
@@ -311,14 +314,14 @@ TEST_F(ConsoleTest, bytes_that_break_the_protocol) {
   // Byte by byte.
   RawClient slow = console();
   for (const char c : msg::query("SHOW VERSION")) slow.send(std::string(1, c));
-  EXPECT_EQ(outline(slow.read_to_ready()), "T D:pgweir 0.1.0 C:SHOW Z:I");
+  EXPECT_EQ(outline(slow.read_to_ready()), "T D:" + kVersion + " C:SHOW Z:I");
   // Several at once, the first of which takes its time.
   EXPECT_EQ(outline(slow.ask(msg::parse("", "SHOW STATE") + msg::bind("", "") +
                              msg::execute("", 2) + msg::execute("", 0) + msg::sync())),
             "1 2 D:active:yes D:paused:no s D:suspended:no C:SHOW Z:I");
   slow.send(msg::query("SHOW USERS") + msg::query("SHOW VERSION"));
   EXPECT_EQ(outline(slow.read_to_ready()).substr(0, 2), "T ");
-  EXPECT_EQ(outline(slow.read_to_ready()), "T D:pgweir 0.1.0 C:SHOW Z:I");
+  EXPECT_EQ(outline(slow.read_to_ready()), "T D:" + kVersion + " C:SHOW Z:I");
 }
 
 TEST_F(ConsoleTest, zero_blocks_and_minus_one_is_the_default_again) {
@@ -492,7 +495,7 @@ TEST_F(ConsoleTest, psycopg) {
   options.argv = {"/usr/bin/python3", "-c", script, admin(weir)};
   const Output output = run(options);
   if (output.out == "missing\n") GTEST_SKIP() << "psycopg2 is not installed";
-  EXPECT_EQ(output.out, "pgweir 0.1.0\ntotal_server_assignment_count\n42601\n");
+  EXPECT_EQ(output.out, kVersion + "\ntotal_server_assignment_count\n42601\n");
 }
 
 } // namespace

@@ -8,5 +8,8 @@ std::string source_dir() {
 std::string binary_dir() {
   return WEIR_BINARY_DIR;
 }
+std::string project_version() {
+  return WEIR_VERSION;
+}
 
 } // namespace weir::test

@@ -7,5 +7,7 @@ namespace weir::test {
 
 std::string source_dir();
 std::string binary_dir();
+// As in the top CMakeLists.txt.
+std::string project_version();
 
 } // namespace weir::test
