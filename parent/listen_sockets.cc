@@ -71,9 +71,12 @@ Status ListenSockets::open_pcp(const config::Config& config) {
 
 Status ListenSockets::open_http(const config::Config& config) {
   if (config.http_port == 0) return {};
-  for (const std::string& host : config.http_listen_addresses)
-    WEIR_TRY(open_tcp(host, static_cast<int>(config.http_port), kPcpBacklog));
-  return {};
+  Status outcome;
+  for (const std::string& host : config.http_listen_addresses) {
+    const Status opened = open_tcp(host, static_cast<int>(config.http_port), kPcpBacklog);
+    if (outcome) outcome = opened;
+  }
+  return outcome;
 }
 
 Status ListenSockets::open_tcp(const std::string& host, int port, int backlog,

@@ -19,7 +19,7 @@ public:
   Status open(const config::Config& config);
   // Those for operators, who speak PCP.
   Status open_pcp(const config::Config& config);
-  // None if http_port is 0.
+  // None if http_port is 0. Opens every address that it can, and returns the first failure.
   Status open_http(const config::Config& config);
   ~ListenSockets();
   std::vector<process::ListenSocket>& sockets() { return sockets_; }

@@ -87,7 +87,10 @@ Status Server::open_sockets() {
   WEIR_TRY(sockets_.open(*config_));
   if (replaces_) sockets_.protect_files();
   WEIR_TRY(pcp_sockets_.open_pcp(*config_));
-  return http_sockets_.open_http(*config_);
+  if (const Status http = http_sockets_.open_http(*config_); !http)
+    log::warning("http_port: {}; no metrics or status page are served there until a restart",
+                 http.error().message);
+  return {};
 }
 
 Status Server::prepare(const security::Inputs& inputs) {

@@ -199,10 +199,13 @@ private:
     for (const ConfEntry& entry : lexed.entries) file_entry(path, entry);
   }
 
+  void warn(const std::string& path, int line, std::string message) {
+    if (outcome_.warnings.size() < kMaxErrors)
+      outcome_.warnings.push_back({path, line, std::move(message)});
+  }
+
   void warn_of_quotes(const std::string& path, int line, const std::string& name) {
-    if (outcome_.warnings.size() >= kMaxErrors) return;
-    outcome_.warnings.push_back(
-        {path, line, name + ": the double quotes are part of the value; use single quotes"});
+    warn(path, line, name + ": the double quotes are part of the value; use single quotes");
   }
 
   void file_entry(const std::string& path, const ConfEntry& entry) {
@@ -210,9 +213,10 @@ private:
     if (!entry.section.empty()) {
       std::string message;
       if (!is_section(entry.section, message)) return; // told once, at its first line
-      if (!add_section_entry(config_.sections, entry, message))
+      std::map<std::string, SectionEntries> parsed;
+      if (!add_section_entry(parsed, entry, message))
         return error(path, entry.line, std::move(message));
-      section_entry(path, entry);
+      section_entry(path, entry, std::move(parsed.at(entry.section).at(entry.name)));
     } else if (entry.name == "include") {
       if (entry.value.empty() || entry.value.find('\0') != std::string::npos) {
         return error(path, entry.line, "include needs the name of a file");
@@ -226,10 +230,16 @@ private:
     }
   }
 
-  void section_entry(const std::string& path, const ConfEntry& entry) {
+  void section_entry(const std::string& path, const ConfEntry& entry, SettingPairs line) {
+    if (entry.section == "tenants") {
+      TenantLine known = drop_unknown_keys(config_.settings, entry.name, std::move(line));
+      for (std::string& text : known.warnings) warn(path, entry.line, std::move(text));
+      if (!known.settings) return;
+      line = *std::move(known.settings);
+    }
+    config_.sections[entry.section].insert_or_assign(entry.name, line);
     if (entry.section == "tenants" && config_.settings.tenants.contains(entry.name))
       error(path, entry.line, fmt::format("tenant {} has an earlier line", entry.name));
-    const SettingPairs& line = config_.sections.at(entry.section).at(entry.name);
     for (std::string& wrong : add_settings(config_.settings, entry.section, entry.name, line))
       error(path, entry.line, std::move(wrong));
     config_.sources.insert_or_assign(fmt::format("[{}] {}", entry.section, entry.name),
@@ -271,7 +281,11 @@ private:
     if (const Status status = set_parameter(
             config_, *parameter, with_unit_of_name(*parameter, name, list ? list_value : value));
         !status) {
-      return error(place.file, place.line, fmt::format("{}: {}", name, status.error().message));
+      const std::string message = fmt::format("{}: {}", name, status.error().message);
+      // Release 0.1.0 accepted any text for it.
+      if (parameter->name == "log_file_mode" && place.source != "console")
+        return warn(place.file, place.line, message + "; it is ignored");
+      return error(place.file, place.line, message);
     }
     config_.sources.insert_or_assign(std::string(parameter->name), place.source);
     set_.insert(parameter);

@@ -263,6 +263,12 @@ std::string_view pool_mode_text(PoolMode mode) {
   return "?";
 }
 
+std::optional<std::string> check_key(std::string_view section, std::string_view key) {
+  const KeyRow* row = find_key(key);
+  if (row != nullptr && (row->key.sections & bit_of(section)) != 0) return std::nullopt;
+  return unknown_key(section, key);
+}
+
 std::vector<std::string> add_settings(SectionTables& tables, std::string_view section,
                                       const std::string& name, const SettingPairs& settings) {
   std::vector<std::string> wrong;
@@ -274,10 +280,10 @@ std::vector<std::string> add_settings(SectionTables& tables, std::string_view se
   note(check_name(bit, name));
   SectionSettings line;
   for (const auto& [key, value] : settings) {
-    const KeyRow* row = find_key(key);
-    if (row == nullptr || (row->key.sections & bit) == 0) {
-      note(unknown_key(section, key));
+    if (auto unknown = check_key(section, key)) {
+      note(*std::move(unknown));
     } else {
+      const KeyRow* row = find_key(key);
       note(std::visit(Setter{line, *row, value}, row->field));
     }
   }

@@ -61,6 +61,9 @@ using SettingPairs = std::vector<std::pair<std::string, std::string>>;
 std::vector<std::string> add_settings(SectionTables& tables, std::string_view section,
                                       const std::string& name, const SettingPairs& settings);
 
+// Why the section has no such key, or nothing if it has.
+std::optional<std::string> check_key(std::string_view section, std::string_view key);
+
 // What is to be said of the lines as a whole: one notice for each section of which nothing is in
 // effect yet, else one for each key that is not (yet) in effect, however often it comes. KEYS_SAID:
 // section -> the keys of its lines.
