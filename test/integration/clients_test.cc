@@ -87,12 +87,15 @@ std::string psql() {
 
 TEST(clients, psql) {
   compare({psql(), "-X", "-a", "-f", kClients + "regress.sql"});
+}
+
+TEST(clients, psql_bind) {
   SpawnOptions version;
   version.argv = {psql(), "--version"};
   const std::string text = run(version).out; // psql (PostgreSQL) 15.20 (Debian …)
-  // psql has \bind from version 16. The driver tests cover the extended protocol everywhere.
-  if (std::atoi(text.substr(text.find(") ") + 2).c_str()) >= 16)
-    compare({psql(), "-X", "-a", "-f", kClients + "bind.sql"});
+  if (std::atoi(text.substr(text.find(") ") + 2).c_str()) < 16)
+    GTEST_SKIP() << "\\bind needs psql 16";
+  compare({psql(), "-X", "-a", "-f", kClients + "bind.sql"});
 }
 
 TEST(clients, psycopg) {

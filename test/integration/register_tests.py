@@ -9,8 +9,9 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-# In a sanitized build tree, these files run a second time against the
-# pgweir of that tree, whatever PGWEIR_TEST_BINARY says.
+# In a sanitized build tree, these files also run against the pgweir of that
+# tree, whatever PGWEIR_TEST_BINARY says. Their other run then has the label
+# "repeated", and is left to ./check --long.
 SANITIZED_FILES = {
     "access_test", "authentication_test", "hostile_test", "interleaving_test",
     "lending_test", "libpq_test", "login_test", "pooling_test",
@@ -80,13 +81,13 @@ def main():
     text = ""
     for test, file in list_tests(args.program):
         properties = properties_of(test, file)
-        text += definition(args.program, "", test, properties)
         if (args.prefix and file in SANITIZED_FILES
                 and test not in UNSANITIZED_TESTS):
-            properties["LABELS"] += ";sanitized"
-            properties["ENVIRONMENT_MODIFICATION"] = (
-                "PGWEIR_TEST_BINARY=unset:")
-            text += definition(args.program, args.prefix, test, properties)
+            text += definition(args.program, args.prefix, test, {
+                **properties,
+                "ENVIRONMENT_MODIFICATION": "PGWEIR_TEST_BINARY=unset:"})
+            properties["LABELS"] += ";repeated"
+        text += definition(args.program, "", test, properties)
     args.output.write_text(text)
 
 

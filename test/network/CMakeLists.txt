@@ -1,30 +1,25 @@
 # Machines in network namespaces, real etcd members and real addresses: NAME_test.cc becomes network_NAME. Tests that need rights which
-# they do not have are skipped, and say which. They judge how fast others take over, which a machine that does other work cannot tell: so most
-# are no part of ./check, and run one at a time with: cmake --build build/dev --target network
+# they do not have are skipped, and say which. Most run only in ./check --long.
+set(properties LABELS integration TIMEOUT 900 FIXTURES_REQUIRED integration.cluster)
 file(GLOB tests CONFIGURE_DEPENDS *_test.cc)
-set(programs "")
-set(runs "")
 foreach(source IN LISTS tests)
   get_filename_component(name ${source} NAME_WE)
   string(REGEX REPLACE "_test$" "" name ${name})
   add_executable(network_${name} ${source})
   target_link_libraries(network_${name} PRIVATE weir_test_support weir_watchdog weir_warnings GTest::gtest_main)
   use_precompiled(network_${name} weir_harness_headers)
-  list(APPEND programs network_${name})
-  list(APPEND runs COMMAND network_${name})
+  # The others judge how fast a member takes over, which a machine that does other work cannot tell.
+  if(name STREQUAL "pair")
+    gtest_discover_tests(network_pair TEST_PREFIX network. DISCOVERY_TIMEOUT 60 PROPERTIES ${properties} COST 1000)
+  elseif(NOT name STREQUAL "upgrade")
+    gtest_discover_tests(network_${name} TEST_PREFIX network. DISCOVERY_TIMEOUT 60 PROPERTIES ${properties} RUN_SERIAL ON)
+  endif()
 endforeach()
-add_custom_target(network COMMAND test_cluster start ${runs} DEPENDS ${programs} test_cluster pgweir USES_TERMINAL VERBATIM)
 
-# These judge no times, only that there are never two holders.
-add_test(NAME network.takeover COMMAND network_takeover --gtest_filter=*ThatFreezes:*ThatIsCutOff)
-set_tests_properties(network.takeover PROPERTIES LABELS integration TIMEOUT 600 RUN_SERIAL ON
-  FIXTURES_REQUIRED integration.cluster SKIP_REGULAR_EXPRESSION "SKIPPED")
-
-add_test(NAME network.stale_vip COMMAND network_vip --gtest_filter=*IsRemovedAtStart)
-set_tests_properties(network.stale_vip PROPERTIES LABELS integration TIMEOUT 300 SKIP_REGULAR_EXPRESSION "SKIPPED")
-# The hand-over at a stop has a time limit, which a busy machine can miss.
-gtest_discover_tests(network_member_faults TEST_PREFIX network. TEST_FILTER -*HandsOverBeforeItStops
-  PROPERTIES LABELS integration TIMEOUT 300 DISCOVERY_TIMEOUT 60)
-
-gtest_discover_tests(network_pair TEST_PREFIX network.
-  PROPERTIES LABELS integration TIMEOUT 600 COST 1000 FIXTURES_REQUIRED integration.cluster DISCOVERY_TIMEOUT 60)
+# ./check --long builds the commits in releases.txt.
+file(STRINGS releases.txt releases)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS releases.txt)
+foreach(commit IN LISTS releases)
+  gtest_discover_tests(network_upgrade TEST_PREFIX network.from_${commit}. DISCOVERY_TIMEOUT 60 PROPERTIES ${properties}
+    ENVIRONMENT PGWEIR_PREVIOUS_BINARY=${PROJECT_SOURCE_DIR}/build/released/${commit}/build/pgweir)
+endforeach()

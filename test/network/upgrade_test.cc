@@ -8,7 +8,8 @@ class UpgradeTest : public VipFixture, public testing::WithParamInterface<int> {
 
 TEST_P(UpgradeTest, OneMachineAtATime) {
   const char* previous = std::getenv("PGWEIR_PREVIOUS_BINARY");
-  if (previous == nullptr) GTEST_SKIP() << "PGWEIR_PREVIOUS_BINARY is not set";
+  if (previous == nullptr || !std::filesystem::exists(previous))
+    GTEST_SKIP() << "PGWEIR_PREVIOUS_BINARY names no program; ./check --long builds one";
   const std::string current = program_under_test();
   ::setenv("PGWEIR_TEST_BINARY", previous, 1);
   make(GetParam(), {{"causal_reads", ""}, {"login_cache_ttl", ""}});

@@ -1,5 +1,5 @@
 # The watchdog under virtual time. A seed is far slower without optimization, so a debug tree runs one seed for each
-# combination of cluster size and rules. ./check runs all seeds against the libraries of the release tree.
+# combination of cluster size and rules. ./check --long runs all seeds against the libraries of the release tree.
 find_package(GTest QUIET) # a release build must not require it
 if(NOT GTest_FOUND)
   return()

@@ -1,0 +1,51 @@
+"""Runs cmake/run_tests.py on a few made-up tests."""
+import os
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+RUNNER = Path(__file__).resolve().parents[2] / "cmake/run_tests.py"
+PASSES = "add_test(quick true)\n"
+LONG_ONE_FAILS = "add_test(integration.DrillTest.any false)\n"
+
+
+def skip(name):
+    return (f'add_test({name} sh -c "exit 77")\n'
+            f"set_tests_properties({name} PROPERTIES SKIP_RETURN_CODE 77)\n")
+
+
+def run(tests, *, ci="", options=(), arguments=()):
+    with tempfile.TemporaryDirectory() as folder:
+        Path(folder, "CTestTestfile.cmake").write_text(tests)
+        return subprocess.run(
+            [RUNNER, "--phase", "build", "61", *options, folder, *arguments],
+            env={**os.environ, "CI": ci}, stdout=subprocess.PIPE, text=True)
+
+
+class RunTestsTest(unittest.TestCase):
+    def test_the_phases_come_before_the_summary(self):
+        result = run(PASSES)
+        self.assertEqual(result.returncode, 0)
+        self.assertRegex(result.stdout,
+                         r"(?s) 1:01  build\n.*total\n.*100% tests passed")
+
+    def test_a_long_test_runs_only_on_request(self):
+        tests = PASSES + LONG_ONE_FAILS
+        self.assertEqual(run(tests).returncode, 0)
+        self.assertNotEqual(run(tests, options=["--long"]).returncode, 0)
+        self.assertIn("1 tests failed out of 1",
+                      run(tests, arguments=["-R", "Drill"]).stdout)
+
+    def test_ci_fails_on_a_skip_that_is_not_listed(self):
+        tests = PASSES + skip("surprise")
+        self.assertEqual(run(tests).returncode, 0)
+        result = run(tests, ci="true")
+        self.assertEqual(result.returncode, 1)
+        self.assertIn("expected_skips.txt: surprise", result.stdout)
+        listed = PASSES + skip("integration.clients.psql_bind")
+        self.assertEqual(run(listed, ci="true").returncode, 0)
+
+
+if __name__ == "__main__":
+    unittest.main()
