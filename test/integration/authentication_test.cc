@@ -78,8 +78,42 @@ TEST_F(AuthenticationTest, certificates_peers_and_channel_binding) {
   EXPECT_EQ(login(laptop + " dbname=app2"), kAdmitted);
   EXPECT_TRUE(mentions(login(weir->socket_conninfo("ann")), "Peer authentication failed"));
   EXPECT_EQ(login(weir->socket_conninfo("ann", "app2")), kAdmitted);
+  const std::string named_in_dns = tls + files.presenting(files.ca.issue("bob", "DNS:ann"));
+  EXPECT_EQ(login(named_in_dns), kAdmitted);
+  weir->set("ssl_cert_match_dns_names", "off");
+  weir->reload();
+  EXPECT_TRUE(mentions(login(named_in_dns), "name mismatch"));
+  EXPECT_EQ(login(tls + files.presenting(files.ca.issue("ann"))), kAdmitted);
   use_rules("hostssl all all all scram-sha-256");
   EXPECT_EQ(login(tls + " password=first channel_binding=require"), kAdmitted);
+}
+
+TEST_F(AuthenticationTest, pause_does_not_let_a_withdrawn_login_use_the_pool) {
+  const std::vector<std::pair<std::string, std::string>> withdrawals = {
+      {"ALTER ROLE ann PASSWORD 'second'", "ALTER ROLE ann PASSWORD 'first'"},
+      {"REVOKE CONNECT ON DATABASE app FROM PUBLIC", "GRANT CONNECT ON DATABASE app TO PUBLIC"}};
+  for (const auto& [withdraw, restore] : withdrawals) {
+    start({{"auth_type", "scram-sha-256"},
+           {"admin_users", "'boss'"},
+           {"num_init_children", "1"},
+           {"login_cache_ttl", "0"}},
+          {{"pool_passwd", "ann:first\nboss:chief\n"}});
+    const std::string console = weir->conninfo("boss", "pgweir") + " password=chief";
+    Connection first(as_ann());
+    first.must("BEGIN; SELECT txid_current()"); // keeps PAUSE from closing the connection
+    admin.must(withdraw);
+    Connection pausing(console);
+    ASSERT_EQ(PQsendQuery(pausing.raw(), "PAUSE"), 1);
+    expect_soon("the pause",
+                [&] { return Connection(console).exec("SHOW STATE").rows.at(1).at(1) == "yes"; });
+    Connection late(as_ann());
+    ASSERT_TRUE(late.ok()) << late.error();
+    Connection(console).must("RESUME");
+    first.must("COMMIT");
+    EXPECT_FALSE(late.exec("SELECT txid_current()").ok()) << withdraw;
+    admin.must(restore);
+    cluster.wait_replayed();
+  }
 }
 
 TEST_F(AuthenticationTest, ldap_and_pam_run_off_the_event_loop) {
