@@ -1,15 +1,12 @@
 // A private cluster and one pgweir, for tests of what pgweir believes and reports about the nodes.
 #pragma once
 
-#include <arpa/inet.h>
 #include <gtest/gtest.h>
-#include <unistd.h>
 
-#include <array>
 #include <memory>
 #include <string>
 
-#include "common/base/unique_fd.h"
+#include "test/support/http_port.h"
 #include "test/support/pcp_operator.h"
 #include "test/support/shown.h"
 
@@ -21,7 +18,7 @@ protected:
     settings.insert({{"admin_users", "'app'"},
                      {"recovery_user", "'postgres'"},
                      {"promote_delay", "100"},
-                     {"http_port", std::to_string(http_port_)}});
+                     {"http_port", http_.number()}});
     weir_ = std::make_unique<Pgweir>(cluster_, settings, Pgweir::Unstarted{});
     enable_pcp(*weir_);
     weir_->start();
@@ -60,28 +57,12 @@ protected:
     return expect_soon(text, [&] { return weir_->logged(text); });
   }
   bool expect_metric(const std::string& line) const {
-    return expect_soon(line, [&] {
-      return http_get("/metrics").find("\npgweir_" + line + "\n") != std::string::npos;
-    });
-  }
-  std::string http_get(const std::string& path) const {
-    const UniqueFd fd(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
-    const sockaddr_in address{
-        AF_INET, htons(static_cast<std::uint16_t>(http_port_)), {htonl(INADDR_LOOPBACK)}, {}};
-    if (::connect(fd.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0)
-      return {};
-    const std::string request = "GET " + path + " HTTP/1.1\r\nHost: x\r\n\r\n";
-    ::send(fd.get(), request.data(), request.size(), MSG_NOSIGNAL);
-    std::string text;
-    std::array<char, 4096> part{};
-    for (ssize_t size = 0; (size = ::read(fd.get(), part.data(), part.size())) > 0;)
-      text.append(part.data(), static_cast<std::size_t>(size));
-    return text;
+    return expect_soon(line, [&] { return http_.replies("/metrics", "\npgweir_" + line + "\n"); });
   }
 
   static constexpr const char* kCount = "SELECT count(*) FROM written WHERE v = 'counted'";
   Cluster cluster_;
-  int http_port_ = reserve_port();
+  HttpPort http_;
   std::unique_ptr<Pgweir> weir_;
 };
 
