@@ -179,6 +179,18 @@ void read_check_result(CheckQuery query, const PGresult* result, ProbeAnswer& an
   }
 }
 
+std::vector<std::string>
+try_check_queries(bool in_recovery, const std::function<Status(const std::string& sql)>& run) {
+  ProbeTarget target;
+  target.replication = !in_recovery;
+  CheckQueries queries;
+  for (const CheckQuery query : queries.due(target, in_recovery, {})) {
+    if (const Status outcome = run(check_sql(query, target)); !outcome)
+      queries.failed(query, outcome.error().message, {});
+  }
+  return queries.errors();
+}
+
 void CheckQueries::connected() {
   answered_.clear();
   was_in_recovery_ = false;

@@ -5,12 +5,14 @@
 #include <libpq-fe.h>
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "common/base/clock.h"
+#include "common/base/result.h"
 
 namespace weir::health {
 
@@ -40,6 +42,11 @@ enum class CheckQuery : std::uint8_t {
 std::string check_sql(CheckQuery query, const ProbeTarget& target);
 // Adds the query's rows to `answer`. Ignores rows of another shape.
 void read_check_result(CheckQuery query, const PGresult* result, ProbeAnswer& answer);
+
+// Runs each query that a regular check of a node in this role makes. Returns
+// CheckQueries::errors().
+std::vector<std::string>
+try_check_queries(bool in_recovery, const std::function<Status(const std::string& sql)>& run);
 
 // Chooses the optional queries for the checks of one node, and remembers their errors.
 class CheckQueries {

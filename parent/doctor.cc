@@ -7,6 +7,7 @@
 
 #include "common/process/descriptors.h"
 #include "common/security/service_login.h"
+#include "health/check_queries.h"
 #include "parent/connection_report.h"
 #include "parent/doctor_logins.h"
 #include "parent/failover_warnings.h"
@@ -184,6 +185,7 @@ private:
     if (!standby && monitors) read_streaming_standbys(id, *server);
     if (streams() && standby && monitors) check_wal_receiver(id, *server);
     if (streams()) check_cluster(id, *server);
+    check_health_queries(id, *server, standby);
     check_connections(id, *server, !standby);
     if (!standby && !config_.auth_user.empty()) check_auth_query(id, login);
     if (standby && config_.auto_promote && config_.failover_command.empty() &&
@@ -238,6 +240,15 @@ private:
     if (*cluster != cluster_)
       report_.problem(fmt::format("node {}: belongs to the same cluster", id),
                       "correct its host and port");
+  }
+
+  // pgweir works without any of them, but knows less about the node.
+  static void check_health_queries(int id, const SetupConnection& server, bool standby) {
+    const auto run = [&server](const std::string& sql) {
+      return server.rows(sql).map([](auto&&) {});
+    };
+    for (const std::string& error : health::try_check_queries(standby, run))
+      warn(fmt::format("node {}: {}", id, error));
   }
 
   void check_connections(int id, const SetupConnection& server, bool primary) {
