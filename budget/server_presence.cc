@@ -13,7 +13,7 @@ namespace {
 // The keepalives end the claim of a machine that has lost power. Any role can choose its
 // application_name, so only this role's sessions are believed.
 constexpr const char* kLookQuery =
-    "SET application_name = '{}'; SET search_path = pg_catalog; SET tcp_keepalives_idle = 5; SET tcp_keepalives_interval = 1; "
+    "SET application_name = '{}'; SET tcp_keepalives_idle = 5; SET tcp_keepalives_interval = 1; "
     "SET tcp_keepalives_count = 5; "
     "SELECT current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int - "
     "coalesce(current_setting('reserved_connections', true)::int, 0), "
