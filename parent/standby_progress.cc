@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <utility>
 
 namespace weir::parent {
 namespace {
@@ -11,6 +12,14 @@ using shmem::Receiver;
 
 bool is_on_other_timeline(const Observation& standby, const Observation& primary) {
   return standby.timeline != 0 && primary.timeline != 0 && standby.timeline != primary.timeline;
+}
+
+// It has WAL from beyond the point where the primary's timeline forked, so it may show discarded
+// rows.
+bool has_diverged(const Observation& standby, const Observation& primary) {
+  if (!is_on_other_timeline(standby, primary) || primary.lsn == 0) return false;
+  const bool fork_is_known = standby.timeline < primary.timeline && primary.promoted_at_lsn != 0;
+  return standby.lsn > (fork_is_known ? primary.promoted_at_lsn : primary.lsn);
 }
 
 // It has restored the primary's last complete segment, so no archive has more.
@@ -72,7 +81,11 @@ void StandbyProgress::compare(Standby& standby, const Observation& seen,
   const bool other_timeline = is_on_other_timeline(seen, primary);
   const bool waited =
       std::min(seen.asked_at_ms, primary.asked_at_ms) - standby.since_ms >= kStallMs;
+  // The grace period is for a standby that was seen to follow, and can still follow.
+  const bool is_first_comparison = !std::exchange(standby.compared, true);
   if (standby.state == State::Following) {
+    if (has_diverged(seen, primary) || (other_timeline && is_first_comparison))
+      return enter(standby, State::OtherTimeline, seen);
     const bool lacks_wal =
         seen.lsn != 0 && seen.lsn < primary.lsn && !has_whole_archive(seen, primary);
     const bool stuck = other_timeline || (lacks_wal && seen.lsn == standby.lsn);

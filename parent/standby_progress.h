@@ -39,6 +39,7 @@ private:
     std::int64_t since_ms = 0;   // in this state; while Following, since it has made no progress
     std::uint64_t lsn = 0;       // its position at that time
     std::uint64_t target = 0;    // the primary's first position after that time; 0: none yet
+    bool compared = false;       // with a primary, since pgweir started
   };
 
   static void enter(Standby& standby, State state, const shmem::Observation& seen);

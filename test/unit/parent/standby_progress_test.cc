@@ -97,6 +97,25 @@ TEST_F(StandbyProgressTest, another_timeline_is_no_progress) {
   EXPECT_TRUE(reads(200, 200, Steady));
 }
 
+TEST_F(StandbyProgressTest, wal_beyond_the_fork_ends_its_reads_at_once) {
+  EXPECT_TRUE(reads(100, 100, Steady));
+  seen_[0].timeline = 2;
+  seen_[0].promoted_at_lsn = 100;
+  EXPECT_TRUE(reads(200, 100, Steady)) << "it can still follow";
+  EXPECT_FALSE(reads(200, 150, Steady));
+}
+
+TEST_F(StandbyProgressTest, more_wal_than_a_new_primary_ends_its_reads_at_once) {
+  EXPECT_TRUE(reads(300, 300, Steady));
+  seen_[0].timeline = 2;
+  EXPECT_FALSE(reads(200, 300, Steady));
+}
+
+TEST_F(StandbyProgressTest, at_the_start_another_timeline_gets_no_grace_period) {
+  seen_[0].timeline = 2;
+  EXPECT_FALSE(reads(200, 100, Steady));
+}
+
 TEST_F(StandbyProgressTest, without_a_primary_reads_go_on) {
   EXPECT_TRUE(reads(200, 100, Steady));
   EXPECT_TRUE(reads(0, 100, None, 60));
