@@ -148,8 +148,7 @@ void shut_out_strangers(const shmem::NodeView& old, shmem::NodeView& view,
 
 // What is said of a node that is not used, or not as others are.
 std::string_view reason_of(const shmem::Node& node, const shmem::Observation& seen) {
-  if (node.fenced)
-    return "another node has taken its place as the primary: it is used again when it follows that one";
+  if (node.fenced) return "it is fenced, and is used again when it streams from the primary";
   if (node.admin == shmem::NodeAdmin::Detached) return "it is detached";
   if (node.admin == shmem::NodeAdmin::Draining)
     return "it will be detached when nobody uses it any more";
@@ -164,18 +163,22 @@ std::string_view why_not_primary(const shmem::NodeView& view, int id,
                                  const std::vector<int>& contested, const Incumbent& incumbent) {
   const shmem::Node& node = view.nodes[static_cast<std::size_t>(id)];
   const auto timeline = [&](int of) { return observations[static_cast<std::size_t>(of)].timeline; };
-  if (view.primary >= 0 && timeline(id) != 0 && timeline(id) >= timeline(view.primary))
+  // The target of a switchover is writable a moment early, and is not fenced.
+  if (view.primary >= 0 && node.fenced && timeline(id) != 0 &&
+      timeline(id) >= timeline(view.primary))
     return "it is writable, but another node is the primary and may have commits that it lacks: "
            "rebuild it, or choose it with pcp_promote_node";
   if (view.primary >= 0) return "it is writable, but another node is the primary";
+  constexpr std::string_view kUndecided =
+      "it is writable, but another node may be the primary: waiting for the health checks";
+  if (node.fenced && incumbent.awaits_checks) return kUndecided;
   if (node.overtaken)
     return "a newer primary was seen, and what was written there is missing here: attach it if it shall be the primary all the same";
   if (node.fenced)
     return "another node was to take its place as the primary, and none has yet: attach it if it shall go on";
   if (node.admin != shmem::NodeAdmin::Ready)
     return "it is detached, and no other node is the primary";
-  if (incumbent.awaits_checks || contested.size() < 2)
-    return "it is writable, but another node may be the primary: waiting for the health checks";
+  if (incumbent.awaits_checks || contested.size() < 2) return kUndecided;
   if (std::ranges::count(contested, timeline(id), timeline) > 1)
     return "it is writable, and so is another that is as new: nothing is written until one of them is detached";
   return "it is writable, and so is another node; each may have commits that the other lacks: "

@@ -22,7 +22,8 @@ std::string_view failover_detail(const shmem::FailoverStatus& status) {
   case shmem::FailoverMode::Armed: return "pgweir promotes a standby when the primary fails";
   case shmem::FailoverMode::Command:
     return "pgweir runs the failover command when the primary fails";
-  case shmem::FailoverMode::Paused: return "nothing is promoted until RESUME FAILOVER";
+  case shmem::FailoverMode::Paused:
+    return "nothing is promoted until RESUME FAILOVER, or after PAUSE until 10 s after RESUME";
   case shmem::FailoverMode::Patroni: return "Patroni manages the servers";
   case shmem::FailoverMode::Alone: return "the other member of the pair is absent";
   case shmem::FailoverMode::Blocked: return status.obstacle.view();
