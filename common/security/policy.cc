@@ -25,6 +25,7 @@ SslMode ssl_mode_named(std::string_view name) {
 // The first parameter with PREFIX, other than a mode, that differs from its default; else empty.
 std::string first_changed(const Config& config, std::string_view prefix) {
   for (const config::Parameter& parameter : config::parameters()) {
+    if (parameter.name == "ssl_cert_match_dns_names") continue; // init sets it before TLS is on
     if (parameter.name.starts_with(prefix) && !parameter.name.ends_with("_sslmode") &&
         config.sources.contains(std::string(parameter.name)) &&
         config::show_parameter(config, parameter) != parameter.default_text)

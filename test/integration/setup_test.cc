@@ -48,6 +48,7 @@ TEST(SetupTest, doctor_accepts_what_init_writes_once_its_sql_has_run) {
   cluster.wait_replayed();
   const Output well = command(weir, {"doctor"});
   EXPECT_EQ(well.code, 0) << well.out;
+  EXPECT_FALSE(has(well.out, "not used")) << well.out;
   EXPECT_TRUE(has(well.out, "auth_query runs") && has(well.out, "node 1: streams WAL")) << well.out;
 
   EXPECT_TRUE(has(well.out, "2 standbys stream from the primary")) << well.out;
