@@ -169,8 +169,9 @@ void ListenState::on_notification(const NotificationPtr& notification) {
       (state_->continues || (own != nullptr && sender_of(*notification) == own->pid));
   const std::string& channel = notification->channel;
   if (channel.empty() ? !listens() : !state_->channels.listens(channel) && !may_listen) return;
+  constexpr std::size_t kBinaryBytes = 9; // the type, the length and the sender's process ID
   const bool readable = state_->place.second == parameters_.value("client_encoding") ||
-                        is_ascii(notification->message);
+                        is_ascii(std::string_view(notification->message).substr(kBinaryBytes));
   state_->queue.add(readable ? notification : unreadable(*notification));
   on_event_();
 }

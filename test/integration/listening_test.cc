@@ -467,8 +467,8 @@ TEST_F(ListeningTest, in_the_clients_encoding) {
   other.ask(query("SET client_encoding = 'LATIN1'"));
   direct_.must("NOTIFY a, 'gr\u00fcn'");
   EXPECT_EQ(warning(other), "a notification on channel \"a\" is lost");
-  direct_.must("NOTIFY a, 'green'");
-  EXPECT_EQ(other.read_to('A').size(), 1U);
+  direct_.must("SELECT pg_notify('a', repeat('x', 150))"); // its length is not an ASCII byte
+  EXPECT_EQ(other.read().value_or(Message{}).tag, 'A');
 }
 
 // Code that the text does not show listens on the client's own connection, which stays with it as
