@@ -321,8 +321,12 @@ bool Cluster::answers(int node) const {
 
 void Cluster::start(int node) {
   launch(node);
-  if (!wait_until([&] { return answers(node); }))
-    throw std::runtime_error("server does not start:\n" + log(node));
+  // A ping starts a server process even if it is refused, so the pid file's status is read first.
+  const auto is_ready = [&] {
+    const std::string status = read_file(node_folder(folder_, node) + "/postmaster.pid");
+    return status.ends_with("\nready   \n") && answers(node);
+  };
+  if (!wait_until(is_ready)) throw std::runtime_error("server does not start:\n" + log(node));
 }
 
 void Cluster::stop(int node) {
@@ -367,10 +371,11 @@ void Cluster::promote(int node) {
 }
 
 void Cluster::wait_streaming(int standbys) const {
+  std::optional<Connection> primary;
   expect_soon("standbys stream", [&] {
-    Connection primary(conninfo(0, "postgres", "postgres"));
-    return primary.ok() &&
-           primary.exec("SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'")
+    if (!primary || !primary->ok()) primary.emplace(conninfo(0, "postgres", "postgres"));
+    return primary->ok() &&
+           primary->exec("SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'")
                    .value() == std::to_string(standbys);
   });
 }

@@ -160,14 +160,18 @@ bool Pgweir::wait_ready(std::chrono::milliseconds patience) {
 void Pgweir::start(const std::vector<std::string>& options) {
   launch(options);
   if (!wait_ready()) throw std::runtime_error("pgweir did not get ready:\n" + log());
+  // Asking whether a node answers starts a server process, so the log is read first.
+  const auto await = [this](int node, const std::string& line) {
+    const auto is_logged = [&] { return logged(line); };
+    if (!wait_until(is_logged, std::chrono::milliseconds(50)) && cluster_.answers(node))
+      expect_soon("the log has: " + line, is_logged);
+  };
   for (int node = 0; node < kNodes; ++node) {
-    if (!cluster_.answers(node)) continue;
-    expect_soon("node seen", [&] {
-      return logged("node " + std::to_string(node) + " (127.0.0.1:" +
-                    settings_.at("backend_port" + std::to_string(node)) + ") is Up");
-    });
+    const auto port = settings_.find("backend_port" + std::to_string(node));
+    if (port != settings_.end())
+      await(node, "node " + std::to_string(node) + " (127.0.0.1:" + port->second + ") is Up");
   }
-  if (cluster_.answers(0)) expect_soon("primary seen", [&] { return logged("is the primary"); });
+  await(0, "is the primary");
 }
 
 std::string Pgweir::socket_path() const {

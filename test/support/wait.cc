@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <thread>
 
 namespace weir::test {
@@ -13,7 +14,7 @@ bool wait_until(const std::function<bool()>& condition, std::chrono::millisecond
     const auto waited = std::chrono::steady_clock::now() - began;
     if (waited > patience) return false;
     // Many conditions open a connection, which takes CPU time from the other tests.
-    std::this_thread::sleep_for(waited < 500ms ? 10ms : 50ms);
+    std::this_thread::sleep_for(std::clamp<std::chrono::nanoseconds>(waited / 4, 10ms, 50ms));
   }
   return true;
 }
