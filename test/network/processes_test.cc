@@ -6,6 +6,7 @@
 
 #include "common/config/loader.h"
 #include "common/process/entry.h"
+#include "common/security/settings.h"
 #include "common/shmem/mapping.h"
 #include "test/support/three_members.h"
 #include "test/support/wait.h"
@@ -73,6 +74,7 @@ protected:
     process::enter_child(nullptr, ::getppid());
     process::RoleContext context;
     context.config = loaded.config;
+    context.security = std::make_shared<security::Settings>();
     context.mapping = one.mapping.get();
     context.wakes = &one.wakes;
     context.pgweir_id = id;
