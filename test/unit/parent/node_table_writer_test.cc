@@ -199,7 +199,7 @@ TEST(NextView, Fenced) {
   EXPECT_EQ(view.primary, 1);
   EXPECT_TRUE(view.nodes[0].fenced);
   view = next(view, "SPS");
-  EXPECT_TRUE(view.nodes[0].reason.view().starts_with("another node has taken its place"));
+  EXPECT_TRUE(view.nodes[0].reason.view().starts_with("it is fenced"));
   view.nodes[0].admin = NodeAdmin::Ready;
   EXPECT_FALSE(next(view, "SPS").nodes[0].fenced);
 }
