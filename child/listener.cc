@@ -115,13 +115,24 @@ void Listener::arm_all() {
   }
 }
 
+// A client's pool is unknown until it logs in. An entry that nobody uses must not spread the
+// others.
+bool Listener::expects_session_clients() const {
+  constexpr std::int64_t kBurst = 4; // of logins, which may be the first of a session pool
+  const Runtime& runtime = services_.runtime;
+  if (!runtime.has_session_pools()) return false;
+  shmem::Mapping& mapping = *runtime.context().mapping;
+  if (runtime.config().pool_mode == "session" || mapping.status().session_pool_used) return true;
+  return mapping.total_clients() - services_.rows.authenticated_clients() >= kBurst;
+}
+
 bool Listener::may_accept() {
   const Runtime& runtime = services_.runtime;
   const int me = runtime.context().slot;
   read_loads(*runtime.context().mapping, services_.runtime.loop().now(), most_clients_, loads_);
-  // TLS clients and those of session pools cannot migrate when the load grows. A new client may be
-  // one of them, so all are spread from the start.
-  const bool movable = !runtime.has_session_pools() && !runtime.security().client_tls.enabled();
+  // TLS clients and those of session pools cannot migrate when the load grows, so they are spread
+  // from the start.
+  const bool movable = !expects_session_clients() && !runtime.security().client_tls.enabled();
   // So are the first clients: after a restart many come at once, and no load is measured yet.
   const bool measured = services_.runtime.loop().now() - created_at_ > std::chrono::seconds(1);
   NewClient whose = movable && measured ? whose_new_client(me, loads_) : NewClient::Whoevers;

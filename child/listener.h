@@ -30,6 +30,7 @@ public:
 private:
   bool has_waiting_client() const;
   void arm_all();
+  bool expects_session_clients() const;
   bool may_accept();
   void accept_from(std::size_t index);
   void pause(Milliseconds time);

@@ -149,9 +149,12 @@ bool ClientSession::begin_session(LoginResult& login, std::string& out) {
   client_.direct = login.backend != nullptr ? login.backend->is_direct() : client_.login->direct;
   if (client_.direct == client_.login->direct) client_.catalog_name = client_.login->catalog;
   restrict_messages();
-  if (!identity().is_replication())
+  if (!identity().is_replication()) {
     client_.pool_mode =
         config::effective_pool(client_.config(), database, identity().key.user).pool_mode;
+    if (!client_.shares_connections())
+      services.runtime.context().mapping->status().session_pool_used = true;
+  }
   if (login.backend != nullptr) hold(std::move(login.backend));
   const auto allowed = config::effective_client(
       client_.config(), database, user, services.backends.leases().overrides_for(database, user));

@@ -64,7 +64,8 @@ struct ServerStatus {
   std::atomic<std::uint64_t> connection_serial{0}; // children number clients and server connections
   // Children set these two.
   std::atomic<bool> warned_of_newer_server{false};
-  std::atomic<bool> currval_called{false}; // or lastval(), on a shared connection
+  std::atomic<bool> currval_called{false};    // or lastval(), on a shared connection
+  std::atomic<bool> session_pool_used{false}; // a client has logged in to one
 };
 
 // Why no client's password can be looked up; empty if one can. The first running child writes it.

@@ -31,6 +31,15 @@ TEST(ClientPlacementTest, session_pools_of_an_entry_are_spread) {
   EXPECT_GE(std::min(counts[0], counts[1]), 12);
 }
 
+TEST(ClientPlacementTest, an_unused_session_pool_spreads_no_client) {
+  IniPgweir weir(Cluster::shared(), "app = @0 pool_mode=transaction\napp2 = @0 pool_mode=session",
+                 "log_stats = 1\nstats_period = 2");
+  expect_soon("a statistics period", [&] { return weir.logged("stats:"); });
+  std::list<Connection> clients;
+  for (int i = 0; i < 40; ++i) ASSERT_TRUE(clients.emplace_back(weir.conninfo()).ok());
+  EXPECT_GE(std::ranges::max(of_children(weir, "clients")), 28);
+}
+
 TEST(ClientPlacementTest, the_clients_of_a_dead_child_no_longer_count) {
   IniPgweir weir(Cluster::shared(), "app = @0 pool_mode=session",
                  "max_user_client_connections = 4");
