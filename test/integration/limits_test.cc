@@ -141,13 +141,19 @@ TEST_F(LimitsTest, server_round_robin) {
       clients.back()->value("SELECT pg_backend_pid()");
     }
     for (const auto& client : clients) client->must("COMMIT");
+    // Each keeps its connection until the function is looked up.
+    for (const auto& client : clients) {
+      expect_soon("the lookup", [&] {
+        const Row route = client->exec("SHOW ROUTE 'SELECT pg_backend_pid()'").rows.at(0);
+        return route.at(6).value_or("").find("not known") == std::string::npos;
+      });
+    }
     std::vector<std::string> pids;
     const auto used = [&] {
       pids.clear();
       for (int i = 0; i < 9; ++i) pids.push_back(clients[0]->value("SELECT pg_backend_pid()"));
       return std::set<std::string>(pids.begin(), pids.end()).size();
     };
-    // At first it keeps one, until the function is looked up.
     EXPECT_TRUE(expect_soon("in turn", [&] { return used() == (round_robin ? 3U : 1U); }))
         << used();
     used();
