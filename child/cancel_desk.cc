@@ -13,6 +13,8 @@
 namespace weir::child {
 namespace {
 
+using Action = shmem::CancelNote::Action;
+
 constexpr std::chrono::seconds kDeskPatience{1};
 
 } // namespace
@@ -20,13 +22,6 @@ constexpr std::chrono::seconds kDeskPatience{1};
 CancelDesk::CancelDesk(const BackendServices& services, SessionTable& sessions)
     : services_(services), sessions_(sessions), peers_(std::make_unique<PeerCancels>(services)) {}
 CancelDesk::~CancelDesk() = default;
-
-CancelKey CancelDesk::new_key(int slot) {
-  const auto peer_id = static_cast<int>(services_.runtime.config().peer_id);
-  return peer_id > 0 ? peer_key(secrets_.next(), peer_id)
-                     : local_key(services_.runtime.context().slot, slot,
-                                 static_cast<std::uint32_t>(secrets_.next()));
-}
 
 // There is room for more children than there are.
 bool CancelDesk::is_there(int child) const {
@@ -57,22 +52,42 @@ void CancelDesk::route(CancelKey key, const Over& over) {
     return over();
   case CancelRoute::Kind::Own: break;
   }
-  const std::uint32_t number = ++numbers_;
-  const shmem::CancelNote note{key.pid,
-                               key.secret,
-                               monotonic_milliseconds(monotonic_now()),
-                               false,
-                               services_.runtime.context().slot,
-                               number};
-  const int owner = static_cast<int>((key.pid - 1) >> 20U);
+  ask(key, Action::Cancel, [over](const shmem::CancelNote*) { over(); });
+}
+
+void CancelDesk::locate(std::uint32_t login_id, Located done) {
+  ask({login_id, 0}, Action::Locate, [done = std::move(done)](const shmem::CancelNote* answer) {
+    if (answer == nullptr) return done(std::nullopt);
+    done(LocatedClient{
+        {answer->pid, answer->secret}, std::string(answer->role.view()), answer->role_namespace});
+  });
+}
+
+void CancelDesk::signal(CancelKey key, parser::Signal signal, std::function<void(bool)> done) {
+  ask(key, signal == parser::Signal::Cancel ? Action::Cancel : Action::Terminate,
+      [done = std::move(done)](const shmem::CancelNote* answer) { done(answer != nullptr); });
+}
+
+void CancelDesk::ask(CancelKey key, Action action, Answered over) {
+  if (!is_login_id(key.pid)) return over(nullptr);
+  const process::RoleContext& context = services_.runtime.context();
+  const shmem::CancelNote note{.pid = key.pid,
+                               .secret = key.secret,
+                               .received_ms = monotonic_milliseconds(monotonic_now()),
+                               .asker = context.slot,
+                               .number = ++numbers_,
+                               .action = action};
+  // With peers a key does not tell the child. A child that has exited has passed its clients on.
+  const int first = first_child_of(key.pid, context.mapping->children());
+  const bool asks_all = services_.runtime.config().peer_id != 0 || !is_there(first);
+  shmem::CancelNote sent = note;
+  sent.passed_on = asks_all;
   int answers = 0;
-  // With peers a key does not tell the child.
-  for (int child = 0; child < services_.runtime.context().mapping->children(); ++child) {
-    if (peer_id == 0 && (child != owner || key.pid == 0)) continue;
-    if (post(child, note)) ++answers;
+  for (int child = 0; child < context.mapping->children(); ++child) {
+    if ((asks_all || child == first) && post(child, sent)) ++answers;
   }
-  if (answers == 0) return over();
-  asked_[number] = {over, answers, services_.runtime.loop().now()};
+  if (answers == 0) return over(nullptr);
+  asked_[note.number] = {std::move(over), answers, services_.runtime.loop().now()};
 }
 
 void CancelDesk::look() {
@@ -88,13 +103,31 @@ void CancelDesk::look() {
   }
 }
 
+// False if this child does not have the client.
+bool CancelDesk::act(shmem::CancelNote& note) {
+  const LoginIds& ids = sessions_.login_ids();
+  ClientSession* session = sessions_.awake(
+      note.action == Action::Locate ? ids.find_id(note.pid) : ids.find({note.pid, note.secret}));
+  if (session == nullptr) return false;
+  switch (note.action) {
+  case Action::Cancel: session->cancel(note.received_ms); break;
+  case Action::Terminate: session->shut_down(); break;
+  case Action::Locate:
+    if (session->login_info() == nullptr) return false; // the console has no server role
+    note.secret = session->cancel_key().secret;
+    note.role.assign(session->identity().key.user);
+    note.role_namespace = role_namespace(*session->login_info());
+    break;
+  }
+  return true;
+}
+
 void CancelDesk::deal_with(const shmem::CancelNote& note) {
   shmem::CancelNote answer = note;
   answer.answer = true;
-  ClientSession* session = sessions_.find({note.pid, note.secret});
-  if (session != nullptr) session->cancel(note.received_ms);
+  answer.found = act(answer);
   std::vector<int> others;
-  if (session == nullptr && !note.passed_on && services_.runtime.config().peer_id == 0) {
+  if (!answer.found && !note.passed_on) {
     // The client may have been moved to another child: nobody knows to which.
     for (int child = 0; child < services_.runtime.context().mapping->children(); ++child) {
       if (child != services_.runtime.context().slot && is_there(child)) others.push_back(child);
@@ -111,20 +144,20 @@ void CancelDesk::answered(const shmem::CancelNote& note) {
   const auto it = asked_.find(note.number);
   if (it == asked_.end()) return;
   it->second.answers += note.more - 1;
-  if (it->second.answers > 0) return;
-  const Over over = std::move(it->second.over);
+  if (it->second.answers > 0 && !note.found) return;
+  const Answered over = std::move(it->second.over);
   asked_.erase(it);
-  over();
+  over(note.found ? &note : nullptr);
 }
 
 void CancelDesk::sweep(Monotonic now) {
-  std::vector<Over> given_up;
+  std::vector<Answered> given_up;
   std::erase_if(asked_, [&](auto& one) {
     if (now - one.second.since < kDeskPatience) return false;
     given_up.push_back(std::move(one.second.over));
     return true;
   });
-  for (const Over& over : given_up) over();
+  for (const Answered& over : given_up) over(nullptr);
 }
 
 } // namespace weir::child

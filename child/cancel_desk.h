@@ -12,8 +12,8 @@
 
 #include "child/backend/backend_services.h"
 #include "child/protocol/cancel_key.h"
+#include "child/runtime/session_host.h"
 #include "common/base/clock.h"
-#include "common/base/random.h"
 #include "common/shmem/cancel_mailbox.h"
 
 namespace weir::child {
@@ -28,9 +28,12 @@ public:
   CancelDesk(const BackendServices& services, SessionTable& sessions);
   ~CancelDesk();
 
-  CancelKey new_key(int slot);
   // For a client of this child or, through its mailbox, another; or of another pgweir.
   void route(CancelKey key, const Over& over);
+  // For pg_cancel_backend() and pg_terminate_backend(). They reach no other pgweir.
+  using Located = std::function<void(const std::optional<LocatedClient>&)>;
+  void locate(std::uint32_t login_id, Located done);
+  void signal(CancelKey key, parser::Signal signal, std::function<void(bool delivered)> done);
   // This child was woken.
   void look();
   // Once a second: nobody waits for ever for a child that has died or hangs.
@@ -38,11 +41,15 @@ public:
   void sweep(Monotonic now);
 
 private:
+  // Gets the answer of the child that has the client, or null.
+  using Answered = std::function<void(const shmem::CancelNote*)>;
   struct Asked {
-    Over over;
+    Answered over;
     int answers = 0; // still to come
     Monotonic since{};
   };
+  void ask(CancelKey key, shmem::CancelNote::Action action, Answered over);
+  bool act(shmem::CancelNote& note);
   void deal_with(const shmem::CancelNote& note);
   void answered(const shmem::CancelNote& note);
   bool is_there(int child) const;
@@ -50,7 +57,6 @@ private:
 
   const BackendServices& services_;
   SessionTable& sessions_;
-  SecretStock secrets_;
   std::unique_ptr<PeerCancels> peers_;
   std::map<std::uint32_t, Asked> asked_; // by number
   std::uint32_t numbers_ = 0;

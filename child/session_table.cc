@@ -58,7 +58,7 @@ void SessionTable::add(UniqueFd socket, std::string peer, int peer_port) {
 void SessionTable::remove(int slot) {
   auto& session = sessions_[static_cast<std::size_t>(slot)];
   if (session == nullptr || session->state() != ClientState::Closing) return;
-  forget_moved(*session);
+  login_ids_.release(slot);
   runtime_.loop().destroy_later(std::move(session));
   free_slot(slot);
 }
@@ -192,7 +192,7 @@ bool SessionTable::migrate(ClientSession& session, int child) {
     if (!runs) session.should_move(-1);
     return false;
   }
-  forget_moved(session);
+  login_ids_.hand_over(slot);
   session.leave();
   rows_.count_moved();
   runtime_.loop().destroy_later(std::move(sessions_[static_cast<std::size_t>(slot)]));
@@ -228,14 +228,6 @@ void SessionTable::migrate_idle() {
   rows_.set_asleep(sleepers_.count());
 }
 
-void SessionTable::forget_moved(const ClientSession& session) {
-  for (auto [it, end] = moved_here_.equal_range(session.cancel_key().pid); it != end; ++it) {
-    if (it->second != session.slot()) continue;
-    moved_here_.erase(it);
-    return;
-  }
-}
-
 void SessionTable::adopt(Bytes bytes, UniqueFd socket) {
   runtime_.context().mapping->child_row(runtime_.context().slot).end_arrival();
   std::optional<SessionSnapshot> snapshot = decode_snapshot(bytes);
@@ -245,11 +237,10 @@ void SessionTable::adopt(Bytes bytes, UniqueFd socket) {
   }
   snapshot->number = 0;
   const int slot = take_slot();
-  const std::uint32_t pid = snapshot->cancel_pid;
   auto& session = sessions_[static_cast<std::size_t>(slot)];
   session = std::make_unique<ClientSession>(services_, slot, std::move(socket),
                                             std::move(*snapshot), runtime_.loop().now());
-  moved_here_.emplace(pid, slot);
+  login_ids_.adopt(slot, session->cancel_key());
   session->publish();
   if (runtime_.phase() == Runtime::Phase::FastStop) return session->shut_down();
   services_.host.on_idle();
@@ -261,22 +252,12 @@ ClientSession* SessionTable::at(int slot) {
              : nullptr;
 }
 
-ClientSession* SessionTable::find(CancelKey key) {
-  if (runtime_.config().peer_id != 0) { // such a key tells no place
-    const auto it = std::find_if(sessions_.begin(), sessions_.end(), [&](const auto& session) {
-      return session != nullptr && is_same_client(session->cancel_key(), key);
-    });
-    return it != sessions_.end() ? it->get() : nullptr;
-  }
-  const auto in = [&](int slot) {
-    ClientSession* session = at(slot);
-    return session != nullptr && session->cancel_key() == key ? session : nullptr;
-  };
-  if (ClientSession* session = in(static_cast<int>((key.pid - 1) & 0xfffffU))) return session;
-  for (auto [it, end] = moved_here_.equal_range(key.pid); it != end; ++it) {
-    if (ClientSession* session = in(it->second)) return session;
-  }
-  return nullptr;
+ClientSession* SessionTable::awake(int slot) {
+  if (!sleepers_.has(slot)) return at(slot);
+  ClientSession& session = restore(slot, sleepers_.take(slot));
+  rows_.set_asleep(sleepers_.count());
+  services_.host.on_idle();
+  return &session;
 }
 
 } // namespace weir::child

@@ -4,10 +4,10 @@
 
 #include <array>
 #include <functional>
-#include <map>
 #include <memory>
 #include <vector>
 
+#include "child/login_ids.h"
 #include "child/session/client_session.h"
 #include "child/sleepers.h"
 #include "child/suspension.h"
@@ -29,9 +29,12 @@ public:
   std::uint64_t served() const { return served_; }
   std::uint64_t next_number() { return ++session_numbers_; }
 
+  LoginIds& login_ids() { return login_ids_; }
+  // Resumes the session if it is suspended. Null if the slot is free.
+  ClientSession* awake(int slot);
+
   // These do not see suspended sessions.
   ClientSession* at(int slot);
-  ClientSession* find(CancelKey key);
   std::span<const std::unique_ptr<ClientSession>> sessions() const { return sessions_; }
   // `each` may end sessions but must not add any.
   template <typename Each> void for_each(Each each) {
@@ -58,7 +61,6 @@ public:
 private:
   int take_slot();
   void free_slot(int slot);
-  void forget_moved(const ClientSession& session);
   std::size_t room_in(int child) const;
   bool migrate(ClientSession& session, int child);
   void suspend(std::unique_ptr<ClientSession>& session);
@@ -75,8 +77,7 @@ private:
   std::vector<ReturnHistory> returns_;                   // by slot
   std::vector<int> free_slots_;
   std::array<int, 128> newcomers_{}; // slots of the most recent clients
-  // Slots of adopted sessions by the pid in their cancel key, which is not unique.
-  std::multimap<std::uint32_t, int> moved_here_;
+  LoginIds login_ids_{runtime_};
   std::size_t session_count_ = 0;
   std::uint64_t session_numbers_ = 0;
   std::uint64_t served_ = 0;

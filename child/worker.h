@@ -40,9 +40,16 @@ private:
   void on_closed(int slot) override { sessions_.remove(slot); }
   void migrate_soon(int slot) override { sessions_.migrate_soon(slot); }
   std::uint64_t next_session_number() override { return sessions_.next_number(); }
-  CancelKey new_cancel_key(int slot) override { return cancels_.new_key(slot); }
+  CancelKey new_cancel_key(int slot) override { return sessions_.login_ids().assign(slot); }
   void route_cancel(CancelKey key, const std::function<void()>& done) override {
     cancels_.route(key, done);
+  }
+  void locate_client(std::uint32_t login_id, CancelDesk::Located done) override {
+    cancels_.locate(login_id, std::move(done));
+  }
+  void signal_client(CancelKey key, parser::Signal signal,
+                     std::function<void(bool)> done) override {
+    cancels_.signal(key, signal, std::move(done));
   }
 
   void watch_signals();

@@ -4,20 +4,32 @@ namespace weir::child {
 namespace {
 
 constexpr std::uint32_t kHopMask = 3;
-constexpr unsigned kSlotBits = 20;
 
 } // namespace
 
-CancelKey local_key(int child, int slot, std::uint32_t secret) {
-  return {(static_cast<std::uint32_t>(child) << kSlotBits | static_cast<std::uint32_t>(slot)) + 1,
-          secret};
+std::uint32_t ids_per_child(int children) {
+  return (INT32_MAX - kFirstLoginId) / static_cast<std::uint32_t>(children);
 }
 
-CancelKey peer_key(std::uint64_t random, int peer_id) {
+std::uint32_t local_id(std::uint64_t login, int child, int children) {
+  const auto round = static_cast<std::uint32_t>(login % ids_per_child(children));
+  return kFirstLoginId + round * static_cast<std::uint32_t>(children) +
+         static_cast<std::uint32_t>(child);
+}
+
+int first_child_of(std::uint32_t login_id, int children) {
+  return static_cast<int>((login_id - kFirstLoginId) % static_cast<std::uint32_t>(children));
+}
+
+CancelKey peer_key(std::uint32_t index, std::uint32_t secret, int peer_id) {
   const auto id = static_cast<std::uint32_t>(peer_id);
-  const auto high = static_cast<std::uint32_t>(random >> 32U);
-  return {(high & 0x7f0000ffU) | (id & 0xffU) << 16U | (id >> 8U & 0xffU) << 8U,
-          static_cast<std::uint32_t>(random) | kHopMask};
+  return {((index >> 8U) + 1) << 24U | (id & 0xffU) << 16U | (id >> 8U & 0xffU) << 8U |
+              (index & 0xffU),
+          secret | kHopMask};
+}
+
+std::uint32_t peer_index(std::uint32_t login_id) {
+  return ((login_id >> 24U) - 1) << 8U | (login_id & 0xffU);
 }
 
 int peer_of(CancelKey key) {

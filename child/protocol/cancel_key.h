@@ -1,16 +1,13 @@
-// The keys by which clients ask for their query to be cancelled, and where a request goes. Eight
-// bytes, as clients know them: a number that they take for a process id, and a secret. With peer_id
-// the layout is PgBouncer's, so that a request that comes to another pgweir (or PgBouncer) of
-// [peers], behind one address, finds its way:
+// The keys by which clients cancel their statements, and where a request goes. Pure.
 //
-//   byte 0: seven bits at random, the highest is 0 (the number is positive)   byte 3: random
-//   byte 1, 2: peer_id, its low and its high byte                              byte 4 to 7: random,
-//   but for the
-//                                                                              two lowest bits:
-//                                                                              hops left, at first
-//                                                                              3
+// A key is a process ID, here called the login ID, and a secret. A login ID is a positive int4
+// above any Linux process ID, so no server mistakes it for one of its processes.
 //
-// Without peer_id the number tells child and client, and the secret is 32 bits at random. Pure.
+// Without peer_id, the ID also identifies the child that accepted the client. With peer_id the
+// layout is PgBouncer's, so that any pgweir or PgBouncer of [peers] can forward a request:
+//   bytes 0 and 3   the client's index; byte 0 is 1 to 127
+//   bytes 1 and 2   peer_id, low byte first
+//   bytes 4 to 7    the secret; its two lowest bits count the hops left, at first 3
 #pragma once
 
 #include <cstdint>
@@ -26,10 +23,23 @@ struct CancelKey {
   bool operator==(const CancelKey&) const = default;
 };
 
-// Of SLOT (below 2^20) of CHILD (below 2^11).
-CancelKey local_key(int child, int slot, std::uint32_t secret);
-// PEER_ID 1 ... 65535.
-CancelKey peer_key(std::uint64_t random, int peer_id);
+inline constexpr std::uint32_t kFirstLoginId = (1U << 22U) + 1; // PID_MAX_LIMIT + 1
+inline constexpr std::uint32_t kIdsPerPeer = 127 * 256;
+
+constexpr bool is_login_id(std::uint32_t id) {
+  return id >= kFirstLoginId && id <= INT32_MAX;
+}
+
+// A child's IDs repeat after this many logins.
+std::uint32_t ids_per_child(int children);
+std::uint32_t local_id(std::uint64_t login, int child, int children);
+// The child that has given out this local_id().
+int first_child_of(std::uint32_t login_id, int children);
+
+// `index` is below kIdsPerPeer, and `peer_id` is 1 to 65535.
+CancelKey peer_key(std::uint32_t index, std::uint32_t secret, int peer_id);
+// At least kIdsPerPeer if peer_key() cannot have made the ID.
+std::uint32_t peer_index(std::uint32_t login_id);
 
 int peer_of(CancelKey key);
 int hops_left(CancelKey key);

@@ -2,11 +2,21 @@
 #pragma once
 
 #include <functional>
+#include <optional>
+#include <string>
 
 #include "child/protocol/cancel_key.h"
 #include "common/base/clock.h"
+#include "parser/signal_call.h"
 
 namespace weir::child {
+
+// A client of any child.
+struct LocatedClient {
+  CancelKey key;
+  std::string role; // with which it logs in to the servers
+  std::uint64_t role_namespace = 0;
+};
 
 class SessionHost {
 public:
@@ -25,6 +35,11 @@ public:
   virtual CancelKey new_cancel_key(int slot) = 0;
   // `done` is called when the request has been handled.
   virtual void route_cancel(CancelKey key, const std::function<void()>& done) = 0;
+  // These two call `done` once, possibly before they return.
+  virtual void locate_client(std::uint32_t login_id,
+                             std::function<void(const std::optional<LocatedClient>&)> done) = 0;
+  virtual void signal_client(CancelKey key, parser::Signal signal,
+                             std::function<void(bool delivered)> done) = 0;
 
 protected:
   ~SessionHost() = default;

@@ -56,6 +56,7 @@ void ClientSession::run() {
   if (cancel_.take_postponed()) cancel_batch();
   if (listen_.active()) enforce_limits();
   if (listen_.active() && between_transactions()) listen_.deliver();
+  if (listen_.active() && listen_.take_release()) release();
   if (closing()) return;
   if (half_close_.active()) return on_end_of_input(Stream::Outcome::Closed);
   const bool full =
@@ -134,6 +135,10 @@ ClientSession::Step ClientSession::serve(Batch& batch) {
   if (step == Step::Next) step = acquire();
   if (step != Step::Next) return step;
   Backend& backend = *connections_.at(attempt_.node());
+  if (signal_ != nullptr) step = deliver_signal(backend);
+  if (step != Step::Next) return step;
+  if (!plain_reads_ && listen_.active() && !listen_.claim(backend))
+    return wait(ClientState::AwaitListener);
   step = set_up(backend, batch, plan);
   return step == Step::Next ? send(backend, batch, plan) : step;
 }
@@ -147,7 +152,8 @@ ClientSession::Step ClientSession::serve(Batch& batch) {
       }) != nullptr)
     return false;
   const FactsPtr* facts = statements_.resolve_single(batch);
-  return facts != nullptr && router_.plan_plain(*facts);
+  return facts != nullptr && router_.plan_plain(*facts) &&
+         !parser::calls_signal_function((*facts)->facts.statements.front());
 }
 
 // Code that the session ran counts as lost state unless it is examined before its connection
@@ -174,6 +180,7 @@ ClientSession::Step ClientSession::route(Batch& batch, RoutePlan& plan) {
   // After an error the server ignores everything up to Sync.
   if (exchange_.replies().skipping()) return send(*connections_.active(), batch, plan);
   if (const Step step = answer_locally(batch); step != Step::Next) return step;
+  if (const Step step = locate_signalled(batch); step != Step::Next) return step;
   router_.plan(batch, plan);
   if (auto error = causal_.check_settings(plan);
       error && transaction_.status() != 'E' && !exchange_.replies().unsynced())
@@ -302,6 +309,9 @@ ClientSession::Step ClientSession::request_connection(int node) {
   }
   if (got.failure) on_backend_failed(node, *got.failure);
   if (connections_.acquiring()) set_phase(ClientState::AwaitBackend);
+  if (connections_.acquiring() && connections_.empty() && signal_ != nullptr &&
+      signal_->stage() == ClientSignal::Stage::Unchecked)
+    signal_->check_outside_pool(state_);
   if (connections_.empty() &&
       client_.services.control.state().shutdown == shmem::PoolerAction::WaitForServers)
     kill("server shutting down");
@@ -348,6 +358,8 @@ ClientSession::Step ClientSession::send(Backend& backend, Batch& batch, const Ro
     sender_.send_plain(backend, batch);
   } else {
     balancer_.on_sent(attempt_.is_read() && exchange_.idle());
+    if (signal_ != nullptr && signal_->stage() == ClientSignal::Stage::Delivered)
+      relay_.confirm_signal(signal_->request().login_id);
     sender_.send(backend, batch, plan);
   }
   if (!exchange_.retains()) next_batch();
@@ -461,6 +473,7 @@ void ClientSession::finish(Outcome outcome) {
   if (outcome == Outcome::Lost) {
     reader_.restart();
     attempt_ = {};
+    signal_.reset();
     parameters_.invalidate();
     effects_.on_exchange_lost();
     writes_.on_transaction_end();
@@ -481,6 +494,7 @@ void ClientSession::next_batch() {
   exchange_.retain(Retention::None);
   names_.commit();
   attempt_ = {};
+  signal_.reset();
   sync_.next_batch();
   setup_.next_batch();
   preparer_.next_batch();
@@ -500,6 +514,7 @@ void ClientSession::release() {
   if (!between_transactions() || connections_.empty() || connections_.acquiring() ||
       cancel_.in_progress() || reader_.mid_message())
     return;
+  if (listen_.active() && !listen_.allows_release()) return;
   if (auto query = listen_.active() ? listen_.unlisten() : nullptr) start(std::move(query));
   const Backend* primary = connections_.primary();
   if (primary != nullptr && connections_.is_busy(*primary)) return;

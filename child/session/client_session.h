@@ -5,6 +5,7 @@
 #pragma once
 
 #include "child/session/batch_sender.h"
+#include "child/session/client_signal.h"
 #include "child/session/connection_setup.h"
 #include "child/session/half_close.h"
 #include "child/session/input_scheduler.h"
@@ -33,6 +34,7 @@ enum class ClientState : std::uint8_t {
   AwaitBackend,  // a pool's queue, or a server login
   AwaitPrimary,  // admission
   AwaitListener, // the shared LISTEN connection
+  AwaitSignal,   // the child that has the target of pg_cancel_backend()
   AwaitCatalog,
   AwaitReplay, // a standby, or a sample of the primary's position
   AwaitCommit, // the outcome of a lost COMMIT
@@ -134,6 +136,8 @@ private:
   Step send_local_reply(const Batch& batch, LocalReply reply, std::string& out);
   Step admit(const Batch& batch, const RoutePlan& plan);
   Step admit_pipelined(const Batch& batch, const RoutePlan& plan);
+  Step locate_signalled(const Batch& batch);
+  Step deliver_signal(Backend& backend);
   Step acquire();
   Step request_connection(int node);
   void hold(std::unique_ptr<Backend> backend);
@@ -218,6 +222,7 @@ private:
   std::unique_ptr<ConsoleClient> console_;
   InputScheduler scheduler_{client_.loop(), [this] { run(); }};
   HalfClose half_close_;
+  std::unique_ptr<ClientSignal> signal_; // of the current batch
 
   // Each component uses only those above it.
   BatchReader reader_;

@@ -5,6 +5,13 @@
 #include "common/base/sqlstate.h"
 
 namespace weir::child {
+namespace {
+
+Error canceled_by_user() {
+  return make_error(sqlstate::kQueryCanceled, "canceling statement due to user request");
+}
+
+} // namespace
 
 void ClientSession::on_drained() {
   for (const auto& backend : connections_.all()) backend->resume_reading();
@@ -56,6 +63,46 @@ ClientSession::Step ClientSession::await_replies() {
   return Step::Wait;
 }
 
+ClientSession::Step ClientSession::locate_signalled(const Batch& batch) {
+  if (signal_ == nullptr) {
+    const auto request = find_signal_request(batch);
+    if (!request) return Step::Next;
+    if (!exchange_.idle()) return await_replies();
+    if (transaction_.status() == 'E') return Step::Next;
+    if (!exchange_.at_sync_point()) {
+      // The permission check ends with a Sync, which must not commit anything or close a portal.
+      const bool binds = batch.any([](const BatchItem& item) { return item.what == Sent::Bind; });
+      if (exchange_.completed_any() || (batch.extended() && !binds)) return Step::Next;
+      exchange_.drop_replies();
+      return start(setup_sync(*connections_.active()));
+    }
+    signal_ = std::make_unique<ClientSignal>(client_, *request);
+  }
+  return signal_->waits() ? wait(ClientState::AwaitSignal) : Step::Next;
+}
+
+ClientSession::Step ClientSession::deliver_signal(Backend& backend) {
+  using Stage = ClientSignal::Stage;
+  // An empty batch gets no prelude and no deferred BEGIN, so the connection has the session's role
+  // and transaction before the check runs.
+  static const Batch no_batch;
+  switch (signal_->stage()) {
+  case Stage::Unchecked:
+    if (auto query = setup_.next_query(backend, no_batch, {})) return start(std::move(query));
+    return attempt_.node() == backend.node() ? start(signal_->check_on(backend)) : Step::Restart;
+  case Stage::Locating:
+  case Stage::Delivering: return wait(ClientState::AwaitSignal);
+  case Stage::Denied: return reject(signal_->denial());
+  case Stage::ToSelf:
+    if (signal_->request().signal == parser::Signal::Cancel) return reject(canceled_by_user());
+    shut_down();
+    return Step::Wait;
+  case Stage::Delivered:
+  case Stage::Ignored: break;
+  }
+  return Step::Next;
+}
+
 void ClientSession::resume_parked() {
   constexpr Milliseconds kLookupTime{5000};
   if (phase_ == ClientState::AwaitCommit) return resolve_commit();
@@ -104,7 +151,8 @@ ClientSession::Step ClientSession::start(SetupQueryPtr query) {
 
 void ClientSession::on_setup_done(SetupQuery& query, InternalResult& result) {
   for (const std::string& message : result.notifications) {
-    if (!output_.mid_message() && !listen_.is_duplicate(as_bytes(message))) output_.write(message);
+    if (!output_.mid_message() && !listen_.is_duplicate(as_bytes(message)))
+      output_.write(listen_.for_client(query.backend, as_bytes(message)));
   }
   if (!query.handler) {
     if (result.error) on_backend_lost(query.backend, *result.error);
@@ -336,7 +384,14 @@ void ClientSession::cancel_waiting() {
     commit_.answer({});
     return finish(Outcome::Lost);
   }
-  refuse(make_error(sqlstate::kQueryCanceled, "canceling statement due to user request"));
+  // The transaction must fail on its server too.
+  const Backend* open = transaction_.on_primary() ? connections_.at(transaction_.node()) : nullptr;
+  const bool brief = is_one_of(phase_, ClientState::AwaitSignal, ClientState::AwaitListener);
+  if (brief && open != nullptr && exchange_.at_sync_point() && !connections_.is_busy(*open)) {
+    reject(canceled_by_user());
+  } else {
+    refuse(canceled_by_user());
+  }
 }
 
 void ClientSession::cancel_batch() {

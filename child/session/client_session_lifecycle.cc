@@ -74,7 +74,6 @@ ClientSession::ClientSession(const SessionServices& services, int slot, UniqueFd
                              std::string peer, int peer_port)
     : slot_(slot), client_(services, services.host.next_session_number()),
       stream_(client_.loop(), std::move(fd), *this) {
-  client_.cancel_key = services.host.new_cancel_key(slot);
   client_.connected_epoch = epoch_seconds(wall_now());
   client_.identity.peer = std::move(peer);
   client_.identity.peer_port = peer_port;
@@ -125,6 +124,7 @@ void ClientSession::welcome(LoginResult& login) {
     return;
   }
   client_.traffic.begin(client_.statistics_row());
+  client_.cancel_key = client_.services.host.new_cancel_key(slot_);
   wire::encode_backend_key_data(out, cancel_key().pid, cancel_key().secret);
   if (const std::string& text = client_.config().login_notify_message; !text.empty())
     wire::encode_notice(
@@ -304,6 +304,7 @@ void ClientSession::end(std::string_view why, const Error* last) {
     close(*active);
   cancel_.abandon();
   connections_.release_all();
+  signal_.reset();
   stream_.close();
   client_.services.waiters.remove(*this);
   client_.services.host.on_closed(slot_);

@@ -27,6 +27,11 @@ std::int32_t sender_of(const Notification& notification) {
   return ByteReader(as_bytes(notification.message).subspan(5)).i32();
 }
 
+std::string with_sender(std::string message, std::uint32_t pid) {
+  for (unsigned i = 0; i < 4; ++i) message[5 + i] = static_cast<char>(pid >> (24 - 8 * i) & 0xffU);
+  return message;
+}
+
 bool calls(const parser::Statement& statement, std::string_view function) {
   return std::any_of(statement.functions.begin(), statement.functions.end(),
                      [&](const parser::Name& name) { return name.name == function; });
@@ -137,6 +142,30 @@ bool ListenState::is_duplicate(Bytes message) const {
   return notification && is_shared(notification->channel);
 }
 
+std::string ListenState::for_client(const Backend& backend, Bytes message) const {
+  std::string text(as_text(message));
+  const bool own = ByteReader(message.subspan(5)).i32() == backend.pid && backend.pid != 0;
+  return own ? with_sender(std::move(text), client_.cancel_key.pid) : text;
+}
+
+bool ListenState::claim(const Backend& backend) {
+  State::Claim& claim = state_->claim;
+  if (!state_->notifies || !exchange_.idle() || !client_.is_primary(backend)) return true;
+  if (claim.connection == backend.serial) return claim.settled;
+  claim = {backend.serial, backend.pid};
+  listener().catch_up(state_->place, state_->guard.wrap([this, serial = backend.serial] {
+    if (state_->claim.connection == serial) state_->claim.settled = true;
+    client_.services.waiters.wake_soon();
+  }));
+  return false;
+}
+
+bool ListenState::allows_release() {
+  state_->release_due = state_->owes_ready && state_->claim.settled;
+  if (!state_->release_due) state_->claim = {};
+  return !state_->release_due;
+}
+
 void ListenState::on_ready(const Backend& backend) {
   for (const std::string& channel : state_->channels.on_ready(backend.status, exchange_.failed()))
     listener().give_up(state_->place, channel, *this);
@@ -172,7 +201,15 @@ void ListenState::on_notification(const NotificationPtr& notification) {
   constexpr std::size_t kBinaryBytes = 9; // the type, the length and the sender's process ID
   const bool readable = state_->place.second == parameters_.value("client_encoding") ||
                         is_ascii(std::string_view(notification->message).substr(kBinaryBytes));
-  state_->queue.add(readable ? notification : unreadable(*notification));
+  if (!readable) {
+    state_->queue.add(unreadable(*notification));
+  } else if (state_->claim.settled && !channel.empty() &&
+             sender_of(*notification) == state_->claim.pid) {
+    state_->queue.add(std::make_shared<Notification>(
+        Notification{channel, with_sender(notification->message, client_.cancel_key.pid)}));
+  } else {
+    state_->queue.add(notification);
+  }
   on_event_();
 }
 

@@ -42,6 +42,8 @@ public:
   }
   // The shared connection delivers this NotificationResponse too.
   bool is_duplicate(Bytes message) const;
+  // A NotificationResponse from the session's connection, with the login ID if it is the sender.
+  std::string for_client(const Backend& backend, Bytes message) const;
   // ReadyForQuery waits for the client's own notifications.
   bool owes_ready() const { return active() && state_->owes_ready; }
   std::size_t memory() const { return active() ? state_->channels.memory() : 0; }
@@ -52,6 +54,13 @@ public:
   void stop();
 
   // The remaining functions require active().
+  // Before a batch that notifies, waits for the notifications of the connection's earlier users.
+  // Later ones from its process are the client's own. False while it waits.
+  bool claim(const Backend& backend);
+  // Ends that claim. False while the client's own notifications are outstanding; take_release()
+  // then returns true once they have arrived.
+  bool allows_release();
+  bool take_release() { return !state_->owes_ready && std::exchange(state_->release_due, false); }
   // Makes pg_listening_channels() return the client's channels.
   SetupQueryPtr show_channels(Backend& backend, const RoutePlan& plan);
   void on_completed(const parser::Statement& statement, std::string_view tag) {
@@ -75,6 +84,12 @@ private:
     CallbackGuard guard{};
     const Backend* ran_on = nullptr; // for comparison only
     enum class CatchUp : std::uint8_t { No, Requested, Done } catch_up = CatchUp::No;
+    struct Claim {
+      std::uint64_t connection = 0; // Backend::serial
+      std::int32_t pid = 0;
+      bool settled = false; // the notifications of earlier users have arrived
+    } claim{};
+    bool release_due = false;
     bool continues = false; // the batch runs more statements after its COMMIT
     bool notifies = false;  // the transaction may notify its own client
     bool owes_ready = false;

@@ -51,6 +51,15 @@ Exchange::Failure failure_of(Bytes message, std::string_view sqlstate, bool has_
   return points_at_text(message) ? Exchange::Failure::InText : Exchange::Failure::BeforeExecution;
 }
 
+// As in pg_terminate_backend(pg_backend_pid()).
+bool terminates_itself(const Exchange& exchange) {
+  const auto terminates = [](const parser::Statement& statement) {
+    return std::ranges::count(statement.functions, "pg_terminate_backend", &parser::Name::name) > 0;
+  };
+  return !exchange.running().empty() && exchange.running().front().facts != nullptr &&
+         std::ranges::any_of(exchange.running().front().facts->facts.statements, terminates);
+}
+
 // After half a row the client could not be told that the server is lost.
 bool is_incomplete(const wire::FrameHeader& header, Bytes bytes) {
   return header.status == wire::FrameStatus::NeedMore ||
@@ -163,9 +172,33 @@ std::optional<ReplyRelay::Event> ReplyRelay::next_message(Backend& backend, Run&
     event = on_reply(backend, tag, message, run);
   } else if (!on_asynchronous(backend, tag, message)) {
     run.drop();
+  } else if (tag == 'A' && size == header.total()) {
+    run.drop(listen_.for_client(backend, message));
   }
+  if (signalled_id_ != 0 && size == header.total() && !run.dropped())
+    amend_signal_reply(tag, message, run);
   if (size < header.total() && !event) output_.expect_rest(header.total() - size, !run.dropped());
   return event;
+}
+
+void ReplyRelay::amend_signal_reply(char tag, Bytes message, Run& run) {
+  constexpr std::size_t kBooleanRowSize = 12;
+  if (exchange_.number() != signal_exchange_) {
+    signalled_id_ = 0;
+  } else if (tag == 'N') {
+    // The text depends on lc_messages.
+    const auto fields = wire::parse_error_fields(message.subspan(5));
+    if (fields && fields->sqlstate == sqlstate::kWarning &&
+        fields->message.find(std::to_string(signalled_id_)) != std::string_view::npos)
+      run.drop();
+  } else if (tag == 'D') {
+    signalled_id_ = 0;
+    if (message.size() != kBooleanRowSize) return;
+    std::string row(as_text(message));
+    const bool binary = is_one_of(row.back(), '\0', '\1');
+    row.back() = binary ? '\1' : 't';
+    run.drop(row);
+  }
 }
 
 // True if the client gets the message.
@@ -278,6 +311,7 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_error(Backend& backend, Bytes me
 // Otherwise the FATAL is hidden, and Recovery handles the lost connection.
 bool ReplyRelay::ends_session(const Backend& backend) const {
   const std::string_view code = backend.farewell.sqlstate;
+  if (code == sqlstate::kAdminShutdown && terminates_itself(exchange_)) return true;
   if (is_one_of(code, "57P01", "57P02", "57P03")) return false; // the client did not cause these
   if (!client_.is_primary(backend) && exchange_.retention() == Retention::ForRetry) return false;
   // A connection may have been idle in the pool, or beside another one, while the client was not.
@@ -357,7 +391,8 @@ ReplyRelay::Result ReplyRelay::feed_idle(Backend& backend, Bytes bytes) {
     }
     if ((header.tag != 'N' || client_.is_primary(backend)) &&
         on_asynchronous(backend, header.tag, message))
-      output_.write(as_text(message));
+      output_.write(header.tag == 'A' ? listen_.for_client(backend, message)
+                                      : std::string(as_text(message)));
     taken += message.size();
   }
   return {Event::NeedMore, taken};

@@ -64,6 +64,12 @@ public:
   bool on_ready(Backend& backend);
   // The server reports only what differs from its last report, which was to another session.
   void on_prelude_done() { compare_parameters_ = true; }
+  // pgweir has signalled this client, so the call in the next exchange returns true, without the
+  // server's warning about an unknown process.
+  void confirm_signal(std::uint32_t login_id) {
+    signalled_id_ = login_id;
+    signal_exchange_ = exchange_.number();
+  }
   // Sends the held replies. The batch can then not run again.
   void begin_reply() {
     exchange_.begin_reply();
@@ -75,6 +81,7 @@ private:
   std::optional<Event> next_message(Backend& backend, Run& run);
   std::optional<Event> on_reply(Backend& backend, char tag, Bytes message, Run& run);
   bool on_asynchronous(Backend& backend, char tag, Bytes message);
+  void amend_signal_reply(char tag, Bytes message, Run& run);
 
   std::optional<Event> on_completed(Backend& backend, char tag, Bytes body);
   std::optional<Event> on_error(Backend& backend, Bytes message, const Progress& progress,
@@ -103,6 +110,8 @@ private:
   ClientStatements& statements_;
   CommitResolver& commit_;
   std::unique_ptr<Error> error_;
+  std::uint64_t signal_exchange_ = 0;
+  std::uint32_t signalled_id_ = 0; // 0: none
   bool compare_parameters_ = false;
   bool state_changed_ = false; // in the current exchange
 };

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "common/shmem/node_view.h"
 #include "common/shmem/robust_mutex.h"
 
 namespace weir::shmem {
@@ -25,6 +26,11 @@ struct CancelNote {
   bool answer = false; // this is that note
   // ... and so many others will answer as well, since it was passed on to them
   std::int32_t more = 0;
+  // Locate needs only `pid`. Its answer has the client's secret and the last two members.
+  enum class Action : std::uint8_t { Cancel, Terminate, Locate } action = Action::Cancel;
+  bool found = false; // in an answer: the sender has the client
+  FixedText<64> role{};
+  std::uint64_t role_namespace = 0;
 };
 
 class CancelMailbox {

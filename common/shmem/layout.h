@@ -22,6 +22,7 @@
 #include "common/shmem/database_recalls.h"
 #include "common/shmem/host_cursors.h"
 #include "common/shmem/login_facts.h"
+#include "common/shmem/login_ids.h"
 #include "common/shmem/login_verdicts.h"
 #include "common/shmem/node_request.h"
 #include "common/shmem/node_table.h"
@@ -93,12 +94,14 @@ struct Head {
   HostCursors host_cursors;
   Published<BudgetBoard> budget;
   Published<LoginProblem> login_problem;
+  PeerIdTable peer_ids;
 };
 
 // The fixed part of a child; its rows follow behind.
 struct ChildPart {
   ChildRow row;
   ServiceRow services;
+  std::atomic<std::uint64_t> logins; // of all children that have had this slot
   CancelMailbox cancels;
   RequestRing requests;
   NodeRequestDesk node_requests;            // of its console; looked at when the ring says so

@@ -205,6 +205,7 @@ void Mapping::reset_child(int slot) {
   clear_rows<SessionRow>(used_session_rows(slot));
   clear_rows<BackendRow>(used_backend_rows(slot));
   cancel_mailbox(slot).drain();
+  peer_ids().release_all(slot);
   report_desk(slot).wish_no_more();
   node_requests(slot).reset();
 }

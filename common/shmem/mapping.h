@@ -44,6 +44,7 @@ public:
   Published<BudgetBoard>& budget() { return head().budget; }
   Published<LoginProblem>& login_problem() { return head().login_problem; }
   HostCursors& host_cursors() { return head().host_cursors; }
+  PeerIdTable& peer_ids() { return head().peer_ids; }
   NodeTable& node_table() { return head().nodes; }
   Observations& observations() { return head().observations; }
   Suspicions& suspicions() { return head().suspicions; }
@@ -59,6 +60,7 @@ public:
 
   // Of the child in SLOT, 0 … children() - 1.
   ChildRow& child_row(int slot) { return child(slot).row; }
+  std::atomic<std::uint64_t>& logins(int slot) { return child(slot).logins; }
   CancelMailbox& cancel_mailbox(int slot) { return child(slot).cancels; }
   NodeRequestDesk& node_requests(int slot) { return child(slot).node_requests; }
   RequestRing& requests(int slot) { return child(slot).requests; }

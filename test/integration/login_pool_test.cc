@@ -63,7 +63,7 @@ protected:
     const Answer processes = clients[0]->exec("SHOW POOL_PROCESSES");
     for (const auto& client : clients) {
       const Row& row =
-          processes.rows.at(static_cast<std::size_t>(PQbackendPID(client->raw()) - 1) >> 20U);
+          processes.rows.at(static_cast<std::size_t>(PQbackendPID(client->raw()) - 4194305) % 16);
       serving.push_back(static_cast<pid_t>(column(processes, row, "pool_pid")));
     }
     std::vector<pid_t> rest;

@@ -1,0 +1,114 @@
+#include "parser/signal_call.h"
+
+#include <charconv>
+
+#include "common/base/ascii.h"
+#include "parser/lexical.h"
+
+namespace weir::parser {
+namespace {
+
+class SignalCallReader {
+public:
+  explicit SignalCallReader(std::string_view text) : lexer_(text) { next(); }
+
+  void skip_statement() {
+    while (!at_statement_end()) next();
+    next();
+  }
+
+  std::optional<SignalCall> read() {
+    if (!take("select") || (take("*") && !take("from"))) return std::nullopt;
+    if (take("pg_catalog") && !take(".")) return std::nullopt;
+    const bool terminates = take("pg_terminate_backend");
+    if (!terminates && !take("pg_cancel_backend")) return std::nullopt;
+    call_.signal = terminates ? Signal::Terminate : Signal::Cancel;
+    if (!take("(") || !read_id(0) || !is_integer_) return std::nullopt;
+    if (terminates && take(",") && !take(TokenKind::Number) && !take(TokenKind::Parameter))
+      return std::nullopt;
+    if (!take(")")) return std::nullopt;
+    // Without AS, these two words are operators and not an alias.
+    if (!take("as") && (take("isnull") || take("notnull"))) return std::nullopt;
+    if (!take(TokenKind::Word)) take(TokenKind::Name);
+    return at_statement_end() ? std::optional(call_) : std::nullopt;
+  }
+
+private:
+  void next() {
+    do {
+      token_ = lexer_.next();
+    } while (token_.kind == TokenKind::Blank || token_.kind == TokenKind::Comment);
+  }
+  bool at_statement_end() const { return token_.kind == TokenKind::End || token_.text == ";"; }
+  bool take(TokenKind kind) {
+    if (token_.kind != kind) return false;
+    next();
+    return true;
+  }
+  // A symbol, or a word in any case or in double quotes.
+  bool take(std::string_view word) {
+    const std::string_view text = token_.text;
+    const bool quoted = token_.kind == TokenKind::Name && text.starts_with('"');
+    if (quoted ? text.substr(1, text.size() - 2) != word : lower(text) != word) return false;
+    next();
+    return true;
+  }
+
+  bool read_id(int depth) {
+    constexpr int kMaxDepth = 8;
+    if (depth > kMaxDepth) return false;
+    bool valid = false;
+    if (take("(")) {
+      valid = read_id(depth + 1) && take(")");
+    } else if (take("cast")) {
+      valid = take("(") && read_id(depth + 1) && take("as") && read_type() && take(")");
+    } else {
+      valid = read_value();
+    }
+    while (valid && take(":")) valid = take(":") && read_type();
+    return valid;
+  }
+
+  bool read_value() {
+    std::string_view digits = token_.text;
+    const bool bound = token_.kind == TokenKind::Parameter;
+    if (bound) digits.remove_prefix(1);
+    if (token_.kind == TokenKind::String && digits.starts_with('\''))
+      digits = digits.substr(1, digits.size() - 2);
+    const auto number = read_process_id(digits);
+    if (!number) return false;
+    (bound ? call_.parameter : call_.pid) = *number;
+    next();
+    return true;
+  }
+
+  bool read_type() {
+    if (take("pg_catalog") && !take(".")) return false;
+    call_.cast = true;
+    is_integer_ = take("int") || take("int4") || take("integer");
+    return is_integer_ || take("bigint") || take("int8") || take("numeric") || take("text") ||
+           take("varchar");
+  }
+
+  Lexer lexer_;
+  Token token_;
+  SignalCall call_;
+  bool is_integer_ = true; // otherwise the server finds no such function
+};
+
+} // namespace
+
+std::optional<SignalCall> read_signal_call(std::string_view text, std::size_t skipped) {
+  SignalCallReader reader(text);
+  for (; skipped > 0; --skipped) reader.skip_statement();
+  return reader.read();
+}
+
+std::optional<std::int32_t> read_process_id(std::string_view digits) {
+  std::int32_t number = 0;
+  const char* end = digits.data() + digits.size();
+  const auto [stop, error] = std::from_chars(digits.data(), end, number);
+  return error == std::errc() && stop == end && number > 0 ? std::optional(number) : std::nullopt;
+}
+
+} // namespace weir::parser
