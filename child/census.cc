@@ -154,6 +154,8 @@ private:
     facts.prepared_statements = static_cast<std::int32_t>(snapshot->statements.size());
     facts.id = static_cast<std::int32_t>(snapshot->cancel_pid);
     facts.serial = snapshot->serial;
+    facts.state_bytes = static_cast<std::int64_t>(asleep.size);
+    facts.largest_part = "suspended session";
     facts.self = client_number(services_, slot);
     facts.child = getpid();
     facts.tls = describe_tls(asleep.socket.tls.get());

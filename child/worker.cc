@@ -161,6 +161,7 @@ void Worker::on_wake() {
       .drain();
   apply_control();
   cancels_.look();
+  memory_.on_wake();
   const NodeMask recalled = cluster_.take_recalls();
   for (int node = 0; node < cluster_.nodes().count; ++node) {
     if (recalled[static_cast<std::size_t>(node)]) backends_.drop_node(node);
@@ -275,6 +276,7 @@ void Worker::tick() {
   hba_hosts_.refresh();
   survey_.sweep();
   cancels_.sweep(now);
+  memory_.check();
   context_.mapping->databases(context_.slot)
       .turn(monotonic_milliseconds(now), runtime_.config().stats_period * 1000);
   catalog_lookup_.sweep(now);

@@ -8,6 +8,7 @@
 #include "child/console/survey.h"
 #include "child/listener.h"
 #include "child/login/lookup_monitor.h"
+#include "child/memory_guard.h"
 #include "child/notify/shared_listener.h"
 #include "child/routing/catalog_lookup.h"
 #include "child/routing/write_predictor.h"
@@ -51,6 +52,7 @@ private:
                      std::function<void(bool)> done) override {
     cancels_.signal(key, signal, std::move(done));
   }
+  void on_state_growth(std::size_t bytes) override { memory_.on_growth(bytes); }
 
   void watch_signals();
   void reload();
@@ -113,6 +115,7 @@ private:
   SessionTable sessions_{session_services_, [this] { on_session_removed(); }};
   TimeSweep times_{runtime_, sessions_};
   CancelDesk cancels_{backend_services_, sessions_};
+  MemoryGuard memory_{runtime_, sessions_};
   Listener listener_{login_services_, sessions_, [this] { reload(); }};
   Balancer balancer_{runtime_, sessions_};
   VipClients vip_clients_{runtime_, sessions_};

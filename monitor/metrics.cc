@@ -75,6 +75,10 @@ void write_process(const Snapshot& now, MetricsWriter& out) {
   out.family("children", "Child processes that accept clients.").add(now.children);
   out.family("clients", "Connected clients.").add(now.clients);
   out.family("max_clients", "max_client_conn; 0 is no limit.").add(now.max_clients);
+  out.family("client_state_bytes", "Estimated memory of all clients' state.")
+      .add(now.client_state_bytes);
+  out.family("memory_disconnects_total", "Clients ended by max_total_client_state_size.")
+      .add(now.memory_disconnects);
   out.family("reloads_total", "Successful reloads.").add(now.reloads);
   out.family("primary_changes_total", "Failovers and switchovers.").add(now.primary_changes);
   out.family("failover_armed", "1 if a standby could be promoted automatically now.")

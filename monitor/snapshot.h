@@ -71,6 +71,8 @@ struct Snapshot {
   std::string failover_obstacle; // why the mode is "blocked"
   std::uint64_t primary_changes = 0;
   std::uint64_t reloads = 0;
+  std::uint64_t client_state_bytes = 0;
+  std::uint64_t memory_disconnects = 0;
   std::uint64_t children = 0; // that accept clients
   std::uint64_t clients = 0;
   std::int64_t max_clients = 0;

@@ -40,6 +40,8 @@ public:
                              std::function<void(const std::optional<LocatedClient>&)> done) = 0;
   virtual void signal_client(CancelKey key, parser::Signal signal,
                              std::function<void(bool delivered)> done) = 0;
+  // A session's state has become larger by that many bytes.
+  virtual void on_state_growth(std::size_t bytes) = 0;
 
 protected:
   ~SessionHost() = default;

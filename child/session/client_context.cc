@@ -49,6 +49,8 @@ std::optional<auth::Secret> restore_secret(SessionSnapshot& snapshot,
 } // namespace
 
 std::unique_ptr<Error> ClientContext::check_memory(std::size_t bytes) const {
+  if (const std::size_t before = std::exchange(checked_memory, bytes); bytes > before)
+    services.host.on_state_growth(bytes - before);
   const std::int64_t limit = config().max_client_state_size;
   if (limit == 0 || std::cmp_less_equal(bytes, limit)) return nullptr;
   return std::make_unique<Error>(make_fatal(

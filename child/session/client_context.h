@@ -35,6 +35,7 @@ struct ClientContext {
   std::shared_ptr<const std::string> catalog_name;
   SessionSettings overrides; // PGPOOL SET
   SessionTraffic traffic;
+  mutable std::size_t checked_memory = 0; // by the last check_memory()
 
   const config::Config& config() const {
     return overrides.config() != nullptr ? *overrides.config() : services.runtime.config();
@@ -81,6 +82,7 @@ struct ClientContext {
   }
 
   // The FATAL error if that many bytes exceed max_client_state_size; otherwise null.
+  // Reports any growth to the host, which enforces the limit for all clients.
   std::unique_ptr<Error> check_memory(std::size_t bytes) const;
   shmem::DatabaseCounts* statistics_row() const;
   log::Context log_context() const;

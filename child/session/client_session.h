@@ -40,6 +40,12 @@ enum class ClientState : std::uint8_t {
   AwaitCommit, // the outcome of a lost COMMIT
 };
 
+// The estimated memory of a session's state.
+struct StateSize {
+  std::size_t bytes = 0;
+  std::string_view largest_part; // empty if there is no state
+};
+
 class ClientSession final : private StreamHandler,
                             private ClientConnection,
                             private Waiter,
@@ -74,6 +80,9 @@ public:
   void shut_down();
   // Cancels what the client runs, and disconnects it with this message.
   void kill(std::string_view why);
+  StateSize state_size() const;
+  // Cancels what the client runs, and disconnects it with this error.
+  void kill(Error error);
   bool is_console() const { return console_ != nullptr; }
 
   // For shared memory and the console.

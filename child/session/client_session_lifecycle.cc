@@ -256,8 +256,12 @@ void ClientSession::shut_down() {
 }
 
 void ClientSession::kill(std::string_view why) {
+  kill(make_fatal(sqlstate::kAdminShutdown, std::string(why)));
+}
+
+void ClientSession::kill(Error error) {
   abort_work();
-  fail(make_fatal(sqlstate::kAdminShutdown, std::string(why)));
+  fail(std::move(error));
 }
 
 void ClientSession::fail(Error error) {
@@ -396,6 +400,20 @@ std::string_view ClientSession::held_for() const {
   return pin != Pin::None ? admin::pin_text(pin) : "it is being given back";
 }
 
+StateSize ClientSession::state_size() const {
+  const std::array<StateSize, 4> parts{{
+      {statements_.memory(), "prepared statements and portals"},
+      {state_.memory(), "settings and savepoints"},
+      {listen_.memory(), "LISTEN channels"},
+      {console_ != nullptr ? console_->memory() : commands_.memory(), "results of SHOW"},
+  }};
+  StateSize size;
+  for (const StateSize& part : parts) size.bytes += part.bytes;
+  if (size.bytes > 0)
+    size.largest_part = std::ranges::max(parts, {}, &StateSize::bytes).largest_part;
+  return size;
+}
+
 admin::SocketFacts ClientSession::facts() const {
   admin::SocketFacts facts;
   facts.database = identity().database;
@@ -415,6 +433,9 @@ admin::SocketFacts ClientSession::facts() const {
   facts.id = static_cast<std::int32_t>(cancel_key().pid);
   facts.serial = identity().serial;
   facts.held_for = held_for();
+  const StateSize size = state_size();
+  facts.state_bytes = static_cast<std::int64_t>(size.bytes);
+  facts.largest_part = size.largest_part;
   if (!connections_.empty()) facts.held_us = microseconds_since(client_.traffic.held_since());
   return facts;
 }

@@ -14,7 +14,7 @@ BOOST_DESCRIBE_STRUCT(SocketFacts, (),
                       (database, user, replication, state, address, port, local_address, local_port,
                        connected_at, requested_at, wait_us, close_needed, self, link, remote_pid,
                        application_name, prepared_statements, id, child, node, held_for, held_us,
-                       tls, serial, fd))
+                       tls, serial, fd, state_bytes, largest_part))
 BOOST_DESCRIBE_STRUCT(CachedHost, (), (host, ttl, addresses))
 BOOST_DESCRIBE_STRUCT(PeerCancels, (), (peer, active, waiting))
 BOOST_DESCRIBE_STRUCT(ChildMemory, (), (pid, resident_pages))

@@ -46,14 +46,16 @@ struct SocketFacts {
   std::int32_t remote_pid = 0;
   std::string application_name;
   std::int32_t prepared_statements = 0;
-  std::int32_t id = 0;       // of a client: what its BackendKeyData said
-  std::int32_t child = 0;    // pid of the process that has it
-  std::int32_t node = -1;    // -1: none
-  std::string held_for;      // of a client that holds server connections: why; else empty
-  std::int64_t held_us = -1; // since when; -1: it holds none
-  std::string tls{};         // TlsSession::description(); empty for a plain socket
-  std::uint64_t serial = 0;  // never used again for another connection
-  std::int32_t fd = -1;      // in that child
+  std::int32_t id = 0;          // of a client: what its BackendKeyData said
+  std::int32_t child = 0;       // pid of the process that has it
+  std::int32_t node = -1;       // -1: none
+  std::string held_for;         // of a client that holds server connections: why; else empty
+  std::int64_t held_us = -1;    // since when; -1: it holds none
+  std::string tls{};            // TlsSession::description(); empty for a plain socket
+  std::uint64_t serial = 0;     // never used again for another connection
+  std::int32_t fd = -1;         // in that child
+  std::int64_t state_bytes = 0; // of a client: the estimated memory of its state
+  std::string largest_part{};   // of that state
 };
 
 struct CachedHost {

@@ -76,6 +76,7 @@ std::vector<Column> console_columns(ConsoleShow show) {
   case ConsoleShow::StatsTotals: return stats_columns(StatsPart::Totals);
   case ConsoleShow::StatsAverages: return stats_columns(StatsPart::Averages);
   case ConsoleShow::Totals: return totals_columns();
+  case ConsoleShow::ClientState: return client_state_columns();
   case ConsoleShow::Pins: return pins_columns();
   case ConsoleShow::Sockets:
   case ConsoleShow::ActiveSockets: return all_sockets_columns();
@@ -109,6 +110,7 @@ Rowset console_rows(ConsoleShow show, const ConsoleView& view) {
   case ConsoleShow::StatsTotals: return show_stats(view, StatsPart::Totals);
   case ConsoleShow::StatsAverages: return show_stats(view, StatsPart::Averages);
   case ConsoleShow::Totals: return show_totals(view);
+  case ConsoleShow::ClientState: return show_client_state(view);
   case ConsoleShow::Pins: return show_pins(view);
   case ConsoleShow::Sockets: return show_all_sockets(view.census, false);
   case ConsoleShow::ActiveSockets: return show_all_sockets(view.census, true);

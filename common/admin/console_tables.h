@@ -56,6 +56,10 @@ Rowset show_totals(const ConsoleView& view);
 // The line for log_stats.
 std::string stats_line(const std::vector<DatabaseTraffic>& traffic);
 
+// console_client_state.cc
+std::vector<Column> client_state_columns();
+Rowset show_client_state(const ConsoleView& view);
+
 // console_pins.cc
 std::vector<Column> pins_columns();
 Rowset show_pins(const ConsoleView& view);

@@ -63,6 +63,8 @@ struct ServerStatus {
   std::atomic<std::uint64_t> login_changes{0};
   std::atomic<std::int64_t> pooler_changed_at{0};  // PoolerState::changed_at, after it is published
   std::atomic<std::uint64_t> connection_serial{0}; // children number clients and server connections
+  // Clients that children have disconnected for max_total_client_state_size.
+  std::atomic<std::uint64_t> memory_disconnects{0};
   // Children set these two.
   std::atomic<bool> warned_of_newer_server{false};
   std::atomic<bool> currval_called{false};    // or lastval(), on a shared connection
@@ -97,11 +99,19 @@ struct Head {
   PeerIdTable peer_ids;
 };
 
+// A child's memory use in bytes, for max_total_client_state_size.
+struct MemoryRow {
+  std::atomic<std::uint64_t> client_state{0}; // estimated
+  std::atomic<std::uint64_t> largest_client{0};
+  std::atomic<std::uint64_t> resident{0}; // without shared pages
+};
+
 // The fixed part of a child; its rows follow behind.
 struct ChildPart {
   ChildRow row;
   ServiceRow services;
   std::atomic<std::uint64_t> logins; // of all children that have had this slot
+  MemoryRow memory;
   CancelMailbox cancels;
   RequestRing requests;
   NodeRequestDesk node_requests;            // of its console; looked at when the ring says so

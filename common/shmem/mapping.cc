@@ -206,6 +206,8 @@ void Mapping::reset_child(int slot) {
   clear_rows<BackendRow>(used_backend_rows(slot));
   cancel_mailbox(slot).drain();
   peer_ids().release_all(slot);
+  MemoryRow& memory = memory_row(slot);
+  memory.client_state = memory.largest_client = memory.resident = 0;
   report_desk(slot).wish_no_more();
   node_requests(slot).reset();
 }

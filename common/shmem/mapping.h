@@ -61,6 +61,7 @@ public:
   // Of the child in SLOT, 0 … children() - 1.
   ChildRow& child_row(int slot) { return child(slot).row; }
   std::atomic<std::uint64_t>& logins(int slot) { return child(slot).logins; }
+  MemoryRow& memory_row(int slot) { return child(slot).memory; }
   CancelMailbox& cancel_mailbox(int slot) { return child(slot).cancels; }
   NodeRequestDesk& node_requests(int slot) { return child(slot).node_requests; }
   RequestRing& requests(int slot) { return child(slot).requests; }
