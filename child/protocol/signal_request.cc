@@ -9,15 +9,13 @@
 namespace weir::child {
 namespace {
 
-enum TypeOid : std::uint32_t {
-  kUnspecifiedOid = 0,
-  kInt8Oid = 20,
-  kInt4Oid = 23,
-  kTextOid = 25,
-  kUnknownOid = 705,
-  kVarcharOid = 1043,
-  kNumericOid = 1700,
-};
+constexpr std::uint32_t kUnspecifiedOid = 0;
+constexpr std::uint32_t kInt8Oid = 20;
+constexpr std::uint32_t kInt4Oid = 23;
+constexpr std::uint32_t kTextOid = 25;
+constexpr std::uint32_t kUnknownOid = 705;
+constexpr std::uint32_t kVarcharOid = 1043;
+constexpr std::uint32_t kNumericOid = 1700;
 
 bool may_precede_signal(const parser::Statement& statement) {
   return is_begin(statement) || statement.kind == parser::StatementKind::Savepoint;
@@ -41,7 +39,7 @@ std::optional<std::int32_t> bound_process_id(const parser::SignalCall& call, Byt
   if (!parse || !bind || index >= bind->value_count) return std::nullopt;
   const std::uint32_t type = index < parse->type_count()
                                  ? ByteReader(parse->types.subspan(4 * index)).u32()
-                                 : std::uint32_t{kUnspecifiedOid};
+                                 : kUnspecifiedOid;
   const bool needs_cast = is_one_of(type, kInt8Oid, kTextOid, kVarcharOid, kNumericOid);
   if (needs_cast ? !call.cast : !is_one_of(type, kUnspecifiedOid, kInt4Oid, kUnknownOid))
     return std::nullopt;

@@ -1,6 +1,7 @@
 // The process ID from the login: pg_cancel_backend(), pg_terminate_backend() and NOTIFY.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <set>
 
 #include "test/support/pgweir.h"
@@ -77,7 +78,7 @@ TEST(LoginIdTest, cancel_takes_the_forms_that_drivers_send) {
     const std::string bound = parse("", "SELECT pg_cancel_backend($1);") + bind("", "", {id});
     cancels(query("SELECT pg_cancel_backend(" + id + ")"));
     cancels(query("select PG_CATALOG.pg_cancel_backend(('" + id + "'::int4)) AS done"));
-    cancels(bound + describe('P', "") + run);
+    cancels(bound + describe('P', "").append(run));
     caller.ask(parse("named", "SELECT pg_cancel_backend($1::int) ok", {20}) + sync());
     const std::string binary =
         tagged('B', cstring("") + cstring("named") + int16(1) + int16(1) + int16(1) + int32(8) +
@@ -87,7 +88,7 @@ TEST(LoginIdTest, cancel_takes_the_forms_that_drivers_send) {
     caller.send(parse("", "SELECT pg_cancel_backend($1)") + describe('S', "") + flush());
     caller.read_to('T');
     cancels(bind("", "", {id}) + run);
-    cancels(parse("", "BEGIN") + bind("", "") + execute("") + bound + run, "t T");
+    cancels(parse("", "BEGIN") + bind("", "") + execute("") + (bound + run), "t T");
     cancels(bound + run, "t T");
     caller.ask(query("COMMIT"));
     caller.ask(query("BEGIN"));
