@@ -2,7 +2,8 @@
 """Lints the given files, or every file that lint_exempt.txt does not list.
 
 C++ goes to clang-tidy, shell scripts to shellcheck, Python to flake8 and,
-unless it is a test, to mypy. No build tree is needed.
+unless it is a test, to mypy. PHP and JavaScript get a syntax check, and Java
+the compiler's warnings. No build tree is needed.
 """
 import argparse
 import os
@@ -97,15 +98,32 @@ def run(command: list[str], files: list[Path]) -> bool:
     return not files or subprocess.call([*command, *map(str, files)]) == 0
 
 
+def check_syntax(command: list[str], files: list[Path]) -> bool:
+    """Runs a checker that takes one file at a time."""
+    return all([run(command, [file]) for file in files])
+
+
+def javac(files: list[Path]) -> bool:
+    with tempfile.TemporaryDirectory() as classes:
+        return run(["javac", "-J-XX:TieredStopAtLevel=1", "-Xlint:all,-path",
+                    "-Werror", "-cp", "/usr/share/java/postgresql.jar",
+                    "-d", classes], files)
+
+
 def lint(files: list[Path]) -> bool:
     cxx, shell, python = ([f for f in files if language(f) == name]
                           for name in ("c++", "shell", "python"))
+    php, javascript, java = ([f for f in files if f.suffix == suffix]
+                             for suffix in (".php", ".js", ".java"))
     tests = {file for file in files if file.parts[0] == "test"}
     return all([
         run(["shellcheck", "--external-sources"], shell),
         run(["flake8"], python),
         run(["mypy", "--strict", "--scripts-are-modules",
              "--cache-dir=/dev/null"], [f for f in python if f not in tests]),
+        check_syntax(["php", "-l"], php),
+        check_syntax(["node", "--check"], javascript),
+        javac(java),
         clang_tidy([file for file in cxx if file not in tests]),
         clang_tidy([file for file in cxx if file in tests]),
     ])
