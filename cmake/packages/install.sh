@@ -98,4 +98,20 @@ install_node_postgres() {
 }
 node_path() { echo "$1/node_modules:/usr/share/nodejs"; }
 
+# install_npm_packages MANIFEST FOLDER: installs the dependencies of a package.json in FOLDER/node_modules.
+install_npm_packages() {
+  local manifest=$1 folder=$2
+  if cmp -s "$manifest" "$folder/installed.json"; then return 0; fi
+  say "Installing the npm packages of $manifest"
+  if ! command -v npm >/dev/null; then
+    apt_update
+    apt_install npm
+  fi
+  mkdir -p "$folder"
+  cp "$manifest" "$folder/package.json"
+  npm install --loglevel=error --no-audit --no-fund --no-package-lock --ignore-scripts --prefix "$folder" ||
+    die "npm could not install the packages of $manifest"
+  cp "$manifest" "$folder/installed.json"
+}
+
 packages_dir=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)

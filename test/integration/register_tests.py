@@ -29,7 +29,7 @@ BUSY_FILES = {
     "clients_test": 2, "drill_test": 3, "failover_soak_test": 2,
     "interleaving_test": 2, "large_test": 2, "limits_test": 2,
     "pgbench_test": 2, "runtime_limits_test": 2, "session_state_test": 2,
-    "client_limits_test": 2, "budget_test": 2,
+    "client_limits_test": 2, "budget_test": 2, "frameworks_test": 2,
 }
 
 # These tests have a deadline of about a second, so they run alone.
