@@ -52,11 +52,17 @@ bool writes_large_object(std::string_view function) {
                    function);
 }
 
+// The function is VOLATILE only because it uses random numbers or the clock.
+bool is_only_random(std::string_view library, std::string_view function) {
+  return library == "pgcrypto" || library == "uuid-ossp" ||
+         (library == "tablefunc" && function == "normal_rand");
+}
+
 FunctionEffects c_function_effects(const FunctionDefinition& function) {
   const std::string_view library = library_name(function.source.body);
   FunctionEffects effects;
   CodeEffects& code = effects.body.code;
-  if (function.is_volatile) code.add(NeedsPrimary);
+  if (function.is_volatile && !is_only_random(library, function.name)) code.add(NeedsPrimary);
   if (parser::runs_query_text(function.name)) {
     code.add(NeedsPrimary); // the caller's analysis covers the query
   } else if (is_listed({"connectby", "xpath_table"}, function.name)) {

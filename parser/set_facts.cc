@@ -186,6 +186,43 @@ bool path_text(const PgQuery__VariableSetStmt& set, std::string& out) {
   return set.n_args > 0;
 }
 
+// The parameter is fixed for the whole cluster, belongs to the session, or shapes the results of
+// ordinary reads, so that load balancing already needs the same default on every node.
+bool is_same_on_all_nodes(std::string_view parameter) {
+  static constexpr std::string_view kNames[] = {"application_name",
+                                                "block_size",
+                                                "bytea_output",
+                                                "client_encoding",
+                                                "data_checksums",
+                                                "datestyle",
+                                                "default_text_search_config",
+                                                "extra_float_digits",
+                                                "integer_datetimes",
+                                                "intervalstyle",
+                                                "is_superuser",
+                                                "lc_collate",
+                                                "lc_ctype",
+                                                "lc_monetary",
+                                                "lc_numeric",
+                                                "lc_time",
+                                                "max_function_args",
+                                                "max_identifier_length",
+                                                "max_index_keys",
+                                                "role",
+                                                "row_security",
+                                                "search_path",
+                                                "segment_size",
+                                                "server_encoding",
+                                                "server_version",
+                                                "server_version_num",
+                                                "session_authorization",
+                                                "standard_conforming_strings",
+                                                "timezone",
+                                                "wal_block_size",
+                                                "wal_segment_size"};
+  return std::ranges::find(kNames, parameter) != std::end(kNames);
+}
+
 } // namespace
 
 void read_modes(std::size_t count, PgQuery__Node* const* options, TransactionModes& modes) {
@@ -309,7 +346,7 @@ bool reads_replayed_setting(const PgQuery__FuncCall& call) {
     return false;
   const auto name = read_argument(call.args[0]);
   return name && name->value &&
-         (name->value->find('.') != std::string::npos || *name->value == "role");
+         (name->value->find('.') != std::string::npos || is_same_on_all_nodes(lower(*name->value)));
 }
 
 } // namespace weir::parser
