@@ -82,12 +82,13 @@ struct BatchItem {
 struct Batch {
   enum class Kind : std::uint8_t { None, Simple, Extended, Function };
   enum class End : std::uint8_t {
-    Open,     // more is to come
-    Complete, // Query, FunctionCall, Sync
-    Flush,    // what is there wants an answer
-    Overflow, // 64 KiB without an end
-    Oversize, // a message follows that is too large to be looked at as a whole
-    CopyData, // copy data follows
+    Open,        // more is to come
+    Complete,    // Query, FunctionCall, Sync
+    Flush,       // what is there wants an answer
+    BeforeQuery, // a Query or FunctionCall follows without a Sync
+    Overflow,    // 64 KiB without an end
+    Oversize,    // a message follows that is too large to be looked at as a whole
+    CopyData,    // copy data follows
   };
 
   static constexpr std::size_t kLimit = 64U << 10U;

@@ -167,7 +167,7 @@ BatchReader::Event BatchReader::read_copy_data() {
   if (skipping_) return skip_message(header);
   if (is_copy_message(tag))
     return batch_.extended() ? end_batch(Batch::End::CopyData) : read_copy_data();
-  if (batch_.extended() && is_one_of(tag, 'Q', 'F')) return end_batch(Batch::End::Overflow);
+  if (batch_.extended() && is_one_of(tag, 'Q', 'F')) return end_batch(Batch::End::BeforeQuery);
   if (tag == 'F') batch_.large_object = calls_large_object(rest);
   if (header.total() > Batch::kLimit) return add_oversize(rest, tag, header.total());
   if (batch_.length + header.total() > Batch::kLimit) return end_batch(Batch::End::Overflow);

@@ -24,6 +24,7 @@ BlockAnswer in_held(const Statement& statement) {
   switch (statement.kind) {
   case StatementKind::Commit: return ended("COMMIT", statement.transaction.chain);
   case StatementKind::Rollback: return ended("ROLLBACK", statement.transaction.chain);
+  case StatementKind::Savepoint: return {AnswerKind::Complete, "SAVEPOINT", HeldBlock::Held, true};
   case StatementKind::SetTransaction:
     if (!says_modes(statement)) return {};
     return {AnswerKind::Complete, "SET", HeldBlock::Held, true};

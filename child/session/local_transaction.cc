@@ -28,6 +28,7 @@ struct LocalTransaction::Draft {
   HeldBlock block = HeldBlock::None;
   bool failed = false;
   bool bound = false;
+  bool made_savepoint = false;
   boost::container::small_vector<std::pair<const parser::Statement*, std::string_view>, 4>
       completed{};
 };
@@ -113,6 +114,11 @@ bool LocalTransaction::add_statement(const FactsPtr& facts, Draft& draft) {
       facts != nullptr && !facts->facts.statements.empty() ? facts->facts.statements[0] : kUnknown;
   const bool single = only_statement(facts) != nullptr;
   if (!single && draft.block != HeldBlock::Aborted) return false;
+  // A server rejects most changes of the transaction's modes after a savepoint.
+  if (first.kind == parser::StatementKind::SetTransaction && draft.block == HeldBlock::Held &&
+      (draft.made_savepoint || state_.has_savepoints()))
+    return false;
+  draft.made_savepoint |= first.kind == parser::StatementKind::Savepoint;
   const bool defers =
       is_begin(first) && ((sync_.defers_begin() && client_.pool_mode != PoolMode::Statement) ||
                           router_.may_defer(first));

@@ -23,7 +23,9 @@ public:
         transaction_(transaction), effects_(effects), statements_(statements) {}
 
   bool may_handle(const Batch& batch) const {
-    return transaction_.lost() || (transaction_.node() < 0 && batch.complete());
+    // With autosave, JDBC sends BEGIN without a Sync and then SAVEPOINT as a Query.
+    const bool whole = batch.complete() || batch.end == Batch::End::BeforeQuery;
+    return transaction_.lost() || (transaction_.node() < 0 && whole);
   }
   // Answers all of the batch or nothing; `out` is meaningless in the second case. Does not append
   // ReadyForQuery.

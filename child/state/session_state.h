@@ -191,6 +191,7 @@ public:
     if (!savepoints_.empty()) truncate_block(savepoints_.front().block_size - 1);
     savepoints_.clear();
   }
+  bool has_savepoints() const { return !savepoints_.empty(); }
   bool has_savepoint(std::string_view name) const;
   // What the settings and the transaction count against max_client_state_size, in bytes.
   std::size_t memory() const;

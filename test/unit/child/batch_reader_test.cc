@@ -24,7 +24,7 @@ TEST_F(BatchReaderTest, WhereABatchEnds) {
       {parse + msg::run(), Batch::End::Complete, 4},
       {parse + msg::frame('H'), Batch::End::Flush, 1},
       {parse + msg::frame('H') + msg::sync(), Batch::End::Complete, 2},
-      {parse + msg::query("a"), Batch::End::Overflow, 1},
+      {parse + msg::query("a"), Batch::End::BeforeQuery, 1},
       {half + half, Batch::End::Overflow, 1},
       {parse + msg::frame('d'), Batch::End::CopyData, 1},
       {parse + msg::parse("", std::string(70000, ' ')), Batch::End::Oversize, 2}};

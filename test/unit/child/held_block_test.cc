@@ -43,7 +43,7 @@ const Row kRows[] = {
     {kHeld, "SET TRANSACTION SNAPSHOT '00000003-1'", Kind::Server, "", kNone, false},
     {kHeld, "SET transaction_read_only = maybe", Kind::Server, "", kNone, false},
     {kHeld, "SET work_mem = '1MB'", Kind::Server, "", kNone, false},
-    {kHeld, "SAVEPOINT s", Kind::Server, "", kNone, false},
+    {kHeld, "SAVEPOINT s", Kind::Complete, "SAVEPOINT", kHeld, true},
     {kHeld, "ROLLBACK TO s", Kind::Server, "", kNone, false},
     {kHeld, "PREPARE TRANSACTION 'x'", Kind::Server, "", kNone, false},
     {kHeld, "SELECT 1", Kind::Server, "", kNone, false},
