@@ -166,6 +166,13 @@ bool is_utf8(std::string_view text) {
   return true;
 }
 
+// `schemas` is a SchemaFact::schema.
+bool includes_schema(std::string_view schemas, const std::string& schema) {
+  using shmem::kSchemaSeparator;
+  if (!schemas.starts_with(kSchemaSeparator)) return schemas == schema;
+  return schemas.find(kSchemaSeparator + schema + kSchemaSeparator) != std::string_view::npos;
+}
+
 bool in_system_schema(std::string_view schema) {
   return schema == "pg_catalog" || schema == "information_schema" || schema.starts_with("pg_toast");
 }
@@ -200,10 +207,10 @@ bool Judge::cannot_ask(const Name& name) const {
 // for any.
 bool Judge::may_mean(const Name& name, std::string_view schema) const {
   if (schema.empty()) return true;
-  if (!name.schema.empty()) return schema == name.schema;
+  if (!name.schema.empty()) return includes_schema(schema, name.schema);
   if (!input_.search_path_known || schema == "pg_catalog") return true;
-  return std::find(input_.search_path.begin(), input_.search_path.end(), schema) !=
-         input_.search_path.end();
+  return std::ranges::any_of(input_.search_path,
+                             [&](const std::string& one) { return includes_schema(schema, one); });
 }
 
 bool Judge::on_path(std::string_view schema) const {

@@ -17,6 +17,8 @@
 #include <atomic>
 #include <bit>
 #include <cstring>
+#include <list>
+#include <map>
 #include <new>
 #include <optional>
 #include <utility>
@@ -43,6 +45,7 @@ constexpr int kMaxSteps = 64;             // along one bucket
 constexpr std::size_t kPrefixWords = 5;
 constexpr std::size_t kMaxBytes = std::size_t{1} << 31;
 
+constexpr std::size_t kMaxUnmergedSchemas = 64;
 constexpr std::size_t kMaxDependencies = 200;
 constexpr std::size_t kMaxTextBytes = UINT16_MAX;
 constexpr std::string_view kAnyName = "\n"; // changes with every name of its database
@@ -202,11 +205,44 @@ std::optional<std::vector<SchemaFact>> read_schemas(std::span<const std::uint64_
   return whole ? std::optional(std::move(schemas)) : std::nullopt;
 }
 
+// Replaces the equal facts of several schemas by one that lists them. The result points into
+// `lists`.
+std::vector<SchemaFact> merge_equal(std::span<const SchemaFact> schemas,
+                                    std::list<std::string>& lists) {
+  struct Group {
+    std::size_t index = 0; // in `merged`
+    std::string* list = nullptr;
+  };
+  std::vector<SchemaFact> merged;
+  std::map<std::vector<std::uint64_t>, Group> groups; // by the encoded fact
+  for (const SchemaFact& fact : schemas) {
+    // Readers recognize the system schemas, and the empty name for any schema, by that name.
+    if (fact.schema.empty() || fact.schema.starts_with("pg_") ||
+        fact.schema == "information_schema") {
+      merged.push_back(fact);
+      continue;
+    }
+    SchemaFact common = fact;
+    common.schema = common.cause = {}; // a cause names its own schema, and only SHOW ROUTE uses it
+    std::vector<std::uint64_t> encoded;
+    append_schemas(encoded, {&common, 1});
+    Group& group = groups[std::move(encoded)];
+    if (group.list == nullptr || group.list->size() + fact.schema.size() >= kMaxTextBytes) {
+      group = {merged.size(), &lists.emplace_back(1, kSchemaSeparator)};
+      merged.push_back(fact);
+    }
+    group.list->append(fact.schema).push_back(kSchemaSeparator);
+    SchemaFact& entry = merged[group.index];
+    entry.schema = *group.list;
+    if (entry.cause != fact.cause) entry.cause = {};
+  }
+  return merged;
+}
+
 bool fits(std::span<const SchemaFact> schemas) {
   return schemas.size() <= CatalogFacts::kMaxSchemas &&
          std::ranges::all_of(schemas, [](const SchemaFact& fact) {
-           return fact.schema.size() <= CatalogFacts::kMaxNameBytes &&
-                  std::ranges::all_of(texts_of(fact),
+           return std::ranges::all_of(texts_of(fact),
                                       [](auto* text) { return text->size() <= kMaxTextBytes; });
          });
 }
@@ -355,6 +391,12 @@ bool CatalogFacts::insert(std::uint64_t epoch, std::string_view database, FactKi
   for (const std::string& one : dependencies) indexes.push_back(change_index(database, one));
   if (indexes.empty() || indexes.size() > kMaxDependencies)
     indexes = {change_index(database, kAnyName)};
+  std::list<std::string> lists;
+  std::vector<SchemaFact> merged;
+  if (schemas.size() > kMaxUnmergedSchemas) {
+    merged = merge_equal(schemas, lists);
+    schemas = merged;
+  }
   for (const bool whole : {true, false}) {
     if (whole && !fits(schemas)) continue;
     std::vector<std::uint64_t> image{0, 0, pair_of(0, now)};

@@ -30,7 +30,8 @@ class CatalogFacts {
 public:
   // The least size of a region.
   static constexpr std::size_t kMinBytes = 16 * 1024;
-  // A fact of more schemas than this, or larger than a quarter of a half, is kept as one of unknown
+  // Equal facts of many schemas are stored once, with a list of the schemas. A name that still has
+  // more entries than this, or needs more than a quarter of a half, is kept as one of unknown
   // schemas.
   static constexpr std::size_t kMaxSchemas = 512;
   static constexpr std::size_t kMaxNameBytes = 255;

@@ -22,8 +22,12 @@ struct Reach {
   std::string_view tables_written = {};
 };
 
-// What is known of the objects of one name in one schema.
+// Stands before and after each name in a list of schemas. No identifier can contain it.
+inline constexpr char kSchemaSeparator = '\0';
+
+// What is known of the objects of one name in one schema, or in each of several.
 struct SchemaFact {
+  // One name, or a list that begins with kSchemaSeparator. A list has no system schema.
   std::string_view schema;
   // Reading, calling, applying or naming it is harmless on a standby, whatever it runs or reads
   // itself. Not set for what is PostgreSQL's own: that is told by its name.

@@ -199,8 +199,10 @@ TEST_F(Table, FactsAgeOnlyWhereALimitIsGiven) {
   EXPECT_TRUE(known(90, 10)); // a clock that another process read a moment earlier
 }
 
-TEST_F(Table, TooManySchemasBecomeAnySchema) {
+TEST_F(Table, TooManyDifferentFactsBecomeAnySchema) {
   std::vector<SchemaFact> many(CatalogFacts::kMaxSchemas + 1, SchemaFact{"s", true, true, true});
+  for (std::size_t i = 0; i < many.size(); ++i)
+    many[i].on_use.effects = static_cast<std::uint16_t>(i);
   ASSERT_TRUE(facts_.insert(facts_.epoch(), "d", FactKind::Relation, "t", many, 0));
   const CatalogAnswer answer = facts_.find("d", FactKind::Relation, "t", 0, 0, buffer_);
   ASSERT_EQ(answer.schemas.size(), 1U);
