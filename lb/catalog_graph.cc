@@ -11,9 +11,16 @@ namespace {
 using shmem::FactKind;
 
 // A name whose analysis needs more objects counts as unknown code.
-constexpr std::size_t kMaxObjects = 30'000;
+constexpr std::size_t kMaxObjects = 100'000;
 // Beyond this much work on one name, its remaining schemas are analyzed together.
 constexpr std::size_t kMaxSteps = 20'000;
+constexpr std::size_t kExtraStepsPerSchema = 10;
+
+// Each round analyzes all objects again, so rounds grow with their number. The upper limit keeps
+// the result within what an internal query accepts.
+std::size_t requests_per_round(std::size_t objects) {
+  return std::clamp<std::size_t>(objects / 8, 100, 2000);
+}
 
 std::vector<CatalogRequest> requests_for(const Missing& name) {
   if (name.kind == FactKind::Relation)
@@ -39,7 +46,8 @@ public:
     fact_.name = name;
     names_.insert(name.name);
     std::map<std::string, Roots> schemas = find_roots();
-    for (auto schema = schemas.begin(); schema != schemas.end() && steps_ <= kMaxSteps;) {
+    const std::size_t max_steps = kMaxSteps + kExtraStepsPerSchema * schemas.size();
+    for (auto schema = schemas.begin(); schema != schemas.end() && steps_ <= max_steps;) {
       add_schema(schema->first, describe(schema->second));
       schema = schemas.erase(schema);
     }
@@ -174,10 +182,11 @@ std::vector<CatalogFact> CatalogGraph::take_facts() {
   });
   // Names that need little come first, so that they do not wait for a large one.
   std::ranges::stable_sort(missing, {}, &std::set<CatalogRequest>::size);
+  const std::size_t limit = requests_per_round(catalog_.by_id.size());
   std::set<CatalogRequest> next;
   for (const auto& requests : missing) {
     for (const CatalogRequest& request : requests) {
-      if (next.size() < kMaxRequests) next.insert(request);
+      if (next.size() < limit) next.insert(request);
     }
   }
   requests_.assign(next.begin(), next.end());

@@ -31,8 +31,6 @@ struct CatalogFact {
 
 class CatalogGraph {
 public:
-  static constexpr std::size_t kMaxRequests = 100; // of one round
-
   void want(const Missing& name);
   // Removes the names that can be answered, and returns their facts.
   std::vector<CatalogFact> take_facts();
