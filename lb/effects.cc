@@ -82,7 +82,8 @@ void add_temp(const Statement& statement, Effects& out) {
   if (makes_only_temp(statement)) {
     out.named.push_back({NamedChange::CreateTemp, statement.written_relations.front().name});
   } else if (ddl && statement.temp_use != parser::TempUse::None &&
-             statement.temp_use != parser::TempUse::Drops) {
+             statement.temp_use != parser::TempUse::Drops &&
+             statement.temp_use != parser::TempUse::Routine) {
     out.temp_unclear = true;
     out.unnamed_temp |= statement.creates_temp && !statement.written_relations.empty();
   }
@@ -113,12 +114,14 @@ void add_unparsed(const Statement& statement, Effects& out) {
 void add_catalog_change(const Statement& statement, Effects& out) {
   // Other DDL on temp objects may name permanent ones.
   const bool ddl = (statement.kind == StatementKind::Ddl || statement.select_into) &&
-                   !makes_only_temp(statement);
+                   !makes_only_temp(statement) && statement.temp_use != parser::TempUse::Routine;
   // COMMIT PREPARED may publish another session's DDL.
   if (!ddl && statement.kind != StatementKind::TwoPhase &&
       (statement.kind != StatementKind::Do || !statement.code.has(parser::Effect::RunsDdl)))
     return;
   out.changes_catalog = true;
+  out.defines_objects |= ddl && !statement.creates_temp &&
+                         (!statement.changed_objects || !statement.changed_objects->empty());
   if (!statement.changed_objects) out.changed_objects.reset();
   if (out.changed_objects)
     out.changed_objects->insert(out.changed_objects->end(), statement.changed_objects->begin(),

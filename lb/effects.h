@@ -68,6 +68,8 @@ struct Effects {
   std::optional<std::vector<std::string>> changed_objects = std::vector<std::string>();
   // The text only drops the relations in changed_objects, which may be temporary ones.
   bool only_drops = false;
+  // The text itself creates, alters or drops permanent objects.
+  bool defines_objects = false;
 
   // Nothing at all happens to the session, as with most statements.
   bool none() const {

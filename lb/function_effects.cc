@@ -58,6 +58,13 @@ bool is_only_random(std::string_view library, std::string_view function) {
          (library == "tablefunc" && function == "normal_rand");
 }
 
+// They run the input function and the domain checks of a type that is given at run time.
+bool reads_value_of_any_type(std::string_view function) {
+  return is_listed({"array_in", "domain_in", "domain_recv", "multirange_in", "pg_input_error_info",
+                    "pg_input_is_valid", "range_in", "record_in"},
+                   function);
+}
+
 FunctionEffects c_function_effects(const FunctionDefinition& function) {
   const std::string_view library = library_name(function.source.body);
   FunctionEffects effects;
@@ -75,6 +82,7 @@ FunctionEffects c_function_effects(const FunctionDefinition& function) {
     code.add(ChangesSession);
   } else if (library == "dblink" || (function.is_volatile && !is_stateless_library(library))) {
     code = CodeEffects::unknown_language();
+    if (outlives_reset(function.name)) code.add(SetsHiddenState);
   }
   return effects;
 }
@@ -117,10 +125,12 @@ CodeEffects builtin_effects(std::string_view function, bool analyzed) {
   if (takes_transaction_lock(function)) code.add(ChangesTransaction);
   if (function == "set_config" && !analyzed) code.add(ChangesSession, UnknownParameters);
   if (outlives_reset(function)) {
-    code.add(ChangesSession, OutlivesReset);
+    code.add(ChangesSession, OutlivesReset, SetsHiddenState);
+  } else if (reads_value_of_any_type(function)) {
+    code.add(CodeEffects::incidental());
   } else if (parser::runs_query_text(function) ? !analyzed
                                                : kind == BuiltinFunction::OpaqueEffect) {
-    code.add(CodeEffects::unknown_sql()); // table_to_xml(), ts_rewrite(), record_in() and so on
+    code.add(CodeEffects::unknown_sql()); // table_to_xml(), ts_rewrite() and so on
   }
   return code;
 }

@@ -79,6 +79,7 @@ bool writes_anywhere(const Statement& statement) {
   using enum StatementKind;
   if (statement.code.has(Effect::WritesAnywhere)) return true;
   if (statement.creates_temp && statement.temp_use == parser::TempUse::Names) return false;
+  if (statement.temp_use == parser::TempUse::Routine) return false;
   const StatementKind kind = statement.kind;
   return statement.select_into || (kind == Unknown && !statement.guessed) || kind == TwoPhase ||
          kind == Ddl || kind == OtherWrite || kind == Vacuum;

@@ -11,6 +11,7 @@
 #include "parser/nesting.h"
 #include "parser/own_command.h"
 #include "parser/pg_tree.h"
+#include "parser/temp_routines.h"
 
 namespace weir::parser {
 namespace {
@@ -53,6 +54,7 @@ void parse(std::string_view text, StatementFacts& facts) {
         !own && (!facts.statements[0].code.is_quiet() || facts.statements[0].now_like);
     return;
   }
+  TempRoutines routines;
   std::size_t end = 0; // of the statement before
   for (std::size_t i = 0; i < tree.get()->n_stmts; ++i) {
     const PgQuery__RawStmt* raw = tree.get()->stmts[i];
@@ -68,7 +70,9 @@ void parse(std::string_view text, StatementFacts& facts) {
     }
     facts.exact_text_only = facts.exact_text_only || walker.exact_text_only();
     facts.statements.push_back(std::move(statement));
+    routines.add(*raw->stmt, facts);
   }
+  routines.finish(facts);
   if (facts.statements.empty()) {
     facts.statements.emplace_back();
     facts.statements.back().kind = StatementKind::Empty;

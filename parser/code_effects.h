@@ -23,6 +23,9 @@ enum class Effect : std::uint8_t {
   WritesAnywhere,
   CallsNextval,
   CallsCurrval, // or lastval()
+  // Unknown code does not count as having these two.
+  SetsHiddenState, // OutlivesReset by a known statement, such as setseed() or LOAD
+  NeedsReset,      // hidden settings are unlikely: no pin, but the next client must not see them
 };
 
 class CodeEffects {
@@ -44,6 +47,12 @@ public:
   // Of code that cannot be found. A probe of the connection is all that pgweir can do about it.
   static CodeEffects probed() {
     return CodeEffects(unknown_language().bits_ & ~mask(Effect::OutlivesReset));
+  }
+
+  // Of code that normally only evaluates expressions, such as EXPLAIN or a type's input function.
+  static CodeEffects incidental() {
+    return of(Effect::NeedsPrimary, Effect::ChangesTransaction, Effect::ChangesSession,
+              Effect::NeedsReset);
   }
 
   Bits bits() const { return bits_; }
@@ -69,7 +78,7 @@ public:
     constexpr std::size_t kMaxParameters = 200;
     constexpr std::size_t kMaxNameBytes = 128;
     add(Effect::NeedsPrimary, Effect::ChangesSession);
-    if (name == "seed") add(Effect::OutlivesReset);
+    if (name == "seed") add(Effect::OutlivesReset, Effect::SetsHiddenState);
     if (name.find('.') == name.npos || std::ranges::find(parameters_, name) != parameters_.end())
       return;
     if (parameters_.size() == kMaxParameters || name.size() > kMaxNameBytes)

@@ -4,7 +4,9 @@
 #include <functional>
 #include <utility>
 
+#include "common/base/ascii.h"
 #include "parser/classify.h"
+#include "parser/guess.h"
 #include "parser/lexical.h"
 #include "parser/nesting.h"
 #include "parser/routine.h"
@@ -15,14 +17,23 @@ namespace {
 // The placeholders. They are parsed as a name and a string.
 constexpr std::string_view kNameMark = "pgweir_any_name";
 constexpr std::string_view kValueMark = "'pgweir_any_value'";
+constexpr std::string_view kTextMark = " pgweir_any_text "; // a part that could be anything
 constexpr std::string_view kMarks = "pgweir_any_";
 
 bool has_mark(std::string_view text, std::string_view mark = kNameMark) {
   return text.find(mark) != text.npos;
 }
 
+SqlTexts any_text() {
+  return SqlTexts(std::string(kTextMark));
+}
+
+SqlTexts or_any_text(SqlTexts texts) {
+  return texts.known() ? std::move(texts) : any_text();
+}
+
 SqlTexts placeholder(char type) {
-  if (type == 's') return {};
+  if (type == 's') return any_text();
   return SqlTexts(std::string(type == '%' ? "%" : type == 'I' ? kNameMark : kValueMark));
 }
 
@@ -34,12 +45,16 @@ SqlTexts format_text(std::string_view format,
   for (std::size_t at = format.find('%'); at != format.npos; at = format.find('%')) {
     text.append(SqlTexts(std::string(format.substr(0, at))));
     const std::size_t type = format.find_first_not_of("0123456789$", at + 1);
-    if (type == format.npos || !has_mark("%ILs", format.substr(type, 1))) return {};
+    if (type == format.npos || !has_mark("%ILs", format.substr(type, 1))) {
+      text.append(any_text());
+      return text;
+    }
     const std::string_view number = format.substr(at + 1, type - at - 1);
     if (format[type] != '%') ++position;
     if (number.find('$') != number.npos) std::from_chars(number.begin(), number.end(), position);
     const bool padded = !number.empty() && !number.ends_with('$');
-    text.append(format[type] == 's' && !padded ? argument(position) : placeholder(format[type]));
+    text.append(format[type] == 's' && !padded ? or_any_text(argument(position))
+                                               : placeholder(format[type]));
     format.remove_prefix(type + 1);
   }
   text.append(SqlTexts(std::string(format)));
@@ -56,8 +71,13 @@ SqlTexts evaluate_call(const PgQuery__FuncCall& call, const TextVariables& varia
   const std::string_view name = last_name(call.n_funcname, call.funcname);
   if (name == "quote_ident") return SqlTexts(std::string(kNameMark));
   if (name == "quote_literal" || name == "quote_nullable") return SqlTexts(std::string(kValueMark));
-  if (call.n_args == 0 || (name != "format" && name != "concat")) return {};
+  if (call.n_args == 0) return {};
   SqlTexts result = evaluate(call.args[0], variables, depth);
+  if (name != "format" && name != "concat") {
+    // A function such as replace() usually fills in a template, and keeps the kind of statement.
+    result.append(any_text());
+    return result;
+  }
   if (name == "format") {
     if (result.texts().size() != 1 || call.func_variadic != 0) return {};
     // Each argument is evaluated once, however often the format refers to it.
@@ -69,7 +89,7 @@ SqlTexts evaluate_call(const PgQuery__FuncCall& call, const TextVariables& varia
     });
   }
   for (std::size_t i = 1; i < call.n_args; ++i)
-    result.append(evaluate(call.args[i], variables, depth));
+    result.append(or_any_text(evaluate(call.args[i], variables, depth)));
   return result;
 }
 
@@ -99,7 +119,7 @@ SqlTexts evaluate(const PgQuery__Node* node, const TextVariables& variables, int
   case PG_QUERY__NODE__NODE_A_EXPR: {
     if (last_name(node->a_expr->n_name, node->a_expr->name) != "||") return {};
     SqlTexts result = evaluate(node->a_expr->lexpr, variables, depth);
-    result.append(evaluate(node->a_expr->rexpr, variables, depth));
+    result.append(or_any_text(evaluate(node->a_expr->rexpr, variables, depth)));
     return result;
   }
   default: return {};
@@ -137,7 +157,29 @@ bool hides_code(const std::string& text) {
   });
 }
 
+// The effects of a statement that cannot be analyzed, by its first word. DDL and EXPLAIN do not
+// change settings, unless the unknown part adds a statement. A reset covers that case.
+CodeEffects effects_by_kind(const std::string& text) {
+  Lexer lexer(text);
+  Token token = lexer.next();
+  while (token.kind == TokenKind::Blank || token.kind == TokenKind::Comment) token = lexer.next();
+  const std::string word = token.kind == TokenKind::Word ? lower(token.text) : std::string();
+  static constexpr std::string_view kDdl[] = {"alter", "analyze", "cluster", "comment", "create",
+                                              "drop",  "grant",   "refresh", "reindex", "revoke"};
+  const bool ddl = std::ranges::find(kDdl, word) != std::end(kDdl);
+  if (!ddl && word != "explain") return CodeEffects::unknown_sql();
+  CodeEffects code = CodeEffects::incidental();
+  if (ddl) code.add(CodeEffects::probed());
+  code.add(guess_code(text).code); // what the known parts show
+  return code;
+}
+
 Statement analyze_text(const std::string& text) {
+  if (has_mark(text, kTextMark)) {
+    Statement code;
+    code.code = effects_by_kind(text);
+    return code;
+  }
   Statement code = analyze_sql(text);
   if (!has_mark(text, kMarks)) return code;
   const auto take_marked = [](std::vector<Name>& names) {
@@ -147,7 +189,7 @@ Statement analyze_text(const std::string& text) {
       !marks_are_tokens(text) || code.code.has(Effect::UnknownParameters) || hides_code(text);
   for (auto* names : {&code.functions, &code.types, &code.operators})
     unknown |= take_marked(*names);
-  if (unknown) code.code.add(CodeEffects::unknown_sql());
+  if (unknown) code.code.add(effects_by_kind(text));
   if (take_marked(code.relations)) code.code.add(Effect::NeedsPrimary, Effect::AnyRelation);
   if (take_marked(code.written_relations))
     code.code.add(Effect::NeedsPrimary, Effect::AnyRelation, Effect::WritesAnywhere);

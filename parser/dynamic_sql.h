@@ -1,6 +1,6 @@
 // SQL that code builds at run time. It can be analyzed if it consists of constants, quoted values
 // (%L, quote_literal) and quoted names (%I, quote_ident), and if no such name is a function's, a
-// type's or a parameter's.
+// type's or a parameter's. Otherwise its first word decides what it may do.
 #pragma once
 
 #include <map>

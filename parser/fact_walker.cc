@@ -100,7 +100,8 @@ void add_own_code(const Message& message, Statement& out) {
       (truncate != nullptr && truncate->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE))
     out.code.add(Effect::AnyRelation);
   if (out.kind == StatementKind::Load)
-    out.code.add(Effect::NeedsPrimary, Effect::ChangesSession, Effect::OutlivesReset);
+    out.code.add(Effect::NeedsPrimary, Effect::ChangesSession, Effect::OutlivesReset,
+                 Effect::SetsHiddenState);
   if (out.kind == StatementKind::Set && out.opaque_effects) out.code.add_parameter(out.identifier);
 }
 
@@ -118,6 +119,8 @@ void FactWalker::statement(const Message& message) {
     plain_set_configs_ = read_set_config(*select, statement_);
   visit(message, false);
   statement_.temp_use = temp_use(message, statement_);
+  if (const auto* insert = as<PgQuery__InsertStmt>(message))
+    statement_.returning = insert->n_returning_list > 0;
   statement_.on_commit_drop = drops_on_commit(message);
   if (too_deep_) return;
   if (statement_.kind == StatementKind::Ddl || statement_.select_into)

@@ -127,6 +127,7 @@ enum class TempUse : std::uint8_t {
   None,    // nothing of the kind
   Names,   // makes those that `written_relations` names, which are temporary, and nothing else
   Drops,   // drops only the relations in `changed_objects`, which are named without a schema
+  Routine, // creates or drops a temporary function that does not outlast the query string
 };
 
 // One statement of the text.
@@ -190,6 +191,7 @@ struct Statement {
   std::optional<std::vector<std::string>> changed_objects;
   // It fails while other connections to the database `identifier` exist.
   bool needs_unused_database = false;
+  bool returning = false; // INSERT ... RETURNING
   bool operator==(const Statement&) const = default;
 };
 

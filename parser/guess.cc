@@ -138,7 +138,8 @@ private:
       out_.code.add(NeedsPrimary, ChangesTransaction, MayUnpin);
     if (word.is("declare") && std::ranges::any_of(words_, [](auto& one) { return one.is("hold"); }))
       out_.code.add(NeedsPrimary, ChangesSession);
-    if (word.is("load")) out_.code.add(NeedsPrimary, ChangesSession, OutlivesReset);
+    if (word.is("load"))
+      out_.code.add(NeedsPrimary, ChangesSession, OutlivesReset, SetsHiddenState);
   }
 
   void on_set(std::size_t i) {
