@@ -210,6 +210,23 @@ void Ledger::set_waiting_since(int slot, WaitId wait, std::int64_t since_ms, con
   row.gained_ms.store(demand.gained_ms, kRelaxed);
 }
 
+std::int64_t Ledger::wanted_since(int slot, LeaseId lease) {
+  const Books books(*header_, hook_);
+  if (!books.held()) return 0;
+  const std::uint32_t pool = lease_row(*header_, slot, lease).pool.load(kRelaxed);
+  books.waiters(-1, -1, books.key_of(pool).node, waiters_, wait_rows_);
+  std::int64_t oldest = 0;
+  for (const WaitRow* row : wait_rows_) {
+    const std::uint32_t other = row->pool.load(kRelaxed);
+    // A pool that is below its own size waits for a limit that pools share.
+    const bool competes =
+        other == pool || header_->pools[other].leased.load(kRelaxed) < row->limits.pool_size;
+    const std::int64_t since = row->since_ms.load(kRelaxed);
+    if (competes && (oldest == 0 || since < oldest)) oldest = since;
+  }
+  return oldest;
+}
+
 void Ledger::mark_idle(int slot, LeaseId lease, std::int64_t now_ms) {
   LeaseRow& row = lease_row(*header_, slot, lease);
   row.since_ms.store(now_ms, kRelaxed);

@@ -206,6 +206,10 @@ public:
   // Another client is the oldest now, or DEMAND has changed.
   void set_waiting_since(int slot, WaitId wait, std::int64_t since_ms, const Demand& demand);
 
+  // Since when the oldest client waits that could be served if the lease were free; 0: none does,
+  // or the ledger is busy.
+  std::int64_t wanted_since(int slot, LeaseId lease);
+
   // One store each; a new lease is in use.
   void mark_idle(int slot, LeaseId lease, std::int64_t now_ms);
   void mark_in_use(int slot, LeaseId lease, std::int64_t now_ms);
