@@ -11,6 +11,9 @@
 #include "child/memory_guard.h"
 #include "child/notify/shared_listener.h"
 #include "child/routing/catalog_lookup.h"
+#include "child/routing/known_settings.h"
+#include "child/routing/sequence_readers.h"
+#include "child/routing/unknown_code.h"
 #include "child/routing/write_predictor.h"
 #include "child/session_table.h"
 #include "child/time_sweep.h"
@@ -103,14 +106,24 @@ private:
   Resolver resolver_{runtime_, catalog_lookup_};
   RecentTables recent_tables_{runtime_, cluster_};
   WritePredictor write_predictor_;
+  UnknownCode unknown_code_;
+  SequenceReaders sequence_readers_;
+  KnownSettings known_settings_;
   SharedListener shared_listener_{backend_services_, waiters_};
   Survey survey_;
   NodeAsker node_asker_{runtime_};
   const SessionServices session_services_{
-      login_services_,  waiters_,
-      resolver_,        catalog_lookup_,
-      recent_tables_,   write_predictor_,
-      shared_listener_, {runtime_, cluster_, backends_.leases(), survey_, node_asker_, control_}};
+      login_services_,
+      waiters_,
+      resolver_,
+      catalog_lookup_,
+      recent_tables_,
+      write_predictor_,
+      unknown_code_,
+      sequence_readers_,
+      known_settings_,
+      shared_listener_,
+      {runtime_, cluster_, backends_.leases(), survey_, node_asker_, control_}};
 
   SessionTable sessions_{session_services_, [this] { on_session_removed(); }};
   TimeSweep times_{runtime_, sessions_};

@@ -79,6 +79,9 @@ void write_process(const Snapshot& now, MetricsWriter& out) {
       .add(now.client_state_bytes);
   out.family("memory_disconnects_total", "Clients ended by max_total_client_state_size.")
       .add(now.memory_disconnects);
+  out.family("catalog_lookup_failures_total",
+             "Catalog lookups that failed on clients' connections.")
+      .add(now.lookup_failures);
   out.family("reloads_total", "Successful reloads.").add(now.reloads);
   out.family("primary_changes_total", "Failovers and switchovers.").add(now.primary_changes);
   out.family("failover_armed", "1 if a standby could be promoted automatically now.")

@@ -69,6 +69,7 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
   const shmem::ServerStatus& status = mapping_.status();
   out.started_at = status.started_at;
   out.primary_changes = status.primary_changes;
+  out.lookup_failures = status.lookup_failures;
   out.memory_disconnects = status.memory_disconnects;
   for (int child = 0; child < mapping_.children(); ++child)
     out.client_state_bytes += mapping_.memory_row(child).client_state;

@@ -73,6 +73,7 @@ struct Snapshot {
   std::uint64_t reloads = 0;
   std::uint64_t client_state_bytes = 0;
   std::uint64_t memory_disconnects = 0;
+  std::uint64_t lookup_failures = 0;
   std::uint64_t children = 0; // that accept clients
   std::uint64_t clients = 0;
   std::int64_t max_clients = 0;

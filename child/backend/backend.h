@@ -206,6 +206,8 @@ public:
   bool was_reset = false;
   // Something may have been left that DISCARD ALL does not clear: close instead of reuse.
   bool tainted = false;
+  // It may have settings that no probe shows: DISCARD ALL must run before another client uses it.
+  bool needs_reset = false;
 
 private:
   void on_readable() override;

@@ -279,7 +279,8 @@ void BackendCache::release(std::unique_ptr<Backend> backend) {
 }
 
 void BackendCache::give_back(std::unique_ptr<Backend> backend) {
-  if (services_.runtime.config().server_reset_query_always || undoes_connect_query(*backend))
+  if (backend->needs_reset || services_.runtime.config().server_reset_query_always ||
+      undoes_connect_query(*backend))
     return release(std::move(backend));
   if (!may_keep(*backend)) return discard(std::move(backend));
   backend->set_state(BackendState::Idle, true);
@@ -290,8 +291,11 @@ void BackendCache::give_back(std::unique_ptr<Backend> backend) {
 void BackendCache::reset(std::unique_ptr<Backend> backend) {
   std::string messages;
   int queries = 0;
-  for (const std::string& query :
-       reset_queries(services_.runtime.config(), backend->home->times, backend->status)) {
+  std::vector<std::string> list =
+      reset_queries(services_.runtime.config(), backend->home->times, backend->status);
+  if (std::exchange(backend->needs_reset, false) && std::ranges::count(list, "DISCARD ALL") == 0)
+    list.emplace_back("DISCARD ALL");
+  for (const std::string& query : list) {
     wire::encode_query(messages, query);
     ++queries;
   }

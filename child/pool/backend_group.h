@@ -100,6 +100,7 @@ struct BackendGroup {
   int ending = 0;                     // closed connections that the server has not ended yet
   // the server had no slot: till then only those who may wait ask again
   Monotonic saturated_until{};
+  Monotonic contended_until{}; // see Leases::is_wanted()
   std::optional<RefusalBackoff> refusal;
   bool refuses() const { return refusal && refusal->blocks_reads(); }
   // Upkeep of its connections (backend_upkeep.cc).

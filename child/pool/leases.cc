@@ -396,6 +396,22 @@ Leases::Fate Leases::fate_of(const BackendGroup& group, const Backend& backend) 
   return {true, call};
 }
 
+bool Leases::is_contended(const Backend& backend) const {
+  return services_.runtime.loop().now() < backend.home->contended_until;
+}
+
+bool Leases::is_wanted(const Backend& backend) {
+  constexpr std::chrono::seconds kContendedFor{60};
+  const std::int64_t timeout = services_.runtime.config().uncertain_pin_timeout;
+  BackendGroup& group = *backend.home;
+  if (timeout == 0 || group.held) return false;
+  std::int64_t since = own_since(group);
+  if (since == 0 && backend.lease >= 0) since = ledger_.wanted_since(slot_, backend.lease);
+  if (since == 0 || (now_ms() - since < timeout && !is_contended(backend))) return false;
+  group.contended_until = services_.runtime.loop().now() + kContendedFor;
+  return true;
+}
+
 void Leases::begin_handing(const Backend& backend) {
   ledger_.hand_over(slot_, backend.lease, now_ms());
 }

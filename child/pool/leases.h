@@ -72,6 +72,11 @@ public:
   // Since when the oldest of the group's own waits; 0: nobody does.
   static std::int64_t own_since(const BackendGroup& group);
 
+  // True if a session must give up `backend` unless its pin is certain: a client of any child has
+  // waited for uncertain_pin_timeout. The pool then counts as contended, and any wait is enough.
+  bool is_wanted(const Backend& backend);
+  bool is_contended(const Backend& backend) const;
+
   // Handing over: see hand_over.h and the ledger.
   void begin_handing(const Backend& backend);
   // It is the taker's: BACKEND has no lease any more.

@@ -213,6 +213,13 @@ ClientSession::Step ClientSession::answer_locally(const Batch& batch) {
     reply = commands_.execute(batch, out);
     timers_.schedule(); // PGPOOL SET may have changed a limit
     if (batch.more_follows || reply == LocalReply::Partial) scheduler_.yield();
+  } else if (exchange_.at_sync_point() &&
+             local_statements_.execute(batch, out) == LocalReply::Done) {
+    timers_.schedule(); // a SET may have changed a limit
+    const Step step = send_local_reply(batch, LocalReply::Done, out);
+    while (auto close = closing() ? nullptr : local_statements_.next_close())
+      start(std::move(close));
+    return step;
   } else if (local_transaction_.may_handle(batch) && exchange_.at_sync_point()) {
     if (state_.has_local() || (!transaction_.idle() && state_.version() != state_.block_version()))
       parameters_.invalidate();
@@ -452,6 +459,7 @@ void ClientSession::on_ready(Backend& backend) {
   }
   if (attempt_.aside()) return finish_aside(exchange_.failed());
   if (relay_.on_ready(backend) && !state_.is_pristine()) timers_.schedule();
+  local_statements_.on_ready(backend, exchange_.failed());
   finish(Outcome::Relayed);
 }
 
@@ -518,7 +526,7 @@ void ClientSession::release() {
   if (auto query = listen_.active() ? listen_.unlisten() : nullptr) start(std::move(query));
   const Backend* primary = connections_.primary();
   if (primary != nullptr && connections_.is_busy(*primary)) return;
-  if (auto query = half_close_.active() ? nullptr : probe_.next_query()) {
+  if (auto query = half_close_.active() ? nullptr : next_probe()) {
     start(std::move(query));
   } else if (shares) {
     release_unpinned(effects_.pin(names_.has_unrepeatable()));
@@ -526,6 +534,25 @@ void ClientSession::release() {
   } else {
     plain_reads_ = !identity().is_replication() && router_.allows_plain_reads();
   }
+}
+
+// An uncertain pin ends when other clients need the connection. While a pin can end without another
+// statement, the wait queue calls release() again.
+SetupQueryPtr ClientSession::next_probe() {
+  constexpr Milliseconds kPoll{50};
+  constexpr Milliseconds kContendedPoll{3};
+  SetupQueryPtr query = probe_.next_query();
+  if (query != nullptr || !effects_.has_timed_pin() || connections_.primary() == nullptr)
+    return query;
+  const Backend& primary = *connections_.primary();
+  Leases& leases = client_.services.backends.leases();
+  if (effects_.has_uncertain_pin() && leases.is_wanted(primary)) {
+    effects_.give_way();
+    return probe_.next_query();
+  }
+  client_.services.waiters.wait(*this);
+  client_.services.waiters.wake_within(leases.is_contended(primary) ? kContendedPoll : kPoll);
+  return nullptr;
 }
 
 [[gnu::always_inline]] inline void ClientSession::release_unpinned(Pin pin) {

@@ -10,6 +10,7 @@
 #include "child/session/half_close.h"
 #include "child/session/input_scheduler.h"
 #include "child/session/local_executor.h"
+#include "child/session/local_statements.h"
 #include "child/session/local_transaction.h"
 #include "child/session/query_cancel.h"
 #include "child/session/reply_relay.h"
@@ -159,6 +160,7 @@ private:
   void finish(Outcome outcome);
   void next_batch();
   void release();
+  SetupQueryPtr next_probe();
   void release_unpinned(Pin pin);
   void set_phase(ClientState phase);
   void resume();
@@ -267,6 +269,8 @@ private:
                           router_, statements_,  client_.overrides};
   LocalTransaction local_transaction_{client_, names_,       router_,  sync_,
                                       state_,  transaction_, effects_, statements_};
+  LocalStatements local_statements_{client_, connections_, state_,   transaction_,
+                                    names_,  parameters_,  effects_, statements_};
   StatementMapper mapper_{client_, parsing_, effects_, exchange_, names_};
   CommitResolver commit_{client_, exchange_, transaction_, output_};
   BatchSender sender_{client_, state_,   attempt_, parsing_,    transaction_, exchange_, names_,

@@ -113,6 +113,8 @@ void ClientSession::resume_parked() {
     effects_.verify();
     enforce_limits();
     release();
+  } else if (phase_ == ClientState::Idle && effects_.has_timed_pin()) {
+    release();
   }
   if (phase_ <= ClientState::InExchange && reader_.has_open_batch()) {
     run();
@@ -121,7 +123,8 @@ void ClientSession::resume_parked() {
   // In session pooling no other client depends on a lookup.
   const bool looks_up = effects_.awaits_catalog() &&
                         (client_.shares_connections() || !idle_for(client_.now(), kLookupTime));
-  if (phase_ <= ClientState::AwaitBackend && !looks_up) client_.services.waiters.remove(*this);
+  if (phase_ <= ClientState::AwaitBackend && !looks_up && !effects_.has_timed_pin())
+    client_.services.waiters.remove(*this);
 }
 
 void ClientSession::on_backend(std::unique_ptr<Backend> backend) {

@@ -36,6 +36,10 @@ bool ParameterReporter::update(const Backend& backend, std::string_view name,
       is_one_of(name, "in_hot_standby", "server_version", "server_encoding", "integer_datetimes",
                 "default_transaction_read_only"))
     return false;
+  return record(name, value);
+}
+
+bool ParameterReporter::record(std::string_view name, std::string_view value) {
   if (std::string* known = reported_value(own_, name)) {
     if (*known == value) return false;
     *known = value;

@@ -18,6 +18,8 @@ public:
   std::string_view value(std::string_view name) const;
   // Records a server's report. True if the client must get it.
   bool update(const Backend& backend, std::string_view name, std::string_view value);
+  // The same for a value that no server has reported.
+  bool record(std::string_view name, std::string_view value);
   // Updates and sends one value, or all that the connection has reported.
   void report(const Backend& backend, std::string_view name, std::string_view value);
   void report_all(const Backend& backend);

@@ -8,9 +8,12 @@
 namespace weir::child {
 
 class CatalogLookup;
+class KnownSettings;
 class RecentTables;
 class Resolver;
+class SequenceReaders;
 class SharedListener;
+class UnknownCode;
 class WritePredictor;
 
 struct SessionServices : LoginServices {
@@ -19,6 +22,9 @@ struct SessionServices : LoginServices {
   CatalogLookup& catalog_lookup;
   const RecentTables& recent_tables;
   WritePredictor& write_predictor;
+  UnknownCode& unknown_code;
+  SequenceReaders& sequence_readers;
+  KnownSettings& known_settings;
   SharedListener& shared_listener;
   ConsoleServices console;
 };

@@ -1,6 +1,7 @@
 #include "child/session/side_effect_tracker.h"
 
 #include "child/routing/catalog_lookup.h"
+#include "child/routing/unknown_code.h"
 #include "common/base/ascii.h"
 #include "lb/builtin.h"
 
@@ -35,6 +36,23 @@ CodeEffects absent_code(const lb::Unverified& use) {
   CodeEffects code = CodeEffects::probed();
   if (use.use != lb::NameUse::Function) code.remove(Effect::RunsDdl);
   return code;
+}
+
+// Of an object that cannot be looked up. Functions and triggers are what sets parameters.
+CodeEffects unexamined_code(const lb::Unverified& use) {
+  if (may_be_users_function(use)) return CodeEffects::unknown_sql();
+  CodeEffects code = absent_code(use);
+  code.add(use.use == lb::NameUse::Written ? Effect::UnknownParameters : Effect::NeedsReset);
+  return code;
+}
+
+bool is_uncertain(const CodeEffects& code) {
+  return code.has(Effect::UnknownParameters, Effect::OutlivesReset);
+}
+
+std::string describe_use(lb::NameUse use, const parser::Name& name) {
+  const std::string_view kind = use == lb::NameUse::Function ? "function" : "code that belongs to";
+  return fmt::format("{} \"{}{}{}\"", kind, name.schema, name.schema.empty() ? "" : ".", name.name);
 }
 
 bool makes_lasting_temp(const parser::Statement& statement) {
@@ -102,6 +120,23 @@ void SideEffectTracker::add_code(const CodeEffects& code) {
   pins_.add(Pin::Code);
   code_.add(code);
   if (code.has(Effect::RunsDdl)) changes_.add_suspect_code();
+  needs_probe_ |= hold_ == Hold::Justified && code.has(Effect::ChangesSession);
+}
+
+void SideEffectTracker::note_cause(const Resolution& text) {
+  if (!cause_.empty() || !is_uncertain(text.effects.code)) return;
+  for (const parser::Statement& statement : text.facts->facts.statements) {
+    for (const auto& [use, names] : {std::pair(lb::NameUse::Function, &statement.functions),
+                                     {lb::NameUse::Written, &statement.written_relations},
+                                     {lb::NameUse::Read, &statement.relations}}) {
+      for (const parser::Name& name : *names) {
+        if (!is_uncertain(client_.services.resolver.verify({use, name}, parsing_.id()).code))
+          continue;
+        cause_ = describe_use(use, name);
+        return;
+      }
+    }
+  }
 }
 
 void SideEffectTracker::on_sent(Backend& backend, const Batch& batch, const RoutePlan& plan,
@@ -122,6 +157,7 @@ void SideEffectTracker::add_batch(const Batch& batch, const RoutePlan& plan) {
   if (batch.calls_unknown()) add_code(CodeEffects::unknown_sql());
   for (const RoutePlan::Entry& entry : plan.entries) {
     add(entry.text->effects);
+    note_cause(*entry.text);
     if (entry.executed == nullptr) continue;
     add(entry.executed->effects, false);
     if (!std::ranges::all_of(entry.executed->facts->facts.statements, is_preparable))
@@ -144,6 +180,7 @@ void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
     pins_.lose_temp_names();
   }
   if (effects.opaque_state) add_code(effects.code);
+  migrates_ |= effects.defines_objects;
   if (effects.session_locks) pins_.add(Pin::Locks);
   isolation_.unusual |= effects.unusual_isolation;
   isolation_.serializable |= effects.serializable_default;
@@ -222,6 +259,7 @@ bool SideEffectTracker::is_verified(const lb::Unverified& use, bool finished) {
     verdict.code.remove(Effect::RunsDdl);
   }
   add_code(verdict.code);
+  if (cause_.empty() && is_uncertain(verdict.code)) cause_ = describe_use(use.use, use.name);
   lost_state_ |= lost_unverified_ && verdict.code.has(Effect::ChangesSession);
   // It stays even if the current exchange turns out to have run nothing.
   for (Checkpoint* saved : {finished ? &before_ : &before_scan_, &before_scan_}) {
@@ -372,8 +410,11 @@ void SideEffectTracker::on_exchange_lost() {
 }
 
 void SideEffectTracker::taint() {
-  if (Backend* primary = connections_.primary())
-    primary->tainted |= code_.has(Effect::OutlivesReset) || called_unknown_function();
+  Backend* primary = connections_.primary();
+  if (primary == nullptr) return;
+  primary->tainted |= code_.has(Effect::OutlivesReset) || called_unknown_function();
+  primary->needs_reset |=
+      client_.shares_connections() && code_.has(Effect::NeedsReset, Effect::UnknownParameters);
 }
 
 void SideEffectTracker::forget_code() {
@@ -382,9 +423,11 @@ void SideEffectTracker::forget_code() {
     if (called_unknown_function()) changes_.recheck_catalog(); // its lookup will not be awaited
     code_ = {};
   }
-  needs_probe_ = made_temp_ = false;
+  needs_probe_ = made_temp_ = migrates_ = false;
   failed_lookups_ = 0;
-  pins_.set_permanent(Pin::None);
+  hold_ = Hold::None;
+  cause_.clear();
+  pins_.set_code_reason(Pin::Code);
 }
 
 // Returns the names that only the session's own connection can look up. An object that the catalog
@@ -392,6 +435,9 @@ void SideEffectTracker::forget_code() {
 std::vector<lb::Missing> SideEffectTracker::unanswered_lookups() {
   verify_names();
   const Resolver& resolver = client_.services.resolver;
+  const bool may_look_up =
+      failed_lookups_ < kMaxFailedLookups &&
+      !client_.services.unknown_code.lookups_fail(client_.catalog(), client_.now());
   std::vector<lb::Missing> names;
   const auto dropped = std::erase_if(unverified_, [&](const lb::Unverified& use) {
     std::vector<lb::Missing> missing;
@@ -401,11 +447,13 @@ std::vector<lb::Missing> SideEffectTracker::unanswered_lookups() {
         (!missing.empty() &&
          client_.services.catalog_lookup.will_answer(client_.catalog(), missing)))
       return false;
-    if (!missing.empty() && failed_lookups_ < kMaxFailedLookups) {
+    if (!missing.empty() && may_look_up) {
       names.insert(names.end(), missing.begin(), missing.end());
       return false;
     }
-    add_code(missing.empty() ? absent_code(use) : CodeEffects::unknown_sql());
+    const CodeEffects code = missing.empty() ? absent_code(use) : unexamined_code(use);
+    add_code(code);
+    if (cause_.empty() && is_uncertain(code)) cause_ = describe_use(use.use, use.name);
     return true;
   });
   if (dropped > 0) {
@@ -428,13 +476,14 @@ SideEffectTracker::Probe SideEffectTracker::next_probe() {
       return {Probe::Kind::Catalog, std::move(names)};
   }
   if (has_lookups()) return {};
+  sequences_.between_transactions(primary);
   const bool pinned =
       pins_.has(Pin::Temporary, Pin::HoldCursor, Pin::Listen, Pin::Locks, Pin::Prepared);
   if (!pins_.has(Pin::Code) && !(needs_probe_ && pinned)) {
     forget_code();
     return {};
   }
-  if (pins_.is_permanent() || !usable) return {};
+  if (!usable) return {};
   if (pins_.has(Pin::Code)) return probe_code(pinned);
   const bool other_pins = pins_.has(Pin::HoldCursor, Pin::Listen, Pin::Locks, Pin::Prepared);
   if (other_pins || sql_prepared_) return {Probe::Kind::Pins};
@@ -445,10 +494,19 @@ SideEffectTracker::Probe SideEffectTracker::next_probe() {
 
 SideEffectTracker::Probe SideEffectTracker::probe_code(bool pinned) {
   taint();
-  if (code_.has(Effect::UnknownParameters, Effect::OutlivesReset)) {
-    pins_.set_permanent(code_.has(Effect::UnknownParameters) ? Pin::UnclearNames : Pin::Unseen);
-    return {};
+  if (code_.has(Effect::SetsHiddenState)) hold_ = Hold::Hidden;
+  // Unknown code in a transaction that changes the schema generates DDL, not session state. The
+  // connection is tainted, so nothing can leak.
+  if (std::exchange(migrates_, false) && hold_ == Hold::None && code_.has(Effect::OutlivesReset))
+    code_.remove(Effect::UnknownParameters, Effect::OutlivesReset);
+  if (hold_ == Hold::Justified && needs_probe_) hold_ = Hold::None;
+  if (hold_ == Hold::None && is_uncertain(code_)) hold_ = Hold::Uncertain;
+  if (is_uncertain(code_) && is_one_of(hold_, Hold::Uncertain, Hold::Hidden)) {
+    const bool names = hold_ == Hold::Uncertain && code_.has(Effect::UnknownParameters);
+    pins_.set_code_reason(names ? Pin::UnclearNames : Pin::Unseen);
   }
+  if (hold_ == Hold::GivingWay) return {Probe::Kind::PinsAndSettings};
+  if (hold_ != Hold::None) return {};
   if (code_.has(Effect::ChangesSession)) {
     needs_probe_ = true;
     return {Probe::Kind::PinsAndSettings};
@@ -463,16 +521,64 @@ SideEffectTracker::Probe SideEffectTracker::probe_code(bool pinned) {
   return {};
 }
 
-void SideEffectTracker::on_findings(const Findings* findings) {
+bool SideEffectTracker::has_uncertain_pin() const {
+  if (!client_.shares_connections() || connections_.empty() || has_lookups() ||
+      sequences_.awaits_read())
+    return false;
+  return hold_ == Hold::Uncertain || pin(false) == Pin::Sequences;
+}
+
+void SideEffectTracker::give_way() {
+  if (hold_ == Hold::Uncertain) hold_ = Hold::GivingWay;
+  sequences_.give_way();
+}
+
+void SideEffectTracker::log_giving_way() const {
+  const std::string cause = cause_.empty() ? "a statement or DO block" : cause_;
+  if (!client_.services.unknown_code.first_warning(client_.catalog() + '\n' + cause)) return;
+  client_.write_log(log::Level::Warning,
+                    "cannot tell what {} does to the session, but other clients wait for the "
+                    "connection: it is reset, and custom parameters set by that code are lost (see "
+                    "session_safe_function_list and uncertain_pin_timeout)",
+                    cause);
+}
+
+void SideEffectTracker::on_findings(const Findings& findings) {
   needs_probe_ = false;
-  if (findings == nullptr) return pins_.set_permanent(pins_.has(Pin::Code) ? Pin::Code : Pin::None);
-  if (pins_.has(Pin::Code) || !findings->temp_objects) pins_.lose_temp_names();
+  if (pins_.has(Pin::Code) || !findings.temp_objects) pins_.lose_temp_names();
   pins_.remove(Pin::Code, Pin::Prepared);
-  pins_.set(Pin::Temporary, findings->temp_objects);
-  pins_.set(Pin::Listen, findings->listens);
-  pins_.set(Pin::Cursor, findings->hold_cursors);
-  pins_.set(Pin::HoldCursor, findings->hold_cursors);
-  pins_.set(Pin::Locks, findings->session_locks);
+  pins_.set(Pin::Temporary, findings.temp_objects);
+  pins_.set(Pin::Listen, findings.listens);
+  pins_.set(Pin::Cursor, findings.hold_cursors);
+  pins_.set(Pin::HoldCursor, findings.hold_cursors);
+  pins_.set(Pin::Locks, findings.session_locks);
+  if (hold_ == Hold::GivingWay && !pins_.empty()) {
+    // The connection stays in any case, and so does its hidden state.
+    pins_.add(Pin::Code);
+    hold_ = Hold::Justified;
+    return;
+  }
+  if (hold_ == Hold::GivingWay) log_giving_way();
+  forget_code();
+  on_settings_changed();
+}
+
+void SideEffectTracker::on_privileged_setting() {
+  needs_probe_ = false;
+  hold_ = Hold::Justified;
+}
+
+// The pins that the statements themselves show stay.
+void SideEffectTracker::on_probe_failed() {
+  needs_probe_ = false;
+  if (!pins_.has(Pin::Code)) return;
+  code_.add(Effect::NeedsReset);
+  if (hold_ != Hold::GivingWay) {
+    hold_ = Hold::Uncertain;
+    return;
+  }
+  log_giving_way();
+  pins_.remove(Pin::Code, Pin::Prepared);
   forget_code();
   on_settings_changed();
 }

@@ -103,16 +103,32 @@ public:
   // The names of a Probe::Kind::Catalog cannot be looked up.
   void on_lookup_failed() { failed_lookups_ = kMaxFailedLookups; }
   void on_lookup_done() { ++failed_lookups_; } // unless the next probe finds the facts
-  // Null: the probe failed, or found state that cannot be replayed.
-  void on_findings(const Findings* findings);
+  void on_findings(const Findings& findings);
+  void on_probe_failed();
+  // The probe has found a setting that the session could not replay with its own privileges.
+  void on_privileged_setting();
 
-  void save(SessionSnapshot& snapshot) const {
-    snapshot.asks_sequences = sequences_.reads_values();
-  }
-  void restore(const SessionSnapshot& snapshot) { sequences_.reset(snapshot.asks_sequences); }
+  // Between transactions: the pin is only a precaution, and ends when other clients need the
+  // connection (rule 36).
+  bool has_uncertain_pin() const;
+  // Ends that pin. A probe may follow, which records the visible state.
+  void give_way();
+  // The pin can end without another statement.
+  bool has_timed_pin() const { return has_uncertain_pin() || sequences_.awaits_read(); }
+
+  void save(SessionSnapshot& snapshot) const { sequences_.save(snapshot); }
+  void restore(const SessionSnapshot& snapshot) { sequences_.restore(snapshot); }
 
 private:
   static constexpr std::uint8_t kMaxFailedLookups = 3;
+  // Why Pin::Code outlasts its transaction.
+  enum class Hold : std::uint8_t {
+    None,      // it does not; the next probe ends it
+    Uncertain, // there may be state that no probe shows
+    GivingWay, // the same, but the connection is wanted; the next probe ends it
+    Justified, // a probe found state that pins; the next change of the session is probed again
+    Hidden,    // there is state that no probe shows; only DISCARD ALL ends it
+  };
   struct Checkpoint {
     parser::CodeEffects::Bits code = 0;
     PinSet::Checkpoint pins;
@@ -135,6 +151,8 @@ private:
   void update_isolation();
   Probe probe_code(bool pinned);
   void taint();
+  void note_cause(const Resolution& text);
+  void log_giving_way() const;
 
   const ClientContext& client_;
   const SessionState& state_;
@@ -152,7 +170,10 @@ private:
   Checkpoint before_;                          // the exchanges in progress
   Checkpoint before_scan_;                     // the oversize message
   IsolationDefaults isolation_;
+  std::string cause_; // the first unexamined code behind Pin::Code, for the log
+  Hold hold_ = Hold::None;
   std::uint8_t failed_lookups_ = 0;
+  bool migrates_ = false;    // the client has sent DDL since its pins were last examined
   bool needs_probe_ = false; // a pin may have been added or removed since the last probe
   bool made_temp_ = false;   // the last change made a temporary relation, which must exist
   bool sql_prepared_ = false;

@@ -1,7 +1,9 @@
 #include "child/session/state_probe.h"
 
 #include "child/routing/catalog_lookup.h"
+#include "child/routing/unknown_code.h"
 #include "common/base/sqlstate.h"
+#include "common/shmem/mapping.h"
 #include "common/wire/encode.h"
 
 namespace weir::child {
@@ -53,8 +55,13 @@ void StateProbe::on_catalog(const InternalResult& result) {
   auto objects =
       result.error ? std::nullopt : lb::parse_catalog_rows(result.rows, client_.policy());
   if (!objects) {
-    client_.write_log(log::Level::Info, "cannot look up the code that the session has run: {}",
-                      result.error ? result.error->one_line() : "unexpected rows");
+    ++client_.services.runtime.context().mapping->status().lookup_failures;
+    // A timeout or a cancel request concerns only this session.
+    if (result.error && result.error->sqlstate != sqlstate::kQueryCanceled)
+      client_.services.unknown_code.on_lookup_failed(client_.catalog(), client_.now());
+    log_failure("cannot look up the code that the session has run, so its connection is probed and "
+                "reset after each transaction",
+                result);
     lookup_.reset();
     return effects_.on_lookup_failed();
   }
@@ -70,19 +77,26 @@ void StateProbe::on_state(Backend& backend, const InternalResult& result) {
   const std::optional<Findings> findings =
       result.error ? std::nullopt : parse_findings(result.rows);
   if (!findings) {
-    client_.write_log(log::Level::Info, "node {} does not tell what the session has there: {}",
-                      backend.node(), result.error ? result.error->one_line() : "unexpected rows");
-    return effects_.on_findings(nullptr);
+    log_failure("cannot query the session's state", result);
+    return effects_.on_probe_failed();
   }
   // What a SECURITY DEFINER function set with its owner's rights cannot be replayed.
   const auto set_by_code = [this](const std::string& name) {
     return !state_.has_set(name) && !state_.literal(name);
   };
   if (effects_.pins().has(Pin::Code) && std::ranges::any_of(findings->privileged, set_by_code))
-    return effects_.on_findings(nullptr);
+    return effects_.on_privileged_setting();
   backend.applied = state_.adopt(findings->parameters, parameters_.value("client_encoding"));
   statements_.on_probed(backend, findings->prepared);
-  effects_.on_findings(&*findings);
+  effects_.on_findings(*findings);
+}
+
+// A warning for each database and SQLSTATE. Repetitions are logged at a lower level.
+void StateProbe::log_failure(std::string_view what, const InternalResult& result) const {
+  const bool first = client_.services.unknown_code.first_warning(fmt::format(
+      "{}\n{}\n{}", client_.catalog(), what, result.error ? result.error->sqlstate : ""));
+  client_.write_log(first ? log::Level::Warning : log::Level::Debug1, "{}: {}", what,
+                    result.error ? result.error->one_line() : "unexpected rows");
 }
 
 } // namespace weir::child

@@ -32,6 +32,7 @@ private:
   SetupQueryPtr look_up(Backend& backend, std::span<const lb::Missing> names);
   void on_catalog(const InternalResult& result);
   void on_state(Backend& backend, const InternalResult& result);
+  void log_failure(std::string_view what, const InternalResult& result) const;
 
   const ClientContext& client_;
   const ConnectionSet& connections_;

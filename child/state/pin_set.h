@@ -29,14 +29,13 @@ public:
   Pin lasting() const {
     if (empty()) return Pin::None;
     for (const Pin pin : {Pin::Temporary, Pin::Code, Pin::HoldCursor, Pin::Listen, Pin::Locks}) {
-      if (has(pin)) return pin == Pin::Code && is_permanent() ? permanent_ : pin;
+      if (has(pin)) return pin == Pin::Code ? code_reason_ : pin;
     }
     return Pin::None;
   }
   bool survives_reconnect() const { return lasting() == Pin::None; }
-  // No probe can remove Pin::Code, for this reason. None revokes that.
-  void set_permanent(Pin reason) { permanent_ = reason; }
-  bool is_permanent() const { return permanent_ != Pin::None; }
+  // What lasting() reports for Pin::Code.
+  void set_code_reason(Pin reason) { code_reason_ = reason; }
 
   // While the names of all temporary tables are known, other tables can be read on a standby.
   void add_temporary() {
@@ -82,7 +81,7 @@ private:
 
   std::vector<std::string> temp_names_;
   unsigned bits_ = 0;
-  Pin permanent_ = Pin::None;
+  Pin code_reason_ = Pin::Code;
   bool knows_temp_names_ = false;
 };
 

@@ -82,7 +82,8 @@ struct SessionSnapshot {
   std::optional<Pair> pair;
   std::int64_t last_write = 0; // monotonic milliseconds
   std::uint64_t serial = 0;
-  bool check_deferred = false; // see ClientContext
+  bool check_deferred = false;          // see ClientContext
+  std::uint64_t nextval_connection = 0; // see SequenceTracker
 
   bool operator==(const SessionSnapshot&) const = default;
 };

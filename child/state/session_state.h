@@ -176,6 +176,10 @@ public:
     const Entry* entry = find(parameter);
     return entry != nullptr && !entry->is_reset;
   }
+  // The session's latest change is this SET statement.
+  bool ends_with(std::string_view replay) const {
+    return !entries_.empty() && entries_.back().replay == replay;
+  }
   std::vector<std::string> known_parameters() const;
 
   // What rebuilds the open transaction block elsewhere: BEGIN, SETs and SAVEPOINTs that succeeded

@@ -65,6 +65,7 @@ struct ServerStatus {
   std::atomic<std::uint64_t> connection_serial{0}; // children number clients and server connections
   // Clients that children have disconnected for max_total_client_state_size.
   std::atomic<std::uint64_t> memory_disconnects{0};
+  std::atomic<std::uint64_t> lookup_failures{0}; // on the connections of sessions
   // Children set these two.
   std::atomic<bool> warned_of_newer_server{false};
   std::atomic<bool> currval_called{false};    // or lastval(), on a shared connection

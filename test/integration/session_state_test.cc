@@ -222,6 +222,7 @@ protected:
     Settings all{
         {"pool_mode", "'transaction'"}, {"num_init_children", "1"}, {"max_pool", "1"},
         {"query_wait_timeout", "60"},   {"query_wait_notify", "0"}, {"admin_users", "'postgres'"}};
+    all["uncertain_pin_timeout"] = "60s"; // a busy machine must not make a pin give way
     all.insert(settings.begin(), settings.end());
     const Pgweir weir(cluster_, all);
     int served = 0;

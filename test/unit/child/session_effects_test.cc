@@ -15,7 +15,7 @@ TEST(PinSet, OnlyLastingPinsPreventAReconnect) {
   EXPECT_TRUE(pins.survives_reconnect());
   const PinSet::Checkpoint before = pins.checkpoint();
   pins.add(Pin::Locks, Pin::Code);
-  pins.set_permanent(Pin::Unseen);
+  pins.set_code_reason(Pin::Unseen);
   EXPECT_EQ(pins.lasting(), Pin::Unseen);
   pins.restore(before);
   EXPECT_EQ(pins.lasting(), Pin::Locks);
@@ -76,7 +76,7 @@ TEST_F(StateProbeTest, AFailedProbeKeepsThePin) {
   EXPECT_EQ(probes, 2); // the second one lifts statement_timeout
   EXPECT_EQ(effects.pin(false), Pin::Listen);
   const Findings nothing;
-  effects.on_findings(&nothing);
+  effects.on_findings(nothing);
   EXPECT_EQ(effects.pin(false), Pin::None);
 }
 
