@@ -215,17 +215,20 @@ ClientSession::Step ClientSession::answer_locally(const Batch& batch) {
     if (batch.more_follows || reply == LocalReply::Partial) scheduler_.yield();
   } else if (exchange_.at_sync_point() &&
              local_statements_.execute(batch, out) == LocalReply::Done) {
-    timers_.schedule(); // a SET may have changed a limit
-    const Step step = send_local_reply(batch, LocalReply::Done, out);
-    while (auto close = closing() ? nullptr : local_statements_.next_close())
-      start(std::move(close));
-    return step;
+    return finish_local_statement(batch, out);
   } else if (local_transaction_.may_handle(batch) && exchange_.at_sync_point()) {
     if (state_.has_local() || (!transaction_.idle() && state_.version() != state_.block_version()))
       parameters_.invalidate();
     reply = local_transaction_.execute(batch, out);
   }
   return reply == LocalReply::NeedsServer ? Step::Next : send_local_reply(batch, reply, out);
+}
+
+ClientSession::Step ClientSession::finish_local_statement(const Batch& batch, std::string& out) {
+  timers_.schedule(); // a SET may have changed a limit
+  const Step step = send_local_reply(batch, LocalReply::Done, out);
+  while (auto close = closing() ? nullptr : local_statements_.next_close()) start(std::move(close));
+  return step;
 }
 
 ClientSession::Step ClientSession::send_local_reply(const Batch& batch, LocalReply reply,

@@ -143,6 +143,7 @@ private:
   bool route_plain(Batch& batch);
   Step route(Batch& batch, RoutePlan& plan);
   Step answer_locally(const Batch& batch);
+  Step finish_local_statement(const Batch& batch, std::string& out);
   Step send_local_reply(const Batch& batch, LocalReply reply, std::string& out);
   Step admit(const Batch& batch, const RoutePlan& plan);
   Step admit_pipelined(const Batch& batch, const RoutePlan& plan);

@@ -102,8 +102,7 @@ TEST_F(PinsEndTest, code_of_a_known_kind_neither_pins_nor_leaks) {
            executes("format('DROP TABLE IF EXISTS old_%s', md5('x'))"),
            executes("replace('DROP TABLE IF EXISTS x', 'x', 'pins_end_none')"),
            "SELECT array_in('{1}', 23, -1) IS NULL",
-           "CREATE TABLE pins_end_migrated (); SELECT state_runs('SET app.tenant = ''seven''');"
-           "DROP TABLE pins_end_migrated"}) {
+           "CREATE TABLE moved (); SELECT state_runs('SET app.tenant = 7'); DROP TABLE moved"}) {
     SCOPED_TRACE(sql);
     owner.must(sql);
     ASSERT_TRUE(has_no_pin(weir)) << held_for(weir);
