@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::size_t kMaxResolutions = 20000;
 constexpr std::size_t kMaxFactsMemory = 24U << 20U;
-constexpr std::size_t kMaxContexts = 10000;
+constexpr std::size_t kMaxContexts = 50000; // 10,000 tenants with several paths each
 constexpr std::size_t kMaxLongFacts = 1000;
 
 std::uint32_t whole_seconds(Monotonic now) {

@@ -25,17 +25,21 @@ std::optional<std::string_view> ParseContext::setting(std::string_view name) con
 
 std::optional<std::vector<std::string>> ParseContext::search_path() const {
   // Another role has another "$user" and may lack access to some schemas.
-  if (state_.has_local_path() || state_.has_set("role") ||
-      state_.has_set("session_authorization") ||
+  const auto changed = [this](std::string_view name) {
+    const SessionState::Current now = state_.current(name);
+    return state_.has_set(name) || (state_.has_local_path() && (!now.known || now.value));
+  };
+  if (changed("role") || changed("session_authorization") ||
       std::ranges::any_of(client_.identity.key.fixed,
                           [](auto& one) { return is_identity(one.first); }))
     return std::nullopt;
-  if (const auto literal = state_.literal("search_path")) {
+  if (const auto literal = state_.current("search_path").value) {
     // The resolver keeps every path, so a huge one counts as unknown.
     if (literal->size() > 1024 || std::ranges::count(*literal, ',') >= 32) return std::nullopt;
     return path_of_literal(*literal, client_.identity.key.user);
   }
-  if (state_.has_set("search_path") || !client_.login->defaults_known) return std::nullopt;
+  if (state_.has_local_path() || state_.has_set("search_path") || !client_.login->defaults_known)
+    return std::nullopt;
   return client_.login->search_path;
 }
 
@@ -47,7 +51,8 @@ void ParseContext::refresh() {
   ++version_;
   const Inputs inputs{state_.version(), client_.login->checked_change,
                       client_.login->defaults_known, state_.has_local_path(), &client_.catalog()};
-  if (std::exchange(inputs_, inputs) == inputs) return;
+  // SET LOCAL does not change the version.
+  if (std::exchange(inputs_, inputs) == inputs && !state_.has_local_path()) return;
   // The server ignores case and punctuation in the name of an encoding.
   std::string encoding = lower(setting("client_encoding").value_or("utf8"));
   std::erase_if(encoding, [](unsigned char c) { return std::isalnum(c) == 0; });

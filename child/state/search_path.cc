@@ -1,6 +1,7 @@
 #include "child/state/search_path.h"
 
 #include <algorithm>
+#include <cctype>
 
 namespace weir::child {
 
@@ -32,12 +33,26 @@ std::vector<std::string> split_path(std::string_view text, const std::string& us
 
 std::optional<std::vector<std::string>> path_of_literal(std::string_view literal,
                                                         const std::string& user) {
-  const bool simple = std::all_of(literal.begin(), literal.end(), [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_' || c == '$' || c == ',' ||
-           c == ' ';
-  });
-  if (!simple) return std::nullopt;
-  return split_path(literal, user);
+  constexpr std::size_t kMaxNameBytes = 63;
+  if (!std::ranges::all_of(literal, [](char c) { return c >= ' ' && c <= '~'; }))
+    return std::nullopt;
+  std::string folded;
+  bool quoted = false;
+  for (const char c : literal) {
+    quoted ^= c == '"';
+    const bool plain = std::isalnum(static_cast<unsigned char>(c)) != 0 ||
+                       std::string_view("_$-, \"").find(c) != std::string_view::npos;
+    if (!quoted && !plain) return std::nullopt;
+    // The server takes a quote inside a word as a part of the name.
+    const bool in_word =
+        !folded.empty() && std::string_view(", \"").find(folded.back()) == std::string_view::npos;
+    if (c == '"' && quoted && in_word) return std::nullopt;
+    folded += !quoted && c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+  }
+  std::vector<std::string> path = split_path(folded, user);
+  const auto too_long = [](const std::string& name) { return name.size() > kMaxNameBytes; };
+  if (quoted || std::ranges::any_of(path, too_long)) return std::nullopt;
+  return path;
 }
 
 } // namespace weir::child

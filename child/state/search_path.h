@@ -12,8 +12,8 @@ namespace weir::child {
 // "$user".
 std::vector<std::string> split_path(std::string_view text, const std::string& user);
 
-// The same of a value as a session gave it, only where every way of giving it means the same:
-// lower-case words alone.
+// The same of a value as set_config() takes it: names without quotes are folded to lower case.
+// Nothing if it is malformed, is not printable ASCII, or has a name that the server would truncate.
 std::optional<std::vector<std::string>> path_of_literal(std::string_view literal,
                                                         const std::string& user);
 

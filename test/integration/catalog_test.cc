@@ -126,6 +126,8 @@ TEST_F(CatalogTest, a_body_is_judged_by_the_search_path) {
   another.must("SELECT set_config('search_path', 'public,a', false)");
   EXPECT_TRUE(weir_.reaches_standby(another, "SELECT uses_by_schema()"));
   another.must("SET search_path = \"Quoted\", public, a");
+  EXPECT_TRUE(weir_.reaches_standby(another, "SELECT uses_by_schema()"));
+  another.must("SET search_path = \"caf\xC3\xA9\", public, a");
   EXPECT_TRUE(stays_on_primary(another, "SELECT uses_by_schema()"))
       << "not read: every schema counts";
 }

@@ -18,8 +18,9 @@ TEST(SearchPath, OnlyWhatCannotBeMistakenIsReadFromASet) {
   EXPECT_EQ(path_of_literal("other, public", "u"), (Path{"other", "public"}));
   EXPECT_EQ(path_of_literal("$user,public", "u"), (Path{"u", "public"}));
   EXPECT_EQ(path_of_literal("", "u"), Path{});
-  for (const char* literal :
-       {"Other", "\"other\"", "a;b", "a\tb", "caf\xC3\xA9", "a'b", "a\"", "\"$user\", public"}) {
+  EXPECT_EQ(path_of_literal("Other, \"A-\"\"b\",\"$user\"", "u"), (Path{"other", "A-\"b", "u"}));
+  EXPECT_FALSE(path_of_literal(std::string(64, 'a'), "u").has_value());
+  for (const char* literal : {"a;b", "a\tb", "caf\xC3\xA9", "a'b", "a\"", "a\"B\"", "\"a"}) {
     EXPECT_FALSE(path_of_literal(literal, "u").has_value()) << literal;
   }
 }
