@@ -6,6 +6,7 @@
 #include "lb/builtin.h"
 #include "lb/catalog_graph.h"
 #include "lb/function_effects.h"
+#include "lb/table_name.h"
 
 namespace weir::lb {
 namespace {
@@ -42,10 +43,19 @@ template <typename Visit> void for_each_line(std::string_view list, Visit visit)
   }
 }
 
-void add_reach(const shmem::Reach& reach, Judgement& result) {
+// `homes`: the schemas in which the object that reaches these tables may be.
+void add_tables(std::string_view list, std::span<const std::string_view> homes, TableSet& tables) {
+  for_each_line(list, [&](std::string_view entry) {
+    if (homes.empty() || has_schema(entry)) return tables.add(bare_name(entry));
+    for (const std::string_view schema : homes) tables.add(table_in_schema(entry, schema));
+  });
+}
+
+void add_reach(const shmem::Reach& reach, std::span<const std::string_view> homes,
+               Judgement& result) {
   for_each_line(reach.parameters, [&](std::string_view name) { result.code.add_parameter(name); });
-  for_each_line(reach.tables_read, [&](std::string_view name) { result.reads.add(name); });
-  for_each_line(reach.tables_written, [&](std::string_view name) { result.writes.add(name); });
+  add_tables(reach.tables_read, homes, result.reads);
+  add_tables(reach.tables_written, homes, result.writes);
   result.code.add(CodeEffects(reach.effects));
   if (reach.reads_anywhere) result.reads.add_all();
 }
@@ -218,7 +228,22 @@ bool Judge::on_path(std::string_view schema) const {
   return !input_.search_path_known || std::find(path.begin(), path.end(), schema) != path.end();
 }
 
-Judgement Judge::user_fact(const shmem::SchemaFact& fact, Reason reason) const {
+Judge::Homes Judge::homes_of(const Name& name, const shmem::CatalogAnswer& answer,
+                             const shmem::SchemaFact& fact) const {
+  // A name that only one schema has stays bare, which takes fewer entries of shmem::RecentWrites.
+  const bool unique =
+      answer.schemas.size() == 1 && !fact.schema.starts_with(shmem::kSchemaSeparator);
+  if (unique || fact.schema.empty()) return {};
+  if (!name.schema.empty()) return {name.schema};
+  Homes homes;
+  if (!input_.search_path_known) return homes;
+  for (const std::string& schema : input_.search_path) {
+    if (includes_schema(fact.schema, schema)) homes.emplace_back(schema);
+  }
+  return homes;
+}
+
+Judgement Judge::user_fact(const shmem::SchemaFact& fact, Reason reason, const Homes& homes) const {
   bool plain = fact.plain;
   bool quiet = fact.plain || fact.quiet;
   for_each_line(fact.path_doubts, [&](std::string_view line) {
@@ -233,7 +258,7 @@ Judgement Judge::user_fact(const shmem::SchemaFact& fact, Reason reason) const {
   result.clock = fact.tells_time;
   result.user_defined = true;
   result.beyond = true;
-  add_reach(fact.on_use, result);
+  add_reach(fact.on_use, homes, result);
   if (!fact.on_use.known) result.reads.add_all();
   if (!fact.on_use.known && !quiet) result.code = CodeEffects::unknown_sql();
   if (plain) { // the rest of its reach needs another search path
@@ -243,9 +268,9 @@ Judgement Judge::user_fact(const shmem::SchemaFact& fact, Reason reason) const {
   return result;
 }
 
-Judgement Judge::user_relation(const shmem::SchemaFact& fact, const std::string& name,
-                               bool written) const {
-  Judgement result = user_fact(fact, Reason::NotPlainRelation);
+Judgement Judge::user_relation(const shmem::SchemaFact& fact, const std::string& name, bool written,
+                               const Homes& homes) const {
+  Judgement result = user_fact(fact, Reason::NotPlainRelation, homes);
   // An unlogged table, say, is no thing for a standby but runs nothing.
   if (fact.plain_to_write) result.effect = Verification::Harmless;
   if (fact.plain_to_write && !fact.on_use.known) result.code = {};
@@ -254,7 +279,7 @@ Judgement Judge::user_relation(const shmem::SchemaFact& fact, const std::string&
                 [&](std::string_view one) { result.row_functions.emplace_back(one); });
   if (!written) return result;
   if (!fact.plain_to_write) result.effect = Verification::Opaque;
-  add_reach(fact.on_write, result);
+  add_reach(fact.on_write, homes, result);
   if (fact.on_write.known) return result;
   result.writes.add(name);
   if (!fact.draws_nothing) result.code.add(Effect::CallsNextval, Effect::CallsCurrval);
@@ -278,7 +303,7 @@ Judgement Judge::relation(const Name& name, bool written) const {
       add(result, system_relation(fact.schema, name.name, written));
       continue;
     }
-    add(result, user_relation(fact, name.name, written));
+    add(result, user_relation(fact, name.name, written, homes_of(name, answer, fact)));
   }
   // Made by an open transaction, temporary, or a mistake: the primary says which.
   if (found) return result;
@@ -323,7 +348,7 @@ Judgement Judge::function_by_catalog(const Name& name) const {
     if (fact.builtin) {
       add(result, own_function(name.name));
     } else {
-      add(result, user_fact(fact, Reason::UserFunction));
+      add(result, user_fact(fact, Reason::UserFunction, homes_of(name, answer, fact)));
     }
   }
   if (found || (name.schema.empty() && is_newer_syntax(name.name))) return result;

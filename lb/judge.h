@@ -44,9 +44,13 @@ private:
   bool may_mean(const parser::Name& name, std::string_view schema) const;
   bool catalog_first(const parser::Name& name) const;
   bool on_path(std::string_view schema) const;
-  Judgement user_fact(const shmem::SchemaFact& fact, Reason reason) const;
-  Judgement user_relation(const shmem::SchemaFact& fact, const std::string& name,
-                          bool written) const;
+  // The schemas in which a name may find the object of a fact; empty if they could be any.
+  using Homes = std::vector<std::string_view>;
+  Homes homes_of(const parser::Name& name, const shmem::CatalogAnswer& answer,
+                 const shmem::SchemaFact& fact) const;
+  Judgement user_fact(const shmem::SchemaFact& fact, Reason reason, const Homes& homes = {}) const;
+  Judgement user_relation(const shmem::SchemaFact& fact, const std::string& name, bool written,
+                          const Homes& homes) const;
   Reason encoding_or(Reason reason) const {
     return input_.foreign_encoding ? Reason::ForeignEncoding : reason;
   }

@@ -4,6 +4,7 @@
 
 #include "lb/builtin.h"
 #include "lb/function_effects.h"
+#include "lb/table_name.h"
 #include "parser/names.h"
 
 namespace weir::lb {
@@ -18,6 +19,7 @@ public:
       : catalog_(catalog), roots_(roots) {}
 
   Reachable run() {
+    home_ = common_schema();
     for (const ObjectId root : roots_) enqueue(root, kAlways);
     while (!queue_.empty()) {
       for (; !queue_.empty(); queue_.pop_front())
@@ -35,6 +37,18 @@ private:
   using Condition = std::string_view;
   static constexpr Condition kAlways = "";
   static constexpr Condition kAnyPath = "\n"; // a function has set the path for all that it calls
+
+  // Empty if the roots are in several schemas.
+  std::string_view common_schema() const {
+    std::string_view schema;
+    for (const ObjectId root : roots_) {
+      const auto object = catalog_.by_id.find(root);
+      if (object == catalog_.by_id.end()) return {};
+      if (!schema.empty() && schema != object->second.schema) return {};
+      schema = object->second.schema;
+    }
+    return schema;
+  }
 
   void enqueue(ObjectId id, Condition condition) {
     ++out_.steps;
@@ -117,7 +131,8 @@ private:
           family.push_back(found);
       }
       if (top && relation.relation_kind != 'v')
-        (written ? out_.writes : out_.reads).add(member->name);
+        (written ? out_.writes : out_.reads)
+            .add(member->schema == home_ ? member->name : table_in_schema(member->name, {}));
     }
   }
 
@@ -190,8 +205,8 @@ private:
   // It is temporary, or the code creates it, or the code fails.
   void add_absent(ObjectKind kind, const parser::Name& name, Condition condition) {
     CodeEffects code;
-    if (kind == ObjectKind::Read) out_.reads.add(name.name);
-    if (kind == ObjectKind::Written) out_.writes.add(name.name);
+    if (kind == ObjectKind::Read) out_.reads.add(table_in_schema(name.name, {}));
+    if (kind == ObjectKind::Written) out_.writes.add(table_in_schema(name.name, {}));
     if (kind == ObjectKind::Written ||
         (kind == ObjectKind::Function && !is_newer_syntax(name.name)))
       code.add(Effect::NeedsPrimary);
@@ -202,6 +217,7 @@ private:
 
   const CatalogObjects& catalog_;
   std::span<const ObjectId> roots_;
+  std::string_view home_; // the schema of the roots
   std::set<std::pair<ObjectId, Condition>> seen_;
   std::deque<std::pair<ObjectId, Condition>> queue_;
   std::set<std::uint32_t> fields_;

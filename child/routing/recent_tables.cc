@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/shmem/mapping.h"
+#include "lb/table_name.h"
 
 namespace weir::child {
 namespace {
@@ -17,11 +18,9 @@ std::uint64_t key_of(std::string_view database, std::string_view name) {
   return (shmem::written_key(database, name) & ~std::uint64_t{1}) | (name == kSomeTable ? 1U : 0U);
 }
 
-TableKeys keys_of(std::string_view database, const lb::TableSet& tables, std::string_view extra) {
-  TableKeys keys;
-  for (const std::string& name : tables.names()) keys.push_back(key_of(database, name));
-  if (!keys.empty()) keys.push_back(key_of(database, extra));
-  return keys;
+// Of a write to the table of that name in any one schema. Reads of the bare name depend on it.
+std::uint64_t some_schema_key(std::string_view database, std::string_view entry) {
+  return key_of(database, lb::table_in_schema(lb::bare_name(entry), {}));
 }
 
 } // namespace
@@ -29,13 +28,28 @@ TableKeys keys_of(std::string_view database, const lb::TableSet& tables, std::st
 TableKeys read_keys(std::string_view database, const lb::Resolved& read) {
   if (read.reads.all()) return {key_of(database, kSomeTable)};
   if (read.reads.empty() && read.uses_user_objects) return {key_of(database, kAllTables)};
-  return keys_of(database, read.reads, kAllTables);
+  TableKeys keys;
+  for (const std::string& entry : read.reads.names()) {
+    keys.push_back(key_of(database, lb::bare_name(entry)));
+    keys.push_back(lb::has_schema(entry) ? key_of(database, entry)
+                                         : some_schema_key(database, entry));
+  }
+  if (!keys.empty()) keys.push_back(key_of(database, kAllTables));
+  return keys;
 }
 
 TableKeys write_keys(std::string_view database, const lb::TableSet& tables) {
-  if (!tables.all()) return keys_of(database, tables, kSomeTable);
-  const auto keys = unknown_write_keys(database);
-  return {keys.begin(), keys.end()};
+  if (tables.all()) {
+    const auto keys = unknown_write_keys(database);
+    return {keys.begin(), keys.end()};
+  }
+  TableKeys keys;
+  for (const std::string& entry : tables.names()) {
+    keys.push_back(key_of(database, entry));
+    if (lb::has_schema(entry)) keys.push_back(some_schema_key(database, entry));
+  }
+  if (!keys.empty()) keys.push_back(key_of(database, kSomeTable));
+  return keys;
 }
 
 std::array<std::uint64_t, 2> unknown_write_keys(std::string_view database) {

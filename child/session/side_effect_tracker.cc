@@ -60,6 +60,20 @@ bool makes_lasting_temp(const parser::Statement& statement) {
          statement.temp_use == parser::TempUse::Names && !statement.on_commit_drop;
 }
 
+// The end of a transaction or savepoint undoes SET LOCAL, and may undo SET.
+bool may_change_path(const Resolution* text, bool in_transaction) {
+  using enum StatementKind;
+  const auto sets_path = [](const parser::SetChange& change) {
+    return change.parameter.empty() || change.parameter == "search_path" ||
+           is_identity(change.parameter);
+  };
+  return text != nullptr &&
+         std::ranges::any_of(text->facts->facts.statements, [&](const auto& one) {
+           return one.kind == Discard || std::ranges::any_of(one.sets, sets_path) ||
+                  (in_transaction && is_one_of(one.kind, Commit, Rollback, RollbackTo, TwoPhase));
+         });
+}
+
 // Parse, unlike PREPARE, accepts any statement.
 bool is_preparable(const parser::Statement& statement) {
   using enum StatementKind;
@@ -148,6 +162,11 @@ void SideEffectTracker::on_sent(Backend& backend, const Batch& batch, const Rout
     if (exchange_.at_sync_point() && backend.status == 'I' && !attempt.aside()) on_commit();
     add_batch(batch, plan);
   }
+  path_may_change_ |= plan.any([open = !transaction_.idle()](const RoutePlan::Entry& one) {
+    return may_change_path(one.text, open) || may_change_path(one.executed, open);
+  });
+  // pgweir itself may have answered a ROLLBACK TO.
+  path_may_change_ |= transaction_.deferred() && state_.has_savepoints();
   backend.tainted |= plan.any([](auto& one) { return one.text->resolved.outlives_reset; });
   sequences_.on_sent(backend, batch, plan, has_lookups());
 }
@@ -345,7 +364,8 @@ void SideEffectTracker::on_ready(Backend& backend, bool settings_changed) {
     if (!pins_.has(Pin::HoldCursor)) pins_.remove(Pin::Cursor);
     changes_.on_transaction_end();
   }
-  if (settings_changed) parsing_.refresh();
+  if (settings_changed || path_may_change_) parsing_.refresh();
+  if (exchange_.idle()) path_may_change_ = false;
   if (!last) return;
   if (!exchange_.idle()) before_ = checkpoint(); // an unfinished batch follows
 

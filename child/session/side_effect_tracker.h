@@ -47,6 +47,10 @@ public:
         connections_(connections), listen_(listen), parsing_(parsing) {}
 
   const PinSet& pins() const { return pins_; }
+  // The statements sent last run with the search path for which they were resolved.
+  bool knows_search_path() const {
+    return !path_may_change_ && !pins_.has(Pin::Code) && !has_lookups();
+  }
   // Why the primary connection stays with the client between transactions, or None.
   Pin pin(bool unrepeatable_statements) const;
   const SequenceTracker& sequences() const { return sequences_; }
@@ -163,7 +167,8 @@ private:
   ParseContext& parsing_;
   PinSet pins_;
   SequenceTracker sequences_{client_, transaction_};
-  parser::CodeEffects code_; // behind Pin::Code
+  parser::CodeEffects code_;     // behind Pin::Code
+  bool path_may_change_ = false; // by a statement of an unfinished exchange
   CatalogChanges changes_{client_};
   std::vector<lb::Unverified> unverified_;
   std::vector<lb::Unverified> unverified_now_; // of the exchanges in progress

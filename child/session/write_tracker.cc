@@ -1,6 +1,7 @@
 #include "child/session/write_tracker.h"
 
 #include "child/routing/write_predictor.h"
+#include "lb/table_name.h"
 
 namespace weir::child {
 namespace {
@@ -19,7 +20,7 @@ void WriteTracker::on_sent(const Backend& backend, const Batch& batch, const Rou
   if (plan.opening != 0) opening_ = plan.opening;
   if (batch.extended() && !batch.has_execute()) return;
   for (const RoutePlan::Entry& entry : plan.entries) {
-    if (entry.executed != nullptr) add_keys({entry.text->writes.data(), entry.text->writes.size()});
+    if (entry.executed != nullptr) add_tables(*entry.text);
     add(entry.executed != nullptr ? *entry.executed : *entry.text, entry.executed != nullptr);
   }
   // A read that a standby has refused may write after all.
@@ -41,6 +42,14 @@ void WriteTracker::add_keys(std::span<const std::uint64_t> keys) {
   }
 }
 
+void WriteTracker::add_tables(const Resolution& text) {
+  const lb::TableSet& tables = text.resolved.writes;
+  if (effects_.knows_search_path() || std::ranges::none_of(tables.names(), lb::has_schema))
+    return add_keys({text.writes.data(), text.writes.size()});
+  const TableKeys keys = write_keys(client_.catalog(), lb::in_all_schemas(tables));
+  add_keys({keys.data(), keys.size()});
+}
+
 void WriteTracker::add_unknown() {
   written_.add_everything();
   add_keys(unknown_write_keys(client_.catalog()));
@@ -48,8 +57,7 @@ void WriteTracker::add_unknown() {
 
 void WriteTracker::add(const Resolution& text, bool executed) {
   const parser::Statement* only = only_statement(text.facts);
-  if (executed || only == nullptr || only->kind != parser::StatementKind::Prepare)
-    add_keys({text.writes.data(), text.writes.size()});
+  if (executed || only == nullptr || only->kind != parser::StatementKind::Prepare) add_tables(text);
   if (std::ranges::any_of(text.facts->facts.statements, is_execute)) add_unknown();
   apply_mode(text, executed);
 }

@@ -56,6 +56,7 @@ public:
 private:
   lb::WriteKeeps mode() const { return client_.policy().write_keeps(); }
   void add_keys(std::span<const std::uint64_t> keys);
+  void add_tables(const Resolution& text);
   void add_unknown();
   void apply_mode(const Resolution& text, bool executed);
   void publish();

@@ -4,6 +4,7 @@
 #include <list>
 
 #include "test/support/pgweir.h"
+#include "test/support/replay.h"
 
 namespace weir::test {
 namespace {
@@ -40,6 +41,65 @@ TEST(ManySchemasTest, pool_and_balance_like_one_schema) {
   client.must("SET search_path = s8");
   EXPECT_EQ(target("SELECT * FROM report"), "primary");
   EXPECT_TRUE(weir.reaches_standby(client, "SELECT * FROM orders"));
+}
+
+// s3.orders is a child of s4.orders, and the view of s2 reads the table of s1.
+constexpr const char* kFewTenants = R"(
+CREATE SCHEMA s1; CREATE SCHEMA s2; CREATE SCHEMA s3; CREATE SCHEMA s4; CREATE SCHEMA "T-5";
+CREATE TABLE s1.orders (id int); CREATE TABLE s2.orders (id int); CREATE TABLE s4.orders (id int);
+CREATE TABLE s3.orders () INHERITS (s4.orders); CREATE TABLE "T-5".orders (id int);
+CREATE VIEW s1.report AS TABLE s1.orders; CREATE VIEW s2.report AS TABLE s1.orders;
+CREATE VIEW "T-5".report AS TABLE "T-5".orders;
+CREATE FUNCTION public.enter() RETURNS text LANGUAGE sql AS $$SELECT set_config('search_path', 's1', true)$$)";
+
+TEST(ManySchemasTest, a_write_holds_back_only_the_reads_of_its_schema) {
+  const Cluster cluster;
+  Connection direct(cluster.conninfo(0));
+  direct.must(kFewTenants);
+  Pgweir weir(cluster, {{"pool_mode", "transaction"}, {"causal_reads", "global"}});
+  Connection writer(weir.conninfo());
+  Connection reader(weir.conninfo());
+  reader.must("SET search_path = \"T-5\", public");
+  const std::string insert = "INSERT INTO orders VALUES (1)";
+  const std::string other = "SELECT count(*) FROM report";
+  struct Case {
+    std::vector<std::string> statements; // they start with search_path = s2
+    bool schema_is_certain;
+  };
+  const std::vector<Case> cases = {
+      {{"INSERT INTO s1.orders VALUES (1)"}, true},
+      {{"SET search_path = S1, public", insert}, true},
+      {{"SELECT set_config('search_path', 'S1', false)", insert}, true},
+      {{"BEGIN", "SET LOCAL search_path = s4", "SET LOCAL search_path = s1", insert, "COMMIT"},
+       true},
+      {{"BEGIN", "SELECT set_config('search_path', 's1', true)", "SAVEPOINT a",
+        "SET LOCAL search_path = s2", "ROLLBACK TO a", insert, "COMMIT"},
+       true},
+      {{"SET search_path = s1", "BEGIN", "SET LOCAL search_path = s2", "COMMIT", insert}, true},
+      {{"SET search_path = s1; " + insert}, false},
+      {{"SET search_path = s1", "BEGIN", "SET LOCAL search_path = s2", "COMMIT; " + insert}, false},
+      {{"BEGIN", "SELECT public.enter()", insert, "COMMIT"}, false},
+      {{"INSERT INTO s3.orders VALUES (1)"}, false}};
+  const auto run = [&](const Case& one) {
+    writer.must("SET search_path = s2");
+    for (const std::string& sql : one.statements) writer.must(sql);
+  };
+  for (const Case& one : cases) run(one); // an unknown name would count for the whole database
+  for (const Case& one : cases) {
+    SCOPED_TRACE(testing::PrintToString(one.statements));
+    const std::vector<std::string> reads = {"SELECT count(*) FROM s1.orders",
+                                            "SELECT count(*) FROM s2.report",
+                                            "SELECT count(*) FROM s4.orders", other};
+    for (const std::string& sql : reads) ASSERT_TRUE(weir.reaches_standby(reader, sql)) << sql;
+    const PausedReplay paused(cluster);
+    run(one);
+    for (const std::string& sql : reads) {
+      if (sql == other) continue;
+      EXPECT_EQ(reader.value(sql), direct.value(sql)) << sql;
+    }
+    if (!one.schema_is_certain) continue;
+    EXPECT_NE(reader.exec("SHOW ROUTE $$" + other + "$$").rows.at(0).at(0).value_or(""), "primary");
+  }
 }
 
 } // namespace
