@@ -60,6 +60,7 @@ public:
     const shmem::SchemaFact together = schemas.empty() ? shmem::SchemaFact{} : describe(rest);
     for (const auto& [schema, roots] : schemas)
       add_schema(schema, roots.builtin ? describe(roots) : together);
+    fact_.steps = steps_;
     // ObjectKind::AnyRelation depends on everything, which an empty list means.
     if (!any_relation_) fact_.dependencies.assign(names_.begin(), names_.end());
   }

@@ -20,6 +20,7 @@ struct CatalogFact {
   std::vector<shmem::SchemaFact> schemas;
   std::vector<std::string> dependencies; // see CatalogFacts::insert()
   std::list<std::string> texts;          // what the views in `schemas` point to
+  std::size_t steps = 0;                 // objects visited for it: a measure of its cost
 
   CatalogFact() = default;
   CatalogFact(CatalogFact&&) = default;

@@ -25,6 +25,12 @@ constexpr std::chrono::seconds kLongest{10};
 // large the catalogue is.
 constexpr std::chrono::milliseconds kCompareEvery{200};
 constexpr int kCompareShare = 120;
+// A migration discards the same names again and again. After an expensive lookup each child rests,
+// so that all of them together spend at most one part in kLookupShare of the time on such lookups.
+// The rest ends early once the catalog has not changed for kMigrationOver.
+constexpr std::size_t kExpensiveSteps = 200;
+constexpr int kLookupShare = 25;
+constexpr std::chrono::seconds kMigrationOver{10};
 
 // Somebody waits for the answer: reads that could leave the primary (for nodes that are there, or
 // come back), or connections that are given back only once it is known what was done on them.
@@ -65,7 +71,7 @@ void CatalogLookup::want(const std::string& database, std::span<const lb::Missin
     if (state.wanted.size() >= kMaxWanted) break;
     const std::string id = id_of(name);
     if (state.rejected.contains(id) || !state.known.insert(id).second) continue;
-    state.wanted.push_back(name);
+    (state.expensive.contains(id) ? state.postponed : state.wanted).push_back(name);
     state.last_name = services_.runtime.loop().now();
   }
   if (is_awaited(services_)) run(state); // otherwise sweep() asks
@@ -75,9 +81,18 @@ bool CatalogLookup::will_answer(const std::string& database,
                                 std::span<const lb::Missing> names) const {
   if (services_.credentials.service_user().empty() || config::is_direct_catalog(database))
     return false;
+  if (is_expensive(database, names)) return false;
   const auto it = databases_.find(database);
   const auto rejected = [&](const auto& name) { return it->second.rejected.contains(id_of(name)); };
   return it == databases_.end() || (!it->second.failing && std::ranges::none_of(names, rejected));
+}
+
+bool CatalogLookup::is_expensive(const std::string& database,
+                                 std::span<const lb::Missing> names) const {
+  const auto it = databases_.find(database);
+  return it != databases_.end() && std::ranges::any_of(names, [&](const lb::Missing& name) {
+           return it->second.expensive.contains(id_of(name));
+         });
 }
 
 bool CatalogLookup::ask_again(const std::string& database, const lb::Missing& name) {
@@ -103,8 +118,20 @@ void CatalogLookup::suspect(const std::string& database) {
   run(state);
 }
 
+// One name at a time, so that a rest can follow each.
+void CatalogLookup::resume_postponed(Database& database, Monotonic now) {
+  if (database.postponed.empty() || database.busy || database.graph || !database.wanted.empty())
+    return;
+  const std::uint64_t epoch = shared_facts(services_.runtime).epoch();
+  if (std::exchange(seen_epoch_, epoch) != epoch) changed_at_ = now;
+  if (now < database.rest_until && now - changed_at_ < kMigrationOver) return;
+  database.wanted.push_back(std::move(database.postponed.front()));
+  database.postponed.erase(database.postponed.begin());
+}
+
 void CatalogLookup::run(Database& database) {
   const Monotonic now = services_.runtime.loop().now();
+  resume_postponed(database, now);
   const bool compares = database.suspect && now >= database.compare_at;
   if (database.busy || now < database.retry_at ||
       (database.wanted.empty() && !database.graph && !compares))
@@ -133,6 +160,7 @@ void CatalogLookup::admit(Database& database) {
   if (database.graph == nullptr) {
     database.graph = std::make_unique<lb::CatalogGraph>();
     database.graph_since = now;
+    database.spent = {};
     database.epoch = epoch;
     if (database.one_by_one > 0) limit = 1;
     database.one_by_one -= limit == 1 ? 1 : 0;
@@ -151,6 +179,11 @@ void CatalogLookup::take_facts(Database& database) {
   const std::vector<lb::CatalogFact> facts = database.graph->take_facts();
   publish(database.name, database.epoch, facts);
   for (const lb::CatalogFact& fact : facts) {
+    if (fact.steps < kExpensiveSteps) {
+      database.expensive.erase(id_of(fact.name));
+    } else if (database.expensive.size() < kMaxWanted) {
+      database.expensive.insert(id_of(fact.name));
+    }
     database.known.erase(id_of(fact.name));
     if (!fact.schemas.empty()) database.doubted.erase(id_of(fact.name));
   }
@@ -269,8 +302,15 @@ void CatalogLookup::answered(Database& database, const Result<QueryRows>& rows) 
     }
     return;
   }
+  const std::vector<lb::Missing> names = database.graph->names();
   database.graph->add(std::move(*objects));
   take_facts(database);
+  const Monotonic end = monotonic_now(); // the loop's clock does not include the analysis
+  database.spent += end - database.sent_at;
+  if (!is_expensive(database.name, names)) return;
+  const auto share = kLookupShare * services_.runtime.config().num_init_children;
+  database.rest_until =
+      std::max(database.rest_until, end) + share * std::exchange(database.spent, {});
 }
 
 void CatalogLookup::give_up(Database& database, std::string_view cause) {
@@ -279,6 +319,7 @@ void CatalogLookup::give_up(Database& database, std::string_view cause) {
   database.failing = true;
   database.retry_at = services_.runtime.loop().now() + kLookupRetry;
   database.wanted.clear(); // they are wanted again when they are met again
+  database.postponed.clear();
   database.graph.reset();
   database.known.clear();
   database.doubted.clear();
@@ -298,8 +339,8 @@ void CatalogLookup::sweep(Monotonic now) {
   for (auto& [name, database] : databases_) {
     std::erase_if(database.rejected, [now](const auto& one) { return now >= one.second; });
     if (now - database.sent_at >= kRejectedFor && database.known.empty()) database.doubted.clear();
-    if (database.suspect || now - database.last_name >= kLookupPause ||
-        now - database.waits_since >= kLongest)
+    if (database.suspect || !database.postponed.empty() ||
+        now - database.last_name >= kLookupPause || now - database.waits_since >= kLongest)
       run(database);
   }
 }

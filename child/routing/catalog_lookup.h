@@ -25,6 +25,9 @@ public:
   // False if these names cannot be looked up, or the last lookup in the database failed. A session
   // must then not keep a server connection while it waits for them.
   bool will_answer(const std::string& database, std::span<const lb::Missing> names) const;
+  // One of the names took much work last time, usually because many schemas have it. Such lookups
+  // are spaced out, so a session must neither wait for them nor run them itself.
+  bool is_expensive(const std::string& database, std::span<const lb::Missing> names) const;
   // NAME was used, though the catalogue is said not to have it: it may be younger than that answer.
   // True: it is asked for anew; false: it was, and is not there.
   bool ask_again(const std::string& database, const lb::Missing& name);
@@ -48,6 +51,10 @@ private:
     std::set<std::string> known;               // wanted or in the graph
     std::set<std::string> doubted;             // asked for anew
     std::map<std::string, Monotonic> rejected; // by the server: not asked for until then
+    std::set<std::string> expensive;           // see is_expensive()
+    std::vector<lb::Missing> postponed;        // expensive names that are wanted
+    Monotonic::duration spent{};               // on the graph, and not yet added to rest_until
+    Monotonic rest_until{};                    // no expensive lookup starts before
     // names at the head of `wanted` to be asked each alone: together they failed
     std::size_t one_by_one = 0;
     bool busy = false;
@@ -68,6 +75,7 @@ private:
   Database& entry(const std::string& name);
   void sweep_direct(Monotonic now);
   void run(Database& database);
+  void resume_postponed(Database& database, Monotonic now);
   void send(Database& database, std::string sql, std::string_view setup, ServiceClient::Done done);
   bool still_needed(const Database& database) const;
   void admit(Database& database);
@@ -85,6 +93,8 @@ private:
   bool warned_ = false;
   bool suspects_direct_ = false;
   Monotonic flush_at_{};
+  std::uint64_t seen_epoch_ = 0;
+  Monotonic changed_at_{}; // when seen_epoch_ was first seen
   bool asked_standby_ = false;
   CallbackGuard guard_;
 };

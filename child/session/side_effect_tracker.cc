@@ -467,7 +467,8 @@ std::vector<lb::Missing> SideEffectTracker::unanswered_lookups() {
         (!missing.empty() &&
          client_.services.catalog_lookup.will_answer(client_.catalog(), missing)))
       return false;
-    if (!missing.empty() && may_look_up) {
+    if (!missing.empty() && may_look_up &&
+        !client_.services.catalog_lookup.is_expensive(client_.catalog(), missing)) {
       names.insert(names.end(), missing.begin(), missing.end());
       return false;
     }

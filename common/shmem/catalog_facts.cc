@@ -426,12 +426,26 @@ bool CatalogFacts::find_in(std::uint32_t generation, std::span<const std::uint64
                            std::vector<std::uint64_t>& buffer) const {
   const std::uint64_t head = load(*head_of(generation, key[0]), std::memory_order_acquire);
   if (upper_of(head) != generation) return false;
+  // During a migration every statement finds the same outdated fact, which may list thousands of
+  // schemas. Its dependencies come first. They are read unverified, since unknown is never wrong.
+  const auto is_large_and_outdated = [&](std::uint32_t at) {
+    constexpr std::size_t kLargeWords = 512;
+    std::uint64_t* slot = slot_at(generation, at);
+    const std::size_t words = upper_of(load(slot[1]));
+    if (words < kLargeWords || words > (header_->arena_bytes - at) / 8) return false;
+    const std::size_t start = 3 + key.size();
+    buffer.resize(2 + std::min<std::uint64_t>(load(slot[start + 1]), kMaxDependencies));
+    for (std::size_t i = 0; i < buffer.size(); ++i) buffer[i] = load(slot[start + i]);
+    std::span<const std::uint64_t> value(buffer);
+    return !is_current(value);
+  };
   std::uint32_t offset = lower_of(head);
   for (int step = 0; step < kMaxSteps; ++step) {
     const bool inside = offset >= kFirstOffset && offset % 8 == 0 &&
                         offset <= header_->arena_bytes - kPrefixWords * 8;
     if (!inside) return false;
     std::uint64_t* slot = slot_at(generation, offset);
+    if (load(slot[3]) == key[0] && is_large_and_outdated(offset)) return false;
     if (load(slot[3]) == key[0] && copy_slot(generation, offset, buffer) &&
         buffer.size() > 3 + key.size() && std::equal(key.begin(), key.end(), buffer.begin() + 3)) {
       return true;

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include <list>
+#include <set>
 
 #include "test/support/pgweir.h"
 #include "test/support/replay.h"
@@ -100,6 +101,33 @@ TEST(ManySchemasTest, a_write_holds_back_only_the_reads_of_its_schema) {
     if (!one.schema_is_certain) continue;
     EXPECT_NE(reader.exec("SHOW ROUTE $$" + other + "$$").rows.at(0).at(0).value_or(""), "primary");
   }
+}
+
+TEST(ManySchemasTest, a_migration_causes_few_lookups) {
+  constexpr int kMigrated = 40;
+  const Cluster cluster;
+  Connection direct(cluster.conninfo(0));
+  direct.must(kTenants);
+  cluster.wait_replayed();
+  Pgweir weir(
+      cluster,
+      {{"pool_mode", "transaction"}, {"default_pool_size", "1"}, {"num_init_children", "1"}});
+  Connection migration(weir.conninfo());
+  Connection reader(weir.conninfo());
+  const std::string read = "SELECT * FROM s1.orders";
+  ASSERT_TRUE(weir.reaches_standby(reader, read));
+
+  Connection admin(cluster.conninfo(0, "postgres"));
+  std::set<std::string> lookups; // their start times
+  for (int i = 1; i <= kMigrated; ++i) {
+    migration.must("ALTER TABLE s" + std::to_string(i) + ".orders ADD note text");
+    reader.must(read);
+    lookups.insert(admin.value(
+        "SELECT max(query_start) FROM pg_stat_activity "
+        "WHERE query LIKE '%EXECUTE weir_objects%orders%' AND pid <> pg_backend_pid()"));
+  }
+  EXPECT_LT(lookups.size(), kMigrated / 4U);
+  EXPECT_TRUE(weir.reaches_standby(reader, read));
 }
 
 } // namespace
