@@ -51,6 +51,10 @@ bool read_committed(TransactionModes::Isolation isolation) {
          isolation == TransactionModes::Isolation::ReadUncommitted;
 }
 
+bool is_repeatable(const TransactionModes& modes) {
+  return modes.isolation == TransactionModes::Isolation::RepeatableRead;
+}
+
 std::optional<Reason> objection_of_hint(const Hint& hint) {
   if (hint.kind == Hint::Kind::NoLoadBalance) return Reason::HintNoLoadBalance;
   if (hint.kind == Hint::Kind::Primary) return Reason::HintPrimary;
@@ -81,8 +85,11 @@ public:
       if (const auto objection = open()) return objection;
     }
     if (item.primary_pattern) return Reason::PrimaryPattern;
-    if (item.kept_by_write && statement.kind != StatementKind::Show && is_read(statement, item))
+    const bool declares = statement.kind == StatementKind::DeclareCursor && may_tie();
+    if (item.kept_by_write && statement.kind != StatementKind::Show &&
+        (declares || is_read(statement, item)))
       return item.kept_by_write;
+    if (declares && !statement.with_hold) return read(statement, item.resolved);
     const bool sets = statement.kind == StatementKind::Set ||
                       statement.kind == StatementKind::Reset ||
                       (statement.kind == StatementKind::Select && !statement.sets.empty());
@@ -115,26 +122,39 @@ public:
         modes_.isolation != TransactionModes::Isolation::Unset && read_committed(modes_.isolation);
     const bool usual =
         explicit_level || (read_committed(modes_.isolation) && !session_.unusual_isolation);
+    const bool repeatable = is_repeatable(modes_) && session_.repeatable_reads && may_tie();
     // A standby refuses to be told READ WRITE.
-    if (modes_.read_only == Tristate::No || !usual) return Reason::BeginReadWrite;
+    if (modes_.read_only == Tristate::No || !(usual || repeatable)) return Reason::BeginReadWrite;
     if (modes_.read_only == Tristate::Unset && session_.transactions_kept)
       return Reason::TransactionsKept;
     if (const auto objection = objection_of_session(session_)) return objection;
     if (session_.may_have_temp) return Reason::TempObjects;
     block_ = Block::Open;
     opened_ = true;
+    repeatable_ |= repeatable;
     return std::nullopt;
   }
 
   bool opened() const { return opened_; }
   bool only_empty() const { return only_empty_; }
+  // Adds the modes of the transaction in which the exchange runs.
+  Target with_modes(Target target) const {
+    target.read_only = session_.allows_ties && modes_.read_only == Tristate::Yes;
+    target.repeatable = target.read_only && (repeatable_ || is_repeatable(modes_));
+    return target;
+  }
 
 private:
+  // No write can follow, so the transaction may depend on its standby.
+  bool may_tie() const {
+    return session_.allows_ties && block_ != Block::None && modes_.read_only == Tristate::Yes;
+  }
+
   std::optional<Reason> begin(const Statement& statement) {
     // the server's warning is the primary's to give
     if (block_ != Block::None) return Reason::TransactionControl;
     if (statement.opaque_effects || !statement.sets.empty()) return Reason::BeginReadWrite;
-    modes_ = statement.transaction;
+    modes_ = with_defaults(statement.transaction, session_.default_modes);
     block_ = Block::Opening;
     return std::nullopt;
   }
@@ -179,7 +199,7 @@ private:
     if (resolved == nullptr) return Reason::CatalogPending;
     if (resolved->verdict != Verdict::Plain) return resolved->reason;
     if (session_.may_have_temp && resolved->late_names) return Reason::TempObjects;
-    if (block_ != Block::None && (statement.now_like || resolved->tells_time))
+    if (block_ != Block::None && !may_tie() && (statement.now_like || resolved->tells_time))
       return Reason::NowInBlock;
     if (state_changed_) return Reason::StateThenRead;
     return std::nullopt;
@@ -209,6 +229,9 @@ private:
     case StatementKind::Savepoint:
     case StatementKind::Release: return std::nullopt;
     case StatementKind::RollbackTo: state_changed_ = true; return std::nullopt;
+    case StatementKind::Fetch:
+    case StatementKind::CloseCursor:
+      return may_tie() ? std::nullopt : objection_of_kind(statement.kind);
     default: return objection_of_kind(statement.kind);
     }
   }
@@ -227,6 +250,7 @@ private:
   Block block_;
   TransactionModes modes_;
   bool opened_ = false;
+  bool repeatable_ = false; // it has opened a REPEATABLE READ transaction
   bool state_changed_ = false;
   bool only_empty_ = true;
 };
@@ -320,7 +344,7 @@ Target route_in_standby_block(std::span<const RouteItem> items, const SessionRou
   Walk walk(session, Walk::Block::Open);
   const auto objection = walk_all(items, walk);
   return objection ? block_moves(objection->cause)
-                   : make_target(Scope::SameNode, Reason::BlockOnStandby);
+                   : walk.with_modes(make_target(Scope::SameNode, Reason::BlockOnStandby));
 }
 
 Target route_idle(std::span<const RouteItem> items, const SessionRouting& session,
@@ -338,14 +362,14 @@ Target route_idle(std::span<const RouteItem> items, const SessionRouting& sessio
   if (hint.kind == Hint::Kind::Node && hint.node >= 0) {
     Target target = make_target(Scope::Node, Reason::HintNode);
     target.node = hint.node;
-    return target;
+    return walk.opened() ? walk.with_modes(target) : target;
   }
   if (walk.only_empty()) return make_target(Scope::AnyReadable, Reason::NothingToRun);
   const Reason cause = walk.opened() ? Reason::BeginBalanced : Reason::PlainRead;
   const bool standby = hint.kind == Hint::Kind::Standby;
   Target target = make_target(Scope::AnyReadable, standby ? Reason::HintStandby : cause, cause);
   target.prefer_standby = standby;
-  return target;
+  return walk.opened() ? walk.with_modes(target) : target;
 }
 
 bool only_reads(std::span<const RouteItem> items) {
@@ -371,7 +395,8 @@ Target route_in_primary_block(std::span<const RouteItem> items, const SessionRou
   if (const auto objection = objection_of_text(session)) return stays_for(*objection);
   const Hint hint = find_hint(items);
   if (const auto objection = objection_of_hint(hint)) return stays_for(*objection);
-  Walk walk(session, Walk::Block::Open);
+  // Without modes, because the read runs outside the transaction.
+  Walk walk(session, Walk::Block::Open, {});
   if (const auto objection = walk_all(items, walk)) return stays_for(objection->cause);
   if (walk.only_empty()) return stays;
   const bool to_node = hint.kind == Hint::Kind::Node && hint.node >= 0;
@@ -406,7 +431,16 @@ bool may_hold(const Statement& begin, const SessionRouting& session, const Polic
     return false;
   if (!policy.load_balance() || session.transaction_status != 'I' || objection_of_text(session))
     return false;
-  return !Walk(session, Walk::Block::Opening, begin.transaction).open();
+  TransactionModes modes = with_defaults(begin.transaction, session.default_modes);
+  // SET TRANSACTION READ ONLY may follow.
+  if (is_repeatable(modes) && modes.read_only == Tristate::Unset) modes.read_only = Tristate::Yes;
+  return !Walk(session, Walk::Block::Opening, modes).open();
+}
+
+TransactionModes with_defaults(TransactionModes modes, const TransactionModes& defaults) {
+  if (modes.read_only == Tristate::Unset) modes.read_only = defaults.read_only;
+  if (modes.isolation == TransactionModes::Isolation::Unset) modes.isolation = defaults.isolation;
+  return modes;
 }
 
 } // namespace weir::lb

@@ -42,6 +42,10 @@ struct RouteItem {
 //   usable, the primary Local         SHOW POOL_NODES and its kin alone
 Target route(std::span<const RouteItem> items, const SessionRouting& session, const Policy& policy);
 
+// Fills the modes that are not set from `defaults`.
+parser::TransactionModes with_defaults(parser::TransactionModes modes,
+                                       const parser::TransactionModes& defaults);
+
 // Whether a lone BEGIN should be answered without a server, since the first statement of its block
 // may be for a standby (rule 10 of the session rules).
 bool may_hold(const parser::Statement& begin, const SessionRouting& session, const Policy& policy);

@@ -13,7 +13,7 @@ namespace weir::lb {
 struct SessionRouting {
   // 'I', 'T' or 'E' as the client was last told.
   char transaction_status = 'I';
-  // The open block is on a standby: READ COMMITTED, and only plain reads have run in it.
+  // The open transaction is on a standby.
   bool block_on_standby = false;
   // The transaction has read on a standby and lost it. Another standby may be further behind.
   bool standby_lost = false;
@@ -21,6 +21,12 @@ struct SessionRouting {
   // said of it.
   bool block_held = false;
   parser::TransactionModes block_modes;
+  // The modes that a BEGIN gets from the session's defaults, if they are unusual and known.
+  // `block_modes` includes them.
+  parser::TransactionModes default_modes;
+  // A READ ONLY transaction may open cursors and use now() on a standby.
+  bool allows_ties = false;
+  bool repeatable_reads = false; // load_balance_repeatable_read applies
   // Of the open block, if it has failed: with which one that is chained to it begins.
   parser::TransactionModes chained_modes;
   // The block is open on the primary in a server known to be READ COMMITTED, has changed nothing of

@@ -39,6 +39,9 @@ struct Target {
   // With a general reason (MultiStatement, BlockMoves) the particular one behind it; else equal to
   // `reason`.
   Reason cause = Reason::Unparsable;
+  // It runs in a READ ONLY transaction that may keep cursors and its timestamp on a standby.
+  bool read_only = false;
+  bool repeatable = false; // that transaction is REPEATABLE READ
 };
 
 } // namespace weir::lb

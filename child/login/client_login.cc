@@ -368,6 +368,8 @@ void ClientLogin::on_defaults(const std::vector<std::optional<std::string>>& row
   info_->search_path = split_path(defaults->search_path, identity_.key.user);
   info_->serializable_default = defaults->serializable;
   info_->unusual_isolation = defaults->unusual_isolation;
+  info_->repeatable_default = defaults->repeatable;
+  info_->read_only_default = defaults->read_only;
   info_->timeouts = std::move(defaults->timeouts);
   if (defaults->has_login_trigger)
     log::warning(

@@ -45,6 +45,16 @@ public:
   void set_behind(const lb::NodeSet& nodes) { behind_ = nodes; }
   const lb::NodeSet& behind() const { return behind_; }
 
+  // It needs a cursor, timestamp or snapshot of its standby, so it cannot be retried elsewhere.
+  void set_tied(bool tied) { tied_ = tied; }
+  bool tied() const { return tied_; }
+  // The last write that a new snapshot must include. Only the first call counts, because no standby
+  // could catch up with a target that moves while the batch waits.
+  std::int64_t snapshot_write(std::int64_t last_write) {
+    if (!snapshot_write_) snapshot_write_ = last_write;
+    return *snapshot_write_;
+  }
+
   // The reason to report instead of the target's.
   void override_reason(lb::Reason reason) { reason_ = reason; }
   std::optional<lb::Reason> overriding_reason() const { return reason_; }
@@ -79,11 +89,13 @@ private:
   Monotonic deadline_{};
   lb::Target target_;
   std::optional<int> dry_run_node_;
+  std::optional<std::int64_t> snapshot_write_;
   int node_ = -1;
   int failures_ = 0;
   std::optional<lb::Reason> reason_;
   bool primary_only_ = false;
   bool aside_ = false;
+  bool tied_ = false;
   bool resent_ = false;
   bool reprepared_ = false;
 };

@@ -64,7 +64,8 @@ PairFacts facts_of_pair(const LoginInfo& info) {
           info.defaults_known,        info.search_path,
           info.serializable_default,  info.unusual_isolation,
           info.foreign_role_settings, info.checked_change,
-          info.fingerprint,           info.timeouts};
+          info.fingerprint,           info.timeouts,
+          info.repeatable_default,    info.read_only_default};
 }
 
 LoginInfo& LoginCache::entry(const DatabaseTarget& target) {
@@ -172,6 +173,8 @@ void LoginCache::merge(LoginInfo& info, const PairFacts& facts, ParameterList& r
   info.timeouts = facts.timeouts;
   info.serializable_default = facts.serializable_default;
   info.unusual_isolation = facts.unusual_isolation;
+  info.repeatable_default = facts.repeatable_default;
+  info.read_only_default = facts.read_only_default;
   info.foreign_role_settings = facts.foreign_role_settings;
 }
 

@@ -1,5 +1,6 @@
 #include "child/session/batch_sender.h"
 
+#include "child/routing/tie_use.h"
 #include "child/session/statement_log.h"
 #include "common/wire/encode.h"
 
@@ -67,6 +68,22 @@ void BatchSender::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
   if (batch.kind == Batch::Kind::Simple && !skipped && !backend.prepared.empty())
     backend.prepared.erase(std::string());
   writes_.on_sent(backend, batch, plan, attempt_);
+  if (!skipped && (attempt_.target().read_only || transaction_.ties().any()))
+    update_ties(backend, batch, plan);
+}
+
+void BatchSender::update_ties(Backend& backend, const Batch& batch, const RoutePlan& plan) {
+  StandbyTies& ties = transaction_.ties();
+  record_ties(batch, plan, attempt_.target(), backend.node(), !client_.is_writable(backend), ties);
+  if (exchange_.retention() != Retention::ForRetry || attempt_.tied()) ties.confirm();
+  // Only the primary is probed, so a standby that ran code with unknown effects is not reused.
+  const auto may_leave_state = [](const Resolution* text) {
+    return text != nullptr && (text->effects.opaque_state || !text->effects.unverified.empty());
+  };
+  if (ties.has_snapshot())
+    backend.tainted |= batch.calls_unknown() || plan.any([&](auto& one) {
+      return may_leave_state(one.text) || may_leave_state(one.executed);
+    });
 }
 
 void BatchSender::send_plain(Backend& backend, const Batch& batch) {

@@ -55,6 +55,7 @@ private:
   };
 
   Retention retention(const Backend& backend, const Batch& batch) const;
+  void update_ties(Backend& backend, const Batch& batch, const RoutePlan& plan);
   void start_scan(const Batch& batch);
   void finish_scan();
   void report(const Backend& backend, const Batch& batch);

@@ -28,6 +28,21 @@ lb::NodeSet CausalReads::behind(const Resolution& text) const {
   return wanted.none() ? lb::NodeSet{} : client_.services.cluster.standbys_behind(wanted);
 }
 
+std::int64_t CausalReads::last_write_for_snapshot() const {
+  const config::CausalMode mode = client_.causal_mode();
+  if (!client_.services.runtime.checks_replay() || mode == config::CausalMode::Off) return 0;
+  if (mode != config::CausalMode::Global) return writes_.last_write();
+  const auto keys = unknown_write_keys(client_.catalog()); // every write has one of them
+  return std::max(writes_.last_write(),
+                  client_.services.recent_tables.last_write({keys.begin(), keys.end()}));
+}
+
+lb::NodeSet CausalReads::behind(std::int64_t written_at) const {
+  shmem::Visibility wanted{.lsn = min_lsn()};
+  wanted.written_at = written_at;
+  return wanted.none() ? lb::NodeSet{} : client_.services.cluster.standbys_behind(wanted);
+}
+
 std::optional<Error> CausalReads::check_settings(const RoutePlan& plan) const {
   constexpr std::size_t kLongestShown = 64;
   std::optional<Error> error;

@@ -17,6 +17,10 @@ public:
 
   // The standbys that must not serve the read.
   lb::NodeSet behind(const Resolution& text) const;
+  // The last write that a snapshot of the whole database must include, and the standbys that must
+  // not provide that snapshot.
+  std::int64_t last_write_for_snapshot() const;
+  lb::NodeSet behind(std::int64_t written_at) const;
   // The error for a batch that sets pgweir.min_lsn to an invalid value. For a valid one, starts
   // sampling, so that the next read finds current positions.
   std::optional<Error> check_settings(const RoutePlan& plan) const;

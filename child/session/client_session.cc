@@ -181,7 +181,10 @@ ClientSession::Step ClientSession::route(Batch& batch, RoutePlan& plan) {
   if (exchange_.replies().skipping()) return send(*connections_.active(), batch, plan);
   if (const Step step = answer_locally(batch); step != Step::Next) return step;
   if (const Step step = locate_signalled(batch); step != Step::Next) return step;
-  router_.plan(batch, plan);
+  Router::TieVerdict verdict = router_.plan(batch, plan);
+  if (const Step step = transaction_.ties().any() ? follow_ties(verdict) : Step::Next;
+      step != Step::Next)
+    return step;
   if (auto error = causal_.check_settings(plan);
       error && transaction_.status() != 'E' && !exchange_.replies().unsynced())
     return exchange_.idle() ? reject(std::move(*error)) : await_replies();
@@ -262,12 +265,9 @@ ClientSession::Step ClientSession::admit_pipelined(const Batch& batch, const Rou
   bool displaced = attempt_.is_read();
   if (exchange_.idle()) {
     displaced = router_.choose_node().node != backend.node();
-    if (!client_.is_writable(backend) && !exchange_.completed_any() &&
-        (displaced || !preparer_.has_statements(backend, batch, plan))) {
-      // The standby has only parsed and described, so a Sync of pgweir's ends that exchange.
-      exchange_.drop_replies();
-      return start(setup_sync(backend));
-    }
+    if (!client_.is_writable(backend) && !(client_.direct && exchange_.completed_any()) &&
+        (displaced || !preparer_.has_statements(backend, batch, plan)))
+      return add_sync(); // the standby has only read
   } else if (!client_.is_primary(backend) || client_.nodes().held || transaction_.on_standby() ||
              !exchange_.allows_pipelining() || state_.leaves_out() ||
              preparer_.needs_idle_connection(backend, batch, plan,
@@ -522,6 +522,10 @@ void ClientSession::release() {
   if (effects_.awaits_catalog() && !closing() &&
       (shares || (client_.services.cluster.knows_roles() && !client_.direct)))
     client_.services.waiters.wait(*this);
+  // A transaction that has moved may have kept its standby until now.
+  if (connections_.all().size() > 1 && exchange_.at_sync_point() && phase_ == ClientState::Idle) {
+    if (auto rollback = setup_.roll_back_abandoned()) start(std::move(rollback));
+  }
   if (!between_transactions() || connections_.empty() || connections_.acquiring() ||
       cancel_.in_progress() || reader_.mid_message())
     return;

@@ -185,6 +185,8 @@ private:
   Step await_primary();
   Step await_admission(const RoutePlan& plan);
   Step await_replies();
+  Step add_sync();
+  Step follow_ties(Router::TieVerdict& verdict);
   Step start(SetupQueryPtr query);
   void on_setup_done(SetupQuery& query, InternalResult& result);
   void follow(SetupOutcome outcome, Backend& backend, InternalResult& result);

@@ -63,6 +63,27 @@ ClientSession::Step ClientSession::await_replies() {
   return Step::Wait;
 }
 
+// Ends an exchange that has all its replies but no Sync from the client.
+ClientSession::Step ClientSession::add_sync() {
+  exchange_.drop_replies();
+  if (exchange_.completed_any()) exchange_.finish();
+  return start(setup_sync(*connections_.active()));
+}
+
+ClientSession::Step ClientSession::follow_ties(Router::TieVerdict& verdict) {
+  constexpr Milliseconds kLeastPatience{1000};
+  if (verdict.unties && exchange_.idle()) transaction_.ties().clear();
+  const bool waits =
+      verdict.waits && attempt_.node() < 0 &&
+      !has_waited(std::max(kLeastPatience, Milliseconds(client_.config().causal_reads_timeout)));
+  const bool interrupts = waits || verdict.error || attempt_.target().aside;
+  // Inside a transaction a Sync has no effect.
+  if (interrupts && !exchange_.at_sync_point())
+    return exchange_.idle() ? add_sync() : await_replies();
+  if (waits) return await_replay();
+  return verdict.error ? reject(std::move(*verdict.error)) : Step::Next;
+}
+
 ClientSession::Step ClientSession::locate_signalled(const Batch& batch) {
   if (signal_ == nullptr) {
     const auto request = find_signal_request(batch);
@@ -294,7 +315,8 @@ void ClientSession::close(Backend& backend) {
 }
 
 bool ClientSession::is_in_use(const Backend& backend) const {
-  return backend.node() == transaction_.node() || connections_.is_busy(backend) ||
+  return backend.node() == transaction_.node() || backend.node() == transaction_.ties().node() ||
+         connections_.is_busy(backend) ||
          (&backend == connections_.active() && !exchange_.at_sync_point());
 }
 
@@ -309,7 +331,7 @@ void ClientSession::close_outdated(bool keep_primary) {
     moved->give_up(make_error(sqlstate::kConnectionFailure,
                               fmt::format("node {} has another address now", moved->node())));
   if (!transaction_.can_move() || transaction_.status() != 'T' || !exchange_.at_sync_point() ||
-      closing())
+      transaction_.ties().any() || closing())
     return;
   Backend& backend = *connections_.at(transaction_.node());
   if (!client_.is_primary(backend) && !client_.is_writable(backend)) return;
@@ -389,7 +411,8 @@ void ClientSession::cancel_waiting() {
   }
   // The transaction must fail on its server too.
   const Backend* open = transaction_.on_primary() ? connections_.at(transaction_.node()) : nullptr;
-  const bool brief = is_one_of(phase_, ClientState::AwaitSignal, ClientState::AwaitListener);
+  const bool brief = is_one_of(phase_, ClientState::AwaitSignal, ClientState::AwaitListener) ||
+                     (phase_ == ClientState::AwaitReplay && transaction_.ties().any());
   if (brief && open != nullptr && exchange_.at_sync_point() && !connections_.is_busy(*open)) {
     reject(canceled_by_user());
   } else {

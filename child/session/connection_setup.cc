@@ -122,6 +122,9 @@ SetupQueryPtr ConnectionSetup::open_transaction(Backend& backend) {
       return SetupOutcome::SkipNode;
     }
     backend.applied = state_.version();
+    // Its copy of the transaction stays open, and will be rolled back.
+    if (Backend* tied = connections_.at(transaction_.ties().node()))
+      tied->applied = state_.block_version();
     transaction_.open_on(backend.node(), client_.is_writable(backend));
     parameters_.report_all(backend);
     return SetupOutcome::Moved;
@@ -132,14 +135,16 @@ SetupQueryPtr ConnectionSetup::open_transaction(Backend& backend) {
 
 Backend* ConnectionSetup::abandoned() const {
   return connections_.find([this](Backend& one) {
-    return one.status != 'I' && one.node() != transaction_.node() && !connections_.is_busy(one);
+    return one.status != 'I' && one.node() != transaction_.node() &&
+           one.node() != transaction_.ties().node() && !connections_.is_busy(one);
   });
 }
 
 SetupQueryPtr ConnectionSetup::roll_back_abandoned() const {
   Backend* backend = abandoned();
   if (backend == nullptr) return nullptr;
-  backend->applied = state_.block_version();
+  // A tied standby is rolled back late, when a chained transaction may have begun.
+  backend->applied = std::min(backend->applied, state_.block_version());
   return setup_sql(*backend, "ROLLBACK");
 }
 

@@ -57,6 +57,7 @@ void LocalTransaction::apply(const Draft& draft) {
 
   for (const auto& [statement, tag] : draft.completed) {
     state_.on_completed(*statement, tag);
+    transaction_.on_completed(*statement);
     if (client_.config().log_statement)
       client_.write_log(log::Level::Log, "statement: {} (no server needed)", tag);
   }

@@ -43,7 +43,7 @@ bool is_deliberate(const Error& error) {
 
 Rerun Recovery::on_error(const Backend& backend, std::string_view sqlstate, bool fatal,
                          bool reprepare) const {
-  if (!exchange_.retains() || exchange_.reply_begun()) return Rerun::No;
+  if (!exchange_.retains() || exchange_.reply_begun() || attempt_.tied()) return Rerun::No;
   if (reprepare && !attempt_.reprepared() && transaction_.idle()) {
     client_.write_log(
         log::Level::Info,
@@ -70,6 +70,7 @@ void Recovery::prepare_retry(int node, Rerun rerun) {
   attempt_.count_failure();
   attempt_.exclude(node);
   attempt_.override_reason(lb::Reason::RunAgain);
+  transaction_.ties().drop_unconfirmed();
   if (transaction_.on_standby()) transaction_.detach();
   if (rerun != Rerun::OnPrimary && !attempt_.aside()) return;
   attempt_.require_primary(lb::Reason::RunAgain);
@@ -114,8 +115,9 @@ Recovery::Verdict Recovery::on_lost_exchange(const Backend& backend, const Error
   const bool primary_read = exchange_.retains() && attempt_.is_balanced() && transaction_.idle() &&
                             client_.has_other_nodes() && survives(backend) &&
                             error.sqlstate == sqlstate::kConnectionFailure;
-  if (!exchange_.reply_begun() && (standby_read ? attempt_.failures() < kMaxRetries
-                                                : primary_read && !attempt_.overriding_reason())) {
+  if (!exchange_.reply_begun() && !attempt_.tied() &&
+      (standby_read ? attempt_.failures() < kMaxRetries
+                    : primary_read && !attempt_.overriding_reason())) {
     prepare_retry(backend.node(), Rerun::Elsewhere);
     return {Action::Retry};
   }

@@ -258,6 +258,7 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_completed(Backend& backend, char
     return std::nullopt;
 
   state_changed_ = true;
+  transaction_.on_completed(statement);
   state_.on_completed(statement, command,
                       statement.sets.empty() ? "" : parameters_.value("client_encoding"));
   if (listen_.active()) listen_.on_completed(statement, command);

@@ -1,22 +1,13 @@
 #include "child/session/router.h"
 
 #include "child/protocol/small_map.h"
+#include "child/routing/tie_use.h"
 #include "child/routing/write_predictor.h"
-#include "common/wire/frontend.h"
+#include "common/base/ascii.h"
 #include "lb/explain.h"
-#include "parser/names.h"
 
 namespace weir::child {
 namespace {
-
-// A timestamp such as 'now' means the start of the transaction, which changes if that moves.
-bool binds_date_word(const Batch& batch) {
-  return batch.end != Batch::End::Oversize && batch.any([&](const BatchItem& item) {
-    return item.what == Sent::Bind &&
-           wire::any_value(*wire::parse_bind(batch.body(item)),
-                           [](std::string_view value) { return parser::has_date_word(value); });
-  });
-}
 
 // The batch uses only its own unnamed portal and reads it to the end.
 bool portals_end_with(const Batch& batch) {
@@ -68,7 +59,8 @@ lb::SessionRouting Router::session_facts(bool reads_aside) const {
   session.transaction_status = transaction_.status();
   session.block_on_standby = transaction_.on_standby();
   session.block_held = transaction_.deferred();
-  session.standby_lost = transaction_.deferred() && !state_.before_queries();
+  session.standby_lost =
+      transaction_.deferred() && (!state_.before_queries() || transaction_.ties().any());
   session.block_modes = state_.block_modes();
   session.chained_modes = state_.inherited_modes();
   session.reads_aside = reads_aside;
@@ -81,10 +73,58 @@ lb::SessionRouting Router::session_facts(bool reads_aside) const {
   session.session_parameters = parsing_.own_settings();
   session.no_primary = client_.nodes().primary < 0 && shmem::all_checked(client_.nodes());
   effects_.describe(session);
+  session.open_cursor &= !transaction_.on_standby(); // it is the transaction's own
+  session.allows_ties = !client_.direct;
+  // pg_dump, which sets this parameter, also reads unlogged tables and sequences.
+  session.repeatable_reads =
+      client_.config().load_balance_repeatable_read && !state_.has_set("synchronize_seqscans");
+  if (session.unusual_isolation) {
+    session.default_modes = default_modes();
+    session.block_modes = lb::with_defaults(session.block_modes, session.default_modes);
+  }
   // The server would end the idle connection while the client is busy on a standby.
   session.pinned = !effects_.pins().survives_reconnect() &&
                    server_timeouts(state_, client_.login->timeouts).idle_session.count() > 0;
   return session;
+}
+
+// A mode stays unset if its default is unknown or keeps a transaction off the standbys.
+parser::TransactionModes Router::default_modes() const {
+  using enum parser::TransactionModes::Isolation;
+  const LoginInfo& login = *client_.login;
+  parser::TransactionModes modes;
+  const auto level = state_.current("default_transaction_isolation");
+  if (level.value) {
+    const std::string name = lower(*level.value);
+    if (is_one_of(name, "read committed", "read uncommitted")) modes.isolation = ReadCommitted;
+    if (name == "repeatable read") modes.isolation = RepeatableRead;
+  } else if (level.known && !login.serializable_default) {
+    modes.isolation = login.repeatable_default ? RepeatableRead : ReadCommitted;
+  }
+  const auto read_only = state_.current("default_transaction_read_only");
+  if (read_only.value ? is_one_of(lower(*read_only.value), "on", "true", "yes", "1")
+                      : read_only.known && login.read_only_default)
+    modes.read_only = parser::Tristate::Yes;
+  return modes;
+}
+
+// The transaction is READ ONLY, and is or could be on a standby.
+bool Router::is_read_only() const {
+  return (transaction_.deferred() || transaction_.on_standby()) && !client_.direct &&
+         session_facts(false).block_modes.read_only == parser::Tristate::Yes;
+}
+
+// Outside a transaction, a standby waits for the client's Sync and may have an open portal.
+bool Router::reads_cursor_on_standby() const {
+  return transaction_.idle() && !exchange_.at_sync_point() && connections_.active() != nullptr &&
+         !client_.is_writable(*connections_.active());
+}
+
+// The batch opens or reads a portal and has no Sync. If a later batch of the exchange needs the
+// primary, pgweir adds the Sync, which must not change anything.
+bool Router::may_flush_on_standby(const Batch& batch, const RoutePlan& plan) const {
+  if (batch.end != Batch::End::Flush || plan.any_statement(std::not_fn(is_query))) return false;
+  return transaction_.idle() ? is_driver_cursor(batch) : is_read_only();
 }
 
 bool Router::allows_plain_reads() const {
@@ -93,13 +133,17 @@ bool Router::allows_plain_reads() const {
          !writes_.keeps_reads() && statements_.idle() && !listen_.active() && !state_.leaves_out();
 }
 
-void Router::plan(const Batch& batch, RoutePlan& plan) {
+Router::TieVerdict Router::plan(const Batch& batch, RoutePlan& plan) {
   client_.services.resolver.refresh();
   boost::container::small_vector<lb::RouteItem, RoutePlan::kInline> items;
   bool all_known = true;
   SmallMap<const parser::Entry*, bool> planned;
   for (const BatchItem& item : batch.items) {
     if (is_one_of(item.what, Sent::Sync, Sent::Close)) continue;
+    // The portal was checked at its Bind, and no later write or DDL can move it.
+    if ((transaction_.ties().has_cursor(item.name) || reads_cursor_on_standby()) &&
+        continues_portal(batch, item))
+      continue;
     const FactsPtr& facts = item.text_facts();
     all_known &= facts != nullptr;
     if (facts == nullptr || std::exchange(planned[facts.get()], true)) continue;
@@ -112,7 +156,8 @@ void Router::plan(const Batch& batch, RoutePlan& plan) {
   // The rest of an incomplete batch is unknown, so only Parse and Describe may go elsewhere (rule
   // 6).
   if (!batch.complete() &&
-      (batch.end != Batch::End::Flush || batch.has_execute() || batch.leaves_portal()))
+      (batch.end != Batch::End::Flush || batch.has_execute() || batch.leaves_portal()) &&
+      !may_flush_on_standby(batch, plan))
     attempt_.require_primary(batch.end == Batch::End::Oversize ? lb::Reason::TooLong
                                                                : lb::Reason::Unfinished);
   lb::Target target = decide(batch, plan, {items.data(), items.size()}, all_known);
@@ -122,16 +167,23 @@ void Router::plan(const Batch& batch, RoutePlan& plan) {
   attempt_.set_target(target);
   if (attempt_.is_read() || transaction_.on_standby()) avoid_stale_standbys(plan);
   if (client_.config().routing_dry_run) apply_dry_run();
+  if (!transaction_.ties().any()) return {};
+  return follow_ties(batch, plan, {items.data(), items.size()});
 }
 
 bool Router::is_predictable(const lb::Target& target) const {
   return target.reason == lb::Reason::BeginBalanced && client_.config().predict_writes &&
-         !(transaction_.deferred() && state_.block_modes().read_only == parser::Tristate::Yes);
+         !target.read_only;
 }
 
 void Router::avoid_stale_standbys(const RoutePlan& plan) {
+  if (transaction_.ties().has_snapshot()) return;
   lb::NodeSet nodes;
-  for (const RoutePlan::Entry& entry : plan.entries) nodes |= behind(entry);
+  if (attempt_.target().repeatable) { // its later statements may read any table
+    nodes = causal_.behind(attempt_.snapshot_write(causal_.last_write_for_snapshot()));
+  } else {
+    for (const RoutePlan::Entry& entry : plan.entries) nodes |= behind(entry);
+  }
   attempt_.set_behind(nodes);
   if (must_move(attempt_.target(), nodes))
     attempt_.set_target(
@@ -185,11 +237,17 @@ lb::Target Router::decide(const Batch& batch, const RoutePlan& plan,
                           std::span<const lb::RouteItem> items, bool all_known) {
   if (transaction_.lost())
     return make_target(lb::Scope::Primary, lb::Reason::BlockMoves, lb::Reason::BlockMoves);
-  if (const auto cause = protocol_objection(batch, plan)) {
+  const lb::Target target = target_of(batch, items, all_known);
+  if (const auto cause = protocol_objection(batch, plan, target.read_only)) {
     if (transaction_.on_standby())
       return make_target(lb::Scope::Primary, lb::Reason::BlockMoves, *cause);
     attempt_.require_primary(*cause);
   }
+  return target;
+}
+
+lb::Target Router::target_of(const Batch& batch, std::span<const lb::RouteItem> items,
+                             bool all_known) const {
   if (all_known && !items.empty())
     return lb::route(items, session_facts(may_read_aside(batch)), client_.policy());
   if (transaction_.on_standby() && !items.empty())
@@ -197,23 +255,31 @@ lb::Target Router::decide(const Batch& batch, const RoutePlan& plan,
   // Sync and Close go where the session is. The primary answers for unknown names.
   const bool stays = transaction_.node() >= 0 || (all_known && connections_.active() != nullptr);
   const lb::Reason reason = batch.extended() ? lb::Reason::NothingKnown : lb::Reason::FunctionCall;
-  return make_target(stays ? lb::Scope::SameNode : lb::Scope::Primary, reason, reason);
+  lb::Target target = make_target(stays ? lb::Scope::SameNode : lb::Scope::Primary, reason, reason);
+  target.read_only = stays && is_read_only();
+  return target;
 }
 
 // Reasons for the primary that the query strings do not show.
-std::optional<lb::Reason> Router::protocol_objection(const Batch& batch,
-                                                     const RoutePlan& plan) const {
+std::optional<lb::Reason> Router::protocol_objection(const Batch& batch, const RoutePlan& plan,
+                                                     bool may_tie) const {
   if (batch.kind == Batch::Kind::Simple || transaction_.on_primary()) return std::nullopt;
   if (batch.kind == Batch::Kind::Function) return lb::Reason::FunctionCall;
   if (!transaction_.idle() || plan.any_statement(is_begin)) {
     // Like a cursor, an open portal would keep the transaction from moving.
-    if (batch.leaves_portal() ||
-        batch.any([](auto& item) { return item.what == Sent::Bind && !item.name.empty(); }))
-      return lb::Reason::OpenCursor;
-    if (binds_date_word(batch)) return lb::Reason::NowInBlock;
+    const bool may_keep = may_tie && !transaction_.ties().is_full();
+    const bool leaves_portal = batch.leaves_portal();
+    const auto needs_primary = [&](const BatchItem& item) {
+      if (item.what != Sent::Bind || (item.name.empty() && !leaves_portal)) return false;
+      const parser::Statement* statement = only_statement(item.text_facts());
+      return !(may_keep && statement != nullptr && is_query(*statement));
+    };
+    if (batch.any(needs_primary)) return lb::Reason::OpenCursor;
+    if (!may_tie && binds_date_word(batch)) return lb::Reason::NowInBlock;
   }
   // The rest of the batch could need the primary after the transaction has ended on the standby.
-  if (transaction_.on_standby() && !batch.complete() && batch.has_execute())
+  if (transaction_.on_standby() && !batch.complete() && batch.has_execute() &&
+      !may_flush_on_standby(batch, plan))
     return lb::Reason::Unfinished;
   return statements_.names_sql_statement(batch) ? std::optional(lb::Reason::SqlPrepare)
                                                 : std::nullopt;
@@ -225,6 +291,7 @@ bool Router::may_read_aside(const Batch& batch) const {
   if (!writes_.allows_reads_aside() || !transaction_.on_primary() || transaction_.status() != 'T')
     return false;
   if (!batch.complete() || attempt_.primary_only() || !exchange_.at_sync_point()) return false;
+  if (transaction_.ties().any()) return false; // it could choose the tied standby
   // Its BEGIN was not seen, or it has settings that a standby would lack.
   if (state_.block().empty() || state_.has_local() || state_.version() != state_.block_version())
     return false;
@@ -253,6 +320,7 @@ int Router::current_node() const {
 Router::Choice Router::choose_node() {
   const lb::Target& target = attempt_.target();
   if (target.scope == lb::Scope::SameNode && current_node() >= 0) return {current_node()};
+  if (attempt_.tied() && target.aside) return {target.node};
   const int primary = client_.nodes().primary;
   Choice choice{primary};
   if (client_.direct) return choice;
@@ -290,8 +358,12 @@ RouteAnswer Router::explain(const Batch& batch, std::string_view text) const {
                                            add_to_opening(parsing_.id(), entry.text->facts.get())))
     answer.target =
         make_target(lb::Scope::Primary, lb::Reason::LikelyWrite, lb::Reason::LikelyWrite);
-  const lb::NodeSet lagging = behind(entry);
-  if (must_move(answer.target, lagging))
+  const lb::NodeSet lagging =
+      answer.target.repeatable ? causal_.behind(causal_.last_write_for_snapshot()) : behind(entry);
+  if (transaction_.on_standby() && transaction_.ties().has_snapshot())
+    answer.target =
+        make_target(lb::Scope::SameNode, lb::Reason::BlockOnStandby, lb::Reason::BlockOnStandby);
+  else if (must_move(answer.target, lagging))
     answer.target =
         make_target(lb::Scope::Primary, lb::Reason::BlockMoves, lb::Reason::NotReplayed);
   answer.nodes = balancer_.candidates(answer.target, current_node(), lagging);

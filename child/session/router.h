@@ -32,8 +32,14 @@ public:
         effects_(effects), writes_(writes), causal_(causal), statements_(statements),
         attempt_(attempt), balancer_(balancer) {}
 
+  // What the transaction's ties to a standby require before the attempt's target applies.
+  struct TieVerdict {
+    bool unties = false; // the batch first ends the transaction, which may therefore move
+    bool waits = false;  // a lookup or replay may soon let the standby run the batch
+    std::optional<Error> error{};
+  };
   // Fills the empty plan and sets the attempt's target.
-  void plan(const Batch& batch, RoutePlan& plan);
+  TieVerdict plan(const Batch& batch, RoutePlan& plan);
   // Replaces plan() if the text is a read that neither changes nor depends on the session.
   bool plan_plain(const FactsPtr& facts) {
     client_.services.resolver.refresh();
@@ -61,7 +67,20 @@ private:
   lb::RouteItem route_item(RoutePlan::Entry& entry, bool primary_pattern) const;
   lb::Target decide(const Batch& batch, const RoutePlan& plan, std::span<const lb::RouteItem> items,
                     bool all_known);
-  std::optional<lb::Reason> protocol_objection(const Batch& batch, const RoutePlan& plan) const;
+  lb::Target target_of(const Batch& batch, std::span<const lb::RouteItem> items,
+                       bool all_known) const;
+  std::optional<lb::Reason> protocol_objection(const Batch& batch, const RoutePlan& plan,
+                                               bool may_tie) const;
+  parser::TransactionModes default_modes() const;
+  bool is_read_only() const;
+  bool reads_cursor_on_standby() const;
+  bool may_flush_on_standby(const Batch& batch, const RoutePlan& plan) const;
+  // In router_ties.cc.
+  TieVerdict follow_ties(const Batch& batch, const RoutePlan& plan,
+                         std::span<const lb::RouteItem> items);
+  TieVerdict follow_snapshot(const Batch& batch, const RoutePlan& plan, bool stays);
+  std::optional<lb::Reason> objection_of_tied_standby(const Batch& batch, const RoutePlan& plan,
+                                                      std::span<const lb::RouteItem> items) const;
   bool may_read_aside(const Batch& batch) const;
   bool is_predictable(const lb::Target& target) const;
   int current_node() const;

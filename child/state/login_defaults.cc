@@ -52,6 +52,8 @@ std::optional<LoginDefaults> read_defaults(const std::vector<std::optional<std::
       .search_path = row[0].value_or(""),
       .serializable = row[1] == "serializable",
       .unusual_isolation = row[1] != "read committed" || row[2] != "off" || row[3] != "off",
+      .repeatable = row[1] == "repeatable read",
+      .read_only = row[2] == "on",
       .fingerprint = row[4].value_or(""),
       .major_version =
           static_cast<int>(std::strtol(row[5].value_or("").c_str(), nullptr, 10) / 10000),

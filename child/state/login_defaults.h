@@ -34,6 +34,8 @@ struct LoginDefaults {
   std::string search_path;
   bool serializable = false;
   bool unusual_isolation = false; // not READ COMMITTED, READ WRITE, NOT DEFERRABLE
+  bool repeatable = false;
+  bool read_only = false;
   std::string fingerprint;
   int major_version = 0;
   bool has_login_trigger = false;

@@ -49,6 +49,8 @@ struct LoginInfo : boost::intrusive_ref_counter<LoginInfo, boost::thread_unsafe_
   std::vector<std::string> search_path; // "$user" replaced
   bool serializable_default = true;     // default_transaction_isolation is SERIALIZABLE
   bool unusual_isolation = true;        // default_transaction_* are not READ COMMITTED, READ WRITE
+  bool repeatable_default = false;      // default_transaction_isolation is REPEATABLE READ
+  bool read_only_default = false;       // default_transaction_read_only is on
   TimeoutDefaults timeouts;
   bool foreign_role_settings = false;
   // (login_defaults.h) All that was learnt holds as of so many changes of logins.

@@ -8,7 +8,7 @@ namespace weir::child {
 BOOST_DESCRIBE_STRUCT(PairFacts, (),
                       (from_primary, parameters, defaults_known, search_path, serializable_default,
                        unusual_isolation, foreign_role_settings, checked_change, fingerprint,
-                       timeouts))
+                       timeouts, repeatable_default, read_only_default))
 BOOST_DESCRIBE_STRUCT(PreparedUnder, (), (state, catalog, local))
 BOOST_DESCRIBE_STRUCT(SessionState::Entry, (),
                       (parameter, replay, literal, has_literal, is_reset, stamp))

@@ -29,6 +29,8 @@ struct PairFacts {
   std::uint64_t checked_change = 0;
   std::string fingerprint;
   TimeoutDefaults timeouts = {};
+  bool repeatable_default = false;
+  bool read_only_default = false;
   bool operator==(const PairFacts&) const = default;
 };
 

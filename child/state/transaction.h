@@ -3,6 +3,7 @@
 #pragma once
 
 #include "child/state/session_state.h"
+#include "child/state/standby_ties.h"
 #include "common/base/error.h"
 #include <memory>
 
@@ -30,7 +31,17 @@ public:
   bool on_primary() const { return phase_ == Phase::OnPrimary; }
   bool lost() const { return phase_ == Phase::Lost; }
   // Everything it has done can be repeated on another node.
-  bool can_move() const { return on_standby() && state_.block_is_repeatable(); }
+  bool can_move() const {
+    return on_standby() && state_.block_is_repeatable() && !ties_.has_snapshot();
+  }
+  // After a move, the standby keeps its copy of the transaction open for these.
+  const StandbyTies& ties() const { return ties_; }
+  StandbyTies& ties() { return ties_; }
+  // Also for AND CHAIN, which does not change the status.
+  void on_completed(const parser::Statement& statement) {
+    using enum parser::StatementKind;
+    if (statement.kind == Commit || statement.kind == Rollback) ties_.clear();
+  }
 
   void open_on(int node, bool primary) {
     enter(primary ? Phase::OnPrimary : Phase::OnStandby, node);
@@ -38,6 +49,7 @@ public:
   // A server reported the status. Returns the version of the settings that it now has.
   StateVersion on_ready(char status, bool failed, int node, bool primary) {
     status_ = status;
+    ties_.confirm();
     if (status == 'I') enter(Phase::Idle);
     if (status != 'I' && node_ < 0) open_on(node, primary);
     return state_.on_ready(status, failed);
@@ -69,10 +81,13 @@ private:
     phase_ = phase;
     node_ = node;
     if (phase != Phase::Lost) unreported_.reset();
+    if (phase == Phase::Idle) ties_.clear();
+    if (node < 0) ties_.lose();
   }
 
   SessionState& state_;
   std::unique_ptr<Error> unreported_;
+  StandbyTies ties_;
   int node_ = -1;
   Phase phase_ = Phase::Idle;
   char status_ = 'I';

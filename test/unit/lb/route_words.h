@@ -44,6 +44,13 @@ inline void apply_session_word(SessionRouting& session, PolicySettings& settings
        [&] {
          session.block_modes.isolation = parser::TransactionModes::Isolation::RepeatableRead;
        }},
+      {"snapshots", [&] { session.repeatable_reads = true; }},
+      {"defaultro",
+       [&] {
+         session.unusual_isolation = true;
+         session.default_modes.read_only = parser::Tristate::Yes;
+         session.default_modes.isolation = parser::TransactionModes::Isolation::ReadCommitted;
+       }},
       {"aside",
        [&] {
          session.transaction_status = 'T';
@@ -77,6 +84,7 @@ inline void apply_session_word(SessionRouting& session, PolicySettings& settings
        }},
       {"off", [&] { settings.load_balance_mode = false; }},
   };
+  session.allows_ties = true; // as in every session that has standbys
   const auto found = words.find(word);
   if (found == words.end()) throw std::runtime_error("no such word for a session: " + word);
   found->second();
