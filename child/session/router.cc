@@ -133,17 +133,29 @@ bool Router::allows_plain_reads() const {
          !writes_.keeps_reads() && statements_.idle() && !listen_.active() && !state_.leaves_out();
 }
 
+bool Router::affects_route(const Batch& batch, const BatchItem& item) const {
+  if (is_one_of(item.what, Sent::Sync, Sent::Close)) return false;
+  // A standby's portal was checked at its Bind, and no later write or DDL can move it.
+  const bool on_standby = transaction_.ties().has_cursor(item.name) || reads_cursor_on_standby();
+  return !on_standby || !continues_portal(batch, item);
+}
+
+// The rest of an incomplete batch is unknown, so only Parse, Describe and a cursor may go to a
+// standby (rule 6).
+bool Router::is_unfinished(const Batch& batch, const RoutePlan& plan) const {
+  if (batch.complete()) return false;
+  const bool only_prepares =
+      batch.end == Batch::End::Flush && !batch.has_execute() && !batch.leaves_portal();
+  return !only_prepares && !may_flush_on_standby(batch, plan);
+}
+
 Router::TieVerdict Router::plan(const Batch& batch, RoutePlan& plan) {
   client_.services.resolver.refresh();
   boost::container::small_vector<lb::RouteItem, RoutePlan::kInline> items;
   bool all_known = true;
   SmallMap<const parser::Entry*, bool> planned;
   for (const BatchItem& item : batch.items) {
-    if (is_one_of(item.what, Sent::Sync, Sent::Close)) continue;
-    // The portal was checked at its Bind, and no later write or DDL can move it.
-    if ((transaction_.ties().has_cursor(item.name) || reads_cursor_on_standby()) &&
-        continues_portal(batch, item))
-      continue;
+    if (!affects_route(batch, item)) continue;
     const FactsPtr& facts = item.text_facts();
     all_known &= facts != nullptr;
     if (facts == nullptr || std::exchange(planned[facts.get()], true)) continue;
@@ -153,11 +165,7 @@ Router::TieVerdict Router::plan(const Batch& batch, RoutePlan& plan) {
                                                         : batch.pattern));
   }
   plan.shows_prepared = plan.any(reads_prepared_view) && client_.shares_statements();
-  // The rest of an incomplete batch is unknown, so only Parse and Describe may go elsewhere (rule
-  // 6).
-  if (!batch.complete() &&
-      (batch.end != Batch::End::Flush || batch.has_execute() || batch.leaves_portal()) &&
-      !may_flush_on_standby(batch, plan))
+  if (is_unfinished(batch, plan))
     attempt_.require_primary(batch.end == Batch::End::Oversize ? lb::Reason::TooLong
                                                                : lb::Reason::Unfinished);
   lb::Target target = decide(batch, plan, {items.data(), items.size()}, all_known);

@@ -6,6 +6,7 @@
 #include "child/protocol/prepared.h"
 #include "child/routing/attempt.h"
 #include "child/routing/show_route.h"
+#include "child/routing/tie_use.h"
 #include "child/session/causal_reads.h"
 #include "child/session/client_context.h"
 #include "child/session/client_statements.h"
@@ -75,9 +76,13 @@ private:
   bool is_read_only() const;
   bool reads_cursor_on_standby() const;
   bool may_flush_on_standby(const Batch& batch, const RoutePlan& plan) const;
+  bool affects_route(const Batch& batch, const BatchItem& item) const;
+  bool is_unfinished(const Batch& batch, const RoutePlan& plan) const;
   // In router_ties.cc.
   TieVerdict follow_ties(const Batch& batch, const RoutePlan& plan,
                          std::span<const lb::RouteItem> items);
+  TieVerdict read_on_tied_standby(const Batch& batch, const RoutePlan& plan,
+                                  std::span<const lb::RouteItem> items, const CursorUse& cursors);
   TieVerdict follow_snapshot(const Batch& batch, const RoutePlan& plan, bool stays);
   std::optional<lb::Reason> objection_of_tied_standby(const Batch& batch, const RoutePlan& plan,
                                                       std::span<const lb::RouteItem> items) const;

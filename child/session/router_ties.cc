@@ -50,10 +50,16 @@ Router::TieVerdict Router::follow_ties(const Batch& batch, const RoutePlan& plan
   // Only the catalog shows whether a view or function calls now().
   if (!cursors.tied && !(may_need_time && uses_transaction_time(batch, plan)))
     return {.waits = may_need_time && !stays && awaits_lookup(plan)};
-  if (stays) {
-    attempt_.set_tied(true);
-    return {};
-  }
+  attempt_.set_tied(stays);
+  return stays ? TieVerdict{} : read_on_tied_standby(batch, plan, items, cursors);
+}
+
+// The batch uses a tie, but its target is the primary. If the standby cannot take the batch, a read
+// of the time still runs on the primary, but a fetch fails.
+Router::TieVerdict Router::read_on_tied_standby(const Batch& batch, const RoutePlan& plan,
+                                                std::span<const lb::RouteItem> items,
+                                                const CursorUse& cursors) {
+  const StandbyTies& ties = transaction_.ties();
   const Backend* standby = connections_.at(ties.node());
   if (standby == nullptr || client_.is_writable(*standby)) return {.error = lost_standby()};
   if (standby->status != 'T')

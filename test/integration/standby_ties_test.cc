@@ -1,6 +1,9 @@
 // Cursors, now() and snapshots of READ ONLY transactions on standbys.
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <span>
+
 #include "test/support/pgweir.h"
 #include "test/support/raw_client.h"
 #include "test/support/replay.h"
