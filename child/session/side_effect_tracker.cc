@@ -573,6 +573,7 @@ void SideEffectTracker::on_findings(const Findings& findings) {
   pins_.set(Pin::Cursor, findings.hold_cursors);
   pins_.set(Pin::HoldCursor, findings.hold_cursors);
   pins_.set(Pin::Locks, findings.session_locks);
+  sql_prepared_ |= !findings.prepared.empty(); // later probes must ask for them too
   if (hold_ == Hold::GivingWay && !pins_.empty()) {
     // The connection stays in any case, and so does its hidden state.
     pins_.add(Pin::Code);

@@ -77,6 +77,17 @@ TEST_F(PinsEndTest, certain_state_does_not_give_way) {
   EXPECT_EQ(to_answer(result.get()).value(), "");
 }
 
+TEST_F(PinsEndTest, a_statement_that_code_has_prepared_survives_a_later_probe) {
+  const Pgweir weir(cluster_, one_connection());
+  Connection owner(weir.conninfo());
+  owner.must("DO $$BEGIN PREPARE own AS SELECT 'private'; END$$");
+  owner.must("CREATE TEMP TABLE gone ()");
+  owner.must("DROP TABLE gone");
+  EXPECT_TRUE(wait_until([&] { return held_for(weir).find("PREPARE") != std::string::npos; }))
+      << held_for(weir);
+  EXPECT_EQ(owner.value("EXECUTE own"), "private");
+}
+
 TEST_F(PinsEndTest, a_seed_and_a_timeout_of_zero_keep_the_connection) {
   for (const auto& [timeout, sql] : {std::pair("20", "SELECT setseed(0.5)"),
                                      {"0", "SELECT state_names('app.tenant', 'seven')"}}) {
