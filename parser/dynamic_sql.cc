@@ -167,7 +167,8 @@ CodeEffects effects_by_kind(const std::string& text) {
   static constexpr std::string_view kDdl[] = {"alter", "analyze", "cluster", "comment", "create",
                                               "drop",  "grant",   "refresh", "reindex", "revoke"};
   const bool ddl = std::ranges::find(kDdl, word) != std::end(kDdl);
-  if (!ddl && word != "explain") return CodeEffects::unknown_sql();
+  const bool only_plans = word == "explain" && !has_mark(lower(text), "analy");
+  if (!ddl && !only_plans) return CodeEffects::unknown_sql();
   CodeEffects code = CodeEffects::incidental();
   if (ddl) code.add(CodeEffects::probed());
   code.add(guess_code(text).code); // what the known parts show
