@@ -400,13 +400,17 @@ bool Leases::is_contended(const Backend& backend) const {
   return services_.runtime.loop().now() < backend.home->contended_until;
 }
 
+std::int64_t Leases::wanted_since(const Backend& backend) {
+  if (backend.home->held) return 0; // they wait for RESUME
+  const std::int64_t since = own_since(*backend.home);
+  return since == 0 && backend.lease >= 0 ? ledger_.wanted_since(slot_, backend.lease) : since;
+}
+
 bool Leases::is_wanted(const Backend& backend) {
   constexpr std::chrono::seconds kContendedFor{60};
   const std::int64_t timeout = services_.runtime.config().uncertain_pin_timeout;
   BackendGroup& group = *backend.home;
-  if (timeout == 0 || group.held) return false;
-  std::int64_t since = own_since(group);
-  if (since == 0 && backend.lease >= 0) since = ledger_.wanted_since(slot_, backend.lease);
+  const std::int64_t since = timeout > 0 ? wanted_since(backend) : 0;
   if (since == 0 || (now_ms() - since < timeout && !is_contended(backend))) return false;
   group.contended_until = services_.runtime.loop().now() + kContendedFor;
   return true;

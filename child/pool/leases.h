@@ -72,6 +72,8 @@ public:
   // Since when the oldest of the group's own waits; 0: nobody does.
   static std::int64_t own_since(const BackendGroup& group);
 
+  // Since when a client of any child waits that `backend` could serve; 0 if none does.
+  std::int64_t wanted_since(const Backend& backend);
   // True if a session must give up `backend` unless its pin is certain: a client of any child has
   // waited for uncertain_pin_timeout. The pool then counts as contended, and any wait is enough.
   bool is_wanted(const Backend& backend);

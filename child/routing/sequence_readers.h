@@ -31,7 +31,7 @@ private:
   static constexpr std::size_t kSlots = 4093;
   static constexpr Milliseconds kTrialHold{200};
   static constexpr Milliseconds kHold{1000};
-  static constexpr std::uint32_t kTrialMisses = 3;
+  static constexpr std::uint32_t kTrialMisses = 10;
   static constexpr std::uint32_t kMissesAfterRead = 100;
 
   struct Slot {

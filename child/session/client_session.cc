@@ -553,6 +553,8 @@ SetupQueryPtr ClientSession::next_probe() {
     return query;
   const Backend& primary = *connections_.primary();
   Leases& leases = client_.services.backends.leases();
+  if (effects_.sequences().read_is_overdue() && leases.wanted_since(primary) != 0)
+    effects_.stop_awaiting_read();
   if (effects_.has_uncertain_pin() && leases.is_wanted(primary)) {
     effects_.give_way();
     return probe_.next_query();

@@ -4,6 +4,22 @@
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
+namespace {
+
+bool inserts_rows(const parser::Statement& statement) {
+  return statement.kind == parser::StatementKind::Insert && !statement.written_relations.empty();
+}
+
+bool names_nextval(const parser::Statement& statement) {
+  return statement.kind == parser::StatementKind::Select &&
+         std::ranges::count(statement.functions, "nextval", &parser::Name::name) > 0;
+}
+
+std::uint64_t table_bit(std::uint64_t table) {
+  return std::uint64_t{1} << (table % 64);
+}
+
+} // namespace
 
 lb::SequenceUse SequenceTracker::use(const Batch& batch, const RoutePlan& plan) {
   const bool unknown = batch.calls_unknown() || batch.end == Batch::End::Oversize;
@@ -21,17 +37,20 @@ lb::SequenceUse SequenceTracker::use(const Batch& batch, const RoutePlan& plan) 
 }
 
 SequenceTracker::Expectation SequenceTracker::expectation(const RoutePlan& plan) const {
-  const std::hash<std::string> hash;
-  std::uint64_t table = hash(client_.catalog());
-  bool likely = false;
+  const parser::Statement* caller = nullptr;
   plan.any_statement([&](const parser::Statement& statement) {
-    if (statement.kind != parser::StatementKind::Insert || statement.written_relations.empty())
-      return false;
-    table += hash(statement.written_relations.front().name);
-    likely = !statement.returning;
-    return true;
+    if (inserts_rows(statement) || names_nextval(statement)) caller = &statement;
+    return caller != nullptr;
   });
-  return {table, client_.services.sequence_readers.hold_time(table, likely)};
+  if (caller == nullptr) return {};
+  const std::hash<std::string> hash;
+  const bool inserts = inserts_rows(*caller);
+  const std::uint64_t table =
+      hash(client_.catalog()) + (inserts ? hash(caller->written_relations.front().name) : 0);
+  // A table's other writers, such as the workers of a queue, must not pay for those that do ask.
+  const bool will_not_ask = caller->returning || (unread_tables_ & table_bit(table)) != 0;
+  if (will_not_ask && !reads_values_) return {table, Milliseconds(0)};
+  return {table, client_.services.sequence_readers.hold_time(table, inserts && !caller->returning)};
 }
 
 void SequenceTracker::update_hold(const Backend* primary) {
@@ -45,7 +64,9 @@ void SequenceTracker::update_hold(const Backend* primary) {
 }
 
 void SequenceTracker::end_hold() {
-  if (awaits_read()) client_.services.sequence_readers.on_miss(table_);
+  if (!awaits_read()) return;
+  client_.services.sequence_readers.on_miss(table_);
+  unread_tables_ |= table_bit(table_);
   hold_ = {};
 }
 
@@ -81,10 +102,7 @@ void SequenceTracker::on_sent(Backend& backend, const Batch& batch, const RouteP
   gave_way_ = false;
   // More rows for the same table do not extend the hold, or a busy client would never release.
   const Expectation expected = expectation(plan);
-  const bool inserts = plan.any_statement(
-      [](const parser::Statement& one) { return one.kind == parser::StatementKind::Insert; });
-  if (!used.named && (inserts || used.certain) && (!awaits_read() || expected.table != table_)) {
-    end_hold();
+  if (!used.named && expected.table != 0 && (!awaits_read() || expected.table != table_)) {
     table_ = expected.table;
     hold_ = expected.hold;
     hold_until_ = {};

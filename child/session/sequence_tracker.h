@@ -32,6 +32,13 @@ public:
   void between_transactions(const Backend* primary) {
     if (awaits_read()) update_hold(primary);
   }
+  // The session has had long enough to send its call, if other clients wait for the connection.
+  bool read_is_overdue() const {
+    constexpr Milliseconds kPatience{200};
+    return awaits_read() && hold_until_ != Monotonic{} &&
+           client_.now() >= hold_until_ - hold_ + kPatience;
+  }
+  void end_hold();
   void give_way() { gave_way_ = true; }
 
   void on_exchange_start(const Backend& backend) {
@@ -54,10 +61,12 @@ public:
   void save(SessionSnapshot& snapshot) const {
     snapshot.asks_sequences = reads_values_;
     snapshot.nextval_connection = connection_;
+    snapshot.unread_tables = unread_tables_;
   }
   void restore(const SessionSnapshot& snapshot) {
     reads_values_ = snapshot.asks_sequences;
     connection_ = snapshot.nextval_connection;
+    unread_tables_ = snapshot.unread_tables;
   }
 
 private:
@@ -73,7 +82,6 @@ private:
   }
   Expectation expectation(const RoutePlan& plan) const;
   void update_hold(const Backend* primary);
-  void end_hold();
   static lb::SequenceUse use(const Batch& batch, const RoutePlan& plan);
   bool needs_own_values(const Batch& batch, const RoutePlan& plan) const;
 
@@ -84,6 +92,7 @@ private:
   std::uint64_t connection_ = 0;          // serial of the one with the latest nextval()
   std::uint64_t connection_at_start_ = 0; // before the exchange, or the tentative call
   std::uint64_t table_ = 0;               // of the latest nextval(), for SequenceReaders
+  std::uint64_t unread_tables_ = 0;       // one hashed bit for each table whose hold was not used
   Milliseconds hold_{0};
   Monotonic hold_until_{}; // unset until the transaction has ended
   bool gave_way_ = false;

@@ -117,6 +117,8 @@ public:
   bool has_uncertain_pin() const;
   // Ends that pin. A probe may follow, which records the visible state.
   void give_way();
+  // The session was expected to call lastval(), and has not.
+  void stop_awaiting_read() { sequences_.end_hold(); }
   // The pin can end without another statement.
   bool has_timed_pin() const { return has_uncertain_pin() || sequences_.awaits_read(); }
 

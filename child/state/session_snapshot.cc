@@ -23,8 +23,8 @@ BOOST_DESCRIBE_STRUCT(SessionSnapshot, (),
                        cancel_pid, cancel_secret, number, pool_mode, state, told, statements,
                        redirect_unit, reader_node, server_database, server_user, fixed, secret_from,
                        secret, client_key, generation, transactions_kept, reads_kept,
-                       asks_sequences, pair, last_write, serial, check_deferred,
-                       nextval_connection))
+                       asks_sequences, pair, last_write, serial, check_deferred, nextval_connection,
+                       unread_tables))
 
 namespace {
 

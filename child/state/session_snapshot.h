@@ -86,6 +86,7 @@ struct SessionSnapshot {
   std::uint64_t serial = 0;
   bool check_deferred = false;          // see ClientContext
   std::uint64_t nextval_connection = 0; // see SequenceTracker
+  std::uint64_t unread_tables = 0;
 
   bool operator==(const SessionSnapshot&) const = default;
 };

@@ -112,6 +112,28 @@ TEST_F(ShortRequestsTest, lastval_in_a_new_session_is_its_own_while_others_inser
   direct.must("DROP TABLE last_ids");
 }
 
+TEST_F(ShortRequestsTest, other_writers_of_the_table_do_not_keep_their_connections) {
+  Connection direct(cluster_.conninfo(0));
+  direct.must("CREATE TABLE shared_ids (id serial)");
+  const Pgweir weir(cluster_, pooled());
+  const std::string insert = "INSERT INTO shared_ids DEFAULT VALUES";
+  Connection(weir.conninfo()).must(insert + " RETURNING id");
+  {
+    Connection request(weir.conninfo());
+    request.must(insert);
+    EXPECT_EQ(request.value("SELECT lastval()"), "2");
+  }
+  Connection worker(weir.conninfo());
+  worker.must(insert + " RETURNING id");
+  ASSERT_TRUE(wait_until([&] { return held_for(weir).find("looked up") == std::string::npos; }));
+  EXPECT_EQ(held_for(weir), "nothing");
+  worker.must(insert);
+  Connection(weir.conninfo()).must("/*NO LOAD BALANCE*/ SELECT 1"); // it ends the hold
+  worker.must(insert);
+  EXPECT_EQ(held_for(weir), "nothing");
+  direct.must("DROP TABLE shared_ids");
+}
+
 TEST_F(ShortRequestsTest, a_session_that_has_read_lastval_gives_way) {
   Connection direct(cluster_.conninfo(0));
   direct.must("CREATE SEQUENCE last_numbers");

@@ -8,7 +8,7 @@ namespace {
 TEST(SequenceReaders, HoldsOnTrialUntilThatWasInVain) {
   SequenceReaders readers;
   EXPECT_EQ(readers.hold_time(7, false).count(), 0);
-  for (int i = 0; i < 3; ++i) {
+  for (int i = 0; i < 10; ++i) {
     EXPECT_EQ(readers.hold_time(7, true).count(), 200);
     readers.on_miss(7);
   }
