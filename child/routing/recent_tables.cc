@@ -26,24 +26,26 @@ std::uint64_t some_schema_key(std::string_view database, std::string_view entry)
 } // namespace
 
 TableKeys read_keys(std::string_view database, const lb::Resolved& read) {
-  if (read.reads.all()) return {key_of(database, kSomeTable)};
-  if (read.reads.empty() && read.uses_user_objects) return {key_of(database, kAllTables)};
   TableKeys keys;
+  if (read.reads.all()) {
+    keys.push_back(key_of(database, kSomeTable));
+    return keys;
+  }
   for (const std::string& entry : read.reads.names()) {
     keys.push_back(key_of(database, lb::bare_name(entry)));
     keys.push_back(lb::has_schema(entry) ? key_of(database, entry)
                                          : some_schema_key(database, entry));
   }
-  if (!keys.empty()) keys.push_back(key_of(database, kAllTables));
+  if (!keys.empty() || read.uses_user_objects) keys.push_back(key_of(database, kAllTables));
   return keys;
 }
 
 TableKeys write_keys(std::string_view database, const lb::TableSet& tables) {
-  if (tables.all()) {
-    const auto keys = unknown_write_keys(database);
-    return {keys.begin(), keys.end()};
-  }
   TableKeys keys;
+  if (tables.all()) {
+    for (const std::uint64_t key : unknown_write_keys(database)) keys.push_back(key);
+    return keys;
+  }
   for (const std::string& entry : tables.names()) {
     keys.push_back(key_of(database, entry));
     if (lb::has_schema(entry)) keys.push_back(some_schema_key(database, entry));
