@@ -553,7 +553,9 @@ SetupQueryPtr ClientSession::next_probe() {
     return query;
   const Backend& primary = *connections_.primary();
   Leases& leases = client_.services.backends.leases();
-  if (effects_.sequences().read_is_overdue() && leases.wanted_since(primary) != 0)
+  const bool operator_wants_it = leases.is_evicted(primary) || primary.home->paused;
+  if (operator_wants_it ||
+      (effects_.sequences().read_is_overdue() && leases.wanted_since(primary) != 0))
     effects_.stop_awaiting_read();
   if (effects_.has_uncertain_pin() && leases.is_wanted(primary)) {
     effects_.give_way();
