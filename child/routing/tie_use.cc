@@ -31,6 +31,10 @@ template <typename Visit> void visit_cursors(const Batch& batch, Visit visit) {
     const bool ends_unnamed = item.what == Sent::Query ||
                               (item.what == Sent::Execute && item.name.empty() && !item.limited);
     if (ends_unnamed) visit(Closed, {});
+    // The columns of a FETCH are those of its cursor, and the server finds them at Parse.
+    const Statement* only = only_statement(item.text_facts());
+    const bool describes = item.parses() || item.what == Sent::DescribeStatement;
+    if (describes && only != nullptr && only->kind == Fetch) visit(Used, only->identifier);
     if (!item.executes() || item.text_facts() == nullptr) continue;
     for (const Statement& statement : item.text_facts()->facts.statements)
       visit_cursors(statement, visit);

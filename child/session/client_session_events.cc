@@ -205,6 +205,7 @@ void ClientSession::follow(SetupOutcome outcome, Backend& backend, InternalResul
     return release();
   case SetupOutcome::Moved:
     while (auto rollback = setup_.roll_back_abandoned()) start(std::move(rollback));
+    if (auto query = setup_.keep_tied_standby()) start(std::move(query));
     break;
   case SetupOutcome::SkipNode: attempt_.exclude(backend.node()); [[fallthrough]];
   case SetupOutcome::Reconnect: attempt_.choose_again(); return close(backend);

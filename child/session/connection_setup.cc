@@ -1,5 +1,6 @@
 #include "child/session/connection_setup.h"
 
+#include "child/state/server_timeouts.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/encode.h"
 
@@ -12,6 +13,32 @@ SetupQueryPtr discard_sequences(Backend& backend) {
     backend.drawn_by = 0;
     return SetupOutcome::Continue;
   });
+}
+
+// A Query message would destroy the client's unnamed statement and portal.
+void encode_named_run(std::string& messages, std::string_view sql) {
+  constexpr std::string_view kName = "pgweir_discard";
+  wire::encode_close(messages, 'S', kName); // an error may have left it
+  wire::encode_parse(messages, kName, sql);
+  wire::encode_bind(messages, kName, kName, {});
+  wire::encode_execute(messages, kName, 0);
+  wire::encode_close(messages, 'P', kName);
+  wire::encode_close(messages, 'S', kName);
+}
+
+// Each of two servers sees only a part of the transaction's activity. pgweir enforces the limit.
+constexpr std::string_view kLiftIdleTimeout = "SET LOCAL idle_in_transaction_session_timeout = 0";
+
+// The statements of SessionState::block() that change settings.
+std::vector<std::string> settings_of_block(const std::vector<std::string>& block) {
+  static constexpr std::string_view kOthers[] = {"BEGIN",   "COMMIT",          "SAVEPOINT",
+                                                 "RELEASE", "SET TRANSACTION", "SELECT 1"};
+  std::vector<std::string> settings;
+  for (const std::string& sql : block) {
+    if (std::ranges::none_of(kOthers, [&](auto start) { return sql.starts_with(start); }))
+      settings.push_back(sql);
+  }
+  return settings;
 }
 
 } // namespace
@@ -38,6 +65,9 @@ SetupQueryPtr ConnectionSetup::next_query(Backend& backend, const Batch& batch,
 SetupQueryPtr ConnectionSetup::catch_up(Backend& backend, const Batch& batch,
                                         const RoutePlan& plan) {
   const bool in_transaction = backend.node() == transaction_.node();
+  if (!in_transaction && backend.status == 'T' && backend.node() == transaction_.ties().node()) {
+    if (auto query = update_tied_standby(backend)) return query;
+  }
   if (!in_transaction && backend.status != 'I') return roll_back_abandoned();
   if (must_discard_plans(backend, plan)) return discard_plans(backend);
   if (in_transaction) return nullptr;
@@ -46,16 +76,9 @@ SetupQueryPtr ConnectionSetup::catch_up(Backend& backend, const Batch& batch,
   return sync_.replay(backend, batch);
 }
 
-// A Query message would destroy the client's unnamed statement and portal.
 SetupQueryPtr ConnectionSetup::discard_plans(Backend& backend) {
-  constexpr std::string_view kName = "pgweir_discard";
   std::string messages;
-  wire::encode_close(messages, 'S', kName); // an error may have left it
-  wire::encode_parse(messages, kName, "DISCARD PLANS");
-  wire::encode_bind(messages, kName, kName, {});
-  wire::encode_execute(messages, kName, 0);
-  wire::encode_close(messages, 'P', kName);
-  wire::encode_close(messages, 'S', kName);
+  encode_named_run(messages, "DISCARD PLANS");
   wire::encode_sync(messages);
   auto query =
       setup_messages(backend, std::move(messages), [this, &backend](InternalResult& result) {
@@ -111,6 +134,8 @@ SetupQueryPtr ConnectionSetup::open_transaction(Backend& backend) {
   const bool failed = transaction_.status() == 'E';
   std::string messages;
   for (const std::string& sql : state_.block()) wire::encode_query(messages, sql);
+  const bool lifts_timeout = lifts_idle_timeout();
+  if (lifts_timeout) wire::encode_query(messages, kLiftIdleTimeout);
   if (failed) wire::encode_query(messages, "ROLLBACK TO SAVEPOINT \"this one does not exist\"");
   const auto opened = [this, &backend, failed](InternalResult& result) {
     // A lost transaction is opened only to be rolled back, so any error will do.
@@ -123,14 +148,49 @@ SetupQueryPtr ConnectionSetup::open_transaction(Backend& backend) {
     }
     backend.applied = state_.version();
     // Its copy of the transaction stays open, and will be rolled back.
-    if (Backend* tied = connections_.at(transaction_.ties().node()))
+    if (Backend* tied = connections_.at(transaction_.ties().node())) {
       tied->applied = state_.block_version();
+      tied_settings_ = settings_of_block(state_.block());
+    }
     transaction_.open_on(backend.node(), client_.is_writable(backend));
     parameters_.report_all(backend);
     return SetupOutcome::Moved;
   };
   return setup_messages(backend, std::move(messages), opened,
-                        static_cast<int>(state_.block().size()) + (failed ? 1 : 0));
+                        static_cast<int>(state_.block().size()) + (failed ? 1 : 0) +
+                            (lifts_timeout ? 1 : 0));
+}
+
+bool ConnectionSetup::lifts_idle_timeout() const {
+  return transaction_.ties().node() >= 0 &&
+         server_timeouts(state_, client_.login->timeouts).idle_in_transaction.count() > 0;
+}
+
+SetupQueryPtr ConnectionSetup::keep_tied_standby() const {
+  Backend* tied = lifts_idle_timeout() ? connections_.at(transaction_.ties().node()) : nullptr;
+  if (tied == nullptr || tied->status != 'T' || connections_.is_busy(*tied)) return nullptr;
+  std::string messages;
+  encode_named_run(messages, kLiftIdleTimeout);
+  wire::encode_sync(messages);
+  auto query = setup_messages(*tied, std::move(messages), {});
+  query->keeps_unnamed = true;
+  return query;
+}
+
+// A fetch formats its rows with the current settings, such as client_encoding.
+SetupQueryPtr ConnectionSetup::update_tied_standby(Backend& standby) {
+  const std::vector<std::string> settings = settings_of_block(state_.block());
+  const auto first_new = std::ranges::mismatch(settings, tied_settings_).in1;
+  std::string messages;
+  for (auto sql = first_new; sql != settings.end(); ++sql) encode_named_run(messages, *sql);
+  tied_settings_ = settings;
+  if (messages.empty()) return nullptr;
+  wire::encode_sync(messages);
+  auto query = setup_messages(standby, std::move(messages), [](InternalResult& result) {
+    return result.error ? SetupOutcome::Refuse : SetupOutcome::Continue;
+  });
+  query->keeps_unnamed = true;
+  return query;
 }
 
 Backend* ConnectionSetup::abandoned() const {

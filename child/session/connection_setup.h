@@ -34,6 +34,8 @@ public:
   }
   // Rolls back, in the background, a transaction that the session has left on a connection.
   SetupQueryPtr roll_back_abandoned() const;
+  // After a move: keeps the server from ending the transaction that stays open on the standby.
+  SetupQueryPtr keep_tied_standby() const;
   // PostgreSQL plans cached statements again only when a connection gets its first temporary
   // object. On a reused connection they would keep using the table that a temporary one hides.
   bool must_discard_plans(const Backend& backend, const RoutePlan& plan) const {
@@ -49,6 +51,8 @@ private:
   void plan_prelude(Backend& backend, const Batch& batch, const RoutePlan& plan);
   bool opens_with_batch(const Batch& batch) const;
   Backend* abandoned() const;
+  bool lifts_idle_timeout() const;
+  SetupQueryPtr update_tied_standby(Backend& standby);
   SetupQueryPtr open_transaction(Backend& backend);
 
   const ClientContext& client_;
@@ -61,7 +65,8 @@ private:
   ListenState& listen_;
   StateSync& sync_;
   StatementSetup& preparer_;
-  std::uint64_t plans_discarded_on_ = 0; // the connection's serial, for the current batch
+  std::vector<std::string> tied_settings_; // of the transaction, that its tied standby has run
+  std::uint64_t plans_discarded_on_ = 0;   // the connection's serial, for the current batch
 };
 
 } // namespace weir::child

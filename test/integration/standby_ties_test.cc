@@ -102,6 +102,39 @@ TEST_P(StandbyTiesTest, portals_and_cursors_stay_on_the_standby_when_the_transac
   EXPECT_TRUE(ran_on_standby("-- cursor"));
 }
 
+TEST_P(StandbyTiesTest, a_cursor_is_described_and_follows_the_settings_after_a_move) {
+  expect_direct_replies({
+      {query("BEGIN READ ONLY")},
+      {query("DECLARE c CURSOR FOR " + kIds + " -- described")},
+      {query("NOTIFY ties")},
+      {msg::parse("f", "FETCH 1 FROM c") + msg::describe('S', "f") + sync()},
+      {msg::bind("", "f") + execute("") + sync()},
+      {query("COMMIT")},
+  });
+  EXPECT_TRUE(ran_on_standby("-- described"));
+  const std::string dates = "SELECT make_date(2020, 2, 1) FROM plain";
+  ASSERT_TRUE(weir_.reaches_standby(client_, dates));
+  client_.must("BEGIN READ ONLY");
+  EXPECT_GT(weir_.node_of(client_, "DECLARE c CURSOR FOR " + dates), 0);
+  client_.must("NOTIFY ties");
+  client_.must("SET LOCAL datestyle = 'SQL, DMY'");
+  EXPECT_EQ(client_.value("FETCH c"), "01/02/2020");
+  client_.must("COMMIT");
+  EXPECT_EQ(client_.value(dates), "2020-02-01");
+}
+
+TEST_P(StandbyTiesTest, work_on_one_node_is_not_idle_time_on_the_other) {
+  client_.must("SET idle_in_transaction_session_timeout = '700ms'");
+  client_.must("BEGIN READ ONLY");
+  EXPECT_GT(weir_.node_of(client_, "DECLARE c CURSOR FOR " + kIds), 0);
+  client_.must("NOTIFY ties");
+  client_.must("/*pgweir: primary*/ SELECT pg_sleep(0.9)");
+  EXPECT_EQ(client_.value("FETCH c"), "1");
+  EXPECT_EQ(client_.value("SHOW idle_in_transaction_session_timeout"), "0");
+  client_.must("COMMIT");
+  EXPECT_EQ(client_.value("SHOW idle_in_transaction_session_timeout"), "700ms");
+}
+
 TEST_P(StandbyTiesTest, a_failed_fetch_fails_the_moved_transaction_and_frees_the_standby) {
   client_.must("BEGIN READ ONLY");
   client_.must("SET work_mem = '5MB'");
