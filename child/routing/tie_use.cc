@@ -21,6 +21,13 @@ template <typename Visit> void visit_cursors(const Statement& statement, Visit& 
   if (statement.kind == CloseCursor) visit(Closed, statement.identifier);
 }
 
+// The columns of a FETCH are those of its cursor, and the server finds them at Parse.
+const Statement* described_fetch(const BatchItem& item) {
+  const Statement* only = only_statement(item.text_facts());
+  const bool describes = item.parses() || item.what == Sent::DescribeStatement;
+  return describes && only != nullptr && only->kind == Fetch ? only : nullptr;
+}
+
 // Calls visit(event, name) in the order in which the server would see the events.
 template <typename Visit> void visit_cursors(const Batch& batch, Visit visit) {
   using enum CursorEvent;
@@ -31,10 +38,7 @@ template <typename Visit> void visit_cursors(const Batch& batch, Visit visit) {
     const bool ends_unnamed = item.what == Sent::Query ||
                               (item.what == Sent::Execute && item.name.empty() && !item.limited);
     if (ends_unnamed) visit(Closed, {});
-    // The columns of a FETCH are those of its cursor, and the server finds them at Parse.
-    const Statement* only = only_statement(item.text_facts());
-    const bool describes = item.parses() || item.what == Sent::DescribeStatement;
-    if (describes && only != nullptr && only->kind == Fetch) visit(Used, only->identifier);
+    if (const Statement* fetch = described_fetch(item)) visit(Used, fetch->identifier);
     if (!item.executes() || item.text_facts() == nullptr) continue;
     for (const Statement& statement : item.text_facts()->facts.statements)
       visit_cursors(statement, visit);

@@ -204,6 +204,11 @@ ClientSession::Step ClientSession::route(Batch& batch, RoutePlan& plan) {
   return Step::Next;
 }
 
+// The end of the transaction may change what the client was told.
+bool ClientSession::may_undo_settings() const {
+  return state_.has_local() || (!transaction_.idle() && state_.version() != state_.block_version());
+}
+
 ClientSession::Step ClientSession::answer_locally(const Batch& batch) {
   std::string& out = client_.services.runtime.message_room();
   out.clear();
@@ -216,12 +221,12 @@ ClientSession::Step ClientSession::answer_locally(const Batch& batch) {
     reply = commands_.execute(batch, out);
     timers_.schedule(); // PGPOOL SET may have changed a limit
     if (batch.more_follows || reply == LocalReply::Partial) scheduler_.yield();
-  } else if (exchange_.at_sync_point() &&
-             local_statements_.execute(batch, out) == LocalReply::Done) {
+  } else if (!exchange_.at_sync_point()) {
+    return Step::Next;
+  } else if (local_statements_.execute(batch, out) == LocalReply::Done) {
     return finish_local_statement(batch, out);
-  } else if (local_transaction_.may_handle(batch) && exchange_.at_sync_point()) {
-    if (state_.has_local() || (!transaction_.idle() && state_.version() != state_.block_version()))
-      parameters_.invalidate();
+  } else if (local_transaction_.may_handle(batch)) {
+    if (may_undo_settings()) parameters_.invalidate();
     reply = local_transaction_.execute(batch, out);
   }
   return reply == LocalReply::NeedsServer ? Step::Next : send_local_reply(batch, reply, out);

@@ -142,6 +142,7 @@ private:
   Step serve(Batch& batch);
   bool route_plain(Batch& batch);
   Step route(Batch& batch, RoutePlan& plan);
+  bool may_undo_settings() const;
   Step answer_locally(const Batch& batch);
   Step finish_local_statement(const Batch& batch, std::string& out);
   Step send_local_reply(const Batch& batch, LocalReply reply, std::string& out);
