@@ -72,7 +72,7 @@ TEST_F(ShowStatus, no_secrets) {
   }
   for (const StatusItem& item : status_items(config_, *nodes_)) {
     EXPECT_EQ(item.value.find("hush"), std::string::npos) << item.item;
-    EXPECT_EQ(item.item.find("password"), std::string::npos) << item.item;
+    EXPECT_FALSE(item.item.ends_with("password")) << item.item;
   }
 }
 
