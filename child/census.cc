@@ -76,6 +76,13 @@ void name_ends(int fd, std::int32_t port, admin::SocketFacts& facts) {
     facts.remote_pid = peer.pid;
 }
 
+// Behind a load balancer, the socket's peer is not the client.
+void name_client(const std::string& address, std::int32_t port, admin::SocketFacts& facts) {
+  if (address == "[local]") return;
+  facts.address = address;
+  facts.port = port;
+}
+
 std::string describe_tls(const TlsSession* tls) {
   return tls != nullptr ? tls->description() : "";
 }
@@ -127,6 +134,7 @@ public:
       }
       facts.tls = describe_tls(session->tls());
       name_ends(session->fd(), static_cast<std::int32_t>(services_.runtime.config().port), facts);
+      name_client(session->identity().peer, session->identity().peer_port, facts);
       into_.clients.push_back(std::move(facts));
     }
     table_.sleepers().for_each(
@@ -161,6 +169,7 @@ private:
     facts.tls = describe_tls(asleep.socket.tls.get());
     name_ends(asleep.socket.fd(), static_cast<std::int32_t>(services_.runtime.config().port),
               facts);
+    name_client(snapshot->peer, snapshot->peer_port, facts);
     into_.clients.push_back(std::move(facts));
   }
 

@@ -18,9 +18,11 @@
 #include "common/config/config.h"
 #include "common/config/effective.h"
 #include "common/process/descriptors.h"
+#include "common/security/proxy_networks.h"
 #include "common/shmem/mapping.h"
 #include "common/wire/encode.h"
 #include "common/wire/frame.h"
+#include "common/wire/proxy_header.h"
 #include "parser/pg_version.h"
 
 namespace weir::child {
@@ -28,6 +30,15 @@ namespace {
 
 constexpr Milliseconds kSoon{1};
 constexpr Milliseconds kDefaultsWithin{500};
+
+// A load balancer's header would otherwise be reported as a startup packet of an invalid length.
+Error startup_violation(Bytes bytes, const Error& error, const ClientIdentity& client) {
+  if (wire::parse_proxy_header(bytes).kind == wire::ProxyHeader::Kind::Missing) return error;
+  return make_fatal(
+      sqlstate::kProtocolViolation,
+      fmt::format("unexpected PROXY protocol header from {}", client.peer), {},
+      "Only the load balancers in proxy_protocol_networks may send one, and only once.");
+}
 
 } // namespace
 
@@ -45,6 +56,8 @@ ClientLogin::ClientLogin(const LoginServices& services, ClientConnection& sessio
   });
   if (services.runtime.config().authentication_timeout > 0)
     deadline_.arm(std::chrono::seconds(services.runtime.config().authentication_timeout));
+  if (security::sends_proxy_header(services.runtime.config(), identity.peer))
+    preamble_.emplace(services.runtime.loop(), session, identity);
 }
 
 ClientLogin::~ClientLogin() = default;
@@ -52,6 +65,7 @@ ClientLogin::~ClientLogin() = default;
 void ClientLogin::abandon() {
   guard_.cancel();
   leave_pending();
+  if (preamble_) preamble_->abandon();
   if (authenticator_) authenticator_->abandon();
   phase_ = Phase::Over;
   deadline_.disarm();
@@ -72,6 +86,7 @@ void ClientLogin::leave_pending() {
 }
 
 std::size_t ClientLogin::input_limit() const {
+  if (preamble_ && preamble_->pending()) return wire::kMaxProxyHeader;
   return std::max(wire::kMaxStartupPacket, authenticator_ ? authenticator_->expected_size() : 0);
 }
 
@@ -107,6 +122,10 @@ void ClientLogin::answer_encryption_request(bool for_tls, bool more_input) {
 }
 
 std::size_t ClientLogin::take_startup(Bytes bytes) {
+  if (preamble_ && preamble_->pending()) {
+    const std::size_t taken = preamble_->take(bytes);
+    if (taken > 0 || preamble_->pending()) return taken;
+  }
   constexpr std::byte kTlsHandshakeRecord{0x16};
   if (bytes.front() == kTlsHandshakeRecord && requests_ == 0 && offers_tls()) {
     session_.stream().start_tls(
@@ -116,7 +135,9 @@ std::size_t ClientLogin::take_startup(Bytes bytes) {
   const wire::StartupResult result = wire::parse_startup(bytes);
   switch (result.kind) {
   case wire::StartupResult::Kind::NeedMore: return 0;
-  case wire::StartupResult::Kind::Violation: fail(result.error); return bytes.size();
+  case wire::StartupResult::Kind::Violation:
+    fail(startup_violation(bytes, result.error, identity_));
+    return bytes.size();
   case wire::StartupResult::Kind::SslRequest:
   case wire::StartupResult::Kind::GssRequest:
     answer_encryption_request(result.kind == wire::StartupResult::Kind::SslRequest,

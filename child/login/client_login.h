@@ -11,6 +11,7 @@
 #include "child/login/authenticator.h"
 #include "child/login/login_result.h"
 #include "child/login/login_services.h"
+#include "child/login/proxy_preamble.h"
 #include "child/pool/backend_cache.h"
 #include "child/runtime/client_connection.h"
 #include "child/state/login_info.h"
@@ -87,7 +88,8 @@ private:
   std::optional<PendingLogins::Ticket> pending_;
   Phase phase_ = Phase::Startup;
   ClientIdentity& identity_;
-  SessionState::Parameters parameters_; // startup parameters that are state
+  std::optional<ProxyPreamble> preamble_; // only behind a load balancer
+  SessionState::Parameters parameters_;   // startup parameters that are state
   // ... as a key of LoginInfo::startup_sets; empty: the server need not be asked
   std::string startup_set_;
   LoginInfoPtr info_;

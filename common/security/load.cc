@@ -6,6 +6,7 @@
 
 #include "common/base/sqlstate.h"
 #include "common/security/policy.h"
+#include "common/security/proxy_networks.h"
 #include "common/security/tls_options.h"
 
 namespace weir::security {
@@ -18,6 +19,7 @@ public:
 
   Result<std::shared_ptr<const Settings>> run(const std::string& password_key) {
     WEIR_TRY(check_policy(config_));
+    WEIR_TRY(check_proxy_networks(config_));
     settings_.password_key = password_key;
     settings_.warnings = policy_warnings(config_);
     for (const auto step :

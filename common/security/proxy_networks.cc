@@ -1,0 +1,44 @@
+#include "common/security/proxy_networks.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <string>
+
+#include "common/auth/ip_network.h"
+#include "common/security/policy.h"
+
+namespace weir::security {
+namespace {
+
+std::optional<auth::IpNetwork> parse_proxy_network(std::string_view text) {
+  const std::optional<auth::IpAddress> address = auth::parse_ip_address(text);
+  if (!address) return auth::parse_cidr(text);
+  return auth::parse_cidr(
+      fmt::format("{}/{}", text, text.find(':') == std::string_view::npos ? 32 : 128));
+}
+
+} // namespace
+
+Status check_proxy_networks(const config::Config& config) {
+  for (const std::string& entry : config.proxy_protocol_networks) {
+    if (parse_proxy_network(entry)) continue;
+    return fail(setting_error(
+        config, "proxy_protocol_networks",
+        fmt::format("\"{}\" is not an IP address or a network such as 10.0.0.0/24", entry)));
+  }
+  return {};
+}
+
+bool sends_proxy_header(const config::Config& config, std::string_view peer) {
+  if (config.proxy_protocol_networks.empty()) return false;
+  const std::optional<auth::IpAddress> address = auth::parse_ip_address(peer);
+  const auto contains_peer = [&](const std::string& entry) {
+    const std::optional<auth::IpNetwork> network = parse_proxy_network(entry);
+    return network && network->contains(*address);
+  };
+  return address && std::ranges::any_of(config.proxy_protocol_networks, contains_peer);
+}
+
+} // namespace weir::security
