@@ -126,20 +126,39 @@ bool Listener::expects_session_clients() const {
   return mapping.total_clients() - services_.rows.authenticated_clients() >= kBurst;
 }
 
-bool Listener::may_accept() {
+// The clients of a small pool would otherwise wait for a connection that another child has. Plain
+// session pools are left out: a pgbouncer.ini enables TLS to servers even if they have none.
+bool Listener::gathers_clients() const {
+  const Runtime& runtime = services_.runtime;
+  if (runtime.smallest_pool() >= runtime.config().num_init_children) return false;
+  return runtime.security().client_tls.enabled() ||
+         (runtime.security().server_tls.enabled() && !expects_session_clients());
+}
+
+Listener::Turn Listener::turn() {
   const Runtime& runtime = services_.runtime;
   const int me = runtime.context().slot;
   read_loads(*runtime.context().mapping, services_.runtime.loop().now(), most_clients_, loads_);
+  const std::int64_t max_pool = runtime.config().max_pool;
+  const std::optional<NewClient> gathered =
+      gathers_clients() ? whose_gathered_client(me, loads_, runtime.smallest_pool(), max_pool)
+                        : std::nullopt;
+  if (gathered) {
+    pause_ = gathered == NewClient::Anothers ? kLongPause : kPause;
+    // A burst of TLS handshakes makes clients overdue. One that strays would stay apart for good.
+    if (gathered == NewClient::Anothers) return Turn::Never;
+    return gathered == NewClient::Mine ? Turn::Now : Turn::IfOverdue;
+  }
   // TLS clients and those of session pools cannot migrate when the load grows, so they are spread
   // from the start.
   const bool movable = !expects_session_clients() && !runtime.security().client_tls.enabled();
   // So are the first clients: after a restart many come at once, and no load is measured yet.
   const bool measured = services_.runtime.loop().now() - created_at_ > std::chrono::seconds(1);
   NewClient whose = movable && measured ? whose_new_client(me, loads_) : NewClient::Whoevers;
-  if (whose == NewClient::Whoevers)
-    whose = whose_spread_client(me, loads_, spread_, runtime.config().max_pool);
+  if (whose == NewClient::Whoevers) whose = whose_spread_client(me, loads_, spread_, max_pool);
   pause_ = whose == NewClient::Anothers ? kLongPause : kPause;
-  return whose == NewClient::Mine;
+  if (whose == NewClient::Mine) return Turn::Now;
+  return is_overfull(me, loads_, max_pool) ? Turn::Never : Turn::IfOverdue;
 }
 
 void Listener::pause(Milliseconds time) {
@@ -159,7 +178,7 @@ void Listener::exhausted(std::string_view cause, Milliseconds time) {
 }
 
 void Listener::reconsider() {
-  if (stopped_ || accepting_ || !may_accept()) return;
+  if (stopped_ || accepting_ || turn() != Turn::Now) return;
   retry_.disarm();
   accepting_ = true;
   arm_all();
@@ -169,9 +188,8 @@ void Listener::accept_from(std::size_t index) {
   if (stopped_) return;
   before_accept_();
   const bool overdue = std::exchange(overdue_, false);
-  if (!may_accept() && (!overdue || is_overfull(services_.runtime.context().slot, loads_,
-                                                services_.runtime.config().max_pool)))
-    return pause(pause_);
+  const Turn next = turn();
+  if (next == Turn::Never || (next == Turn::IfOverdue && !overdue)) return pause(pause_);
   const bool full = sessions_.size() >= most_clients_ + process::kSpareClients;
   const auto most_pending = static_cast<std::size_t>(services_.runtime.config().max_pending_logins);
   const Monotonic now = services_.runtime.loop().now();

@@ -31,7 +31,10 @@ private:
   bool has_waiting_client() const;
   void arm_all();
   bool expects_session_clients() const;
-  bool may_accept();
+  bool gathers_clients() const;
+  // Whether this child accepts the next client.
+  enum class Turn : std::uint8_t { Now, IfOverdue, Never };
+  Turn turn();
   void accept_from(std::size_t index);
   void pause(Milliseconds time);
   // There is no descriptor, memory or login slot left for another client.

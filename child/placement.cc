@@ -70,6 +70,24 @@ NewClient whose_spread_client(int me, std::span<const ChildLoad> children, int s
   return fewest && !(mine.has_waiters && without_waiters) ? NewClient::Mine : NewClient::Whoevers;
 }
 
+std::optional<NewClient> whose_gathered_client(int me, std::span<const ChildLoad> children,
+                                               int pool_size, std::int64_t max_pool) {
+  const auto has_room = [max_pool](const ChildLoad& one) {
+    return one.serves && one.busy < kFull && (max_pool == 0 || one.clients < max_pool);
+  };
+  const ChildLoad& mine = children[static_cast<std::size_t>(me)];
+  const auto candidates = std::ranges::count_if(children, has_room);
+  if (candidates == 0) return std::nullopt;
+  const auto rank = std::ranges::count_if(children, [&](const ChildLoad& one) {
+    return has_room(one) &&
+           (one.clients != mine.clients ? one.clients > mine.clients : &one < &mine);
+  });
+  const auto used = std::clamp<std::int64_t>(pool_size / kConnectionsPerChild, 1, candidates);
+  if (!has_room(mine) || rank >= used) return NewClient::Anothers;
+  const bool has_fewest = rank == used - 1;
+  return has_fewest ? NewClient::Mine : NewClient::Whoevers;
+}
+
 bool is_overfull(int me, std::span<const ChildLoad> children, std::int64_t max_pool) {
   const ChildLoad& mine = children[static_cast<std::size_t>(me)];
   if (mine.serves && (max_pool == 0 || mine.clients < max_pool)) return false;

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 
 namespace weir::child {
@@ -51,6 +52,14 @@ NewClient whose_new_client(int me, std::span<const ChildLoad> children);
 // More join when each of those has `max_pool` clients, unless that is 0.
 NewClient whose_spread_client(int me, std::span<const ChildLoad> children, int spread,
                               std::int64_t max_pool);
+
+// The same where a pool is too small to give each child a share, and TLS keeps its clients or
+// connections from moving. The children that have most clients take the new ones: one child for
+// every kConnectionsPerChild of `pool_size`. A child that is busier than kFull or has `max_pool`
+// clients leaves its place to the next. Nothing if no child has room.
+inline constexpr int kConnectionsPerChild = 4;
+std::optional<NewClient> whose_gathered_client(int me, std::span<const ChildLoad> children,
+                                               int pool_size, std::int64_t max_pool);
 
 // A further client of this child would be refused or wait, while another child could serve it.
 bool is_overfull(int me, std::span<const ChildLoad> children, std::int64_t max_pool);

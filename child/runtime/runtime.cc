@@ -27,6 +27,7 @@ void Runtime::configure(std::shared_ptr<const config::Config> config,
   }
   lends_ = config::lends_connections(*config_);
   has_session_pools_ = config::has_session_pools(*config_);
+  smallest_pool_ = config::smallest_pool(*config_);
   checks_replay_ =
       policy_.load_balance() && config_->backends.size() > 1 && security::knows_roles(*config_);
   tells_statements_ = config_->log_statement || config_->log_per_node_statement ||

@@ -35,6 +35,7 @@ public:
   // Some pool uses transaction or statement pooling.
   bool lends() const { return lends_; }
   bool has_session_pools() const { return has_session_pools_; }
+  std::int32_t smallest_pool() const { return smallest_pool_; }
   // Plain reads may take the fast path.
   bool lets_reads_through() const { return lets_reads_through_; }
   // Reads may go to standbys whose WAL positions are known, so causal_reads applies.
@@ -73,6 +74,7 @@ private:
   lb::Policy policy_;
   bool lends_ = false;
   bool has_session_pools_ = false;
+  std::int32_t smallest_pool_ = 0;
   bool checks_replay_ = false;
   bool lets_reads_through_ = false;
   bool tells_statements_ = false;

@@ -158,6 +158,27 @@ EffectivePool effective_pool(const Config& config, std::string_view database, st
   return pool;
 }
 
+std::int32_t smallest_pool(const Config& config) {
+  std::int32_t smallest = kNoLimit;
+  const auto include = [&](std::string_view database, std::string_view user) {
+    const EffectivePool pool = effective_pool(config, database, user);
+    smallest =
+        std::min({smallest, pool.pool_size, pool.max_db_connections, pool.max_user_connections});
+  };
+  const SectionTables& lines = config.settings;
+  // A pgbouncer.ini serves only the databases that it lists.
+  if (config.dialect != Dialect::PgBouncer) include({}, {});
+  for (const auto& [database, settings] : lines.databases) include(database, {});
+  for (const auto* table : {&lines.users, &lines.pools}) {
+    for (const auto& [name, settings] : *table) {
+      for (const auto& limit : {settings.pool_size, settings.max_user_connections}) {
+        if (limit > 0 && limit < smallest) smallest = static_cast<std::int32_t>(*limit);
+      }
+    }
+  }
+  return smallest;
+}
+
 EffectiveClient effective_client(const Config& config, std::string_view database,
                                  std::string_view user, const RuntimeOverrides& runtime) {
   const Levels said = levels(config, database, user);

@@ -74,6 +74,8 @@ EffectiveClient effective_client(const Config& config, std::string_view database
 bool lends_connections(const Config& config);
 // pool_mode is session, globally or in an entry of [databases], [users] or [pools].
 bool has_session_pools(const Config& config);
+// The fewest server connections to which the file limits any pool, or kNoLimit.
+std::int32_t smallest_pool(const Config& config);
 
 // The line of [databases] that DATABASE goes by: its own or "*"; null if there is neither.
 const SectionSettings* database_settings(const Config& config, std::string_view database);

@@ -5,6 +5,7 @@
 #include <list>
 
 #include "test/support/ini_fixture.h"
+#include "test/support/tls_files.h"
 
 namespace weir::test {
 namespace {
@@ -38,6 +39,24 @@ TEST(ClientPlacementTest, an_unused_session_pool_spreads_no_client) {
   std::list<Connection> clients;
   for (int i = 0; i < 40; ++i) ASSERT_TRUE(clients.emplace_back(weir.conninfo()).ok());
   EXPECT_GE(std::ranges::max(of_children(weir, "clients")), 28);
+}
+
+TEST(ClientPlacementTest, the_tls_clients_of_a_small_pool_share_one_child) {
+  const TlsFiles tls;
+  IniPgweir weir(Cluster::shared(), "app = @0 pool_size=2",
+                 "num_init_children = 4\nclient_tls_sslmode = require\nclient_tls_cert_file = " +
+                     tls.folder.path("proxy.crt") +
+                     "\nclient_tls_key_file = " + tls.folder.path("proxy.key"));
+  const std::string conninfo = weir.conninfo() + " sslmode=require";
+  Connection console(conninfo + " user=postgres dbname=pgbouncer");
+  std::list<Connection> clients;
+  for (int i = 0; i < 12; ++i) ASSERT_TRUE(clients.emplace_back(conninfo).ok());
+  const Answer rows = console.exec("SHOW POOL_PROCESSES");
+  const auto column =
+      static_cast<std::size_t>(std::ranges::find(rows.columns, "clients") - rows.columns.begin());
+  EXPECT_EQ(std::ranges::count_if(rows.rows, [&](const Row& row) { return row.at(column) != "0"; }),
+            1)
+      << rows.text();
 }
 
 TEST(ClientPlacementTest, the_clients_of_a_dead_child_no_longer_count) {

@@ -234,6 +234,7 @@ TEST_F(ServerTlsTest, a_pool_smaller_than_the_number_of_children_serves_everyone
          "CREATE TABLE turns (pid int, open int); GRANT ALL ON turns TO app");
   start({{"num_init_children", "4"},
          {"default_pool_size", "2"},
+         {"max_pool", "2"}, // spreads the clients over all children
          {"query_wait_timeout", "20"},
          {"log_per_node_statement", "off"}});
   // Every client stays busy until the slowest has finished, so a starved one times out.

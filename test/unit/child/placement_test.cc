@@ -105,6 +105,33 @@ TEST(Placement, SpreadClientsUseFewChildren) {
   }
 }
 
+TEST(Placement, the_clients_of_a_small_pool_are_gathered) {
+  struct Gathered {
+    const char* what;
+    Loads loads;
+    int pool_size;
+    std::int64_t max_pool;
+    std::vector<std::optional<NewClient>> expected;
+  };
+  using enum NewClient;
+  const auto has = [](int clients, int load = 0) { return ChildLoad{true, load, clients}; };
+  const std::vector<Gathered> cases = {
+      {"the first client", {has(0), has(0), has(0)}, 1, 0, {Mine, Anothers, Anothers}},
+      {"a replaced child", {has(0), has(9), has(0)}, 7, 0, {Anothers, Mine, Anothers}},
+      {"enough for two", {has(5), has(4), has(0)}, 8, 0, {Whoevers, Mine, Anothers}},
+      {"a busy child", {has(9, kFull), has(0), has(0)}, 1, 0, {Anothers, Mine, Anothers}},
+      {"max_pool", {has(4), has(1), has(0)}, 1, 4, {Anothers, Mine, Anothers}},
+      {"one is left", {kGone, has(3)}, 20, 0, {Anothers, Mine}},
+      {"none has room", {kGone, has(3, kFull)}, 1, 0, {std::nullopt, std::nullopt}},
+  };
+  for (const Gathered& one : cases) {
+    for (std::size_t me = 0; me < one.loads.size(); ++me)
+      EXPECT_EQ(whose_gathered_client(static_cast<int>(me), one.loads, one.pool_size, one.max_pool),
+                one.expected[me])
+          << one.what << " " << me;
+  }
+}
+
 TEST(Placement, a_new_client_wakes_one_child) {
   struct Whose {
     const char* what;

@@ -32,6 +32,17 @@ TEST(effective, without_a_word_the_native_defaults) {
   EXPECT_EQ(client, (EffectiveClient{120, 0, kNoLimit, kNoLimit}));
 }
 
+TEST(effective, the_smallest_pool) {
+  const std::pair<const char*, std::int32_t> cases[] = {
+      {"", kNoLimit},
+      {"default_pool_size = 20\nmax_db_connections = 7\n", 7},
+      {"default_pool_size = 20\n[databases]\na = pool_size=3\nb = pool_size=0\n", 3},
+      {"default_pool_size = 20\n[users]\nu = max_user_connections=2\nv = pool_size=0\n", 2},
+      {"[pools]\nu.d = pool_size=5\n", 5},
+  };
+  for (const auto& [text, size] : cases) EXPECT_EQ(smallest_pool(*load(text)), size) << text;
+}
+
 TEST(effective, pool_size) {
   struct {
     const char* text;
