@@ -18,6 +18,9 @@ SKIPPED_FOLDERS = {".git", "build", "corpus", "node_modules"}
 CXX_FLAGS = ["-std=c++20", "-w", f"-I{ROOT}",
              "-isystem", "/usr/include/postgresql",
              "-isystem", "/usr/include/pg_query"]
+# This check searches the whole batch again for each parameter that it finds,
+# also in exempt headers. That takes over a minute for the whole project.
+WITHOUT_SLOW_CHECKS = "--checks=-performance-unnecessary-value-param"
 
 
 def project_files() -> list[Path]:
@@ -66,7 +69,7 @@ def inclusion(file: Path, scope: str, scratch: Path) -> str:
     return f'{before}#include "{path}" // NOLINT\n{after}'
 
 
-def clang_tidy(files: list[Path]) -> bool:
+def clang_tidy(files: list[Path], options: list[str]) -> bool:
     """Checks FILES as one translation unit.
 
     clang-tidy spends most of its time in library headers, so a batch costs
@@ -80,7 +83,7 @@ def clang_tidy(files: list[Path]) -> bool:
                                  for n, file in enumerate(files)))
         names = "|".join(re.escape(str(file)) for file in files)
         result = subprocess.run(
-            ["clang-tidy", "--quiet", "--config-file=.clang-tidy",
+            ["clang-tidy", "--quiet", "--config-file=.clang-tidy", *options,
              f"--header-filter=/({names})$", str(batch), "--", *CXX_FLAGS],
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     clash = re.search(r"error: .*(redefinition|ambiguous|conflict|overloaded)"
@@ -88,7 +91,8 @@ def clang_tidy(files: list[Path]) -> bool:
     if clash and len(files) > 1:
         print(f"Splitting a batch: {clash.group()}]", flush=True)
         half = len(files) // 2
-        return all([clang_tidy(files[:half]), clang_tidy(files[half:])])
+        return all([clang_tidy(files[:half], options),
+                    clang_tidy(files[half:], options)])
     if result.returncode != 0:
         print(result.stdout.replace(scratch, str(ROOT)), flush=True)
     return result.returncode == 0
@@ -110,7 +114,7 @@ def javac(files: list[Path]) -> bool:
                     "-d", classes], files)
 
 
-def lint(files: list[Path]) -> bool:
+def lint(files: list[Path], tidy_options: list[str]) -> bool:
     cxx, shell, python = ([f for f in files if language(f) == name]
                           for name in ("c++", "shell", "python"))
     php, javascript, java = ([f for f in files if f.suffix == suffix]
@@ -124,21 +128,27 @@ def lint(files: list[Path]) -> bool:
         check_syntax(["php", "-l"], php),
         check_syntax(["node", "--check"], javascript),
         javac(java),
-        clang_tidy([file for file in cxx if file not in tests]),
-        clang_tidy([file for file in cxx if file in tests]),
+        clang_tidy([file for file in cxx if file not in tests], tidy_options),
+        clang_tidy([file for file in cxx if file in tests], tidy_options),
     ])
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("files", nargs="*", type=Path)
-    files = [file.resolve() for file in parser.parse_args().files]
+    parser.add_argument("--quick", action="store_true",
+                        help="leave out the slowest check of clang-tidy")
+    args = parser.parse_args()
+    files = [file.resolve() for file in args.files]
     for file in files:
         if not file.is_file() or not file.is_relative_to(ROOT):
             parser.error(f"{file} is not a file in {ROOT}")
     os.chdir(ROOT)
+    # Huge pages save clang-tidy many page faults.
+    os.environ.setdefault("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1")
     try:
-        passed = lint([f.relative_to(ROOT) for f in files] or project_files())
+        passed = lint([f.relative_to(ROOT) for f in files] or project_files(),
+                      [WITHOUT_SLOW_CHECKS] if args.quick else [])
     except FileNotFoundError as error:
         sys.exit(f"{error.filename} is missing; ./check installs the linters")
     return 0 if passed else 1

@@ -94,8 +94,9 @@ if(NOT WEIR_FUZZ)
   set_tests_properties(${WEIR_TEST_PREFIX}unit.tree.format PROPERTIES LABELS unit SKIP_RETURN_CODE 77)
   add_test(NAME unit.scripts.alerts COMMAND promtool test rules ${CMAKE_CURRENT_SOURCE_DIR}/scripts/alerts_test.yml)
   add_test(NAME unit.scripts.run_tests COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/scripts/run_tests_test.py)
-  add_test(NAME lint COMMAND ${PROJECT_SOURCE_DIR}/cmake/lint.py)
-  set_tests_properties(lint PROPERTIES LABELS lint TIMEOUT 2400 COST 1000)
+  add_test(NAME lint COMMAND ${PROJECT_SOURCE_DIR}/cmake/lint.py --quick)
+  add_test(NAME lint.all_checks COMMAND ${PROJECT_SOURCE_DIR}/cmake/lint.py)
+  set_tests_properties(lint lint.all_checks PROPERTIES LABELS lint TIMEOUT 2400 COST 1000)
 endif()
 
 # Each folder's fuzz targets: fuzz/FOLDER.cmake calls fuzz_target(...).
