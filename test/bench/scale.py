@@ -1,6 +1,6 @@
 """Measures many clients, many pools, many children and a long run.
 
-  scale.py clients|pools|children
+  scale.py clients|pools|children|tls
   scale.py soak [MINUTES]
 
 Run ./bench --quick once before it. The methods are in doc/benchmarks.md.
@@ -21,6 +21,7 @@ import bench
 import peers
 import process_tree
 import servers
+import small_pool
 import workloads
 
 ROUNDS = 3
@@ -233,6 +234,7 @@ def main(arguments):
         "clients": many_clients,
         "pools": many_pools,
         "children": many_children,
+        "tls": small_pool.measure,
         "soak": soak,
     }
     if not arguments or arguments[0] not in cases:
