@@ -1,4 +1,5 @@
 // Clients behind a load balancer that sends the PROXY protocol.
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <sstream>
@@ -129,22 +130,31 @@ TEST_F(ProxyProtocolTest, other_addresses_may_not_send_a_header) {
 }
 
 // A second frontend relays from 127.0.0.9, which gives libpq's clients an address of their own.
+constexpr std::string_view kHaproxyConfig = R"(defaults
+  mode tcp
+  timeout connect 30s
+  timeout client 30s
+  timeout server 30s
+listen outer
+  bind 127.0.0.1:{0}
+  server inner 127.0.0.1:{1} source 127.0.0.9
+listen inner
+  bind 127.0.0.1:{1}
+  server pgweir 127.0.0.1:{2} check inter 50ms {3}
+)";
+
 TEST_F(ProxyProtocolTest, behind_haproxy) {
   const TlsFiles tls;
   start(tls.for_clients());
   for (const std::string version : {"send-proxy", "send-proxy-v2"}) {
-    const std::string outer = std::to_string(reserve_port());
-    const std::string inner = "127.0.0.1:" + std::to_string(reserve_port());
-    weir->add_file("haproxy.cfg", "defaults\n mode tcp\n timeout connect 30s\n timeout client 30s\n"
-                                  " timeout server 30s\nlisten outer\n bind 127.0.0.1:" +
-                                      outer + "\n server inner " + inner +
-                                      " source 127.0.0.9\nlisten inner\n bind " + inner +
-                                      "\n server pgweir 127.0.0.1:" + std::to_string(weir->port()) +
-                                      " check inter 50ms " + version + "\n");
+    const int outer = reserve_port();
+    weir->add_file("haproxy.cfg",
+                   fmt::format(kHaproxyConfig, outer, reserve_port(), weir->port(), version));
     SpawnOptions options;
     options.argv = {"/usr/sbin/haproxy", "-f", weir->folder() + "/haproxy.cfg"};
     const ChildProcess haproxy(options);
-    const std::string conninfo = weir->conninfo() + " port=" + outer + tls.verifying();
+    const std::string conninfo =
+        fmt::format("{} port={}{}", weir->conninfo(), outer, tls.verifying());
     ASSERT_TRUE(expect_soon("a login", [&] { return Connection(conninfo).ok(); })) << weir->log();
     Connection client(conninfo);
     EXPECT_TRUE(weir->reaches_standby(client, "SELECT count(*) FROM plain")) << version;
