@@ -31,7 +31,8 @@ std::string_view status_text(const shmem::Node& node) {
   if (node.status == shmem::NodeStatus::Unused) return "unused";
   if (node.admin == shmem::NodeAdmin::Detached) return "down";
   if (node.status == shmem::NodeStatus::Down) return node.quarantined ? "quarantine" : "down";
-  return node.seen_connected ? "up" : "waiting";
+  const bool has_answered = node.status != shmem::NodeStatus::Unknown || node.seen_connected;
+  return has_answered ? "up" : "waiting";
 }
 
 std::string delay_text(const shmem::ReplicationDelay& delay, DelayUnit unit) {

@@ -16,8 +16,8 @@ std::string time_text(std::int64_t epoch_seconds);
 // "2026-11-30 04:20:00 UTC", local time with the zone's name, as PgBouncer has it; empty for 0.
 std::string zoned_time_text(std::int64_t epoch_seconds);
 
-// up (a client was served there), waiting (it could be), down (it failed, or an operator took it
-// out), unused.
+// up, waiting (neither a health check nor a client has reached it yet), down (failed or detached),
+// quarantine or unused.
 std::string_view status_text(const shmem::Node& node);
 
 // primary or standby with STREAMING, else main or replica. With a primary known, that one alone is

@@ -85,7 +85,7 @@ TEST_F(ShowNodes, status) {
     const char* text;
   };
   for (const Case& c : {Case{NodeStatus::Up, NodeAdmin::Ready, true, "up"},
-                        Case{NodeStatus::Up, NodeAdmin::Ready, false, "waiting"},
+                        Case{NodeStatus::Up, NodeAdmin::Ready, false, "up"},
                         Case{NodeStatus::Up, NodeAdmin::Draining, true, "up"},
                         Case{NodeStatus::Up, NodeAdmin::Detached, true, "down"},
                         Case{NodeStatus::Down, NodeAdmin::Ready, true, "down"},

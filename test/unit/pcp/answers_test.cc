@@ -62,14 +62,14 @@ TEST(PcpAnswers, nodes) {
             (Packets{{"i", "ArraySize", "2"},
                      {"i", "NodeInfo", "127.0.0.1", "11002", "2", "0", "up", "536870911.750000",
                       "2", "primary", "0", "", "", "1796003991"},
-                     {"i", "NodeInfo", "127.0.0.1", "11003", "1", "0", "up", "1610612735.250000",
+                     {"i", "NodeInfo", "127.0.0.1", "11003", "2", "0", "up", "1610612735.250000",
                       "3", "standby", "120", "streaming", "async", "1796003991"},
                      {"i", "CommandComplete"}}));
   out.clear();
   ASSERT_TRUE(add_node_info(out, two_nodes(), two_facts(), {1, true, true}, answer_form("4.4")));
   EXPECT_EQ(packets(out)[0], (std::vector<std::string>{"i", "ArraySize", "1"}));
   EXPECT_EQ(packets(out)[1],
-            (std::vector<std::string>{"i", "NodeInfo", "127.0.0.1", "11003", "1", "0", "up",
+            (std::vector<std::string>{"i", "NodeInfo", "127.0.0.1", "11003", "2", "0", "up",
                                       "1610612735.250000", "3", "standby", "1", "2500000",
                                       "streaming", "async", "1796003991"}));
   for (const int id : {2, -2, 128})
