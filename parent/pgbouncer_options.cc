@@ -9,6 +9,7 @@
 #include <filesystem>
 
 #include "common/admin/show_version.h"
+#include "common/base/version.h"
 #include "common/config/ini_lexer.h"
 #include "common/config/loader.h"
 
@@ -74,9 +75,9 @@ ParsedOptions parse_pgbouncer_options(const std::vector<std::string>& arguments)
   options.foreground = !daemon;
   if (version) {
     options.action = Options::Action::Version;
-    parsed.text = fmt::format("{}\nlibevent {}\nadns: c-ares\ntls: {}\nsystemd: yes\n",
-                              admin::pgbouncer_version(), event_get_version(),
-                              OpenSSL_version(OPENSSL_VERSION));
+    parsed.text = fmt::format("{}\nlibevent {}\nadns: c-ares\ntls: {}\nsystemd: yes\npgweir {}\n",
+                              admin::kPgBouncerRelease, event_get_version(),
+                              OpenSSL_version(OPENSSL_VERSION), release_version());
   } else if (options.config_file.empty()) {
     parsed.error = "no configuration file specified";
   }

@@ -7,7 +7,7 @@
 namespace weir::admin {
 
 std::string pgbouncer_version() {
-  return fmt::format("PgBouncer 1.25.2 (pgweir {})", release_version());
+  return fmt::format("{} (pgweir {})", kPgBouncerRelease, release_version());
 }
 
 std::string program_version(const config::Config& config) {

@@ -2,11 +2,15 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 #include "common/admin/rowset.h"
 #include "common/config/config.h"
 
 namespace weir::admin {
+
+// The release whose console pgweir imitates, as its SHOW VERSION names it.
+inline constexpr std::string_view kPgBouncerRelease = "PgBouncer 1.25.2";
 
 // Tools that are written for PgBouncer choose their queries by its version, so this begins with
 // one.
