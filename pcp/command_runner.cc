@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <csignal>
+#include <utility>
 #include <vector>
 
 #include "common/admin/process_facts.h"
@@ -113,7 +114,6 @@ CommandRunner::Outcome CommandRunner::run_here(const Request& request) {
 
 Status CommandRunner::answer(const Request& request, Outcome& outcome) {
   std::string& out = outcome.answer;
-  const AnswerForm form = answer_form(config_->pcp_compat_version);
   switch (request.command) {
   case Command::NodeCount:
     add_done(out, request.command, {std::to_string(nodes().count)});
@@ -127,7 +127,7 @@ Status CommandRunner::answer(const Request& request, Outcome& outcome) {
     return {};
   case Command::ProcessInfo:
     return add_process_info(out, admin::process_facts(*context_.mapping), request.id,
-                            epoch_seconds(wall_now()), form);
+                            epoch_seconds(wall_now()), reply_form());
   case Command::PoolStatus: {
     std::vector<shmem::ReplicationDelay> delays(static_cast<std::size_t>(nodes().count));
     for (std::size_t id = 0; id < delays.size(); ++id)
@@ -183,7 +183,19 @@ Status CommandRunner::node_info(const Request& request, std::string& out) {
   }
   return add_node_info(out, view, facts,
                        {request.id, streaming(), config_->delay_threshold_by_time > 0},
-                       answer_form(config_->pcp_compat_version));
+                       reply_form());
+}
+
+// A client of another release prints shifted fields without an error, so the log gives the hint.
+AnswerForm CommandRunner::reply_form() {
+  const std::string_view release = config_->pcp_compat_version;
+  if (!config_->sources.contains("pcp_compat_version") && !std::exchange(form_logged_, true)) {
+    log::print(log::Level::Log, {},
+               "PCP replies have the format of Pgpool-II {}; set pcp_compat_version if you use the "
+               "pcp_node_info or pcp_proc_info of another release",
+               release);
+  }
+  return answer_form(release);
 }
 
 std::optional<std::string> CommandRunner::answer_of_reload(std::uint64_t attempt) {

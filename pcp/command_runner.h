@@ -12,6 +12,7 @@
 #include "common/process/role_context.h"
 #include "common/shmem/node_request.h"
 #include "common/shmem/node_view.h"
+#include "pcp/answers.h"
 #include "pcp/pcp_protocol.h"
 #include "pcp/user_file.h"
 
@@ -47,6 +48,7 @@ private:
                      int node);
   int cluster_signal(const Request& request) const;
   Status node_info(const Request& request, std::string& out);
+  AnswerForm reply_form();
   std::optional<std::string> answer_of_reload(std::uint64_t attempt);
   const shmem::NodeView& nodes();
   bool streaming() const { return config_->backend_clustering_mode == "streaming_replication"; }
@@ -55,6 +57,7 @@ private:
   std::shared_ptr<const config::Config> config_;
   UserFile users_;
   shmem::NodeView nodes_;
+  bool form_logged_ = false;
 };
 
 } // namespace weir::pcp
