@@ -40,31 +40,6 @@ std::string_view role_number(std::string_view word) {
   return word == "primary" ? "2" : "3";
 }
 
-// A child's row as Pgpool-II has it for an unused place in its pool.
-admin::Row idle_row(const admin::ProcessFacts& process) {
-  return {std::to_string(process.pid),
-          admin::time_text(process.started_at),
-          std::to_string(process.served),
-          "0",
-          "0",
-          "",
-          "",
-          "",
-          "",
-          "",
-          "0",
-          "0",
-          "0",
-          "0",
-          "0",
-          "0",
-          "Wait for connection",
-          "0",
-          "",
-          "",
-          ""};
-}
-
 // Old clients keep so much of a description and drop the rest: it ends with a whole word.
 std::string_view short_description(std::string_view text) {
   constexpr std::size_t kLongest = 80;
@@ -159,7 +134,7 @@ Status add_process_info(std::string& out, std::span<const admin::ProcessFacts> p
     if (pid != 0 && process.pid != pid) continue;
     found = true;
     admin::Rowset pools = admin::show_pools({&process, 1}, now);
-    if (pools.rows.empty()) pools.rows.push_back(idle_row(process));
+    if (pools.rows.empty()) pools.rows.push_back(admin::free_pool_row(process, 0, 0));
     std::move(pools.rows.begin(), pools.rows.end(), std::back_inserter(rows));
   }
   if (!found)

@@ -2,8 +2,10 @@
 
 #include <charconv>
 
+#include "common/admin/exact_show.h"
 #include "common/admin/process_facts.h"
 #include "common/admin/show.h"
+#include "common/admin/show_slots.h"
 #include "common/base/byte_reader.h"
 #include "common/base/byte_writer.h"
 #include "common/base/sqlstate.h"
@@ -88,6 +90,68 @@ std::vector<admin::ReasonText> reasons() {
   return texts;
 }
 
+std::int64_t client_limit(const config::Config& config) {
+  if (config.max_client_conn == 0) return config::kNoLimit;
+  return config.max_client_conn - config.reserved_connections;
+}
+
+// Where the server's limit is unknown, Pgpool-II's own formula applies.
+std::vector<std::int32_t> node_limits(const ConsoleServices& services) {
+  constexpr std::int64_t kPgpoolMaxPool = 4;
+  const config::Config& config = services.runtime.config();
+  const auto fallback = static_cast<std::int32_t>(std::min<std::int64_t>(
+      config.num_init_children * (config.max_pool > 0 ? config.max_pool : kPgpoolMaxPool),
+      config::kNoLimit));
+  std::vector<std::int32_t> limits;
+  for (const admin::NodeFacts& node : node_facts(services)) {
+    const bool unused =
+        services.cluster.nodes().nodes[limits.size()].status == shmem::NodeStatus::Unused;
+    limits.push_back(unused ? 0 : node.connection_limit >= 0 ? node.connection_limit : fallback);
+  }
+  return limits;
+}
+
+admin::Rowset pool_rows(const ConsoleServices& services, admin::ShowCommand command,
+                        admin::ShowForm form, int load_balance_node, bool administrator) {
+  const bool streaming =
+      services.runtime.config().backend_clustering_mode == "streaming_replication";
+  const auto processes = [&] { return admin::process_facts(*services.runtime.context().mapping); };
+  switch (command) {
+  case admin::ShowCommand::Nodes:
+    return admin::show_nodes(
+        services.cluster.nodes(), node_facts(services), load_balance_node, streaming,
+        services.runtime.policy().delay_limit().by_time() ? admin::DelayUnit::Time
+                                                          : admin::DelayUnit::Bytes);
+  case admin::ShowCommand::BackendStats:
+    return admin::show_backend_stats(services.cluster.nodes(), node_totals(services), streaming);
+  case admin::ShowCommand::HealthCheckStats:
+    return admin::show_health_checks(services.cluster.nodes(), check_counts(services), streaming);
+  case admin::ShowCommand::RouteStats:
+    return admin::show_route_stats(services.cluster.nodes(), node_totals(services), reasons(),
+                                   streaming);
+  case admin::ShowCommand::Processes:
+    return form == admin::ShowForm::Exact
+               ? admin::show_client_slots(processes(), client_limit(services.runtime.config()))
+               : admin::show_processes(processes());
+  case admin::ShowCommand::Pools:
+    return form == admin::ShowForm::Exact
+               ? admin::show_server_slots(processes(), node_limits(services))
+               : admin::show_pools(processes());
+  case admin::ShowCommand::Status: {
+    const config::Config& config = services.runtime.config();
+    return admin::show_status(administrator ? config : config::without_sensitive_values(config),
+                              services.cluster.nodes(), delays(services));
+  }
+  case admin::ShowCommand::Version: return admin::show_version();
+  case admin::ShowCommand::Watchdog:
+    return admin::show_watchdog(services.runtime.config(), watchdog_word(services));
+  case admin::ShowCommand::Failover:
+    return admin::show_failover(services.runtime.context().mapping->status());
+  case admin::ShowCommand::Cache: return admin::show_cache();
+  }
+  return {};
+}
+
 tl::unexpected<Error> not_yet(std::string_view name) {
   return fail(make_error(sqlstate::kFeatureNotSupported,
                          "SHOW " + std::string(name) + " is not available yet"));
@@ -129,48 +193,23 @@ std::string binary(std::string_view text, std::uint32_t type) {
 
 } // namespace
 
-Result<admin::Rowset> run_show(const ConsoleServices& services, std::string_view name,
-                               int load_balance_node, bool administrator) {
+Result<admin::Rowset> run_show(const ConsoleServices& services, std::string_view database,
+                               std::string_view name, int load_balance_node, bool administrator) {
   const auto command = admin::show_command(name);
   if (!command) return not_yet(name);
-  const bool streaming =
-      services.runtime.config().backend_clustering_mode == "streaming_replication";
-  switch (*command) {
-  case admin::ShowCommand::Nodes:
-    return admin::show_nodes(
-        services.cluster.nodes(), node_facts(services), load_balance_node, streaming,
-        services.runtime.policy().delay_limit().by_time() ? admin::DelayUnit::Time
-                                                          : admin::DelayUnit::Bytes);
-  case admin::ShowCommand::BackendStats:
-    return admin::show_backend_stats(services.cluster.nodes(), node_totals(services), streaming);
-  case admin::ShowCommand::HealthCheckStats:
-    return admin::show_health_checks(services.cluster.nodes(), check_counts(services), streaming);
-  case admin::ShowCommand::RouteStats:
-    return admin::show_route_stats(services.cluster.nodes(), node_totals(services), reasons(),
-                                   streaming);
-  case admin::ShowCommand::Processes:
-    return admin::show_processes(admin::process_facts(*services.runtime.context().mapping));
-  case admin::ShowCommand::Pools:
-    return admin::show_pools(admin::process_facts(*services.runtime.context().mapping));
-  case admin::ShowCommand::Status: {
-    const config::Config& config = services.runtime.config();
-    return admin::show_status(administrator ? config : config::without_sensitive_values(config),
-                              services.cluster.nodes(), delays(services));
-  }
-  case admin::ShowCommand::Version: return admin::show_version();
-  case admin::ShowCommand::Watchdog:
-    return admin::show_watchdog(services.runtime.config(), watchdog_word(services));
-  case admin::ShowCommand::Failover:
-    return admin::show_failover(services.runtime.context().mapping->status());
-  case admin::ShowCommand::NotYet: break;
-  }
-  return not_yet(name);
+  const admin::ShowForm form = admin::pgpool_form(services.runtime.config(), database);
+  admin::Rowset rows = pool_rows(services, *command, form, load_balance_node, administrator);
+  return form == admin::ShowForm::Exact ? admin::as_pgpool_result(*command, std::move(rows))
+                                        : std::move(rows);
 }
 
-Result<std::vector<admin::Column>> describe_show(std::string_view name) {
+Result<std::vector<admin::Column>> describe_show(const config::Config& config,
+                                                 std::string_view database, std::string_view name) {
   const auto command = admin::show_command(name);
-  if (!command || *command == admin::ShowCommand::NotYet) return not_yet(name);
-  return admin::show_columns(*command);
+  if (!command) return not_yet(name);
+  if (admin::pgpool_form(config, database) == admin::ShowForm::Extended)
+    return admin::show_columns(*command);
+  return admin::as_pgpool_result(*command, {admin::show_columns(*command), {}}).columns;
 }
 
 void encode_columns(std::string& out, const std::vector<admin::Column>& columns,

@@ -51,12 +51,13 @@ private:
 void encode_description(std::string& out, const std::vector<admin::Column>& columns,
                         const LocalPortal* portal);
 
-// The answer to SHOW NAME for a session whose reads go to LOAD_BALANCE_NODE (-1: none drawn yet).
-// Only an ADMINISTRATOR sees the values of sensitive parameters.
-Result<admin::Rowset> run_show(const ConsoleServices& services, std::string_view name,
-                               int load_balance_node, bool administrator);
-// Its columns, for Describe; an error for what is not there yet.
-Result<std::vector<admin::Column>> describe_show(std::string_view name);
+// The answer to SHOW NAME for a session in DATABASE whose reads go to LOAD_BALANCE_NODE (-1: none
+// drawn yet). Only an ADMINISTRATOR sees the values of sensitive parameters.
+Result<admin::Rowset> run_show(const ConsoleServices& services, std::string_view database,
+                               std::string_view name, int load_balance_node, bool administrator);
+// Its columns, for Describe.
+Result<std::vector<admin::Column>> describe_show(const config::Config& config,
+                                                 std::string_view database, std::string_view name);
 
 // FORMATS: result format codes of a Bind; empty: text.
 void encode_columns(std::string& out, const std::vector<admin::Column>& columns,

@@ -202,7 +202,7 @@ bool ConsoleClient::bind(Bytes body) {
     return true;
   }
   Portal portal{statement->second, LocalPortal(result_formats(body))};
-  const std::size_t columns = command_columns(portal.command).size();
+  const std::size_t columns = runner_.columns(portal.command).size();
   const bool known = std::all_of(portal.result.formats().begin(), portal.result.formats().end(),
                                  [](std::int16_t format) { return format == 0 || format == 1; });
   if (!known)
@@ -237,7 +237,7 @@ bool ConsoleClient::describe(Bytes body) {
   }
   std::string out;
   encode_description(out,
-                     command_columns(of_statement ? statement->second : portal->second.command),
+                     runner_.columns(of_statement ? statement->second : portal->second.command),
                      of_statement ? nullptr : &portal->second.result);
   session_.write(out);
   return true;

@@ -9,6 +9,7 @@
 #include "child/console/survey.h"
 #include "child/pool/leases.h"
 #include "common/admin/console_show.h"
+#include "common/admin/exact_show.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/config/sensitive.h"
@@ -68,14 +69,6 @@ ledger::OverrideKind kind_of(config::Section section) {
 
 } // namespace
 
-std::vector<admin::Column> command_columns(const admin::ConsoleCommand& command) {
-  if (command.kind == CommandKind::Show) return admin::console_columns(command.show);
-  if (command.kind == CommandKind::ShowPool)
-    return describe_show(command.name).value_or(std::vector<admin::Column>{});
-  if (command.kind == CommandKind::ShowParameter) return {{command.name}};
-  return {};
-}
-
 ConsoleRunner::ConsoleRunner(const ConsoleServices& services, const ConsoleUser& user)
     : services_(services), user_(user) {
   retry_.set(services.runtime.loop(), [this] { try_to_set(); });
@@ -83,6 +76,22 @@ ConsoleRunner::ConsoleRunner(const ConsoleServices& services, const ConsoleUser&
 
 ConsoleRunner::~ConsoleRunner() {
   abandon();
+}
+
+bool ConsoleRunner::is_exact() const {
+  return admin::pgbouncer_form(services_.runtime.config(), user_.database) ==
+         admin::ShowForm::Exact;
+}
+
+std::vector<admin::Column> ConsoleRunner::columns(const admin::ConsoleCommand& command) const {
+  if (command.kind == CommandKind::Show)
+    return is_exact() ? admin::pgbouncer_columns(command.show)
+                      : admin::console_columns(command.show);
+  if (command.kind == CommandKind::ShowPool)
+    return describe_show(services_.runtime.config(), user_.database, command.name)
+        .value_or(std::vector<admin::Column>{});
+  if (command.kind == CommandKind::ShowParameter) return {{command.name}};
+  return {};
 }
 
 void ConsoleRunner::abandon() {
@@ -112,18 +121,21 @@ void ConsoleRunner::run(const admin::ConsoleCommand& command, Done done) {
     return show(nothing);
   }
   case CommandKind::ShowPool:
-    return finish(run_show(services_, command.name, kNoNode, user_.is_administrator())
-                      .map([](admin::Rowset rows) {
-                        return LocalAnswer{std::move(rows), {}, {}};
-                      }));
+    return finish(
+        run_show(services_, user_.database, command.name, kNoNode, user_.is_administrator())
+            .map([](admin::Rowset rows) {
+              return LocalAnswer{std::move(rows), {}, {}};
+            }));
   case CommandKind::ShowParameter:
-    return finish(LocalAnswer{{command_columns(command), {admin::Row{command.value}}}, {}, {}});
+    return finish(LocalAnswer{{columns(command), {admin::Row{command.value}}}, {}, {}});
   case CommandKind::Ignored: return finish(LocalAnswer{{}, "SET", {notice("SET ignored")}});
   case CommandKind::Block:
     return finish(LocalAnswer{{}, command.name, {notice("the console has no transactions")}});
   case CommandKind::Node: return ask_for_node();
   case CommandKind::Pooler:
-    return pooler_.run(command, [this](Result<LocalAnswer> answer) { finish(std::move(answer)); });
+    if (command.pooler == shmem::PoolerAction::Set && is_exact())
+      command_.name = "SET " + command.parameter + "=" + command.value; // PgBouncer's command tag
+    return pooler_.run(command_, [this](Result<LocalAnswer> answer) { finish(std::move(answer)); });
   case CommandKind::SetLimits:
     give_up_at_ = services_.runtime.loop().now() + kCommandPatience;
     return try_to_set();
@@ -145,7 +157,8 @@ void ConsoleRunner::show(admin::Census& census) {
   std::optional<config::Config> masked;
   if (command_.show == admin::ConsoleShow::Config && !user_.is_administrator())
     shown.config = &masked.emplace(config::without_sensitive_values(*shown.config));
-  answer.rows = admin::console_rows(command_.show, shown);
+  answer.rows = is_exact() ? admin::pgbouncer_rows(command_.show, std::move(shown))
+                           : admin::console_rows(command_.show, shown);
   finish(std::move(answer));
 }
 
@@ -161,7 +174,10 @@ admin::ConsoleView ConsoleRunner::view(admin::Census& census) {
     mapping.budget().read(*board);
     view.budget = board;
   }
-  if (command_.show == admin::ConsoleShow::Users)
+  // PgBouncer's LISTS and MEM count the rows of SHOW USERS.
+  const bool counts_users =
+      command_.show == admin::ConsoleShow::Lists || command_.show == admin::ConsoleShow::Mem;
+  if (command_.show == admin::ConsoleShow::Users || (counts_users && is_exact()))
     view.clients_by_user = clients_by_user(services_.runtime);
   for (int slot = 0; slot < mapping.children(); ++slot) {
     const bool there = mapping.child_row(slot).pid.load(std::memory_order_relaxed) != 0;

@@ -22,12 +22,10 @@ enum class ConsoleAccess : std::uint8_t { None, Stats, Admin };
 struct ConsoleUser {
   ConsoleAccess access = ConsoleAccess::None;
   std::string description; // the name and address, for the log
+  std::string database;    // pgweir or pgbouncer
 
   bool is_administrator() const { return access == ConsoleAccess::Admin; }
 };
-
-// The columns that COMMAND answers with; none: a tag alone.
-std::vector<admin::Column> command_columns(const admin::ConsoleCommand& command);
 
 class ConsoleRunner {
 public:
@@ -39,6 +37,9 @@ public:
   ConsoleRunner(const ConsoleRunner&) = delete;
   ConsoleRunner& operator=(const ConsoleRunner&) = delete;
 
+  // The columns that COMMAND answers with; none: a tag alone.
+  std::vector<admin::Column> columns(const admin::ConsoleCommand& command) const;
+
   // One at a time. DONE is called once, perhaps before this returns, unless the runner is destroyed
   // or abandoned first.
   void run(const admin::ConsoleCommand& command, Done done);
@@ -46,6 +47,7 @@ public:
   void abandon();
 
 private:
+  bool is_exact() const;
   void show(admin::Census& census);
   admin::ConsoleView view(admin::Census& census);
   void ask_for_node();

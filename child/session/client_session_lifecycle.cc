@@ -118,7 +118,7 @@ void ClientSession::welcome(LoginResult& login) {
       return fail(std::move(*error));
     console_ = std::make_unique<ConsoleClient>(
         client_.services.console, static_cast<ClientConnection&>(*this), client_.traffic,
-        ConsoleUser{login.console, describe_console_user(identity())});
+        ConsoleUser{login.console, describe_console_user(identity()), identity().database});
     encode_console_parameters(out, client_.config());
   } else if (!begin_session(login, out)) {
     return;

@@ -142,10 +142,11 @@ Status LocalExecutor::fetch(const Batch& batch, const BatchItem& item, LocalPort
 Result<LocalAnswer> LocalExecutor::run(const Batch& batch, const parser::Statement& command) {
   if (command.identifier == "pgpool") return run_pgpool(command.argument);
   if (command.identifier == CausalReads::kLastLsn) return show_last_lsn();
-  Result<admin::Rowset> rows = command.identifier == "route"
-                                   ? show_route(router_.explain(batch, command.argument))
-                                   : run_show(client_.services.console, command.identifier,
-                                              balancer_.node(), client_.is_administrator());
+  Result<admin::Rowset> rows =
+      command.identifier == "route"
+          ? show_route(router_.explain(batch, command.argument))
+          : run_show(client_.services.console, client_.identity.database, command.identifier,
+                     balancer_.node(), client_.is_administrator());
   if (!rows) return fail(rows.error());
   return LocalAnswer{std::move(*rows), {}, {}};
 }
@@ -154,7 +155,8 @@ Result<std::vector<admin::Column>> LocalExecutor::describe(const parser::Stateme
   if (command.identifier == "route") return route_columns();
   if (command.identifier == CausalReads::kLastLsn)
     return std::vector<admin::Column>{{command.identifier}};
-  if (command.identifier != "pgpool") return describe_show(command.identifier);
+  if (command.identifier != "pgpool")
+    return describe_show(client_.config(), client_.identity.database, command.identifier);
   const auto parsed = admin::parse_pgpool(command.argument);
   if (!parsed) return fail(parsed.error());
   if (parsed->kind != admin::PgpoolCommand::Kind::Show) return std::vector<admin::Column>{};

@@ -9,10 +9,8 @@ struct Known {
 };
 constexpr Known kKnown[] = {
 #define COMMAND(enumerator, name, help) {name, ShowCommand::enumerator},
-#define LATER(name, help) {name, ShowCommand::NotYet},
 #include "common/admin/commands.def"
 #undef COMMAND
-#undef LATER
 };
 
 } // namespace

@@ -9,7 +9,6 @@
 
 namespace weir::admin {
 
-// NotYet: a command of Pgpool-II that pgweir knows but does not have yet.
 enum class ShowCommand : std::uint8_t {
   Nodes,
   Processes,
@@ -21,7 +20,7 @@ enum class ShowCommand : std::uint8_t {
   Version,
   Watchdog,
   Failover,
-  NotYet
+  Cache
 };
 
 // "pool_nodes", in lower case, and so on -> command; nothing for another name, which is the

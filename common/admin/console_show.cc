@@ -27,17 +27,11 @@ Row config_row(const config::Config& config, const config::Parameter& parameter,
 
 // With a pgbouncer.ini, PgBouncer's parameters come first, under its names and in its notation.
 Rowset show_config(const config::Config& config) {
-  Rowset out{config_columns(), {}};
   const bool ini = config.dialect == config::Dialect::PgBouncer;
+  Rowset out = ini ? show_pgbouncer_config(config) : Rowset{config_columns(), {}};
   const config::Config defaults = config::default_config(config.dialect);
   std::set<const config::Parameter*> shown;
-  for (const std::string_view name :
-       config::pgbouncer_names().first(ini ? config::pgbouncer_names().size() : 0)) {
-    const config::Parameter& parameter = **shown.insert(config::find_parameter(name)).first;
-    out.rows.push_back(config_row(config, parameter, name, config::show_as_pgbouncer(config, name),
-                                  config::show_as_pgbouncer(defaults, name)));
-    if (name == "server_connect_timeout") out.rows.back()[4] = "s";
-  }
+  for (const Row& row : out.rows) shown.insert(config::find_parameter(*row.front()));
   for (const config::Parameter& parameter : config::parameters()) {
     if (shown.contains(&parameter)) continue;
     out.rows.push_back(config_row(
@@ -61,6 +55,18 @@ Rowset show_state(const shmem::PoolerState* state) {
 }
 
 } // namespace
+
+Rowset show_pgbouncer_config(const config::Config& config) {
+  Rowset out{config_columns(), {}};
+  const config::Config defaults = config::default_config(config::Dialect::PgBouncer);
+  for (const std::string_view name : config::pgbouncer_names()) {
+    out.rows.push_back(config_row(config, *config::find_parameter(name), name,
+                                  config::show_as_pgbouncer(config, name),
+                                  config::show_as_pgbouncer(defaults, name)));
+    if (name == "server_connect_timeout") out.rows.back()[4] = "s";
+  }
+  return out;
+}
 
 std::vector<Column> console_columns(ConsoleShow show) {
   switch (show) {

@@ -18,6 +18,9 @@ Rowset show_all_sockets(const Census& census, bool only_active);
 std::vector<Column> fds_columns();
 Rowset show_fds(const Census& census);
 
+// console_show.cc: PgBouncer's parameters, under its names and in its notation.
+Rowset show_pgbouncer_config(const config::Config& config);
+
 // console_budget.cc
 std::vector<Column> budget_columns();
 Rowset show_budget(const ConsoleView& view);

@@ -7,6 +7,7 @@
 #include "common/admin/command.h"
 #include "common/admin/rowset.h"
 #include "common/admin/show_backend_stats.h"
+#include "common/admin/show_cache.h"
 #include "common/admin/show_failover.h"
 #include "common/admin/show_health_checks.h"
 #include "common/admin/show_nodes.h"
@@ -19,7 +20,7 @@
 
 namespace weir::admin {
 
-// The columns alone, for Describe. None with NotYet.
+// The columns alone, for Describe.
 std::vector<Column> show_columns(ShowCommand command);
 
 } // namespace weir::admin

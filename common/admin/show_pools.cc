@@ -75,6 +75,30 @@ std::vector<Column> pools_columns() {
           {"statement"}};
 }
 
+Row free_pool_row(const ProcessFacts& process, std::size_t pool_id, std::size_t node) {
+  return {std::to_string(process.pid),
+          time_text(process.started_at),
+          std::to_string(process.served),
+          std::to_string(pool_id),
+          std::to_string(node),
+          "",
+          "",
+          "",
+          "",
+          "",
+          "0",
+          "0",
+          "0",
+          "0",
+          "0",
+          "0",
+          "Wait for connection",
+          "0",
+          "",
+          "",
+          ""};
+}
+
 Rowset show_pools(std::span<const ProcessFacts> processes, std::int64_t now) {
   Rowset out{pools_columns(), {}};
   for (const ProcessFacts& process : processes) {

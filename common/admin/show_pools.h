@@ -20,4 +20,7 @@ std::vector<Column> pools_columns();
 // (seconds); 0: not known, then that is 0.
 Rowset show_pools(std::span<const ProcessFacts> processes, std::int64_t now = 0);
 
+// The row that Pgpool-II shows for an unused slot of a pool.
+Row free_pool_row(const ProcessFacts& process, std::size_t pool_id, std::size_t node);
+
 } // namespace weir::admin

@@ -16,10 +16,7 @@ TEST(ShowCommand, names) {
   EXPECT_EQ(show_command("pool_route_stats"), ShowCommand::RouteStats);
   EXPECT_EQ(show_command("pool_version"), ShowCommand::Version);
   EXPECT_EQ(show_command("pool_health_check_stats"), ShowCommand::HealthCheckStats);
-  for (const char* later : {"pool_cache"}) {
-    EXPECT_EQ(show_command(later), ShowCommand::NotYet) << later;
-    EXPECT_TRUE(show_columns(*show_command(later)).empty()) << later;
-  }
+  EXPECT_EQ(show_command("pool_cache"), ShowCommand::Cache);
   for (const char* other : {"", "pool_", "pool_node", "pool_nodess", "POOL_NODES", "search_path"}) {
     EXPECT_EQ(show_command(other), std::nullopt) << other;
   }

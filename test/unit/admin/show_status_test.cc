@@ -152,7 +152,6 @@ TEST(ShowColumns, are_those_of_the_rows) {
   EXPECT_EQ(names_of(show_columns(ShowCommand::Status)),
             names_of(show_status(std::vector<StatusItem>{}).columns));
   EXPECT_EQ(names_of(show_columns(ShowCommand::Version)), names_of(show_version().columns));
-  EXPECT_TRUE(show_columns(ShowCommand::NotYet).empty());
 }
 
 } // namespace
