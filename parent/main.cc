@@ -6,8 +6,10 @@
 #include <filesystem>
 #include <system_error>
 
+#include "common/base/cpu_count.h"
 #include "common/base/log.h"
 #include "common/base/log_file.h"
+#include "common/config/environment.h"
 #include "common/config/listing.h"
 #include "common/config/loader.h"
 #include "common/config/log_settings.h"
@@ -32,6 +34,17 @@
 namespace {
 
 using weir::parent::Options;
+
+weir::config::LoadRequest load_request(const Options& options) {
+  weir::config::LoadRequest request{options.config_file, weir::config::pgweir_environment(),
+                                    weir::parent::overrides_of(options), options.dialect};
+  request.cpu_quota = weir::cpu_quota();
+  // A daemon leaves the directory that a relative name refers to.
+  std::error_code error;
+  const auto whole = std::filesystem::absolute(request.path, error);
+  if (!error && request.path != weir::config::kNoFile) request.path = whole.string();
+  return request;
+}
 
 int show_config(const weir::config::Config& config) {
   std::fputs(weir::config::config_listing(config).c_str(), stdout);
@@ -195,14 +208,8 @@ int main(int argc, char** argv, char** envp) {
     return 0;
   }
   if (options.action == Options::Action::Init) return exit_status(weir::parent::run_init(options));
-  // Whoever is detached leaves the folder that a relative name is meant in.
-  std::error_code ignored;
-  const auto whole = std::filesystem::absolute(options.config_file, ignored);
   weir::security::Inputs inputs;
-  auto outcome = weir::config::load_with({ignored ? options.config_file : whole.string(),
-                                          weir::config::pgweir_environment(),
-                                          weir::parent::overrides_of(options), options.dialect},
-                                         inputs.reader());
+  auto outcome = weir::config::load_with(load_request(options), inputs.reader());
   if (outcome.config == nullptr) {
     print_errors(outcome);
     return 1;

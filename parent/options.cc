@@ -4,9 +4,11 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <cerrno>
 #include <filesystem>
 
 #include "common/base/version.h"
+#include "common/config/environment.h"
 #include "parent/password_key.h"
 #include "parent/pgbouncer_options.h"
 
@@ -43,6 +45,8 @@ void declare(CLI::App& app, Options& options, Words& words) {
       ->type_name("FILE");
   app.add_flag("-n,--dont-detach", options.foreground,
                "stay in the foreground and log to standard error");
+  app.add_flag("--drain", options.drain,
+               "on SIGTERM, let open transactions finish and then disconnect all clients");
   app.add_flag("-D,--discard-status", options.discard_status,
                "forget the state of the nodes of the last run");
   app.add_flag("-C,--clear-oidmaps", words.clear_oidmaps, "accepted; there is no query cache yet");
@@ -69,6 +73,15 @@ void declare(CLI::App& app, Options& options, Words& words) {
 CLI::App new_app() {
   return CLI::App("pgweir: a proxy in front of a PostgreSQL streaming-replication cluster",
                   "pgweir");
+}
+
+// Without a file there is no pid file or log file either, so pgweir stays in the foreground.
+void fall_back_to_environment(Options& options) {
+  const bool has_file = ::access(kDefaultFile, F_OK) == 0 || errno != ENOENT;
+  if (has_file || !config::names_a_node(config::pgweir_environment())) return;
+  options.config_file = config::kNoFile;
+  options.dialect = config::Dialect::Native;
+  options.foreground = true;
 }
 
 std::string roff(const std::string& text) {
@@ -114,7 +127,10 @@ std::string options_manual() {
       "\\-u switches the user, \\-R replaces a running instance and \\-V prints the version.\n"
       "TERM waits for clients, INT waits for servers, QUIT stops at once, HUP reloads, USR1 pauses and USR2 resumes.\n"
       ".SH SIGNALS\nTERM stops smartly, INT fast, QUIT immediately; HUP reloads; USR1 reopens or rotates the log file.\n"
-      ".SH ENVIRONMENT\n.TP\n.B PGWEIR_NAME\nSets the parameter NAME, over the file.\n.TP\n.B PGPOOLKEYFILE\nKey file, if \\-k is not given.\n"
+      ".SH ENVIRONMENT\n.TP\n.B PGWEIR_NAME\nSets the parameter NAME, over the file.\n"
+      ".TP\n.B PGWEIR_NAME_FILE\nReads the secret parameter NAME from this file.\n"
+      ".TP\n.B PGWEIR_BACKENDS\nThe nodes, as HOST[:PORT] separated by commas. With it, pgweir needs no configuration file.\n"
+      ".TP\n.B PGWEIR_USERS\nThe lines of the password file.\n.TP\n.B PGPOOLKEYFILE\nKey file, if \\-k is not given.\n"
       ".SH SEE ALSO\n.BR pgweir.conf (5)\n";
   return out;
 }
@@ -174,6 +190,9 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments, std::stri
                      "\": there are stop and reload, init and doctor";
     }
   }
+  const bool names_file = app.get_option("-f")->count() > 0 || !given.check.empty() ||
+                          !given.show.empty() || options.action == Options::Action::Init;
+  if (!names_file) fall_back_to_environment(options);
   return parsed;
 }
 

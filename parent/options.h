@@ -29,6 +29,7 @@ struct Options {
   std::string conninfo; // of init
   bool auto_promote = false;
   bool foreground = false;
+  bool drain = false; // SIGTERM means SHUTDOWN WAIT_FOR_SERVERS
   bool discard_status = false;
   bool debug = false;
   char stop_mode = 's';                   // s, f, i

@@ -15,7 +15,9 @@
 #include <system_error>
 #include <utility>
 
+#include "common/base/cpu_count.h"
 #include "common/config/database_route.h"
+#include "common/config/environment.h"
 #include "common/config/indexed.h"
 #include "common/config/ini_lexer.h"
 #include "common/config/legacy.h"
@@ -71,10 +73,11 @@ public:
     config_.directory = directory_of(is_ini() ? "." : request_.path);
     if (is_ini() && !request_.ini_directory.empty()) config_.directory = request_.ini_directory;
     config_.overrides = request_.overrides;
-    file(request_.path, "", 0);
+    const EnvironmentSettings variables = read_environment(request_.environment, read_);
+    request_.path == kNoFile ? instead_of_file(variables) : file(request_.path, "", 0);
     if (is_ini() && errors_ == 0 && !has_main_section_)
       error(request_.path, 0, "main section missing from config file: add [pgbouncer]");
-    for (const auto& [name, value] : request_.environment) environment(name, value);
+    environment(variables);
     for (const auto& [name, value] : request_.overrides)
       set(name, value, value, {"command line", 0, "command line"});
     for (const auto& [name, value] : request_.console)
@@ -86,6 +89,8 @@ public:
     } else {
       error(request_.path, 0, notices.error().message);
     }
+    if (request_.environment.contains(kBackendsVariable)) route_entries_to_nodes(config_);
+    follow_cpu_quota();
     check_whole();
     add_notices();
     if (errors_ > kMaxErrors) {
@@ -251,25 +256,23 @@ private:
     }
   }
 
-  void environment(const std::string& name, const std::string& value) {
-    constexpr std::string_view kPrefix = "PGWEIR_";
-    if (!name.starts_with(kPrefix)) return;
-    std::string parameter = name.substr(kPrefix.size());
-    for (char& c : parameter) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-    if (find_parameter(parameter) == nullptr && !Indexed::is_indexed(parameter)) {
-      if (!of_a_script(name)) ignored_variables_.push_back(name);
-      return;
-    }
-    set(parameter, value, value, {"environment variable " + name, 0, "environment"});
+  void instead_of_file(const EnvironmentSettings& variables) {
+    for (const auto& [name, value] : defaults_without_file(variables))
+      set(name, value, value, {request_.path, 0, "default without a file"});
   }
 
-  // Names of pgweir's own that its scripts and tests read.
-  static bool of_a_script(std::string_view name) {
-    static constexpr std::string_view kNames[] = {"PGWEIR_PORT", "PGWEIR_PCP_PORT",
-                                                  "PGWEIR_HTTP_PORT", "PGWEIR_DEMO_DIR",
-                                                  "PGWEIR_DEMO_PG_PORT"};
-    return name.starts_with("PGWEIR_TEST_") ||
-           std::find(std::begin(kNames), std::end(kNames), name) != std::end(kNames);
+  void environment(const EnvironmentSettings& variables) {
+    for (const auto& [variable, parameter, value] : variables.settings)
+      set(parameter, value, value, {"environment variable " + variable, 0, "environment"});
+    for (const ConfError& wrong : variables.errors) error(wrong.file, wrong.line, wrong.message);
+    ignored_variables_ = variables.unknown;
+  }
+
+  void follow_cpu_quota() {
+    if (!request_.cpu_quota || is_ini() || config_.sources.contains("num_init_children")) return;
+    const std::int64_t children = children_under_quota(config_, *request_.cpu_quota);
+    if (std::exchange(config_.num_init_children, children) != children)
+      config_.sources.emplace("num_init_children", "CPU quota");
   }
 
   void set(const std::string& name, const std::string& value, const std::string& list_value,
@@ -545,8 +548,8 @@ std::optional<ConfError> nothing_to_serve(const Config& config) {
 }
 
 LoadRequest reload_request(const Config& running, SettingPairs console) {
-  return {running.file,    pgweir_environment(), running.overrides,
-          running.dialect, running.directory,    std::move(console)};
+  return {running.file,      pgweir_environment(), running.overrides, running.dialect,
+          running.directory, std::move(console),   cpu_quota()};
 }
 
 LoadOutcome load_with(const LoadRequest& request, const ReadFile& read) {

@@ -16,7 +16,7 @@
 namespace weir::config {
 
 struct LoadRequest {
-  std::string path;
+  std::string path; // or kNoFile
   // PGWEIR_NAME -> value; others are ignored, with a notice
   std::map<std::string, std::string> environment;
   std::map<std::string, std::string> overrides; // of the command line: parameter -> value
@@ -24,7 +24,8 @@ struct LoadRequest {
   // Relative names in a pgbouncer.ini start here, and not beside the file. Empty: the working
   // directory.
   std::string ini_directory{};
-  SettingPairs console{}; // from SET on the admin console; they override everything else
+  SettingPairs console{};         // from SET on the admin console; they override everything else
+  std::optional<int> cpu_quota{}; // in CPUs; it lowers the default of num_init_children
 };
 
 // For loading the files of a running configuration again.

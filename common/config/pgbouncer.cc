@@ -149,11 +149,6 @@ constexpr std::pair<std::string_view, std::string_view> kPgBouncerDefaults[] = {
     {"pcp_listen_addresses", ""},
     {"pcp_socket_dir", ""}};
 
-std::int64_t default_children() {
-  constexpr int kMost = 8;
-  return std::min(usable_cpus(), kMost);
-}
-
 // PgBouncer reads integers with strtol(): 0777 is octal.
 std::optional<long long> c_integer(const std::string& text) {
   char* end = nullptr;
@@ -194,6 +189,11 @@ std::string_view name_in_file(const Config& config, std::string_view name) {
   const auto* own =
       std::ranges::find(kPgBouncerNames, parameter, [](auto one) { return find_parameter(one); });
   return own != std::end(kPgBouncerNames) ? *own : name;
+}
+
+std::int64_t default_children() {
+  constexpr int kMost = 8;
+  return std::min(usable_cpus(), kMost);
 }
 
 Config default_config(Dialect dialect) {

@@ -82,6 +82,10 @@ config::ReadFile Inputs::reader() {
   return [this](const std::string& path) { return file(path); };
 }
 
+Result<std::string> Inputs::variable(const std::string& name) {
+  return fetch("variable " + name, [&] { return config::pgweir_environment()[name]; });
+}
+
 bool Inputs::is_missing(const std::string& path) {
   return fetch_flag("missing " + path, [&] {
     struct stat status {};

@@ -30,6 +30,8 @@ public:
   Result<std::string> file(const std::string& path);
   // file() as a function. It must not outlive this object.
   config::ReadFile reader();
+  // An environment variable; empty if it is not set.
+  Result<std::string> variable(const std::string& name);
   // False if the file exists or might exist.
   bool is_missing(const std::string& path);
   // By PostgreSQL's rule for keys: no access for others, and read access for the group only if root

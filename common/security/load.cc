@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/sqlstate.h"
+#include "common/config/environment.h"
 #include "common/security/policy.h"
 #include "common/security/proxy_networks.h"
 #include "common/security/tls_options.h"
@@ -143,8 +144,10 @@ private:
 
   Status passwords() {
     if (config_.pool_passwd.empty()) return {};
-    const std::string path = config_.resolve_path(config_.pool_passwd);
-    const Result<std::string> text = inputs_.file(path);
+    const bool in_variable = config_.pool_passwd == config::kUsersInEnvironment;
+    const std::string path =
+        in_variable ? config::kUsersVariable : config_.resolve_path(config_.pool_passwd);
+    const Result<std::string> text = in_variable ? inputs_.variable(path) : inputs_.file(path);
     const bool had_users = running_ != nullptr && !running_->passwords.users.empty();
     if (!text && (had_users || !inputs_.is_missing(path)))
       return fail(unreadable("pool_passwd", path, text.error()));

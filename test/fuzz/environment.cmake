@@ -1,0 +1,1 @@
+fuzz_target(environment weir_config)
