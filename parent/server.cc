@@ -55,7 +55,7 @@ void log_start(const config::Config& config, std::int64_t descriptor_limit) {
 
 Server::Server(Accepted accepted, int ready_pipe, const Options& options)
     : ready_pipe_(ready_pipe), discard_status_(options.discard_status),
-      pgbouncer_signals_(options.as_pgbouncer), replaces_(options.reboot) {
+      pgbouncer_signals_(options.as_pgbouncer), drains_(options.drain), replaces_(options.reboot) {
   adopt(std::move(accepted));
   descriptor_limit_ = process::raise_descriptor_limit();
   context_.client_capacity = process::client_capacity(descriptor_limit_, config_->num_init_children,
@@ -236,11 +236,18 @@ void Server::watch_signals() {
     on_usr2_.watch(loop_, SIGUSR2, [this] { on_pgbouncer_signal(SIGUSR2); });
     return;
   }
-  on_term_.watch(loop_, SIGTERM, [this] { stop(StopMode::Smart); });
+  on_term_.watch(loop_, SIGTERM, [this] { drains_ ? drain() : stop(StopMode::Smart); });
   on_int_.watch(loop_, SIGINT, [this] { stop(StopMode::Fast); });
   on_usr1_.watch(loop_, SIGUSR1, [this] { log_rotation_.rotate(*config_); });
   on_usr2_.watch(loop_, SIGUSR2,
                  [] { log::warning("SIGUSR2: an upgrade without a stop comes later"); });
+}
+
+void Server::drain() {
+  shmem::PoolerRequest request;
+  request.action = shmem::PoolerAction::WaitForServers;
+  if (!pooler_.shutting_down())
+    run_pooler_command(request, "SIGTERM", [](const shmem::NodeOutcome&) {});
 }
 
 void Server::on_pgbouncer_signal(int number) {
@@ -426,6 +433,7 @@ void Server::tick() {
   log_rotation_.check(*config_);
   if (replaces_ && ready_ && !pooler_.shutting_down()) restore_files();
   stats_log_.tick(*config_, *mapping_);
+  orphans_.tick();
   fail_back();
   handle_requests();
   connection_reporter_->look(*config_, nodes_->view());

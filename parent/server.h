@@ -23,6 +23,7 @@
 #include "parent/node_requests.h"
 #include "parent/node_table_writer.h"
 #include "parent/options.h"
+#include "parent/orphan_reaper.h"
 #include "parent/peer_fence.h"
 #include "parent/pooler_control.h"
 #include "parent/primary_commands.h"
@@ -46,6 +47,7 @@ private:
   Status open_sockets();
   void prepare_failover();
   void watch_signals();
+  void drain();
   void on_pgbouncer_signal(int number);
   void run_pooler_command(const shmem::PoolerRequest& request, std::string_view asked_by,
                           NodeRequests::Answer answer);
@@ -94,9 +96,11 @@ private:
   std::array<Monotonic, shmem::kMaxNodes> failed_back_{}; // when that was last done, by node
   bool discard_status_;
   bool pgbouncer_signals_;
+  bool drains_;   // started with --drain
   bool replaces_; // started with -R
   PoolerControl pooler_{context_};
   StatsLog stats_log_;
+  OrphanReaper orphans_;
   std::unique_ptr<Supervisor> supervisor_;
   LogRotation log_rotation_{[this] {
     if (supervisor_ != nullptr) supervisor_->signal_all(SIGUSR1);
