@@ -25,7 +25,7 @@ bool lacks_budget(const Snapshot& now) {
 } // namespace
 
 std::string why_not_ready(const Snapshot& now) {
-  if (now.children == 0) return "no child accepts clients";
+  if (now.children == 0 || now.shutting_down) return "no child accepts clients";
   if (now.isolated) return "this member is isolated";
   if (now.needs_nodes && std::ranges::none_of(now.nodes, &NodeState::up)) return "no node is up";
   if (lacks_budget(now)) return "this proxy has no part of the connection budget";

@@ -55,6 +55,11 @@ bool is_at_client_limit(const config::Config& config, shmem::Mapping& mapping) {
          logged_in >= config.max_client_conn - config.reserved_connections;
 }
 
+bool is_shutting_down(shmem::Mapping& mapping) {
+  const auto state = std::make_unique<shmem::PoolerState>();
+  return mapping.pooler().read(*state) && state->shutdown != shmem::PoolerAction::None;
+}
+
 } // namespace
 
 std::pair<std::string, std::string> NameLimit::admit(std::string_view database,
@@ -86,6 +91,7 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
   out.failover_mode = admin::failover_mode_name(failover.mode);
   out.failover_obstacle = valid_utf8(failover.obstacle.view());
   add_budget(out);
+  out.shutting_down = is_shutting_down(mapping_);
   out.at_client_limit = is_at_client_limit(config, mapping_);
   out.isolated = refuses_clients(mapping_.watchdog());
   out.needs_nodes = config::has_nodes(config) || config.settings.databases.empty();

@@ -77,6 +77,7 @@ struct Snapshot {
   std::uint64_t children = 0; // that accept clients
   std::uint64_t clients = 0;
   std::int64_t max_clients = 0;
+  bool shutting_down = false; // the children still run, but accept no clients
   bool at_client_limit = false;
   bool isolated = false;     // a watchdog member that refuses clients
   bool needs_nodes = true;   // false if only [databases] entries with host= are served
