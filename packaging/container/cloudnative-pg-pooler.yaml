@@ -1,0 +1,27 @@
+# A CloudNativePG Pooler that runs pgweir for the Cluster "db". See doc/containers.md.
+apiVersion: postgresql.cnpg.io/v1
+kind: Pooler
+metadata:
+  name: db-pooler
+spec:
+  cluster:
+    name: db
+  instances: 2
+  type: rw
+  pgbouncer:
+    poolMode: transaction
+    parameters:
+      default_pool_size: "20"
+      max_client_conn: "1000"
+  template:
+    spec:
+      containers:
+        - name: pgbouncer # the operator requires this name
+          image: REGISTRY/pgweir:TAG
+          resources:
+            limits: {cpu: "2"} # also the number of child processes
+          # Without these variables pgweir only pools. With them it sends reads to the standbys.
+          env:
+            - {name: PGWEIR_BACKENDS, value: "db-rw,db-ro"}
+            - {name: PGWEIR_SR_CHECK_USER, value: cnpg_pooler_pgbouncer}
+            - {name: PGWEIR_WORK_DIR, value: /controller/run}

@@ -1,0 +1,80 @@
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ include "pgweir.name" . }}
+  labels: {{- include "pgweir.labels" . | nindent 4 }}
+spec:
+  replicas: {{ .Values.replicas }}
+  strategy:
+    rollingUpdate: {maxUnavailable: 0, maxSurge: 1}
+  selector:
+    matchLabels: {{- include "pgweir.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "pgweir.labels" . | nindent 8 }}
+      annotations:
+        checksum/config: {{ include "pgweir.conf" . | sha256sum | quote }}
+        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+    spec:
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      securityContext: {{ toJson .Values.podSecurityContext }}
+      imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+      nodeSelector: {{ toJson .Values.nodeSelector }}
+      tolerations: {{ toJson .Values.tolerations }}
+      affinity: {{ toJson .Values.affinity }}
+      containers:
+        - name: pgweir
+          image: "{{ .Values.image.repository }}:{{ required "image.tag is required" .Values.image.tag }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          args: [pgweir, -n, --drain, -f, /etc/pgweir/config/pgweir.conf]
+          env:
+            - name: PGWEIR_BACKENDS
+              value: {{ join "," .Values.backends | required "backends is required" | quote }}
+            {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
+          ports:
+            - {name: postgresql, containerPort: 9999}
+            - {name: http, containerPort: 9797}
+          startupProbe:
+            httpGet: {path: /healthz, port: http}
+            periodSeconds: 1
+            failureThreshold: 60
+          livenessProbe:
+            httpGet: {path: /healthz, port: http}
+            timeoutSeconds: 5
+          readinessProbe:
+            httpGet: {path: /readyz, port: http}
+            periodSeconds: 5
+            timeoutSeconds: 3
+          lifecycle:
+            preStop:
+              exec:
+                command: [sleep, {{ .Values.preStopSeconds | quote }}]
+          securityContext: {{ toJson .Values.securityContext }}
+          resources: {{ toJson .Values.resources }}
+          volumeMounts:
+            - {name: config, mountPath: /etc/pgweir/config, readOnly: true}
+            - {name: secret, mountPath: /etc/pgweir/secret, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
+            {{- if .Values.tlsSecret }}
+            - {name: tls, mountPath: /etc/pgweir/tls, readOnly: true}
+            {{- end }}
+            {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
+      volumes:
+        - name: config
+          configMap:
+            name: {{ include "pgweir.name" . }}
+        - name: secret
+          secret:
+            secretName: {{ required "existingSecret is required" .Values.existingSecret | quote }}
+            defaultMode: 288 # 0440
+        - name: tmp
+          emptyDir: {}
+        {{- with .Values.tlsSecret }}
+        - name: tls
+          secret:
+            secretName: {{ quote . }}
+            defaultMode: 288
+        {{- end }}
+        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}

@@ -1,0 +1,68 @@
+image:
+  repository: pgweir
+  tag: ""               # required
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+replicas: 2
+
+# Required: the servers, as HOST or HOST:PORT. The first gets no reads if there are others.
+backends: []
+
+# Required: a Secret with the key "users", which has one line USER:PASSWORD for each role that logs in
+# and for sr_check_user. All of its keys are mounted in /etc/pgweir/secret.
+existingSecret: ""
+
+# Any parameter of pgweir.conf. null removes a line.
+parameters:
+  sr_check_user: pgweir
+  auth_type: scram-sha-256
+  ssl_cert_match_dns_names: false
+  pool_mode: transaction
+  default_pool_size: 20 # in each replica
+  causal_reads: global
+  # The replicas do not coordinate and keep no state, so the cluster's operator must do the failover.
+  auto_promote: false
+# Appended to pgweir.conf, for sections such as [databases].
+extraConfig: ""
+
+# A kubernetes.io/tls Secret. With it, clients must use TLS.
+tlsSecret: ""
+
+service:
+  type: ClusterIP
+  port: 5432
+  annotations: {}
+
+serviceMonitor:
+  enabled: false
+  interval: 30s
+  labels: {}
+
+# A stopping pod accepts clients for this long, while Kubernetes removes it from the Service.
+preStopSeconds: 5
+# Open transactions may use the rest of this time.
+terminationGracePeriodSeconds: 60
+
+# Set runAsUser, runAsGroup and fsGroup to null where the platform assigns them.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 998
+  runAsGroup: 996
+  fsGroup: 996
+  seccompProfile:
+    type: RuntimeDefault
+securityContext:
+  readOnlyRootFilesystem: true
+  allowPrivilegeEscalation: false
+  capabilities:
+    drop: [ALL]
+
+# The number of child processes follows limits.cpu. Without a limit it is 2; parameters.num_init_children overrides both.
+resources: {}
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+affinity: {}
