@@ -1,0 +1,133 @@
+"""Lints and renders the Helm chart, and runs pgweir on its configuration.
+
+Usage: chart_test.py PGWEIR
+"""
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+import yaml
+
+ROOT = Path(__file__).resolve().parents[2]
+CHART = ROOT / "packaging/helm/pgweir"
+REQUIRED = {"image": {"tag": "1"}, "backends": ["db-0", "db-1:5433"],
+            "existingSecret": "users"}
+
+
+def find_helm():
+    if found := shutil.which("helm"):
+        return found
+    prefix = ROOT / "build/helm"
+    if not (prefix / "bin/helm").exists():
+        if not shutil.which("micromamba"):
+            print("skipped: neither helm nor micromamba is installed")
+            sys.exit(77)
+        subprocess.run(["micromamba", "create", "-q", "-y", "-p", prefix,
+                        "-c", "conda-forge", "kubernetes-helm"], check=True)
+    return prefix / "bin/helm"
+
+
+def helm(arguments, values):
+    return subprocess.run([HELM, *arguments, CHART, "-f", "-"], text=True,
+                          input=yaml.dump(values), capture_output=True)
+
+
+class ChartTest(unittest.TestCase):
+    def render(self, **values):
+        """Returns the objects by kind and name, and the pod's container."""
+        values = REQUIRED | values
+        lint = helm(["lint", "--strict"], values)
+        self.assertEqual(lint.returncode, 0, lint.stdout + lint.stderr)
+        rendered = helm(["template", "shop"], values)
+        self.assertEqual(rendered.returncode, 0, rendered.stderr)
+        self.objects = {(one["kind"], one["metadata"]["name"]): one
+                        for one in yaml.safe_load_all(rendered.stdout)}
+        self.pod = self.objects["Deployment", "shop-pgweir"]["spec"][
+            "template"]
+        self.container = self.pod["spec"]["containers"][0]
+
+    def pgweir(self, option):
+        """Runs it on the rendered file, with the mounts in a folder."""
+        text = self.objects["ConfigMap", "shop-pgweir"]["data"]["pgweir.conf"]
+        env = {one["name"]: one["value"] for one in self.container["env"]}
+        with tempfile.TemporaryDirectory() as folder:
+            for mount in self.container["volumeMounts"]:
+                Path(folder + mount["mountPath"]).mkdir(parents=True)
+            etc = Path(folder, "etc/pgweir")
+            (etc / "secret/users").write_text("pgweir:one\napp:two\n")
+            if (etc / "tls").exists():
+                subprocess.run(
+                    "openssl req -x509 -newkey ed25519 -nodes -subj /CN=db "
+                    "-keyout tls.key -out tls.crt".split(),
+                    cwd=etc / "tls", check=True, capture_output=True)
+            file = Path(folder + self.container["args"][-1])
+            file.write_text(text.replace("/etc/pgweir", str(etc)))
+            result = subprocess.run([PGWEIR, option, file], env=env,
+                                    capture_output=True, text=True)
+        self.assertEqual((result.returncode, result.stderr), (0, ""))
+        return result.stdout
+
+    def test_defaults(self):
+        self.render()
+        self.assertEqual({kind for kind, _ in self.objects},
+                         {"ConfigMap", "Deployment", "Service"})
+        self.pgweir("--check-config")
+        shown = self.pgweir("--show-config")
+        self.assertRegex(shown, r"\nbackend_port1 = '?5433")
+        self.assertRegex(shown, r"\nnum_init_children = '?2\b")
+        ports = {one["name"]: one["containerPort"]
+                 for one in self.container["ports"]}
+        service = self.objects["Service", "shop-pgweir"]["spec"]
+        self.assertEqual(service["selector"].items()
+                         - self.pod["metadata"]["labels"].items(), set())
+        target = ports[service["ports"][0]["targetPort"]]
+        self.assertRegex(shown, rf"\nport = '?{target}\b")
+        for probe in ("startupProbe", "livenessProbe", "readinessProbe"):
+            port = ports[self.container[probe]["httpGet"]["port"]]
+            self.assertRegex(shown, rf"\nhttp_port = '?{port}\b")
+
+    def test_all_options(self):
+        self.render(
+            tlsSecret="tls", extraConfig="[databases]\nshop = pool_size=5\n",
+            serviceMonitor={"enabled": True, "labels": {"release": "p"}},
+            podAnnotations={"a": "b"},
+            extraEnv=[{"name": "PGWEIR_MAX_POOL", "value": "77"}],
+            extraVolumes=[{"name": "ca", "secret": {"secretName": "ca"}}],
+            extraVolumeMounts=[{"name": "ca", "mountPath": "/ca"}],
+            parameters={"max_packet_size": 5000000, "pool_mode": None,
+                        "admin_users": ["ann", "bob"],
+                        "login_notify_message": "it's a\\b # c"})
+        self.pgweir("--check-config")
+        shown = self.pgweir("--show-config")
+        for line in ("max_pool = '?77", "pool_mode = '?session",
+                     "admin_users = 'ann, ?bob'",
+                     r"login_notify_message = 'it.?'s a\\\\b # c'"):
+            self.assertRegex(shown, "\n" + line)
+        monitor = self.objects["ServiceMonitor", "shop-pgweir"]["spec"]
+        wanted = monitor["selector"]["matchLabels"].items()
+        self.assertEqual(
+            [name for (kind, name), one in self.objects.items()
+             if kind == "Service"
+             and wanted <= one["metadata"]["labels"].items()],
+            ["shop-pgweir-metrics"])
+
+    def test_a_cpu_limit_decides_the_number_of_children(self):
+        self.render(resources={"limits": {"cpu": 4}})
+        self.assertNotIn("num_init_children", self.objects[
+            "ConfigMap", "shop-pgweir"]["data"]["pgweir.conf"])
+
+    def test_a_missing_value_is_named(self):
+        for name in REQUIRED:
+            values = {k: v for k, v in REQUIRED.items() if k != name}
+            self.assertRegex(helm(["template", "shop"], values).stderr,
+                             f"{name}(.tag)? is required")
+
+
+if __name__ == "__main__":
+    PGWEIR = os.environ.get("PGWEIR_TEST_BINARY", sys.argv[1])
+    HELM = find_helm()
+    unittest.main(argv=sys.argv[:1])
