@@ -5,9 +5,12 @@
 #include <strings.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <array>
+#include <charconv>
 #include <chrono>
 #include <fstream>
+#include <iterator>
 #include <sstream>
 #include <utility>
 
@@ -66,17 +69,43 @@ Addresses addresses_in_hosts_file(std::istream& file, const std::string& host) {
   return addresses;
 }
 
+std::vector<std::string> search_names(std::istream& resolv_conf, const std::string& host) {
+  if (host.ends_with('.')) return {host};
+  constexpr std::string_view kNdots = "ndots:";
+  std::vector<std::string> domains;
+  int ndots = 1;
+  for (std::string line; std::getline(resolv_conf, line);) {
+    std::istringstream words(line.substr(0, line.find_first_of("#;")));
+    std::string keyword;
+    words >> keyword;
+    const std::vector<std::string> values(std::istream_iterator<std::string>(words), {});
+    if (keyword == "search" || keyword == "domain") domains = values;
+    for (const std::string& value : values) {
+      if (keyword == "options" && value.starts_with(kNdots))
+        std::from_chars(value.data() + kNdots.size(), value.data() + value.size(), ndots);
+    }
+  }
+  std::vector<std::string> names;
+  for (const std::string& domain : domains) {
+    if (domain != ".")
+      names.push_back((host + '.').append(domain) + (domain.ends_with('.') ? "" : "."));
+  }
+  names.insert(std::ranges::count(host, '.') >= ndots ? names.begin() : names.end(), host + '.');
+  return names;
+}
+
 HostLookup::HostLookup(EventLoop& loop, const std::string& host, Done done, std::string resolv_conf)
-    : loop_(loop), done_(std::move(done)) {
+    : loop_(loop), host_(host), resolv_conf_(std::move(resolv_conf)), done_(std::move(done)) {
   timer_.set(loop, [this] {
     if (!result_) return process(ARES_SOCKET_BAD, ARES_SOCKET_BAD);
+    if (!*result_ && query_next_name()) return arm_timer();
     sockets_.clear();
     done_(*result_);
   });
   if (Addresses local = local_addresses(host); !local.empty())
     result_ = std::move(local);
   else
-    start(host, std::move(resolv_conf));
+    start();
   arm_timer();
 }
 
@@ -87,11 +116,11 @@ HostLookup::~HostLookup() {
 }
 
 // ares_library_init() is needed only on Windows and Android.
-void HostLookup::start(const std::string& host, std::string resolv_conf) {
+void HostLookup::start() {
   std::string dns_only = "b";
   ares_options options{};
   options.lookups = dns_only.data();
-  options.resolvconf_path = resolv_conf.data();
+  options.resolvconf_path = resolv_conf_.data();
   options.timeout = kQueryTimeoutMs;
   options.tries = kQueryTries;
   options.sock_state_cb_data = this;
@@ -101,15 +130,36 @@ void HostLookup::start(const std::string& host, std::string resolv_conf) {
   const int status = ares_init_options(&channel_, &options,
                                        ARES_OPT_LOOKUPS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES |
                                            ARES_OPT_SOCK_STATE_CB |
-                                           (resolv_conf.empty() ? 0 : ARES_OPT_RESOLVCONF));
+                                           (resolv_conf_.empty() ? 0 : ARES_OPT_RESOLVCONF));
   if (status != ARES_SUCCESS) {
     result_ = lookup_failure(status);
     return;
   }
+  query(host_);
+}
+
+// c-ares ends its search at a domain whose name server answers SERVFAIL, and glibc goes on. So
+// after that answer, the names are queried one by one. Returns false if the result is final.
+bool HostLookup::query_next_name() {
+  // Version 1.18 reports SERVFAIL as a refused connection.
+  const bool server_failed = status_ == ARES_ESERVFAIL || status_ == ARES_ECONNREFUSED;
+  if (server_failed && !untried_) {
+    std::ifstream file(resolv_conf_.empty() ? "/etc/resolv.conf" : resolv_conf_);
+    untried_ = search_names(file, host_);
+    if (untried_->size() == 1) return false; // there is no search domain
+  }
+  if (!untried_ || untried_->empty() || status_ == ARES_ETIMEOUT) return false;
+  result_.reset();
+  query(untried_->front());
+  untried_->erase(untried_->begin());
+  return true;
+}
+
+void HostLookup::query(const std::string& name) {
   ares_addrinfo_hints hints{};
   hints.ai_family = AF_UNSPEC;
   hints.ai_socktype = SOCK_STREAM;
-  ares_getaddrinfo(channel_, host.c_str(), nullptr, &hints, &HostLookup::on_answer, this);
+  ares_getaddrinfo(channel_, name.c_str(), nullptr, &hints, &HostLookup::on_answer, this);
 }
 
 void HostLookup::watch(int fd, bool read, bool write) {
@@ -147,9 +197,15 @@ void HostLookup::on_answer(void* self, int status, int /*timeouts*/, ares_addrin
     for (const ares_addrinfo_node* node = info->nodes; node != nullptr; node = node->ai_next)
       append_address(addresses, node->ai_addr, node->ai_addrlen);
   }
-  static_cast<HostLookup*>(self)->result_ =
-      addresses.empty() ? lookup_failure(status == ARES_SUCCESS ? ARES_ENODATA : status)
-                        : Result<Addresses>(std::move(addresses));
+  HostLookup& lookup = *static_cast<HostLookup*>(self);
+  lookup.status_ = status;
+  if (!addresses.empty()) {
+    lookup.result_ = std::move(addresses);
+  } else if (lookup.untried_) {
+    lookup.result_ = lookup_failure(ARES_ESERVFAIL); // that server may have the name
+  } else {
+    lookup.result_ = lookup_failure(status == ARES_SUCCESS ? ARES_ENODATA : status);
+  }
 }
 
 } // namespace weir

@@ -26,6 +26,10 @@ using Addresses = std::vector<std::string>; // numeric IPv4 and IPv6 addresses
 // The valid addresses that a file in the format of hosts(5) gives for `host`, in the file's order.
 Addresses addresses_in_hosts_file(std::istream& file, const std::string& host);
 
+// The absolute names that glibc tries for `host`, in order, by a file in the format of
+// resolv.conf(5).
+std::vector<std::string> search_names(std::istream& resolv_conf, const std::string& host);
+
 class HostLookup {
 public:
   // Receives at least one address, or an error.
@@ -46,14 +50,20 @@ private:
     FdEvent writable;
   };
 
-  void start(const std::string& host, std::string resolv_conf);
+  void start();
+  void query(const std::string& name);
+  bool query_next_name();
   void watch(int fd, bool read, bool write);
   void process(int readable, int writable);
   void arm_timer();
   static void on_answer(void* self, int status, int timeouts, ares_addrinfo* info) noexcept;
 
   EventLoop& loop_;
+  std::string host_;
+  std::string resolv_conf_;
   Done done_;
+  int status_ = 0;                                  // of the last query, as c-ares reports it
+  std::optional<std::vector<std::string>> untried_; // set after a name server has failed
   std::optional<Result<Addresses>> result_;
   std::map<int, std::unique_ptr<Socket>> sockets_;
   Timer timer_; // the next timeout of c-ares, or the delivery of result_

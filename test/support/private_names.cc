@@ -40,7 +40,8 @@ void filter_packets(const std::string& address, const std::string& action) {
 }
 
 // RFC 1035, section 4.1. Empty if the query is malformed.
-std::string dns_answer(std::string query, const std::vector<std::string>& addresses) {
+std::string dns_answer(std::string query, const std::vector<std::string>& addresses,
+                       const std::map<std::string, int>& errors) {
   using namespace std::string_literals;
   constexpr std::size_t kHeaderSize = 12;
   const std::size_t name_end = query.find('\0', kHeaderSize);
@@ -49,6 +50,12 @@ std::string dns_answer(std::string query, const std::vector<std::string>& addres
   const bool type_a = query.compare(name_end + 1, 2, "\0\1"s) == 0;
   query.replace(2, 2, addresses.empty() ? "\x81\x82" : "\x81\x80");
   query.replace(6, 6, 6, '\0');
+  for (const auto& [label, code] : errors) {
+    if (query.find(static_cast<char>(label.size()) + label, kHeaderSize) == std::string::npos)
+      continue;
+    query[3] = static_cast<char>(0x80 | code);
+    return query;
+  }
   if (!type_a) return query;
   query[7] = static_cast<char>(addresses.size());
   for (const std::string& address : addresses) {
@@ -101,6 +108,11 @@ void PrivateNames::set_dns(std::vector<std::string> addresses) {
   addresses_ = std::move(addresses);
 }
 
+void PrivateNames::set_dns_error(const std::string& label, int code) {
+  const std::lock_guard lock(mutex_);
+  errors_[label] = code;
+}
+
 void PrivateNames::refuse_connects(const std::string& address) {
   filter_packets(address, "tcp flags == syn reject with tcp reset");
 }
@@ -130,7 +142,7 @@ void PrivateNames::serve() {
     if (got <= 0) continue;
     const std::lock_guard lock(mutex_);
     const std::string answer =
-        dns_answer({query.data(), static_cast<std::size_t>(got)}, addresses_);
+        dns_answer({query.data(), static_cast<std::size_t>(got)}, addresses_, errors_);
     sendto(socket_.get(), answer.data(), answer.size(), 0, from, size);
     ++queries_;
   }

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <atomic>
+#include <map>
 #include <mutex>
 #include <string>
 #include <thread>
@@ -29,6 +30,8 @@ public:
   void set_hosts(const std::string& text);
   // The name server gives these IPv4 addresses for every name. With none it answers SERVFAIL.
   void set_dns(std::vector<std::string> addresses);
+  // Names that contain this label get the response code instead: 2 is SERVFAIL, 3 is NXDOMAIN.
+  void set_dns_error(const std::string& label, int code);
   int dns_queries() const { return queries_; }
   // New TCP connections to this IPv4 address are refused, or get no answer. Open ones go on.
   static void refuse_connects(const std::string& address);
@@ -48,6 +51,7 @@ private:
   UniqueFd socket_;
   std::mutex mutex_;
   std::vector<std::string> addresses_;
+  std::map<std::string, int> errors_;
   std::atomic<int> queries_ = 0;
   std::atomic<bool> stopping_ = false;
   std::thread server_;
