@@ -1,4 +1,4 @@
-// log_stats: one line in each stats_period.
+// log_stats: one line in each stats_period, and none if that is 0.
 #pragma once
 
 #include "common/admin/console_tables.h"
@@ -13,7 +13,7 @@ public:
   void tick(const config::Config& config, shmem::Mapping& mapping) {
     if (++seconds_ < config.stats_period) return;
     seconds_ = 0;
-    if (!config.log_stats) return;
+    if (!config.log_stats || config.stats_period == 0) return;
     std::vector<admin::DatabaseTraffic> traffic;
     for (int slot = 0; slot < mapping.children(); ++slot) {
       if (mapping.child_row(slot).pid != 0)
