@@ -1,5 +1,6 @@
 #include "common/config/conf_lexer.h"
 
+#include <algorithm>
 #include <cctype>
 #include <utility>
 
@@ -80,7 +81,12 @@ std::string bare(std::string_view& line) {
   return value;
 }
 
-void parameter_line(std::string_view line, int number, ConfText& out) {
+bool has_only_words(std::string_view rest) {
+  return std::ranges::all_of(rest.substr(0, rest.find('#')),
+                             [](char c) { return blank(c) || name_char(c); });
+}
+
+void parameter_line(std::string_view line, int number, ConfSyntax syntax, ConfText& out) {
   std::size_t end = 0;
   while (end < line.size() && name_char(line[end])) ++end;
   if (end == 0) {
@@ -100,11 +106,16 @@ void parameter_line(std::string_view line, int number, ConfText& out) {
   } else {
     entry.value = entry.list_value = bare(line);
     entry.double_quoted = entry.value.starts_with('"') && entry.value.ends_with('"');
-    if (entry.value.empty())
+    if (entry.value.empty() && syntax == ConfSyntax::Pgpool)
+      out.warnings.push_back({{}, number, entry.name + ": there is no value, so it is empty"});
+    else if (entry.value.empty())
       return error("parameter \"" + entry.name + "\" has no value (write '' for an empty one)");
   }
   line = skip_blanks(line);
-  if (!line.empty() && line.front() != '#') {
+  const bool has_more = !line.empty() && line.front() != '#';
+  if (has_more && syntax == ConfSyntax::Pgpool && has_only_words(line)) {
+    out.warnings.push_back({{}, number, entry.name + ": the words after the value are ignored"});
+  } else if (has_more) {
     return error("there is more behind the value of \"" + entry.name +
                  "\" (a value with blanks needs single quotes)");
   }
@@ -143,12 +154,16 @@ void section_line(std::string_view line, int number, const std::string& section,
 
 } // namespace
 
-ConfText lex_conf(std::string_view text) {
+ConfText lex_conf(std::string_view text, ConfSyntax syntax) {
+  // A lone CR ends a line only if no LF does. A tool may have appended one LF to such a file.
+  const bool has_lf =
+      text.substr(0, text.find_last_not_of('\n')).find('\n') != std::string_view::npos;
+  const std::string_view line_ends = has_lf ? "\n" : "\r\n";
   ConfText out;
   std::string section;
   int number = 0;
   while (!text.empty()) {
-    const std::size_t end = text.find('\n');
+    const std::size_t end = text.find_first_of(line_ends);
     std::string_view line = text.substr(0, end);
     text = end == std::string_view::npos ? std::string_view() : text.substr(end + 1);
     ++number;
@@ -174,7 +189,7 @@ ConfText lex_conf(std::string_view text) {
       continue;
     }
     if (section.empty()) {
-      parameter_line(line, number, out);
+      parameter_line(line, number, syntax, out);
     } else {
       section_line(line, number, section, out);
     }

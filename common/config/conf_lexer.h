@@ -35,9 +35,13 @@ struct ConfSection {
 struct ConfText {
   std::vector<ConfEntry> entries; // `include` is an entry of that name
   std::vector<ConfSection> sections;
-  std::vector<ConfError> errors; // without file
+  std::vector<ConfError> errors;   // without file
+  std::vector<ConfError> warnings; // likewise
 };
 
-ConfText lex_conf(std::string_view text);
+// Pgpool-II also accepts a name without a value, and plain words after a value.
+enum class ConfSyntax { Strict, Pgpool };
+
+ConfText lex_conf(std::string_view text, ConfSyntax syntax = ConfSyntax::Strict);
 
 } // namespace weir::config

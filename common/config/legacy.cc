@@ -28,6 +28,7 @@ constexpr Removed kRemoved[] = {
     {"pcp_timeout", "pgweir closes idle PCP connections when it needs room"},
     {"enable_query_cache", "pgweir has no query cache"},
     {"replication_timeout", "pgweir does not replicate statements"},
+    {"stats_users_prefix", "list the users in stats_users"}, // from Zalando's PgBouncer
     {"parallel_mode", kParallel},
     {"pgpool2_hostname", kParallel},
     {"system_db_hostname", kParallel},

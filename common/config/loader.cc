@@ -18,6 +18,7 @@
 #include "common/base/cpu_count.h"
 #include "common/config/database_route.h"
 #include "common/config/environment.h"
+#include "common/config/foreign_files.h"
 #include "common/config/indexed.h"
 #include "common/config/ini_lexer.h"
 #include "common/config/legacy.h"
@@ -91,6 +92,8 @@ public:
     }
     if (request_.environment.contains(kBackendsVariable)) route_entries_to_nodes(config_);
     follow_cpu_quota();
+    if (limit_ssl_to_servers(config_))
+      warn(request_.path, 0, "ssl: ssl_cert is not set, so only server connections use TLS");
     check_whole();
     add_notices();
     if (errors_ > kMaxErrors) {
@@ -195,7 +198,9 @@ private:
   }
 
   void native_file(const std::string& path, std::string_view text) {
-    ConfText lexed = lex_conf(text);
+    ConfText lexed =
+        lex_conf(text, is_pgpool_file(config_) ? ConfSyntax::Pgpool : ConfSyntax::Strict);
+    for (ConfError& e : lexed.warnings) warn(path, e.line, std::move(e.message));
     for (ConfError& e : lexed.errors) error(path, e.line, std::move(e.message));
     for (const ConfSection& section : lexed.sections) {
       std::string message;
@@ -236,6 +241,9 @@ private:
   }
 
   void section_entry(const std::string& path, const ConfEntry& entry, SettingPairs line) {
+    if (is_ini()) {
+      for (std::string& text : trim_section_numbers(line)) warn(path, entry.line, std::move(text));
+    }
     if (entry.section == "tenants") {
       TenantLine known = drop_unknown_keys(config_.settings, entry.name, std::move(line));
       for (std::string& text : known.warnings) warn(path, entry.line, std::move(text));
@@ -288,7 +296,14 @@ private:
       // Release 0.1.0 accepted any text for it.
       if (parameter->name == "log_file_mode" && place.source != "console")
         return warn(place.file, place.line, message + "; it is ignored");
-      return error(place.file, place.line, message);
+      const bool foreign = place.line > 0 && is_foreign_file(config_);
+      if (foreign && parameter->effect != Effect::Now)
+        return warn(place.file, place.line, message + "; it is ignored");
+      const auto closest =
+          foreign ? closest_valid_value(config_, *parameter, name, value) : std::nullopt;
+      if (!closest || !set_parameter(config_, *parameter, *closest))
+        return error(place.file, place.line, message);
+      warn(place.file, place.line, fmt::format("{}; using {}", message, *closest));
     }
     config_.sources.insert_or_assign(std::string(parameter->name), place.source);
     set_.insert(parameter);
@@ -312,7 +327,10 @@ private:
     std::string nearest = Indexed::nearest(name);
     if (nearest.empty()) nearest = nearest_parameter(name);
     const std::string hint = nearest.empty() ? "" : fmt::format(" (did you mean \"{}\"?)", nearest);
-    error(place.file, place.line, fmt::format("unknown parameter \"{}\"{}", name, hint));
+    const std::string message = fmt::format("unknown parameter \"{}\"{}", name, hint);
+    if (place.line > 0 && is_pgpool_file(config_) && !is_security_parameter(nearest))
+      return warn(place.file, place.line, message + "; it is ignored");
+    error(place.file, place.line, message);
   }
 
   void check_whole() {

@@ -1,0 +1,35 @@
+// What pgweir tolerates in a file that was written for PgBouncer or Pgpool-II, because that program
+// starts with it. pgweir's own files and the console's SET stay strict. Pure.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/config/config.h"
+#include "common/config/parameter.h"
+
+namespace weir::config {
+
+// Whether the name of the main file contains "pgpool", and it is not a pgbouncer.ini.
+bool is_pgpool_file(const Config& config);
+bool is_foreign_file(const Config& config);
+
+// Whether clients or traffic could be left unprotected if a line for this parameter were ignored.
+bool is_security_parameter(std::string_view name);
+
+// For a value that set_parameter() refuses and the file's own program accepts: the closest valid
+// value. `name` is the parameter's name in the file.
+std::optional<std::string> closest_valid_value(const Config& config, const Parameter& parameter,
+                                               std::string_view name, std::string_view text);
+
+// PgBouncer reads the numbers of [databases], [users] and [peers] with atoi(). Cuts off the text
+// that it ignores, and returns a warning for each cut.
+std::vector<std::string> trim_section_numbers(SettingPairs& line);
+
+// In Pgpool-II, ssl = on without a certificate encrypts only server connections. Changes `config`
+// accordingly, and returns true if it did.
+bool limit_ssl_to_servers(Config& config);
+
+} // namespace weir::config
