@@ -52,8 +52,12 @@ Result<std::optional<auth::HbaRule>> select_auth_rule(const config::Config& conf
   const char* message = config.enable_pool_hba ? "client authentication failed"
                         : rule != nullptr      ? "login rejected"
                                                : "no authentication method is found";
-  return unauthorized(message, rule != nullptr ? "pool_hba.conf rejects connection for " + who
-                                               : "no pool_hba.conf entry for " + who);
+  if (rule == nullptr) return unauthorized(message, "no pool_hba.conf entry for " + who);
+  return unauthorized(
+      message, "pool_hba.conf rejects connection for " + who,
+      rule->unenforceable
+          ? fmt::format("pgweir cannot enforce the HBA rule in line {}.", rule->line)
+          : "");
 }
 
 Status check_client_certificate(const auth::HbaRule& rule, const auth::IdentMaps& maps,

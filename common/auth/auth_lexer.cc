@@ -55,10 +55,13 @@ Result<std::vector<AuthLine>> tokenize_file(const std::string& path, std::string
   return result;
 }
 
-Result<std::vector<AuthLine>> read_included(const AuthLine& from, std::string path,
+std::string path_beside(const AuthLine& from, const std::string& name) {
+  return name.starts_with('/') ? name : from.file.substr(0, from.file.rfind('/') + 1) + name;
+}
+
+Result<std::vector<AuthLine>> read_included(const AuthLine& from, const std::string& path,
                                             const config::ReadFile& read, int depth) {
   if (depth >= kMaxIncludeDepth) return from.error("included files are nested too deeply");
-  if (!path.starts_with('/')) path.insert(0, from.file, 0, from.file.rfind('/') + 1);
   const auto text = read(path);
   if (text) return tokenize_file(path, *text);
   return from.error("could not read \"" + path + "\": " + text.error().message);
@@ -71,7 +74,7 @@ Status expand_names(const AuthLine& line, const AuthField& field, const config::
       out.push_back(token);
       continue;
     }
-    const auto included = read_included(line, token.text.substr(1), read, depth);
+    const auto included = read_included(line, path_beside(line, token.text.substr(1)), read, depth);
     if (!included) return fail(included.error());
     for (const AuthLine& inner : *included) {
       for (const AuthField& names : inner.fields)
@@ -81,37 +84,87 @@ Status expand_names(const AuthLine& line, const AuthField& field, const config::
   return {};
 }
 
-Status expand_name_fields(AuthLine& line, const config::ReadFile& read, int depth) {
-  for (std::size_t i = 1; i <= 2 && i < line.fields.size(); ++i) {
+void expand_name_fields(AuthLine& line, const config::ReadFile& read, int depth) {
+  const std::string own_place = line.message("");
+  for (std::size_t i = 1; i <= 3 && i < line.fields.size(); ++i) {
     AuthField names;
-    WEIR_TRY(expand_names(line, line.fields[i], read, depth, names));
+    for (const AuthToken& token : line.fields[i]) {
+      const Status expanded = expand_names(line, {token}, read, depth, names);
+      if (expanded) continue;
+      std::string cause = expanded.error().message;
+      if (cause.starts_with(own_place)) cause.erase(0, own_place.size());
+      names.push_back({token.text, false, std::move(cause)});
+    }
     line.fields[i] = std::move(names);
   }
-  return {};
 }
 
-Status expand_line(AuthLine line, const config::ReadFile& read, int depth,
-                   std::vector<AuthLine>& out) {
+// The paths of the files that an include directive stands for.
+Result<std::vector<std::string>> included_paths(const AuthLine& line,
+                                                const RuleFileOptions& options) {
+  const std::string& directive = line.fields[0][0].text;
+  const std::string path = path_beside(line, line.fields[1][0].text);
+  std::vector<std::string> paths;
+  if (directive == "include_if_exists" && options.is_missing && options.is_missing(path))
+    return paths;
+  if (directive == "include" || directive == "include_if_exists") return std::vector{path};
+  if (directive != "include_dir" || !options.list_directory)
+    return line.error(quote_redacted(directive) + " is not supported; use \"include\"");
+  const auto names = options.list_directory(path);
+  if (!names) return line.error("could not read \"" + path + "\": " + names.error().message);
+  for (const std::string& name : *names) {
+    if (name.ends_with(".conf") && !name.starts_with('.'))
+      paths.push_back((path + '/').append(name));
+  }
+  return paths;
+}
+
+Status expand_line(AuthLine line, const config::ReadFile& read, const RuleFileOptions& options,
+                   int depth, std::vector<AuthLine>& out) {
   const AuthToken& first = line.fields[0][0];
   const bool directive = line.fields.size() == 2 && line.fields[0].size() == 1 &&
                          line.fields[1].size() == 1 && first.text.starts_with("include");
   if (!directive) {
-    out.push_back(std::move(line));
-    return expand_name_fields(out.back(), read, depth);
+    expand_name_fields(out.emplace_back(std::move(line)), read, depth);
+    return {};
   }
-  if (first.text != "include") {
-    return line.error(quote_redacted(first.text) + " is not supported; use \"include\"");
+  const auto paths = included_paths(line, options);
+  if (!paths) return fail(paths.error());
+  for (const std::string& path : *paths) {
+    auto included = read_included(line, path, read, depth);
+    if (!included) return fail(included.error());
+    for (AuthLine& inner : *included)
+      WEIR_TRY(expand_line(std::move(inner), read, options, depth + 1, out));
   }
-  auto included = read_included(line, line.fields[1][0].text, read, depth);
-  if (!included) return fail(included.error());
-  for (AuthLine& inner : *included) WEIR_TRY(expand_line(std::move(inner), read, depth + 1, out));
   return {};
+}
+
+// Rewrites the escapes of PostgreSQL's regular expressions that RE2 spells differently.
+std::string with_re2_escapes(std::string_view pattern) {
+  std::string out;
+  for (std::size_t i = 0; i < pattern.size(); ++i) {
+    out += pattern[i];
+    if (pattern[i] != '\\' || ++i == pattern.size()) continue;
+    switch (pattern[i]) {
+    case 'b': out += "x08"; break; // backspace
+    case 'B': out += '\\'; break;
+    case 'y': out += 'b'; break; // word boundary
+    case 'Y': out += 'B'; break;
+    case 'Z': out += 'z'; break; // end of the text
+    default: out += pattern[i];
+    }
+  }
+  return out;
 }
 
 } // namespace
 
+std::string AuthLine::message(const std::string& cause) const {
+  return file + ":" + std::to_string(number) + ": " + cause;
+}
+
 tl::unexpected<Error> AuthLine::error(const std::string& cause) const {
-  return invalid_setting(file + ":" + std::to_string(number) + ": " + cause);
+  return invalid_setting(message(cause));
 }
 
 tl::unexpected<Error> invalid_setting(std::string cause) {
@@ -148,14 +201,14 @@ Result<std::vector<AuthField>> split_auth_fields(std::string_view line) {
   return fields;
 }
 
-Result<std::vector<AuthLine>> read_auth_lines(const std::string& path,
-                                              const config::ReadFile& read) {
+Result<std::vector<AuthLine>> read_auth_lines(const std::string& path, const config::ReadFile& read,
+                                              const RuleFileOptions& options) {
   const auto text = read(path);
   if (!text) return invalid_setting(path + ": could not read the file: " + text.error().message);
   auto lines = tokenize_file(path, *text);
   if (!lines) return lines;
   std::vector<AuthLine> expanded;
-  for (AuthLine& line : *lines) WEIR_TRY(expand_line(std::move(line), read, 0, expanded));
+  for (AuthLine& line : *lines) WEIR_TRY(expand_line(std::move(line), read, options, 0, expanded));
   return expanded;
 }
 
@@ -179,9 +232,14 @@ Result<std::shared_ptr<const re2::RE2>> compile_name_pattern(const AuthToken& to
   options.set_encoding(RE2::Options::EncodingLatin1);
   options.set_dot_nl(true);
   options.set_log_errors(false);
-  auto pattern = std::make_shared<const RE2>(token.text.substr(1), options);
-  if (!pattern->ok()) return invalid_setting("invalid regular expression: " + pattern->error());
-  return pattern;
+  auto pattern = std::make_shared<const RE2>(with_re2_escapes(token.text.substr(1)), options);
+  if (pattern->ok()) return pattern;
+  const RE2::ErrorCode code = pattern->error_code();
+  const bool unbalanced = code == RE2::ErrorMissingParen || code == RE2::ErrorUnexpectedParen ||
+                          code == RE2::ErrorMissingBracket;
+  if (unbalanced) return invalid_setting("invalid regular expression: " + pattern->error());
+  return fail(make_error(sqlstate::kFeatureNotSupported,
+                         "unsupported regular expression: " + pattern->error()));
 }
 
 } // namespace weir::auth

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "common/auth/ldap.h"
+#include "common/auth/rule_files.h"
 #include "common/base/result.h"
 #include "common/config/loader.h"
 
@@ -20,7 +21,8 @@ namespace weir::auth {
 
 struct AuthToken {
   std::string text;
-  bool quoted = false; // starts with a quote, so it is not a keyword
+  bool quoted = false;      // starts with a quote, so it is not a keyword
+  std::string unreadable{}; // why this @file could not be expanded
 
   bool is(std::string_view keyword) const { return !quoted && text == keyword; }
   bool has_marker(char marker) const { return !quoted && text.starts_with(marker); }
@@ -35,6 +37,7 @@ struct AuthLine {
   std::vector<AuthField> fields; // at least one
 
   // "file:line: cause".
+  std::string message(const std::string& cause) const;
   tl::unexpected<Error> error(const std::string& cause) const;
 };
 
@@ -43,11 +46,13 @@ tl::unexpected<Error> invalid_setting(std::string cause);
 std::string quote_redacted(std::string_view text);
 
 Result<std::vector<AuthField>> split_auth_fields(std::string_view line);
-// Expands "include" lines, and @file in the second and third field, which may leave these empty.
-Result<std::vector<AuthLine>> read_auth_lines(const std::string& path,
-                                              const config::ReadFile& read);
+// Expands the include directives, and @file in the second to fourth field, which may leave these
+// empty.
+Result<std::vector<AuthLine>> read_auth_lines(const std::string& path, const config::ReadFile& read,
+                                              const RuleFileOptions& options = {});
 Result<AuthOptions> split_auth_options(std::span<const AuthField> fields);
 // Requires token.is_pattern(). The pattern is case-sensitive, not anchored, and matches bytes.
+// Fails with 0A000 for syntax that PostgreSQL may accept and RE2 lacks, such as lookahead.
 Result<std::shared_ptr<const re2::RE2>> compile_name_pattern(const AuthToken& token);
 
 } // namespace weir::auth

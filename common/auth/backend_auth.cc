@@ -14,10 +14,14 @@ enum Request : std::int32_t {
   kOk = 0,
   kCleartext = 3,
   kMd5 = 5,
+  kGss = 7,
   kSasl = 10,
   kSaslContinue = 11,
   kSaslFinal = 12
 };
+
+constexpr const char* kSupportedMethods =
+    "In pg_hba.conf, use scram-sha-256 or cert for pgweir's address. pgweir cannot use oauth, gss or sspi.";
 
 tl::unexpected<Error> out_of_turn() {
   return fail(make_fatal(sqlstate::kProtocolViolation,
@@ -70,7 +74,9 @@ Result<std::string> BackendAuth::next(const wire::Authentication& request) {
     return fail(make_fatal(sqlstate::kFeatureNotSupported,
                            "the server asks for an authentication method that pgweir does not have",
                            "Authentication request code " + std::to_string(request.code) +
-                               " for user \"" + user_ + "\"."));
+                               (request.code == kGss ? " (GSSAPI)" : "") + " for user \"" + user_ +
+                               "\".",
+                           kSupportedMethods));
   }
 }
 
@@ -113,15 +119,20 @@ Result<std::string> BackendAuth::md5(std::string_view salt) {
 Result<std::string> BackendAuth::sasl(const wire::Authentication& request) {
   std::string out;
   if (request.code == kSasl) {
-    asked_ = AskedMethod::Scram;
     const auto offered = [&](std::string_view name) {
       return std::count(request.mechanisms.begin(), request.mechanisms.end(), name) > 0;
     };
     const bool plus = !channel_binding_.empty() && offered(kScramPlusMechanism);
     if (!plus && !offered(kScramMechanism)) {
+      std::string names;
+      for (const auto& name : request.mechanisms)
+        names.append(names.empty() ? "" : ", ").append(name);
       return fail(make_fatal(sqlstate::kFeatureNotSupported,
-                             "none of the server's SASL authentication mechanisms are supported"));
+                             "none of the server's SASL authentication mechanisms are supported",
+                             "The server offers " + names + " for user \"" + user_ + "\".",
+                             kSupportedMethods));
     }
+    asked_ = AskedMethod::Scram;
     const bool fits =
         secret_ && (secret_->kind() == Secret::Kind::Plain ||
                     (secret_->kind() == Secret::Kind::Scram && !secret_->client_key().empty()));

@@ -3,6 +3,7 @@
 #include <re2/re2.h>
 
 #include <algorithm>
+#include <tuple>
 
 namespace weir::auth {
 namespace {
@@ -20,11 +21,17 @@ bool matches_database(const HbaNames& field, const HbaClient& client) {
          matches_name(field, client.database);
 }
 
+// As in PostgreSQL, a name without addresses matches no client. But a failing name server must not
+// lift a ban.
+bool awaits_name_server(const HbaEntry& entry, const HostNetworks& hosts) {
+  return entry.unresolved && entry.rule.method == HbaMethod::Reject && !hosts.contains(entry.host);
+}
+
 bool matches_address(const HbaEntry& entry, const std::optional<IpAddress>& address,
                      const HostNetworks& hosts) {
   if (!address) return false;
   const auto newer = hosts.find(entry.host);
-  return entry.any_address ||
+  return entry.any_address || awaits_name_server(entry, hosts) ||
          std::ranges::any_of(newer != hosts.end() ? newer->second : entry.networks,
                              [&](const IpNetwork& network) { return network.contains(*address); });
 }
@@ -41,16 +48,48 @@ bool matches_connection(const HbaEntry& entry, const HbaClient& client,
   return false;
 }
 
+enum class Match { No, Maybe, Yes };
+
+Match match_of(bool matches, bool has_unknown) {
+  if (matches) return Match::Yes;
+  return has_unknown ? Match::Maybe : Match::No;
+}
+
+Match match_entry(const HbaEntry& entry, const HbaClient& client,
+                  const std::optional<IpAddress>& address, const HostNetworks& hosts) {
+  if (!matches_connection(entry, client, address, hosts)) return Match::No;
+  const bool address_known = !entry.address_unknown && !awaits_name_server(entry, hosts);
+  return std::min({address_known ? Match::Yes : Match::Maybe,
+                   match_of(matches_database(entry.databases, client),
+                            entry.databases.has_unknown && !client.physical_replication),
+                   match_of(matches_name(entry.users, client.user), entry.users.has_unknown)});
+}
+
+bool checks_nothing(const HbaRule& rule) {
+  return rule.method == HbaMethod::Trust && rule.client_cert == ClientCert::Off;
+}
+
+// Two LDAP rules count as different, whatever their options are.
+bool is_same_check(const HbaRule& a, const HbaRule& b) {
+  const auto check = [](const HbaRule& rule) {
+    return std::tie(rule.method, rule.map, rule.client_cert, rule.client_name, rule.pam_service);
+  };
+  return a.method != HbaMethod::Ldap && check(a) == check(b);
+}
+
 } // namespace
 
 const HbaRule* Hba::match(const HbaClient& client, const HostNetworks& hosts) const {
   const auto address = parse_ip_address(client.address);
+  const HbaEntry* possible = nullptr; // the first line that might match
   for (const HbaEntry& entry : entries) {
-    if (matches_connection(entry, client, address, hosts) &&
-        matches_database(entry.databases, client) && matches_name(entry.users, client.user))
-      return &entry.rule;
+    const Match match = match_entry(entry, client, address, hosts);
+    if (match == Match::No || (match == Match::Maybe && checks_nothing(entry.rule))) continue;
+    if (possible != nullptr && !is_same_check(possible->rule, entry.rule)) break;
+    if (match == Match::Yes) return &entry.rule;
+    if (possible == nullptr) possible = &entry;
   }
-  return nullptr;
+  return possible != nullptr ? &possible->refusal : nullptr;
 }
 
 } // namespace weir::auth

@@ -10,6 +10,7 @@
 
 #include "common/auth/ip_network.h"
 #include "common/auth/ldap.h"
+#include "common/auth/rule_files.h"
 #include "common/base/result.h"
 #include "common/config/loader.h"
 
@@ -37,6 +38,7 @@ struct HbaRule {
   ClientName client_name = ClientName::CommonName;
   std::string pam_service; // empty: the caller's default
   LdapOptions ldap;
+  bool unenforceable = false; // the method is Reject, because pgweir cannot apply the line
 };
 
 struct HbaClient {
@@ -52,6 +54,7 @@ struct HbaNames {
   bool all = false;
   bool same_user = false;
   bool replication = false;
+  bool has_unknown = false;       // it may cover further names, such as the members of +group
   std::vector<std::string> names; // sorted
   std::vector<std::shared_ptr<const re2::RE2>> patterns;
 };
@@ -66,7 +69,10 @@ struct HbaEntry {
   bool any_address = false;
   std::string host;                // a host name, samehost or samenet; empty for a numeric address
   std::vector<IpNetwork> networks; // of a `host`: as it was resolved when the file was read
+  bool address_unknown = false;    // a client at these addresses may or may not be meant
+  bool unresolved = false;         // the name server gave no answer for `host`
   HbaRule rule;
+  HbaRule refusal; // applies if the result depends on whether the line matches, and that is unknown
 };
 
 // Later answers for HbaEntry::host.
@@ -74,17 +80,20 @@ using HostNetworks = std::map<std::string, std::vector<IpNetwork>>;
 
 struct Hba {
   std::vector<HbaEntry> entries;
+  std::vector<std::string> warnings; // "file:line: cause"
 
-  // The first matching rule, or null: the client must be refused. Does no I/O.
+  // The first matching rule, or null: the client must be refused. A line that might match refuses
+  // the client, unless its method is trust or equals that of the rule that does match. Does no I/O.
   const HbaRule* match(const HbaClient& client, const HostNetworks& hosts = {}) const;
 };
 
 using ResolveNetworks = std::function<Result<std::vector<IpNetwork>>(const std::string& name)>;
 
-// Fails at the first line that is invalid or cannot be enforced, with the message
-// "file:line: cause", and for a file without rules. Included files are relative to the including
+// Fails at the first malformed line, with the message "file:line: cause", and for a file without
+// rules. A line that cannot be enforced is a warning. Included files are relative to the including
 // file. Host names, samehost and samenet are resolved here, not at login.
 Result<Hba> parse_hba(const std::string& path, const config::ReadFile& read,
-                      const ResolveNetworks& resolve = resolve_networks);
+                      const ResolveNetworks& resolve = resolve_networks,
+                      const RuleFileOptions& options = {});
 
 } // namespace weir::auth

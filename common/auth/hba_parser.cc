@@ -1,8 +1,13 @@
+#include <arpa/inet.h>
+
 #include <algorithm>
+#include <array>
+#include <optional>
 
 #include "common/auth/auth_lexer.h"
 #include "common/auth/hba.h"
 #include "common/base/ascii.h"
+#include "common/base/sqlstate.h"
 
 namespace weir::auth {
 namespace {
@@ -29,6 +34,14 @@ constexpr Keyword<ClientCert> kClientCerts[] = {{"verify-ca", ClientCert::Verify
                                                 {"1", ClientCert::VerifyCa}};
 constexpr Keyword<ClientName> kClientNames[] = {{"CN", ClientName::CommonName},
                                                 {"DN", ClientName::DistinguishedName}};
+// Valid in pg_hba.conf.
+constexpr std::string_view kUnsupportedMethods[] = {"ident",  "gss", "sspi",
+                                                    "radius", "bsd", "oauth"};
+
+// For a line that PostgreSQL may accept. invalid_setting() is for a malformed one.
+tl::unexpected<Error> unsupported(std::string cause) {
+  return fail(make_error(sqlstate::kFeatureNotSupported, std::move(cause)));
+}
 
 template <typename T, std::size_t N>
 Status parse_keyword(const Keyword<T> (&table)[N], const std::string& what, std::string_view text,
@@ -50,13 +63,15 @@ Result<AuthToken> take_single(Fields& fields, const std::string& what) {
   const AuthField& field = fields.front();
   fields = fields.subspan(1);
   if (field.size() != 1) return invalid_setting("multiple values for the " + what);
+  if (!field.front().unreadable.empty()) return invalid_setting(field.front().unreadable);
   return field.front();
 }
 
 Status add_name(const AuthToken& token, bool database, HbaNames& out) {
+  if (!token.unreadable.empty()) return invalid_setting(token.unreadable);
   if (database ? token.is("samerole") || token.is("samegroup") : token.has_marker('+')) {
-    return invalid_setting("role membership (" + quote_redacted(token.text) +
-                           ") is not supported; list the names or use @file");
+    return unsupported("role membership (" + quote_redacted(token.text) +
+                       ") is not supported; list the names or use @file");
   }
   if (token.is("all")) {
     out.all = true;
@@ -74,14 +89,6 @@ Status add_name(const AuthToken& token, bool database, HbaNames& out) {
   return {};
 }
 
-Status take_names(Fields& fields, const std::string& what, HbaNames& out) {
-  if (fields.empty()) return invalid_setting("the line ends before the " + what);
-  for (const AuthToken& token : fields.front()) WEIR_TRY(add_name(token, what == "database", out));
-  fields = fields.subspan(1);
-  std::sort(out.names.begin(), out.names.end());
-  return {};
-}
-
 // Digits and dots alone are a mistyped address, which the resolver might accept ("10.1").
 bool is_host_name(std::string_view text) {
   return text.find_first_not_of("0123456789.") != std::string_view::npos &&
@@ -89,28 +96,19 @@ bool is_host_name(std::string_view text) {
              std::string::npos;
 }
 
-// Returns the name that remains to be resolved, if any.
-Result<std::string> take_address(Fields& fields, HbaEntry& entry) {
-  const auto token = take_single(fields, "address");
-  if (!token) return fail(token.error());
-  const std::string& text = token->text;
-  entry.any_address = token->is("all");
-  if (entry.any_address) return std::string();
-  if (text.starts_with('.'))
-    return invalid_setting(
-        "host name suffixes are not supported; use a CIDR address or a host name");
-  if (is_host_name(text)) return text;
-  auto network = parse_cidr(text);
-  if (!network && parse_ip_address(text)) {
-    if (const auto mask = take_single(fields, "mask"))
-      network = parse_masked_network(text, mask->text);
-    if (!network)
-      return invalid_setting("address " + quote_redacted(text) +
-                             " needs /bits or a mask of the same family");
-  }
-  if (!network) return invalid_setting("invalid address " + quote_redacted(text));
-  entry.networks.push_back(*network);
-  return std::string();
+// PostgreSQL reads IPv4 addresses with inet_aton(), which also accepts "0" and "10.0.0". Other text
+// is returned as it is.
+std::string full_ipv4_form(const std::string& text) {
+  in_addr address{};
+  std::array<char, INET_ADDRSTRLEN> full{};
+  if (text.find_first_not_of("0123456789.") != std::string::npos ||
+      ::inet_aton(text.c_str(), &address) == 0)
+    return text;
+  return ::inet_ntop(AF_INET, &address, full.data(), full.size());
+}
+
+bool is_method_name(std::string_view text) {
+  return std::ranges::count(kMethods, text, &Keyword<HbaMethod>::first) > 0;
 }
 
 Status take_method(Fields& fields, HbaEntry& entry) {
@@ -118,6 +116,8 @@ Status take_method(Fields& fields, HbaEntry& entry) {
   if (!token) return fail(token.error());
   const bool local = entry.type == Type::Local;
   if (local && token->text == "ident") token->text = "peer"; // as in PostgreSQL
+  if (std::ranges::count(kUnsupportedMethods, token->text) > 0)
+    return unsupported("the authentication method \"" + token->text + "\" is not supported");
   HbaMethod& method = entry.rule.method;
   WEIR_TRY(parse_keyword(kMethods, "authentication method", token->text, method));
   if (method == HbaMethod::Peer && !local)
@@ -137,6 +137,7 @@ Status set_option(const std::string& name, const std::string& value, HbaEntry& e
     return name == "clientcert" ? parse_keyword(kClientCerts, name, value, rule.client_cert)
                                 : parse_keyword(kClientNames, name, value, rule.client_name);
   }
+  if (name == "pam_use_hostname" && value == "0") return {}; // the default
   if (rule.method == HbaMethod::Ldap) {
     ldap.emplace_back(name, value);
     return {};
@@ -146,8 +147,8 @@ Status set_option(const std::string& name, const std::string& value, HbaEntry& e
   } else if (name == "pamservice" && rule.method == HbaMethod::Pam) {
     rule.pam_service = value;
   } else {
-    return invalid_setting("option " + quote_redacted(name) + " is not supported with the method " +
-                           std::string(hba_method_name(rule.method)));
+    return unsupported("option " + quote_redacted(name) + " is not supported with the method " +
+                       std::string(hba_method_name(rule.method)));
   }
   if (value.empty()) return invalid_setting(name + " needs a value");
   return {};
@@ -164,34 +165,155 @@ Status parse_rule_options(Fields fields, HbaEntry& entry) {
     return invalid_setting("clientname requires the method cert or clientcert=verify-full");
   if (rule.method != HbaMethod::Ldap) return {};
   auto parsed = make_ldap_options(ldap);
-  if (!parsed) return fail(parsed.error());
+  if (!parsed)
+    return unsupported(parsed.error().message); // the checks are stricter than PostgreSQL's
   rule.ldap = std::move(*parsed);
   return {};
 }
 
-Status take_type_and_names(Fields& fields, HbaEntry& entry) {
-  const auto type = take_single(fields, "connection type");
-  if (!type) return fail(type.error());
-  WEIR_TRY(parse_keyword(kTypes, "connection type", type->text, entry.type));
-  WEIR_TRY(take_names(fields, "database", entry.databases));
-  return take_names(fields, "user", entry.users);
-}
+// Reads one line to its end, whatever is wrong with it. A condition that cannot be evaluated is
+// marked as unknown, and a method that cannot be applied becomes Reject.
+class EntryParser {
+public:
+  EntryParser(const AuthLine& line, const ResolveNetworks& resolve) : fields_(line.fields) {
+    take_type();
+    take_names("database", entry_.databases);
+    take_names("user", entry_.users);
+    if (entry_.type != Type::Local) take_address();
+    entry_.refusal.file = entry_.rule.file = line.file;
+    entry_.refusal.line = entry_.rule.line = line.number;
+    entry_.refusal.unenforceable = true;
+    if (!note(take_method(fields_, entry_)) || !note(parse_rule_options(fields_, entry_)))
+      entry_.rule = entry_.refusal;
+    if (!entry_.host.empty()) resolve_host(resolve);
+  }
 
-Result<HbaEntry> parse_entry(Fields fields, const ResolveNetworks& resolve) {
-  HbaEntry entry;
-  WEIR_TRY(take_type_and_names(fields, entry));
-  const auto host = entry.type == Type::Local ? std::string() : take_address(fields, entry);
-  if (!host) return fail(host.error());
-  WEIR_TRY(take_method(fields, entry));
-  WEIR_TRY(parse_rule_options(fields, entry));
-  if (host->empty()) return entry;
-  auto networks = resolve(*host);
-  if (!networks)
-    return invalid_setting("could not resolve \"" + *host + "\": " + networks.error().message);
-  entry.host = *host;
-  entry.networks = std::move(*networks);
-  return entry;
-}
+  HbaEntry& entry() { return entry_; }
+  // The first syntax error.
+  const std::optional<std::string>& malformed() const { return malformed_; }
+  // The first reason why the line cannot be enforced, which may be a syntax error.
+  const std::optional<std::string>& problem() const { return problem_; }
+  // About a line that is enforced, but probably not as its author expects.
+  const std::vector<std::string>& remarks() const { return remarks_; }
+
+private:
+  // Records an error. Returns true if there is none.
+  bool note(const Status& status) {
+    if (status) return true;
+    if (!problem_) problem_ = status.error().message;
+    if (!malformed_ && status.error().sqlstate != sqlstate::kFeatureNotSupported)
+      malformed_ = status.error().message;
+    return false;
+  }
+
+  void take_type() {
+    constexpr std::size_t kFieldsOfHostLine = 5;
+    const Type guess = fields_.size() >= kFieldsOfHostLine ? Type::Host : Type::Local;
+    const auto type = take_single(fields_, "connection type");
+    if (note(type ? parse_keyword(kTypes, "connection type", type->text, entry_.type)
+                  : fail(type.error())))
+      return;
+    entry_.type = guess;
+    entry_.address_unknown = true;
+  }
+
+  void take_names(const std::string& what, HbaNames& out) {
+    if (fields_.empty()) { // the line is too short to be a rule, so it matches no client
+      note(invalid_setting("the line ends before the " + what));
+      return;
+    }
+    for (const AuthToken& token : fields_.front()) {
+      if (!note(add_name(token, what == "database", out))) out.has_unknown = true;
+    }
+    fields_ = fields_.subspan(1);
+    std::sort(out.names.begin(), out.names.end());
+  }
+
+  void take_address() {
+    if (note(parse_address())) return;
+    entry_.address_unknown = true;
+    entry_.any_address = entry_.networks.empty();
+  }
+
+  Status parse_address() {
+    if (fields_.size() == 1 && fields_[0].size() == 1 && is_method_name(fields_[0][0].text))
+      return invalid_setting("the address is missing before the authentication method");
+    const auto token = take_single(fields_, "address");
+    if (!token) return fail(token.error());
+    const std::string& text = token->text;
+    if (text.starts_with('.'))
+      return unsupported("host name suffixes are not supported; use a CIDR address or a host name");
+    if (token->is("all")) {
+      entry_.any_address = true;
+    } else if (is_host_name(text)) {
+      entry_.host = text;
+    } else {
+      return parse_network(text);
+    }
+    return {};
+  }
+
+  Status parse_network(const std::string& text) {
+    const std::size_t slash = text.find('/');
+    const std::string written = text.substr(0, slash);
+    const std::string address = full_ipv4_form(written);
+    const bool ipv6 = address.find(':') != std::string::npos;
+    std::optional<IpNetwork> network;
+    if (slash != std::string::npos) {
+      network = parse_cidr(address + text.substr(slash));
+    } else if (parse_ip_address(address)) {
+      network = take_mask(address);
+      if (!network) {
+        entry_.networks.push_back(*parse_cidr(address + (ipv6 ? "/128" : "/32")));
+        return invalid_setting("address " + quote_redacted(text) +
+                               " needs /bits or a mask of the same family");
+      }
+    }
+    if (!network) return invalid_setting("invalid address " + quote_redacted(text));
+    if (!(written + ".0.0.0").starts_with(address))
+      remarks_.push_back("as in PostgreSQL, the address " + written + " means " + address);
+    add_network(*network, ipv6);
+    return {};
+  }
+
+  std::optional<IpNetwork> take_mask(const std::string& address) {
+    if (fields_.empty() || fields_[0].size() != 1) return std::nullopt;
+    const std::string mask = full_ipv4_form(fields_[0][0].text);
+    if (parse_ip_address(mask)) fields_ = fields_.subspan(1);
+    return parse_masked_network(address, mask);
+  }
+
+  // IpNetwork takes ::ffff:10.0.0.1 for 10.0.0.1, but PostgreSQL and PgBouncer do not.
+  void add_network(IpNetwork network, bool ipv6) {
+    for (std::size_t i = 0; i < network.address.size(); ++i) network.address[i] &= network.mask[i];
+    if (ipv6 && parse_cidr("0.0.0.0/0")->contains(network.address)) {
+      remarks_.emplace_back(
+          "an IPv4-mapped IPv6 address matches no client; write the IPv4 address");
+    } else {
+      entry_.networks.push_back(network);
+    }
+  }
+
+  void resolve_host(const ResolveNetworks& resolve) {
+    if (entry_.address_unknown) return entry_.host.clear(); // it may be any word of a stray line
+    auto networks = resolve(entry_.host);
+    if (networks) {
+      entry_.networks = std::move(*networks);
+      return;
+    }
+    entry_.unresolved = networks.error().sqlstate != sqlstate::kUndefinedObject;
+    const bool refuses = entry_.unresolved && entry_.rule.method == HbaMethod::Reject;
+    remarks_.push_back("could not resolve \"" + entry_.host + "\": " + networks.error().message +
+                       (refuses ? "; until it resolves, the rule refuses clients from every address"
+                                : "; until it resolves, the rule matches no client"));
+  }
+
+  Fields fields_; // those that are not yet read
+  HbaEntry entry_;
+  std::optional<std::string> malformed_;
+  std::optional<std::string> problem_;
+  std::vector<std::string> remarks_;
+};
 
 } // namespace
 
@@ -203,17 +325,23 @@ std::string_view hba_method_name(HbaMethod method) {
 }
 
 Result<Hba> parse_hba(const std::string& path, const config::ReadFile& read,
-                      const ResolveNetworks& resolve) {
-  const auto lines = read_auth_lines(path, read);
+                      const ResolveNetworks& resolve, const RuleFileOptions& options) {
+  const auto lines = read_auth_lines(path, read, options);
   if (!lines) return fail(lines.error());
-  if (lines->empty()) return invalid_setting(path + ": the file contains no rules");
   Hba hba;
+  if (lines->empty()) {
+    hba.warnings.push_back(path + ": the file contains no rules");
+    if (!options.tolerates_malformed) return invalid_setting(hba.warnings.back());
+  }
   for (const AuthLine& line : *lines) {
-    auto entry = parse_entry(line.fields, resolve);
-    if (!entry) return line.error(entry.error().message);
-    entry->rule.file = line.file;
-    entry->rule.line = line.number;
-    hba.entries.push_back(std::move(*entry));
+    EntryParser parser(line, resolve);
+    if (parser.malformed() && !options.tolerates_malformed) return line.error(*parser.malformed());
+    if (parser.problem()) {
+      hba.warnings.push_back(line.message(
+          *parser.problem() + "; a client is refused if its login depends on this rule"));
+    }
+    for (const std::string& remark : parser.remarks()) hba.warnings.push_back(line.message(remark));
+    hba.entries.push_back(std::move(parser.entry()));
   }
   return hba;
 }

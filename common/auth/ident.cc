@@ -6,6 +6,7 @@
 #include <array>
 
 #include "common/auth/auth_lexer.h"
+#include "common/base/sqlstate.h"
 
 namespace weir::auth {
 namespace {
@@ -33,9 +34,12 @@ Result<IdentEntry> parse_ident_entry(const std::vector<AuthField>& fields) {
     return invalid_setting("each field takes one value; quote names that contain commas");
   const AuthToken& system_user = fields[1][0];
   const AuthToken& pg_user = fields[2][0];
+  if (!system_user.unreadable.empty()) return invalid_setting(system_user.unreadable);
+  if (!pg_user.unreadable.empty()) return invalid_setting(pg_user.unreadable);
   if (pg_user.has_marker('+'))
-    return invalid_setting("role membership (" + quote_redacted(pg_user.text) +
-                           ") is not supported");
+    return fail(
+        make_error(sqlstate::kFeatureNotSupported,
+                   "role membership (" + quote_redacted(pg_user.text) + ") is not supported"));
   IdentEntry entry{fields[0][0].text, system_user.text, {}, pg_user.is("all"), pg_user.text, {}};
   WEIR_TRY(compile_if_pattern(system_user, entry.system_pattern));
   WEIR_TRY(compile_if_pattern(pg_user, entry.pg_pattern));
@@ -77,14 +81,21 @@ bool IdentMaps::allows(std::string_view map, std::string_view system_user,
   });
 }
 
-Result<IdentMaps> parse_ident(const std::string& path, const config::ReadFile& read) {
-  const auto lines = read_auth_lines(path, read);
+Result<IdentMaps> parse_ident(const std::string& path, const config::ReadFile& read,
+                              const RuleFileOptions& options) {
+  const auto lines = read_auth_lines(path, read, options);
   if (!lines) return fail(lines.error());
   IdentMaps maps;
   for (const AuthLine& line : *lines) {
     auto entry = parse_ident_entry(line.fields);
-    if (!entry) return line.error(entry.error().message);
-    maps.entries.push_back(std::move(*entry));
+    if (entry) {
+      maps.entries.push_back(std::move(*entry));
+    } else if (options.tolerates_malformed ||
+               entry.error().sqlstate == sqlstate::kFeatureNotSupported) {
+      maps.warnings.push_back(line.message(entry.error().message + "; the line is ignored"));
+    } else {
+      return line.error(entry.error().message);
+    }
   }
   return maps;
 }

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/auth/rule_files.h"
 #include "common/base/result.h"
 #include "common/config/loader.h"
 
@@ -26,13 +27,16 @@ struct IdentEntry {
 
 struct IdentMaps {
   std::vector<IdentEntry> entries;
+  std::vector<std::string> warnings; // "file:line: cause"
 
   bool has_map(std::string_view map) const;
   // Whether `system_user` may log in as `pg_user`. With an empty `map` the names must be equal.
   bool allows(std::string_view map, std::string_view system_user, std::string_view pg_user) const;
 };
 
-// Fails at the first invalid line with the message "file:line: cause".
-Result<IdentMaps> parse_ident(const std::string& path, const config::ReadFile& read);
+// Fails at the first malformed line with the message "file:line: cause". A line that cannot be
+// enforced is skipped with a warning, which is safe because every line grants access.
+Result<IdentMaps> parse_ident(const std::string& path, const config::ReadFile& read,
+                              const RuleFileOptions& options = {});
 
 } // namespace weir::auth

@@ -6,6 +6,7 @@
 
 #include "common/base/sqlstate.h"
 #include "common/config/environment.h"
+#include "common/config/foreign_files.h"
 #include "common/security/policy.h"
 #include "common/security/proxy_networks.h"
 #include "common/security/tls_options.h"
@@ -78,20 +79,29 @@ private:
                           settings_.server_tls_options);
   }
 
+  auth::RuleFileOptions rule_file_options() {
+    return {config_.dialect == config::Dialect::PgBouncer,
+            [this](const std::string& path) { return inputs_.is_missing(path); },
+            [this](const std::string& path) { return inputs_.directory(path); }};
+  }
+
   Status ident() {
     if (!uses_hba(config_) || config_.auth_ident_file.empty()) return {};
-    auto maps = auth::parse_ident(config_.resolve_path(config_.auth_ident_file), inputs_.reader());
+    auto maps = auth::parse_ident(config_.resolve_path(config_.auth_ident_file), inputs_.reader(),
+                                  rule_file_options());
     if (!maps) return fail(maps.error());
+    warn(maps->warnings);
     settings_.ident = *std::move(maps);
     return {};
   }
 
   Status hba() {
     if (!uses_hba(config_)) return {};
-    auto rules =
-        auth::parse_hba(config_.resolve_path(config_.auth_hba_file), inputs_.reader(),
-                        [this](const std::string& name) { return inputs_.networks(name); });
+    auto rules = auth::parse_hba(
+        config_.resolve_path(config_.auth_hba_file), inputs_.reader(),
+        [this](const std::string& name) { return inputs_.networks(name); }, rule_file_options());
     if (!rules) return fail(rules.error());
+    warn(rules->warnings);
     for (const auth::HbaEntry& entry : rules->entries) WEIR_TRY(check_rule(entry));
     settings_.hba = *std::move(rules);
     return {};
@@ -103,18 +113,22 @@ private:
       return make_error(sqlstate::kInvalidParameterValue,
                         fmt::format("{}:{}: {}", rule.file, rule.line, cause));
     };
-    if (!rule.map.empty() && !settings_.ident.has_map(rule.map))
-      return fail(problem(fmt::format("map \"{}\" is not defined in auth_ident_file", rule.map)));
+    // PgBouncer and Pgpool-II start with a rule that lacks its map or CA. It admits no client.
+    const bool tolerated = config::is_foreign_file(config_);
+    if (!rule.map.empty() && !settings_.ident.has_map(rule.map)) {
+      Error error = problem(fmt::format("map \"{}\" is not defined in auth_ident_file", rule.map));
+      if (!tolerated && settings_.ident.warnings.empty()) return fail(std::move(error));
+      warn({error.message + ", so the rule admits no client"});
+    }
     if (const auto cause = ldap_ca_problem(rule.ldap)) return fail(problem(*cause));
     const TlsSide& tls = settings_.client_tls;
-    // PgBouncer starts with such a rule. Without TLS it admits nobody.
-    const bool tolerated = config_.dialect == config::Dialect::PgBouncer && !tls.enabled();
-    if (rule.client_cert != auth::ClientCert::Off && tolerated)
-      warn({problem("the rule admits no client, because TLS for clients is off").message});
-    if (rule.client_cert != auth::ClientCert::Off && !tolerated &&
-        !(tls.enabled() && tls.context->verifies_peer()))
-      return fail(
-          problem("client certificates require TLS, and client_tls_ca_file or ssl_ca_cert"));
+    const bool verifies = tls.enabled() && tls.context->verifies_peer();
+    if (rule.client_cert != auth::ClientCert::Off && !verifies) {
+      Error error =
+          problem("client certificates require TLS, and client_tls_ca_file or ssl_ca_cert");
+      if (!tolerated) return fail(std::move(error));
+      warn({error.message + ", so the rule admits no client"});
+    }
     if (entry.type == auth::HbaEntry::Type::HostSsl && !tls.enabled())
       warn({problem("hostssl cannot match, because TLS for clients is off").message});
     return {};

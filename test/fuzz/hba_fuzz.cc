@@ -32,7 +32,9 @@ void fuzz_rule_files(const std::string& input) {
     return path == "main" ? input.substr(0, split) : input.substr(split + 1);
   };
   const auto resolve = [](const std::string&) { return std::vector<IpNetwork>(1); };
-  if (const auto hba = parse_hba("main", read, resolve)) {
+  for (const bool tolerant : {false, true}) {
+    const auto hba = parse_hba("main", read, resolve, {tolerant});
+    if (!hba) continue;
     for (const char* address : {"", "10.0.0.1", "::1", input.c_str()}) {
       check_match(*hba, {address, true, "db", "ann", false});
       check_match(*hba, {address, false, "ann", "ann", true});

@@ -51,7 +51,6 @@ TEST(HbaFile, Addresses) {
   const char* const rows[][3] = {{"10.0.0.0/9", "10.127.255.255", "10.128.0.0"},
                                  {"10.0.0.5 255.255.255.0", "10.0.0.1", "10.0.1.5"},
                                  {"10.0.0.1/32", "::ffff:10.0.0.1", "::10.0.0.1"},
-                                 {"::ffff:10.0.0.0/104", "10.0.0.1", "11.0.0.1"},
                                  {"0.0.0.0/0", "10.0.0.1", "::1"},
                                  {"0.0.0.0 0.0.0.0", "10.0.0.1", "1::ffff:0:1"},
                                  {"::/0", "::1", "10.0.0.1"},
@@ -141,30 +140,24 @@ TEST(HbaFile, Errors) {
       {"local all all trust\n\nhots", "/c/main:3: unsupported connection type"},
       {"ldapbindpasswd=hunter2", "type \"ldapbindpasswd=...\""},
       {"local all", "ends before the user"},
-      {"host all all md5", "ends before the authentication method"},
+      {"host all all md5", "the address is missing"},
       {"local all all md5,trust", "multiple values"},
-      {"local all +staff md5", "role membership"},
-      {"local samerole all md5", "role membership"},
       {"local all /( md5", "invalid regular expression"},
       {"local all \"ann md5", "unterminated"},
       {"local all @none md5", "/c/main:1: could not read \"/c/none\": no such file"},
       {"local all @loop md5", "/c/loop:1: included files are nested"},
       {"include main", "nested too deeply"},
       {"include_dir d", "not supported"},
-      {"host all all .example md5", "suffixes"},
-      {"host all all other.example md5", "unknown host"},
       {"host all all 10.0.0.1 md5", "needs /bits"},
       {"host all all ::1 255.0.0.0 md5", "same family"},
       {"host all all 10.0.0.0/33 md5", "invalid address"},
       {"host all all 10.0.0.0/ md5", "invalid address"},
-      {"host all all 10.1 md5", "invalid address"},
-      {"host all all all radius radiussecrets=hunter2", "method \"radius\""},
+      {"host all all 10.0.0.256 md5", "invalid address"},
       {"host all all all peer", "type local"},
       {"hostnossl all all all cert", "type hostssl"},
       {"host all all all md5 clientcert=verify-ca", "type hostssl"},
       {"hostssl all all all md5 clientcert=yes", "unsupported clientcert"},
       {"hostssl all all all md5 clientname=DN", "clientname requires"},
-      {"local all all md5 ldapbindpasswd=hunter2", "not supported with the method md5"},
       {"local all all peer map=", "needs a value"},
       {"# comment\rlocal all all reject", "carriage return"},
       {std::string("l\0o\0", 4), "UTF-8"}};
@@ -205,8 +198,7 @@ TEST(IdentFile, Maps) {
 }
 
 TEST(IdentFile, Errors) {
-  for (const std::string line :
-       {"m a", "m a b c", "m a,b c", "m a +g", "m /( b", "m /a \\1", "m @empty b"}) {
+  for (const std::string line : {"m a", "m a b c", "m a,b c", "m /( b", "m /a \\1", "m @empty b"}) {
     const auto maps = parse_ident("/c/main", files_with("m a b\n" + line));
     EXPECT_TRUE(!maps && maps.error().message.starts_with("/c/main:2: ")) << line;
   }
