@@ -84,6 +84,8 @@ TimeLimits time_limits(const config::Config& config, std::string_view database,
   limits.transaction = seconds(pool.transaction_timeout);
   limits.idle_transaction = seconds(pool.idle_transaction_timeout);
   limits.client_idle = seconds(client.client_idle_timeout);
+  limits.ignores_idle_session =
+      config.dialect == config::Dialect::PgBouncer && pool.pool_mode != config::PoolMode::Session;
   return limits;
 }
 

@@ -23,6 +23,8 @@ struct TimeLimits {
   std::chrono::seconds idle_transaction{0};
   std::chrono::seconds client_idle{0};
   ServerTimeouts server{};
+  // Under PgBouncer's transaction pooling, idle_session_timeout ends only server connections.
+  bool ignores_idle_session = false;
   bool operator==(const TimeLimits&) const = default;
 };
 
