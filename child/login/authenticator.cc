@@ -40,6 +40,15 @@ bool Authenticator::is_external() const {
   return rule_ && (rule_->method == auth::HbaMethod::Ldap || rule_->method == auth::HbaMethod::Pam);
 }
 
+// As in Pgpool-II, the method password of pool_hba.conf needs no entry in pool_passwd. The server
+// cannot check a client of the console or of a forced user.
+bool Authenticator::server_checks_password() const {
+  const bool is_pgpool_rule = rule_ && rule_->method == auth::HbaMethod::Password &&
+                              services_.runtime.config().enable_pool_hba;
+  const bool is_unlisted = !stored_.exists && !stored_.secret && !queried_;
+  return is_pgpool_rule && is_unlisted && route_ && !route_->user;
+}
+
 BackendKey Authenticator::server_key() const {
   if (is_console())
     return {services_.runtime.config().sr_check_database, client_.user, {}, {}, true};
@@ -60,7 +69,7 @@ void Authenticator::start(std::function<void()> on_prompt) {
   const TlsSession* tls = stream_.tls();
   auto rule = select_auth_rule(services_.runtime.config(), settings, client_, tls != nullptr,
                                services_.hba_hosts.networks());
-  if (!rule) return refuse(rule.error());
+  if (!rule) return refuse(rule.error(), rule.error().hint);
   rule_ = std::move(*rule);
   if (rule_ && rule_->client_cert != auth::ClientCert::Off) {
     const Status valid = check_client_certificate(
@@ -166,6 +175,7 @@ void Authenticator::run_method(StoredUser stored) {
       method == auth::Method::ScramSha256)
     stored_.problem = "SCRAM authentication failed: user has MD5 secret";
   if (stored_.secret || method != auth::Method::Cleartext) return prompt(method, stored_.secret);
+  if (server_checks_password()) return prompt(method, std::nullopt);
   // Without a secret the exchange would accept any password. This one matches none.
   prompt(method, auth::Secret::from_stored(
                      auth::format_scram_verifier(services_.credentials.keys().mock(client_.user))));
@@ -174,7 +184,8 @@ void Authenticator::run_method(StoredUser stored) {
 void Authenticator::run_server_method() {
   if (stored_.secret)
     return prompt(auth::method_for(server_method_, stored_.secret), stored_.secret);
-  if (services_.runtime.config().allow_clear_text_frontend_auth)
+  if (server_method_ == auth::AskedMethod::Cleartext ||
+      services_.runtime.config().allow_clear_text_frontend_auth)
     return prompt(auth::Method::Cleartext, std::nullopt);
   if (queried_) return prompt(auth::Method::ScramSha256, std::nullopt);
   refuse(make_fatal(
@@ -308,6 +319,12 @@ void Authenticator::on_verdict(const Result<AccessVerdict>& verdict) {
     return look_up_secret();
   }
   if (!verdict->accepted) return refuse(no_password_for_server(client_.user));
+  if (verdict->method == auth::AskedMethod::Trust && server_checks_password()) {
+    return refuse(
+        make_fatal(sqlstate::kInvalidPassword,
+                   fmt::format("password authentication failed for user \"{}\"", client_.user)),
+        "the user has no password in pool_passwd, and the server does not ask for one");
+  }
   if (verdict->method != auth::AskedMethod::Trust) {
     services_.credentials.accepted(client_.key.target(), *result_.secret, verdict->began);
   } else if (!rule_ && !stored_.secret) {

@@ -44,6 +44,7 @@ public:
 private:
   bool is_console() const;
   bool is_external() const;
+  bool server_checks_password() const;
   BackendKey server_key() const;
 
   void start_without_rule();

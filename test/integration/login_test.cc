@@ -111,12 +111,14 @@ TEST_F(LoginTest, pgbouncers_userlist) {
   EXPECT_EQ(login(weir, "weir_md5", "md5 secret"), "in");
 }
 
-TEST_F(LoginTest, unknown_to_pool_passwd_is_refused) {
+TEST_F(LoginTest, unknown_to_pool_passwd_needs_a_clear_text_server) {
   Pgweir weir(cluster_, {}, Pgweir::Unstarted{});
   weir.add_file("pool_passwd", "weir_md5:TEXTmd5 secret\n");
   weir.start();
   EXPECT_NE(login(weir, "weir_scram", "scram secret"), "in");
-  EXPECT_NE(login(weir, "weir_clear", "clear secret"), "in");
+  // The server asks for this role's password in clear text, so it can check it.
+  EXPECT_EQ(login(weir, "weir_clear", "clear secret"), "in");
+  EXPECT_NE(login(weir, "weir_clear", "wrong"), "in");
   EXPECT_EQ(login(weir, "weir_md5", "md5 secret"), "in");
 }
 
