@@ -217,7 +217,8 @@ void ClientLogin::authenticated(Result<Authenticated> result) {
 bool ClientLogin::read_parameters(const wire::StartupMessage& startup) {
   const config::Config& config = services_.runtime.config();
   std::string options;
-  Result<StartupRequest> request = read_startup_request(without_ignored(startup, config, options));
+  Result<StartupRequest> request = read_startup_request(without_ignored(startup, config, options),
+                                                        services_.runtime.security().passwords);
   if (!request) {
     fail(request.error());
     return false;
@@ -324,6 +325,7 @@ void ClientLogin::proceed() {
     return poll_facts_after(kSoon);
   if (!defaults_checked_ && !identity_.is_replication() && services_.logins.is_stale(*info_))
     return check_defaults();
+  clean_name();
   if (!startup_checked_ && !identity_.is_replication()) return check_startup_set();
   welcome();
 }
@@ -361,24 +363,29 @@ void ClientLogin::on_backend_lost(Backend&, const Error& error) {
 }
 
 // What names mean for this user in this database, and which kind of transaction it gets by default.
-void ClientLogin::ask_defaults() {
+void ClientLogin::ask_defaults(DefaultsScope scope) {
+  const bool first_time = info_->defaults_asked_at == Monotonic{};
   info_->defaults_asked_at = services_.runtime.loop().now();
   std::string query;
-  wire::encode_query(query, defaults_query(identity_.key.user));
-  Backend* raw = backend_.get();
-  internal_ =
-      InternalQuery::start(services_, *raw, std::move(query), 1,
-                           [this, changes = services_.logins.changes()](InternalResult& result) {
-                             internal_ = nullptr;
-                             if (result.lost) return on_backend_lost(*backend_, *result.error);
-                             backend_->set_user(this);
-                             info_->defaults_known = asked_defaults_ = true;
-                             if (result.error)
-                               info_->defaults_known =
-                                   false; // without a path no name would mean anything
-                             if (result.rows.size() == 1) on_defaults(result.rows[0], changes);
-                             proceed();
-                           });
+  wire::encode_query(query, defaults_query(identity_.key.user, scope));
+  auto done = [this, scope, first_time,
+               changes = services_.logins.changes()](InternalResult& result) {
+    internal_ = nullptr;
+    if (result.lost) return on_backend_lost(*backend_, *result.error);
+    backend_->set_user(this);
+    if (result.error && first_time) {
+      log::warning("could not read the catalog for user \"{}\" in database \"{}\": {}; pooled "
+                   "connections may keep old values after ALTER ROLE or ALTER DATABASE ... SET",
+                   identity_.key.user, identity_.key.database, result.error->one_line());
+    }
+    if (result.error && scope == DefaultsScope::All)
+      return ask_defaults(DefaultsScope::SettingsOnly);
+    asked_defaults_ = true;
+    info_->defaults_known = !result.error; // without a path no name would mean anything
+    if (result.rows.size() == 1) on_defaults(result.rows[0], changes);
+    proceed();
+  };
+  internal_ = InternalQuery::start(services_, *backend_, std::move(query), 1, std::move(done));
 }
 
 void ClientLogin::on_defaults(const std::vector<std::optional<std::string>>& row,
@@ -450,6 +457,17 @@ void ClientLogin::defaults_have_changed(std::uint64_t changes) {
   if (BackendCache::is_out_of_date(*backend_)) services_.backends.release(std::move(backend_));
   if (backend_ == nullptr) return open_backend(true);
   proceed();
+}
+
+// Gives application_name the form that it would have on a direct connection.
+void ClientLogin::clean_name() {
+  const auto version =
+      std::ranges::find(info_->parameters, "server_version", &ParameterList::value_type::first);
+  for (auto& [name, value] : parameters_) {
+    if (name == "application_name")
+      value =
+          clean_application_name(value, version != info_->parameters.end() ? version->second : "");
+  }
 }
 
 void ClientLogin::welcome() {

@@ -14,6 +14,7 @@
 #include "child/login/proxy_preamble.h"
 #include "child/pool/backend_cache.h"
 #include "child/runtime/client_connection.h"
+#include "child/state/login_defaults.h"
 #include "child/state/login_info.h"
 #include "common/base/event.h"
 #include "common/wire/startup.h"
@@ -59,13 +60,14 @@ private:
   void proceed();
   bool got_a_used_one();
   void open_backend(bool fresh);
-  void ask_defaults();
+  void ask_defaults(DefaultsScope scope = DefaultsScope::All);
   void on_defaults(const std::vector<std::optional<std::string>>& row, std::uint64_t changes);
   void note_fingerprint(std::string fingerprint, std::uint64_t changes);
   void check_defaults();
   void defaults_have_changed(std::uint64_t changes);
   void check_startup_set();
   void startup_set_applied(const ParameterList& told);
+  void clean_name();
   void welcome();
   void finish(LoginResult result);
   void give_backend_back();

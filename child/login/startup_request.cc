@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <charconv>
 
 #include "common/base/ascii.h"
 #include "common/base/sqlstate.h"
@@ -54,11 +55,7 @@ Status add_startup_setting(StartupRequest& request, const std::string& name, std
   if (is_packet_field(name))
     return fail(make_fatal(sqlstate::kUndefinedObject,
                            fmt::format("unrecognized configuration parameter \"{}\"", name)));
-  if (name == "application_name") {
-    std::ranges::replace_if(
-        value, [](char c) { return c < ' ' || c > '~'; }, '?');
-    request.application_name = value;
-  }
+  if (name == "application_name") request.application_name = clean_application_name(value);
   const bool fixed =
       is_fixed(name) || name == "session_authorization" || !request.key.replication.empty();
   auto& list = fixed ? request.key.fixed : request.settings;
@@ -79,9 +76,14 @@ Status add_startup_options(StartupRequest& request, std::string_view text) {
   return {};
 }
 
-Status read_login_target(const wire::StartupMessage& startup, BackendKey& key) {
+Status read_login_target(const wire::StartupMessage& startup, const auth::PasswordFile& passwords,
+                         BackendKey& key) {
   for (const auto& [name, value] : startup.params) {
-    if (name == "user") key.user = value.substr(0, kMaxIdentifier);
+    // A gateway in front of the server may need all of a name such as role@server.
+    if (name == "user") {
+      const bool whole = value.size() <= kMaxIdentifier || passwords.contains(value);
+      key.user = whole ? value : value.substr(0, kMaxIdentifier);
+    }
     if (name == "database") key.database = value.substr(0, kMaxIdentifier);
     if (name != "replication") continue;
     Result<std::string> mode = replication_mode(value);
@@ -91,7 +93,7 @@ Status read_login_target(const wire::StartupMessage& startup, BackendKey& key) {
   if (key.user.empty())
     return fail(make_fatal(sqlstate::kInvalidAuthorization,
                            "no PostgreSQL user name specified in startup packet"));
-  if (key.database.empty()) key.database = key.user;
+  if (key.database.empty()) key.database = key.user.substr(0, kMaxIdentifier);
   return {};
 }
 
@@ -154,9 +156,26 @@ wire::StartupMessage without_ignored(wire::StartupMessage startup, const config:
   return startup;
 }
 
-Result<StartupRequest> read_startup_request(const wire::StartupMessage& startup) {
+std::string clean_application_name(std::string_view name, std::string_view server_version) {
+  constexpr int kFirstWithEscapes = 16;
+  int major = 0;
+  std::from_chars(server_version.data(), server_version.data() + server_version.size(), major);
+  std::string clean;
+  for (const char c : name) {
+    if (c >= ' ' && c <= '~') {
+      clean += c;
+    } else {
+      clean += major >= kFirstWithEscapes ? fmt::format("\\x{:02x}", static_cast<unsigned char>(c))
+                                          : "?";
+    }
+  }
+  return clean;
+}
+
+Result<StartupRequest> read_startup_request(const wire::StartupMessage& startup,
+                                            const auth::PasswordFile& passwords) {
   StartupRequest request;
-  WEIR_TRY(read_login_target(startup, request.key));
+  WEIR_TRY(read_login_target(startup, passwords, request.key));
   WEIR_TRY(read_startup_settings(startup, request));
   std::ranges::sort(request.key.fixed);
   return request;

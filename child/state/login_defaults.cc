@@ -31,15 +31,18 @@ std::string ask_fingerprint(std::string_view user) {
   return "SELECT " + fingerprint_of_defaults(user);
 }
 
-std::string defaults_query(std::string_view user) {
-  std::string query =
-      "SELECT pg_catalog.current_setting('search_path'), "
-      "pg_catalog.current_setting('default_transaction_isolation'), "
-      "pg_catalog.current_setting('default_transaction_read_only'), "
-      "pg_catalog.current_setting('default_transaction_deferrable'), " +
-      fingerprint_of_defaults(user) +
-      ", pg_catalog.current_setting('server_version_num'), EXISTS (SELECT FROM pg_catalog.pg_event_trigger "
+std::string defaults_query(std::string_view user, DefaultsScope scope) {
+  constexpr const char* kHasLoginTrigger =
+      "EXISTS (SELECT FROM pg_catalog.pg_event_trigger "
       "WHERE evtevent OPERATOR(pg_catalog.=) 'login' AND evtenabled OPERATOR(pg_catalog.<>) 'D')";
+  const bool all = scope == DefaultsScope::All;
+  std::string query = "SELECT pg_catalog.current_setting('search_path'), "
+                      "pg_catalog.current_setting('default_transaction_isolation'), "
+                      "pg_catalog.current_setting('default_transaction_read_only'), "
+                      "pg_catalog.current_setting('default_transaction_deferrable'), " +
+                      (all ? fingerprint_of_defaults(user) : "NULL") +
+                      ", pg_catalog.current_setting('server_version_num'), " +
+                      (all ? kHasLoginTrigger : "false");
   for (const std::string_view name : kTimeoutParameters)
     query += ", pg_catalog.current_setting(" + sql_literal(name) + ", true)";
   return query;

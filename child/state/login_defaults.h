@@ -41,7 +41,9 @@ struct LoginDefaults {
   bool has_login_trigger = false;
   TimeoutDefaults timeouts;
 };
-std::string defaults_query(std::string_view user);
+// SettingsOnly reads no catalog table, so it gives no fingerprint and finds no login trigger.
+enum class DefaultsScope : std::uint8_t { All, SettingsOnly };
+std::string defaults_query(std::string_view user, DefaultsScope scope = DefaultsScope::All);
 std::optional<LoginDefaults> read_defaults(const std::vector<std::optional<std::string>>& row);
 
 } // namespace weir::child

@@ -38,7 +38,8 @@ std::string findings_query(std::span<const std::string> parameters, std::string_
   std::string text(kTag);
   text += " WITH login (name) AS (SELECT ";
   text += sql_literal(user);
-  text += "::pg_catalog.text), wanted (name) AS (SELECT * FROM pg_catalog.unnest(ARRAY[";
+  text +=
+      "::pg_catalog.name::pg_catalog.text), wanted (name) AS (SELECT * FROM pg_catalog.unnest(ARRAY[";
   for (const std::string& name : parameters) {
     if (&name != parameters.data()) text += ", ";
     text += sql_literal(name);

@@ -420,9 +420,12 @@ TEST_F(ProtocolTest, half_closed_clients_get_their_answer) {
 }
 
 TEST_F(ProtocolTest, odd_startup_parameters) {
-  RawClient latin(weir_.port());
-  latin.login("app", "app", {{"application_name", "caf\xe9"}, {"client_encoding", "LATIN1"}});
-  EXPECT_EQ(outline(latin.ask(query("SHOW application_name"))), "T D:caf? C:SHOW Z:I");
+  const auto latin_name = [](int port) {
+    RawClient latin(port);
+    latin.login("app", "app", {{"application_name", "caf\xe9"}, {"client_encoding", "LATIN1"}});
+    return outline(latin.ask(query("SHOW application_name")));
+  };
+  EXPECT_EQ(latin_name(weir_.port()), latin_name(Cluster::shared().port(0)));
   RawClient walsender(weir_.port());
   walsender.send(startup({{"user", "app"}, {"database", "app"}, {"replication", "garbage"}}));
   const auto answer = walsender.read();
