@@ -5,16 +5,43 @@
 #include <algorithm>
 #include <cstdlib>
 #include <memory>
+#include <utility>
 
 namespace weir::auth {
+namespace {
+
+// libidn looks for forbidden characters after normalization, and PostgreSQL before it. Only these
+// two are normalized to permitted ones.
+bool has_forbidden_tone_mark(std::string_view text) {
+  return text.find("\u0340") != std::string_view::npos ||
+         text.find("\u0341") != std::string_view::npos;
+}
+
+// libidn has the tables of Unicode 3.2, and PostgreSQL also has Unicode's Corrigendum 4.
+std::string with_corrected_ideographs(std::string text) {
+  constexpr std::pair<std::string_view, std::string_view> kCorrections[] = {
+      {"\U0002F868", "\u36FC"},
+      {"\U0002F874", "\u5F53"},
+      {"\U0002F91F", "\U000243AB"},
+      {"\U0002F95F", "\u7AEE"},
+      {"\U0002F9BF", "\u45D7"}};
+  for (const auto& [from, to] : kCorrections) {
+    for (std::size_t at = 0; (at = text.find(from, at)) != std::string::npos;)
+      text.replace(at, from.size(), to);
+  }
+  return text;
+}
+
+} // namespace
 
 std::string saslprep(std::string_view password) {
   std::string text(password);
   if (text.size() > kMaxSaslprepInput) return text;
   if (std::all_of(text.begin(), text.end(), [](unsigned char c) { return c < 0x80; })) return text;
+  if (has_forbidden_tone_mark(text)) return text;
   char* prepared = nullptr;
-  if (stringprep_profile(text.c_str(), &prepared, "SASLprep", STRINGPREP_NO_UNASSIGNED) !=
-      STRINGPREP_OK)
+  if (stringprep_profile(with_corrected_ideographs(text).c_str(), &prepared, "SASLprep",
+                         STRINGPREP_NO_UNASSIGNED) != STRINGPREP_OK)
     return text;
   const std::unique_ptr<char, decltype(&std::free)> owned(prepared, &std::free);
   if (*owned != '\0') text = owned.get();

@@ -37,6 +37,26 @@ TEST_F(LoginCompatibilityTest, the_server_checks_the_password_of_an_unlisted_use
   EXPECT_TRUE(contains(error("weir_scram", "wrong", "pgweir"), "password authentication failed"));
 }
 
+TEST_F(LoginCompatibilityTest, rare_characters_in_a_password_are_normalized_as_by_the_server) {
+  const std::vector<std::string> passwords{"a\u0340", "a\u0341",
+                                           "\U0002F868\U0002F874\U0002F91F\U0002F95F\U0002F9BF"};
+  const auto role = [](std::size_t i) { return "guest" + std::to_string(i); };
+  std::string verifiers;
+  for (std::size_t i = 0; i < passwords.size(); ++i) {
+    admin.must("SET password_encryption = 'scram-sha-256'; CREATE ROLE " + role(i) +
+               " LOGIN PASSWORD '" + passwords[i] + "'");
+    cleanup.push_back("DROP ROLE " + role(i));
+    verifiers += admin.value("SELECT rolname || ':' || rolpassword || chr(10) FROM pg_authid "
+                             "WHERE rolname = '" +
+                             role(i) + "'");
+  }
+  Pgweir weir(cluster, {{"auth_type", "plain"}}, Pgweir::Unstarted{});
+  weir.add_file("pool_passwd", verifiers);
+  weir.start();
+  for (std::size_t i = 0; i < passwords.size(); ++i)
+    EXPECT_EQ(Connection(weir.conninfo(role(i)) + " password=" + passwords[i]).error(), "") << i;
+}
+
 TEST_F(LoginCompatibilityTest, a_listed_user_name_may_have_more_than_63_bytes) {
   const std::string role(63, 'u');
   const std::string user = role + "@server";
@@ -59,7 +79,7 @@ TEST_F(LoginCompatibilityTest, idle_session_timeout_ends_no_client_of_a_transact
   const IniPgweir weir(cluster, "app = @0\nsession = @0 dbname=app pool_mode=session");
   Connection client(weir.conninfo("guest"));
   client.must("SELECT 1");
-  Connection later(weir.conninfo("guest", "session"));
+  Connection later(weir.conninfo("guest", "session") + " options='-c idle_session_timeout=900'");
   expect_soon("the end of the later session", [&] { return PQconsumeInput(later.raw()) == 0; });
   expect_soon("the end of the server connections", [&] {
     return admin.value("SELECT count(*) FROM pg_stat_activity WHERE usename = 'guest'") == "0";
