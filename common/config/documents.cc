@@ -239,7 +239,7 @@ If a parameter appears more than once, the last value applies.
   both. A `PGWEIR_` variable that matches no parameter is ignored with a notice.
 - A [`pgbouncer.ini`](migrating-from-pgbouncer.md) has PgBouncer's syntax, defaults and signals instead. Its relative paths start at the working directory.
 - `pgweir --show-config FILE` prints each value and its source.
-- An unknown parameter name is an error. pgweir reports all errors at once, each with its file name and line number.
+- An unknown parameter name is an error, except in a [`pgpool.conf`](migrating-from-pgpool.md#lines-that-pgpool-ii-ignores). pgweir reports all errors at once, each with its file name and line number.
 - A reload applies either all changes or none. If the "change" column says restart, the old value stays in effect until
   the next restart, and pgweir logs this.
 )";
@@ -333,7 +333,7 @@ A # starts a comment. Put strings in single quotes.
 Time units are us, ms, s, min, h and d. Size units are B, kB, MB, GB and TB.
 .B include
 \&'file' reads another file. The environment variable PGWEIR_NAME overrides the file, and the command line overrides both.
-An unknown parameter name is an error.
+An unknown parameter name is an error, except in a file whose name contains "pgpool".
 .PP
 A change takes effect on reload, unless the parameter's entry says that it requires a restart.
 )";
