@@ -112,7 +112,7 @@ TEST_F(PoolerCommandTest, every_show_answers) {
                            "DNS_ZONES", "MEM", "LISTS", "STATE"})
     EXPECT_FALSE(console.exec(std::string("SHOW ") + what).columns.empty()) << what;
   EXPECT_EQ(weir.cell("SOCKETS", "type", "S", "state"), "sv_idle");
-  EXPECT_EQ(console.exec("SHOW MEM").rows.size(), 2U);
+  EXPECT_EQ(Connection(weir.conninfo("postgres", "pgweir")).exec("SHOW MEM").rows.size(), 2U);
 }
 
 TEST_F(PoolerCommandTest, signals_pause_resume_and_wait_for_clients) {
