@@ -218,7 +218,8 @@ BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWait
   const bool saturated =
       services_.runtime.loop().now() < wanted.saturated_until ||
       services_.cluster.nodes().nodes[static_cast<std::size_t>(request.node)].saturated;
-  if (idle == nullptr && !request.may_wait && saturated) return {nullptr, true};
+  const bool awaits_slot = request.may_wait && !request.has_alternative;
+  if (idle == nullptr && saturated && !awaits_slot) return {nullptr, true};
   waiting.since = services_.runtime.loop().now();
   if (idle != nullptr) {
     set_waiting(waiting_ + 1);

@@ -41,6 +41,8 @@ struct AcquireRequest {
   // for a login, if the server asks; copied where it is waited
   const std::optional<auth::Secret>* secret = nullptr;
   bool may_wait = false; // for a connection that is in use: rule 12
+  // A read that another node can serve. It never waits for a server that is out of slots.
+  bool has_alternative = false;
   bool lent = false;     // for a transaction: it will be given back
   bool fresh = false;    // a new login, not a cached connection (to verify a password)
   // The session holds another connection. PAUSE waits for that one, so it must not hold this up.

@@ -60,7 +60,9 @@ void BackendCache::serve_waiters(Group& group, bool ask) {
       continue;
     }
     ledger::LeaseId lease = -1;
-    if (may_ask && !group.waiters[i].no_room) {
+    const bool diverted = group.waiters[i].request.has_alternative &&
+                          services_.runtime.loop().now() < group.saturated_until;
+    if (may_ask && !group.waiters[i].no_room && !diverted) {
       const Opening opening =
           may_open(group, group.waiters[i].request, group.waiters[i].since, lease);
       may_ask = opening == Opening::Open;
@@ -239,12 +241,22 @@ void BackendCache::login_failed(Connector::Job job, const LoginFailure& failure)
   const std::string_view reason = log_server_failure(services_.runtime, *job.backend, failure);
   close(std::move(job.backend), reason);
   note_refusal(group, job.waiting.secret, job.waiting.key.is_default(), failure);
+  if (failure.kind == LoginFailure::Kind::Saturated) divert_reads(group);
   if (job.waiting.waiter == nullptr) {
     serve_waiters(group);
   } else {
     attempt_failed(group, std::move(job.waiting), failure);
   }
   if (failure.is_outage()) tell_waiters(group.key, failure);
+}
+
+// The server is out of slots: the queued reads, and those of the next moment, use another node.
+void BackendCache::divert_reads(Group& group) {
+  const Monotonic now = services_.runtime.loop().now();
+  group.saturated_until = now + kSaturatedPause;
+  for (Waiting& waiting : group.waiters) {
+    if (waiting.request.has_alternative) waiting.request.deadline = now;
+  }
 }
 
 void BackendCache::attempt_failed(Group& group, Waiting waiting, const LoginFailure& failure) {
@@ -254,15 +266,17 @@ void BackendCache::attempt_failed(Group& group, Waiting waiting, const LoginFail
     // A slot that is given up is free only once the server has noticed: whoever may wait tries
     // again shortly.
     evict_on_server(group.key);
-    group.saturated_until = services_.runtime.loop().now() + kSaturatedPause;
-    if (waiting.request.may_wait && waiting.request.deadline > services_.runtime.loop().now()) {
+    const bool awaits_slot = waiting.request.may_wait && !waiting.request.has_alternative;
+    // The slots may be held by idle connections of other pools.
+    if (waiting.request.has_alternative && group.total == 0) services_.cluster.recall_idle(node);
+    if (awaits_slot && waiting.request.deadline > services_.runtime.loop().now()) {
       services_.cluster.recall_idle(node);
       group.waiters.push_front(std::move(waiting));
       group.ask_at = services_.runtime.loop().now() + kSaturatedRetry;
       leases_->waiters_changed(group);
       return arm_deadlines(group);
     }
-    if (!waiting.request.may_wait) told.kind = AcquireFailure::Kind::Full;
+    if (!awaits_slot) told.kind = AcquireFailure::Kind::Full;
   }
   // Repeating a wrong password for each waiting client could lock the account.
   std::vector<BackendWaiter*> refused{waiting.waiter};

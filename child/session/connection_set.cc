@@ -40,6 +40,7 @@ BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, Stat
                                             .node = node,
                                             .secret = &client_.secret,
                                             .may_wait = primary || queues,
+                                            .has_alternative = queues,
                                             .lent = client_.shares_connections(),
                                             .holds_another = !empty(),
                                             .image = std::move(image),
