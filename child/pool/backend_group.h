@@ -2,6 +2,7 @@
 #pragma once
 
 #include <deque>
+#include <set>
 
 #include "child/backend/backend_login.h"
 #include "child/pool/refusal_backoff.h"
@@ -105,6 +106,8 @@ struct BackendGroup {
   Monotonic contended_until{}; // see Leases::is_wanted()
   std::optional<RefusalBackoff> refusal;
   bool refuses() const { return refusal && refusal->blocks_reads(); }
+  // The hosts of a direct entry on which connect_query has failed since it last succeeded.
+  std::set<std::string> failing_hosts;
   // Upkeep of its connections (backend_upkeep.cc).
   ConnectionTimes times;
   Monotonic last_aged{};        // when one was last closed for its age

@@ -32,7 +32,8 @@ void Connector::on_login(Attempt& attempt, const LoginFailure* failure) {
   run_connect_query(attempt);
 }
 
-// An error is only logged. A transaction that the query leaves open is rolled back.
+// An error is only logged, unless there is another host to try. A transaction that the query leaves
+// open is rolled back.
 void Connector::run_connect_query(Attempt& attempt) {
   const std::string& sql = attempt.backend->home->times.connect_query;
   if (sql.empty() || !attempt.backend->key().replication.empty()) return compare_defaults(attempt);
@@ -42,6 +43,9 @@ void Connector::run_connect_query(Attempt& attempt) {
       log::warning("connect_query of database \"{}\" failed on node {}: {}",
                    attempt.backend->key().database, attempt.backend->node(),
                    result.error->one_line());
+      if (skip_host(*attempt.backend)) return finish(attempt, Outcome::HostSkipped);
+    } else {
+      attempt.backend->home->failing_hosts.clear();
     }
     if (result.status == 'I') return compare_defaults(attempt);
     query(attempt, "ROLLBACK", [this, &attempt](const InternalResult& end) {
@@ -49,6 +53,17 @@ void Connector::run_connect_query(Attempt& attempt) {
       compare_defaults(attempt);
     });
   });
+}
+
+// Once connect_query has failed on every host, a connection is used in spite of the error.
+bool Connector::skip_host(Backend& backend) {
+  const auto route = config::database_route(services_.runtime.config(), backend.key().database);
+  if (!backend.is_direct() || !route || route->hosts.size() < 2) return false;
+  services_.hosts.failed(backend.key().database, *route, backend.server);
+  std::set<std::string>& failing = backend.home->failing_hosts;
+  failing.insert(backend.server.host);
+  return std::ranges::any_of(route->hosts,
+                             [&](const std::string& host) { return !failing.contains(host); });
 }
 
 // A standby may not have replayed the latest ALTER ROLE or ALTER DATABASE: see login_defaults.h.
@@ -103,7 +118,11 @@ void Connector::query_lost(Attempt& attempt, const InternalResult& result, std::
   failure.kind = result.timed_out ? LoginFailure::Kind::Timeout : LoginFailure::Kind::Unreachable;
   failure.error = make_error(sqlstate::kConnectionFailure,
                              fmt::format("{} {} {}", attempt.backend->name(), verb, what));
-  update_gate(attempt.backend->home->key, &failure);
+  const Backend& backend = *attempt.backend;
+  const auto route = config::database_route(services_.runtime.config(), backend.key().database);
+  if (backend.is_direct() && route)
+    services_.hosts.failed(backend.key().database, *route, backend.server);
+  update_gate(backend.home->key, &failure);
   finish(attempt, Outcome::LoginFailed, failure);
 }
 

@@ -25,6 +25,7 @@ public:
     LoginFailed,
     CheckPassed,
     CheckFailed,
+    HostSkipped, // connect_query has failed, and the entry has another host to try
     // After a comparison the connection is unusable: its login may predate the standby's replay.
     DefaultsMatch,
     DefaultsDiffer,
@@ -76,6 +77,7 @@ private:
   void on_login(Attempt& attempt, const LoginFailure* failure);
   void update_gate(const PoolKey& pool, const LoginFailure* failure);
   void run_connect_query(Attempt& attempt);
+  bool skip_host(Backend& backend);
   void compare_defaults(Attempt& attempt);
   void query(Attempt& attempt, std::string_view sql, std::function<void(InternalResult&)> then);
   void query_lost(Attempt& attempt, const InternalResult& result, std::string_view what);

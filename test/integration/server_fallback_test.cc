@@ -8,6 +8,26 @@
 namespace weir::test {
 namespace {
 
+TEST(ServerFallbackTest, a_host_list_moves_on_when_connect_query_fails) {
+  const Cluster& cluster = Cluster::shared();
+  // The same server twice: by TCP, where the query fails, and by its Unix socket.
+  const std::string hosts = " dbname=app load_balance_hosts=disable host=127.0.0.1," +
+                            cluster.socket_folder() + " port=" + std::to_string(cluster.port(0));
+  const IniPgweir weir(cluster, "ends =" + hosts +
+                                    " connect_query='SELECT pg_terminate_backend(pg_backend_pid()) "
+                                    "WHERE inet_client_addr() IS NOT NULL'\nfails =" +
+                                    hosts +
+                                    " connect_query='SELECT 1 / (inet_client_addr() IS NULL)::int'"
+                                    "\nalways =" +
+                                    hosts + " connect_query='SELECT 1 / 0'");
+  for (const char* entry : {"fails", "ends"}) {
+    Connection client(weir.conninfo("app", entry));
+    ASSERT_TRUE(client.ok()) << entry << ": " << client.error();
+    EXPECT_EQ(client.value("SELECT inet_client_addr() IS NULL"), "t") << entry;
+  }
+  EXPECT_EQ(Connection(weir.conninfo("app", "always")).value("SELECT 1"), "1");
+}
+
 TEST(ServerFallbackTest, reads_do_not_wait_for_a_standby_without_slots) {
   const Cluster& cluster = Cluster::shared();
   Pgweir weir(cluster, {{"pool_mode", "transaction"}, {"standby_wait_timeout", "10000"}});
