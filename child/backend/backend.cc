@@ -151,7 +151,7 @@ bool Backend::send(Bytes bytes) {
 }
 
 void Backend::close() {
-  if (stream_ == nullptr) return;
+  if (state_ == BackendState::Closing) return;
   // In the middle of a message a Terminate would be taken for its rest; then, and after any other,
   // the end of the stream says the same.
   if (state_ == BackendState::Idle || (state_ == BackendState::Busy && lease < 0)) {
@@ -169,14 +169,14 @@ void Backend::let_go(bool over) {
   std::unique_ptr<Stream> stream = std::move(stream_);
   services_.backend_rows.forget_backend(*this);
   if (lease >= 0 && !over) return observer->on_closing(*this, std::move(stream));
-  stream->close();
+  if (stream != nullptr) stream->close();
   services_.runtime.loop().destroy_later(std::move(stream));
   if (observer != nullptr) observer->on_closed(*this);
 }
 
 void Backend::lost(Error error, bool by_server) {
-  if (stream_ == nullptr) return;
-  let_go(by_server);
+  if (state_ == BackendState::Closing) return;
+  let_go(by_server || stream_ == nullptr);
   if (user_ != nullptr) user_->on_backend_lost(*this, error);
 }
 

@@ -28,6 +28,18 @@ TEST(ServerFallbackTest, a_host_list_moves_on_when_connect_query_fails) {
   EXPECT_EQ(Connection(weir.conninfo("app", "always")).value("SELECT 1"), "1");
 }
 
+TEST(ServerFallbackTest, a_missing_socket_does_not_use_up_the_pool) {
+  const Cluster& cluster = Cluster::shared();
+  const IniPgweir weir(cluster,
+                       "app = pool_size=1 host=" + cluster.socket_folder() + "/missing," +
+                           cluster.socket_folder() + "/missing," + cluster.socket_folder() +
+                           " port=" + std::to_string(cluster.port(0)),
+                       "query_wait_timeout = 10");
+  Connection client(weir.conninfo());
+  ASSERT_TRUE(client.ok()) << client.error();
+  EXPECT_EQ(client.value("SELECT 1"), "1");
+}
+
 TEST(ServerFallbackTest, reads_do_not_wait_for_a_standby_without_slots) {
   const Cluster& cluster = Cluster::shared();
   Pgweir weir(cluster, {{"pool_mode", "transaction"}, {"standby_wait_timeout", "10000"}});
