@@ -1,6 +1,6 @@
 // Which credentials the servers accept, according to recent logins of any child. A pooled
-// connection proves nothing about the present, so a client is admitted only on a verdict that is
-// younger than login_cache_ttl and than the last reload or change of roles.
+// connection proves nothing about the present, so a client is admitted only on a verdict or waiver
+// that is younger than login_cache_ttl and than the last reload or change of roles.
 #pragma once
 
 #include "child/backend/backend_login.h"
@@ -12,6 +12,7 @@ struct AccessVerdict {
   bool accepted = false; // otherwise no secret was offered, and the server requests one
   auth::AskedMethod method = auth::AskedMethod::Unknown;
   Monotonic began{};
+  bool waived = false; // accepted although the server's login has failed
 };
 
 class AccessCache {
@@ -35,6 +36,11 @@ public:
                : nullptr;
   }
 
+  // The login of `id` has failed, but its clients may use the pool: see AccessCheck::Fallback. A
+  // waiver lasts as long as a verdict, and find() does not return it.
+  void waive(Id id, Monotonic began) { table_.store(waiver_of(id), {began, 0, true}); }
+  bool is_waived(Id id) const { return find(waiver_of(id)).has_value(); }
+
   void invalidate() { table_.invalidate(monotonic_now()); }
   void invalidate_soon() { table_.invalidate_soon(monotonic_now()); }
 
@@ -44,6 +50,8 @@ public:
   std::shared_ptr<void> claim_probe(Id id, bool overdue);
 
 private:
+  static Id waiver_of(Id id) { return {id.bucket, ~id.tag}; }
+
   Runtime& runtime_;
   const Cluster& cluster_;
   shmem::LoginVerdicts& table_;

@@ -34,6 +34,11 @@ struct LoginFailure {
 
   // The server has refused these credentials. Other failures are temporary.
   bool is_refusal() const { return kind == Kind::Refused || kind == Kind::NeedPassword; }
+  // The server asked for a password and rejected it. PAM, which RDS uses, reports 28000.
+  bool is_wrong_password() const {
+    const bool asked = method != auth::AskedMethod::Unknown && method != auth::AskedMethod::Trust;
+    return asked && !authenticated && error.from_server && error.sqlstate.starts_with("28");
+  }
   // The failure concerns every login to the server.
   bool is_outage() const { return !is_refusal() && kind != Kind::Saturated; }
 };

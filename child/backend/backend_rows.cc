@@ -77,6 +77,22 @@ void BackendRows::probe_connections(int node) const {
   }
 }
 
+bool BackendRows::has_connection(const BackendKey& key, int node, Among among) const {
+  shmem::BackendRow wanted; // the rows hold truncated names
+  wanted.database.assign(key.database);
+  wanted.user.assign(key.user);
+  for (int child = 0; child < context_.mapping->children(); ++child) {
+    if (among == Among::ThisChild && child != context_.slot) continue;
+    for (const shmem::BackendSlot& slot : context_.mapping->used_backend_rows(child)) {
+      shmem::BackendRow row;
+      if (!slot.read(row) || !row.in_use || row.pid == 0 || row.node != node) continue;
+      if (row.database.view() == wanted.database.view() && row.user.view() == wanted.user.view())
+        return true;
+    }
+  }
+  return false;
+}
+
 void BackendRows::forget_backend(Backend& backend) {
   if (std::exchange(backend.row_is_old, false)) std::erase(old_rows_, &backend);
   if (backend.row < 0) return;

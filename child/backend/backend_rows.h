@@ -9,6 +9,7 @@
 namespace weir::child {
 
 class Backend;
+struct BackendKey;
 
 class BackendRows {
 public:
@@ -23,6 +24,9 @@ public:
   // Health checks no longer watch the address of the open connections to `node`. Makes them fail
   // within some seconds if it stops answering.
   void probe_connections(int node) const;
+  // Whether the pool of `key` has a logged-in connection to `node`. It reads every row.
+  enum class Among : std::uint8_t { ThisChild, AllChildren };
+  bool has_connection(const BackendKey& key, int node, Among among) const;
   // By row; null for a free row.
   std::span<Backend* const> backends() const { return backends_; }
 

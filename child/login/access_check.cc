@@ -22,8 +22,8 @@ constexpr std::string_view kMayConnectQuery =
 } // namespace
 
 AccessCheck::AccessCheck(const LoginServices& services, BackendKey key,
-                         std::optional<auth::Secret> secret, Done done)
-    : services_(services), key_(std::move(key)), secret_(std::move(secret)),
+                         std::optional<auth::Secret> secret, Done done, Fallback fallback)
+    : services_(services), key_(std::move(key)), secret_(std::move(secret)), fallback_(fallback),
       id_(services.access.id(key_, secret_)), began_(services.runtime.loop().now()),
       done_(std::move(done)) {
   poll_.set(services.runtime.loop(), [this] { poll(); });
@@ -43,7 +43,11 @@ void AccessCheck::poll() {
     return finish(*verdict);
   if (const Error* refusal = services_.access.refusal(id_, began_);
       refusal != nullptr && probe_ == nullptr)
-    return finish(fail(*refusal));
+    return fallback_ == Fallback::LivePool && pool_lives() ? admit_to_pool()
+                                                           : finish(fail(*refusal));
+  if (probe_ == nullptr && services_.access.is_waived(id_) && fallback_ == Fallback::LivePool &&
+      pool_lives())
+    return admit_to_pool();
   const auto waited = services_.runtime.loop().now() - began_;
   poll_.arm(std::clamp<Monotonic::duration>(waited / 4, Milliseconds(2), Milliseconds(100)));
   const int node = node_to_ask();
@@ -57,6 +61,15 @@ void AccessCheck::poll() {
   if (node < 0) return ask_pool();
   slot_ = services_.service_client.budget().request(
       ledger::ServiceUse::Login, services_.runtime.loop().now(), [this] { open_probe(); });
+}
+
+bool AccessCheck::pool_lives() const {
+  return key_.is_default() && services_.backend_rows.has_connection(
+                                  key_, node_to_ask(), BackendRows::Among::AllChildren);
+}
+
+void AccessCheck::admit_to_pool() {
+  finish(AccessVerdict{.accepted = true, .began = began_, .waived = true});
 }
 
 void AccessCheck::open_probe() {
@@ -99,6 +112,12 @@ void AccessCheck::close_probe() {
 }
 
 void AccessCheck::conclude(const Backend& backend, const LoginFailure* failure) {
+  const bool may_waive =
+      failure != nullptr && failure->is_wrong_password() && fallback_ == Fallback::LivePool;
+  if (may_waive && pool_lives()) {
+    services_.access.waive(id_, began_);
+    return admit_to_pool();
+  }
   if (const auto verdict = services_.access.record(key_, secret_, backend, failure))
     return finish(*verdict);
   if (backend.node() != node_to_ask()) return stop(); // the next poll asks the right node

@@ -16,12 +16,18 @@ public:
   // check.
   using Done = std::function<void(const Result<AccessVerdict>&)>;
 
+  // LivePool: pgweir has authenticated the client, and the secret is a forced user's. If the server
+  // rejects that password, the client is admitted as long as the pool has a connection.
+  enum class Fallback : std::uint8_t { None, LivePool };
+
   AccessCheck(const LoginServices& services, BackendKey key, std::optional<auth::Secret> secret,
-              Done done);
+              Done done, Fallback fallback = Fallback::None);
 
 private:
   int node_to_ask() const;
   void poll();
+  bool pool_lives() const;
+  void admit_to_pool();
   void open_probe();
   void on_probe_login(const LoginFailure* failure);
   void compare_defaults();
@@ -35,6 +41,7 @@ private:
   const LoginServices& services_;
   const BackendKey key_;
   const std::optional<auth::Secret> secret_;
+  const Fallback fallback_;
   const AccessCache::Id id_;
   const Monotonic began_;
   Done done_;

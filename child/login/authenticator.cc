@@ -299,6 +299,7 @@ void Authenticator::method_passed() {
 void Authenticator::use_forced_secret() {
   result_.secret =
       services_.credentials.for_server(client_.key.target(), services_.credentials.forced(*route_));
+  fallback_ = AccessCheck::Fallback::LivePool;
 }
 
 void Authenticator::ask_server() {
@@ -308,12 +309,13 @@ void Authenticator::ask_server() {
     return on_verdict(*known);
   check_ = std::make_unique<AccessCheck>(
       services_, std::move(key), result_.secret,
-      [this](const Result<AccessVerdict>& verdict) { on_verdict(verdict); });
+      [this](const Result<AccessVerdict>& verdict) { on_verdict(verdict); }, fallback_);
 }
 
 void Authenticator::on_verdict(const Result<AccessVerdict>& verdict) {
   check_.reset();
   if (!verdict) return refuse(verdict.error());
+  if (verdict->waived) return accept();
   if (!verdict->accepted && !rule_ && !result_.secret) {
     server_method_ = verdict->method;
     return look_up_secret();

@@ -77,6 +77,7 @@ private:
   StoredUser stored_;
   std::unique_ptr<auth::ClientAuth> exchange_;
   std::size_t message_limit_ = 0;
+  AccessCheck::Fallback fallback_ = AccessCheck::Fallback::None;
   std::unique_ptr<AccessCheck> check_;
   Authenticated result_;
   CallbackGuard guard_;

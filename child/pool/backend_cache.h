@@ -131,6 +131,8 @@ private:
   void reject(Connector::Job job, bool requeue);
   void login_failed(Connector::Job job, const LoginFailure& failure);
   void attempt_failed(Group& group, Waiting waiting, const LoginFailure& failure);
+  bool can_share_instead(const Connector::Job& job, const LoginFailure& failure) const;
+  void share_instead(Connector::Job job, const LoginFailure& failure);
   void divert_reads(Group& group);
   void tell_waiters(const PoolKey& pool, const LoginFailure& failure);
   void refuse_at_once(Waiting& waiting);

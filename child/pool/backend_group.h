@@ -103,6 +103,8 @@ struct BackendGroup {
   int ending = 0;                     // closed connections that the server has not ended yet
   // the server had no slot: till then only those who may wait ask again
   Monotonic saturated_until{};
+  // The forced user's password was rejected. Until then, clients share the existing connections.
+  Monotonic reuse_only_until{};
   Monotonic contended_until{}; // see Leases::is_wanted()
   std::optional<RefusalBackoff> refusal;
   bool refuses() const { return refusal && refusal->blocks_reads(); }

@@ -5,6 +5,7 @@
 #include "child/backend/server_log.h"
 #include "child/pool/backend_cache.h"
 #include "child/pool/leases.h"
+#include "common/base/log.h"
 #include "common/base/sqlstate.h"
 
 namespace weir::child {
@@ -13,6 +14,7 @@ namespace {
 // Timers are not exact, and many who wait share one.
 constexpr Milliseconds kShortest{1};
 constexpr std::chrono::seconds kSaturatedPause{1};
+constexpr std::chrono::seconds kRejectedPasswordPause{2};
 
 } // namespace
 
@@ -145,7 +147,8 @@ BackendCache::Opening BackendCache::may_open(Group& group, const AcquireRequest&
   // otherwise whoever came first would keep all that a limit allows there.
   const bool in_line = request.may_wait || services_.runtime.loop().now() >= group.ask_at;
   if (in_line) group.ask_at = services_.runtime.loop().now() + kLedgerRetry;
-  if (group.total >= limit() && !make_room(group)) {
+  const bool reuses_own = group.total > 0 && services_.runtime.loop().now() < group.reuse_only_until;
+  if (reuses_own || (group.total >= limit() && !make_room(group))) {
     group.refused_by = ledger::Limit::None;
     return Opening::Wait;
   }
@@ -200,6 +203,7 @@ void BackendCache::on_connector_done(Connector::Job job, Connector::Outcome outc
   case Opened: break;
   }
   note_taken(group);
+  group.reuse_only_until = {};
   learn_login(*job.backend);
   if (job.waiting.waiter != nullptr) {
     notice_limits(); // one may have been lowered during the login
@@ -239,6 +243,7 @@ void BackendCache::reject(Connector::Job job, bool requeue) {
 void BackendCache::login_failed(Connector::Job job, const LoginFailure& failure) {
   Group& group = *job.backend->home;
   if (failure.is_refusal()) group.secret_known = false;
+  if (can_share_instead(job, failure)) return share_instead(std::move(job), failure);
   const std::string_view reason = log_server_failure(services_.runtime, *job.backend, failure);
   close(std::move(job.backend), reason);
   note_refusal(group, job.waiting.secret, job.waiting.key.is_default(), failure);
@@ -249,6 +254,34 @@ void BackendCache::login_failed(Connector::Job job, const LoginFailure& failure)
     attempt_failed(group, std::move(job.waiting), failure);
   }
   if (failure.is_outage()) tell_waiters(group.key, failure);
+}
+
+// A forced user's password may expire while the pool's connections live on.
+bool BackendCache::can_share_instead(const Connector::Job& job, const LoginFailure& failure) const {
+  const AcquireRequest& request = job.waiting.request;
+  const BackendKey& key = job.waiting.key;
+  const bool takes_any = !request.fresh && key.is_default();
+  if (job.waiting.waiter == nullptr || !takes_any || !request.may_wait || request.has_alternative)
+    return false;
+  const auto route = config::database_route(services_.runtime.config(), key.database);
+  const bool forced = route && route->user;
+  if (!forced || !failure.is_wrong_password()) return false;
+  // Another child cannot hand over a TLS connection.
+  const bool tls = job.backend->tls() != nullptr;
+  return services_.backend_rows.has_connection(
+      key, job.backend->node(),
+      tls ? BackendRows::Among::ThisChild : BackendRows::Among::AllChildren);
+}
+
+void BackendCache::share_instead(Connector::Job job, const LoginFailure& failure) {
+  Group& group = *job.backend->home;
+  if (group.reuse_only_until == Monotonic{})
+    log::warning("cannot log in to {} as \"{}\", so the clients of database \"{}\" share the "
+                 "existing connections: {}",
+                 job.backend->name(), group.key.target.user, group.key.target.database,
+                 failure.error.one_line());
+  group.reuse_only_until = services_.runtime.loop().now() + kRejectedPasswordPause;
+  reject(std::move(job), true);
 }
 
 // The server is out of slots: the queued reads, and those of the next moment, use another node.

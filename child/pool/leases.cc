@@ -160,6 +160,11 @@ Leases::Answer Leases::ask(BackendGroup& group, Monotonic since, bool may_wait,
     request.overrides_epoch = epoch_;
     request.limits.tls = services_.runtime.security().server_tls.enabled() &&
                          !plain_nodes_[static_cast<std::size_t>(group.key.node)];
+    if (services_.runtime.loop().now() < group.reuse_only_until) {
+      // The pool counts as full, so a sibling hands over a connection.
+      request.limits.pool_size = std::min(request.limits.pool_size, 1);
+      request.limits.reserve_pool_size = 0;
+    }
     request.since_ms = monotonic_milliseconds(since);
     request.demand = demand(group);
     // who asks is in no queue yet

@@ -1,6 +1,8 @@
 // What clients get when a server or a host takes no new connection.
 #include <gtest/gtest.h>
 
+#include <list>
+
 #include "test/support/ini_fixture.h"
 #include "test/support/login_fixture.h"
 #include "test/support/slot_filler.h"
@@ -58,6 +60,31 @@ TEST(ServerFallbackTest, reads_do_not_wait_for_a_standby_without_slots) {
     Connection client(weir.conninfo());
     return weir.node_of(client, "SELECT 1") == 1;
   });
+}
+
+struct ExpiredPasswordTest : LoginFixture {};
+
+TEST_F(ExpiredPasswordTest, a_forced_users_pool_serves_until_its_last_connection_ends) {
+  const IniPgweir proxy(cluster, "shop = @0 dbname=app user=ann password=first",
+                        "login_cache_ttl = 0\nquery_wait_timeout = 10");
+  const std::string conninfo = proxy.conninfo("guest", "shop");
+  Connection holder(conninfo);
+  holder.must("BEGIN");
+  const std::string pid = holder.value("SELECT pg_backend_pid()");
+  admin.must("ALTER ROLE ann VALID UNTIL '2000-01-01'");
+
+  Connection waiter(conninfo);
+  ASSERT_TRUE(waiter.ok()) << waiter.error();
+  ASSERT_EQ(PQsendQuery(waiter.raw(), "SELECT pg_backend_pid()"), 1);
+  expect_soon("the warning", [&] { return proxy.logged("share the existing connections"); });
+  holder.must("COMMIT");
+  EXPECT_EQ(to_answer(ResultPtr(PQgetResult(waiter.raw())).get()).value(), pid);
+  std::list<Connection> clients; // they stay, so that both children get some
+  for (int i = 0; i < 6; ++i)
+    EXPECT_EQ(clients.emplace_back(conninfo).value("SELECT pg_backend_pid()"), pid);
+
+  admin.must("SELECT pg_terminate_backend(" + pid + ")");
+  expect_soon("a refusal", [&] { return contains(Connection(conninfo).error(), kWrongPassword); });
 }
 
 } // namespace
