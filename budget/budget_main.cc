@@ -50,7 +50,7 @@ private:
   Status adopt(const std::shared_ptr<const security::Settings>& settings) {
     auto tls = security::LibpqTls::create(*settings);
     if (!tls) return fail(tls.error());
-    credentials_ = {settings, *std::move(tls)};
+    credentials_ = {settings, *std::move(tls), security::TokenSource::of(context_)};
     return {};
   }
 

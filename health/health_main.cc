@@ -139,7 +139,8 @@ private:
   std::optional<ServerLogin> sampler_login(const shmem::NodeView& view, int node) const {
     if (!security::knows_roles(*config_) || std::cmp_greater_equal(node, config_->backends.size()))
       return std::nullopt;
-    return security::service_login(*config_, view, node, {security_, tls_},
+    return security::service_login(*config_, view, node,
+                                   {security_, tls_, security::TokenSource::of(context_)},
                                    security::ServiceRole::Monitor);
   }
 
@@ -233,6 +234,7 @@ private:
            const std::string& database) const {
     target.user = user;
     target.password = user.empty() ? std::string() : password(user, secret);
+    target.tokens = security::TokenSource::of(context_).for_user(*config_, user);
     target.database = database;
   }
 

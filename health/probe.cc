@@ -42,7 +42,7 @@ ServerError error_of(const PGresult* result) {
 
 } // namespace
 
-Probe::Probe(EventLoop& loop, Done done) : loop_(loop), done_(std::move(done)) {
+Probe::Probe(EventLoop& loop, Done done) : loop_(loop), done_(std::move(done)), token_(loop) {
   deadline_.set(loop, [this] {
     ProbeAnswer answer;
     answer.answer = shmem::Answer::Silent;
@@ -61,6 +61,7 @@ void Probe::close() {
   read_.release();
   write_.release();
   deadline_.disarm();
+  token_.cancel();
   connection_.reset();
   results_.clear();
   bare_.reset();
@@ -86,7 +87,32 @@ void Probe::connect() {
   begun_ = asked_ = monotonic_now();
   untried_ = target_.other_addresses.size();
   first_failure_.reset();
-  connect_to_address();
+  token_problem_.clear();
+  target_.tokens ? fetch_token() : connect_to_address();
+}
+
+// Without a token the connect goes on, because the server's request for a password shows that it
+// is alive.
+void Probe::fetch_token() {
+  state_ = State::Connecting;
+  security::TokenSource source = target_.tokens;
+  source.patience = std::min(source.patience, target_.connect_timeout);
+  token_.fetch(source, {target_.host, target_.port, target_.user},
+               shmem::ServerTokens::Use::Service, [this](const Status& fetched) {
+                 if (!fetched) token_problem_ = fetched.error().message;
+                 target_.password = token_.text();
+                 connect_to_address();
+               });
+}
+
+void Probe::replace_token(ProbeAnswer refusal) {
+  state_ = State::Connecting;
+  token_.replace([this, refusal = std::move(refusal)](bool replaced) {
+    target_.password = token_.text();
+    if (replaced) return connect_to_address();
+    close();
+    finish(refusal);
+  });
 }
 
 void Probe::connect_to_address() {
@@ -121,6 +147,7 @@ void Probe::poll() {
   case PGRES_POLLING_READING: reached_ = true; return watch(false);
   case PGRES_POLLING_WRITING: return watch(true);
   case PGRES_POLLING_OK:
+    if (target_.tokens) token_.accepted();
     if (target_.login_only) {
       ProbeAnswer answer;
       answer.answer = shmem::Answer::Ok;
@@ -148,6 +175,7 @@ void Probe::connect_failed() {
       connection_ != nullptr && PQconnectionNeedsPassword(connection_.get()) != 0;
   if (wants_password) {
     answer.answer = shmem::Answer::BadCredentials;
+    if (!token_problem_.empty()) answer.text = token_problem_;
   } else if (!error.sqlstate.empty()) {
     answer.answer = answer_of_sqlstate(error.sqlstate.c_str());
     const bool refused = answer.answer == shmem::Answer::BadCredentials;
@@ -164,7 +192,10 @@ void Probe::connect_failed() {
                                                 : shmem::Answer::Refused;
   }
   if (answer.tls_failed) answer.text = "TLS failed: " + std::string(libpq_cause(answer.text));
+  const bool rejects_token = target_.tokens && error.sqlstate.starts_with("28") &&
+                             PQconnectionUsedPassword(connection_.get()) != 0;
   close();
+  if (rejects_token && token_.may_replace()) return replace_token(std::move(answer));
   finish(std::move(answer));
 }
 

@@ -14,6 +14,7 @@
 #include "common/base/event.h"
 #include "common/base/unique_fd.h"
 #include "common/security/libpq_tls.h"
+#include "common/security/login_token.h"
 #include "common/shmem/observations.h"
 #include "health/check_queries.h"
 
@@ -110,6 +111,8 @@ private:
   };
 
   void connect();
+  void fetch_token();
+  void replace_token(ProbeAnswer refusal);
   void connect_to_address();
   void connect_bare();
   void poll();
@@ -128,6 +131,8 @@ private:
   EventLoop& loop_;
   Done done_;
   ProbeTarget target_;
+  security::LoginToken token_;
+  std::string token_problem_; // why the running connect has no token
   State state_ = State::Closed;
   std::unique_ptr<PGconn, Finish> connection_;
   std::vector<std::unique_ptr<PGresult, Finish>> results_; // of the running query

@@ -37,8 +37,8 @@ std::uint64_t lsn_in(const SqlRow& row, std::size_t column) {
 }
 
 bool is_same_login(const ServerLogin& a, const ServerLogin& b) {
-  return std::tie(a.address, a.port, a.user, a.password, a.database, a.tls) ==
-         std::tie(b.address, b.port, b.user, b.password, b.database, b.tls);
+  return std::tie(a.address, a.port, a.user, a.password, a.database, a.tls, a.tokens.table) ==
+         std::tie(b.address, b.port, b.user, b.password, b.database, b.tls, b.tokens.table);
 }
 
 } // namespace

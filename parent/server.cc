@@ -137,11 +137,16 @@ Status Server::prepare(const security::Inputs& inputs) {
   WEIR_TRY(reloads_->publish(inputs));
   context_.reloads = reloads_.get();
   context_.mapping = mapping_.get();
+  auto tokens = shmem::ServerTokens::create();
+  if (!tokens) return fail(tokens.error());
+  context_.server_tokens = *std::move(tokens);
+  token_renewer_.emplace(loop_, *context_.server_tokens, config_);
   context_.ledger = ledger_.get();
   context_.sockets = &sockets_.sockets();
   context_.pcp_sockets = &pcp_sockets_.sockets();
   context_.http_sockets = &http_sockets_.sockets();
   context_.wakes = &wakes_;
+  credentials_.tokens = security::TokenSource::of(context_);
   context_.parcels = &parcels_;
   prepare_failover();
   connection_reporter_ = std::make_unique<ConnectionReporter>(*mapping_);
@@ -305,6 +310,7 @@ void Server::await_shutdown() {
 
 void Server::on_wake() {
   wakes_[process::RoleContext::kParentWake].drain();
+  token_renewer_->update();
   for (int slot = 0; slot < mapping_->children(); ++slot) {
     while (const auto request = mapping_->requests(slot).pop()) {
       if (request->kind == shmem::Request::Kind::NodeSeen) nodes_->seen(request->node);
@@ -482,13 +488,14 @@ void Server::stop(StopMode mode) {
 void Server::adopt(Accepted accepted) {
   context_.config = config_ = std::move(accepted.config);
   context_.security = std::move(accepted.security);
-  credentials_ = {context_.security, std::move(accepted.libpq_tls)};
+  credentials_ = {context_.security, std::move(accepted.libpq_tls), credentials_.tokens};
   security::export_libpq_environment(*context_.security);
   log::configure(config::log_settings(*config_));
 }
 
 void Server::reloaded(Accepted accepted) {
   adopt(std::move(accepted));
+  token_renewer_->configure(config_);
   log_rotation_.reloaded(*config_);
   sockets_.apply_tcp_parameters(*config_);
   warn_of_few_descriptors(descriptor_limit_, *config_);

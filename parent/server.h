@@ -32,6 +32,7 @@
 #include "parent/stats_log.h"
 #include "parent/stored_state.h"
 #include "parent/supervisor.h"
+#include "parent/token_renewer.h"
 
 namespace weir::parent {
 
@@ -107,6 +108,7 @@ private:
   }};
   std::unique_ptr<security::ReloadChannel> reloads_;
   std::unique_ptr<Reloader> reloader_;
+  std::optional<TokenRenewer> token_renewer_;
   SignalEvent on_chld_, on_term_, on_int_, on_quit_, on_hup_, on_usr1_, on_usr2_;
   FdEvent on_wake_;
   Timer tick_;

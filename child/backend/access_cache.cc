@@ -26,7 +26,7 @@ AccessCache::Id AccessCache::id(const BackendKey& key,
     add(value);
   }
   if (secret) {
-    text += {'\0', static_cast<char>(secret->kind())};
+    text += {'\0', secret->is_token() ? 't' : static_cast<char>(secret->kind())};
     if (secret->kind() == auth::Secret::Kind::Plain) text += secret->plain();
     if (secret->kind() == auth::Secret::Kind::Md5) text += secret->md5_hash();
     text += secret->client_key();

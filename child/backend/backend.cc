@@ -112,6 +112,12 @@ std::string Backend::name() const {
 }
 
 bool Backend::connect() {
+  if (stream_ != nullptr) { // the server has refused a login, and ends that connection
+    stream_->close();
+    services_.runtime.loop().destroy_later(std::move(stream_));
+    left_over_.clear();
+    state_ = BackendState::Connecting;
+  }
   UniqueFd fd = connect_socket(server.address, server.port, &services_.runtime.config());
   if (!fd.valid()) return false;
   stream_ = std::make_unique<Stream>(services_.runtime.loop(), std::move(fd), *this);

@@ -13,12 +13,12 @@ namespace weir::child {
 
 BackendLogin::BackendLogin(const BackendServices& services, Backend& backend,
                            std::optional<auth::Secret> secret, Done done)
-    : services_(services), backend_(backend), secret_(std::move(secret)), done_(std::move(done)) {}
+    : services_(services), backend_(backend), secret_(std::move(secret)),
+      token_(services.runtime.loop()), done_(std::move(done)) {}
 
 BackendLogin::~BackendLogin() = default;
 
 void BackendLogin::start() {
-  const Milliseconds timeout(services_.cluster.connect_timeout(backend_.node()));
   backend_.set_user(this);
   deadline_.set(services_.runtime.loop(), [this] {
     LoginFailure failure;
@@ -28,7 +28,7 @@ void BackendLogin::start() {
                                "See connect_timeout.");
     fail(std::move(failure));
   });
-  deadline_.arm(timeout.count() > 0 ? timeout : kDefaultTimeout);
+  next_step_.set(services_.runtime.loop(), [this] { await_address(); });
   const BackendKey& key = backend_.key();
   route_.dbname = key.database;
   if (!key.on_nodes) {
@@ -44,12 +44,46 @@ void BackendLogin::start() {
   }
   if (backend_.is_direct()) {
     backend_.server = {services_.hosts.next_host(key.database, route_), {}, route_.port};
-    next_step_.set(services_.runtime.loop(), [this] { await_address(); });
-    return await_address();
+  } else {
+    const Endpoint node = services_.cluster.endpoint(backend_.node());
+    backend_.server = {std::string(node.host), std::string(node.address), node.port};
   }
-  const Endpoint node = services_.cluster.endpoint(backend_.node());
-  backend_.server = {std::string(node.host), std::string(node.address), node.port};
-  connect();
+  secret_ && secret_->is_token() ? fetch_token() : begin_connection();
+}
+
+void BackendLogin::fetch_token() {
+  const std::string& user = backend_.key().user;
+  const security::TokenSource source = security::TokenSource::of(services_.runtime.context())
+                                           .for_user(services_.runtime.config(), user);
+  if (!source) { // a reload has removed the command since the client logged in
+    secret_ = route_.user == user ? services_.credentials.forced(route_)
+                                  : services_.credentials.find(user);
+    return begin_connection();
+  }
+  token_.fetch(source, {backend_.server.host, backend_.server.port, user},
+               shmem::ServerTokens::Use::Client, [this](const Status& fetched) {
+                 if (!fetched) return fail_later(fetched.error(), LoginFailure::Kind::NoToken);
+                 begin_connection();
+               });
+}
+
+void BackendLogin::replace_token(LoginFailure refusal) {
+  deadline_.disarm();
+  backend_.pause_reading(); // the end of this connection is no further failure
+  token_.replace([this, refusal = std::move(refusal)](bool replaced) {
+    if (!replaced) return fail(refusal);
+    auth_.reset();
+    connected_ = false;
+    begin_connection();
+  });
+}
+
+// connect_timeout does not include the wait for a token.
+void BackendLogin::begin_connection() {
+  if (!token_.text().empty()) secret_ = auth::Secret::from_plain(token_.text());
+  const Milliseconds timeout(services_.cluster.connect_timeout(backend_.node()));
+  deadline_.arm(timeout.count() > 0 ? timeout : kDefaultTimeout);
+  backend_.server.address.empty() && backend_.is_direct() ? await_address() : connect();
 }
 
 void BackendLogin::await_address() {
@@ -218,6 +252,7 @@ void BackendLogin::on_error(Bytes body) {
     failure.kind = LoginFailure::Kind::Saturated;
   if (failure.error.sqlstate == sqlstate::kCannotConnectNow)
     failure.kind = LoginFailure::Kind::NotUsable;
+  if (failure.is_wrong_password() && token_.may_replace()) return replace_token(std::move(failure));
   fail(std::move(failure));
 }
 
@@ -242,6 +277,8 @@ void BackendLogin::finish(const LoginFailure* failure) {
   backend_.auth_method = method();
   deadline_.disarm();
   next_step_.disarm();
+  if (failure == nullptr) token_.accepted();
+  token_.cancel();
   if (failure != nullptr && failure->is_outage() && backend_.is_direct())
     services_.hosts.failed(backend_.key().database, route_, backend_.server);
   Done done = std::move(done_);

@@ -1,5 +1,5 @@
 // One attempt to open a server connection: connect, TLS, startup packet, authentication, until
-// ReadyForQuery.
+// ReadyForQuery. A token is fetched first, and replaced once if the server rejects it.
 #pragma once
 
 #include <functional>
@@ -16,6 +16,7 @@
 #include "child/runtime/callback_guard.h"
 #include "common/auth/backend_auth.h"
 #include "common/base/event.h"
+#include "common/security/login_token.h"
 
 namespace weir::child {
 
@@ -23,6 +24,7 @@ struct LoginFailure {
   enum class Kind {
     Unreachable,  // no connection, or it ended before the server said anything
     NeedPassword, // the server asks for one (METHOD) and there is none that fits
+    NoToken,      // server_password_command has produced no password
     Refused,      // the server's own error, other than:
     Saturated,    // 53300
     NotUsable,    // 57P03: starting up, shutting down
@@ -33,7 +35,9 @@ struct LoginFailure {
   bool authenticated = false; // the server sent AuthenticationOk before the error
 
   // The server has refused these credentials. Other failures are temporary.
-  bool is_refusal() const { return kind == Kind::Refused || kind == Kind::NeedPassword; }
+  bool is_refusal() const {
+    return kind == Kind::Refused || kind == Kind::NeedPassword || kind == Kind::NoToken;
+  }
   // The server asked for a password and rejected it. PAM, which RDS uses, reports 28000.
   bool is_wrong_password() const {
     const bool asked = method != auth::AskedMethod::Unknown && method != auth::AskedMethod::Trust;
@@ -61,6 +65,9 @@ private:
   std::size_t on_backend_bytes(Backend& backend, Bytes bytes) override;
   void on_backend_drained(Backend& backend) override;
   void on_backend_lost(Backend& backend, const Error& error) override;
+  void fetch_token();
+  void replace_token(LoginFailure refusal);
+  void begin_connection();
   void await_address();
   void connect();
   void fail_later(Error error, LoginFailure::Kind kind = LoginFailure::Kind::Unreachable);
@@ -75,6 +82,7 @@ private:
   const BackendServices& services_;
   Backend& backend_;
   std::optional<auth::Secret> secret_;
+  security::LoginToken token_;
   TlsNegotiation tls_;
   std::optional<auth::BackendAuth> auth_; // after the handshake, which gives the channel binding
   Done done_;

@@ -45,8 +45,8 @@ void AccessCheck::poll() {
       refusal != nullptr && probe_ == nullptr)
     return fallback_ == Fallback::LivePool && pool_lives() ? admit_to_pool()
                                                            : finish(fail(*refusal));
-  if (probe_ == nullptr && services_.access.is_waived(id_) && fallback_ == Fallback::LivePool &&
-      pool_lives())
+  const bool takes_waiver = fallback_ == Fallback::LivePool || (secret_ && secret_->is_token());
+  if (takes_waiver && probe_ == nullptr && services_.access.is_waived(id_) && pool_lives())
     return admit_to_pool();
   const auto waited = services_.runtime.loop().now() - began_;
   poll_.arm(std::clamp<Monotonic::duration>(waited / 4, Milliseconds(2), Milliseconds(100)));
@@ -113,7 +113,8 @@ void AccessCheck::close_probe() {
 
 void AccessCheck::conclude(const Backend& backend, const LoginFailure* failure) {
   const bool may_waive =
-      failure != nullptr && failure->is_wrong_password() && fallback_ == Fallback::LivePool;
+      failure != nullptr && (failure->kind == LoginFailure::Kind::NoToken ||
+                             (failure->is_wrong_password() && fallback_ == Fallback::LivePool));
   if (may_waive && pool_lives()) {
     services_.access.waive(id_, began_);
     return admit_to_pool();

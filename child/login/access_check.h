@@ -17,7 +17,8 @@ public:
   using Done = std::function<void(const Result<AccessVerdict>&)>;
 
   // LivePool: pgweir has authenticated the client, and the secret is a forced user's. If the server
-  // rejects that password, the client is admitted as long as the pool has a connection.
+  // rejects that password, the client is admitted as long as the pool has a connection. That also
+  // applies to any client with a token while server_password_command fails.
   enum class Fallback : std::uint8_t { None, LivePool };
 
   AccessCheck(const LoginServices& services, BackendKey key, std::optional<auth::Secret> secret,

@@ -9,6 +9,7 @@
 #include "common/admin/console_view.h"
 #include "common/auth/pam.h"
 #include "common/base/sqlstate.h"
+#include "common/security/token_source.h"
 #include "common/wire/encode.h"
 
 namespace weir::child {
@@ -284,6 +285,8 @@ void Authenticator::method_passed() {
   if (is_console()) return accept();
   if (route_ && route_->user && (route_->password || *route_->user != client_.user))
     use_forced_secret();
+  // This is the only way to a token. A password that only the server can check does not get here.
+  if (may_use_token()) result_.secret = auth::Secret::token();
   // During PAUSE the server may be restarting, so the client is admitted and the session makes the
   // check later. A replication client opens its own connection, which is a check.
   const LoginInfo* known = services_.logins.find(client_.key.target());
@@ -300,6 +303,14 @@ void Authenticator::use_forced_secret() {
   result_.secret =
       services_.credentials.for_server(client_.key.target(), services_.credentials.forced(*route_));
   fallback_ = AccessCheck::Fallback::LivePool;
+}
+
+bool Authenticator::may_use_token() const {
+  return security::may_use_token(
+      services_.runtime.config(), client_.key.user,
+      {.trusted = rule_ && rule_->method == auth::HbaMethod::Trust,
+       .forced_user = route_ && route_->user,
+       .in_password_file = services_.runtime.security().passwords.contains(client_.user)});
 }
 
 void Authenticator::ask_server() {

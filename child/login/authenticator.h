@@ -59,6 +59,7 @@ private:
   void use_stored_secret();
   void method_passed();
   void use_forced_secret();
+  bool may_use_token() const;
   void ask_server();
   void on_verdict(const Result<AccessVerdict>& verdict);
   void accept();

@@ -44,8 +44,8 @@ struct AcquireRequest {
   bool may_wait = false; // for a connection that is in use: rule 12
   // A read that another node can serve. It never waits for a server that is out of slots.
   bool has_alternative = false;
-  bool lent = false;     // for a transaction: it will be given back
-  bool fresh = false;    // a new login, not a cached connection (to verify a password)
+  bool lent = false;  // for a transaction: it will be given back
+  bool fresh = false; // a new login, not a cached connection (to verify a password)
   // The session holds another connection. PAUSE waits for that one, so it must not hold this up.
   bool holds_another = false;
   // the state that is wanted: a connection that has it is taken before all others
@@ -103,7 +103,7 @@ struct BackendGroup {
   int ending = 0;                     // closed connections that the server has not ended yet
   // the server had no slot: till then only those who may wait ask again
   Monotonic saturated_until{};
-  // The forced user's password was rejected. Until then, clients share the existing connections.
+  // No password works: see can_share_instead(). Until then, clients share the existing connections.
   Monotonic reuse_only_until{};
   Monotonic contended_until{}; // see Leases::is_wanted()
   std::optional<RefusalBackoff> refusal;

@@ -11,6 +11,7 @@
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
+#include "common/security/token_source.h"
 #include "common/wire/encode.h"
 
 namespace weir::child {
@@ -217,7 +218,8 @@ void BackendCache::add_forced_pools() {
     const int node = route.direct() ? shmem::kDirectNode : services_.cluster.nodes().primary;
     if (node < 0 || (!reloaded && groups_.contains({key.target(), node}))) continue;
     Group& pool = group(key, node);
-    pool.secret = services_.credentials.forced(route);
+    pool.secret = security::uses_token(config, key.user) ? auth::Secret::token()
+                                                         : services_.credentials.forced(route);
     pool.secret_known = true;
   }
 }

@@ -147,7 +147,8 @@ BackendCache::Opening BackendCache::may_open(Group& group, const AcquireRequest&
   // otherwise whoever came first would keep all that a limit allows there.
   const bool in_line = request.may_wait || services_.runtime.loop().now() >= group.ask_at;
   if (in_line) group.ask_at = services_.runtime.loop().now() + kLedgerRetry;
-  const bool reuses_own = group.total > 0 && services_.runtime.loop().now() < group.reuse_only_until;
+  const bool reuses_own =
+      group.total > 0 && services_.runtime.loop().now() < group.reuse_only_until;
   if (reuses_own || (group.total >= limit() && !make_room(group))) {
     group.refused_by = ledger::Limit::None;
     return Opening::Wait;
@@ -256,7 +257,8 @@ void BackendCache::login_failed(Connector::Job job, const LoginFailure& failure)
   if (failure.is_outage()) tell_waiters(group.key, failure);
 }
 
-// A forced user's password may expire while the pool's connections live on.
+// A forced user's password may expire, or server_password_command may fail, while the pool's
+// connections live on.
 bool BackendCache::can_share_instead(const Connector::Job& job, const LoginFailure& failure) const {
   const AcquireRequest& request = job.waiting.request;
   const BackendKey& key = job.waiting.key;
@@ -265,12 +267,14 @@ bool BackendCache::can_share_instead(const Connector::Job& job, const LoginFailu
     return false;
   const auto route = config::database_route(services_.runtime.config(), key.database);
   const bool forced = route && route->user;
-  if (!forced || !failure.is_wrong_password()) return false;
+  const bool no_token = failure.kind == LoginFailure::Kind::NoToken;
+  if (!no_token && !(forced && failure.is_wrong_password())) return false;
   // Another child cannot hand over a TLS connection.
-  const bool tls = job.backend->tls() != nullptr;
-  return services_.backend_rows.has_connection(
-      key, job.backend->node(),
-      tls ? BackendRows::Among::ThisChild : BackendRows::Among::AllChildren);
+  const bool tls =
+      no_token ? services_.runtime.security().server_tls.enabled() : job.backend->tls() != nullptr;
+  return services_.backend_rows.has_connection(key, job.backend->node(),
+                                               tls ? BackendRows::Among::ThisChild
+                                                   : BackendRows::Among::AllChildren);
 }
 
 void BackendCache::share_instead(Connector::Job job, const LoginFailure& failure) {

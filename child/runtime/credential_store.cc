@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/record.h"
+#include "common/security/token_source.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
@@ -61,6 +62,7 @@ const std::string& CredentialStore::service_user() const {
 
 Result<std::optional<auth::Secret>> CredentialStore::for_service(const std::string& user) const {
   const config::Config& config = runtime_.config();
+  if (security::uses_token(config, user)) return std::optional(auth::Secret::token());
   std::string_view password;
   if (user == config.health_check_user) password = config.health_check_password;
   if (user == config.sr_check_user) password = config.sr_check_password;
@@ -87,6 +89,7 @@ std::string CredentialStore::account_of(const DatabaseTarget& target) const {
 std::optional<auth::Secret>
 CredentialStore::for_server(const DatabaseTarget& target,
                             const std::optional<auth::Secret>& own) const {
+  if (own && own->is_token()) return own;
   const auto route = config::database_route(runtime_.config(), target.database);
   if (route && route->user == target.user && route->password) return forced(*route);
   if (!own) return std::nullopt;
@@ -110,6 +113,7 @@ bool CredentialStore::remember(const std::string& account, const auth::Secret& s
 
 void CredentialStore::accepted(const DatabaseTarget& target, const auth::Secret& secret,
                                Monotonic when) {
+  if (secret.is_token()) return; // it must not reach the user's other clients
   const std::int64_t when_us = monotonic_microseconds(when);
   const std::string account = account_of(target);
   if (!remember(account, secret, when_us) || secret == find(target.user)) return;

@@ -31,7 +31,7 @@ public:
   bool mostly_scram() const { return mostly_scram_; }
   // sr_check_user, or else health_check_user.
   const std::string& service_user() const;
-  // For pgweir's own logins: the password parameter of that user, or else the password file.
+  // For pgweir's own logins: a token, the password parameter of that user, or the password file.
   Result<std::optional<auth::Secret>> for_service(const std::string& user) const;
 
   // Follows password changes. A client that was admitted without a secret never gets one.

@@ -22,6 +22,10 @@ std::string text_of(const auth::Secret& secret) {
 
 void save_secret(SessionSnapshot& snapshot, const auth::Secret& secret,
                  const std::optional<auth::Secret>& of_file) {
+  if (secret.is_token()) {
+    snapshot.secret_from = SecretFrom::Token;
+    return;
+  }
   snapshot.client_key = secret.client_key();
   if (of_file && of_file->kind() == secret.kind() && text_of(*of_file) == text_of(secret)) {
     snapshot.secret_from = SecretFrom::File;
@@ -38,6 +42,7 @@ std::optional<auth::Secret> restore_secret(SessionSnapshot& snapshot,
   switch (snapshot.secret_from) {
   case SecretFrom::None: return std::nullopt;
   case SecretFrom::File: secret = services.credentials.find(snapshot.user); break;
+  case SecretFrom::Token: return auth::Secret::token();
   case SecretFrom::Plain: secret = auth::Secret::from_plain(snapshot.secret); break;
   case SecretFrom::Stored: secret = auth::Secret::from_stored(snapshot.secret); break;
   }

@@ -63,9 +63,9 @@ struct SessionSnapshot {
   std::uint32_t cancel_secret = 0;
   std::uint64_t number = 0; // of the session in its process
   config::PoolMode pool_mode = config::PoolMode::Session;
-  // What servers are told at login: nothing, what the users' file has, a clear text password, or
-  // what a file would hold.
-  enum class SecretFrom : std::uint8_t { None, File, Plain, Stored };
+  // What servers are told at login: nothing, what the users' file has, a token, a clear text
+  // password, or what a file would hold.
+  enum class SecretFrom : std::uint8_t { None, File, Token, Plain, Stored };
   SecretFrom secret_from = SecretFrom::None;
   std::string secret; // of the last two
   std::string client_key;

@@ -35,6 +35,15 @@ public:
   // error tells what is wrong with such a secret, without showing it; everything else is a secret.
   static Result<Secret> parse(std::string_view text, std::string_view key = {});
 
+  // Stands for the result of server_password_command, which each server login fetches. It has no
+  // text, and no file or client can produce it. Never check a client against it.
+  static Secret token() {
+    Secret secret;
+    secret.is_token_ = true;
+    return secret;
+  }
+  bool is_token() const { return is_token_; }
+
   Kind kind() const { return kind_; }
   const std::string& plain() const { return text_; }    // kind Plain
   const std::string& md5_hash() const { return text_; } // kind Md5: "md5" and 32 hexadecimal digits
@@ -50,6 +59,7 @@ public:
 
 private:
   Kind kind_ = Kind::Plain;
+  bool is_token_ = false;
   std::string text_;
   ScramVerifier scram_;
   std::string client_key_;

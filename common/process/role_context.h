@@ -14,7 +14,8 @@ struct Config;
 }
 namespace weir::shmem {
 class Mapping;
-}
+class ServerTokens;
+} // namespace weir::shmem
 namespace weir::ledger {
 class Ledger;
 }
@@ -46,6 +47,7 @@ struct RoleContext {
   std::uint64_t config_generation = 0;
   // the one shared segment; write only the parts that your role owns
   shmem::Mapping* mapping = nullptr;
+  std::shared_ptr<shmem::ServerTokens> server_tokens;
   // of server connections; each process has its own object for the one region
   ledger::Ledger* ledger = nullptr;
   int slot = -1;                                    // row in the child table (role child), else -1

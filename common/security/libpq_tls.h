@@ -9,6 +9,7 @@
 #include "common/base/result.h"
 #include "common/security/memory_file.h"
 #include "common/security/settings.h"
+#include "common/security/token_source.h"
 
 namespace weir::security {
 
@@ -38,6 +39,7 @@ struct ServiceLogin {
   std::string database;
   std::string host;                    // as configured, for SNI and verify-full
   std::shared_ptr<const LibpqTls> tls; // null: no TLS
+  TokenSource tokens{};                // if set, a token replaces `password`
 };
 
 // For PQconnectStart(). It contains secrets. LOGIN.tls must live until the connection is

@@ -40,9 +40,9 @@ Error error_of(const PGresult* result) {
 } // namespace
 
 ServerQuery::ServerQuery(EventLoop& loop, ServerLogin login)
-    : loop_(loop), login_(std::move(login)) {
+    : loop_(loop), login_(std::move(login)), token_(loop) {
   deadline_.set(loop_, [this] { failed("it has not answered in time"); });
-  start_.set(loop_, [this] { stage_ == Stage::Ready ? send(sql_) : connect(); });
+  start_.set(loop_, [this] { stage_ == Stage::Ready ? send(sql_) : log_in(); });
 }
 
 ServerQuery::~ServerQuery() = default;
@@ -52,6 +52,7 @@ void ServerQuery::close() {
   write_.release();
   deadline_.disarm();
   start_.disarm();
+  token_.cancel();
   connection_.reset();
   stage_ = Stage::Closed;
   done_ = nullptr;
@@ -66,11 +67,28 @@ void ServerQuery::ask(std::string sql, Milliseconds limit, Done done) {
   start_.arm(Milliseconds::zero());
 }
 
+void ServerQuery::log_in() {
+  if (!login_.tokens) return connect();
+  token_.fetch(login_.tokens, {login_.host, login_.port, login_.user},
+               shmem::ServerTokens::Use::Service, [this](const Status& fetched) {
+                 fetched ? connect() : failed(fetched.error().message.c_str());
+               });
+}
+
+void ServerQuery::login_failed() {
+  const bool rejected = PQconnectionUsedPassword(connection_.get()) != 0 &&
+                        security::reports_invalid_authorization(PQerrorMessage(connection_.get()));
+  if (!rejected || !token_.may_replace()) return failed("it cannot be reached");
+  token_.replace([this](bool replaced) { replaced ? connect() : failed("it cannot be reached"); });
+}
+
 void ServerQuery::connect() {
+  if (login_.tokens) login_.password = token_.text();
   // A forked process inherits the TLS session, but neither uses nor closes it.
   connection_.reset(PQconnectStart(security::service_conninfo(login_).c_str()));
   if (connection_ == nullptr || PQstatus(connection_.get()) == CONNECTION_BAD)
     return failed("it cannot be reached");
+  if (login_.tokens) PQsetErrorVerbosity(connection_.get(), PQERRORS_VERBOSE);
   PQsetNoticeProcessor(
       connection_.get(), [](void*, const char*) {}, nullptr);
   write_.watch_write(loop_, PQsocket(connection_.get()), [this] { connecting(); });
@@ -89,8 +107,9 @@ void ServerQuery::connecting() {
     write_.watch_write(loop_, fd, [this] { connecting(); });
     return write_.arm();
   case PGRES_POLLING_OK: break;
-  default: return failed("it cannot be reached");
+  default: return login_failed();
   }
+  token_.accepted();
   stage_ = Stage::SettingUp;
   PQsetnonblocking(connection_.get(), 1);
   read_.watch_read(loop_, fd, [this] { reading(); });

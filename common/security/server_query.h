@@ -13,6 +13,7 @@
 #include "common/base/event.h"
 #include "common/base/result.h"
 #include "common/security/libpq_tls.h"
+#include "common/security/login_token.h"
 
 namespace weir {
 
@@ -52,7 +53,9 @@ private:
   struct Finish {
     void operator()(PGconn* connection) const { PQfinish(connection); }
   };
+  void log_in();
   void connect();
+  void login_failed();
   void connecting();
   void on_set_up();
   void send(const std::string& sql);
@@ -62,6 +65,7 @@ private:
 
   EventLoop& loop_;
   ServerLogin login_;
+  security::LoginToken token_;
   std::unique_ptr<PGconn, Finish> connection_;
   FdEvent read_;
   FdEvent write_;

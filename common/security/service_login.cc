@@ -27,6 +27,7 @@ ServiceLogin service_login(const config::Config& config, const shmem::NodeView& 
     login.database = backend.health_check_database;
     password = backend.health_check_password;
   }
+  login.tokens = credentials.tokens.for_user(config, login.user);
   // Without a usable password the caller reports the server's refusal.
   login.password = auth::service_password(credentials.settings->passwords, login.user, password,
                                           credentials.settings->password_key)

@@ -13,6 +13,7 @@ namespace weir::security {
 struct ServiceCredentials {
   std::shared_ptr<const Settings> settings;
   std::shared_ptr<const LibpqTls> tls;
+  TokenSource tokens{};
 };
 
 enum class ServiceRole : std::uint8_t {

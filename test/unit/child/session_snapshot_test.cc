@@ -99,7 +99,7 @@ TEST(SessionSnapshot, UnknownEnumeratorsAreRefused) {
   mode.pool_mode = static_cast<config::PoolMode>(3);
   EXPECT_FALSE(decode_snapshot(as_bytes(encoded(mode))));
   SessionSnapshot secret;
-  secret.secret_from = static_cast<SessionSnapshot::SecretFrom>(4);
+  secret.secret_from = static_cast<SessionSnapshot::SecretFrom>(5);
   EXPECT_FALSE(decode_snapshot(as_bytes(encoded(secret))));
 }
 

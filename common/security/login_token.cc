@@ -1,0 +1,75 @@
+#include "common/security/login_token.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "common/base/sqlstate.h"
+#include "common/base/wake.h"
+
+namespace weir::security {
+
+LoginToken::LoginToken(EventLoop& loop) {
+  poll_.set(loop, [this] { poll(); });
+}
+
+void LoginToken::fetch(const TokenSource& source, shmem::TokenKey key, shmem::ServerTokens::Use use,
+                       std::function<void(const Status&)> done) {
+  cancel();
+  text_.clear();
+  refused_ = 0;
+  source_ = source;
+  key_ = std::move(key);
+  use_ = use;
+  done_ = std::move(done);
+  began_ = monotonic_now();
+  poll();
+}
+
+void LoginToken::accepted() const {
+  if (!text_.empty()) source_.table->accepted(key_);
+}
+
+void LoginToken::replace(std::function<void(bool)> done) {
+  refused_ = version_;
+  done_ = [this, rejected = text_, done = std::move(done)](const Status& fetched) {
+    done(fetched && text_ != rejected);
+  };
+  began_ = monotonic_now();
+  poll_.arm(Milliseconds::zero());
+}
+
+void LoginToken::poll() {
+  using enum shmem::ServerTokens::Lookup::State;
+  const Monotonic now = monotonic_now();
+  shmem::ServerTokens::Lookup found = source_.table->find(key_, use_, refused_, now);
+  if (found.wakes_parent) source_.parent->notify();
+  const auto waited = now - began_;
+  if (found.state == Pending && waited < source_.patience)
+    return poll_.arm(
+        std::clamp<Monotonic::duration>(waited / 4, Milliseconds(2), Milliseconds(50)));
+
+  const auto done = std::exchange(done_, nullptr);
+  if (found.state == Ready) {
+    text_ = std::move(found.text);
+    version_ = found.version;
+    return done({});
+  }
+  if (found.state == Pending) found.text = "has not returned a password in time";
+  if (found.state == TableFull) {
+    found.text =
+        fmt::format("was not started: {} other combinations of host, port and user are in use",
+                    shmem::ServerTokens::kCapacity);
+  }
+  done(fail(make_fatal(sqlstate::kCannotConnectNow,
+                       fmt::format("no password for server user \"{}\": server_password_command {}",
+                                   key_.user, found.text))));
+}
+
+bool reports_invalid_authorization(std::string_view message) {
+  return message.find(" 28P01: ") != std::string_view::npos ||
+         message.find(" 28000: ") != std::string_view::npos;
+}
+
+} // namespace weir::security
