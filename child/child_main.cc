@@ -10,7 +10,6 @@ namespace weir::child {
 int child_main(process::RoleContext& context) {
   log::set_process_name("child");
   std::signal(SIGPIPE, SIG_IGN);
-  std::signal(SIGQUIT, SIG_DFL);
   Worker worker(context);
   return worker.run();
 }

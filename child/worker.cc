@@ -9,6 +9,7 @@
 #include "child/pool/hand_over.h"
 #include "child/pool/leases.h"
 #include "common/base/log.h"
+#include "common/process/stop_signals.h"
 #include "common/security/reload.h"
 #include "common/shmem/mapping.h"
 
@@ -73,8 +74,8 @@ int Worker::run() {
 }
 
 void Worker::watch_signals() {
-  on_term_.watch(loop(), SIGTERM, [this] { stop(Runtime::Phase::SmartStop); });
-  on_int_.watch(loop(), SIGINT, [this] { stop(Runtime::Phase::FastStop); });
+  on_term_.watch(loop(), process::smart_stop_signal(), [this] { stop(Runtime::Phase::SmartStop); });
+  on_int_.watch(loop(), process::fast_stop_signal(), [this] { stop(Runtime::Phase::FastStop); });
   on_hup_.watch(loop(), SIGHUP, [this] { reload(); });
 }
 

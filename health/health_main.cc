@@ -42,8 +42,6 @@ public:
       log::error("{}", adopted.error().one_line());
       return 1;
     }
-    on_term_.watch(loop_, SIGTERM, [this] { loop_.stop(); });
-    on_int_.watch(loop_, SIGINT, [this] { loop_.stop(); });
     on_hup_.watch(loop_, SIGHUP, [this] { reload(); });
     on_wake_.watch_read(loop_, context_.wakes->at(process::RoleContext::kHealthWake).fd(), [this] {
       context_.wakes->at(process::RoleContext::kHealthWake).drain();
@@ -276,7 +274,7 @@ private:
   WalSampler sampler_;
   shmem::NodeView nodes_seen_;
   std::vector<Watched> nodes_;
-  SignalEvent on_term_, on_int_, on_hup_;
+  SignalEvent on_hup_;
   FdEvent on_wake_;
   bool hurried_ = false; // the next tick was brought forward: more hints must not put it off
   Timer tick_;

@@ -15,6 +15,7 @@
 #include "common/config/config.h"
 #include "common/ledger/ledger.h"
 #include "common/process/entry.h"
+#include "common/process/stop_signals.h"
 #include "common/shmem/mapping.h"
 #include "health/health_main.h"
 #include "monitor/monitor_main.h"
@@ -41,6 +42,7 @@ Supervisor::Supervisor(EventLoop& loop, process::RoleContext& context,
     : loop_(loop), context_(context), watchdog_ended_(std::move(watchdog_ended)) {}
 
 void Supervisor::start() {
+  lone_signals_.start(loop_, [this](pid_t pid, int signal) { stop_one(pid, signal); });
   const process::RoleContext& context = context_;
   const auto add = [this](Role role, const char* title, bool wanted) {
     if (!wanted) return;
@@ -90,10 +92,17 @@ void Supervisor::spawn(Slot& slot) {
   slot.started = monotonic_now();
   // Before the fork: the child may be running, and have said so, before this process goes on.
   if (slot.child >= 0) context_.mapping->child_row(slot.child).state = shmem::ChildState::Starting;
+  // Until enter_child(), a signal to the new process would reach this event loop a second time.
+  sigset_t all;
+  sigset_t before;
+  sigfillset(&all);
+  sigprocmask(SIG_SETMASK, &all, &before);
   const pid_t pid = ::fork();
   if (pid == 0) run(slot, parent);
+  const int fork_error = errno;
+  sigprocmask(SIG_SETMASK, &before, nullptr);
   if (pid < 0) {
-    log::error("cannot fork {}: {}", slot.title, std::strerror(errno));
+    log::error("cannot fork {}: {}", slot.title, std::strerror(fork_error));
     return spawn_later(slot, std::chrono::seconds(1));
   }
   slot.pid = pid;
@@ -101,6 +110,7 @@ void Supervisor::spawn(Slot& slot) {
 
 void Supervisor::run(const Slot& slot, pid_t parent) {
   if (!process::enter_child(&loop_, parent)) _exit(0);
+  lone_signals_.forward();
   setproctitle("-pgweir: %s", slot.title.c_str());
   process::RoleContext context = context_;
   context.slot = slot.child;
@@ -242,7 +252,9 @@ void Supervisor::signal_all(int signal) {
 void Supervisor::stop(StopMode mode) {
   if (mode <= stopping_) return;
   stopping_ = mode;
-  const int signal = mode == StopMode::Smart ? SIGTERM : mode == StopMode::Fast ? SIGINT : SIGKILL;
+  const int signal = mode == StopMode::Smart  ? process::smart_stop_signal()
+                     : mode == StopMode::Fast ? process::fast_stop_signal()
+                                              : SIGKILL;
   for (auto& slot : slots_) {
     if (slot->timer != nullptr) slot->timer->disarm();
     // Health goes on while clients do; it ends with the last child.
@@ -257,6 +269,21 @@ void Supervisor::stop(StopMode mode) {
     grace_.arm(kGrace);
   }
   look_at_end();
+}
+
+void Supervisor::stop_one(pid_t pid, int signal) {
+  const auto slot =
+      std::ranges::find_if(slots_, [pid](const auto& one) { return one->pid == pid; });
+  if (slot == slots_.end()) return;
+  log::info("{} (pid {}) alone received SIG{} and is stopped", (*slot)->title, pid,
+            sigabbrev_np(signal));
+  // PgBouncer's SIGINT cuts off no transaction.
+  const bool smart = signal == SIGTERM || context_.config->dialect == config::Dialect::PgBouncer;
+  if ((*slot)->child < 0 || signal == SIGQUIT) {
+    ::kill(pid, SIGKILL);
+  } else {
+    ::kill(pid, smart ? process::smart_stop_signal() : process::fast_stop_signal());
+  }
 }
 
 bool Supervisor::no_children() const {

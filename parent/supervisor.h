@@ -14,6 +14,7 @@
 
 #include "common/base/event.h"
 #include "common/process/role_context.h"
+#include "parent/lone_signals.h"
 #include "parent/respawn.h"
 
 namespace weir::parent {
@@ -73,6 +74,7 @@ private:
   [[noreturn]] void run(const Slot& slot, pid_t parent);
   static int run_role(Role role, process::RoleContext& context);
   void ended(Slot& slot, int status);
+  void stop_one(pid_t pid, int signal);
   void look_at_end();
   void end();
 
@@ -82,6 +84,7 @@ private:
   std::vector<std::unique_ptr<Slot>> slots_;
   int wanted_children_ = 0;
   const std::function<void()> watchdog_ended_;
+  LoneSignals lone_signals_;
   Timer grace_; // of a fast stop
   StopMode stopping_ = StopMode::None;
   std::function<void(std::function<void()>)> last_act_;

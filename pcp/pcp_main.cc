@@ -44,8 +44,6 @@ public:
 
   int run() {
     log::configure(config::log_settings(commands_.config()));
-    on_term_.watch(loop_, SIGTERM, [this] { loop_.stop(); });
-    on_int_.watch(loop_, SIGINT, [this] { loop_.stop(); });
     on_hup_.watch(loop_, SIGHUP, [this] { commands_.reload(); });
     const Wake& wake = context_.wakes->at(process::RoleContext::kPcpWake);
     on_wake_.watch_read(loop_, wake.fd(), [this, &wake] {
@@ -159,7 +157,7 @@ private:
   std::vector<std::unique_ptr<PcpSession>> sessions_; // the oldest first
   std::vector<std::unique_ptr<FdEvent>> listeners_;
   SpacedReports reports_{kReportPause};
-  SignalEvent on_term_, on_int_, on_hup_;
+  SignalEvent on_hup_;
   FdEvent on_wake_;
   Timer pause_;
   Timer beat_;

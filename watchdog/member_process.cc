@@ -86,10 +86,12 @@ bool is_fatal_text_record(std::string_view line) {
          line.find(" E | etcdmain: ") != std::string_view::npos;
 }
 
-// Clears the environment, because etcd takes any of its options from there.
+// Clears the environment, because etcd takes any of its options from there. A SIGHUP to every
+// process of the service must not end it.
 std::string exec_line(const std::string& program) {
-  return fmt::format("command -v {0} >/dev/null || exit 127\nexec env -i PATH=\"$PATH\" {0}",
-                     command::quoted(program));
+  return fmt::format(
+      "command -v {0} >/dev/null || exit 127\ntrap '' HUP USR1 USR2\nexec env -i PATH=\"$PATH\" {0}",
+      command::quoted(program));
 }
 
 } // namespace

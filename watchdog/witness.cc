@@ -18,6 +18,7 @@ int run_witness(const config::Config& config, int self, const std::function<void
   log::set_process_name("witness");
   std::signal(SIGPIPE, SIG_IGN);
   std::signal(SIGHUP, SIG_IGN); // nothing here changes without a restart
+  std::signal(SIGUSR2, SIG_IGN);
   EventLoop loop;
   EtcdMember member(loop, member_settings(config, self));
   const Status started = member.start();

@@ -11,10 +11,9 @@ namespace weir::process {
 
 bool enter_child(EventLoop* inherited, pid_t parent) {
   if (inherited != nullptr) EventLoop::abandon_inherited(*inherited);
-  for (int signal : {SIGINT, SIGQUIT, SIGTERM, SIGCHLD, SIGPIPE}) std::signal(signal, SIG_DFL);
-  // What people send to the parent, or to the whole process group, ends no role that has no use for
-  // it.
-  for (int signal : {SIGHUP, SIGUSR2}) std::signal(signal, SIG_IGN);
+  for (int signal : {SIGCHLD, SIGPIPE}) std::signal(signal, SIG_DFL);
+  // These may be sent to all processes at once. The parent decides what they mean.
+  for (int signal : {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR2}) std::signal(signal, SIG_IGN);
   log::follow_selected_file();
   sigset_t none;
   sigemptyset(&none);
