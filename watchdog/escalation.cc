@@ -1,12 +1,36 @@
 #include "watchdog/escalation.h"
 
+#include <utility>
+
 #include "common/base/log.h"
 
 namespace weir::watchdog {
+namespace {
 
-void Escalation::follow(bool held) {
-  wanted_ = held;
+// Pgpool-II's sample script tries ssh to each other member for 5 s.
+constexpr std::chrono::seconds kEscalationWait{15};
+// Less than the time that a stopping parent gives the watchdog.
+constexpr std::chrono::seconds kDeEscalationWait{4};
+
+const char* escalation_parameter(bool up) {
+  return up ? "wd_escalation_command" : "wd_de_escalation_command";
+}
+
+} // namespace
+
+void Escalation::follow(bool holder) {
+  if (std::exchange(wanted_, holder) == holder) return;
+  wait_until_ = monotonic_now() + (holder ? kEscalationWait : kDeEscalationWait);
   run();
+}
+
+bool Escalation::pending() {
+  if (!command_.running() || wait_until_ == Monotonic{}) return false;
+  if (monotonic_now() < wait_until_) return true;
+  wait_until_ = {};
+  log::warning("{} is still running, and pgweir continues without waiting for it",
+               escalation_parameter(done_));
+  return false;
 }
 
 void Escalation::run() {
@@ -17,10 +41,10 @@ void Escalation::run() {
   command::Order order;
   order.line = line;
   command_.run(std::move(order),
-               [this, name = done_ ? "wd_escalation_command"
-                                   : "wd_de_escalation_command"](const command::Outcome& outcome) {
+               [this, name = escalation_parameter(done_)](const command::Outcome& outcome) {
                  if (!outcome.ok()) log::warning("{} {}", name, outcome.problem);
                  run();
+                 ended_();
                });
 }
 

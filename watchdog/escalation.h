@@ -1,7 +1,8 @@
-// wd_escalation_command and wd_de_escalation_command: one after the other, each once for each time
-// that the address comes or goes.
+// Runs wd_escalation_command when this member becomes the holder, and wd_de_escalation_command when
+// it stops being the holder. They never run at the same time.
 #pragma once
 
+#include <functional>
 #include <string>
 
 #include "common/command/command.h"
@@ -10,19 +11,26 @@ namespace weir::watchdog {
 
 class Escalation {
 public:
-  Escalation(EventLoop& loop, std::string up, std::string down)
-      : up_(std::move(up)), down_(std::move(down)), command_(loop) {}
-  // HELD: this pgweir has the address now, or leads if there is none.
-  void follow(bool held);
+  // `ended` is called after each command.
+  Escalation(EventLoop& loop, std::string up, std::string down, std::function<void()> ended)
+      : up_(std::move(up)), down_(std::move(down)), ended_(std::move(ended)), command_(loop) {}
+
+  // `holder`: this member may set the VIP or may still have it. Without delegate_ip, it would.
+  void follow(bool holder);
+  // The command for the last change has not ended, and is still worth waiting for. One that takes
+  // longer goes on in the background.
+  bool pending();
 
 private:
   void run();
 
   const std::string up_;
   const std::string down_;
+  const std::function<void()> ended_;
   command::Command command_;
   bool wanted_ = false;
   bool done_ = false;
+  Monotonic wait_until_{}; // {}: the wait is over
 };
 
 } // namespace weir::watchdog

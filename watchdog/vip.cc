@@ -171,10 +171,16 @@ void Vip::begin() {
   state_ = State::Holding;
   unread_ = 0;
   said_.clear();
+  evidence_ = Evidence::None;
   command::Order order;
   order.line = commands_.holder;
   order.input = theirs.get();
   order.on_line = [this](std::string_view line) {
+    if (line.empty()) return;
+    if (line == kVipIsUp) {
+      if (evidence_ == Evidence::None) evidence_ = Evidence::CommandSucceeded;
+      return;
+    }
     if (!line.starts_with("Command failed")) said_ = line;
     if (commands_.leased && state_ == State::Holding) complain(said_);
   };
@@ -190,7 +196,8 @@ void Vip::renew() {
   int waiting = 0;
   const bool unread = ::ioctl(pipe_.get(), FIONREAD, &waiting) == 0 && waiting > 0;
   unread_ = unread ? unread_ + 1 : 0;
-  const bool gone = held_ && !has_address(settings_.delegate_ip);
+  const bool gone =
+      held_ && evidence_ == Evidence::OnInterface && !has_address(settings_.delegate_ip);
   // Asked just before the write, which is what keeps the address: this process may have been
   // frozen.
   renewal_due_ = monotonic_now() >= until_;
@@ -209,8 +216,14 @@ void Vip::renew() {
 void Vip::look() {
   if (state_ == State::Leaving && !holder_.running()) return gone();
   if (state_ != State::Holding || held_) return;
-  if (!has_address(settings_.delegate_ip)) return look_.arm(kLook);
-  log::info("this machine has the virtual IP {} now", settings_.delegate_ip);
+  if (has_address(settings_.delegate_ip)) {
+    evidence_ = Evidence::OnInterface;
+  } else if (evidence_ != Evidence::CommandSucceeded) {
+    return look_.arm(kLook);
+  }
+  log::info("this machine has the virtual IP {} now{}", settings_.delegate_ip,
+            evidence_ == Evidence::OnInterface ? ""
+                                               : ", by if_up_cmd; it is on no local interface");
   if (!commands_.leased)
     log::info(
         "if_up_cmd is no \"ip addr add\": if this whole machine is frozen it keeps the virtual IP");
@@ -225,8 +238,9 @@ void Vip::announce() {
   const auto next = static_cast<std::size_t>(++announced_);
   if (next < kAnnouncements.size())
     announcement_.arm(kAnnouncements[next] - kAnnouncements[next - 1]);
-  const Status sent =
-      announce_address(interface_with(settings_.delegate_ip), settings_.delegate_ip);
+  const std::string device = interface_with(settings_.delegate_ip);
+  // An address that the network routes here needs no announcement of ours.
+  const Status sent = device.empty() ? Status() : announce_address(device, settings_.delegate_ip);
   if (!sent && commands_.announce.empty() && next == 1)
     log::warning("the virtual IP could not be announced: {}", sent.error().message);
   if ((sent && settings_.arping_cmd.empty()) || commands_.announce.empty() || announcer_.running())
@@ -249,6 +263,12 @@ void Vip::release(std::function<void()> done) {
   if (state_ == State::Holding) leave();
   if (state_ != State::Free) return;
   renewal_.disarm();
+  // A holder that was killed has left the address to expire.
+  if (commands_.leased && !holder_.running() && has_address(settings_.delegate_ip)) {
+    state_ = State::Leaving;
+    left_ = monotonic_now();
+    return look_.arm(kLook);
+  }
   if (released_ != nullptr) loop_.defer([then = std::exchange(released_, nullptr)] { then(); });
 }
 

@@ -34,7 +34,8 @@ public:
   // DONE is called once it is given up, never before this returns. May not be called while DONE of
   // another release is due.
   void release(std::function<void()> done = {});
-  // This machine has the address.
+  // This machine has the address, or a custom if_up_cmd has succeeded. An elastic IP, for example,
+  // is on no local interface.
   bool held() const { return held_; }
   // It has tried in vain several times in a row, and not long ago: better if another leads.
   bool is_unable() const;
@@ -59,6 +60,9 @@ private:
   const std::function<void()> changed_;
   State state_ = State::Free;
   bool held_ = false;
+  // What shows that the address is ours.
+  enum class Evidence : std::uint8_t { None, CommandSucceeded, OnInterface };
+  Evidence evidence_ = Evidence::None;
   Monotonic until_{};
   Monotonic left_{};
   bool renewal_due_ = false; // it was put off for lack of a right

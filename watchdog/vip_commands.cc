@@ -83,20 +83,26 @@ std::optional<IpAddress> read_ip(const std::string& command, const std::string& 
 VipCommands lease(const IpAddress& address, const std::string& folder) {
   VipCommands commands;
   commands.leased = true;
-  commands.holder = with_path(folder, "exec " + address.program + " -force -batch -");
+  // A service manager may signal every process. SIGTERM stays, because it reports our death.
+  commands.holder = with_path(folder, "trap '' HUP INT QUIT USR1 USR2\nexec " + address.program +
+                                          " -force -batch -");
   commands.renewal = fmt::format("addr replace {}{} {}\n", address.target, address.more, kLease);
   commands.goodbye = fmt::format("addr del {}\n", address.target);
   return commands;
 }
 
-// The guard outlives this process: the signal that tells of its end does not stop it.
+// The guard outlives this process: the signal that tells of its end does not stop it. Neither does
+// a signal to every process of the service, which only interrupts the wait for a renewal.
 VipCommands guard(const std::string& up, const std::string& down, const std::string& folder) {
   VipCommands commands;
-  const std::string line =
-      fmt::format("trap : TERM\n{}\ncode=$?\n"
-                  "while [ $code = 0 ] && [ \"$(timeout 2 head -n 1)\" = held ]; do :; done\n"
-                  "{{ {}\n}} >/dev/null 2>&1\nexit $code",
-                  up, down.empty() ? ":" : down);
+  const std::string line = fmt::format("trap : HUP INT QUIT TERM USR1 USR2\n{}\ncode=$?\n"
+                                       "[ $code != 0 ] || (printf '\\n%s\\n' '{}')\n"
+                                       "while [ $code = 0 ]; do\n"
+                                       "line=$(timeout 2 head -n 1)\n"
+                                       "[ $? -gt 128 ] || [ \"$line\" = held ] || break\n"
+                                       "done 2>/dev/null\n"
+                                       "{{ {}\n}} >/dev/null 2>&1\nexit $code",
+                                       up, kVipIsUp, down.empty() ? ":" : down);
   commands.holder = with_path(folder, line);
   if (!down.empty()) commands.removal = with_path(folder, down);
   commands.renewal = "held\n";

@@ -25,6 +25,9 @@ struct VipSettings {
   std::string ping_path = "/bin";
 };
 
+// The line that a guard prints when if_up_cmd has succeeded.
+inline constexpr std::string_view kVipIsUp = "pgweir: if_up_cmd succeeded";
+
 struct VipCommands {
   bool leased = false;  // from the kernel
   std::string holder;   // runs while the address is held, and reads a line for each renewal

@@ -30,7 +30,7 @@ VipKeeper::VipKeeper(EventLoop& loop, process::RoleContext& context, Participant
               changed_();
             }),
       escalation_(loop, context.config->wd_escalation_command,
-                  context.config->wd_de_escalation_command) {
+                  context.config->wd_de_escalation_command, changed_) {
   if (!context.config->delegate_ip.empty())
     vip_ = std::make_unique<Vip>(loop, vip_settings(*context.config), changed_);
   // A restarted member accepts clients on the address that its killed predecessor has left.
@@ -43,8 +43,10 @@ void VipKeeper::update(VipFacts facts) {
   arbiter_.update(participant_.cluster(), with_standing(facts, participant_));
   participant_.claim(arbiter_.claim());
   lock_.use(arbiter_.lock_node());
-  escalation_.follow(held());
-  if (vip_ == nullptr) return participant_.use_address(held());
+  if (vip_ == nullptr) {
+    escalation_.follow(held());
+    return participant_.use_address(held() || escalation_.pending());
+  }
   apply();
   if (held()) {
     held_at_ = facts.now;
@@ -63,14 +65,20 @@ void VipKeeper::apply() {
           .note_everything(monotonic_milliseconds(monotonic_now()));
     use_ = Use::Holding;
     participant_.use_address(true);
-    vip_->hold(by_monotonic_clock(arbiter_.renew_until()));
+    // Scripts use it to take the address from the other machines, so it comes before if_up_cmd.
+    escalation_.follow(true);
+    if (!escalation_.pending()) vip_->hold(by_monotonic_clock(arbiter_.renew_until()));
   } else if (use_ == Use::Holding) {
     use_ = Use::Releasing;
     vip_->release([this] {
-      use_ = Use::Free;
-      participant_.use_address(false);
+      use_ = Use::DeEscalating;
+      escalation_.follow(false);
       changed_();
     });
+  } else if (use_ == Use::DeEscalating && !escalation_.pending()) {
+    // Only now may a successor start, or this command could undo what the successor has set up.
+    use_ = Use::Free;
+    participant_.use_address(false);
   }
 }
 

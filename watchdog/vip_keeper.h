@@ -42,7 +42,7 @@ private:
   PrimaryLock lock_;
   std::unique_ptr<Vip> vip_; // null without delegate_ip
   Escalation escalation_;
-  enum class Use : std::uint8_t { Free, Holding, Releasing } use_ = Use::Free;
+  enum class Use : std::uint8_t { Free, Holding, Releasing, DeEscalating } use_ = Use::Free;
   Monotonic held_at_{}; // last seen on this machine; {}: it has no clients
   Monotonic drained_at_{};
   Monotonic leaves_at_{};
