@@ -14,7 +14,7 @@ constexpr Milliseconds kSlack{100};
 } // namespace
 
 Monotonic lease_end(Monotonic sent, Milliseconds ttl, const LeaseTimes& times) {
-  return sent + ttl - times.margin;
+  return sent + ttl - times.grace - times.margin;
 }
 
 Milliseconds address_wait(bool clean, bool legacy, const LeaseTimes& times) {
@@ -62,8 +62,8 @@ LeadershipStep step(const ClusterState& state, int self, const LeadershipFacts& 
   } else if (ours && holds && !step.resign) {
     step.state = WatchdogState::Leader;
   } else {
-    step.state =
-        facts.now - facts.heard > times.ttl ? WatchdogState::NoQuorum : WatchdogState::Follower;
+    step.state = facts.now - facts.heard > times.deadtime() ? WatchdogState::NoQuorum
+                                                            : WatchdogState::Follower;
   }
   const bool may_stand = step.state == WatchdogState::Follower && holds && !state.leader &&
                          state.member(self) != nullptr && facts.free_since;

@@ -17,7 +17,7 @@ namespace weir::watchdog {
 using shmem::WatchdogState;
 
 struct LeaseTimes {
-  Milliseconds ttl{3000}; // asked of the store
+  Milliseconds ttl{3000}; // the shortest lease, from which all rights are derived
   Milliseconds keep{500}; // between two requests to prolong it
   // our lease is shorter by that: clocks run differently, and what was begun takes time
   Milliseconds margin{750};
@@ -27,6 +27,12 @@ struct LeaseTimes {
   // after its last renewal the kernel has taken the address away by then
   Milliseconds address_life{2500};
   Milliseconds turn{700}; // who stands behind another in the line for the key gives it that time
+  // What wd_heartbeat_deadtime adds to ttl. It lengthens only waits, never a right to lead, write
+  // or renew the VIP, so members with different values cannot overlap.
+  Milliseconds grace{0};
+
+  // A silent member counts as lost after this time. It is the lease that the store is asked for.
+  Milliseconds deadtime() const { return ttl + grace; }
 };
 
 // Until when a lease may be acted on that was SENT for then and acknowledged, with the TTL that the

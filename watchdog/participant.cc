@@ -42,7 +42,7 @@ void Participant::keep_lease(Monotonic now) {
   kept_ = now;
   if (lease_ == 0) {
     granting_ = true;
-    kv_.grant(settings_.times.ttl, kWithin, [this, sent = now](const LeaseAnswer& answer) {
+    kv_.grant(settings_.times.deadtime(), kWithin, [this, sent = now](const LeaseAnswer& answer) {
       granting_ = false;
       if (answer.ok()) {
         lease_ = answer.lease;
@@ -354,6 +354,10 @@ Monotonic Participant::in_touch_until() const {
 
 bool Participant::has_quorum() const {
   return heard_ != Monotonic{} && owner_.now() - heard_ <= settings_.times.ttl;
+}
+
+bool Participant::has_lost_quorum() const {
+  return heard_ == Monotonic{} || owner_.now() - heard_ > settings_.times.deadtime();
 }
 
 void Participant::say(const std::string& text) {

@@ -106,6 +106,8 @@ public:
   Revision term() const { return term_; }
   WatchdogState state() const { return step_.state; }
   bool has_quorum() const;
+  // There has been no quorum for the deadtime, or never one.
+  bool has_lost_quorum() const;
   const ClusterState& cluster() const { return cluster_; }
   const ParticipantSettings& settings() const { return settings_; }
 

@@ -81,6 +81,13 @@ Result<int> own_id(std::string_view text, const config::Config& config) {
   return id;
 }
 
+LeaseTimes lease_times(const config::Config& config) {
+  LeaseTimes times;
+  if (config.sources.contains("wd_heartbeat_deadtime"))
+    times.grace = std::max(seconds(config.wd_heartbeat_deadtime), times.ttl) - times.ttl;
+  return times;
+}
+
 ParticipantSettings participant_settings(const config::Config& config, int self,
                                          std::string instance) {
   const config::PgweirConfig& own = config.pgweirs.at(static_cast<std::size_t>(self));
@@ -95,6 +102,7 @@ ParticipantSettings participant_settings(const config::Config& config, int self,
   made.record.wd_port = static_cast<int>(own.wd_port);
   made.record.priority = static_cast<int>(config.wd_priority);
   made.instance = std::move(instance);
+  made.times = lease_times(config);
   made.agreement = {config.failover_when_quorum_exists, config.failover_require_consensus,
                     config.allow_multiple_failover_requests_from_node};
   made.membership = {config.wd_remove_shutdown_nodes, seconds(config.wd_lost_node_removal_timeout),

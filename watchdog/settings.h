@@ -21,6 +21,8 @@ namespace weir::watchdog {
 Result<int> own_id(std::string_view text, const config::Config& config);
 
 // INSTANCE: different at each start.
+// wd_heartbeat_deadtime counts only if it is set, and cannot shorten the default.
+LeaseTimes lease_times(const config::Config& config);
 ParticipantSettings participant_settings(const config::Config& config, int self,
                                          std::string instance);
 MemberSettings member_settings(const config::Config& config, int self);

@@ -68,6 +68,8 @@ void VipArbiter::update_majority(const ClusterState& cluster, const VipFacts& fa
 
 void VipArbiter::update_pair(const ClusterState& cluster, const VipFacts& facts) {
   const Member* peer = cluster.member(1 - self_);
+  if (peer != nullptr && facts.heard != heard_) peer_held_ = peer->record.vip.held;
+  if (holds() || cluster.left.contains(1 - self_)) peer_held_ = false;
   if (peer != nullptr)
     follow_peer(peer->record, cluster.leader && cluster.leader->member == 1 - self_, facts);
   const bool wanted = !facts.yields && (facts.leads || facts.fit);
@@ -134,7 +136,9 @@ void VipArbiter::on_heartbeat(const LockHeartbeat& heartbeat, Monotonic now) {
   }
   session_ = heartbeat.session;
   confirmed_ = heartbeat.sent;
-  established_ = established_ || uptime_ - (now - heartbeat.sent) >= ready_at_;
+  // The server frees the lock of a stalled holder at once, so the grace is waited out here.
+  const Milliseconds grace = peer_held_ ? times_.grace : Milliseconds::zero();
+  established_ = established_ || uptime_ - (now - heartbeat.sent) >= ready_at_ + grace;
 }
 
 Monotonic VipArbiter::lock_until() const {

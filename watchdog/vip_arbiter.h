@@ -96,6 +96,7 @@ private:
   Uptime ready_at_{};
   bool established_ = false; // the wait for the previous holder is over
   Uptime contend_at_{};
+  bool peer_held_ = false; // in a pair: the peer was the last known holder
 
   VipClaim claim_;
   std::int64_t next_ping_;

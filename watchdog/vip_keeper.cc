@@ -15,6 +15,14 @@ constexpr Milliseconds kLastErrorSent{100};
 constexpr Milliseconds kClientsSurvive{5000};
 constexpr Milliseconds kSuccessorLimit{2000};
 
+// During the grace the VIP returns here, unless another member has it.
+Milliseconds clients_survive(const Participant& participant) {
+  const bool moved = std::ranges::any_of(participant.cluster().members, [&](const auto& one) {
+    return one.first != participant.settings().self && one.second.record.vip.held;
+  });
+  return moved ? kClientsSurvive : kClientsSurvive + participant.settings().times.grace;
+}
+
 } // namespace
 
 VipKeeper::VipKeeper(EventLoop& loop, process::RoleContext& context, Participant& participant,
@@ -50,7 +58,7 @@ void VipKeeper::update(VipFacts facts) {
   apply();
   if (held()) {
     held_at_ = facts.now;
-  } else if (held_at_ != Monotonic{} && facts.now - held_at_ > kClientsSurvive) {
+  } else if (held_at_ != Monotonic{} && facts.now - held_at_ > clients_survive(participant_)) {
     held_at_ = {};
     close_clients(Milliseconds::zero());
   }

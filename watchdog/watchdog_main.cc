@@ -64,7 +64,8 @@ class Watchdog {
 public:
   explicit Watchdog(process::RoleContext& context)
       : context_(context), config_(context.config), board_(context.mapping->watchdog()),
-        pair_(is_pair(*config_)), gate_(context, isolation_mode(*config_)) {}
+        pair_(is_pair(*config_)), grace_(lease_times(*config_).grace),
+        gate_(context, isolation_mode(*config_), grace_) {}
 
   int run() {
     log::configure(config::log_settings(*config_));
@@ -72,6 +73,9 @@ public:
       log::error("{}", adopted.error().one_line());
       return 1;
     }
+    if (config_->sources.contains("wd_heartbeat_deadtime"))
+      log::info("watchdog: wd_heartbeat_deadtime is {} s: a silent member is lost after {} s",
+                config_->wd_heartbeat_deadtime, lease_times(*config_).deadtime().count() / 1000);
     on_wake_.watch_read(loop_, context_.wakes->at(process::RoleContext::kWatchdogWake).fd(),
                         [this] {
                           context_.wakes->at(process::RoleContext::kWatchdogWake).drain();
@@ -253,8 +257,9 @@ private:
     pgweir_->list_backends(std::move(pids));
   }
 
-  static bool is_old(std::int64_t beat_ms) {
-    return beat_ms != 0 && monotonic_milliseconds(monotonic_now()) - beat_ms > kFrozenMs;
+  bool is_old(std::int64_t beat_ms) const {
+    return beat_ms != 0 &&
+           monotonic_milliseconds(monotonic_now()) - beat_ms > kFrozenMs + grace_.count();
   }
 
   // One that stands still carries out no decision: the others must not wait for it, nor its
@@ -383,7 +388,8 @@ private:
       next.known_by_all =
           std::min(agreed_.serial, known_by_all(cluster, pgweir_->settings().agreement));
       next.has_address = vip_->held();
-      next.alone = pair_ && (!pgweir_->has_quorum() || cluster.member(1 - next.self) == nullptr);
+      next.alone =
+          pair_ && (pgweir_->has_lost_quorum() || cluster.member(1 - next.self) == nullptr);
       next.pause_stamp = cluster.pause_stamp;
       tell_pgweirs(cluster, next);
       for (std::size_t id = 0; id < next.nodes.size(); ++id) {
@@ -444,6 +450,7 @@ private:
   EventLoop loop_;
   security::ServiceCredentials credentials_;
   const bool pair_;
+  const Milliseconds grace_; // see LeaseTimes
   WriteGate gate_;
   std::unique_ptr<EtcdMember> member_; // null: the store is somebody else's
   std::unique_ptr<EtcdClient> store_;

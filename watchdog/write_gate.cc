@@ -25,8 +25,8 @@ std::string_view passage_text(Passage passage) {
 
 } // namespace
 
-WriteGate::WriteGate(process::RoleContext& context, IsolationMode mode)
-    : context_(context), mode_(mode), last_touch_(lease_clock()) {}
+WriteGate::WriteGate(process::RoleContext& context, IsolationMode mode, Milliseconds grace)
+    : context_(context), mode_(mode), grace_(grace), last_touch_(lease_clock()) {}
 
 void WriteGate::use_store(EventLoop& loop, std::vector<StorePlace> places) {
   probe_ = std::make_unique<StoreProbe>(loop, std::move(places), kProbeEvery);
@@ -47,8 +47,9 @@ void WriteGate::update(const Participant* participant, Outlook outlook) {
     if (publish(until, Passage::Held)) log::info("this pgweir is in touch with the others");
     return;
   }
+  const auto lost = std::chrono::duration_cast<Milliseconds>(now - last_touch_);
   const Passage next =
-      passage(mode_, std::chrono::duration_cast<Milliseconds>(now - last_touch_), outlook);
+      passage(mode_, lost - std::clamp(lost, Milliseconds::zero(), grace_), outlook);
   // An etcd that comes back needs a moment, during which writes wait instead of failing.
   if (next == Passage::All) last_touch_ = now;
   if (publish({}, next))

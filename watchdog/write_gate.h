@@ -12,7 +12,8 @@ namespace weir::watchdog {
 
 class WriteGate {
 public:
-  WriteGate(process::RoleContext& context, IsolationMode mode);
+  // Writes wait `grace` longer before `mode` takes effect.
+  WriteGate(process::RoleContext& context, IsolationMode mode, Milliseconds grace);
 
   // The endpoints of etcd, which are probed while it is silent.
   void use_store(EventLoop& loop, std::vector<StorePlace> places);
@@ -32,6 +33,7 @@ private:
 
   process::RoleContext& context_;
   const IsolationMode mode_;
+  const Milliseconds grace_;
   std::unique_ptr<StoreProbe> probe_;
   Monotonic last_touch_;
   Monotonic store_down_{};

@@ -89,8 +89,9 @@ void World::start(Machine& machine) {
   settings.instance = std::to_string(random_.next());
   settings.agreement = plan_.rules;
   settings.times = plan_.times;
+  if (plan_.graces.contains(machine.id)) settings.times.grace = plan_.graces.at(machine.id);
   machine.session_on = -1;
-  machine.arbiter = std::make_unique<VipArbiter>(machine.id, plan_.rules.pair, plan_.times,
+  machine.arbiter = std::make_unique<VipArbiter>(machine.id, plan_.rules.pair, settings.times,
                                                  static_cast<std::int64_t>(machine.life << 32U));
   if (plan_.lone_promoter) settings.agreement.pair = false;
   Participant::Owner owner;

@@ -24,6 +24,7 @@ struct WorldPlan {
   Milliseconds trouble{30000}; // so long things go wrong
   Milliseconds calm{20000};    // then all is well again, and must be found so
   watchdog::LeaseTimes times;
+  std::map<int, Milliseconds> graces; // by machine, instead of times.grace
   watchdog::AgreementRules rules;
   double clock_error = 0.01;  // clocks run differently by up to that part
   bool hasty = false;         // who promotes does not wait until all others know it
