@@ -9,8 +9,7 @@ namespace weir::parent {
 // To the parameter user, if it is set. Security files are read afterwards, as in a reload.
 Status switch_user(const config::Config& config);
 
-// Refuses to run as root. With -R, tells the running instance
-// to wait for its clients and exit, and takes its TCP port, socket file and pid file.
+// Refuses to run as root, or in the background without a pid file.
 Status prepare_as_pgbouncer(const config::Config& config, const Options& options);
 
 } // namespace weir::parent

@@ -17,6 +17,7 @@
 #include "common/process/descriptors.h"
 #include "parent/node_decision.h"
 #include "parent/pid_file.h"
+#include "parent/replacement.h"
 #include "parent/sd_notify.h"
 #include "watchdog/watchdog_main.h"
 
@@ -68,13 +69,13 @@ std::string Server::pid_file() const {
   return config_->resolve_path(config_->pid_file_name);
 }
 
-Status Server::open_sockets() {
+Status Server::open_sockets(pid_t replaced) {
   if (config::nothing_to_serve(*config_))
     return fail(make_fatal(
         sqlstate::kInvalidParameterValue,
         fmt::format("{}: there is no backend node: set backend_hostname0 and backend_port0",
                     config_->file)));
-  if (const pid_t pid = running_pid(pid_file(), true); pid != 0) {
+  if (const pid_t pid = running_pid(pid_file(), true); pid != 0 && pid != replaced) {
     return fail(make_fatal(
         sqlstate::kInternalError,
         fmt::format("pid file \"{}\" found, is another pgweir ({}) running?", pid_file(), pid)));
@@ -84,8 +85,7 @@ Status Server::open_sockets() {
     return fail(
         make_fatal(sqlstate::kInternalError, descriptor_shortage(descriptor_limit_, *config_)));
   warn_of_few_descriptors(descriptor_limit_, *config_);
-  WEIR_TRY(sockets_.open(*config_));
-  if (replaces_) sockets_.protect_files();
+  if (replaced == 0) WEIR_TRY(sockets_.open(*config_));
   WEIR_TRY(pcp_sockets_.open_pcp(*config_));
   if (const Status http = http_sockets_.open_http(*config_); !http)
     log::warning("http_port: {}; no metrics or status page are served there until a restart",
@@ -94,7 +94,9 @@ Status Server::open_sockets() {
 }
 
 Status Server::prepare(const security::Inputs& inputs) {
-  WEIR_TRY(open_sockets());
+  const Result<pid_t> replaced = replaces_ ? find_replaceable(*config_) : 0;
+  if (!replaced) return fail(replaced.error());
+  WEIR_TRY(open_sockets(*replaced));
   WEIR_TRY(log_rotation_.start(*config_));
   if (config_->use_watchdog) {
     const Result<int> id = watchdog::read_own_id(*config_);
@@ -154,6 +156,11 @@ Status Server::prepare(const security::Inputs& inputs) {
   if (consent_->used())
     supervisor_->set_last_act(
         [this](std::function<void()> done) { consent_->leave(std::move(done)); });
+  if (*replaced != 0) {
+    WEIR_TRY(replace_instance(*replaced, *config_));
+    WEIR_TRY(sockets_.open(*config_));
+  }
+  if (replaces_) sockets_.protect_files();
   return {};
 }
 

@@ -45,7 +45,8 @@ public:
   int run();
 
 private:
-  Status open_sockets();
+  // `replaced`: the instance that still has the clients' sockets, with -R; otherwise 0.
+  Status open_sockets(pid_t replaced);
   void prepare_failover();
   void watch_signals();
   void drain();
