@@ -9,9 +9,9 @@
 
 namespace weir::parent {
 
-int daemonize() {
+int daemonize(int kept) {
   // Nothing of who started us: a lock or a pipe of theirs would be held as long as we live.
-  ::closefrom(3);
+  ::closefrom(3 + kept);
   int ends[2];
   if (::pipe2(ends, O_CLOEXEC) != 0) std::exit(1);
   const pid_t pid = ::fork();

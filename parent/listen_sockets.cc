@@ -41,7 +41,16 @@ bool answers(const sockaddr_un& address) {
 
 ListenSockets::~ListenSockets() = default;
 
+void ListenSockets::inherit(std::vector<process::ListenSocket> sockets) {
+  sockets_ = std::move(sockets);
+  inherited_ = !sockets_.empty();
+}
+
 Status ListenSockets::open(const config::Config& config) {
+  if (inherited_) {
+    apply_tcp_parameters(config);
+    return {};
+  }
   const int backlog = static_cast<int>(
       config.listen_backlog > 0
           ? config.listen_backlog

@@ -15,6 +15,9 @@ namespace weir::parent {
 
 class ListenSockets {
 public:
+  // Sockets of systemd. If there are any, open() opens no others, and no file is ever removed.
+  void inherit(std::vector<process::ListenSocket> sockets);
+  bool inherited() const { return inherited_; }
   // Those for clients: all of them or an error that names the one.
   Status open(const config::Config& config);
   // Those for operators, who speak PCP.
@@ -40,6 +43,7 @@ private:
                    int backlog);
 
   std::vector<process::ListenSocket> sockets_;
+  bool inherited_ = false;
   std::vector<std::pair<std::string, ino_t>> files_;
   std::vector<std::pair<std::string, std::string>> spares_; // the second link, and its file
 };

@@ -24,9 +24,9 @@
 #include "parent/pgbouncer_start.h"
 #include "parent/pid_file.h"
 #include "parent/reloader.h"
-#include "parent/sd_notify.h"
 #include "parent/server.h"
 #include "parent/state_directory.h"
+#include "parent/systemd.h"
 #include "watchdog/settings.h"
 #include "watchdog/watchdog_main.h"
 #include "watchdog/witness.h"
@@ -140,15 +140,21 @@ void detach_log(const weir::config::Config& config) {
 
 int run(const weir::config::LoadOutcome& outcome, weir::security::Inputs& inputs,
         const Options& options) {
+  auto activation = weir::parent::take_activation();
+  if (!activation) return exit_status(weir::fail(activation.error()));
+  const int passed = static_cast<int>(activation->sockets.size());
+  if (options.reboot && passed > 0)
+    return exit_status(
+        weir::fail(weir::make_fatal("XX000", "-R does not work with sockets from systemd")));
   auto accepted = load_security(outcome, inputs, options);
   if (!accepted) return exit_status(weir::fail(accepted.error()));
   if (options.as_pgbouncer &&
       exit_status(weir::parent::prepare_as_pgbouncer(*outcome.config, options)) != 0)
     return 1;
   if (options.quiet) weir::log::quiet();
-  const int ready_pipe = options.foreground ? -1 : weir::parent::daemonize();
+  const int ready_pipe = options.foreground ? -1 : weir::parent::daemonize(passed);
   auto settings = accepted->security;
-  weir::parent::Server server(*std::move(accepted), ready_pipe, options);
+  weir::parent::Server server(*std::move(accepted), ready_pipe, options, *std::move(activation));
   if (const weir::Status prepared = server.prepare(inputs); !prepared) {
     std::fprintf(stderr, "pgweir: %s\n", prepared.error().one_line().c_str());
     return 1;
@@ -174,20 +180,27 @@ int run_witness(const weir::config::Config& config, const Options& options) {
     std::fprintf(stderr, "pgweir: %s\n", possible.error().one_line().c_str());
     return 1;
   }
+  // A witness has no clients, so sockets are closed again.
+  const auto watchdog_limit =
+      weir::parent::take_activation().value_or(weir::parent::Activation{}).watchdog;
   const int ready_pipe = options.foreground ? -1 : weir::parent::daemonize();
+  weir::EventLoop loop;
+  weir::parent::SystemdWatchdog systemd_watchdog;
+  systemd_watchdog.start(loop, watchdog_limit);
   weir::parent::LogRotation log_rotation([] {});
   const auto reopen_log = [&] { log_rotation.rotate(config); };
-  const int code = weir::watchdog::run_witness(config, *self, reopen_log, [&](weir::Status begun) {
-    if (begun) begun = log_rotation.start(config);
-    if (begun) begun = weir::parent::write_pid_file(file, ::getpid());
-    if (begun) weir::parent::sd_notify("READY=1");
-    if (!begun) std::fprintf(stderr, "pgweir: %s\n", begun.error().one_line().c_str());
-    if (!options.foreground) detach_log(config);
-    if (ready_pipe < 0) return;
-    if (begun) [[maybe_unused]]
-      const auto written = ::write(ready_pipe, "", 1);
-    ::close(ready_pipe);
-  });
+  const int code =
+      weir::watchdog::run_witness(loop, config, *self, reopen_log, [&](weir::Status begun) {
+        if (begun) begun = log_rotation.start(config);
+        if (begun) begun = weir::parent::write_pid_file(file, ::getpid());
+        if (begun) weir::parent::notify_systemd("READY=1");
+        if (!begun) std::fprintf(stderr, "pgweir: %s\n", begun.error().one_line().c_str());
+        if (!options.foreground) detach_log(config);
+        if (ready_pipe < 0) return;
+        if (begun) [[maybe_unused]]
+          const auto written = ::write(ready_pipe, "", 1);
+        ::close(ready_pipe);
+      });
   ::unlink(file.c_str());
   return code;
 }

@@ -13,7 +13,7 @@
 #include "common/security/reload_channel.h"
 #include "common/shmem/mapping.h"
 #include "parent/passphrase.h"
-#include "parent/sd_notify.h"
+#include "parent/systemd.h"
 #include "watchdog/settings.h"
 #include "watchdog/watchdog_main.h"
 
@@ -67,8 +67,8 @@ void Reloader::request(Done done) {
   requested_again_ = state_.begun != state_.ended;
   if (requested_again_) return;
   answering_ = std::exchange(waiting_, {});
-  sd_notify(fmt::format("RELOADING=1\nMONOTONIC_USEC={}", monotonic_microseconds(monotonic_now()))
-                .c_str());
+  notify_systemd(
+      fmt::format("RELOADING=1\nMONOTONIC_USEC={}", monotonic_microseconds(monotonic_now())));
   state_.begun = context_.reloads->begin_attempt();
   state_.warning.clear();
   report();
@@ -205,7 +205,7 @@ void Reloader::finish(const Status& outcome) {
   report();
   context_.reloads->end_attempt(outcome);
   context_.wakes->at(process::RoleContext::kPcpWake).notify();
-  sd_notify("READY=1");
+  notify_systemd("READY=1");
   for (const Done& done : std::exchange(answering_, {})) done(outcome);
   if (requested_again_) loop_.defer([this] { request(); });
 }

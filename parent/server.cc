@@ -18,7 +18,6 @@
 #include "parent/node_decision.h"
 #include "parent/pid_file.h"
 #include "parent/replacement.h"
-#include "parent/sd_notify.h"
 #include "watchdog/watchdog_main.h"
 
 namespace weir::parent {
@@ -39,25 +38,32 @@ void warn_of_few_descriptors(std::int64_t limit, const config::Config& config) {
   if (!text.empty()) log::warning("{}", text);
 }
 
-void log_start(const config::Config& config, std::int64_t descriptor_limit) {
+void log_start(const config::Config& config, std::int64_t descriptor_limit, bool activated) {
+  if (activated)
+    log::info(
+        "listening on the sockets from systemd instead of the configured addresses and socket directories");
   if (config.log_format != "pgbouncer")
     return log::info("pgweir successfully started. version {}", release_version());
   log::info("kernel file descriptor limit: {0} (hard: {0}); max_client_conn: {1}", descriptor_limit,
             config.max_client_conn);
-  for (const std::string& host : config.listen_addresses)
-    log::info("listening on {}:{}", host == "*" ? "0.0.0.0" : host, config.port);
-  for (const std::string& directory : config.unix_socket_directories)
-    log::info("listening on unix:{}/.s.PGSQL.{}", directory, config.port);
+  if (!activated) {
+    for (const std::string& host : config.listen_addresses)
+      log::info("listening on {}:{}", host == "*" ? "0.0.0.0" : host, config.port);
+    for (const std::string& directory : config.unix_socket_directories)
+      log::info("listening on unix:{}/.s.PGSQL.{}", directory, config.port);
+  }
   log::info("process up: {}, {} child processes", admin::pgbouncer_version(),
             config.num_init_children);
 }
 
 } // namespace
 
-Server::Server(Accepted accepted, int ready_pipe, const Options& options)
+Server::Server(Accepted accepted, int ready_pipe, const Options& options, Activation activation)
     : ready_pipe_(ready_pipe), discard_status_(options.discard_status),
       pgbouncer_signals_(options.as_pgbouncer), drains_(options.drain), replaces_(options.reboot) {
   adopt(std::move(accepted));
+  sockets_.inherit(std::move(activation.sockets));
+  systemd_watchdog_.start(loop_, activation.watchdog);
   descriptor_limit_ = process::raise_descriptor_limit();
   context_.client_capacity = process::client_capacity(descriptor_limit_, config_->num_init_children,
                                                       process::connections_per_client(*config_));
@@ -296,7 +302,7 @@ void Server::run_pooler_command(const shmem::PoolerRequest& request, std::string
   if (applied && request.action == Reload) return reloader_->request(report);
   if (applied && request.action == Shutdown) return stop(StopMode::Immediate);
   if (pooler_.shutting_down() && !was_shutting_down) {
-    sd_notify("STOPPING=1");
+    notify_systemd("STOPPING=1");
     sockets_.close_tcp();
     consent_->hand_over();
     await_shutdown();
@@ -472,8 +478,8 @@ void Server::announce_ready() {
     exit_code_ = 1;
     return stop(StopMode::Immediate);
   }
-  sd_notify("READY=1");
-  log_start(*config_, descriptor_limit_);
+  notify_systemd("READY=1");
+  log_start(*config_, descriptor_limit_, sockets_.inherited());
   if (ready_pipe_ >= 0) {
     [[maybe_unused]] auto n = ::write(ready_pipe_, "", 1);
     ::close(ready_pipe_);
@@ -482,7 +488,7 @@ void Server::announce_ready() {
 }
 
 void Server::stop(StopMode mode) {
-  sd_notify("STOPPING=1");
+  notify_systemd("STOPPING=1");
   log::info("stopping ({})", mode == StopMode::Smart  ? "smart: waiting for clients to leave"
                              : mode == StopMode::Fast ? "fast"
                                                       : "immediate");

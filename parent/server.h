@@ -32,13 +32,14 @@
 #include "parent/stats_log.h"
 #include "parent/stored_state.h"
 #include "parent/supervisor.h"
+#include "parent/systemd.h"
 #include "parent/token_renewer.h"
 
 namespace weir::parent {
 
 class Server {
 public:
-  Server(Accepted accepted, int ready_pipe, const Options& options);
+  Server(Accepted accepted, int ready_pipe, const Options& options, Activation activation);
   // Everything that can go wrong at a start. INPUTS: what the configuration was loaded from.
   Status prepare(const security::Inputs& inputs);
   // Until it is stopped; the exit code.
@@ -112,6 +113,7 @@ private:
   std::optional<TokenRenewer> token_renewer_;
   SignalEvent on_chld_, on_term_, on_int_, on_quit_, on_hup_, on_usr1_, on_usr2_;
   FdEvent on_wake_;
+  SystemdWatchdog systemd_watchdog_;
   Timer tick_;
   Timer draining_;
   Timer shutdown_;

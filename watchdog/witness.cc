@@ -12,14 +12,13 @@
 
 namespace weir::watchdog {
 
-int run_witness(const config::Config& config, int self, const std::function<void()>& reopen_log,
-                const std::function<void(Status)>& begun) {
+int run_witness(EventLoop& loop, const config::Config& config, int self,
+                const std::function<void()>& reopen_log, const std::function<void(Status)>& begun) {
   log::configure(config::log_settings(config));
   log::set_process_name("witness");
   std::signal(SIGPIPE, SIG_IGN);
   std::signal(SIGHUP, SIG_IGN); // nothing here changes without a restart
   std::signal(SIGUSR2, SIG_IGN);
-  EventLoop loop;
   EtcdMember member(loop, member_settings(config, self));
   const Status started = member.start();
   begun(started);

@@ -4,6 +4,7 @@
 
 #include <functional>
 
+#include "common/base/event_loop.h"
 #include "common/base/result.h"
 
 namespace weir::config {
@@ -13,7 +14,7 @@ struct Config;
 namespace weir::watchdog {
 
 // Until SIGTERM, SIGINT or SIGQUIT; the exit code. SELF: of pgpool_node_id. BEGUN: once it runs.
-int run_witness(const config::Config& config, int self, const std::function<void()>& reopen_log,
-                const std::function<void(Status)>& begun);
+int run_witness(EventLoop& loop, const config::Config& config, int self,
+                const std::function<void()>& reopen_log, const std::function<void(Status)>& begun);
 
 } // namespace weir::watchdog

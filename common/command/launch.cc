@@ -4,11 +4,14 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <array>
 #include <boost/asio/io_context.hpp>
 #include <boost/process/v2/posix/default_launcher.hpp>
 #include <boost/process/v2/process.hpp>
 #include <csignal>
 #include <exception>
+#include <string_view>
 #include <vector>
 
 namespace weir::command {
@@ -53,6 +56,22 @@ struct InChild {
   }
 };
 
+// A program that finds systemd's variables would report its own state as that of pgweir.
+std::vector<const char*> command_environment() {
+  constexpr std::array<std::string_view, 6> kOfSystemd{
+      "NOTIFY_SOCKET=",  "LISTEN_PID=",   "LISTEN_FDS=",
+      "LISTEN_FDNAMES=", "WATCHDOG_PID=", "WATCHDOG_USEC="};
+  std::vector<const char*> kept;
+  for (char** entry = environ; *entry != nullptr; ++entry) {
+    const auto is_named = [entry](std::string_view name) {
+      return std::string_view(*entry).starts_with(name);
+    };
+    if (std::ranges::none_of(kOfSystemd, is_named)) kept.push_back(*entry);
+  }
+  kept.push_back(nullptr);
+  return kept;
+}
+
 } // namespace
 
 Launched launch(const std::string& line, Descriptors descriptors) {
@@ -65,7 +84,9 @@ Launched launch(const std::string& line, Descriptors descriptors) {
   try {
     boost::asio::io_context context; // the library wants one; nothing runs on it
     v2::error_code error;
+    const std::vector<const char*> environment = command_environment();
     v2::posix::default_launcher launcher;
+    launcher.env = environment.data();
     auto process = launcher(context.get_executor(), error, "/bin/sh",
                             std::vector<std::string>{"-c", line}, InChild{descriptors});
     if (error) {
