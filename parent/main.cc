@@ -22,6 +22,7 @@
 #include "parent/passphrase.h"
 #include "parent/password_key.h"
 #include "parent/pgbouncer_start.h"
+#include "parent/pgpool_paths.h"
 #include "parent/pid_file.h"
 #include "parent/reloader.h"
 #include "parent/server.h"
@@ -72,6 +73,12 @@ weir::Result<weir::parent::Accepted> load_security(const weir::config::LoadOutco
 
 bool is_witness(const weir::config::Config& config) {
   return config.use_watchdog && config.wd_role == "witness";
+}
+
+std::shared_ptr<const weir::config::Config> with_debian_paths(weir::config::Config config) {
+  weir::parent::use_debian_paths(
+      config, [](const std::string& path) { return ::access(path.c_str(), W_OK) == 0; });
+  return std::make_shared<const weir::config::Config>(std::move(config));
 }
 
 // Moves an unset work_dir to a persistent place. As an override it also survives reloads.
@@ -227,6 +234,7 @@ int main(int argc, char** argv, char** envp) {
     print_errors(outcome);
     return 1;
   }
+  outcome.config = with_debian_paths(*outcome.config);
   const bool starts = options.action == Options::Action::Run;
   weir::Status usable;
   if (starts || options.action == Options::Action::CheckConfig ||

@@ -11,6 +11,7 @@
 #include "common/config/environment.h"
 #include "parent/password_key.h"
 #include "parent/pgbouncer_options.h"
+#include "parent/pgpool_paths.h"
 
 namespace weir::parent {
 namespace {
@@ -152,6 +153,11 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments, std::stri
   } catch (const CLI::ParseError& error) {
     parsed.error = error.what();
     return parsed;
+  }
+  if (app.get_option("-f")->count() == 0) {
+    options.config_file = default_config_file(program, kDefaultFile, [](const std::string& path) {
+      return ::access(path.c_str(), F_OK) == 0;
+    });
   }
   options.stop_mode = given.mode[0];
   if (!given.dialect.empty())
