@@ -39,6 +39,7 @@ constexpr std::int64_t kLeastStale = 5000; // ms
 DelayLimit delay_limit_of(const config::Config& config) {
   DelayLimit limit;
   if (config.backend_clustering_mode != "streaming_replication") return limit;
+  if (config.sr_check_period == 0) return limit; // turns the check off, as in Pgpool-II
   limit.bytes = config.delay_threshold;
   limit.milliseconds = config.delay_threshold_by_time;
   limit.stale_after = std::max(kLeastStale, kStalePeriods * 1000 * config.sr_check_period);

@@ -207,16 +207,12 @@ TEST_F(DelayTest, an_idle_primary_never_looks_lagging) {
   EXPECT_EQ(weir.log().find("is behind", before), std::string::npos);
 }
 
-TEST_F(DelayTest, an_unknown_delay_keeps_reads_away) {
+TEST_F(DelayTest, a_period_of_zero_turns_the_threshold_off) {
   Pgweir weir(cluster_, settings({{"delay_threshold", "1GB"}, {"sr_check_period", "0"}}));
   Connection client(weir.conninfo());
-  for (int i = 0; i < 10; ++i) EXPECT_EQ(weir.node_of(client, kRead), 0);
+  EXPECT_TRUE(weir.reaches_standby(client, kRead));
   EXPECT_EQ(shown(client, 1, "replication_delay"), "unknown");
-  EXPECT_NE(shown(client, 1, "reason").find("not known"), std::string::npos);
   EXPECT_TRUE(weir.logged("sr_check_period is 0"));
-  weir.set("sr_check_period", "1");
-  weir.reload();
-  EXPECT_TRUE(wait_until([&] { return weir.node_of(client, kRead) > 0; }));
 }
 
 TEST(Algorithms, least_connections_evens_out_the_sessions) {
