@@ -2,6 +2,7 @@
 // changes and a one-second tick. Nothing in a subfolder includes it.
 #pragma once
 
+#include "child/backend/role_finder.h"
 #include "child/balancer.h"
 #include "child/cancel_desk.h"
 #include "child/console/node_asker.h"
@@ -90,10 +91,11 @@ private:
 
   AccessCache access_{runtime_, cluster_};
   DetachedCancels detached_cancels_{backend_services_, [this] { maybe_exit(); }};
-  const PoolServices pool_services_{backend_services_, rows_, logins_, access_, siblings_};
+  const PoolServices pool_services_{backend_services_, rows_, logins_, access_, siblings_, roles_};
   BackendCache backends_{pool_services_};
 
   ServiceClient service_client_{backend_services_};
+  RoleFinder roles_{backend_services_, service_client_};
   LookupMonitor lookup_monitor_{backend_services_, service_client_};
   AuthThreads auth_threads_{ThreadPool(loop()), ThreadPool(loop()), ThreadPool(loop())};
   PendingLogins pending_logins_{rows_};

@@ -1,5 +1,6 @@
 #include "health/health_main.h"
 
+#include <algorithm>
 #include <csignal>
 #include <utility>
 #include <vector>
@@ -48,6 +49,7 @@ public:
       sampler_.update();
       hints();
       looks();
+      take_reports();
       look_after_orphans();
     });
     orphans_timer_.set(loop_, [this] { look_after_orphans(); });
@@ -64,6 +66,7 @@ private:
     std::uint64_t suspicions = 0;
     std::uint64_t looks = 0;
     ledger::OtherClients others;
+    bool lacks_position = false; // its check could not read the WAL position
   };
 
   // A new tls_ makes the probes reconnect, so it is replaced only if it differs.
@@ -107,7 +110,29 @@ private:
       if (exists) node.watch->tick();
     }
     sampler_.update();
+    take_reports();
     look_after_orphans();
+    warn_of_missing_positions();
+  }
+
+  void take_reports() {
+    for (std::size_t id = 0; id < nodes_.size(); ++id) {
+      if (nodes_[id].watch != nullptr)
+        nodes_[id].watch->take_report(
+            context_.mapping->server_reports().latest(static_cast<int>(id)));
+    }
+  }
+
+  // Once, until all positions are available again.
+  void warn_of_missing_positions() {
+    const bool no_login = shmem::has_client_roles(nodes_seen_);
+    const bool missing = no_login || std::ranges::any_of(nodes_, &Watched::lacks_position);
+    if (std::exchange(warned_of_positions_, missing) || !missing) return;
+    if (no_login)
+      log::warning("no health check can log in, so roles come from backend_flag and from clients' "
+                   "connections, and no standby is promoted: set a working sr_check_user");
+    if (const std::string text = missing_positions_message(*config_); !text.empty())
+      log::warning("{}", text);
   }
 
   void arm_tick() {
@@ -135,7 +160,8 @@ private:
   }
 
   std::optional<ServerLogin> sampler_login(const shmem::NodeView& view, int node) const {
-    if (!security::knows_roles(*config_) || std::cmp_greater_equal(node, config_->backends.size()))
+    if (!security::knows_roles(*config_) || shmem::has_client_roles(view) ||
+        std::cmp_greater_equal(node, config_->backends.size()))
       return std::nullopt;
     return security::service_login(*config_, view, node,
                                    {security_, tls_, security::TokenSource::of(context_)},
@@ -206,13 +232,13 @@ private:
         own ? backend.health_check_password : config_->sr_check_password,
         own ? backend.health_check_database : config_->sr_check_database);
     targets.fresh.login_only = true;
+    targets.fresh.identifies = security::knows_roles(*config_) && id != nodes_seen_.primary;
     kept.replication = replication_.wants_rows(id);
     kept.pids = orphans_.pids(id);
     kept.end = orphans_.overdue(id);
-    if (kept.user.empty() && !std::exchange(warned_, true)) {
-      log::warning(
-          "neither sr_check_user nor health_check_user is set: roles of the nodes cannot be found out");
-    }
+    if (kept.user.empty() && !std::exchange(warned_, true))
+      log::warning("neither sr_check_user nor health_check_user is set: health checks only test "
+                   "whether a server accepts connections");
     return targets;
   }
 
@@ -225,6 +251,7 @@ private:
     policy.rules.shutdown_is_failure = config_->failover_on_backend_shutdown;
     policy.times.period = std::chrono::seconds(backend.health_check_period);
     policy.times.retry_delay = std::chrono::seconds(backend.health_check_retry_delay);
+    policy.is_primary = id == nodes_seen_.primary;
     return policy;
   }
 
@@ -247,6 +274,8 @@ private:
   void told(int id, const ProbeAnswer& answer, shmem::Observation& seen) {
     orphans_.answered(id, answer);
     if (answer.answer == shmem::Answer::Ok) {
+      const std::uint64_t position = answer.in_recovery == 1 ? answer.replayed : answer.lsn;
+      nodes_[static_cast<std::size_t>(id)].lacks_position = position == 0 && !answer.errors.empty();
       ledger::OtherClients& others = nodes_[static_cast<std::size_t>(id)].others;
       if (answer.clients >= 0)
         others.saw(answer.clients - context_.ledger->leased_on(id),
@@ -256,7 +285,7 @@ private:
       if (answer.max_connections > 0)
         seen.reserved_connections = answer.reserved_connections + seen.other_clients;
     }
-    const bool ask_primary = replication_.answered(*config_, id, answer);
+    const bool ask_primary = replication_.answered(*config_, id, answer, seen.several_servers);
     seen.replication_state.assign(replication_.row(id).state);
     seen.sync_state.assign(replication_.row(id).sync_state);
     // When this turn is over: the probe whose answer this is may be the primary's own.
@@ -280,6 +309,7 @@ private:
   Timer tick_;
   Timer orphans_timer_;
   bool warned_ = false;
+  bool warned_of_positions_ = false;
   mutable bool warned_secret_ = false;
 };
 

@@ -27,7 +27,9 @@ bool ended_all(Finding finding) {
 bool is_news(const shmem::Observation& a, const shmem::Observation& b) {
   return a.belief != b.belief || a.saturated != b.saturated || a.gone != b.gone ||
          a.in_recovery != b.in_recovery || a.receiver != b.receiver || a.timeline != b.timeline ||
-         a.system != b.system || a.port != b.port || a.hostname.view() != b.hostname.view() ||
+         a.reported_in_recovery != b.reported_in_recovery ||
+         a.reported_started_at != b.reported_started_at || a.system != b.system ||
+         a.port != b.port || a.hostname.view() != b.hostname.view() ||
          a.address.view() != b.address.view() || a.text.view() != b.text.view();
 }
 
@@ -39,6 +41,11 @@ NodeWatch::NodeWatch(EventLoop& loop, shmem::Observations& observations, int nod
       fresh_(loop, [this](const ProbeAnswer& answer) { fresh_answered(answer); }) {
   next_.set(loop, [this] { check(); });
   second_look_.set(loop, [this] { look(); });
+  reconnect_.set(loop, [this] {
+    if (!kept_.idle()) return;
+    kept_.close();
+    check_soon();
+  });
   shmem::CheckCounts counts;
   if (observations.read_checks(node, counts)) tally_ = CheckTally(counts);
 }
@@ -114,6 +121,8 @@ void NodeWatch::begin_anew(const ProbeTarget& target, bool moved) {
   kept_.close();
   fresh_.close();
   health_ = {};
+  servers_ = {};
+  reports_since_ms_ = now_ms();
   seen_ = {};
   const bool first = published_.port == 0 && !moved;
   shmem::Observation last;
@@ -148,6 +157,16 @@ void NodeWatch::check_soon() {
   if (seen_.port != 0) next_.arm(Milliseconds::zero());
 }
 
+void NodeWatch::take_report(const shmem::ServerReport& report) {
+  if (seen_.port == 0 || report.asked_at < reports_since_ms_) return;
+  if (std::exchange(reports_since_ms_, report.asked_at) != report.asked_at)
+    servers_.sighted(report.server, report.asked_at, monotonic_milliseconds(monotonic_now()));
+  if (seen_.in_recovery >= 0) return;
+  seen_.reported_in_recovery = report.in_recovery ? 1 : 0;
+  seen_.reported_started_at = report.server;
+  if (is_news(seen_, published_)) publish();
+}
+
 void NodeWatch::check() {
   const Targets targets = current_targets();
   if (targets.kept.address.empty()) return unresolved();
@@ -173,6 +192,7 @@ void NodeWatch::kept_answered(const ProbeAnswer& answer) {
   if (good) {
     store_role_and_position(answer);
     store_receiver(answer);
+    count_servers(answer);
     log_query_errors(answer.errors);
   }
   owner_.told(answer, seen_);
@@ -237,6 +257,25 @@ void NodeWatch::store_receiver(const ProbeAnswer& answer) {
   seen_.segment_bytes = answer.segment_bytes;
 }
 
+void NodeWatch::count_servers(const ProbeAnswer& answer) {
+  servers_.checked(seen_.started_at, monotonic_milliseconds(answer.asked),
+                   monotonic_milliseconds(answer.answered));
+  const bool several = servers_.has_several(now_ms());
+  seen_.several_servers = several && answer.in_recovery == 1;
+  if (!several || answer.in_recovery != 0) return;
+  servers_ = {};
+  // A reader endpoint has led to the primary for lack of standbys, and now has one.
+  if (!owner_.policy().is_primary) reconnect_.arm(Milliseconds::zero());
+}
+
+// For a node that is up.
+std::string_view NodeWatch::warning() const {
+  if (seen_.several_servers)
+    return "its address leads to several servers; reads that depend on replication lag may go "
+           "elsewhere: give each standby its own node";
+  return query_errors_.empty() ? std::string_view() : query_errors_.front();
+}
+
 void NodeWatch::log_query_errors(const std::vector<std::string>& errors) {
   for (const std::string& error : errors) {
     if (std::ranges::count(query_errors_, error) == 0) log::warning("node {}: {}", node_, error);
@@ -247,6 +286,8 @@ void NodeWatch::log_query_errors(const std::vector<std::string>& errors) {
 
 void NodeWatch::fresh_answered(const ProbeAnswer& answer) {
   note_address(answer);
+  servers_.sighted(answer.started_at, monotonic_milliseconds(answer.asked),
+                   monotonic_milliseconds(monotonic_now()));
   const bool answers = kept_.idle() || (kept_.unanswered_since() && !late_);
   if (answers && answer.answer == shmem::Answer::Saturated) {
     full_ = answer;
@@ -286,6 +327,11 @@ void NodeWatch::learn(Kept kept, const ProbeAnswer* fresh, std::optional<Monoton
       health_.finding == Finding::Full ||
       (health_.belief == shmem::Belief::Doubtful && health_.finding == Finding::Closed);
   seen_.gone = health_.belief != shmem::Belief::Up && ended_all(health_.finding);
+  if (seen_.gone || health_.belief == shmem::Belief::Down) { // it may return in another role
+    seen_.reported_in_recovery = -1;
+    seen_.reported_started_at = 0;
+    reports_since_ms_ = now_ms();
+  }
   if (fresh != nullptr) {
     seen_.answer = fresh->answer;
   } else if (kept == Kept::Silent) {
@@ -299,7 +345,7 @@ void NodeWatch::learn(Kept kept, const ProbeAnswer* fresh, std::optional<Monoton
     if (last_fresh_ == shmem::Answer::BadCredentials || last_fresh_ == shmem::Answer::Error) {
       seen_.text.assign(fmt::format("{}: {}", answer_text(last_fresh_), last_text_));
     } else {
-      seen_.text.assign(query_errors_.empty() ? std::string() : query_errors_.front());
+      seen_.text.assign(warning());
     }
   }
   publish();

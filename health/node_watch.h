@@ -12,11 +12,13 @@
 
 #include "common/base/event.h"
 #include "common/shmem/observations.h"
+#include "common/shmem/server_reports.h"
 #include "health/check_schedule.h"
 #include "health/check_tally.h"
 #include "health/judge.h"
 #include "health/node_addresses.h"
 #include "health/probe.h"
+#include "health/server_tracker.h"
 
 namespace weir::health {
 
@@ -32,6 +34,7 @@ public:
   struct Policy {
     Rules rules;
     CheckTimes times;
+    bool is_primary = false; // in the node table
   };
   struct Owner {
     // As the configuration has it now.
@@ -60,6 +63,8 @@ public:
   void hint();
   // Its settings have changed.
   void check_soon();
+  // The latest report of another connection. It may be the same as in the last call.
+  void take_report(const shmem::ServerReport& report);
 
 private:
   // The owner's targets with their addresses. Adopts a changed host, port or list of addresses.
@@ -70,6 +75,8 @@ private:
   void kept_answered(const ProbeAnswer& answer);
   void store_role_and_position(const ProbeAnswer& answer);
   void store_receiver(const ProbeAnswer& answer);
+  void count_servers(const ProbeAnswer& answer);
+  std::string_view warning() const;
   void log_query_errors(const std::vector<std::string>& errors);
   void fresh_answered(const ProbeAnswer& answer);
   // ASKED: when the question was sent over the kept connection that this is about.
@@ -88,8 +95,11 @@ private:
   Probe fresh_;
   Timer next_;
   Timer second_look_; // at a new WAL receiver
+  Timer reconnect_;   // of kept_
   NodeHealth health_;
   CheckTally tally_;
+  ServerTracker servers_;
+  std::int64_t reports_since_ms_ = 0; // a report from before this time is outdated
   shmem::Observation seen_;
   shmem::Observation published_;
   shmem::Answer last_fresh_ = shmem::Answer::None;

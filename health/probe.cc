@@ -10,6 +10,7 @@
 #include <cstring>
 #include <utility>
 
+#include "common/base/server_identity.h"
 #include "common/base/service_settings.h"
 #include "common/base/unique_fd.h"
 #include "health/judge.h"
@@ -44,6 +45,7 @@ ServerError error_of(const PGresult* result) {
 
 Probe::Probe(EventLoop& loop, Done done) : loop_(loop), done_(std::move(done)), token_(loop) {
   deadline_.set(loop, [this] {
+    if (state_ == State::Identifying) return logged_in();
     ProbeAnswer answer;
     answer.answer = shmem::Answer::Silent;
     answer.fresh = !(state_ == State::Asking && reused_);
@@ -148,17 +150,16 @@ void Probe::poll() {
   case PGRES_POLLING_WRITING: return watch(true);
   case PGRES_POLLING_OK:
     if (target_.tokens) token_.accepted();
-    if (target_.login_only) {
-      ProbeAnswer answer;
-      answer.answer = shmem::Answer::Ok;
-      answer.fresh = true;
-      close();
-      return finish(std::move(answer));
-    }
-    queries_.connected();
+    if (target_.login_only && !target_.identifies) return logged_in();
     PQsetnonblocking(connection_.get(), 1);
     PQsetNoticeProcessor(
         connection_.get(), [](void*, const char*) {}, nullptr);
+    if (target_.login_only) {
+      state_ = State::Identifying;
+      asked_ = monotonic_now();
+      return send(std::string(kIdentityQuery));
+    }
+    queries_.connected();
     return set_up();
   default: return connect_failed();
   }
@@ -196,6 +197,19 @@ void Probe::connect_failed() {
                              PQconnectionUsedPassword(connection_.get()) != 0;
   close();
   if (rejects_token && token_.may_replace()) return replace_token(std::move(answer));
+  finish(std::move(answer));
+}
+
+// Ends a check that only logs in. It has succeeded, whatever became of the identity query.
+void Probe::logged_in() {
+  ProbeAnswer answer;
+  answer.answer = shmem::Answer::Ok;
+  answer.fresh = true;
+  answer.asked = asked_;
+  const PGresult* identity = results_.empty() ? nullptr : results_.back().get();
+  if (PQntuples(identity) == 1 && PQnfields(identity) == 2)
+    answer.started_at = parse_server_id(PQgetvalue(identity, 0, 1));
+  close();
   finish(std::move(answer));
 }
 
@@ -237,6 +251,7 @@ void Probe::on_ready() {
     if (result == nullptr) break;
     results_.emplace_back(result);
   }
+  if (state_ == State::Identifying) return logged_in();
   const auto is_set = [](auto& one) { return PQresultStatus(one.get()) == PGRES_COMMAND_OK; };
   if (state_ == State::SettingUp && alive && !results_.empty() &&
       std::ranges::all_of(results_, is_set)) {
@@ -290,6 +305,7 @@ void Probe::ask_details() {
 
 // The connection has ended, or the server has not returned its role.
 void Probe::query_failed() {
+  if (state_ == State::Identifying) return logged_in();
   const ServerError error = results_.empty() ? ServerError{} : error_of(results_.back().get());
   close();
   // The kept connection has failed, which proves nothing: only a fresh connect tells.

@@ -27,6 +27,7 @@ struct ProbeTarget : security::ServiceLogin {
   Milliseconds connect_timeout{10000};
   Milliseconds query_timeout{20000};
   bool login_only = false;        // nothing is asked, and the connection is closed
+  bool identifies = false;        // with login_only: first read `started_at`, if that is possible
   bool replication = false;       // ask for pg_stat_replication too
   std::vector<std::int32_t> pids; // which of these server processes live
   // Those that are to be ended, and since when (ms ago) they should be gone: one that began later
@@ -100,11 +101,11 @@ public:
   // A new connection is being tried.
   bool connecting() const {
     return state_ == State::Connecting || state_ == State::Bare || state_ == State::SettingUp ||
-           (state_ == State::Asking && !reused_);
+           state_ == State::Identifying || (state_ == State::Asking && !reused_);
   }
 
 private:
-  enum class State { Closed, Connecting, Bare, SettingUp, Idle, Asking };
+  enum class State { Closed, Connecting, Bare, Identifying, SettingUp, Idle, Asking };
   struct Finish {
     void operator()(PGconn* connection) const { PQfinish(connection); }
     void operator()(PGresult* result) const { PQclear(result); }
@@ -116,6 +117,7 @@ private:
   void connect_to_address();
   void connect_bare();
   void poll();
+  void logged_in();
   void set_up();
   void query();
   void on_ready();

@@ -34,6 +34,19 @@ std::string delay_message(const config::Config& config, int node, int primary,
                      node, behind, primary);
 }
 
+std::string missing_positions_message(const config::Config& config) {
+  if (config.backend_clustering_mode != "streaming_replication" || config.backends.size() < 2 ||
+      !config.load_balance_mode)
+    return {};
+  std::string text = "WAL positions are unavailable: a client that has written may read only on "
+                     "the primary from then on, unless causal_reads is off";
+  const bool has_threshold = config.delay_threshold > 0 || config.delay_threshold_by_time > 0;
+  if (has_threshold && config.sr_check_period > 0 && config.replication_delay_source_cmd.empty())
+    text += "; a standby of unknown lag gets no reads while delay_threshold or "
+            "delay_threshold_by_time is set";
+  return text;
+}
+
 void Replication::tick(const config::Config& config, int primary, Monotonic now) {
   if (primary != primary_) {
     primary_ = primary;
@@ -84,7 +97,8 @@ void Replication::command_told(const config::Config& config, const std::vector<i
   for (std::size_t i = 0; i < nodes.size(); ++i) publish(config, {nodes[i], {-1, delays[i], now}});
 }
 
-bool Replication::answered(const config::Config& config, int node, const ProbeAnswer& answer) {
+bool Replication::answered(const config::Config& config, int node, const ProbeAnswer& answer,
+                           bool several_servers) {
   if (answer.answer != shmem::Answer::Ok || answer.in_recovery < 0 || primary_ < 0) return false;
   const auto index = static_cast<std::size_t>(node);
   const std::int64_t asked = monotonic_microseconds(answer.asked);
@@ -97,6 +111,10 @@ bool Replication::answered(const config::Config& config, int node, const ProbeAn
          meter_.primary_answered(answer.lsn, asked, came, replay_lag))
       publish(config, measured);
     return meter_.waiting();
+  }
+  if (several_servers && config.replication_delay_source_cmd.empty()) {
+    observations_.publish_delay(node, {});
+    return false;
   }
   if (node == primary_ || answer.in_recovery != 1 || !due_.at(index)) return false;
   due_.at(index) = false;

@@ -28,8 +28,9 @@ public:
   void tick(const config::Config& config, int primary, Monotonic now);
 
   // A node has answered. True: the primary shall be asked once more, for a standby's sample to be
-  // compared with.
-  bool answered(const config::Config& config, int node, const ProbeAnswer& answer);
+  // compared with. `several_servers`: the node's other servers may lag more, so its lag is unknown.
+  bool answered(const config::Config& config, int node, const ProbeAnswer& answer,
+                bool several_servers);
 
   // The primary is asked for pg_stat_replication now.
   bool wants_rows(int node) const { return node == primary_ && meter_.waiting(); }
@@ -58,5 +59,8 @@ private:
 // Pure.
 std::string delay_message(const config::Config& config, int node, int primary,
                           const shmem::ReplicationDelay& delay);
+
+// What it means for reads that WAL positions cannot be read; empty if nothing.
+std::string missing_positions_message(const config::Config& config);
 
 } // namespace weir::health

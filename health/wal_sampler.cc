@@ -5,6 +5,7 @@
 
 #include "common/base/log.h"
 #include "common/base/lsn.h"
+#include "common/base/sqlstate.h"
 
 namespace weir::health {
 namespace {
@@ -14,6 +15,7 @@ constexpr std::int64_t kBusyPeriod = 5;
 constexpr std::int64_t kUnawaitedPeriod = 50;
 constexpr std::int64_t kLaggingPeriod = 100;
 constexpr std::int64_t kIdlePeriod = 1000;
+constexpr std::int64_t kLongestPause = 16000;
 constexpr std::int64_t kLifetime = 3000; // of a standby's sample
 constexpr std::int64_t kFlushPatience = 250;
 constexpr Milliseconds kQueryTimeout{5000};
@@ -26,7 +28,7 @@ constexpr const char* kPrimaryQuery =
 // sample that includes it. An empty transaction with an ID makes the WAL writer flush it.
 constexpr std::string_view kFlushQuery =
     "{}, CASE WHEN pg_catalog.pg_current_wal_flush_lsn() < '{}' THEN pg_catalog.txid_current() END";
-constexpr const char* kStandbyQuery = "SELECT pg_catalog.pg_last_wal_replay_lsn()";
+constexpr std::string_view kStandbyQuery = "SELECT pg_catalog.pg_last_wal_replay_lsn(), {}";
 
 std::int64_t clock_ms() {
   return monotonic_milliseconds(monotonic_now());
@@ -83,10 +85,11 @@ void WalSampler::reset(int node) {
 // When to send the node's next query.
 std::int64_t WalSampler::due(const Node& node, std::int64_t requested) const {
   const WalSample latest = history_.latest();
-  const bool waits = !node.failing && node.horizon <= requested;
+  if (node.failing) return node.sent_at + node.pause;
+  const bool waits = node.horizon <= requested;
   if (node.primary && waits) return std::max(node.sent_at + period_, requested + 1);
-  if (node.primary && unflushed_lsn_ != 0 && !node.failing) return node.sent_at + kFlushPatience;
-  if (node.primary) return node.failing ? node.sent_at + kIdlePeriod : INT64_MAX;
+  if (node.primary && unflushed_lsn_ != 0) return node.sent_at + kFlushPatience;
+  if (node.primary) return INT64_MAX;
   if (!waits || node.horizon >= latest.sent_at) return node.sent_at + kIdlePeriod;
   if (node.sent_at <= latest.sent_at) return node.sent_at + 1;
   // The longer a standby has been lagging behind the last write, the less a delay matters.
@@ -127,6 +130,9 @@ void WalSampler::ask(int node, std::int64_t now, std::string sql,
       log::info("node {}: cannot read the WAL position, so reads after writes may stay on the "
                 "primary: {}",
                 node, rows ? "unexpected result" : rows.error().one_line());
+    // A server that rejects the query will do so again, and logs each attempt.
+    const bool rejected = !rows && rows.error().sqlstate != sqlstate::kConnectionFailure;
+    at(node).pause = std::clamp(rejected ? 2 * at(node).pause : 0, kIdlePeriod, kLongestPause);
     failed ? reset(node) : (this->*handler)(node, rows->front());
     sample();
   });
@@ -141,7 +147,7 @@ void WalSampler::sample_primary(int node, std::int64_t now) {
 }
 
 void WalSampler::sample_standby(int node, std::int64_t now) {
-  ask(node, now, kStandbyQuery, &WalSampler::on_standby);
+  ask(node, now, fmt::format(kStandbyQuery, kServerIdSql), &WalSampler::on_standby);
 }
 
 void WalSampler::on_primary(int node, const SqlRow& row) {
@@ -168,11 +174,17 @@ void WalSampler::on_primary(int node, const SqlRow& row) {
 
 void WalSampler::on_standby(int node, const SqlRow& row) {
   Node& standby = at(node);
+  const ServerId server = parse_server_id(row.back().value_or(""));
+  if (std::exchange(standby.server, server) != server) {
+    standby.horizon = 0;
+    mapping_.server_reports().report(node, {server, true, standby.sent_at});
+  }
   const std::uint64_t replayed = lsn_in(row, 0);
   const std::uint32_t timeline = timeline_of(node);
   standby.horizon = std::max(standby.horizon, history_.horizon(replayed, timeline));
   const bool follows = timeline >= history_.latest().timeline;
-  positions_.publish(node, {standby.horizon, follows ? replayed : 0, standby.sent_at + kLifetime});
+  positions_.publish(
+      node, {standby.horizon, follows ? replayed : 0, standby.sent_at + kLifetime, server});
 }
 
 // Only a role with pg_read_all_stats can read a standby's timeline. Without it, a standby counts as

@@ -31,6 +31,8 @@ private:
     ServerLogin login;
     bool primary = false;
     bool failing = false;
+    std::int64_t pause = 0; // between attempts while it is failing
+    ServerId server = 0;    // of a standby: the one that `horizon` is about
     std::int64_t sent_at = 0;
     std::int64_t horizon = 0;
   };

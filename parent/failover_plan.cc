@@ -337,8 +337,9 @@ bool may_rejoin(const shmem::NodeView& view, int id, const std::vector<Observati
   const Observation& seen = observations.at(static_cast<std::size_t>(id));
   const std::uint32_t timeline = observations.at(static_cast<std::size_t>(view.primary)).timeline;
   // Where the timeline is hidden, the WAL positions decide (standby_progress.h).
-  const bool follows = seen.timeline != 0 ? seen.streams && seen.timeline == timeline
-                                          : seen.lsn != 0 && !node.stands_still;
+  const bool follows = seen.timeline != 0
+                           ? seen.streams && seen.timeline == timeline
+                           : (seen.lsn != 0 || seen.failed_queries > 0) && !node.stands_still;
   return node.fenced && node.admin == NodeAdmin::Detached && node.status == NodeStatus::Up &&
          node.role == NodeRole::Standby && follows;
 }

@@ -36,8 +36,17 @@ std::vector<NodeEvents::Seen> NodeEvents::look(const shmem::NodeView& view) {
                                                                   : NodeEvent::StandbyLost;
     seen.push_back({event, {static_cast<int>(id), -1, old_main, old_primary}});
   }
-  if (view.primary >= 0) primary_ = view.primary;
+  const bool corrects_guess = primary_was_guess_;
+  if (view.primary >= 0) {
+    const shmem::Node& primary = view.nodes[static_cast<std::size_t>(view.primary)];
+    const bool is_unconfirmed = primary.role_source == shmem::RoleSource::Unreported ||
+                                primary.role == shmem::NodeRole::Standby;
+    primary_was_guess_ = is_unconfirmed && !primary.always_primary &&
+                         (primary_was_guess_ || primary_ != view.primary);
+    primary_ = view.primary;
+  }
   for (Seen& one : seen) one.change.new_main = lowest();
+  if (corrects_guess) return seen;
   for (int id = 0; id < view.count && old_primary >= 0 && primary_ != old_primary; ++id) {
     const bool exists =
         view.nodes[static_cast<std::size_t>(id)].status != shmem::NodeStatus::Unused;

@@ -41,7 +41,8 @@ private:
   int lowest() const;
 
   std::array<Service, shmem::kMaxNodes> service_{};
-  int primary_ = -1; // the last one that was known
+  int primary_ = -1;               // the last one that was known
+  bool primary_was_guess_ = false; // it was never seen writable, so its successor is no change
 };
 
 } // namespace weir::parent

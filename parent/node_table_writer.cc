@@ -10,6 +10,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "parent/client_roles.h"
 
 namespace weir::parent {
 namespace {
@@ -23,12 +24,12 @@ bool same(const shmem::Node& a, const shmem::Node& b) {
          a.reason.view() == b.reason.view() &&
          a.application_name.view() == b.application_name.view() && a.port == b.port &&
          a.weight == b.weight && a.status == b.status && a.admin == b.admin && a.role == b.role &&
-         a.always_primary == b.always_primary && a.allow_to_failover == b.allow_to_failover &&
-         a.seen_connected == b.seen_connected && a.frozen == b.frozen &&
-         a.saturated == b.saturated && a.quarantined == b.quarantined && a.was_away == b.was_away &&
-         a.holds_place == b.holds_place && a.fenced == b.fenced && a.overtaken == b.overtaken &&
-         a.stands_still == b.stands_still && a.first_xid == b.first_xid &&
-         a.detached_by.view() == b.detached_by.view();
+         a.role_source == b.role_source && a.always_primary == b.always_primary &&
+         a.allow_to_failover == b.allow_to_failover && a.seen_connected == b.seen_connected &&
+         a.frozen == b.frozen && a.saturated == b.saturated && a.quarantined == b.quarantined &&
+         a.was_away == b.was_away && a.holds_place == b.holds_place && a.fenced == b.fenced &&
+         a.overtaken == b.overtaken && a.stands_still == b.stands_still &&
+         a.first_xid == b.first_xid && a.detached_by.view() == b.detached_by.view();
 }
 
 shmem::NodeStatus status_of(shmem::Belief belief) {
@@ -99,8 +100,11 @@ int find_primary(const shmem::NodeView& old, const shmem::NodeView& view, bool b
   for (int id = 0; id < view.count; ++id) {
     if (node(id).always_primary && node(id).usable()) return id;
   }
-  const std::vector<int> writable = by_place ? std::vector<int>{} : writable_in(view);
-  if (const int holder = doubtful_holder(old, view, by_place); holder >= 0) {
+  const bool by_clients = shmem::has_client_roles(view);
+  const std::vector<int> writable =
+      by_place ? std::vector<int>{}
+               : without_aliases(writable_in(view), observations, incumbent.node);
+  if (const int holder = doubtful_holder(old, view, by_place || by_clients); holder >= 0) {
     const auto overtakes = [&](int id) {
       return seen(holder).timeline != 0 && seen(id).timeline > seen(holder).timeline;
     };
@@ -110,6 +114,7 @@ int find_primary(const shmem::NodeView& old, const shmem::NodeView& view, bool b
     if (may_work || std::none_of(writable.begin(), writable.end(), overtakes))
       return seen(holder).gone ? -1 : holder;
   }
+  if (by_clients) return choose_by_client_roles(old, view, incumbent);
   for (int id = 0; by_place && id < view.count; ++id) {
     if (node(id).usable()) return id;
   }
@@ -194,6 +199,8 @@ shmem::NodeView next_view(const shmem::NodeView& old,
   std::vector<shmem::Observation> observations(backends.size());
   for (std::size_t id = 0; id < std::min(observations.size(), seen_by_health.size()); ++id)
     observations[id] = of_this(backends[id], seen_by_health[id]);
+  const bool by_clients = clustering == Clustering::Streaming &&
+                          needs_client_roles(old, observations, roles_known, incumbent);
   shmem::NodeView view;
   view.count = static_cast<std::int32_t>(std::min<std::size_t>(backends.size(), shmem::kMaxNodes));
   view.held = old.held;
@@ -203,7 +210,13 @@ shmem::NodeView next_view(const shmem::NodeView& old,
     shmem::Node& node = view.nodes[index];
     if (backend.port == 0) continue; // stays Unused
     const shmem::Node before = known_as(old, id, backend);
-    const shmem::Observation& seen = observations[index];
+    shmem::Observation& seen = observations[index];
+    if (by_clients) {
+      seen.in_recovery = seen.reported_in_recovery;
+      seen.started_at = seen.reported_started_at;
+      node.role_source =
+          seen.in_recovery >= 0 ? shmem::RoleSource::Client : shmem::RoleSource::Unreported;
+    }
     node.hostname.assign(backend.hostname);
     node.port = static_cast<std::int32_t>(backend.port);
     node.weight = backend.weight;
@@ -222,16 +235,20 @@ shmem::NodeView next_view(const shmem::NodeView& old,
     node.frozen = down && seen.answer == shmem::Answer::Silent;
     node.was_away = node.admin == shmem::NodeAdmin::Detached && (before.was_away || down);
     node.reason.assign(reason_of(node, seen));
-    const bool known = clustering == Clustering::Streaming && roles_known && seen.in_recovery >= 0;
-    node.role = known
-                    ? (seen.in_recovery == 1 ? shmem::NodeRole::Standby : shmem::NodeRole::Primary)
-                    : before.role;
+    const bool known =
+        clustering == Clustering::Streaming && (roles_known || by_clients) && seen.in_recovery >= 0;
+    if (known) {
+      node.role = seen.in_recovery == 1 ? shmem::NodeRole::Standby : shmem::NodeRole::Primary;
+    } else if (!by_clients && before.role_source == shmem::RoleSource::HealthCheck) {
+      node.role = before.role;
+    }
     node.overtaken = before.overtaken && seen.in_recovery != 1;
     node.changed_at = before.changed_at;
   }
-  const bool by_place = clustering != Clustering::Streaming || !roles_known;
+  const bool by_place = clustering != Clustering::Streaming || (!roles_known && !by_clients);
   if (!by_place) shut_out_strangers(old, view, observations);
   view.primary = find_primary(old, view, by_place, observations, incumbent);
+  if (by_clients) mark_replaced_primary(view, observations, incumbent);
   const std::vector<int> contested = writable_in(view);
   for (int id = 0; id < view.count; ++id) {
     const auto index = static_cast<std::size_t>(id);
@@ -248,11 +265,21 @@ shmem::NodeView next_view(const shmem::NodeView& old,
                       ? shmem::NodeRole::Primary
                       : (clustering == Clustering::Logical ? shmem::NodeRole::Standby
                                                            : shmem::NodeRole::Unknown);
-    if (node.always_primary) node.role = shmem::NodeRole::Primary;
+    const bool is_assumed = node.holds_place && node.role_source == shmem::RoleSource::Unreported;
+    if (node.always_primary || is_assumed) node.role = shmem::NodeRole::Primary;
     if (node.fenced && view.primary < 0)
       node.reason.assign("another node was to take its place as the primary, and none has yet");
+    const bool is_alias =
+        !by_place && view.primary >= 0 && id != view.primary && node.usable() &&
+        node.role == shmem::NodeRole::Primary &&
+        is_same_server(observations[index], observations[static_cast<std::size_t>(view.primary)]);
+    if (is_alias) {
+      node.overtaken = false;
+      node.reason.assign(
+          "it leads to the same server as the primary, and gets reads when it leads to a standby");
+    }
     // A second writable server is no standby and gets no reads.
-    if (!by_place && node.role == shmem::NodeRole::Primary && id != view.primary &&
+    if (!is_alias && !by_place && node.role == shmem::NodeRole::Primary && id != view.primary &&
         node.status == shmem::NodeStatus::Up) {
       const std::uint32_t newest =
           view.primary >= 0 ? observations[static_cast<std::size_t>(view.primary)].timeline : 0;
@@ -288,13 +315,14 @@ bool NodeTableWriter::update(const config::Config& config) {
   auto next = std::make_unique<shmem::NodeView>(next_view(view_, config.backends, clustering,
                                                           roles_known, observations,
                                                           epoch_seconds(wall_now()), incumbent_));
-  if (clustering == Clustering::Streaming && roles_known)
+  if (clustering == Clustering::Streaming && roles_known && !shmem::has_client_roles(*next))
     progress_.apply(*next, observations, incumbent_.awaits_checks);
   if (next->primary >= 0 && !incumbent_.awaits_checks) {
     const auto primary = static_cast<std::size_t>(next->primary);
     incumbent_server_ = server_name(next->nodes.at(primary));
     incumbent_.started_at = observations.at(primary).started_at;
     incumbent_.watched = true;
+    incumbent_.was_writable |= observations.at(primary).reported_in_recovery == 0;
   }
   for (const auto& [id, note] : notes_) {
     shmem::Node& node = next->nodes.at(static_cast<std::size_t>(id));

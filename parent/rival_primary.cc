@@ -23,6 +23,25 @@ int on_highest_timeline(const std::vector<int>& writable, const std::vector<Obse
 
 } // namespace
 
+bool is_same_server(const Observation& a, const Observation& b) {
+  return a.started_at != 0 && a.started_at == b.started_at && a.system == b.system &&
+         a.in_recovery == b.in_recovery;
+}
+
+std::vector<int> without_aliases(std::vector<int> writable, const std::vector<Observation>& seen,
+                                 int last_primary) {
+  std::stable_partition(writable.begin(), writable.end(),
+                        [&](int id) { return id == last_primary; });
+  std::vector<int> distinct;
+  for (const int id : writable) {
+    const auto is_alias = [&](int of) {
+      return is_same_server(seen_of(seen, id), seen_of(seen, of));
+    };
+    if (std::ranges::none_of(distinct, is_alias)) distinct.push_back(id);
+  }
+  return distinct;
+}
+
 bool has_follower(const shmem::NodeView& view, const std::vector<Observation>& seen, int node) {
   for (int id = 0; id < view.count; ++id) {
     const Observation& standby = seen_of(seen, id);
@@ -73,7 +92,8 @@ int find_rival(const shmem::NodeView& view, const std::vector<Observation>& seen
     const bool writable =
         node.role == shmem::NodeRole::Primary && seen_of(seen, id).belief == shmem::Belief::Up;
     if (id != view.primary && writable && node.admin == shmem::NodeAdmin::Ready &&
-        seen_of(seen, id).timeline >= timeline)
+        seen_of(seen, id).timeline >= timeline &&
+        !is_same_server(seen_of(seen, id), seen_of(seen, view.primary)))
       return id;
   }
   return -1;

@@ -17,7 +17,15 @@ struct Incumbent {
   bool watched = false;        // it is known from this run
   bool awaits_checks = false;  // pgweir has just started, and some nodes have not been checked
   bool shared = false;         // other members of a watchdog use the same servers
+  bool was_writable = false;   // a client's connection has found a primary writable in this run
 };
+
+// Both nodes lead to one server, as a writer endpoint and a reader endpoint without standbys do.
+bool is_same_server(const shmem::Observation& a, const shmem::Observation& b);
+
+// Of the `writable` nodes that lead to one server, keeps the last primary, or else the first.
+std::vector<int> without_aliases(std::vector<int> writable,
+                                 const std::vector<shmem::Observation>& seen, int last_primary);
 
 // Which of the `writable` nodes is the primary. -1: none, or the operator has to choose.
 //

@@ -20,6 +20,7 @@
 #include "common/base/clock.h"
 #include "common/base/enum_text.h"
 #include "common/base/error.h"
+#include "common/base/server_identity.h"
 #include "common/base/stream.h"
 #include "common/base/unique_fd.h"
 #include "common/ledger/ledger.h"
@@ -172,6 +173,7 @@ public:
   // Facts of the login.
   ServerAddress server;
   std::uint64_t serial = 0; // Runtime::next_serial(), for pooled connections
+  ServerId server_id = 0;   // of a pooled connection that RoleFinder has identified
   auth::AskedMethod auth_method = auth::AskedMethod::Unknown;
   std::int32_t pid = 0;
   std::string cancel_key; // as the server sent it; never leaves this process

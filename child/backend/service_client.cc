@@ -53,11 +53,13 @@ void ServiceClient::run(ServiceQuery query, CallbackGuard& guard, Done done) {
 void ServiceClient::enqueue(Request request, ServiceSearchPath search_path) {
   const ServiceQuery& query = request.query;
   auto channel = std::ranges::find_if(channels_, [&](const Channel& one) {
-    return one.use == query.use && one.login == query.login && one.search_path == search_path;
+    return one.use == query.use && one.login == query.login && one.search_path == search_path &&
+           one.as_client == query.as_client;
   });
   if (channel == channels_.end()) {
     channel = channels_.emplace(channel);
     channel->login = query.login;
+    channel->as_client = query.as_client;
     channel->use = query.use;
     channel->search_path = search_path;
   }
@@ -132,6 +134,8 @@ void ServiceClient::advance(Channel& channel) {
   int node = is_direct(services_.runtime.config(), channel.login)
                  ? shmem::kDirectNode
                  : service_node(services_.cluster, channel.use);
+  if (channel.as_client.node >= 0)
+    node = channel.as_client.node < services_.cluster.nodes().count ? channel.as_client.node : -1;
   if (is_paused(channel)) node = -1;
   if (channel.connection != nullptr && !channel.connection->serves(node)) disconnect(channel);
   if (channel.connection == nullptr) {
@@ -150,7 +154,8 @@ void ServiceClient::advance(Channel& channel) {
 }
 
 void ServiceClient::connect(Channel& channel, int node) {
-  auto secret = services_.credentials.for_service(channel.login.user);
+  auto secret = channel.as_client.node >= 0 ? channel.as_client.secret
+                                            : services_.credentials.for_service(channel.login.user);
   if (!secret) return refuse(channel, secret.error());
   // The timeout ends the query even if this process is killed and cannot cancel it.
   const ServiceSettings settings{

@@ -13,6 +13,13 @@ namespace weir::child {
 
 using QueryRows = decltype(InternalResult::rows);
 
+// Replaces the node and the password that ServiceClient would choose.
+struct ClientLoginUse {
+  int node = -1; // -1: nothing is replaced
+  std::optional<auth::Secret> secret;
+  bool operator==(const ClientLoginUse&) const = default;
+};
+
 struct ServiceQuery {
   BackendKey login; // the password comes from CredentialStore::for_service()
   std::string sql;
@@ -24,6 +31,7 @@ struct ServiceQuery {
   // An administrator wrote the SQL. If it names an object that is not in pg_catalog, it runs again
   // with the search path of its role.
   bool may_need_role_path = false;
+  ClientLoginUse as_client = {};
 };
 
 class ServiceClient {
@@ -53,6 +61,7 @@ private:
   };
   struct Channel {
     BackendKey login;
+    ClientLoginUse as_client;
     ledger::ServiceUse use{};
     ServiceSearchPath search_path{};
     std::list<Request> queue; // only the first can have been sent

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "child/backend/internal_query.h"
+#include "child/backend/role_finder.h"
 #include "child/backend/server_log.h"
 #include "child/state/login_defaults.h"
 #include "common/base/log.h"
@@ -29,7 +30,19 @@ void Connector::on_login(Attempt& attempt, const LoginFailure* failure) {
   update_gate(backend.home->key, failure);
   if (failure != nullptr) return finish(attempt, Outcome::LoginFailed, *failure);
   log_server_opened(services_.runtime, backend);
-  run_connect_query(attempt);
+  services_.roles.offer(backend.key(), attempt.waiting.secret);
+  identify(attempt);
+}
+
+// After an error the server is unknown, and the connection serves only reads that need no position.
+void Connector::identify(Attempt& attempt) {
+  if (!services_.roles.must_identify(*attempt.backend)) return run_connect_query(attempt);
+  query(attempt, kIdentityQuery,
+        [this, &attempt, asked_at = monotonic_now()](const InternalResult& result) {
+          if (result.lost) return query_lost(attempt, result, "the query for its identity");
+          services_.roles.on_identified(*attempt.backend, result, asked_at);
+          run_connect_query(attempt);
+        });
 }
 
 // An error is only logged, unless there is another host to try. A transaction that the query leaves

@@ -1,6 +1,6 @@
 // Makes server connections ready for use, and paces the logins to each node:
 //
-//   new connection:  log in -> connect_query -> on a standby, compare the login defaults
+//   new connection:  log in -> identify a standby -> connect_query -> compare a standby's defaults
 //   idle connection: server_check_query
 //
 // Each step is limited by connect_timeout. Connector owns a connection and its request until it
@@ -76,6 +76,7 @@ private:
   }
   void on_login(Attempt& attempt, const LoginFailure* failure);
   void update_gate(const PoolKey& pool, const LoginFailure* failure);
+  void identify(Attempt& attempt);
   void run_connect_query(Attempt& attempt);
   bool skip_host(Backend& backend);
   void compare_defaults(Attempt& attempt);

@@ -59,6 +59,7 @@ bool HandOver::give(std::unique_ptr<Backend>& backend, const ledger::CallIn& cal
   parcel.port = backend->server.port;
   parcel.route = backend->home->times.route;
   parcel.serial = backend->serial;
+  parcel.server_id = backend->server_id;
   parcel.backend_pid = backend->pid;
   parcel.cancel_key = backend->cancel_key;
   parcel.has_statements = !backend->shared.empty() || !backend->unusable.empty();
@@ -147,6 +148,7 @@ bool HandOver::adopt(Arrived& arrived) {
   services_.runtime.wake_child(parcel.giver);
   backend->server = {std::move(parcel.host), std::move(parcel.address), parcel.port};
   backend->serial = parcel.serial;
+  backend->server_id = parcel.server_id;
   backend->pid = parcel.backend_pid;
   backend->cancel_key = std::move(parcel.cancel_key);
   backend->connected_at =

@@ -54,6 +54,7 @@ struct Parcel {
   std::int32_t port = 0;
   std::uint64_t route = 0; // ConnectionTimes::route
   std::uint64_t serial = 0;
+  ServerId server_id = 0;
   bool operator==(const Parcel& other) const;
 };
 

@@ -10,11 +10,14 @@
 
 namespace weir::child {
 
+class RoleFinder;
+
 struct PoolServices : BackendServices {
   SharedRows& rows;
   LoginCache& logins;
   AccessCache& access;
   Siblings& siblings;
+  RoleFinder& roles;
 };
 
 } // namespace weir::child

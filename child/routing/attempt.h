@@ -3,6 +3,7 @@
 
 #include "child/protocol/retry.h"
 #include "common/base/clock.h"
+#include "common/shmem/wal_positions.h"
 #include "lb/eligible.h"
 #include "lb/route.h"
 
@@ -42,7 +43,12 @@ public:
   const lb::NodeSet& excluded() const { return excluded_; }
 
   // The standbys that lack writes which the batch must see.
-  void set_behind(const lb::NodeSet& nodes) { behind_ = nodes; }
+  void set_behind(const lb::NodeSet& nodes, const shmem::Visibility& wanted) {
+    behind_ = nodes;
+    if (node_ < 0) wanted_ = wanted;
+  }
+  // What it had to see when its node was chosen.
+  const shmem::Visibility& wanted() const { return wanted_; }
   const lb::NodeSet& behind() const { return behind_; }
 
   // It needs a cursor, timestamp or snapshot of its standby, so it cannot be retried elsewhere.
@@ -86,6 +92,7 @@ public:
 private:
   lb::NodeSet excluded_;
   lb::NodeSet behind_;
+  shmem::Visibility wanted_;
   Monotonic deadline_{};
   lb::Target target_;
   std::optional<int> dry_run_node_;

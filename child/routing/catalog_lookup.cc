@@ -39,6 +39,10 @@ bool is_awaited(const BackendServices& services) {
          services.runtime.lends();
 }
 
+bool is_left_to_sessions(const BackendServices& services, const std::string& database) {
+  return services.credentials.service_user().empty() || config::is_direct_catalog(database);
+}
+
 std::uint32_t fact_time(Monotonic now) {
   return static_cast<std::uint32_t>(monotonic_milliseconds(now) / 1000);
 }
@@ -64,7 +68,7 @@ CatalogLookup::Database& CatalogLookup::entry(const std::string& name) {
 }
 
 void CatalogLookup::want(const std::string& database, std::span<const lb::Missing> names) {
-  if (config::is_direct_catalog(database)) return; // sessions look these up themselves
+  if (is_left_to_sessions(services_, database)) return;
   Database& state = entry(database);
   if (state.wanted.empty()) state.waits_since = services_.runtime.loop().now();
   for (const lb::Missing& name : names) {
@@ -79,12 +83,19 @@ void CatalogLookup::want(const std::string& database, std::span<const lb::Missin
 
 bool CatalogLookup::will_answer(const std::string& database,
                                 std::span<const lb::Missing> names) const {
-  if (services_.credentials.service_user().empty() || config::is_direct_catalog(database))
-    return false;
-  if (is_expensive(database, names)) return false;
+  if (!has_service_login(database) || is_expensive(database, names)) return false;
   const auto it = databases_.find(database);
   const auto rejected = [&](const auto& name) { return it->second.rejected.contains(id_of(name)); };
-  return it == databases_.end() || (!it->second.failing && std::ranges::none_of(names, rejected));
+  return it == databases_.end() || std::ranges::none_of(names, rejected);
+}
+
+bool CatalogLookup::has_service_login(const std::string& database) const {
+  if (is_left_to_sessions(services_, database)) return false;
+  const auto it = databases_.find(database);
+  // A check user that is refused everywhere is probably refused here too.
+  const bool is_untried = it == databases_.end() || !it->second.has_answered;
+  if (is_untried && shmem::has_client_roles(services_.cluster.nodes())) return false;
+  return it == databases_.end() || !it->second.failing;
 }
 
 bool CatalogLookup::is_expensive(const std::string& database,
@@ -96,7 +107,7 @@ bool CatalogLookup::is_expensive(const std::string& database,
 }
 
 bool CatalogLookup::ask_again(const std::string& database, const lb::Missing& name) {
-  if (config::is_direct_catalog(database)) return false;
+  if (!has_service_login(database)) return false;
   Database& state = entry(database);
   const std::string id = id_of(name);
   if (state.known.contains(id)) return true;
@@ -109,7 +120,7 @@ bool CatalogLookup::ask_again(const std::string& database, const lb::Missing& na
 }
 
 void CatalogLookup::suspect(const std::string& database) {
-  if (config::is_direct_catalog(database)) {
+  if (is_left_to_sessions(services_, database)) {
     suspects_direct_ = true;
     return sweep_direct(services_.runtime.loop().now());
   }
@@ -136,13 +147,7 @@ void CatalogLookup::run(Database& database) {
   if (database.busy || now < database.retry_at ||
       (database.wanted.empty() && !database.graph && !compares))
     return;
-  if (services_.credentials.service_user().empty()) {
-    if (!std::exchange(warned_, true)) {
-      log::warning(
-          "sr_check_user is not set: the catalogue cannot be asked, so every read stays on the primary");
-    }
-    return;
-  }
+  if (services_.credentials.service_user().empty()) return;
   if (!compares) return ask(database);
   database.checks_suspicion = std::exchange(database.suspect, false);
   send(database, std::string(lb::catalog_fingerprint_query()), {},
@@ -257,12 +262,15 @@ bool CatalogLookup::still_needed(const Database& database) const {
 void CatalogLookup::compared(Database& database, const Result<QueryRows>& rows) {
   if (!rows && rows.error().severity == Severity::Fatal) {
     give_up(database, rows.error().one_line());
-    // After a timeout assume a change. After a failed login compare later, if the database exists.
+    // After a timeout assume a change, and also after a refused login, because sessions then look
+    // names up themselves. If the server is full, compare later.
     if (rows.error().sqlstate == sqlstate::kCannotConnectNow) {
       if (database.checks_suspicion) shared_facts(services_.runtime).bump_epoch();
+    } else if (rows.error().sqlstate == sqlstate::kTooManyConnections) {
+      database.suspect = database.suspect || database.checks_suspicion;
     } else {
-      database.suspect = (database.suspect || database.checks_suspicion) &&
-                         rows.error().sqlstate != sqlstate::kInvalidCatalogName;
+      const bool suspected = std::exchange(database.suspect, false) || database.checks_suspicion;
+      suspects_direct_ |= suspected && rows.error().sqlstate != sqlstate::kInvalidCatalogName;
     }
     return;
   }
@@ -284,6 +292,7 @@ void CatalogLookup::answered(Database& database, const Result<QueryRows>& rows) 
   const Monotonic now = services_.runtime.loop().now();
   if (!rows && rows.error().severity == Severity::Fatal)
     return give_up(database, rows.error().one_line());
+  database.has_answered = true;
   database.failing = !rows && rows.error().sqlstate == sqlstate::kQueryCanceled;
   auto objects = rows ? lb::parse_catalog_rows(*rows, services_.runtime.policy()) : std::nullopt;
   if (!objects) {
@@ -314,9 +323,10 @@ void CatalogLookup::answered(Database& database, const Result<QueryRows>& rows) 
 }
 
 void CatalogLookup::give_up(Database& database, std::string_view cause) {
-  log::warning("the catalogue of database \"{}\" cannot be read, reads stay on the primary: {}",
-               database.name, cause);
-  database.failing = true;
+  if (!std::exchange(database.failing, true))
+    log::warning("the catalog of database \"{}\" cannot be read as \"{}\", so clients' connections "
+                 "are used: {}",
+                 database.name, services_.credentials.service_user(), cause);
   database.retry_at = services_.runtime.loop().now() + kLookupRetry;
   database.wanted.clear(); // they are wanted again when they are met again
   database.postponed.clear();
@@ -326,7 +336,7 @@ void CatalogLookup::give_up(Database& database, std::string_view cause) {
   database.one_by_one = 0;
 }
 
-// No service connection can compare the catalog of a direct entry, so a change is assumed.
+// Where no service connection can compare the catalog, a change is assumed.
 void CatalogLookup::sweep_direct(Monotonic now) {
   constexpr std::chrono::seconds kBetweenFlushes{10};
   if (now < flush_at_ || !std::exchange(suspects_direct_, false)) return;

@@ -25,6 +25,8 @@ public:
   // False if these names cannot be looked up, or the last lookup in the database failed. A session
   // must then not keep a server connection while it waits for them.
   bool will_answer(const std::string& database, std::span<const lb::Missing> names) const;
+  // False if there is no service user, or its last lookup in the database failed.
+  bool has_service_login(const std::string& database) const;
   // One of the names took much work last time, usually because many schemas have it. Such lookups
   // are spaced out, so a session must neither wait for them nor run them itself.
   bool is_expensive(const std::string& database, std::span<const lb::Missing> names) const;
@@ -59,6 +61,7 @@ private:
     std::size_t one_by_one = 0;
     bool busy = false;
     bool failing = false;
+    bool has_answered = false;     // the service user has logged in at some time
     bool suspect = false;          // the catalogue may have changed
     bool checks_suspicion = false; // in the running query
     bool skipped = false;          // another child has made the running query unnecessary
@@ -90,7 +93,6 @@ private:
   ServiceClient& client_;
   WaitQueue& waiters_;
   std::map<std::string, Database> databases_;
-  bool warned_ = false;
   bool suspects_direct_ = false;
   Monotonic flush_at_{};
   std::uint64_t seen_epoch_ = 0;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "common/security/service_login.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
@@ -123,8 +124,7 @@ Endpoint Cluster::endpoint(int node) const {
 }
 
 bool Cluster::knows_roles() const {
-  return runtime_.config().backend_clustering_mode == "streaming_replication" &&
-         (!runtime_.config().sr_check_user.empty() || !runtime_.config().health_check_user.empty());
+  return security::knows_roles(runtime_.config()) || shmem::has_client_roles(nodes_);
 }
 
 bool Cluster::nothing_reachable() const {
@@ -179,6 +179,11 @@ lb::NodeSet Cluster::standbys_behind(const shmem::Visibility& wanted) {
   }
   if (behind.any()) await_sample(wanted.lsn != 0 ? now : wanted.written_at);
   return behind;
+}
+
+bool Cluster::has_replayed(int node, ServerId server, const shmem::Visibility& wanted) const {
+  return runtime_.context().mapping->wal_positions().has_replayed(
+      node, server, wanted, monotonic_milliseconds(runtime_.loop().now()));
 }
 
 std::uint64_t Cluster::primary_lsn_after(std::int64_t written_at) {

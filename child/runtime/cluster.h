@@ -82,7 +82,7 @@ public:
   // Where to ask about roles and passwords: the primary, or while it is unusable a standby; -1 if
   // there is neither.
   int login_node() const;
-  // Health checks report the roles of the nodes.
+  // Health checks or clients' connections report the roles of the nodes.
   bool knows_roles() const;
   // No node has been reachable for server_login_retry.
   bool nothing_reachable() const;
@@ -105,6 +105,7 @@ public:
 
   // For causal reads; times are monotonic milliseconds. Both ask health for the samples they lack.
   lb::NodeSet standbys_behind(const shmem::Visibility& wanted);
+  bool has_replayed(int node, ServerId server, const shmem::Visibility& wanted) const;
   std::uint64_t primary_lsn_after(std::int64_t written_at); // 0 if there is no sample yet
   void request_sample(std::int64_t written_at);
 

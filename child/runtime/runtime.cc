@@ -3,7 +3,6 @@
 #include "common/base/log.h"
 #include "common/config/effective.h"
 #include "common/config/log_settings.h"
-#include "common/security/service_login.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
@@ -28,8 +27,8 @@ void Runtime::configure(std::shared_ptr<const config::Config> config,
   lends_ = config::lends_connections(*config_);
   has_session_pools_ = config::has_session_pools(*config_);
   smallest_pool_ = config::smallest_pool(*config_);
-  checks_replay_ =
-      policy_.load_balance() && config_->backends.size() > 1 && security::knows_roles(*config_);
+  checks_replay_ = policy_.load_balance() && config_->backends.size() > 1 &&
+                   config_->backend_clustering_mode == "streaming_replication";
   tells_statements_ = config_->log_statement || config_->log_per_node_statement ||
                       config_->notice_per_node_statement || config_->log_client_messages ||
                       config_->log_backend_messages != "none";

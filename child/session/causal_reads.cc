@@ -13,7 +13,7 @@ std::uint64_t CausalReads::min_lsn() const {
   return parse_lsn(setting.value.value_or("")).value_or(UINT64_MAX);
 }
 
-lb::NodeSet CausalReads::behind(const Resolution& text) const {
+shmem::Visibility CausalReads::wanted(const Resolution& text) const {
   if (client_.direct) return {};
   shmem::Visibility wanted{.lsn = min_lsn()};
   if (client_.services.runtime.checks_replay()) {
@@ -25,7 +25,7 @@ lb::NodeSet CausalReads::behind(const Resolution& text) const {
       wanted.written_at =
           std::max(wanted.written_at, client_.services.recent_tables.last_write(text.reads));
   }
-  return wanted.none() ? lb::NodeSet{} : client_.services.cluster.standbys_behind(wanted);
+  return wanted;
 }
 
 std::int64_t CausalReads::last_write_for_snapshot() const {
@@ -37,10 +37,21 @@ std::int64_t CausalReads::last_write_for_snapshot() const {
                   client_.services.recent_tables.last_write({keys.begin(), keys.end()}));
 }
 
-lb::NodeSet CausalReads::behind(std::int64_t written_at) const {
-  shmem::Visibility wanted{.lsn = min_lsn()};
-  wanted.written_at = written_at;
-  return wanted.none() ? lb::NodeSet{} : client_.services.cluster.standbys_behind(wanted);
+shmem::Visibility CausalReads::wanted(std::int64_t written_at) const {
+  return {.written_at = written_at, .lsn = min_lsn()};
+}
+
+lb::NodeSet CausalReads::standbys_behind(const shmem::Visibility& wanted) const {
+  lb::NodeSet nodes = client_.services.cluster.standbys_behind(wanted);
+  for (const auto& held : connections_.all()) {
+    if (is_behind(*held, wanted)) nodes.set(static_cast<std::size_t>(held->node()));
+  }
+  return nodes;
+}
+
+bool CausalReads::is_behind(const Backend& backend, const shmem::Visibility& wanted) const {
+  return !client_.is_primary(backend) &&
+         !client_.services.cluster.has_replayed(backend.node(), backend.server_id, wanted);
 }
 
 std::optional<Error> CausalReads::check_settings(const RoutePlan& plan) const {

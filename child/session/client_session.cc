@@ -135,12 +135,25 @@ ClientSession::Step ClientSession::serve(Batch& batch) {
   if (step == Step::Next) step = acquire();
   if (step != Step::Next) return step;
   Backend& backend = *connections_.at(attempt_.node());
+  if (!attempt_.wanted().none() && avoid_unsampled_server(backend)) return Step::Restart;
   if (signal_ != nullptr) step = deliver_signal(backend);
   if (step != Step::Next) return step;
   if (!plain_reads_ && listen_.active() && !listen_.claim(backend))
     return wait(ClientState::AwaitListener);
   step = set_up(backend, batch, plan);
   return step == Step::Next ? send(backend, batch, plan) : step;
+}
+
+// The node was chosen by the position of one server, but its address may lead to several. True if
+// the read must choose another node.
+bool ClientSession::avoid_unsampled_server(const Backend& backend) {
+  // Otherwise the session held the connection already, and Router has taken it into account.
+  const bool may_be_new =
+      !attempt_.tied() && exchange_.at_sync_point() && backend.node() != transaction_.node();
+  if (!may_be_new || !causal_.is_behind(backend, attempt_.wanted())) return false;
+  attempt_.exclude(backend.node());
+  attempt_.override_reason(lb::Reason::NotReplayed);
+  return true;
 }
 
 // The fast path. A plain read leaves the session as it was, so it needs no plan.
@@ -174,6 +187,7 @@ ClientSession::Step ClientSession::route(Batch& batch, RoutePlan& plan) {
   if (const Step step = examine_moved_primary(); step != Step::Next) return step;
   close_outdated(false);
   effects_.verify();
+  writes_.verify();
   if (effects_.lost_state()) enforce_limits();
   if (closing()) return Step::Wait;
   statements_.resolve(batch, commands_.in_progress());
@@ -538,7 +552,9 @@ void ClientSession::release() {
   if (auto query = listen_.active() ? listen_.unlisten() : nullptr) start(std::move(query));
   const Backend* primary = connections_.primary();
   if (primary != nullptr && connections_.is_busy(*primary)) return;
-  if (auto query = half_close_.active() ? nullptr : next_probe()) {
+  writes_.verify();
+  // A lookup that has begun is finished, or clients that leave after one read would never get one.
+  if (auto query = half_close_.active() && !probe_.looks_up() ? nullptr : next_probe()) {
     start(std::move(query));
   } else if (shares) {
     release_unpinned(effects_.pin(names_.has_unrepeatable()));

@@ -141,6 +141,7 @@ private:
   Step read_raw();
   Step serve(Batch& batch);
   bool route_plain(Batch& batch);
+  bool avoid_unsampled_server(const Backend& backend);
   Step route(Batch& batch, RoutePlan& plan);
   bool may_undo_settings() const;
   Step answer_locally(const Batch& batch);
@@ -258,8 +259,8 @@ private:
                       }};
   SideEffectTracker effects_{client_,      state_,  transaction_, exchange_,
                              connections_, listen_, parsing_};
-  WriteTracker writes_{client_, transaction_, exchange_, effects_};
-  CausalReads causal_{client_, state_, writes_};
+  WriteTracker writes_{client_, transaction_, exchange_, effects_, parsing_};
+  CausalReads causal_{client_, state_, writes_, connections_};
   ClientStatements statements_{client_,  state_,   transaction_, exchange_,
                                parsing_, effects_, names_};
   ReadBalancer balancer_{client_, transaction_, attempt_, connections_};

@@ -1,5 +1,6 @@
 #include "child/session/client_session.h"
 
+#include "child/backend/role_finder.h"
 #include "child/console/console_client.h"
 #include "child/session/admission.h"
 #include "common/base/sqlstate.h"
@@ -46,6 +47,7 @@ ClientSession::Step ClientSession::await_sync() {
 ClientSession::Step ClientSession::await_primary() {
   attempt_.use(-1);
   if (follow_route()) return Step::Restart;
+  client_.services.roles.offer(client_.identity.key, client_.secret);
   std::optional<Error> error = admission_error(client_, wait_deadline());
   return error ? refuse(std::move(*error)) : wait(ClientState::AwaitPrimary);
 }

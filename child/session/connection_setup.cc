@@ -93,12 +93,21 @@ SetupQueryPtr ConnectionSetup::discard_plans(Backend& backend) {
 // The health checks call the node the primary, but it last reported being a standby. Any reply
 // carries its current role.
 SetupQueryPtr ConnectionSetup::check_role(Backend& backend) {
-  if (attempt_.is_read() || !client_.is_primary(backend) || client_.is_writable(backend) ||
+  if (attempt_.is_read() || client_.is_writable(backend) ||
       !client_.services.cluster.knows_roles() || client_.node(backend.node()).always_primary)
     return nullptr;
+  if (client_.is_primary(backend)) {
+    // All nodes are standbys, and none is expected to become writable.
+    if (client_.node(backend.node()).role == shmem::NodeRole::Standby) return nullptr;
+  } else {
+    // The node was assumed to be the primary until this connection reported its role.
+    const bool was_assumed = attempt_.target().scope == lb::Scope::Primary && !attempt_.tied() &&
+                             shmem::has_client_roles(client_.nodes());
+    if (!was_assumed) return nullptr;
+  }
   return setup_sql(backend, "", [this, &backend](InternalResult&) {
     attempt_.choose_again();
-    if (client_.is_writable(backend)) return SetupOutcome::Continue;
+    if (client_.is_writable(backend) || !client_.is_primary(backend)) return SetupOutcome::Continue;
     client_.services.cluster.suspect(backend.node());
     return SetupOutcome::AwaitPrimary;
   });

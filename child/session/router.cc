@@ -130,7 +130,8 @@ bool Router::may_flush_on_standby(const Batch& batch, const RoutePlan& plan) con
 bool Router::allows_plain_reads() const {
   return client_.services.runtime.lets_reads_through() && client_.overrides.config() == nullptr &&
          parsing_.is_standard() && effects_.allows_plain_reads() && writes_.idle() &&
-         !writes_.keeps_reads() && statements_.idle() && !listen_.active() && !state_.leaves_out();
+         !writes_.has_suspects() && !writes_.keeps_reads() && statements_.idle() &&
+         !listen_.active() && !state_.leaves_out();
 }
 
 bool Router::affects_route(const Batch& batch, const BatchItem& item) const {
@@ -186,21 +187,23 @@ bool Router::is_predictable(const lb::Target& target) const {
 
 void Router::avoid_stale_standbys(const RoutePlan& plan) {
   if (transaction_.ties().has_snapshot()) return;
-  lb::NodeSet nodes;
+  shmem::Visibility wanted;
   if (attempt_.target().repeatable) { // its later statements may read any table
-    nodes = causal_.behind(attempt_.snapshot_write(causal_.last_write_for_snapshot()));
+    wanted = causal_.wanted(attempt_.snapshot_write(causal_.last_write_for_snapshot()));
   } else {
-    for (const RoutePlan::Entry& entry : plan.entries) nodes |= behind(entry);
+    for (const RoutePlan::Entry& entry : plan.entries) wanted.add(wanted_by(entry));
   }
-  attempt_.set_behind(nodes);
+  const lb::NodeSet nodes = causal_.behind(wanted);
+  attempt_.set_behind(nodes, wanted);
   if (must_move(attempt_.target(), nodes))
     attempt_.set_target(
         make_target(lb::Scope::Primary, lb::Reason::BlockMoves, lb::Reason::NotReplayed));
 }
 
-lb::NodeSet Router::behind(const RoutePlan::Entry& entry) const {
-  const lb::NodeSet nodes = causal_.behind(*entry.text);
-  return entry.executed != nullptr ? nodes | causal_.behind(*entry.executed) : nodes;
+shmem::Visibility Router::wanted_by(const RoutePlan::Entry& entry) const {
+  shmem::Visibility wanted = causal_.wanted(*entry.text);
+  if (entry.executed != nullptr) wanted.add(causal_.wanted(*entry.executed));
+  return wanted;
 }
 
 // The transaction's standby lacks writes that its next statement must see.
@@ -367,7 +370,8 @@ RouteAnswer Router::explain(const Batch& batch, std::string_view text) const {
     answer.target =
         make_target(lb::Scope::Primary, lb::Reason::LikelyWrite, lb::Reason::LikelyWrite);
   const lb::NodeSet lagging =
-      answer.target.repeatable ? causal_.behind(causal_.last_write_for_snapshot()) : behind(entry);
+      answer.target.repeatable ? causal_.behind(causal_.wanted(causal_.last_write_for_snapshot()))
+                               : behind(entry);
   if (transaction_.on_standby() && transaction_.ties().has_snapshot())
     answer.target =
         make_target(lb::Scope::SameNode, lb::Reason::BlockOnStandby, lb::Reason::BlockOnStandby);

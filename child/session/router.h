@@ -47,7 +47,8 @@ public:
     const Resolution& text = parsing_.resolve(facts);
     if (!text.plain) return false;
     attempt_.set_target(*text.plain);
-    attempt_.set_behind(causal_.behind(text));
+    const shmem::Visibility wanted = causal_.wanted(text);
+    attempt_.set_behind(causal_.behind(wanted), wanted);
     return true;
   }
   // The session has nothing that plan_plain() would overlook.
@@ -91,7 +92,10 @@ private:
   int current_node() const;
   void avoid_stale_standbys(const RoutePlan& plan);
   void apply_dry_run();
-  lb::NodeSet behind(const RoutePlan::Entry& entry) const;
+  shmem::Visibility wanted_by(const RoutePlan::Entry& entry) const;
+  lb::NodeSet behind(const RoutePlan::Entry& entry) const {
+    return causal_.behind(wanted_by(entry));
+  }
   bool must_move(const lb::Target& target, const lb::NodeSet& behind) const;
 
   const ClientContext& client_;

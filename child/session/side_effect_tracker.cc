@@ -450,14 +450,16 @@ void SideEffectTracker::forget_code() {
   pins_.set_code_reason(Pin::Code);
 }
 
+bool SideEffectTracker::may_look_up() const {
+  return failed_lookups_ < kMaxFailedLookups &&
+         !client_.services.unknown_code.lookups_fail(client_.catalog(), client_.now());
+}
+
 // Returns the names that only the session's own connection can look up. An object that the catalog
 // cannot know, such as a temporary table made by code, needs a probe instead.
 std::vector<lb::Missing> SideEffectTracker::unanswered_lookups() {
   verify_names();
   const Resolver& resolver = client_.services.resolver;
-  const bool may_look_up =
-      failed_lookups_ < kMaxFailedLookups &&
-      !client_.services.unknown_code.lookups_fail(client_.catalog(), client_.now());
   std::vector<lb::Missing> names;
   const auto dropped = std::erase_if(unverified_, [&](const lb::Unverified& use) {
     std::vector<lb::Missing> missing;
@@ -467,7 +469,7 @@ std::vector<lb::Missing> SideEffectTracker::unanswered_lookups() {
         (!missing.empty() &&
          client_.services.catalog_lookup.will_answer(client_.catalog(), missing)))
       return false;
-    if (!missing.empty() && may_look_up &&
+    if (!missing.empty() && may_look_up() &&
         !client_.services.catalog_lookup.is_expensive(client_.catalog(), missing)) {
       names.insert(names.end(), missing.begin(), missing.end());
       return false;
@@ -484,6 +486,20 @@ std::vector<lb::Missing> SideEffectTracker::unanswered_lookups() {
   return names;
 }
 
+// In session pooling, a name that nothing looks up only keeps the session's reads on the primary.
+std::vector<lb::Missing> SideEffectTracker::lookups_for_balancing() {
+  const CatalogLookup& lookup = client_.services.catalog_lookup;
+  const bool balances = client_.policy().load_balance() && client_.has_other_nodes() &&
+                        client_.config().backend_clustering_mode != "raw";
+  if (!balances || lookup.has_service_login(client_.catalog()) || !may_look_up()) return {};
+  verify_names();
+  const Resolver& resolver = client_.services.resolver;
+  std::vector<lb::Missing> names;
+  for (const lb::Unverified& use : unverified_)
+    lb::verify(use, resolver.input(parsing_.id()), client_.policy(), resolver.catalog(), &names);
+  return names;
+}
+
 // In session pooling the connection stays in any case. But without pins, reads may use standbys and
 // the session survives the loss of its connection.
 SideEffectTracker::Probe SideEffectTracker::next_probe() {
@@ -494,6 +510,9 @@ SideEffectTracker::Probe SideEffectTracker::next_probe() {
   if (awaits_catalog() && client_.shares_connections()) {
     if (!usable) on_lookup_failed();
     if (auto names = unanswered_lookups(); !names.empty())
+      return {Probe::Kind::Catalog, std::move(names)};
+  } else if (awaits_catalog() && usable) {
+    if (auto names = lookups_for_balancing(); !names.empty())
       return {Probe::Kind::Catalog, std::move(names)};
   }
   if (has_lookups()) return {};

@@ -151,7 +151,9 @@ private:
   void on_discard(Backend& backend, const Exchange::Completion& done);
   void verify_names();
   bool is_verified(const lb::Unverified& use, bool finished);
+  bool may_look_up() const;
   std::vector<lb::Missing> unanswered_lookups();
+  std::vector<lb::Missing> lookups_for_balancing();
   bool called_unknown_function() const;
   void on_commit();
   void update_isolation();

@@ -22,6 +22,8 @@ public:
 
   // Between transactions. Null when the pins are as accurate as they can be.
   SetupQueryPtr next_query();
+  // A catalog lookup needs another round.
+  bool looks_up() const { return lookup_ != nullptr; }
 
 private:
   struct Lookup {

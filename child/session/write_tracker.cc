@@ -12,6 +12,15 @@ bool is_execute(const parser::Statement& statement) {
   return statement.kind == parser::StatementKind::Execute;
 }
 
+// Only its unverified names make the text a possible write.
+bool is_suspected_read(const Resolution& text) {
+  const parser::Statement* only = only_statement(text.facts);
+  return !text.resolved.unverified.empty() && only != nullptr &&
+         only->kind == parser::StatementKind::Select && !only->select_into &&
+         !only->code.has(parser::Effect::WritesAnywhere) &&
+         !lb::counts_as_write(text.facts->facts, text.resolved);
+}
+
 } // namespace
 
 void WriteTracker::on_sent(const Backend& backend, const Batch& batch, const RoutePlan& plan,
@@ -32,6 +41,7 @@ void WriteTracker::on_sent(const Backend& backend, const Batch& batch, const Rou
 
 void WriteTracker::add_keys(std::span<const std::uint64_t> keys) {
   constexpr std::size_t kMaxKeys = 256;
+  has_known_write_ |= !keys.empty();
   if (keys_.empty()) keys_epoch_ = client_.services.resolver.epoch();
   if (keys_.size() >= kMaxKeys) {
     keys_.clear();
@@ -55,9 +65,41 @@ void WriteTracker::add_unknown() {
   add_keys(unknown_write_keys(client_.catalog()));
 }
 
+void WriteTracker::add_suspects(const Resolution& text) {
+  constexpr std::size_t kMaxSuspects = 256;
+  const bool had_known_write = has_known_write_;
+  add_tables(text);
+  for (const lb::Unverified& use : text.resolved.unverified) {
+    if (suspects_.size() >= kMaxSuspects) return;
+    std::pair suspect(use, parsing_.id());
+    if (std::ranges::find(suspects_, suspect) == suspects_.end())
+      suspects_.push_back(std::move(suspect));
+  }
+  has_known_write_ = had_known_write;
+}
+
+void WriteTracker::verify_suspects() {
+  bool may_have_written = false;
+  std::erase_if(suspects_, [&](const auto& suspect) {
+    const lb::Verified verdict = client_.services.resolver.verify(suspect.first, suspect.second);
+    const bool is_unknown = verdict.effect == lb::Verification::Unknown;
+    if (is_unknown && effects_.awaits_catalog()) return false;
+    may_have_written |= is_unknown || verdict.writes;
+    return true;
+  });
+  if (may_have_written) last_write_ = last_write();
+  if (!suspects_.empty()) return;
+  suspects_.shrink_to_fit();
+  suspected_write_ = 0;
+}
+
 void WriteTracker::add(const Resolution& text, bool executed) {
   const parser::Statement* only = only_statement(text.facts);
-  if (executed || only == nullptr || only->kind != parser::StatementKind::Prepare) add_tables(text);
+  if (!executed && is_suspected_read(text)) {
+    add_suspects(text);
+  } else if (executed || only == nullptr || only->kind != parser::StatementKind::Prepare) {
+    add_tables(text);
+  }
   if (std::ranges::any_of(text.facts->facts.statements, is_execute)) add_unknown();
   apply_mode(text, executed);
 }
@@ -100,28 +142,30 @@ void WriteTracker::on_transaction_end() {
   if (exchange_.replies().exchanges() > 0 || exchange_.replies().unsynced()) return;
   written_.clear();
   keys_.clear();
-  cluster_wide_ = false;
+  has_known_write_ = cluster_wide_ = false;
 }
 
 // The loop's clock may be earlier than the commit (rule 13).
 void WriteTracker::publish() {
-  last_write_ = monotonic_milliseconds(monotonic_now());
-  if (cluster_wide_) client_.services.recent_tables.note_everything(last_write_);
-  if (client_.direct) return publish_direct();
+  const std::int64_t now = monotonic_milliseconds(monotonic_now());
+  (has_known_write_ ? last_write_ : suspected_write_) = now;
+  if (cluster_wide_) client_.services.recent_tables.note_everything(now);
+  if (client_.direct) return publish_direct(now);
   // The write may have waited for DDL that gave it more targets, such as CREATE TRIGGER.
+  const bool had_known_write = has_known_write_;
   if (client_.catalog_epoch() != keys_epoch_) add_unknown();
-  client_.services.recent_tables.note(keys_, last_write_);
+  has_known_write_ = had_known_write;
+  client_.services.recent_tables.note(keys_, now);
   if (client_.causal_mode() != config::CausalMode::Off && client_.services.runtime.checks_replay())
-    client_.services.cluster.request_sample(last_write_);
+    client_.services.cluster.request_sample(now);
 }
 
 // The server of a host= entry may be the nodes' primary under any name. The facts about its tables
 // are kept apart and miss DDL through other entries, so the write counts for the whole database.
-void WriteTracker::publish_direct() const {
+void WriteTracker::publish_direct(std::int64_t now) const {
   const RecentTables& recent = client_.services.recent_tables;
   const auto& route = client_.login->route;
-  route ? recent.note(unknown_write_keys(route->dbname), last_write_)
-        : recent.note_everything(last_write_);
+  route ? recent.note(unknown_write_keys(route->dbname), now) : recent.note_everything(now);
 }
 
 std::optional<lb::Reason> WriteTracker::objection(const Resolution& text) const {

@@ -14,8 +14,10 @@ namespace weir::child {
 class WriteTracker {
 public:
   WriteTracker(const ClientContext& client, const Transaction& transaction,
-               const Exchange& exchange, const SideEffectTracker& effects)
-      : client_(client), transaction_(transaction), exchange_(exchange), effects_(effects) {}
+               const Exchange& exchange, const SideEffectTracker& effects,
+               const ParseContext& parsing)
+      : client_(client), transaction_(transaction), exchange_(exchange), effects_(effects),
+        parsing_(parsing) {}
 
   // Call after the exchange has recorded the batch.
   void on_sent(const Backend& backend, const Batch& batch, const RoutePlan& plan,
@@ -28,7 +30,13 @@ public:
   void on_transaction_end();
 
   // When a write last completed that may have been committed, in monotonic milliseconds; 0 if none.
-  std::int64_t last_write() const { return last_write_; }
+  std::int64_t last_write() const { return std::max(last_write_, suspected_write_); }
+  // A SELECT with names that are not looked up yet counts as a write until verify() clears them.
+  // Without WAL positions, it would otherwise keep the session's reads on the primary for good.
+  bool has_suspects() const { return !suspects_.empty(); }
+  void verify() {
+    if (has_suspects() && keys_.empty()) verify_suspects();
+  }
   // Why earlier writes keep this read on the primary.
   std::optional<lb::Reason> objection(const Resolution& text) const;
   // Reads of an open transaction may run on a standby.
@@ -45,7 +53,7 @@ public:
   void save(SessionSnapshot& snapshot) const {
     snapshot.reads_kept = keeps_reads();
     snapshot.transactions_kept = keeps_transactions();
-    snapshot.last_write = last_write_;
+    snapshot.last_write = last_write();
   }
   void restore(const SessionSnapshot& snapshot) {
     keeps_reads_ = snapshot.reads_kept;
@@ -58,21 +66,27 @@ private:
   void add_keys(std::span<const std::uint64_t> keys);
   void add_tables(const Resolution& text);
   void add_unknown();
+  void add_suspects(const Resolution& text);
+  void verify_suspects();
   void apply_mode(const Resolution& text, bool executed);
   void publish();
-  void publish_direct() const;
+  void publish_direct(std::int64_t now) const;
 
   const ClientContext& client_;
   const Transaction& transaction_;
   const Exchange& exchange_;
   const SideEffectTracker& effects_;
+  const ParseContext& parsing_;
   // These four are of the current transaction.
   std::uint64_t opening_ = 0; // see RoutePlan
   lb::WrittenTables written_; // for reads aside
   std::vector<std::uint64_t> keys_;
   std::uint64_t keys_epoch_ = 0; // of the catalog from which the first of keys_ was taken
   std::int64_t last_write_ = 0;
-  bool cluster_wide_ = false; // it has changed roles or databases
+  std::vector<std::pair<lb::Unverified, ContextId>> suspects_;
+  std::int64_t suspected_write_ = 0; // as last_write_, if one of suspects_ writes
+  bool has_known_write_ = false;     // keys_ are not only due to suspects_
+  bool cluster_wide_ = false;        // it has changed roles or databases
   bool keeps_reads_ = false;
   bool keeps_transactions_ = false;
 };

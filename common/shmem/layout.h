@@ -30,6 +30,7 @@
 #include "common/shmem/published.h"
 #include "common/shmem/report_desk.h"
 #include "common/shmem/request_ring.h"
+#include "common/shmem/server_reports.h"
 #include "common/shmem/service_row.h"
 #include "common/shmem/session_rows.h"
 #include "common/shmem/statement_counts.h"
@@ -92,6 +93,7 @@ struct Head {
   LoginVerdicts login_verdicts;
   LoginFacts login_facts;
   WalPositions wal_positions;
+  ServerReports server_reports;
   DatabaseRecalls database_recalls;
   Published<PoolerState> pooler;
   HostCursors host_cursors;

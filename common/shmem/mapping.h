@@ -39,6 +39,7 @@ public:
   LoginFacts& login_facts() { return head().login_facts; }
   LoginVerdicts& login_verdicts() { return head().login_verdicts; }
   WalPositions& wal_positions() { return head().wal_positions; }
+  ServerReports& server_reports() { return head().server_reports; }
   DatabaseRecalls& database_recalls() { return head().database_recalls; }
   Published<PoolerState>& pooler() { return head().pooler; }
   Published<BudgetBoard>& budget() { return head().budget; }

@@ -22,6 +22,8 @@ enum class NodeStatus : std::uint8_t { Unused, Unknown, Up, Suspect, Down };
 // nobody uses it.
 enum class NodeAdmin : std::uint8_t { Ready, Draining, Detached };
 enum class NodeRole : std::uint8_t { Unknown, Primary, Standby };
+// If no health check can log in, a node's role is what a client's connection has reported.
+enum class RoleSource : std::uint8_t { HealthCheck, Client, Unreported };
 BOOST_DESCRIBE_ENUM(NodeStatus, Unused, Unknown, Up, Suspect, Down)
 BOOST_DESCRIBE_ENUM(NodeAdmin, Ready, Draining, Detached)
 BOOST_DESCRIBE_ENUM(NodeRole, Unknown, Primary, Standby)
@@ -53,6 +55,7 @@ struct Node {
   NodeStatus status = NodeStatus::Unused;
   NodeAdmin admin = NodeAdmin::Ready;
   NodeRole role = NodeRole::Unknown;
+  RoleSource role_source = RoleSource::HealthCheck;
   bool always_primary = false;   // backend_flagN ALWAYS_PRIMARY
   bool allow_to_failover = true; // backend_flagN
   // it is the primary, or was when it came into doubt: no other takes its place before a verdict
@@ -93,6 +96,12 @@ struct NodeView {
   bool held = false;
   std::array<Node, kMaxNodes> nodes{};
 };
+
+// No health check can log in, so there are no WAL positions either.
+inline bool has_client_roles(const NodeView& view) {
+  return std::any_of(view.nodes.begin(), view.nodes.begin() + view.count,
+                     [](const Node& node) { return node.role_source != RoleSource::HealthCheck; });
+}
 
 // Each node has been checked since pgweir was started, with whatever outcome.
 inline bool all_checked(const NodeView& view) {

@@ -88,6 +88,11 @@ struct Observation {
   // Of a writable server: the end of the WAL that it had replayed when it was promoted. 0 unless
   // one check connection has seen it in both roles.
   std::uint64_t promoted_at_lsn = 0;
+  // As `in_recovery` and `started_at`, by the latest ServerReport since the server was last away.
+  // Only while the check itself has not read the role.
+  std::int8_t reported_in_recovery = -1;
+  std::int64_t reported_started_at = 0;
+  bool several_servers = false; // its address leads to more than one server
 };
 
 class Observations {

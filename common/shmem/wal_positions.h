@@ -5,9 +5,11 @@
 // machine's monotonic clock. All zeros is a valid initial state.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 
+#include "common/base/server_identity.h"
 #include "common/shmem/atomic_max.h"
 #include "common/shmem/node_view.h"
 
@@ -18,6 +20,10 @@ struct Visibility {
   std::int64_t written_at = 0; // all writes that had completed by then; 0: none
   std::uint64_t lsn = 0;       // all WAL up to here
   bool none() const { return written_at == 0 && lsn == 0; }
+  void add(const Visibility& other) {
+    written_at = std::max(written_at, other.written_at);
+    lsn = std::max(lsn, other.lsn);
+  }
 };
 
 class WalPositions {
@@ -26,12 +32,19 @@ public:
     std::int64_t horizon = 0; // it has replayed every write that completed before this time
     std::uint64_t lsn = 0;
     std::int64_t expires_at = 0;
+    ServerId server = 0; // that was sampled
   };
 
   bool has_replayed(int node, const Visibility& wanted, std::int64_t now) const {
     const Standby& standby = standbys_.at(static_cast<std::size_t>(node));
     return standby.expires_at > now && standby.horizon > wanted.written_at &&
            standby.lsn >= wanted.lsn;
+  }
+  // The same for a connection to `server`. The node's address may lead to others than the sampled
+  // one, and their positions are unknown.
+  bool has_replayed(int node, ServerId server, const Visibility& wanted, std::int64_t now) const {
+    const std::atomic<ServerId>& sampled = standbys_.at(static_cast<std::size_t>(node)).server;
+    return server != 0 && sampled == server && has_replayed(node, wanted, now) && sampled == server;
   }
   // A position of the primary that includes the writes completed by `written_at`; 0 if none is
   // known yet.
@@ -54,6 +67,10 @@ public:
   void set_sleeping(bool sleeping) { sampler_sleeps_ = sleeping; }
   void publish(int node, const Replay& replay) {
     Standby& standby = standbys_.at(static_cast<std::size_t>(node));
+    if (standby.server != replay.server) {
+      standby.expires_at = 0; // first, so that no reader pairs one server with another's position
+      standby.server = replay.server;
+    }
     standby.horizon = replay.horizon;
     standby.lsn = replay.lsn;
     standby.expires_at = replay.expires_at;
@@ -68,6 +85,7 @@ private:
     std::atomic<std::int64_t> horizon;
     std::atomic<std::uint64_t> lsn;
     std::atomic<std::int64_t> expires_at;
+    std::atomic<ServerId> server;
   };
 
   std::array<Standby, kMaxNodes> standbys_{};

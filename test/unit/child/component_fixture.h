@@ -101,8 +101,8 @@ struct ComponentFixture : SessionFixture, StreamHandler {
   QueryCancel cancel{client, exchange, connections};
   ListenState listen{client, transaction, exchange, connections, parameters, output, [] {}};
   SideEffectTracker effects{client, state, transaction, exchange, connections, listen, parsing};
-  WriteTracker writes{client, transaction, exchange, effects};
-  CausalReads causal{client, state, writes};
+  WriteTracker writes{client, transaction, exchange, effects, parsing};
+  CausalReads causal{client, state, writes, connections};
   ClientStatements statements{client, state, transaction, exchange, parsing, effects, names};
   ReadBalancer balancer{client, transaction, attempt, connections};
   Router router{client, state,   transaction, exchange, names,      parsing, connections,

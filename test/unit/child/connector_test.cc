@@ -1,6 +1,7 @@
 // Connector and BackendCache in front of a scripted server.
 #include <netinet/in.h>
 
+#include "child/backend/role_finder.h"
 #include "common/wire/encode.h"
 #include "test/unit/child/session_fixture.h"
 
@@ -103,7 +104,9 @@ struct ConnectorTest : SessionFixture, BackendWaiter {
   const BackendServices backend_services{runtime, cluster, credentials, backend_rows,
                                          cancels, hosts,   control};
   DetachedCancels cancels{backend_services, [] {}};
-  const PoolServices services{backend_services, rows, logins, access, siblings};
+  ServiceClient service_client{backend_services};
+  RoleFinder roles{backend_services, service_client};
+  const PoolServices services{backend_services, rows, logins, access, siblings, roles};
 
   const BackendKey key{"db", "ann", {}, {}};
   BackendGroup group = [] {

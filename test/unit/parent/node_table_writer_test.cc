@@ -241,7 +241,7 @@ TEST(NextView, ByPlace) {
   for (const Place& row : {
            Place{"no user to ask with", Clustering::Streaming, false, {"uuu"}, "PUU 0"},
            Place{"the first is down", Clustering::Streaming, false, {"uuu", "duu"}, "uPU 1"},
-           Place{"the first is back", Clustering::Streaming, false, {"uuu", "duu", "uuu"}, "PUU 0"},
+           Place{"the first is back", Clustering::Streaming, false, {"uuu", "duu", "uuu"}, "UPU 1"},
            Place{"what was seen before counts no more",
                  Clustering::Streaming,
                  false,
