@@ -481,7 +481,7 @@ private:
     const bool limited = config_.delay_threshold > 0 || config_.delay_threshold_by_time > 0;
     if (limited && config_.sr_check_period == 0) {
       notice(
-          "sr_check_period is 0, so delays are not known, and the delay threshold keeps all reads on the primary");
+          "sr_check_period is 0, so replication lag is not measured and the delay threshold has no effect");
     }
     const auto is_node = [](const BackendConfig& node) { return node.port != 0; };
     const auto has_weight = [&](const BackendConfig& node) {
