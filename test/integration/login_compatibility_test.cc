@@ -24,17 +24,20 @@ TEST_F(LoginCompatibilityTest, the_server_checks_the_password_of_an_unlisted_use
               Pgweir::Unstarted{});
   weir.add_file("pool_hba.conf", "host all all all password\n");
   weir.start();
-  const auto error = [&](const std::string& user, const std::string& password,
+  const auto login = [&](const std::string& user, const std::string& password,
                          const char* database = "app") {
-    return Connection(weir.conninfo(user, database) + " password='" + password + "'").error();
+    return weir.conninfo(user, database) + " password='" + password + "'";
+  };
+  const auto is_refused = [](const std::string& conninfo) {
+    return contains(Connection(conninfo).error(), "password authentication failed");
   };
   for (const std::string method : {"scram", "md5", "clear"}) {
-    Connection client(weir.conninfo("weir_" + method) + " password='" + method + " secret'");
+    Connection client(login("weir_" + method, method + " secret"));
     EXPECT_EQ(client.value("SELECT current_user"), "weir_" + method);
-    EXPECT_TRUE(contains(error("weir_" + method, "wrong"), "password authentication failed"));
+    EXPECT_TRUE(is_refused(login("weir_" + method, "wrong")));
   }
-  EXPECT_TRUE(contains(error("weir_trust", "any"), "password authentication failed"));
-  EXPECT_TRUE(contains(error("weir_scram", "wrong", "pgweir"), "password authentication failed"));
+  EXPECT_TRUE(is_refused(login("weir_trust", "any")));
+  EXPECT_TRUE(is_refused(login("weir_scram", "wrong", "pgweir")));
 }
 
 TEST_F(LoginCompatibilityTest, rare_characters_in_a_password_are_normalized_as_by_the_server) {
