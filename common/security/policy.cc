@@ -16,6 +16,8 @@ using config::Config;
 constexpr std::array<std::string_view, 6> kSslModeNames{"disable", "allow",     "prefer",
                                                         "require", "verify-ca", "verify-full"};
 
+constexpr std::string_view kSystemCaFile = "system";
+
 // The configuration loader has checked NAME.
 SslMode ssl_mode_named(std::string_view name) {
   return static_cast<SslMode>(std::find(kSslModeNames.begin(), kSslModeNames.end(), name) -
@@ -64,14 +66,12 @@ std::vector<Conflict> client_tls_conflicts(const Config& config) {
 }
 
 std::vector<Conflict> server_tls_conflicts(const Config& config) {
-  const SslMode mode = server_ssl_mode(config);
-  if (mode == SslMode::Disable) return {};
-  const bool has_ca = !config.server_tls_ca_file.empty() || (config.ssl && has_shared_ca(config));
+  if (server_ssl_mode(config) == SslMode::Disable) return {};
+  const bool has_ca =
+      !config.server_tls_ca_file.empty() || server_ca_source(config) != CaSource::None;
   const bool has_certificate = !config.server_tls_cert_file.empty();
   const bool has_key = !config.server_tls_key_file.empty();
-  return {{mode >= SslMode::VerifyCa && !has_ca, "server_tls_sslmode",
-           "verifying servers requires server_tls_ca_file"},
-          {!config.server_tls_crl_file.empty() && !has_ca, "server_tls_crl_file",
+  return {{!config.server_tls_crl_file.empty() && !has_ca, "server_tls_crl_file",
            "requires server_tls_ca_file"},
           {has_certificate && !has_key, "server_tls_cert_file", "requires server_tls_key_file"},
           {has_key && !has_certificate, "server_tls_key_file", "requires server_tls_cert_file"}};
@@ -153,9 +153,22 @@ SslMode client_ssl_mode(const Config& config) {
 
 SslMode server_ssl_mode(const Config& config) {
   if (!config.server_tls_sslmode.empty()) return ssl_mode_named(config.server_tls_sslmode);
+  if (config.server_tls_ca_file == kSystemCaFile) return SslMode::VerifyFull; // as in libpq
   const bool implied = config.ssl || client_ssl_mode(config) != SslMode::Disable ||
                        !first_changed(config, "server_tls").empty();
   return implied ? SslMode::Prefer : SslMode::Disable;
+}
+
+CaSource server_ca_source(const Config& config) {
+  const SslMode mode = server_ssl_mode(config);
+  const bool must_verify = mode >= SslMode::VerifyCa;
+  // libpq verifies in every mode if it has a CA file. PgBouncer does not.
+  const bool ignores_ca = config.dialect == config::Dialect::PgBouncer && !must_verify;
+  if (mode == SslMode::Disable || ignores_ca) return CaSource::None;
+  if (config.server_tls_ca_file == kSystemCaFile) return CaSource::System;
+  if (!config.server_tls_ca_file.empty()) return CaSource::File;
+  if (config.ssl && has_shared_ca(config)) return CaSource::Shared;
+  return must_verify ? CaSource::System : CaSource::None;
 }
 
 bool uses_hba(const Config& config) {
@@ -197,7 +210,16 @@ std::vector<std::string> policy_warnings(const Config& config) {
     warn(
         {"server_tls_ciphers", "server_tls13_ciphers"},
         "health checks, failover and recovery use libpq, which takes its cipher suites from openssl.cnf");
+    if (server_ca_source(config) == CaSource::None)
+      warn({"server_tls_ca_file", "server_tls_crl_file"},
+           "not used, because server_tls_sslmode is not verify-ca or verify-full");
   }
+  if (server_ca_source(config) == CaSource::System &&
+      server_ssl_mode(config) != SslMode::VerifyFull)
+    warnings.push_back(setting_error(config, "server_tls_sslmode",
+                                     "any certificate from a public CA is accepted, whatever its "
+                                     "host name; use verify-full")
+                           .message);
   if (!uses_hba(config))
     warn({"auth_hba_file", "auth_ident_file"}, config.auth_type.empty()
                                                    ? "not used, because enable_pool_hba is off"

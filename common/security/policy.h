@@ -1,6 +1,7 @@
 // What the security parameters mean together, and which combinations are errors. Pure.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -14,6 +15,16 @@ namespace weir::security {
 std::string_view ssl_mode_name(SslMode mode);
 SslMode client_ssl_mode(const config::Config& config);
 SslMode server_ssl_mode(const config::Config& config);
+
+// Where the CAs that verify servers come from.
+enum class CaSource : std::uint8_t {
+  None,   // servers are not verified
+  File,   // server_tls_ca_file
+  Shared, // ssl_ca_cert and ssl_ca_cert_dir
+  System
+};
+CaSource server_ca_source(const config::Config& config);
+
 bool uses_hba(const config::Config& config);
 
 // Fails for the first setting that cannot be enforced or contradicts another.

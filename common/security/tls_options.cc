@@ -8,6 +8,7 @@
 
 #include "common/base/ascii.h"
 #include "common/security/policy.h"
+#include "common/security/system_authorities.h"
 
 namespace weir::security {
 namespace {
@@ -15,14 +16,6 @@ namespace {
 bool is_encrypted_key(const PemFile& key) {
   const auto blocks = pem_blocks(key, kPemPrivateKey);
   return blocks && blocks->front().encrypted;
-}
-
-// As `openssl rehash` names certificates: "5ed36f99.0".
-bool is_hashed_name(std::string_view name) {
-  constexpr std::size_t kDigits = 8;
-  return name.size() > kDigits + 1 && name.find_first_not_of("0123456789abcdef") == kDigits &&
-         name[kDigits] == '.' &&
-         name.find_first_not_of("0123456789", kDigits + 1) == std::string_view::npos;
 }
 
 // One bit for each TlsVersion. The configuration loader has checked WORD.
@@ -78,11 +71,26 @@ public:
       return found;
     }
     for (const std::string& entry : *entries) {
-      if (is_hashed_name(entry)) found.push_back(file(name, fmt::format("{}/{}", path, entry)));
+      if (is_hashed_certificate_name(entry))
+        found.push_back(file(name, fmt::format("{}/{}", path, entry)));
     }
     if (found.empty())
       reject(name, fmt::format("\"{}\" contains no hashed certificate; run openssl rehash", path));
     return found;
+  }
+
+  std::vector<PemFile> server_authorities() {
+    switch (server_ca_source(config_)) {
+    case CaSource::None: return {};
+    case CaSource::File: return files("server_tls_ca_file", config_.server_tls_ca_file);
+    case CaSource::Shared: return shared_authorities();
+    case CaSource::System: break;
+    }
+    auto found = system_authorities(inputs_);
+    if (found) return *std::move(found);
+    reject(config_.server_tls_ca_file.empty() ? "server_tls_sslmode" : "server_tls_ca_file",
+           found.error().message);
+    return {};
   }
 
   void versions(const std::string& name, const std::vector<std::string>& words,
@@ -150,9 +158,9 @@ Result<TlsOptions> server_tls_options(const config::Config& config, Inputs& inpu
   TlsOptions options;
   options.certificate = read.file("server_tls_cert_file", config.server_tls_cert_file);
   read.key("server_tls_key_file", config.server_tls_key_file, options);
-  options.authorities = read.files("server_tls_ca_file", config.server_tls_ca_file);
-  if (options.authorities.empty() && config.ssl) options.authorities = read.shared_authorities();
-  options.revocation_lists = read.files("server_tls_crl_file", config.server_tls_crl_file);
+  options.authorities = read.server_authorities();
+  if (!options.authorities.empty())
+    options.revocation_lists = read.files("server_tls_crl_file", config.server_tls_crl_file);
   read.versions("server_tls_protocols", config.server_tls_protocols, options);
   options.ciphers = read.checked("server_tls_ciphers",
                                  openssl_cipher_list(config.server_tls_ciphers), valid_tls_ciphers);

@@ -100,10 +100,10 @@ TEST_F(PoolerCommandTest, set_lasts_until_a_reload_and_cannot_name_a_command) {
 }
 
 TEST_F(PoolerCommandTest, a_tls_setting_that_is_incomplete_waits_and_changes_nothing) {
-  console.must("SET server_tls_sslmode = 'verify-full'");
+  console.must("SET client_tls_sslmode = 'require'");
   ASSERT_EQ(console.notices().size(), 1U);
   EXPECT_TRUE(contains(console.notices()[0], "still using old configuration"));
-  EXPECT_EQ(weir.cell("CONFIG", "key", "server_tls_sslmode", "value"), "prefer");
+  EXPECT_EQ(weir.cell("CONFIG", "key", "client_tls_sslmode", "value"), "disable");
 }
 
 TEST_F(PoolerCommandTest, every_show_answers) {

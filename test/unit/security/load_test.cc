@@ -92,9 +92,9 @@ TEST_F(SecurityLoadTest, a_setting_that_cannot_be_enforced_is_an_error) {
        {"ssl = on", "client_tls_sslmode = require", "client_tls_ca_file = ca", "auth_type = cert",
         "auth_type = ldap", "auth_type = md5\nenable_pool_hba = on", "auth_hba_file = hba",
         "auth_ident_file = ident", "auth_dbname = pgbouncer", "auth_ldap_options = hunter2",
-        "auth_ldap_options = hunter2\nauth_type = ldap", "server_tls_sslmode = verify-ca",
-        "server_tls_crl_file = ca", "server_tls_cert_file = crt", "server_tls_key_file = key",
-        "server_tls_ciphers = nonsense", "pool_passwd = ."})
+        "auth_ldap_options = hunter2\nauth_type = ldap", "server_tls_crl_file = ca",
+        "server_tls_cert_file = crt", "server_tls_key_file = key", "server_tls_ciphers = nonsense",
+        "pool_passwd = ."})
     expect_error(line, "conf:1: " + line.substr(0, line.find(' ')));
   for (const std::string line :
        {"client_tls_sslmode = verify-full", "ssl_crl_file = ca", "ssl_ca_cert = missing",
