@@ -8,13 +8,12 @@
 #include <cstring>
 #include <filesystem>
 
-#include "common/auth/ip_network.h"
 #include "common/base/cpu_count.h"
-#include "common/base/random.h"
 #include "common/base/sqlstate.h"
 #include "common/base/unique_fd.h"
 #include "parent/init_files.h"
-#include "parent/setup_connection.h"
+#include "parent/init_privileges.h"
+#include "parent/init_servers.h"
 
 namespace weir::parent {
 namespace {
@@ -23,125 +22,31 @@ tl::unexpected<Error> init_failed(std::string message) {
   return fail(make_error(sqlstate::kInternalError, std::move(message)));
 }
 
-std::string connection_option(const SetupConnection& server, std::string_view keyword) {
-  const std::unique_ptr<PQconninfoOption, void (*)(PQconninfoOption*)> options(
-      PQconninfo(server.get()), PQconninfoFree);
-  for (const PQconninfoOption* one = options.get(); one->keyword != nullptr; ++one) {
-    if (one->keyword == keyword && one->val != nullptr) return one->val;
-  }
-  return {};
-}
-
-bool is_address_of_this_machine(const std::string& text) {
-  const auto address = auth::parse_ip_address(text);
-  const auto own = auth::resolve_networks("samehost");
-  return address && own && std::ranges::any_of(*own, [&](const auth::IpNetwork& network) {
-           return network.contains(*address);
-         });
-}
-
-bool uses_unix_socket(const InitNode& node) {
-  return node.host.starts_with('/') || node.host.starts_with('@');
-}
-
-// A primary does not know the ports of its standbys, so they are guessed and then tested.
-class StandbyFinder {
-public:
-  StandbyFinder(std::string conninfo, const InitPlan& plan, Result<std::string> cluster)
-      : conninfo_(std::move(conninfo)), plan_(plan), cluster_(std::move(cluster)) {}
-
-  // `row`: address, application_name, and whether the address is the primary's own.
-  InitNode find(const SqlRow& row) const {
-    if (row.at(2) == "t") return on_same_host();
-    InitNode remote = on_other_host(row.at(0).value_or(""), row.at(1).value_or(""));
-    // Over a Unix socket, the server does not report its own address.
-    const bool may_be_local =
-        uses_unix_socket(plan_.nodes.front()) && is_address_of_this_machine(remote.host);
-    return !remote.verified && may_be_local ? on_same_host() : remote;
-  }
-
-private:
-  // The first server of a host has the primary's port, and the others have the following ports, as
-  // Debian assigns them.
-  InitNode next_on(const std::string& host) const {
-    const auto known = std::ranges::count(plan_.nodes, host, &InitNode::host);
-    return {host, plan_.nodes.front().port + static_cast<int>(known), ""};
-  }
-
-  // A program at that port could be anyone's, so it gets no password.
-  InitNode on_same_host() const {
-    InitNode node = next_on(plan_.nodes.front().host);
-    const SetupConnection server(
-        conninfo_, {{"host", node.host}, {"port", std::to_string(node.port)}, {"password", "-"}});
-    node.verified =
-        server.ok() ? is_our_standby(server) : PQconnectionUsedPassword(server.get()) != 0;
-    return node;
-  }
-
-  // There is no password to give if the primary asked for none, as with peer authentication.
-  InitNode on_other_host(const std::string& address, const std::string& application_name) const {
-    InitNode node = next_on(address);
-    node.application_name = application_name;
-    const SetupConnection server(
-        conninfo_, {{"host", address}, {"hostaddr", address}, {"port", std::to_string(node.port)}});
-    node.verified = server.ok() ? is_our_standby(server)
-                                : PQconnectionNeedsPassword(server.get()) != 0 &&
-                                      !is_address_of_this_machine(address);
-    return node;
-  }
-
-  // Some services hide the system identifier.
-  bool is_our_standby(const SetupConnection& server) const {
-    return server.is_standby().value_or(false) && (!cluster_ || server.cluster() == *cluster_);
-  }
-
-  std::string conninfo_;
-  const InitPlan& plan_;
-  Result<std::string> cluster_;
-};
-
-// A function of that name counts only if no ordinary role can have planted it.
-Result<ExistingObjects> find_existing(const SetupConnection& primary) {
-  const auto rows = primary.rows(
-      "SELECT EXISTS (SELECT FROM pg_roles WHERE rolname = 'pgweir'), "
-      "EXISTS (SELECT FROM pg_roles WHERE rolname = 'pgweir_auth'), "
-      "EXISTS (SELECT FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace "
-      "WHERE nspname = 'pgweir_auth' AND proname = 'lookup' AND NOT EXISTS (SELECT FROM pg_roles r "
-      "WHERE r.oid IN (proowner, nspowner) AND NOT rolsuper AND rolname <> current_user))");
-  if (!rows) return fail(rows.error());
-  const SqlRow& row = rows->at(0);
-  return ExistingObjects{row.at(0) == "t", row.at(1) == "t", row.at(2) == "t"};
-}
-
-Result<InitPlan> discover(const SetupConnection& primary, const Options& options) {
+Result<InitPlan> discover(const InitConninfo& conninfo, const SetupConnection& primary,
+                          const Options& options) {
   if (!primary.ok()) return init_failed(primary.error());
   const auto is_standby = primary.is_standby();
   if (!is_standby) return fail(is_standby.error());
   if (*is_standby) return init_failed("that server is a standby; name the primary");
-  const auto existing = find_existing(primary);
+  const auto existing = find_existing_objects(primary);
   if (!existing) return fail(existing.error());
+  const auto privileges = test_privileges(primary, options.auto_promote);
+  if (!privileges) return fail(privileges.error());
   InitPlan plan;
+  plan.nodes = find_nodes(conninfo, primary);
   plan.existing = *existing;
-  plan.nodes.push_back({PQhost(primary.get()), std::stoi(PQport(primary.get())), "", true});
+  plan.privileges = *privileges;
+  plan.tls = conninfo.tls_of(primary);
+  plan.user = PQuser(primary.get());
   plan.database = PQdb(primary.get());
   plan.server_version = PQserverVersion(primary.get());
   plan.children = static_cast<unsigned>(std::min(usable_cpus(), 8));
-  plan.auto_promote = options.auto_promote;
-  if (PQsslInUse(primary.get()) != 0) plan.sslmode = connection_option(primary, "sslmode");
-  if (const std::string ca = connection_option(primary, "sslrootcert"); !ca.empty())
-    plan.ca_file = std::filesystem::absolute(ca);
-  const auto standbys = primary.rows(
-      "SELECT host(client_addr), application_name, "
-      "client_addr IS NULL OR client_addr = inet_server_addr() "
-      "OR client_addr << '127.0.0.0/8' OR client_addr = '::1', state "
-      "FROM pg_stat_replication r WHERE state IS DISTINCT FROM 'backup' AND NOT EXISTS "
-      "(SELECT FROM pg_stat_activity a WHERE a.pid = r.pid AND a.datid IS NOT NULL) ORDER BY 1, 2");
-  if (!standbys) return fail(standbys.error());
-  const StandbyFinder finder(options.conninfo, plan, primary.cluster());
-  for (const SqlRow& row : *standbys) {
-    if (!row.at(3)) return init_failed("this user may not see the standbys; use a superuser");
-    plan.nodes.push_back(finder.find(row));
-  }
+  plan.public_may_connect =
+      primary.value("SELECT has_database_privilege('public', current_database(), 'CONNECT')")
+          .value_or("") != "f";
+  plan.has_wal_positions = primary.test_wal_position(false) && primary.test_wal_position(true);
+  plan.asks_for_password = PQconnectionUsedPassword(primary.get()) != 0;
+  plan.wants_promotion = options.auto_promote;
   return plan;
 }
 
@@ -156,22 +61,19 @@ Status write_new(const std::string& path, const std::string& text, bool packaged
       fmt::format("cannot create \"{}\": {}; choose another place with -f", path, cause));
 }
 
-std::string new_password() {
-  return fmt::format("p{:016x}{:016x}", secure_random_u64(), secure_random_u64());
-}
-
-std::string verifier_of(const SetupConnection& server, const std::string& password) {
-  const std::unique_ptr<char, void (*)(void*)> text(
-      PQencryptPasswordConn(server.get(), password.c_str(), "", "scram-sha-256"), PQfreemem);
-  WEIR_CHECK(text != nullptr);
-  return text.get();
+// The quoted form takes any name, and gives the prefixes AES and TEXT no meaning.
+std::string own_password_line(const SetupConnection& server) {
+  if (PQconnectionUsedPassword(server.get()) == 0) return {};
+  return fmt::format("{} {}\n", double_quoted(PQuser(server.get())),
+                     double_quoted(PQpass(server.get())));
 }
 
 void print_nodes(const InitPlan& plan) {
   const InitNode& primary = plan.nodes.front();
   for (const InitNode& node : plan.nodes)
-    fmt::print(stderr, "{} {} port {}{}\n", &node == &primary ? "primary" : "standby", node.host,
-               node.port, node.verified ? "" : ": not found there, correct it in the file");
+    fmt::print(stderr, "{} {} port {}{}{}\n", &node == &primary ? "primary" : "standby", node.host,
+               node.port, node.verified ? "" : ": not found there, correct it in the file",
+               node.problem.empty() ? "" : " (" + node.problem + ")");
   if (uses_unix_socket(primary) && !std::ranges::all_of(plan.nodes, uses_unix_socket))
     fmt::print(stderr, "Standbys on other hosts cannot follow a Unix socket. For failover, set "
                        "backend_hostname0 to the primary's network address.\n");
@@ -179,7 +81,9 @@ void print_nodes(const InitPlan& plan) {
 
 void print_existing_roles(const InitPlan& plan, const std::string& passwords) {
   const ExistingObjects& existing = plan.existing;
-  if (existing.monitor_role && existing.lookup_role) {
+  const bool keeps_lookup_role = existing.lookup_role && plan.has_lookup();
+  if (!existing.monitor_role && !keeps_lookup_role) return;
+  if (existing.monitor_role && keeps_lookup_role) {
     fmt::print(stderr,
                "The roles pgweir and pgweir_auth already exist, and keep their passwords.\n"
                "Copy pool_passwd from the first proxy to {}.\n",
@@ -192,35 +96,40 @@ void print_existing_roles(const InitPlan& plan, const std::string& passwords) {
   }
   fmt::print(stderr, "If there is no other proxy, set a new password with \\password ROLE in psql, "
                      "and add ROLE:PASSWORD to that file.\n");
-  if (plan.auto_promote)
+  if (plan.promotes())
     fmt::print(stderr, "Without use_watchdog, set auto_promote = off in all proxies but one.\n");
 }
 
 } // namespace
 
 Status run_init(const Options& options) {
-  const SetupConnection primary(options.conninfo);
-  Result<InitPlan> plan = discover(primary, options);
+  const auto conninfo = InitConninfo::create(options.conninfo);
+  if (!conninfo) return fail(conninfo.error());
+  const SetupConnection primary = conninfo->connect();
+  Result<InitPlan> plan = discover(*conninfo, primary, options);
   if (!plan) return fail(plan.error());
   const auto file = std::filesystem::absolute(options.config_file);
   plan->packaged = file.parent_path() == "/etc/pgweir";
-  const std::string monitor = new_password();
-  const std::string lookup = new_password();
+  const std::string monitor = new_role_password();
+  const std::string lookup = new_role_password();
   const std::string passwords = file.parent_path() / "pool_passwd";
-  std::string new_roles;
-  if (!plan->existing.monitor_role) new_roles += fmt::format("pgweir:{}\n", monitor);
-  if (!plan->existing.lookup_role) new_roles += fmt::format("pgweir_auth:{}\n", lookup);
+  std::string entries;
+  if (plan->creates_monitor_role()) entries += fmt::format("pgweir:{}\n", monitor);
+  if (plan->creates_lookup_role()) entries += fmt::format("pgweir_auth:{}\n", lookup);
+  if (!plan->has_monitor_role()) entries += own_password_line(primary);
   WEIR_TRY(write_new(file, init_config(*plan), plan->packaged));
-  const Status written =
-      new_roles.empty() ? Status() : write_new(passwords, new_roles, plan->packaged);
+  const Status written = entries.empty() ? Status() : write_new(passwords, entries, plan->packaged);
   if (!written) ::unlink(file.c_str());
   WEIR_TRY(written);
   print_nodes(*plan);
-  fmt::print(stderr, "Wrote {}{}.\n", file.string(), new_roles.empty() ? "" : " and " + passwords);
-  if (plan->existing.monitor_role || plan->existing.lookup_role)
-    print_existing_roles(*plan, passwords);
+  fmt::print(stderr, "Wrote {}{}.\n", file.string(), entries.empty() ? "" : " and " + passwords);
+  for (const std::string& note : init_notes(*plan)) fmt::print(stderr, "{}\n", note);
+  print_existing_roles(*plan, passwords);
   fmt::print(stderr, "Run the SQL on the primary, then: pgweir doctor -f {}\n", file.string());
-  fmt::print("{}", init_sql(*plan, verifier_of(primary, monitor), verifier_of(primary, lookup)));
+  const auto secret = [&](const std::string& password) {
+    return plan->privileges.set_verifiers ? scram_verifier_of(primary, password) : password;
+  };
+  fmt::print("{}", init_sql(*plan, secret(monitor), secret(lookup)));
   return {};
 }
 

@@ -11,7 +11,20 @@ bool succeeded(const PGresult* result) {
   return PQresultStatus(result) == PGRES_TUPLES_OK || PQresultStatus(result) == PGRES_COMMAND_OK;
 }
 
+Error error_of(const PGresult* result, const SetupConnection& server) {
+  const char* code = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+  const char* message = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
+  return make_error(code != nullptr ? code : sqlstate::kConnectionFailure,
+                    message != nullptr ? message : server.error());
+}
+
 } // namespace
+
+std::string double_quoted(std::string_view text) {
+  std::string out = "\"";
+  for (const char c : text) out.append(c == '"' ? 2 : 1, c);
+  return out + '"';
+}
 
 SetupConnection::SetupConnection(const std::string& conninfo,
                                  const std::map<std::string, std::string>& overrides,
@@ -29,9 +42,7 @@ SetupConnection::SetupConnection(const std::string& conninfo,
   const std::string settings = service_settings_sql({.server_version = PQserverVersion(get()),
                                                      .statement_timeout = std::chrono::seconds(10),
                                                      .search_path = search_path});
-  const std::unique_ptr<PGresult, void (*)(PGresult*)> result(PQexec(get(), settings.c_str()),
-                                                              PQclear);
-  set_up_ = succeeded(result.get());
+  set_up_ = run(settings).has_value();
 }
 
 std::string SetupConnection::error() const {
@@ -41,17 +52,18 @@ std::string SetupConnection::error() const {
   return text.substr(0, text.find_last_not_of(' ') + 1);
 }
 
+Status SetupConnection::run(const std::string& sql) const {
+  const std::unique_ptr<PGresult, void (*)(PGresult*)> result(PQexec(get(), sql.c_str()), PQclear);
+  if (!succeeded(result.get())) return fail(error_of(result.get(), *this));
+  return {};
+}
+
 Result<SqlRows> SetupConnection::rows(const std::string& sql, const char* parameter) const {
   const std::unique_ptr<PGresult, void (*)(PGresult*)> result(
       PQexecParams(get(), sql.c_str(), parameter != nullptr ? 1 : 0, nullptr, &parameter, nullptr,
                    nullptr, 0),
       PQclear);
-  if (!succeeded(result.get())) {
-    const char* code = PQresultErrorField(result.get(), PG_DIAG_SQLSTATE);
-    const char* message = PQresultErrorField(result.get(), PG_DIAG_MESSAGE_PRIMARY);
-    return fail(make_error(code != nullptr ? code : sqlstate::kConnectionFailure,
-                           message != nullptr ? message : error()));
-  }
+  if (!succeeded(result.get())) return fail(error_of(result.get(), *this));
   SqlRows rows;
   for (int row = 0; row < PQntuples(result.get()); ++row) {
     SqlRow& cells = rows.emplace_back();
@@ -68,6 +80,11 @@ Result<std::string> SetupConnection::value(const std::string& sql) const {
   const auto found = rows(sql);
   if (!found) return fail(found.error());
   return found->empty() || found->front().empty() ? "" : found->front()[0].value_or("");
+}
+
+Status SetupConnection::test_wal_position(bool standby) const {
+  return run(standby ? "SELECT pg_catalog.pg_last_wal_replay_lsn()"
+                     : "SELECT pg_catalog.pg_current_wal_insert_lsn()");
 }
 
 Result<std::string> SetupConnection::cluster() const {

@@ -8,6 +8,9 @@
 
 namespace weir::parent {
 
+// As an SQL identifier, or a field of a password file.
+std::string double_quoted(std::string_view text);
+
 class SetupConnection {
 public:
   // `overrides` are libpq keywords that take precedence over `conninfo`.
@@ -20,11 +23,15 @@ public:
   std::string error() const;
   // The rows, or the server's error.
   Result<SqlRows> rows(const std::string& sql, const char* parameter = nullptr) const;
+  // Runs any number of statements.
+  Status run(const std::string& sql) const;
   // The first cell, or the server's error. Empty for NULL and for a result without rows.
   Result<std::string> value(const std::string& sql) const;
   // The system identifier, which a primary and its standbys share.
   Result<std::string> cluster() const;
   Result<bool> is_standby() const;
+  // Calls the function with which causal reads sample a standby, or a primary.
+  Status test_wal_position(bool standby) const;
   PGconn* get() const { return connection_.get(); }
 
 private:
