@@ -5,10 +5,13 @@
 
 #include <filesystem>
 
+#include "common/base/sqlstate.h"
 #include "common/process/descriptors.h"
 #include "common/security/service_login.h"
 #include "health/check_queries.h"
 #include "parent/connection_report.h"
+#include "parent/doctor_advice.h"
+#include "parent/doctor_catalog.h"
 #include "parent/doctor_logins.h"
 #include "parent/failover_warnings.h"
 #include "parent/listen_sockets.h"
@@ -50,6 +53,10 @@ public:
     if (config_.use_watchdog) check_watchdog();
     for (const std::string& text : credentials_.settings->warnings) warn(text);
     check_certificate_names();
+    if (exposes_passwords(config_))
+      DoctorReport::warn(
+          "allow_clear_text_frontend_auth is on, and clients on other machines can connect without TLS, so their passwords cross the network in clear text",
+          "set client_tls_sslmode = require, client_tls_cert_file and client_tls_key_file");
     for (const std::string& text :
          failover_warnings(config_, config_.resolve_path(config_.work_dir)))
       warn(text);
@@ -159,7 +166,8 @@ private:
             "SHOW POOL_NODES names the primary; rebuild the others as standbys");
     if (primaries_.empty() && unreached_ == 0)
       check(false, "every node is a standby", "add the primary as a node, or promote a standby");
-    if (primaries_.size() == 1 && std::ssize(streaming_) > standbys_ + unreached_)
+    if (primaries_.size() == 1 && !has_shared_address_ &&
+        std::ssize(streaming_) > standbys_ + unreached_)
       warn(fmt::format("{} standbys stream from the primary ({}), but the configuration has {}. "
                        "Add backend_hostnameN and backend_portN for each one that should serve "
                        "reads or be promoted",
@@ -169,10 +177,7 @@ private:
   void check_node(int id) {
     ++unreached_;
     const auto login = login_to(id, security::ServiceRole::Monitor);
-    if (login.user.empty()) {
-      check(false, fmt::format("node {}: a role for health checks", id), "set sr_check_user");
-      return;
-    }
+    if (!has_check_role(id, login)) return check_node_without_role(id, login);
     const auto server = logins_.connect(node_label(id), login);
     if (!server) return;
     const bool monitors = check_monitor_role(id, *server, login.user);
@@ -180,17 +185,51 @@ private:
     if (!is_standby) return query_failed(id, "its role", is_standby.error());
     const bool standby = *is_standby;
     --unreached_;
-    if (!check_distinct(id, *server)) return;
+    if (check_one_server(id, login) && !check_distinct(id, *server)) return;
     standby ? void(++standbys_) : primaries_.push_back(id);
     if (!standby && monitors) read_streaming_standbys(id, *server);
-    if (streams() && standby && monitors) check_wal_receiver(id, *server);
+    // A service without WAL positions shares the storage, and its standbys stream nothing.
+    const bool has_positions = streams() && check_wal_position(id, *server, standby);
+    if (has_positions && standby && monitors) check_wal_receiver(id, *server);
     if (streams()) check_cluster(id, *server);
     check_health_queries(id, *server, standby);
     check_connections(id, *server, !standby);
+    if (!standby) check_catalogs(login, *server);
     if (!standby && !config_.auth_user.empty()) check_auth_query(id, login);
     if (standby && config_.auto_promote && config_.failover_command.empty() &&
         config_.primary_failover_command.empty())
       check_promotion(id);
+  }
+
+  // Pgpool-II's samples for managed services turn both checks off, and name a role that does not
+  // exist.
+  bool has_check_role(int id, const security::ServiceLogin& login) {
+    if (login.user.empty()) return false;
+    const bool checks_are_off =
+        config_.sr_check_period == 0 &&
+        config_.backends[static_cast<std::size_t>(id)].health_check_period == 0;
+    return !checks_are_off || !connector_.resolve(login.address) ||
+           SetupConnection(connector_.conninfo(login)).ok();
+  }
+
+  void check_node_without_role(int id, security::ServiceLogin login) {
+    const bool has_standbys = streams() && config_.backends.size() > 1;
+    if (has_standbys && !std::exchange(lacks_check_role_, true))
+      DoctorReport::warn(
+          fmt::format(
+              "sr_check_user {}. Reads are still balanced, because pgweir learns the nodes' roles from clients' connections. "
+              "It cannot measure replication lag or promote a standby. {}",
+              login.user.empty() ? "is not set" : "cannot log in",
+              reads_without_positions(config_)),
+          "for causal reads and failover, set sr_check_user to a role that can log in");
+    login.database = config_.sr_check_database;
+    if (!logins_.answers(node_label(id), login)) return;
+    if (!config_.auth_user.empty()) check_auth_query(id, login);
+    const auto client = logins_.connect_as_client(login);
+    if (!client) return;
+    check_one_server(id, login);
+    if (!client->is_standby().value_or(true))
+      check_catalog("database " + login.database, *client, "its reads stay on the primary");
   }
 
   // Whether the role is known to have pg_monitor, without which some views hide their values.
@@ -200,8 +239,70 @@ private:
       not_checked(id, "the membership in pg_monitor", member.error());
       return false;
     }
-    return check(*member == "t", fmt::format("node {}: {} is a member of pg_monitor", id, user),
-                 fmt::format("GRANT pg_monitor TO \"{}\";", user));
+    if (*member == "t") {
+      DoctorReport::ok(fmt::format("node {}: {} is a member of pg_monitor", id, user));
+    } else {
+      DoctorReport::warn(
+          fmt::format(
+              "node {}: {} is not a member of pg_monitor, so pgweir cannot show the state of replication",
+              id, user),
+          fmt::format("GRANT pg_monitor TO {};", double_quoted(user)));
+    }
+    return *member == "t";
+  }
+
+  // False if the node's host is known to lead to several servers.
+  bool check_one_server(int id, const security::ServiceLogin& login) {
+    const auto [primaries, standbys] = connector_.servers_behind(login);
+    if (primaries + standbys <= 1) return true;
+    const std::string subject =
+        fmt::format("node {}: {}:{} leads to several servers", id, login.address, login.port);
+    const std::string fix = "give each server its own node, with the address of that instance";
+    if (primaries > 0) {
+      report_.problem(subject + ", and one of them is a primary", fix);
+    } else {
+      DoctorReport::warn(
+          subject +
+              ", so reads that must see a recent write, or that have a limit on replication lag, may go to the primary",
+          fix);
+      has_shared_address_ = true;
+    }
+    return false;
+  }
+
+  bool check_wal_position(int id, const SetupConnection& server, bool standby) const {
+    const Status position = server.test_wal_position(standby);
+    if (position) return true;
+    const bool is_revoked = position.error().sqlstate == sqlstate::kInsufficientPrivilege;
+    DoctorReport::warn(
+        fmt::format("node {}: WAL positions are unavailable: {}. {}", id, position.error().message,
+                    reads_without_positions(config_)),
+        is_revoked
+            ? fmt::format(
+                  "GRANT EXECUTE ON FUNCTION pg_current_wal_lsn(), pg_current_wal_insert_lsn(), "
+                  "pg_last_wal_replay_lsn(), pg_last_wal_receive_lsn() TO {};",
+                  double_quoted(PQuser(server.get())))
+            : "none, if the service does not support these functions, as Aurora does not");
+    return false;
+  }
+
+  // The standbys have the same catalogs and privileges.
+  void check_catalogs(security::ServiceLogin login, const SetupConnection& primary) {
+    for (const std::string& database : application_databases(primary)) {
+      login.database = database;
+      const std::string label = "database " + database;
+      const SetupConnection server(connector_.conninfo(login));
+      if (server.ok()) {
+        check_catalog(label, server,
+                      "reads stay on the primary, unless the clients' own roles can read it");
+      } else {
+        DoctorReport::warn(
+            fmt::format("{}: {} cannot log in, so pgweir reads the catalog on clients' "
+                        "connections. Reads are still balanced: {}",
+                        label, login.user, server.error()),
+            login_fix(server.error(), login.user));
+      }
+    }
   }
 
   // False if an earlier node is known to be the same server.
@@ -214,8 +315,11 @@ private:
     }
     const auto [first, distinct] = servers_.emplace(*identity, id);
     if (!distinct)
-      report_.problem(fmt::format("node {} is the same server as node {}", id, first->second),
-                      fmt::format("correct backend_hostname{0} and backend_port{0}", id));
+      report_.problem(
+          fmt::format("node {} is the same server as node {}", id, first->second),
+          fmt::format("correct backend_hostname{0} and backend_port{0}. If it is a reader "
+                      "endpoint, the service has no replica at present",
+                      id));
     return distinct;
   }
 
@@ -228,7 +332,7 @@ private:
 
   void check_wal_receiver(int id, const SetupConnection& standby) {
     const auto status = standby.value("SELECT status FROM pg_stat_wal_receiver");
-    if (!status) return query_failed(id, "pg_stat_wal_receiver", status.error());
+    if (!status) return not_checked(id, "whether it streams WAL", status.error());
     check(*status == "streaming", fmt::format("node {}: streams WAL", id),
           "see primary_conninfo and the log of that standby");
   }
@@ -295,13 +399,16 @@ private:
   const config::Config& config_;
   security::ServiceCredentials credentials_;
   DoctorReport report_;
-  DoctorLogins logins_{config_, credentials_, report_};
+  DoctorConnector connector_{config_};
+  DoctorLogins logins_{config_, credentials_, connector_, report_};
   std::string cluster_;
   std::map<std::string, int> servers_; // node by start time and port
   std::vector<int> primaries_;
   std::vector<std::string> streaming_; // addresses of the primary's standbys
   int standbys_ = 0;
   int unreached_ = 0;
+  bool lacks_check_role_ = false;
+  bool has_shared_address_ = false; // a node stands for an unknown number of standbys
 };
 
 } // namespace

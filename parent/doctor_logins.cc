@@ -3,18 +3,11 @@
 #include <fmt/format.h>
 
 #include "common/base/sqlstate.h"
-#include "parent/conninfo.h"
+#include "parent/doctor_advice.h"
+#include "parent/doctor_catalog.h"
 
 namespace weir::parent {
 namespace {
-
-// libpq resolves the name here, as no event loop runs.
-std::string doctor_conninfo(const security::ServiceLogin& login) {
-  std::string conninfo = security::service_conninfo(login);
-  if (!login.address.starts_with('/'))
-    conninfo += " hostaddr='' host=" + conninfo_value(login.host);
-  return conninfo;
-}
 
 bool names_unknown_object(const Error& error) {
   return error.sqlstate == "42P01" || error.sqlstate == "42883" ||
@@ -32,44 +25,28 @@ bool names_a_database(const config::DatabaseRoute& route) {
 
 } // namespace
 
-std::string login_fix(std::string_view error, const std::string& user) {
-  const auto mentions = [&](std::string_view text) { return error.find(text) != error.npos; };
-  // The server gives the same answer for a wrong password and for an unknown role.
-  if (mentions("password authentication failed"))
-    return fmt::format(
-        "correct the password of {} in pool_passwd or the configuration. If another proxy works, "
-        "copy pool_passwd from it: a new password on the server would lock that proxy out. On a "
-        "first installation, run the SQL that init printed",
-        user);
-  if (mentions("no password supplied"))
-    return fmt::format("put the password of {} in pool_passwd, not as a hash. If another proxy "
-                       "works, copy pool_passwd from it",
-                       user);
-  if (mentions("pg_hba.conf") || mentions("authentication failed"))
-    return fmt::format("allow the role {} from this machine in the server's pg_hba.conf. If the "
-                       "server accepts only TLS, set server_tls_sslmode",
-                       user);
-  if (mentions("role \"") && mentions("does not exist"))
-    return fmt::format(
-        "create the role {} (init prints the SQL), and put its password in pool_passwd", user);
-  if (mentions("database \"") && mentions("does not exist"))
-    return "create that database, or correct its name in the configuration";
-  if (mentions("not permitted to log in")) return fmt::format("ALTER ROLE \"{}\" LOGIN;", user);
-  if (mentions("permission denied for database"))
-    return fmt::format("grant CONNECT on that database to {}", user);
-  if (mentions("too many") || mentions("connection slots"))
-    return "close some connections, or raise max_connections or the CONNECTION LIMIT";
-  if (mentions("SSL") || mentions("certificate"))
-    return "check server_tls_sslmode, server_tls_ca_file and the server's certificate";
-  return "start the server, or check its host and port, the server's listen_addresses, and firewalls";
+bool DoctorLogins::resolves(const std::string& label, const std::string& host) {
+  const Result<Addresses>& found = connector_.resolve(host);
+  if (!found)
+    report_.problem(fmt::format("{}: could not resolve host name \"{}\": {}", label, host,
+                                found.error().message),
+                    "correct the name, or use an address. pgweir uses /etc/hosts and DNS, and no "
+                    "other source in /etc/nsswitch.conf");
+  return found.has_value();
 }
 
 std::optional<SetupConnection> DoctorLogins::connect(const std::string& label,
                                                      const security::ServiceLogin& login,
                                                      bool password_is_hash) {
-  SetupConnection server(doctor_conninfo(login));
+  if (!resolves(label, login.address)) return std::nullopt;
   const std::string subject =
       fmt::format("{} ({}:{}): login as {}", label, login.address, login.port, login.user);
+  const Result<std::string>* token = connector_.token(login);
+  if (token != nullptr && !*token) {
+    report_.problem(subject + ": " + token->error().message, kTokenCommandFix);
+    return std::nullopt;
+  }
+  SetupConnection server(connector_.conninfo(login));
   if (server.ok()) {
     if (reported_.insert(subject).second)
       DoctorReport::ok(subject + (PQsslInUse(server.get()) != 0 ? ", with TLS" : ", without TLS"));
@@ -78,7 +55,15 @@ std::optional<SetupConnection> DoctorLogins::connect(const std::string& label,
   if (password_is_hash && PQconnectionNeedsPassword(server.get()) != 0) {
     DoctorReport::warn(subject + " was not tested, because its password is stored as a hash");
   } else {
-    report_.problem(subject + ": " + server.error(), login_fix(server.error(), login.user));
+    // A server that does not answer would make each further attempt wait.
+    const std::string error = server.error();
+    const bool was_refused =
+        error.find("FATAL") != std::string::npos || error.find("ERROR") != std::string::npos;
+    std::string fix = login_fix(error, login.user);
+    if (token != nullptr && error.find("authentication failed") != std::string::npos)
+      fix = kRejectedTokenFix;
+    if (was_refused && connector_.needs_tls(login)) fix = kTlsOnlyFix;
+    report_.problem(subject + ": " + error, fix);
   }
   return std::nullopt;
 }
@@ -106,16 +91,28 @@ void DoctorLogins::check_auth_query(const std::string& label, security::ServiceL
   auto rows = server->rows(lookup.query, lookup.user.c_str());
   // pgweir also runs it again with the role's search path, if it names an unknown object.
   if (!rows && names_unknown_object(rows.error())) {
-    const SetupConnection with_path(doctor_conninfo(login), {}, ServiceSearchPath::OfRole);
+    const SetupConnection with_path(connector_.conninfo(login), {}, ServiceSearchPath::OfRole);
     if (with_path.ok()) rows = with_path.rows(lookup.query, lookup.user.c_str());
     if (rows)
       DoctorReport::warn(label + ": auth_query depends on search_path, which the database's owner "
                                  "can change: add the schema to the names in it");
   }
-  report_.check(rows.has_value(),
-                label + (rows ? ": auth_query runs" : ": auth_query: " + rows.error().message),
-                "correct auth_query, or run /usr/share/pgweir/auth_query.sql in the database " +
-                    login.database);
+  if (rows) return DoctorReport::ok(label + ": auth_query runs");
+  report_.problem(label + ": auth_query: " + rows.error().message,
+                  auth_query_fix(rows.error(), login.database, config_.dialect));
+}
+
+std::optional<SetupConnection> DoctorLogins::connect_as_client(security::ServiceLogin& login) {
+  int attempts_left = 3; // a server may lock out an address after failed logins
+  for (const auto& [user, entry] : credentials_.settings->passwords.users) {
+    if (!entry.secret || entry.secret->kind() != auth::Secret::Kind::Plain) continue;
+    login.user = user;
+    login.password = entry.secret->plain();
+    SetupConnection server(connector_.conninfo(login));
+    if (server.ok()) return server;
+    if (--attempts_left == 0) break;
+  }
+  return std::nullopt;
 }
 
 security::ServiceLogin DoctorLogins::login_to(const config::DatabaseRoute& route,
@@ -126,12 +123,15 @@ security::ServiceLogin DoctorLogins::login_to(const config::DatabaseRoute& route
 bool DoctorLogins::answers(const std::string& label, const security::ServiceLogin& login) {
   const std::string server = fmt::format("{}:{}", login.address, login.port);
   const auto [known, is_new] = answers_.try_emplace(server, false);
-  if (!is_new) return known->second;
-  const std::string conninfo = doctor_conninfo(login);
+  if (!is_new || !resolves(label, login.address)) return known->second;
+  const std::string conninfo = connector_.conninfo(login);
   const std::string subject = fmt::format("{} ({})", label, server);
   known->second = PQping((conninfo + " connect_timeout=5").c_str()) == PQPING_OK;
   if (known->second) {
     DoctorReport::ok(subject + ": the server accepts connections");
+    // pg_hba.conf may differ for the clients' roles, which are not known.
+    if (connector_.needs_tls(login))
+      DoctorReport::warn(subject + ": a login without TLS was refused", kTlsOnlyFix);
   } else {
     const std::string error = SetupConnection(conninfo).error(); // PQping() gives no message
     report_.problem(subject + ": " + error, login_fix(error, "of each client"));
@@ -139,18 +139,17 @@ bool DoctorLogins::answers(const std::string& label, const security::ServiceLogi
   return known->second;
 }
 
-void DoctorLogins::check_forced_user(const std::string& label, security::ServiceLogin login,
+std::optional<SetupConnection>
+DoctorLogins::connect_as_forced_user(const std::string& label, security::ServiceLogin login,
                                      const config::DatabaseRoute& route) {
   login.user = route.user.value_or("");
-  if (!route.password) {
-    connect_with(label, login, credentials_.settings->passwords.find(login.user));
-    return;
-  }
+  if (!route.password)
+    return connect_with(label, login, credentials_.settings->passwords.find(login.user));
   // The prefixes of pool_passwd have no meaning in password=.
   auth::Secret secret = auth::Secret::from_stored(*route.password);
   if (secret.kind() == auth::Secret::Kind::Plain)
     secret = auth::Secret::from_plain(*route.password);
-  connect_with(label, login, &secret);
+  return connect_with(label, login, &secret);
 }
 
 void DoctorLogins::check_entry_lookup(const std::string& entry) {
@@ -174,9 +173,15 @@ void DoctorLogins::check_direct_entries() {
     const auto route = config::database_route(config_, name);
     if (!route || !route->direct()) continue;
     for (const std::string& host : route->hosts) {
-      const security::ServiceLogin login = login_to(*route, host);
-      if (answers(entry_label(name), login) && route->user && names_a_database(*route))
-        check_forced_user(entry_label(name), login, *route);
+      security::ServiceLogin login = login_to(*route, host);
+      if (!answers(entry_label(name), login) || !names_a_database(*route)) continue;
+      const auto server = route->user ? connect_as_forced_user(entry_label(name), login, *route)
+                                      : connect_as_client(login);
+      // Session pooling looks nothing up on these servers.
+      if (server && config::effective_pool(config_, name, PQuser(server->get())).pool_mode !=
+                        config::PoolMode::Session)
+        check_catalog(entry_label(name), *server,
+                      "pgweir cannot tell which statements leave session state");
     }
     check_entry_lookup(name);
   }

@@ -10,19 +10,17 @@
 #include "common/config/database_route.h"
 #include "common/config/effective.h"
 #include "common/security/service_login.h"
+#include "parent/doctor_connector.h"
 #include "parent/doctor_report.h"
 #include "parent/setup_connection.h"
 
 namespace weir::parent {
 
-// The advice for libpq's message about a failed login as `user`. Pure.
-std::string login_fix(std::string_view error, const std::string& user);
-
 class DoctorLogins {
 public:
   DoctorLogins(const config::Config& config, const security::ServiceCredentials& credentials,
-               DoctorReport& report)
-      : config_(config), credentials_(credentials), report_(report) {}
+               DoctorConnector& connector, DoctorReport& report)
+      : config_(config), credentials_(credentials), connector_(connector), report_(report) {}
 
   // Reports the result, once for each login. `label` names the node or the entry. With
   // `password_is_hash`, a server that asks for the password is only a warning: pgweir's children
@@ -33,15 +31,22 @@ public:
   // Runs the lookup on the server of `login`, in the database `login.database`.
   void check_auth_query(const std::string& label, security::ServiceLogin login,
                         const config::EffectiveAuthQuery& lookup);
-  // Each server must answer. Also tests an entry's forced user and its password lookup.
+  // Reports whether the server accepts connections, once for each server. It needs no role.
+  bool answers(const std::string& label, const security::ServiceLogin& login);
+  // As a user of the password file, if one of the first few works. Reports nothing. The server must
+  // have answered. Puts that user and password into `login`.
+  std::optional<SetupConnection> connect_as_client(security::ServiceLogin& login);
+  // Each server must answer. Also tests an entry's forced user, its catalog and its password
+  // lookup.
   void check_direct_entries();
 
 private:
   security::ServiceLogin login_to(const config::DatabaseRoute& route,
                                   const std::string& host) const;
-  bool answers(const std::string& label, const security::ServiceLogin& login);
-  void check_forced_user(const std::string& label, security::ServiceLogin login,
-                         const config::DatabaseRoute& route);
+  bool resolves(const std::string& label, const std::string& host);
+  std::optional<SetupConnection> connect_as_forced_user(const std::string& label,
+                                                        security::ServiceLogin login,
+                                                        const config::DatabaseRoute& route);
   void check_entry_lookup(const std::string& entry);
   // Also puts the password of `secret` into `login`.
   std::optional<SetupConnection>
@@ -49,6 +54,7 @@ private:
 
   const config::Config& config_;
   const security::ServiceCredentials& credentials_;
+  DoctorConnector& connector_;
   DoctorReport& report_;
   std::set<std::string> reported_; // logins
   std::set<std::string> tested_lookups_;

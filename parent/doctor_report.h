@@ -20,6 +20,9 @@ public:
   }
   static void ok(const std::string& subject) { fmt::print("ok       {}\n", subject); }
   static void warn(const std::string& text) { fmt::print("warning  {}\n", text); }
+  static void warn(const std::string& text, const std::string& fix) {
+    warn(fmt::format("{}\n         fix: {}", text, fix));
+  }
   int problems() const { return problems_; }
 
 private:

@@ -112,7 +112,7 @@ TEST(DoctorTest, a_failed_query_is_reported_and_causes_no_false_problem) {
   EXPECT_TRUE(doctor_without("pg_control_system"));
   EXPECT_TRUE(doctor_without("pg_current_wal_lsn")); // only the health check calls it
   EXPECT_FALSE(doctor_without("pg_is_in_recovery"));
-  EXPECT_FALSE(doctor_without("pg_stat_get_wal_receiver"));
+  EXPECT_TRUE(doctor_without("pg_stat_get_wal_receiver"));
   cluster.wait_replayed();
 }
 

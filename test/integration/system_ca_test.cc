@@ -46,9 +46,10 @@ TEST(SystemCaTest, servers_are_verified_by_the_rules_of_each_dialect) {
   EXPECT_TRUE(Connection(bouncer.conninfo()).exec("SELECT 1").ok());
   EXPECT_TRUE(bouncer.logged("server_tls_ca_file: not used"));
   for (const std::string& ca : {wrong_ca, std::string()}) {
-    const IniPgweir verifying(service.cluster, entry, "server_tls_sslmode = verify-ca" + ca);
-    const Connection refused(verifying.conninfo());
-    EXPECT_TRUE(contains(refused.error() + verifying.log(), "certificate verify failed"));
+    const IniPgweir verifying(service.cluster, entry,
+                              "client_login_timeout = 1\nserver_tls_sslmode = verify-ca" + ca);
+    const Connection refused(verifying.conninfo() + " connect_timeout=3");
+    expect_soon("a refusal", [&] { return verifying.logged("certificate verify failed"); });
     EXPECT_FALSE(refused.ok());
   }
 }

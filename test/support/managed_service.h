@@ -41,11 +41,15 @@ public:
   }
   // In the database "app". Returns when the standbys have replayed it.
   void as_provider(const std::string& sql) const {
-    Connection primary(superuser(0));
-    primary.must(sql);
-    const std::string lsn = primary.value("SELECT pg_current_wal_lsn()");
+    Connection(superuser(0)).must(sql);
+    wait_replayed();
+  }
+  // Uses another database, because a test may have replaced functions in "app".
+  void wait_replayed() const {
+    const std::string lsn =
+        Connection(superuser(0) + " dbname=postgres").value("SELECT pg_current_wal_lsn()");
     for (int node = 1; node < kNodes; ++node) {
-      Connection standby(superuser(node));
+      Connection standby(superuser(node) + " dbname=postgres");
       expect_soon("replay", [&] {
         return standby.value("SELECT pg_last_wal_replay_lsn() >= '" + lsn + "'") == "t";
       });
