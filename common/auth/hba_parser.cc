@@ -186,6 +186,7 @@ public:
     if (!note(take_method(fields_, entry_)) || !note(parse_rule_options(fields_, entry_)))
       entry_.rule = entry_.refusal;
     if (!entry_.host.empty()) resolve_host(resolve);
+    if (ipv4_mapped_) apply_ipv4_mapped(*ipv4_mapped_);
   }
 
   HbaEntry& entry() { return entry_; }
@@ -287,11 +288,19 @@ private:
   void add_network(IpNetwork network, bool ipv6) {
     for (std::size_t i = 0; i < network.address.size(); ++i) network.address[i] &= network.mask[i];
     if (ipv6 && parse_cidr("0.0.0.0/0")->contains(network.address)) {
-      remarks_.emplace_back(
-          "an IPv4-mapped IPv6 address matches no client; write the IPv4 address");
+      ipv4_mapped_ = network;
     } else {
       entry_.networks.push_back(network);
     }
+  }
+
+  // Earlier releases matched IPv4 clients. An upgrade must not admit those that they rejected.
+  void apply_ipv4_mapped(const IpNetwork& network) {
+    const bool rejects = entry_.rule.method == HbaMethod::Reject && !entry_.rule.unenforceable;
+    if (rejects) entry_.networks.push_back(network);
+    remarks_.push_back(std::string("an IPv4-mapped IPv6 address matches no client") +
+                       (rejects ? " in PostgreSQL, but pgweir rejects these IPv4 clients" : "") +
+                       "; write the IPv4 address");
   }
 
   void resolve_host(const ResolveNetworks& resolve) {
@@ -310,6 +319,7 @@ private:
 
   Fields fields_; // those that are not yet read
   HbaEntry entry_;
+  std::optional<IpNetwork> ipv4_mapped_; // the line's address, if it has that form
   std::optional<std::string> malformed_;
   std::optional<std::string> problem_;
   std::vector<std::string> remarks_;

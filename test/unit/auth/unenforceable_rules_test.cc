@@ -70,6 +70,7 @@ TEST(UnenforceableRules, RefuseOnlyClientsWhoseLoginDependsOnThem) {
       {"host all all silent.example trust", "md5"},
       {"host all all silent.example reject", "refused"},
       {"host all all ::ffff:0:0/96 trust", "md5"},
+      {"host all all ::ffff:0:0/96 reject", "reject"},
       {"host all all 10.1/32 trust", "trust"}};
   for (const auto& [line, expected] : rows) {
     const auto hba = parse(line + kLastRule, false);
