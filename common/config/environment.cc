@@ -137,6 +137,9 @@ SettingPairs defaults_without_file(const EnvironmentSettings& given) {
                         {"causal_reads", "global"},
                         {"auto_promote", "off"},
                         {"ssl_cert_match_dns_names", "off"}};
+  // The system's CAs imply verify-full, which this default must not weaken.
+  if (given_value(given, "server_tls_ca_file") != "system")
+    defaults.emplace_back("server_tls_sslmode", "prefer");
   const auto is_on = [&](std::string_view name) {
     return parse_bool(given_value(given, name)).value_or(false);
   };

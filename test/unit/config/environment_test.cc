@@ -99,6 +99,27 @@ TEST(Environment, the_login_method_without_a_file) {
   }
 }
 
+TEST(Environment, server_tls_without_a_file) {
+  const std::vector<std::pair<Variables, std::string>> cases{
+      {{}, "prefer"},
+      {{{"PGWEIR_SERVER_TLS_SSLMODE", "disable"}}, "disable"},
+      {{{"PGWEIR_SERVER_TLS_CA_FILE", "system"}}, ""}}; // which means verify-full
+  for (const auto& [variables, mode] : cases)
+    EXPECT_EQ(without_file(variables).config->server_tls_sslmode, mode);
+}
+
+TEST(Environment, flags_apply_to_listed_backends) {
+  const LoadOutcome outcome =
+      without_file({{"PGWEIR_BACKENDS", "rw,ro"},
+                    {"PGWEIR_BACKEND_FLAG0", "ALWAYS_PRIMARY|DISALLOW_TO_FAILOVER"},
+                    {"PGWEIR_BACKEND_FLAG1", "DISALLOW_TO_FAILOVER"}});
+  ASSERT_NE(outcome.config, nullptr) << first_error(outcome);
+  const auto& nodes = outcome.config->backends;
+  EXPECT_TRUE(nodes.at(0).always_primary);
+  EXPECT_FALSE(nodes.at(1).always_primary);
+  EXPECT_FALSE(nodes.at(0).allow_to_failover || nodes.at(1).allow_to_failover);
+}
+
 TEST(Environment, only_an_entry_for_the_first_backend_uses_the_nodes) {
   const Variables files{{"/f", "[databases]\n* = host=rw\nreports = host=ro\n[pgbouncer]\n"}};
   const auto config = load_files({"/f", {{"PGWEIR_BACKENDS", "rw,ro"}}, {}}, files).config;
