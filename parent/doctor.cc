@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <cerrno>
+#include <cstring>
 #include <filesystem>
 
 #include "common/base/sqlstate.h"
@@ -65,6 +67,7 @@ public:
     }
     if (streams() && config::has_nodes(config_)) check_primaries();
     logins_.check_direct_entries();
+    logins_.check_token_command();
     fmt::print("problems: {}\n", report_.problems());
     return report_.problems() > 0 ? 1 : 0;
   }
@@ -133,6 +136,12 @@ private:
     Status opened = sockets.open(tcp);
     if (opened) opened = sockets.open_pcp(tcp);
     if (opened) opened = sockets.open_http(tcp);
+    const bool may_be_pgweir = !opened && config_.pid_file_name.empty() &&
+                               opened.error().message.ends_with(std::strerror(EADDRINUSE));
+    if (may_be_pgweir)
+      return warn("a port is in use, as it is while pgweir runs. Without a pid file, doctor cannot "
+                  "tell which program uses it: " +
+                  opened.error().message);
     check(opened.has_value(), opened ? "the ports are free" : opened.error().message,
           "stop the program that uses it, or change port, pcp_port or http_port");
   }

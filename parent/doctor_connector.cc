@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <pwd.h>
+#include <unistd.h>
 
 #include <set>
 
@@ -28,7 +30,9 @@ Result<Addresses> look_up_blocking(const std::string& host, const std::string& r
 }
 
 std::string conninfo_at(const security::ServiceLogin& login, const Addresses& addresses) {
-  const std::string conninfo = security::service_conninfo(login);
+  std::string conninfo = security::service_conninfo(login);
+  // libpq's default is the name of the user ID, which may have none in a container.
+  if (login.user.empty() && ::getpwuid(::geteuid()) == nullptr) conninfo += " user=pgweir";
   if (is_socket_directory(login.address))
     return conninfo + " hostaddr='' host=" + conninfo_value(login.address);
   // libpq needs one name for each address.

@@ -42,6 +42,7 @@ std::optional<SetupConnection> DoctorLogins::connect(const std::string& label,
   const std::string subject =
       fmt::format("{} ({}:{}): login as {}", label, login.address, login.port, login.user);
   const Result<std::string>* token = connector_.token(login);
+  if (token != nullptr) token_tested_ = true;
   if (token != nullptr && !*token) {
     report_.problem(subject + ": " + token->error().message, kTokenCommandFix);
     return std::nullopt;
@@ -185,6 +186,43 @@ void DoctorLogins::check_direct_entries() {
     }
     check_entry_lookup(name);
   }
+}
+
+std::optional<security::ServiceLogin> DoctorLogins::first_server() const {
+  for (const config::BackendConfig& node : config_.backends) {
+    if (node.port == 0) continue;
+    security::ServiceLogin login;
+    login.host = node.hostname;
+    login.port = static_cast<int>(node.port);
+    return login;
+  }
+  for (const auto& [name, line] : config_.settings.databases) {
+    const auto route = config::database_route(config_, name);
+    if (route && !route->hosts.empty()) return login_to(*route, route->hosts.front());
+  }
+  return std::nullopt;
+}
+
+void DoctorLogins::check_token_command() {
+  if (config_.server_password_command.empty() || token_tested_) return;
+  const auto& listed = config_.server_password_users;
+  const auto& known = credentials_.settings->passwords.users;
+  auto login = first_server();
+  if (!login) return;
+  if (!listed.empty()) {
+    login->user = listed.front();
+  } else if (!known.empty()) {
+    login->user = known.begin()->first;
+  }
+  const Result<std::string>* token = connector_.token(*login);
+  if (token == nullptr)
+    return DoctorReport::warn("server_password_command was not tested, because neither "
+                              "server_password_users nor the password file names a user");
+  report_.check(token->has_value(),
+                fmt::format("server_password_command for user {} on {}:{} {}", login->user,
+                            login->host, login->port,
+                            *token ? "prints a password" : token->error().message),
+                kTokenCommandFix);
 }
 
 } // namespace weir::parent

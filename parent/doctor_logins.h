@@ -39,10 +39,13 @@ public:
   // Each server must answer. Also tests an entry's forced user, its catalog and its password
   // lookup.
   void check_direct_entries();
+  // Runs server_password_command for one of its users, unless connect() has done so. Call it last.
+  void check_token_command();
 
 private:
   security::ServiceLogin login_to(const config::DatabaseRoute& route,
                                   const std::string& host) const;
+  std::optional<security::ServiceLogin> first_server() const;
   bool resolves(const std::string& label, const std::string& host);
   std::optional<SetupConnection> connect_as_forced_user(const std::string& label,
                                                         security::ServiceLogin login,
@@ -59,6 +62,7 @@ private:
   std::set<std::string> reported_; // logins
   std::set<std::string> tested_lookups_;
   std::map<std::string, bool> answers_; // by host and port
+  bool token_tested_ = false;
 };
 
 } // namespace weir::parent

@@ -38,6 +38,12 @@ TEST(EnvironmentTest, variables_alone_give_logins_splitting_reloads_and_a_gracef
   ASSERT_TRUE(idle.ok()) << idle.error();
   EXPECT_TRUE(proxy.reaches_standby(idle, "SELECT 1"));
 
+  SpawnOptions doctor = how;
+  doctor.argv = {proxy.binary(), "doctor"};
+  doctor.environment["PGWEIR_WORK_DIR"] = proxy.folder();
+  const Output checked = run(doctor);
+  EXPECT_EQ(checked.code, 0) << "the ports of the running pgweir:\n" << checked.out;
+
   proxy.add_file("secret", "new secret\n");
   proxy.signal(SIGHUP);
   expect_soon("the new secret", [&] { return proxy.logged("reload: sr_check_password is"); });
@@ -49,6 +55,24 @@ TEST(EnvironmentTest, variables_alone_give_logins_splitting_reloads_and_a_gracef
   EXPECT_TRUE(http.replies("/healthz", " 200 "));
   EXPECT_EQ(busy.exec("COMMIT").tag, "COMMIT");
   EXPECT_EQ(proxy.wait_end(), 0) << proxy.log();
+}
+
+TEST(EnvironmentTest, doctor_reaches_the_servers_as_a_user_id_without_a_name) {
+  if (::access("/etc/pgweir/pgweir.conf", F_OK) == 0) GTEST_SKIP() << "pgweir is installed here";
+  if (::geteuid() != 0) GTEST_SKIP() << "only root can choose a user ID";
+  const Cluster& cluster = Cluster::shared();
+  const Pgweir proxy(cluster, {}, Pgweir::Unstarted{});
+  SpawnOptions how;
+  how.as_server_user = false;
+  how.argv = {"/usr/bin/setpriv", "--reuid=54321", "--regid=54321",
+              "--clear-groups",   proxy.binary(),  "doctor"};
+  how.environment = {{"PGWEIR_BACKENDS", "127.0.0.1:" + std::to_string(cluster.port(0))},
+                     {"PGWEIR_USERS", "app:app secret"},
+                     {"PGWEIR_PORT", std::to_string(proxy.port())},
+                     {"PGWEIR_LISTEN_ADDRESSES", "127.0.0.1"},
+                     {"PGWEIR_HTTP_PORT", "0"}};
+  const Output checked = run(how);
+  EXPECT_EQ(checked.code, 0) << checked.out;
 }
 
 } // namespace

@@ -236,6 +236,18 @@ TEST(ManagedDoctorTest, a_missing_check_role_is_no_problem_but_a_missing_server_
                {"PROBLEM  node 1", "node 2: could not resolve host name", "problems: 2"});
 }
 
+TEST(ManagedDoctorTest, a_password_command_for_application_users_is_run) {
+  Pgweir weir(Cluster::shared(),
+              {{"server_password_users", "'tok'"}, {"server_password_command", "'exit 3'"}},
+              Pgweir::Unstarted{});
+  expect_parts(doctor_of(weir).out,
+               {"PROBLEM  server_password_command for user tok", "exit code 3", "problems: 1"});
+  weir.set("server_password_command", "'echo fresh-token'");
+  const std::string well = doctor_of(weir).out;
+  expect_parts(well, {"prints a password", "problems: 0"});
+  EXPECT_FALSE(contains(well, "fresh-token"));
+}
+
 TEST(ManagedDoctorTest, the_catalog_of_a_pgbouncer_entry_is_read_as_a_client) {
   const Cluster& cluster = Cluster::shared();
   const IniPgweir weir(cluster, "app2 = @0");
