@@ -196,7 +196,7 @@ void Probe::connect_failed() {
   const bool rejects_token = target_.tokens && error.sqlstate.starts_with("28") &&
                              PQconnectionUsedPassword(connection_.get()) != 0;
   close();
-  if (rejects_token && token_.may_replace()) return replace_token(std::move(answer));
+  if (rejects_token && !token_.text().empty()) return replace_token(std::move(answer));
   finish(std::move(answer));
 }
 

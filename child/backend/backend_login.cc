@@ -70,6 +70,8 @@ void BackendLogin::fetch_token() {
 void BackendLogin::replace_token(LoginFailure refusal) {
   deadline_.disarm();
   backend_.pause_reading(); // the end of this connection is no further failure
+  refusal.error.hint = "The server rejected the password from pgweir's server_password_command, "
+                       "not the client's password.";
   token_.replace([this, refusal = std::move(refusal)](bool replaced) {
     if (!replaced) return fail(refusal);
     auth_.reset();
@@ -252,7 +254,8 @@ void BackendLogin::on_error(Bytes body) {
     failure.kind = LoginFailure::Kind::Saturated;
   if (failure.error.sqlstate == sqlstate::kCannotConnectNow)
     failure.kind = LoginFailure::Kind::NotUsable;
-  if (failure.is_wrong_password() && token_.may_replace()) return replace_token(std::move(failure));
+  if (failure.is_wrong_password() && !token_.text().empty())
+    return replace_token(std::move(failure));
   fail(std::move(failure));
 }
 

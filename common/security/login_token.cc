@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/base/wake.h"
 
@@ -32,12 +33,25 @@ void LoginToken::accepted() const {
 }
 
 void LoginToken::replace(std::function<void(bool)> done) {
+  if (refused_ != 0) {
+    log_rejection();
+    return done(false);
+  }
   refused_ = version_;
   done_ = [this, rejected = text_, done = std::move(done)](const Status& fetched) {
-    done(fetched && text_ != rejected);
+    const bool replaced = fetched && text_ != rejected;
+    if (!replaced) log_rejection();
+    done(replaced);
   };
   began_ = monotonic_now();
   poll_.arm(Milliseconds::zero());
+}
+
+void LoginToken::log_rejection() const {
+  if (source_.table->first_rejection(key_))
+    log::warning("the server {}:{} rejected the password from server_password_command for user "
+                 "\"{}\": check the command, and that this role may log in with its passwords",
+                 key_.host, key_.port, key_.user);
 }
 
 void LoginToken::poll() {

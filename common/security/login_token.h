@@ -25,8 +25,9 @@ public:
   const std::string& text() const { return text_; }
 
   void accepted() const;
-  bool may_replace() const { return !text_.empty() && refused_ == 0; }
-  // The server has rejected text(). The argument is true if text() is now another token.
+  // The server has rejected text(). The argument is true if text() is now another token, which
+  // happens once for each fetch(). Otherwise the rejection is logged, once for all processes until
+  // the server accepts a token again.
   void replace(std::function<void(bool)> done);
 
   // No callback follows.
@@ -34,6 +35,7 @@ public:
 
 private:
   void poll();
+  void log_rejection() const;
 
   TokenSource source_;
   shmem::TokenKey key_;

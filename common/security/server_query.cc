@@ -78,7 +78,7 @@ void ServerQuery::log_in() {
 void ServerQuery::login_failed() {
   const bool rejected = PQconnectionUsedPassword(connection_.get()) != 0 &&
                         security::reports_invalid_authorization(PQerrorMessage(connection_.get()));
-  if (!rejected || !token_.may_replace()) return failed("it cannot be reached");
+  if (!rejected || token_.text().empty()) return failed("it cannot be reached");
   token_.replace([this](bool replaced) { replaced ? connect() : failed("it cannot be reached"); });
 }
 

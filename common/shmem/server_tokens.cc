@@ -84,8 +84,15 @@ void ServerTokens::accepted(const TokenKey& key) {
   const Lock lock(*this);
   Entry* entry = lock.held() ? entry_of(key) : nullptr;
   if (entry == nullptr) return;
+  entry->rejected = false;
   entry->refusals = 0;
   entry->replace_at = {};
+}
+
+bool ServerTokens::first_rejection(const TokenKey& key) {
+  const Lock lock(*this);
+  Entry* entry = lock.held() ? entry_of(key) : nullptr;
+  return entry != nullptr && !std::exchange(entry->rejected, true);
 }
 
 ServerTokens::Next ServerTokens::take_job(Monotonic now) {

@@ -52,6 +52,8 @@ public:
   // except during a pause that grows until accepted() is called.
   Lookup find(const TokenKey& key, Use use, std::uint64_t refused, Monotonic now);
   void accepted(const TokenKey& key);
+  // A login has failed with the key's token. True only for the first call since accepted().
+  bool first_rejection(const TokenKey& key);
 
   // The parent's side.
   struct Job {
@@ -84,6 +86,7 @@ private:
     bool awaited;      // lookups wait for the next result
     int failures;      // of the command, in a row
     FixedText<128> problem;
+    bool rejected;         // a login has failed since a token was last accepted
     int refusals;          // replacements since a token was last accepted
     Monotonic replace_at;  // a refusal before this moment causes no replacement
     std::uint64_t version; // the job that has produced the token

@@ -156,6 +156,20 @@ TEST_F(PasswordCommandTest, a_hanging_command_is_killed_and_delays_no_other_user
   EXPECT_FALSE(weir->logged("scram secret"));
 }
 
+TEST_F(PasswordCommandTest, a_rejected_token_is_named_in_the_hint_and_once_in_the_log) {
+  // The first command prints another token in each run.
+  for (const char* command : {"'echo stale-token$$'", "'echo stale-token'"}) {
+    start({{"server_password_command", command}});
+    for (int i = 0; i < 3; ++i)
+      EXPECT_TRUE(mentions(login(), "rejected the password from pgweir's server_password_command"));
+    const std::string log = weir->log();
+    const char* warning = "rejected the password from server_password_command for user";
+    EXPECT_TRUE(mentions(log, warning));
+    EXPECT_EQ(log.find(warning), log.rfind(warning)) << log;
+    EXPECT_FALSE(mentions(log, "stale-token"));
+  }
+}
+
 TEST_F(PasswordCommandTest, a_token_is_renewed_and_the_pool_outlives_a_failing_command) {
   start({{"server_password_lifetime", "1"}, {"num_init_children", "1"}});
   EXPECT_EQ(login(), kAdmitted);
