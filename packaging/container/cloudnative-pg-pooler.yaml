@@ -23,5 +23,11 @@ spec:
           # Without these variables pgweir only pools. With them it sends reads to the standbys.
           env:
             - {name: PGWEIR_BACKENDS, value: "db-rw,db-ro"}
+            # The operator moves these Services, so pgweir must not detach them.
+            - {name: PGWEIR_BACKEND_FLAG0, value: "ALWAYS_PRIMARY|DISALLOW_TO_FAILOVER"}
+            - {name: PGWEIR_BACKEND_FLAG1, value: DISALLOW_TO_FAILOVER}
+            # The operator's own role. It needs no password: on the primary and the standbys it logs
+            # in with the client certificate that the operator's pgbouncer.ini names.
             - {name: PGWEIR_SR_CHECK_USER, value: cnpg_pooler_pgbouncer}
+            # For the status file. The pod's root file system, with /tmp, is read-only.
             - {name: PGWEIR_WORK_DIR, value: /controller/run}

@@ -74,11 +74,14 @@ class ChartTest(unittest.TestCase):
     def test_defaults(self):
         self.render()
         self.assertEqual({kind for kind, _ in self.objects},
-                         {"ConfigMap", "Deployment", "Service"})
+                         {"ConfigMap", "Deployment", "PodDisruptionBudget",
+                          "Service"})
         self.pgweir("--check-config")
         shown = self.pgweir("--show-config")
         self.assertRegex(shown, r"\nbackend_port1 = '?5433")
         self.assertRegex(shown, r"\nnum_init_children = '?2\b")
+        self.assertRegex(shown, r"\nserver_tls_sslmode = '?prefer")
+        self.assertIn("memory", self.container["resources"]["requests"])
         ports = {one["name"]: one["containerPort"]
                  for one in self.container["ports"]}
         service = self.objects["Service", "shop-pgweir"]["spec"]
@@ -119,6 +122,43 @@ class ChartTest(unittest.TestCase):
         self.render(resources={"limits": {"cpu": 4}})
         self.assertNotIn("num_init_children", self.objects[
             "ConfigMap", "shop-pgweir"]["data"]["pgweir.conf"])
+
+    def test_the_default_tls_mode_does_not_weaken_the_systems_cas(self):
+        variable = {"name": "PGWEIR_SERVER_TLS_CA_FILE", "value": "system"}
+        for values in ({"parameters": {"server_tls_ca_file": "system"}},
+                       {"extraEnv": [variable]}):
+            self.render(**values)
+            self.assertNotRegex(self.pgweir("--show-config"),
+                                r"\nserver_tls_sslmode = '?prefer")
+
+    def test_scheduling(self):
+        self.render(serviceAccountName="iam", priorityClassName="high",
+                    podLabels={"use": True, "team": "db",
+                               "app.kubernetes.io/name": "other"})
+        spec, labels = self.pod["spec"], self.pod["metadata"]["labels"]
+        self.assertEqual(spec["serviceAccountName"], "iam")
+        self.assertEqual(spec["priorityClassName"], "high")
+        self.assertEqual((labels["use"], labels["team"]), ("true", "db"))
+        [spread] = spec["topologySpreadConstraints"]
+        self.assertEqual(spread["whenUnsatisfiable"], "ScheduleAnyway")
+        budget = self.objects["PodDisruptionBudget", "shop-pgweir"]["spec"]
+        for selector in (spread["labelSelector"], budget["selector"]):
+            self.assertLessEqual(selector["matchLabels"].items(),
+                                 labels.items())
+        self.render(replicas=1)
+        self.assertNotIn(("PodDisruptionBudget", "shop-pgweir"), self.objects)
+        self.assertNotIn("topologySpreadConstraints", self.pod["spec"])
+
+    def test_a_value_that_cannot_work_is_refused(self):
+        for values, message in (
+                ({"image": {"tag": 20261227}}, "image.tag must be a string"),
+                ({"parameters": {"port": 6432}}, "parameters.port cannot"),
+                ({"parameters": {"http_port": 0}}, "parameters.http_port")):
+            self.assertIn(message,
+                          helm(["template", "shop"], REQUIRED | values).stderr)
+        self.assertIn('"pgweir:20261227"', helm(
+            ["template", "shop", "--set", "image.tag=20261227"],
+            REQUIRED).stdout)
 
     def test_a_missing_value_is_named(self):
         for name in REQUIRED:

@@ -1,6 +1,6 @@
 image:
   repository: pgweir
-  tag: ""               # required
+  tag: ""               # required; put it in quotes
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 replicas: 2
@@ -12,13 +12,15 @@ backends: []
 # and for sr_check_user. All of its keys are mounted in /etc/pgweir/secret.
 existingSecret: ""
 
-# Any parameter of pgweir.conf. null removes a line.
+# Any parameter of pgweir.conf, except port and http_port. null removes a line.
+# server_tls_sslmode is prefer by default. For a Service or an endpoint in backends, set backend_flagN; see doc/containers.md.
 parameters:
   sr_check_user: pgweir
   auth_type: scram-sha-256
   ssl_cert_match_dns_names: false
   pool_mode: transaction
   default_pool_size: 20 # in each replica
+  # Holds within one replica only: a read may miss a write that went through another replica.
   causal_reads: global
   # The replicas do not coordinate and keep no state, so the cluster's operator must do the failover.
   auto_promote: false
@@ -58,11 +60,26 @@ securityContext:
     drop: [ALL]
 
 # The number of child processes follows limits.cpu. Without a limit it is 2; parameters.num_init_children overrides both.
-resources: {}
+resources:
+  requests:
+    cpu: 100m
+    memory: 128Mi
+
+# Created only if there are several replicas.
+podDisruptionBudget:
+  enabled: true
+  maxUnavailable: 1
+# If this is empty, several replicas prefer different nodes.
+topologySpreadConstraints: []
+
+# An existing ServiceAccount, such as one with the cloud identity for server_password_command.
+serviceAccountName: ""
+priorityClassName: ""
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
 podAnnotations: {}
+podLabels: {}
 nodeSelector: {}
 tolerations: []
 affinity: {}

@@ -13,6 +13,15 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
 
+{{/* YAML reads 20261227 and 1.10 as floating-point numbers, which loses their spelling. */}}
+{{- define "pgweir.tag" -}}
+{{- $tag := required "image.tag is required" .Values.image.tag -}}
+{{- if not (or (kindIs "string" $tag) (kindIs "int64" $tag)) -}}
+{{- fail "image.tag must be a string: put it in quotes" -}}
+{{- end -}}
+{{- $tag -}}
+{{- end }}
+
 {{/* A value in pgweir.conf. toJson keeps a large number from becoming 1e+06. */}}
 {{- define "pgweir.value" -}}
 {{- if kindIs "string" . -}}
@@ -25,6 +34,11 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
 
 {{- define "pgweir.conf" -}}
+{{- range $name := list "port" "listen_port" "http_port" -}}
+{{- if hasKey $.Values.parameters $name -}}
+{{- fail (printf "parameters.%s cannot be set: the pod's ports are fixed. Clients connect to service.port" $name) -}}
+{{- end -}}
+{{- end -}}
 listen_addresses = '*'
 port = 9999
 http_listen_addresses = '*'
@@ -37,6 +51,10 @@ work_dir = '/tmp'
 pool_passwd = '/etc/pgweir/secret/users'
 {{- if not (or (dig "limits" "cpu" "" (.Values.resources | default dict)) .Values.parameters.num_init_children) }}
 num_init_children = 2
+{{- end }}
+{{- /* A CA file implies prefer by itself, or verify-full if it is "system". */}}
+{{- if not (regexMatch "(?i)server_tls_(sslmode|ca_file)" (toJson (list .Values.parameters .Values.extraConfig .Values.extraEnv))) }}
+server_tls_sslmode = prefer
 {{- end }}
 {{- if .Values.tlsSecret }}
 client_tls_sslmode = require
