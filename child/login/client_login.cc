@@ -5,12 +5,9 @@
 #include <algorithm>
 #include <cctype>
 
-#include "child/backend/internal_query.h"
 #include "child/login/client_log.h"
 #include "child/login/startup_request.h"
 #include "child/runtime/shared_rows.h"
-#include "child/state/login_defaults.h"
-#include "child/state/search_path.h"
 #include "common/admin/console_view.h"
 #include "common/base/byte_reader.h"
 #include "common/base/log.h"
@@ -23,13 +20,9 @@
 #include "common/wire/encode.h"
 #include "common/wire/frame.h"
 #include "common/wire/proxy_header.h"
-#include "parser/pg_version.h"
 
 namespace weir::child {
 namespace {
-
-constexpr Milliseconds kSoon{1};
-constexpr Milliseconds kDefaultsWithin{500};
 
 // A load balancer's header would otherwise be reported as a startup packet of an invalid length.
 Error startup_violation(Bytes bytes, const Error& error, const ClientIdentity& client) {
@@ -69,11 +62,7 @@ void ClientLogin::abandon() {
   if (authenticator_) authenticator_->abandon();
   phase_ = Phase::Over;
   deadline_.disarm();
-  retry_.disarm();
-  request_.reset();
-  if (internal_ != nullptr) internal_->abandon();
-  internal_ = nullptr;
-  if (backend_ != nullptr) services_.backends.discard(std::move(backend_));
+  if (completion_) completion_->abandon();
 }
 
 void ClientLogin::fail(Error error) {
@@ -207,11 +196,15 @@ void ClientLogin::authenticated(Result<Authenticated> result) {
     console.console = result->console;
     return finish(std::move(console));
   }
-  secret_ = std::move(result->secret);
-  check_deferred_ = result->check_deferred;
-  info_ = &services_.logins.entry(identity_.key.target());
+  LoginResult so_far;
+  so_far.startup = std::move(parameters_);
+  so_far.secret = std::move(result->secret);
+  so_far.check_deferred = result->check_deferred;
   phase_ = Phase::Server;
-  proceed();
+  completion_.emplace(services_, identity_, std::move(so_far), [this](Result<LoginResult> done) {
+    done ? finish(std::move(*done)) : fail(std::move(done.error()));
+  });
+  completion_->start();
 }
 
 bool ClientLogin::read_parameters(const wire::StartupMessage& startup) {
@@ -236,7 +229,6 @@ bool ClientLogin::read_parameters(const wire::StartupMessage& startup) {
   if (entry != nullptr && entry->dbname && admin::is_console(*entry->dbname) &&
       !identity_.is_replication())
     std::ranges::move(std::exchange(parameters_, {}), std::back_inserter(identity_.key.fixed));
-  note_startup_set();
   limit_wait();
   log_login_attempt(services_.runtime, identity_, session_.stream().tls());
   return true;
@@ -301,193 +293,6 @@ bool ClientLogin::admit() {
                   fmt::format("max_client_conn is {}, reserved_connections is {}.",
                               config.max_client_conn, config.reserved_connections)));
   return false;
-}
-
-// Goes on from wherever the login is.
-void ClientLogin::proceed() {
-  if (phase_ == Phase::Over || internal_ != nullptr || request_ != nullptr) return;
-  const bool needs_fresh = got_a_used_one();
-  load_shared_facts();
-
-  if (identity_.is_replication() && backend_ == nullptr) return open_backend(true);
-  if (needs_fresh && !info_->ready()) return open_backend(true);
-  if ((!info_->ready() || !identity_.key.fixed.empty()) && backend_ == nullptr)
-    return open_backend(false);
-  if (!info_->defaults_known && !asked_defaults_ && backend_ != nullptr &&
-      identity_.key.is_default())
-    return ask_defaults();
-  // Whoever has logged in first is being told them: without a path all names would be doubtful to
-  // this session.
-  const bool being_asked =
-      info_->defaults_asked_at != Monotonic{} &&
-      services_.runtime.loop().now() - info_->defaults_asked_at < kDefaultsWithin;
-  if (!info_->defaults_known && being_asked && !asked_defaults_ && identity_.key.is_default())
-    return poll_facts_after(kSoon);
-  if (!defaults_checked_ && !identity_.is_replication() && services_.logins.is_stale(*info_))
-    return check_defaults();
-  clean_name();
-  if (!startup_checked_ && !identity_.is_replication()) return check_startup_set();
-  welcome();
-}
-
-// One that a sibling's clients have used does not tell what the server reports at a login.
-bool ClientLogin::got_a_used_one() {
-  if (backend_ == nullptr || info_->ready() || opened_fresh_ || !identity_.key.is_default())
-    return false;
-  services_.backends.release(std::move(backend_));
-  return true;
-}
-
-void ClientLogin::open_backend(bool fresh) {
-  opened_fresh_ = fresh;
-  auto done = [this](std::unique_ptr<Backend> backend, const LoginFailure& failure) {
-    request_.reset();
-    retry_.disarm();
-    if (backend == nullptr) return fail(failure.error);
-    backend_ = std::move(backend);
-    backend_->set_user(this);
-    backend_->resume_reading();
-    proceed();
-  };
-  request_ = std::make_unique<PoolRequest>(services_, identity_.key, secret_, fresh, done);
-  if (identity_.key.is_default()) poll_facts_after(kSoon);
-  request_->start();
-}
-
-void ClientLogin::on_backend_lost(Backend&, const Error& error) {
-  if (phase_ == Phase::Over) return;
-  std::unique_ptr<Backend> lost = std::move(backend_);
-  services_.backends.discard(std::move(lost));
-  static_cast<void>(error);
-  if (phase_ == Phase::Server) proceed();
-}
-
-// What names mean for this user in this database, and which kind of transaction it gets by default.
-void ClientLogin::ask_defaults(DefaultsScope scope) {
-  const bool first_time = info_->defaults_asked_at == Monotonic{};
-  info_->defaults_asked_at = services_.runtime.loop().now();
-  std::string query;
-  wire::encode_query(query, defaults_query(identity_.key.user, scope));
-  auto done = [this, scope, first_time,
-               changes = services_.logins.changes()](InternalResult& result) {
-    internal_ = nullptr;
-    if (result.lost) return on_backend_lost(*backend_, *result.error);
-    backend_->set_user(this);
-    if (result.error && first_time) {
-      log::warning("could not read the catalog for user \"{}\" in database \"{}\": {}; pooled "
-                   "connections may keep old values after ALTER ROLE or ALTER DATABASE ... SET",
-                   identity_.key.user, identity_.key.database, result.error->one_line());
-    }
-    if (result.error && scope == DefaultsScope::All)
-      return ask_defaults(DefaultsScope::SettingsOnly);
-    asked_defaults_ = true;
-    info_->defaults_known = !result.error; // without a path no name would mean anything
-    if (result.rows.size() == 1) on_defaults(result.rows[0], changes);
-    proceed();
-  };
-  internal_ = InternalQuery::start(services_, *backend_, std::move(query), 1, std::move(done));
-}
-
-void ClientLogin::on_defaults(const std::vector<std::optional<std::string>>& row,
-                              std::uint64_t changes) {
-  std::optional<LoginDefaults> defaults = read_defaults(row);
-  if (!defaults) return;
-  note_fingerprint(std::move(defaults->fingerprint), changes);
-  info_->search_path = split_path(defaults->search_path, identity_.key.user);
-  info_->serializable_default = defaults->serializable;
-  info_->unusual_isolation = defaults->unusual_isolation;
-  info_->repeatable_default = defaults->repeatable;
-  info_->read_only_default = defaults->read_only;
-  info_->timeouts = std::move(defaults->timeouts);
-  if (defaults->has_login_trigger)
-    log::warning(
-        "database \"{}\" has a login event trigger; it runs for each server connection, not "
-        "for each client, and what it sets is lost when the connection is reset",
-        identity_.key.database);
-  if (defaults->major_version > parser::kGrammarVersion &&
-      !services_.runtime.context().mapping->status().warned_of_newer_server.exchange(true))
-    log::warning("the server runs PostgreSQL {}, but this build parses the SQL of PostgreSQL {}; "
-                 "statements with newer syntax run on the primary",
-                 defaults->major_version, parser::kGrammarVersion);
-}
-
-// What the primary tells on a connection that was opened behind all CHANGES is what that connection
-// has.
-void ClientLogin::note_fingerprint(std::string fingerprint, std::uint64_t changes) {
-  if (!services_.cluster.is_primary(backend_->node()) || backend_->login_change < changes) return;
-  info_->fingerprint = std::move(fingerprint);
-  info_->checked_change = changes;
-  info_->check_again = false;
-}
-
-// A statement has been seen that may have changed what this login gives. If it has, connections
-// that are open now are not for this client or those behind it.
-void ClientLogin::check_defaults() {
-  int primary = info_->direct ? shmem::kDirectNode : services_.cluster.nodes().primary;
-  if (services_.control.state().paused(identity_.database)) primary = -1;
-  if (backend_ == nullptr && primary >= 0) return open_backend(false);
-  if (backend_ == nullptr || backend_->node() != primary) { // the next one will know
-    defaults_checked_ = true;
-    return proceed();
-  }
-  std::string query;
-  wire::encode_query(query, ask_fingerprint(identity_.key.user));
-  internal_ = InternalQuery::start(
-      services_, *backend_, std::move(query), 1,
-      [this, changes = services_.logins.changes()](InternalResult& result) {
-        internal_ = nullptr;
-        if (result.lost) return on_backend_lost(*backend_, *result.error);
-        backend_->set_user(this);
-        defaults_checked_ = true;
-        const bool told = !result.error && result.rows.size() == 1 && result.rows[0].size() == 1;
-        if (!told || info_->fingerprint.empty() || result.rows[0][0] != info_->fingerprint)
-          return defaults_have_changed(changes);
-        if (identity_.key.fixed.empty()) {
-          info_->checked_change = changes;
-          info_->check_again = false;
-        }
-        proceed();
-      });
-}
-
-void ClientLogin::defaults_have_changed(std::uint64_t changes) {
-  services_.logins.forget_defaults(*info_, changes);
-  asked_defaults_ = false; // what an older connection has reported is void
-
-  if (BackendCache::is_out_of_date(*backend_)) services_.backends.release(std::move(backend_));
-  if (backend_ == nullptr) return open_backend(true);
-  proceed();
-}
-
-// Gives application_name the form that it would have on a direct connection.
-void ClientLogin::clean_name() {
-  const auto version =
-      std::ranges::find(info_->parameters, "server_version", &ParameterList::value_type::first);
-  for (auto& [name, value] : parameters_) {
-    if (name == "application_name")
-      value =
-          clean_application_name(value, version != info_->parameters.end() ? version->second : "");
-  }
-}
-
-void ClientLogin::welcome() {
-  phase_ = Phase::Over;
-  const auto application = std::find_if(parameters_.begin(), parameters_.end(), [](const auto& p) {
-    return p.first == "application_name";
-  });
-  if (application != parameters_.end())
-    reported_.emplace_back("application_name", application->second);
-  if (!identity_.key.is_default() && backend_ != nullptr) {
-    // Such a connection has parameters of its own, and a walsender reports other ones than a
-    // session without a database.
-    reported_.assign(backend_->parameters.begin(), backend_->parameters.end());
-  }
-  if (backend_ != nullptr && identity_.key.is_default()) {
-    services_.logins.share(*info_);
-    give_backend_back();
-  }
-  finish({ConsoleAccess::None, std::move(parameters_), std::move(secret_), info_,
-          std::move(reported_), std::move(backend_), check_deferred_});
 }
 
 // The session uncorks the stream, so that the whole welcome takes one write.

@@ -1,0 +1,341 @@
+#include "child/login/login_completion.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "child/backend/internal_query.h"
+#include "child/login/startup_request.h"
+#include "child/state/replay_messages.h"
+#include "child/state/search_path.h"
+#include "common/base/log.h"
+#include "common/shmem/mapping.h"
+#include "common/wire/encode.h"
+#include "parser/pg_version.h"
+
+namespace weir::child {
+namespace {
+
+constexpr Milliseconds kFirstPoll{1};
+constexpr Milliseconds kDefaultsWithin{500};
+
+// The server accepts any application_name, so it is left out.
+std::string startup_set_key(const SessionState::Parameters& parameters) {
+  std::string key;
+  for (const auto& [name, value] : parameters) {
+    if (name != "application_name") key.append(name).append("\x01").append(value).append("\x02");
+  }
+  return key;
+}
+
+} // namespace
+
+LoginCompletion::LoginCompletion(const LoginServices& services, const ClientIdentity& identity,
+                                 LoginResult authenticated, Done done)
+    : services_(services), identity_(identity), done_(std::move(done)),
+      parameters_(std::move(authenticated.startup)), startup_set_(startup_set_key(parameters_)),
+      info_(&services.logins.entry(identity.key.target())),
+      secret_(std::move(authenticated.secret)), check_deferred_(authenticated.check_deferred) {}
+
+LoginCompletion::~LoginCompletion() = default;
+
+void LoginCompletion::abandon() {
+  over_ = true;
+  retry_.disarm();
+  request_.reset();
+  if (internal_ != nullptr) internal_->abandon();
+  internal_ = nullptr;
+  if (backend_ != nullptr) services_.backends.discard(std::move(backend_));
+}
+
+void LoginCompletion::fail(Error error) {
+  if (!over_) done_(weir::fail(std::move(error)));
+}
+
+// Each step that has to wait calls this again when it ends.
+void LoginCompletion::proceed() {
+  if (over_ || internal_ != nullptr || request_ != nullptr) return;
+  const bool needs_fresh = release_used_backend();
+  load_shared_facts();
+
+  const bool replicates = identity_.is_replication();
+  if (replicates && backend_ == nullptr) return open_backend(true);
+  if (needs_fresh && !info_->ready()) return open_backend(true);
+  const bool needs_backend = !info_->ready() || !identity_.key.fixed.empty();
+  if (needs_backend && backend_ == nullptr) return open_backend(false);
+  if (lacks_defaults()) {
+    if (backend_ != nullptr) return ask_defaults();
+    // Without a search path, no name of this session could be resolved.
+    if (another_login_asks_defaults()) return poll_facts_after(kFirstPoll);
+  }
+  if (!defaults_checked_ && !replicates && services_.logins.is_stale(*info_))
+    return check_defaults();
+  clean_name();
+  if (!startup_checked_ && !replicates) return check_startup_set();
+  welcome();
+}
+
+bool LoginCompletion::lacks_defaults() const {
+  return !info_->defaults_known && !asked_defaults_ && identity_.key.is_default();
+}
+
+bool LoginCompletion::another_login_asks_defaults() const {
+  return info_->defaults_asked_at != Monotonic{} &&
+         services_.runtime.loop().now() - info_->defaults_asked_at < kDefaultsWithin;
+}
+
+// A connection that another child's clients have used no longer shows what the server reports at a
+// login. Returns true if it was such a connection.
+bool LoginCompletion::release_used_backend() {
+  if (backend_ == nullptr || info_->ready() || opened_fresh_ || !identity_.key.is_default())
+    return false;
+  services_.backends.release(std::move(backend_));
+  return true;
+}
+
+void LoginCompletion::open_backend(bool fresh) {
+  opened_fresh_ = fresh;
+  auto done = [this](std::unique_ptr<Backend> backend, const LoginFailure& failure) {
+    request_.reset();
+    retry_.disarm();
+    if (backend == nullptr) return fail(failure.error);
+    backend_ = std::move(backend);
+    backend_->set_user(this);
+    backend_->resume_reading();
+    proceed();
+  };
+  request_ = std::make_unique<PoolRequest>(services_, identity_.key, secret_, fresh, done);
+  if (identity_.key.is_default()) poll_facts_after(kFirstPoll);
+  request_->start();
+}
+
+void LoginCompletion::on_backend_lost(Backend&, const Error&) {
+  if (over_) return;
+  services_.backends.discard(std::move(backend_));
+  proceed();
+}
+
+// Reads the search path and the default transaction modes of this user in this database.
+void LoginCompletion::ask_defaults(DefaultsScope scope) {
+  const bool first_time = info_->defaults_asked_at == Monotonic{};
+  info_->defaults_asked_at = services_.runtime.loop().now();
+  std::string query;
+  wire::encode_query(query, defaults_query(identity_.key.user, scope));
+  auto done = [this, scope, first_time,
+               changes = services_.logins.changes()](InternalResult& result) {
+    internal_ = nullptr;
+    if (result.lost) return on_backend_lost(*backend_, *result.error);
+    backend_->set_user(this);
+    if (result.error && first_time) {
+      log::warning("could not read the catalog for user \"{}\" in database \"{}\": {}; pooled "
+                   "connections may keep old values after ALTER ROLE or ALTER DATABASE ... SET",
+                   identity_.key.user, identity_.key.database, result.error->one_line());
+    }
+    if (result.error && scope == DefaultsScope::All)
+      return ask_defaults(DefaultsScope::SettingsOnly);
+    asked_defaults_ = true;
+    info_->defaults_known = !result.error; // names cannot be resolved without a path
+    if (result.rows.size() == 1) on_defaults(result.rows[0], changes);
+    proceed();
+  };
+  internal_ = InternalQuery::start(services_, *backend_, std::move(query), 1, std::move(done));
+}
+
+void LoginCompletion::on_defaults(const std::vector<std::optional<std::string>>& row,
+                                  std::uint64_t changes) {
+  std::optional<LoginDefaults> defaults = read_defaults(row);
+  if (!defaults) return;
+  note_fingerprint(std::move(defaults->fingerprint), changes);
+  info_->search_path = split_path(defaults->search_path, identity_.key.user);
+  info_->serializable_default = defaults->serializable;
+  info_->unusual_isolation = defaults->unusual_isolation;
+  info_->repeatable_default = defaults->repeatable;
+  info_->read_only_default = defaults->read_only;
+  info_->timeouts = std::move(defaults->timeouts);
+  if (defaults->has_login_trigger)
+    log::warning(
+        "database \"{}\" has a login event trigger; it runs for each server connection, not "
+        "for each client, and what it sets is lost when the connection is reset",
+        identity_.key.database);
+  if (defaults->major_version > parser::kGrammarVersion &&
+      !services_.runtime.context().mapping->status().warned_of_newer_server.exchange(true))
+    log::warning("the server runs PostgreSQL {}, but this build parses the SQL of PostgreSQL {}; "
+                 "statements with newer syntax run on the primary",
+                 defaults->major_version, parser::kGrammarVersion);
+}
+
+// The fingerprint is current only on a connection to the primary that was opened after `changes`.
+void LoginCompletion::note_fingerprint(std::string fingerprint, std::uint64_t changes) {
+  if (!services_.cluster.is_primary(backend_->node()) || backend_->login_change < changes) return;
+  info_->fingerprint = std::move(fingerprint);
+  info_->checked_change = changes;
+  info_->check_again = false;
+}
+
+// A statement may have changed the defaults of this login. If it has, the connections that are open
+// now must not serve this client or later ones.
+void LoginCompletion::check_defaults() {
+  int primary = info_->direct ? shmem::kDirectNode : services_.cluster.nodes().primary;
+  if (services_.control.state().paused(identity_.database)) primary = -1;
+  if (backend_ == nullptr && primary >= 0) return open_backend(false);
+  if (backend_ == nullptr || backend_->node() != primary) { // the next login will check
+    defaults_checked_ = true;
+    return proceed();
+  }
+  std::string query;
+  wire::encode_query(query, ask_fingerprint(identity_.key.user));
+  internal_ = InternalQuery::start(
+      services_, *backend_, std::move(query), 1,
+      [this, changes = services_.logins.changes()](InternalResult& result) {
+        internal_ = nullptr;
+        if (result.lost) return on_backend_lost(*backend_, *result.error);
+        backend_->set_user(this);
+        defaults_checked_ = true;
+        const bool answered =
+            !result.error && result.rows.size() == 1 && result.rows[0].size() == 1;
+        if (!answered || info_->fingerprint.empty() || result.rows[0][0] != info_->fingerprint)
+          return defaults_have_changed(changes);
+        if (identity_.key.fixed.empty()) {
+          info_->checked_change = changes;
+          info_->check_again = false;
+        }
+        proceed();
+      });
+}
+
+void LoginCompletion::defaults_have_changed(std::uint64_t changes) {
+  services_.logins.forget_defaults(*info_, changes);
+  asked_defaults_ = false; // an older connection has reported outdated values
+
+  if (BackendCache::is_out_of_date(*backend_)) services_.backends.release(std::move(backend_));
+  if (backend_ == nullptr) return open_backend(true);
+  proceed();
+}
+
+// Gives application_name the form that it would have on a direct connection.
+void LoginCompletion::clean_name() {
+  const auto version =
+      std::ranges::find(info_->parameters, "server_version", &ParameterList::value_type::first);
+  for (auto& [name, value] : parameters_) {
+    if (name == "application_name")
+      value =
+          clean_application_name(value, version != info_->parameters.end() ? version->second : "");
+  }
+}
+
+void LoginCompletion::welcome() {
+  over_ = true;
+  const auto application = std::find_if(parameters_.begin(), parameters_.end(), [](const auto& p) {
+    return p.first == "application_name";
+  });
+  if (application != parameters_.end())
+    reported_.emplace_back("application_name", application->second);
+  if (!identity_.key.is_default() && backend_ != nullptr) {
+    // Such a connection has parameters of its own, and a walsender reports other ones than a
+    // session without a database.
+    reported_.assign(backend_->parameters.begin(), backend_->parameters.end());
+  }
+  if (backend_ != nullptr && identity_.key.is_default()) {
+    services_.logins.share(*info_);
+    give_backend_back();
+  }
+  done_(LoginResult{ConsoleAccess::None, std::move(parameters_), std::move(secret_), info_,
+                    std::move(reported_), std::move(backend_), check_deferred_});
+}
+
+// The login would need a server connection, unless another child has published these facts.
+bool LoginCompletion::lacks_facts() const {
+  if (!info_->ready() || !info_->defaults_known) return true;
+  if (!defaults_checked_ && services_.logins.is_stale(*info_)) return true;
+  return !startup_checked_ && !startup_set_.empty() && !info_->startup_sets.contains(startup_set_);
+}
+
+void LoginCompletion::load_shared_facts() {
+  if (backend_ == nullptr && identity_.key.is_default() && lacks_facts())
+    services_.logins.load_shared(*info_, startup_set_);
+}
+
+// A login stops waiting for a connection once another login has obtained the facts.
+void LoginCompletion::poll_facts_after(Milliseconds delay) {
+  retry_.set(services_.runtime.loop(), [this, delay] {
+    load_shared_facts();
+    if (request_ != nullptr && lacks_facts())
+      return poll_facts_after(std::min(2 * delay, Milliseconds(100)));
+    request_.reset();
+    proceed();
+  });
+  retry_.arm(delay);
+}
+
+// The server may reject a startup parameter or report it in another form. It is asked once for each
+// set of parameters, so the next client with the same set needs no server.
+void LoginCompletion::check_startup_set() {
+  if (startup_set_.empty()) {
+    startup_checked_ = true;
+    return proceed();
+  }
+  if (const auto known = info_->startup_sets.find(startup_set_);
+      known != info_->startup_sets.end()) {
+    reported_ = known->second;
+    startup_checked_ = true;
+    return proceed();
+  }
+  if (backend_ == nullptr) return open_backend(false);
+  state_.set_startup_parameters(parameters_);
+  ReplayMessages messages;
+  if (backend_->applied == Backend::kAsImage) {
+    const StateImagePtr wanted = services_.backends.images().intern(state_.image());
+    messages = replay_messages(difference(backend_->image.get(), wanted.get()));
+  } else {
+    messages = replay_messages(state_.difference(backend_->applied));
+  }
+  if (messages.ready == 0) return startup_set_applied({});
+  if (messages.discards) backend_->forget_statements();
+  backend_->prepared.erase(std::string()); // the messages close it
+  internal_ = InternalQuery::start(services_, *backend_, std::move(messages.bytes), messages.ready,
+                                   [this](InternalResult& result) {
+                                     internal_ = nullptr;
+                                     if (result.lost)
+                                       return on_backend_lost(*backend_, *result.error);
+                                     backend_->set_user(this);
+                                     if (result.error) {
+                                       backend_->tainted = true; // its settings are now unknown
+                                       return fail(*result.error);
+                                     }
+                                     startup_set_applied(result.parameters);
+                                   });
+}
+
+// A connection that already had some of the values does not report them again, so `told` alone is
+// not enough.
+void LoginCompletion::startup_set_applied(const ParameterList& told) {
+  backend_->applied = state_.version();
+  for (const auto& [name, value] : backend_->parameters) {
+    if (name == "application_name") continue;
+    const auto is_name = [&own = name](const auto& parameter) { return parameter.first == own; };
+    const auto usual = std::find_if(info_->parameters.begin(), info_->parameters.end(), is_name);
+    const bool differs = usual == info_->parameters.end() || usual->second != value;
+    if (differs || std::any_of(told.begin(), told.end(), is_name))
+      reported_.emplace_back(name, value);
+  }
+  if (info_->startup_sets.size() < kMaxStartupSets)
+    info_->startup_sets.emplace(startup_set_, reported_);
+  startup_checked_ = true;
+  proceed();
+}
+
+// A client holds no connection before its first statement, also in session pooling. The
+// connection's image tells its next user which settings to undo.
+void LoginCompletion::give_backend_back() {
+  Backend& backend = *backend_;
+  if (backend.status != 'I' || !backend.alive())
+    return services_.backends.discard(std::move(backend_));
+  if (backend.applied == state_.version()) {
+    backend.image = services_.backends.images().intern(state_.image());
+    backend.applied = Backend::kAsImage;
+  }
+  if (backend.applied != 0 && backend.applied != Backend::kAsImage)
+    return services_.backends.release(std::move(backend_));
+  services_.backends.give_back(std::move(backend_));
+}
+
+} // namespace weir::child
