@@ -16,17 +16,15 @@
 #include <utility>
 
 #include "common/base/cpu_count.h"
+#include "common/config/consistency.h"
 #include "common/config/database_route.h"
 #include "common/config/environment.h"
 #include "common/config/foreign_files.h"
 #include "common/config/indexed.h"
 #include "common/config/ini_lexer.h"
 #include "common/config/legacy.h"
-#include "common/config/object_pair.h"
 #include "common/config/parameter.h"
-#include "common/config/pattern.h"
 #include "common/config/pgbouncer.h"
-#include "common/config/redirect.h"
 #include "common/config/sections.h"
 #include "common/config/tenants.h"
 
@@ -50,17 +48,6 @@ Dialect dialect_of(const LoadRequest& request, const ReadFile& read) {
   if (request.dialect) return *request.dialect;
   return has_pgbouncer_section(read(request.path).value_or("")) ? Dialect::PgBouncer
                                                                 : Dialect::Native;
-}
-
-std::string direct_entry_notice(const Config& config) {
-  if (!has_nodes(config)) return {};
-  for (const auto& [name, line] : config.settings.databases) {
-    if (line.host && node_of_route(config, *database_route(config, name)) >= 0)
-      return fmt::format("[databases] {} has host=, so it has no read/write splitting or failover; "
-                         "remove host= and port= to use the backend nodes",
-                         name);
-  }
-  return {};
 }
 
 class Load {
@@ -334,14 +321,11 @@ private:
   }
 
   void check_whole() {
-    if (config_.listen_addresses.empty() && config_.unix_socket_directories.empty()) {
-      error(request_.path, 0,
-            "listen_addresses and unix_socket_directories are both empty: nobody could connect");
+    for (const Conflict& conflict : find_conflicts(config_)) {
+      conflict.parameter.empty() ? error(request_.path, 0, conflict.message)
+                                 : error_in(conflict.parameter, conflict.message);
     }
-    check_pairs();
-    check_patterns();
     check_nodes();
-    check_pgweirs();
     check_budget();
   }
 
@@ -361,64 +345,6 @@ private:
       error_in("budget_coordination", "etcd requires wd_etcd_endpoints or use_watchdog");
     if (config_.sr_check_user.empty() && config_.health_check_user.empty())
       error_in("budget_coordination", "a shared budget requires sr_check_user");
-  }
-
-  void check_pgweirs() {
-    if (!config_.use_watchdog) return;
-    std::set<std::pair<std::string, std::int64_t>> places;
-    for (std::size_t id = 0; id < config_.pgweirs.size(); ++id) {
-      const PgweirConfig& pgweir = config_.pgweirs[id];
-      if (pgweir.hostname.empty()) continue;
-      if (!places.emplace(pgweir.hostname, pgweir.wd_port).second)
-        error_in(fmt::format("hostname{}", id), "another pgweir has the same host and wd_port");
-    }
-    if (places.empty())
-      error_in("use_watchdog",
-               "hostname0, wd_port0 and pgpool_port0 tell where the pgweirs are, and are not set");
-    if (config_.wd_etcd == "external" && config_.wd_etcd_endpoints.empty())
-      error_in("wd_etcd", "wd_etcd_endpoints tells where that etcd is, and is empty");
-  }
-
-  // Entries that cannot be read, with the place that gave the whole list.
-  void check_patterns() {
-    using List = std::vector<std::string> Config::*;
-    static constexpr std::pair<const char*, List> kPatterns[] = {
-        {"read_only_function_list", &Config::read_only_function_list},
-        {"write_function_list", &Config::write_function_list},
-        {"session_safe_function_list", &Config::session_safe_function_list},
-        {"primary_routing_query_pattern_list", &Config::primary_routing_query_pattern_list}};
-    static constexpr std::pair<const char*, List> kRedirects[] = {
-        {"app_name_redirect_preference_list", &Config::app_name_redirect_preference_list},
-        {"database_redirect_preference_list", &Config::database_redirect_preference_list},
-        {"user_redirect_preference_list", &Config::user_redirect_preference_list}};
-    for (const auto& [name, list] : kPatterns) {
-      for (const std::string& text : config_.*list) {
-        const auto pattern = Pattern::compile(text);
-        if (!pattern)
-          error_in(name, fmt::format("\"{}\" is no regular expression: {}", text,
-                                     pattern.error().message));
-      }
-    }
-    for (const std::string& text : config_.dml_adaptive_object_relationship_list) {
-      const auto pair = parse_object_pair(text);
-      if (!pair) error_in("dml_adaptive_object_relationship_list", pair.error().message);
-    }
-    for (const auto& [name, list] : kRedirects) {
-      for (const std::string& text : config_.*list) {
-        if (text.empty()) continue;
-        const auto entry = parse_redirect(text);
-        if (!entry) {
-          error_in(name, entry.error().message);
-        } else if (entry->to == RedirectEntry::To::Node && !there_is_node(entry->node)) {
-          notice(fmt::format("{}: there is no node {} as \"{}\" says", name, entry->node, text));
-        }
-      }
-    }
-  }
-
-  bool there_is_node(int id) const {
-    const auto index = static_cast<std::size_t>(id);
-    return index < config_.backends.size() && config_.backends[index].port != 0;
   }
 
   // A value that is wrong, found when all are known: with the place that NAME has it from.
@@ -449,17 +375,6 @@ private:
     }
   }
 
-  // What is wrong only because of two parameters together.
-  void check_pairs() {
-    if (config_.max_client_conn > 0 && config_.reserved_connections >= config_.max_client_conn) {
-      error(
-          request_.path, 0,
-          fmt::format(
-              "reserved_connections ({}) is not less than max_client_conn ({}): nobody could connect",
-              config_.reserved_connections, config_.max_client_conn));
-    }
-  }
-
   void notice(std::string text) { outcome_.notices.push_back(std::move(text)); }
 
   void add_notices() {
@@ -477,23 +392,7 @@ private:
     for (const std::string& name : retired_names_)
       notice(fmt::format("parameter {} has no effect: {}", name, Indexed::documentation(name)));
     for (std::string& text : section_notices(keys_said_)) notice(std::move(text));
-    if (const std::string text = direct_entry_notice(config_); !text.empty()) notice(text);
-    const bool limited = config_.delay_threshold > 0 || config_.delay_threshold_by_time > 0;
-    if (limited && config_.sr_check_period == 0) {
-      notice(
-          "sr_check_period is 0, so replication lag is not measured and the delay threshold has no effect");
-    }
-    const auto is_node = [](const BackendConfig& node) { return node.port != 0; };
-    const auto has_weight = [&](const BackendConfig& node) {
-      return is_node(node) && node.weight > 0;
-    };
-    if (config_.load_balance_mode && config_.backend_clustering_mode != "raw" &&
-        std::ranges::count_if(config_.backends, is_node) > 1 &&
-        std::ranges::none_of(config_.backends, has_weight)) {
-      notice(
-          "every backend_weightN is 0 (the default), so all reads go to the primary; set it to 1 "
-          "for each node that should serve reads");
-    }
+    for (std::string& text : find_surprises(config_)) notice(std::move(text));
     for (const std::string& name : ignored_variables_) {
       notice(fmt::format("environment variable {} is ignored: there is no parameter of that name",
                          name));

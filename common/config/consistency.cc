@@ -1,0 +1,136 @@
+#include "common/config/consistency.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <set>
+#include <utility>
+
+#include "common/config/database_route.h"
+#include "common/config/object_pair.h"
+#include "common/config/pattern.h"
+#include "common/config/redirect.h"
+
+namespace weir::config {
+namespace {
+
+using NamedList = std::pair<const char*, std::vector<std::string> Config::*>;
+
+constexpr std::array kListsOfPatterns{
+    NamedList{"read_only_function_list", &Config::read_only_function_list},
+    NamedList{"write_function_list", &Config::write_function_list},
+    NamedList{"session_safe_function_list", &Config::session_safe_function_list},
+    NamedList{"primary_routing_query_pattern_list", &Config::primary_routing_query_pattern_list}};
+constexpr std::array kListsOfRedirects{
+    NamedList{"app_name_redirect_preference_list", &Config::app_name_redirect_preference_list},
+    NamedList{"database_redirect_preference_list", &Config::database_redirect_preference_list},
+    NamedList{"user_redirect_preference_list", &Config::user_redirect_preference_list}};
+
+void check_reachable(const Config& config, std::vector<Conflict>& out) {
+  if (config.listen_addresses.empty() && config.unix_socket_directories.empty()) {
+    out.push_back(
+        {"", "listen_addresses and unix_socket_directories are both empty: nobody could connect"});
+  }
+  if (config.max_client_conn > 0 && config.reserved_connections >= config.max_client_conn) {
+    out.push_back({"", fmt::format("reserved_connections ({}) is not less than max_client_conn "
+                                   "({}): nobody could connect",
+                                   config.reserved_connections, config.max_client_conn)});
+  }
+}
+
+void check_list_entries(const Config& config, std::vector<Conflict>& out) {
+  for (const auto& [name, list] : kListsOfPatterns) {
+    for (const std::string& text : config.*list) {
+      if (const auto pattern = Pattern::compile(text); !pattern)
+        out.push_back({name, fmt::format("\"{}\" is no regular expression: {}", text,
+                                         pattern.error().message)});
+    }
+  }
+  for (const std::string& text : config.dml_adaptive_object_relationship_list) {
+    if (const auto pair = parse_object_pair(text); !pair)
+      out.push_back({"dml_adaptive_object_relationship_list", pair.error().message});
+  }
+  for (const auto& [name, list] : kListsOfRedirects) {
+    for (const std::string& text : config.*list) {
+      const auto entry = parse_redirect(text);
+      if (!entry && !text.empty()) out.push_back({name, entry.error().message});
+    }
+  }
+}
+
+void check_watchdog_members(const Config& config, std::vector<Conflict>& out) {
+  std::set<std::pair<std::string, std::int64_t>> addresses;
+  for (std::size_t id = 0; id < config.pgweirs.size(); ++id) {
+    const PgweirConfig& member = config.pgweirs[id];
+    if (!member.hostname.empty() && !addresses.emplace(member.hostname, member.wd_port).second)
+      out.push_back(
+          {fmt::format("hostname{}", id), "another pgweir has the same host and wd_port"});
+  }
+  if (addresses.empty())
+    out.push_back(
+        {"use_watchdog",
+         "hostname0, wd_port0 and pgpool_port0 tell where the pgweirs are, and are not set"});
+  if (config.wd_etcd == "external" && config.wd_etcd_endpoints.empty())
+    out.push_back({"wd_etcd", "wd_etcd_endpoints tells where that etcd is, and is empty"});
+}
+
+bool is_configured(const BackendConfig& node) {
+  return node.port != 0;
+}
+
+void note_missing_redirect_nodes(const Config& config, std::vector<std::string>& out) {
+  for (const auto& [name, list] : kListsOfRedirects) {
+    for (const std::string& text : config.*list) {
+      const auto entry = parse_redirect(text);
+      if (!entry || entry->to != RedirectEntry::To::Node) continue;
+      const auto id = static_cast<std::size_t>(entry->node);
+      if (id >= config.backends.size() || !is_configured(config.backends[id]))
+        out.push_back(fmt::format("{}: there is no node {} as \"{}\" says", name, id, text));
+    }
+  }
+}
+
+void note_direct_entry(const Config& config, std::vector<std::string>& out) {
+  if (!has_nodes(config)) return;
+  for (const auto& [name, line] : config.settings.databases) {
+    if (!line.host || node_of_route(config, *database_route(config, name)) < 0) continue;
+    return out.push_back(
+        fmt::format("[databases] {} has host=, so it has no read/write splitting or failover; "
+                    "remove host= and port= to use the backend nodes",
+                    name));
+  }
+}
+
+} // namespace
+
+std::vector<Conflict> find_conflicts(const Config& config) {
+  std::vector<Conflict> conflicts;
+  check_reachable(config, conflicts);
+  check_list_entries(config, conflicts);
+  if (config.use_watchdog) check_watchdog_members(config, conflicts);
+  return conflicts;
+}
+
+std::vector<std::string> find_surprises(const Config& config) {
+  std::vector<std::string> notices;
+  note_missing_redirect_nodes(config, notices);
+  note_direct_entry(config, notices);
+  const bool limits_delay = config.delay_threshold > 0 || config.delay_threshold_by_time > 0;
+  if (limits_delay && config.sr_check_period == 0) {
+    notices.emplace_back("sr_check_period is 0, so replication lag is not measured and the delay "
+                         "threshold has no effect");
+  }
+  const bool balances = config.load_balance_mode && config.backend_clustering_mode != "raw" &&
+                        std::ranges::count_if(config.backends, is_configured) > 1;
+  const auto has_weight = [](const BackendConfig& node) {
+    return is_configured(node) && node.weight > 0;
+  };
+  if (balances && std::ranges::none_of(config.backends, has_weight)) {
+    notices.emplace_back("every backend_weightN is 0 (the default), so all reads go to the "
+                         "primary; set it to 1 for each node that should serve reads");
+  }
+  return notices;
+}
+
+} // namespace weir::config

@@ -1,0 +1,22 @@
+// Checks that need the whole configuration. Pure.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "common/config/config.h"
+
+namespace weir::config {
+
+struct Conflict {
+  std::string parameter; // whose line the error names; empty for the file as a whole
+  std::string message;
+};
+
+// Reasons to reject the configuration.
+std::vector<Conflict> find_conflicts(const Config& config);
+
+// Notices about valid settings that probably do not do what their author expects.
+std::vector<std::string> find_surprises(const Config& config);
+
+} // namespace weir::config
