@@ -1,9 +1,6 @@
 #include "child/session/side_effect_tracker.h"
 
-#include "child/routing/catalog_lookup.h"
 #include "child/routing/unknown_code.h"
-#include "common/base/ascii.h"
-#include "lb/builtin.h"
 
 namespace weir::child {
 namespace {
@@ -11,40 +8,6 @@ namespace {
 using parser::CodeEffects;
 using parser::Effect;
 using parser::StatementKind;
-
-// The catalogue was asked before somebody else made it: it is being asked again.
-bool may_be_new(const SessionServices& services, const std::string& database,
-                const lb::Unverified& use) {
-  const bool relation = use.use == lb::NameUse::Read || use.use == lb::NameUse::Written;
-  if ((!relation && use.use != lb::NameUse::Function) || use.name.schema.starts_with("pg_temp"))
-    return false;
-  return services.catalog_lookup.ask_again(
-      database, {relation ? shmem::FactKind::Relation : shmem::FactKind::Function,
-                 std::string(use.name.name)});
-}
-
-bool may_be_users_function(const lb::Unverified& use) {
-  static constexpr std::string_view kBuiltin[] = {"currval",    "lastval", "nextval",
-                                                  "set_config", "setval",  "txid_current"};
-  if (std::ranges::find(kBuiltin, use.name.name) != std::end(kBuiltin)) return false;
-  return use.use == lb::NameUse::Function && !use.name.name.starts_with("pg_") &&
-         lb::builtin_function(use.name.name) != lb::BuiltinFunction::Harmless;
-}
-
-// Of an object that the catalog does not have. A relation is most often a temporary table.
-CodeEffects absent_code(const lb::Unverified& use) {
-  CodeEffects code = CodeEffects::probed();
-  if (use.use != lb::NameUse::Function) code.remove(Effect::RunsDdl);
-  return code;
-}
-
-// Of an object that cannot be looked up. Functions and triggers are what sets parameters.
-CodeEffects unexamined_code(const lb::Unverified& use) {
-  if (may_be_users_function(use)) return CodeEffects::unknown_sql();
-  CodeEffects code = absent_code(use);
-  code.add(use.use == lb::NameUse::Written ? Effect::UnknownParameters : Effect::NeedsReset);
-  return code;
-}
 
 bool is_uncertain(const CodeEffects& code) {
   return code.has(Effect::UnknownParameters, Effect::OutlivesReset);
@@ -102,11 +65,7 @@ void SideEffectTracker::describe(lb::SessionRouting& session) const {
   session.open_cursor = pins_.has(Pin::Cursor);
   session.listening = pins_.has(Pin::Listen);
   session.advisory_locks = pins_.has(Pin::Locks);
-  for (const auto* list : {&unverified_, &unverified_now_}) {
-    for (const lb::Unverified& use : *list)
-      (use.use == lb::NameUse::Written ? session.unverified_writes : session.unverified_effects) =
-          true;
-  }
+  names_.describe(session);
 }
 
 bool SideEffectTracker::may_hide_relation(const RoutePlan& plan) const {
@@ -182,8 +141,8 @@ void SideEffectTracker::add_batch(const Batch& batch, const RoutePlan& plan) {
     if (!std::ranges::all_of(entry.executed->facts->facts.statements, is_preparable))
       add_code(CodeEffects::unknown_sql());
   }
-  lookup_in_transaction_ |= !unverified_now_.empty() && !transaction_.idle();
-  if (!unverified_now_.empty()) verify_names();
+  lookup_in_transaction_ |= names_.has_running() && !transaction_.idle();
+  if (names_.has_running()) verify_names();
 }
 
 void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
@@ -208,7 +167,7 @@ void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
       !(effects.only_drops && pins_.are_temp_tables(*effects.changed_objects)))
     changes_.add(effects.changed_objects);
   needs_probe_ |= effects.may_have_temp || effects.session_locks || effects.changes_catalog;
-  add_lookups(unverified_now_, effects.unverified);
+  if (!names_.add_running(effects.unverified)) on_too_many_names();
   if (!with_names) return;
   for (const lb::NamedEffect& effect : effects.named) add_named(effect);
 }
@@ -223,17 +182,10 @@ void SideEffectTracker::add_named(const lb::NamedEffect& effect) {
   if (effect.change == CreateTemp) pins_.add_temp_name(effect.name);
 }
 
-// Beyond the limit, an object counts as unknown code.
-void SideEffectTracker::add_lookups(std::vector<lb::Unverified>& list,
-                                    std::span<const lb::Unverified> uses) {
-  constexpr std::size_t kMaxLookups = 5000;
-  for (const lb::Unverified& use : uses) {
-    if (list.size() >= kMaxLookups) {
-      sequences_.set_confirmed(true);
-      return add_code(CodeEffects::unknown_sql());
-    }
-    if (std::ranges::find(list, use) == list.end()) list.push_back(use);
-  }
+// An object that cannot be tracked counts as unknown code.
+void SideEffectTracker::on_too_many_names() {
+  sequences_.set_confirmed(true);
+  add_code(CodeEffects::unknown_sql());
 }
 
 void SideEffectTracker::on_scanned(const FactsPtr& facts, const Resolution* executed) {
@@ -245,9 +197,8 @@ void SideEffectTracker::on_scanned(const FactsPtr& facts, const Resolution* exec
 }
 
 void SideEffectTracker::verify_names() {
-  for (auto* list : {&unverified_, &unverified_now_})
-    std::erase_if(
-        *list, [&](const lb::Unverified& use) { return is_verified(use, list == &unverified_); });
+  names_.remove_if(
+      [this](const lb::Unverified& use, bool finished) { return is_verified(use, finished); });
   lost_unverified_ &= awaits_catalog();
   if (!has_lookups()) sequences_.on_lookups_done(connections_.primary());
 }
@@ -261,8 +212,7 @@ bool SideEffectTracker::is_verified(const lb::Unverified& use, bool finished) {
       pins_.is_temp_table(use.name.name))
     verdict = {.effect = Harmless, .code = CodeEffects::of(Effect::CallsNextval)};
   // The object was dropped after its use, so its effects stay unknown.
-  if (verdict.absent && transaction_.idle() && exchange_.idle() &&
-      !may_be_new(client_.services, client_.catalog(), use))
+  if (verdict.absent && transaction_.idle() && exchange_.idle() && !names_.look_up_again(use))
     verdict = {.effect = Opaque, .absent = true, .code = absent_code(use)};
   if (verdict.effect == Unknown) return false;
   if (verdict.code.has(Effect::CallsNextval)) sequences_.set_confirmed(true);
@@ -329,8 +279,7 @@ void SideEffectTracker::on_discard(Backend& backend, const Exchange::Completion&
   forget_code();
   pins_ = {};
   sql_prepared_ = lost_unverified_ = false;
-  unverified_.clear();
-  unverified_now_.clear();
+  names_.clear();
   isolation_ = {client_.login->unusual_isolation, client_.login->serializable_default};
   for (const Exchange::Running& later : done.running.subspan(1)) {
     if (later.facts != nullptr) add(parsing_.resolve(later.facts).effects);
@@ -344,7 +293,7 @@ void SideEffectTracker::on_execution_error() {
 }
 
 void SideEffectTracker::publish() {
-  changes_.publish(called_unknown_function());
+  changes_.publish(names_.has_unknown_function());
 }
 
 void SideEffectTracker::on_ready(Backend& backend, bool settings_changed) {
@@ -353,7 +302,7 @@ void SideEffectTracker::on_ready(Backend& backend, bool settings_changed) {
   if (exchange_.failed()) made_temp_ = false;
   if (nothing_ran) {
     roll_back(before_);
-    unverified_now_.clear();
+    names_.drop_running();
     if (exchange_.failure() == Exchange::Failure::InText)
       sequences_.on_rejected(backend, awaits_catalog());
     if (!has_lookups()) sequences_.on_lookups_done(&backend);
@@ -370,8 +319,7 @@ void SideEffectTracker::on_ready(Backend& backend, bool settings_changed) {
   if (!exchange_.idle()) before_ = checkpoint(); // an unfinished batch follows
 
   update_isolation();
-  add_lookups(unverified_, unverified_now_);
-  unverified_now_.clear();
+  if (!names_.finish_running()) on_too_many_names();
 }
 
 void SideEffectTracker::on_settings_changed() {
@@ -382,41 +330,21 @@ void SideEffectTracker::on_settings_changed() {
 // Possible only between transactions, with all effects known.
 void SideEffectTracker::update_isolation() {
   if (!transaction_.idle() || pins_.has(Pin::Code) || awaits_catalog()) return;
-  isolation_ = {client_.login->unusual_isolation, client_.login->serializable_default};
-  if (const auto level = state_.current("default_transaction_isolation");
-      level.value || !level.known) {
-    const std::string value = lower(level.value.value_or(""));
-    const bool usual = value == "read committed" || value == "read uncommitted";
-    isolation_ = {isolation_.unusual || !usual, !usual && value != "repeatable read"};
-  }
-  for (const std::string_view name :
-       {"default_transaction_read_only", "default_transaction_deferrable"}) {
-    const auto flag = state_.current(name);
-    isolation_.unusual |=
-        !flag.known || (flag.value && !is_one_of(lower(*flag.value), "off", "false", "no", "0"));
-  }
-}
-
-// Only functions count here. Counting every object would close a connection each time a client
-// leaves before its lookups finish.
-bool SideEffectTracker::called_unknown_function() const {
-  return std::ranges::any_of(unverified_, may_be_users_function) ||
-         std::ranges::any_of(unverified_now_, may_be_users_function);
+  isolation_ = isolation_defaults(*client_.login, state_);
 }
 
 void SideEffectTracker::on_commit() {
-  committed_unknown_ = pins_.has(Pin::Code, Pin::Temporary) || called_unknown_function();
+  committed_unknown_ = pins_.has(Pin::Code, Pin::Temporary) || names_.has_unknown_function();
 }
 
 void SideEffectTracker::on_primary_lost(bool rolled_back) {
   if (rolled_back && !committed_unknown_) {
     pins_.remove(Pin::Code, Pin::Temporary);
-    unverified_.clear();
-    unverified_now_.clear();
+    names_.clear();
     forget_code();
   }
   verify_names();
-  if (called_unknown_function()) add_code(CodeEffects::probed());
+  if (names_.has_unknown_function()) add_code(CodeEffects::probed());
   if (!code_.has(Effect::ChangesSession)) pins_.remove(Pin::Code);
   lost_unverified_ = awaits_catalog();
 }
@@ -424,7 +352,7 @@ void SideEffectTracker::on_primary_lost(bool rolled_back) {
 void SideEffectTracker::on_exchange_lost() {
   publish();
   pins_.remove(Pin::Cursor);
-  unverified_now_.clear();
+  names_.drop_running();
   verify_names();
   on_settings_changed();
 }
@@ -432,7 +360,7 @@ void SideEffectTracker::on_exchange_lost() {
 void SideEffectTracker::taint() {
   Backend* primary = connections_.primary();
   if (primary == nullptr) return;
-  primary->tainted |= code_.has(Effect::OutlivesReset) || called_unknown_function();
+  primary->tainted |= code_.has(Effect::OutlivesReset) || names_.has_unknown_function();
   primary->needs_reset |=
       client_.shares_connections() && code_.has(Effect::NeedsReset, Effect::UnknownParameters);
 }
@@ -440,64 +368,30 @@ void SideEffectTracker::taint() {
 void SideEffectTracker::forget_code() {
   if (!code_.none() || has_lookups()) {
     taint();
-    if (called_unknown_function()) changes_.recheck_catalog(); // its lookup will not be awaited
+    if (names_.has_unknown_function()) changes_.recheck_catalog(); // its lookup will not be awaited
     code_ = {};
   }
   needs_probe_ = made_temp_ = migrates_ = false;
-  failed_lookups_ = 0;
+  names_.reset_lookups();
   hold_ = Hold::None;
   cause_.clear();
   pins_.set_code_reason(Pin::Code);
-}
-
-bool SideEffectTracker::may_look_up() const {
-  return failed_lookups_ < kMaxFailedLookups &&
-         !client_.services.unknown_code.lookups_fail(client_.catalog(), client_.now());
 }
 
 // Returns the names that only the session's own connection can look up. An object that the catalog
 // cannot know, such as a temporary table made by code, needs a probe instead.
 std::vector<lb::Missing> SideEffectTracker::unanswered_lookups() {
   verify_names();
-  const Resolver& resolver = client_.services.resolver;
-  std::vector<lb::Missing> names;
-  const auto dropped = std::erase_if(unverified_, [&](const lb::Unverified& use) {
-    std::vector<lb::Missing> missing;
-    const lb::Verified verdict = lb::verify(use, resolver.input(parsing_.id()), client_.policy(),
-                                            resolver.catalog(), &missing);
-    if (verdict.effect != lb::Verification::Unknown ||
-        (!missing.empty() &&
-         client_.services.catalog_lookup.will_answer(client_.catalog(), missing)))
-      return false;
-    if (!missing.empty() && may_look_up() &&
-        !client_.services.catalog_lookup.is_expensive(client_.catalog(), missing)) {
-      names.insert(names.end(), missing.begin(), missing.end());
-      return false;
-    }
-    const CodeEffects code = missing.empty() ? absent_code(use) : unexamined_code(use);
+  UnverifiedNames::Unanswered unanswered = names_.take_unanswered();
+  for (const auto& [use, code] : unanswered.given_up) {
     add_code(code);
     if (cause_.empty() && is_uncertain(code)) cause_ = describe_use(use.use, use.name);
-    return true;
-  });
-  if (dropped > 0) {
+  }
+  if (!unanswered.given_up.empty()) {
     sequences_.set_confirmed(true);
     verify_names();
   }
-  return names;
-}
-
-// In session pooling, a name that nothing looks up only keeps the session's reads on the primary.
-std::vector<lb::Missing> SideEffectTracker::lookups_for_balancing() {
-  const CatalogLookup& lookup = client_.services.catalog_lookup;
-  const bool balances = client_.policy().load_balance() && client_.has_other_nodes() &&
-                        client_.config().backend_clustering_mode != "raw";
-  if (!balances || lookup.has_service_login(client_.catalog()) || !may_look_up()) return {};
-  verify_names();
-  const Resolver& resolver = client_.services.resolver;
-  std::vector<lb::Missing> names;
-  for (const lb::Unverified& use : unverified_)
-    lb::verify(use, resolver.input(parsing_.id()), client_.policy(), resolver.catalog(), &names);
-  return names;
+  return std::move(unanswered.to_look_up);
 }
 
 // In session pooling the connection stays in any case. But without pins, reads may use standbys and
@@ -511,8 +405,9 @@ SideEffectTracker::Probe SideEffectTracker::next_probe() {
     if (!usable) on_lookup_failed();
     if (auto names = unanswered_lookups(); !names.empty())
       return {Probe::Kind::Catalog, std::move(names)};
-  } else if (awaits_catalog() && usable) {
-    if (auto names = lookups_for_balancing(); !names.empty())
+  } else if (awaits_catalog() && usable && names_.looks_up_for_balancing()) {
+    verify_names();
+    if (auto names = names_.missing(); !names.empty())
       return {Probe::Kind::Catalog, std::move(names)};
   }
   if (has_lookups()) return {};

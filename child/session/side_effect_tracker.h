@@ -12,18 +12,13 @@
 #include "child/session/listen_state.h"
 #include "child/session/parse_context.h"
 #include "child/session/sequence_tracker.h"
+#include "child/session/unverified_names.h"
+#include "child/state/isolation_defaults.h"
 #include "child/state/session_findings.h"
 #include "child/state/session_state.h"
 #include "child/state/transaction.h"
 
 namespace weir::child {
-
-// The defaults of a transaction that has no explicit modes.
-struct IsolationDefaults {
-  bool unusual = false; // not certainly READ COMMITTED, READ WRITE
-  bool serializable = false;
-  bool operator==(const IsolationDefaults&) const = default;
-};
 
 class SideEffectTracker {
 public:
@@ -59,7 +54,7 @@ public:
   // The batch creates a temporary relation that may have the name of a permanent one.
   bool may_hide_relation(const RoutePlan& plan) const;
   // Finished statements used objects that are still being looked up.
-  bool awaits_catalog() const { return !unverified_.empty(); }
+  bool awaits_catalog() const { return names_.has_finished(); }
   bool may_have_changed_catalog() const { return changes_.may_have_changed_catalog(); }
   bool used_sql_prepare() const { return sql_prepared_; }
   bool needs_probe() const { return needs_probe_ || pins_.has(Pin::Code); }
@@ -105,8 +100,8 @@ public:
   // The custom parameters that code may have set since the last probe.
   const std::vector<std::string>& parameters() const { return code_.parameters(); }
   // The names of a Probe::Kind::Catalog cannot be looked up.
-  void on_lookup_failed() { failed_lookups_ = kMaxFailedLookups; }
-  void on_lookup_done() { ++failed_lookups_; } // unless the next probe finds the facts
+  void on_lookup_failed() { names_.on_lookup_failed(); }
+  void on_lookup_done() { names_.on_lookup_done(); } // unless the next probe finds the facts
   void on_findings(const Findings& findings);
   void on_probe_failed();
   // The probe has found a setting that the session could not replay with its own privileges.
@@ -126,7 +121,6 @@ public:
   void restore(const SessionSnapshot& snapshot) { sequences_.restore(snapshot); }
 
 private:
-  static constexpr std::uint8_t kMaxFailedLookups = 3;
   // Why Pin::Code outlasts its transaction.
   enum class Hold : std::uint8_t {
     None,      // it does not; the next probe ends it
@@ -142,19 +136,16 @@ private:
   };
   Checkpoint checkpoint() const { return {code_.bits(), pins_.checkpoint(), isolation_}; }
   void roll_back(const Checkpoint& saved);
-  bool has_lookups() const { return !unverified_.empty() || !unverified_now_.empty(); }
+  bool has_lookups() const { return !names_.empty(); }
   void add_code(const parser::CodeEffects& code);
   void add_batch(const Batch& batch, const RoutePlan& plan);
   void add(const lb::Effects& effects, bool with_names = true);
   void add_named(const lb::NamedEffect& effect);
-  void add_lookups(std::vector<lb::Unverified>& list, std::span<const lb::Unverified> uses);
+  void on_too_many_names();
   void on_discard(Backend& backend, const Exchange::Completion& done);
   void verify_names();
   bool is_verified(const lb::Unverified& use, bool finished);
-  bool may_look_up() const;
   std::vector<lb::Missing> unanswered_lookups();
-  std::vector<lb::Missing> lookups_for_balancing();
-  bool called_unknown_function() const;
   void on_commit();
   void update_isolation();
   Probe probe_code(bool pinned);
@@ -174,20 +165,18 @@ private:
   parser::CodeEffects code_;     // behind Pin::Code
   bool path_may_change_ = false; // by a statement of an unfinished exchange
   CatalogChanges changes_{client_};
-  std::vector<lb::Unverified> unverified_;
-  std::vector<lb::Unverified> unverified_now_; // of the exchanges in progress
-  Checkpoint before_;                          // the exchanges in progress
-  Checkpoint before_scan_;                     // the oversize message
+  UnverifiedNames names_{client_, parsing_};
+  Checkpoint before_;      // the exchanges in progress
+  Checkpoint before_scan_; // the oversize message
   IsolationDefaults isolation_;
   std::string cause_; // the first unexamined code behind Pin::Code, for the log
   Hold hold_ = Hold::None;
-  std::uint8_t failed_lookups_ = 0;
   bool migrates_ = false;    // the client has sent DDL since its pins were last examined
   bool needs_probe_ = false; // a pin may have been added or removed since the last probe
   bool made_temp_ = false;   // the last change made a temporary relation, which must exist
   bool sql_prepared_ = false;
   bool committed_unknown_ = false; // a finished transaction may have left session state
-  bool lost_unverified_ = false;   // the connection that used unverified_ is gone
+  bool lost_unverified_ = false;   // the connection that used the finished names is gone
   bool lost_state_ = false;
   bool found_write_ = false;
   bool lookup_in_transaction_ = false;
