@@ -69,12 +69,15 @@ bool checks_nothing(const HbaRule& rule) {
   return rule.method == HbaMethod::Trust && rule.client_cert == ClientCert::Off;
 }
 
-// Two LDAP rules count as different, whatever their options are.
-bool is_same_check(const HbaRule& a, const HbaRule& b) {
-  const auto check = [](const HbaRule& rule) {
-    return std::tie(rule.method, rule.map, rule.client_cert, rule.client_name, rule.pam_service);
+// Whoever passes `a` would also pass `b`. Two LDAP rules count as different, whatever their options
+// are.
+bool implies(const HbaRule& a, const HbaRule& b) {
+  const auto options = [](const HbaRule& rule) {
+    return std::tie(rule.map, rule.client_cert, rule.client_name, rule.pam_service);
   };
-  return a.method != HbaMethod::Ldap && check(a) == check(b);
+  const bool same_method = a.method == b.method && a.method != HbaMethod::Ldap;
+  const bool stronger_method = a.method == HbaMethod::ScramSha256 && b.method == HbaMethod::Md5;
+  return (same_method || stronger_method) && options(a) == options(b);
 }
 
 } // namespace
@@ -82,11 +85,16 @@ bool is_same_check(const HbaRule& a, const HbaRule& b) {
 const HbaRule* Hba::match(const HbaClient& client, const HostNetworks& hosts) const {
   const auto address = parse_ip_address(client.address);
   const HbaEntry* possible = nullptr; // the first line that might match
+  const HbaRule* strictest = nullptr; // implies all rules that might match
   for (const HbaEntry& entry : entries) {
     const Match match = match_entry(entry, client, address, hosts);
     if (match == Match::No || (match == Match::Maybe && checks_nothing(entry.rule))) continue;
-    if (possible != nullptr && !is_same_check(possible->rule, entry.rule)) break;
-    if (match == Match::Yes) return &entry.rule;
+    if (strictest == nullptr || implies(entry.rule, *strictest)) {
+      strictest = &entry.rule;
+    } else if (!implies(*strictest, entry.rule)) {
+      break;
+    }
+    if (match == Match::Yes) return strictest;
     if (possible == nullptr) possible = &entry;
   }
   return possible != nullptr ? &possible->refusal : nullptr;
