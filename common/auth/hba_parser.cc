@@ -325,6 +325,13 @@ private:
   std::vector<std::string> remarks_;
 };
 
+// PgBouncer skips a line with a host name, and takes a pattern for a name. A file that it has read
+// may therefore contain trust rules that never applied.
+bool trusts_more_than_pgbouncer(const HbaEntry& entry) {
+  const bool has_pattern = !entry.databases.patterns.empty() || !entry.users.patterns.empty();
+  return entry.rule.method == HbaMethod::Trust && (has_pattern || !entry.host.empty());
+}
+
 } // namespace
 
 std::string_view hba_method_name(HbaMethod method) {
@@ -351,6 +358,11 @@ Result<Hba> parse_hba(const std::string& path, const config::ReadFile& read,
           *parser.problem() + "; a client is refused if its login depends on this rule"));
     }
     for (const std::string& remark : parser.remarks()) hba.warnings.push_back(line.message(remark));
+    if (options.tolerates_malformed && trusts_more_than_pgbouncer(parser.entry())) {
+      hba.warnings.push_back(
+          line.message("this rule admits clients without a password; PgBouncer ignores it, because "
+                       "it has a pattern, a host name, samehost or samenet"));
+    }
     hba.entries.push_back(std::move(parser.entry()));
   }
   return hba;

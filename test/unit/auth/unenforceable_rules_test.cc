@@ -86,6 +86,21 @@ TEST(UnenforceableRules, RefuseOnlyClientsWhoseLoginDependsOnThem) {
   EXPECT_EQ(method(parse("host all +staff all trust", false).value()), "none");
 }
 
+TEST(UnenforceableRules, TrustThatPgBouncerIgnoresCausesAWarning) {
+  const auto warns = [](const std::string& line, bool for_pgbouncer) {
+    return std::ranges::any_of(parse(line, for_pgbouncer).value().warnings, [](const auto& text) {
+      return text.find("PgBouncer ignores it") != std::string::npos;
+    });
+  };
+  for (const char* line :
+       {"host all all samenet trust", "host all all gone.example trust", "local all /^ap trust"}) {
+    EXPECT_TRUE(warns(line, true)) << line;
+    EXPECT_FALSE(warns(line, false)) << line;
+  }
+  EXPECT_FALSE(warns("host all all 10.0.0.0/8 trust", true));
+  EXPECT_FALSE(warns("host all /^ap samenet md5", true));
+}
+
 TEST(UnenforceableRules, ALaterAnswerOfTheNameServerApplies) {
   const Hba hba =
       parse(std::string("host all all silent.example reject") + kLastRule, false).value();
