@@ -117,6 +117,8 @@ public:
         [this](const std::string& database, const std::string& user, int closing) {
           pool(database, user).count(PoolCount::SvClosing) += closing;
         });
+    services_.logins.each_used_pair(
+        [this](const DatabaseTarget& target) { pool(target.database, target.user); });
     for (auto& [key, pool] : pools_) into_.pools.push_back(std::move(pool));
   }
 

@@ -153,6 +153,7 @@ void ConsoleRunner::show(admin::Census& census) {
     return finish(std::move(answer));
   }
   if (!census.silent.empty()) answer.notices.push_back(silence(census.silent));
+  if (!is_exact()) std::erase_if(census.pools, std::mem_fn(&admin::PoolFacts::empty));
   admin::ConsoleView shown = view(census);
   std::optional<config::Config> masked;
   if (command_.show == admin::ConsoleShow::Config && !user_.is_administrator())

@@ -197,8 +197,18 @@ void LoginCache::expire(Monotonic now, const Release& release) {
     if (runtime_.config().pool_idle_timeout > 0)
       log::info("cleaning up idle pool for user {} on db {} because: pool idle timeout",
                 info.target.user, info.target.database);
+    const bool stays_listed =
+        runtime_.config().pool_idle_timeout == 0 && info.route && !info.route->automatic;
+    if (stays_listed && expired_.size() < kMaxEntries) expired_.insert(entry.first);
     return true;
   });
+}
+
+void LoginCache::each_used_pair(const std::function<void(const DatabaseTarget&)>& visit) const {
+  for (const auto& [target, info] : logins_) {
+    if (info->route) visit(target);
+  }
+  for (const DatabaseTarget& target : expired_) visit(target);
 }
 
 void LoginCache::config_changed() {
@@ -215,6 +225,9 @@ void LoginCache::config_changed() {
     rerouted = true;
   }
   if (rerouted) invalidate();
+  std::erase_if(expired_, [this](const DatabaseTarget& target) {
+    return !config::database_route(runtime_.config(), target.database);
+  });
 }
 
 } // namespace weir::child

@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 
 #include "child/runtime/runtime.h"
@@ -50,6 +51,10 @@ public:
   using Release = std::function<bool(const DatabaseTarget& target)>;
   void expire(Monotonic now, const Release& release);
 
+  // The pairs that have logged in, also if their entries have expired. As in PgBouncer, a pair is
+  // forgotten with its database, or after pool_idle_timeout or autodb_idle_timeout.
+  void each_used_pair(const std::function<void(const DatabaseTarget&)>& visit) const;
+
   // The number of statements, over all children, that may have changed login defaults.
   std::uint64_t changes() const;
   // Makes all entries of all children stale.
@@ -69,6 +74,7 @@ private:
   Callback before_update_;
   Callback on_new_defaults_;
   std::map<DatabaseTarget, LoginInfoPtr, UserFirst> logins_;
+  std::set<DatabaseTarget> expired_; // at most kMaxEntries; later ones are not listed
 };
 
 } // namespace weir::child

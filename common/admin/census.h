@@ -99,6 +99,8 @@ struct PoolFacts {
   std::int64_t longest_wait_us = 0; // of the clients that wait now
   std::int32_t& count(PoolCount kind) { return counts[static_cast<std::size_t>(kind)]; }
   std::int32_t of(PoolCount kind) const { return counts[static_cast<std::size_t>(kind)]; }
+  // It has neither clients nor server connections. Only PgBouncer's exact results list such a pool.
+  bool empty() const { return counts == decltype(counts){}; }
 };
 
 struct Census {

@@ -161,5 +161,16 @@ TEST(ExactShowTest, the_log_names_the_default_pcp_format) {
               [&] { return weir.logged("PCP replies have the format of Pgpool-II 4.3"); });
 }
 
+TEST(ExactShowTest, an_empty_pool_keeps_its_row) {
+  IniPgweir weir(Cluster::shared(), "app = @0");
+  Connection console(weir.conninfo("postgres", "pgbouncer"));
+  Connection additions(weir.conninfo("postgres", "pgweir"));
+  ASSERT_EQ(Connection(weir.conninfo()).value("SELECT 1"), "1");
+  console.exec("RECONNECT");
+  expect_soon("an empty pool",
+              [&] { return !contains(keys_of(additions.exec("SHOW POOLS")), "app"); });
+  EXPECT_EQ(keys_of(console.exec("SHOW POOLS")), "app pgbouncer");
+}
+
 } // namespace
 } // namespace weir::test
