@@ -89,6 +89,10 @@ void adjust_databases(Rowset& result, const ConsoleView& view) {
   drop_rows(result, "name", "pgweir");
   set_host_order(result, view);
   for (Row& row : result.rows) {
+    // A PAUSE of all databases shows only in SHOW STATE.
+    if (view.pooler != nullptr &&
+        view.pooler->of(row.front().value_or("")).paused == shmem::PauseCause::None)
+      cell_of(result, row, "paused") = "0";
     if (row.front() != kAdminName) continue;
     cell_of(result, row, "reserve_pool_size") = "0";
     cell_of(result, row, "server_lifetime") = std::to_string(view.config->connection_max_age);

@@ -172,5 +172,15 @@ TEST(ExactShowTest, an_empty_pool_keeps_its_row) {
   EXPECT_EQ(keys_of(console.exec("SHOW POOLS")), "app pgbouncer");
 }
 
+TEST(ExactShowTest, only_a_pause_by_name_marks_a_database) {
+  IniPgweir weir(Cluster::shared(), "app = @0");
+  Connection console(weir.conninfo("postgres", "pgbouncer"));
+  console.exec("PAUSE");
+  EXPECT_EQ(weir.cell("DATABASES", "name", "app", "paused"), "0");
+  console.exec("RESUME");
+  console.exec("PAUSE app");
+  EXPECT_EQ(weir.cell("DATABASES", "name", "app", "paused"), "1");
+}
+
 } // namespace
 } // namespace weir::test
