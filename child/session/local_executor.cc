@@ -1,5 +1,6 @@
 #include "child/session/local_executor.h"
 
+#include "common/admin/exact_show.h"
 #include "common/admin/pgpool_command.h"
 #include "common/admin/show_parameters.h"
 #include "common/base/lsn.h"
@@ -139,6 +140,15 @@ Status LocalExecutor::fetch(const Batch& batch, const BatchItem& item, LocalPort
   return {};
 }
 
+// Pgpool-II chooses a session's node at login, so its SHOW POOL_NODES always marks one.
+int LocalExecutor::load_balance_node(std::string_view command) {
+  const bool must_mark =
+      admin::show_command(command) == admin::ShowCommand::Nodes &&
+      admin::pgpool_form(client_.config(), client_.identity.database) == admin::ShowForm::Exact;
+  if (balancer_.node() >= 0 || !must_mark) return balancer_.node();
+  return client_.policy().load_balance() ? balancer_.choose(false) : client_.nodes().primary;
+}
+
 Result<LocalAnswer> LocalExecutor::run(const Batch& batch, const parser::Statement& command) {
   if (command.identifier == "pgpool") return run_pgpool(command.argument);
   if (command.identifier == CausalReads::kLastLsn) return show_last_lsn();
@@ -146,7 +156,7 @@ Result<LocalAnswer> LocalExecutor::run(const Batch& batch, const parser::Stateme
       command.identifier == "route"
           ? show_route(router_.explain(batch, command.argument))
           : run_show(client_.services.console, client_.identity.database, command.identifier,
-                     balancer_.node(), client_.is_administrator());
+                     load_balance_node(command.identifier), client_.is_administrator());
   if (!rows) return fail(rows.error());
   return LocalAnswer{std::move(*rows), {}, {}};
 }

@@ -16,7 +16,7 @@ namespace weir::child {
 class LocalExecutor {
 public:
   LocalExecutor(const ClientContext& client, const Transaction& transaction,
-                const CausalReads& causal, const ReadBalancer& balancer, const Router& router,
+                const CausalReads& causal, ReadBalancer& balancer, const Router& router,
                 ClientStatements& statements, SessionSettings& overrides)
       : client_(client), transaction_(transaction), causal_(causal), balancer_(balancer),
         router_(router), statements_(statements), overrides_(overrides) {}
@@ -37,6 +37,7 @@ public:
   std::size_t memory() const { return memory_; }
 
 private:
+  int load_balance_node(std::string_view command);
   LocalPortal take_portal(std::string_view name);
   Status answer(const Batch& batch, const BatchItem& item, LocalPortal& portal, std::string& out);
   Status fetch(const Batch& batch, const BatchItem& item, LocalPortal& portal, std::string& out);
@@ -49,7 +50,7 @@ private:
   const ClientContext& client_;
   const Transaction& transaction_;
   const CausalReads& causal_;
-  const ReadBalancer& balancer_;
+  ReadBalancer& balancer_;
   const Router& router_;
   ClientStatements& statements_;
   SessionSettings& overrides_;

@@ -182,5 +182,16 @@ TEST(ExactShowTest, only_a_pause_by_name_marks_a_database) {
   EXPECT_EQ(weir.cell("DATABASES", "name", "app", "paused"), "1");
 }
 
+TEST(ExactShowTest, a_new_session_has_a_load_balance_node) {
+  Pgweir weir(Cluster::shared(), {{"exact_show_columns", "on"}});
+  const Answer nodes = Connection(weir.conninfo()).exec("SHOW POOL_NODES");
+  const auto column = static_cast<std::size_t>(
+      std::ranges::find(nodes.columns, "load_balance_node") - nodes.columns.begin());
+  EXPECT_EQ(
+      std::ranges::count_if(nodes.rows, [&](const Row& row) { return row.at(column) == "true"; }),
+      1)
+      << nodes.text();
+}
+
 } // namespace
 } // namespace weir::test
