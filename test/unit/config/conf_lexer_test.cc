@@ -93,7 +93,7 @@ TEST(conf_lexer, hostile_texts) {
 // What stands in single quotes, with quotes doubled, comes back as it was.
 TEST(conf_lexer, any_quoted_value_comes_back) {
   EXPECT_TRUE(rc::check([](const std::string& value) {
-    std::string line = "a = '";
+    std::string line = "# without a line feed, CR would end a line\na = '";
     for (char c : value) {
       if (c == '\n' || c == '\0') return;
       if (c == '\\') return;
