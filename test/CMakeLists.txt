@@ -40,7 +40,7 @@ function(unit_tests folder)
   test_program(${target} PRECOMPILED weir_test_headers SOURCES ${sources} LINKS ${ARGN} weir_test_paths rapidcheck)
   # CatalogServer needs a database: integration.CatalogTest.table_of_facts runs it.
   gtest_discover_tests(${target} TEST_PREFIX "${WEIR_TEST_PREFIX}unit." TEST_FILTER -CatalogServer.*
-    PROPERTIES LABELS unit TIMEOUT 300 DISCOVERY_TIMEOUT 60)
+    PROPERTIES LABELS unit TIMEOUT 300 ENVIRONMENT RC_PARAMS=seed=1 DISCOVERY_TIMEOUT 60)
 endfunction()
 
 add_library(weir_corpus_main OBJECT fuzz/corpus_main.cc)
