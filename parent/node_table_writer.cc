@@ -114,11 +114,12 @@ int find_primary(const shmem::NodeView& old, const shmem::NodeView& view, bool b
     if (may_work || std::none_of(writable.begin(), writable.end(), overtakes))
       return seen(holder).gone ? -1 : holder;
   }
-  if (by_clients) return choose_by_client_roles(old, view, incumbent);
   for (int id = 0; by_place && id < view.count; ++id) {
     if (node(id).usable()) return id;
   }
-  return choose_primary(view, writable, observations, incumbent);
+  const int chosen = by_clients ? choose_by_client_roles(old, view, incumbent)
+                                : choose_primary(view, writable, observations, incumbent);
+  return writer_endpoint(chosen, writable_in(view), observations, incumbent);
 }
 
 // Servers of another cluster have no role in this one. Which one is meant: a primary counts for
@@ -320,6 +321,7 @@ bool NodeTableWriter::update(const config::Config& config) {
   if (next->primary >= 0 && !incumbent_.awaits_checks) {
     const auto primary = static_cast<std::size_t>(next->primary);
     incumbent_server_ = server_name(next->nodes.at(primary));
+    if (first_server_.empty()) first_server_ = incumbent_server_;
     incumbent_.started_at = observations.at(primary).started_at;
     incumbent_.watched = true;
     incumbent_.was_writable |= observations.at(primary).reported_in_recovery == 0;
@@ -355,13 +357,14 @@ std::vector<shmem::Observation> NodeTableWriter::observations() const {
 void NodeTableWriter::update_incumbent(const config::Config& config,
                                        const std::vector<shmem::Observation>& observations) {
   bool unchecked = false;
-  incumbent_.node = -1;
+  incumbent_.node = incumbent_.first = -1;
   for (std::size_t id = 0; id < observations.size(); ++id) {
     const config::BackendConfig& backend = config.backends[id];
     if (backend.port == 0) continue;
     unchecked = unchecked || observations[id].belief == shmem::Belief::Unknown;
-    if (fmt::format("{}:{}", backend.hostname, backend.port) == incumbent_server_)
-      incumbent_.node = static_cast<int>(id);
+    const std::string server = fmt::format("{}:{}", backend.hostname, backend.port);
+    if (server == incumbent_server_) incumbent_.node = static_cast<int>(id);
+    if (server == first_server_) incumbent_.first = static_cast<int>(id);
   }
   incumbent_.shared = config.use_watchdog;
   if (!unchecked || monotonic_now() - created_at_ >= kFirstChecks) incumbent_.awaits_checks = false;

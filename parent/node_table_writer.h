@@ -79,6 +79,7 @@ private:
   Timeline newest_;
   Incumbent incumbent_{.awaits_checks = true};
   std::string incumbent_server_; // host:port, because a reload can renumber the nodes
+  std::string first_server_;     // the same for Incumbent::first
   Monotonic created_at_ = monotonic_now();
   StandbyProgress progress_;
   bool heeds_standbys_ = false;

@@ -42,6 +42,18 @@ std::vector<int> without_aliases(std::vector<int> writable, const std::vector<Ob
   return distinct;
 }
 
+int writer_endpoint(int primary, const std::vector<int>& writable,
+                    const std::vector<Observation>& seen, const Incumbent& incumbent) {
+  if (std::ranges::count(writable, primary) == 0) return primary;
+  int best = primary;
+  for (const int id : writable) {
+    if (!is_same_server(seen_of(seen, id), seen_of(seen, primary))) continue;
+    if (id == incumbent.first) return id;
+    best = std::min(best, id);
+  }
+  return best;
+}
+
 bool has_follower(const shmem::NodeView& view, const std::vector<Observation>& seen, int node) {
   for (int id = 0; id < view.count; ++id) {
     const Observation& standby = seen_of(seen, id);

@@ -18,6 +18,7 @@ struct Incumbent {
   bool awaits_checks = false;  // pgweir has just started, and some nodes have not been checked
   bool shared = false;         // other members of a watchdog use the same servers
   bool was_writable = false;   // a client's connection has found a primary writable in this run
+  int first = -1;              // the first primary of this run; -1: none yet
 };
 
 // Both nodes lead to one server, as a writer endpoint and a reader endpoint without standbys do.
@@ -26,6 +27,12 @@ bool is_same_server(const shmem::Observation& a, const shmem::Observation& b);
 // Of the `writable` nodes that lead to one server, keeps the last primary, or else the first.
 std::vector<int> without_aliases(std::vector<int> writable,
                                  const std::vector<shmem::Observation>& seen, int last_primary);
+
+// Of the `writable` nodes that lead to the server of `primary`, the one most likely to keep doing
+// so: the first primary of this run, or else the lowest number. After a failover, a reader endpoint
+// can show the new primary before the writer endpoint does, but it also leads to standbys.
+int writer_endpoint(int primary, const std::vector<int>& writable,
+                    const std::vector<shmem::Observation>& seen, const Incumbent& incumbent);
 
 // Which of the `writable` nodes is the primary. -1: none, or the operator has to choose.
 //

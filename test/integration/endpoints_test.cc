@@ -106,6 +106,24 @@ TEST(Endpoints, a_reader_endpoint_may_lead_to_the_writer) {
   expect_soon("reads on node 1", [&] { return weir.node_of(client, kFirstRow) == 1; });
 }
 
+TEST_F(EndpointsTest, the_writer_endpoint_takes_over_from_a_reader_that_was_promoted) {
+  Meddler writer(cluster_.port(0));
+  Meddler reader(cluster_.port(1));
+  start_behind(reader, {{"backend_port0", std::to_string(writer.port())},
+                        {"auto_promote", "off"},
+                        {"query_wait_timeout", "5"}});
+  ASSERT_TRUE(insert());
+  cluster_.stop(0);
+  cluster_.promote(1);
+  ASSERT_TRUE(expect_logged("node 1 is the primary"));
+
+  reader.lead_to(cluster_.port(2)); // the health check's connection stays with the new primary
+  writer.lead_to(cluster_.port(1));
+  ASSERT_TRUE(expect_soon("node 0", [&] { return shown(*weir_, 0, "role") == "primary"; }));
+  EXPECT_TRUE(insert());
+  EXPECT_EQ(sql(1, kCount), "2");
+}
+
 TEST_F(EndpointsTest, no_stale_read_passes_through_a_balancer) {
   for (const char* mode : {"session", "transaction"}) {
     SCOPED_TRACE(mode);

@@ -29,6 +29,29 @@ int chosen(const std::string& nodes, const Incumbent& incumbent) {
   return choose_primary(*view, writable, seen, incumbent);
 }
 
+TEST(WriterEndpoint, table) {
+  std::vector<shmem::Observation> seen(4);
+  seen[0].started_at = 1; // another server
+  seen[1].started_at = seen[2].started_at = seen[3].started_at = kStarted;
+  struct Case {
+    const char* what = nullptr;
+    int primary = -1;
+    std::vector<int> writable;
+    int first = -1;
+    int expected = -1;
+  };
+  for (const Case& row : {
+           Case{"no primary", -1, {1, 2}, 1, -1},
+           Case{"only the reader shows it yet", 2, {2}, 1, 2},
+           Case{"the writer has followed", 2, {1, 2}, 1, 1},
+           Case{"the writer is listed last", 1, {1, 3}, 3, 3},
+           Case{"the first primary is a rival", 3, {0, 2, 3}, 0, 2},
+           Case{"the primary is in doubt", 1, {2}, 1, 1},
+       })
+    EXPECT_EQ(writer_endpoint(row.primary, row.writable, seen, {.first = row.first}), row.expected)
+        << row.what;
+}
+
 TEST(ChoosePrimary, table) {
   const Incumbent watched{.node = 0, .started_at = kStarted, .watched = true};
   const Incumbent stored{.node = 0, .started_at = kStarted};
