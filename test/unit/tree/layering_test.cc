@@ -108,8 +108,8 @@ const std::map<std::string, Rule>& rules() {
          "health/health_main.h", "pcp/pcp_main.h", "monitor/monitor_main.h", "watchdog/vip.h",
          "common/auth/service_password.h", "watchdog/watchdog_main.h", "watchdog/settings.h",
          "watchdog/witness.h", "common/admin/show_failover.h", "common/admin/show_version.h",
-         "common/admin/pooler_rules.h", "common/admin/console_tables.h",
-         "common/auth/ip_network.h"},
+         "common/admin/pooler_rules.h", "common/admin/console_tables.h", "common/auth/ip_network.h",
+         "lb/catalog_query.h"},
         {"CLI/", "openssl/crypto.h", "libpq-fe.h", "event2/", "fmt/", "bsd/"}}},
   };
   static const auto all = with_child_folders(table);
