@@ -66,6 +66,9 @@ async function placeOrder(customer, n) {
 async function finish() {
   while (unconfirmed > 0) await sleep(20);
   await boss.stop();
+  // pg-boss 10 does not wait for its statement that completes the jobs, not even in stop().
+  const active = "SELECT 1 FROM pgboss.job WHERE name = $1 AND state = 'active'";
+  while ((await rows(active, QUEUE)).length > 0) await sleep(20);
   return [
     await rows('SELECT confirmations, count(*) FROM shop_orders GROUP BY 1 ORDER BY 1'),
     await rows('SELECT state, count(*) FROM pgboss.job WHERE name = $1 GROUP BY 1', QUEUE),
