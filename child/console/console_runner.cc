@@ -85,7 +85,7 @@ bool ConsoleRunner::is_exact() const {
 
 std::vector<admin::Column> ConsoleRunner::columns(const admin::ConsoleCommand& command) const {
   if (command.kind == CommandKind::Show)
-    return is_exact() ? admin::pgbouncer_columns(command.show)
+    return is_exact() ? admin::pgbouncer_columns(command.show, services_.runtime.config())
                       : admin::console_columns(command.show);
   if (command.kind == CommandKind::ShowPool)
     return describe_show(services_.runtime.config(), user_.database, command.name)

@@ -63,6 +63,12 @@ void add_server_users(ConsoleView& view) {
 
 // ---- Rows and values that differ
 
+// CloudNativePG reads SHOW STATS by position, and fails on more than the columns of 1.25.2.
+bool shows_login_counts(const config::Config& config) {
+  if (config.show_login_counts != "auto") return config.show_login_counts == "on";
+  return config.auth_user != "cnpg_pooler_pgbouncer";
+}
+
 void drop_rows(Rowset& result, std::string_view column, std::string_view values) {
   std::vector<Row> kept;
   for (Row& row : result.rows) {
@@ -111,8 +117,9 @@ void adjust_fds(Rowset& result, const ConsoleView& /*view*/) {
   drop_rows(result, "database", kAdminName);
 }
 
-void adjust_totals(Rowset& result, const ConsoleView& /*view*/) {
-  drop_rows(result, "name", "total_client_login_count avg_client_login_count");
+void adjust_totals(Rowset& result, const ConsoleView& view) {
+  if (!shows_login_counts(*view.config))
+    drop_rows(result, "name", "total_client_login_count avg_client_login_count");
 }
 
 std::int64_t list_items(const Rowset& lists, std::string_view name) {
@@ -173,12 +180,10 @@ void adjust_mem(Rowset& result, const ConsoleView& view) {
 
 // Only PgBouncer's parameters, under its names and with its defaults, whatever the file's format.
 void adjust_config(Rowset& result, const ConsoleView& view) {
-  constexpr std::string_view kUnreleased = "login_notify_message pool_idle_timeout";
   constexpr std::string_view kNullUnlessSet =
       "auth_dbname auth_file auth_ident_file auth_ldap_options auth_user client_tls13_ciphers "
       "conffile server_tls13_ciphers user";
   result = show_pgbouncer_config(*view.config);
-  drop_rows(result, "key", kUnreleased);
   for (Row& row : result.rows) {
     if (row.front() == "unix_socket_mode") cell_of(result, row, "default") = "0777";
     if (row.front() == "verbose") cell_of(result, row, "default").reset();
@@ -201,7 +206,10 @@ struct PgBouncerResult {
 };
 
 // SHOW PEERS, PEER_POOLS, DNS_HOSTS, DNS_ZONES and STATE have no additions.
-std::vector<PgBouncerResult> pgbouncer_results() {
+std::vector<PgBouncerResult> pgbouncer_results(bool with_login_counts) {
+  const auto logins = [with_login_counts](const std::string& prefix) {
+    return with_login_counts ? " " + prefix + "client_login_count" : "";
+  };
   const std::string socket = "type user database replication state addr port local_addr local_port "
                              "connect_time request_time wait wait_us close_needed ptr link "
                              "remote_pid tls application_name prepared_statements id";
@@ -234,12 +242,16 @@ std::vector<PgBouncerResult> pgbouncer_results() {
       {ConsoleShow::Stats,
        "database total_server_assignment_count total_xact_count total_query_count total_received "
        "total_sent total_xact_time total_query_time total_wait_time total_client_parse_count "
-       "total_server_parse_count total_bind_count avg_server_assignment_count avg_xact_count "
-       "avg_query_count avg_recv avg_sent avg_xact_time avg_query_time avg_wait_time "
-       "avg_client_parse_count avg_server_parse_count avg_bind_count"},
-      {ConsoleShow::StatsTotals, traffic + " client_parse_count server_parse_count bind_count"},
+       "total_server_parse_count total_bind_count" +
+           logins("total_") +
+           " avg_server_assignment_count avg_xact_count "
+           "avg_query_count avg_recv avg_sent avg_xact_time avg_query_time avg_wait_time "
+           "avg_client_parse_count avg_server_parse_count avg_bind_count" +
+           logins("avg_")},
+      {ConsoleShow::StatsTotals,
+       traffic + " client_parse_count server_parse_count bind_count" + logins("")},
       {ConsoleShow::StatsAverages,
-       traffic + " avg_client_parse_count avg_server_parse_count avg_bind_count"},
+       traffic + " avg_client_parse_count avg_server_parse_count avg_bind_count" + logins("avg_")},
       {ConsoleShow::Totals, "name value", adjust_totals},
       {ConsoleShow::Lists, "list items", adjust_lists},
       {ConsoleShow::Mem, "name size used free memtotal", adjust_mem},
@@ -247,10 +259,11 @@ std::vector<PgBouncerResult> pgbouncer_results() {
       {ConsoleShow::Version, "version", adjust_version}};
 }
 
-const PgBouncerResult* find_pgbouncer_result(ConsoleShow show) {
-  static const std::vector<PgBouncerResult> results = pgbouncer_results();
+std::optional<PgBouncerResult> find_pgbouncer_result(ConsoleShow show,
+                                                     const config::Config& config) {
+  const std::vector<PgBouncerResult> results = pgbouncer_results(shows_login_counts(config));
   const auto found = std::ranges::find(results, show, &PgBouncerResult::show);
-  return found != results.end() ? &*found : nullptr;
+  return found != results.end() ? std::optional(*found) : std::nullopt;
 }
 
 } // namespace
@@ -260,15 +273,15 @@ ShowForm pgbouncer_form(const config::Config& config, std::string_view database)
   return wanted && database == kAdminName ? ShowForm::Exact : ShowForm::Extended;
 }
 
-std::vector<Column> pgbouncer_columns(ConsoleShow show) {
-  const PgBouncerResult* exact = find_pgbouncer_result(show);
-  if (exact == nullptr) return console_columns(show);
+std::vector<Column> pgbouncer_columns(ConsoleShow show, const config::Config& config) {
+  const auto exact = find_pgbouncer_result(show, config);
+  if (!exact) return console_columns(show);
   return project({console_columns(show), {}}, exact->columns).columns;
 }
 
 Rowset pgbouncer_rows(ConsoleShow show, ConsoleView view) {
-  const PgBouncerResult* exact = find_pgbouncer_result(show);
-  if (exact == nullptr) return console_rows(show, view);
+  const auto exact = find_pgbouncer_result(show, *view.config);
+  if (!exact) return console_rows(show, view);
   merge_consoles(view);
   add_server_users(view);
   Rowset result = console_rows(show, view);

@@ -1,4 +1,4 @@
-// The results of SHOW exactly as PgBouncer 1.25.2 and Pgpool-II 4.7 return them, for tools that
+// The results of SHOW exactly as PgBouncer and Pgpool-II 4.7 return them, for tools that
 // count columns or read them by position. They are derived from pgweir's own results. Pure.
 #pragma once
 
@@ -24,7 +24,7 @@ ShowForm pgbouncer_form(const config::Config& config, std::string_view database)
 ShowForm pgpool_form(const config::Config& config, std::string_view database);
 
 // A command that the other program lacks has the same result in both forms.
-std::vector<Column> pgbouncer_columns(ConsoleShow show);
+std::vector<Column> pgbouncer_columns(ConsoleShow show, const config::Config& config);
 Rowset pgbouncer_rows(ConsoleShow show, ConsoleView view);
 Rowset as_pgpool_result(ShowCommand command, Rowset extended);
 
