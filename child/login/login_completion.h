@@ -27,6 +27,8 @@ public:
   LoginCompletion(const LoginServices& services, const ClientIdentity& identity,
                   LoginResult authenticated, Done done);
   ~LoginCompletion();
+  LoginCompletion(const LoginCompletion&) = delete;
+  LoginCompletion& operator=(const LoginCompletion&) = delete;
 
   void start() { proceed(); }
   // Closes its server connection. Nothing calls back after this.

@@ -8,6 +8,7 @@
 
 #include "child/session/client_context.h"
 #include "child/session/parse_context.h"
+#include "lb/session_routing.h"
 
 namespace weir::child {
 

@@ -1,5 +1,6 @@
 #include "child/state/isolation_defaults.h"
 
+#include "child/protocol/batch.h"
 #include "common/base/ascii.h"
 
 namespace weir::child {
