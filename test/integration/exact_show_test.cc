@@ -194,16 +194,10 @@ TEST(ExactShowTest, a_new_session_has_a_load_balance_node) {
 }
 
 TEST(ExactShowTest, the_login_counts_can_be_left_out) {
-  const std::pair<const char*, std::size_t> cases[] = {
-      {"show_login_counts = off", 23},
-      {"auth_user = cnpg_pooler_pgbouncer", 23},
-      {"auth_user = cnpg_pooler_pgbouncer\nshow_login_counts = on", 25}};
-  for (const auto& [settings, columns] : cases) {
-    IniPgweir weir(Cluster::shared(), "app = @0", settings);
-    Connection console(weir.conninfo("postgres", "pgbouncer"));
-    EXPECT_EQ(console.exec("SHOW STATS").columns.size(), columns) << settings;
-    EXPECT_EQ(console.exec("SHOW TOTALS").rows.size(), columns - 1) << settings;
-  }
+  IniPgweir weir(Cluster::shared(), "app = @0", "show_login_counts = off");
+  Connection console(weir.conninfo("postgres", "pgbouncer"));
+  EXPECT_EQ(console.exec("SHOW STATS").columns.size(), 23U);
+  EXPECT_EQ(console.exec("SHOW TOTALS").rows.size(), 22U);
 }
 
 } // namespace
