@@ -106,10 +106,10 @@ TEST_F(ProxyProtocolTest, cancel_requests_work_with_and_without_a_header) {
   client.login();
   Connection primary(Cluster::shared().conninfo(0, "postgres"));
   for (const std::string& header : {header_for("192.0.2.1"), std::string()}) {
-    client.send(msg::query("/*pgweir: primary*/ SELECT pg_sleep(60)"));
+    client.send(msg::query("/*pgweir: primary*/ SELECT pg_sleep(60) AS proxied"));
     expect_soon("the statement", [&] {
-      return primary.value("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'") ==
-             "1";
+      return primary.value("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep' "
+                           "AND query LIKE '%AS proxied'") == "1";
     });
     RawClient(weir->port())
         .send(header + msg::cancel_request(client.backend_pid, client.backend_secret));
