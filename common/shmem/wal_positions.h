@@ -44,6 +44,7 @@ public:
   // one, and their positions are unknown.
   bool has_replayed(int node, ServerId server, const Visibility& wanted, std::int64_t now) const {
     const std::atomic<ServerId>& sampled = standbys_.at(static_cast<std::size_t>(node)).server;
+    // The second comparison detects a change of the sampled server while its position was read.
     return server != 0 && sampled == server && has_replayed(node, wanted, now) && sampled == server;
   }
   // A position of the primary that includes the writes completed by `written_at`; 0 if none is
