@@ -16,8 +16,8 @@ include(WeirLibrary)
 enable_testing()
 
 # The order is the layering: a folder may only use what stands above it (test/layering_test.cc holds the table).
-foreach(folder common/base common/wire common/config common/shmem common/ledger common/process common/command common/auth common/security common/admin
-        parser lb child health pcp monitor watchdog budget parent tools)
+foreach(folder common/base common/wire common/config common/shmem common/ledger common/process common/command common/auth common/security
+        common/pgclient common/etcd common/admin parser lb child health pcp monitor watchdog budget cluster parent cli tools)
   add_subdirectory(${folder})
 endforeach()
 include(ColdCode)

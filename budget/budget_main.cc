@@ -15,8 +15,8 @@
 #include "common/base/log.h"
 #include "common/config/log_settings.h"
 #include "common/ledger/listener_budget.h"
+#include "common/pgclient/service_login.h"
 #include "common/security/reload.h"
-#include "common/security/service_login.h"
 #include "common/shmem/mapping.h"
 #include "watchdog/settings.h"
 

@@ -12,7 +12,7 @@
 #include <string>
 
 #include "budget/records.h"
-#include "watchdog/kv.h"
+#include "common/etcd/kv.h"
 
 namespace weir::budget {
 

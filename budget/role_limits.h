@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-#include "common/security/server_query.h"
+#include "common/pgclient/server_query.h"
 
 namespace weir::budget {
 

@@ -5,7 +5,7 @@
 #include <memory>
 
 #include "budget/slot_claim.h"
-#include "common/security/server_query.h"
+#include "common/pgclient/server_query.h"
 
 namespace weir::budget {
 

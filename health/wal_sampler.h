@@ -8,7 +8,7 @@
 #include <memory>
 #include <vector>
 
-#include "common/security/server_query.h"
+#include "common/pgclient/server_query.h"
 #include "common/shmem/mapping.h"
 #include "health/wal_history.h"
 

@@ -4,8 +4,8 @@
 #include <string>
 
 #include "lb/builtin.h"
-#include "lb/catalog_graph.h"
-#include "lb/function_effects.h"
+#include "lb/catalog/catalog_graph.h"
+#include "lb/catalog/function_effects.h"
 #include "lb/table_name.h"
 
 namespace weir::lb {

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "lb/catalog_graph.h"
+#include "lb/catalog/catalog_graph.h"
 #include "lb/judge.h"
 #include "lb/object_relations.h"
 

@@ -1,5 +1,1 @@
-weir_library(weir_parent USES weir_base weir_config weir_shmem weir_ledger weir_process weir_command weir_auth weir_security weir_child weir_health weir_pcp weir_monitor weir_watchdog weir_budget CLI11::CLI11 PkgConfig::LIBPQ PkgConfig::LIBBSD PkgConfig::LIBSYSTEMD EXCLUDE main.cc)
-add_executable(pgweir main.cc)
-target_link_libraries(pgweir PRIVATE weir_parent weir_warnings)
-use_precompiled(pgweir weir_headers)
-embed_file(weir_parent ${PROJECT_SOURCE_DIR}/etc/auth_query.sql auth_query_sql)
+weir_library(weir_parent USES weir_base weir_config weir_shmem weir_ledger weir_process weir_command weir_auth weir_security weir_child weir_health weir_pcp weir_monitor weir_watchdog weir_budget weir_cluster PkgConfig::LIBBSD PkgConfig::LIBSYSTEMD)

@@ -8,6 +8,7 @@
 #include <csignal>
 #include <cstring>
 
+#include "cluster/node_decision.h"
 #include "common/admin/show_version.h"
 #include "common/base/log.h"
 #include "common/base/random.h"
@@ -15,7 +16,6 @@
 #include "common/base/version.h"
 #include "common/config/log_settings.h"
 #include "common/process/descriptors.h"
-#include "parent/node_decision.h"
 #include "parent/pid_file.h"
 #include "parent/replacement.h"
 #include "watchdog/watchdog_main.h"
@@ -58,9 +58,8 @@ void log_start(const config::Config& config, std::int64_t descriptor_limit, bool
 
 } // namespace
 
-Server::Server(Accepted accepted, int ready_pipe, const Options& options, Activation activation)
-    : ready_pipe_(ready_pipe), discard_status_(options.discard_status),
-      pgbouncer_signals_(options.as_pgbouncer), drains_(options.drain), replaces_(options.reboot) {
+Server::Server(Accepted accepted, int ready_pipe, const StartFlags& flags, Activation activation)
+    : ready_pipe_(ready_pipe), flags_(flags) {
   adopt(std::move(accepted));
   sockets_.inherit(std::move(activation.sockets));
   systemd_watchdog_.start(loop_, activation.watchdog);
@@ -100,7 +99,7 @@ Status Server::open_sockets(pid_t replaced) {
 }
 
 Status Server::prepare(const security::Inputs& inputs) {
-  const Result<pid_t> replaced = replaces_ ? find_replaceable(*config_) : 0;
+  const Result<pid_t> replaced = flags_.replaces ? find_replaceable(*config_) : 0;
   if (!replaced) return fail(replaced.error());
   WEIR_TRY(open_sockets(*replaced));
   WEIR_TRY(log_rotation_.start(*config_));
@@ -166,7 +165,7 @@ Status Server::prepare(const security::Inputs& inputs) {
     WEIR_TRY(replace_instance(*replaced, *config_));
     WEIR_TRY(sockets_.open(*config_));
   }
-  if (replaces_) sockets_.protect_files();
+  if (flags_.replaces) sockets_.protect_files();
   return {};
 }
 
@@ -176,7 +175,7 @@ void Server::prepare_failover() {
   const Wake& watchdog = wakes_[process::RoleContext::kWatchdogWake];
   const Wake& health = wakes_[process::RoleContext::kHealthWake];
   const auto login = [this](int node) {
-    return node_address(*config_, nodes_->view(), node, credentials_).login;
+    return cluster::node_address(*config_, nodes_->view(), node, credentials_).login;
   };
   const auto publish = [this] { publish_nodes(); };
   const auto look_soon = [this] { draining_.arm(Milliseconds::zero()); };
@@ -184,36 +183,38 @@ void Server::prepare_failover() {
     mapping_->looks().add(node);
     health.notify();
   };
-  nodes_ = std::make_unique<NodeTableWriter>(*mapping_);
+  nodes_ = std::make_unique<cluster::NodeTableWriter>(*mapping_);
   if (watchdog::is_pair(*config_)) nodes_->heed_standbys_at_start();
-  stored_ = std::make_unique<StoredState>(*config_, *nodes_, pause_);
-  consent_ = std::make_unique<Consent>(loop_, *mapping_, watchdog, *nodes_, config_->use_watchdog);
-  peers_ = std::make_unique<PeerCommands>(mapping_->watchdog(), watchdog);
-  recovery_ = std::make_unique<Recovery>(loop_, *mapping_, *nodes_, login, look_soon);
-  node_commands_ = std::make_unique<NodeCommands>(loop_);
-  failover_ = std::make_unique<Failover>(loop_, *mapping_, health, *nodes_, publish, credentials_);
+  stored_ = std::make_unique<cluster::StoredState>(*config_, *nodes_, pause_);
+  consent_ = std::make_unique<cluster::Consent>(loop_, *mapping_, watchdog, *nodes_,
+                                                config_->use_watchdog);
+  peers_ = std::make_unique<cluster::PeerCommands>(mapping_->watchdog(), watchdog);
+  recovery_ = std::make_unique<cluster::Recovery>(loop_, *mapping_, *nodes_, login, look_soon);
+  node_commands_ = std::make_unique<cluster::NodeCommands>(loop_);
+  failover_ =
+      std::make_unique<cluster::Failover>(loop_, *mapping_, health, *nodes_, publish, credentials_);
   failover_->set_hooks(failover_hooks());
-  primary_commands_ =
-      std::make_unique<PrimaryCommands>(loop_, *mapping_, *nodes_, *failover_, *consent_, *peers_,
-                                        Switchover::Owner{login, publish, look_at});
-  NodeRequests::Doers doers;
+  primary_commands_ = std::make_unique<cluster::PrimaryCommands>(
+      loop_, *mapping_, *nodes_, *failover_, *consent_, *peers_,
+      cluster::Switchover::Owner{login, publish, look_at});
+  cluster::NodeRequests::Doers doers;
   doers.left = [this](int node) { return ledger_->leased_on(node); };
-  doers.recover = [this](const NodeRequest& request, NodeRequests::Answer answer) {
+  doers.recover = [this](const NodeRequest& request, cluster::NodeRequests::Answer answer) {
     recovery_->begin(request, config_, std::move(answer));
   };
-  doers.change_primary = [this](const NodeRequest& request, NodeRequests::Answer answer) {
+  doers.change_primary = [this](const NodeRequest& request, cluster::NodeRequests::Answer answer) {
     primary_commands_->run(request, config_, std::move(answer));
   };
   doers.control = std::bind_front(&Server::control, this);
   doers.managed = [this] { return failover_->managed_by_patroni(); };
-  doers.send_to_leader = [this](const NodeRequest& request, NodeRequests::Answer answer) {
+  doers.send_to_leader = [this](const NodeRequest& request, cluster::NodeRequests::Answer answer) {
     if (consent_->may_lead() || consent_->alone() || !consent_->has_quorum()) return false;
     peers_->send(request, std::move(answer));
     return true;
   };
   doers.answered = look_soon;
   doers.changing = [this] { return primary_commands_->active(); };
-  node_requests_ = std::make_unique<NodeRequests>(*nodes_, std::move(doers));
+  node_requests_ = std::make_unique<cluster::NodeRequests>(*nodes_, std::move(doers));
 }
 
 int Server::run() {
@@ -222,7 +223,7 @@ int Server::run() {
       loop_, context_, [this](Accepted accepted) { reloaded(std::move(accepted)); });
   watch_signals();
   nodes_->update(*config_);
-  stored_->restore(*config_, discard_status_);
+  stored_->restore(*config_, flags_.discard_status);
   failover_->remember(stored_->primary());
   supervisor_->start();
   on_wake_.watch_read(loop_, wakes_[process::RoleContext::kParentWake].fd(), [this] { on_wake(); });
@@ -247,14 +248,14 @@ void Server::watch_signals() {
   on_chld_.watch(loop_, SIGCHLD, [this] { supervisor_->reap(); });
   on_quit_.watch(loop_, SIGQUIT, [this] { stop(StopMode::Immediate); });
   on_hup_.watch(loop_, SIGHUP, [this] { reloader_->request(); });
-  if (pgbouncer_signals_) {
+  if (flags_.pgbouncer_signals) {
     on_term_.watch(loop_, SIGTERM, [this] { on_pgbouncer_signal(SIGTERM); });
     on_int_.watch(loop_, SIGINT, [this] { on_pgbouncer_signal(SIGINT); });
     on_usr1_.watch(loop_, SIGUSR1, [this] { on_pgbouncer_signal(SIGUSR1); });
     on_usr2_.watch(loop_, SIGUSR2, [this] { on_pgbouncer_signal(SIGUSR2); });
     return;
   }
-  on_term_.watch(loop_, SIGTERM, [this] { drains_ ? drain() : stop(StopMode::Smart); });
+  on_term_.watch(loop_, SIGTERM, [this] { flags_.drains ? drain() : stop(StopMode::Smart); });
   on_int_.watch(loop_, SIGINT, [this] { stop(StopMode::Fast); });
   on_usr1_.watch(loop_, SIGUSR1, [this] { log_rotation_.rotate(*config_); });
   on_usr2_.watch(loop_, SIGUSR2,
@@ -285,7 +286,7 @@ void Server::on_pgbouncer_signal(int number) {
 }
 
 void Server::run_pooler_command(const shmem::PoolerRequest& request, std::string_view asked_by,
-                                NodeRequests::Answer answer) {
+                                cluster::NodeRequests::Answer answer) {
   using enum shmem::PoolerAction;
   if (request.action == Set) {
     const auto notice =
@@ -375,17 +376,17 @@ void Server::publish_nodes() {
   // The primary is a matter of failover, which runs the commands for it when their time has come;
   // but it needs to see roles.
   const bool sees_roles = security::knows_roles(*config_);
-  for (const NodeEvents::Seen& seen : node_events_.look(nodes_->view())) {
-    if (seen.event == NodeEvent::PrimaryLost) primary_lost_ = seen.change;
-    const bool of_failover =
-        sees_roles && (seen.event == NodeEvent::PrimaryLost || seen.event == NodeEvent::Follow);
+  for (const cluster::NodeEvents::Seen& seen : node_events_.look(nodes_->view())) {
+    if (seen.event == cluster::NodeEvent::PrimaryLost) primary_lost_ = seen.change;
+    const bool of_failover = sees_roles && (seen.event == cluster::NodeEvent::PrimaryLost ||
+                                            seen.event == cluster::NodeEvent::Follow);
     if (!of_failover && consent_->may_lead())
       node_commands_->run(seen.event, seen.change, *config_);
   }
 }
 
-FailoverHooks Server::failover_hooks() {
-  FailoverHooks hooks;
+cluster::FailoverHooks Server::failover_hooks() {
+  cluster::FailoverHooks hooks;
   if (consent_->used()) {
     hooks.may_lead = [this] { return consent_->may_lead(); };
     hooks.may_fence = [this] { return consent_->alone() && !config_->wd_fence_command.empty(); };
@@ -399,15 +400,15 @@ FailoverHooks Server::failover_hooks() {
     };
   }
   hooks.has_promote = [](const config::Config& config) {
-    return NodeCommands::has(config, NodeEvent::PrimaryLost);
+    return cluster::NodeCommands::has(config, cluster::NodeEvent::PrimaryLost);
   };
   hooks.run_promote = [this](int lost, int candidate, std::function<void(Status)> ended) {
     const int old_main = primary_lost_.node == lost ? primary_lost_.old_main : lost;
-    node_commands_->run(NodeEvent::PrimaryLost, {lost, candidate, old_main, lost}, *config_,
-                        std::move(ended));
+    node_commands_->run(cluster::NodeEvent::PrimaryLost, {lost, candidate, old_main, lost},
+                        *config_, std::move(ended));
   };
   hooks.has_follow = [](const config::Config& config) {
-    return NodeCommands::has(config, NodeEvent::Follow);
+    return cluster::NodeCommands::has(config, cluster::NodeEvent::Follow);
   };
   // By then nobody is lost any more: the last one that was is meant.
   hooks.run_follow = [this](int primary, int lost, const std::vector<int>& standbys,
@@ -418,7 +419,7 @@ FailoverHooks Server::failover_hooks() {
   return hooks;
 }
 
-void Server::control(const shmem::NodeRequest& request, NodeRequests::Answer answer) {
+void Server::control(const shmem::NodeRequest& request, cluster::NodeRequests::Answer answer) {
   if (request.action == shmem::NodeAction::Pooler)
     return run_pooler_command(request.pooler, request.asked_by.view(), std::move(answer));
   if (request.action != shmem::NodeAction::SignalPeers) {
@@ -441,7 +442,7 @@ void Server::fail_back() {
     if (id == recovery_->node()) continue;
     const bool due =
         last == Monotonic{} || now - last >= std::chrono::seconds(config_->auto_failback_interval);
-    if (!due || !may_fail_back(nodes_->view(), id, streams)) continue;
+    if (!due || !cluster::may_fail_back(nodes_->view(), id, streams)) continue;
     last = now;
     nodes_->set_admin(id, shmem::NodeAdmin::Ready, "auto_failback");
   }
@@ -450,7 +451,7 @@ void Server::fail_back() {
 void Server::tick() {
   tick_.arm(kTick);
   log_rotation_.check(*config_);
-  if (replaces_ && ready_ && !pooler_.shutting_down()) restore_files();
+  if (flags_.replaces && ready_ && !pooler_.shutting_down()) restore_files();
   stats_log_.tick(*config_, *mapping_);
   orphans_.tick();
   fail_back();

@@ -6,6 +6,16 @@
 #include <csignal>
 #include <memory>
 
+#include "cluster/consent.h"
+#include "cluster/failover.h"
+#include "cluster/node_commands.h"
+#include "cluster/node_events.h"
+#include "cluster/node_requests.h"
+#include "cluster/node_table_writer.h"
+#include "cluster/peer_fence.h"
+#include "cluster/primary_commands.h"
+#include "cluster/recovery.h"
+#include "cluster/stored_state.h"
 #include "common/base/event.h"
 #include "common/base/result.h"
 #include "common/config/config.h"
@@ -14,32 +24,29 @@
 #include "common/security/reload_channel.h"
 #include "common/shmem/mapping.h"
 #include "parent/connection_report.h"
-#include "parent/consent.h"
-#include "parent/failover.h"
 #include "parent/listen_sockets.h"
 #include "parent/log_rotation.h"
-#include "parent/node_commands.h"
-#include "parent/node_events.h"
-#include "parent/node_requests.h"
-#include "parent/node_table_writer.h"
-#include "parent/options.h"
 #include "parent/orphan_reaper.h"
-#include "parent/peer_fence.h"
 #include "parent/pooler_control.h"
-#include "parent/primary_commands.h"
-#include "parent/recovery.h"
 #include "parent/reloader.h"
 #include "parent/stats_log.h"
-#include "parent/stored_state.h"
 #include "parent/supervisor.h"
 #include "parent/systemd.h"
 #include "parent/token_renewer.h"
 
 namespace weir::parent {
 
+// What the command line says about this run.
+struct StartFlags {
+  bool discard_status = false;
+  bool pgbouncer_signals = false;
+  bool drains = false;   // --drain
+  bool replaces = false; // -R
+};
+
 class Server {
 public:
-  Server(Accepted accepted, int ready_pipe, const Options& options, Activation activation);
+  Server(Accepted accepted, int ready_pipe, const StartFlags& flags, Activation activation);
   // Everything that can go wrong at a start. INPUTS: what the configuration was loaded from.
   Status prepare(const security::Inputs& inputs);
   // Until it is stopped; the exit code.
@@ -53,7 +60,7 @@ private:
   void drain();
   void on_pgbouncer_signal(int number);
   void run_pooler_command(const shmem::PoolerRequest& request, std::string_view asked_by,
-                          NodeRequests::Answer answer);
+                          cluster::NodeRequests::Answer answer);
   void await_shutdown();
   void restore_files();
   void on_wake();
@@ -62,10 +69,10 @@ private:
   void adopt(Accepted accepted);
   void reloaded(Accepted accepted);
   void publish_nodes();
-  FailoverHooks failover_hooks();
+  cluster::FailoverHooks failover_hooks();
   void announce_ready();
   void handle_requests();
-  void control(const shmem::NodeRequest& request, NodeRequests::Answer answer);
+  void control(const shmem::NodeRequest& request, cluster::NodeRequests::Answer answer);
   void fail_back();
   std::string pid_file() const;
 
@@ -82,25 +89,22 @@ private:
   std::vector<Wake> wakes_;
   std::vector<process::ParcelChannel> parcels_;
   process::RoleContext context_;
-  std::unique_ptr<NodeTableWriter> nodes_;
-  std::unique_ptr<Consent> consent_;
-  std::unique_ptr<NodeRequests> node_requests_;
-  std::unique_ptr<Recovery> recovery_;
-  std::unique_ptr<NodeCommands> node_commands_;
-  NodeEvents node_events_;
-  NodeChange primary_lost_; // the last time
-  FailoverPause pause_;
-  std::unique_ptr<StoredState> stored_;
+  std::unique_ptr<cluster::NodeTableWriter> nodes_;
+  std::unique_ptr<cluster::Consent> consent_;
+  std::unique_ptr<cluster::NodeRequests> node_requests_;
+  std::unique_ptr<cluster::Recovery> recovery_;
+  std::unique_ptr<cluster::NodeCommands> node_commands_;
+  cluster::NodeEvents node_events_;
+  cluster::NodeChange primary_lost_; // the last time
+  cluster::FailoverPause pause_;
+  std::unique_ptr<cluster::StoredState> stored_;
   std::unique_ptr<ConnectionReporter> connection_reporter_;
-  std::unique_ptr<Failover> failover_;
-  PeerFence fence_{loop_};
-  std::unique_ptr<PeerCommands> peers_;
-  std::unique_ptr<PrimaryCommands> primary_commands_;
+  std::unique_ptr<cluster::Failover> failover_;
+  cluster::PeerFence fence_{loop_};
+  std::unique_ptr<cluster::PeerCommands> peers_;
+  std::unique_ptr<cluster::PrimaryCommands> primary_commands_;
   std::array<Monotonic, shmem::kMaxNodes> failed_back_{}; // when that was last done, by node
-  bool discard_status_;
-  bool pgbouncer_signals_;
-  bool drains_;   // started with --drain
-  bool replaces_; // started with -R
+  const StartFlags flags_;
   PoolerControl pooler_{context_};
   StatsLog stats_log_;
   OrphanReaper orphans_;

@@ -7,12 +7,12 @@
 
 #include "common/base/result.h"
 #include "common/config/config.h"
-#include "watchdog/etcd_client.h"
-#include "watchdog/etcd_member.h"
+#include "common/etcd/etcd_client.h"
+#include "watchdog/agreement/participant.h"
+#include "watchdog/etcd_member/etcd_member.h"
 #include "watchdog/isolation.h"
-#include "watchdog/participant.h"
 #include "watchdog/surroundings.h"
-#include "watchdog/vip_commands.h"
+#include "watchdog/vip/vip_commands.h"
 
 namespace weir::watchdog {
 

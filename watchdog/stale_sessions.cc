@@ -4,7 +4,7 @@
 #include <fmt/ranges.h>
 
 #include "common/base/log.h"
-#include "watchdog/lease_clock.h"
+#include "watchdog/agreement/lease_clock.h"
 
 namespace weir::watchdog {
 namespace {

@@ -7,8 +7,8 @@
 #include <optional>
 #include <vector>
 
-#include "common/security/server_query.h"
-#include "watchdog/participant.h"
+#include "common/pgclient/server_query.h"
+#include "watchdog/agreement/participant.h"
 
 namespace weir::watchdog {
 

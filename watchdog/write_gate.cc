@@ -4,7 +4,7 @@
 
 #include "common/base/log.h"
 #include "common/shmem/mapping.h"
-#include "watchdog/lease_clock.h"
+#include "watchdog/agreement/lease_clock.h"
 
 namespace weir::watchdog {
 namespace {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "common/process/role_context.h"
-#include "watchdog/participant.h"
+#include "watchdog/agreement/participant.h"
 #include "watchdog/store_probe.h"
 
 namespace weir::watchdog {

@@ -10,7 +10,7 @@
 
 #include "child/backend/service_client.h"
 #include "child/runtime/wait_queue.h"
-#include "lb/catalog_graph.h"
+#include "lb/catalog/catalog_graph.h"
 
 namespace weir::child {
 

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "common/security/service_login.h"
+#include "common/pgclient/service_login.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {

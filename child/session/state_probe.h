@@ -8,7 +8,7 @@
 #include "child/session/parameter_reporter.h"
 #include "child/session/side_effect_tracker.h"
 #include "child/state/session_state.h"
-#include "lb/catalog_graph.h"
+#include "lb/catalog/catalog_graph.h"
 
 namespace weir::child {
 

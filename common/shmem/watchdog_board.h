@@ -49,7 +49,7 @@ struct ParentWord {
   std::int32_t other = -1;
   FixedText<64> who;
   std::int64_t applied = 0;     // all decisions up to that serial are in effect here
-  std::int64_t pause_stamp = 0; // parent/failover_pause.h
+  std::int64_t pause_stamp = 0; // cluster/failover_pause.h
 };
 
 struct AgreedNodeState {

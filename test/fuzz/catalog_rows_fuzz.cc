@@ -6,7 +6,7 @@
 #include <string>
 
 #include "common/base/check.h"
-#include "lb/catalog_graph.h"
+#include "lb/catalog/catalog_graph.h"
 
 namespace {
 

@@ -4,8 +4,8 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "watchdog/etcd_answers.h"
-#include "watchdog/member_plan.h"
+#include "common/etcd/etcd_answers.h"
+#include "watchdog/etcd_member/member_plan.h"
 
 namespace {
 

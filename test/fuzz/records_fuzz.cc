@@ -5,8 +5,8 @@
 #include <string_view>
 
 #include "common/base/check.h"
-#include "watchdog/agreement.h"
-#include "watchdog/records.h"
+#include "watchdog/agreement/agreement.h"
+#include "watchdog/agreement/records.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace weir::watchdog;

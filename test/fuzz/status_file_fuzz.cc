@@ -2,11 +2,11 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "cluster/status_file.h"
 #include "common/base/check.h"
-#include "parent/status_file.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  using namespace weir::parent;
+  using namespace weir::cluster;
   const std::string_view text(reinterpret_cast<const char*>(data), size);
   std::vector<weir::config::BackendConfig> backends(3);
   for (std::size_t id = 0; id < backends.size(); ++id) {

@@ -1,8 +1,8 @@
 // The store over real etcd members, of which some are killed and frozen.
 #include <optional>
 
+#include "common/etcd/etcd_client.h"
 #include "test/support/three_members.h"
-#include "watchdog/etcd_client.h"
 
 namespace weir::test {
 namespace {

@@ -1,6 +1,6 @@
 // The virtual address on real interfaces: taken, kept, given up, and taken away from holders that
 // are frozen or killed.
-#include "watchdog/vip.h"
+#include "watchdog/vip/vip.h"
 
 #include <gtest/gtest.h>
 #include <sys/prctl.h>

@@ -1,7 +1,7 @@
 // The VIP's advisory lock on one server, under virtual time.
 #pragma once
 
-#include "watchdog/vip_arbiter.h"
+#include "watchdog/vip/vip_arbiter.h"
 
 namespace weir::sim {
 

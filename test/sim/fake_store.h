@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "common/base/random.h"
+#include "common/etcd/kv.h"
 #include "test/sim/virtual_time.h"
-#include "watchdog/kv.h"
 
 namespace weir::sim {
 

@@ -1,5 +1,5 @@
 // Single situations of a participant, over the fake store.
-#include "watchdog/participant.h"
+#include "watchdog/agreement/participant.h"
 
 #include <gtest/gtest.h>
 

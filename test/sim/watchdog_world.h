@@ -14,7 +14,7 @@
 #include "test/sim/fake_lock.h"
 #include "test/sim/fake_store.h"
 #include "test/sim/virtual_time.h"
-#include "watchdog/participant.h"
+#include "watchdog/agreement/participant.h"
 
 namespace weir::sim {
 

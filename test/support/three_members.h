@@ -14,7 +14,7 @@
 
 #include "common/base/event.h"
 #include "test/support/process.h"
-#include "watchdog/etcd_member.h"
+#include "watchdog/etcd_member/etcd_member.h"
 
 namespace weir::test {
 

@@ -6,7 +6,7 @@
 #include <cstdlib>
 #include <fstream>
 
-#include "lb/catalog_graph.h"
+#include "lb/catalog/catalog_graph.h"
 #include "test/support/paths.h"
 
 namespace weir::lb {

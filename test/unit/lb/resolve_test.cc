@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "lb/catalog_graph.h"
+#include "lb/catalog/catalog_graph.h"
 #include "test/unit/lb/support.h"
 
 namespace weir::lb {

@@ -4,7 +4,7 @@
 #include <fstream>
 
 #include "lb/builtin.h"
-#include "lb/catalog_graph.h"
+#include "lb/catalog/catalog_graph.h"
 #include "lb/effects.h"
 #include "lb/resolve.h"
 #include "lb/route.h"

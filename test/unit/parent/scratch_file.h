@@ -7,7 +7,7 @@
 #include <iterator>
 #include <string>
 
-namespace weir::parent {
+namespace weir {
 
 class ScratchDirectory {
 public:
@@ -38,4 +38,4 @@ private:
   std::string path_;
 };
 
-} // namespace weir::parent
+} // namespace weir

@@ -20,6 +20,7 @@ struct Rule {
   std::vector<std::string> headers; // single headers beside those
   std::vector<std::string>
       third_party; // prefixes of what may stand in angle brackets, beside the standard library's
+  std::string same_layer = {}; // a folder whose subfolders may all be included
 };
 
 // Each subfolder of child/ may include what child/ may, and the subfolders listed before it.
@@ -31,6 +32,20 @@ std::map<std::string, Rule> with_child_folders(std::map<std::string, Rule> table
     child.folders.push_back("child/" + name);
   }
   return table;
+}
+
+// A folder and these subfolders are one layer, and may include each other.
+void add_parts(std::map<std::string, Rule>& table, const std::string& folder,
+               const std::vector<std::string>& parts) {
+  Rule& rule = table.at(folder);
+  rule.same_layer = folder;
+  for (const std::string& part : parts) table[folder + "/" + part] = rule;
+}
+
+std::map<std::string, Rule> with_subfolders(std::map<std::string, Rule> table) {
+  add_parts(table, "lb", {"catalog"});
+  add_parts(table, "watchdog", {"agreement", "etcd_member", "vip"});
+  return with_child_folders(std::move(table));
 }
 
 const std::map<std::string, Rule>& rules() {
@@ -55,6 +70,14 @@ const std::map<std::string, Rule>& rules() {
        {{"common/base", "common/config", "common/shmem", "common/command", "common/auth"},
         {},
         {"libpq-fe.h", "openssl/", "fmt/"}}},
+      {"common/pgclient",
+       {{"common/base", "common/config", "common/shmem", "common/security"},
+        {"common/auth/service_password.h"},
+        {"libpq-fe.h", "fmt/"}}},
+      {"common/etcd",
+       {{"common/base"},
+        {},
+        {"boost/json", "boost/describe", "event2/", "openssl/", "fmt/", "tl/"}}},
       {"common/admin",
        {{"common/base", "common/config", "common/shmem", "common/ledger"}, {}, {"fmt/"}}},
       {"parser",
@@ -69,12 +92,13 @@ const std::map<std::string, Rule>& rules() {
         {"re2/", "boost/", "fmt/"}}},
       {"child",
        {{"common/base", "common/wire", "common/config", "common/shmem", "common/ledger",
-         "common/process", "common/auth", "common/security", "common/admin", "parser", "lb"},
+         "common/process", "common/auth", "common/security", "common/admin", "parser", "lb",
+         "lb/catalog"},
         {},
         {"boost/", "event2/", "fmt/", "openssl/", "bsd/"}}},
       {"health",
        {{"common/base", "common/config", "common/shmem", "common/ledger", "common/process",
-         "common/command", "common/security"},
+         "common/command", "common/security", "common/pgclient"},
         {"common/auth/service_password.h"},
         {"libpq-fe.h", "event2/", "fmt/", "bsd/"}}},
       {"pcp",
@@ -86,14 +110,14 @@ const std::map<std::string, Rule>& rules() {
        {{"common/base"}, {"pcp/pcp_protocol.h", "pcp/credentials.h"}, {"fmt/", "boost/json"}}},
       {"watchdog",
        {{"common/base", "common/config", "common/shmem", "common/process", "common/command",
-         "common/security"},
+         "common/security", "common/pgclient", "common/etcd"},
         {},
         {"boost/json", "boost/describe", "boost/mp11", "event2/", "openssl/", "fmt/", "tl/",
          "bsd/"}}},
       {"budget",
        {{"common/base", "common/config", "common/shmem", "common/ledger", "common/process",
-         "common/security"},
-        {"watchdog/kv.h", "watchdog/etcd_client.h", "watchdog/settings.h"},
+         "common/security", "common/pgclient", "common/etcd"},
+        {"watchdog/settings.h"},
         {"boost/describe", "fmt/"}}},
       {"monitor",
        {{"common/base", "common/config", "common/shmem", "common/process", "common/security",
@@ -101,18 +125,29 @@ const std::map<std::string, Rule>& rules() {
         {"lb/reasons.def"},
         {"boost/json", "event2/", "fmt/"}}},
       {"tools", {{"common/base", "common/config", "common/auth"}, {}, {}}},
+      {"cluster",
+       {{"common/base", "common/config", "common/shmem", "common/ledger", "common/command",
+         "common/security", "common/pgclient"},
+        {"common/admin/show_failover.h", "watchdog/watchdog_main.h"},
+        {"libpq-fe.h", "fmt/"}}},
       {"parent",
        {{"common/base", "common/config", "common/shmem", "common/ledger", "common/process",
-         "common/command", "common/security"},
-        {"budget/budget_main.h", "child/child_main.h", "health/check_queries.h",
-         "health/health_main.h", "pcp/pcp_main.h", "monitor/monitor_main.h", "watchdog/vip.h",
-         "common/auth/service_password.h", "watchdog/watchdog_main.h", "watchdog/settings.h",
-         "watchdog/witness.h", "common/admin/show_failover.h", "common/admin/show_version.h",
-         "common/admin/pooler_rules.h", "common/admin/console_tables.h", "common/auth/ip_network.h",
-         "lb/catalog_query.h"},
-        {"CLI/", "openssl/crypto.h", "libpq-fe.h", "event2/", "fmt/", "bsd/"}}},
+         "common/command", "common/security", "common/pgclient", "cluster"},
+        {"budget/budget_main.h", "child/child_main.h", "health/health_main.h", "pcp/pcp_main.h",
+         "monitor/monitor_main.h", "watchdog/vip/vip.h", "watchdog/watchdog_main.h",
+         "watchdog/settings.h", "common/admin/show_version.h", "common/admin/pooler_rules.h",
+         "common/admin/console_tables.h", "common/auth/ip_network.h"},
+        {"openssl/crypto.h", "libpq-fe.h", "event2/", "fmt/", "bsd/"}}},
+      {"cli",
+       {{"common/base", "common/config", "common/shmem", "common/ledger", "common/process",
+         "common/command", "common/security", "common/pgclient", "cluster", "parent"},
+        {"health/check_queries.h", "watchdog/vip/vip.h", "common/auth/service_password.h",
+         "watchdog/watchdog_main.h", "watchdog/settings.h", "watchdog/witness.h",
+         "common/admin/show_failover.h", "common/admin/show_version.h", "common/auth/ip_network.h",
+         "lb/catalog/catalog_query.h"},
+        {"CLI/", "openssl/crypto.h", "libpq-fe.h", "fmt/", "bsd/"}}},
   };
-  static const auto all = with_child_folders(table);
+  static const auto all = with_subfolders(table);
   return all;
 }
 
@@ -177,12 +212,14 @@ TEST(layering, every_include_is_allowed) {
         continue;
       }
       const std::string from = folder_of(include.header);
-      if (folder == "lb" && from == "parser") {
+      if (rule.same_layer == "lb" && from == "parser") {
         EXPECT_TRUE(contains(kParserForLb, include.header))
             << include.file << " sees " << include.header;
         continue;
       }
-      EXPECT_TRUE(from == folder || contains(rule.folders, from) ||
+      const bool same_layer =
+          !rule.same_layer.empty() && include.header.starts_with(rule.same_layer + "/");
+      EXPECT_TRUE(from == folder || same_layer || contains(rule.folders, from) ||
                   contains(rule.headers, include.header))
           << include.file << " may not include \"" << include.header << "\"";
     }

@@ -1,4 +1,4 @@
-#include "watchdog/agreement.h"
+#include "watchdog/agreement/agreement.h"
 
 #include <gtest/gtest.h>
 

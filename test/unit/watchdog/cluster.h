@@ -4,7 +4,7 @@
 #include <initializer_list>
 #include <string>
 
-#include "watchdog/cluster_state.h"
+#include "watchdog/agreement/cluster_state.h"
 
 namespace weir::watchdog {
 

@@ -1,4 +1,4 @@
-#include "watchdog/cluster_state.h"
+#include "watchdog/agreement/cluster_state.h"
 
 #include <gtest/gtest.h>
 

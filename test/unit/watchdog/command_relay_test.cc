@@ -1,4 +1,4 @@
-#include "watchdog/command_relay.h"
+#include "watchdog/agreement/command_relay.h"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // What the store's client makes of an etcd that answers well, badly, late, in pieces, twice or not
 // at all.
-#include "watchdog/etcd_client.h"
+#include "common/etcd/etcd_client.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // Addresses of etcd as people write them.
-#include "watchdog/http_client.h"
+#include "common/etcd/http_client.h"
 
 #include <gtest/gtest.h>
 

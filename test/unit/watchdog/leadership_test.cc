@@ -1,4 +1,4 @@
-#include "watchdog/leadership.h"
+#include "watchdog/agreement/leadership.h"
 
 #include <gtest/gtest.h>
 

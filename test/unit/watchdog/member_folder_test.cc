@@ -1,4 +1,4 @@
-#include "watchdog/member_folder.h"
+#include "watchdog/etcd_member/member_folder.h"
 
 #include <gtest/gtest.h>
 

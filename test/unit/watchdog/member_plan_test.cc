@@ -1,6 +1,6 @@
 // What a member does next, case by case, and that machines which do so find together whatever has
 // happened to them.
-#include "watchdog/member_plan.h"
+#include "watchdog/etcd_member/member_plan.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // etcd's command line, and what its last lines mean (as 3.4.23 wrote them).
-#include "watchdog/member_process.h"
+#include "watchdog/etcd_member/member_process.h"
 
 #include <gtest/gtest.h>
 

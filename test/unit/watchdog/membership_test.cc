@@ -1,9 +1,9 @@
-#include "watchdog/membership.h"
+#include "watchdog/agreement/membership.h"
 
 #include <gtest/gtest.h>
 
 #include "test/unit/watchdog/cluster.h"
-#include "watchdog/agreement.h"
+#include "watchdog/agreement/agreement.h"
 
 namespace weir::watchdog {
 namespace {

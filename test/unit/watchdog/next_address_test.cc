@@ -7,10 +7,10 @@
 #include <optional>
 #include <string>
 
+#include "common/etcd/http_client.h"
 #include "test/support/network.h"
 #include "test/support/private_names.h"
 #include "test/support/wait.h"
-#include "watchdog/http_client.h"
 #include "watchdog/store_probe.h"
 
 namespace weir::watchdog {

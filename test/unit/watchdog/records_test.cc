@@ -1,4 +1,4 @@
-#include "watchdog/records.h"
+#include "watchdog/agreement/records.h"
 
 #include <gtest/gtest.h>
 

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "watchdog/participant.h"
+#include "watchdog/agreement/participant.h"
 
 namespace weir::watchdog {
 namespace {

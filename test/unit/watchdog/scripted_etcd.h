@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "common/base/event_loop.h"
-#include "watchdog/http_client.h"
+#include "common/etcd/http_client.h"
 
 namespace weir::watchdog {
 

@@ -1,5 +1,5 @@
 // Certificates that machines sign for themselves with the key that they share.
-#include "watchdog/trust.h"
+#include "common/etcd/trust.h"
 
 #include <gtest/gtest.h>
 #include <openssl/bio.h>

@@ -1,5 +1,5 @@
 // Cases that the simulation lacks: a peer of release 0.1.0, and what must not interrupt the VIP.
-#include "watchdog/vip_arbiter.h"
+#include "watchdog/vip/vip_arbiter.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // Which commands hold the virtual address, from Pgpool-II's parameters.
-#include "watchdog/vip_commands.h"
+#include "watchdog/vip/vip_commands.h"
 
 #include <gtest/gtest.h>
 

@@ -1,0 +1,12 @@
+// "pgweir doctor": tests a configuration against this machine and the live servers, and prints each
+// result with its fix. It changes nothing.
+#pragma once
+
+#include "parent/reloader.h"
+
+namespace weir::cli {
+
+// The exit status: 1 if there is a problem, else 0.
+int run_doctor(const parent::Accepted& accepted);
+
+} // namespace weir::cli

@@ -1,0 +1,38 @@
+// The fixes that "pgweir doctor" prints for a server's errors. Pure.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "common/base/result.h"
+#include "common/config/config.h"
+
+namespace weir::cli {
+
+// For libpq's message about a failed login as `user`.
+std::string login_fix(std::string_view error, const std::string& user);
+
+// For a server that refuses a login without TLS, and offers one with it.
+inline constexpr const char* kTlsOnlyFix =
+    "the server accepts only TLS: set server_tls_sslmode = verify-full, and server_tls_ca_file "
+    "unless a public CA has signed its certificate. server_tls_sslmode = require encrypts without "
+    "verifying";
+
+inline constexpr const char* kTokenCommandFix =
+    "run the command as pgweir's user, with PGWEIR_SERVER_HOST, PGWEIR_SERVER_PORT and "
+    "PGWEIR_SERVER_USER set, to see its error";
+inline constexpr const char* kRejectedTokenFix =
+    "the password came from server_password_command. Correct the command, let that role log in "
+    "with tokens, or list only the roles that use tokens in server_password_users";
+
+// For the error of auth_query in `database`.
+std::string auth_query_fix(const Error& error, const std::string& database,
+                           config::Dialect dialect);
+
+// What causal reads do while WAL positions are unavailable: one or two sentences.
+std::string reads_without_positions(const config::Config& config);
+
+// Whether pgweir requests clear-text passwords on an unencrypted listener that is not local.
+bool exposes_passwords(const config::Config& config);
+
+} // namespace weir::cli

@@ -1,0 +1,36 @@
+#include "cli/failover_warnings.h"
+
+#include <fmt/format.h>
+
+#include "cli/state_directory.h"
+#include "cluster/node_commands.h"
+#include "common/pgclient/service_login.h"
+#include "watchdog/watchdog_main.h"
+
+namespace weir::cli {
+
+std::vector<std::string> failover_warnings(const config::Config& config,
+                                           const std::string& state_directory) {
+  std::vector<std::string> warnings;
+  const bool has_standbys = security::knows_roles(config) && config.backends.size() > 1;
+  const bool by_command = cluster::NodeCommands::has(config, cluster::NodeEvent::PrimaryLost);
+  if (has_standbys && config.auto_promote && !by_command &&
+      !config.sources.contains("auto_promote"))
+    warnings.emplace_back(
+        "automatic promotion is armed, because auto_promote is not set and defaults to on. Unlike "
+        "Pgpool-II, pgweir promotes a standby without a failover_command. Set auto_promote to on or off");
+  const bool fences = has_standbys && (config.auto_promote || by_command);
+  if ((fences || config.use_watchdog) && is_volatile(state_directory))
+    warnings.push_back(fmt::format(
+        "\"{}\" may be emptied at boot, and pgweir could then write to a replaced primary. Set work_dir "
+        "to a persistent directory",
+        state_directory));
+  if (config.use_watchdog && config.wd_etcd == "managed" && config.pgweirs.size() == 2 &&
+      !watchdog::is_pair(config))
+    warnings.emplace_back(
+        "this pair stops serving when either member fails. To avoid that it needs "
+        "streaming_replication mode with sr_check_user, or a witness");
+  return warnings;
+}
+
+} // namespace weir::cli

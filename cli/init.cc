@@ -1,0 +1,136 @@
+#include "cli/init.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstring>
+#include <filesystem>
+
+#include "cli/init_files.h"
+#include "cli/init_privileges.h"
+#include "cli/init_servers.h"
+#include "common/base/cpu_count.h"
+#include "common/base/sqlstate.h"
+#include "common/base/unique_fd.h"
+
+namespace weir::cli {
+namespace {
+
+tl::unexpected<Error> init_failed(std::string message) {
+  return fail(make_error(sqlstate::kInternalError, std::move(message)));
+}
+
+Result<InitPlan> discover(const InitConninfo& conninfo, const SetupConnection& primary,
+                          const Options& options) {
+  if (!primary.ok()) return init_failed(primary.error());
+  const auto is_standby = primary.is_standby();
+  if (!is_standby) return fail(is_standby.error());
+  if (*is_standby) return init_failed("that server is a standby; name the primary");
+  const auto existing = find_existing_objects(primary);
+  if (!existing) return fail(existing.error());
+  const auto privileges = test_privileges(primary, options.auto_promote);
+  if (!privileges) return fail(privileges.error());
+  InitPlan plan;
+  plan.nodes = find_nodes(conninfo, primary);
+  plan.existing = *existing;
+  plan.privileges = *privileges;
+  plan.tls = conninfo.tls_of(primary);
+  plan.user = PQuser(primary.get());
+  plan.database = PQdb(primary.get());
+  plan.server_version = PQserverVersion(primary.get());
+  plan.children = static_cast<unsigned>(std::min(usable_cpus(), 8));
+  plan.public_may_connect =
+      primary.value("SELECT has_database_privilege('public', current_database(), 'CONNECT')")
+          .value_or("") != "f";
+  plan.has_wal_positions = primary.test_wal_position(false) && primary.test_wal_position(true);
+  plan.asks_for_password = PQconnectionUsedPassword(primary.get()) != 0;
+  plan.wants_promotion = options.auto_promote;
+  return plan;
+}
+
+// The group may read the files only in the package's directory, where it is pgweir's.
+Status write_new(const std::string& path, const std::string& text, bool packaged) {
+  const UniqueFd file(
+      ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, packaged ? 0640 : 0600));
+  if (file.valid() && ::write(file.get(), text.data(), text.size()) == std::ssize(text)) return {};
+  const std::string cause = std::strerror(errno);
+  if (file.valid()) ::unlink(path.c_str());
+  return init_failed(
+      fmt::format("cannot create \"{}\": {}; choose another place with -f", path, cause));
+}
+
+// The quoted form takes any name, and gives the prefixes AES and TEXT no meaning.
+std::string own_password_line(const SetupConnection& server) {
+  if (PQconnectionUsedPassword(server.get()) == 0) return {};
+  return fmt::format("{} {}\n", double_quoted(PQuser(server.get())),
+                     double_quoted(PQpass(server.get())));
+}
+
+void print_nodes(const InitPlan& plan) {
+  const InitNode& primary = plan.nodes.front();
+  for (const InitNode& node : plan.nodes)
+    fmt::print(stderr, "{} {} port {}{}{}\n", &node == &primary ? "primary" : "standby", node.host,
+               node.port, node.verified ? "" : ": not found there, correct it in the file",
+               node.problem.empty() ? "" : " (" + node.problem + ")");
+  if (uses_unix_socket(primary) && !std::ranges::all_of(plan.nodes, uses_unix_socket))
+    fmt::print(stderr, "Standbys on other hosts cannot follow a Unix socket. For failover, set "
+                       "backend_hostname0 to the primary's network address.\n");
+}
+
+void print_existing_roles(const InitPlan& plan, const std::string& passwords) {
+  const ExistingObjects& existing = plan.existing;
+  const bool keeps_lookup_role = existing.lookup_role && plan.has_lookup();
+  if (!existing.monitor_role && !keeps_lookup_role) return;
+  if (existing.monitor_role && keeps_lookup_role) {
+    fmt::print(stderr,
+               "The roles pgweir and pgweir_auth already exist, and keep their passwords.\n"
+               "Copy pool_passwd from the first proxy to {}.\n",
+               passwords);
+  } else {
+    fmt::print(stderr,
+               "The role {} already exists, and keeps its password.\n"
+               "Copy its line in pool_passwd from the first proxy to {}.\n",
+               existing.monitor_role ? "pgweir" : "pgweir_auth", passwords);
+  }
+  fmt::print(stderr, "If there is no other proxy, set a new password with \\password ROLE in psql, "
+                     "and add ROLE:PASSWORD to that file.\n");
+  if (plan.promotes())
+    fmt::print(stderr, "Without use_watchdog, set auto_promote = off in all proxies but one.\n");
+}
+
+} // namespace
+
+Status run_init(const Options& options) {
+  const auto conninfo = InitConninfo::create(options.conninfo);
+  if (!conninfo) return fail(conninfo.error());
+  const SetupConnection primary = conninfo->connect();
+  Result<InitPlan> plan = discover(*conninfo, primary, options);
+  if (!plan) return fail(plan.error());
+  const auto file = std::filesystem::absolute(options.config_file);
+  plan->packaged = file.parent_path() == "/etc/pgweir";
+  const std::string monitor = new_role_password();
+  const std::string lookup = new_role_password();
+  const std::string passwords = file.parent_path() / "pool_passwd";
+  std::string entries;
+  if (plan->creates_monitor_role()) entries += fmt::format("pgweir:{}\n", monitor);
+  if (plan->creates_lookup_role()) entries += fmt::format("pgweir_auth:{}\n", lookup);
+  if (!plan->has_monitor_role()) entries += own_password_line(primary);
+  WEIR_TRY(write_new(file, init_config(*plan), plan->packaged));
+  const Status written = entries.empty() ? Status() : write_new(passwords, entries, plan->packaged);
+  if (!written) ::unlink(file.c_str());
+  WEIR_TRY(written);
+  print_nodes(*plan);
+  fmt::print(stderr, "Wrote {}{}.\n", file.string(), entries.empty() ? "" : " and " + passwords);
+  for (const std::string& note : init_notes(*plan)) fmt::print(stderr, "{}\n", note);
+  print_existing_roles(*plan, passwords);
+  fmt::print(stderr, "Run the SQL on the primary, then: pgweir doctor -f {}\n", file.string());
+  const auto secret = [&](const std::string& password) {
+    return plan->privileges.set_verifiers ? scram_verifier_of(primary, password) : password;
+  };
+  fmt::print("{}", init_sql(*plan, secret(monitor), secret(lookup)));
+  return {};
+}
+
+} // namespace weir::cli

@@ -1,0 +1,80 @@
+// What "pgweir init" decides from its findings, and the texts that it writes and prints. Pure.
+#pragma once
+
+#include <string>
+#include <vector>
+
+namespace weir::cli {
+
+struct InitNode {
+  std::string host;
+  int port = 0;
+  std::string application_name;
+  bool verified = false;    // otherwise its lines are commented out
+  std::string problem = {}; // why a standby that the user named is not verified
+};
+
+// What the cluster already has, usually from the installation of another proxy.
+struct ExistingObjects {
+  bool monitor_role = false;     // pgweir
+  bool lookup_role = false;      // pgweir_auth
+  bool lookup_function = false;  // in the database that init uses
+  bool superuser_lookup = false; // a superuser owns that function
+};
+
+// What the role that runs init may do.
+struct InitPrivileges {
+  bool create_roles = false;
+  bool set_verifiers = false; // the server accepts a SCRAM verifier as a new password
+  bool grant_monitor = false;
+  bool grant_promotion = false;
+  bool read_passwords = false; // in pg_authid
+  bool create_schema = false;
+};
+
+// The values of the server_tls parameters. Empty: not written.
+struct InitTls {
+  std::string sslmode;
+  std::string ca_file;
+  std::string cert_file;
+  std::string key_file;
+};
+
+struct InitPlan {
+  std::vector<InitNode> nodes; // the primary first
+  ExistingObjects existing;
+  InitPrivileges privileges;
+  InitTls tls;
+  std::string user; // who runs init
+  std::string database;
+  int server_version = 0;
+  unsigned children = 2;
+  bool public_may_connect = true; // to `database`
+  bool has_wal_positions = true;
+  bool asks_for_password = true; // the primary did, of `user`
+  bool wants_promotion = false;
+  bool packaged = false; // use the directories of the systemd unit
+
+  // The role pgweir checks the servers. Otherwise `user` does.
+  bool has_monitor_role() const;
+  // Clients' passwords are looked up with auth_query. Otherwise they are forwarded to the server.
+  bool has_lookup() const;
+  bool creates_monitor_role() const { return has_monitor_role() && !existing.monitor_role; }
+  bool creates_lookup_role() const { return has_lookup() && !existing.lookup_role; }
+  bool promotes() const;
+};
+
+std::string init_config(const InitPlan& plan);
+
+// One transaction that creates what does not exist. It never changes an existing role's password.
+// The secrets should be SCRAM verifiers, so that no password reaches the server's log.
+std::string init_sql(const InitPlan& plan, std::string_view monitor_secret,
+                     std::string_view lookup_secret);
+
+// The statements that let `role`, a plain identifier, promote standbys.
+std::string promotion_sql(int server_version, std::string_view role);
+
+// One paragraph for each way in which the plan differs from that for a superuser.
+std::vector<std::string> init_notes(const InitPlan& plan);
+
+} // namespace weir::cli

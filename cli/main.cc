@@ -1,0 +1,264 @@
+#include <bsd/unistd.h>
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <cstdio>
+#include <filesystem>
+#include <system_error>
+
+#include "cli/control.h"
+#include "cli/daemonize.h"
+#include "cli/doctor.h"
+#include "cli/failover_warnings.h"
+#include "cli/init.h"
+#include "cli/options.h"
+#include "cli/password_key.h"
+#include "cli/pgbouncer_start.h"
+#include "cli/pgpool_paths.h"
+#include "cli/state_directory.h"
+#include "common/base/cpu_count.h"
+#include "common/base/log.h"
+#include "common/base/log_file.h"
+#include "common/config/environment.h"
+#include "common/config/listing.h"
+#include "common/config/loader.h"
+#include "common/config/log_settings.h"
+#include "parent/passphrase.h"
+#include "parent/pid_file.h"
+#include "parent/reloader.h"
+#include "parent/server.h"
+#include "parent/systemd.h"
+#include "watchdog/settings.h"
+#include "watchdog/watchdog_main.h"
+#include "watchdog/witness.h"
+
+namespace {
+
+using weir::cli::Options;
+
+weir::config::LoadRequest load_request(const Options& options) {
+  weir::config::LoadRequest request{options.config_file, weir::config::pgweir_environment(),
+                                    weir::cli::overrides_of(options), options.dialect};
+  request.cpu_quota = weir::cpu_quota();
+  // A daemon leaves the directory that a relative name refers to.
+  std::error_code error;
+  const auto whole = std::filesystem::absolute(request.path, error);
+  if (!error && request.path != weir::config::kNoFile) request.path = whole.string();
+  return request;
+}
+
+int show_config(const weir::config::Config& config) {
+  std::fputs(weir::config::config_listing(config).c_str(), stdout);
+  return 0;
+}
+
+void print_errors(const weir::config::LoadOutcome& outcome) {
+  for (const auto& error : outcome.errors)
+    std::fprintf(stderr, "%s\n", weir::parent::conf_error_text(error).c_str());
+}
+
+int exit_status(const weir::Status& status) {
+  if (!status) std::fprintf(stderr, "pgweir: %s\n", status.error().one_line().c_str());
+  return status ? 0 : 1;
+}
+
+weir::Result<weir::parent::Accepted> load_security(const weir::config::LoadOutcome& outcome,
+                                                   weir::security::Inputs& inputs,
+                                                   const Options& options) {
+  const auto key = weir::cli::read_password_key(options.key_file);
+  if (!key) return weir::fail(key.error());
+  WEIR_TRY(weir::parent::await_passphrase(*outcome.config, inputs));
+  return weir::parent::accept_config(outcome.config, inputs, *key, nullptr);
+}
+
+bool is_witness(const weir::config::Config& config) {
+  return config.use_watchdog && config.wd_role == "witness";
+}
+
+std::shared_ptr<const weir::config::Config> with_debian_paths(weir::config::Config config) {
+  weir::cli::use_debian_paths(
+      config, [](const std::string& path) { return ::access(path.c_str(), W_OK) == 0; });
+  return std::make_shared<const weir::config::Config>(std::move(config));
+}
+
+// Moves an unset work_dir to a persistent place. As an override it also survives reloads.
+weir::Status use_state_directory(weir::config::LoadOutcome& outcome, bool create) {
+  const weir::config::Config& config = *outcome.config;
+  const auto directory = weir::cli::default_state_directory(config);
+  if (!directory) return {};
+  // If an instance runs, this start fails later and must not move its files.
+  if (create && !config.backends.empty() &&
+      weir::parent::running_pid(config.resolve_path(config.pid_file_name), true) == 0) {
+    const int member = config.use_watchdog ? weir::watchdog::read_own_id(config).value_or(-1) : -1;
+    outcome.notices.push_back(
+        fmt::format("work_dir is not set: using \"{}\"{}", directory->string(),
+                    ::access(directory->c_str(), F_OK) == 0
+                        ? ""
+                        : ", with this instance's state from " + config.work_dir));
+    WEIR_TRY(weir::cli::create_state_directory(*directory, config, member));
+  }
+  auto moved = std::make_shared<weir::config::Config>(config);
+  moved->work_dir = moved->overrides["work_dir"] = directory->string();
+  outcome.config = std::move(moved);
+  return {};
+}
+
+std::vector<std::string> failover_warnings(const weir::config::Config& config) {
+  return weir::cli::failover_warnings(config, config.resolve_path(config.work_dir));
+}
+
+int check_config(weir::config::LoadOutcome outcome, weir::security::Inputs& inputs,
+                 const Options& options) {
+  for (const std::string& notice : outcome.notices)
+    std::fprintf(stderr, "%s: notice: %s\n", outcome.config->file.c_str(), notice.c_str());
+  for (const auto& warning : outcome.warnings)
+    std::fprintf(stderr, "warning: %s\n", weir::parent::conf_error_text(warning).c_str());
+  if (is_witness(*outcome.config)) return 0;
+  if (const auto error = weir::config::nothing_to_serve(*outcome.config)) {
+    outcome.errors.push_back(*error);
+    print_errors(outcome);
+    return 1;
+  }
+  const auto accepted = load_security(outcome, inputs, options);
+  if (!accepted) {
+    std::fprintf(stderr, "%s\n", accepted.error().one_line().c_str());
+    return 1;
+  }
+  for (const std::string& warning : accepted->security->warnings)
+    std::fprintf(stderr, "warning: %s\n", warning.c_str());
+  for (const std::string& warning : failover_warnings(*outcome.config))
+    std::fprintf(stderr, "warning: %s\n", warning.c_str());
+  return 0;
+}
+
+int doctor(const weir::config::LoadOutcome& outcome, weir::security::Inputs& inputs,
+           const Options& options) {
+  const auto accepted = load_security(outcome, inputs, options);
+  return accepted ? weir::cli::run_doctor(*accepted) : exit_status(weir::fail(accepted.error()));
+}
+
+// Nobody reads the standard error of a daemon.
+void detach_log(const weir::config::Config& config) {
+  if (weir::log::file_descriptor() < 0 && !weir::config::log_settings(config).to_syslog)
+    std::fputs("pgweir: there is no log file, so the log goes to syslog; see logfile\n", stderr);
+  weir::log::detach();
+  weir::cli::release_standard_error();
+}
+
+int run(const weir::config::LoadOutcome& outcome, weir::security::Inputs& inputs,
+        const Options& options) {
+  auto activation = weir::parent::take_activation();
+  if (!activation) return exit_status(weir::fail(activation.error()));
+  const int passed = static_cast<int>(activation->sockets.size());
+  if (options.reboot && passed > 0)
+    return exit_status(
+        weir::fail(weir::make_fatal("XX000", "-R does not work with sockets from systemd")));
+  auto accepted = load_security(outcome, inputs, options);
+  if (!accepted) return exit_status(weir::fail(accepted.error()));
+  if (options.as_pgbouncer &&
+      exit_status(weir::cli::prepare_as_pgbouncer(*outcome.config, options)) != 0)
+    return 1;
+  if (options.quiet) weir::log::quiet();
+  const int ready_pipe = options.foreground ? -1 : weir::cli::daemonize(passed);
+  auto settings = accepted->security;
+  const weir::parent::StartFlags flags{.discard_status = options.discard_status,
+                                       .pgbouncer_signals = options.as_pgbouncer,
+                                       .drains = options.drain,
+                                       .replaces = options.reboot};
+  weir::parent::Server server(*std::move(accepted), ready_pipe, flags, *std::move(activation));
+  if (const weir::Status prepared = server.prepare(inputs); !prepared) {
+    std::fprintf(stderr, "pgweir: %s\n", prepared.error().one_line().c_str());
+    return 1;
+  }
+  weir::parent::log_load_messages(outcome, *settings);
+  for (const std::string& warning : failover_warnings(*outcome.config))
+    weir::log::warning("{}", warning);
+  settings.reset(); // old keys and passwords must not outlive a reload
+  inputs = {};
+  if (!options.foreground) detach_log(*outcome.config);
+  return server.run();
+}
+
+// The third vote of a pair: no clients, no nodes, one process.
+int run_witness(const weir::config::Config& config, const Options& options) {
+  const auto self = weir::watchdog::read_own_id(config);
+  const std::string file = config.resolve_path(config.pid_file_name);
+  weir::Status possible = self ? weir::parent::pid_file_possible(file) : weir::fail(self.error());
+  if (possible && weir::parent::running_pid(file, true) != 0)
+    possible = weir::fail(weir::make_fatal(
+        "XX000", fmt::format("pid file \"{}\" found, is another pgweir running?", file)));
+  if (!possible) {
+    std::fprintf(stderr, "pgweir: %s\n", possible.error().one_line().c_str());
+    return 1;
+  }
+  // A witness has no clients, so sockets are closed again.
+  const auto watchdog_limit =
+      weir::parent::take_activation().value_or(weir::parent::Activation{}).watchdog;
+  const int ready_pipe = options.foreground ? -1 : weir::cli::daemonize();
+  weir::EventLoop loop;
+  weir::parent::SystemdWatchdog systemd_watchdog;
+  systemd_watchdog.start(loop, watchdog_limit);
+  weir::parent::LogRotation log_rotation([] {});
+  const auto reopen_log = [&] { log_rotation.rotate(config); };
+  const int code =
+      weir::watchdog::run_witness(loop, config, *self, reopen_log, [&](weir::Status begun) {
+        if (begun) begun = log_rotation.start(config);
+        if (begun) begun = weir::parent::write_pid_file(file, ::getpid());
+        if (begun) weir::parent::notify_systemd("READY=1");
+        if (!begun) std::fprintf(stderr, "pgweir: %s\n", begun.error().one_line().c_str());
+        if (!options.foreground) detach_log(config);
+        if (ready_pipe < 0) return;
+        if (begun) [[maybe_unused]]
+          const auto written = ::write(ready_pipe, "", 1);
+        ::close(ready_pipe);
+      });
+  ::unlink(file.c_str());
+  return code;
+}
+
+} // namespace
+
+int main(int argc, char** argv, char** envp) {
+  if (argc == 0) return 1;
+  setproctitle_init(argc, argv, envp);
+  const auto parsed = weir::cli::parse_options({argv + 1, argv + argc}, argv[0]);
+  if (!parsed.error.empty()) {
+    std::fprintf(stderr, "pgweir: %s\nTry \"pgweir --help\".\n", parsed.error.c_str());
+    return 1;
+  }
+  const Options& options = parsed.options;
+  if (options.action == Options::Action::Help || options.action == Options::Action::Version) {
+    std::fputs(parsed.text.c_str(), stdout);
+    return 0;
+  }
+  if (options.action == Options::Action::Init) return exit_status(weir::cli::run_init(options));
+  weir::security::Inputs inputs;
+  auto outcome = weir::config::load_with(load_request(options), inputs.reader());
+  if (outcome.config == nullptr) {
+    print_errors(outcome);
+    return 1;
+  }
+  outcome.config = with_debian_paths(*outcome.config);
+  const bool starts = options.action == Options::Action::Run;
+  weir::Status usable;
+  if (starts || options.action == Options::Action::CheckConfig ||
+      options.action == Options::Action::Doctor)
+    usable = weir::watchdog::check_settings(*outcome.config);
+  // The state directory depends on the user.
+  if (usable && starts && options.as_pgbouncer) usable = weir::cli::switch_user(*outcome.config);
+  if (usable) usable = use_state_directory(outcome, starts);
+  if (!usable) {
+    std::fprintf(stderr, "pgweir: %s\n", usable.error().one_line().c_str());
+    return 1;
+  }
+  switch (options.action) {
+  case Options::Action::CheckConfig: return check_config(outcome, inputs, options);
+  case Options::Action::Doctor: return doctor(outcome, inputs, options);
+  case Options::Action::ShowConfig: return show_config(*outcome.config);
+  case Options::Action::Stop:
+  case Options::Action::Reload: return weir::cli::control(*outcome.config, options);
+  default:
+    return is_witness(*outcome.config) ? run_witness(*outcome.config, options)
+                                       : run(outcome, inputs, options);
+  }
+}

@@ -1,0 +1,219 @@
+#include "cli/options.h"
+
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <cerrno>
+#include <filesystem>
+
+#include "cli/password_key.h"
+#include "cli/pgbouncer_options.h"
+#include "cli/pgpool_paths.h"
+#include "common/base/version.h"
+#include "common/config/environment.h"
+
+namespace weir::cli {
+namespace {
+
+constexpr const char* kDefaultFile = "/etc/pgweir/pgweir.conf";
+
+// What the options say before it is known what they mean together.
+struct Words {
+  std::string check;
+  std::string show;
+  std::string dialect;
+  std::string mode = "smart";
+  std::vector<std::string> commands;
+  bool version = false;
+  bool manual = false;
+  bool clear_oidmaps = false;
+  bool debug_assertions = false;
+};
+
+// The one table of options: parsing, --help and the manual page come from it.
+void declare(CLI::App& app, Options& options, Words& words) {
+  options.config_file = kDefaultFile;
+  app.set_help_flag("-h,--help", "print this help");
+  app.add_option("-f,--config-file", options.config_file, "configuration file")
+      ->type_name("FILE")
+      ->capture_default_str();
+  app.add_option("-a,--hba-file", options.hba_file, "client authentication rules (pool_hba.conf)")
+      ->type_name("FILE");
+  app.add_option("-F,--pcp-file", options.pcp_file, "users of PCP")->type_name("FILE");
+  app.add_option("-k,--key-file", options.key_file,
+                 "key file that decrypts AES secrets; or a file of users instead of pool_passwd")
+      ->type_name("FILE");
+  app.add_flag("-n,--dont-detach", options.foreground,
+               "stay in the foreground and log to standard error");
+  app.add_flag("--drain", options.drain,
+               "on SIGTERM, let open transactions finish and then disconnect all clients");
+  app.add_flag("-D,--discard-status", options.discard_status,
+               "forget the state of the nodes of the last run");
+  app.add_flag("-C,--clear-oidmaps", words.clear_oidmaps, "accepted; there is no query cache yet");
+  app.add_flag("-d,--debug", options.debug, "log debugging messages");
+  app.add_flag("-x,--debug-assertions", words.debug_assertions, "accepted");
+  app.add_option("-m,--mode", words.mode, "how to stop: smart (wait for clients), fast, immediate")
+      ->check(CLI::IsMember({"s", "smart", "f", "fast", "i", "immediate"}))
+      ->type_name("MODE");
+  app.add_option("--check-config", words.check, "say what is wrong with FILE and exit")
+      ->type_name("FILE");
+  app.add_option("--show-config", words.show, "print every parameter with value and source")
+      ->type_name("FILE")
+      ->expected(0, 1);
+  app.add_option("--dialect", words.dialect, "pgpool or pgbouncer")
+      ->check(CLI::IsMember({"pgpool", "pgbouncer"}))
+      ->type_name("NAME");
+  app.add_flag("--auto-promote", options.auto_promote, "with init: set up automatic failover");
+  app.add_flag("-v,--version", words.version, "print the version");
+  app.add_flag("--manual", words.manual, "print the manual page")->group("");
+  app.add_option("command", words.commands, "stop, reload, doctor, or init CONNINFO")
+      ->type_name("");
+}
+
+CLI::App new_app() {
+  return CLI::App("pgweir: a proxy in front of a PostgreSQL streaming-replication cluster",
+                  "pgweir");
+}
+
+// Without a file there is no pid file or log file either, so pgweir stays in the foreground.
+void fall_back_to_environment(Options& options) {
+  const bool has_file = ::access(kDefaultFile, F_OK) == 0 || errno != ENOENT;
+  if (has_file || !config::names_a_node(config::pgweir_environment())) return;
+  options.config_file = config::kNoFile;
+  options.dialect = config::Dialect::Native;
+  options.foreground = true;
+}
+
+std::string roff(const std::string& text) {
+  std::string out;
+  for (char c : text) {
+    if (c == '-') out += '\\';
+    out += c;
+  }
+  return out;
+}
+
+} // namespace
+
+std::string options_manual() {
+  Options options;
+  Words words;
+  CLI::App app = new_app();
+  declare(app, options, words);
+  std::string out =
+      ".\\\" Made from the table of options in cli/options.cc\n"
+      ".TH PGWEIR 1\n.SH NAME\npgweir \\- proxy in front of a PostgreSQL streaming\\-replication cluster\n.SH SYNOPSIS\n"
+      ".B pgweir\n[\\-f FILE] [\\-n] [\\-k FILE] [\\-d]\n.br\n.B pgweir\n[\\-f FILE] [\\-m smart|fast|immediate] stop\n.br\n"
+      ".B pgweir\n[\\-f FILE] reload\n.br\n.B pgweir\n\\-\\-check\\-config FILE\n.br\n.B pgweir\n\\-\\-show\\-config [FILE]\n"
+      ".br\n.B pgweir\n[\\-d] [\\-q] [\\-v] [\\-R] [\\-u USER] FILE.ini\n"
+      ".SH DESCRIPTION\nPools connections, sends plain reads to the standbys by weight and everything else to the primary.\n"
+      "Without a command it starts, detached unless \\-n is given, and returns when clients can connect.\n"
+      "A start that fails exits with 1 and one line that says why.\n.SH OPTIONS\n";
+  for (const CLI::Option* option : app.get_options()) {
+    if (option->get_group().empty() || option->get_positional()) continue;
+    out += ".TP\n.B " + roff(option->get_name(false, true)) +
+           (option->get_type_name().empty() ? "" : " " + option->get_type_name()) + "\n" +
+           roff(option->get_description()) + "\n";
+  }
+  out +=
+      ".SH COMMANDS\n.TP\n.B stop\nEnds the pgweir that runs with this configuration, and waits for its end.\n.TP\n.B reload\n"
+      "Makes it read its configuration again: everything takes effect, or nothing. Exits with status 1 if the reload fails.\n"
+      ".TP\n.B init CONNINFO\nQueries a primary for its standbys, writes the configuration file and pool_passwd,\n"
+      "and prints the SQL for the roles that they name. It changes no server and overwrites no file.\n"
+      ".TP\n.B doctor\nTests the configuration against this machine and the servers, and prints a fix for each problem.\n"
+      "Exits with status 1 if there is a problem.\n"
+      ".SH PGBOUNCER DIALECT\nWith a file that has a [pgbouncer] section, with \\-\\-dialect=pgbouncer or under the name pgbouncer,\n"
+      "the options are PgBouncer's: \\-d detaches, \\-q logs nothing to standard error, \\-v logs more,\n"
+      "\\-u switches the user, \\-R replaces a running instance and \\-V prints the version.\n"
+      "TERM waits for clients, INT waits for servers, QUIT stops at once, HUP reloads, USR1 pauses and USR2 resumes.\n"
+      ".SH SIGNALS\nTERM stops smartly, INT fast, QUIT immediately; HUP reloads; USR1 reopens or rotates the log file.\n"
+      ".SH ENVIRONMENT\n.TP\n.B PGWEIR_NAME\nSets the parameter NAME, over the file.\n"
+      ".TP\n.B PGWEIR_NAME_FILE\nReads the secret parameter NAME from this file.\n"
+      ".TP\n.B PGWEIR_BACKENDS\nThe nodes, as HOST[:PORT] separated by commas. With it, pgweir needs no configuration file.\n"
+      ".TP\n.B PGWEIR_USERS\nThe lines of the password file.\n.TP\n.B PGPOOLKEYFILE\nKey file, if \\-k is not given.\n"
+      ".SH SEE ALSO\n.BR pgweir.conf (5)\n";
+  return out;
+}
+
+ParsedOptions parse_options(const std::vector<std::string>& arguments, std::string_view program) {
+  if (is_pgbouncer_command(program, arguments)) return parse_pgbouncer_options(arguments);
+  ParsedOptions parsed;
+  Options& options = parsed.options;
+  Words given;
+  CLI::App app = new_app();
+  declare(app, options, given);
+  try {
+    std::vector<std::string> reversed(arguments.rbegin(), arguments.rend());
+    app.parse(reversed);
+  } catch (const CLI::CallForHelp&) {
+    options.action = Options::Action::Help;
+    parsed.text = app.help();
+    return parsed;
+  } catch (const CLI::ParseError& error) {
+    parsed.error = error.what();
+    return parsed;
+  }
+  if (app.get_option("-f")->count() == 0) {
+    options.config_file = default_config_file(program, kDefaultFile, [](const std::string& path) {
+      return ::access(path.c_str(), F_OK) == 0;
+    });
+  }
+  options.stop_mode = given.mode[0];
+  if (!given.dialect.empty())
+    options.dialect =
+        given.dialect == "pgpool" ? config::Dialect::Native : config::Dialect::PgBouncer;
+  if (given.manual) {
+    options.action = Options::Action::Help;
+    parsed.text = options_manual();
+  } else if (given.version) {
+    options.action = Options::Action::Version;
+    parsed.text = "pgweir version " + std::string(release_version()) + "\n";
+  } else if (!given.check.empty()) {
+    options.action = Options::Action::CheckConfig;
+    options.config_file = given.check;
+  } else if (app.get_option("--show-config")->count() > 0) {
+    options.action = Options::Action::ShowConfig;
+    if (!given.show.empty()) options.config_file = given.show;
+  } else if (!given.commands.empty() && given.commands[0] == "init") {
+    options.action = Options::Action::Init;
+    options.conninfo = given.commands.back();
+    if (given.commands.size() != 2)
+      parsed.error = "init needs one connection string for the primary";
+    if (app.get_option("-f")->count() == 0 && ::access("/etc/pgweir", F_OK) != 0)
+      options.config_file = "pgweir.conf";
+  } else if (given.commands.size() > 1) {
+    parsed.error = "one command only: stop or reload";
+  } else if (!given.commands.empty()) {
+    if (given.commands[0] == "stop") {
+      options.action = Options::Action::Stop;
+    } else if (given.commands[0] == "reload") {
+      options.action = Options::Action::Reload;
+    } else if (given.commands[0] == "doctor") {
+      options.action = Options::Action::Doctor;
+    } else {
+      parsed.error = "unknown command \"" + given.commands[0] +
+                     "\": there are stop and reload, init and doctor";
+    }
+  }
+  const bool names_file = app.get_option("-f")->count() > 0 || !given.check.empty() ||
+                          !given.show.empty() || options.action == Options::Action::Init;
+  if (!names_file) fall_back_to_environment(options);
+  return parsed;
+}
+
+std::map<std::string, std::string> overrides_of(const Options& options) {
+  std::map<std::string, std::string> overrides;
+  if (!options.key_file.empty() && is_list_of_users(options.key_file))
+    overrides.emplace("pool_passwd", options.key_file);
+  if (!options.pcp_file.empty())
+    overrides.emplace("pcp_conf_file", std::filesystem::absolute(options.pcp_file).string());
+  if (!options.hba_file.empty())
+    overrides.emplace("auth_hba_file", std::filesystem::absolute(options.hba_file).string());
+  if (options.debug) overrides.emplace("log_min_messages", "debug1");
+  if (options.verbose > 0) overrides.emplace("verbose", std::to_string(options.verbose));
+  if (!options.user.empty()) overrides.emplace("user", options.user);
+  return overrides;
+}
+
+} // namespace weir::cli

@@ -1,0 +1,369 @@
+#include "cluster/failover_plan.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstddef>
+#include <optional>
+#include <tuple>
+
+namespace weir::cluster {
+namespace {
+
+using shmem::Node;
+using shmem::NodeAdmin;
+using shmem::NodeRole;
+using shmem::NodeStatus;
+using shmem::Observation;
+using Verdict = FailoverPlan::Verdict;
+
+std::string lsn_text(std::uint64_t lsn) {
+  return fmt::format("{:X}/{:X}", lsn >> 32U, lsn & 0xFFFFFFFFU);
+}
+
+FailoverPlan nothing(std::string reason) {
+  return {Verdict::Nothing, -1, std::move(reason)};
+}
+FailoverPlan wait(std::string reason) {
+  return {Verdict::Wait, -1, std::move(reason)};
+}
+
+struct Standby {
+  int id;
+  std::uint32_t timeline;
+  std::uint64_t lsn;
+  std::int64_t priority;
+};
+
+bool better(const Standby& a, const Standby& b) {
+  return std::tuple(b.timeline, b.lsn, b.priority, a.id) <
+         std::tuple(a.timeline, a.lsn, a.priority, b.id);
+}
+
+bool lacks(const Standby& a, const Standby& b) {
+  return std::tuple(a.timeline, a.lsn) < std::tuple(b.timeline, b.lsn);
+}
+
+std::int64_t priority_of(const FailoverPolicy& policy, int id) {
+  const auto index = static_cast<std::size_t>(id);
+  return index < policy.priorities.size() ? policy.priorities[index] : 1;
+}
+
+bool contains(const std::vector<int>& list, int id) {
+  return std::find(list.begin(), list.end(), id) != list.end();
+}
+
+// Who was told to become the primary, and may still do so.
+std::optional<FailoverPlan> go_on(const shmem::NodeView& view, const FailoverFacts& facts) {
+  for (const int id : facts.told) {
+    if (id < 0 || id >= view.count || id == facts.lost || contains(facts.excluded, id)) continue;
+    const Node& node = view.nodes.at(static_cast<std::size_t>(id));
+    if (node.admin != NodeAdmin::Ready || node.status == NodeStatus::Down ||
+        node.status == NodeStatus::Unused)
+      continue;
+    if (node.status != NodeStatus::Up)
+      return wait(fmt::format("node {} was told to take its place, and is in doubt", id));
+    return FailoverPlan{Verdict::Promote, id, "it was told to before"};
+  }
+  return std::nullopt;
+}
+
+// A standby that is down, and of which it is not known that it was so before the primary wrote its
+// last; -1: none.
+int may_have_confirmed(const shmem::NodeView& view, const std::vector<Observation>& observations,
+                       const FailoverFacts& facts) {
+  constexpr std::int64_t kBetweenLooksMs = 2000;
+  const std::int64_t last = observations.at(static_cast<std::size_t>(facts.lost)).asked_at_ms;
+  for (int id = 0; id < view.count; ++id) {
+    const Node& node = view.nodes.at(static_cast<std::size_t>(id));
+    const std::int64_t asked = observations.at(static_cast<std::size_t>(id)).asked_at_ms;
+    if (node.status != NodeStatus::Down || node.admin != NodeAdmin::Ready ||
+        node.role == NodeRole::Primary || contains(facts.told, id))
+      continue;
+    if (asked == 0 || asked + kBetweenLooksMs > last) return id;
+  }
+  return -1;
+}
+
+bool was_streaming(const Node& node, const Observation& seen, const LastPrimary& last) {
+  return seen.system == last.system &&
+         std::ranges::find(last.standbys, server_name(node)) != last.standbys.end();
+}
+
+// Why the stored record of a primary that has not answered since the start does not suffice.
+std::optional<FailoverPlan> doubt_of_record(const shmem::NodeView& view,
+                                            const std::vector<Observation>& observations,
+                                            const FailoverFacts& facts) {
+  const auto at = [](const auto& all, int id) -> auto& {
+    return all.at(static_cast<std::size_t>(id));
+  };
+  if (!facts.stored || facts.stored->server != server_name(at(view.nodes, facts.lost)))
+    return nothing(
+        fmt::format("node {} has never answered at the address that it has now", facts.lost));
+  for (int id = 0; id < view.count; ++id) {
+    const Node& node = at(view.nodes, id);
+    if (!node.fenced && at(observations, id).timeline > facts.stored->timeline)
+      return nothing(
+          fmt::format("node {} has followed a later primary than node {}", id, facts.lost));
+    if (facts.stored->synchronous && node.status != NodeStatus::Up &&
+        std::ranges::count(facts.stored->standbys, server_name(node)) > 0)
+      return nothing(fmt::format("node {} is away, and commits may have waited for it alone", id));
+  }
+  return std::nullopt;
+}
+
+struct Candidates {
+  std::vector<Standby> healthy;
+  std::vector<Standby> others; // known, but not to be promoted
+};
+
+// Returns a plan if there is nothing to choose from yet.
+std::optional<FailoverPlan> find_candidates(const shmem::NodeView& view,
+                                            const std::vector<Observation>& observations,
+                                            const FailoverFacts& facts,
+                                            const FailoverPolicy& policy, Candidates& found) {
+  const auto node = [&](int id) -> const Node& {
+    return view.nodes.at(static_cast<std::size_t>(id));
+  };
+  const auto seen = [&](int id) -> const Observation& {
+    return observations.at(static_cast<std::size_t>(id));
+  };
+  auto& [healthy, others] = found;
+  const Observation& before = seen(facts.lost);
+  const bool from_record = before.asked_at_ms == 0;
+  if (auto doubt = from_record ? doubt_of_record(view, observations, facts) : std::nullopt)
+    return *doubt;
+  int stopped = -1;    // a standby that is left out since it had stopped streaming
+  bool barred = false; // one is well, but never promoted
+  for (int id = 0; id < view.count; ++id) {
+    if (id == facts.lost || node(id).role != NodeRole::Standby ||
+        node(id).status == NodeStatus::Unused)
+      continue;
+    const Standby standby{id, seen(id).timeline, seen(id).lsn, priority_of(policy, id)};
+    const bool excluded =
+        contains(facts.excluded, id) || standby.priority == 0 || node(id).stands_still;
+    if (node(id).stands_still && node(id).usable()) stopped = id;
+    barred = barred || (standby.priority == 0 && node(id).usable());
+    if (excluded || node(id).admin != NodeAdmin::Ready || node(id).status != NodeStatus::Up) {
+      // Who is in doubt may be the best, and a verdict comes soon.
+      if (!excluded && node(id).admin == NodeAdmin::Ready &&
+          node(id).status == NodeStatus::Suspect && before.synchronous) {
+        return wait(
+            fmt::format("node {} does not answer, and commits may have waited for it alone", id));
+      }
+      if (standby.lsn != 0) others.push_back(standby);
+      continue;
+    }
+    if (seen(id).asked_at_ms < facts.fresh_since_ms)
+      return wait(fmt::format("the position of node {} is not known yet", id));
+    if (from_record ? !was_streaming(node(id), seen(id), *facts.stored)
+                    : had_stopped(seen(id), before)) {
+      stopped = id;
+      others.push_back(standby);
+      continue;
+    }
+    healthy.push_back(standby);
+  }
+  if (healthy.empty() && stopped >= 0)
+    return nothing(fmt::format(
+        "node {0} had stopped streaming before the primary was lost, and may lack "
+        "acknowledged writes. Start the old primary, or accept the loss with PROMOTE NODE {0}",
+        stopped));
+  if (healthy.empty() && barred)
+    return nothing(
+        "the only standbys that are well have backend_promote_priorityN = 0: promote one yourself, or start the old primary");
+  if (healthy.empty())
+    return nothing(facts.excluded.empty() ? "there is no healthy standby"
+                                          : "no standby is left that could be promoted");
+  return std::nullopt;
+}
+
+FailoverPlan choose(const shmem::NodeView& view, const std::vector<Observation>& observations,
+                    const FailoverFacts& facts, const FailoverPolicy& policy,
+                    const Candidates& candidates) {
+  const auto& [healthy, others] = candidates;
+  const Observation& before = observations.at(static_cast<std::size_t>(facts.lost));
+  const Standby best = *std::min_element(healthy.begin(), healthy.end(), better);
+  const auto ahead = std::find_if(others.begin(), others.end(),
+                                  [&](const Standby& other) { return lacks(best, other); });
+  if (before.synchronous && ahead != others.end()) {
+    return nothing(fmt::format(
+        "node {} has WAL up to {}, but node {} had it up to {}: rows that clients were told of may be there alone",
+        best.id, lsn_text(best.lsn), ahead->id, lsn_text(ahead->lsn)));
+  }
+  if (before.synchronous && best.lsn < facts.floor) {
+    return nothing(fmt::format(
+        "node {} has WAL up to {}, but the one that was promoted before it had it up to {}: rows that clients were told of may be there alone",
+        best.id, lsn_text(best.lsn), lsn_text(facts.floor)));
+  }
+  const std::uint64_t lag = before.lsn > best.lsn ? before.lsn - best.lsn : 0;
+  if (const int away =
+          before.synchronous && lag > 0 ? may_have_confirmed(view, observations, facts) : -1;
+      away >= 0) {
+    return nothing(fmt::format(
+        "node {} lacks {} bytes, and node {}, which is away, may have them: rows that clients were told of may be there alone",
+        best.id, lag, away));
+  }
+  if (policy.max_lag > 0 && lag > policy.max_lag) {
+    return nothing(fmt::format(
+        "the best standby, node {}, lacks {} bytes of what the primary had written, and promote_max_lag is {}",
+        best.id, lag, policy.max_lag));
+  }
+  return {Verdict::Promote, best.id,
+          fmt::format(
+              "it has WAL up to {} of timeline {}{}{}", lsn_text(best.lsn), best.timeline,
+              lag > 0 ? fmt::format("; the primary was seen {} bytes further", lag) : std::string(),
+              ahead != others.end()
+                  ? fmt::format(
+                        "; node {} has more, but cannot be promoted, and will have to be rebuilt",
+                        ahead->id)
+                  : std::string())};
+}
+
+} // namespace
+
+std::string server_name(const Node& node) {
+  return fmt::format("{}:{}", node.hostname.view(), node.port);
+}
+
+bool was_disconnected(const Observation& standby, const Observation& primary) {
+  return standby.disconnected_at_ms != 0 && standby.disconnected_at_ms < primary.asked_at_ms;
+}
+
+bool had_stopped(const Observation& standby, const Observation& primary) {
+  constexpr std::int64_t kStalledMs = 2000;
+  return was_disconnected(standby, primary) ||
+         (standby.lsn < primary.lsn && standby.lsn_moved_at_ms != 0 &&
+          standby.lsn_moved_at_ms + kStalledMs < primary.asked_at_ms);
+}
+
+LastPrimary last_primary(const shmem::NodeView& view,
+                         const std::vector<Observation>& observations) {
+  // When a site loses power, the last answers of its servers are this far apart.
+  constexpr std::int64_t kSameMomentMs = 3000;
+  const auto index = static_cast<std::size_t>(view.primary);
+  const Observation& primary = observations.at(index);
+  LastPrimary last{server_name(view.nodes.at(index)),
+                   primary.timeline,
+                   primary.system,
+                   primary.synchronous,
+                   {},
+                   primary.started_at};
+  for (std::size_t id = 0; id < observations.size(); ++id) {
+    const Observation& seen = observations[id];
+    if (seen.in_recovery == 1 && !was_disconnected(seen, primary) &&
+        seen.asked_at_ms + kSameMomentMs > primary.asked_at_ms)
+      last.standbys.push_back(server_name(view.nodes.at(id)));
+  }
+  return last;
+}
+
+FailoverPlan plan_failover(const shmem::NodeView& view,
+                           const std::vector<Observation>& observations, const FailoverFacts& facts,
+                           const FailoverPolicy& policy) {
+  const auto node = [&](int id) -> const Node& {
+    return view.nodes.at(static_cast<std::size_t>(id));
+  };
+  if (view.primary >= 0) return nothing({});
+  if (facts.lost < 0 || facts.lost >= view.count || node(facts.lost).status == NodeStatus::Unused) {
+    return nothing(
+        "no primary has been seen since pgweir was started, so nobody can tell which server is the last to be promoted");
+  }
+  const Node& lost = node(facts.lost);
+  if (lost.status != NodeStatus::Down)
+    return wait(fmt::format("node {} is not known to be down", facts.lost));
+  if (!lost.allow_to_failover)
+    return nothing(fmt::format("node {} has the flag DISALLOW_TO_FAILOVER", facts.lost));
+
+  if (auto begun = go_on(view, facts)) return *begun;
+
+  Candidates candidates;
+  if (auto none = find_candidates(view, observations, facts, policy, candidates)) return *none;
+  return choose(view, observations, facts, policy, candidates);
+}
+
+int successor(const shmem::NodeView& view, const std::vector<Observation>& observations,
+              const FailoverPolicy& policy) {
+  std::optional<Standby> best;
+  for (int id = 0; id < view.count; ++id) {
+    const Node& node = view.nodes.at(static_cast<std::size_t>(id));
+    if (!node.usable() || node.role != NodeRole::Standby || !node.allow_to_failover ||
+        node.stands_still)
+      continue;
+    const Observation& seen = observations.at(static_cast<std::size_t>(id));
+    const Standby standby{id, seen.timeline, seen.lsn, priority_of(policy, id)};
+    if (standby.priority == 0) continue;
+    if (!best || better(standby, *best)) best = standby;
+  }
+  return best ? best->id : -1;
+}
+
+std::vector<int> false_primaries(const shmem::NodeView& view,
+                                 const std::vector<Observation>& observations) {
+  std::vector<int> found;
+  if (view.primary < 0) return found;
+  const std::uint32_t timeline = observations.at(static_cast<std::size_t>(view.primary)).timeline;
+  for (int id = 0; id < view.count; ++id) {
+    const Node& node = view.nodes.at(static_cast<std::size_t>(id));
+    const Observation& seen = observations.at(static_cast<std::size_t>(id));
+    const bool writable = id != view.primary && node.admin == NodeAdmin::Ready &&
+                          node.role == NodeRole::Primary && !node.always_primary;
+    if (writable && seen.belief == shmem::Belief::Up && seen.timeline != 0 &&
+        seen.timeline < timeline)
+      found.push_back(id);
+  }
+  return found;
+}
+
+std::vector<int> left_behind(const shmem::NodeView& view,
+                             const std::vector<Observation>& observations) {
+  std::vector<int> found;
+  const std::uint32_t timeline =
+      view.primary >= 0 ? observations.at(static_cast<std::size_t>(view.primary)).timeline : 0;
+  for (int id = 0; id < view.count; ++id) {
+    const Node& node = view.nodes.at(static_cast<std::size_t>(id));
+    const bool ours = node.admin == NodeAdmin::Ready || node.fenced;
+    const Observation& seen = observations.at(static_cast<std::size_t>(id));
+    const bool behind = seen.timeline < timeline && (seen.timeline != 0 || node.stands_still);
+    if (ours && node.status == NodeStatus::Up && node.role == NodeRole::Standby && behind)
+      found.push_back(id);
+  }
+  return found;
+}
+
+bool may_rejoin(const shmem::NodeView& view, int id, const std::vector<Observation>& observations) {
+  if (id < 0 || id >= view.count || view.primary < 0 || view.primary == id) return false;
+  const Node& node = view.nodes.at(static_cast<std::size_t>(id));
+  const Observation& seen = observations.at(static_cast<std::size_t>(id));
+  const std::uint32_t timeline = observations.at(static_cast<std::size_t>(view.primary)).timeline;
+  // Where the timeline is hidden, the WAL positions decide (standby_progress.h).
+  const bool follows = seen.timeline != 0
+                           ? seen.streams && seen.timeline == timeline
+                           : (seen.lsn != 0 || seen.failed_queries > 0) && !node.stands_still;
+  return node.fenced && node.admin == NodeAdmin::Detached && node.status == NodeStatus::Up &&
+         node.role == NodeRole::Standby && follows;
+}
+
+bool was_chosen_outside(const shmem::NodeView& view, int id, int last,
+                        const std::vector<Observation>& observations) {
+  if (view.primary >= 0 || last < 0 || last >= view.count) return false;
+  const Observation& chosen = observations.at(static_cast<std::size_t>(id));
+  const Observation& former = observations.at(static_cast<std::size_t>(last));
+  const bool both_up = chosen.belief == shmem::Belief::Up && former.belief == shmem::Belief::Up;
+  const bool follows = former.streams && former.timeline != 0 && former.timeline == chosen.timeline;
+  return view.nodes.at(static_cast<std::size_t>(id)).fenced && both_up && chosen.in_recovery == 0 &&
+         follows;
+}
+
+bool is_unchanged(const shmem::NodeView& view, const std::vector<Observation>& observations,
+                  int candidate, int lost) {
+  if (view.primary >= 0 || std::min(candidate, lost) < 0 || std::max(candidate, lost) >= view.count)
+    return false;
+  const Observation& from = observations.at(static_cast<std::size_t>(lost));
+  const Observation& to = observations.at(static_cast<std::size_t>(candidate));
+  const bool well = from.belief == shmem::Belief::Up && to.belief == shmem::Belief::Up;
+  return well && view.nodes.at(static_cast<std::size_t>(lost)).fenced && from.in_recovery == 0 &&
+         to.streams && to.timeline == from.timeline;
+}
+
+} // namespace weir::cluster

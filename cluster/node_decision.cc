@@ -1,0 +1,148 @@
+#include "cluster/node_decision.h"
+
+#include <fmt/format.h>
+
+#include <cstddef>
+
+namespace weir::cluster {
+namespace {
+
+using shmem::NodeAction;
+using shmem::NodeAdmin;
+
+constexpr int kStatusDown = 3; // as PCP has it
+
+NodeDecision refuse(std::string reason) {
+  return {false, std::move(reason), false};
+}
+NodeDecision accept() {
+  return {true, {}, false};
+}
+
+bool another_is_usable(const shmem::NodeView& view, int node) {
+  for (int id = 0; id < view.count; ++id) {
+    if (id != node && view.nodes[static_cast<std::size_t>(id)].usable()) return true;
+  }
+  return false;
+}
+
+NodeDecision may_detach(const shmem::NodeView& view, int id, bool streaming, int pid) {
+  const shmem::Node& node = view.nodes[static_cast<std::size_t>(id)];
+  if (node.admin == NodeAdmin::Detached) {
+    return refuse(fmt::format(
+        "invalid degenerate backend request, node id : {} status: [{}] is not valid for failover: it is detached already",
+        id, kStatusDown));
+  }
+  if (!node.allow_to_failover) {
+    return refuse(fmt::format(
+        "degenerate backend request for node_id: {} from pid [{}] is canceled because failover is disallowed on the node",
+        id, pid));
+  }
+  if (node.usable() && !another_is_usable(view, id))
+    return refuse(fmt::format("node {} is the only one that can be used", id));
+  if (!streaming || (id != view.primary && !node.holds_place)) return accept();
+  if (!node.usable())
+    return refuse(fmt::format(
+        "node {}, the primary, is in doubt: who takes its place is a matter of failover", id));
+  return {true, {}, true};
+}
+
+// SWITCHOVER: the servers change their roles. Else pgweir is only told which of several servers
+// that can be written to is the right one.
+NodeDecision may_promote(const shmem::NodeView& view, int id, bool switchover, bool streaming) {
+  if (!streaming) return refuse("only a standby of streaming replication can become the primary");
+  if (id == view.primary)
+    return refuse(
+        fmt::format("specified node is already primary node, can't promote node id {}", id));
+  const shmem::Node& node = view.nodes[static_cast<std::size_t>(id)];
+  const bool fenced_rival = !switchover && node.fenced && node.role == shmem::NodeRole::Primary;
+  if (node.admin != NodeAdmin::Ready && !fenced_rival)
+    return refuse(fmt::format("node {} is detached", id));
+  if (!switchover) {
+    if (node.role == shmem::NodeRole::Primary && node.status != shmem::NodeStatus::Down)
+      return accept();
+    if (view.primary < 0)
+      return refuse(fmt::format(
+          "node {} is a standby, and this command changes no server. With -s (--switchover) it is promoted",
+          id));
+    return refuse(fmt::format(
+        "node {} is a standby: nobody could write if it were taken for the primary. With -s (--switchover) it becomes the primary",
+        id));
+  }
+  if (view.primary < 0)
+    return refuse(fmt::format(
+        "there is no primary now whose place it could take. SHOW POOL_NODES says why. If the primary is down, run PROMOTE NODE {}",
+        id));
+  const shmem::Node& primary = view.nodes[static_cast<std::size_t>(view.primary)];
+  if (!node.usable() || node.role != shmem::NodeRole::Standby)
+    return refuse(fmt::format("node {} is no standby that is well", id));
+  if (node.stands_still)
+    return refuse(fmt::format("node {} does not follow the primary: {}", id, node.reason.view()));
+  if (!primary.usable())
+    return refuse(
+        fmt::format("node {}, the primary, is not well: {}", view.primary, primary.reason.view()));
+  if (!node.allow_to_failover || !primary.allow_to_failover || primary.always_primary) {
+    return refuse(
+        fmt::format("the flags of node {} or {} forbid it (backend_flagN)", id, view.primary));
+  }
+  return accept();
+}
+
+NodeDecision may_promote_standby(const shmem::NodeView& view, int id, bool streaming) {
+  if (!streaming) return refuse("only a standby of streaming replication can become the primary");
+  if (view.primary >= 0)
+    return refuse(
+        fmt::format("node {} is the primary: use SWITCHOVER to change that", view.primary));
+  const shmem::Node& node = view.nodes[static_cast<std::size_t>(id)];
+  if (!node.usable() || node.role != shmem::NodeRole::Standby)
+    return refuse(fmt::format("node {} is not a healthy, attached standby", id));
+  return accept();
+}
+
+} // namespace
+
+int lost_primary(const shmem::NodeView& view, int last) {
+  const auto is_down = [&](int id) {
+    return view.nodes[static_cast<std::size_t>(id)].status == shmem::NodeStatus::Down;
+  };
+  if (last >= 0 && last < view.count) return is_down(last) ? last : -1;
+  for (int id = 0; id < view.count; ++id) {
+    if (is_down(id) && view.nodes[static_cast<std::size_t>(id)].role != shmem::NodeRole::Standby)
+      return id;
+  }
+  return -1;
+}
+
+NodeDecision decide(const shmem::NodeView& view, const shmem::NodeRequest& request, bool streaming,
+                    int pid) {
+  const int id = request.node;
+  if (id < 0 || id >= view.count ||
+      view.nodes[static_cast<std::size_t>(id)].status == shmem::NodeStatus::Unused) {
+    return refuse(fmt::format("there is no node {}", id));
+  }
+  switch (request.action) {
+  case NodeAction::Attach: return accept();
+  case NodeAction::Detach:
+  case NodeAction::DetachGracefully: return may_detach(view, id, streaming, pid);
+  case NodeAction::Promote:
+  case NodeAction::PromoteAndSwitchover:
+    return may_promote(view, id, request.action == NodeAction::PromoteAndSwitchover, streaming);
+  case NodeAction::Recover: return accept(); // recovery_plan.h knows
+  case NodeAction::PromoteStandby:
+  case NodeAction::ForcePromoteStandby: return may_promote_standby(view, id, streaming);
+  case NodeAction::PauseFailover:
+  case NodeAction::ResumeFailover:
+  case NodeAction::Pooler:
+  case NodeAction::SignalPeers: break; // they name no node
+  }
+  return refuse("unknown request");
+}
+
+bool may_fail_back(const shmem::NodeView& view, int node, bool streams) {
+  if (node < 0 || node >= view.count || !streams || view.primary < 0) return false;
+  const shmem::Node& it = view.nodes[static_cast<std::size_t>(node)];
+  return it.admin == NodeAdmin::Detached && it.was_away && it.status == shmem::NodeStatus::Up &&
+         it.role == shmem::NodeRole::Standby;
+}
+
+} // namespace weir::cluster

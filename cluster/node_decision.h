@@ -1,0 +1,30 @@
+// May a node be attached or detached, as somebody asks? Pure. The words of refusals that Pgpool-II
+// has too are its own.
+#pragma once
+
+#include <string>
+
+#include "common/shmem/node_request.h"
+#include "common/shmem/node_view.h"
+
+namespace weir::cluster {
+
+struct NodeDecision {
+  bool accepted = false;
+  std::string reason;      // why not
+  bool hands_over = false; // it is the primary: another takes its place first, as by a switchover
+};
+
+// STREAMING: the primary cannot simply be another one. PID: of the parent.
+NodeDecision decide(const shmem::NodeView& view, const shmem::NodeRequest& request, bool streaming,
+                    int pid);
+
+// The node that an operator's promotion replaces: LAST, the last primary, if it is down. If none is
+// known, the first node that is down and was no standby. -1: there is none.
+int lost_primary(const shmem::NodeView& view, int last);
+
+// A detached standby that was away, works again and streams: auto_failback. STREAMS: as health sees
+// it.
+bool may_fail_back(const shmem::NodeView& view, int node, bool streams);
+
+} // namespace weir::cluster

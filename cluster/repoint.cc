@@ -1,0 +1,198 @@
+#include "cluster/repoint.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "cluster/conninfo.h"
+#include "cluster/rights.h"
+#include "common/base/sql_literal.h"
+#include "common/base/sqlstate.h"
+
+namespace weir::cluster {
+namespace {
+
+constexpr Milliseconds kRepointPause{50}; // between two looks
+
+bool is_of_this_machine(std::string_view host) {
+  return host.empty() || host.front() == '/' || host == "localhost" || host == "::1" ||
+         host.starts_with("127.");
+}
+
+bool is_node(const SenderAddress& sender, const NodeAddress& node) {
+  const std::string port = sender.port.empty() ? "5432" : sender.port;
+  const bool same_host = sender.host == node.hostname || sender.host == node.login.address ||
+                         (is_of_this_machine(sender.host) && is_of_this_machine(node.hostname));
+  return same_host && port == std::to_string(node.port);
+}
+
+} // namespace
+
+Result<NewSender> new_sender(std::string_view now, const NodeAddress& standby,
+                             const NodeAddress& primary, const std::vector<NodeAddress>& standbys) {
+  const auto sender = sender_in(now);
+  if (!sender) return fail(sender.error());
+  if (is_node(*sender, primary)) return NewSender{};
+  const bool cascade = std::any_of(standbys.begin(), standbys.end(), [&](const NodeAddress& other) {
+    return other.node != standby.node && is_node(*sender, other);
+  });
+  if (cascade) return NewSender{false, {}};
+  if (is_of_this_machine(primary.hostname) && !is_of_this_machine(standby.hostname)) {
+    return fail(make_error(
+        sqlstate::kInvalidParameterValue,
+        fmt::format("the new primary is \"{}\" to pgweir, which is another machine there",
+                    primary.hostname),
+        {},
+        fmt::format("set backend_hostname{} to an address that the standbys reach too",
+                    primary.node)));
+  }
+  auto changed =
+      with_sender(now, primary.hostname.empty() ? "localhost" : primary.hostname, primary.port);
+  if (!changed) return fail(changed.error());
+  return NewSender{true, std::move(*changed)};
+}
+
+// One standby on its way.
+class Repointing::Follower {
+public:
+  Follower(Repointing& owner, shmem::Mapping& mapping, const Wake& health,
+           const NodeAddress& primary, NodeAddress standby,
+           const std::vector<NodeAddress>& standbys, Monotonic until)
+      : owner_(owner), mapping_(mapping), health_(health), primary_(primary),
+        standby_(std::move(standby)), standbys_(standbys), until_(until),
+        at_standby_(owner.loop_, standby_.login), at_primary_(owner.loop_, primary.login) {
+    next_.set(owner.loop_, [this] { look(); });
+    at_standby_.ask(
+        "SELECT pg_catalog.current_setting('primary_conninfo'), pg_catalog.current_setting('primary_slot_name')",
+        left(), [this](const Result<SqlRows>& rows) {
+          if (!rows)
+            return ended("its settings cannot be read", rows.error(),
+                         "let the user of pgweir be a member of pg_read_all_settings");
+          const auto sender = new_sender((*rows)[0][0].value_or(""), standby_, primary_, standbys_);
+          if (!sender) return end(fail(sender.error()));
+          conninfo_ = sender->conninfo;
+          const std::string slot = (*rows)[0][1].value_or("");
+          slot.empty() || !sender->is_primary ? point() : make_slot(slot);
+        });
+  }
+
+private:
+  Milliseconds left() const {
+    return std::max(std::chrono::duration_cast<Milliseconds>(until_ - monotonic_now()),
+                    Milliseconds(1));
+  }
+
+  void make_slot(const std::string& slot) {
+    const std::string name = sql_literal(slot);
+    at_primary_.ask(
+        fmt::format(
+            "SELECT pg_catalog.pg_create_physical_replication_slot({0}, true) WHERE NOT EXISTS "
+            "(SELECT FROM pg_catalog.pg_replication_slots WHERE slot_name = {0})",
+            name),
+        left(), [this, slot](const Result<SqlRows>& rows) {
+          if (!rows)
+            return ended(fmt::format("its slot \"{}\" cannot be made on the new primary", slot),
+                         rows.error(),
+                         "make it there; the user of pgweir needs the attribute REPLICATION");
+          point();
+        });
+  }
+
+  void point() {
+    if (!conninfo_) return look();
+    at_standby_.ask(
+        fmt::format("ALTER SYSTEM SET primary_conninfo = {}", sql_literal(*conninfo_)), left(),
+        [this](const Result<SqlRows>& rows) {
+          if (!rows)
+            return ended(
+                "its primary_conninfo cannot be changed", rows.error(),
+                alter_system_hint(
+                    rows.error(),
+                    "GRANT ALTER SYSTEM ON PARAMETER primary_conninfo to the user of pgweir"));
+          at_standby_.ask(
+              "SELECT pg_catalog.pg_reload_conf()", left(),
+              [this](const Result<SqlRows>& reloaded) {
+                if (!reloaded)
+                  return ended(
+                      "it has a new primary_conninfo, but cannot be told to read it",
+                      reloaded.error(),
+                      "reload it; GRANT EXECUTE ON FUNCTION pg_reload_conf() to the user of pgweir");
+                look();
+              });
+        });
+  }
+
+  // Health sees whom it receives from by the timeline, which is the new primary's alone.
+  void look() {
+    shmem::Observation standby;
+    shmem::Observation primary;
+    const bool read = mapping_.observations().read(standby_.node, standby) &&
+                      mapping_.observations().read(primary_.node, primary);
+    const bool follows = standby.timeline != 0
+                             ? standby.streams && standby.timeline == primary.timeline
+                             : primary.lsn != 0 && standby.lsn == primary.lsn;
+    if (read && primary.in_recovery == 0 && follows) return end({});
+    if (monotonic_now() >= until_) {
+      return end(
+          fail(make_error(sqlstate::kConnectionFailure,
+                          "it was told to follow the new primary, and receives nothing from it", {},
+                          "the server's log says why; it may have to be rebuilt")));
+    }
+    mapping_.looks().add(standby_.node);
+    mapping_.looks().add(primary_.node);
+    health_.notify();
+    next_.arm(kRepointPause);
+  }
+
+  void ended(const std::string& what, const Error& error, const char* hint) {
+    const bool lost = error.sqlstate == sqlstate::kConnectionFailure;
+    end(fail(make_error(error.sqlstate, fmt::format("{}: {}", what, error.one_line()), {},
+                        lost ? std::string() : std::string(hint))));
+  }
+  void end(Status status) {
+    at_standby_.close();
+    at_primary_.close();
+    next_.disarm();
+    owner_.ended(standby_.node, std::move(status));
+  }
+
+  Repointing& owner_;
+  shmem::Mapping& mapping_;
+  const Wake& health_;
+  const NodeAddress primary_;
+  const NodeAddress standby_;
+  const std::vector<NodeAddress> standbys_;
+  Monotonic until_;
+  ServerQuery at_standby_;
+  ServerQuery at_primary_;
+  Timer next_;
+  std::optional<std::string> conninfo_; // that it shall have
+};
+
+Repointing::Repointing(EventLoop& loop, shmem::Mapping& mapping, const Wake& health,
+                       NodeAddress primary, std::vector<NodeAddress> standbys, Milliseconds limit,
+                       Done done)
+    : loop_(loop), done_(std::move(done)) {
+  const Monotonic until = monotonic_now() + limit;
+  for (const NodeAddress& standby : standbys)
+    followers_.push_back(
+        std::make_unique<Follower>(*this, mapping, health, primary, standby, standbys, until));
+  nobody_.set(loop_, [this] {
+    const Done nothing = std::exchange(done_, nullptr);
+    nothing({});
+  });
+  if (followers_.empty()) nobody_.arm(Milliseconds::zero());
+}
+
+Repointing::~Repointing() = default;
+
+void Repointing::ended(int node, Status status) {
+  outcomes_.push_back({node, std::move(status)});
+  if (outcomes_.size() < followers_.size()) return;
+  const Done done = std::exchange(done_, nullptr);
+  done(std::move(outcomes_));
+}
+
+} // namespace weir::cluster

@@ -1,0 +1,68 @@
+// Lets standbys follow another primary, by SQL and without touching their files: makes their
+// replication slots on the new primary first, changes the address in their primary_conninfo, has
+// them read it, and looks whether they receive WAL of its timeline.
+//
+// Left alone: who follows the new primary already, and who follows another living standby (a
+// cascade goes on by itself).
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/base/event.h"
+#include "common/base/result.h"
+#include "common/base/wake.h"
+#include "common/pgclient/server_query.h"
+#include "common/shmem/mapping.h"
+
+namespace weir::cluster {
+
+// A node as pgweir reaches it, and as others do.
+struct NodeAddress {
+  int node = -1;
+  std::string hostname; // as configured; what a standby is told of the new primary
+  int port = 0;
+  ServerLogin login;
+};
+
+class Repointing {
+public:
+  struct Outcome {
+    int node = -1;
+    Status status; // an error: what could not be done there, and what to do
+  };
+  // Called once, when all have ended; may destroy the Repointing.
+  using Done = std::function<void(std::vector<Outcome>)>;
+
+  // Begins at once, all standbys at the same time. PRIMARY takes writes already, or will soon.
+  // LIMIT: for all of it.
+  Repointing(EventLoop& loop, shmem::Mapping& mapping, const Wake& health, NodeAddress primary,
+             std::vector<NodeAddress> standbys, Milliseconds limit, Done done);
+  ~Repointing();
+  Repointing(const Repointing&) = delete;
+  Repointing& operator=(const Repointing&) = delete;
+
+private:
+  class Follower;
+  void ended(int node, Status status);
+
+  EventLoop& loop_;
+  std::vector<std::unique_ptr<Follower>> followers_;
+  std::vector<Outcome> outcomes_;
+  Done done_;
+  Timer nobody_; // there is none to be re-pointed
+};
+
+struct NewSender {
+  bool is_primary = true;              // false: it follows another standby, and goes on so
+  std::optional<std::string> conninfo; // nothing: what it has is right
+};
+// Whom a standby shall follow that has the primary_conninfo NOW. STANDBYS: all that live. Pure.
+Result<NewSender> new_sender(std::string_view now, const NodeAddress& standby,
+                             const NodeAddress& primary, const std::vector<NodeAddress>& standbys);
+
+} // namespace weir::cluster

@@ -1,0 +1,248 @@
+#include "cluster/status_file.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <charconv>
+#include <cstdio>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+#include <iterator>
+
+#include "common/base/log.h"
+#include "common/base/text_lines.h"
+#include "common/base/unique_fd.h"
+
+namespace weir::cluster {
+namespace {
+
+constexpr std::string_view kServers = "# servers:";
+constexpr std::string_view kFenced = "# overtaken:";
+constexpr std::string_view kOutdated = "# outdated:";
+constexpr std::string_view kPrimary = "# primary:";
+constexpr std::string_view kStreaming = "# streaming:";
+constexpr std::string_view kStartedLine = "# started:";
+constexpr std::string_view kPauseLine = "# pause:";
+constexpr std::size_t kMostBytes = 65536;
+
+std::string server_of(std::string_view hostname, std::int64_t port) {
+  return fmt::format("{}:{}", hostname, port);
+}
+
+std::vector<std::string_view> split(std::string_view text, char separator) {
+  std::vector<std::string_view> parts;
+  while (!text.empty()) {
+    const std::size_t end = std::min(text.find(separator), text.size());
+    parts.push_back(text.substr(0, end));
+    text.remove_prefix(std::min(end + 1, text.size()));
+  }
+  return parts;
+}
+
+std::vector<std::string_view> numbers_behind(std::string_view name, std::string_view text) {
+  std::vector<std::string_view> numbers;
+  for (const std::string_view line : text_lines(text)) {
+    if (line.starts_with(name)) numbers = split(line.substr(name.size()), ' ');
+  }
+  return numbers;
+}
+
+std::vector<std::string_view> words_behind(std::string_view name, std::string_view text) {
+  std::vector<std::string_view> words = numbers_behind(name, text);
+  std::erase(words, "");
+  return words;
+}
+
+template <typename Number> bool parse_whole(std::string_view word, Number& into) {
+  const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), into);
+  return error == std::errc{} && end == word.data() + word.size();
+}
+
+std::vector<std::string_view> servers_in(std::string_view text) {
+  std::vector<std::string_view> servers;
+  for (const std::string_view line : text_lines(text)) {
+    if (line.starts_with(kServers))
+      servers = split(line.substr(std::min(kServers.size() + 1, line.size())), ' ');
+  }
+  return servers;
+}
+
+// Where the file tells of the server that has the number ID now, which may have had another one.
+// Behind all lines: nowhere.
+std::size_t line_of(const std::vector<std::string_view>& servers,
+                    const std::vector<config::BackendConfig>& backends, std::size_t id) {
+  if (servers.empty()) return id;
+  const std::string server = server_of(backends[id].hostname, backends[id].port);
+  if (id < servers.size() && servers[id] == server) return id;
+  const auto it = std::find(servers.begin(), servers.end(), server);
+  return it != servers.end() ? static_cast<std::size_t>(it - servers.begin())
+                             : std::string_view::npos;
+}
+
+bool write_whole(int fd, std::string_view text) {
+  while (!text.empty()) {
+    const ssize_t written = ::write(fd, text.data(), text.size());
+    if (written < 0 && errno == EINTR) continue;
+    if (written <= 0) return false;
+    text.remove_prefix(static_cast<std::size_t>(written));
+  }
+  return ::fsync(fd) == 0;
+}
+
+} // namespace
+
+std::string status_text(const shmem::NodeView& view) {
+  const auto used = [](const shmem::Node& node) {
+    return node.status != shmem::NodeStatus::Unused;
+  };
+  const auto detached = [](const shmem::Node& node) {
+    return node.admin == shmem::NodeAdmin::Detached;
+  };
+  const auto* const end = view.nodes.begin() + std::clamp<int>(view.count, 0, shmem::kMaxNodes);
+  const bool any_left = std::any_of(view.nodes.begin(), end, [&](const shmem::Node& node) {
+    return used(node) && !detached(node);
+  });
+  std::string lines;
+  std::string servers(kServers);
+  std::string fenced;
+  std::string outdated;
+  for (const auto* node = view.nodes.begin(); node != end; ++node) {
+    lines += !used(*node) ? "unused\n" : detached(*node) && any_left ? "down\n" : "up\n";
+    if (detached(*node) && node->fenced) fenced += fmt::format(" {}", node - view.nodes.begin());
+    if (node->overtaken) outdated += fmt::format(" {}", node - view.nodes.begin());
+    servers +=
+        ' ' + (used(*node) ? server_of(node->hostname.view(), node->port) : std::string("-"));
+  }
+  return lines + servers + '\n' +
+         (fenced.empty() ? std::string() : std::string(kFenced) + fenced + '\n') +
+         (outdated.empty() ? std::string() : std::string(kOutdated) + outdated + '\n');
+}
+
+std::vector<int> outdated_in(std::string_view text,
+                             const std::vector<config::BackendConfig>& backends) {
+  const std::vector<std::string_view> named = numbers_behind(kOutdated, text);
+  const std::vector<std::string_view> servers = servers_in(text);
+  std::vector<int> outdated;
+  for (std::size_t id = 0; id < backends.size(); ++id) {
+    const std::string line = std::to_string(line_of(servers, backends, id));
+    if (backends[id].port != 0 && std::find(named.begin(), named.end(), line) != named.end())
+      outdated.push_back(static_cast<int>(id));
+  }
+  return outdated;
+}
+
+std::vector<int> fenced_in(std::string_view text,
+                           const std::vector<config::BackendConfig>& backends) {
+  std::vector<int> fenced = detached_in(text, backends);
+  const std::vector<std::string_view> named = numbers_behind(kFenced, text);
+  const std::vector<std::string_view> servers = servers_in(text);
+  std::erase_if(fenced, [&](int id) {
+    return std::find(named.begin(), named.end(),
+                     std::to_string(line_of(servers, backends, static_cast<std::size_t>(id)))) ==
+           named.end();
+  });
+  return fenced;
+}
+
+std::vector<int> detached_in(std::string_view text,
+                             const std::vector<config::BackendConfig>& backends) {
+  std::vector<std::string_view> states;
+  const std::vector<std::string_view> servers = servers_in(text);
+  for (const std::string_view line : text_lines(text)) {
+    if (!line.starts_with('#')) states.push_back(without_trailing_blanks(line));
+  }
+  std::vector<int> detached;
+  bool any_left = false;
+  for (std::size_t id = 0; id < backends.size(); ++id) {
+    if (backends[id].port == 0) continue;
+    const std::size_t line = line_of(servers, backends, id);
+    if (line < states.size() && states[line] == "down") {
+      detached.push_back(static_cast<int>(id));
+    } else {
+      any_left = true;
+    }
+  }
+  return any_left ? detached : std::vector<int>{};
+}
+
+std::string history_text(const std::optional<LastPrimary>& primary, std::int64_t pause_stamp) {
+  std::string text;
+  if (primary) {
+    text = fmt::format("{} {} {} {} {}\n{}", kPrimary, primary->server, primary->timeline,
+                       primary->system, primary->synchronous ? "sync" : "async", kStreaming);
+    for (const std::string& standby : primary->standbys) text += ' ' + standby;
+    text += '\n';
+    if (primary->started_at != 0) text += fmt::format("{} {}\n", kStartedLine, primary->started_at);
+  }
+  return pause_stamp == 0 ? text : fmt::format("{}{} {}\n", text, kPauseLine, pause_stamp);
+}
+
+std::optional<LastPrimary> last_primary_in(std::string_view text) {
+  const std::vector<std::string_view> words = words_behind(kPrimary, text);
+  LastPrimary last;
+  if (words.size() < 4 || !parse_whole(words[1], last.timeline) ||
+      !parse_whole(words[2], last.system))
+    return std::nullopt;
+  last.server = words[0];
+  last.synchronous = words[3] != "async";
+  for (const std::string_view standby : words_behind(kStreaming, text))
+    last.standbys.emplace_back(standby);
+  const std::vector<std::string_view> started = words_behind(kStartedLine, text);
+  if (started.empty() || !parse_whole(started[0], last.started_at)) last.started_at = 0;
+  return last;
+}
+
+std::int64_t pause_stamp_in(std::string_view text) {
+  const std::vector<std::string_view> words = words_behind(kPauseLine, text);
+  std::int64_t stamp = 0;
+  return !words.empty() && parse_whole(words[0], stamp) && stamp > 0 ? stamp : 0;
+}
+
+bool may_describe(std::string_view text, const std::vector<config::BackendConfig>& backends) {
+  const std::vector<std::string_view> servers = servers_in(text);
+  for (std::size_t id = 0; id < backends.size(); ++id) {
+    if (line_of(servers, backends, id) != std::string_view::npos) return true;
+  }
+  return false;
+}
+
+std::string StatusFile::read() {
+  std::ifstream file(path_, std::ios::binary);
+  last_.assign(std::istreambuf_iterator<char>(file), {});
+  if (last_.size() > kMostBytes) last_.resize(kMostBytes);
+  return last_;
+}
+
+void StatusFile::write(const std::string& text) {
+  const auto has = [&text](std::string_view part) { return text.find(part) != std::string::npos; };
+  if (text == last_ ||
+      (last_.empty() && !has("down\n") && !has(kOutdated) && !has(kPrimary) && !has(kPauseLine)))
+    return;
+  const std::string draft = path_ + ".new";
+  bool written = false;
+  {
+    const UniqueFd fd(
+        ::open(draft.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644));
+    written = fd.get() >= 0 && write_whole(fd.get(), text);
+  }
+  if (written && std::rename(draft.c_str(), path_.c_str()) == 0) {
+    // Without this a power cut can bring the old file back.
+    const UniqueFd folder(::open(std::filesystem::path(path_).parent_path().c_str(),
+                                 O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    ::fsync(folder.get());
+    last_ = text;
+    failed_ = false;
+    return;
+  }
+  if (!failed_)
+    log::warning(
+        "{} cannot be written: {}; which nodes are detached is forgotten at the next start", path_,
+        std::strerror(errno));
+  failed_ = true;
+}
+
+} // namespace weir::cluster

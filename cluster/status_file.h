@@ -1,0 +1,60 @@
+// pgpool_status in work_dir: which nodes an operator has detached, for the next start. One line a
+// node, as Pgpool-II has it
+// ("up", "down", "unused"), then a comment that says which servers these were: a line about another
+// one counts for nothing. What health finds out by itself is not remembered, and never that no node
+// can be used.
+//
+// Further comments, which earlier releases skip:
+//   # primary: HOST:PORT TIMELINE SYSTEM_IDENTIFIER sync|async
+//   # streaming: HOST:PORT ...
+//   # started: EPOCH_MICROSECONDS        of the primary's postmaster
+//   # pause: STAMP
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cluster/failover_plan.h"
+#include "common/config/config.h"
+#include "common/shmem/node_view.h"
+
+namespace weir::cluster {
+
+// Pure.
+std::string status_text(const shmem::NodeView& view);
+// The nodes that are to stay detached. Pure; any bytes.
+std::vector<int> detached_in(std::string_view text,
+                             const std::vector<config::BackendConfig>& backends);
+// Those of them that are detached since another took their place as the primary.
+std::vector<int> fenced_in(std::string_view text,
+                           const std::vector<config::BackendConfig>& backends);
+
+// Writable servers that were seen beside a newer primary.
+std::vector<int> outdated_in(std::string_view text,
+                             const std::vector<config::BackendConfig>& backends);
+
+// The lines that follow status_text(), and their readers. Pure; any bytes.
+std::string history_text(const std::optional<LastPrimary>& primary, std::int64_t pause_stamp);
+std::optional<LastPrimary> last_primary_in(std::string_view text);
+std::int64_t pause_stamp_in(std::string_view text);
+// The file names none of its servers, or one of BACKENDS.
+bool may_describe(std::string_view text, const std::vector<config::BackendConfig>& backends);
+
+class StatusFile {
+public:
+  explicit StatusFile(std::string path) : path_(std::move(path)) {}
+  const std::string& path() const { return path_; }
+  // Empty if there is none.
+  std::string read();
+  // Replaces it if its text is another; as long as there is nothing to remember there need be none.
+  // A failure is logged once.
+  void write(const std::string& text);
+
+private:
+  std::string path_;
+  std::string last_; // what it holds; empty: there is none
+  bool failed_ = false;
+};
+
+} // namespace weir::cluster

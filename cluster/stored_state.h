@@ -1,0 +1,31 @@
+// What the parent keeps over a restart, in the status file: detached and fenced nodes, the last
+// primary, and whether failover is paused.
+#pragma once
+
+#include <optional>
+
+#include "cluster/failover_pause.h"
+#include "cluster/node_table_writer.h"
+#include "cluster/status_file.h"
+
+namespace weir::cluster {
+
+class StoredState {
+public:
+  StoredState(const config::Config& config, NodeTableWriter& nodes, FailoverPause& pause);
+
+  // At the start, when the node table has its nodes. `discard` drops what was stored.
+  void restore(const config::Config& config, bool discard);
+  // Writes the file if its content changes.
+  void save();
+  const std::optional<LastPrimary>& primary() const { return primary_; }
+
+private:
+  StatusFile file_;
+  NodeTableWriter& nodes_;
+  FailoverPause& pause_;
+  std::optional<LastPrimary> primary_;
+  bool without_nodes_ = false; // since the start
+};
+
+} // namespace weir::cluster

@@ -1,0 +1,71 @@
+// What etcd's v3 JSON API answers, as values. Pure. Nothing of it is trusted: a field of the wrong
+// type, a number that does not fit or a text that is cut short makes the whole answer an error.
+//
+// etcd writes 64-bit numbers as strings and keys and values in base64, and leaves out what is 0,
+// empty or false.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <tl/expected.hpp>
+#include <vector>
+
+#include "common/etcd/kv.h"
+
+namespace weir::watchdog {
+
+struct ListedMember {
+  std::uint64_t id = 0;
+  std::string name; // empty until it has been started
+  std::vector<std::string> peer_urls;
+  std::vector<std::string> client_urls; // empty until it has once belonged to a cluster that works
+  bool operator==(const ListedMember&) const = default;
+};
+
+// Each request has its own fields of these.
+struct EtcdAnswer {
+  std::uint64_t cluster = 0; // 0: not told
+  std::uint64_t member = 0;  // the one that answers
+  Revision revision = 0;
+  // of a range, or of the only range of a transaction
+  std::vector<KeyValue> keys;
+  bool more = false;
+  // of a transaction
+  bool succeeded = false;
+  // of leases
+  LeaseId lease = 0;
+  std::int64_t ttl = 0; // seconds; 0: there is no such lease
+  // of a watch
+  bool created = false;
+  bool cancelled = false;
+  Revision compacted = 0; // what is older than this revision cannot be had any more
+  std::vector<Change> changes;
+  // of a member's status, and of the cluster's list
+  std::uint64_t leader = 0;
+  std::vector<ListedMember> members;
+  // of a login
+  std::string token;
+};
+
+// Unknown also for an answer that cannot be understood: who knows what it wanted to say.
+struct EtcdError {
+  KvStatus status = KvStatus::Unknown;
+  std::string message; // printable and short
+  bool login = false;  // a new one may help
+};
+template <typename T> using EtcdResult = tl::expected<T, EtcdError>;
+
+// STATUS is HTTP's.
+EtcdResult<EtcdAnswer> read_answer(int status, std::string_view body);
+// A line of a stream, of which a watch has many and a prolonged lease one.
+EtcdResult<EtcdAnswer> read_streamed(int status, std::string_view line);
+// The list that a member gives to its like (GET /members on the port for peers), in whatever state
+// it is.
+EtcdResult<std::vector<ListedMember>> read_peer_list(std::string_view body);
+
+std::string to_base64(std::string_view bytes);
+std::optional<std::string> from_base64(std::string_view text);
+
+} // namespace weir::watchdog

@@ -1,0 +1,43 @@
+#include "common/pgclient/service_login.h"
+
+#include "common/auth/service_password.h"
+
+namespace weir::security {
+
+ServiceLogin service_login(const config::Config& config, const shmem::NodeView& view, int node,
+                           const ServiceCredentials& credentials, ServiceRole role) {
+  const shmem::Node& row = view.nodes.at(static_cast<std::size_t>(node));
+  const config::BackendConfig& backend = config.backends.at(static_cast<std::size_t>(node));
+  ServiceLogin login;
+  login.address = std::string(row.address.view());
+  login.port = row.port;
+  login.host = backend.hostname;
+  login.tls = credentials.tls;
+  std::string password;
+  if (role == ServiceRole::Admin && !config.recovery_user.empty()) {
+    login.user = config.recovery_user;
+    login.database = config.recovery_database;
+    password = config.recovery_password;
+  } else if (!config.sr_check_user.empty()) {
+    login.user = config.sr_check_user;
+    login.database = config.sr_check_database;
+    password = config.sr_check_password;
+  } else {
+    login.user = backend.health_check_user;
+    login.database = backend.health_check_database;
+    password = backend.health_check_password;
+  }
+  login.tokens = credentials.tokens.for_user(config, login.user);
+  // Without a usable password the caller reports the server's refusal.
+  login.password = auth::service_password(credentials.settings->passwords, login.user, password,
+                                          credentials.settings->password_key)
+                       .value_or("");
+  return login;
+}
+
+bool knows_roles(const config::Config& config) {
+  return config.backend_clustering_mode == "streaming_replication" &&
+         (!config.sr_check_user.empty() || !config.health_check_user.empty());
+}
+
+} // namespace weir::security

@@ -1,0 +1,1 @@
+fuzz_target(status_file weir_cluster)

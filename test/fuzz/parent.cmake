@@ -1,1 +1,0 @@
-fuzz_target(status_file weir_parent)

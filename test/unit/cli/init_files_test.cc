@@ -1,0 +1,53 @@
+#include "cli/init_files.h"
+
+#include <gtest/gtest.h>
+
+namespace weir::cli {
+namespace {
+
+constexpr InitPrivileges kSuperuser{true, true, true, true, true, true};
+
+InitPlan plan_without(bool InitPrivileges::*privilege) {
+  InitPlan plan;
+  plan.nodes = {{"primary", 5432, "", true}};
+  plan.server_version = 170000;
+  plan.wants_promotion = true;
+  plan.privileges = kSuperuser;
+  if (privilege != nullptr) plan.privileges.*privilege = false;
+  return plan;
+}
+
+TEST(InitFilesTest, the_sql_needs_no_privilege_that_the_role_lacks) {
+  struct Case {
+    bool InitPrivileges::*privilege;
+    const char* statement;
+  };
+  for (const auto& [privilege, statement] :
+       {Case{&InitPrivileges::create_roles, "CREATE ROLE"},
+        Case{&InitPrivileges::grant_monitor, "pg_monitor"},
+        Case{&InitPrivileges::grant_promotion, "pg_promote"},
+        Case{&InitPrivileges::read_passwords, "pg_authid"},
+        Case{&InitPrivileges::create_schema, "CREATE SCHEMA"}}) {
+    EXPECT_NE(init_sql(plan_without(nullptr), "a", "b").find(statement), std::string::npos);
+    EXPECT_EQ(init_sql(plan_without(privilege), "a", "b").find(statement), std::string::npos)
+        << statement;
+  }
+}
+
+TEST(InitFilesTest, a_superusers_lookup_serves_a_role_that_could_not_install_it) {
+  InitPlan plan = plan_without(&InitPrivileges::read_passwords);
+  plan.existing = {true, true, true, false};
+  EXPECT_FALSE(plan.has_lookup());
+  plan.existing.superuser_lookup = true;
+  EXPECT_TRUE(plan.has_lookup());
+}
+
+TEST(InitFilesTest, promotion_needs_wal_positions) {
+  InitPlan plan = plan_without(nullptr);
+  EXPECT_TRUE(plan.promotes());
+  plan.has_wal_positions = false;
+  EXPECT_FALSE(plan.promotes());
+}
+
+} // namespace
+} // namespace weir::cli

@@ -1,0 +1,138 @@
+#include "watchdog/agreement/command_relay.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <csignal>
+
+namespace weir::watchdog {
+namespace {
+
+using shmem::NodeAction;
+
+constexpr Milliseconds kSignalReplyLimit{5000};
+// A stop ends this member's etcd, so the reply gets a head start.
+constexpr Milliseconds kSignalDelay{500};
+
+bool is_for_leader(NodeAction action) {
+  return action == NodeAction::Promote || action == NodeAction::PromoteAndSwitchover ||
+         action == NodeAction::Detach || action == NodeAction::DetachGracefully ||
+         action == NodeAction::PromoteStandby || action == NodeAction::ForcePromoteStandby;
+}
+
+bool is_relayed_signal(int signal) {
+  return signal == SIGHUP || signal == SIGTERM || signal == SIGINT || signal == SIGQUIT ||
+         signal == SIGUSR1;
+}
+
+const PeerReply* reply_to(const std::string& id, const Member* member) {
+  if (member == nullptr) return nullptr;
+  const auto found = std::ranges::find(member->record.replies, id, &PeerReply::id);
+  return found != member->record.replies.end() ? &*found : nullptr;
+}
+
+} // namespace
+
+CommandRelay::CommandRelay(shmem::WatchdogBoard& board, int self, std::string instance,
+                           Parent parent)
+    : board_(board), self_(self), instance_(std::move(instance)), parent_(std::move(parent)) {}
+
+void CommandRelay::update(const ClusterState& cluster, bool quorum, Monotonic now) {
+  if (!sent_) send(cluster, quorum, now);
+  if (sent_) collect(cluster, quorum, now);
+  if (cluster.revision != 0) receive(cluster, now);
+  if (signal_ && now >= signal_->second) parent_.signal(std::exchange(signal_, {})->first);
+}
+
+void CommandRelay::send(const ClusterState& cluster, bool quorum, Monotonic now) {
+  const auto asked = board_.to_peers.take();
+  if (!asked) return;
+  const shmem::NodeRequest& request = asked->request;
+  const bool to_all = request.action == NodeAction::SignalPeers;
+  const int to = to_all || !cluster.leader ? -1 : cluster.leader->member;
+  sent_ = Sent{asked->ticket,
+               {fmt::format("{}-{}", instance_, ++count_), to, request.action, request.node,
+                request.timeout, std::string(request.asked_by.view())},
+               {},
+               now};
+  if (!quorum) return finish(false, "the other members cannot be reached: etcd has no quorum");
+  for (const auto& [id, member] : cluster.members) {
+    if (id == self_ || (!to_all && id != to)) continue;
+    if (member.record.format < kMemberFormat)
+      return finish(false,
+                    fmt::format("member {} runs an older release: run the command there", id));
+    sent_->awaited.insert(id);
+  }
+  if (!to_all && sent_->awaited.empty()) finish(false, "a leader is being elected: try again");
+}
+
+void CommandRelay::collect(const ClusterState& cluster, bool quorum, Monotonic now) {
+  const bool to_all = sent_->command.to < 0;
+  std::string text;
+  for (const int id : std::set(sent_->awaited)) {
+    const PeerReply* reply = reply_to(sent_->command.id, cluster.member(id));
+    if (reply != nullptr && !reply->accepted) return finish(false, reply->text);
+    if (reply != nullptr) {
+      text = reply->text;
+      sent_->awaited.erase(id);
+    } else if (!quorum || cluster.member(id) == nullptr ||
+               (to_all && now - sent_->at > kSignalReplyLimit)) {
+      return finish(false, fmt::format("member {} has not replied, so the outcome is unknown", id));
+    }
+  }
+  if (sent_->awaited.empty()) finish(true, text);
+}
+
+void CommandRelay::finish(bool accepted, std::string_view text) {
+  shmem::NodeOutcome outcome;
+  outcome.accepted = accepted;
+  outcome.reason.assign(text);
+  board_.to_peers.answer(sent_->ticket, outcome);
+  sent_.reset();
+  parent_.wake();
+}
+
+void CommandRelay::receive(const ClusterState& cluster, Monotonic now) {
+  for (auto& [id, received] : received_) {
+    const auto outcome =
+        received.ticket ? board_.from_peers.outcome(*received.ticket) : std::nullopt;
+    if (!outcome) continue;
+    received.ticket.reset();
+    received.reply = PeerReply{received.id, outcome->accepted, std::string(outcome->reason.view())};
+  }
+  for (const auto& [id, member] : cluster.members) {
+    const PeerCommand& command = member.record.command;
+    Received& received = received_[id];
+    if (id == self_ || command.id == received.id || received.ticket) continue;
+    received = {command.id, std::nullopt, std::nullopt};
+    // A command from before this start may have been executed already.
+    if (started_ && !command.id.empty() && (command.to < 0 || command.to == self_))
+      execute(command, received, now);
+  }
+  started_ = true;
+}
+
+void CommandRelay::execute(const PeerCommand& command, Received& received, Monotonic now) {
+  if (command.action == NodeAction::SignalPeers && is_relayed_signal(command.node)) {
+    if (signal_) parent_.signal(signal_->first);
+    signal_ = {command.node, now + kSignalDelay};
+    received.reply = PeerReply{command.id, true, {}};
+    return;
+  }
+  shmem::NodeRequest request{command.action, command.node, command.timeout, {}};
+  request.asked_by.assign(command.who);
+  if (is_for_leader(command.action)) received.ticket = board_.from_peers.ask(request);
+  if (received.ticket) return parent_.wake();
+  received.reply =
+      PeerReply{command.id, false, fmt::format("member {} refuses the command", self_)};
+}
+
+std::vector<PeerReply> CommandRelay::replies() const {
+  std::vector<PeerReply> all;
+  for (const auto& [id, received] : received_) {
+    if (received.reply) all.push_back(*received.reply);
+  }
+  return all;
+}
+
+} // namespace weir::watchdog

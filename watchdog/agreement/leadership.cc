@@ -1,0 +1,93 @@
+#include "watchdog/agreement/leadership.h"
+
+#include <algorithm>
+#include <tuple>
+
+#include "watchdog/agreement/agreement.h"
+
+namespace weir::watchdog {
+namespace {
+
+// Clocks that run differently by so much have been allowed for.
+constexpr Milliseconds kSlack{100};
+
+} // namespace
+
+Monotonic lease_end(Monotonic sent, Milliseconds ttl, const LeaseTimes& times) {
+  return sent + ttl - times.grace - times.margin;
+}
+
+Milliseconds address_wait(bool clean, bool legacy, const LeaseTimes& times) {
+  if (clean) return Milliseconds::zero();
+  const Milliseconds renewed = legacy ? times.ttl - times.margin : times.renewal_window;
+  return std::max(Milliseconds::zero(), renewed + times.address_life + kSlack - times.ttl);
+}
+
+int rank(const ClusterState& state, int self) {
+  const auto place = [&](int id) {
+    const Member* member = state.member(id);
+    if (member == nullptr) return std::tuple(true, true, true, true, std::int64_t{0}, id);
+    return std::tuple(!member->record.stands, !member->record.reached, is_blind(state, id),
+                      !member->record.vip.held, -std::int64_t{member->record.priority}, id);
+  };
+  const auto mine = place(self);
+  return static_cast<int>(
+      std::count_if(state.members.begin(), state.members.end(),
+                    [&](const auto& one) { return one.first != self && place(one.first) < mine; }));
+}
+
+LeadershipStep step(const ClusterState& state, int self, const LeadershipFacts& facts,
+                    const LeaseTimes& times) {
+  LeadershipStep step;
+  const Member* const me = state.member(self);
+  const bool cut_off = is_blind(state, self) || (me != nullptr && !me->record.reached);
+  const bool ours = state.leader && facts.lease != 0 && state.leader->lease == facts.lease;
+  const bool holds = facts.now < facts.lease_until;
+  // A member that kept the VIP without a quorum gets the lead, so that its clients stay connected.
+  const bool held_elsewhere =
+      facts.address_is_free && std::ranges::any_of(state.members, [&](const auto& one) {
+        const MemberRecord& other = one.second.record;
+        return one.first != self && other.vip.held && other.stands && other.reached &&
+               !is_blind(state, one.first);
+      });
+  if (ours && (facts.leaving || state.leader->term == facts.given_up ||
+               (holds && (cut_off || held_elsewhere) && rank(state, self) > 0))) {
+    step.resign = true;
+    if (facts.address_is_free) step.act = LeadershipAct::Release;
+  }
+  if (facts.leaving) {
+    step.state = WatchdogState::Leaving;
+  } else if (facts.heard == Monotonic{}) {
+    step.state = WatchdogState::Joining;
+  } else if (ours && holds && !step.resign) {
+    step.state = WatchdogState::Leader;
+  } else {
+    step.state = facts.now - facts.heard > times.deadtime() ? WatchdogState::NoQuorum
+                                                            : WatchdogState::Follower;
+  }
+  const bool may_stand = step.state == WatchdogState::Follower && holds && !state.leader &&
+                         state.member(self) != nullptr && facts.free_since;
+  if (may_stand && facts.now - *facts.free_since >= rank(state, self) * times.turn)
+    step.act = LeadershipAct::Campaign;
+  return step;
+}
+
+Transaction campaign(const Keys& keys, const ClusterState& state, int self, LeaseId lease) {
+  Transaction transaction;
+  transaction.compares.push_back({keys.leader(), Compare::What::Created, 0});
+  transaction.compares.push_back({keys.released(), Compare::What::Modified, state.released});
+  transaction.puts.push_back(
+      {keys.leader(), to_text(LeaderRecord{self, state.released != 0}), lease});
+  if (state.released != 0) transaction.deletes.push_back({keys.released(), {}});
+  return transaction;
+}
+
+Transaction release(const Keys& keys, Revision term, int self, bool clean) {
+  Transaction transaction;
+  transaction.compares.push_back({keys.leader(), Compare::What::Created, term});
+  transaction.deletes.push_back({keys.leader(), {}});
+  if (clean) transaction.puts.push_back({keys.released(), std::to_string(self), 0});
+  return transaction;
+}
+
+} // namespace weir::watchdog

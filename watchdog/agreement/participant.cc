@@ -1,0 +1,376 @@
+#include "watchdog/agreement/participant.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace weir::watchdog {
+namespace {
+
+constexpr Milliseconds kWithin{1000}; // for each answer of the store
+constexpr Milliseconds kLookEvery{1000};
+constexpr Milliseconds kReadAgain{250};   // after one in vain
+constexpr Milliseconds kLongestTurn{200}; // more than that does not pass between two ticks
+constexpr Milliseconds kWriteAgain{20};   // when somebody else was quicker
+constexpr Milliseconds kWriteLater{500};  // when the store does not take it
+constexpr Milliseconds kLongDissent{5000};
+constexpr Milliseconds kDissentCounts{60000};
+
+} // namespace
+
+Participant::Participant(Kv& kv, ParticipantSettings settings, Owner owner)
+    : kv_(kv), settings_(std::move(settings)), owner_(std::move(owner)), own_(settings_.record) {
+  own_.format = kMemberFormat;
+  own_.pair = settings_.agreement.pair;
+}
+
+void Participant::tick() {
+  if (left_) return;
+  const Monotonic now = owner_.now();
+  keep_lease(now);
+  look(now);
+  settle_wishes(now);
+  look_at_leadership(now);
+  wait_for_address(now);
+  write(now);
+}
+
+void Participant::keep_lease(Monotonic now) {
+  if (granting_ || went_back_ || (kept_ != Monotonic{} && now - kept_ < settings_.times.keep))
+    return;
+  // Keep-alives need no login. A member that cannot read the store must still lose its lease.
+  if (lease_ != 0 && heard_ != Monotonic{} && !has_quorum()) return;
+  kept_ = now;
+  if (lease_ == 0) {
+    granting_ = true;
+    kv_.grant(settings_.times.deadtime(), kWithin, [this, sent = now](const LeaseAnswer& answer) {
+      granting_ = false;
+      if (answer.ok()) {
+        lease_ = answer.lease;
+        acknowledged_ = sent;
+        lease_until_ = lease_end(sent, answer.ttl, settings_.times);
+        lease_refusal_.clear();
+      } else if (answer.status != KvStatus::Unknown && answer.message != lease_refusal_) {
+        // Not through say(): each successful read resets its filter for repeated lines.
+        lease_refusal_ = answer.message;
+        owner_.say("watchdog: etcd refused to grant a lease: " + answer.message);
+      }
+      tick();
+    });
+    return;
+  }
+  kv_.keep_alive(lease_, kWithin, [this, sent = now, lease = lease_](const LeaseAnswer& answer) {
+    if (lease != lease_) return;
+    if (answer.ok()) {
+      acknowledged_ = std::max(acknowledged_, sent);
+      lease_until_ = std::max(lease_until_, lease_end(sent, answer.ttl, settings_.times));
+      if (owner_.refreshed) owner_.refreshed();
+    }
+    if (answer.status == KvStatus::LeaseGone) {
+      lease_ = 0;
+      lease_until_ = kept_ = {};
+      term_ = 0;
+      stale_ = true;
+    }
+    tick();
+  });
+}
+
+void Participant::look(Monotonic now) {
+  if (reading_ || (now < read_at_ && !(stale_ && answered_))) return;
+  reading_ = true;
+  stale_ = false;
+  kv_.get(keys_under(settings_.keys.prefix), kWithin,
+          [this, sent = now](const RangeAnswer& answer) {
+            reading_ = false;
+            take_picture(answer, sent);
+            tick();
+          });
+}
+
+void Participant::take_picture(const RangeAnswer& answer, Monotonic sent) {
+  const Monotonic now = owner_.now();
+  if (answer.ok() && answer.revision < cluster_.revision) return outlive_store(now);
+  went_back_.reset();
+  answered_ = answer.ok();
+  if (!answered_) {
+    stale_ = true;
+    read_at_ = now + kReadAgain;
+    say(answer.status == KvStatus::Unknown
+            ? "the store of the watchdog does not answer: " + answer.message
+            : "the store of the watchdog is of no use: " + answer.message);
+    return;
+  }
+  read_at_ = now + kLookEvery;
+  heard_ = sent;
+  cluster_ = read_cluster(settings_.keys, answer, cluster_);
+  say(cluster_.damaged.empty()
+          ? std::string()
+          : "the store has a value that cannot be read: " + cluster_.damaged.front());
+  if (cluster_.leader)
+    free_since_.reset();
+  else if (!free_since_)
+    free_since_ = now;
+  const bool ours = cluster_.leader && lease_ != 0 && cluster_.leader->lease == lease_;
+  if (has_legacy_member(cluster_)) legacy_seen_ = now;
+  if (ours && cluster_.leader->term != term_) {
+    term_ = cluster_.leader->term;
+    const bool legacy = legacy_seen_ != Monotonic{} && now - legacy_seen_ < 2 * settings_.times.ttl;
+    address_wait_ = address_wait(cluster_.leader->clean, legacy, settings_.times);
+    waited_ = now;
+    roster_.forget();
+  }
+  if (!ours) term_ = 0;
+  note_dissent(now);
+  watch();
+  deliver();
+  if (owner_.refreshed) owner_.refreshed();
+}
+
+// It was wiped, or restored from a snapshot. It is taken as it is once nobody can lead or hold the
+// address by the old one.
+void Participant::outlive_store(Monotonic now) {
+  say("the store of the watchdog has lost what it knew: the pgweirs begin anew with it");
+  answered_ = false;
+  stale_ = true;
+  read_at_ = now + kReadAgain;
+  if (!went_back_) went_back_ = now;
+  lease_ = 0;
+  lease_until_ = {};
+  term_ = given_up_ = 0;
+  watch_.reset();
+  if (now - *went_back_ >= settings_.times.ttl) cluster_ = {};
+}
+
+void Participant::note_dissent(Monotonic now) {
+  dissent_.resize(own_.nodes.size());
+  for (std::size_t node = 0; node < own_.nodes.size(); ++node) {
+    Dissent& dissent = dissent_[node];
+    if (own_.nodes[node].seen != Seen::Down) {
+      dissent = {};
+    } else if (count_votes(cluster_, static_cast<int>(node), settings_.agreement).up > 0) {
+      dissent = {dissent.since == Monotonic{} ? now : dissent.since, now};
+    }
+  }
+}
+
+// Who was outvoted for long is not right just because the others are being restarted.
+bool Participant::was_outvoted(const Decision& decision, Monotonic now) const {
+  const auto node = static_cast<std::size_t>(decision.node);
+  if (decision.what != What::Down || cluster_.members.size() > 1 || node >= dissent_.size())
+    return false;
+  return dissent_[node].until - dissent_[node].since >= kLongDissent &&
+         now - dissent_[node].until < kDissentCounts;
+}
+
+// News are only a reason to look: what is lost on the way is found by the next look all the same.
+void Participant::watch() {
+  if (watch_ != nullptr) return;
+  watch_ = kv_.watch(keys_under(settings_.keys.prefix), cluster_.revision + 1, kWithin,
+                     [this](const WatchNews& news) {
+                       stale_ = true;
+                       if (!news.ok()) watch_.reset();
+                       tick();
+                     });
+}
+
+void Participant::deliver() {
+  // what was decided counts until there is another
+  if (cluster_.agreed_is_damaged || (cluster_.agreed_modified == 0 && delivered_)) return;
+  const auto missed = delivered_ ? decisions_after(cluster_.agreed, agreed_) : std::nullopt;
+  delivered_ = true;
+  agreed_ = cluster_.agreed;
+  if (!missed) return owner_.replaced(agreed_);
+  for (const Decision& decision : *missed) owner_.decided(decision);
+}
+
+void Participant::look_at_leadership(Monotonic now) {
+  const LeadershipFacts facts{now,      lease_until_,      lease_,   heard_, free_since_,
+                              leaving_, !address_is_used_, given_up_};
+  const LeadershipStep next = step(cluster_, settings_.self, facts, settings_.times);
+  if (next.resign && term_ != 0) given_up_ = term_;
+  if (next.state != step_.state)
+    owner_.say("watchdog: " + std::string(enum_name(step_.state)) + " -> " +
+               std::string(enum_name(next.state)));
+  step_ = next;
+}
+
+// A clock that jumps ahead, or a machine that was frozen, has not waited all that time.
+void Participant::wait_for_address(Monotonic now) {
+  const auto passed = std::chrono::floor<Milliseconds>(now - waited_);
+  if (passed <= Milliseconds::zero()) return;
+  waited_ += passed;
+  address_wait_ -= std::min({passed, kLongestTurn, address_wait_});
+}
+
+void Participant::settle_wishes(Monotonic now) {
+  const auto served = cluster_.agreed.served.find(settings_.self);
+  while (!wishes_.empty() &&
+         (now >= wishes_.front().until || (served != cluster_.agreed.served.end() &&
+                                           served->second == wishes_.front().wish.token))) {
+    wishes_.pop_front();
+  }
+}
+
+void Participant::write(Monotonic now) {
+  if (writing_ || stale_ || reading_ || now < write_at_ || heard_ == Monotonic{}) return;
+  const std::optional<Transaction> next = next_write(now);
+  if (!next) return;
+  writing_ = true;
+  kv_.commit(*next, kWithin, [this](const KvAnswer& answer) {
+    writing_ = false;
+    stale_ = true;
+    if (answer.status == KvStatus::Refused &&
+        std::exchange(write_refusal_, answer.message) != answer.message)
+      owner_.say("watchdog: etcd refused a write: " + answer.message);
+    if (answer.ok()) write_refusal_.clear();
+    if (!answer.ok())
+      write_at_ =
+          owner_.now() + (answer.status == KvStatus::CompareFailed ? kWriteAgain : kWriteLater);
+    tick();
+  });
+}
+
+std::optional<Transaction> Participant::next_write(Monotonic now) {
+  if (step_.act == LeadershipAct::Campaign)
+    return campaign(settings_.keys, cluster_, settings_.self, lease_);
+  if (!farewell_) {
+    // also tells that this one does not stand any more, before the key is free
+    if (auto own = own_record()) return own;
+  }
+  if (step_.act == LeadershipAct::Release)
+    return release(settings_.keys, cluster_.leader->term, settings_.self,
+                   address_wait_ == Milliseconds::zero());
+  if (farewell_) return farewell();
+  if (pause_stamp_ > cluster_.pause_stamp) {
+    const std::string key = settings_.keys.pause();
+    return Transaction{{{key, Compare::What::Modified, cluster_.pause_modified}},
+                       {{key, std::to_string(pause_stamp_), 0}},
+                       {}};
+  }
+  return decision(now);
+}
+
+std::optional<Transaction> Participant::farewell() {
+  if (address_is_used_ || (cluster_.leader && cluster_.leader->lease == lease_))
+    return std::nullopt;
+  const Member* mine = cluster_.member(settings_.self);
+  if (mine == nullptr || mine->lease != lease_) {
+    left_ = true;
+    if (lease_ != 0) kv_.revoke(lease_, kWithin, [](const KvAnswer&) {});
+    return std::nullopt;
+  }
+  const std::string key = settings_.keys.member(settings_.self);
+  return Transaction{{{key, Compare::What::Modified, mine->modified}},
+                     {{settings_.keys.left(settings_.self), "", 0}},
+                     {{key, {}}}};
+}
+
+MemberRecord Participant::record() const {
+  MemberRecord made = own_;
+  made.stands = !leaving_;
+  if (!wishes_.empty()) made.wish = wishes_.front().wish;
+  return made;
+}
+
+std::optional<Transaction> Participant::own_record() {
+  if (lease_ == 0) return std::nullopt;
+  const Member* mine = cluster_.member(settings_.self);
+  if (mine != nullptr && mine->lease != lease_) {
+    say("another pgweir with the id " + std::to_string(settings_.self) +
+        " is there, or this one was a moment ago: waiting for its end");
+    return std::nullopt;
+  }
+  if (MemberRecord now = record(); record_text_.empty() || now != record_) {
+    record_ = std::move(now);
+    record_text_ = to_text(record_);
+  }
+  if (mine != nullptr && mine->text == record_text_) return std::nullopt;
+  const std::string key = settings_.keys.member(settings_.self);
+  Transaction transaction{{{key, Compare::What::Modified, mine != nullptr ? mine->modified : 0}},
+                          {{key, record_text_, lease_}},
+                          {}};
+  if (cluster_.left.contains(settings_.self))
+    transaction.deletes.push_back({settings_.keys.left(settings_.self), {}});
+  return transaction;
+}
+
+std::optional<Transaction> Participant::decision(Monotonic now) {
+  if (!leads() || cluster_.agreed_is_damaged) return std::nullopt;
+  // the store was emptied
+  if (cluster_.agreed_modified == 0 && agreed_.serial > 0)
+    return decide(settings_.keys, cluster_, term_, agreed_);
+  std::optional<Decision> next = next_decision(cluster_, settings_.self, settings_.agreement);
+  if (!next || was_outvoted(*next, now))
+    next = roster_.look(cluster_, settings_.keys.members, settings_.membership, now);
+  if (!next) return std::nullopt;
+  next->term = term_;
+  return decide(settings_.keys, cluster_, term_, after(cluster_.agreed, std::move(*next)));
+}
+
+void Participant::see(std::vector<NodeSight> nodes, int primary) {
+  own_.nodes = std::move(nodes);
+  own_.primary = primary;
+}
+
+void Participant::relay(PeerCommand command, std::vector<PeerReply> replies) {
+  own_.command = std::move(command);
+  own_.replies = std::move(replies);
+}
+
+std::string Participant::ask(Wish wish, Milliseconds within) {
+  wish.token = settings_.instance + "-" + std::to_string(++wish_count_);
+  wishes_.push_back({wish, owner_.now() + within});
+  return wish.token;
+}
+
+bool Participant::asks(const std::string& token) const {
+  return std::any_of(wishes_.begin(), wishes_.end(),
+                     [&](const Asked& asked) { return asked.wish.token == token; });
+}
+
+bool Participant::leads() const {
+  return step_.state == WatchdogState::Leader && term_ != 0 && term_ != given_up_ && !leaving_ &&
+         owner_.now() < lease_until_;
+}
+
+bool Participant::may_hold_address() const {
+  return leads() && address_wait_ == Milliseconds::zero();
+}
+
+Monotonic Participant::address_until() const {
+  return may_hold_address() ? acknowledged_ + settings_.times.renewal_window : Monotonic{};
+}
+
+Monotonic Participant::leads_until() const {
+  return leads() ? lease_until_ : Monotonic{};
+}
+
+Monotonic Participant::in_touch_until() const {
+  const Member* mine = cluster_.member(settings_.self);
+  const bool registered =
+      delivered_ && mine != nullptr && mine->lease == lease_ && lease_ != 0 && !farewell_;
+  return registered ? lease_until_ : Monotonic{};
+}
+
+bool Participant::has_quorum() const {
+  return heard_ != Monotonic{} && owner_.now() - heard_ <= settings_.times.ttl;
+}
+
+bool Participant::has_lost_quorum() const {
+  return heard_ == Monotonic{} || owner_.now() - heard_ > settings_.times.deadtime();
+}
+
+void Participant::say(const std::string& text) {
+  if (text == said_) return;
+  said_ = text;
+  if (!text.empty()) owner_.say(text);
+}
+
+void Participant::come_back() {
+  leaving_ = farewell_ = left_ = false;
+  lease_ = 0;
+  lease_until_ = kept_ = {};
+  stale_ = true;
+}
+
+} // namespace weir::watchdog

@@ -1,0 +1,200 @@
+// What lies in the store, as values and as the text of their keys (JSON). Whoever reaches the store
+// may have written it, so every byte is checked. Pure.
+//
+//   PREFIX leader      who leads, under the leader's lease; the revision of its creation is the
+//   term PREFIX released    the last leader has gone on purpose, and its address with it PREFIX
+//   agreed      what was decided: the state of all nodes, and the last decisions PREFIX members/N
+//   what pgweir N is, sees and asks for, under its lease PREFIX left/N      pgweir N was stopped on
+//   purpose
+//
+// PREFIX pause holds the stamp of the last PAUSE or RESUME FAILOVER, in decimal.
+// Release 0.1.0 ignores unknown keys and fields but rejects unknown words, so `What` must not grow.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/base/enum_text.h"
+#include "common/etcd/kv.h"
+#include "common/shmem/node_request.h"
+
+namespace weir::watchdog {
+
+inline constexpr int kMaxMembers = 128; // pgweirs, as Pgpool-II has it
+inline constexpr int kMaxNodes = 128;   // backend nodes
+// decisions that are kept: who missed more takes the state as a whole
+inline constexpr std::size_t kLogLength = 64;
+
+// What one pgweir's checks say of a backend node. Unknown: no verdict.
+enum class Seen : std::uint8_t { Unknown, Up, Down };
+BOOST_DESCRIBE_ENUM(Seen, Unknown, Up, Down)
+
+struct NodeSight {
+  Seen seen = Seen::Unknown;
+  // how often that pgweir has reported the failure: allow_multiple_failover_requests_from_node
+  int reports = 1;
+  bool operator==(const NodeSight&) const = default;
+};
+
+// What can be decided.
+//   Down, Up          enough pgweirs see it so
+//   Detach, Attach    an operator wants it so
+//   Promote           `node` takes the place of `other`, which is down; Switch: the same as an
+//   operator's wish, and it is not Settle            `node` is the primary now, whoever was to be
+//   it Fence             `node` may be writable and is not the primary Release           `node` was
+//   replaced as the primary and may be used again, since it follows the new one Revoke, Readmit
+//   pgweir `node` does not count any more (`other`: its Membership), or does again Refuse what was
+//   asked for is not done
+enum class What : std::uint8_t {
+  Down,
+  Up,
+  Detach,
+  Attach,
+  Fence,
+  Promote,
+  Switch,
+  Settle,
+  Release,
+  Revoke,
+  Readmit,
+  Refuse
+};
+BOOST_DESCRIBE_ENUM(What, Down, Up, Detach, Attach, Fence, Promote, Switch, Settle, Release, Revoke,
+                    Readmit, Refuse)
+
+struct Wish {
+  std::string token; // names this wish among all that were ever made; empty: there is none
+  What what = What::Refuse;
+  int node = -1;
+  int other = -1;
+  std::string who; // for the log
+  bool operator==(const Wish&) const = default;
+};
+
+struct Decision {
+  std::int64_t serial = 0; // one more than the one before
+  What what = What::Refuse;
+  int node = -1;
+  int other = -1;
+  int by = -1;       // the pgweir that has asked for it; -1: what the pgweirs see
+  std::string token; // of its wish
+  std::string why;   // who has asked, or why it was refused
+  Revision term = 0; // of the leader that decided
+  bool operator==(const Decision&) const = default;
+};
+
+enum class Membership : std::uint8_t { Member, RevokedShutdown, RevokedNoShow, RevokedLost };
+BOOST_DESCRIBE_ENUM(Membership, Member, RevokedShutdown, RevokedNoShow, RevokedLost)
+
+struct AgreedNode {
+  bool down = false;
+  bool detached = false; // by an operator
+  bool fenced = false;   // another was to take its place as the primary
+  bool operator==(const AgreedNode&) const = default;
+};
+
+struct Agreed {
+  std::int64_t serial = 0;           // of the last decision
+  std::vector<AgreedNode> nodes;     // those behind its end are as they come
+  int lost = -1;                     // a promotion in its place was decided, and is not over
+  int candidate = -1;                // who is promoted
+  std::map<int, std::string> served; // by pgweir: the token of its last wish that was decided
+  std::map<int, Membership> revoked; // pgweirs that do not count
+  std::vector<Decision> log;         // the last ones, by serial
+  AgreedNode node(int id) const {
+    return id >= 0 && static_cast<std::size_t>(id) < nodes.size()
+               ? nodes[static_cast<std::size_t>(id)]
+               : AgreedNode{};
+  }
+  bool operator==(const Agreed&) const = default;
+};
+
+// See vip_arbiter.h.
+struct VipClaim {
+  bool held = false;
+  std::int64_t ping = 0; // asks the peer to stay off the VIP
+  std::int64_t pong = 0; // the peer's ping that this member has granted
+  bool operator==(const VipClaim&) const = default;
+};
+
+// See command_relay.h.
+struct PeerCommand {
+  std::string id; // empty: there is none
+  int to = -1;    // -1: all members
+  shmem::NodeAction action = shmem::NodeAction::SignalPeers;
+  int node = -1;
+  int timeout = 0;
+  std::string who;
+  bool operator==(const PeerCommand&) const = default;
+};
+struct PeerReply {
+  std::string id;
+  bool accepted = false;
+  std::string text;
+  bool operator==(const PeerReply&) const = default;
+};
+
+// Release 0.1.0 writes format 1. Such a member renews the VIP until its lease ends, takes no
+// advisory lock and executes no PeerCommand.
+inline constexpr int kMemberFormat = 2;
+inline constexpr std::size_t kMaxBackendPids = 8192;
+
+struct MemberRecord {
+  std::string name;       // for people
+  std::string host;       // hostnameN
+  int port = 0;           // pgpool_portN
+  int wd_port = 0;        // wd_portN
+  int priority = 1;       // wd_priority
+  bool stands = true;     // it would lead; not so while it is being stopped
+  bool reached = true;    // its machine has a network beside the store's: surroundings.h
+  int primary = -1;       // the node that it takes for the primary
+  std::int64_t knows = 0; // serial of the last decision that is in effect there
+  std::vector<NodeSight> nodes;
+  Wish wish;
+  int format = 1;
+  bool pair = false;      // it follows the rules of a pair
+  bool etcd_works = true; // its managed etcd member, if it has one
+  VipClaim vip;
+  std::vector<std::int32_t> backend_pids; // of the VIP holder's connections to the primary
+  PeerCommand command;
+  std::vector<PeerReply> replies;
+  Seen sees(int node) const {
+    return node >= 0 && static_cast<std::size_t>(node) < nodes.size()
+               ? nodes[static_cast<std::size_t>(node)].seen
+               : Seen::Unknown;
+  }
+  bool operator==(const MemberRecord&) const = default;
+};
+
+struct LeaderRecord {
+  int member = -1;
+  // the leader before had given up its address: nobody needs to wait for its end
+  bool clean = false;
+  bool operator==(const LeaderRecord&) const = default;
+};
+
+// Nothing: no such value can have been written by a pgweir that we understand.
+std::string to_text(const Agreed& agreed);
+std::string to_text(const MemberRecord& member);
+std::string to_text(const LeaderRecord& leader);
+std::optional<Agreed> agreed_in(std::string_view text);
+std::optional<MemberRecord> member_in(std::string_view text);
+std::optional<LeaderRecord> leader_in(std::string_view text);
+
+struct Keys {
+  std::string prefix;
+  int members = 0; // pgweirs that there may be: ids from 0. Others do not count
+  std::string leader() const { return prefix + "leader"; }
+  std::string released() const { return prefix + "released"; }
+  std::string agreed() const { return prefix + "agreed"; }
+  std::string pause() const { return prefix + "pause"; }
+  std::string member(int id) const { return prefix + "members/" + std::to_string(id); }
+  std::string left(int id) const { return prefix + "left/" + std::to_string(id); }
+};
+
+} // namespace weir::watchdog

@@ -1,0 +1,85 @@
+#include "watchdog/vip/primary_lock.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <charconv>
+
+#include "common/base/log.h"
+#include "watchdog/agreement/lease_clock.h"
+
+namespace weir::watchdog {
+namespace {
+
+constexpr std::int32_t kLockClass = 0x77656972; // "weir"
+constexpr Milliseconds kLockQueryLimit{2000};
+constexpr int kFailuresWorthAWarning = 4;
+constexpr int kHasIdleSessionTimeout = 140000;
+
+// FNV-1a. Members of different releases must compute the same key.
+std::int32_t lock_key(std::string_view name) {
+  std::uint32_t hash = 2166136261U;
+  for (const char c : name) hash = (hash ^ static_cast<unsigned char>(c)) * 16777619U;
+  return static_cast<std::int32_t>(hash >> 1U);
+}
+
+// Before PostgreSQL 14 only a session inside a transaction can time out.
+std::string heartbeat_query(int server_version, std::int32_t key) {
+  const bool modern = server_version >= kHasIdleSessionTimeout;
+  return fmt::format(
+      "{}SELECT pg_catalog.pg_backend_pid(), pg_catalog.set_config('{}', '{}', false), "
+      "NOT pg_catalog.pg_is_in_recovery() AND pg_catalog.pg_try_advisory_lock({}, {})",
+      modern ? "" : "COMMIT; BEGIN ISOLATION LEVEL READ COMMITTED; ",
+      modern ? "idle_session_timeout" : "idle_in_transaction_session_timeout",
+      kLockIdleTimeout.count(), kLockClass, key);
+}
+
+} // namespace
+
+PrimaryLock::PrimaryLock(EventLoop& loop, std::string_view name, Login login,
+                         OnHeartbeat on_heartbeat)
+    : loop_(loop), key_(lock_key(name)), login_(std::move(login)),
+      on_heartbeat_(std::move(on_heartbeat)) {
+  next_.set(loop_, [this] { beat(); });
+}
+
+void PrimaryLock::use(int node) {
+  if (node == std::exchange(node_, node)) return;
+  if (session_ != nullptr) {
+    session_->close();
+    loop_.destroy_later(std::move(session_));
+  }
+  failures_ = 0;
+  node < 0 ? next_.disarm() : next_.arm(Milliseconds::zero());
+}
+
+void PrimaryLock::beat() {
+  const auto on_answer = [this, sent = lease_clock()](const Result<SqlRows>& rows) {
+    answered(rows, sent);
+  };
+  if (session_ != nullptr && session_->server_version() != 0)
+    return session_->ask(heartbeat_query(session_->server_version(), key_), kLockQueryLimit,
+                         on_answer);
+  // A new login picks up a changed address or password.
+  session_ = std::make_unique<ServerQuery>(loop_, login_(node_));
+  session_->ask("SELECT", kLockQueryLimit, [this, on_answer](const Result<SqlRows>& rows) {
+    rows ? next_.arm(Milliseconds::zero()) : on_answer(rows);
+  });
+}
+
+void PrimaryLock::answered(const Result<SqlRows>& rows, Monotonic sent) {
+  LockHeartbeat heartbeat{node_, 0, false, sent};
+  if (rows && rows->size() == 1 && rows->front().size() == 3) {
+    const std::string pid = rows->front()[0].value_or("");
+    std::from_chars(pid.data(), pid.data() + pid.size(), heartbeat.session);
+    heartbeat.held = rows->front()[2] == "t";
+  }
+  failures_ = rows ? 0 : std::min(failures_ + 1, kFailuresWorthAWarning);
+  if (failures_ == kFailuresWorthAWarning && reports_.happened(monotonic_now()))
+    log::warning("watchdog: the VIP lock on node {} is not available: {}", node_,
+                 rows.error().one_line());
+  next_.arm(kLockHeartbeat * std::max(failures_, 1));
+  on_heartbeat_(heartbeat);
+}
+
+} // namespace weir::watchdog

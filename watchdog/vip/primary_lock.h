@@ -1,0 +1,40 @@
+// The session that competes for the VIP's advisory lock on the primary. The server ends it when its
+// heartbeats stop, which frees the lock of a frozen or unreachable member.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string_view>
+
+#include "common/base/spaced_reports.h"
+#include "common/pgclient/server_query.h"
+#include "watchdog/vip/vip_arbiter.h"
+
+namespace weir::watchdog {
+
+class PrimaryLock {
+public:
+  using Login = std::function<ServerLogin(int node)>;
+  using OnHeartbeat = std::function<void(const LockHeartbeat&)>;
+
+  // Members with the same `name` compete. `on_heartbeat` may call use().
+  PrimaryLock(EventLoop& loop, std::string_view name, Login login, OnHeartbeat on_heartbeat);
+  // Competes on `node` from now on; -1 closes the session.
+  void use(int node);
+
+private:
+  void beat();
+  void answered(const Result<SqlRows>& rows, Monotonic sent);
+
+  EventLoop& loop_;
+  const std::int32_t key_;
+  const Login login_;
+  const OnHeartbeat on_heartbeat_;
+  int node_ = -1;
+  int failures_ = 0; // in a row
+  std::unique_ptr<ServerQuery> session_;
+  Timer next_;
+  SpacedReports reports_{std::chrono::seconds(30)};
+};
+
+} // namespace weir::watchdog

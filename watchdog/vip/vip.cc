@@ -1,0 +1,335 @@
+#include "watchdog/vip/vip.h"
+
+#include <arpa/inet.h>
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <ifaddrs.h>
+#include <net/if.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include <array>
+#include <bit>
+#include <csignal>
+#include <cstring>
+#include <fstream>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "common/base/log.h"
+#include "watchdog/vip/announcement.h"
+
+namespace weir::watchdog {
+namespace {
+
+constexpr Milliseconds kRenewal{250};
+constexpr Milliseconds kLook{20};
+constexpr Milliseconds kAgain{500};
+constexpr Milliseconds kLeaving{3000};
+constexpr Milliseconds kLeavingByCommand{30000};
+constexpr Milliseconds kAnnouncing{5000};
+constexpr int kMostUnread = 7;
+constexpr int kMostFailures = 3;
+constexpr std::chrono::minutes kUnable{10};
+// After it was taken: neighbours and switches may miss one.
+constexpr std::array kAnnouncements{Milliseconds{0}, Milliseconds{500}, Milliseconds{2000},
+                                    Milliseconds{5000}};
+
+using Address = std::array<unsigned char, 16>;
+struct Parsed {
+  int family = AF_UNSPEC;
+  std::size_t size = 0;
+  Address bytes{};
+};
+
+Parsed parse_address(const std::string& text) {
+  Parsed parsed;
+  if (inet_pton(AF_INET, text.c_str(), parsed.bytes.data()) == 1) return {AF_INET, 4, parsed.bytes};
+  if (inet_pton(AF_INET6, text.c_str(), parsed.bytes.data()) == 1)
+    return {AF_INET6, 16, parsed.bytes};
+  return {};
+}
+
+std::optional<Address> bytes_of(const sockaddr* address, int family) {
+  if (address == nullptr || address->sa_family != family) return std::nullopt;
+  Address bytes{};
+  if (family == AF_INET)
+    std::memcpy(bytes.data(), &reinterpret_cast<const sockaddr_in*>(address)->sin_addr, 4);
+  if (family == AF_INET6)
+    std::memcpy(bytes.data(), &reinterpret_cast<const sockaddr_in6*>(address)->sin6_addr, 16);
+  return bytes;
+}
+
+template <typename Look> void each_address(Look look) {
+  ifaddrs* list = nullptr;
+  if (getifaddrs(&list) != 0) return;
+  const std::unique_ptr<ifaddrs, decltype(&freeifaddrs)> owned(list, &freeifaddrs);
+  for (const ifaddrs* each = list; each != nullptr; each = each->ifa_next) look(*each);
+}
+
+// Addresses may be set by this process and by what it starts.
+bool is_privileged() {
+  if (geteuid() == 0) return true;
+  constexpr unsigned kNetAdmin = 12; // CAP_NET_ADMIN
+  std::ifstream status("/proc/self/status");
+  for (std::string line; std::getline(status, line);) {
+    if (line.starts_with("CapAmb:"))
+      return (std::strtoull(line.c_str() + 7, nullptr, 16) >> kNetAdmin & 1U) != 0;
+  }
+  return false;
+}
+
+} // namespace
+
+bool may_set_addresses() {
+  return is_privileged();
+}
+
+std::string interface_for(const std::string& address) {
+  const Parsed wanted = parse_address(address);
+  std::string best;
+  int longest = -1;
+  each_address([&](const ifaddrs& each) {
+    const auto own = bytes_of(each.ifa_addr, wanted.family);
+    const auto mask = bytes_of(each.ifa_netmask, wanted.family);
+    if (!own || !mask || (each.ifa_flags & IFF_UP) == 0 || *own == wanted.bytes) return;
+    int length = 0;
+    for (std::size_t i = 0; i < wanted.size; ++i) {
+      if (((*own)[i] & (*mask)[i]) != (wanted.bytes[i] & (*mask)[i])) return;
+      length += std::popcount((*mask)[i]);
+    }
+    if (length <= longest) return;
+    longest = length;
+    best = each.ifa_name;
+  });
+  return best;
+}
+
+std::string interface_with(const std::string& address) {
+  const Parsed wanted = parse_address(address);
+  std::string found;
+  each_address([&](const ifaddrs& each) {
+    if (bytes_of(each.ifa_addr, wanted.family) == wanted.bytes) found = each.ifa_name;
+  });
+  return found.substr(0, found.find(':')); // without a label
+}
+
+bool has_address(const std::string& address) {
+  return !interface_with(address).empty();
+}
+
+Vip::Vip(EventLoop& loop, VipSettings settings, std::function<void()> changed)
+    : loop_(loop), settings_(std::move(settings)), changed_(std::move(changed)), holder_(loop),
+      announcer_(loop) {
+  renewal_.set(loop_, [this] { state_ == State::Free ? begin() : renew(); });
+  look_.set(loop_, [this] { look(); });
+  announcement_.set(loop_, [this] { announce(); });
+  too_long_.set(loop_, [this] { holder_.stop(); });
+  if (has_address(settings_.delegate_ip)) remove_stale();
+}
+
+void Vip::remove_stale() {
+  const auto commands =
+      vip_commands(settings_, {interface_for(settings_.delegate_ip), is_privileged()});
+  if (!commands || commands->removal.empty()) return;
+  log::warning("this machine has the virtual IP {} from before: if_down_cmd is run",
+               settings_.delegate_ip);
+  command::Order order;
+  order.line = commands->removal;
+  order.limit = kLeavingByCommand;
+  holder_.run(std::move(order), [](const command::Outcome& outcome) {
+    if (!outcome.ok()) log::warning("if_down_cmd {}", outcome.problem);
+  });
+}
+
+Vip::~Vip() {
+  if (!holder_.running()) return;
+  if (state_ == State::Holding && !commands_.goodbye.empty()) write(commands_.goodbye);
+  holder_.leave();
+}
+
+void Vip::hold(Monotonic until) {
+  until_ = until;
+  if (state_ == State::Free && !renewal_.armed()) begin();
+  if (renewal_due_ && monotonic_now() < until_) renew();
+}
+
+void Vip::begin() {
+  if (monotonic_now() >= until_) return;
+  if (holder_.running()) return renewal_.arm(kAgain); // what was left is being removed
+  auto commands = vip_commands(settings_, {interface_for(settings_.delegate_ip), is_privileged()});
+  std::array<int, 2> ends{};
+  if (!commands || ::pipe2(ends.data(), O_CLOEXEC) != 0) {
+    complain(commands ? std::strerror(errno) : commands.error().one_line());
+    return renewal_.arm(kAgain);
+  }
+  const UniqueFd theirs(ends[0]);
+  pipe_ = UniqueFd(ends[1]);
+  ::fcntl(pipe_.get(), F_SETFL, O_NONBLOCK);
+  commands_ = *std::move(commands);
+  state_ = State::Holding;
+  unread_ = 0;
+  said_.clear();
+  evidence_ = Evidence::None;
+  command::Order order;
+  order.line = commands_.holder;
+  order.input = theirs.get();
+  order.on_line = [this](std::string_view line) {
+    if (line.empty()) return;
+    if (line == kVipIsUp) {
+      if (evidence_ == Evidence::None) evidence_ = Evidence::CommandSucceeded;
+      return;
+    }
+    if (!line.starts_with("Command failed")) said_ = line;
+    if (commands_.leased && state_ == State::Holding) complain(said_);
+  };
+  holder_.run(std::move(order), [this](const command::Outcome& outcome) { ended(outcome); });
+  if (state_ != State::Holding) return; // it was not even started
+  renew();
+  look();
+}
+
+void Vip::renew() {
+  if (state_ != State::Holding) return;
+  renewal_.arm(kRenewal);
+  int waiting = 0;
+  const bool unread = ::ioctl(pipe_.get(), FIONREAD, &waiting) == 0 && waiting > 0;
+  unread_ = unread ? unread_ + 1 : 0;
+  const bool gone =
+      held_ && evidence_ == Evidence::OnInterface && !has_address(settings_.delegate_ip);
+  // Asked just before the write, which is what keeps the address: this process may have been
+  // frozen.
+  renewal_due_ = monotonic_now() >= until_;
+  if (renewal_due_ && (gone || monotonic_now() >= until_ + kOutlives)) return leave();
+  if (renewal_due_) return;
+  // What the holder reads late would set the address when it is somebody else's.
+  if (!unread) write(commands_.renewal);
+  if (unread_ > kMostUnread && commands_.leased) return holder_.stop();
+  if (!gone) return;
+  log::warning("the virtual IP {} was gone from this machine and is set again",
+               settings_.delegate_ip);
+  set_held(false);
+  look();
+}
+
+void Vip::look() {
+  if (state_ == State::Leaving && !holder_.running()) return gone();
+  if (state_ != State::Holding || held_) return;
+  if (has_address(settings_.delegate_ip)) {
+    evidence_ = Evidence::OnInterface;
+  } else if (evidence_ != Evidence::CommandSucceeded) {
+    return look_.arm(kLook);
+  }
+  log::info("this machine has the virtual IP {} now{}", settings_.delegate_ip,
+            evidence_ == Evidence::OnInterface ? ""
+                                               : ", by if_up_cmd; it is on no local interface");
+  if (!commands_.leased)
+    log::info(
+        "if_up_cmd is no \"ip addr add\": if this whole machine is frozen it keeps the virtual IP");
+  announced_ = 0;
+  announce();
+  set_held(true);
+}
+
+// arping runs only if it is configured, or if this process may not send the packets itself.
+void Vip::announce() {
+  if (state_ != State::Holding) return;
+  const auto next = static_cast<std::size_t>(++announced_);
+  if (next < kAnnouncements.size())
+    announcement_.arm(kAnnouncements[next] - kAnnouncements[next - 1]);
+  const std::string device = interface_with(settings_.delegate_ip);
+  // An address that the network routes here needs no announcement of ours.
+  const Status sent = device.empty() ? Status() : announce_address(device, settings_.delegate_ip);
+  if (!sent && commands_.announce.empty() && next == 1)
+    log::warning("the virtual IP could not be announced: {}", sent.error().message);
+  if ((sent && settings_.arping_cmd.empty()) || commands_.announce.empty() || announcer_.running())
+    return;
+  command::Order order;
+  order.line = commands_.announce;
+  order.limit = kAnnouncing;
+  announcer_.run(std::move(order), [this, sent](const command::Outcome& outcome) {
+    const std::string last = outcome.output.substr(0, outcome.output.find('\n'));
+    if (outcome.ok() || last.empty() || state_ != State::Holding) return;
+    if (sent) return log::warning("arping_cmd failed: {}", last);
+    log::warning("the virtual IP could not be announced: {}, and arping failed: {}",
+                 sent.error().message, last);
+  });
+}
+
+void Vip::release(std::function<void()> done) {
+  until_ = {};
+  released_ = std::move(done);
+  if (state_ == State::Holding) leave();
+  if (state_ != State::Free) return;
+  renewal_.disarm();
+  // A holder that was killed has left the address to expire.
+  if (commands_.leased && !holder_.running() && has_address(settings_.delegate_ip)) {
+    state_ = State::Leaving;
+    left_ = monotonic_now();
+    return look_.arm(kLook);
+  }
+  if (released_ != nullptr) loop_.defer([then = std::exchange(released_, nullptr)] { then(); });
+}
+
+void Vip::leave() {
+  state_ = State::Leaving;
+  if (!commands_.goodbye.empty()) write(commands_.goodbye);
+  pipe_.reset();
+  renewal_.disarm();
+  look_.disarm();
+  announcement_.disarm();
+  announcer_.stop();
+  too_long_.arm(commands_.leased ? kLeaving : kLeavingByCommand);
+}
+
+void Vip::ended(const command::Outcome& outcome) {
+  pipe_.reset();
+  too_long_.disarm();
+  look_.disarm();
+  if (state_ == State::Leaving) {
+    left_ = monotonic_now();
+    return gone();
+  }
+  state_ = State::Free;
+  complain(said_.empty() ? "the command that holds it " + outcome.problem : said_);
+  set_held(false);
+  renewal_.arm(kAgain);
+}
+
+// Somebody else may be told only when the kernel does not have it any more either.
+void Vip::gone() {
+  const bool still = has_address(settings_.delegate_ip);
+  if (still && monotonic_now() - left_ < kOutlives) return look_.arm(kLook);
+  state_ = State::Free;
+  if (still)
+    log::warning("this machine still has the virtual IP {}, though it was to be given up: {}",
+                 settings_.delegate_ip, said_);
+  if (!still && held_)
+    log::info("this machine has given up the virtual IP {}", settings_.delegate_ip);
+  set_held(false);
+  if (until_ > monotonic_now()) renewal_.arm(Milliseconds{0});
+  if (const auto then = std::exchange(released_, nullptr)) then();
+}
+
+bool Vip::is_unable() const {
+  return !held_ && failures_ > kMostFailures && monotonic_now() - failed_at_ < kUnable;
+}
+
+void Vip::complain(const std::string& problem) {
+  if (!held_) ++failures_;
+  failed_at_ = monotonic_now();
+  if (complaints_.happened(monotonic_now()))
+    log::warning("the virtual IP {} cannot be set: {}", settings_.delegate_ip, problem);
+}
+
+bool Vip::write(const std::string& line) {
+  return ::write(pipe_.get(), line.data(), line.size()) == static_cast<ssize_t>(line.size());
+}
+
+void Vip::set_held(bool held) {
+  if (held) failures_ = 0;
+  if (std::exchange(held_, held) != held && changed_ != nullptr) changed_();
+}
+
+} // namespace weir::watchdog

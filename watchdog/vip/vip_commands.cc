@@ -1,0 +1,163 @@
+#include "watchdog/vip/vip_commands.h"
+
+#include <arpa/inet.h>
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <optional>
+#include <vector>
+
+#include "common/base/sqlstate.h"
+#include "common/command/placeholders.h"
+
+namespace weir::watchdog {
+namespace {
+
+constexpr std::string_view kPlace = "$_IP_$";
+constexpr std::string_view kLease = "valid_lft 2 preferred_lft 2";
+constexpr std::string_view kBlank = " \t";
+
+std::string put_address(std::string command, const std::string& address) {
+  for (std::size_t at = command.find(kPlace); at != std::string::npos;
+       at = command.find(kPlace, at + address.size())) {
+    command.replace(at, kPlace.size(), address);
+  }
+  return command;
+}
+
+// Programs are looked for in FOLDER first, which is where Pgpool-II has them, and then where
+// systems differ.
+std::string with_path(const std::string& folder, const std::string& command) {
+  return fmt::format("PATH={}:$PATH:/usr/sbin:/usr/bin:/sbin:/bin\n{}", command::quoted(folder),
+                     command);
+}
+
+std::vector<std::string> words_of(std::string_view text) {
+  std::vector<std::string> words;
+  for (std::size_t begin = text.find_first_not_of(kBlank); begin != std::string_view::npos;
+       begin = text.find_first_not_of(kBlank, begin)) {
+    const std::size_t end = std::min(text.find_first_of(kBlank, begin), text.size());
+    words.emplace_back(text.substr(begin, end - begin));
+    begin = end;
+  }
+  return words;
+}
+
+bool is_program(const std::string& word, std::string_view name) {
+  return word == name || word.ends_with(fmt::format("/{}", name));
+}
+
+// "[sudo] ip addr add ADDRESS[/N] dev DEVICE ...", with nothing in it that only a shell
+// understands.
+struct IpAddress {
+  std::string program; // with sudo, if that was there
+  std::string target;  // ADDRESS/N dev DEVICE
+  std::string more;    // label and the like
+};
+
+std::optional<IpAddress> read_ip(const std::string& command, const std::string& address,
+                                 bool adding) {
+  if (command.find_first_of("|&;<>()$`\\\"'*?[]#~%!{}\n") != std::string::npos) return std::nullopt;
+  const std::vector<std::string> words = words_of(command);
+  std::size_t at = 0;
+  IpAddress read;
+  if (at < words.size() && is_program(words[at], "sudo")) read.program = words[at++] + " ";
+  if (at + 5 >= words.size() || !is_program(words[at], "ip")) return std::nullopt;
+  read.program += words[at++];
+  if (words[at] != "addr" && words[at] != "address" && words[at] != "a") return std::nullopt;
+  const std::string& deed = words[++at];
+  if (adding ? deed != "add" && deed != "replace" : deed != "del" && deed != "delete")
+    return std::nullopt;
+  const std::string& target = words[++at];
+  if (target != address && !target.starts_with(address + "/")) return std::nullopt;
+  if (words[++at] != "dev") return std::nullopt;
+  read.target = target + " dev " + words[++at];
+  for (++at; at < words.size(); ++at) {
+    if (words[at].ends_with("_lft")) return std::nullopt; // they have thought of it themselves
+    read.more += " " + words[at];
+  }
+  return read;
+}
+
+VipCommands lease(const IpAddress& address, const std::string& folder) {
+  VipCommands commands;
+  commands.leased = true;
+  // A service manager may signal every process. SIGTERM stays, because it reports our death.
+  commands.holder = with_path(folder, "trap '' HUP INT QUIT USR1 USR2\nexec " + address.program +
+                                          " -force -batch -");
+  commands.renewal = fmt::format("addr replace {}{} {}\n", address.target, address.more, kLease);
+  commands.goodbye = fmt::format("addr del {}\n", address.target);
+  return commands;
+}
+
+// The guard outlives this process: the signal that tells of its end does not stop it. Neither does
+// a signal to every process of the service, which only interrupts the wait for a renewal.
+VipCommands guard(const std::string& up, const std::string& down, const std::string& folder) {
+  VipCommands commands;
+  const std::string line = fmt::format("trap : HUP INT QUIT TERM USR1 USR2\n{}\ncode=$?\n"
+                                       "[ $code != 0 ] || (printf '\\n%s\\n' '{}')\n"
+                                       "while [ $code = 0 ]; do\n"
+                                       "line=$(timeout 2 head -n 1)\n"
+                                       "[ $? -gt 128 ] || [ \"$line\" = held ] || break\n"
+                                       "done 2>/dev/null\n"
+                                       "{{ {}\n}} >/dev/null 2>&1\nexit $code",
+                                       up, kVipIsUp, down.empty() ? ":" : down);
+  commands.holder = with_path(folder, line);
+  if (!down.empty()) commands.removal = with_path(folder, down);
+  commands.renewal = "held\n";
+  return commands;
+}
+
+std::string announcement(const VipSettings& settings, const std::string& device,
+                         std::string_view sudo) {
+  if (!settings.arping_cmd.empty())
+    return with_path(settings.arping_path, put_address(settings.arping_cmd, settings.delegate_ip));
+  if (device.empty() || settings.delegate_ip.find(':') != std::string::npos) return {};
+  // Some heed only requests, some only replies.
+  return with_path(
+      settings.arping_path,
+      fmt::format("{0}arping -q -c 1 -w 1 -U -I {1} {2} && {0}arping -q -c 1 -w 1 -A -I {1} {2}",
+                  sudo, device, settings.delegate_ip));
+}
+
+} // namespace
+
+Result<VipCommands> vip_commands(const VipSettings& settings, const VipPlace& place) {
+  std::array<unsigned char, 16> ignored{};
+  const bool four = inet_pton(AF_INET, settings.delegate_ip.c_str(), ignored.data()) == 1;
+  if (!four && inet_pton(AF_INET6, settings.delegate_ip.c_str(), ignored.data()) != 1) {
+    return fail(make_error(sqlstate::kInvalidParameterValue,
+                           fmt::format("delegate_ip is no address: \"{}\"", settings.delegate_ip)));
+  }
+  const std::string up = put_address(settings.if_up_cmd, settings.delegate_ip);
+  const std::string down = put_address(settings.if_down_cmd, settings.delegate_ip);
+  const std::string_view sudo = place.privileged ? "" : "sudo -n ";
+  std::string device = place.device;
+  VipCommands commands;
+  if (settings.if_up_cmd.empty()) {
+    if (device.empty()) {
+      return fail(make_error(
+          sqlstate::kInvalidParameterValue,
+          fmt::format("no interface of this machine has {} in its network", settings.delegate_ip),
+          "", "Set if_up_cmd and if_down_cmd to commands that name the interface."));
+    }
+    commands = lease({fmt::format("{}ip", sudo),
+                      fmt::format("{}/{} dev {}", settings.delegate_ip, four ? 32 : 128, device),
+                      four ? "" : " nodad"},
+                     settings.if_cmd_path);
+  } else if (auto added = read_ip(up, settings.delegate_ip, true);
+             added &&
+             (settings.if_down_cmd.empty() || read_ip(down, settings.delegate_ip, false))) {
+    if (place.privileged && added->program.find(' ') != std::string::npos)
+      added->program = added->program.substr(added->program.find(' ') + 1);
+    device = added->target.substr(added->target.rfind(' ') + 1);
+    commands = lease(*added, settings.if_cmd_path);
+  } else {
+    commands = guard(up, down, settings.if_cmd_path);
+  }
+  commands.announce = announcement(settings, device, sudo);
+  return commands;
+}
+
+} // namespace weir::watchdog

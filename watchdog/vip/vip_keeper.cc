@@ -1,0 +1,115 @@
+#include "watchdog/vip/vip_keeper.h"
+
+#include "common/base/random.h"
+#include "common/shmem/mapping.h"
+#include "common/shmem/recent_writes.h"
+#include "watchdog/agreement/lease_clock.h"
+#include "watchdog/settings.h"
+
+namespace weir::watchdog {
+namespace {
+
+constexpr Milliseconds kTransactionGrace{200};
+constexpr Milliseconds kLastErrorSent{100};
+// TCP connections survive if the VIP returns to this machine in time.
+constexpr Milliseconds kClientsSurvive{5000};
+constexpr Milliseconds kSuccessorLimit{2000};
+
+// During the grace the VIP returns here, unless another member has it.
+Milliseconds clients_survive(const Participant& participant) {
+  const bool moved = std::ranges::any_of(participant.cluster().members, [&](const auto& one) {
+    return one.first != participant.settings().self && one.second.record.vip.held;
+  });
+  return moved ? kClientsSurvive : kClientsSurvive + participant.settings().times.grace;
+}
+
+} // namespace
+
+VipKeeper::VipKeeper(EventLoop& loop, process::RoleContext& context, Participant& participant,
+                     PrimaryLock::Login login, std::function<void()> changed)
+    : context_(context), participant_(participant), changed_(std::move(changed)),
+      arbiter_(participant.settings().self, participant.settings().agreement.pair,
+               participant.settings().times,
+               1 + static_cast<std::int64_t>(secure_random_u64() >> 2U)),
+      lock_(loop, participant.settings().keys.prefix + context.config->delegate_ip,
+            std::move(login),
+            [this](const LockHeartbeat& heartbeat) {
+              arbiter_.on_heartbeat(heartbeat, lease_clock());
+              changed_();
+            }),
+      escalation_(loop, context.config->wd_escalation_command,
+                  context.config->wd_de_escalation_command, changed_) {
+  if (!context.config->delegate_ip.empty())
+    vip_ = std::make_unique<Vip>(loop, vip_settings(*context.config), changed_);
+  // A restarted member accepts clients on the address that its killed predecessor has left.
+  if (vip_ != nullptr && has_address(context.config->delegate_ip)) held_at_ = lease_clock();
+}
+
+void VipKeeper::update(VipFacts facts) {
+  facts.now = lease_clock();
+  facts.in_use = use_ != Use::Free;
+  arbiter_.update(participant_.cluster(), with_standing(facts, participant_));
+  participant_.claim(arbiter_.claim());
+  lock_.use(arbiter_.lock_node());
+  if (vip_ == nullptr) {
+    escalation_.follow(held());
+    return participant_.use_address(held() || escalation_.pending());
+  }
+  apply();
+  if (held()) {
+    held_at_ = facts.now;
+  } else if (held_at_ != Monotonic{} && facts.now - held_at_ > clients_survive(participant_)) {
+    held_at_ = {};
+    close_clients(Milliseconds::zero());
+  }
+}
+
+void VipKeeper::apply() {
+  if (use_ == Use::Releasing) return;
+  if (arbiter_.holds()) {
+    // Causal reads: the clients that come now may have written through the previous holder.
+    if (use_ != Use::Holding)
+      shmem::RecentWrites::attach(context_.mapping->recent_writes_region())
+          .note_everything(monotonic_milliseconds(monotonic_now()));
+    use_ = Use::Holding;
+    participant_.use_address(true);
+    // Scripts use it to take the address from the other machines, so it comes before if_up_cmd.
+    escalation_.follow(true);
+    if (!escalation_.pending()) vip_->hold(by_monotonic_clock(arbiter_.renew_until()));
+  } else if (use_ == Use::Holding) {
+    use_ = Use::Releasing;
+    vip_->release([this] {
+      use_ = Use::DeEscalating;
+      escalation_.follow(false);
+      changed_();
+    });
+  } else if (use_ == Use::DeEscalating && !escalation_.pending()) {
+    // Only now may a successor start, or this command could undo what the successor has set up.
+    use_ = Use::Free;
+    participant_.use_address(false);
+  }
+}
+
+bool VipKeeper::drain() {
+  if (held_at_ == Monotonic{}) return true;
+  if (drained_at_ == Monotonic{}) {
+    drained_at_ = lease_clock() + kTransactionGrace + kLastErrorSent;
+    close_clients(kTransactionGrace);
+  }
+  return lease_clock() >= drained_at_;
+}
+
+bool VipKeeper::awaits_successor() {
+  if (!participant_.settings().agreement.pair) return false;
+  if (leaves_at_ == Monotonic{}) leaves_at_ = lease_clock() + kSuccessorLimit;
+  const Member* peer = participant_.cluster().member(1 - participant_.settings().self);
+  return peer != nullptr && participant_.has_quorum() && peer->record.pair && peer->record.stands &&
+         !peer->record.vip.held && lease_clock() < leaves_at_;
+}
+
+void VipKeeper::close_clients(Milliseconds grace) {
+  context_.mapping->watchdog().vip_closes_at_ms = monotonic_milliseconds(monotonic_now() + grace);
+  context_.wake_children();
+}
+
+} // namespace weir::watchdog

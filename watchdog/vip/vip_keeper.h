@@ -1,0 +1,51 @@
+// Carries out what VipArbiter decides: the lock session, the address, the escalation commands, and
+// closing the clients that were connected to the address when it moves.
+#pragma once
+
+#include <functional>
+#include <memory>
+
+#include "common/process/role_context.h"
+#include "watchdog/vip/escalation.h"
+#include "watchdog/vip/primary_lock.h"
+#include "watchdog/vip/vip.h"
+
+namespace weir::watchdog {
+
+class VipKeeper {
+public:
+  // `changed` asks for another call of update().
+  VipKeeper(EventLoop& loop, process::RoleContext& context, Participant& participant,
+            PrimaryLock::Login login, std::function<void()> changed);
+
+  // `facts` needs only `primary`, `fit` and `store_down`.
+  void update(VipFacts facts);
+
+  // Before a planned handover: closes the VIP's clients while they can still be told. Call it
+  // repeatedly; it returns true when they are gone.
+  bool drain();
+  // After a handover in a pair. The successor needs this member's etcd until it has the VIP.
+  bool awaits_successor();
+
+  // Without delegate_ip: this member would hold the VIP.
+  bool held() const { return vip_ != nullptr ? vip_->held() : arbiter_.holds(); }
+  bool is_unable() const { return vip_ != nullptr && vip_->is_unable(); }
+
+private:
+  void apply();
+  void close_clients(Milliseconds grace);
+
+  process::RoleContext& context_;
+  Participant& participant_;
+  const std::function<void()> changed_;
+  VipArbiter arbiter_;
+  PrimaryLock lock_;
+  std::unique_ptr<Vip> vip_; // null without delegate_ip
+  Escalation escalation_;
+  enum class Use : std::uint8_t { Free, Holding, Releasing, DeEscalating } use_ = Use::Free;
+  Monotonic held_at_{}; // last seen on this machine; {}: it has no clients
+  Monotonic drained_at_{};
+  Monotonic leaves_at_{};
+};
+
+} // namespace weir::watchdog
