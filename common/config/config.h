@@ -24,6 +24,7 @@ struct BackendConfig {
   std::int64_t promote_priority = 1; // 0: it is never promoted without being named
   bool allow_to_failover = true;
   bool always_primary = false;
+  bool discovered = false;                // found by backend_discovery, and not in the file
   std::int64_t connect_timeout = 10000;   // ms
   std::int64_t health_check_period = 0;   // s
   std::int64_t health_check_timeout = 20; // s
