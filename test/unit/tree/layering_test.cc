@@ -94,7 +94,7 @@ const std::map<std::string, Rule>& rules() {
        {{"common/base", "common/wire", "common/config", "common/shmem", "common/ledger",
          "common/process", "common/auth", "common/security", "common/admin", "parser", "lb",
          "lb/catalog"},
-        {},
+        {"common/pgclient/service_login.h"},
         {"boost/", "event2/", "fmt/", "openssl/", "bsd/"}}},
       {"health",
        {{"common/base", "common/config", "common/shmem", "common/ledger", "common/process",
@@ -145,7 +145,7 @@ const std::map<std::string, Rule>& rules() {
          "watchdog/watchdog_main.h", "watchdog/settings.h", "watchdog/witness.h",
          "common/admin/show_failover.h", "common/admin/show_version.h", "common/auth/ip_network.h",
          "lb/catalog/catalog_query.h"},
-        {"CLI/", "openssl/crypto.h", "libpq-fe.h", "fmt/", "bsd/"}}},
+        {"CLI/", "openssl/crypto.h", "libpq-fe.h", "event2/", "fmt/", "bsd/"}}},
   };
   static const auto all = with_subfolders(table);
   return all;
