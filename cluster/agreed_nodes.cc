@@ -14,7 +14,7 @@ using shmem::NodeStatus;
 using shmem::NodeWish;
 
 bool detached(const Node& node) {
-  return node.admin == NodeAdmin::Detached && !node.fenced;
+  return node.admin == NodeAdmin::Detached;
 }
 
 } // namespace
@@ -41,8 +41,8 @@ std::vector<NodeOrder> orders(const shmem::NodeView& view, const AgreedNodes* be
          (*before)[index].detached == is.detached))
       continue;
     if (is.detached && !detached(node)) made.push_back({NodeOrder::Kind::Detach, id});
-    if (is.fenced && !is.detached && !node.fenced) made.push_back({NodeOrder::Kind::Fence, id});
-    if (!is.fenced && !is.detached && node.fenced) made.push_back({NodeOrder::Kind::Release, id});
+    if (is.fenced && !is.detached && !node.fenced()) made.push_back({NodeOrder::Kind::Fence, id});
+    if (!is.fenced && !is.detached && node.fenced()) made.push_back({NodeOrder::Kind::Release, id});
     if (!is.fenced && !is.detached && detached(node)) made.push_back({NodeOrder::Kind::Attach, id});
   }
   return made;
@@ -60,8 +60,8 @@ std::optional<NodeProposal> proposal(const shmem::NodeView& view, const AgreedNo
     if (detached(node) && !is.detached) return NodeProposal{NodeWish::Detach, id, -1};
     if (!detached(node) && is.detached) return NodeProposal{NodeWish::Attach, id, -1};
     if (!leads || primary < 0) continue;
-    if (node.fenced && !is.fenced) return NodeProposal{NodeWish::Fence, id, -1};
-    if (!node.fenced && is.fenced && node.status == NodeStatus::Up &&
+    if (node.fenced() && !is.fenced) return NodeProposal{NodeWish::Fence, id, -1};
+    if (!node.fenced() && is.fenced && node.status == NodeStatus::Up &&
         node.role == NodeRole::Standby)
       return NodeProposal{NodeWish::Release, id, -1};
   }

@@ -23,7 +23,7 @@ int choose_by_client_roles(const shmem::NodeView& old, const shmem::NodeView& vi
   const std::span nodes(view.nodes.data(), static_cast<std::size_t>(view.count));
   const auto has_role = [&](int id, shmem::NodeRole role) {
     const shmem::Node& node = view.nodes.at(static_cast<std::size_t>(id));
-    return node.usable() && !node.overtaken && node.role == role;
+    return node.usable() && !node.overtaken() && node.role == role;
   };
   const auto first = [&](shmem::NodeRole role) {
     if (incumbent.node >= 0 && has_role(incumbent.node, role)) return incumbent.node;
@@ -56,7 +56,8 @@ void mark_replaced_primary(shmem::NodeView& view, const std::vector<shmem::Obser
   if (!replaced) return;
   const auto former = static_cast<std::size_t>(incumbent.node);
   shmem::Node& node = view.nodes.at(former);
-  if (seen.at(former).in_recovery != 1 && !node.always_primary) node.overtaken = true;
+  if (seen.at(former).in_recovery != 1 && !node.always_primary)
+    node.exclusion = shmem::Exclusion::Overtaken;
 }
 
 } // namespace weir::cluster

@@ -55,7 +55,7 @@ void Consent::take() {
   if (std::exchange(led_, may_lead()) && !led_ && taken_) {
     for (int id = 0; id < nodes_.view().count; ++id)
       taken_->at(static_cast<std::size_t>(id)).fenced =
-          nodes_.view().nodes.at(static_cast<std::size_t>(id)).fenced;
+          nodes_.view().nodes.at(static_cast<std::size_t>(id)).fenced();
     taken_serial_ = -1;
   }
   if (taken_ && taken_serial_ == word_.serial) return;

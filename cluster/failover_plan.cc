@@ -102,7 +102,7 @@ std::optional<FailoverPlan> doubt_of_record(const shmem::NodeView& view,
         fmt::format("node {} has never answered at the address that it has now", facts.lost));
   for (int id = 0; id < view.count; ++id) {
     const Node& node = at(view.nodes, id);
-    if (!node.fenced && at(observations, id).timeline > facts.stored->timeline)
+    if (!node.fenced() && at(observations, id).timeline > facts.stored->timeline)
       return nothing(
           fmt::format("node {} has followed a later primary than node {}", id, facts.lost));
     if (facts.stored->synchronous && node.status != NodeStatus::Up &&
@@ -141,8 +141,8 @@ std::optional<FailoverPlan> find_candidates(const shmem::NodeView& view,
       continue;
     const Standby standby{id, seen(id).timeline, seen(id).lsn, priority_of(policy, id)};
     const bool excluded =
-        contains(facts.excluded, id) || standby.priority == 0 || node(id).stands_still;
-    if (node(id).stands_still && node(id).usable()) stopped = id;
+        contains(facts.excluded, id) || standby.priority == 0 || node(id).not_following();
+    if (node(id).not_following() && node(id).usable()) stopped = id;
     barred = barred || (standby.priority == 0 && node(id).usable());
     if (excluded || node(id).admin != NodeAdmin::Ready || node(id).status != NodeStatus::Up) {
       // Who is in doubt may be the best, and a verdict comes soon.
@@ -288,7 +288,7 @@ int successor(const shmem::NodeView& view, const std::vector<Observation>& obser
   for (int id = 0; id < view.count; ++id) {
     const Node& node = view.nodes.at(static_cast<std::size_t>(id));
     if (!node.usable() || node.role != NodeRole::Standby || !node.allow_to_failover ||
-        node.stands_still)
+        node.not_following())
       continue;
     const Observation& seen = observations.at(static_cast<std::size_t>(id));
     const Standby standby{id, seen.timeline, seen.lsn, priority_of(policy, id)};
@@ -322,9 +322,9 @@ std::vector<int> left_behind(const shmem::NodeView& view,
       view.primary >= 0 ? observations.at(static_cast<std::size_t>(view.primary)).timeline : 0;
   for (int id = 0; id < view.count; ++id) {
     const Node& node = view.nodes.at(static_cast<std::size_t>(id));
-    const bool ours = node.admin == NodeAdmin::Ready || node.fenced;
+    const bool ours = node.admin == NodeAdmin::Ready || node.fenced();
     const Observation& seen = observations.at(static_cast<std::size_t>(id));
-    const bool behind = seen.timeline < timeline && (seen.timeline != 0 || node.stands_still);
+    const bool behind = seen.timeline < timeline && (seen.timeline != 0 || node.not_following());
     if (ours && node.status == NodeStatus::Up && node.role == NodeRole::Standby && behind)
       found.push_back(id);
   }
@@ -339,9 +339,9 @@ bool may_rejoin(const shmem::NodeView& view, int id, const std::vector<Observati
   // Where the timeline is hidden, the WAL positions decide (standby_progress.h).
   const bool follows = seen.timeline != 0
                            ? seen.streams && seen.timeline == timeline
-                           : (seen.lsn != 0 || seen.failed_queries > 0) && !node.stands_still;
-  return node.fenced && node.admin == NodeAdmin::Detached && node.status == NodeStatus::Up &&
-         node.role == NodeRole::Standby && follows;
+                           : (seen.lsn != 0 || seen.failed_queries > 0) && !node.not_following();
+  return node.fenced() && node.status == NodeStatus::Up && node.role == NodeRole::Standby &&
+         follows;
 }
 
 bool was_chosen_outside(const shmem::NodeView& view, int id, int last,
@@ -351,8 +351,8 @@ bool was_chosen_outside(const shmem::NodeView& view, int id, int last,
   const Observation& former = observations.at(static_cast<std::size_t>(last));
   const bool both_up = chosen.belief == shmem::Belief::Up && former.belief == shmem::Belief::Up;
   const bool follows = former.streams && former.timeline != 0 && former.timeline == chosen.timeline;
-  return view.nodes.at(static_cast<std::size_t>(id)).fenced && both_up && chosen.in_recovery == 0 &&
-         follows;
+  return view.nodes.at(static_cast<std::size_t>(id)).fenced() && both_up &&
+         chosen.in_recovery == 0 && follows;
 }
 
 bool is_unchanged(const shmem::NodeView& view, const std::vector<Observation>& observations,
@@ -362,7 +362,7 @@ bool is_unchanged(const shmem::NodeView& view, const std::vector<Observation>& o
   const Observation& from = observations.at(static_cast<std::size_t>(lost));
   const Observation& to = observations.at(static_cast<std::size_t>(candidate));
   const bool well = from.belief == shmem::Belief::Up && to.belief == shmem::Belief::Up;
-  return well && view.nodes.at(static_cast<std::size_t>(lost)).fenced && from.in_recovery == 0 &&
+  return well && view.nodes.at(static_cast<std::size_t>(lost)).fenced() && from.in_recovery == 0 &&
          to.streams && to.timeline == from.timeline;
 }
 

@@ -28,7 +28,7 @@ bool another_is_usable(const shmem::NodeView& view, int node) {
 
 NodeDecision may_detach(const shmem::NodeView& view, int id, bool streaming, int pid) {
   const shmem::Node& node = view.nodes[static_cast<std::size_t>(id)];
-  if (node.admin == NodeAdmin::Detached) {
+  if (node.detached()) {
     return refuse(fmt::format(
         "invalid degenerate backend request, node id : {} status: [{}] is not valid for failover: it is detached already",
         id, kStatusDown));
@@ -55,7 +55,7 @@ NodeDecision may_promote(const shmem::NodeView& view, int id, bool switchover, b
     return refuse(
         fmt::format("specified node is already primary node, can't promote node id {}", id));
   const shmem::Node& node = view.nodes[static_cast<std::size_t>(id)];
-  const bool fenced_rival = !switchover && node.fenced && node.role == shmem::NodeRole::Primary;
+  const bool fenced_rival = !switchover && node.fenced() && node.role == shmem::NodeRole::Primary;
   if (node.admin != NodeAdmin::Ready && !fenced_rival)
     return refuse(fmt::format("node {} is detached", id));
   if (!switchover) {
@@ -76,7 +76,7 @@ NodeDecision may_promote(const shmem::NodeView& view, int id, bool switchover, b
   const shmem::Node& primary = view.nodes[static_cast<std::size_t>(view.primary)];
   if (!node.usable() || node.role != shmem::NodeRole::Standby)
     return refuse(fmt::format("node {} is no standby that is well", id));
-  if (node.stands_still)
+  if (node.not_following())
     return refuse(fmt::format("node {} does not follow the primary: {}", id, node.reason.view()));
   if (!primary.usable())
     return refuse(
@@ -141,7 +141,7 @@ NodeDecision decide(const shmem::NodeView& view, const shmem::NodeRequest& reque
 bool may_fail_back(const shmem::NodeView& view, int node, bool streams) {
   if (node < 0 || node >= view.count || !streams || view.primary < 0) return false;
   const shmem::Node& it = view.nodes[static_cast<std::size_t>(node)];
-  return it.admin == NodeAdmin::Detached && it.was_away && it.status == shmem::NodeStatus::Up &&
+  return it.detached() && it.was_away && it.status == shmem::NodeStatus::Up &&
          it.role == shmem::NodeRole::Standby;
 }
 

@@ -23,9 +23,9 @@ std::vector<NodeEvents::Seen> NodeEvents::look(const shmem::NodeView& view) {
     Service now = service_[id];
     if (!exists)
       now = Service::Unknown;
-    else if (node.quarantined)
+    else if (node.quarantined())
       continue;
-    else if (node.admin == shmem::NodeAdmin::Detached || node.status == shmem::NodeStatus::Down)
+    else if (node.detached() || node.status == shmem::NodeStatus::Down)
       now = Service::Out;
     else if (node.status == shmem::NodeStatus::Up)
       now = Service::In;

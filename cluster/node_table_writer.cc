@@ -26,9 +26,8 @@ bool same(const shmem::Node& a, const shmem::Node& b) {
          a.weight == b.weight && a.status == b.status && a.admin == b.admin && a.role == b.role &&
          a.role_source == b.role_source && a.always_primary == b.always_primary &&
          a.allow_to_failover == b.allow_to_failover && a.seen_connected == b.seen_connected &&
-         a.frozen == b.frozen && a.saturated == b.saturated && a.quarantined == b.quarantined &&
-         a.was_away == b.was_away && a.holds_place == b.holds_place && a.fenced == b.fenced &&
-         a.overtaken == b.overtaken && a.stands_still == b.stands_still &&
+         a.frozen == b.frozen && a.saturated == b.saturated && a.was_away == b.was_away &&
+         a.holds_place == b.holds_place && a.exclusion == b.exclusion &&
          a.first_xid == b.first_xid && a.detached_by.view() == b.detached_by.view();
 }
 
@@ -83,7 +82,7 @@ std::vector<int> writable_in(const shmem::NodeView& view) {
   std::vector<int> writable;
   for (int id = 0; id < view.count; ++id) {
     const shmem::Node& node = view.nodes[static_cast<std::size_t>(id)];
-    if (node.usable() && node.role == shmem::NodeRole::Primary && !node.overtaken)
+    if (node.usable() && node.role == shmem::NodeRole::Primary && !node.overtaken())
       writable.push_back(id);
   }
   return writable;
@@ -131,7 +130,7 @@ void shut_out_strangers(const shmem::NodeView& old, shmem::NodeView& view,
   int most = 0;
   for (std::size_t id = 0; id < count; ++id) {
     const shmem::Node& node = view.nodes[id];
-    if (observations[id].system == 0 || (node.admin != shmem::NodeAdmin::Ready && !node.fenced))
+    if (observations[id].system == 0 || (node.admin != shmem::NodeAdmin::Ready && !node.fenced()))
       continue;
     const int as_primary = old.nodes[id].role == shmem::NodeRole::Primary ? 6 : 5;
     most = std::max(most, weights[observations[id].system] += node.role == shmem::NodeRole::Primary
@@ -145,7 +144,8 @@ void shut_out_strangers(const shmem::NodeView& old, shmem::NodeView& view,
         node.always_primary)
       continue;
     node.role = shmem::NodeRole::Unknown;
-    node.saturated = node.overtaken = false;
+    node.saturated = false;
+    node.exclusion = shmem::Exclusion::None;
     if (node.status == shmem::NodeStatus::Up) node.status = shmem::NodeStatus::Suspect;
     node.reason.assign(
         "it belongs to another cluster than the other nodes (its system identifier differs)");
@@ -154,8 +154,8 @@ void shut_out_strangers(const shmem::NodeView& old, shmem::NodeView& view,
 
 // What is said of a node that is not used, or not as others are.
 std::string_view reason_of(const shmem::Node& node, const shmem::Observation& seen) {
-  if (node.fenced) return "it is fenced, and is used again when it streams from the primary";
-  if (node.admin == shmem::NodeAdmin::Detached) return "it is detached";
+  if (node.fenced()) return "it is fenced, and is used again when it streams from the primary";
+  if (node.detached()) return "it is detached";
   if (node.admin == shmem::NodeAdmin::Draining)
     return "it will be detached when nobody uses it any more";
   if (node.status == shmem::NodeStatus::Unknown && seen.text.view().empty())
@@ -170,17 +170,17 @@ std::string_view why_not_primary(const shmem::NodeView& view, int id,
   const shmem::Node& node = view.nodes[static_cast<std::size_t>(id)];
   const auto timeline = [&](int of) { return observations[static_cast<std::size_t>(of)].timeline; };
   // The target of a switchover is writable a moment early, and is not fenced.
-  if (view.primary >= 0 && node.fenced && timeline(id) != 0 &&
+  if (view.primary >= 0 && node.fenced() && timeline(id) != 0 &&
       timeline(id) >= timeline(view.primary))
     return "it is writable, but another node is the primary and may have commits that it lacks: "
            "rebuild it, or choose it with pcp_promote_node";
   if (view.primary >= 0) return "it is writable, but another node is the primary";
   constexpr std::string_view kUndecided =
       "it is writable, but another node may be the primary: waiting for the health checks";
-  if (node.fenced && incumbent.awaits_checks) return kUndecided;
-  if (node.overtaken)
+  if (node.fenced() && incumbent.awaits_checks) return kUndecided;
+  if (node.overtaken())
     return "a newer primary was seen, and what was written there is missing here: attach it if it shall be the primary all the same";
-  if (node.fenced)
+  if (node.fenced())
     return "another node was to take its place as the primary, and none has yet: attach it if it shall go on";
   if (node.admin != shmem::NodeAdmin::Ready)
     return "it is detached, and no other node is the primary";
@@ -228,13 +228,11 @@ shmem::NodeView next_view(const shmem::NodeView& old,
     node.seen_connected = before.seen_connected;
     node.admin = before.admin;
     node.detached_by = before.detached_by;
-    node.fenced = before.fenced && node.admin == shmem::NodeAdmin::Detached;
     node.status = status_of(seen.belief);
     node.saturated = seen.saturated;
     const bool down = node.status == shmem::NodeStatus::Down;
-    node.quarantined = down && !node.allow_to_failover;
     node.frozen = down && seen.answer == shmem::Answer::Silent;
-    node.was_away = node.admin == shmem::NodeAdmin::Detached && (before.was_away || down);
+    node.was_away = node.detached() && (before.was_away || down);
     node.reason.assign(reason_of(node, seen));
     const bool known =
         clustering == Clustering::Streaming && (roles_known || by_clients) && seen.in_recovery >= 0;
@@ -243,7 +241,7 @@ shmem::NodeView next_view(const shmem::NodeView& old,
     } else if (!by_clients && before.role_source == shmem::RoleSource::HealthCheck) {
       node.role = before.role;
     }
-    node.overtaken = before.overtaken && seen.in_recovery != 1;
+    if (before.overtaken() && seen.in_recovery != 1) node.exclusion = shmem::Exclusion::Overtaken;
     node.changed_at = before.changed_at;
   }
   const bool by_place = clustering != Clustering::Streaming || (!roles_known && !by_clients);
@@ -268,14 +266,14 @@ shmem::NodeView next_view(const shmem::NodeView& old,
                                                            : shmem::NodeRole::Unknown);
     const bool is_assumed = node.holds_place && node.role_source == shmem::RoleSource::Unreported;
     if (node.always_primary || is_assumed) node.role = shmem::NodeRole::Primary;
-    if (node.fenced && view.primary < 0)
+    if (node.fenced() && view.primary < 0)
       node.reason.assign("another node was to take its place as the primary, and none has yet");
     const bool is_alias =
         !by_place && view.primary >= 0 && id != view.primary && node.usable() &&
         node.role == shmem::NodeRole::Primary &&
         is_same_server(observations[index], observations[static_cast<std::size_t>(view.primary)]);
     if (is_alias) {
-      node.overtaken = false;
+      node.exclusion = shmem::Exclusion::None;
       node.reason.assign(
           "it leads to the same server as the primary, and gets reads when it leads to a standby");
     }
@@ -284,11 +282,11 @@ shmem::NodeView next_view(const shmem::NodeView& old,
         node.status == shmem::NodeStatus::Up) {
       const std::uint32_t newest =
           view.primary >= 0 ? observations[static_cast<std::size_t>(view.primary)].timeline : 0;
-      node.overtaken =
-          node.overtaken || (observations[index].timeline != 0 && newest != 0 &&
-                             observations[index].system ==
-                                 observations[static_cast<std::size_t>(view.primary)].system &&
-                             observations[index].timeline < newest);
+      if (observations[index].timeline != 0 && newest != 0 &&
+          observations[index].system ==
+              observations[static_cast<std::size_t>(view.primary)].system &&
+          observations[index].timeline < newest)
+        node.exclusion = shmem::Exclusion::Overtaken;
       node.status = shmem::NodeStatus::Suspect;
       node.saturated = false; // nobody is served there
       node.reason.assign(why_not_primary(view, id, observations, contested, incumbent));
@@ -328,7 +326,7 @@ bool NodeTableWriter::update(const config::Config& config) {
   }
   for (const auto& [id, note] : notes_) {
     shmem::Node& node = next->nodes.at(static_cast<std::size_t>(id));
-    if (id < next->count && node.admin == shmem::NodeAdmin::Detached) node.reason.assign(note);
+    if (id < next->count && node.detached()) node.reason.assign(note);
   }
   bool changed = std::exchange(admin_changed_, false) || next->count != view_.count ||
                  next->primary != view_.primary;
@@ -392,7 +390,7 @@ void NodeTableWriter::mark_overtaken(const std::vector<shmem::Observation>& obse
   for (std::size_t id = 0; id < count; ++id) {
     const shmem::Observation& seen = observations[id];
     if (is_known(id) && seen.in_recovery == 0 && seen.system == newest_.system &&
-        seen.timeline < newest_.number && !view_.nodes[id].overtaken)
+        seen.timeline < newest_.number && !view_.nodes[id].overtaken())
       overtaken(static_cast<int>(id));
   }
 }
@@ -432,13 +430,12 @@ void NodeTableWriter::log_changes(const shmem::NodeView& old) const {
 void NodeTableWriter::set_admin(int node, shmem::NodeAdmin admin, std::string_view by) {
   if (node < 0 || node >= view_.count) return;
   shmem::Node& it = view_.nodes[static_cast<std::size_t>(node)];
-  const bool readmits = it.overtaken && admin == shmem::NodeAdmin::Ready && !by.empty();
+  const bool readmits = it.overtaken() && admin == shmem::NodeAdmin::Ready && !by.empty();
   if (readmits) newest_ = {};
   // what was overtaken can be detached by an operator too: then it stays so
-  if (it.admin == admin && !it.fenced && !readmits) return;
+  if (it.admin == admin && !readmits) return;
   it.admin = admin;
-  it.fenced = false;
-  it.overtaken = it.overtaken && !readmits;
+  if (readmits) it.exclusion = shmem::Exclusion::None;
   if (admin == shmem::NodeAdmin::Ready) notes_.erase(node);
   if (admin == shmem::NodeAdmin::Ready)
     it.detached_by.assign({});
@@ -459,20 +456,19 @@ void NodeTableWriter::hold(bool held) {
 }
 
 void NodeTableWriter::fence(int node, std::string_view by) {
-  if (node < 0 || node >= view_.count ||
-      view_.nodes[static_cast<std::size_t>(node)].admin == shmem::NodeAdmin::Detached)
+  if (node < 0 || node >= view_.count || view_.nodes[static_cast<std::size_t>(node)].detached())
     return;
-  set_admin(node, shmem::NodeAdmin::Detached, by);
-  view_.nodes[static_cast<std::size_t>(node)].fenced = true;
+  set_admin(node, shmem::NodeAdmin::Fenced, by);
 }
 
 void NodeTableWriter::overtaken(int node) {
   if (node < 0 || node >= view_.count) return;
-  view_.nodes[static_cast<std::size_t>(node)].overtaken = admin_changed_ = true;
+  view_.at(node).exclusion = shmem::Exclusion::Overtaken;
+  admin_changed_ = true;
 }
 
 void NodeTableWriter::release(int node) {
-  if (node >= 0 && node < view_.count && view_.nodes[static_cast<std::size_t>(node)].fenced)
+  if (node >= 0 && node < view_.count && view_.nodes[static_cast<std::size_t>(node)].fenced())
     set_admin(node, shmem::NodeAdmin::Ready, {});
 }
 

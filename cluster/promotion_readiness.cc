@@ -30,7 +30,8 @@ std::string obstacle_of(int id, const shmem::NodeView& view,
   if (node.role != shmem::NodeRole::Standby) return "is not known to be a standby";
   if (index < policy.priorities.size() && policy.priorities[index] == 0) return "has priority 0";
   if (const auto error = facts.errors.find(id); error != facts.errors.end()) return error->second;
-  if (node.stands_still || had_stopped(standby, primary)) return "does not stream from the primary";
+  if (node.not_following() || had_stopped(standby, primary))
+    return "does not stream from the primary";
   if (policy.max_lag > 0 && primary.lsn > standby.lsn + policy.max_lag)
     return "lags by more than promote_max_lag";
   return {};
@@ -56,7 +57,7 @@ std::string promotion_obstacle(const shmem::NodeView& view,
     // A failover waits for the position of every standby that is up, because it may be the best.
     const shmem::Observation& standby = seen.at(static_cast<std::size_t>(id));
     const bool awaited =
-        at(id).usable() && at(id).role == shmem::NodeRole::Standby && !at(id).stands_still;
+        at(id).usable() && at(id).role == shmem::NodeRole::Standby && !at(id).not_following();
     if (awaited && facts.now_ms - standby.asked_at_ms > kStaleCheckMs)
       return fmt::format("the WAL position of node {} is unknown: {}", id, standby.text.view());
     has_candidate = has_candidate || obstacle.empty();

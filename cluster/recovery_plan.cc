@@ -145,7 +145,7 @@ RecoveryLook look_at_recovery(RecoveryState state, const RecoveryOrder& order,
     return failed("the configuration has another server there now");
   const bool fresh = state == RecoveryState::Waiting && seen.asked_at_ms > waiting_since_ms &&
                      seen.belief == shmem::Belief::Up;
-  if (fresh && seen.in_recovery == 1 && !node.stands_still &&
+  if (fresh && seen.in_recovery == 1 && !node.not_following() &&
       (seen.streams || seen.replication_state.view() == "streaming"))
     return {RecoveryVerdict::Done, {}};
   if (node.admin == shmem::NodeAdmin::Ready) return failed("the node was attached meanwhile");

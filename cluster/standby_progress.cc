@@ -137,9 +137,13 @@ void StandbyProgress::apply(shmem::NodeView& view, const std::vector<Observation
     const State state = standbys_.at(id).state;
     // Without a primary a standby can prove nothing, and serves reads unless another has more.
     const bool excused = state == State::Unproven && primary_is_lost && seen[id].lsn >= newest_lsn;
-    node.stands_still = node.role == shmem::NodeRole::Standby && !reason(state).empty() && !excused;
+    if (node.role == shmem::NodeRole::Standby && !reason(state).empty() && !excused) {
+      node.exclusion = shmem::Exclusion::NotFollowing;
+    } else if (node.not_following()) {
+      node.exclusion = shmem::Exclusion::None;
+    }
     // A check that fails altogether is the cause, and keeps its own reason.
-    if (node.stands_still && node.usable() && seen[id].answer == shmem::Answer::Ok)
+    if (node.not_following() && node.usable() && seen[id].answer == shmem::Answer::Ok)
       node.reason.assign(reason(state));
   }
 }

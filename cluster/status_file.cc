@@ -99,9 +99,7 @@ std::string status_text(const shmem::NodeView& view) {
   const auto used = [](const shmem::Node& node) {
     return node.status != shmem::NodeStatus::Unused;
   };
-  const auto detached = [](const shmem::Node& node) {
-    return node.admin == shmem::NodeAdmin::Detached;
-  };
+  const auto detached = [](const shmem::Node& node) { return node.detached(); };
   const auto* const end = view.nodes.begin() + std::clamp<int>(view.count, 0, shmem::kMaxNodes);
   const bool any_left = std::any_of(view.nodes.begin(), end, [&](const shmem::Node& node) {
     return used(node) && !detached(node);
@@ -112,8 +110,8 @@ std::string status_text(const shmem::NodeView& view) {
   std::string outdated;
   for (const auto* node = view.nodes.begin(); node != end; ++node) {
     lines += !used(*node) ? "unused\n" : detached(*node) && any_left ? "down\n" : "up\n";
-    if (detached(*node) && node->fenced) fenced += fmt::format(" {}", node - view.nodes.begin());
-    if (node->overtaken) outdated += fmt::format(" {}", node - view.nodes.begin());
+    if (node->fenced()) fenced += fmt::format(" {}", node - view.nodes.begin());
+    if (node->overtaken()) outdated += fmt::format(" {}", node - view.nodes.begin());
     servers +=
         ' ' + (used(*node) ? server_of(node->hostname.view(), node->port) : std::string("-"));
   }

@@ -15,7 +15,7 @@ void StoredState::restore(const config::Config& config, bool discard) {
   if (discard) return save();
   for (const int id : fenced_in(text, config.backends)) nodes_.fence(id, file_.path());
   for (const int id : detached_in(text, config.backends)) {
-    if (!nodes_.view().nodes.at(static_cast<std::size_t>(id)).fenced)
+    if (!nodes_.view().nodes.at(static_cast<std::size_t>(id)).fenced())
       nodes_.set_admin(id, shmem::NodeAdmin::Detached, file_.path());
   }
   for (const int id : outdated_in(text, config.backends)) nodes_.overtaken(id);

@@ -16,7 +16,7 @@ namespace weir::monitor {
 namespace {
 
 std::string_view node_status(const shmem::Node& node) {
-  if (node.admin == shmem::NodeAdmin::Detached) return "detached";
+  if (node.detached()) return "detached";
   if (node.admin == shmem::NodeAdmin::Draining) return "draining";
   switch (node.status) {
   case shmem::NodeStatus::Up: return "up";
@@ -137,7 +137,7 @@ void SnapshotReader::add_nodes(Snapshot& snapshot) {
     shmem::CheckCounts checks;
     mapping_.observations().read_checks(id, checks);
     state.failed_checks = checks.failed;
-    state.not_following = node.stands_still;
+    state.not_following = node.not_following();
     if (shmem::Observation seen; mapping_.observations().read(id, seen))
       state.failed_queries = seen.failed_queries;
   }

@@ -77,7 +77,7 @@ private:
   std::string pid_file() const;
 
   std::shared_ptr<const config::Config> config_;
-  ServiceCredentials credentials_;
+  security::ServiceCredentials credentials_;
   std::int64_t descriptor_limit_ = 0;
   int ready_pipe_;
   EventLoop loop_;

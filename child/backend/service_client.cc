@@ -19,7 +19,7 @@ int service_node(const Cluster& cluster, ledger::ServiceUse use) {
   if (use == ledger::ServiceUse::Login) return cluster.login_node();
   const shmem::NodeView& view = cluster.nodes();
   for (int id = 0; view.primary < 0 && id < view.count; ++id) {
-    if (cluster.node_accepts(id) && !view.nodes[static_cast<std::size_t>(id)].stands_still)
+    if (cluster.node_accepts(id) && !view.nodes[static_cast<std::size_t>(id)].not_following())
       return id;
   }
   return view.primary;

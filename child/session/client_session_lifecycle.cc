@@ -380,7 +380,7 @@ const Backend* ClientSession::linked() const {
 bool ClientSession::works_on_primary() const {
   const auto works = [this](Backend& one) {
     const bool primary =
-        client_.nodes().primary >= 0 ? client_.is_primary(one) : client_.node(one.node()).fenced;
+        client_.nodes().primary >= 0 ? client_.is_primary(one) : client_.node(one.node()).fenced();
     return primary && (one.status != 'I' || is_in_use(one));
   };
   return !identity().is_replication() && !client_.direct &&

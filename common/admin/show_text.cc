@@ -29,8 +29,8 @@ std::string zoned_time_text(std::int64_t epoch_seconds) {
 
 std::string_view status_text(const shmem::Node& node) {
   if (node.status == shmem::NodeStatus::Unused) return "unused";
-  if (node.admin == shmem::NodeAdmin::Detached) return "down";
-  if (node.status == shmem::NodeStatus::Down) return node.quarantined ? "quarantine" : "down";
+  if (node.detached()) return "down";
+  if (node.status == shmem::NodeStatus::Down) return node.quarantined() ? "quarantine" : "down";
   const bool has_answered = node.status != shmem::NodeStatus::Unknown || node.seen_connected;
   return has_answered ? "up" : "waiting";
 }

@@ -19,13 +19,21 @@ inline constexpr int kMaxNodes = kDirectNode + 1;
 // Operational status. Unknown: not checked yet. Suspect: checks fail, no verdict yet.
 enum class NodeStatus : std::uint8_t { Unused, Unknown, Up, Suspect, Down };
 // What an operator wants of the node. Draining: nothing new is sent there, and it is detached once
-// nobody uses it.
-enum class NodeAdmin : std::uint8_t { Ready, Draining, Detached };
+// nobody uses it. Fenced: pgweir has detached it, because another node was to replace it as the
+// primary. It is attached again when it follows the primary.
+enum class NodeAdmin : std::uint8_t { Ready, Draining, Detached, Fenced };
+// Why a node's data is not used, although the server answers. A fenced node can have one too.
+enum class Exclusion : std::uint8_t {
+  None,
+  Overtaken,   // it is writable, and lacks what a newer primary wrote; only an operator readmits it
+  NotFollowing // it is a standby that does not follow the primary, or has not yet shown that it
+               // does
+};
 enum class NodeRole : std::uint8_t { Unknown, Primary, Standby };
 // If no health check can log in, a node's role is what a client's connection has reported.
 enum class RoleSource : std::uint8_t { HealthCheck, Client, Unreported };
 BOOST_DESCRIBE_ENUM(NodeStatus, Unused, Unknown, Up, Suspect, Down)
-BOOST_DESCRIBE_ENUM(NodeAdmin, Ready, Draining, Detached)
+BOOST_DESCRIBE_ENUM(NodeAdmin, Ready, Draining, Detached, Fenced)
 BOOST_DESCRIBE_ENUM(NodeRole, Unknown, Primary, Standby)
 
 // Text of fixed size, NUL-padded, as shared memory needs it.
@@ -54,6 +62,7 @@ struct Node {
   double weight = 0;              // as configured, not normalised
   NodeStatus status = NodeStatus::Unused;
   NodeAdmin admin = NodeAdmin::Ready;
+  Exclusion exclusion = Exclusion::None;
   NodeRole role = NodeRole::Unknown;
   RoleSource role_source = RoleSource::HealthCheck;
   bool always_primary = false;   // backend_flagN ALWAYS_PRIMARY
@@ -62,23 +71,19 @@ struct Node {
   bool holds_place = false;
   // it serves who is connected, and has no place for another: Up, or Suspect if nobody knows why
   bool saturated = false;
-  // Down, but DISALLOW_TO_FAILOVER: nothing may be done about it but to leave it out here
-  bool quarantined = false;
-  bool was_away = false; // it was down while it was detached: somebody has worked on it
-  bool frozen = false;   // Down since it is silent: connections to it never end by themselves
-  // detached since another one was to take its place as the primary; used again once it follows
-  // that one
-  bool fenced = false;
-  // writable, and seen beside a newer primary: it lacks what was written there, and takes its place
-  // only by an operator's word
-  bool overtaken = false;
-  // a standby that does not follow the primary, or has not shown yet that it does: it gets no reads
-  bool stands_still = false;
+  bool was_away = false;       // it was down while it was detached: somebody has worked on it
+  bool frozen = false;         // Down since it is silent: connections to it never end by themselves
   bool seen_connected = false; // a client was served there: Pgpool's "up" as opposed to "waiting"
   std::int64_t changed_at = 0; // epoch seconds of the last change of status or role
   // of the primary: the next transaction's number before anybody could write there; 0: not known
   std::uint64_t first_xid = 0;
 
+  bool fenced() const { return admin == NodeAdmin::Fenced; }
+  bool detached() const { return admin == NodeAdmin::Detached || fenced(); }
+  bool overtaken() const { return exclusion == Exclusion::Overtaken; }
+  bool not_following() const { return exclusion == Exclusion::NotFollowing; }
+  // It is down, and DISALLOW_TO_FAILOVER forbids anything but leaving it out.
+  bool quarantined() const { return status == NodeStatus::Down && !allow_to_failover; }
   bool usable() const { return status == NodeStatus::Up && admin == NodeAdmin::Ready; }
   // What is connected to it stays so.
   bool keeps_connections() const {
@@ -95,6 +100,10 @@ struct NodeView {
   // none
   bool held = false;
   std::array<Node, kMaxNodes> nodes{};
+
+  bool has(int id) const { return id >= 0 && id < count; }
+  const Node& at(int id) const { return nodes.at(static_cast<std::size_t>(id)); }
+  Node& at(int id) { return nodes.at(static_cast<std::size_t>(id)); }
 };
 
 // No health check can log in, so there are no WAL positions either.

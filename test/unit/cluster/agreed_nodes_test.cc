@@ -38,8 +38,8 @@ shmem::NodeView view_of(const std::string& letters) {
     shmem::Node& node = view.nodes[static_cast<std::size_t>(view.count)];
     node.status = NodeStatus::Up;
     node.role = letter == 'R' ? NodeRole::Primary : NodeRole::Standby;
-    node.admin = letter == 'd' || letter == 'f' ? NodeAdmin::Detached : NodeAdmin::Ready;
-    node.fenced = letter == 'f';
+    node.admin = letter == 'd' ? NodeAdmin::Detached : NodeAdmin::Ready;
+    if (letter == 'f') node.admin = NodeAdmin::Fenced;
     if (letter == 'R') view.primary = view.count;
     ++view.count;
   }

@@ -16,7 +16,7 @@ std::unique_ptr<shmem::NodeView> reported(std::string_view letters) {
     shmem::Node& node = view->nodes.at(static_cast<std::size_t>(view->count++));
     node.status = letter == 'd' || letter == 'f' ? shmem::NodeStatus::Down : shmem::NodeStatus::Up;
     node.always_primary = letter == 'f';
-    node.overtaken = letter == 'o';
+    if (letter == 'o') node.exclusion = shmem::Exclusion::Overtaken;
     if (letter == 'P' || letter == 'o') node.role = shmem::NodeRole::Primary;
     if (letter == 'S') node.role = shmem::NodeRole::Standby;
   }

@@ -124,7 +124,7 @@ TEST_F(ConsentTest, nobody_is_promoted_before_all_know) {
   word_.nodes[0].fenced = true;
   turn();
   EXPECT_FALSE(agreed);
-  EXPECT_TRUE(nodes_->view().nodes[0].fenced);
+  EXPECT_TRUE(nodes_->view().nodes[0].fenced());
   word_.known_by_all = word_.serial;
   turn();
   ASSERT_TRUE(agreed);

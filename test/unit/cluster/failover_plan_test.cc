@@ -57,8 +57,8 @@ World world(const std::string& text, int primary = -1) {
     }
     const std::string flags = word.substr(at);
     const auto has = [&](char flag) { return flags.find(flag) != std::string::npos; };
-    if (has('d') || has('f')) node.admin = NodeAdmin::Detached;
-    node.fenced = has('f');
+    if (has('d')) node.admin = NodeAdmin::Detached;
+    if (has('f')) node.admin = NodeAdmin::Fenced;
     node.allow_to_failover = !has('n');
     seen.synchronous = has('y');
     seen.streams = has('r');

@@ -193,15 +193,14 @@ TEST(NextView, in_doubt_and_still_answering) {
 // Who was overtaken is detached until it follows, or an operator says otherwise.
 TEST(NextView, Fenced) {
   NodeView old = next({}, "PSS");
-  old.nodes[0].admin = NodeAdmin::Detached;
-  old.nodes[0].fenced = true;
+  old.nodes[0].admin = NodeAdmin::Fenced;
   NodeView view = next(old, "PPS");
   EXPECT_EQ(view.primary, 1);
-  EXPECT_TRUE(view.nodes[0].fenced);
+  EXPECT_TRUE(view.nodes[0].fenced());
   view = next(view, "SPS");
   EXPECT_TRUE(view.nodes[0].reason.view().starts_with("it is fenced"));
   view.nodes[0].admin = NodeAdmin::Ready;
-  EXPECT_FALSE(next(view, "SPS").nodes[0].fenced);
+  EXPECT_FALSE(next(view, "SPS").nodes[0].fenced());
 }
 
 // LETTERS with a timeline and a next transaction's number for each node.
@@ -326,18 +325,18 @@ TEST(NextView, AnOvertakenPrimary) {
   seen[1].timeline = 2;
   const NodeView both = next_view({}, backends(2), Clustering::Streaming, true, seen, 100);
   EXPECT_EQ(both.primary, 1);
-  EXPECT_TRUE(both.nodes[0].overtaken && !both.nodes[1].overtaken);
+  EXPECT_TRUE(both.nodes[0].overtaken() && !both.nodes[1].overtaken());
   auto alone = observed("Pp");
   alone[0].timeline = 1;
   alone[1].timeline = 2;
   NodeView left = next_view(both, backends(2), Clustering::Streaming, true, alone, 100);
   EXPECT_EQ(left.primary, -1);
   EXPECT_NE(left.nodes[0].reason.view().find("attach it"), std::string_view::npos);
-  left.nodes[0].overtaken = false; // an operator has attached it
+  left.nodes[0].exclusion = shmem::Exclusion::None; // an operator has attached it
   EXPECT_EQ(next_view(left, backends(2), Clustering::Streaming, true, alone, 100).primary, 0);
   auto rebuilt = observed("SP");
   EXPECT_FALSE(
-      next_view(both, backends(2), Clustering::Streaming, true, rebuilt, 100).nodes[0].overtaken);
+      next_view(both, backends(2), Clustering::Streaming, true, rebuilt, 100).nodes[0].overtaken());
 }
 
 TEST(NextView, DetachedNodes) {
@@ -364,11 +363,11 @@ TEST(NextView, Quarantine) {
   configured[1].allow_to_failover = false;
   EXPECT_TRUE(next_view({}, configured, Clustering::Streaming, true, observed("Ps"), 100)
                   .nodes[1]
-                  .quarantined);
+                  .quarantined());
   EXPECT_FALSE(next_view({}, configured, Clustering::Streaming, true, observed("PS"), 100)
                    .nodes[1]
-                   .quarantined);
-  EXPECT_FALSE(next({}, "Ps").nodes[1].quarantined);
+                   .quarantined());
+  EXPECT_FALSE(next({}, "Ps").nodes[1].quarantined());
 }
 
 TEST(NextView, WhatIsConfigured) {

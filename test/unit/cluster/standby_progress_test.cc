@@ -40,7 +40,7 @@ protected:
       for (shmem::Observation& one : seen_) one.asked_at_ms += 1000;
       progress_->apply(*view_, seen_, false);
     }
-    return !view_->nodes[1].stands_still;
+    return !view_->nodes[1].not_following();
   }
   void restart() { ++seen_[1].started_at; }
 

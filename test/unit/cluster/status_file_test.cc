@@ -41,7 +41,7 @@ TEST(StatusFile, Text) {
 
 TEST(StatusFile, who_was_overtaken) {
   shmem::NodeView overtaken = view("dud");
-  overtaken.nodes[2].fenced = true;
+  overtaken.nodes[2].admin = shmem::NodeAdmin::Fenced;
   const std::string text = status_text(overtaken);
   EXPECT_EQ(text, "down\nup\ndown\n# servers: h:1 h:2 h:3\n# overtaken: 2\n");
   EXPECT_EQ(detached_in(text, backends(3)), (std::vector<int>{0, 2}));
@@ -82,7 +82,7 @@ TEST(StatusFile, WhatIsRead) {
 
 TEST(StatusFile, WhoWasOvertaken) {
   shmem::NodeView seen = view("uuu");
-  seen.nodes[0].overtaken = true;
+  seen.nodes[0].exclusion = shmem::Exclusion::Overtaken;
   const std::string text = status_text(seen);
   EXPECT_NE(text.find("# outdated: 0\n"), std::string::npos) << text;
   EXPECT_EQ(outdated_in(text, backends(3)), std::vector<int>{0});

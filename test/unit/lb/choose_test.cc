@@ -261,7 +261,7 @@ TEST(Eligible, in_doubt_is_better_than_nothing) {
 
 TEST(Eligible, NotWhatStandsStill) {
   NodeView view = cluster({1, 1, 1});
-  view.nodes[2].stands_still = true;
+  view.nodes[2].exclusion = shmem::Exclusion::NotFollowing;
   EXPECT_FALSE(eligible_node(view, 2));
   EXPECT_EQ(eligible(view, Candidates::Standbys).count(), 1U);
 }
