@@ -121,7 +121,8 @@ NodeDecision decide(const shmem::NodeView& view, const shmem::NodeRequest& reque
     return refuse(fmt::format("there is no node {}", id));
   }
   switch (request.action) {
-  case NodeAction::Attach: return accept();
+  case NodeAction::Attach:
+  case NodeAction::Drain: return accept();
   case NodeAction::Detach:
   case NodeAction::DetachGracefully: return may_detach(view, id, streaming, pid);
   case NodeAction::Promote:

@@ -227,6 +227,7 @@ shmem::NodeView next_view(const shmem::NodeView& old,
     node.address.assign(seen.address.view());
     node.seen_connected = before.seen_connected;
     node.admin = before.admin;
+    node.drain = before.drain;
     node.detached_by = before.detached_by;
     node.status = status_of(seen.belief);
     node.saturated = seen.saturated;
@@ -448,6 +449,10 @@ void NodeTableWriter::set_admin(int node, shmem::NodeAdmin admin, std::string_vi
                                                            : "detached";
   log::info("node {} ({}:{}) is {} now{}{}", node, it.hostname.view(), it.port, what,
             by.empty() ? "" : ", as asked by ", by);
+}
+
+void NodeTableWriter::set_drain(int node, shmem::Drain drain) {
+  if (view_.has(node) && std::exchange(view_.at(node).drain, drain) != drain) admin_changed_ = true;
 }
 
 void NodeTableWriter::hold(bool held) {

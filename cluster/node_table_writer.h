@@ -41,6 +41,8 @@ public:
   // What an operator wants of NODE from now on; everybody learns it with the next update(). BY:
   // who; empty: as before.
   void set_admin(int node, shmem::NodeAdmin admin, std::string_view by);
+  // Published by the next update().
+  void set_drain(int node, shmem::Drain drain);
   // Clients wait for the primary as if there were none: it is about to be another.
   void hold(bool held);
   // Another takes the place of NODE as the primary: it is detached, and marked. As an operator's

@@ -13,6 +13,13 @@ namespace weir::shmem {
 enum class ChildState : std::uint8_t { Empty, Starting, Running, Draining };
 BOOST_DESCRIBE_ENUM(ChildState, Empty, Starting, Running, Draining)
 
+// What a child's clients still have on a node that is being drained, or on a primary that is held.
+struct NodeWork {
+  std::atomic<std::uint32_t> clients{0};   // with a statement or a transaction there
+  std::atomic<std::int32_t> server_pid{0}; // of one of them
+  std::atomic<std::uint32_t> pinned{0};    // clients with state that a restart of the server ends
+};
+
 struct ChildRow {
   std::atomic<std::int32_t> pid{0};
   std::atomic<ChildState> state{ChildState::Empty};
@@ -36,6 +43,8 @@ struct ChildRow {
   // begins.
   std::atomic<std::uint32_t> unfinished{0};
   std::atomic<std::uint64_t> quiet_epoch{0};
+  std::array<NodeWork, kMaxNodes> work{};
+  std::atomic<std::uint64_t> work_epoch{0}; // of the node table by which `work` was counted
   // The ServerStatus::config_generation that it has applied.
   std::atomic<std::uint64_t> config_generation{0};
   // Clients that other children have sent, or are about to send, and that this one has not read.
@@ -72,6 +81,7 @@ struct ChildRow {
     moved_away = 0;
     unfinished = 0;
     quiet_epoch = 0;
+    work_epoch = 0;
     config_generation = 0;
     arriving = 0;
     for (auto& count : connections) count.store(0, std::memory_order_relaxed);

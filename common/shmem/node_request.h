@@ -37,16 +37,17 @@ enum class NodeAction : std::uint32_t {
   PauseFailover,
   ResumeFailover,
   SignalPeers,
+  Drain,
   Pooler // see NodeRequest::pooler. It has no name, because it never goes to other members.
 };
 BOOST_DESCRIBE_ENUM(NodeAction, Attach, Detach, DetachGracefully, Promote, PromoteAndSwitchover,
                     Recover, PromoteStandby, ForcePromoteStandby, PauseFailover, ResumeFailover,
-                    SignalPeers)
+                    SignalPeers, Drain)
 
 struct NodeRequest {
   NodeAction action = NodeAction::Attach;
   std::int32_t node = -1;   // as the client said it: the parent checks the range
-  std::int32_t timeout = 0; // seconds, of PromoteAndSwitchover; 0: switchover_timeout
+  std::int32_t timeout = 0; // seconds; 0: switchover_timeout, or no limit for Drain
   FixedText<64> asked_by;   // who, for the log: a user of PCP
   PoolerRequest pooler{};
 };

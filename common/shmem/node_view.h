@@ -51,6 +51,18 @@ template <std::size_t N> struct FixedText {
   }
 };
 
+// DRAIN NODE. A drained node keeps its role, and the children start nothing new there.
+struct Drain {
+  // Odd from DRAIN NODE until ATTACH NODE. Each command gets a higher stamp, so the status file and
+  // the other members are merged by taking the maximum.
+  std::int64_t stamp = 0;
+  bool idle = false; // the last transaction of this pgweir there has ended
+
+  bool active() const { return stamp % 2 != 0; }
+  bool waits() const { return active() && !idle; }
+  bool operator==(const Drain&) const = default;
+};
+
 struct Node {
   FixedText<256> hostname; // as configured: a name, an address or a socket directory
   // resolved by health: what children connect to (numeric address or socket directory)
@@ -62,6 +74,7 @@ struct Node {
   double weight = 0;              // as configured, not normalised
   NodeStatus status = NodeStatus::Unused;
   NodeAdmin admin = NodeAdmin::Ready;
+  Drain drain;
   Exclusion exclusion = Exclusion::None;
   NodeRole role = NodeRole::Unknown;
   RoleSource role_source = RoleSource::HealthCheck;

@@ -59,6 +59,14 @@ struct AgreedNodeState {
   bool operator==(const AgreedNodeState&) const = default;
 };
 
+// What the other members report about the drain of a node.
+struct PeerDrain {
+  std::int64_t stamp = 0;    // the latest, including this member's; see Drain
+  std::int32_t busy = -1;    // a member whose clients still work on the node
+  std::int32_t unaware = -1; // a member that does not have that stamp
+  bool operator==(const PeerDrain&) const = default;
+};
+
 // One of the pgweirs, as the others know it.
 struct PgweirView {
   // Left: stopped on purpose. Witness: only its etcd is there
@@ -89,6 +97,7 @@ struct WatchdogWord {
   std::uint64_t wish_answered = 0; // number of the last wish that was decided
   FixedText<160> wish_reason;      // why it was refused
   std::array<AgreedNodeState, kMaxNodes> nodes{};
+  std::array<PeerDrain, kMaxNodes> drains{};
   std::array<PgweirView, kMaxNodes> pgweirs{};
 };
 
