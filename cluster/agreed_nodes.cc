@@ -29,9 +29,9 @@ shmem::Observation as_agreed(shmem::Observation seen, bool agreed_down) {
   return seen;
 }
 
-std::vector<NodeOrder> orders(const shmem::NodeView& view, const AgreedNodes* before,
-                              const AgreedNodes& now) {
-  std::vector<NodeOrder> made;
+std::vector<NodeProposal> orders(const shmem::NodeView& view, const AgreedNodes* before,
+                                 const AgreedNodes& now) {
+  std::vector<NodeProposal> made;
   for (int id = 0; id < view.count; ++id) {
     const auto index = static_cast<std::size_t>(id);
     const AgreedNodeState is = now[index];
@@ -40,10 +40,10 @@ std::vector<NodeOrder> orders(const shmem::NodeView& view, const AgreedNodes* be
         (before != nullptr && (*before)[index].fenced == is.fenced &&
          (*before)[index].detached == is.detached))
       continue;
-    if (is.detached && !detached(node)) made.push_back({NodeOrder::Kind::Detach, id});
-    if (is.fenced && !is.detached && !node.fenced()) made.push_back({NodeOrder::Kind::Fence, id});
-    if (!is.fenced && !is.detached && node.fenced()) made.push_back({NodeOrder::Kind::Release, id});
-    if (!is.fenced && !is.detached && detached(node)) made.push_back({NodeOrder::Kind::Attach, id});
+    if (is.detached && !detached(node)) made.push_back({NodeWish::Detach, id});
+    if (is.fenced && !is.detached && !node.fenced()) made.push_back({NodeWish::Fence, id});
+    if (!is.fenced && !is.detached && node.fenced()) made.push_back({NodeWish::Release, id});
+    if (!is.fenced && !is.detached && detached(node)) made.push_back({NodeWish::Attach, id});
   }
   return made;
 }

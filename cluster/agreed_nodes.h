@@ -20,23 +20,19 @@ using AgreedNodes = std::array<shmem::AgreedNodeState, shmem::kMaxNodes>;
 // What health has SEEN of a node, as far as the others agree.
 shmem::Observation as_agreed(shmem::Observation seen, bool agreed_down);
 
-// A change of a node that others have decided and that is to be made in the node table.
-struct NodeOrder {
-  enum class Kind { Detach, Attach, Fence, Release } kind;
-  int node = -1;
-  bool operator==(const NodeOrder&) const = default;
-};
-// What brings the node table from the state that was agreed BEFORE to NOW. Without a BEFORE:
-// whatever it takes.
-std::vector<NodeOrder> orders(const shmem::NodeView& view, const AgreedNodes* before,
-                              const AgreedNodes& now);
-
+// A decision about nodes, from its proposal to its effect. shmem::NodeWish explains the fields.
 struct NodeProposal {
   shmem::NodeWish wish = shmem::NodeWish::None;
   int node = -1;
   int other = -1;
   bool operator==(const NodeProposal&) const = default;
 };
+
+// What brings the node table from the state that was agreed BEFORE to NOW. Without a BEFORE:
+// whatever it takes.
+std::vector<NodeProposal> orders(const shmem::NodeView& view, const AgreedNodes* before,
+                                 const AgreedNodes& now);
+
 // What the others should agree to since it is so in VIEW. LEADS: this pgweir does. CANDIDATE: who
 // is promoted, as agreed; -1: nobody.
 std::optional<NodeProposal> proposal(const shmem::NodeView& view, const AgreedNodes& agreed,

@@ -2,114 +2,116 @@
 
 #include <unistd.h>
 
-#include <algorithm>
-#include <utility>
-
 #include "common/base/log.h"
 
 namespace weir::cluster {
+namespace {
 
 using shmem::NodeAction;
 using shmem::NodeAdmin;
 
-NodeDecision NodeRequests::judge(const shmem::NodeRequest& request, bool streaming) const {
+void refuse_request(const shmem::NodeRequest& request, const Answer& answer, std::string_view why) {
+  log::info("node {}: {} was refused: {}", request.node, enum_name(request.action), why);
+  answer(shmem::refusal(why));
+}
+
+} // namespace
+
+NodeDecision NodeRequests::judge(const shmem::NodeRequest& request) const {
   const bool takes_away = request.action == NodeAction::Detach ||
                           request.action == NodeAction::DetachGracefully ||
                           request.action == NodeAction::Promote;
-  if (takes_away && doers_.changing())
+  if (takes_away && change_.state().runs_command())
     return {false, "another node is becoming the primary: ask again when that is over", false};
-  if (request.action == NodeAction::Promote && doers_.managed())
+  if (request.action == NodeAction::Promote && cluster_.managed_by_patroni())
     return {false, "Patroni manages the servers: change the primary with patronictl", false};
-  NodeDecision decision = decide(nodes_.view(), request, streaming, getpid());
-  decision.hands_over = decision.hands_over ||
-                        (decision.accepted && (request.action == NodeAction::PromoteAndSwitchover ||
-                                               request.action == NodeAction::PromoteStandby ||
-                                               request.action == NodeAction::ForcePromoteStandby));
-  return decision;
+  const bool streaming = cluster_.config().backend_clustering_mode == "streaming_replication";
+  return decide(cluster_.view(), request, streaming, getpid());
 }
 
-void NodeRequests::handle(shmem::NodeRequestDesk& desk, const Wake& asker,
-                          const config::Config& config) {
-  const bool streaming = config.backend_clustering_mode == "streaming_replication";
-  while (const auto asked = desk.take()) {
-    const shmem::NodeRequest& request = asked->request;
-    const auto answer_later =
-        [this, to = Asked{&desk, &asker, asked->ticket}](const shmem::NodeOutcome& outcome) {
-          decided_.push_back({to, outcome});
-          doers_.answered();
-        };
-    if (request.action == NodeAction::PauseFailover ||
-        request.action == NodeAction::ResumeFailover || request.action == NodeAction::SignalPeers ||
-        request.action == NodeAction::Pooler) {
-      doers_.control(request, answer_later);
-      continue;
-    }
-    const NodeDecision decision = judge(request, streaming);
-    if (decision.hands_over) {
-      doers_.change_primary(request, answer_later);
-      continue;
-    }
-    if (decision.accepted && request.action == NodeAction::DetachGracefully) {
-      nodes_.set_admin(request.node, NodeAdmin::Draining, request.asked_by.view());
-      const Monotonic until = monotonic_now() + std::chrono::seconds(config.recovery_timeout);
-      draining_.push_back({{&desk, &asker, asked->ticket}, request.node, until});
-      continue;
-    }
-    if (decision.accepted && request.action == NodeAction::Recover) {
-      doers_.recover(request, answer_later);
-      continue;
-    }
-    if (decision.accepted && request.action == NodeAction::Promote) {
-      if (doers_.send_to_leader(request, answer_later)) continue;
-      nodes_.set_admin(request.node, NodeAdmin::Ready, request.asked_by.view());
-      // The others that can be written to are not.
-      for (int id = 0; id < nodes_.view().count; ++id) {
-        if (id != request.node &&
-            nodes_.view().nodes[static_cast<std::size_t>(id)].role == shmem::NodeRole::Primary)
-          nodes_.fence(id, request.asked_by.view());
-      }
-    } else if (decision.accepted) {
-      nodes_.set_admin(request.node,
-                       request.action == NodeAction::Attach ? NodeAdmin::Ready
-                                                            : NodeAdmin::Detached,
-                       request.asked_by.view());
-    }
-    if (!decision.accepted)
-      log::info("node {}: {} was refused: {}", request.node, enum_name(request.action),
-                decision.reason);
-    shmem::NodeOutcome outcome;
-    outcome.accepted = decision.accepted;
-    outcome.reason.assign(decision.reason);
-    decided_.push_back({{&desk, &asker, asked->ticket}, outcome});
+void NodeRequests::run(const shmem::NodeRequest& request, const Answer& answer) {
+  using enum NodeAction;
+  const std::string_view by = request.asked_by.view();
+  if (request.action == SignalPeers) return cluster_.coordinator->forward(request, answer);
+  if (request.action == PauseFailover || request.action == ResumeFailover) {
+    const bool pause = request.action == PauseFailover;
+    log::info("{} FAILOVER, asked by {}", pause ? "PAUSE" : "RESUME", by);
+    return cluster_.pause.set(pause, answer);
+  }
+  const NodeDecision decision = judge(request);
+  if (!decision.accepted) return refuse_request(request, answer, decision.reason);
+  if (decision.hands_over) return change_primary(request, answer);
+  switch (request.action) {
+  case Attach:
+  case Detach:
+    cluster_.nodes.set_admin(request.node,
+                             request.action == Attach ? NodeAdmin::Ready : NodeAdmin::Detached, by);
+    return answer({true, {}});
+  case DetachGracefully:
+    cluster_.nodes.set_admin(request.node, NodeAdmin::Draining, by);
+    return draining_.push_back(
+        {request.node, monotonic_now() + std::chrono::seconds(cluster_.config().recovery_timeout),
+         answer});
+  case Recover: return recovery_.begin(request, cluster_.host.config, answer);
+  default: return change_primary(request, answer);
   }
 }
 
-void NodeRequests::finish(Monotonic now) {
-  std::erase_if(draining_, [&](const Draining& one) {
-    const bool exists = one.node < nodes_.view().count;
+void NodeRequests::change_primary(const shmem::NodeRequest& request, const Answer& answer) {
+  if (cluster_.coordinator->must_forward()) return cluster_.coordinator->forward(request, answer);
+  switch (request.action) {
+  case NodeAction::Detach:
+  case NodeAction::DetachGracefully: return detach_primary(request, answer);
+  case NodeAction::Promote: return choose_primary(request, answer);
+  default: return change_.run(request, answer);
+  }
+}
+
+// Detaching the primary is a switchover to the best standby.
+void NodeRequests::detach_primary(shmem::NodeRequest request, const Answer& answer) {
+  if (!cluster_.config().auto_promote)
+    return refuse_request(request, answer,
+                          "it is the primary, and auto_promote is off: name the node that shall "
+                          "take its place (pcp_promote_node -s, SWITCHOVER TO)");
+  if (cluster_.managed_by_patroni())
+    return refuse_request(request, answer,
+                          "it is the primary, and another program decides who is: change it there");
+  const int target =
+      successor(cluster_.view(), cluster_.nodes.observations(), cluster_.failover_policy());
+  if (target < 0)
+    return refuse_request(request, answer,
+                          "it is the primary, and no standby is well that could take its place");
+  request.action = NodeAction::PromoteAndSwitchover;
+  request.node = target;
+  run(request, answer);
+}
+
+// The operator names the right one of several writable servers. No server changes its role.
+void NodeRequests::choose_primary(const shmem::NodeRequest& request, const Answer& answer) {
+  cluster_.nodes.set_admin(request.node, NodeAdmin::Ready, request.asked_by.view());
+  for (int id = 0; id < cluster_.view().count; ++id) {
+    if (id != request.node && cluster_.view().at(id).role == shmem::NodeRole::Primary)
+      cluster_.nodes.fence(id, request.asked_by.view());
+  }
+  answer({true, {}});
+}
+
+void NodeRequests::update() {
+  std::erase_if(draining_, [this](const Draining& one) {
     const NodeAdmin admin =
-        exists ? nodes_.view().nodes[static_cast<std::size_t>(one.node)].admin : NodeAdmin::Ready;
-    shmem::NodeOutcome outcome;
-    outcome.accepted = admin != NodeAdmin::Ready;
-    if (admin == NodeAdmin::Ready) outcome.reason.assign("the node was attached again meanwhile");
+        cluster_.view().has(one.node) ? cluster_.view().at(one.node).admin : NodeAdmin::Ready;
     if (admin == NodeAdmin::Draining) {
-      const int left = doers_.left(one.node);
-      if (left > 0 && now < one.until) return false;
+      const int left = cluster_.host.ledger.leased_on(one.node);
+      if (left > 0 && monotonic_now() < one.until) return false;
       if (left > 0)
         log::info("node {}: {} connections are still in use there, and recovery_timeout is over",
                   one.node, left);
-      nodes_.set_admin(one.node, NodeAdmin::Detached, {});
+      cluster_.nodes.set_admin(one.node, NodeAdmin::Detached, {});
     }
-    decided_.push_back({one.asked, outcome});
+    one.answer(admin == NodeAdmin::Ready ? shmem::refusal("the node was attached again meanwhile")
+                                         : shmem::NodeOutcome{true, {}});
     return true;
   });
-}
-
-void NodeRequests::answer() {
-  for (const Decided& one : decided_) {
-    if (one.asked.desk->answer(one.asked.ticket, one.outcome)) one.asked.asker->notify();
-  }
-  decided_.clear();
 }
 
 } // namespace weir::cluster

@@ -1,73 +1,41 @@
-// What operators ask to be done with nodes: takes each request off its desk, decides, has it done,
-// answers. PCP has a desk, and so has each child, for its console.
+// Carries out operators' requests from PCP, the console and other members.
 #pragma once
 
-#include <cstdint>
-#include <functional>
 #include <vector>
 
+#include "cluster/cluster_context.h"
 #include "cluster/node_decision.h"
-#include "cluster/node_table_writer.h"
-#include "common/base/clock.h"
-#include "common/base/wake.h"
-#include "common/config/config.h"
-#include "common/shmem/node_request.h"
+#include "cluster/primary_change.h"
+#include "cluster/recovery.h"
 
 namespace weir::cluster {
 
 class NodeRequests {
 public:
-  using Answer = std::function<void(const shmem::NodeOutcome&)>;
-  struct Doers {
-    // How many connections pgweir has to a node.
-    std::function<int(int node)> left;
-    // Begins online recovery, and answers when it is over.
-    std::function<void(const shmem::NodeRequest&, Answer)> recover;
-    // Begins a switchover, a promotion, or the detach of the primary, and answers when it is over.
-    std::function<void(const shmem::NodeRequest&, Answer)> change_primary;
-    // Carries out a request that names no node.
-    std::function<void(const shmem::NodeRequest&, Answer)> control;
-    // Patroni decides which server is the primary.
-    std::function<bool()> managed;
-    // A request has been answered: call answer() soon.
-    std::function<void()> answered;
-    // A change of the primary is under way: until it is over nobody may take a node away from it.
-    // False if this pgweir decides itself. Only the leader's choice of a primary reaches all
-    // members.
-    std::function<bool(const shmem::NodeRequest&, Answer)> send_to_leader;
-    std::function<bool()> changing;
-  };
-  NodeRequests(NodeTableWriter& nodes, Doers doers) : nodes_(nodes), doers_(std::move(doers)) {}
+  NodeRequests(ClusterContext& cluster, PrimaryChange& change, Recovery& recovery)
+      : cluster_(cluster), change_(change), recovery_(recovery) {}
 
-  // Decides all that lie on DESK; call it whenever the parent was woken. ASKER is woken by answers.
-  void handle(shmem::NodeRequestDesk& desk, const Wake& asker, const config::Config& config);
-  // Graceful detaches that wait until nobody uses the node; often.
-  void finish(Monotonic now);
-  // Answers: once what was decided is in effect.
-  void answer();
+  // `answer` is called once, at once or when the request has been carried out.
+  void run(const shmem::NodeRequest& request, const Answer& answer);
+  // Detaches the draining nodes that are idle. Call it often while waiting().
+  void update();
   bool waiting() const { return !draining_.empty(); }
 
 private:
-  struct Asked {
-    shmem::NodeRequestDesk* desk;
-    const Wake* asker;
-    shmem::NodeRequestDesk::Ticket ticket;
-  };
   struct Draining {
-    Asked asked;
     int node;
     Monotonic until;
+    Answer answer;
   };
-  struct Decided {
-    Asked asked;
-    shmem::NodeOutcome outcome;
-  };
-  NodeDecision judge(const shmem::NodeRequest& request, bool streaming) const;
+  NodeDecision judge(const shmem::NodeRequest& request) const;
+  void change_primary(const shmem::NodeRequest& request, const Answer& answer);
+  void detach_primary(shmem::NodeRequest request, const Answer& answer);
+  void choose_primary(const shmem::NodeRequest& request, const Answer& answer);
 
-  NodeTableWriter& nodes_;
-  Doers doers_;
+  ClusterContext& cluster_;
+  PrimaryChange& change_;
+  Recovery& recovery_;
   std::vector<Draining> draining_;
-  std::vector<Decided> decided_;
 };
 
 } // namespace weir::cluster

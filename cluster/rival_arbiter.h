@@ -7,11 +7,8 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
-#include <vector>
 
-#include "cluster/node_table_writer.h"
-#include "common/shmem/mapping.h"
+#include "cluster/cluster_context.h"
 
 namespace weir::cluster {
 
@@ -24,9 +21,7 @@ public:
     AdoptIfComplete
   };
 
-  // `publish` makes changes of `nodes` take effect. `check` starts a health check of a node.
-  RivalArbiter(shmem::Mapping& mapping, NodeTableWriter& nodes, std::function<void()> publish,
-               std::function<void(int node)> check);
+  explicit RivalArbiter(ClusterContext& cluster) : cluster_(cluster) {}
 
   // Call after each change of the node table, and repeatedly while busy().
   void look(Policy policy);
@@ -36,14 +31,10 @@ private:
   enum class Phase : std::uint8_t { Confirming, Draining, Verifying };
   void enter(Phase phase);
   void end();
-  bool is_drained() const;
   void detach();
   void adopt();
 
-  shmem::Mapping& mapping_;
-  NodeTableWriter& nodes_;
-  std::function<void()> publish_;
-  std::function<void(int)> check_;
+  ClusterContext& cluster_;
   int rival_ = -1;
   Phase phase_ = Phase::Confirming; // clients are held in the later ones
   std::int64_t since_ms_ = 0;

@@ -29,8 +29,7 @@ std::string first(const SqlRow& row) {
 
 SwitchoverServers::SwitchoverServers(EventLoop& loop, ServerLogin source, ServerLogin target,
                                      std::function<std::vector<std::int32_t>()> own)
-    : loop_(loop), target_login_(target), source_(loop, std::move(source)),
-      target_(loop, std::move(target)), own_(std::move(own)) {
+    : source_(loop, std::move(source)), target_(loop, std::move(target)), own_(std::move(own)) {
   pause_.set(loop, [this] {
     if (const auto what = std::exchange(later_, nullptr)) what();
   });
@@ -146,14 +145,6 @@ void SwitchoverServers::await_replay() {
       [this](const SqlRow& answer) {
         if (first(answer) != "t") return again([this] { await_replay(); });
         finish({});
-      });
-}
-
-void SwitchoverServers::promote(Milliseconds limit, Done done) {
-  begin(std::move(done));
-  promotion_ = std::make_unique<Promotion>(
-      loop_, target_login_, limit, [this, task = task_](const Status& ended) {
-        if (task == task_) finish(ended ? std::string() : ended.error().one_line());
       });
 }
 

@@ -1,4 +1,4 @@
-// What a planned change of the primary asks of the two servers, by SQL: see switchover.h.
+// What a planned change of the primary asks of the two servers, by SQL: see change_machine.h.
 //
 // SQL can neither stop a primary nor make a standby of it. So its sessions get
 // default_transaction_read_only, and those of others are ended. The setting is taken out of the
@@ -8,11 +8,9 @@
 
 #include <cstdint>
 #include <functional>
-#include <memory>
 #include <string>
 #include <vector>
 
-#include "cluster/promote.h"
 #include "common/base/event.h"
 #include "common/pgclient/server_query.h"
 
@@ -34,8 +32,6 @@ public:
   void close_source(Done done);
   // The target has replayed it.
   void follow(Done done);
-  // The target takes writes. LIMIT: of the whole.
-  void promote(Milliseconds limit, Done done);
   // As before close_source().
   void reopen_source(Done done);
   // For good: also after its restart.
@@ -53,11 +49,8 @@ private:
   void flush_source();
   void await_replay();
 
-  EventLoop& loop_;
-  const ServerLogin target_login_;
   ServerQuery source_;
   ServerQuery target_;
-  std::unique_ptr<Promotion> promotion_;
   std::function<std::vector<std::int32_t>()> own_;
   Timer pause_;
   std::function<void()> later_;

@@ -8,7 +8,6 @@
 #include <csignal>
 #include <cstring>
 
-#include "cluster/node_decision.h"
 #include "common/admin/show_version.h"
 #include "common/base/log.h"
 #include "common/base/random.h"
@@ -155,12 +154,13 @@ Status Server::prepare(const security::Inputs& inputs) {
   context_.wakes = &wakes_;
   credentials_.tokens = security::TokenSource::of(context_);
   context_.parcels = &parcels_;
-  prepare_failover();
+  prepare_cluster();
   connection_reporter_ = std::make_unique<ConnectionReporter>(*mapping_);
-  supervisor_ = std::make_unique<Supervisor>(loop_, context_, [this] { peers_->abandon(); });
-  if (consent_->used())
+  supervisor_ = std::make_unique<Supervisor>(loop_, context_,
+                                             [this] { cluster_->coordinator().watchdog_exited(); });
+  if (config_->use_watchdog)
     supervisor_->set_last_act(
-        [this](std::function<void()> done) { consent_->leave(std::move(done)); });
+        [this](const std::function<void()>& done) { cluster_->coordinator().leave(done); });
   if (*replaced != 0) {
     WEIR_TRY(replace_instance(*replaced, *config_));
     WEIR_TRY(sockets_.open(*config_));
@@ -169,52 +169,20 @@ Status Server::prepare(const security::Inputs& inputs) {
   return {};
 }
 
-// The node table, and everything that changes it.
-void Server::prepare_failover() {
-  using shmem::NodeRequest;
-  const Wake& watchdog = wakes_[process::RoleContext::kWatchdogWake];
-  const Wake& health = wakes_[process::RoleContext::kHealthWake];
-  const auto login = [this](int node) {
-    return cluster::node_address(*config_, nodes_->view(), node, credentials_).login;
-  };
-  const auto publish = [this] { publish_nodes(); };
-  const auto look_soon = [this] { draining_.arm(Milliseconds::zero()); };
-  const auto look_at = [this, &health](int node) {
-    mapping_->looks().add(node);
-    health.notify();
-  };
-  nodes_ = std::make_unique<cluster::NodeTableWriter>(*mapping_);
-  if (watchdog::is_pair(*config_)) nodes_->heed_standbys_at_start();
-  stored_ = std::make_unique<cluster::StoredState>(*config_, *nodes_, pause_);
-  consent_ = std::make_unique<cluster::Consent>(loop_, *mapping_, watchdog, *nodes_,
-                                                config_->use_watchdog);
-  peers_ = std::make_unique<cluster::PeerCommands>(mapping_->watchdog(), watchdog);
-  recovery_ = std::make_unique<cluster::Recovery>(loop_, *mapping_, *nodes_, login, look_soon);
-  node_commands_ = std::make_unique<cluster::NodeCommands>(loop_);
-  failover_ =
-      std::make_unique<cluster::Failover>(loop_, *mapping_, health, *nodes_, publish, credentials_);
-  failover_->set_hooks(failover_hooks());
-  primary_commands_ = std::make_unique<cluster::PrimaryCommands>(
-      loop_, *mapping_, *nodes_, *failover_, *consent_, *peers_,
-      cluster::Switchover::Owner{login, publish, look_at});
-  cluster::NodeRequests::Doers doers;
-  doers.left = [this](int node) { return ledger_->leased_on(node); };
-  doers.recover = [this](const NodeRequest& request, cluster::NodeRequests::Answer answer) {
-    recovery_->begin(request, config_, std::move(answer));
-  };
-  doers.change_primary = [this](const NodeRequest& request, cluster::NodeRequests::Answer answer) {
-    primary_commands_->run(request, config_, std::move(answer));
-  };
-  doers.control = std::bind_front(&Server::control, this);
-  doers.managed = [this] { return failover_->managed_by_patroni(); };
-  doers.send_to_leader = [this](const NodeRequest& request, cluster::NodeRequests::Answer answer) {
-    if (consent_->may_lead() || consent_->alone() || !consent_->has_quorum()) return false;
-    peers_->send(request, std::move(answer));
-    return true;
-  };
-  doers.answered = look_soon;
-  doers.changing = [this] { return primary_commands_->active(); };
-  node_requests_ = std::make_unique<cluster::NodeRequests>(*nodes_, std::move(doers));
+void Server::prepare_cluster() {
+  cluster_ = std::make_unique<cluster::ClusterController>(cluster::ClusterHost{
+      .loop = loop_,
+      .mapping = *mapping_,
+      .ledger = *ledger_,
+      .health = wakes_[process::RoleContext::kHealthWake],
+      .watchdog = wakes_[process::RoleContext::kWatchdogWake],
+      .config = config_,
+      .credentials = credentials_,
+      .member = context_.pgweir_id,
+      .wake_children = [this] { context_.wake_children(); },
+      .holds_failover = [this] { return pooler_.holds_failover(monotonic_now()); },
+      .update_soon = [this] { update_soon_.arm(Milliseconds::zero()); }});
+  update_soon_.set(loop_, [this] { update_cluster(); });
 }
 
 int Server::run() {
@@ -222,15 +190,12 @@ int Server::run() {
   reloader_ = std::make_unique<Reloader>(
       loop_, context_, [this](Accepted accepted) { reloaded(std::move(accepted)); });
   watch_signals();
-  nodes_->update(*config_);
-  stored_->restore(*config_, flags_.discard_status);
-  failover_->remember(stored_->primary());
+  cluster_->start(flags_.discard_status);
   supervisor_->start();
   on_wake_.watch_read(loop_, wakes_[process::RoleContext::kParentWake].fd(), [this] { on_wake(); });
   tick_.set(loop_, [this] { tick(); });
   tick_.arm(kTick);
   shutdown_.set(loop_, [this] { await_shutdown(); });
-  draining_.set(loop_, [this] { handle_requests(); });
   loop_.run();
   sockets_.unlink_files();
   pcp_sockets_.unlink_files(); // until now, so that a smart stop can be made a fast one
@@ -286,7 +251,7 @@ void Server::on_pgbouncer_signal(int number) {
 }
 
 void Server::run_pooler_command(const shmem::PoolerRequest& request, std::string_view asked_by,
-                                cluster::NodeRequests::Answer answer) {
+                                cluster::Answer answer) {
   using enum shmem::PoolerAction;
   if (request.action == Set) {
     const auto notice =
@@ -305,7 +270,7 @@ void Server::run_pooler_command(const shmem::PoolerRequest& request, std::string
   if (pooler_.shutting_down() && !was_shutting_down) {
     notify_systemd("STOPPING=1");
     sockets_.close_tcp();
-    consent_->hand_over();
+    cluster_->coordinator().hand_over();
     await_shutdown();
   }
   report(applied);
@@ -327,125 +292,28 @@ void Server::on_wake() {
   token_renewer_->update();
   for (int slot = 0; slot < mapping_->children(); ++slot) {
     while (const auto request = mapping_->requests(slot).pop()) {
-      if (request->kind == shmem::Request::Kind::NodeSeen) nodes_->seen(request->node);
-      if (request->kind == shmem::Request::Kind::NodeAsked) {
-        node_requests_->handle(
-            mapping_->node_requests(slot),
-            wakes_[process::RoleContext::kFirstChildWake + static_cast<std::size_t>(slot)],
-            *config_);
-      }
+      if (request->kind == shmem::Request::Kind::NodeSeen) cluster_->nodes().seen(request->node);
+      if (request->kind == shmem::Request::Kind::NodeAsked)
+        inbox_.take(mapping_->node_requests(slot),
+                    wakes_[process::RoleContext::kFirstChildWake + static_cast<std::size_t>(slot)]);
     }
   }
-  node_requests_->handle(mapping_->node_requests(), wakes_[process::RoleContext::kPcpWake],
-                         *config_);
-  node_requests_->handle(mapping_->watchdog().from_peers,
-                         wakes_[process::RoleContext::kWatchdogWake], *config_);
-  handle_requests();
+  inbox_.take(mapping_->node_requests(), wakes_[process::RoleContext::kPcpWake]);
+  inbox_.take(mapping_->watchdog().from_peers, wakes_[process::RoleContext::kWatchdogWake]);
+  update_cluster();
   supervisor_->replace_draining();
   announce_ready();
 }
 
-// What was decided takes effect; and who drains is looked after until nobody uses it.
-void Server::handle_requests() {
-  consent_->look();
-  pause_.merge(consent_->pause_stamp());
-  consent_->share_pause(pause_.stamp());
-  failover_->pause(pooler_.holds_failover(monotonic_now()) || pause_.paused());
-  peers_->look();
-  node_requests_->finish(monotonic_now());
-  if (node_requests_->waiting()) draining_.arm(kDrainingLook);
-  recovery_->look(); // who is told that a node is used again shall find it so
-  publish_nodes();
-  primary_commands_->look();
-  failover_->look(config_);
-  pause_.confirm(consent_->used() ? consent_->pause_stamp() : pause_.stamp(), monotonic_now());
-  node_requests_->answer();
-}
-
-void Server::publish_nodes() {
-  const bool changed = nodes_->update(*config_);
-  if (changed) context_.wake_children();
-  // A fence must be on disk before the other members learn that it is in effect here.
-  stored_->save();
-  consent_->published();
-  if (!changed) return;
-  if (const int primary = nodes_->view().primary; primary >= 0) {
-    const int previous = std::exchange(last_primary_, primary);
-    if (previous >= 0 && previous != primary) ++mapping_->status().primary_changes;
-  }
-  // The primary is a matter of failover, which runs the commands for it when their time has come;
-  // but it needs to see roles.
-  const bool sees_roles = security::knows_roles(*config_);
-  for (const cluster::NodeEvents::Seen& seen : node_events_.look(nodes_->view())) {
-    if (seen.event == cluster::NodeEvent::PrimaryLost) primary_lost_ = seen.change;
-    const bool of_failover = sees_roles && (seen.event == cluster::NodeEvent::PrimaryLost ||
-                                            seen.event == cluster::NodeEvent::Follow);
-    if (!of_failover && consent_->may_lead())
-      node_commands_->run(seen.event, seen.change, *config_);
-  }
-}
-
-cluster::FailoverHooks Server::failover_hooks() {
-  cluster::FailoverHooks hooks;
-  if (consent_->used()) {
-    hooks.may_lead = [this] { return consent_->may_lead(); };
-    hooks.may_fence = [this] { return consent_->alone() && !config_->wd_fence_command.empty(); };
-    hooks.alone = [this] { return consent_->alone(); };
-    hooks.has_quorum = [this] { return consent_->has_quorum(); };
-    hooks.begun = [this] { return std::pair(consent_->candidate(), consent_->lost()); };
-    hooks.agree = [this](int candidate, int lost, std::function<void(Status)> agreed) {
-      if (consent_->alone() && !config_->wd_fence_command.empty() && watchdog::is_pair(*config_))
-        return fence_.run(*config_, 1 - context_.pgweir_id, std::move(agreed));
-      consent_->promote(candidate, lost, std::move(agreed));
-    };
-  }
-  hooks.has_promote = [](const config::Config& config) {
-    return cluster::NodeCommands::has(config, cluster::NodeEvent::PrimaryLost);
-  };
-  hooks.run_promote = [this](int lost, int candidate, std::function<void(Status)> ended) {
-    const int old_main = primary_lost_.node == lost ? primary_lost_.old_main : lost;
-    node_commands_->run(cluster::NodeEvent::PrimaryLost, {lost, candidate, old_main, lost},
-                        *config_, std::move(ended));
-  };
-  hooks.has_follow = [](const config::Config& config) {
-    return cluster::NodeCommands::has(config, cluster::NodeEvent::Follow);
-  };
-  // By then nobody is lost any more: the last one that was is meant.
-  hooks.run_follow = [this](int primary, int lost, const std::vector<int>& standbys,
-                            std::function<void()> ended) {
-    node_commands_->follow(primary, lost != primary ? lost : primary_lost_.node, standbys, *config_,
-                           std::move(ended));
-  };
-  return hooks;
-}
-
-void Server::control(const shmem::NodeRequest& request, cluster::NodeRequests::Answer answer) {
+void Server::run_request(const shmem::NodeRequest& request, const cluster::Answer& answer) {
   if (request.action == shmem::NodeAction::Pooler)
-    return run_pooler_command(request.pooler, request.asked_by.view(), std::move(answer));
-  if (request.action != shmem::NodeAction::SignalPeers) {
-    const bool pause = request.action == shmem::NodeAction::PauseFailover;
-    log::info("{} FAILOVER, asked by {}", pause ? "PAUSE" : "RESUME", request.asked_by.view());
-    return pause_.set(pause, std::move(answer));
-  }
-  if (!consent_->has_quorum()) return answer(shmem::refusal("etcd has no quorum"));
-  peers_->send(request, std::move(answer));
+    return run_pooler_command(request.pooler, request.asked_by.view(), answer);
+  cluster_->run(request, answer);
 }
 
-void Server::fail_back() {
-  if (!config_->auto_failback || !consent_->may_lead()) return;
-  const Monotonic now = monotonic_now();
-  for (int id = 0; id < nodes_->view().count; ++id) {
-    Monotonic& last = failed_back_[static_cast<std::size_t>(id)];
-    shmem::Observation seen;
-    const bool streams = mapping_->observations().read(id, seen) &&
-                         (seen.streams || seen.replication_state.view() == "streaming");
-    if (id == recovery_->node()) continue;
-    const bool due =
-        last == Monotonic{} || now - last >= std::chrono::seconds(config_->auto_failback_interval);
-    if (!due || !cluster::may_fail_back(nodes_->view(), id, streams)) continue;
-    last = now;
-    nodes_->set_admin(id, shmem::NodeAdmin::Ready, "auto_failback");
-  }
+void Server::update_cluster() {
+  cluster_->update();
+  inbox_.deliver();
 }
 
 void Server::tick() {
@@ -454,16 +322,17 @@ void Server::tick() {
   if (flags_.replaces && ready_ && !pooler_.shutting_down()) restore_files();
   stats_log_.tick(*config_, *mapping_);
   orphans_.tick();
-  fail_back();
-  handle_requests();
-  connection_reporter_->look(*config_, nodes_->view());
+  cluster_->tick();
+  update_cluster();
+  connection_reporter_->look(*config_, cluster_->nodes().view());
   supervisor_->replace_draining();
   supervisor_->watch_beats();
   supervisor_->watch_ledger();
   announce_ready();
-  if (ready_ && nodes_->view().count > 0 && !nodes_->any_serves() && ++waits_ == 3)
+  if (ready_ && cluster_->nodes().view().count > 0 && !cluster_->nodes().any_serves() &&
+      ++waits_ == 3)
     log::warning("no node can be used: clients wait for the first one");
-  if (nodes_->any_serves()) waits_ = 0;
+  if (cluster_->nodes().any_serves()) waits_ = 0;
 }
 
 void Server::announce_ready() {
@@ -495,7 +364,7 @@ void Server::stop(StopMode mode) {
                                                       : "immediate");
   sockets_.unlink_files();
   for (auto& socket : sockets_.sockets()) socket.fd.reset();
-  consent_->hand_over();
+  cluster_->coordinator().hand_over();
   supervisor_->stop(mode);
 }
 
@@ -515,7 +384,7 @@ void Server::reloaded(Accepted accepted) {
   warn_of_few_descriptors(descriptor_limit_, *config_);
   context_.config_generation = mapping_->status().config_generation.fetch_add(1) + 1;
   supervisor_->signal_all(SIGHUP);
-  publish_nodes();
+  cluster_->reloaded();
 }
 
 } // namespace weir::parent

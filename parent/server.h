@@ -1,21 +1,11 @@
-// The running parent: owns configuration, shared memory, listening sockets, node table and all
+// The running parent: owns the configuration, shared memory, the listening sockets and all
 // processes.
 #pragma once
 
-#include <array>
 #include <csignal>
 #include <memory>
 
-#include "cluster/consent.h"
-#include "cluster/failover.h"
-#include "cluster/node_commands.h"
-#include "cluster/node_events.h"
-#include "cluster/node_requests.h"
-#include "cluster/node_table_writer.h"
-#include "cluster/peer_fence.h"
-#include "cluster/primary_commands.h"
-#include "cluster/recovery.h"
-#include "cluster/stored_state.h"
+#include "cluster/cluster_controller.h"
 #include "common/base/event.h"
 #include "common/base/result.h"
 #include "common/config/config.h"
@@ -29,6 +19,7 @@
 #include "parent/orphan_reaper.h"
 #include "parent/pooler_control.h"
 #include "parent/reloader.h"
+#include "parent/request_inbox.h"
 #include "parent/stats_log.h"
 #include "parent/supervisor.h"
 #include "parent/systemd.h"
@@ -55,12 +46,12 @@ public:
 private:
   // `replaced`: the instance that still has the clients' sockets, with -R; otherwise 0.
   Status open_sockets(pid_t replaced);
-  void prepare_failover();
+  void prepare_cluster();
   void watch_signals();
   void drain();
   void on_pgbouncer_signal(int number);
   void run_pooler_command(const shmem::PoolerRequest& request, std::string_view asked_by,
-                          cluster::NodeRequests::Answer answer);
+                          cluster::Answer answer);
   void await_shutdown();
   void restore_files();
   void on_wake();
@@ -68,12 +59,9 @@ private:
   void stop(StopMode mode);
   void adopt(Accepted accepted);
   void reloaded(Accepted accepted);
-  void publish_nodes();
-  cluster::FailoverHooks failover_hooks();
   void announce_ready();
-  void handle_requests();
-  void control(const shmem::NodeRequest& request, cluster::NodeRequests::Answer answer);
-  void fail_back();
+  void update_cluster();
+  void run_request(const shmem::NodeRequest& request, const cluster::Answer& answer);
   std::string pid_file() const;
 
   std::shared_ptr<const config::Config> config_;
@@ -89,21 +77,10 @@ private:
   std::vector<Wake> wakes_;
   std::vector<process::ParcelChannel> parcels_;
   process::RoleContext context_;
-  std::unique_ptr<cluster::NodeTableWriter> nodes_;
-  std::unique_ptr<cluster::Consent> consent_;
-  std::unique_ptr<cluster::NodeRequests> node_requests_;
-  std::unique_ptr<cluster::Recovery> recovery_;
-  std::unique_ptr<cluster::NodeCommands> node_commands_;
-  cluster::NodeEvents node_events_;
-  cluster::NodeChange primary_lost_; // the last time
-  cluster::FailoverPause pause_;
-  std::unique_ptr<cluster::StoredState> stored_;
+  std::unique_ptr<cluster::ClusterController> cluster_;
+  RequestInbox inbox_{std::bind_front(&Server::run_request, this),
+                      [this] { update_soon_.arm(Milliseconds::zero()); }};
   std::unique_ptr<ConnectionReporter> connection_reporter_;
-  std::unique_ptr<cluster::Failover> failover_;
-  cluster::PeerFence fence_{loop_};
-  std::unique_ptr<cluster::PeerCommands> peers_;
-  std::unique_ptr<cluster::PrimaryCommands> primary_commands_;
-  std::array<Monotonic, shmem::kMaxNodes> failed_back_{}; // when that was last done, by node
   const StartFlags flags_;
   PoolerControl pooler_{context_};
   StatsLog stats_log_;
@@ -119,11 +96,10 @@ private:
   FdEvent on_wake_;
   SystemdWatchdog systemd_watchdog_;
   Timer tick_;
-  Timer draining_;
+  Timer update_soon_;
   Timer shutdown_;
   bool ready_ = false;
   int exit_code_ = 0;
-  int last_primary_ = -1;
   int waits_ = 0; // seconds without a usable node
 };
 

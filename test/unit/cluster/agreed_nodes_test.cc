@@ -12,7 +12,7 @@ using shmem::NodeAdmin;
 using shmem::NodeRole;
 using shmem::NodeStatus;
 using shmem::NodeWish;
-using Kind = NodeOrder::Kind;
+using Kind = shmem::NodeWish;
 
 TEST(agreed_nodes, a_failure_counts_when_it_is_agreed) {
   const auto judged = [](Belief seen, bool agreed_down) {
@@ -59,7 +59,7 @@ TEST(agreed_nodes, orders_are_what_has_changed) {
     const char* here;
     const char* before; // null: nothing is known of it
     const char* now;
-    std::vector<NodeOrder> orders;
+    std::vector<NodeProposal> orders;
   };
   const Row rows[] = {
       {"nothing", "Rrr", "rrr", "rrr", {}},

@@ -1,4 +1,4 @@
-#include "cluster/consent.h"
+#include "cluster/etcd_coordinator.h"
 
 #include <gtest/gtest.h>
 
@@ -13,7 +13,7 @@ namespace {
 using shmem::NodeWish;
 
 // The test is the watchdog.
-class ConsentTest : public testing::Test {
+class EtcdCoordinatorTest : public testing::Test {
 protected:
   void SetUp() override {
     auto mapping = shmem::Mapping::create({});
@@ -27,7 +27,7 @@ protected:
       config_.backends[id].port = 5000 + static_cast<std::int64_t>(id);
     }
     nodes_ = std::make_unique<NodeTableWriter>(*mapping_);
-    consent_ = std::make_unique<Consent>(loop_, *mapping_, wake_, *nodes_, true);
+    coordinator_ = std::make_unique<EtcdCoordinator>(loop_, *mapping_, wake_, *nodes_, 0);
     see(0, shmem::Belief::Up, 0);
     see(1, shmem::Belief::Up, 1);
     see(2, shmem::Belief::Up, 1);
@@ -46,10 +46,10 @@ protected:
   // The watchdog speaks, and the parent has its turn.
   void turn() {
     mapping_->watchdog().watchdog.publish(word_);
-    consent_->look();
+    coordinator_->synchronize();
     nodes_->update(config_);
-    consent_->published();
-    consent_->look();
+    coordinator_->published();
+    coordinator_->synchronize();
     mapping_->watchdog().parent.read(asked_);
     loop_.defer([] {});
     loop_.turn();
@@ -65,12 +65,12 @@ protected:
   std::unique_ptr<shmem::Mapping> mapping_;
   config::Config config_;
   std::unique_ptr<NodeTableWriter> nodes_;
-  std::unique_ptr<Consent> consent_;
+  std::unique_ptr<EtcdCoordinator> coordinator_;
   shmem::WatchdogWord word_;
   shmem::ParentWord asked_;
 };
 
-TEST_F(ConsentTest, a_failure_is_a_doubt_until_the_others_agree) {
+TEST_F(EtcdCoordinatorTest, a_failure_is_a_doubt_until_the_others_agree) {
   see(0, shmem::Belief::Down, 0);
   turn();
   EXPECT_EQ(nodes_->view().nodes[0].status, shmem::NodeStatus::Suspect);
@@ -81,7 +81,7 @@ TEST_F(ConsentTest, a_failure_is_a_doubt_until_the_others_agree) {
   EXPECT_EQ(asked_.applied, word_.serial);
 }
 
-TEST_F(ConsentTest, what_an_operator_does_here_is_spread) {
+TEST_F(EtcdCoordinatorTest, what_an_operator_does_here_is_spread) {
   nodes_->set_admin(1, shmem::NodeAdmin::Detached, "admin");
   turn();
   EXPECT_EQ(asked_.wish, NodeWish::Detach);
@@ -97,7 +97,7 @@ TEST_F(ConsentTest, what_an_operator_does_here_is_spread) {
   EXPECT_EQ(nodes_->view().nodes[1].admin, shmem::NodeAdmin::Detached);
 }
 
-TEST_F(ConsentTest, what_is_done_elsewhere_is_done_here) {
+TEST_F(EtcdCoordinatorTest, what_is_done_elsewhere_is_done_here) {
   ++word_.serial;
   word_.nodes[2].detached = true;
   turn();
@@ -109,11 +109,12 @@ TEST_F(ConsentTest, what_is_done_elsewhere_is_done_here) {
   EXPECT_EQ(nodes_->view().nodes[2].admin, shmem::NodeAdmin::Ready);
 }
 
-TEST_F(ConsentTest, nobody_is_promoted_before_all_know) {
+TEST_F(EtcdCoordinatorTest, nobody_is_promoted_before_all_know) {
   lead();
   turn();
   std::optional<Status> agreed;
-  consent_->promote(1, 0, [&](const Status& status) { agreed = status; });
+  coordinator_->agree({NodeWish::Promote, 1, 0}, std::chrono::seconds(10),
+                      [&](const Status& status) { agreed = status; });
   turn();
   EXPECT_EQ(asked_.wish, NodeWish::Promote);
   EXPECT_EQ(asked_.node, 1);
@@ -131,11 +132,12 @@ TEST_F(ConsentTest, nobody_is_promoted_before_all_know) {
   EXPECT_TRUE(*agreed);
 }
 
-TEST_F(ConsentTest, who_does_not_lead_any_more_promotes_nobody) {
+TEST_F(EtcdCoordinatorTest, who_does_not_lead_any_more_promotes_nobody) {
   lead();
   turn();
   std::optional<Status> agreed;
-  consent_->promote(1, 0, [&](const Status& status) { agreed = status; });
+  coordinator_->agree({NodeWish::Promote, 1, 0}, std::chrono::seconds(10),
+                      [&](const Status& status) { agreed = status; });
   turn();
   word_.leads_until_ms = 0;
   answer(true);
@@ -145,7 +147,7 @@ TEST_F(ConsentTest, who_does_not_lead_any_more_promotes_nobody) {
   EXPECT_FALSE(*agreed);
 }
 
-TEST_F(ConsentTest, a_refused_wish_is_not_repeated_at_once) {
+TEST_F(EtcdCoordinatorTest, a_refused_wish_is_not_repeated_at_once) {
   nodes_->set_admin(1, shmem::NodeAdmin::Detached, "admin");
   turn();
   const std::uint64_t number = asked_.wish_number;
@@ -155,12 +157,12 @@ TEST_F(ConsentTest, a_refused_wish_is_not_repeated_at_once) {
   EXPECT_EQ(asked_.wish_number, number);
 }
 
-TEST_F(ConsentTest, a_stop_ends_when_the_others_know) {
+TEST_F(EtcdCoordinatorTest, a_stop_ends_when_the_others_know) {
   bool left = false;
-  consent_->hand_over();
+  coordinator_->hand_over();
   turn();
   EXPECT_EQ(asked_.stage, shmem::ParentWord::Stage::HandOver);
-  consent_->leave([&] { left = true; });
+  coordinator_->leave([&] { left = true; });
   turn();
   EXPECT_EQ(asked_.stage, shmem::ParentWord::Stage::Leave);
   EXPECT_FALSE(left);
@@ -169,20 +171,15 @@ TEST_F(ConsentTest, a_stop_ends_when_the_others_know) {
   EXPECT_TRUE(left);
 }
 
-TEST(consent, alone_everything_is_allowed) {
-  EventLoop loop;
-  Wake wake;
-  const auto mapping = shmem::Mapping::create({});
-  NodeTableWriter nodes(**mapping);
-  Consent consent(loop, **mapping, wake, nodes, false);
-  consent.look();
-  consent.published();
-  EXPECT_TRUE(consent.may_lead());
-  EXPECT_EQ(consent.candidate(), -1);
-  EXPECT_EQ((*mapping)->watchdog().in_touch_until_ms.load(), 0);
-  bool left = false;
-  consent.leave([&] { left = true; });
-  EXPECT_TRUE(left);
+TEST(Coordinator, without_members_everything_is_agreed_at_once) {
+  Coordinator local;
+  EXPECT_TRUE(local.leads());
+  EXPECT_FALSE(local.must_forward());
+  int calls = 0;
+  local.agree({NodeWish::Promote, 1, 0}, {},
+              [&](const Status& status) { calls += status ? 1 : 0; });
+  local.leave([&] { ++calls; });
+  EXPECT_EQ(calls, 2);
 }
 
 } // namespace

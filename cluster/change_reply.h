@@ -1,0 +1,24 @@
+// The replies to SWITCHOVER and PROMOTE NODE. Pure.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "cluster/change_machine.h"
+
+namespace weir::cluster {
+
+struct FailedChange {
+  const ChangeState& state; // after the command has ended
+  std::string_view error;   // of the failed task
+  std::uint32_t open_transactions;
+  std::chrono::seconds limit;
+  bool target_fenced;
+};
+
+std::string failure_reply(const FailedChange& failed);
+std::string switchover_reply(const ChangeState& state, std::chrono::duration<double> held);
+
+} // namespace weir::cluster

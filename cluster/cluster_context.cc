@@ -1,0 +1,79 @@
+#include "cluster/cluster_context.h"
+
+#include <utility>
+
+#include "cluster/etcd_coordinator.h"
+
+namespace weir::cluster {
+namespace {
+
+std::unique_ptr<Coordinator> make_coordinator(const ClusterHost& host, NodeTableWriter& nodes) {
+  if (!host.config->use_watchdog) return std::make_unique<Coordinator>();
+  return std::make_unique<EtcdCoordinator>(host.loop, host.mapping, host.watchdog, nodes,
+                                           host.member);
+}
+
+} // namespace
+
+ClusterContext::ClusterContext(ClusterHost from)
+    : host(std::move(from)), nodes(host.mapping), stored(config(), nodes, pause),
+      coordinator(make_coordinator(host, nodes)), scripts(host.loop),
+      guard(host.loop, nodes.view(), logins()), rights(host.loop) {}
+
+std::function<ServerLogin(int, security::ServiceRole)> ClusterContext::logins() const {
+  return [this](int node, security::ServiceRole role) {
+    return service_login(config(), view(), node, host.credentials, role);
+  };
+}
+
+NodeAddress ClusterContext::address(int node) const {
+  return {node, std::string(view().at(node).hostname.view()), view().at(node).port,
+          logins()(node, security::ServiceRole::Admin)};
+}
+
+void ClusterContext::publish() {
+  const bool changed = nodes.update(config());
+  if (changed) host.wake_children();
+  // A fence must be on disk before the other members learn that it is in effect here.
+  stored.save();
+  coordinator->published();
+  if (!changed) return;
+  if (const int primary = view().primary; primary >= 0) {
+    const int previous = std::exchange(last_primary_, primary);
+    if (previous >= 0 && previous != primary) ++host.mapping.status().primary_changes;
+  }
+  // PrimaryChange runs the scripts for a change of the primary, provided that it can see roles.
+  const bool sees_roles = security::knows_roles(config());
+  for (const auto& [event, change] : events_.look(view())) {
+    if (event == NodeEvent::PrimaryLost) last_primary_loss = change;
+    const bool of_primary = event == NodeEvent::PrimaryLost || event == NodeEvent::Follow;
+    if (coordinator->leads() && !(of_primary && sees_roles)) scripts.run(event, change, config());
+  }
+}
+
+void ClusterContext::check(int node) {
+  host.mapping.looks().add(node);
+  host.health.notify();
+}
+
+void ClusterContext::check_all() {
+  for (int node = 0; node < view().count; ++node) host.mapping.looks().add(node);
+  host.health.notify();
+}
+
+shmem::FailoverMode ClusterContext::failover_mode() const {
+  using enum shmem::FailoverMode;
+  if (host.holds_failover() || pause.paused()) return Paused;
+  if (has_script(NodeEvent::PrimaryLost)) return Command;
+  if (managed_by_patroni()) return Patroni;
+  return config().auto_promote && config().backends.size() > 1 ? Armed : Off;
+}
+
+FailoverPolicy ClusterContext::failover_policy() const {
+  FailoverPolicy policy{static_cast<std::uint64_t>(config().promote_max_lag), {}};
+  for (const config::BackendConfig& backend : config().backends)
+    policy.priorities.push_back(backend.promote_priority);
+  return policy;
+}
+
+} // namespace weir::cluster

@@ -1,0 +1,73 @@
+// The state that the parts of one ClusterController share: the node table with its stored copy, the
+// configuration, and the ways to reach servers, scripts and other members.
+#pragma once
+
+#include <functional>
+#include <memory>
+
+#include "cluster/coordinator.h"
+#include "cluster/node_commands.h"
+#include "cluster/promotion_guard.h"
+#include "cluster/repoint.h"
+#include "cluster/rights.h"
+#include "cluster/stored_state.h"
+#include "common/ledger/ledger.h"
+
+namespace weir::cluster {
+
+// What the parent provides. It keeps `config` and `credentials` current.
+struct ClusterHost {
+  EventLoop& loop;
+  shmem::Mapping& mapping;
+  ledger::Ledger& ledger;
+  const Wake& health;
+  const Wake& watchdog;
+  const std::shared_ptr<const config::Config>& config;
+  const security::ServiceCredentials& credentials;
+  int member; // this pgweir's number, with use_watchdog
+  std::function<void()> wake_children;
+  std::function<bool()> holds_failover; // PAUSE does
+  // Calls ClusterController::update() from the loop, at once.
+  std::function<void()> update_soon;
+};
+
+class ClusterContext {
+public:
+  explicit ClusterContext(ClusterHost from);
+
+  const config::Config& config() const { return *host.config; }
+  const shmem::NodeView& view() const { return nodes.view(); }
+  // The login is recovery_user's, or else that of the checks.
+  NodeAddress address(int node) const;
+  std::function<ServerLogin(int, security::ServiceRole)> logins() const;
+
+  // Makes changes of `nodes` take effect, stores them, and runs the scripts for them.
+  void publish();
+  // Starts a health check of one node, or of all.
+  void check(int node);
+  void check_all();
+
+  bool managed_by_patroni() const { return rights.managed() || guard.saw_patroni(); }
+  bool has_script(NodeEvent event) const { return NodeCommands::has(config(), event); }
+  // This member is alone, and may still promote after it has stopped the other one.
+  bool can_fence_peer() const { return coordinator->alone() && !config().wd_fence_command.empty(); }
+  // Off, Paused, Patroni, Command or Armed.
+  shmem::FailoverMode failover_mode() const;
+  FailoverPolicy failover_policy() const;
+
+  const ClusterHost host;
+  NodeTableWriter nodes;
+  FailoverPause pause;
+  StoredState stored;
+  const std::unique_ptr<Coordinator> coordinator;
+  NodeCommands scripts;
+  PromotionGuard guard;
+  RightsReporter rights;
+  NodeChange last_primary_loss; // the scripts' arguments at that moment
+
+private:
+  NodeEvents events_;
+  int last_primary_ = -1;
+};
+
+} // namespace weir::cluster

@@ -1,0 +1,57 @@
+#include "cluster/cluster_controller.h"
+
+#include <utility>
+
+#include "watchdog/watchdog_main.h"
+
+namespace weir::cluster {
+
+ClusterController::ClusterController(ClusterHost host)
+    : cluster_(std::move(host)),
+      recovery_(
+          cluster_.host.loop, cluster_.host.mapping, cluster_.nodes,
+          [this](int node) { return cluster_.address(node).login; }, cluster_.host.update_soon) {
+  if (watchdog::is_pair(cluster_.config())) cluster_.nodes.heed_standbys_at_start();
+  poll_.set(cluster_.host.loop, cluster_.host.update_soon);
+}
+
+void ClusterController::start(bool discard_status) {
+  cluster_.nodes.update(cluster_.config());
+  cluster_.stored.restore(cluster_.config(), discard_status);
+  change_.restore();
+}
+
+void ClusterController::update() {
+  // First everything that changes the node table without reading health checks.
+  Coordinator& members = *cluster_.coordinator;
+  FailoverPause& pause = cluster_.pause;
+  members.synchronize();
+  pause.merge(members.share_pause(pause.stamp()));
+  requests_.update();
+  recovery_.look();
+  cluster_.publish();
+
+  // Then the decisions that need a current table. Each publishes what it changes.
+  if (security::knows_roles(cluster_.config())) {
+    upkeep_.update(change_.state());
+    followers_.repoint_latecomers(change_.state().is_free());
+    change_.update();
+    reporter_.update();
+  } else {
+    // A reload may have removed the check user in the middle of a change.
+    if (!change_.state().is_free()) change_.update();
+    cluster_.host.mapping.status().failover.publish({});
+  }
+  pause.confirm(members.share_pause(pause.stamp()), monotonic_now());
+
+  // Clients wait during a switchover, so it polls faster.
+  if (change_.needs_polling() || upkeep_.busy() || requests_.waiting())
+    poll_.arm(Milliseconds(change_.state().holds_clients() ? 20 : 50));
+}
+
+void ClusterController::reloaded() {
+  reporter_.reloaded();
+  cluster_.publish();
+}
+
+} // namespace weir::cluster

@@ -1,0 +1,48 @@
+// Owns one cluster's node table and everything that changes it. It runs in the parent's loop, and
+// has no global state. To follow a failover, read change_machine.h.
+#pragma once
+
+#include <functional>
+
+#include "cluster/cluster_context.h"
+#include "cluster/failover_reporter.h"
+#include "cluster/followers.h"
+#include "cluster/node_requests.h"
+#include "cluster/node_upkeep.h"
+#include "cluster/primary_change.h"
+#include "cluster/recovery.h"
+
+namespace weir::cluster {
+
+class ClusterController {
+public:
+  explicit ClusterController(ClusterHost host);
+
+  // Publishes the first node table, with the status file unless `discard_status`.
+  void start(bool discard_status);
+  // Call it when another process has woken the parent. Afterwards every answered request is in
+  // effect.
+  void update();
+  // Call it once a second, before update().
+  void tick() { upkeep_.fail_back(recovery_.node()); }
+  // ClusterHost::config has changed.
+  void reloaded();
+
+  void run(const shmem::NodeRequest& request, const Answer& answer) {
+    requests_.run(request, answer);
+  }
+  NodeTableWriter& nodes() { return cluster_.nodes; }
+  Coordinator& coordinator() { return *cluster_.coordinator; }
+
+private:
+  ClusterContext cluster_;
+  Followers followers_{cluster_};
+  PrimaryChange change_{cluster_, followers_};
+  NodeUpkeep upkeep_{cluster_};
+  FailoverReporter reporter_{cluster_, change_};
+  Recovery recovery_;
+  NodeRequests requests_{cluster_, change_, recovery_};
+  Timer poll_;
+};
+
+} // namespace weir::cluster

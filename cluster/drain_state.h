@@ -1,0 +1,28 @@
+// Whether the children have finished their work on a primary that is held or gone.
+#pragma once
+
+#include <cstdint>
+
+#include "common/shmem/mapping.h"
+
+namespace weir::cluster {
+
+struct DrainState {
+  bool drained = true;
+  std::uint32_t clients = 0; // with an open transaction there
+};
+
+// `epoch` is that of the first node table in which the primary cannot be used. A child that has not
+// seen that table may still begin a transaction.
+inline DrainState drain_state(shmem::Mapping& mapping, std::uint64_t epoch) {
+  DrainState state;
+  for (int slot = 0; slot < mapping.children(); ++slot) {
+    const shmem::ChildRow& row = mapping.child_row(slot);
+    if (row.pid == 0 || row.quiet_epoch.load(std::memory_order_acquire) >= epoch) continue;
+    state.drained = false;
+    state.clients += row.unfinished;
+  }
+  return state;
+}
+
+} // namespace weir::cluster

@@ -1,0 +1,206 @@
+#include "cluster/etcd_coordinator.h"
+
+#include "cluster/drain_state.h"
+#include "common/base/sqlstate.h"
+
+namespace weir::cluster {
+namespace {
+
+using shmem::NodeAdmin;
+using shmem::NodeWish;
+
+constexpr std::chrono::seconds kLeaving{5};
+constexpr std::chrono::seconds kAfterRefusal{5};
+constexpr const char* kByOthers = "the other pgweirs";
+
+} // namespace
+
+EtcdCoordinator::EtcdCoordinator(EventLoop& loop, shmem::Mapping& mapping, const Wake& watchdog,
+                                 NodeTableWriter& nodes, int member)
+    : loop_(loop), mapping_(mapping), watchdog_(watchdog), nodes_(nodes), member_(member),
+      peer_fence_(loop) {
+  leave_limit_.set(loop_, [this] {
+    if (auto left = std::exchange(left_, nullptr)) left();
+  });
+  // Until the watchdog reports, no node is down and no client writes.
+  nodes_.agree_on(AgreedNodes{});
+  mapping_.watchdog().passage = shmem::Passage::Held;
+  mapping_.watchdog().in_touch_until_ms = 1;
+}
+
+bool EtcdCoordinator::leads() const {
+  return word_.leads_until_ms > monotonic_milliseconds(monotonic_now());
+}
+
+bool EtcdCoordinator::has_quorum() const {
+  return word_.known && word_.state != shmem::WatchdogState::NoQuorum;
+}
+
+NodeProposal EtcdCoordinator::open_change() const {
+  return {word_.candidate >= 0 ? NodeWish::Promote : NodeWish::None, word_.candidate, word_.lost};
+}
+
+void EtcdCoordinator::synchronize() {
+  mapping_.watchdog().parent_beat_ms = monotonic_milliseconds(monotonic_now());
+  mapping_.watchdog().watchdog.read(word_);
+  if (word_.left && left_) {
+    leave_limit_.disarm();
+    loop_.defer(std::exchange(left_, nullptr));
+  }
+  // No other member can confirm what this one sees when it is alone.
+  nodes_.agree_on(word_.alone ? std::nullopt : std::optional(word_.nodes));
+  collect_answers();
+  if (!word_.known) return;
+  apply_decisions();
+  settle_agreement();
+  propose();
+}
+
+void EtcdCoordinator::apply_decisions() {
+  // Fences that this member set as the leader may never have been agreed.
+  if (std::exchange(led_, leads()) && !led_ && applied_) {
+    for (int id = 0; id < nodes_.view().count; ++id)
+      applied_->at(static_cast<std::size_t>(id)).fenced = nodes_.view().at(id).fenced();
+    applied_serial_ = -1;
+  }
+  if (applied_ && applied_serial_ == word_.serial) return;
+  // If nothing was ever decided, the status file stands.
+  if (!applied_ && word_.serial == 0) applied_ = AgreedNodes{};
+  for (const auto& [wish, node, other] :
+       orders(nodes_.view(), applied_ ? &*applied_ : nullptr, word_.nodes)) {
+    if (node == switching_) continue;
+    if (wish == NodeWish::Detach) nodes_.set_admin(node, NodeAdmin::Detached, kByOthers);
+    if (wish == NodeWish::Attach) nodes_.set_admin(node, NodeAdmin::Ready, kByOthers);
+    if (wish == NodeWish::Fence) nodes_.fence(node, kByOthers);
+    if (wish == NodeWish::Release) nodes_.release(node);
+  }
+  applied_ = word_.nodes;
+  applied_serial_ = word_.serial;
+}
+
+void EtcdCoordinator::published() {
+  if (own_.applied == applied_serial_) return;
+  // The leader's switchover would end the transactions that this member's clients still have.
+  const shmem::NodeView& view = nodes_.view();
+  const bool in_switchover = view.has(word_.lost) && view.primary < 0 &&
+                             !word_.nodes.at(static_cast<std::size_t>(word_.lost)).down;
+  if (in_switchover && !drain_state(mapping_, view.epoch).drained) return;
+  own_.applied = applied_serial_;
+  notify();
+}
+
+void EtcdCoordinator::agree(const NodeProposal& change, Milliseconds limit, const Done& done) {
+  agreement_ = Agreement{done, monotonic_now() + limit, change, 0, 0};
+  if (change.wish == NodeWish::Switch) switching_ = change.other;
+  propose();
+}
+
+void EtcdCoordinator::fence_peer(const config::Config& config, const Done& done) {
+  peer_fence_.run(config, 1 - member_, done);
+}
+
+void EtcdCoordinator::settle_agreement() {
+  if (!agreement_) return;
+  Agreement& agreement = *agreement_;
+  if (!leads()) return finish_agreement("this pgweir does not lead any more");
+  const bool answered = !agreement.unsent && word_.wish_answered >= agreement.wish_number;
+  if (answered && agreement.serial == 0) {
+    if (!word_.wish_accepted)
+      return finish_agreement("the pgweirs have not agreed: " +
+                              std::string(word_.wish_reason.view()));
+    agreement.serial = word_.serial;
+  }
+  const bool accepted = agreement.serial > 0;
+  if (accepted && word_.known_by_all >= agreement.serial) return finish_agreement({});
+  if (monotonic_now() < agreement.deadline) return;
+  finish_agreement(
+      switching_ >= 0 && accepted
+          ? "a client of another pgweir had a transaction open for too long: nothing is changed"
+          : "the pgweirs have not agreed in time");
+}
+
+void EtcdCoordinator::finish_agreement(const std::string& refusal) {
+  Status status;
+  if (!refusal.empty()) {
+    status = fail(make_error(sqlstate::kObjectNotInPrerequisiteState, refusal));
+    end_change();
+  }
+  if (const auto ended = std::exchange(agreement_, std::nullopt))
+    loop_.defer([done = ended->done, status] { done(status); });
+}
+
+// The board has room for one proposal. Its answer wakes the parent.
+void EtcdCoordinator::propose() {
+  const bool has_asked = own_.wish != NodeWish::None;
+  if (has_asked && word_.wish_answered < own_.wish_number) return;
+  if (agreement_ && agreement_->unsent) {
+    send(*agreement_->unsent);
+    agreement_->unsent.reset();
+    agreement_->wish_number = own_.wish_number;
+    return;
+  }
+  if (has_asked && !word_.wish_accepted && own_.wish_number != refused_wish_) {
+    refused_wish_ = own_.wish_number;
+    propose_at_ = monotonic_now() + kAfterRefusal;
+  }
+  if (switching_ >= 0 || agreement_ || monotonic_now() < propose_at_) return;
+  if (const auto next = proposal(nodes_.view(), word_.nodes, word_.candidate, leads())) send(*next);
+}
+
+void EtcdCoordinator::send(const NodeProposal& proposal) {
+  ++own_.wish_number;
+  own_.wish = proposal.wish;
+  own_.node = proposal.node;
+  own_.other = proposal.other;
+  own_.who = nodes_.view().at(proposal.node).detached_by;
+  notify();
+}
+
+void EtcdCoordinator::forward(const shmem::NodeRequest& request, const Answer& answer) {
+  if (!has_quorum()) return answer(shmem::refusal("etcd has no quorum"));
+  const auto ticket = mapping_.watchdog().to_peers.ask(request);
+  if (!ticket) return answer(shmem::refusal("too many commands wait for other members: try again"));
+  forwarded_.emplace_back(*ticket, answer);
+  watchdog_.notify();
+}
+
+void EtcdCoordinator::collect_answers() {
+  std::erase_if(forwarded_, [this](const auto& one) {
+    const auto outcome = mapping_.watchdog().to_peers.outcome(one.first);
+    if (outcome) one.second(*outcome);
+    return outcome.has_value();
+  });
+}
+
+void EtcdCoordinator::watchdog_exited() {
+  collect_answers();
+  for (const auto& [ticket, answer] : std::exchange(forwarded_, {}))
+    answer(shmem::refusal("the watchdog process has ended, so the outcome is unknown"));
+  mapping_.watchdog().to_peers.reset();
+  mapping_.watchdog().from_peers.reset();
+}
+
+std::int64_t EtcdCoordinator::share_pause(std::int64_t stamp) {
+  if (std::exchange(own_.pause_stamp, stamp) != stamp) notify();
+  return word_.pause_stamp;
+}
+
+void EtcdCoordinator::hand_over() {
+  if (own_.stage != shmem::ParentWord::Stage::Run) return;
+  own_.stage = shmem::ParentWord::Stage::HandOver;
+  notify();
+}
+
+void EtcdCoordinator::leave(const std::function<void()>& done) {
+  own_.stage = shmem::ParentWord::Stage::Leave;
+  left_ = done;
+  leave_limit_.arm(kLeaving);
+  notify();
+}
+
+void EtcdCoordinator::notify() {
+  mapping_.watchdog().parent.publish(own_);
+  watchdog_.notify();
+}
+
+} // namespace weir::cluster

@@ -1,0 +1,326 @@
+#include "cluster/primary_change.h"
+
+#include <unistd.h>
+
+#include <utility>
+
+#include "cluster/change_reply.h"
+#include "cluster/drain_state.h"
+#include "cluster/node_decision.h"
+#include "common/base/log.h"
+#include "watchdog/watchdog_main.h"
+
+namespace weir::cluster {
+namespace {
+
+using shmem::NodeAction;
+using std::chrono::seconds;
+
+constexpr seconds kAgreementLimit{10};
+constexpr seconds kPositionsKnown{2}; // after promote_delay
+
+Mandate mandate_of(const ClusterContext& cluster) {
+  if (!cluster.coordinator->leads() && !cluster.can_fence_peer()) return Mandate::Elsewhere;
+  const shmem::FailoverMode mode = cluster.failover_mode();
+  if (mode == shmem::FailoverMode::Command) return Mandate::RunCommand;
+  return mode == shmem::FailoverMode::Armed ? Mandate::Promote : Mandate::Off;
+}
+
+} // namespace
+
+void PrimaryChange::restore() {
+  stored_ = cluster_.stored.primary();
+  for (int id = 0; stored_ && id < cluster_.view().count; ++id) {
+    if (server_name(cluster_.view().at(id)) == stored_->server) state_.primary = NodeId(id);
+  }
+}
+
+void PrimaryChange::run(const shmem::NodeRequest& request, const Answer& answer) {
+  if (const std::string why = objection_to(request); !why.empty()) {
+    log::info("node {}: {} was refused: {}", request.node, enum_name(request.action), why);
+    return answer(shmem::refusal(why));
+  }
+  const shmem::NodeView& view = cluster_.view();
+  const bool planned = request.action == NodeAction::PromoteAndSwitchover;
+  const NodeId primary(planned ? view.primary : lost_primary(view, state_.primary.number()));
+  command_ = {request, answer, state_.primary};
+  state_ = begin_command(state_, planned ? ChangeKind::Switchover : ChangeKind::Promotion, primary,
+                         NodeId(request.node));
+  start_task();
+}
+
+std::string PrimaryChange::objection_to(const shmem::NodeRequest& request) const {
+  const Coordinator& members = *cluster_.coordinator;
+  if (!state_.is_free()) return "another change of the primary is under way";
+  if (!security::knows_roles(cluster_.config())) return "sr_check_user is not set";
+  if (members.alone() && cluster_.view().primary >= 0)
+    return "the other member of the pair is absent";
+  if (members.alone() && request.action != NodeAction::ForcePromoteStandby)
+    return fmt::format("the other member of the pair is absent and may still use the old primary. "
+                       "If the primary is down, make sure that member is off and run PROMOTE NODE "
+                       "{} FORCE",
+                       request.node);
+  if (!members.alone() && !members.leads()) return "etcd has no quorum";
+  const bool has_predecessor = request.action == NodeAction::PromoteAndSwitchover ||
+                               lost_primary(cluster_.view(), state_.primary.number()) >= 0;
+  return has_predecessor ? "" : "no primary is down: see SHOW POOL_NODES";
+}
+
+void PrimaryChange::update() {
+  // From now on, a primary that has never answered is one with a new address.
+  if (cluster_.view().primary >= 0) stored_.reset();
+  ChangeStep before = ChangeStep::Idle;
+  do {
+    before = state_.step;
+    apply(advance(state_, facts(), limits()));
+  } while (state_.step != before);
+}
+
+bool PrimaryChange::needs_polling() const {
+  const auto& down_since = state_.outage.down_since;
+  const Milliseconds delay(cluster_.config().promote_delay);
+  return state_.step != ChangeStep::Idle ||
+         (down_since && monotonic_now() < *down_since + delay + kPositionsKnown);
+}
+
+FailoverPlan PrimaryChange::plan() const {
+  const Outage& outage = state_.outage;
+  // Standbys that this pgweir or an earlier leader has told to promote, the last one first.
+  std::vector<int> told(outage.contenders.rbegin(), outage.contenders.rend());
+  const NodeProposal open = cluster_.coordinator->open_change();
+  if (open.node >= 0 && open.other == state_.primary.number()) told.insert(told.begin(), open.node);
+  // The choice needs positions from after the fence. Before it, any since the loss will do.
+  const Monotonic fresh_since =
+      state_.step == ChangeStep::Choosing ? state_.since : outage.down_since.value_or(Monotonic{});
+  return plan_failover(cluster_.view(), cluster_.nodes.observations(),
+                       {state_.primary.number(), monotonic_milliseconds(fresh_since), state_.floor,
+                        outage.excluded, told, stored_},
+                       cluster_.failover_policy());
+}
+
+// A failover needs the verdict. A switchover holds clients, so it reacts to the first evidence.
+bool PrimaryChange::is_lost(NodeId node) const {
+  if (!cluster_.view().has(node.number())) return false;
+  if (state_.kind != ChangeKind::Switchover || !state_.runs_command())
+    return cluster_.view().at(node.number()).status == shmem::NodeStatus::Down;
+  const shmem::Observation seen = cluster_.nodes.observations().at(node.index());
+  return seen.belief == shmem::Belief::Down ||
+         (seen.belief == shmem::Belief::Doubtful && seen.gone);
+}
+
+ChangeFacts PrimaryChange::facts() const {
+  const std::vector<shmem::Observation> seen = cluster_.nodes.observations();
+  const auto seen_of = [&seen](NodeId node) {
+    return node.known() && node.index() < seen.size() ? seen[node.index()] : shmem::Observation{};
+  };
+  const shmem::Observation target = seen_of(state_.target);
+  ChangeFacts facts;
+  facts.now = monotonic_now();
+  facts.primary = NodeId(cluster_.view().primary);
+  facts.all_checked = all_checked(cluster_.view());
+  facts.primary_lost = is_lost(state_.primary);
+  facts.target_lost = is_lost(state_.target);
+  facts.target_writable = target.belief == shmem::Belief::Up && target.in_recovery == 0;
+  facts.drained = drain_state(cluster_.host.mapping, held_epoch_).drained;
+  facts.task = task_;
+  if (state_.step == ChangeStep::Repointing && !followers_.busy()) facts.task = TaskState::Done;
+  facts.task_error = task_error_;
+  facts.mandate = mandate_of(cluster_);
+  facts.plan = plan();
+  facts.candidate_lsn = seen_of(NodeId(facts.plan.candidate)).lsn;
+  return facts;
+}
+
+ChangeLimits PrimaryChange::limits() const {
+  const config::Config& config = cluster_.config();
+  const bool unseen_since_start =
+      stored_ && cluster_.view().has(state_.primary.number()) &&
+      cluster_.nodes.observations().at(state_.primary.index()).asked_at_ms == 0;
+  const std::int32_t requested = command_.request.timeout;
+  return {.delay = unseen_since_start ? seconds(config.promote_startup_delay)
+                                      : Milliseconds(config.promote_delay),
+          .promotion = seconds(config.promote_timeout),
+          .command = seconds(config.search_primary_node_timeout),
+          .switchover = seconds(requested > 0 ? requested : config.switchover_timeout)};
+}
+
+void PrimaryChange::apply(Transition transition) {
+  const ChangeState before = std::exchange(state_, std::move(transition.next));
+  const bool switchover = before.runs_command() && before.kind == ChangeKind::Switchover;
+  const bool outage_begins = !before.outage.down_since && state_.outage.down_since;
+  if (outage_begins && limits().delay > Milliseconds(cluster_.config().promote_delay))
+    log::info("node {}, the last primary, is down: waiting for promote_startup_delay ({} s)",
+              state_.primary, cluster_.config().promote_startup_delay);
+  if (!transition.message.empty() &&
+      std::exchange(logged_, transition.message) != transition.message)
+    log::warning("{}", logged_);
+  if (before.step == ChangeStep::Draining)
+    open_transactions_ = drain_state(cluster_.host.mapping, held_epoch_).clients;
+
+  // One node table carries the fence and the end of the hold, and is stored before the next task.
+  std::string_view by = before.runs_command() ? command_.request.asked_by.view() : "failover";
+  if (switchover) by = "switchover";
+  for (const NodeId node : transition.fence) cluster_.nodes.fence(node.number(), by);
+  for (const NodeId node : transition.release) cluster_.nodes.release(node.number());
+  const bool hold_changes = before.holds_clients() != state_.holds_clients();
+  if (hold_changes) cluster_.nodes.hold(state_.holds_clients());
+  if (hold_changes || !transition.fence.empty() || !transition.release.empty()) cluster_.publish();
+  if (transition.check_nodes) cluster_.check_all();
+  if (before.step == state_.step) return;
+
+  log::print(switchover ? log::Level::Info : log::Level::Debug1, {}, "{} to node {}: {}",
+             switchover ? "switchover" : "failover", before.target, enum_name(state_.step));
+  if (before.runs_command() && !state_.runs_command()) answer(!transition.fence.empty());
+  start_task();
+}
+
+std::function<void(TaskState, std::string)> PrimaryChange::task_end() {
+  return [this, number = task_number_](TaskState state, std::string error) {
+    if (number != task_number_) return;
+    task_ = state;
+    if (!error.empty()) task_error_ = std::move(error);
+    cluster_.host.update_soon();
+  };
+}
+
+void PrimaryChange::start_task() {
+  using enum ChangeStep;
+  if (state_.step == Verifying) return; // it needs the outcome of Promoting
+  ++task_number_;
+  task_ = TaskState::Running;
+  if (state_.step != Reopening) task_error_.clear(); // the reply names the first error
+  const auto done = [end = task_end()](const std::string& error) {
+    end(error.empty() ? TaskState::Done : TaskState::Failed, error);
+  };
+  const int primary = state_.primary.number();
+  switch (state_.step) {
+  case Checking: return check();
+  case Probing:
+    log::info("node {} shall be the primary in the place of node {}, as asked by {}", state_.target,
+              state_.primary, command_.request.asked_by.view());
+    servers_ = std::make_unique<SwitchoverServers>(
+        cluster_.host.loop, cluster_.address(primary).login,
+        cluster_.address(state_.target.number()).login,
+        [this, primary] { return cluster_.host.mapping.backend_pids(primary); });
+    return servers_->greet(done);
+  case Agreeing: return agree();
+  case Draining:
+    held_at_ = monotonic_now();
+    held_epoch_ = cluster_.view().epoch;
+    return;
+  case Fencing:
+    return state_.kind == ChangeKind::Switchover ? servers_->close_source(done) : done({});
+  case Following: return servers_->follow(done);
+  case Promoting: return promote();
+  case Repointing:
+    return followers_.repoint(state_.primary, state_.replaced, state_.kind != ChangeKind::Failover);
+  case Reopening: return servers_->reopen_source(done);
+  case Idle:
+  case Choosing:
+  case Verifying: return;
+  }
+}
+
+void PrimaryChange::check() {
+  const bool planned = state_.kind == ChangeKind::Switchover;
+  const auto judge = [this](const std::string& objection) -> std::string {
+    if (state_.kind == ChangeKind::Failover) return objection;
+    if (cluster_.managed_by_patroni())
+      return "Patroni manages the servers: change the primary with patronictl";
+    // The nodes may have changed during the check.
+    const NodeDecision now = decide(cluster_.view(), command_.request, true, getpid());
+    if (!now.accepted) return now.reason;
+    const bool heeded = command_.request.action == NodeAction::PromoteStandby;
+    return heeded && !objection.empty() ? objection + ". FORCE overrides this check" : "";
+  };
+  cluster_.guard.check(planned ? -1 : state_.primary.number(),
+                       [judge, end = task_end()](const std::string& objection) {
+                         const std::string error = judge(objection);
+                         end(error.empty() ? TaskState::Done : TaskState::Failed, error);
+                       });
+}
+
+void PrimaryChange::agree() {
+  const bool failover = state_.kind == ChangeKind::Failover;
+  const auto agreed = [failover, target = state_.target, end = task_end()](const Status& status) {
+    if (status) return end(TaskState::Done, {});
+    if (failover) log::warning("node {} is not promoted: {}", target, status.error().message);
+    end(TaskState::Failed, status.error().message);
+  };
+  Coordinator& members = *cluster_.coordinator;
+  if (failover && cluster_.can_fence_peer() && watchdog::is_pair(cluster_.config()))
+    return members.fence_peer(cluster_.config(), agreed);
+  const bool forced = !failover && command_.request.action == NodeAction::ForcePromoteStandby;
+  if (forced && members.alone()) return agreed({});
+  const bool planned = state_.kind == ChangeKind::Switchover;
+  members.agree({planned ? shmem::NodeWish::Switch : shmem::NodeWish::Promote,
+                 state_.target.number(), state_.primary.number()},
+                planned ? limits().switchover : kAgreementLimit, agreed);
+}
+
+void PrimaryChange::promote() {
+  const int lost = state_.primary.number();
+  const int target = state_.target.number();
+  const bool failover = state_.kind == ChangeKind::Failover;
+  if (failover && state_.outage.command_ran) {
+    const NodeChange& loss = cluster_.last_primary_loss;
+    const NodeChange change{lost, target, loss.node == lost ? loss.old_main : lost, lost};
+    return cluster_.scripts.run(
+        NodeEvent::PrimaryLost, change, cluster_.config(), [end = task_end()](const Status& ended) {
+          if (!ended)
+            log::warning("the command for the loss of the primary has failed: {}",
+                         ended.error().one_line());
+          end(ended ? TaskState::Done : TaskState::Uncertain, {});
+        });
+  }
+  if (state_.kind == ChangeKind::Promotion)
+    log::warning("trying to promote node {} in place of node {}, as asked by {}", target, lost,
+                 command_.request.asked_by.view());
+  promotion_ = std::make_unique<Promotion>(
+      cluster_.host.loop, cluster_.address(target).login, limits().promotion,
+      [this, target, end = task_end()](const Status& ended) {
+        if (ended) return end(TaskState::Done, {});
+        log::warning("node {} could not be promoted: {}", target, ended.error().one_line());
+        end(promotion_->begun() ? TaskState::Uncertain : TaskState::Failed,
+            ended.error().one_line());
+      });
+}
+
+void PrimaryChange::answer(bool target_fenced) {
+  cluster_.coordinator->end_change();
+  promotion_.reset();
+  shmem::NodeOutcome outcome{state_.failure == ChangeFailure::None, {}};
+  if (!outcome.accepted) {
+    const FailedChange failed{state_, task_error_, open_transactions_,
+                              std::chrono::duration_cast<seconds>(limits().switchover),
+                              target_fenced};
+    outcome.reason.assign(failure_reply(failed));
+    servers_.reset();
+    if (state_.kind == ChangeKind::Promotion) state_.primary = command_.known_primary;
+  } else if (state_.kind == ChangeKind::Switchover) {
+    outcome.reason.assign(switchover_reply(state_, monotonic_now() - held_at_));
+    finish_switchover();
+  }
+  if (state_.kind == ChangeKind::Switchover)
+    log::print(outcome.accepted ? log::Level::Log : log::Level::Warning, {}, "switchover: {}",
+               outcome.reason.view());
+  std::exchange(command_, {}).answer(outcome);
+}
+
+void PrimaryChange::finish_switchover() {
+  const shmem::NodeView& view = cluster_.view();
+  const bool has_standby =
+      std::any_of(view.nodes.begin(), view.nodes.begin() + view.count, [](const shmem::Node& node) {
+        return node.status == shmem::NodeStatus::Up && node.role == shmem::NodeRole::Standby;
+      });
+  if (!has_standby && cluster_.nodes.observations().at(state_.primary.index()).synchronous)
+    log::warning("commits on node {} wait for a standby (synchronous_standby_names), and there is "
+                 "none until node {} is rebuilt",
+                 state_.primary, state_.replaced);
+  servers_->keep_source_closed([node = state_.replaced](const std::string& error) {
+    if (!error.empty())
+      log::warning("node {} may accept writes again after its next reload: {}", node, error);
+  });
+}
+
+} // namespace weir::cluster

@@ -1,0 +1,73 @@
+// Runs the state machine of change_machine.h: gathers its facts, applies its transitions, starts
+// each step's task, and answers the operator. One change runs at a time.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "cluster/change_machine.h"
+#include "cluster/cluster_context.h"
+#include "cluster/followers.h"
+#include "cluster/promote.h"
+#include "cluster/switchover_servers.h"
+
+namespace weir::cluster {
+
+class PrimaryChange {
+public:
+  PrimaryChange(ClusterContext& cluster, Followers& followers)
+      : cluster_(cluster), followers_(followers) {}
+
+  // Adopts the status file's primary. Call it once, after the file is restored.
+  void restore();
+  // Begins a switchover or a promotion, on the leader. `request` has passed decide().
+  void run(const shmem::NodeRequest& request, const Answer& answer);
+  // Takes every step that is possible now. Call it when anything may have changed.
+  void update();
+  // Progress depends on time or on the children, so update() is needed again shortly.
+  bool needs_polling() const;
+
+  const ChangeState& state() const { return state_; }
+  // Whom a failover would promote now.
+  FailoverPlan plan() const;
+
+private:
+  struct Command {
+    shmem::NodeRequest request;
+    Answer answer;
+    NodeId known_primary; // PROMOTE guesses one if this is none; an automatic failover must not
+  };
+
+  std::string objection_to(const shmem::NodeRequest& request) const;
+  ChangeFacts facts() const;
+  ChangeLimits limits() const;
+  bool is_lost(NodeId node) const;
+  void apply(Transition transition);
+  void start_task();
+  // Returns the callback that ends the current task. It does nothing once the step is left.
+  std::function<void(TaskState, std::string)> task_end();
+  void check();
+  void agree();
+  void promote();
+  void answer(bool target_fenced);
+  void finish_switchover();
+
+  ClusterContext& cluster_;
+  Followers& followers_;
+  ChangeState state_;
+  std::optional<LastPrimary> stored_; // until a primary has answered in this run
+  Command command_;                   // while state_.runs_command()
+  TaskState task_ = TaskState::Running;
+  std::string task_error_;
+  std::uint64_t task_number_ = 0;
+  std::string logged_; // the last message of a transition
+  std::unique_ptr<Promotion> promotion_;
+  // Of the last switchover.
+  std::unique_ptr<SwitchoverServers> servers_;
+  Monotonic held_at_{};
+  std::uint64_t held_epoch_ = 0;
+  std::uint32_t open_transactions_ = 0; // when Draining failed
+};
+
+} // namespace weir::cluster
