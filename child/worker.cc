@@ -18,7 +18,6 @@ namespace {
 
 constexpr std::chrono::seconds kTick{1};
 constexpr std::chrono::seconds kEnding{2};
-constexpr Milliseconds kUnfinishedLook{5};
 
 } // namespace
 
@@ -35,7 +34,6 @@ Worker::Worker(process::RoleContext& context)
     sessions_.suspend_idle();
   });
   recall_timer_.set(loop(), [this] { close_recalled(); });
-  unfinished_timer_.set(loop(), [this] { look_at_unfinished(); });
   backends_.leases().limits_changed();
 }
 
@@ -219,23 +217,7 @@ void Worker::refresh_nodes() {
   shared_listener_.nodes_changed();
   sessions_.for_each([&](ClientSession& session) { session.nodes_changed(change.grown); });
   waiters_.wake();
-  look_at_unfinished();
-}
-
-// While the primary is held, or another pgweir is changing it: the parent waits until nothing is
-// under way there. What ends is looked for, so that nobody else has to think of it at the end of
-// each exchange.
-void Worker::look_at_unfinished() {
-  if (!cluster_.nodes().held && (cluster_.nodes().primary >= 0 || !runtime_.config().use_watchdog))
-    return;
-  shmem::ChildRow& row = context_.mapping->child_row(context_.slot);
-  const auto count = std::ranges::count_if(sessions_.sessions(), [](const auto& session) {
-    return session != nullptr && session->works_on_primary();
-  });
-  row.unfinished.store(static_cast<std::uint32_t>(count), std::memory_order_relaxed);
-  if (count > 0) return unfinished_timer_.arm(kUnfinishedLook);
-  row.quiet_epoch.store(cluster_.nodes().epoch, std::memory_order_release);
-  context_.wakes->at(process::RoleContext::kParentWake).notify();
+  node_work_.update();
 }
 
 void Worker::stop(Runtime::Phase how) {

@@ -10,6 +10,7 @@
 #include "child/listener.h"
 #include "child/login/lookup_monitor.h"
 #include "child/memory_guard.h"
+#include "child/node_work.h"
 #include "child/notify/shared_listener.h"
 #include "child/routing/catalog_lookup.h"
 #include "child/routing/known_settings.h"
@@ -67,7 +68,6 @@ private:
   void on_session_removed();
   void keep_reported_parameters(const LoginInfo& info);
   void refresh_nodes();
-  void look_at_unfinished();
   void close_recalled();
   void stop(Runtime::Phase how);
   void tick();
@@ -112,20 +112,16 @@ private:
   SequenceReaders sequence_readers_;
   KnownSettings known_settings_;
   SharedListener shared_listener_{backend_services_, waiters_};
+  SpacedReports conflict_reports_{std::chrono::minutes(1)};
   Survey survey_;
   NodeAsker node_asker_{runtime_};
   const SessionServices session_services_{
-      login_services_,
-      waiters_,
-      resolver_,
-      catalog_lookup_,
-      recent_tables_,
-      write_predictor_,
-      unknown_code_,
-      sequence_readers_,
-      known_settings_,
-      shared_listener_,
-      {runtime_, cluster_, backends_.leases(), survey_, node_asker_, control_}};
+      login_services_,   waiters_,
+      resolver_,         catalog_lookup_,
+      recent_tables_,    write_predictor_,
+      unknown_code_,     sequence_readers_,
+      known_settings_,   shared_listener_,
+      conflict_reports_, {runtime_, cluster_, backends_.leases(), survey_, node_asker_, control_}};
 
   SessionTable sessions_{session_services_, [this] { on_session_removed(); }};
   TimeSweep times_{runtime_, sessions_};
@@ -134,13 +130,13 @@ private:
   Listener listener_{login_services_, sessions_, [this] { reload(); }};
   Balancer balancer_{runtime_, sessions_};
   VipClients vip_clients_{runtime_, sessions_};
+  NodeWorkReporter node_work_{runtime_, cluster_, sessions_};
 
   SignalEvent on_term_, on_int_, on_hup_;
   FdEvent on_wake_;
   Timer tick_;
   Timer idle_timer_;
-  Timer recall_timer_;     // while a database is recalled
-  Timer unfinished_timer_; // while the primary is held
+  Timer recall_timer_; // while a database is recalled
   std::uint64_t config_generation_ = context_.config_generation;
   Monotonic last_activity_ = monotonic_now();
   SpacedReports postponed_retirements_{std::chrono::hours(1)};

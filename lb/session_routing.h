@@ -70,7 +70,7 @@ struct SessionRouting {
   // Other names used on the primary (functions, views, operators) of which it is not yet known
   // whether they change the session's state: see Effects::unverified.
   bool unverified_effects = false;
-  bool no_primary = false; // every node has been checked, and none is the primary
+  bool no_primary = false; // the primary is held, or all nodes are checked and there is none
   // Bound to its primary connection for a reason that only the child knows.
   bool pinned = false;
 };

@@ -103,7 +103,7 @@ Backend::~Backend() {
 }
 
 bool Backend::has_moved() const {
-  return !services_.cluster.has_place(node_, place_);
+  return finishes_read || !services_.cluster.has_place(node_, place_);
 }
 
 std::string Backend::name() const {

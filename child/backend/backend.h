@@ -119,7 +119,7 @@ public:
   bool is_direct() const { return node_ == shmem::kDirectNode; }
   // For messages: "node 1", or the host and port of a direct connection.
   std::string name() const;
-  // The node has another address by now: whoever is there is not asked anything new.
+  // Nothing new is sent here: the node has another address by now, or see `finishes_read`.
   bool has_moved() const;
   // What it was when this was opened (Cluster::place).
   std::uint64_t place() const { return place_; }
@@ -186,7 +186,8 @@ public:
   int row = -1;                        // slot in the shared backend rows
   bool row_is_old = false;             // what it shows is not what is
   bool counted = false;                // among this child's connections in use
-  std::uint32_t generation = 0;        // of its group's settings when it was opened
+  bool finishes_read = false;   // a switchover does not wait for its read; it is closed afterwards
+  std::uint32_t generation = 0; // of its group's settings when it was opened
   // changes of logins (login_defaults.h) that it was opened behind, for certain
   std::uint64_t login_change = 0;
   ledger::LeaseId lease = -1; // its place in the account of all connections; -1: it needs none

@@ -79,9 +79,10 @@ public:
     if (backend.tls() == nullptr && backend.has_old_tls_settings())
       return lose(make_error(sqlstate::kConnectionFailure, "the server TLS settings changed"));
     const int primary = services_.cluster.nodes().primary;
-    if (services_.cluster.node_accepts(backend.node()) && !backend.has_moved() &&
-        (primary < 0 || primary == backend.node()))
-      return;
+    // The transactions that finish on a drained primary may still notify.
+    const bool may_stay = services_.cluster.node_accepts(backend.node()) ||
+                          services_.cluster.drained_primary() == backend.node();
+    if (may_stay && !backend.has_moved() && (primary < 0 || primary == backend.node())) return;
     lose(make_error(
         sqlstate::kConnectionFailure,
         fmt::format("node {} is not the primary any more, or cannot be used", backend.node())));

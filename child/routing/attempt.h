@@ -79,6 +79,9 @@ public:
     reprepared_ |= reprepared;
     deadline_ = {};
   }
+  // The last standby that canceled it because of a conflict with recovery, or -1.
+  void set_conflict_node(int node) { conflict_node_ = node; }
+  int conflict_node() const { return conflict_node_; }
   bool resent() const { return resent_; }
   bool reprepared() const { return reprepared_; }
 
@@ -98,6 +101,7 @@ private:
   std::optional<int> dry_run_node_;
   std::optional<std::int64_t> snapshot_write_;
   int node_ = -1;
+  int conflict_node_ = -1;
   int failures_ = 0;
   std::optional<lb::Reason> reason_;
   bool primary_only_ = false;

@@ -60,6 +60,8 @@ public:
   static const shmem::NodeView& direct_nodes();
   // Clients wait for such a node instead of going elsewhere.
   bool is_primary(int node) const { return node == nodes_.primary || node == shmem::kDirectNode; }
+  // The primary, while DRAIN NODE withholds it from nodes(); otherwise -1.
+  int drained_primary() const { return drained_primary_; }
   Endpoint endpoint(int node) const;
   // A hash of the host, address and port that new connections use, equal in all children.
   std::uint64_t place(int node) const { return places_.at(static_cast<std::size_t>(node)); }
@@ -123,6 +125,7 @@ public:
 
 private:
   void await_sample(std::int64_t written_at);
+  void read_delay(int node);
 
   void compare_node(int id, const shmem::NodeView& old, TopologyChange& change);
   bool is_earlier_place(int node, std::uint64_t place) const;
@@ -134,6 +137,7 @@ private:
   Monotonic nodes_grown_at_{};
   std::optional<Monotonic> no_node_since_;
   int last_primary_ = -1;
+  int drained_primary_ = -1;
   std::array<std::uint64_t, shmem::kMaxNodes> places_{};
   std::array<std::vector<std::uint64_t>, shmem::kMaxNodes> earlier_places_;
   std::uint64_t dropped_addresses_seen_ = 0;

@@ -49,6 +49,10 @@ inline std::optional<Error> admission_error(const ClientContext& client, Monoton
       !client.services.control.state().paused(client.identity.database))
     return nothing_is_reachable();
   if (client.now() < deadline) return std::nullopt;
+  if (const int drained = client.services.cluster.drained_primary(); drained >= 0) {
+    return make_error(sqlstate::kCannotConnectNow, "query_wait_timeout: the primary is drained", {},
+                      fmt::format("ATTACH NODE {} on the console resumes writes.", drained));
+  }
   return make_error(
       sqlstate::kCannotConnectNow, "query_wait_timeout: no primary server was found in time",
       "No node is known to be the primary and reachable.",

@@ -387,6 +387,7 @@ ClientSession::Step ClientSession::send(Backend& backend, Batch& batch, const Ro
     sender_.send_plain(backend, batch);
   } else {
     balancer_.on_sent(attempt_.is_read() && exchange_.idle());
+    if (attempt_.resent()) recovery_.on_resent(backend);
     if (signal_ != nullptr && signal_->stage() == ClientSignal::Stage::Delivered)
       relay_.confirm_signal(signal_->request().login_id);
     sender_.send(backend, batch, plan);

@@ -96,7 +96,13 @@ public:
   bool answered() const { return exchange_.idle(); }
   std::span<const std::unique_ptr<Backend>> held() const { return connections_.all(); }
   const Backend* linked() const;
-  bool works_on_primary() const;
+  // The connection to the node, if a statement or a transaction is in progress on it.
+  const Backend* busy_on(int node) const;
+  // The session has state on the node that would end with its connection.
+  bool is_pinned_to(int node) const;
+  // The connection that a switchover must wait for, if any. A read that cannot write is marked to
+  // finish on the old primary instead.
+  const Backend* switchover_blocker();
   bool between_transactions() const;
 
   // Suspension and migration. After leave() the session must be destroyed.
@@ -200,6 +206,8 @@ private:
 
   void close(Backend& backend);
   bool is_in_use(const Backend& backend) const;
+  bool only_reads(const Backend& backend) const;
+  void leave_drained_node();
   Step examine_moved_primary();
   void close_outdated(bool keep_primary);
   bool follow_route();

@@ -356,15 +356,34 @@ bool ClientSession::follow_route() {
   return true;
 }
 
+// A batch that has chosen the node, but has not started there, chooses again.
+void ClientSession::leave_drained_node() {
+  const int node = attempt_.node();
+  if (!client_.nodes().has(node) || !client_.node(node).drain.active()) return;
+  if (busy_on(node) != nullptr || commit_.pending() || closing()) return;
+  attempt_.choose_again();
+  if (!connections_.acquiring()) return;
+  connections_.withdraw();
+  set_phase(ClientState::Idle);
+  resume();
+}
+
 void ClientSession::nodes_changed(bool grown) {
   if (client_.direct) return;
   balancer_.on_nodes_changed(grown);
+  leave_drained_node();
   const shmem::NodeView& nodes = client_.nodes();
+  if (Backend* primary = nodes.held ? nullptr : connections_.at(nodes.primary))
+    primary->finishes_read = false; // the switchover was canceled
   // A frozen server never closes its connections, and a commit on a former primary would be lost.
   const auto frozen = [&](Backend& one) {
     return one.node() < nodes.count && client_.node(one.node()).frozen;
   };
   const auto demoted = [&](Backend& one) {
+    // The target of a switchover is writable a moment before the node table calls it the primary.
+    const bool may_be_target =
+        nodes.held && one.node() == transaction_.node() && transaction_.on_standby();
+    if (one.finishes_read || may_be_target) return false;
     return nodes.primary >= 0 && !client_.is_primary(one) && one.parameters.standby() == false &&
            client_.services.cluster.knows_roles();
   };

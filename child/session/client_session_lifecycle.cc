@@ -377,14 +377,44 @@ const Backend* ClientSession::linked() const {
                                                                   : held().front().get();
 }
 
-bool ClientSession::works_on_primary() const {
-  const auto works = [this](Backend& one) {
-    const bool primary =
-        client_.nodes().primary >= 0 ? client_.is_primary(one) : client_.node(one.node()).fenced();
-    return primary && (one.status != 'I' || is_in_use(one));
+const Backend* ClientSession::busy_on(int node) const {
+  const Backend* backend = connections_.at(node);
+  if (backend == nullptr || identity().is_replication()) return nullptr; // streaming never ends
+  return backend->status != 'I' || is_in_use(*backend) ? backend : nullptr;
+}
+
+bool ClientSession::is_pinned_to(int node) const {
+  const Backend* primary = connections_.primary();
+  return primary != nullptr && primary->node() == node && !effects_.pins().survives_reconnect();
+}
+
+const Backend* ClientSession::switchover_blocker() {
+  if (client_.direct) return nullptr;
+  const bool has_primary = client_.nodes().primary >= 0;
+  Backend* backend = connections_.find([&](Backend& one) {
+    const bool is_source =
+        has_primary ? client_.is_primary(one) : client_.node(one.node()).fenced();
+    return is_source && busy_on(one.node()) != nullptr;
+  });
+  if (backend == nullptr) return nullptr;
+  // Without a primary another member runs the switchover, and it ends all connections but its own.
+  backend->finishes_read = has_primary && only_reads(*backend);
+  return backend->finishes_read ? nullptr : backend;
+}
+
+// Nothing that was sent can write, and the session does not need the connection afterwards. An open
+// transaction does not qualify even if it is READ ONLY, because its next message may begin another.
+bool ClientSession::only_reads(const Backend& backend) const {
+  const bool ends_by_itself = &backend == connections_.active() && !connections_.is_busy(backend) &&
+                              transaction_.idle() && !exchange_.replies().unsynced();
+  if (!ends_by_itself || !effects_.pins().survives_reconnect() || writes_.has_known_write())
+    return false;
+  if (!exchange_.may_write()) return true;
+  // The first use of a name runs on the primary, and the name may have been looked up since.
+  const auto is_plain = [this](const Exchange::Running& one) {
+    return one.facts != nullptr && parsing_.resolve(one.facts).plain.has_value();
   };
-  return !identity().is_replication() && !client_.direct &&
-         connections_.find(works) != nullptr; // streaming never ends
+  return !exchange_.completed_any() && std::ranges::all_of(exchange_.running(), is_plain);
 }
 
 std::string_view ClientSession::held_for() const {

@@ -67,6 +67,7 @@ Rerun Recovery::on_error(const Backend& backend, std::string_view sqlstate, bool
 
 void Recovery::prepare_retry(int node, Rerun rerun) {
   if (rerun == Rerun::Reprepare) return;
+  if (exchange_.rerun() == Rerun::Elsewhere) attempt_.set_conflict_node(node);
   attempt_.count_failure();
   attempt_.exclude(node);
   attempt_.override_reason(lb::Reason::RunAgain);
@@ -75,6 +76,17 @@ void Recovery::prepare_retry(int node, Rerun rerun) {
   if (rerun != Rerun::OnPrimary && !attempt_.aside()) return;
   attempt_.require_primary(lb::Reason::RunAgain);
   attempt_.use(attempt_.aside() ? transaction_.node() : client_.nodes().primary);
+}
+
+void Recovery::on_resent(const Backend& backend) const {
+  if (attempt_.conflict_node() < 0 || !client_.is_primary(backend)) return;
+  const auto count = client_.services.conflict_reports.happened(client_.now());
+  if (!count) return;
+  client_.write_log(log::Level::Log,
+                    "a read was canceled on node {} by a conflict with recovery, and runs again on "
+                    "the primary{}; see hot_standby_feedback and max_standby_streaming_delay",
+                    attempt_.conflict_node(),
+                    *count > 1 ? fmt::format(" ({} reads since the last message)", *count) : "");
 }
 
 Recovery::Verdict Recovery::on_lost(const Backend& backend, bool active, const Error& error) {
@@ -118,6 +130,8 @@ Recovery::Verdict Recovery::on_lost_exchange(const Backend& backend, const Error
   if (!exchange_.reply_begun() && !attempt_.tied() &&
       (standby_read ? attempt_.failures() < kMaxRetries
                     : primary_read && !attempt_.overriding_reason())) {
+    if (standby_read && is_recovery_conflict(backend.farewell.sqlstate))
+      attempt_.set_conflict_node(backend.node());
     prepare_retry(backend.node(), Rerun::Elsewhere);
     return {Action::Retry};
   }

@@ -49,6 +49,8 @@ public:
                  bool reprepare) const;
   // Updates the attempt and the transaction before a retry.
   void prepare_retry(int node, Rerun rerun);
+  // Logs a read that a standby has canceled and that now loads the primary.
+  void on_resent(const Backend& backend) const;
   // `active`: it is the connection of the latest exchange. The caller closes it afterwards.
   Verdict on_lost(const Backend& backend, bool active, const Error& error);
   Verdict on_acquire_failed(int node, const AcquireFailure& failure, Monotonic deadline);

@@ -71,7 +71,8 @@ lb::SessionRouting Router::session_facts(bool reads_aside) const {
   session.unsafe_encoding = parsing_.unsafe_encoding();
   session.replication = client_.identity.is_replication();
   session.session_parameters = parsing_.own_settings();
-  session.no_primary = client_.nodes().primary < 0 && shmem::all_checked(client_.nodes());
+  session.no_primary =
+      client_.nodes().held || (client_.nodes().primary < 0 && shmem::all_checked(client_.nodes()));
   effects_.describe(session);
   session.open_cursor &= !transaction_.on_standby(); // it is the transaction's own
   session.allows_ties = !client_.direct;

@@ -4,6 +4,7 @@
 #include "child/console/console_services.h"
 #include "child/login/login_services.h"
 #include "child/runtime/wait_queue.h"
+#include "common/base/spaced_reports.h"
 
 namespace weir::child {
 
@@ -26,6 +27,7 @@ struct SessionServices : LoginServices {
   SequenceReaders& sequence_readers;
   KnownSettings& known_settings;
   SharedListener& shared_listener;
+  SpacedReports& conflict_reports; // of reads that recovery has canceled
   ConsoleServices console;
 };
 

@@ -34,6 +34,8 @@ public:
   // A SELECT with names that are not looked up yet counts as a write until verify() clears them.
   // Without WAL positions, it would otherwise keep the session's reads on the primary for good.
   bool has_suspects() const { return !suspects_.empty(); }
+  // The current transaction may have written, apart from those suspects.
+  bool has_known_write() const { return has_known_write_; }
   void verify() {
     if (has_suspects() && keys_.empty()) verify_suspects();
   }
