@@ -63,7 +63,7 @@ void ClusterContext::check_all() {
 
 shmem::FailoverMode ClusterContext::failover_mode() const {
   using enum shmem::FailoverMode;
-  if (host.holds_failover() || pause.paused()) return Paused;
+  if (host.holds_failover() || pause.paused() || drains.holds_failover()) return Paused;
   if (has_script(NodeEvent::PrimaryLost)) return Command;
   if (managed_by_patroni()) return Patroni;
   return config().auto_promote && config().backends.size() > 1 ? Armed : Off;

@@ -7,6 +7,7 @@
 
 #include "cluster/coordinator.h"
 #include "cluster/node_commands.h"
+#include "cluster/node_drains.h"
 #include "cluster/promotion_guard.h"
 #include "cluster/repoint.h"
 #include "cluster/rights.h"
@@ -58,6 +59,7 @@ public:
   const ClusterHost host;
   NodeTableWriter nodes;
   FailoverPause pause;
+  NodeDrains drains{host.mapping, host.health, nodes};
   StoredState stored;
   const std::unique_ptr<Coordinator> coordinator;
   NodeCommands scripts;

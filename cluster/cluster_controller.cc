@@ -27,9 +27,11 @@ void ClusterController::update() {
   FailoverPause& pause = cluster_.pause;
   members.synchronize();
   pause.merge(members.share_pause(pause.stamp()));
+  cluster_.drains.merge_members();
   requests_.update();
   recovery_.look();
   cluster_.publish();
+  while (cluster_.drains.settle(cluster_.config(), cluster_.stored.primary())) cluster_.publish();
 
   // Then the decisions that need a current table. Each publishes what it changes.
   if (security::knows_roles(cluster_.config())) {
@@ -45,7 +47,7 @@ void ClusterController::update() {
   pause.confirm(members.share_pause(pause.stamp()), monotonic_now());
 
   // Clients wait during a switchover, so it polls faster.
-  if (change_.needs_polling() || upkeep_.busy() || requests_.waiting())
+  if (change_.needs_polling() || upkeep_.busy() || requests_.waiting() || cluster_.drains.waiting())
     poll_.arm(Milliseconds(change_.state().holds_clients() ? 20 : 50));
 }
 

@@ -140,8 +140,8 @@ std::optional<FailoverPlan> find_candidates(const shmem::NodeView& view,
         node(id).status == NodeStatus::Unused)
       continue;
     const Standby standby{id, seen(id).timeline, seen(id).lsn, priority_of(policy, id)};
-    const bool excluded =
-        contains(facts.excluded, id) || standby.priority == 0 || node(id).not_following();
+    const bool excluded = contains(facts.excluded, id) || standby.priority == 0 ||
+                          node(id).not_following() || node(id).drain.active();
     if (node(id).not_following() && node(id).usable()) stopped = id;
     barred = barred || (standby.priority == 0 && node(id).usable());
     if (excluded || node(id).admin != NodeAdmin::Ready || node(id).status != NodeStatus::Up) {
@@ -288,7 +288,7 @@ int successor(const shmem::NodeView& view, const std::vector<Observation>& obser
   for (int id = 0; id < view.count; ++id) {
     const Node& node = view.nodes.at(static_cast<std::size_t>(id));
     if (!node.usable() || node.role != NodeRole::Standby || !node.allow_to_failover ||
-        node.not_following())
+        node.not_following() || node.drain.active())
       continue;
     const Observation& seen = observations.at(static_cast<std::size_t>(id));
     const Standby standby{id, seen.timeline, seen.lsn, priority_of(policy, id)};

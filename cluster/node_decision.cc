@@ -21,7 +21,7 @@ NodeDecision accept() {
 
 bool another_is_usable(const shmem::NodeView& view, int node) {
   for (int id = 0; id < view.count; ++id) {
-    if (id != node && view.nodes[static_cast<std::size_t>(id)].usable()) return true;
+    if (id != node && view.at(id).usable() && !view.at(id).drain.active()) return true;
   }
   return false;
 }
@@ -45,6 +45,11 @@ NodeDecision may_detach(const shmem::NodeView& view, int id, bool streaming, int
     return refuse(fmt::format(
         "node {}, the primary, is in doubt: who takes its place is a matter of failover", id));
   return {true, {}, true};
+}
+
+NodeDecision may_drain(const shmem::NodeView& view, int id) {
+  if (view.at(id).detached()) return refuse(fmt::format("node {} is detached", id));
+  return accept();
 }
 
 // SWITCHOVER: the servers change their roles. Else pgweir is only told which of several servers
@@ -76,6 +81,8 @@ NodeDecision may_promote(const shmem::NodeView& view, int id, bool switchover, b
   const shmem::Node& primary = view.nodes[static_cast<std::size_t>(view.primary)];
   if (!node.usable() || node.role != shmem::NodeRole::Standby)
     return refuse(fmt::format("node {} is no standby that is well", id));
+  if (node.drain.active())
+    return refuse(fmt::format("node {0} is drained: run ATTACH NODE {0} first", id));
   if (node.not_following())
     return refuse(fmt::format("node {} does not follow the primary: {}", id, node.reason.view()));
   if (!primary.usable())
@@ -121,8 +128,8 @@ NodeDecision decide(const shmem::NodeView& view, const shmem::NodeRequest& reque
     return refuse(fmt::format("there is no node {}", id));
   }
   switch (request.action) {
-  case NodeAction::Attach:
-  case NodeAction::Drain: return accept();
+  case NodeAction::Attach: return accept();
+  case NodeAction::Drain: return may_drain(view, id);
   case NodeAction::Detach:
   case NodeAction::DetachGracefully: return may_detach(view, id, streaming, pid);
   case NodeAction::Promote:

@@ -23,7 +23,7 @@ std::vector<NodeEvents::Seen> NodeEvents::look(const shmem::NodeView& view) {
     Service now = service_[id];
     if (!exists)
       now = Service::Unknown;
-    else if (node.quarantined())
+    else if (node.quarantined() || (node.drain.active() && !node.detached())) // no scripts run
       continue;
     else if (node.detached() || node.status == shmem::NodeStatus::Down)
       now = Service::Out;

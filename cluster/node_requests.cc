@@ -18,9 +18,9 @@ void refuse_request(const shmem::NodeRequest& request, const Answer& answer, std
 } // namespace
 
 NodeDecision NodeRequests::judge(const shmem::NodeRequest& request) const {
-  const bool takes_away = request.action == NodeAction::Detach ||
-                          request.action == NodeAction::DetachGracefully ||
-                          request.action == NodeAction::Promote;
+  const bool takes_away =
+      request.action == NodeAction::Detach || request.action == NodeAction::DetachGracefully ||
+      request.action == NodeAction::Drain || request.action == NodeAction::Promote;
   if (takes_away && change_.state().runs_command())
     return {false, "another node is becoming the primary: ask again when that is over", false};
   if (request.action == NodeAction::Promote && cluster_.managed_by_patroni())
@@ -42,7 +42,8 @@ void NodeRequests::run(const shmem::NodeRequest& request, const Answer& answer) 
   if (!decision.accepted) return refuse_request(request, answer, decision.reason);
   if (decision.hands_over) return change_primary(request, answer);
   switch (request.action) {
-  case Attach:
+  case Drain: return cluster_.drains.begin(request, answer);
+  case Attach: cluster_.drains.end(request.node, by); [[fallthrough]];
   case Detach:
     cluster_.nodes.set_admin(request.node,
                              request.action == Attach ? NodeAdmin::Ready : NodeAdmin::Detached, by);

@@ -74,6 +74,17 @@ void PrimaryChange::update() {
     before = state_.step;
     apply(advance(state_, facts(), limits()));
   } while (state_.step != before);
+  if (state_.step == ChangeStep::Draining) log_blockers();
+}
+
+// Once a second at most, because every writer waits for these clients.
+void PrimaryChange::log_blockers() {
+  const Monotonic now = monotonic_now();
+  if (now - std::max(held_at_, blockers_logged_at_) < seconds(1)) return;
+  blockers_logged_at_ = now;
+  const NodeWorkSum work = sum_work(cluster_.host.mapping, state_.primary.number());
+  if (work.clients > 0)
+    log::info("switchover: writes wait for node {}: {}", state_.primary, work_text(work));
 }
 
 bool PrimaryChange::needs_polling() const {

@@ -45,6 +45,7 @@ private:
   bool is_lost(NodeId node) const;
   void apply(Transition transition);
   void start_task();
+  void log_blockers();
   // Returns the callback that ends the current task. It does nothing once the step is left.
   std::function<void(TaskState, std::string)> task_end();
   void check();
@@ -66,6 +67,7 @@ private:
   // Of the last switchover.
   std::unique_ptr<SwitchoverServers> servers_;
   Monotonic held_at_{};
+  Monotonic blockers_logged_at_{};
   std::uint64_t held_epoch_ = 0;
   std::uint32_t open_transactions_ = 0; // when Draining failed
 };

@@ -26,6 +26,7 @@ std::string obstacle_of(int id, const shmem::NodeView& view,
   shmem::Observation primary = seen.at(static_cast<std::size_t>(facts.primary));
   primary.lsn = facts.primary_lsn;
   if (node.admin != shmem::NodeAdmin::Ready) return "is detached";
+  if (node.drain.active()) return "is drained";
   if (node.status != shmem::NodeStatus::Up) return "is not up";
   if (node.role != shmem::NodeRole::Standby) return "is not known to be a standby";
   if (index < policy.priorities.size() && policy.priorities[index] == 0) return "has priority 0";

@@ -115,6 +115,10 @@ void write_nodes(const std::vector<NodeState>& nodes, MetricsWriter& out) {
        &NodeState::failed_queries);
   each("node_not_following", "1 if a standby gets no reads until it follows the primary.",
        &NodeState::not_following);
+  each("node_draining", "1 from DRAIN NODE until the last transaction there has ended.",
+       [](const NodeState& node) { return node.drain.waits(); });
+  each("node_drained", "1 from then until ATTACH NODE.",
+       [](const NodeState& node) { return node.drain.active() && node.drain.idle; });
   out.family("node_replication_lag_bytes", "WAL that a standby has not replayed.");
   for (const NodeState& node : nodes) {
     if (node.lag.measured_at != 0 && node.lag.bytes >= 0)

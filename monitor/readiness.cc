@@ -27,7 +27,9 @@ bool lacks_budget(const Snapshot& now) {
 std::string why_not_ready(const Snapshot& now) {
   if (now.children == 0 || now.shutting_down) return "no child accepts clients";
   if (now.isolated) return "this member is isolated";
-  if (now.needs_nodes && std::ranges::none_of(now.nodes, &NodeState::up)) return "no node is up";
+  // Clients wait for a drained node, so a load balancer must keep sending them.
+  const auto serves = [](const NodeState& node) { return node.up() || node.drain.active(); };
+  if (now.needs_nodes && std::ranges::none_of(now.nodes, serves)) return "no node is up";
   if (lacks_budget(now)) return "this proxy has no part of the connection budget";
   if (!now.login_problem.empty()) return "clients cannot log in: " + now.login_problem;
   if (now.at_client_limit) return "clients cannot log in: max_client_conn is reached";

@@ -17,7 +17,8 @@ namespace {
 
 std::string_view node_status(const shmem::Node& node) {
   if (node.detached()) return "detached";
-  if (node.admin == shmem::NodeAdmin::Draining) return "draining";
+  if (node.admin == shmem::NodeAdmin::Draining || node.drain.waits()) return "draining";
+  if (node.drain.active()) return "drained";
   switch (node.status) {
   case shmem::NodeStatus::Up: return "up";
   case shmem::NodeStatus::Suspect: return "suspect";
@@ -137,6 +138,7 @@ void SnapshotReader::add_nodes(Snapshot& snapshot) {
     shmem::CheckCounts checks;
     mapping_.observations().read_checks(id, checks);
     state.failed_checks = checks.failed;
+    state.drain = node.drain;
     state.not_following = node.not_following();
     if (shmem::Observation seen; mapping_.observations().read(id, seen))
       state.failed_queries = seen.failed_queries;

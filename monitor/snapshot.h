@@ -14,7 +14,7 @@ namespace weir::monitor {
 struct NodeState {
   int id = 0;
   std::string address;     // host:port
-  std::string_view status; // up, suspect, down, draining, detached, unknown
+  std::string_view status; // up, suspect, down, draining, drained, detached, unknown
   std::string reason;
   bool primary = false;
   double weight = 0;
@@ -23,6 +23,7 @@ struct NodeState {
   std::uint64_t failed_checks = 0;
   std::int64_t failed_queries = 0; // optional queries of the health check
   bool not_following = false;
+  shmem::Drain drain;
   std::uint64_t connections = 0;
 
   bool up() const { return status == "up"; }

@@ -31,7 +31,8 @@ void add_array_size(std::string& out, Command command, std::size_t size) {
 std::string_view status_number(std::string_view word) {
   if (word == "unused") return "0";
   if (word == "waiting") return "1";
-  return word == "up" ? "2" : "3";
+  // A script would take a drained node that is reported as down for one that must be rebuilt.
+  return word == "up" || word == "draining" || word == "drained" ? "2" : "3";
 }
 
 std::string_view role_number(std::string_view word) {

@@ -23,7 +23,7 @@ std::string_view failover_detail(const shmem::FailoverStatus& status) {
   case shmem::FailoverMode::Command:
     return "pgweir runs the failover command when the primary fails";
   case shmem::FailoverMode::Paused:
-    return "nothing is promoted until RESUME FAILOVER, or after PAUSE until 10 s after RESUME";
+    return "nothing is promoted until RESUME FAILOVER, or after PAUSE until 10 s after RESUME, or while the primary is drained";
   case shmem::FailoverMode::Patroni: return "Patroni manages the servers";
   case shmem::FailoverMode::Alone: return "the other member of the pair is absent";
   case shmem::FailoverMode::Blocked: return status.obstacle.view();

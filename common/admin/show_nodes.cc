@@ -73,7 +73,9 @@ Rowset show_nodes(const shmem::NodeView& nodes, std::span<const NodeFacts> facts
     const shmem::Node& node = nodes.nodes[static_cast<std::size_t>(id)];
     const NodeFacts known = facts_of(id);
     const shmem::Observation& seen = known.observation;
-    const std::string_view reason = node.reason.view();
+    const bool is_drained = node.drain.active() && !node.detached();
+    const std::string_view reason =
+        is_drained ? "it gets no new transactions until ATTACH NODE" : node.reason.view();
     out.rows.push_back(
         Row{std::to_string(id), std::string(node.hostname.view()), std::to_string(node.port),
             std::string(status_text(node)), std::string(pg_status_text(seen)),

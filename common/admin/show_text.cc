@@ -30,6 +30,7 @@ std::string zoned_time_text(std::int64_t epoch_seconds) {
 std::string_view status_text(const shmem::Node& node) {
   if (node.status == shmem::NodeStatus::Unused) return "unused";
   if (node.detached()) return "down";
+  if (node.drain.active()) return node.drain.idle ? "drained" : "draining";
   if (node.status == shmem::NodeStatus::Down) return node.quarantined() ? "quarantine" : "down";
   const bool has_answered = node.status != shmem::NodeStatus::Unknown || node.seen_connected;
   return has_answered ? "up" : "waiting";

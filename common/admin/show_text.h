@@ -17,7 +17,7 @@ std::string time_text(std::int64_t epoch_seconds);
 std::string zoned_time_text(std::int64_t epoch_seconds);
 
 // up, waiting (neither a health check nor a client has reached it yet), down (failed or detached),
-// quarantine or unused.
+// quarantine or unused; after DRAIN NODE, draining or drained.
 std::string_view status_text(const shmem::Node& node);
 
 // primary or standby with STREAMING, else main or replica. With a primary known, that one alone is

@@ -1,0 +1,41 @@
+// The decisions of DRAIN NODE: when the command returns, and with which text. Pure.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "common/base/clock.h"
+#include "common/shmem/watchdog_board.h"
+
+namespace weir::cluster {
+
+// shmem::NodeWork over all children.
+struct NodeWorkSum {
+  std::uint32_t clients = 0;
+  std::int32_t server_pid = 0;
+  std::uint32_t pinned = 0;
+};
+
+struct DrainFacts {
+  int node = -1;
+  shmem::Drain drain;
+  bool is_primary = false;
+  NodeWorkSum work;
+  std::optional<shmem::PeerDrain> members; // with use_watchdog
+  bool lacks_quorum = false;
+  Milliseconds waited{};
+  std::chrono::seconds limit{}; // 0: none
+};
+
+// Nothing while the command has to wait.
+std::optional<shmem::NodeOutcome> drain_reply(const DrainFacts& facts);
+// What it waits for.
+std::string drain_obstacle(const DrainFacts& facts);
+// "2 clients have a statement or transaction in progress there (server process 123 and others)"
+std::string work_text(const NodeWorkSum& work);
+
+// The primary if it is drained, also while it is down; otherwise -1. `last_server` is the host:port
+// of the last known primary, for a node that has not answered since pgweir started.
+int drained_primary(const shmem::NodeView& view, std::string_view last_server);
+
+} // namespace weir::cluster
