@@ -57,7 +57,7 @@ private:
   Status join() {
     auto settings = watchdog::client_settings(*config_, context_.pgweir_id);
     auto store =
-        settings ? watchdog::EtcdClient::make(loop_, *std::move(settings)) : fail(settings.error());
+        settings ? etcd::EtcdClient::make(loop_, *std::move(settings)) : fail(settings.error());
     if (!store) return fail(store.error());
     // The id must survive a restart of this process, because the children's connections do.
     const std::string id = fmt::format("{:x}", context_.mapping->status().instance_id.load());

@@ -5,9 +5,9 @@
 namespace weir::budget {
 namespace {
 
-using watchdog::KvAnswer;
-using watchdog::KvStatus;
-using watchdog::RangeAnswer;
+using etcd::KvAnswer;
+using etcd::KvStatus;
+using etcd::RangeAnswer;
 
 constexpr Milliseconds kLeaseTtl{3000};
 constexpr Milliseconds kRenewEvery{500};
@@ -25,12 +25,17 @@ void StoreProblem::note(const std::string& problem) {
   if (!std::exchange(logged_, true)) log::warning("budget: {}", problem);
 }
 
+GrantExchange::GrantExchange(etcd::Kv& store, std::string prefix, std::string proxy,
+                             std::function<void()> on_grant)
+    : store_(store), prefix_(std::move(prefix)), proxy_(std::move(proxy)),
+      on_grant_(std::move(on_grant)), lease_(store, {kLeaseTtl, kRenewEvery, kStoreLimit}) {}
+
 bool GrantExchange::has_leader() const {
   return !leader_.empty() && monotonic_now() - leader_seen_ < kLeaseTtl;
 }
 
 bool GrantExchange::succeeded(const KvAnswer& answer) {
-  if (answer.status == KvStatus::LeaseGone) lease_ = 0;
+  if (answer.status == KvStatus::LeaseGone) lease_.forget();
   if (!answer.ok() && answer.status != KvStatus::LeaseGone && !has_leader())
     unreachable_.note("this proxy uses its last grant and the free connections of each server, "
                       "because etcd does not work: " +
@@ -40,22 +45,17 @@ bool GrantExchange::succeeded(const KvAnswer& answer) {
 
 void GrantExchange::update(const Report& report, bool urgent, bool may_lead) {
   renew_lease();
-  if (lease_ == 0) return;
+  if (lease_.id() == 0) return;
   send(report, urgent);
   read_grant();
   elect(may_lead);
 }
 
 void GrantExchange::renew_lease() {
-  if (!start_due(renewing_, renewed_at_, kRenewEvery)) return;
-  const auto done = [this](const watchdog::LeaseAnswer& answer) {
-    renewing_ = false;
-    if (!succeeded(answer) || lease_ != 0) return;
-    lease_ = answer.lease;
-    sent_.reset();
-  };
-  lease_ == 0 ? store_.grant(kLeaseTtl, kStoreLimit, done)
-              : store_.keep_alive(lease_, kStoreLimit, done);
+  if (lease_.awaits_answer()) return;
+  lease_.renew(monotonic_now(), [this, is_grant = lease_.id() == 0](const KvAnswer& answer) {
+    if (succeeded(answer) && is_grant) sent_.reset();
+  });
 }
 
 void GrantExchange::send(const Report& report, bool urgent) {
@@ -66,8 +66,8 @@ void GrantExchange::send(const Report& report, bool urgent) {
   if (!sent_ || sent_->applied != report.applied) period = Milliseconds(40);
   if (!start_due(sending_, sent_at_, period)) return;
   sent_ = report;
-  store_.commit({{}, {{prefix_ + "report/" + proxy_, encode(report), lease_}}, {}}, kStoreLimit,
-                [this](const KvAnswer& answer) {
+  store_.commit({{}, {{prefix_ + "report/" + proxy_, encode(report), lease_.id()}}, {}},
+                kStoreLimit, [this](const KvAnswer& answer) {
                   sending_ = false;
                   if (!succeeded(answer)) sent_.reset();
                 });
@@ -97,14 +97,14 @@ void GrantExchange::elect(bool may_lead) {
     if (!succeeded(answer)) return;
     unreachable_.clear();
     // A value without a lease is not a proxy's, and would never expire.
-    const watchdog::KeyValue found = answer.found.empty() ? watchdog::KeyValue() : answer.found[0];
+    const etcd::KeyValue found = answer.found.empty() ? etcd::KeyValue() : answer.found[0];
     const std::string leader = found.lease != 0 ? found.value : "";
     if (std::exchange(leader_, leader) != leader && leader == proxy_)
       log::info("budget: this proxy is the leader");
     leader_seen_ = monotonic_now();
-    watchdog::Transaction change{
-        {{key, watchdog::Compare::What::Modified, found.modified}}, {}, {}};
-    if (leader.empty() && may_lead && lease_ != 0) change.puts.push_back({key, proxy_, lease_});
+    etcd::Transaction change{{{key, etcd::Compare::What::Modified, found.modified}}, {}, {}};
+    if (leader.empty() && may_lead && lease_.id() != 0)
+      change.puts.push_back({key, proxy_, lease_.id()});
     if (leader == proxy_ && !may_lead) change.deletes.push_back({key, {}});
     if (!change.puts.empty() || !change.deletes.empty())
       store_.commit(std::move(change), kStoreLimit, [](const KvAnswer&) {});

@@ -13,6 +13,7 @@
 
 #include "budget/records.h"
 #include "common/etcd/kv.h"
+#include "common/etcd/lease.h"
 
 namespace weir::budget {
 
@@ -31,10 +32,8 @@ private:
 class GrantExchange {
 public:
   // `on_grant` is called when grant() has changed.
-  GrantExchange(watchdog::Kv& store, std::string prefix, std::string proxy,
-                std::function<void()> on_grant)
-      : store_(store), prefix_(std::move(prefix)), proxy_(std::move(proxy)),
-        on_grant_(std::move(on_grant)) {}
+  GrantExchange(etcd::Kv& store, std::string prefix, std::string proxy,
+                std::function<void()> on_grant);
 
   // Call about ten times a second. `urgent`: clients wait. `may_lead`: this proxy sees a server.
   void update(const Report& report, bool urgent, bool may_lead);
@@ -43,7 +42,7 @@ public:
   void assume(Grant grant) { grant_ = std::move(grant); }
   // The last one that could be read.
   const Grant& grant() const { return grant_; }
-  watchdog::Revision revision() const { return revision_; }
+  etcd::Revision revision() const { return revision_; }
   bool has_leader() const;
   bool leads() const { return has_leader() && leader_ == proxy_; }
 
@@ -52,22 +51,20 @@ private:
   void send(const Report& report, bool urgent);
   void read_grant();
   void elect(bool may_lead);
-  bool succeeded(const watchdog::KvAnswer& answer);
+  bool succeeded(const etcd::KvAnswer& answer);
 
-  watchdog::Kv& store_;
+  etcd::Kv& store_;
   std::string prefix_;
   std::string proxy_;
   std::function<void()> on_grant_;
-  watchdog::LeaseId lease_ = 0;
+  etcd::Lease lease_;
   Grant grant_;
-  watchdog::Revision revision_ = 0;
+  etcd::Revision revision_ = 0;
   std::optional<Report> sent_;
   std::string leader_;
   Monotonic leader_seen_{};
-  Monotonic renewed_at_{};
   Monotonic sent_at_{};
   Monotonic elected_at_{};
-  bool renewing_ = false;
   bool sending_ = false;
   bool reading_ = false;
   bool electing_ = false;

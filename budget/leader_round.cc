@@ -7,28 +7,28 @@ namespace weir::budget {
 void LeaderRound::run(Inputs inputs, std::function<void(const Proxies&)> on_read) {
   if (inputs.nodes.empty() || std::exchange(running_, true)) return;
   auto done = [this, inputs = std::move(inputs),
-               on_read = std::move(on_read)](const watchdog::RangeAnswer& answer) {
+               on_read = std::move(on_read)](const etcd::RangeAnswer& answer) {
     running_ = false;
     if (!answer.ok()) return;
-    watchdog::Revision round = 0;
+    etcd::Revision round = 0;
     const Proxies proxies = read(answer.found, round);
     on_read(proxies);
-    watchdog::Transaction transaction = changes(inputs, proxies);
+    etcd::Transaction transaction = changes(inputs, proxies);
     if (transaction.puts.empty() && transaction.deletes.empty()) return;
-    transaction.compares.push_back({prefix_ + "round", watchdog::Compare::What::Modified, round});
+    transaction.compares.push_back({prefix_ + "round", etcd::Compare::What::Modified, round});
     transaction.puts.push_back({prefix_ + "round", "1", 0});
     running_ = true;
     store_.commit(std::move(transaction), kStoreLimit,
-                  [this](const watchdog::KvAnswer&) { running_ = false; });
+                  [this](const etcd::KvAnswer&) { running_ = false; });
   };
-  store_.get(watchdog::keys_under(prefix_), kStoreLimit, std::move(done));
+  store_.get(etcd::keys_under(prefix_), kStoreLimit, std::move(done));
 }
 
-Proxies LeaderRound::read(const std::vector<watchdog::KeyValue>& keys, watchdog::Revision& round) {
+Proxies LeaderRound::read(const std::vector<etcd::KeyValue>& keys, etcd::Revision& round) {
   Proxies proxies;
-  std::map<std::string, watchdog::Revision> granted_at;
+  std::map<std::string, etcd::Revision> granted_at;
   std::string unreadable;
-  for (const watchdog::KeyValue& one : keys) {
+  for (const etcd::KeyValue& one : keys) {
     const std::string name = one.key.substr(prefix_.size());
     const std::string id = name.substr(name.find('/') + 1);
     bool readable = true;
@@ -52,11 +52,11 @@ Proxies LeaderRound::read(const std::vector<watchdog::KeyValue>& keys, watchdog:
   return proxies;
 }
 
-watchdog::Transaction LeaderRound::changes(const Inputs& inputs, const Proxies& proxies) const {
+etcd::Transaction LeaderRound::changes(const Inputs& inputs, const Proxies& proxies) const {
   // etcd takes 128 operations in a transaction. Any subset of a plan is safe.
   constexpr std::size_t kMostPuts = 110;
   constexpr std::size_t kMostDeletes = 10;
-  watchdog::Transaction transaction;
+  etcd::Transaction transaction;
   for (const auto& [id, grant] : plan_grants(*inputs.config, proxies, inputs.nodes, inputs.turn)) {
     if (grant != proxies.at(id).grant && transaction.puts.size() < kMostPuts)
       transaction.puts.push_back({prefix_ + "grant/" + id, encode(grant), 0});

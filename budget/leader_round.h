@@ -17,17 +17,16 @@ public:
     std::uint64_t turn = 0;
   };
 
-  LeaderRound(watchdog::Kv& store, std::string prefix)
-      : store_(store), prefix_(std::move(prefix)) {}
+  LeaderRound(etcd::Kv& store, std::string prefix) : store_(store), prefix_(std::move(prefix)) {}
 
   // Does nothing while a round runs. `on_read` gets the state that the round has found.
   void run(Inputs inputs, std::function<void(const Proxies&)> on_read);
 
 private:
-  Proxies read(const std::vector<watchdog::KeyValue>& keys, watchdog::Revision& round);
-  watchdog::Transaction changes(const Inputs& inputs, const Proxies& proxies) const;
+  Proxies read(const std::vector<etcd::KeyValue>& keys, etcd::Revision& round);
+  etcd::Transaction changes(const Inputs& inputs, const Proxies& proxies) const;
 
-  watchdog::Kv& store_;
+  etcd::Kv& store_;
   std::string prefix_;
   bool running_ = false;
   StoreProblem unreadable_;

@@ -18,7 +18,7 @@ std::string key_prefix(std::string watchdog_prefix) {
 
 } // namespace
 
-SharedBudget::SharedBudget(EventLoop& loop, std::unique_ptr<watchdog::Kv> store,
+SharedBudget::SharedBudget(EventLoop& loop, std::unique_ptr<etcd::Kv> store,
                            const config::Config& config, std::string proxy,
                            std::function<void()> on_news)
     : loop_(loop), proxy_(std::move(proxy)), on_news_(std::move(on_news)), store_(std::move(store)),

@@ -16,7 +16,7 @@ namespace weir::budget {
 class SharedBudget {
 public:
   // `on_news` is called when a grant or a claim may have changed.
-  SharedBudget(EventLoop& loop, std::unique_ptr<watchdog::Kv> store, const config::Config& config,
+  SharedBudget(EventLoop& loop, std::unique_ptr<etcd::Kv> store, const config::Config& config,
                std::string proxy, std::function<void()> on_news);
 
   // Sends the report. As the leader, also starts a round, whose state goes to `on_round`.
@@ -41,13 +41,13 @@ private:
   EventLoop& loop_;
   std::string proxy_;
   std::function<void()> on_news_;
-  std::unique_ptr<watchdog::Kv> store_;
+  std::unique_ptr<etcd::Kv> store_;
   GrantExchange exchange_;
   LeaderRound round_;
   std::map<int, ServerPresence> presences_;
   std::vector<TenantOverride> overrides_;
   std::shared_ptr<const config::Config> overrides_of_;
-  watchdog::Revision applied_ = 0;
+  etcd::Revision applied_ = 0;
   Monotonic had_leader_at_ = monotonic_now();
   std::optional<Grant> fallback_;
 };

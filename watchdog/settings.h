@@ -10,6 +10,7 @@
 #include "common/etcd/etcd_client.h"
 #include "watchdog/agreement/participant.h"
 #include "watchdog/etcd_member/etcd_member.h"
+#include "watchdog/etcd_names.h"
 #include "watchdog/isolation.h"
 #include "watchdog/surroundings.h"
 #include "watchdog/vip/vip_commands.h"

@@ -9,7 +9,7 @@
 #include <limits>
 #include <utility>
 
-namespace weir::watchdog {
+namespace weir::etcd {
 namespace {
 
 namespace json = boost::json;
@@ -294,4 +294,4 @@ std::optional<std::string> from_base64(std::string_view text) {
   return out;
 }
 
-} // namespace weir::watchdog
+} // namespace weir::etcd

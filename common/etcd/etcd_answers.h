@@ -14,7 +14,7 @@
 
 #include "common/etcd/kv.h"
 
-namespace weir::watchdog {
+namespace weir::etcd {
 
 struct ListedMember {
   std::uint64_t id = 0;
@@ -68,4 +68,4 @@ EtcdResult<std::vector<ListedMember>> read_peer_list(std::string_view body);
 std::string to_base64(std::string_view bytes);
 std::optional<std::string> from_base64(std::string_view text);
 
-} // namespace weir::watchdog
+} // namespace weir::etcd

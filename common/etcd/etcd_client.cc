@@ -8,7 +8,7 @@
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 
-namespace weir::watchdog {
+namespace weir::etcd {
 namespace {
 
 constexpr Milliseconds kReturn{10000};
@@ -402,4 +402,4 @@ void EtcdClient::Stream::take(const EtcdAnswer& answer) {
   tell(told);
 }
 
-} // namespace weir::watchdog
+} // namespace weir::etcd

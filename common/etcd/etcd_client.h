@@ -20,7 +20,7 @@
 #include "common/etcd/kv.h"
 #include "common/etcd/trust.h"
 
-namespace weir::watchdog {
+namespace weir::etcd {
 
 struct EtcdClientSettings {
   std::vector<Endpoint> endpoints; // the preferred one first
@@ -94,4 +94,4 @@ private:
   std::uint64_t last_race_ = 0;
 };
 
-} // namespace weir::watchdog
+} // namespace weir::etcd

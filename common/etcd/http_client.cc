@@ -18,7 +18,7 @@
 #include "common/base/sqlstate.h"
 #include "common/base/stream.h"
 
-namespace weir::watchdog {
+namespace weir::etcd {
 namespace {
 
 constexpr ev_ssize_t kLongestHeaders = 16 << 10;
@@ -333,4 +333,4 @@ void HttpClient::cancel(Id id) {
   calls_.erase(found);
 }
 
-} // namespace weir::watchdog
+} // namespace weir::etcd

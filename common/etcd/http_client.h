@@ -17,7 +17,7 @@
 #include "common/base/result.h"
 #include "common/etcd/trust.h"
 
-namespace weir::watchdog {
+namespace weir::etcd {
 
 struct Endpoint {
   std::string host;
@@ -94,4 +94,4 @@ private:
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
-} // namespace weir::watchdog
+} // namespace weir::etcd

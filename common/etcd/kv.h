@@ -14,7 +14,7 @@
 #include "common/base/clock.h"
 #include "common/base/enum_text.h"
 
-namespace weir::watchdog {
+namespace weir::etcd {
 
 using Revision = std::int64_t; // of the whole store, grows with each change; 0: none
 using LeaseId = std::int64_t;  // 0: none
@@ -150,4 +150,4 @@ public:
   watch(KeyRange range, Revision from, Milliseconds within, Callback<WatchNews> news) = 0;
 };
 
-} // namespace weir::watchdog
+} // namespace weir::etcd

@@ -19,7 +19,7 @@
 
 #include "common/base/sqlstate.h"
 
-namespace weir::watchdog {
+namespace weir::etcd {
 namespace {
 
 template <auto Free> struct Freed {
@@ -275,4 +275,4 @@ bool is_loopback(std::string_view host) {
   return name == "localhost";
 }
 
-} // namespace weir::watchdog
+} // namespace weir::etcd

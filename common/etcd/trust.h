@@ -13,7 +13,7 @@
 struct evp_pkey_st;
 struct ssl_ctx_st;
 
-namespace weir::watchdog {
+namespace weir::etcd {
 
 // Texts in PEM.
 struct Credentials {
@@ -52,4 +52,4 @@ Result<TlsContext> client_context(const Credentials& credentials);
 // Whether HOST is this machine alone: localhost, 127.x.x.x or ::1. Names are not looked up.
 bool is_loopback(std::string_view host);
 
-} // namespace weir::watchdog
+} // namespace weir::etcd

@@ -5,7 +5,7 @@
 
 namespace weir::sim {
 
-using namespace watchdog; // all of it is about that
+using namespace etcd; // all of it is about that
 
 void FakeStore::set_quorum(bool there) {
   if (there == quorum_) return;

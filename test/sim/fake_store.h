@@ -21,7 +21,7 @@ public:
   FakeStore(VirtualTime& time, Random& random) : time_(time), random_(random) {}
 
   // Called with a transaction whose compares hold, before it takes effect.
-  std::function<void(const watchdog::Transaction&)> on_commit;
+  std::function<void(const etcd::Transaction&)> on_commit;
   // A lease ends at most 500 ms late, as in an etcd that is not overloaded.
   bool punctual = false;
 
@@ -29,20 +29,20 @@ public:
   // as with a new leader of etcd.
   void set_quorum(bool there);
   bool has_quorum() const { return quorum_; }
-  const std::map<std::string, watchdog::KeyValue>& data() const { return data_; }
+  const std::map<std::string, etcd::KeyValue>& data() const { return data_; }
 
   // REQUEST does its part when it arrives: now, or when there is a quorum again, or never.
   void arrive(std::function<void()> request);
 
-  watchdog::RangeAnswer get(const watchdog::KeyRange& range) const;
-  watchdog::KvAnswer commit(const watchdog::Transaction& transaction);
-  watchdog::LeaseAnswer grant(Milliseconds ttl);
-  watchdog::LeaseAnswer keep_alive(watchdog::LeaseId lease);
-  watchdog::KvAnswer revoke(watchdog::LeaseId lease);
+  etcd::RangeAnswer get(const etcd::KeyRange& range) const;
+  etcd::KvAnswer commit(const etcd::Transaction& transaction);
+  etcd::LeaseAnswer grant(Milliseconds ttl);
+  etcd::LeaseAnswer keep_alive(etcd::LeaseId lease);
+  etcd::KvAnswer revoke(etcd::LeaseId lease);
 
   // CHANGED: with all changes from FROM on, and whenever there are more, until it is unwatched.
-  std::uint64_t watch(watchdog::KeyRange range, watchdog::Revision from,
-                      std::function<void(std::vector<watchdog::Change>)> changed);
+  std::uint64_t watch(etcd::KeyRange range, etcd::Revision from,
+                      std::function<void(std::vector<etcd::Change>)> changed);
   void unwatch(std::uint64_t watch) { watches_.erase(watch); }
 
 private:
@@ -51,24 +51,24 @@ private:
     Monotonic until;
   };
   struct Watching {
-    watchdog::KeyRange range;
-    std::function<void(std::vector<watchdog::Change>)> changed;
+    etcd::KeyRange range;
+    std::function<void(std::vector<etcd::Change>)> changed;
   };
-  bool holds(const watchdog::Compare& compare) const;
+  bool holds(const etcd::Compare& compare) const;
   void remove(const std::string& key);
   void tell(std::size_t first);
-  void expire(watchdog::LeaseId lease);
-  void end_lease(watchdog::LeaseId lease);
+  void expire(etcd::LeaseId lease);
+  void end_lease(etcd::LeaseId lease);
 
   VirtualTime& time_;
   Random& random_;
   bool quorum_ = true;
   std::deque<std::function<void()>> waiting_;
-  std::map<std::string, watchdog::KeyValue> data_;
-  std::vector<watchdog::Change> history_;
-  watchdog::Revision revision_ = 1;
-  std::map<watchdog::LeaseId, Lease> leases_;
-  watchdog::LeaseId last_lease_ = 0;
+  std::map<std::string, etcd::KeyValue> data_;
+  std::vector<etcd::Change> history_;
+  etcd::Revision revision_ = 1;
+  std::map<etcd::LeaseId, Lease> leases_;
+  etcd::LeaseId last_lease_ = 0;
   std::map<std::uint64_t, Watching> watches_;
   std::uint64_t last_watch_ = 0;
 };
@@ -84,7 +84,7 @@ struct Link {
   double slow = 0.02;    // of those that take much longer
 };
 
-class FakeKv : public watchdog::Kv {
+class FakeKv : public etcd::Kv {
 public:
   // RUN: has the machine do something at that moment, unless it is frozen or dead.
   using Run = std::function<void(Monotonic, std::function<void()>)>;
@@ -92,19 +92,15 @@ public:
       : store_(store), time_(time), random_(random), link_(link), run_(std::move(run)) {}
   ~FakeKv() override { *alive_ = false; }
 
-  void get(watchdog::KeyRange range, Milliseconds within,
-           Callback<watchdog::RangeAnswer> answer) override;
-  void commit(watchdog::Transaction transaction, Milliseconds within,
-              Callback<watchdog::KvAnswer> answer) override;
-  void grant(Milliseconds ttl, Milliseconds within,
-             Callback<watchdog::LeaseAnswer> answer) override;
-  void keep_alive(watchdog::LeaseId lease, Milliseconds within,
-                  Callback<watchdog::LeaseAnswer> answer) override;
-  void revoke(watchdog::LeaseId lease, Milliseconds within,
-              Callback<watchdog::KvAnswer> answer) override;
-  std::unique_ptr<watchdog::Watch> watch(watchdog::KeyRange range, watchdog::Revision from,
-                                         Milliseconds within,
-                                         Callback<watchdog::WatchNews> news) override;
+  void get(etcd::KeyRange range, Milliseconds within, Callback<etcd::RangeAnswer> answer) override;
+  void commit(etcd::Transaction transaction, Milliseconds within,
+              Callback<etcd::KvAnswer> answer) override;
+  void grant(Milliseconds ttl, Milliseconds within, Callback<etcd::LeaseAnswer> answer) override;
+  void keep_alive(etcd::LeaseId lease, Milliseconds within,
+                  Callback<etcd::LeaseAnswer> answer) override;
+  void revoke(etcd::LeaseId lease, Milliseconds within, Callback<etcd::KvAnswer> answer) override;
+  std::unique_ptr<etcd::Watch> watch(etcd::KeyRange range, etcd::Revision from, Milliseconds within,
+                                     Callback<etcd::WatchNews> news) override;
 
 private:
   template <typename Answer>

@@ -18,7 +18,9 @@ constexpr Milliseconds kDissentCounts{60000};
 } // namespace
 
 Participant::Participant(Kv& kv, ParticipantSettings settings, Owner owner)
-    : kv_(kv), settings_(std::move(settings)), owner_(std::move(owner)), own_(settings_.record) {
+    : kv_(kv), settings_(std::move(settings)), owner_(std::move(owner)),
+      lease_(kv, {settings_.times.deadtime(), settings_.times.keep, kWithin}),
+      own_(settings_.record) {
   own_.format = kMemberFormat;
   own_.pair = settings_.agreement.pair;
 }
@@ -35,41 +37,24 @@ void Participant::tick() {
 }
 
 void Participant::keep_lease(Monotonic now) {
-  if (granting_ || went_back_ || (kept_ != Monotonic{} && now - kept_ < settings_.times.keep))
-    return;
   // Keep-alives need no login. A member that cannot read the store must still lose its lease.
-  if (lease_ != 0 && heard_ != Monotonic{} && !has_quorum()) return;
-  kept_ = now;
-  if (lease_ == 0) {
-    granting_ = true;
-    kv_.grant(settings_.times.deadtime(), kWithin, [this, sent = now](const LeaseAnswer& answer) {
-      granting_ = false;
-      if (answer.ok()) {
-        lease_ = answer.lease;
-        acknowledged_ = sent;
-        lease_until_ = lease_end(sent, answer.ttl, settings_.times);
-        lease_refusal_.clear();
-      } else if (answer.status != KvStatus::Unknown && answer.message != lease_refusal_) {
-        // Not through say(): each successful read resets its filter for repeated lines.
-        lease_refusal_ = answer.message;
-        owner_.say("watchdog: etcd refused to grant a lease: " + answer.message);
-      }
-      tick();
-    });
-    return;
-  }
-  kv_.keep_alive(lease_, kWithin, [this, sent = now, lease = lease_](const LeaseAnswer& answer) {
-    if (lease != lease_) return;
+  const bool cannot_read = lease_.id() != 0 && heard_ != Monotonic{} && !has_quorum();
+  if (went_back_ || cannot_read) return;
+  lease_.renew(now, [this, sent = now, is_grant = lease_.id() == 0](const LeaseAnswer& answer) {
     if (answer.ok()) {
       acknowledged_ = std::max(acknowledged_, sent);
       lease_until_ = std::max(lease_until_, lease_end(sent, answer.ttl, settings_.times));
-      if (owner_.refreshed) owner_.refreshed();
-    }
-    if (answer.status == KvStatus::LeaseGone) {
-      lease_ = 0;
-      lease_until_ = kept_ = {};
+      lease_refusal_.clear();
+      if (!is_grant && owner_.refreshed) owner_.refreshed();
+    } else if (!is_grant && answer.status == KvStatus::LeaseGone) {
+      lease_.restart();
+      lease_until_ = {};
       term_ = 0;
       stale_ = true;
+    } else if (is_grant && answer.status != KvStatus::Unknown && answer.message != lease_refusal_) {
+      // Not through say(): each successful read resets its filter for repeated lines.
+      lease_refusal_ = answer.message;
+      owner_.say("watchdog: etcd refused to grant a lease: " + answer.message);
     }
     tick();
   });
@@ -110,7 +95,7 @@ void Participant::take_picture(const RangeAnswer& answer, Monotonic sent) {
     free_since_.reset();
   else if (!free_since_)
     free_since_ = now;
-  const bool ours = cluster_.leader && lease_ != 0 && cluster_.leader->lease == lease_;
+  const bool ours = cluster_.leader && lease_.id() != 0 && cluster_.leader->lease == lease_.id();
   if (has_legacy_member(cluster_)) legacy_seen_ = now;
   if (ours && cluster_.leader->term != term_) {
     term_ = cluster_.leader->term;
@@ -134,7 +119,7 @@ void Participant::outlive_store(Monotonic now) {
   stale_ = true;
   read_at_ = now + kReadAgain;
   if (!went_back_) went_back_ = now;
-  lease_ = 0;
+  lease_.forget();
   lease_until_ = {};
   term_ = given_up_ = 0;
   watch_.reset();
@@ -184,8 +169,8 @@ void Participant::deliver() {
 }
 
 void Participant::look_at_leadership(Monotonic now) {
-  const LeadershipFacts facts{now,      lease_until_,      lease_,   heard_, free_since_,
-                              leaving_, !address_is_used_, given_up_};
+  const LeadershipFacts facts{now,         lease_until_, lease_.id(),       heard_,
+                              free_since_, leaving_,     !address_is_used_, given_up_};
   const LeadershipStep next = step(cluster_, settings_.self, facts, settings_.times);
   if (next.resign && term_ != 0) given_up_ = term_;
   if (next.state != step_.state)
@@ -232,7 +217,7 @@ void Participant::write(Monotonic now) {
 
 std::optional<Transaction> Participant::next_write(Monotonic now) {
   if (step_.act == LeadershipAct::Campaign)
-    return campaign(settings_.keys, cluster_, settings_.self, lease_);
+    return campaign(settings_.keys, cluster_, settings_.self, lease_.id());
   if (!farewell_) {
     // also tells that this one does not stand any more, before the key is free
     if (auto own = own_record()) return own;
@@ -251,12 +236,12 @@ std::optional<Transaction> Participant::next_write(Monotonic now) {
 }
 
 std::optional<Transaction> Participant::farewell() {
-  if (address_is_used_ || (cluster_.leader && cluster_.leader->lease == lease_))
+  if (address_is_used_ || (cluster_.leader && cluster_.leader->lease == lease_.id()))
     return std::nullopt;
   const Member* mine = cluster_.member(settings_.self);
-  if (mine == nullptr || mine->lease != lease_) {
+  if (mine == nullptr || mine->lease != lease_.id()) {
     left_ = true;
-    if (lease_ != 0) kv_.revoke(lease_, kWithin, [](const KvAnswer&) {});
+    if (lease_.id() != 0) kv_.revoke(lease_.id(), kWithin, [](const KvAnswer&) {});
     return std::nullopt;
   }
   const std::string key = settings_.keys.member(settings_.self);
@@ -273,9 +258,9 @@ MemberRecord Participant::record() const {
 }
 
 std::optional<Transaction> Participant::own_record() {
-  if (lease_ == 0) return std::nullopt;
+  if (lease_.id() == 0) return std::nullopt;
   const Member* mine = cluster_.member(settings_.self);
-  if (mine != nullptr && mine->lease != lease_) {
+  if (mine != nullptr && mine->lease != lease_.id()) {
     say("another pgweir with the id " + std::to_string(settings_.self) +
         " is there, or this one was a moment ago: waiting for its end");
     return std::nullopt;
@@ -287,7 +272,7 @@ std::optional<Transaction> Participant::own_record() {
   if (mine != nullptr && mine->text == record_text_) return std::nullopt;
   const std::string key = settings_.keys.member(settings_.self);
   Transaction transaction{{{key, Compare::What::Modified, mine != nullptr ? mine->modified : 0}},
-                          {{key, record_text_, lease_}},
+                          {{key, record_text_, lease_.id()}},
                           {}};
   if (cluster_.left.contains(settings_.self))
     transaction.deletes.push_back({settings_.keys.left(settings_.self), {}});
@@ -348,7 +333,7 @@ Monotonic Participant::leads_until() const {
 Monotonic Participant::in_touch_until() const {
   const Member* mine = cluster_.member(settings_.self);
   const bool registered =
-      delivered_ && mine != nullptr && mine->lease == lease_ && lease_ != 0 && !farewell_;
+      delivered_ && mine != nullptr && mine->lease == lease_.id() && lease_.id() != 0 && !farewell_;
   return registered ? lease_until_ : Monotonic{};
 }
 
@@ -368,8 +353,8 @@ void Participant::say(const std::string& text) {
 
 void Participant::come_back() {
   leaving_ = farewell_ = left_ = false;
-  lease_ = 0;
-  lease_until_ = kept_ = {};
+  lease_.restart();
+  lease_until_ = {};
   stale_ = true;
 }
 

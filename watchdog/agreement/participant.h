@@ -18,6 +18,7 @@
 
 #include "common/base/clock.h"
 #include "common/etcd/kv.h"
+#include "common/etcd/lease.h"
 #include "watchdog/agreement/agreement.h"
 #include "watchdog/agreement/cluster_state.h"
 #include "watchdog/agreement/leadership.h"
@@ -146,11 +147,9 @@ private:
   const ParticipantSettings settings_;
   const Owner owner_;
 
-  LeaseId lease_ = 0;
+  Lease lease_;
   Monotonic lease_until_{};
-  Monotonic acknowledged_{}; // when the last answered request for the lease was sent
-  Monotonic kept_{};         // when that was last asked for
-  bool granting_ = false;
+  Monotonic acknowledged_{};  // when the last answered request for the lease was sent
   std::string lease_refusal_; // the reason that was logged last
 
   ClusterState cluster_;

@@ -22,6 +22,7 @@
 #include "common/base/enum_text.h"
 #include "common/etcd/kv.h"
 #include "common/shmem/node_request.h"
+#include "watchdog/etcd_names.h"
 
 namespace weir::watchdog {
 

@@ -23,6 +23,7 @@
 #include "watchdog/etcd_member/member_plan.h"
 #include "watchdog/etcd_member/member_runner.h"
 #include "watchdog/etcd_member/member_settings.h"
+#include "watchdog/etcd_names.h"
 
 namespace weir::watchdog {
 

@@ -9,6 +9,7 @@
 #include "common/base/clock.h"
 #include "common/etcd/etcd_answers.h"
 #include "common/etcd/http_client.h"
+#include "watchdog/etcd_names.h"
 
 namespace weir::watchdog {
 

@@ -16,6 +16,7 @@
 
 #include "common/base/result.h"
 #include "common/etcd/trust.h"
+#include "watchdog/etcd_names.h"
 
 namespace weir::watchdog {
 

@@ -10,6 +10,7 @@
 
 #include "common/base/clock.h"
 #include "common/etcd/etcd_answers.h"
+#include "watchdog/etcd_names.h"
 
 namespace weir::watchdog {
 

@@ -23,7 +23,7 @@ void expect_verdicts(const std::string& common, const std::vector<SettingsCase>&
   const auto credentials = authority->sign({});
   ASSERT_TRUE(credentials);
   for (const SettingsCase& it : cases) {
-    const parent::ScratchDirectory scratch;
+    const ScratchDirectory scratch;
     scratch.write("ca", credentials->authority);
     scratch.write("cert", credentials->certificate);
     scratch.write("key", credentials->key);

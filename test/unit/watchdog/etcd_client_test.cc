@@ -11,7 +11,7 @@
 #include "common/base/event.h"
 #include "test/unit/watchdog/scripted_etcd.h"
 
-namespace weir::watchdog {
+namespace weir::etcd {
 namespace {
 
 using std::chrono::seconds;
@@ -377,4 +377,4 @@ TEST_F(WatchTest, IsOverWhenItWasNotTakenOnOrItsEndpointIsGivenUp) {
 }
 
 } // namespace
-} // namespace weir::watchdog
+} // namespace weir::etcd

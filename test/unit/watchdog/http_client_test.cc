@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-namespace weir::watchdog {
+namespace weir::etcd {
 namespace {
 
 TEST(Endpoint, IsReadAndWritten) {
@@ -33,4 +33,4 @@ TEST(Endpoint, IsReadAndWritten) {
 }
 
 } // namespace
-} // namespace weir::watchdog
+} // namespace weir::etcd

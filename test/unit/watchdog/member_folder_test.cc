@@ -15,7 +15,7 @@ namespace {
 namespace fs = std::filesystem;
 
 TEST(MemberFolder, IsCreatedAgainAfterRemoval) {
-  const parent::ScratchDirectory scratch;
+  const ScratchDirectory scratch;
   const MemberFolder folder(scratch.path("work/etcd"));
   ASSERT_TRUE(folder.prepare());
   fs::remove_all(scratch.path("work"));
@@ -30,7 +30,7 @@ TEST(MemberFolder, IsCreatedAgainAfterRemoval) {
 }
 
 TEST(MemberFolder, ALinkInItsPlaceIsNotFollowed) {
-  const parent::ScratchDirectory scratch;
+  const ScratchDirectory scratch;
   const MemberFolder folder(scratch.path("etcd"));
   fs::create_directories(scratch.path("elsewhere/data"));
   fs::create_directory_symlink(scratch.path("elsewhere"), scratch.path("etcd"));
@@ -43,7 +43,7 @@ TEST(MemberFolder, ALinkInItsPlaceIsNotFollowed) {
 
 TEST(MemberFolder, SyncsFilesBeforeTheirRenameAndDirectoriesAfterIt) {
   using Names = std::vector<std::string>;
-  const parent::ScratchDirectory scratch;
+  const ScratchDirectory scratch;
   Names synced;
   const MemberFolder folder(scratch.path("work/etcd"), [&](int fd) {
     synced.push_back(fs::read_symlink("/proc/self/fd/" + std::to_string(fd)).filename());
@@ -60,7 +60,7 @@ TEST(MemberFolder, SyncsFilesBeforeTheirRenameAndDirectoriesAfterIt) {
 }
 
 TEST(MemberFolder, AFailedSyncKeepsTheOldIdentity) {
-  const parent::ScratchDirectory scratch;
+  const ScratchDirectory scratch;
   ASSERT_TRUE(MemberFolder(scratch.path("etcd")).write_identity("0.0-aa", "https://a:9000"));
   const MemberFolder failing(scratch.path("etcd"), [](int /*fd*/) {
     errno = EIO;

@@ -16,7 +16,7 @@
 #include "common/base/event_loop.h"
 #include "common/etcd/http_client.h"
 
-namespace weir::watchdog {
+namespace weir::etcd {
 
 struct Reply {
   std::string bytes;
@@ -117,4 +117,4 @@ private:
   std::size_t accepted_ = 0;
 };
 
-} // namespace weir::watchdog
+} // namespace weir::etcd

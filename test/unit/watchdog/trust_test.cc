@@ -11,7 +11,7 @@
 #include <cstdio>
 #include <memory>
 
-namespace weir::watchdog {
+namespace weir::etcd {
 namespace {
 
 using Certificate = std::unique_ptr<X509, decltype(&X509_free)>;
@@ -101,4 +101,4 @@ TEST(Trust, LoopbackIsToldByTheNameAlone) {
 }
 
 } // namespace
-} // namespace weir::watchdog
+} // namespace weir::etcd
