@@ -325,6 +325,8 @@ bool NodeTableWriter::update(const config::Config& config) {
     incumbent_.watched = true;
     incumbent_.was_writable |= observations.at(primary).reported_in_recovery == 0;
   }
+  if (next->primary >= 0 && config.primary_weight >= 0)
+    next->at(next->primary).weight = config.primary_weight;
   for (const auto& [id, note] : notes_) {
     shmem::Node& node = next->nodes.at(static_cast<std::size_t>(id));
     if (id < next->count && node.detached()) node.reason.assign(note);

@@ -108,7 +108,7 @@ void write_nodes(const std::vector<NodeState>& nodes, MetricsWriter& out) {
   for (const NodeState& node : nodes)
     out.add(node.up(), node_labels(node, "address", node.address));
   each("node_primary", "1 if the node is the primary.", &NodeState::primary);
-  each("node_weight", "backend_weight.", &NodeState::weight);
+  each("node_weight", "backend_weightN, or primary_weight for the primary.", &NodeState::weight);
   each("node_connections", "Pooled connections to the node.", &NodeState::connections);
   each("node_failed_checks_total", "Failed health checks.", &NodeState::failed_checks);
   each("node_failing_check_queries", "Optional queries of the health check that fail now.",

@@ -30,6 +30,10 @@ std::vector<std::uint64_t> read_earlier_places(const shmem::Observations& observ
   return places;
 }
 
+bool weight_differs(const shmem::NodeView& a, const shmem::NodeView& b, int node) {
+  return a.has(node) && b.has(node) && a.at(node).weight != b.at(node).weight;
+}
+
 } // namespace
 
 Cluster::Cluster(Runtime& runtime, SharedRows& rows, std::function<void()> on_isolation)
@@ -70,7 +74,10 @@ TopologyChange Cluster::refresh() {
     compare_node(id, *old, change);
     any = any || keeps_connections(id);
   }
-  change.grown = change.recovered.any() && old->count > 0;
+  // Otherwise the sessions that read on a standby would stay there after its promotion.
+  const bool primary_weight_changed =
+      weight_differs(*old, nodes_, nodes_.primary) || weight_differs(*old, nodes_, old->primary);
+  change.grown = (change.recovered.any() && old->count > 0) || primary_weight_changed;
   if (change.grown) draw_readers_anew();
   if (any) no_node_since_.reset();
   if (!any && !no_node_since_) no_node_since_ = runtime_.loop().now();

@@ -108,6 +108,8 @@ std::vector<Conflict> find_conflicts(const Config& config) {
   std::vector<Conflict> conflicts;
   check_reachable(config, conflicts);
   check_list_entries(config, conflicts);
+  if (config.primary_weight < 0 && config.primary_weight != -1)
+    conflicts.push_back({"primary_weight", "must be 0 or more, or -1 to use backend_weightN"});
   if (config.use_watchdog) check_watchdog_members(config, conflicts);
   return conflicts;
 }
@@ -126,7 +128,8 @@ std::vector<std::string> find_surprises(const Config& config) {
   const auto has_weight = [](const BackendConfig& node) {
     return is_configured(node) && node.weight > 0;
   };
-  if (balances && std::ranges::none_of(config.backends, has_weight)) {
+  // With a positive primary_weight, reads on the primary alone are deliberate.
+  if (balances && config.primary_weight <= 0 && std::ranges::none_of(config.backends, has_weight)) {
     notices.emplace_back("every backend_weightN is 0 (the default), so all reads go to the "
                          "primary; set it to 1 for each node that should serve reads");
   }

@@ -161,6 +161,25 @@ void route_entries_to_nodes(Config& config) {
   }
 }
 
+void weigh_listed_nodes_by_role(Config& config, const Variables& variables) {
+  const auto list = variables.find(kBackendsVariable);
+  if (list == variables.end() || split_list(list->second, ',').size() < 2) return;
+  const auto has_own_weight = [&](std::size_t id) {
+    const auto source = config.sources.find(fmt::format("backend_weight{}", id));
+    return variables.contains(fmt::format("PGWEIR_BACKEND_WEIGHT{}", id)) ||
+           (source != config.sources.end() && source->second != "environment");
+  };
+  if (config.backends.empty() || has_own_weight(0)) return;
+  if (!config.sources.contains("primary_weight")) {
+    for (std::size_t id = 1; id < config.backends.size(); ++id) {
+      if (has_own_weight(id)) return;
+    }
+    config.primary_weight = 0;
+    config.sources.emplace("primary_weight", "environment");
+  }
+  if (config.primary_weight >= 0) config.backends.front().weight = 1;
+}
+
 std::int64_t children_under_quota(const Config& config, int cpus) {
   // A child has its own limits of descriptors and server connections.
   constexpr std::int64_t kClientsPerChild = 1000;

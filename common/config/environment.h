@@ -47,6 +47,11 @@ SettingPairs defaults_without_file(const EnvironmentSettings& given);
 // the nodes instead, so that its reads are balanced.
 void route_entries_to_nodes(Config& config);
 
+// By default the primary among several listed nodes gets no reads, and each standby has weight 1.
+// If a variable or an option sets a node's weight, or primary_weight is set to -1, the weights
+// follow the node numbers instead, and the first node has weight 0. Call it after all settings.
+void weigh_listed_nodes_by_role(Config& config, const Variables& variables);
+
 // The number of children for a file that does not set it, under a quota of `cpus`. It is below
 // config.num_init_children only if the fewer children can serve as many clients.
 std::int64_t children_under_quota(const Config& config, int cpus);

@@ -78,6 +78,7 @@ public:
       error(request_.path, 0, notices.error().message);
     }
     if (request_.environment.contains(kBackendsVariable)) route_entries_to_nodes(config_);
+    weigh_listed_nodes_by_role(config_, request_.environment);
     follow_cpu_quota();
     if (limit_ssl_to_servers(config_))
       warn(request_.path, 0, "ssl: ssl_cert is not set, so only server connections use TLS");

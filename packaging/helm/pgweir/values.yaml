@@ -5,7 +5,8 @@ image:
 imagePullSecrets: []
 replicas: 2
 
-# Required: the servers, as HOST or HOST:PORT. The first gets no reads if there are others.
+# Required: the servers, as HOST or HOST:PORT. If there are several, the current primary gets no reads;
+# parameters.primary_weight changes that.
 backends: []
 
 # Required: a Secret with the key "users", which has one line USER:PASSWORD for each role that logs in

@@ -63,6 +63,32 @@ TEST(Environment, backends_lists_the_nodes) {
   }
 }
 
+TEST(Environment, weights_of_listed_nodes_follow_roles_unless_they_are_set) {
+  struct Case {
+    Variables variables;
+    std::string file;
+    std::string weights; // of the primary, node 0 and node 1
+  };
+  const std::vector<Case> cases{{{}, "", "0 1 1"},
+                                {{{"PGWEIR_PRIMARY_WEIGHT", "2"}}, "", "2 1 1"},
+                                {{}, "primary_weight = 2", "2 1 1"},
+                                {{{"PGWEIR_PRIMARY_WEIGHT", "-1"}}, "", "-1 0 1"},
+                                {{{"PGWEIR_BACKEND_WEIGHT0", "3"}}, "", "-1 3 1"},
+                                {{{"PGWEIR_BACKEND_WEIGHT1", "3"}}, "", "-1 0 3"},
+                                {{{"PGWEIR_BACKEND_WEIGHT1", "3"}}, "primary_weight = 0", "0 1 3"},
+                                {{{"PGWEIR_BACKEND_WEIGHT0", "0"}}, "primary_weight = 2", "2 0 1"}};
+  for (Case one : cases) {
+    one.variables["PGWEIR_BACKENDS"] = "a,b";
+    const auto config = load_files({"/f", one.variables, {}}, {{"/f", one.file}}).config;
+    EXPECT_EQ(fmt::format("{} {} {}", config->primary_weight, config->backends.at(0).weight,
+                          config->backends.at(1).weight),
+              one.weights);
+  }
+  EXPECT_EQ(without_file({}).config->primary_weight, -1);
+  EXPECT_TRUE(first_error(without_file({{"PGWEIR_PRIMARY_WEIGHT", "-0.5"}}))
+                  .ends_with("primary_weight: must be 0 or more, or -1 to use backend_weightN"));
+}
+
 TEST(Environment, secrets_come_from_files) {
   const Variables files{{"/s", "pass word \r\n"}};
   const auto config = without_file({{"PGWEIR_SR_CHECK_PASSWORD_FILE", "/s"},
