@@ -22,7 +22,7 @@ int choose_by_client_roles(const shmem::NodeView& old, const shmem::NodeView& vi
   using enum shmem::NodeRole;
   const std::span nodes(view.nodes.data(), static_cast<std::size_t>(view.count));
   const auto has_role = [&](int id, shmem::NodeRole role) {
-    const shmem::Node& node = view.nodes.at(static_cast<std::size_t>(id));
+    const shmem::Node& node = view.at(id);
     return node.usable() && !node.overtaken() && node.role == role;
   };
   const auto first = [&](shmem::NodeRole role) {

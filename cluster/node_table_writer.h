@@ -1,4 +1,4 @@
-// The only code that changes the node table.
+// Owns the node table and publishes it. next_view() decides what it contains.
 #pragma once
 
 #include <cstdint>
@@ -17,19 +17,6 @@
 #include "common/shmem/mapping.h"
 
 namespace weir::cluster {
-
-enum class Clustering { Streaming, Logical, Raw };
-
-// What the table shall be. Pure. SEEN: nodes that have served a client.
-shmem::NodeView next_view(const shmem::NodeView& old,
-                          const std::vector<config::BackendConfig>& backends, Clustering clustering,
-                          bool roles_known, const std::vector<shmem::Observation>& observations,
-                          std::int64_t now, const Incumbent& incumbent = {});
-
-struct Timeline {
-  std::uint64_t system = 0; // the cluster's identifier
-  std::uint32_t number = 0;
-};
 
 class NodeTableWriter {
 public:
@@ -70,9 +57,15 @@ public:
   bool any_serves() const;
 
 private:
+  struct Timeline {
+    std::uint64_t system = 0; // the cluster's identifier
+    std::uint32_t number = 0;
+  };
+
   void mark_overtaken(const std::vector<shmem::Observation>& observations);
   void update_incumbent(const config::Config& config,
                         const std::vector<shmem::Observation>& observations);
+  void note_primary(const shmem::Node& primary, const shmem::Observation& seen);
   void log_changes(const shmem::NodeView& old) const;
 
   shmem::Mapping& mapping_;

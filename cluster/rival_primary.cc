@@ -59,7 +59,7 @@ bool has_follower(const shmem::NodeView& view, const std::vector<Observation>& s
     const Observation& standby = seen_of(seen, id);
     const bool streams = standby.belief == shmem::Belief::Up && standby.streams;
     if (streams && standby.timeline != 0 && standby.timeline == seen_of(seen, node).timeline &&
-        view.nodes.at(static_cast<std::size_t>(id)).role == shmem::NodeRole::Standby)
+        view.at(id).role == shmem::NodeRole::Standby)
       return true;
   }
   return false;
@@ -96,11 +96,11 @@ int choose_primary(const shmem::NodeView& view, const std::vector<int>& writable
 
 int find_rival(const shmem::NodeView& view, const std::vector<Observation>& seen) {
   if (view.primary < 0) return -1;
-  const shmem::Node& primary = view.nodes.at(static_cast<std::size_t>(view.primary));
+  const shmem::Node& primary = view.at(view.primary);
   const std::uint32_t timeline = seen_of(seen, view.primary).timeline;
   if (primary.always_primary || timeline == 0) return -1;
   for (int id = 0; id < view.count; ++id) {
-    const shmem::Node& node = view.nodes.at(static_cast<std::size_t>(id));
+    const shmem::Node& node = view.at(id);
     const bool writable =
         node.role == shmem::NodeRole::Primary && seen_of(seen, id).belief == shmem::Belief::Up;
     if (id != view.primary && writable && node.admin == shmem::NodeAdmin::Ready &&

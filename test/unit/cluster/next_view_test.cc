@@ -1,4 +1,4 @@
-#include "cluster/node_table_writer.h"
+#include "cluster/next_view.h"
 
 #include <gtest/gtest.h>
 
