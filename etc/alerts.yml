@@ -37,6 +37,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Node {{ $labels.node }} lags by more than 30 seconds."}
+      - alert: PgweirInactiveSlot
+        expr: pgweir_inactive_slot_retained_bytes >= ignoring (node, slot) group_left () (pgweir_inactive_slot_warning_bytes > 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "The inactive replication slot {{ $labels.slot }} on node {{ $labels.node }} retains {{ $value | humanize1024 }}B of WAL."}
       - alert: PgweirClientsWaiting
         expr: pgweir_pool_waiting_clients > 0
         for: 2m

@@ -56,6 +56,13 @@ constexpr std::array kQueryTexts{
               "SELECT application_name, state, sync_state, "
               "(EXTRACT(EPOCH FROM replay_lag) * 1000000)::pg_catalog.int8 "
               "FROM pg_catalog.pg_stat_replication"},
+    // From PostgreSQL 17 on, a standby can have synchronized copies of the primary's slots. They
+    // are always inactive and cannot be dropped.
+    QueryText{CheckQuery::InactiveSlots, "read pg_replication_slots",
+              "SELECT slot_name, restart_lsn - '0/0'::pg_catalog.pg_lsn "
+              "FROM pg_catalog.pg_replication_slots s WHERE NOT active AND restart_lsn IS NOT NULL "
+              "AND NOT (pg_catalog.pg_is_in_recovery() "
+              "AND pg_catalog.to_jsonb(s) @> '{\"synced\": true}') ORDER BY 2"},
     QueryText{CheckQuery::LivingBackends, "look up the backends of a dead child",
               "SELECT pid FROM pg_catalog.pg_stat_activity WHERE pid IN ({})"},
     // A role that cannot see the application names of others counts their services as clients.
@@ -161,6 +168,13 @@ void read_check_result(CheckQuery query, const PGresult* result, ProbeAnswer& an
       answer.replication.push_back({row.text(0), row.text(1), row.text(2), row.microseconds(3)});
     }
     break;
+  case CheckQuery::InactiveSlots:
+    answer.inactive_slots.emplace();
+    for (int i = 0; i < PQntuples(result); ++i) {
+      const ResultRow row(result, i);
+      answer.inactive_slots->push_back({row.text(0), row.number(1)});
+    }
+    break;
   case CheckQuery::LivingBackends:
     answer.pids_told = true;
     for (int i = 0; i < PQntuples(result); ++i)
@@ -183,6 +197,7 @@ std::vector<std::string>
 try_check_queries(bool in_recovery, const std::function<Status(const std::string& sql)>& run) {
   ProbeTarget target;
   target.replication = !in_recovery;
+  target.slots = true;
   CheckQueries queries;
   for (const CheckQuery query : queries.due(target, in_recovery, {})) {
     if (const Status outcome = run(check_sql(query, target)); !outcome)
@@ -211,6 +226,7 @@ std::vector<CheckQuery> CheckQueries::due(const ProbeTarget& target, bool in_rec
   }
   // The error of pg_stat_replication must not come and go with sr_check_period.
   if (target.replication || failures_.contains(Replication)) queries.push_back(Replication);
+  if (target.slots) queries.push_back(InactiveSlots);
   if (!target.pids.empty()) queries.push_back(LivingBackends);
   if (!target.end.empty()) queries.push_back(Terminate);
   for (const CheckQuery once : {StartTime, Control}) {

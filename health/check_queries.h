@@ -31,6 +31,7 @@ enum class CheckQuery : std::uint8_t {
   Settings,
   Archive,
   Replication,
+  InactiveSlots,
   LivingBackends,
   Clients,
   Terminate,

@@ -19,6 +19,7 @@
 #include "health/node_watch.h"
 #include "health/orphans.h"
 #include "health/replication.h"
+#include "health/slot_monitor.h"
 #include "health/wal_sampler.h"
 
 namespace weir::health {
@@ -66,6 +67,7 @@ private:
     std::uint64_t suspicions = 0;
     std::uint64_t looks = 0;
     ledger::OtherClients others;
+    SlotMonitor slots;
     bool lacks_position = false; // its check could not read the WAL position
   };
 
@@ -90,6 +92,7 @@ private:
     log::configure(config::log_settings(*config_));
     tick();
     for (Watched& node : nodes_) {
+      node.slots.query_soon();
       if (node.watch != nullptr) node.watch->check_soon();
     }
   }
@@ -234,6 +237,7 @@ private:
     targets.fresh.login_only = true;
     targets.fresh.identifies = security::knows_roles(*config_) && id != nodes_seen_.primary;
     kept.replication = replication_.wants_rows(id);
+    kept.slots = nodes_.at(static_cast<std::size_t>(id)).slots.is_due(monotonic_now());
     kept.pids = orphans_.pids(id);
     kept.end = orphans_.overdue(id);
     if (kept.user.empty() && !std::exchange(warned_, true))
@@ -271,8 +275,18 @@ private:
     return {};
   }
 
+  void report_slots(int id, const ProbeAnswer& answer) {
+    SlotMonitor& slots = nodes_.at(static_cast<std::size_t>(id)).slots;
+    const auto report =
+        slots.answered(answer, config_->inactive_slot_warning_size, monotonic_now());
+    if (!report) return;
+    context_.mapping->observations().publish_slots(id, report->slots);
+    for (const std::string& text : report->warnings) log::warning("node {}: {}", id, text);
+  }
+
   void told(int id, const ProbeAnswer& answer, shmem::Observation& seen) {
     orphans_.answered(id, answer);
+    report_slots(id, answer);
     if (answer.answer == shmem::Answer::Ok) {
       const std::uint64_t position = answer.in_recovery == 1 ? answer.replayed : answer.lsn;
       nodes_[static_cast<std::size_t>(id)].lacks_position = position == 0 && !answer.errors.empty();

@@ -29,6 +29,7 @@ struct ProbeTarget : security::ServiceLogin {
   bool login_only = false;        // nothing is asked, and the connection is closed
   bool identifies = false;        // with login_only: first read `started_at`, if that is possible
   bool replication = false;       // ask for pg_stat_replication too
+  bool slots = false;             // ask for the inactive replication slots too
   std::vector<std::int32_t> pids; // which of these server processes live
   // Those that are to be ended, and since when (ms ago) they should be gone: one that began later
   // is another with that number.
@@ -41,6 +42,12 @@ struct ReplicationRow {
   std::string state;
   std::string sync_state;
   std::int64_t replay_lag = -1; // microseconds, -1: not told
+};
+
+// A row of pg_replication_slots.
+struct SlotRow {
+  std::string name;
+  std::uint64_t restart_lsn = 0;
 };
 
 struct ProbeAnswer {
@@ -70,6 +77,7 @@ struct ProbeAnswer {
   int reserved_connections = 0;
   bool replication_told = false; // the rows are an answer, and not none because nobody asked
   std::vector<ReplicationRow> replication;
+  std::optional<std::vector<SlotRow>> inactive_slots; // oldest first; no value: not queried
   int clients = -1; // connections but those of pgweir's own checks and look-ups; -1: not told
   int taken = -1;   // all of them; -1: not told
   bool pids_told = false;

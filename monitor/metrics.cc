@@ -131,6 +131,16 @@ void write_nodes(const std::vector<NodeState>& nodes, MetricsWriter& out) {
   }
 }
 
+void write_slots(const Snapshot& now, MetricsWriter& out) {
+  out.family("inactive_slot_warning_bytes", "inactive_slot_warning_size; 0 is no warning.")
+      .add(now.slot_warning_bytes);
+  out.family("inactive_slot_retained_bytes", "WAL that an inactive replication slot retains.");
+  for (const NodeState& node : now.nodes) {
+    for (const auto& [name, bytes] : node.inactive_slots)
+      out.add(bytes, node_labels(node, "slot", name));
+  }
+}
+
 void write_routing(const std::vector<NodeState>& nodes, MetricsWriter& out) {
   constexpr std::array<std::string_view, shmem::kStatementClasses> kKinds = {
       "select", "insert", "update", "delete", "ddl", "other"};
@@ -225,6 +235,7 @@ std::string metrics_text(const Snapshot& snapshot, MetricsFormat format) {
   MetricsWriter out(format);
   write_process(snapshot, out);
   write_nodes(snapshot.nodes, out);
+  write_slots(snapshot, out);
   write_routing(snapshot.nodes, out);
   write_pools(snapshot, out);
   write_budget(snapshot, out);

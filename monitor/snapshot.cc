@@ -82,6 +82,7 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
   out.reloads = status.config_generation;
   out.clients = mapping_.total_clients();
   out.max_clients = config.max_client_conn;
+  out.slot_warning_bytes = config.inactive_slot_warning_size;
   for (int slot = 0; slot < mapping_.children(); ++slot)
     out.children += mapping_.child_row(slot).running() ? 1U : 0U;
   add_nodes(out);
@@ -142,6 +143,11 @@ void SnapshotReader::add_nodes(Snapshot& snapshot) {
     state.not_following = node.not_following();
     if (shmem::Observation seen; mapping_.observations().read(id, seen))
       state.failed_queries = seen.failed_queries;
+    shmem::InactiveSlots slots;
+    mapping_.observations().read_slots(id, slots);
+    for (const auto& [name, bytes] : slots.largest) {
+      if (!name.view().empty()) state.inactive_slots.emplace(valid_utf8(name.view()), bytes);
+    }
   }
 }
 

@@ -25,6 +25,7 @@ struct NodeState {
   bool not_following = false;
   shmem::Drain drain;
   std::uint64_t connections = 0;
+  std::map<std::string, std::int64_t> inactive_slots; // bytes of retained WAL, by name
 
   bool up() const { return status == "up"; }
 };
@@ -78,6 +79,7 @@ struct Snapshot {
   std::uint64_t children = 0; // that accept clients
   std::uint64_t clients = 0;
   std::int64_t max_clients = 0;
+  std::int64_t slot_warning_bytes = 0;
   bool shutting_down = false; // the children still run, but accept no clients
   bool at_client_limit = false;
   bool isolated = false;     // a watchdog member that refuses clients

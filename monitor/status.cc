@@ -36,6 +36,15 @@ json::array primary_reasons(const Snapshot& now) {
   return rows;
 }
 
+json::array inactive_slot_rows(const Snapshot& now) {
+  json::array rows;
+  for (const NodeState& node : now.nodes) {
+    for (const auto& [name, bytes] : node.inactive_slots)
+      rows.push_back(json::array{node.id, name, bytes});
+  }
+  return rows;
+}
+
 } // namespace
 
 void StatusHistory::record(Snapshot now, std::int64_t epoch_seconds) {
@@ -111,6 +120,8 @@ std::string StatusHistory::json(const Snapshot& now) const {
                                       {"failover_obstacle", now.failover_obstacle},
                                       {"holds_vip", now.holds_vip},
                                       {"nodes", std::move(nodes)},
+                                      {"inactive_slots", inactive_slot_rows(now)},
+                                      {"slot_warning_bytes", now.slot_warning_bytes},
                                       {"pools", std::move(pools)},
                                       {"budgets", std::move(budgets)},
                                       {"tenants", std::move(tenants)},

@@ -234,6 +234,7 @@ void Mapping::reset_health() {
     CheckCounts checks;
     if (observations().read_checks(node, checks) && checks.total != 0)
       observations().repair_checks(node);
+    observations().repair_slots(node);
   }
 }
 

@@ -7,6 +7,7 @@
 #include <cstdint>
 
 #include "common/shmem/check_counts.h"
+#include "common/shmem/inactive_slots.h"
 #include "common/shmem/node_view.h"
 #include "common/shmem/published.h"
 #include "common/shmem/replication_delay.h"
@@ -121,6 +122,13 @@ public:
   bool read_checks(int node, CheckCounts& into) const {
     return checks_.at(static_cast<std::size_t>(node)).read(into);
   }
+  // Health only.
+  void publish_slots(int node, const InactiveSlots& slots) {
+    slots_.at(static_cast<std::size_t>(node)).publish(slots);
+  }
+  bool read_slots(int node, InactiveSlots& into) const {
+    return slots_.at(static_cast<std::size_t>(node)).read(into);
+  }
   // Health calls this after it published an observation that lacks one of the earlier addresses,
   // and then wakes the children. The node table does not change in that case.
   void count_dropped_address() { dropped_addresses_.fetch_add(1, std::memory_order_release); }
@@ -133,6 +141,7 @@ public:
   void repair(int node) { rows_.at(static_cast<std::size_t>(node)).repair(); }
   void repair_delay(int node) { delays_.at(static_cast<std::size_t>(node)).repair(); }
   void repair_checks(int node) { checks_.at(static_cast<std::size_t>(node)).repair(); }
+  void repair_slots(int node) { slots_.at(static_cast<std::size_t>(node)).repair(); }
 
 private:
   std::atomic<std::uint64_t> changes_{0};
@@ -140,6 +149,7 @@ private:
   std::array<Published<Observation>, kMaxNodes> rows_;
   std::array<Published<ReplicationDelay>, kMaxNodes> delays_;
   std::array<Published<CheckCounts>, kMaxNodes> checks_;
+  std::array<Published<InactiveSlots>, kMaxNodes> slots_;
 };
 
 } // namespace weir::shmem

@@ -11,6 +11,10 @@ tests:
       - {series: 'pgweir_pool_waiting_clients{database="app"}', values: 0x9 3x10}
       - {series: 'pgweir_failover_blocked', values: 0x9 1x10}
       - {series: 'pgweir_node_not_following{node="1"}', values: 0x9 1x10}
+      - {series: 'pgweir_inactive_slot_retained_bytes{instance="a",node="0",slot="old"}', values: 10x9 2000x10}
+      - {series: 'pgweir_inactive_slot_warning_bytes{instance="a"}', values: 1000x20}
+      - {series: 'pgweir_inactive_slot_retained_bytes{instance="b",node="0",slot="old"}', values: 2000x20}
+      - {series: 'pgweir_inactive_slot_warning_bytes{instance="b"}', values: 0x20}
       - {series: 'pgweir_clients', values: 10x9 95x10}
       - {series: 'pgweir_max_clients', values: 100x20}
       - {series: 'pgweir_watchdog_quorum', values: 1x9 0x10}
@@ -26,6 +30,7 @@ tests:
           - {labels: '{alertname="PgweirFailoverBlocked"}', value: 1}
           - {labels: '{alertname="PgweirStandbyNotFollowing"}', value: 1}
           - {labels: '{alertname="PgweirReplicationLag"}', value: 1}
+          - {labels: '{alertname="PgweirInactiveSlot"}', value: 1}
           - {labels: '{alertname="PgweirClientsWaiting"}', value: 1}
           - {labels: '{alertname="PgweirClientLimit"}', value: 1}
           - {labels: '{alertname="PgweirNoQuorum"}', value: 1}
