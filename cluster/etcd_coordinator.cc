@@ -13,6 +13,16 @@ constexpr std::chrono::seconds kLeaving{5};
 constexpr std::chrono::seconds kAfterRefusal{5};
 constexpr const char* kByOthers = "the other pgweirs";
 
+void apply_decision(const NodeProposal& decision, NodeTableWriter& nodes) {
+  switch (decision.wish) {
+  case NodeWish::Detach: return nodes.set_admin(decision.node, NodeAdmin::Detached, kByOthers);
+  case NodeWish::Attach: return nodes.set_admin(decision.node, NodeAdmin::Ready, kByOthers);
+  case NodeWish::Fence: return nodes.fence(decision.node, kByOthers);
+  case NodeWish::Release: return nodes.release(decision.node);
+  default: return; // orders() returns no others
+  }
+}
+
 } // namespace
 
 EtcdCoordinator::EtcdCoordinator(EventLoop& loop, shmem::Mapping& mapping, const Wake& watchdog,
@@ -66,13 +76,9 @@ void EtcdCoordinator::apply_decisions() {
   if (applied_ && applied_serial_ == word_.serial) return;
   // If nothing was ever decided, the status file stands.
   if (!applied_ && word_.serial == 0) applied_ = AgreedNodes{};
-  for (const auto& [wish, node, other] :
-       orders(nodes_.view(), applied_ ? &*applied_ : nullptr, word_.nodes)) {
-    if (node == switching_) continue;
-    if (wish == NodeWish::Detach) nodes_.set_admin(node, NodeAdmin::Detached, kByOthers);
-    if (wish == NodeWish::Attach) nodes_.set_admin(node, NodeAdmin::Ready, kByOthers);
-    if (wish == NodeWish::Fence) nodes_.fence(node, kByOthers);
-    if (wish == NodeWish::Release) nodes_.release(node);
+  const AgreedNodes* const before = applied_ ? &*applied_ : nullptr;
+  for (const NodeProposal& decision : orders(nodes_.view(), before, word_.nodes)) {
+    if (decision.node != switching_) apply_decision(decision, nodes_);
   }
   applied_ = word_.nodes;
   applied_serial_ = word_.serial;
