@@ -175,7 +175,7 @@ struct ViewBuilder {
   void exclude_second_primary(int id, const std::vector<int>& candidates) const {
     shmem::Node& node = view.at(id);
     const bool writable = node.role == NodeRole::Primary && node.status == NodeStatus::Up;
-    if (!writable || id == view.primary) return;
+    if (basis == RoleBasis::NodeOrder || !writable || id == view.primary) return;
     if (view.primary >= 0) {
       const shmem::Observation& primary = seen(view.primary);
       if (node.usable() && is_same_server(seen(id), primary)) {
@@ -254,12 +254,12 @@ shmem::NodeView next_view(const shmem::NodeView& old,
   view.primary = steps.find_primary();
   if (basis == RoleBasis::Clients) mark_replaced_primary(view, seen, incumbent);
   const auto state = [](const shmem::Node& n) { return std::tuple(n.status, n.role, n.admin); };
+  const NodeRole others = clustering == Clustering::Logical ? NodeRole::Standby : NodeRole::Unknown;
   const std::vector<int> candidates = steps.writable_nodes();
   for (int id = 0; id < view.count; ++id) {
     if (view.at(id).status == NodeStatus::Unused) continue;
-    steps.assign_role(id,
-                      clustering == Clustering::Logical ? NodeRole::Standby : NodeRole::Unknown);
-    if (basis != RoleBasis::NodeOrder) steps.exclude_second_primary(id, candidates);
+    steps.assign_role(id, others);
+    steps.exclude_second_primary(id, candidates);
     if (state(old.at(id)) != state(view.at(id))) view.at(id).changed_at = now;
   }
   return view;
