@@ -27,6 +27,7 @@ constexpr std::string_view kPrimary = "# primary:";
 constexpr std::string_view kStreaming = "# streaming:";
 constexpr std::string_view kStartedLine = "# started:";
 constexpr std::string_view kPauseLine = "# pause:";
+constexpr std::string_view kDrainLine = "# drain:";
 constexpr std::size_t kMostBytes = 65536;
 
 std::string server_of(std::string_view hostname, std::int64_t port) {
@@ -108,16 +109,37 @@ std::string status_text(const shmem::NodeView& view) {
   std::string servers(kServers);
   std::string fenced;
   std::string outdated;
+  std::string drains;
   for (const auto* node = view.nodes.begin(); node != end; ++node) {
     lines += !used(*node) ? "unused\n" : detached(*node) && any_left ? "down\n" : "up\n";
     if (node->fenced()) fenced += fmt::format(" {}", node - view.nodes.begin());
     if (node->overtaken()) outdated += fmt::format(" {}", node - view.nodes.begin());
+    if (node->drain.stamp != 0)
+      drains += fmt::format(" {}:{}", node - view.nodes.begin(), node->drain.stamp);
     servers +=
         ' ' + (used(*node) ? server_of(node->hostname.view(), node->port) : std::string("-"));
   }
   return lines + servers + '\n' +
          (fenced.empty() ? std::string() : std::string(kFenced) + fenced + '\n') +
-         (outdated.empty() ? std::string() : std::string(kOutdated) + outdated + '\n');
+         (outdated.empty() ? std::string() : std::string(kOutdated) + outdated + '\n') +
+         (drains.empty() ? std::string() : std::string(kDrainLine) + drains + '\n');
+}
+
+std::vector<std::int64_t> drain_stamps_in(std::string_view text,
+                                          const std::vector<config::BackendConfig>& backends) {
+  const std::vector<std::string_view> words = words_behind(kDrainLine, text);
+  const std::vector<std::string_view> servers = servers_in(text);
+  std::vector<std::int64_t> stamps(backends.size());
+  for (std::size_t id = 0; id < backends.size(); ++id) {
+    const std::string prefix = fmt::format("{}:", line_of(servers, backends, id));
+    for (const std::string_view word : words) {
+      std::int64_t stamp = 0;
+      if (word.starts_with(prefix) && parse_whole(word.substr(prefix.size()), stamp) && stamp > 0 &&
+          stamp < INT64_MAX / 2)
+        stamps[id] = stamp;
+    }
+  }
+  return stamps;
 }
 
 std::vector<int> outdated_in(std::string_view text,
@@ -217,8 +239,8 @@ std::string StatusFile::read() {
 
 void StatusFile::write(const std::string& text) {
   const auto has = [&text](std::string_view part) { return text.find(part) != std::string::npos; };
-  if (text == last_ ||
-      (last_.empty() && !has("down\n") && !has(kOutdated) && !has(kPrimary) && !has(kPauseLine)))
+  if (text == last_ || (last_.empty() && !has("down\n") && !has(kOutdated) && !has(kPrimary) &&
+                        !has(kPauseLine) && !has(kDrainLine)))
     return;
   const std::string draft = path_ + ".new";
   bool written = false;

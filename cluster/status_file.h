@@ -9,6 +9,7 @@
 //   # streaming: HOST:PORT ...
 //   # started: EPOCH_MICROSECONDS        of the primary's postmaster
 //   # pause: STAMP
+//   # drain: LINE:STAMP ...              see shmem::Drain
 #pragma once
 
 #include <string>
@@ -33,6 +34,10 @@ std::vector<int> fenced_in(std::string_view text,
 // Writable servers that were seen beside a newer primary.
 std::vector<int> outdated_in(std::string_view text,
                              const std::vector<config::BackendConfig>& backends);
+
+// The stamp of DRAIN NODE or ATTACH NODE for each of BACKENDS; 0 if there is none.
+std::vector<std::int64_t> drain_stamps_in(std::string_view text,
+                                          const std::vector<config::BackendConfig>& backends);
 
 // The lines that follow status_text(), and their readers. Pure; any bytes.
 std::string history_text(const std::optional<LastPrimary>& primary, std::int64_t pause_stamp);

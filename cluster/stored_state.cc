@@ -1,6 +1,7 @@
 #include "cluster/stored_state.h"
 
 #include <filesystem>
+#include <utility>
 
 namespace weir::cluster {
 
@@ -19,6 +20,9 @@ void StoredState::restore(const config::Config& config, bool discard) {
       nodes_.set_admin(id, shmem::NodeAdmin::Detached, file_.path());
   }
   for (const int id : outdated_in(text, config.backends)) nodes_.overtaken(id);
+  const std::vector<std::int64_t> drains = drain_stamps_in(text, config.backends);
+  for (int id = 0; std::cmp_less(id, drains.size()); ++id)
+    nodes_.set_drain(id, {drains[static_cast<std::size_t>(id)], false});
   if (may_describe(text, config.backends)) {
     pause_.merge(pause_stamp_in(text));
     primary_ = last_primary_in(text);

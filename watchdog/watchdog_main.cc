@@ -22,6 +22,7 @@
 #include "common/shmem/mapping.h"
 #include "watchdog/agreement/command_relay.h"
 #include "watchdog/agreement/lease_clock.h"
+#include "watchdog/agreement/shared_drains.h"
 #include "watchdog/settings.h"
 #include "watchdog/stale_sessions.h"
 #include "watchdog/store_probe.h"
@@ -241,6 +242,7 @@ private:
     pgweir_->etcd_works(member_ == nullptr || member_->works());
     vip_->update(facts);
     list_backends();
+    pgweir_->list_drains(own_drains(table_));
     stale_sessions_.update(*pgweir_, vip_->held(), facts.primary);
     relay_->update(pgweir_->cluster(), pgweir_->has_quorum(), lease_clock());
     pgweir_->relay(relay_->command(), relay_->replies());
@@ -391,6 +393,7 @@ private:
       next.alone =
           pair_ && (pgweir_->has_lost_quorum() || cluster.member(1 - next.self) == nullptr);
       next.pause_stamp = cluster.pause_stamp;
+      next.drains = peer_drains(table_, cluster, next.self);
       tell_pgweirs(cluster, next);
       for (std::size_t id = 0; id < next.nodes.size(); ++id) {
         const AgreedNode node = agreed_.node(static_cast<int>(id));
@@ -402,7 +405,7 @@ private:
                         word.serial, word.known_by_all, word.wish_answered, word.alone,
                         word.pause_stamp);
     };
-    const bool is_news = news(next) != news(published_);
+    const bool is_news = news(next) != news(published_) || next.drains != published_.drains;
     if (next.alone != published_.alone)
       log::info(
           "watchdog: {}",

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "child/runtime/drained_nodes.h"
 #include "common/pgclient/service_login.h"
 #include "common/shmem/mapping.h"
 
@@ -66,10 +67,12 @@ TopologyChange Cluster::refresh() {
   dropped_addresses_seen_ = runtime_.context().mapping->observations().dropped_addresses();
   for (int i = 0; i < 100 && !runtime_.context().mapping->node_table().read(nodes_); ++i) {
   }
+  withhold_drained(nodes_);
   let_through(nodes_, isolation_.passage());
+  drained_primary_ = find_drained_primary(nodes_);
   TopologyChange change;
   for (int id = nodes_.count; id < old->count; ++id) change.lost.set(static_cast<std::size_t>(id));
-  bool any = false;
+  bool any = drained_primary_ >= 0; // clients wait for it, also while it restarts
   for (int id = 0; id < nodes_.count; ++id) {
     compare_node(id, *old, change);
     any = any || keeps_connections(id);
@@ -155,10 +158,20 @@ std::span<const shmem::ReplicationDelay> Cluster::delays() {
   const auto count = static_cast<std::size_t>(nodes_.count);
   if (runtime_.policy().delay_limit().set() ||
       runtime_.policy().write_keeps() == lb::WriteKeeps::RecentTables) {
-    for (std::size_t id = 0; id < count; ++id)
-      runtime_.context().mapping->observations().read_delay(static_cast<int>(id), delays_[id]);
+    for (int id = 0; id < nodes_.count; ++id) read_delay(id);
   }
   return {delays_.data(), count};
+}
+
+// Lag cannot be measured while a drained primary restarts, but it cannot grow either.
+void Cluster::read_delay(int node) {
+  shmem::ReplicationDelay& delay = delays_[static_cast<std::size_t>(node)];
+  const shmem::ReplicationDelay last = delay;
+  runtime_.context().mapping->observations().read_delay(node, delay);
+  if (drained_primary_ < 0) return;
+  if (delay.measured_at == 0)
+    delay = last.measured_at != 0 ? last : shmem::ReplicationDelay{0, 0, 0};
+  delay.measured_at = monotonic_milliseconds(runtime_.loop().now());
 }
 
 const lb::NodeLoads* Cluster::loads() {

@@ -332,6 +332,28 @@ Result<ConsoleCommand> parse_pooler(Words words, std::string_view text, const Po
   return words.at_end() ? Result<ConsoleCommand>(command) : invalid(text);
 }
 
+// An optional TIMEOUT clause. False if it is malformed.
+bool read_timeout(Words& words, std::int32_t& seconds) {
+  if (!words.take_word("timeout")) return true;
+  std::string limit = words.word();
+  if (!limit.empty() && limit.back() == 's') limit.pop_back();
+  words.take_word("s");
+  return read_number(limit, seconds) && seconds > 0;
+}
+
+// Behind DRAIN.
+Result<ConsoleCommand> parse_drain(Words words, std::string_view text) {
+  ConsoleCommand command;
+  command.kind = ConsoleCommand::Kind::Node;
+  command.name = "DRAIN";
+  command.action = shmem::NodeAction::Drain;
+  const bool good = words.take_word("node") && read_number(words.word(), command.node) &&
+                    read_timeout(words, command.timeout) && words.at_end();
+  if (!good)
+    return invalid(text, "DRAIN NODE id [TIMEOUT seconds]; SHOW POOL_NODES lists the nodes.");
+  return command;
+}
+
 // Behind SWITCHOVER.
 Result<ConsoleCommand> parse_switchover(Words words, std::string_view text) {
   ConsoleCommand command;
@@ -340,13 +362,7 @@ Result<ConsoleCommand> parse_switchover(Words words, std::string_view text) {
   command.action = shmem::NodeAction::PromoteAndSwitchover;
   bool good = words.take_word("to");
   words.take_word("node");
-  good = good && read_number(words.word(), command.node);
-  if (good && words.take_word("timeout")) {
-    std::string limit = words.word();
-    if (!limit.empty() && limit.back() == 's') limit.pop_back();
-    good = read_number(limit, command.timeout) && command.timeout > 0;
-    words.take_word("s");
-  }
+  good = good && read_number(words.word(), command.node) && read_timeout(words, command.timeout);
   if (!good || !words.at_end())
     return invalid(
         text,
@@ -423,6 +439,7 @@ std::string console_help() {
   text += "\t(N: 0 blocks, -1 is the configured value again)\n";
   text += "\tATTACH NODE id\n";
   text += "\tDETACH NODE id [GRACEFULLY]\n";
+  text += "\tDRAIN NODE id [TIMEOUT seconds]\n";
   text += "\tRECOVER NODE id\n";
   text += "\tSWITCHOVER TO id [TIMEOUT seconds]\n";
   text += "\tPROMOTE NODE id [FORCE]\n";
@@ -441,6 +458,7 @@ Result<ConsoleCommand> parse_console(std::string_view whole) {
   if (verb == "set") return parse_set(words, text);
   if (verb == "attach") return parse_node(words, text, shmem::NodeAction::Attach);
   if (verb == "detach") return parse_node(words, text, shmem::NodeAction::Detach);
+  if (verb == "drain") return parse_drain(words, text);
   if (verb == "recover") return parse_node(words, text, shmem::NodeAction::Recover);
   if (verb == "switchover") return parse_switchover(words, text);
   if (verb == "promote") return parse_promote(words, text);

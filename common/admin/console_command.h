@@ -4,6 +4,7 @@
 //   without ";" behind it
 //            | "ATTACH" "NODE" id | "RECOVER" "NODE" id | "DETACH" "NODE" id ["GRACEFULLY"] |
 //            "SWITCHOVER" "TO" ["NODE"] id ["TIMEOUT" seconds ["S"]] |
+//            "DRAIN" "NODE" id ["TIMEOUT" seconds ["S"]] |
 //            "PROMOTE" "NODE" id ["FORCE"] | ("PAUSE" | "RESUME") "FAILOVER"
 //   setting  = "USER" name ["="|"TO"] limits | "DATABASE" name ["="|"TO"] limits | "POOL" name "."
 //   name ["="|"TO"] limits
@@ -75,7 +76,7 @@ struct ConsoleCommand {
 
   shmem::NodeAction action = shmem::NodeAction::Attach; // Node
   std::int32_t node = -1;
-  std::int32_t timeout = 0; // seconds, of a switchover; 0: as configured
+  std::int32_t timeout = 0; // seconds, of SWITCHOVER or DRAIN; 0: not given
 
   // Pooler: `name` is the tag, `database` is empty for all, and SET has `parameter` and `value`.
   shmem::PoolerAction pooler = shmem::PoolerAction::None;

@@ -107,6 +107,32 @@ public:
   std::array<std::unique_ptr<Pgweir>, 3> weirs_;
 };
 
+TEST_F(WatchdogTest, a_drain_applies_to_all_members_including_one_that_was_away) {
+  make({{"promote_delay", "100"}});
+  const auto console = [this](std::size_t id, const std::string& command) {
+    return Connection(weirs_[id]->conninfo("app", "pgweir")).exec(command);
+  };
+  Connection open(weirs_[1]->conninfo());
+  open.must("BEGIN; INSERT INTO written(v) VALUES ('open')");
+  const std::string late = console(0, "DRAIN NODE 0 TIMEOUT 3").message;
+  EXPECT_NE(late.find("clients of member 1 are still at work"), std::string::npos) << late;
+  open.must("COMMIT");
+  ASSERT_TRUE(console(0, "DRAIN NODE 0").ok());
+  EXPECT_EQ(everywhere(0, "status"), "drained drained drained ");
+
+  cluster_.stop(0);
+  expect_soon("the members agree that it is down",
+              [this] { return decisions(0, "Down node 0") > 0; });
+  weirs_[2]->stop();
+  cluster_.start(0);
+  ASSERT_TRUE(console(1, "ATTACH NODE 0").ok());
+  weirs_[2]->launch();
+  ASSERT_TRUE(weirs_[2]->wait_ready());
+  expect_soon(
+      "all take writes", [this] { return writes(0) && writes(1) && writes(2); }, kLong);
+  EXPECT_EQ(everywhere(0, "role"), "primary primary primary ");
+}
+
 TEST_F(WatchdogTest, a_standby_promoted_by_mistake_is_detached_everywhere) {
   make();
   cluster_.promote(1);

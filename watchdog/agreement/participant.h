@@ -67,6 +67,7 @@ public:
   // These are published in this member's record.
   void claim(const VipClaim& vip) { own_.vip = vip; }
   void list_backends(std::vector<std::int32_t> pids) { own_.backend_pids = std::move(pids); }
+  void list_drains(std::vector<NodeDrain> drains) { own_.drains = std::move(drains); }
   void relay(PeerCommand command, std::vector<PeerReply> replies);
   void etcd_works(bool works) { own_.etcd_works = works; }
   // Stores the stamp of PAUSE or RESUME FAILOVER unless etcd has a later one.

@@ -160,6 +160,11 @@ void write_format_2(const MemberRecord& member, json::object& out) {
                                    {"accepted", reply.accepted},
                                    {"text", short_text(reply.text)}});
   if (!replies.empty()) out["replies"] = std::move(replies);
+  json::array drains;
+  for (const NodeDrain& drain : member.drains)
+    drains.push_back(
+        json::object{{"node", drain.node}, {"stamp", drain.stamp}, {"idle", drain.idle}});
+  if (!drains.empty()) out["drains"] = std::move(drains);
 }
 
 void read_format_2(RecordFields& fields, MemberRecord& member) {
@@ -175,6 +180,12 @@ void read_format_2(RecordFields& fields, MemberRecord& member) {
     one.text("id", reply.id);
     one.flag("accepted", reply.accepted);
     one.text("text", reply.text);
+  });
+  fields.each("drains", kMaxNodes, [&](RecordFields& one) {
+    NodeDrain& drain = member.drains.emplace_back();
+    one.number("node", drain.node, 0, kMaxNodes - 1);
+    one.number("stamp", drain.stamp, 0, kMost);
+    one.flag("idle", drain.idle);
   });
   const json::value* found = fields.find("command");
   if (found == nullptr) return;

@@ -140,6 +140,14 @@ struct PeerReply {
   bool operator==(const PeerReply&) const = default;
 };
 
+// See shared_drains.h.
+struct NodeDrain {
+  int node = 0;
+  std::int64_t stamp = 0;
+  bool idle = false;
+  bool operator==(const NodeDrain&) const = default;
+};
+
 // Release 0.1.0 writes format 1. Such a member renews the VIP until its lease ends, takes no
 // advisory lock and executes no PeerCommand.
 inline constexpr int kMemberFormat = 2;
@@ -164,6 +172,7 @@ struct MemberRecord {
   std::vector<std::int32_t> backend_pids; // of the VIP holder's connections to the primary
   PeerCommand command;
   std::vector<PeerReply> replies;
+  std::vector<NodeDrain> drains; // of the nodes that were ever drained
   Seen sees(int node) const {
     return node >= 0 && static_cast<std::size_t>(node) < nodes.size()
                ? nodes[static_cast<std::size_t>(node)].seen

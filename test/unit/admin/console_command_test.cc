@@ -22,6 +22,8 @@ TEST(ParseConsole, attach_and_detach) {
        {Case{"ATTACH NODE 1", shmem::NodeAction::Attach, 1},
         Case{"detach node 12;", shmem::NodeAction::Detach, 12},
         Case{"Detach  Node 0 Gracefully ;", shmem::NodeAction::DetachGracefully, 0},
+        Case{"DRAIN NODE 0", shmem::NodeAction::Drain, 0},
+        Case{"drain node 1 timeout 30 s;", shmem::NodeAction::Drain, 1},
         Case{"recover node 2", shmem::NodeAction::Recover, 2}}) {
     const auto command = parse_console(one.text);
     ASSERT_TRUE(command) << one.text;
@@ -30,9 +32,10 @@ TEST(ParseConsole, attach_and_detach) {
     EXPECT_EQ(command->node, one.node) << one.text;
     EXPECT_TRUE(command->needs_admin());
   }
-  for (const char* wrong : {"ATTACH", "ATTACH NODE", "ATTACH 1", "ATTACH NODE one",
-                            "ATTACH NODE 1x", "ATTACH NODE 99999999999", "ATTACH NODE 1 GRACEFULLY",
-                            "DETACH NODE 1 2", "RECOVER 1", "RECOVER NODE 1 GRACEFULLY"}) {
+  for (const char* wrong :
+       {"ATTACH", "ATTACH NODE", "ATTACH 1", "ATTACH NODE one", "ATTACH NODE 1x",
+        "ATTACH NODE 99999999999", "ATTACH NODE 1 GRACEFULLY", "DETACH NODE 1 2", "RECOVER 1",
+        "RECOVER NODE 1 GRACEFULLY", "DRAIN 1", "DRAIN NODE 1 TIMEOUT", "DRAIN NODE 1 TIMEOUT 0"}) {
     EXPECT_FALSE(parse_console(wrong)) << wrong;
   }
 }
