@@ -10,6 +10,8 @@
 #include "cli/doctor_advice.h"
 #include "cli/doctor_catalog.h"
 #include "cli/doctor_logins.h"
+#include "cli/doctor_rejoin.h"
+#include "cli/doctor_replication.h"
 #include "cli/failover_warnings.h"
 #include "cli/setup_connection.h"
 #include "cluster/rights.h"
@@ -172,15 +174,16 @@ private:
   void check_primaries() {
     if (primaries_.size() > 1)
       check(false, fmt::format("nodes {} are all writable", fmt::join(primaries_, ", ")),
-            "SHOW POOL_NODES names the primary; rebuild the others as standbys");
+            "SHOW POOL_NODES names the primary; run pgweir rejoin on the machines of the others");
     if (primaries_.empty() && unreached_ == 0)
       check(false, "every node is a standby", "add the primary as a node, or promote a standby");
     if (primaries_.size() == 1 && !has_shared_address_ &&
         std::ssize(streaming_) > standbys_ + unreached_)
-      warn(fmt::format("{} standbys stream from the primary ({}), but the configuration has {}. "
-                       "Add backend_hostnameN and backend_portN for each one that should serve "
-                       "reads or be promoted",
-                       streaming_.size(), fmt::join(streaming_, ", "), standbys_ + unreached_));
+      warn(fmt::format(
+          "{} standbys stream from the primary ({}), but the configuration has {}. "
+          "Add backend_hostnameN, backend_portN and backend_weightN for each one that should serve "
+          "reads or be promoted",
+          streaming_.size(), fmt::join(streaming_, ", "), standbys_ + unreached_));
   }
 
   void check_node(int id) {
@@ -201,6 +204,9 @@ private:
     const bool has_positions = streams() && check_wal_position(id, *server, standby);
     if (has_positions && standby && monitors) check_wal_receiver(id, *server);
     if (streams()) check_cluster(id, *server);
+    if (streams()) check_weight(config_, id, standby);
+    if (has_positions) check_inactive_slots(config_, id, *server, standby);
+    if (has_positions) rejoin_.check_node(id, login, *server);
     check_health_queries(id, *server, standby);
     check_connections(id, *server, !standby);
     if (!standby) check_catalogs(login, *server);
@@ -411,6 +417,7 @@ private:
   DoctorReport report_;
   DoctorConnector connector_{config_};
   DoctorLogins logins_{config_, credentials_, connector_, report_};
+  DoctorRejoin rejoin_{config_, connector_};
   std::string cluster_;
   std::map<std::string, int> servers_; // node by start time and port
   std::vector<int> primaries_;

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -10,6 +11,7 @@
 
 #include "cli/init_files.h"
 #include "cli/init_privileges.h"
+#include "cli/init_rejoin.h"
 #include "cli/init_servers.h"
 #include "common/base/cpu_count.h"
 #include "common/base/sqlstate.h"
@@ -61,6 +63,24 @@ Status write_new(const std::string& path, const std::string& text, bool packaged
       fmt::format("cannot create \"{}\": {}; choose another place with -f", path, cause));
 }
 
+using NewFiles = std::vector<std::pair<std::string, std::string>>; // path and text
+
+std::vector<std::string> paths_of(const NewFiles& files) {
+  std::vector<std::string> paths;
+  for (const auto& [path, text] : files) paths.push_back(path);
+  return paths;
+}
+
+Status write_all_or_none(const NewFiles& files, bool packaged) {
+  for (std::size_t i = 0; i < files.size(); ++i) {
+    Status written = write_new(files[i].first, files[i].second, packaged);
+    if (written) continue;
+    while (i > 0) ::unlink(files[--i].first.c_str());
+    return written;
+  }
+  return {};
+}
+
 // The quoted form takes any name, and gives the prefixes AES and TEXT no meaning.
 std::string own_password_line(const SetupConnection& server) {
   if (PQconnectionUsedPassword(server.get()) == 0) return {};
@@ -110,26 +130,28 @@ Status run_init(const Options& options) {
   if (!plan) return fail(plan.error());
   const auto file = std::filesystem::absolute(options.config_file);
   plan->packaged = file.parent_path() == "/etc/pgweir";
-  const std::string monitor = new_role_password();
-  const std::string lookup = new_role_password();
+  const RoleSecrets secrets{new_role_password(), new_role_password(), new_role_password()};
   const std::string passwords = file.parent_path() / "pool_passwd";
+  const std::string servers = file.parent_path() / kRejoinFile;
   std::string entries;
-  if (plan->creates_monitor_role()) entries += fmt::format("pgweir:{}\n", monitor);
-  if (plan->creates_lookup_role()) entries += fmt::format("pgweir_auth:{}\n", lookup);
+  if (plan->creates_monitor_role()) entries += fmt::format("pgweir:{}\n", secrets.monitor);
+  if (plan->creates_lookup_role()) entries += fmt::format("pgweir_auth:{}\n", secrets.lookup);
   if (!plan->has_monitor_role()) entries += own_password_line(primary);
-  WEIR_TRY(write_new(file, init_config(*plan), plan->packaged));
-  const Status written = entries.empty() ? Status() : write_new(passwords, entries, plan->packaged);
-  if (!written) ::unlink(file.c_str());
-  WEIR_TRY(written);
+  NewFiles files{{file, init_config(*plan)}};
+  if (!entries.empty()) files.emplace_back(passwords, entries);
+  if (plan->creates_rejoin_role()) files.emplace_back(servers, rejoin_file(*plan, secrets.rejoin));
+  WEIR_TRY(write_all_or_none(files, plan->packaged));
   print_nodes(*plan);
-  fmt::print(stderr, "Wrote {}{}.\n", file.string(), entries.empty() ? "" : " and " + passwords);
+  fmt::print(stderr, "Wrote {}.\n", fmt::join(paths_of(files), " and "));
   for (const std::string& note : init_notes(*plan)) fmt::print(stderr, "{}\n", note);
   print_existing_roles(*plan, passwords);
+  if (plan->prepares_rejoin()) fmt::print(stderr, "\n{}\n", rejoin_steps(*plan, servers));
   fmt::print(stderr, "Run the SQL on the primary, then: pgweir doctor -f {}\n", file.string());
   const auto secret = [&](const std::string& password) {
     return plan->privileges.set_verifiers ? scram_verifier_of(primary, password) : password;
   };
-  fmt::print("{}", init_sql(*plan, secret(monitor), secret(lookup)));
+  fmt::print("{}", init_sql(*plan, {secret(secrets.monitor), secret(secrets.lookup),
+                                    secret(secrets.rejoin)}));
   return {};
 }
 

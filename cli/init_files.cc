@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "cli/init_rejoin.h"
 #include "cli/setup_connection.h"
 #include "common/base/sql_literal.h"
 
@@ -25,16 +26,14 @@ std::string conf_value(std::string_view text) {
 }
 
 std::string node_lines(const InitPlan& plan) {
-  const bool has_standby = std::ranges::count_if(plan.nodes, &InitNode::verified) > 1;
   std::string out;
   for (std::size_t id = 0; id < plan.nodes.size(); ++id) {
     const InitNode& node = plan.nodes[id];
     if (!node.verified)
       out += "# This standby did not answer. Correct its address and enable it.\n";
     out += fmt::format("{0}backend_hostname{1} = {2}\n{0}backend_port{1} = {3}\n"
-                       "{0}backend_weight{1} = {4}\n",
-                       node.verified ? "" : "#", id, conf_value(node.host), node.port,
-                       id == 0 && has_standby ? 0 : 1);
+                       "{0}backend_weight{1} = 1\n",
+                       node.verified ? "" : "#", id, conf_value(node.host), node.port);
     const auto namesakes =
         std::ranges::count(plan.nodes, node.application_name, &InitNode::application_name);
     if (!node.application_name.empty() && namesakes == 1)
@@ -167,22 +166,23 @@ recovery_database = {database}
                          "work_dir = '/var/lib/pgweir'\nlogfile = '/var/log/pgweir/pgweir.log'\n"
                        : "pid_file_name = 'pgweir.pid'\nlogfile = 'pgweir.log'\n";
   return out + server_tls_lines(plan.tls) +
-         "\n# Reads are spread by weight. Writes go to whichever node is the primary.\n" +
+         "\n# Reads are spread by weight. Writes go to whichever node is the primary.\n"
+         "primary_weight = 0                # replaces the weight of the current primary\n" +
          node_lines(plan);
 }
 
-std::string init_sql(const InitPlan& plan, std::string_view monitor_secret,
-                     std::string_view lookup_secret) {
+std::string init_sql(const InitPlan& plan, const RoleSecrets& secrets) {
   // Without the first line, psql would exit with 0 after a rollback.
   std::string out = "\\set ON_ERROR_STOP on\n"
                     "-- Run this on the primary, as the role and in the database that init used.\n"
                     "BEGIN;\nSET LOCAL search_path = pg_catalog, pg_temp;\n\n";
-  out += monitor_role_sql(plan, monitor_secret);
-  if (plan.has_lookup()) out += lookup_sql(plan, lookup_secret);
+  out += monitor_role_sql(plan, secrets.monitor);
+  if (plan.has_lookup()) out += lookup_sql(plan, secrets.lookup);
   if (!plan.public_may_connect && plan.creates_monitor_role())
     out += fmt::format("GRANT CONNECT ON DATABASE {} TO pgweir{};\n", double_quoted(plan.database),
                        plan.has_lookup() ? ", pgweir_auth" : "");
   if (plan.promotes()) out += promotion_sql(plan.server_version, "pgweir");
+  if (plan.prepares_rejoin()) out += rejoin_role_sql(plan, secrets.rejoin);
   return out + "COMMIT;\n";
 }
 
@@ -219,6 +219,9 @@ std::vector<std::string> init_notes(const InitPlan& plan) {
            ? "auto_promote is off, because the role {user} may not grant the privileges for it.\n"
              "A managed service promotes standbys itself, and pgweir follows the new primary."
            : "auto_promote is off, because a failover needs WAL positions.");
+  note(
+      plan.promotes() && !plan.prepares_rejoin(),
+      "The role {user} may not grant the privileges for pgweir rejoin, so init does not prepare it.");
   return notes;
 }
 

@@ -20,6 +20,7 @@ struct ExistingObjects {
   bool lookup_role = false;      // pgweir_auth
   bool lookup_function = false;  // in the database that init uses
   bool superuser_lookup = false; // a superuser owns that function
+  bool rejoin_role = false;      // pgweir_rejoin
 };
 
 // What the role that runs init may do.
@@ -30,6 +31,7 @@ struct InitPrivileges {
   bool grant_promotion = false;
   bool read_passwords = false; // in pg_authid
   bool create_schema = false;
+  bool grant_rejoin = false; // replication, and the functions that pg_rewind calls
 };
 
 // The values of the server_tls parameters. Empty: not written.
@@ -62,14 +64,25 @@ struct InitPlan {
   bool creates_monitor_role() const { return has_monitor_role() && !existing.monitor_role; }
   bool creates_lookup_role() const { return has_lookup() && !existing.lookup_role; }
   bool promotes() const;
+  // Only a primary that pgweir has replaced needs "pgweir rejoin".
+  bool prepares_rejoin() const {
+    return promotes() && privileges.create_roles && privileges.grant_rejoin;
+  }
+  bool creates_rejoin_role() const { return prepares_rejoin() && !existing.rejoin_role; }
+};
+
+// One value for each role that init may create.
+struct RoleSecrets {
+  std::string monitor;
+  std::string lookup;
+  std::string rejoin;
 };
 
 std::string init_config(const InitPlan& plan);
 
 // One transaction that creates what does not exist. It never changes an existing role's password.
 // The secrets should be SCRAM verifiers, so that no password reaches the server's log.
-std::string init_sql(const InitPlan& plan, std::string_view monitor_secret,
-                     std::string_view lookup_secret);
+std::string init_sql(const InitPlan& plan, const RoleSecrets& secrets);
 
 // The statements that let `role`, a plain identifier, promote standbys.
 std::string promotion_sql(int server_version, std::string_view role);

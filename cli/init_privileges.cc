@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "cli/init_rejoin.h"
 #include "common/base/check.h"
 #include "common/base/random.h"
 #include "common/base/sql_literal.h"
@@ -42,7 +43,8 @@ std::string scram_verifier_of(const SetupConnection& server, const std::string& 
 }
 
 Result<ExistingObjects> find_existing_objects(const SetupConnection& primary) {
-  const auto roles = primary.rows("SELECT to_regrole('pgweir'), to_regrole('pgweir_auth')");
+  const auto roles = primary.rows(
+      "SELECT to_regrole('pgweir'), to_regrole('pgweir_auth'), to_regrole('pgweir_rejoin')");
   if (!roles) return fail(roles.error());
   // A function of that name counts only if no ordinary role can have planted it.
   const std::string owner_is_superuser =
@@ -56,7 +58,8 @@ Result<ExistingObjects> find_existing_objects(const SetupConnection& primary) {
   return ExistingObjects{.monitor_role = roles->at(0).at(0).has_value(),
                          .lookup_role = roles->at(0).at(1).has_value(),
                          .lookup_function = !owner_is_superuser.empty(),
-                         .superuser_lookup = owner_is_superuser == "t"};
+                         .superuser_lookup = owner_is_superuser == "t",
+                         .rejoin_role = roles->at(0).at(2).has_value()};
 }
 
 Result<InitPrivileges> test_privileges(const SetupConnection& primary, bool promotion) {
@@ -95,6 +98,9 @@ Result<InitPrivileges> test_privileges(const SetupConnection& primary, bool prom
                   role);
   const std::string grants = promotion_sql(PQserverVersion(primary.get()), role);
   may.grant_promotion = dry_run(primary, create + "; " + grants, granted).value_or("") == "t";
+  may.grant_rejoin = dry_run(primary, create + " REPLICATION; " + rewind_grant_sql(role),
+                             "SELECT " + may_rewind_sql(sql_literal(role)))
+                         .value_or("") == "t";
   return may;
 }
 

@@ -10,7 +10,7 @@ Result<ExistingObjects> find_existing_objects(const SetupConnection& primary);
 
 // Managed services change the rules of PostgreSQL with extensions, so the catalog cannot answer
 // this. The statements are tried on a throwaway role, in transactions that are rolled back.
-// Privileges for promotion are tried only with `promotion`.
+// Privileges for promotion and rejoining are tried only with `promotion`.
 Result<InitPrivileges> test_privileges(const SetupConnection& primary, bool promotion);
 
 // Random, and with the character classes that password policies demand.

@@ -5,7 +5,7 @@
 namespace weir::cli {
 namespace {
 
-constexpr InitPrivileges kSuperuser{true, true, true, true, true, true};
+constexpr InitPrivileges kSuperuser{true, true, true, true, true, true, true};
 
 InitPlan plan_without(bool InitPrivileges::*privilege) {
   InitPlan plan;
@@ -26,10 +26,12 @@ TEST(InitFilesTest, the_sql_needs_no_privilege_that_the_role_lacks) {
        {Case{&InitPrivileges::create_roles, "CREATE ROLE"},
         Case{&InitPrivileges::grant_monitor, "pg_monitor"},
         Case{&InitPrivileges::grant_promotion, "pg_promote"},
+        Case{&InitPrivileges::grant_promotion, "pgweir_rejoin"},
+        Case{&InitPrivileges::grant_rejoin, "pgweir_rejoin"},
         Case{&InitPrivileges::read_passwords, "pg_authid"},
         Case{&InitPrivileges::create_schema, "CREATE SCHEMA"}}) {
-    EXPECT_NE(init_sql(plan_without(nullptr), "a", "b").find(statement), std::string::npos);
-    EXPECT_EQ(init_sql(plan_without(privilege), "a", "b").find(statement), std::string::npos)
+    EXPECT_NE(init_sql(plan_without(nullptr), {}).find(statement), std::string::npos);
+    EXPECT_EQ(init_sql(plan_without(privilege), {}).find(statement), std::string::npos)
         << statement;
   }
 }

@@ -1,0 +1,29 @@
+// What "pgweir init" prepares for "pgweir rejoin": a role, a file and the steps for the database
+// machines. "pgweir doctor" checks the same things. Pure.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "cli/init_files.h"
+
+namespace weir::cli {
+
+inline constexpr const char* kRejoinRole = "pgweir_rejoin";
+inline constexpr const char* kRejoinFile = "rejoin.conf"; // beside the configuration
+
+// Lets `role`, an SQL identifier, call the functions that pg_rewind needs.
+std::string rewind_grant_sql(std::string_view role);
+// A boolean expression: whether `role`, an SQL expression, may call all of them.
+std::string may_rewind_sql(std::string_view role);
+// Admits `role` for replication and to `database`, from the server's own subnets.
+std::string rejoin_hba_line(const std::string& role, const std::string& database);
+
+// Creates the role, unless it exists.
+std::string rejoin_role_sql(const InitPlan& plan, std::string_view secret);
+// The text of rejoin.conf.
+std::string rejoin_file(const InitPlan& plan, std::string_view password);
+// For the operator. `path` is this machine's rejoin.conf.
+std::string rejoin_steps(const InitPlan& plan, const std::string& path);
+
+} // namespace weir::cli

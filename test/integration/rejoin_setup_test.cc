@@ -1,0 +1,138 @@
+// What "pgweir init" prepares for a cluster's life after a failover, and what "doctor" checks of
+// it.
+#include <gtest/gtest.h>
+
+#include <filesystem>
+#include <fstream>
+
+#include "test/support/ini_fixture.h"
+
+namespace weir::test {
+namespace {
+
+Output shell(const Pgweir& host, const std::string& script) {
+  SpawnOptions options;
+  options.argv = {"/bin/sh", "-c", script, host.binary()};
+  options.folder = host.folder();
+  return run(options);
+}
+
+// The output of a doctor that finds no problem.
+std::string doctor(const Pgweir& host, const std::string& file = "new.conf") {
+  const Output output = shell(host, R"("$0" doctor -f )" + file);
+  EXPECT_EQ(output.code, 0) << output.out;
+  return output.out;
+}
+
+void expect_text(const std::string& text, std::initializer_list<const char*> parts) {
+  for (const char* part : parts) EXPECT_TRUE(contains(text, part)) << part << " in\n" << text;
+}
+
+class RejoinSetupTest : public testing::Test {
+protected:
+  // Runs init and its SQL, and returns init's messages.
+  std::string install(const Pgweir& host) {
+    const std::string ports = std::to_string(cluster.port(0)) + ',' +
+                              std::to_string(cluster.port(1)) + ',' +
+                              std::to_string(cluster.port(2));
+    const Output output =
+        shell(host, R"(rm -f pool_passwd; "$0" init -f new.conf --auto-promote ')" + primary +
+                        " host=127.0.0.1,127.0.0.1,127.0.0.1 port=" + ports + "' > roles.sql && " +
+                        postgres_bin() + "/psql -Xq -f roles.sql '" + primary + "'");
+    EXPECT_EQ(output.code, 0) << output.out;
+    std::ofstream(host.folder() + "/new.conf", std::ios::app)
+        << "port = " << host.port()
+        << "\nhttp_port = 0\npcp_listen_addresses = ''\nwork_dir = '.'\n";
+    cluster.wait_replayed();
+    return output.out;
+  }
+  void change(const std::string& sql) {
+    admin.must(sql);
+    cluster.wait_replayed();
+  }
+
+  Cluster cluster;
+  std::string primary = cluster.conninfo(0, "postgres", "postgres");
+  Connection admin{primary};
+  Pgweir first{cluster, {}, Pgweir::Unstarted{}};
+  Pgweir second{cluster, {}, Pgweir::Unstarted{}};
+};
+
+TEST_F(RejoinSetupTest, init_creates_the_role_once_and_also_for_an_earlier_installation) {
+  expect_text(install(first), {"host replication,postgres pgweir_rejoin samenet scram-sha-256",
+                               "wal_log_hints = on"});
+  expect_text(read_file(first.folder() + "/new.conf"),
+              {"primary_weight = 0", "backend_weight0 = 1"});
+  expect_text(read_file(first.folder() + "/rejoin.conf"),
+              {"host=127.0.0.1,127.0.0.1,127.0.0.1\n", "user=pgweir_rejoin\n"});
+  EXPECT_EQ(admin.value("SELECT rolreplication AND NOT rolsuper FROM pg_roles "
+                        "WHERE rolname = 'pgweir_rejoin'"),
+            "t");
+
+  const std::string query = "SELECT string_agg(rolpassword, ' ' ORDER BY rolname) FROM pg_authid "
+                            "WHERE rolname LIKE 'pgweir%'";
+  const std::string passwords = admin.value(query);
+  expect_text(install(second), {"pgweir_rejoin already exists"});
+  EXPECT_FALSE(std::filesystem::exists(second.folder() + "/rejoin.conf"));
+  EXPECT_EQ(admin.value(query), passwords);
+
+  change("DROP OWNED BY pgweir_rejoin; DROP ROLE pgweir_rejoin");
+  const std::string earlier_passwords = admin.value(query);
+  expect_text(doctor(second), {"warning  the role pgweir_rejoin does not exist"});
+  std::filesystem::remove(second.folder() + "/new.conf");
+  install(second);
+  expect_text(doctor(second), {"ok       pgweir_rejoin: privileges"});
+  EXPECT_TRUE(admin.value(query).starts_with(earlier_passwords));
+}
+
+TEST_F(RejoinSetupTest, doctor_warns_about_each_missing_part) {
+  install(first);
+  const auto restart_with = [&](int node, const std::string& hba, const std::string& settings) {
+    const std::string data = cluster.socket_folder() + "/n" + std::to_string(node);
+    write_file(data + "/pg_hba.conf", hba + '\n' + read_file(data + "/pg_hba.conf"));
+    std::ofstream(data + "/postgresql.conf", std::ios::app) << settings;
+    cluster.stop(node);
+    cluster.start(node);
+  };
+  restart_with(1, "host replication,postgres pgweir_rejoin samenet scram-sha-256",
+               "wal_log_hints = on\nfull_page_writes = on\n");
+  restart_with(2, "host replication pgweir_rejoin all reject", "max_replication_slots = 2\n");
+  cluster.wait_streaming();
+  change("REVOKE EXECUTE ON FUNCTION pg_read_binary_file(text) FROM pgweir_rejoin");
+  expect_text(doctor(first),
+              {"ok       node 1: pg_hba.conf admits", "ok       node 1: settings for pg_rewind",
+               "warning  node 2: pgweir_rejoin cannot log in", "fix: set wal_log_hints = on",
+               "warning  node 2: max_replication_slots leaves no room",
+               "warning  pgweir_rejoin may not use pg_rewind"});
+
+  first.add_file("rejoin.conf", "host=localhost,db1 user=pgweir_rejoin password=wrong");
+  expect_text(doctor(first), {"lists 2 servers, but the configuration has 3", "has a local address",
+                              "fix: correct the password in rejoin.conf"});
+  first.add_file("rejoin.conf", "password=two words");
+  const std::string malformed = doctor(first);
+  expect_text(malformed, {"is not a libpq connection string"});
+  EXPECT_FALSE(contains(malformed, "words"));
+  change("ALTER ROLE pgweir_rejoin NOREPLICATION");
+  expect_text(doctor(first), {"LOGIN REPLICATION;"});
+}
+
+TEST(DoctorReplicationTest, a_standby_without_weight_and_an_inactive_slot_are_warnings) {
+  const Cluster& cluster = Cluster::shared();
+  Pgweir weir(cluster, {{"backend_weight2", "0"}, {"inactive_slot_warning_size", "1"}},
+              Pgweir::Unstarted{});
+  Connection admin(cluster.conninfo(0, "postgres"));
+  admin.must("SELECT pg_create_physical_replication_slot('forgotten', true)");
+  cluster.wait_replayed();
+  const std::string report = doctor(weir, "pgweir.conf");
+  weir.set("inactive_slot_warning_size", "1099511627776");
+  const std::string below_limit = doctor(weir, "pgweir.conf");
+  admin.must("SELECT pg_drop_replication_slot('forgotten')");
+  expect_text(report, {"warning  node 2: this standby has weight 0",
+                       "fix: set backend_weight0 = 1 and primary_weight = 0",
+                       "warning  node 0: the inactive replication slot forgotten retains"});
+  EXPECT_FALSE(contains(report, "node 1: this standby")) << report;
+  EXPECT_FALSE(contains(below_limit, "forgotten")) << below_limit;
+}
+
+} // namespace
+} // namespace weir::test
