@@ -34,6 +34,7 @@ install(DIRECTORY ../doc/ DESTINATION share/doc/pgweir/doc PATTERN man EXCLUDE)
 install(FILES ../README.md DESTINATION share/doc/pgweir)
 install(FILES ../LICENSE DESTINATION share/doc/pgweir RENAME copyright)
 install(FILES pgweir.service DESTINATION lib/systemd/system)
+install(FILES postgresql-rejoin.conf DESTINATION share/pgweir)
 install(FILES pgweir.sysusers DESTINATION lib/sysusers.d RENAME pgweir.conf)
 install(FILES pgweir.tmpfiles DESTINATION lib/tmpfiles.d RENAME pgweir.conf)
 # Only the package writes outside the prefix.
