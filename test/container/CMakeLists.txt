@@ -8,3 +8,16 @@ set_tests_properties(container.build PROPERTIES FIXTURES_SETUP container.image R
 set_tests_properties(container.image PROPERTIES FIXTURES_REQUIRED container.image TIMEOUT 300)
 set_tests_properties(container.chart PROPERTIES TIMEOUT 300)
 set_tests_properties(container.build container.image container.chart PROPERTIES LABELS container SKIP_RETURN_CODE 77)
+
+# The Debian package on machines that boot systemd.
+set(machine_root ${PROJECT_SOURCE_DIR}/build/machine-root)
+set(install_tests ${PROJECT_SOURCE_DIR}/test/install)
+add_test(NAME container.machine_root COMMAND ${install_tests}/build_root.sh ${machine_root} ${PROJECT_SOURCE_DIR}/build/release)
+set_tests_properties(container.machine_root PROPERTIES
+  FIXTURES_SETUP container.machines RUN_SERIAL ON TIMEOUT 1800 LABELS container SKIP_RETURN_CODE 77)
+foreach(name ten_changes_of_primary the_drop_in)
+  add_test(NAME container.${name}
+    COMMAND /usr/bin/python3 -B ${install_tests}/cluster_test.py ${machine_root} InstalledTest.test_${name})
+  set_tests_properties(container.${name} PROPERTIES
+    FIXTURES_REQUIRED container.machines PROCESSORS 3 TIMEOUT 900 LABELS container SKIP_RETURN_CODE 77)
+endforeach()
