@@ -15,6 +15,7 @@
 #include "cli/password_key.h"
 #include "cli/pgbouncer_start.h"
 #include "cli/pgpool_paths.h"
+#include "cli/rejoin/rejoin.h"
 #include "cli/state_directory.h"
 #include "common/base/cpu_count.h"
 #include "common/base/log.h"
@@ -221,6 +222,11 @@ int run_witness(const weir::config::Config& config, const Options& options) {
 int main(int argc, char** argv, char** envp) {
   if (argc == 0) return 1;
   setproctitle_init(argc, argv, envp);
+  if (argc > 1 && std::string_view(argv[1]) == "rejoin") {
+    const std::vector<std::string> arguments(argv + 2, argv + argc);
+    setproctitle("rejoin"); // an argument may hold a password
+    return weir::rejoin::run_rejoin(arguments);
+  }
   const auto parsed = weir::cli::parse_options({argv + 1, argv + argc}, argv[0]);
   if (!parsed.error.empty()) {
     std::fprintf(stderr, "pgweir: %s\nTry \"pgweir --help\".\n", parsed.error.c_str());

@@ -10,6 +10,7 @@
 #include "cli/password_key.h"
 #include "cli/pgbouncer_options.h"
 #include "cli/pgpool_paths.h"
+#include "cli/rejoin/options.h"
 #include "common/base/version.h"
 #include "common/config/environment.h"
 
@@ -67,7 +68,8 @@ void declare(CLI::App& app, Options& options, Words& words) {
   app.add_flag("--auto-promote", options.auto_promote, "with init: set up automatic failover");
   app.add_flag("-v,--version", words.version, "print the version");
   app.add_flag("--manual", words.manual, "print the manual page")->group("");
-  app.add_option("command", words.commands, "stop, reload, doctor, or init CONNINFO")
+  app.add_option("command", words.commands,
+                 "stop, reload, doctor, init CONNINFO, or rejoin (see pgweir rejoin --help)")
       ->type_name("");
 }
 
@@ -91,6 +93,18 @@ std::string roff(const std::string& text) {
     if (c == '-') out += '\\';
     out += c;
   }
+  return out;
+}
+
+std::string rejoin_manual() {
+  std::string out =
+      ".SH REJOIN\n.B pgweir rejoin\n[OPTIONS] [VERSION/NAME] [CONNINFO]\n.PP\n"
+      "Run on a database machine, makes its server a standby of the current primary, with pg_rewind or pg_basebackup.\n"
+      "CONNINFO is a connection string that lists all servers. It needs no pgweir.conf.\n"
+      "Exits with 0 when the server streams, 1 after a failure, 2 if it refuses and has changed nothing,\n"
+      "and 3 if the server is a standby but does not stream.\n";
+  for (const rejoin::OptionHelp& option : rejoin::option_help())
+    out += ".TP\n.B " + roff(option.synopsis) + "\n" + roff(option.description) + "\n";
   return out;
 }
 
@@ -122,7 +136,8 @@ std::string options_manual() {
       ".TP\n.B init CONNINFO\nQueries a primary for its standbys, writes the configuration file and pool_passwd,\n"
       "and prints the SQL for the roles that they name. It changes no server and overwrites no file.\n"
       ".TP\n.B doctor\nTests the configuration against this machine and the servers, and prints a fix for each problem.\n"
-      "Exits with status 1 if there is a problem.\n"
+      "Exits with status 1 if there is a problem.\n" +
+      rejoin_manual() +
       ".SH PGBOUNCER DIALECT\nWith a file that has a [pgbouncer] section, with \\-\\-dialect=pgbouncer or under the name pgbouncer,\n"
       "the options are PgBouncer's: \\-d detaches, \\-q logs nothing to standard error, \\-v logs more,\n"
       "\\-u switches the user, \\-R replaces a running instance and \\-V prints the version.\n"
@@ -182,6 +197,8 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments, std::stri
       parsed.error = "init needs one connection string for the primary";
     if (app.get_option("-f")->count() == 0 && ::access("/etc/pgweir", F_OK) != 0)
       options.config_file = "pgweir.conf";
+  } else if (!given.commands.empty() && given.commands[0] == "rejoin") {
+    parsed.error = "rejoin must be the first argument";
   } else if (given.commands.size() > 1) {
     parsed.error = "one command only: stop or reload";
   } else if (!given.commands.empty()) {
@@ -193,7 +210,7 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments, std::stri
       options.action = Options::Action::Doctor;
     } else {
       parsed.error = "unknown command \"" + given.commands[0] +
-                     "\": there are stop and reload, init and doctor";
+                     "\": there are stop and reload, init, doctor and rejoin";
     }
   }
   const bool names_file = app.get_option("-f")->count() > 0 || !given.check.empty() ||

@@ -43,6 +43,7 @@ void add_parts(std::map<std::string, Rule>& table, const std::string& folder,
 }
 
 std::map<std::string, Rule> with_subfolders(std::map<std::string, Rule> table) {
+  add_parts(table, "cli", {"rejoin"});
   add_parts(table, "lb", {"catalog"});
   add_parts(table, "watchdog", {"agreement", "etcd_member", "vip"});
   return with_child_folders(std::move(table));

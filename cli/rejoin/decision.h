@@ -1,0 +1,88 @@
+// Which server to follow, and how to get there. Pure.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "cli/rejoin/history.h"
+#include "cli/rejoin/options.h"
+#include "common/base/error.h"
+
+namespace weir::rejoin {
+
+struct Address {
+  std::string host;
+  std::string port;
+  std::string hostaddr = {};
+  bool operator==(const Address&) const = default;
+  std::string text() const { return (host.empty() ? hostaddr : host) + ":" + port; }
+};
+
+// What one of the listed servers has reported.
+struct Peer {
+  enum class State { Unreachable, Starting, LoginFailed, Proxy, Writable, Standby };
+  Address address;
+  State state = State::Unreachable;
+  std::string error; // of the first three states
+  std::string system_id;
+  History history = History(1);
+  std::uint64_t lsn = 0;  // flushed WAL
+  int followers = 0;      // physical standbys that are connected to it
+  bool receives = false;  // it has a connected WAL receiver
+  bool read_only = false; // default_transaction_read_only, as after a switchover
+  bool is_local = false;  // it is the server that is to rejoin
+  bool is_chosen = false; // by --primary
+};
+
+// The server that is to rejoin.
+struct LocalFacts {
+  enum class Role { NoData, Primary, Standby };
+  Role role = Role::NoData;
+  std::string system_id; // empty if unknown
+  History history = History(1);
+};
+
+struct Verdict {
+  enum class Kind {
+    Follow,       // `primary` is the server to follow
+    IsPrimary,    // nothing shows that the local primary has been replaced
+    NoAnswer,     // no other server of the cluster answers
+    OtherCluster, // all servers that answer have another system identifier
+    Refuse,       // the operator must decide, or wait
+  };
+  Kind kind = Kind::Refuse;
+  std::size_t primary = 0; // index of a peer
+  Error why;               // unless Follow
+};
+
+// `peers` lists each server once.
+Verdict choose_primary(const LocalFacts& local, const std::vector<Peer>& peers);
+
+// How the local WAL relates to the primary's.
+enum class Divergence {
+  None,      // all of it is in the primary's history
+  NoCommits, // it goes on after the fork point, but commits nothing there
+  Commits,   // it has commits after the fork point, or may have
+  Unrelated, // the fork point is unknown
+  NoData,
+};
+
+enum class Method { Follow, Rewind, BaseBackup };
+
+struct MethodFacts {
+  Divergence divergence = Divergence::None;
+  bool primary_has_wal = true; // from the fork point, or from the end of the local WAL
+  std::string rewind_obstacle; // empty if pg_rewind may work
+  bool full_copy = false;
+  Keep keep = Keep::IfUnique;
+};
+
+struct Plan {
+  Method method = Method::Follow;
+  bool keep = false;
+  std::string reason; // for the method
+};
+
+Plan choose_method(const MethodFacts& facts);
+
+} // namespace weir::rejoin

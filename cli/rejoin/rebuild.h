@@ -1,0 +1,44 @@
+// Replaces the data of a stopped server by pg_rewind or pg_basebackup, and keeps the old data.
+#pragma once
+
+#include "cli/rejoin/local_data.h"
+#include "cli/rejoin/primary.h"
+#include "cli/rejoin/workspace.h"
+
+namespace weir::rejoin {
+
+class Rebuild {
+public:
+  // `data` is null if the server has none. `keep_in` may be empty.
+  Rebuild(const LocalServer& server, const LocalData* data, Primary& primary, Plan plan,
+          const fs::path& keep_in);
+
+  // Changes nothing.
+  Status check_space() const;
+  const fs::path& kept_directory() const { return kept_; }
+
+  // The workspace and the slot must exist. Returns the directory of the finished data, for
+  // Workspace::install().
+  Result<fs::path> run(const std::string& slot);
+
+private:
+  bool can_keep_by_renaming() const;
+  void prepare_old_data() const;
+  void seal(const fs::path& copy) const;
+  Status keep_by_copying();
+  void report_kept();
+  bool rewind();
+  Status base_backup(const std::string& slot);
+  Result<fs::path> empty_place(const std::string& name, fs::path place,
+                               const std::string& slot) const;
+
+  const LocalServer& server_;
+  const LocalData* data_;
+  Primary& primary_;
+  Plan plan_; // `keep` is cleared once the old data is kept
+  Workspace workspace_;
+  Settings places_; // of the old data
+  fs::path kept_;
+};
+
+} // namespace weir::rejoin

@@ -1,0 +1,1 @@
+fuzz_target(rejoin_formats weir_cli)

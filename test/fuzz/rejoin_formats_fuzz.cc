@@ -1,0 +1,20 @@
+// Any text is safe as a timeline history, a setting, a connection string or a program's output.
+#include <cstddef>
+#include <cstdint>
+
+#include "cli/rejoin/formats.h"
+#include "cli/rejoin/standby_names.h"
+#include "common/base/check.h"
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  using namespace weir::rejoin;
+  const std::string_view text(reinterpret_cast<const char*>(data), size);
+  if (const auto history = parse_history(9, text)) WEIR_CHECK(history->back().id == 9);
+  if (const auto conninfo = parse_conninfo(text)) (void)addresses_in(*conninfo);
+  parse_address(text, {});
+  parse_control_data(text);
+  synchronous_names(text);
+  WEIR_CHECK(!parse_postmaster_options(text).empty());
+  WEIR_CHECK(setting_in(standby_auto_conf(text, {{"port", "1"}}), "port") == "1");
+  return 0;
+}

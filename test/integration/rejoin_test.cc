@@ -1,0 +1,232 @@
+// `pgweir rejoin` on real servers, with a role that is not a superuser.
+#include <gtest/gtest.h>
+
+#include <filesystem>
+#include <fstream>
+
+#include "test/support/pgweir.h"
+
+namespace weir::test {
+namespace {
+
+namespace fs = std::filesystem;
+using Words = std::vector<std::string>;
+
+testing::AssertionResult ends(const Output& output, int code, const std::string& text) {
+  if (output.code == code && output.out.find(text) != std::string::npos)
+    return testing::AssertionSuccess();
+  return testing::AssertionFailure() << "exit status " << output.code << ":\n" << output.out;
+}
+
+SpawnOptions rejoin_command(const std::string& directory, const std::string& conninfo,
+                            const Words& options = {}) {
+  SpawnOptions command;
+  command.argv = {program_under_test(), "rejoin", "-D", directory, conninfo};
+  command.argv.insert(command.argv.end(), options.begin(), options.end());
+  command.as_server_user = false;
+  return command;
+}
+
+std::string servers_of(const Cluster& cluster) {
+  return "host=127.0.0.1,127.0.0.1,127.0.0.1 port=" + std::to_string(cluster.port(0)) + "," +
+         std::to_string(cluster.port(1)) + "," + std::to_string(cluster.port(2));
+}
+
+TEST(RejoinRefusalTest, leaves_a_healthy_cluster_and_other_directories_alone) {
+  const Cluster& cluster = Cluster::shared();
+  const std::string servers = servers_of(cluster) + " user=postgres";
+  const std::string primary = cluster.socket_folder() + "/n0";
+  const std::string standby = cluster.socket_folder() + "/n1";
+  const std::string before = read_file(primary + "/postmaster.pid");
+  EXPECT_TRUE(ends(run(rejoin_command(primary, servers)), 2, "is the current primary"));
+  EXPECT_TRUE(ends(run(rejoin_command(primary, servers, {"--primary", "127.0.0.1"})), 2, "itself"));
+  EXPECT_TRUE(ends(run(rejoin_command(standby, servers)), 0, "already a standby"));
+  EXPECT_EQ(read_file(primary + "/postmaster.pid"), before);
+
+  const std::string folder = make_folder("rejoin");
+  const std::string only_standby =
+      "host=127.0.0.1 user=postgres port=" + std::to_string(cluster.port(2));
+  EXPECT_TRUE(ends(run(rejoin_command(folder + "/new", only_standby, {"-n"})), 0,
+                   "primary: 127.0.0.1:" + std::to_string(cluster.port(0))));
+  const Pgweir proxy(cluster);
+  EXPECT_TRUE(ends(run(rejoin_command(folder, proxy.conninfo("postgres"))), 2, "is a proxy"));
+  EXPECT_TRUE(fs::is_empty(folder));
+  write_file(folder + "/letters", "");
+  EXPECT_TRUE(ends(run(rejoin_command(folder, servers)), 2, "is not empty and holds no server"));
+  remove_folder(folder);
+}
+
+class RejoinTest : public testing::Test {
+protected:
+  RejoinTest() {
+    sql(0,
+        "CREATE ROLE weir_rejoin LOGIN REPLICATION; CREATE TABLE events (v text); "
+        "GRANT EXECUTE ON FUNCTION pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean), "
+        "pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean) TO weir_rejoin");
+    cluster_.wait_replayed();
+  }
+
+  // A server that rejoin has started is not a child of the test.
+  void TearDown() override {
+    for (int node = 0; node < kNodes; ++node) stop_at_once(data(node));
+    for (const std::string& copy : kept()) stop_at_once(copy);
+  }
+  static Output pg_ctl(const std::string& directory, const Words& words) {
+    SpawnOptions command;
+    command.argv = {postgres_bin() + "/pg_ctl", "-D", directory};
+    command.argv.insert(command.argv.end(), words.begin(), words.end());
+    return run(command);
+  }
+  static void stop_at_once(const std::string& directory) {
+    const pid_t pid = std::atoi(read_file(directory + "/postmaster.pid").c_str());
+    if (pid <= 0 || command_line(pid).find(directory) == std::string::npos) return;
+    ::kill(pid, SIGQUIT);
+    wait_until([&] { return !process_exists(pid); });
+  }
+
+  std::string data(int node) const {
+    return cluster_.socket_folder() + "/n" + std::to_string(node);
+  }
+  std::string address(int node) const { return "127.0.0.1:" + std::to_string(cluster_.port(node)); }
+  std::string sql(int node, const std::string& text) const {
+    const Answer answer = Connection(cluster_.conninfo(node, "postgres", "postgres")).exec(text);
+    EXPECT_TRUE(answer.ok()) << text << ": " << answer.text();
+    return answer.value();
+  }
+  SpawnOptions command(int node, const Words& options = {}) const {
+    return rejoin_command(data(node), servers_of(cluster_) + " user=weir_rejoin password=s3cret",
+                          options);
+  }
+  Output rejoin(int node, const Words& options = {}) const {
+    const Output output = run(command(node, options));
+    EXPECT_EQ(output.out.find("s3cret"), std::string::npos);
+    return output;
+  }
+  Words kept() const {
+    Words found;
+    for (const auto& entry : fs::directory_iterator(cluster_.socket_folder())) {
+      if (entry.path().string().find(".replaced.") != std::string::npos)
+        found.push_back(entry.path());
+    }
+    return found;
+  }
+
+  void allow_rewind() {
+    for (int node = 0; node < kNodes; ++node) {
+      sql(node, "ALTER SYSTEM SET full_page_writes = on");
+      sql(node, "SELECT pg_reload_conf()");
+    }
+    sql(0, "ALTER SYSTEM SET wal_log_hints = on");
+    cluster_.stop(0);
+    cluster_.start(0);
+    cluster_.wait_replayed();
+  }
+  // Node 1 replaces node 0, which has a row of its own and has crashed. Node 2 is stopped.
+  void fail_over() {
+    cluster_.stop(2);
+    cluster_.promote(1);
+    sql(0, "INSERT INTO events VALUES ('lost')");
+    cluster_.kill_hard(0);
+    sql(1, "INSERT INTO events VALUES ('new')");
+  }
+  void expect_follows(int node, const std::string& rows) const {
+    EXPECT_EQ(sql(node, "SELECT pg_is_in_recovery()"), "t");
+    EXPECT_EQ(sql(node, "SHOW default_transaction_read_only"), "off");
+    expect_soon("it has the primary's rows",
+                [&] { return sql(node, "SELECT string_agg(v, ',') FROM events") == rows; });
+    EXPECT_FALSE(fs::exists(data(node) + "/pgweir_rejoin"));
+  }
+  void expect_kept_row() const {
+    ASSERT_EQ(kept().size(), 1U);
+    const std::string copy = kept()[0];
+    ASSERT_EQ(pg_ctl(copy, {"start", "-l", copy + "/log"}).code, 0) << read_file(copy + "/log");
+    Connection old("host=" + copy + " port=5432 user=postgres dbname=postgres");
+    EXPECT_EQ(old.value("SELECT v FROM events"), "lost");
+    EXPECT_EQ(old.value("SELECT pg_is_in_recovery()"), "t");
+  }
+
+  Cluster cluster_;
+};
+
+TEST_F(RejoinTest, rewinds_a_running_primary_after_a_switchover) {
+  allow_rewind();
+  sql(0, "ALTER SYSTEM SET wal_keep_size = 0");
+  sql(0, "ALTER SYSTEM SET work_mem = '7MB'");
+  sql(0, "SELECT pg_reload_conf(), pg_switch_wal()");
+  cluster_.wait_replayed();
+  cluster_.stop(2);
+  cluster_.promote(1);
+  sql(0, "ALTER SYSTEM SET default_transaction_read_only = on");
+  sql(0, "SELECT pg_reload_conf()");
+  sql(1, "INSERT INTO events VALUES ('new')");
+
+  const std::string settings = read_file(data(0) + "/postgresql.auto.conf");
+  EXPECT_TRUE(ends(rejoin(0, {"--dry-run"}), 0, "nothing was changed"));
+  EXPECT_EQ(read_file(data(0) + "/postgresql.auto.conf"), settings);
+  EXPECT_FALSE(fs::exists(data(0) + "/standby.signal"));
+  EXPECT_EQ(sql(1, "SELECT count(*) FROM pg_replication_slots"), "0");
+
+  const Output output = rejoin(0);
+  ASSERT_TRUE(ends(output, 0, "running pg_rewind"));
+  EXPECT_EQ(output.out.find("pg_basebackup"), std::string::npos) << output.out;
+  expect_follows(0, "new");
+  EXPECT_EQ(sql(0, "SELECT current_setting('work_mem') || current_setting('wal_keep_size')"),
+            "7MB0");
+  EXPECT_EQ(sql(1, "SELECT application_name FROM pg_stat_replication"), "n0");
+  EXPECT_TRUE(kept().empty());
+  // A standby that still points to the old primary needs no copy.
+  ASSERT_TRUE(ends(rejoin(2), 0, "method: no copy"));
+  expect_follows(2, "new");
+}
+
+TEST_F(RejoinTest, before_start_rewinds_a_crashed_primary_and_keeps_its_rows) {
+  allow_rewind();
+  fail_over();
+  ASSERT_TRUE(ends(rejoin(0, {"--before-start"}), 0, "running pg_rewind"));
+  EXPECT_FALSE(cluster_.answers(0));
+  EXPECT_TRUE(ends(rejoin(0, {"--before-start"}), 0, "this server is a standby"));
+  cluster_.start(0);
+  expect_follows(0, "new");
+  expect_kept_row();
+  // The new primary starts whether or not another server answers.
+  cluster_.stop(1);
+  EXPECT_TRUE(ends(rejoin(1, {"--before-start"}), 0, "is the current primary"));
+  cluster_.stop(0);
+  EXPECT_TRUE(ends(rejoin(1, {"--before-start", "--wait", "0"}), 0, "no other server answers"));
+  EXPECT_FALSE(fs::exists(data(1) + "/standby.signal"));
+}
+
+TEST_F(RejoinTest, finishes_a_copy_that_was_killed) {
+  fail_over();
+  // pg_basebackup waits for a checkpoint, so it cannot finish while the checkpointer is stopped.
+  const pid_t checkpointer =
+      std::stoi(sql(1, "SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"));
+  ::kill(checkpointer, SIGSTOP);
+  SpawnOptions first = command(0);
+  first.output = cluster_.socket_folder() + "/first";
+  ChildProcess running(first);
+  expect_soon("the copy begins", [&] { return fs::exists(data(0) + "/pgweir_rejoin/new"); });
+  EXPECT_TRUE(ends(rejoin(0), 2, "another pgweir rejoin is running"));
+  running.kill_and_reap();
+  ::kill(checkpointer, SIGCONT);
+  EXPECT_NE(pg_ctl(data(0), {"start", "-l", first.output}).code, 0);
+
+  ASSERT_TRUE(ends(rejoin(0), 0, "an earlier run was interrupted"));
+  expect_follows(0, "new");
+  EXPECT_EQ(sql(1, "SELECT count(*) FROM pg_replication_slots"), "1");
+  expect_kept_row();
+}
+
+TEST_F(RejoinTest, a_standby_that_was_promoted_by_mistake_rejoins_only_when_told) {
+  cluster_.promote(1);
+  sql(1, "INSERT INTO events VALUES ('lost')");
+  sql(0, "INSERT INTO events VALUES ('real')");
+  EXPECT_TRUE(ends(rejoin(0), 2, "may have been promoted by mistake"));
+  EXPECT_TRUE(ends(rejoin(1), 2, "--primary " + address(0)));
+  ASSERT_TRUE(ends(rejoin(1, {"--primary", address(0)}), 0, "streams from " + address(0)));
+  expect_follows(1, "real");
+  expect_kept_row();
+}
+
+} // namespace
+} // namespace weir::test
