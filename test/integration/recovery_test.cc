@@ -43,10 +43,18 @@ protected:
     for (const char* name : {"/pcp.conf", "/pcppass"}) give_to_server_user(weir_->folder() + name);
   }
 
-  static void install(const std::string& sample, const std::string& path, bool rewind = false) {
+  // A copy that the servers' user may run.
+  std::string weir_binary() const {
+    const std::string copy = cluster_.socket_folder() + "/pgweir";
+    fs::copy_file(program_under_test(), copy, fs::copy_options::skip_existing);
+    return copy;
+  }
+  void install(const std::string& sample, const std::string& path, bool rewind = false) const {
     std::string text = read_file(test::source_dir() + "/etc/" + sample);
     const std::string setting = "\nrewind=no\n";
     if (rewind) text.replace(text.find(setting), setting.size(), "\nrewind=yes\n");
+    const std::string program = "\npgweir=pgweir";
+    text.replace(text.find(program), program.size(), "\npgweir=" + weir_binary());
     write_file(path, text);
     ::chmod(path.c_str(), 0755);
     give_to_server_user(path);
@@ -204,7 +212,8 @@ TEST_F(RecoveryTest, what_only_a_former_primary_had_is_kept) {
   ASSERT_EQ(replaced(0).size(), 1U);
   SpawnOptions single;
   single.argv = {"/bin/sh", "-c",
-                 "echo 'SELECT count(*) FROM diverged' | " + postgres_bin() +
+                 "rm " + replaced(0)[0] +
+                     "/standby.signal; echo 'SELECT count(*) FROM diverged' | " + postgres_bin() +
                      "/postgres --single -D " + replaced(0)[0] + " app"};
   EXPECT_NE(run(single).out.find("count = \"5000\""), std::string::npos);
   // Once more it is refused: it is in use.
@@ -217,8 +226,8 @@ TEST_F(RecoveryTest, a_former_primary_is_rewound_if_that_is_wanted) {
   change_primary(true);
   const Answer answer = recover(0);
   ASSERT_TRUE(answer.ok()) << answer.text() << cluster_.log(1);
-  EXPECT_NE(cluster_.log(1).find("node 0: was a primary: pg_rewind"), std::string::npos);
-  EXPECT_EQ(cluster_.log(1).find("is copied"), std::string::npos) << cluster_.log(1);
+  EXPECT_NE(cluster_.log(1).find("running pg_rewind"), std::string::npos);
+  EXPECT_EQ(cluster_.log(1).find("pg_basebackup"), std::string::npos) << cluster_.log(1);
   expect_recovered_from_new_primary();
   EXPECT_TRUE(replaced(0).empty());
 }

@@ -1,8 +1,7 @@
 #!/bin/sh
-# The scripts for online recovery replace data directories: given anything else they must refuse, and whatever happens they delete nothing.
+# The scripts for online recovery check their arguments, and pass them to `pgweir rejoin`.
 #
-# They run here with a PATH that has nothing but tools that only read, and stand-ins for the others that write down that they were called. So
-# even a script that has lost its checks can do no harm.
+# They run here with a PATH that has only tools that read, and stand-ins for pgweir and ssh that record their calls.
 set -eu
 export LC_ALL=C
 etc=$(cd "$(dirname "$0")/../../etc" && pwd)
@@ -12,50 +11,21 @@ trap 'rm -r "$folder"' EXIT
 mkdir "$folder/tools"
 cp "$etc/recovery_1st_stage.sample" "$etc/pgpool_remote_start.sample" "$folder"
 
-for tool in awk cat date df dirname flock head hostname id ls readlink sed; do ln -s "$(command -v $tool)" "$folder/tools/$tool"; done
-stand_in() { { echo '#!/bin/sh'; echo "echo \"\${0##*/} \$*\" >>'$folder/called'"; cat; } >"$folder/tools/$1" && chmod 755 "$folder/tools/$1"; }
-for tool in chmod chown cp dd find install ln mkdir mv pg_ctl pg_ctlcluster pg_lsclusters pg_rewind pkill postgres rm rmdir rsync ssh tar tee truncate unlink; do
-  echo 'exit 1' | stand_in $tool
+for tool in hostname id; do ln -s "$(command -v $tool)" "$folder/tools/$tool"; done
+for tool in pgweir ssh; do
+  printf '%s\n' '#!/bin/sh' "echo \"$tool \$*\" >>'$folder/called'" >"$folder/tools/$tool"
+  chmod 755 "$folder/tools/$tool"
 done
-# A primary of cluster 42, and what pg_controldata says of folders.
-stand_in psql <<'END'
-case "$*" in *pg_control_system*) echo "${CLUSTER-42}"; exit ;; *pg_database_size*) echo "${SIZE-1}"; exit ;; esac
-case $(/bin/cat) in *pg_backend_pid*) echo "${PRIMARY_SERVER-1}" ;; esac
-END
-stand_in pg_controldata <<'END'
-echo "Database system identifier:  $(/bin/cat "$1/id")"
-echo "Database cluster state:      $(/bin/cat "$1/state")"
-END
-stand_in pg_basebackup <<'END'
-while [ "$1" != -D ]; do shift; done
-[ -z "${COPY_FAILS-}" ] && /bin/mkdir "$2" && echo 0 >"$2/PG_VERSION" && echo copied >"$2/rows"
-END
-
-server() { # NAME CLUSTER
-  mkdir "$folder/$1"
-  echo 0 >"$folder/$1/PG_VERSION" && echo "$2" >"$folder/$1/id" && echo 'in archive recovery' >"$folder/$1/state" && echo mine >"$folder/$1/rows"
-}
-mkdir "$folder/primary" "$folder/home"
-echo letters >"$folder/home/letters"
-server standby 42
-server foreign 43
-server running 42
-ln -s standby "$folder/link"
+mkdir "$folder/home" "$folder/standby"
 
 as=''
 if [ "$(id -u)" = 0 ]; then
   as='/usr/bin/setpriv --reuid=65534 --regid=65534 --clear-groups'
   chown -Rh 65534:65534 "$folder"
 fi
-# Its server: what works in the folder.
-(cd "$folder/running" && exec $as sleep 600) &
-sleeper=$!
-trap 'kill $sleeper; rm -r "$folder"' EXIT
-printf '%s\n' "$sleeper" "$folder/running" 0 5433 >"$folder/running/postmaster.pid"
 
 failures=0
 wrong() { echo "FAILED: $*"; failures=$((failures + 1)); }
-tree() { (cd "$folder" && find home standby foreign running primary link -exec ls -ld --time-style=full-iso {} + && cat home/* standby/* foreign/* running/*); }
 try() { # SCRIPT ARGUMENTS...
   script=$1
   shift
@@ -66,11 +36,9 @@ try() { # SCRIPT ARGUMENTS...
 refuses() { # MESSAGE SCRIPT ARGUMENTS...
   message=$1
   shift
-  before=$(tree)
   ! try "$@" || wrong "not refused: $*"
   grep -qF -- "$message" "$folder/output" || wrong "$* says $(cat "$folder/output"), not $message"
-  ! grep -vE '^(psql|pg_controldata) ' "$folder/called" 2>/dev/null || wrong "$* ran that"
-  [ "$(tree)" = "$before" ] || wrong "$* has changed something"
+  [ ! -e "$folder/called" ] || wrong "$* ran $(cat "$folder/called")"
 }
 stage() { # MESSAGE DIRECTORY [HOST [NODE [PORT]]]
   refuses "$1" recovery_1st_stage "$folder/primary" "${3-localhost}" "$2" 5432 "${4-1}" "${5-5433}" localhost
@@ -90,19 +58,7 @@ for host in '' -oProxyCommand=x 'a b' "a'b" 'a;b' 'a$b'; do
 done
 stage 'is no id of a node' "$folder/standby" localhost ''
 stage 'is no port' "$folder/standby" localhost 1 '5433 x'
-stage 'is not empty and holds no server' "$folder/home"
-stage 'is a link' "$folder/link"
-stage 'belongs to another cluster' "$folder/foreign"
-stage 'is another node' "$folder/running" localhost 2 5434
-PRIMARY_SERVER=$sleeper
-export PRIMARY_SERVER
-stage "is the primary's own" "$folder/running"
-unset PRIMARY_SERVER
-CLUSTER=''
-export CLUSTER
-stage 'is no primary' "$folder/standby"
-unset CLUSTER
-for path in '' / . standby "$folder/stand by" "$folder/home"; do refuses "$path" pgpool_remote_start localhost "$path"; done
+for path in '' / . standby "$folder/stand by"; do refuses "$path" pgpool_remote_start localhost "$path"; done
 if [ -n "$as" ]; then
   was=$as as=''
   stage 'must not run as root' "$folder/standby"
@@ -110,27 +66,23 @@ if [ -n "$as" ]; then
   as=$was
 fi
 
-# A copy that fails leaves all as it was; one that succeeds keeps what was there.
-arguments="$folder/primary localhost $folder/standby 5432 1 5433 localhost"
-before=$(tree)
-SIZE=999999999999999
-export SIZE
-# shellcheck disable=SC2086 # words
-! try recovery_1st_stage $arguments || wrong 'there was room'
-grep -q 'there is no room' "$folder/output" || wrong "no room: $(cat "$folder/output")"
-unset SIZE
-COPY_FAILS=1
-export COPY_FAILS
-# shellcheck disable=SC2086
-! try recovery_1st_stage $arguments || wrong 'the copy has not failed'
-grep -q 'is as it was' "$folder/output" || wrong "a copy that fails: $(cat "$folder/output")"
-[ "$(tree)" = "$before" ] || wrong 'a copy that fails has changed something'
-unset COPY_FAILS
-ln -sf "$(command -v mv)" "$folder/tools/mv"
-# shellcheck disable=SC2086
-try recovery_1st_stage $arguments || wrong "the copy fails: $(cat "$folder/output")"
-[ "$(cat "$folder/standby/rows")" = copied ] || wrong 'it is no copy'
-[ "$(cat "$folder"/standby.replaced.*/rows)" = mine ] || wrong 'what was there is lost'
+calls() { # TEXT SCRIPT ARGUMENTS...
+  text=$1
+  shift
+  try "$@" || wrong "$* fails: $(cat "$folder/output")"
+  grep -qF -- "$text" "$folder/called" || wrong "$* runs $(cat "$folder/called"), not $text"
+}
+set -- "$folder/primary" localhost "$folder/standby" 5432 1 5433 localhost
+rejoin="pgweir rejoin --no-start --unit-optional -D $folder/standby --node 1 --port 5433 --primary [localhost]:5432"
+calls "$rejoin --full-copy --keep always" recovery_1st_stage "$@"
+sed 's/^rewind=no$/rewind=yes/' "$folder/recovery_1st_stage.sample" >"$folder/rewinding.sample"
+calls "$rejoin --keep never" rewinding "$@"
+touch "$folder/standby/standby.signal"
+calls "$rejoin --full-copy --keep always" rewinding "$@"
+calls "pgweir rejoin --start-only --unit-optional -D $folder/standby" pgpool_remote_start localhost "$folder/standby"
+calls 'ssh -T -o BatchMode=yes postgres@db1' recovery_1st_stage "$folder/primary" db1 "$folder/standby" 5432 1 5433 db0
+rm "$folder/tools/pgweir"
+stage 'pgweir is not installed' "$folder/standby"
 
 echo "$failures failures"
 [ "$failures" = 0 ]
