@@ -76,7 +76,7 @@ set -- "$folder/primary" localhost "$folder/standby" 5432 1 5433 localhost
 rejoin="pgweir rejoin --no-start --unit-optional -D $folder/standby --node 1 --port 5433 --primary [localhost]:5432"
 calls "$rejoin --full-copy --keep always" recovery_1st_stage "$@"
 sed 's/^rewind=no$/rewind=yes/' "$folder/recovery_1st_stage.sample" >"$folder/rewinding.sample"
-calls "$rejoin --keep never" rewinding "$@"
+calls "$rejoin --keep auto" rewinding "$@"
 touch "$folder/standby/standby.signal"
 calls "$rejoin --full-copy --keep always" rewinding "$@"
 calls "pgweir rejoin --start-only --unit-optional -D $folder/standby" pgpool_remote_start localhost "$folder/standby"
