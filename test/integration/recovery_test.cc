@@ -229,7 +229,7 @@ TEST_F(RecoveryTest, a_former_primary_is_rewound_if_that_is_wanted) {
   EXPECT_NE(cluster_.log(1).find("running pg_rewind"), std::string::npos);
   EXPECT_EQ(cluster_.log(1).find("pg_basebackup"), std::string::npos) << cluster_.log(1);
   expect_recovered_from_new_primary();
-  EXPECT_TRUE(replaced(0).empty());
+  EXPECT_EQ(replaced(0).size(), 1U) << "it had rows of its own";
 }
 
 TEST_F(RecoveryTest, scripts_run_here_and_fail_and_run_again) {
