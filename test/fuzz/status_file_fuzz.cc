@@ -17,6 +17,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     for (const int id : read(text, backends)) WEIR_CHECK(id >= 0 && id < 3);
   }
   may_describe(text, backends);
+  WEIR_CHECK(drain_stamps_in(text, backends).size() <= backends.size());
   const std::string again = history_text(last_primary_in(text), pause_stamp_in(text));
   WEIR_CHECK(pause_stamp_in(again) == pause_stamp_in(text));
   WEIR_CHECK(last_primary_in(again).has_value() == last_primary_in(text).has_value());
