@@ -44,6 +44,8 @@ public:
 
   // Makes changes of `nodes` take effect, stores them, and runs the scripts for them.
   void publish();
+  // Runs the command that promotes `target` in place of `primary`, if one is set.
+  void run_promote_script(int primary, int target, NodeCommands::Ended ended);
   // Starts a health check of one node, or of all.
   void check(int node);
   void check_all();
@@ -66,9 +68,13 @@ public:
   PromotionGuard guard;
   RightsReporter rights;
   NodeChange last_primary_loss; // the scripts' arguments at that moment
+  int switched_from = -1; // the old primary of a switchover, whose fence is not a lost standby
 
 private:
+  void report_total_loss();
+
   NodeEvents events_;
+  bool loss_unreported_ = false; // the primary is lost, and no command has been run for that
   int last_primary_ = -1;
 };
 

@@ -12,7 +12,7 @@
 namespace weir::cluster {
 namespace {
 
-constexpr std::size_t kMostWaiting = 64;
+constexpr std::size_t kMostWaiting = 2 * std::size_t{shmem::kMaxNodes};
 
 Error failed(std::string message) {
   return make_error(sqlstate::kInternalError, std::move(message));
@@ -46,9 +46,7 @@ std::vector<command::Placeholder> node_placeholders(const config::Config& config
                ? &config.backends[static_cast<std::size_t>(id)]
                : nullptr;
   };
-  const auto id_of = [&](int id) {
-    return backend(id) != nullptr ? std::to_string(id) : std::string();
-  };
+  const auto id_of = [&](int id) { return std::to_string(backend(id) != nullptr ? id : -1); };
   const auto host = [&](int id) {
     return backend(id) != nullptr ? backend(id)->hostname : std::string();
   };
@@ -79,7 +77,7 @@ void NodeCommands::run(NodeEvent event, const NodeChange& change, const config::
   if (configured.line.empty()) return later({});
   const std::string title = fmt::format("{} for node {}", configured.name, change.node);
   // A follow command stops the standby on purpose, and may have created a slot that this one drops.
-  const Kind& follow = kinds_.at(static_cast<std::size_t>(NodeEvent::Follow));
+  const Kind& follow = of(NodeEvent::Follow);
   if (event == NodeEvent::StandbyLost && follow.command->running() && follow.node == change.node) {
     log::info("{} is not run, because follow_primary_command is running for that node", title);
     return later({});
@@ -89,7 +87,7 @@ void NodeCommands::run(NodeEvent event, const NodeChange& change, const config::
     log::error("{} is not run: {}", title, line.error().message);
     return later(fail(failed(line.error().message)));
   }
-  Kind& kind = kinds_.at(static_cast<std::size_t>(event));
+  Kind& kind = of(event);
   if (kind.waiting.size() >= kMostWaiting) {
     log::error("{} is not run: {} others wait already", title, kMostWaiting);
     return later(fail(failed("too many others wait")));
@@ -104,6 +102,9 @@ void NodeCommands::run(NodeEvent event, const NodeChange& change, const config::
 
 void NodeCommands::next(Kind& kind) {
   if (kind.waiting.empty() || kind.command->running()) return;
+  // The new primary can be writable before the command that promotes it has ended.
+  const bool promotes = of(NodeEvent::PrimaryLost).command->running();
+  if (promotes && &kind == &of(NodeEvent::Follow)) return;
   Run run = std::move(kind.waiting.front());
   kind.waiting.pop_front();
   kind.node = run.node;
@@ -119,6 +120,7 @@ void NodeCommands::next(Kind& kind) {
                       // on the stack.
                       loop_.defer([this, &kind, ended, problem = outcome.problem] {
                         next(kind);
+                        next(of(NodeEvent::Follow));
                         if (ended)
                           ended(problem.empty() ? Status{} : fail(failed("it " + problem)));
                       });

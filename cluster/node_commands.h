@@ -60,6 +60,7 @@ private:
     std::deque<Run> waiting;
     int node = -1; // of the command that was started last
   };
+  Kind& of(NodeEvent event) { return kinds_.at(static_cast<std::size_t>(event)); }
   void next(Kind& kind);
 
   EventLoop& loop_;

@@ -70,7 +70,7 @@ void NodeRequests::change_primary(const shmem::NodeRequest& request, const Answe
 
 // Detaching the primary is a switchover to the best standby.
 void NodeRequests::detach_primary(shmem::NodeRequest request, const Answer& answer) {
-  if (!cluster_.config().auto_promote)
+  if (!cluster_.config().auto_promote && !cluster_.has_script(NodeEvent::PrimaryLost))
     return refuse_request(request, answer,
                           "it is the primary, and auto_promote is off: name the node that shall "
                           "take its place (pcp_promote_node -s, SWITCHOVER TO)");

@@ -274,19 +274,26 @@ void PrimaryChange::promote() {
   const int target = state_.target.number();
   const bool failover = state_.kind == ChangeKind::Failover;
   if (failover && state_.outage.command_ran) {
-    const NodeChange& loss = cluster_.last_primary_loss;
-    const NodeChange change{lost, target, loss.node == lost ? loss.old_main : lost, lost};
-    return cluster_.scripts.run(
-        NodeEvent::PrimaryLost, change, cluster_.config(), [end = task_end()](const Status& ended) {
-          if (!ended)
-            log::warning("the command for the loss of the primary has failed: {}",
-                         ended.error().one_line());
-          end(ended ? TaskState::Done : TaskState::Uncertain, {});
-        });
+    return cluster_.run_promote_script(lost, target, [end = task_end()](const Status& ended) {
+      if (!ended)
+        log::warning("the command for the loss of the primary has failed: {}",
+                     ended.error().one_line());
+      end(ended ? TaskState::Done : TaskState::Uncertain, {});
+    });
   }
   if (state_.kind == ChangeKind::Promotion)
     log::warning("trying to promote node {} in place of node {}, as asked by {}", target, lost,
                  command_.request.asked_by.view());
+  if (state_.kind != ChangeKind::Switchover) return promote_by_sql();
+  // The command may promote the target, or only send an alert. A writable target is left alone.
+  cluster_.switched_from = lost;
+  cluster_.run_promote_script(lost, target, [this, number = task_number_](const Status&) {
+    if (number == task_number_) promote_by_sql();
+  });
+}
+
+void PrimaryChange::promote_by_sql() {
+  const int target = state_.target.number();
   promotion_ = std::make_unique<Promotion>(
       cluster_.host.loop, cluster_.address(target).login, limits().promotion,
       [this, target, end = task_end()](const Status& ended) {

@@ -51,6 +51,7 @@ private:
   void check();
   void agree();
   void promote();
+  void promote_by_sql();
   void answer(bool target_fenced);
   void finish_switchover();
 

@@ -54,7 +54,7 @@ TEST_F(StaleStandbyTest, no_failover_command_runs_for_a_node_that_its_follow_com
   start({{"auto_promote", "on"},
          {"backend_promote_priority2", "0"},
          {"standby_failover_command", "'echo lost %d'"},
-         {"follow_primary_command", "'sleep 600'"}});
+         {"follow_primary_command", "'[ %d = 0 ] || sleep 600'"}});
   cluster_.kill_hard(0);
   ASSERT_TRUE(expect_logged("follow_primary_command for node 2: runs"));
   cluster_.stop(2);

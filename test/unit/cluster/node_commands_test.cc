@@ -48,7 +48,7 @@ TEST(NodeCommand, HasTheLettersOfPgpool) {
   EXPECT_EQ(command::expand(all, node_placeholders(config, {1, 2, 0, 0})).value(),
             "1 db1 5433 '/data one' | 2 db2 5434 /data | 0 | 0 db0 5432 | %");
   EXPECT_EQ(command::expand(all, node_placeholders(config, {0, -1, 0, 0})).value(),
-            R"(0 db0 5432 /data | "" "" "" "" | 0 | 0 db0 5432 | %)");
+            R"(0 db0 5432 /data | -1 "" "" "" | 0 | 0 db0 5432 | %)");
 }
 
 class NodeCommandsTest : public testing::Test {
