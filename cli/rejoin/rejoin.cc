@@ -49,6 +49,7 @@ private:
   Status inspect();
   Status read_servers();
   Verdict survey();
+  Verdict survey_until_settled();
   void print_peers() const;
   bool already_streams(const Peer& primary) const;
   Status join(const Peer& peer);
@@ -96,7 +97,6 @@ Status Rejoin::start_only() {
 }
 
 Status Rejoin::before_start() {
-  using Kind = Verdict::Kind;
   const auto unchanged = [](const std::string& reason) {
     say("{}; the server may start", reason);
     return Status{};
@@ -110,26 +110,12 @@ Status Rejoin::before_start() {
   }
   if (server_.pid() != 0) return unchanged("this server is already running");
   WEIR_TRY(prepare());
-  Verdict verdict{Kind::NoAnswer, 0, refusal("the other servers are unknown").value()};
-  const Monotonic limit = monotonic_now() + std::chrono::seconds(options_.wait_seconds);
-  while (!listed_.empty() || !options_.primary.empty()) {
-    verdict = survey();
-    // A server that is still starting may turn out to be the new primary.
-    const bool incomplete = verdict.kind != Kind::Follow &&
-                            std::ranges::count(peers_, Peer::State::Starting, &Peer::state) > 0;
-    const auto is_later = [this](const Peer& peer) {
-      return descends_from(peer.history, facts_.history);
-    };
-    const bool awaits_primary =
-        verdict.kind == Kind::Refuse && std::ranges::any_of(peers_, is_later);
-    const bool may_change = verdict.kind == Kind::NoAnswer || incomplete || awaits_primary;
-    if (!may_change || monotonic_now() >= limit) break;
-    std::this_thread::sleep_for(Milliseconds(500));
-  }
+  const Verdict verdict = survey_until_settled();
   print_peers();
-  if (verdict.kind == Kind::Follow) return join(peers_[verdict.primary]);
-  const bool safe = facts_.role == LocalFacts::Role::Standby ||
-                    (facts_.role == LocalFacts::Role::Primary && verdict.kind != Kind::Refuse);
+  if (verdict.kind == Verdict::Kind::Follow) return join(peers_[verdict.primary]);
+  const bool safe =
+      facts_.role == LocalFacts::Role::Standby ||
+      (facts_.role == LocalFacts::Role::Primary && verdict.kind != Verdict::Kind::Refuse);
   if (!safe) return fail(verdict.why);
   if (!options_.dry_run) workspace_.remove();
   return unchanged(verdict.why.message);
@@ -217,6 +203,27 @@ Verdict Rejoin::survey() {
   if (!options_.primary.empty()) chosen = parse_address(options_.primary, listed_);
   peers_ = survey_peers(login_, listed_, chosen, server_);
   return choose_primary(facts_, peers_);
+}
+
+// Repeats the survey, for at most --wait seconds, while its verdict may still change.
+Verdict Rejoin::survey_until_settled() {
+  Verdict verdict{Verdict::Kind::NoAnswer, 0, refusal("the other servers are unknown").value()};
+  const Monotonic limit = monotonic_now() + std::chrono::seconds(options_.wait_seconds);
+  while (!listed_.empty() || !options_.primary.empty()) {
+    verdict = survey();
+    // A server that is still starting may turn out to be the new primary.
+    const bool incomplete = verdict.kind != Verdict::Kind::Follow &&
+                            std::ranges::count(peers_, Peer::State::Starting, &Peer::state) > 0;
+    const auto is_later = [this](const Peer& peer) {
+      return descends_from(peer.history, facts_.history);
+    };
+    const bool awaits_primary =
+        verdict.kind == Verdict::Kind::Refuse && std::ranges::any_of(peers_, is_later);
+    const bool may_change = verdict.kind == Verdict::Kind::NoAnswer || incomplete || awaits_primary;
+    if (!may_change || monotonic_now() >= limit) break;
+    std::this_thread::sleep_for(Milliseconds(500));
+  }
+  return verdict;
 }
 
 void Rejoin::print_peers() const {

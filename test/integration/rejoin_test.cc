@@ -98,7 +98,7 @@ protected:
                           options);
   }
   Output rejoin(int node, const Words& options = {}) const {
-    const Output output = run(command(node, options));
+    Output output = run(command(node, options));
     EXPECT_EQ(output.out.find("s3cret"), std::string::npos);
     return output;
   }
