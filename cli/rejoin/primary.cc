@@ -80,6 +80,11 @@ Status Primary::checkpoint_after_promotion() const {
   return {};
 }
 
+// A commit needs no privilege. It must not wait for the synchronous standby that is being rebuilt.
+Status Primary::advance_wal() const {
+  return server_->run("BEGIN; SET LOCAL synchronous_commit = local; SELECT txid_current(); COMMIT");
+}
+
 std::uint64_t Primary::data_size() const {
   return number_in(server_
                        ->value("SELECT sum(pg_database_size(oid)) FROM pg_database "

@@ -28,6 +28,8 @@ public:
   std::string rewind_obstacle() const;
   // Before version 16, pg_rewind sees a promotion only after the next checkpoint.
   Status checkpoint_after_promotion() const;
+  // Writes a WAL record, which the primary flushes and streams with all that precede it.
+  Status advance_wal() const;
   std::uint64_t data_size() const;
   // The locations of the tablespaces outside the data directory, by OID.
   Result<Settings> tablespaces() const;

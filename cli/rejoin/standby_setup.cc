@@ -134,6 +134,12 @@ Status StandbySetup::convert() {
     }
   }
   WEIR_TRY(primary_.refresh());
+  // A rewound server accepts connections once it has replayed up to the primary's insert position.
+  // An idle primary would send that WAL only with the background writer's next record.
+  if (plan.method == Method::Rewind) {
+    if (const Status advanced = primary_.advance_wal(); !advanced)
+      say("warning: could not write WAL on the primary: {}", advanced.error().message);
+  }
   raise_limits();
   workspace_.remove();
   return {};

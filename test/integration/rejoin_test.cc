@@ -182,10 +182,19 @@ TEST_F(RejoinTest, rewinds_a_running_primary_after_a_switchover) {
 TEST_F(RejoinTest, before_start_rewinds_a_crashed_primary_and_keeps_its_rows) {
   allow_rewind();
   fail_over();
+  // The new primary is idle at the start of a WAL segment, and lacks its synchronous standby.
+  sql(1, "ALTER SYSTEM SET synchronous_standby_names = 'n0'");
+  sql(1, "SELECT pg_reload_conf()");
+  sql(1, "CHECKPOINT");
+  const pid_t writer = std::stoi(
+      sql(1, "SELECT pid FROM pg_stat_activity WHERE backend_type = 'background writer'"));
+  ::kill(writer, SIGSTOP);
+  sql(1, "SELECT pg_switch_wal()");
   ASSERT_TRUE(ends(rejoin(0, {"--before-start"}), 0, "running pg_rewind"));
   EXPECT_FALSE(cluster_.answers(0));
   EXPECT_TRUE(ends(rejoin(0, {"--before-start"}), 0, "this server is a standby"));
   cluster_.start(0);
+  ::kill(writer, SIGCONT);
   expect_follows(0, "new");
   expect_kept_row();
   // The new primary starts whether or not another server answers.
