@@ -7,6 +7,7 @@
 #include <tuple>
 #include <utility>
 
+#include "cluster/discovery_plan.h"
 #include "cluster/next_view.h"
 #include "common/base/log.h"
 
@@ -40,6 +41,7 @@ bool NodeTableWriter::update(const config::Config& config) {
   for (std::size_t id = 0; id < seen.size() && id < shmem::kMaxNodes; ++id) {
     mapping_.observations().read(static_cast<int>(id), seen[id]);
     if (!is_about(seen[id], config.backends[id].hostname, config.backends[id].port)) seen[id] = {};
+    if (config.backends[id].discovered) seen[id] = screen_discovered(seen[id], expected_system_);
     if (agreed_) seen[id] = as_agreed(seen[id], (*agreed_)[id].down);
   }
   const Clustering clustering = clustering_of(config);

@@ -48,6 +48,8 @@ public:
   // Of several pgweirs: what health sees counts only as far as the others agree. See
   // agreed_nodes.h.
   void agree_on(const std::optional<AgreedNodes>& agreed) { agreed_ = agreed; }
+  // A discovered node is used only if it has this system identifier.
+  void expect_system(std::uint64_t system) { expected_system_ = system; }
   // What health has seen of each node of view().
   std::vector<shmem::Observation> observations() const;
   const shmem::NodeView& view() const { return view_; }
@@ -72,6 +74,7 @@ private:
   shmem::NodeView view_;
   bool admin_changed_ = false;
   Timeline newest_;
+  std::uint64_t expected_system_ = 0;
   Incumbent incumbent_{.awaits_checks = true};
   std::string incumbent_server_; // host:port, because a reload can renumber the nodes
   std::string first_server_;     // the same for Incumbent::first

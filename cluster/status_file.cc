@@ -230,6 +230,19 @@ bool may_describe(std::string_view text, const std::vector<config::BackendConfig
   return false;
 }
 
+bool replace_file(const std::string& path, std::string_view text) {
+  const std::string draft = path + ".new";
+  const UniqueFd fd(
+      ::open(draft.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644));
+  if (fd.get() < 0 || !write_whole(fd.get(), text) || std::rename(draft.c_str(), path.c_str()) != 0)
+    return false;
+  // Without this a power cut can bring the old file back.
+  const UniqueFd folder(::open(std::filesystem::path(path).parent_path().c_str(),
+                               O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  ::fsync(folder.get());
+  return true;
+}
+
 std::string StatusFile::read() {
   std::ifstream file(path_, std::ios::binary);
   last_.assign(std::istreambuf_iterator<char>(file), {});
@@ -242,18 +255,7 @@ void StatusFile::write(const std::string& text) {
   if (text == last_ || (last_.empty() && !has("down\n") && !has(kOutdated) && !has(kPrimary) &&
                         !has(kPauseLine) && !has(kDrainLine)))
     return;
-  const std::string draft = path_ + ".new";
-  bool written = false;
-  {
-    const UniqueFd fd(
-        ::open(draft.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644));
-    written = fd.get() >= 0 && write_whole(fd.get(), text);
-  }
-  if (written && std::rename(draft.c_str(), path_.c_str()) == 0) {
-    // Without this a power cut can bring the old file back.
-    const UniqueFd folder(::open(std::filesystem::path(path_).parent_path().c_str(),
-                                 O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-    ::fsync(folder.get());
+  if (replace_file(path_, text)) {
     last_ = text;
     failed_ = false;
     return;

@@ -219,6 +219,7 @@ private:
     kept.host = backend.hostname;
     targets.listed = resolver_.addresses(backend.hostname.empty() ? "/tmp" : backend.hostname);
     kept.tls = tls_;
+    kept.discovered = backend.discovered;
     kept.port = static_cast<int>(backend.port);
     if (backend.connect_timeout > 0) kept.connect_timeout = Milliseconds(backend.connect_timeout);
     if (backend.health_check_timeout > 0)

@@ -13,6 +13,7 @@
 #include "common/base/server_identity.h"
 #include "common/base/service_settings.h"
 #include "common/base/unique_fd.h"
+#include "common/security/password_request.h"
 #include "health/judge.h"
 #include "health/node_addresses.h"
 
@@ -144,6 +145,16 @@ void Probe::watch(bool write) {
 
 void Probe::poll() {
   tls_begun_ = tls_begun_ || PQsslInUse(connection_.get()) != 0;
+  const security::NextLoginStep step = security::next_login_step(connection_.get(), target_);
+  if (step == security::NextLoginStep::Wait) return;
+  if (step == security::NextLoginStep::Refuse) {
+    ProbeAnswer refusal;
+    refusal.answer = shmem::Answer::BadCredentials;
+    refusal.text = security::kClearPasswordRefusal;
+    refusal.fresh = true;
+    close();
+    return finish(std::move(refusal));
+  }
   switch (PQconnectPoll(connection_.get())) {
   // it waits for the server's first word
   case PGRES_POLLING_READING: reached_ = true; return watch(false);

@@ -164,13 +164,43 @@ Status Reloader::read_config() {
       config::keep_startup_parameters(running, *loaded_.config), context_.pgweir_id));
 }
 
-Status Reloader::accept() {
-  Result<Accepted> accepted =
-      accept_config(std::make_shared<const config::Config>(
-                        config::keep_startup_parameters(*context_.config, *loaded_.config)),
-                    inputs_, context_.security->password_key, context_.security.get());
-  if (!accepted) return fail(accepted.error());
+// Makes the loaded configuration, with these nodes, the one that the other processes will load.
+Result<Accepted> Reloader::publish(const config::Discovered& discovered) {
+  config::Config next = config::keep_startup_parameters(*context_.config, *loaded_.config);
+  config::Discovered fitted = config::fit_discovered(discovered, next);
+  Result<Accepted> accepted = accept_config(
+      std::make_shared<const config::Config>(config::with_discovered(std::move(next), fitted)),
+      inputs_, context_.security->password_key, context_.security.get());
+  if (!accepted) return accepted;
+  inputs_.set_discovered(config::discovered_text(fitted));
   WEIR_TRY(context_.reloads->publish(inputs_));
+  discovered_ = std::move(fitted);
+  return accepted;
+}
+
+Result<Accepted> Reloader::accept_discovered(const config::Discovered& discovered) {
+  Result<security::Inputs> recorded = context_.reloads->accepted_inputs();
+  if (!recorded) return fail(recorded.error());
+  inputs_ = *std::move(recorded);
+  inputs_.allow_fetching();
+  const Status read = read_config();
+  Result<Accepted> accepted = read ? publish(discovered) : fail(read.error());
+  inputs_ = {};
+  loaded_ = {};
+  return accepted;
+}
+
+Status Reloader::set_discovered(const config::Discovered& discovered) {
+  Result<Accepted> accepted = accept_discovered(discovered);
+  if (!accepted) return fail(accepted.error());
+  apply_(*std::move(accepted));
+  return {};
+}
+
+Status Reloader::accept() {
+  const bool may_be_other_cluster = config::replaces_all_nodes(*context_.config, *loaded_.config);
+  Result<Accepted> accepted = publish(may_be_other_cluster ? config::Discovered{} : discovered_);
+  if (!accepted) return fail(accepted.error());
   log_changes();
   log_load_messages(loaded_, *accepted->security);
   apply_(*std::move(accepted));
@@ -178,7 +208,8 @@ Status Reloader::accept() {
 }
 
 void Reloader::log_changes() const {
-  for (const config::Change& change : config::diff(*context_.config, *loaded_.config)) {
+  const config::Config next = config::with_discovered(*loaded_.config, discovered_);
+  for (const config::Change& change : config::diff(*context_.config, next)) {
     if (change.needs_restart) {
       log::warning("reload: {} stays \"{}\": a change to \"{}\" needs a restart",
                    config::name_in_file(*context_.config, change.name), change.before,

@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 
+#include "cluster/discovery.h"
 #include "common/base/event.h"
 #include "common/base/event_loop.h"
 #include "common/command/command.h"
@@ -33,7 +34,7 @@ Result<Accepted> accept_config(std::shared_ptr<const config::Config> config,
 std::string conf_error_text(const config::ConfError& error);
 void log_load_messages(const config::LoadOutcome& outcome, const security::Settings& settings);
 
-class Reloader {
+class Reloader : public cluster::DiscoveredNodeOwner {
 public:
   static constexpr std::chrono::seconds kChildPatience{5};
 
@@ -49,11 +50,19 @@ public:
   // Returns a notice for the client, or nothing.
   Result<std::string> set(const std::string& name, const std::string& value);
 
+  // Discovered nodes also apply to the accepted files. They survive reloads and SET.
+  const config::Discovered& discovered() const override { return discovered_; }
+  bool accepts_discovered() const override { return !is_loading(); }
+  Status set_discovered(const config::Discovered& discovered) override;
+  // The same without APPLY, for the time before the other processes start.
+  Result<Accepted> accept_discovered(const config::Discovered& discovered);
+
 private:
   // An attempt has begun and has not yet reached the children.
   bool is_loading() const { return state_.begun != state_.ended && !children_deadline_; }
   Status read_config();
   Status accept();
+  Result<Accepted> publish(const config::Discovered& discovered);
   void log_changes() const;
   void apply(const Status& fetched);
   void await_children();
@@ -67,6 +76,7 @@ private:
   bool requested_again_ = false;
   std::vector<Done> waiting_;        // for the next attempt
   config::SettingPairs pending_tls_; // from SET; they apply once they are valid together
+  config::Discovered discovered_;
   // Of the current attempt.
   std::vector<Done> answering_;
   security::Inputs inputs_;

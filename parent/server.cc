@@ -189,6 +189,7 @@ int Server::run() {
   log::set_process_name("main");
   reloader_ = std::make_unique<Reloader>(
       loop_, context_, [this](Accepted accepted) { reloaded(std::move(accepted)); });
+  start_discovery();
   watch_signals();
   cluster_->start(flags_.discard_status);
   supervisor_->start();
@@ -206,6 +207,17 @@ int Server::run() {
   }
   log::info("pgweir has stopped");
   return exit_code_;
+}
+
+// The stored nodes must be part of the configuration before the status file is read.
+void Server::start_discovery() {
+  discovery_ = std::make_unique<cluster::Discovery>(loop_, *reloader_);
+  if (config::discovery_mode(*config_) == config::DiscoveryMode::Off) return;
+  Result<Accepted> accepted = reloader_->accept_discovered(
+      flags_.discard_status ? config::Discovered{} : cluster::read_discovered(*config_));
+  if (!accepted) return log::error("discovery: {}", accepted.error().one_line());
+  adopt(*std::move(accepted));
+  cluster_->nodes().expect_system(reloader_->discovered().system);
 }
 
 void Server::watch_signals() {
@@ -324,6 +336,8 @@ void Server::tick() {
   orphans_.tick();
   cluster_->tick();
   update_cluster();
+  discovery_->tick(*config_, cluster_->nodes().view(), cluster_->nodes().observations(),
+                   credentials_);
   connection_reporter_->look(*config_, cluster_->nodes().view());
   supervisor_->replace_draining();
   supervisor_->watch_beats();
@@ -384,6 +398,7 @@ void Server::reloaded(Accepted accepted) {
   warn_of_few_descriptors(descriptor_limit_, *config_);
   context_.config_generation = mapping_->status().config_generation.fetch_add(1) + 1;
   supervisor_->signal_all(SIGHUP);
+  cluster_->nodes().expect_system(reloader_->discovered().system);
   cluster_->reloaded();
 }
 

@@ -47,6 +47,7 @@ private:
   // `replaced`: the instance that still has the clients' sockets, with -R; otherwise 0.
   Status open_sockets(pid_t replaced);
   void prepare_cluster();
+  void start_discovery();
   void watch_signals();
   void drain();
   void on_pgbouncer_signal(int number);
@@ -91,6 +92,7 @@ private:
   }};
   std::unique_ptr<security::ReloadChannel> reloads_;
   std::unique_ptr<Reloader> reloader_;
+  std::unique_ptr<cluster::Discovery> discovery_;
   std::optional<TokenRenewer> token_renewer_;
   SignalEvent on_chld_, on_term_, on_int_, on_quit_, on_hup_, on_usr1_, on_usr2_;
   FdEvent on_wake_;

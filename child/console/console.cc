@@ -111,6 +111,16 @@ std::vector<std::int32_t> node_limits(const ConsoleServices& services) {
   return limits;
 }
 
+// `by_node` has a row for each node number. A number that discovery has freed gets none.
+admin::Rowset without_freed_nodes(const ConsoleServices& services, admin::Rowset by_node) {
+  if (services.runtime.config().backend_discovery == "off") return by_node;
+  for (std::size_t id = by_node.rows.size(); id-- > 0;) {
+    if (services.cluster.nodes().nodes.at(id).status == shmem::NodeStatus::Unused)
+      by_node.rows.erase(by_node.rows.begin() + static_cast<std::ptrdiff_t>(id));
+  }
+  return by_node;
+}
+
 admin::Rowset pool_rows(const ConsoleServices& services, admin::ShowCommand command,
                         admin::ShowForm form, int load_balance_node, bool administrator) {
   const bool streaming =
@@ -118,14 +128,19 @@ admin::Rowset pool_rows(const ConsoleServices& services, admin::ShowCommand comm
   const auto processes = [&] { return admin::process_facts(*services.runtime.context().mapping); };
   switch (command) {
   case admin::ShowCommand::Nodes:
-    return admin::show_nodes(
-        services.cluster.nodes(), node_facts(services), load_balance_node, streaming,
-        services.runtime.policy().delay_limit().by_time() ? admin::DelayUnit::Time
-                                                          : admin::DelayUnit::Bytes);
+    return without_freed_nodes(
+        services, admin::show_nodes(
+                      services.cluster.nodes(), node_facts(services), load_balance_node, streaming,
+                      services.runtime.policy().delay_limit().by_time() ? admin::DelayUnit::Time
+                                                                        : admin::DelayUnit::Bytes));
   case admin::ShowCommand::BackendStats:
-    return admin::show_backend_stats(services.cluster.nodes(), node_totals(services), streaming);
+    return without_freed_nodes(
+        services,
+        admin::show_backend_stats(services.cluster.nodes(), node_totals(services), streaming));
   case admin::ShowCommand::HealthCheckStats:
-    return admin::show_health_checks(services.cluster.nodes(), check_counts(services), streaming);
+    return without_freed_nodes(
+        services,
+        admin::show_health_checks(services.cluster.nodes(), check_counts(services), streaming));
   case admin::ShowCommand::RouteStats:
     return admin::show_route_stats(services.cluster.nodes(), node_totals(services), reasons(),
                                    streaming);

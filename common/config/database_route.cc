@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "common/config/discovered.h"
 #include "common/config/effective.h"
 #include "common/config/units.h"
 
@@ -31,8 +32,13 @@ std::string DatabaseRoute::catalog_name() const {
 }
 
 bool has_nodes(const Config& config) {
-  return std::ranges::any_of(config.backends,
-                             [](const BackendConfig& node) { return node.port != 0; });
+  // The entries of a pgbouncer.ini keep their own servers until nodes have been discovered.
+  const bool awaits_dns = config.dialect == Dialect::Native &&
+                          !config.backend_discovery_host.empty() &&
+                          discovery_mode(config) == DiscoveryMode::Dns;
+  return awaits_dns || std::ranges::any_of(config.backends, [](const BackendConfig& node) {
+           return node.port != 0;
+         });
 }
 
 std::optional<DatabaseRoute> database_route(const Config& config, std::string_view name) {

@@ -98,7 +98,8 @@ std::int32_t service_connections(const config::Config& config, bool primary) {
   const std::int64_t listeners = config.shared_listen ? config.num_init_children : 0;
   const bool samples_wal =
       config.backend_clustering_mode == "streaming_replication" && config.backends.size() > 1;
-  return static_cast<std::int32_t>(2 + (samples_wal ? 1 : 0) +
+  const bool lists_senders = config.backend_discovery == "replication";
+  return static_cast<std::int32_t>(2 + (samples_wal ? 1 : 0) + (lists_senders ? 1 : 0) +
                                    (primary ? config.max_service_connections + listeners : 0));
 }
 

@@ -7,6 +7,7 @@
 #include "common/base/check.h"
 #include "common/base/service_settings.h"
 #include "common/base/sqlstate.h"
+#include "common/security/password_request.h"
 
 namespace weir {
 namespace {
@@ -96,6 +97,9 @@ void ServerQuery::connect() {
 }
 
 void ServerQuery::connecting() {
+  const security::NextLoginStep step = security::next_login_step(connection_.get(), login_);
+  if (step == security::NextLoginStep::Wait) return;
+  if (step == security::NextLoginStep::Refuse) return failed(security::kClearPasswordRefusal);
   // First, because libpq replaces the socket when it retries with or without TLS.
   read_.release();
   write_.release();

@@ -7,10 +7,19 @@ namespace weir::security {
 ServiceLogin service_login(const config::Config& config, const shmem::NodeView& view, int node,
                            const ServiceCredentials& credentials, ServiceRole role) {
   const shmem::Node& row = view.nodes.at(static_cast<std::size_t>(node));
-  const config::BackendConfig& backend = config.backends.at(static_cast<std::size_t>(node));
-  ServiceLogin login;
-  login.address = std::string(row.address.view());
+  ServiceLogin login = service_login(config, config.backends.at(static_cast<std::size_t>(node)),
+                                     row.address.view(), credentials, role);
   login.port = row.port;
+  return login;
+}
+
+ServiceLogin service_login(const config::Config& config, const config::BackendConfig& backend,
+                           std::string_view address, const ServiceCredentials& credentials,
+                           ServiceRole role) {
+  ServiceLogin login;
+  login.address = address;
+  login.port = static_cast<int>(backend.port);
+  login.discovered = backend.discovered;
   login.host = backend.hostname;
   login.tls = credentials.tls;
   std::string password;

@@ -24,6 +24,10 @@ enum class ServiceRole : std::uint8_t {
 // The user is empty if none is configured. `node` must be in both `config` and `view`.
 ServiceLogin service_login(const config::Config& config, const shmem::NodeView& view, int node,
                            const ServiceCredentials& credentials, ServiceRole role);
+// The same for a server that need not be a node. `address` is numeric or a socket directory.
+ServiceLogin service_login(const config::Config& config, const config::BackendConfig& backend,
+                           std::string_view address, const ServiceCredentials& credentials,
+                           ServiceRole role);
 
 // Streaming replication, with a user that can tell the primary from the standbys.
 bool knows_roles(const config::Config& config);

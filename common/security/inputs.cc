@@ -17,6 +17,7 @@ namespace {
 
 constexpr const char* kPassphraseKey = "passphrase";
 constexpr const char* kConsoleKey = "console";
+constexpr const char* kDiscoveredKey = "discovered";
 
 void put_field(std::string& out, std::string_view field) {
   const std::size_t size = field.size();
@@ -158,6 +159,15 @@ config::SettingPairs Inputs::console_settings() const {
     settings.emplace_back(std::move(name), take_field(rest));
   }
   return settings;
+}
+
+void Inputs::set_discovered(std::string text) {
+  values_.insert_or_assign(kDiscoveredKey, std::move(text));
+}
+
+std::string Inputs::discovered() const {
+  const auto known = values_.find(kDiscoveredKey);
+  return known != values_.end() ? *known->second : "";
 }
 
 } // namespace weir::security

@@ -46,6 +46,9 @@ public:
   // Parameters from SET on the admin console.
   void set_console_settings(const config::SettingPairs& settings);
   config::SettingPairs console_settings() const;
+  // What backend_discovery has found, as config::discovered_text().
+  void set_discovered(std::string text);
+  std::string discovered() const;
 
 private:
   Result<std::string> fetch(const std::string& key,

@@ -40,6 +40,7 @@ struct ServiceLogin {
   std::string host;                    // as configured, for SNI and verify-full
   std::shared_ptr<const LibpqTls> tls; // null: no TLS
   TokenSource tokens{};                // if set, a token replaces `password`
+  bool discovered = false; // the operator has not named this server; see password_request.h
 };
 
 // For PQconnectStart(). It contains secrets. LOGIN.tls must live until the connection is

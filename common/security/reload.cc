@@ -4,6 +4,7 @@
 
 #include "common/base/sqlstate.h"
 #include "common/config/diff.h"
+#include "common/config/discovered.h"
 #include "common/security/load.h"
 #include "common/security/reload_channel.h"
 
@@ -18,7 +19,8 @@ Result<Reloaded> reload(const ReloadChannel& channel, const config::Config& conf
   if (outcome.config == nullptr)
     return fail(make_error(sqlstate::kInternalError, outcome.errors.at(0).message));
   auto next = std::make_shared<const config::Config>(
-      config::keep_startup_parameters(config, *outcome.config));
+      config::with_discovered(config::keep_startup_parameters(config, *outcome.config),
+                              config::parse_discovered(inputs->discovered())));
   auto settings = load(*next, *inputs, security.password_key);
   if (!settings) return fail(settings.error());
   return Reloaded{std::move(next), *std::move(settings)};

@@ -1,1 +1,2 @@
 fuzz_target(status_file weir_cluster)
+fuzz_target(discovered_nodes weir_config)
