@@ -307,6 +307,7 @@ void PrimaryChange::promote_by_sql() {
 void PrimaryChange::answer(bool target_fenced) {
   cluster_.coordinator->end_change();
   promotion_.reset();
+  cluster_.switched_from = -1;
   shmem::NodeOutcome outcome{state_.failure == ChangeFailure::None, {}};
   if (!outcome.accepted) {
     const FailedChange failed{state_, task_error_, open_transactions_,
