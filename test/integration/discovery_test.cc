@@ -45,13 +45,17 @@ void expect_nodes(const Pgweir& weir, const std::string& list,
       << node_list(weir) << " instead of " << list;
 }
 
-void expect_reads_on(const Pgweir& weir, const std::string& server,
-                     const std::string& database = "app") {
+// The functions that name a server run on the primary, so the log says where a read has run.
+void expect_reads_on(Pgweir& weir, const std::string& server) {
   expect_soon("reads on " + server, [&] {
-    return Connection(weir.conninfo("app", database))
-               .exec("SELECT host(inet_server_addr()) || ':' || inet_server_port()")
-               .value() == server;
+    Connection client(weir.conninfo());
+    const int node = weir.node_of(client, "SELECT 1");
+    return contains(" " + node_list(weir) + " ", fmt::format(" {}={} ", node, server));
   });
+}
+
+std::string server_port(const Pgweir& weir, const std::string& database) {
+  return Connection(weir.conninfo("app", database)).value("SELECT inet_server_port()");
 }
 
 void expect_log(const Pgweir& weir, const std::string& text) {
@@ -162,18 +166,21 @@ TEST(DiscoveryTest, entries_of_a_pgbouncer_ini_that_name_the_primary_are_split) 
   };
   restart("");
   expect_log(weir, "set sr_check_user and sr_check_password, or auth_user");
-  expect_reads_on(weir, address(cluster.port(0)), "shop");
+  EXPECT_EQ(server_port(weir, "shop"), std::to_string(cluster.port(0)));
   weir.stop();
 
-  restart("auth_user = weir_check");
+  restart("auth_user = weir_check\nlog_per_node_statement = on");
   Connection early(weir.conninfo("guest", "shop"));
-  expect_soon("reads of a connected client on the standby", [&] {
-    return early.value("SELECT inet_server_port()") == std::to_string(cluster.port(1));
-  });
+  expect_soon("reads of a connected client on the standby",
+              [&] { return weir.node_of(early, "SELECT 1") == 1; });
   EXPECT_EQ(early.value("SELECT current_user || current_database()"), "appapp");
   early.must("INSERT INTO written (v) VALUES ('discovered')");
-  EXPECT_EQ(weir.cell("DATABASES", "name", "shop", "pool_size"), "3");
-  expect_reads_on(weir, address(cluster.port(2)), "reports");
+  const Answer entries = Connection(weir.conninfo("app", "pgbouncer")).exec("SHOW DATABASES");
+  const auto size = std::ranges::find(entries.columns, "pool_size") - entries.columns.begin();
+  EXPECT_TRUE(std::ranges::any_of(entries.rows, [&](const Row& row) {
+    return row[0] == "shop" && row.at(static_cast<std::size_t>(size)) == "3";
+  })) << entries.text();
+  EXPECT_EQ(server_port(weir, "reports"), std::to_string(cluster.port(2)));
 }
 
 TEST(DiscoverySlowTest, only_physical_standbys_become_nodes_and_a_removed_one_disappears) {
