@@ -41,7 +41,7 @@ private:
   NodeUpkeep upkeep_{cluster_};
   FailoverReporter reporter_{cluster_, change_};
   Recovery recovery_;
-  NodeRequests requests_{cluster_, change_, recovery_};
+  NodeRequests requests_{cluster_, change_, followers_, recovery_};
   Timer poll_;
 };
 

@@ -15,23 +15,27 @@ constexpr Monotonic::duration kLongestRepointPause = std::chrono::minutes(5);
 } // namespace
 
 void Followers::repoint(NodeId primary, NodeId replaced, bool requested) {
+  if (cluster_.has_script(NodeEvent::Follow)) return run_script(primary, replaced);
+  if (!requested && (!cluster_.config().auto_promote || cluster_.managed_by_patroni())) return;
   std::vector<int> standbys;
-  std::vector<int> others; // as in Pgpool-II, the command also gets the old primary and down nodes
   for (int id = 0; id < cluster_.view().count; ++id) {
     const shmem::Node& node = cluster_.view().at(id);
     const bool is_standby =
         node.role == shmem::NodeRole::Standby && node.status == shmem::NodeStatus::Up;
-    if (id == primary.number() || node.status == shmem::NodeStatus::Unused) continue;
-    others.push_back(id);
-    if (is_standby) standbys.push_back(id);
+    if (is_standby && id != primary.number()) standbys.push_back(id);
   }
-  if (cluster_.has_script(NodeEvent::Follow)) {
-    ++scripts_running_;
-    cluster_.scripts.follow(primary.number(), replaced.number(), others, cluster_.config(),
-                            [this] { --scripts_running_; });
-  } else if (requested || (cluster_.config().auto_promote && !cluster_.managed_by_patroni())) {
-    start(primary.number(), standbys);
+  start(primary.number(), standbys);
+}
+
+void Followers::run_script(NodeId primary, NodeId replaced) {
+  std::vector<int> others; // as in Pgpool-II, also the old primary and nodes that are down
+  for (int id = 0; id < cluster_.view().count; ++id) {
+    if (id != primary.number() && cluster_.view().at(id).status != shmem::NodeStatus::Unused)
+      others.push_back(id);
   }
+  ++scripts_running_;
+  cluster_.scripts.follow(primary.number(), replaced.number(), others, cluster_.config(),
+                          [this] { --scripts_running_; });
 }
 
 void Followers::start(int primary, const std::vector<int>& standbys) {

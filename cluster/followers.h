@@ -17,6 +17,8 @@ public:
   // `primary` has just replaced `replaced`. After an operator's command (`requested`), standbys are
   // re-pointed even if auto_promote is off.
   void repoint(NodeId primary, NodeId replaced, bool requested);
+  // Runs follow_primary_command, if it is set, for every other node.
+  void run_script(NodeId primary, NodeId replaced);
   bool busy() const { return repointing_ != nullptr || scripts_running_ > 0; }
   // Re-points the standbys that were away during the change. Call it about once a second.
   // `settled`: no change of the primary is running.

@@ -94,6 +94,8 @@ void NodeRequests::choose_primary(const shmem::NodeRequest& request, const Answe
     if (id != request.node && cluster_.view().at(id).role == shmem::NodeRole::Primary)
       cluster_.nodes.fence(id, request.asked_by.view());
   }
+  cluster_.publish();
+  followers_.run_script(NodeId(request.node), change_.state().primary);
   answer({true, {}});
 }
 

@@ -12,8 +12,9 @@ namespace weir::cluster {
 
 class NodeRequests {
 public:
-  NodeRequests(ClusterContext& cluster, PrimaryChange& change, Recovery& recovery)
-      : cluster_(cluster), change_(change), recovery_(recovery) {}
+  NodeRequests(ClusterContext& cluster, PrimaryChange& change, Followers& followers,
+               Recovery& recovery)
+      : cluster_(cluster), change_(change), followers_(followers), recovery_(recovery) {}
 
   // `answer` is called once, at once or when the request has been carried out.
   void run(const shmem::NodeRequest& request, const Answer& answer);
@@ -34,6 +35,7 @@ private:
 
   ClusterContext& cluster_;
   PrimaryChange& change_;
+  Followers& followers_;
   Recovery& recovery_;
   std::vector<Draining> draining_;
 };

@@ -25,7 +25,8 @@ protected:
 };
 
 TEST_F(SecondPrimaryTest, a_standby_that_lacks_commits_is_detached_until_an_operator_chooses_it) {
-  start({{"load_balance_mode", "off"}});
+  start(
+      {{"load_balance_mode", "off"}, {"follow_primary_command", "'echo %d follows %m after %P'"}});
   stop_streaming(1);
   ASSERT_TRUE(insert());
   cluster_.promote(1);
@@ -48,6 +49,7 @@ TEST_F(SecondPrimaryTest, a_standby_that_lacks_commits_is_detached_until_an_oper
   const Output chosen = run_pcp(*weir_, {"pcp_promote_node", "1"});
   EXPECT_EQ(chosen.code, 0) << chosen.out;
   EXPECT_EQ(count(), "0");
+  expect_soon("the follow command", [&] { return weir_->logged("2 follows 1 after 0"); });
 }
 
 TEST_F(SecondPrimaryTest, a_promotion_while_pgweir_is_stopped_replaces_nothing) {
