@@ -1,6 +1,5 @@
 #include "cluster/cluster_context.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "cluster/etcd_coordinator.h"
@@ -43,45 +42,8 @@ void ClusterContext::publish() {
     const int previous = std::exchange(last_primary_, primary);
     if (previous >= 0 && previous != primary) ++host.mapping.status().primary_changes;
   }
-  // PrimaryChange runs the scripts for a change of the primary, provided that it can see roles.
-  const bool sees_roles = security::knows_roles(config());
-  for (const auto& [event, change] : events_.look(view())) {
-    if (event == NodeEvent::PrimaryLost) {
-      last_primary_loss = change;
-      loss_unreported_ = sees_roles;
-    }
-    if (event == NodeEvent::StandbyLost && change.node == switched_from) {
-      switched_from = -1;
-      continue;
-    }
-    const bool of_primary = event == NodeEvent::PrimaryLost || event == NodeEvent::Follow;
-    if (coordinator->leads() && !(of_primary && sees_roles)) scripts.run(event, change, config());
-  }
-  report_total_loss();
-}
-
-// Without a standby no failover begins. Pgpool-II still runs the command, with %m = -1.
-void ClusterContext::report_total_loss() {
-  if (view().primary >= 0) loss_unreported_ = false;
-  const auto is_out = [](const shmem::Node& node) {
-    return node.detached() || node.status == shmem::NodeStatus::Down ||
-           node.status == shmem::NodeStatus::Unused;
-  };
-  const bool may_run = coordinator->leads() && failover_mode() == shmem::FailoverMode::Command;
-  if (loss_unreported_ && may_run &&
-      std::all_of(view().nodes.begin(), view().nodes.begin() + view().count, is_out))
-    run_promote_script(last_primary_loss.node, -1, {});
-}
-
-void ClusterContext::run_promote_script(int primary, int target, NodeCommands::Ended ended) {
-  loss_unreported_ = false;
-  int old_main = last_primary_loss.node == primary ? last_primary_loss.old_main : primary;
-  if (view().primary == primary) { // a switchover: no node has left the service yet
-    old_main = 0;
-    while (old_main < primary && !view().at(old_main).usable()) ++old_main;
-  }
-  scripts.run(NodeEvent::PrimaryLost, {primary, target, old_main, primary}, config(),
-              std::move(ended));
+  script_calls.table_changed(config(), coordinator->leads(),
+                             failover_mode() == shmem::FailoverMode::Command);
 }
 
 void ClusterContext::check(int node) {

@@ -11,6 +11,7 @@
 #include "cluster/promotion_guard.h"
 #include "cluster/repoint.h"
 #include "cluster/rights.h"
+#include "cluster/script_calls.h"
 #include "cluster/stored_state.h"
 #include "common/ledger/ledger.h"
 
@@ -44,8 +45,6 @@ public:
 
   // Makes changes of `nodes` take effect, stores them, and runs the scripts for them.
   void publish();
-  // Runs the command that promotes `target` in place of `primary`, if one is set.
-  void run_promote_script(int primary, int target, NodeCommands::Ended ended);
   // Starts a health check of one node, or of all.
   void check(int node);
   void check_all();
@@ -65,16 +64,11 @@ public:
   StoredState stored;
   const std::unique_ptr<Coordinator> coordinator;
   NodeCommands scripts;
+  ScriptCalls script_calls{scripts, nodes.view()};
   PromotionGuard guard;
   RightsReporter rights;
-  NodeChange last_primary_loss; // the scripts' arguments at that moment
-  int switched_from = -1; // the old primary of a switchover, whose fence is not a lost standby
 
 private:
-  void report_total_loss();
-
-  NodeEvents events_;
-  bool loss_unreported_ = false; // the primary is lost, and no command has been run for that
   int last_primary_ = -1;
 };
 

@@ -270,26 +270,24 @@ void PrimaryChange::agree() {
 }
 
 void PrimaryChange::promote() {
-  const int lost = state_.primary.number();
-  const int target = state_.target.number();
-  const bool failover = state_.kind == ChangeKind::Failover;
-  if (failover && state_.outage.command_ran) {
-    return cluster_.run_promote_script(lost, target, [end = task_end()](const Status& ended) {
-      if (!ended)
-        log::warning("the command for the loss of the primary has failed: {}",
-                     ended.error().one_line());
-      end(ended ? TaskState::Done : TaskState::Uncertain, {});
-    });
+  if (state_.kind == ChangeKind::Failover && state_.outage.command_ran) {
+    return cluster_.script_calls.promote(
+        state_.primary, state_.target, cluster_.config(), [end = task_end()](const Status& ended) {
+          if (!ended)
+            log::warning("the command for the loss of the primary has failed: {}",
+                         ended.error().one_line());
+          end(ended ? TaskState::Done : TaskState::Uncertain, {});
+        });
   }
   if (state_.kind == ChangeKind::Promotion)
-    log::warning("trying to promote node {} in place of node {}, as asked by {}", target, lost,
-                 command_.request.asked_by.view());
+    log::warning("trying to promote node {} in place of node {}, as asked by {}", state_.target,
+                 state_.primary, command_.request.asked_by.view());
   if (state_.kind != ChangeKind::Switchover) return promote_by_sql();
   // The command may promote the target, or only send an alert. A writable target is left alone.
-  cluster_.switched_from = lost;
-  cluster_.run_promote_script(lost, target, [this, number = task_number_](const Status&) {
-    if (number == task_number_) promote_by_sql();
-  });
+  cluster_.script_calls.promote(state_.primary, state_.target, cluster_.config(),
+                                [this, number = task_number_](const Status&) {
+                                  if (number == task_number_) promote_by_sql();
+                                });
 }
 
 void PrimaryChange::promote_by_sql() {
@@ -307,7 +305,7 @@ void PrimaryChange::promote_by_sql() {
 void PrimaryChange::answer(bool target_fenced) {
   cluster_.coordinator->end_change();
   promotion_.reset();
-  cluster_.switched_from = -1;
+  cluster_.script_calls.end_switchover();
   shmem::NodeOutcome outcome{state_.failure == ChangeFailure::None, {}};
   if (!outcome.accepted) {
     const FailedChange failed{state_, task_error_, open_transactions_,
