@@ -120,7 +120,8 @@ EnvironmentSettings read_environment(const Variables& variables, const ReadFile&
 }
 
 bool names_a_node(const Variables& variables) {
-  return variables.contains(kBackendsVariable) || variables.contains("PGWEIR_BACKEND_HOSTNAME0");
+  return variables.contains(kBackendsVariable) || variables.contains("PGWEIR_BACKEND_HOSTNAME0") ||
+         variables.contains("PGWEIR_BACKEND_DISCOVERY_HOST");
 }
 
 SettingPairs defaults_without_file(const EnvironmentSettings& given) {
