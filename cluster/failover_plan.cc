@@ -171,7 +171,7 @@ std::optional<FailoverPlan> find_candidates(const shmem::NodeView& view,
         stopped));
   if (healthy.empty() && barred)
     return nothing(
-        "the only standbys that are well have backend_promote_priorityN = 0: promote one yourself, or start the old primary");
+        "the only standbys that are well have backend_promote_priorityN = 0, or are discovered without backend_discovery_promote: promote one yourself, or start the old primary");
   if (healthy.empty())
     return nothing(facts.excluded.empty() ? "there is no healthy standby"
                                           : "no standby is left that could be promoted");

@@ -129,7 +129,10 @@ std::vector<std::string> find_surprises(const Config& config) {
     return is_configured(node) && node.weight > 0;
   };
   // With a positive primary_weight, reads on the primary alone are deliberate.
-  if (balances && config.primary_weight <= 0 && std::ranges::none_of(config.backends, has_weight)) {
+  const bool discovers_readers =
+      config.backend_discovery != "off" && config.backend_discovery_weight > 0;
+  const bool has_readers = discovers_readers || std::ranges::any_of(config.backends, has_weight);
+  if (balances && config.primary_weight <= 0 && !has_readers) {
     notices.emplace_back("every backend_weightN is 0 (the default), so all reads go to the "
                          "primary; set it to 1 for each node that should serve reads");
   }
