@@ -116,6 +116,7 @@ private:
     if (seen(id).system != 0 && seen(id).system != plan_.discovered.system)
       return "it belongs to another cluster now";
     if (!has_primary_ || id == facts_.view.primary) return {};
+    if (facts_.view.at(id).drain.active()) return {}; // the operator has stopped it on purpose
     if (const auto other = duplicate_of(id))
       return fmt::format("it is the same server as node {}", *other);
     if (!facts_.source_works || !is_missing(id, server)) return {};

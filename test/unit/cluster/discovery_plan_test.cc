@@ -175,6 +175,12 @@ TEST(DiscoveryPlan, which_nodes_are_removed) {
   };
   check_discovery_cases({
       {"stopped", [](W& w) { w.stop(1); }, "1a", ""},
+      {"drained and stopped",
+       [](W& w) {
+         w.stop(1);
+         w.view->at(1).drain.stamp = 1;
+       },
+       "1a", "1a"},
       {"starting",
        [](W& w) {
          w.stop(1);
