@@ -43,6 +43,7 @@ bool is_same_login(const ServerLogin& a, const ServerLogin& b) {
 // Standbys that share an address and a port look like one candidate, so only a count reveals them.
 bool has_hidden_standbys(const std::vector<DiscoveryCandidate>& senders,
                          const shmem::NodeView& view) {
+  if (senders.empty()) return false;
   const auto standbys = std::count_if(view.nodes.begin(), view.nodes.begin() + view.count,
                                       [](const shmem::Node& node) { return node.port != 0; }) -
                         1;

@@ -175,6 +175,7 @@ TEST(DiscoveryTest, entries_of_a_pgbouncer_ini_that_name_the_primary_are_split) 
               [&] { return weir.node_of(early, "SELECT 1") == 1; });
   EXPECT_EQ(early.value("SELECT current_user || current_database()"), "appapp");
   early.must("INSERT INTO written (v) VALUES ('discovered')");
+  EXPECT_FALSE(weir.logged("its port is unknown"));
   const Answer entries = Connection(weir.conninfo("app", "pgbouncer")).exec("SHOW DATABASES");
   const auto size = std::ranges::find(entries.columns, "pool_size") - entries.columns.begin();
   EXPECT_TRUE(std::ranges::any_of(entries.rows, [&](const Row& row) {
