@@ -66,8 +66,10 @@ shmem::FailoverMode ClusterContext::failover_mode() const {
 
 FailoverPolicy ClusterContext::failover_policy() const {
   FailoverPolicy policy{static_cast<std::uint64_t>(config().promote_max_lag), {}};
-  for (const config::BackendConfig& backend : config().backends)
+  for (const config::BackendConfig& backend : config().backends) {
+    if (backend.discovered) policy.discovered.push_back(static_cast<int>(policy.priorities.size()));
     policy.priorities.push_back(backend.promote_priority);
+  }
   return policy;
 }
 

@@ -15,6 +15,7 @@ struct FailoverPolicy {
   std::uint64_t max_lag = 0; // promote_max_lag, bytes; 0: no limit
   // backend_promote_priorityN by node; who is not in it has 1. 0: never
   std::vector<std::int64_t> priorities = {};
+  std::vector<int> discovered = {}; // for messages: backend_discovery_promote sets their priority
 };
 
 // The primary as it was last seen, which the status file keeps over a restart.

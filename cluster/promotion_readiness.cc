@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cstddef>
 #include <utility>
 
@@ -29,7 +30,10 @@ std::string obstacle_of(int id, const shmem::NodeView& view,
   if (node.drain.active()) return "is drained";
   if (node.status != shmem::NodeStatus::Up) return "is not up";
   if (node.role != shmem::NodeRole::Standby) return "is not known to be a standby";
-  if (index < policy.priorities.size() && policy.priorities[index] == 0) return "has priority 0";
+  if (index < policy.priorities.size() && policy.priorities[index] == 0)
+    return std::ranges::count(policy.discovered, id) > 0
+               ? "was discovered, and backend_discovery_promote is off"
+               : "has priority 0";
   if (const auto error = facts.errors.find(id); error != facts.errors.end()) return error->second;
   if (node.not_following() || had_stopped(standby, primary))
     return "does not stream from the primary";

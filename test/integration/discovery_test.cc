@@ -234,6 +234,7 @@ TEST(DiscoverySlowTest, a_discovered_standby_is_promoted_only_if_that_is_allowed
                                     {"promote_delay", "100"},
                                     {"recovery_user", "'postgres'"}}));
   expect_reads_on(weir, address(cluster.port(1)));
+  expect_log(weir, "node 1 was discovered, and backend_discovery_promote is off");
   EXPECT_FALSE(Connection(weir.conninfo("app", "pgweir")).exec("DETACH NODE 0").ok());
   cluster.stop(0);
   expect_log(weir, "the only standbys that are well");
