@@ -33,7 +33,7 @@ TEST(ReleasedState, the_etcd_keys_load_and_are_written_back_unchanged) {
   for (std::string key, value; std::getline(file, key, '\t') && std::getline(file, value);)
     answer.found.push_back({key, value, 4, 9, 0});
   ASSERT_EQ(answer.found.size(), 4U);
-  const watchdog::ClusterState state = read_cluster({"/pgweir/", 2}, answer, {});
+  const watchdog::ClusterState state = watchdog::read_cluster({"/pgweir/", 2}, answer, {});
   EXPECT_TRUE(state.damaged.empty());
   EXPECT_EQ(state.leader.value().member, 0);
   EXPECT_EQ(state.left, std::set<int>{1});
