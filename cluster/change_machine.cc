@@ -112,8 +112,15 @@ private:
       outage_.down_since = facts_.now;
       out_.check_nodes = true;
     }
-    if (!outage_.command_ran && facts_.now >= outage_.retry_at)
-      start_failover(*outage_.down_since + limits_.delay);
+    if (facts_.all_down) outage_.all_down_at = facts_.now;
+    if (outage_.command_ran || facts_.now < outage_.retry_at) return;
+    // After a power cut the servers return one by one, and the first may lack commits.
+    const bool awaits_better = facts_.plan.better_is_down && outage_.all_down_at &&
+                               facts_.now < *outage_.all_down_at + limits_.site_recovery;
+    if (awaits_better)
+      return explain("all servers were down; waiting up to promote_startup_delay for a standby "
+                     "that has more WAL");
+    start_failover(*outage_.down_since + limits_.delay);
   }
 
   void start_failover(Monotonic due) {

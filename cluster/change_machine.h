@@ -55,8 +55,9 @@ enum class TaskState : std::uint8_t { Running, Done, Failed, Uncertain };
 // What lasts over the attempts to replace a lost primary. It is cleared when there is a primary.
 struct Outage {
   std::optional<Monotonic> down_since;
-  Monotonic checked_until{}; // the result of Checking is valid until then
-  std::string objection;     // that result: why the primary may be alive
+  std::optional<Monotonic> all_down_at; // the last time that no server was up
+  Monotonic checked_until{};            // the result of Checking is valid until then
+  std::string objection;                // that result: why the primary may be alive
   Monotonic retry_at{};
   int failures = 0;
   bool command_ran = false;  // its effect is unknown, so it never runs twice
@@ -93,6 +94,7 @@ struct ChangeFacts {
   Monotonic now{};
   NodeId primary; // of the node table
   bool all_checked = false;
+  bool all_down = false;
   bool primary_lost = false; // ChangeState::primary
   bool target_lost = false;
   bool target_writable = false;
@@ -110,6 +112,7 @@ struct ChangeLimits {
   Milliseconds promotion{0};
   Milliseconds command{0}; // from the start of the failover command to a writable server
   Milliseconds switchover{0};
+  Milliseconds site_recovery{0}; // for the best standby to return after all servers were down
 };
 
 struct Transition {

@@ -217,7 +217,10 @@ FailoverPlan choose(const shmem::NodeView& view, const std::vector<Observation>&
                   ? fmt::format(
                         "; node {} has more, but cannot be promoted, and will have to be rebuilt",
                         ahead->id)
-                  : std::string())};
+                  : std::string()),
+          std::ranges::any_of(others, [&](const Standby& other) {
+            return lacks(best, other) && view.at(other.id).status == NodeStatus::Down;
+          })};
 }
 
 } // namespace

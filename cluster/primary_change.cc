@@ -129,6 +129,8 @@ ChangeFacts PrimaryChange::facts() const {
   facts.now = monotonic_now();
   facts.primary = NodeId(cluster_.view().primary);
   facts.all_checked = all_checked(cluster_.view());
+  facts.all_down =
+      std::ranges::none_of(seen, [](const auto& one) { return one.belief == shmem::Belief::Up; });
   facts.primary_lost = is_lost(state_.primary);
   facts.target_lost = is_lost(state_.target);
   facts.target_writable = target.belief == shmem::Belief::Up && target.in_recovery == 0;
@@ -152,7 +154,8 @@ ChangeLimits PrimaryChange::limits() const {
                                       : Milliseconds(config.promote_delay),
           .promotion = seconds(config.promote_timeout),
           .command = seconds(config.search_primary_node_timeout),
-          .switchover = seconds(requested > 0 ? requested : config.switchover_timeout)};
+          .switchover = seconds(requested > 0 ? requested : config.switchover_timeout),
+          .site_recovery = seconds(config.promote_startup_delay)};
 }
 
 void PrimaryChange::apply(Transition transition) {

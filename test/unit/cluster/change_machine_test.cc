@@ -16,7 +16,7 @@ using namespace std::chrono_literals;
 using Verdict = FailoverPlan::Verdict;
 using Edit = std::function<void(ChangeFacts&)>;
 
-constexpr ChangeLimits kLimits{2s, 5s, 20s, 8s};
+constexpr ChangeLimits kLimits{2s, 5s, 20s, 8s, 30s};
 constexpr Monotonic kStart = Monotonic{} + 100s;
 
 // Node 0 is the primary and node 1 the target.
@@ -180,6 +180,17 @@ TEST(ChangeMachine, only_the_first_contender_that_returns_is_used) {
   EXPECT_EQ(run.step(primary_is(0)), "Idle fence1");
   EXPECT_TRUE(run.state.outage.contenders.empty());
   EXPECT_EQ(run.state.floor, 77U);
+}
+
+TEST(ChangeMachine, after_a_power_cut_the_best_standby_has_time_to_return) {
+  Trial run = failover_at(Idle);
+  run.facts.plan.better_is_down = true;
+  EXPECT_EQ(Trial(run).step(after(2s)), "Checking") << "some server was up all the time";
+  run.step(set(&ChangeFacts::all_down));
+  run.facts.all_down = false;
+  EXPECT_EQ(run.step(after(29s)), "Idle");
+  EXPECT_EQ(Trial(run).step(plan(Verdict::Promote, 2)), "Checking");
+  EXPECT_EQ(run.step(after(1s)), "Checking");
 }
 
 TEST(ChangeMachine, retries_become_rarer) {
