@@ -27,6 +27,8 @@ std::vector<NodeEvents::Seen> NodeEvents::look(const shmem::NodeView& view) {
       continue;
     else if (node.detached() || node.status == shmem::NodeStatus::Down)
       now = Service::Out;
+    else if (now == Service::Out && node.not_following()) // it has returned, but gets no reads yet
+      continue;
     else if (node.status == shmem::NodeStatus::Up)
       now = Service::In;
     const Service before = std::exchange(service_[id], now);

@@ -40,6 +40,15 @@ std::string told(const std::vector<NodeEvents::Seen>& seen) {
   return out;
 }
 
+TEST(NodeEvents, AStandbyHasReturnedWhenItFollows) {
+  NodeEvents events;
+  events.look(view("ud", 0));
+  shmem::NodeView stale = view("uu", 0);
+  stale.nodes[1].exclusion = shmem::Exclusion::NotFollowing;
+  EXPECT_EQ(told(events.look(stale)), "");
+  EXPECT_EQ(told(events.look(view("uu", 0))), "Attached:1,0,0,0");
+}
+
 TEST(NodeEvents, OneTableAfterTheOther) {
   struct Row {
     const char* letters;
