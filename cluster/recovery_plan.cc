@@ -45,7 +45,8 @@ std::string recovery_obstacle(const config::Config& config, const shmem::NodeVie
   if (config.backend_clustering_mode != "streaming_replication")
     return "only a standby of streaming replication can be recovered";
   if (id == view.primary) return "primary server cannot be recovered by online recovery.";
-  if (node.usable()) return fmt::format("node {} is in use: detach it first", id);
+  if (node.usable() && !node.not_following())
+    return fmt::format("node {} is in use: detach it first", id);
   if (view.primary < 0) return "there is no primary now that it could get a copy of";
   if (config.recovery_1st_stage_command.empty())
     return "recovery_1st_stage_command is not set: it names the script that makes the copy";

@@ -52,6 +52,12 @@ TEST(RecoveryObstacle, IsTold) {
   EXPECT_EQ(obstacle(0, nothing), "primary server cannot be recovered by online recovery.");
   EXPECT_EQ(obstacle(1, [](auto&, auto& view) { view.nodes[1].status = NodeStatus::Up; }),
             "node 1 is in use: detach it first");
+  EXPECT_EQ(obstacle(1,
+                     [](auto&, auto& view) {
+                       view.nodes[1].status = NodeStatus::Up;
+                       view.nodes[1].exclusion = shmem::Exclusion::NotFollowing;
+                     }),
+            "");
   EXPECT_EQ(obstacle(1, [](auto&, auto& view) { view.primary = -1; }),
             "there is no primary now that it could get a copy of");
   EXPECT_NE(obstacle(1, [](auto& config, auto&) { config.recovery_1st_stage_command = ""; }), "");
