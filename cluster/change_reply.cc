@@ -52,10 +52,13 @@ std::string failure_reply(const FailedChange& failed) {
   return fmt::format("node {} could not be promoted: {}", state.target, cause);
 }
 
-std::string switchover_reply(const ChangeState& state, std::chrono::duration<double> held) {
+std::string switchover_reply(const ChangeState& state, std::chrono::duration<double> held,
+                             bool has_follow_command) {
   return fmt::format("node {} is the primary; writes have waited for {:.2f} s. Node {} is "
-                     "detached, and must be rebuilt as a standby: run \"pgweir rejoin\" there",
-                     state.primary, held.count(), state.replaced);
+                     "detached, and must be rebuilt as a standby: {}",
+                     state.primary, held.count(), state.replaced,
+                     has_follow_command ? "follow_primary_command runs for it now"
+                                        : "run \"pgweir rejoin\" there");
 }
 
 } // namespace weir::cluster

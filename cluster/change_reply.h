@@ -19,6 +19,7 @@ struct FailedChange {
 };
 
 std::string failure_reply(const FailedChange& failed);
-std::string switchover_reply(const ChangeState& state, std::chrono::duration<double> held);
+std::string switchover_reply(const ChangeState& state, std::chrono::duration<double> held,
+                             bool has_follow_command);
 
 } // namespace weir::cluster

@@ -51,6 +51,8 @@ void PrimaryChange::run(const shmem::NodeRequest& request, const Answer& answer)
 
 std::string PrimaryChange::objection_to(const shmem::NodeRequest& request) const {
   const Coordinator& members = *cluster_.coordinator;
+  if (state_.step == ChangeStep::Repointing)
+    return "another change of the primary is under way: the standbys are being re-pointed";
   if (!state_.is_free()) return "another change of the primary is under way";
   if (!security::knows_roles(cluster_.config())) return "sr_check_user is not set";
   if (members.alone() && cluster_.view().primary >= 0)
@@ -318,7 +320,8 @@ void PrimaryChange::answer(bool target_fenced) {
     servers_.reset();
     if (state_.kind == ChangeKind::Promotion) state_.primary = command_.known_primary;
   } else if (state_.kind == ChangeKind::Switchover) {
-    outcome.reason.assign(switchover_reply(state_, monotonic_now() - held_at_));
+    outcome.reason.assign(switchover_reply(state_, monotonic_now() - held_at_,
+                                           cluster_.has_script(NodeEvent::Follow)));
     finish_switchover();
   }
   if (state_.kind == ChangeKind::Switchover)
