@@ -135,6 +135,7 @@ std::string options_manual() {
       "Makes it read its configuration again: everything takes effect, or nothing. Exits with status 1 if the reload fails.\n"
       ".TP\n.B init CONNINFO\nQueries a primary for its standbys, writes the configuration file and pool_passwd,\n"
       "and prints the SQL for the roles that they name. It changes no server and overwrites no file.\n"
+      "With \\-\\-auto\\-promote it also writes rejoin.conf, and prints the steps for the database machines.\n"
       ".TP\n.B doctor\nTests the configuration against this machine and the servers, and prints a fix for each problem.\n"
       "Exits with status 1 if there is a problem.\n" +
       rejoin_manual() +
