@@ -30,6 +30,14 @@ bool has_whole_archive(const Observation& standby, const Observation& primary) {
   return standby.lsn <= boundary && standby.lsn + kUnfinishedRecord >= boundary;
 }
 
+void set_not_following(shmem::Node& node, bool is_behind) {
+  if (is_behind && node.role == shmem::NodeRole::Standby) {
+    node.exclusion = shmem::Exclusion::NotFollowing;
+  } else if (node.not_following()) {
+    node.exclusion = shmem::Exclusion::None;
+  }
+}
+
 } // namespace
 
 void StandbyProgress::enter(Standby& standby, State state, const Observation& seen) {
@@ -137,11 +145,7 @@ void StandbyProgress::apply(shmem::NodeView& view, const std::vector<Observation
     const State state = standbys_.at(id).state;
     // Without a primary a standby can prove nothing, and serves reads unless another has more.
     const bool excused = state == State::Unproven && primary_is_lost && seen[id].lsn >= newest_lsn;
-    if (node.role == shmem::NodeRole::Standby && !reason(state).empty() && !excused) {
-      node.exclusion = shmem::Exclusion::NotFollowing;
-    } else if (node.not_following()) {
-      node.exclusion = shmem::Exclusion::None;
-    }
+    set_not_following(node, !reason(state).empty() && !excused);
     // A check that fails altogether is the cause, and keeps its own reason.
     if (node.not_following() && node.usable() && seen[id].answer == shmem::Answer::Ok)
       node.reason.assign(reason(state));
