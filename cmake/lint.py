@@ -11,6 +11,7 @@ import re
 import subprocess
 import sys
 import tempfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -120,7 +121,14 @@ def lint(files: list[Path], tidy_options: list[str]) -> bool:
     php, javascript, java = ([f for f in files if f.suffix == suffix]
                              for suffix in (".php", ".js", ".java"))
     tests = {file for file in files if file.parts[0] == "test"}
+    # One after the other, these two would outlast all tests of ./check.
+    with ThreadPoolExecutor() as pool:
+        tidy = list(pool.map(clang_tidy,
+                             ([file for file in cxx if file not in tests],
+                              [file for file in cxx if file in tests]),
+                             (tidy_options, tidy_options)))
     return all([
+        *tidy,
         run(["shellcheck", "--external-sources"], shell),
         run(["flake8"], python),
         run(["mypy", "--strict", "--scripts-are-modules",
@@ -128,8 +136,6 @@ def lint(files: list[Path], tidy_options: list[str]) -> bool:
         check_syntax(["php", "-l"], php),
         check_syntax(["node", "--check"], javascript),
         javac(java),
-        clang_tidy([file for file in cxx if file not in tests], tidy_options),
-        clang_tidy([file for file in cxx if file in tests], tidy_options),
     ])
 
 
