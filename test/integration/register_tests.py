@@ -14,9 +14,14 @@ from pathlib import Path
 # "repeated", and is left to ./check --long.
 SANITIZED_FILES = {
     "access_test", "authentication_test", "hostile_test", "interleaving_test",
-    "lending_test", "libpq_test", "login_test", "pooling_test",
-    "pgbouncer_ini_test", "pooler_commands_test", "protocol_test",
-    "shared_statements_test", "startup_test", "tls_test",
+    "lending_test", "libpq_test", "login_test", "protocol_test",
+    "startup_test",
+}
+
+# For these it is the sanitized run that is left to ./check --long.
+LONG_SANITIZED_FILES = {
+    "pgbouncer_ini_test", "pooler_commands_test", "pooling_test",
+    "shared_statements_test", "tls_test",
 }
 
 # This takes up to two minutes when instrumented. The unit tests Deep.* parse
@@ -87,6 +92,11 @@ def main():
                 **properties,
                 "ENVIRONMENT_MODIFICATION": "PGWEIR_TEST_BINARY=unset:"})
             properties["LABELS"] += ";repeated"
+        if args.prefix and file in LONG_SANITIZED_FILES:
+            text += definition(args.program, args.prefix, test, {
+                **properties,
+                "LABELS": properties["LABELS"] + ";repeated",
+                "ENVIRONMENT_MODIFICATION": "PGWEIR_TEST_BINARY=unset:"})
         text += definition(args.program, "", test, properties)
     args.output.write_text(text)
 
