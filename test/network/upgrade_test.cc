@@ -32,9 +32,14 @@ TEST_P(UpgradeTest, OneMachineAtATime) {
     for (int round = 0; round < 2; ++round) {
       const int lost = holder();
       crash(lost);
-      if (members() == 2) start(lost); // the previous release cannot serve alone
-      expect_soon(
-          "the VIP expires", [&] { return observer_->holder() != lost; }, kLong);
+      if (members() == 2) {
+        // The previous release cannot serve alone. The restarted member may win the election again.
+        start(lost);
+        expect_all_present();
+      } else {
+        expect_soon(
+            "the VIP expires", [&] { return observer_->holder() != lost; }, kLong);
+      }
       expect_served("a crash with mixed releases");
       if (members() > 2) start(lost);
       expect_all_present();
