@@ -18,7 +18,7 @@ inline constexpr std::int64_t kStallMs = 6000;
 
 class StandbyProgress {
 public:
-  // Sets `stands_still` and `reason` of the standbys in `view`. `seen` has one entry for each node.
+  // Sets `exclusion` and `reason` of the standbys in `view`. `seen` has one entry for each node.
   // `awaits_checks`: pgweir has just started, so a primary may still appear.
   void apply(shmem::NodeView& view, const std::vector<shmem::Observation>& seen,
              bool awaits_checks);

@@ -71,7 +71,7 @@ struct Node {
   FixedText<64> application_name; // backend_application_nameN
   FixedText<64> detached_by;      // who has asked for it; empty if nobody has
   std::int32_t port = 0;          // 0: slot unused
-  double weight = 0;              // as configured, not normalised
+  double weight = 0;              // backend_weightN or primary_weight; not normalized
   NodeStatus status = NodeStatus::Unused;
   NodeAdmin admin = NodeAdmin::Ready;
   Drain drain;
