@@ -47,7 +47,9 @@ void ClusterController::update() {
   pause.confirm(members.share_pause(pause.stamp()), monotonic_now());
 
   // Clients wait during a switchover, so it polls faster.
-  if (change_.needs_polling() || upkeep_.busy() || requests_.waiting() || cluster_.drains.waiting())
+  const bool awaits_servers = change_.needs_polling() || upkeep_.busy();
+  const bool awaits_clients = requests_.waiting() || cluster_.drains.waiting();
+  if (awaits_servers || awaits_clients)
     poll_.arm(Milliseconds(change_.state().holds_clients() ? 20 : 50));
 }
 
