@@ -14,6 +14,8 @@ std::uint64_t record_end(std::uint64_t insert_lsn, std::uint64_t page_size) {
 
 void WalHistory::add(const WalSample& sample) {
   constexpr std::size_t kMaxSamples = 4096;
+  const bool is_unchanged = latest().lsn == sample.lsn && latest().timeline == sample.timeline;
+  const std::int64_t first_sent_at = is_unchanged ? latest().first_sent_at : sample.sent_at;
   // Writes beyond the new position did not survive, so no read has to wait for them.
   while (!samples_.empty() && samples_.back().lsn >= sample.lsn) samples_.pop_back();
   if (samples_.size() >= kMaxSamples) {
@@ -23,14 +25,25 @@ void WalHistory::add(const WalSample& sample) {
                   [&](const WalSample&) { return ++index % 2 == 0 && index <= kMaxSamples / 2; });
   }
   samples_.push_back(sample);
+  samples_.back().first_sent_at = first_sent_at;
+}
+
+std::vector<WalSample>::const_iterator WalHistory::first_missing(std::uint64_t replayed,
+                                                                 std::uint32_t timeline) const {
+  // A standby that is still on an older timeline may have other records at the same positions.
+  return std::ranges::partition_point(samples_, [=](const WalSample& sample) {
+    return sample.lsn <= replayed && sample.timeline <= timeline;
+  });
 }
 
 std::int64_t WalHistory::horizon(std::uint64_t replayed, std::uint32_t timeline) const {
-  // A standby that is still on an older timeline may have other records at the same positions.
-  const auto missing = std::ranges::partition_point(samples_, [=](const WalSample& sample) {
-    return sample.lsn <= replayed && sample.timeline <= timeline;
-  });
+  const auto missing = first_missing(replayed, timeline);
   return missing == samples_.begin() ? 0 : std::prev(missing)->sent_at;
+}
+
+std::int64_t WalHistory::lacks_since(std::uint64_t replayed, std::uint32_t timeline) const {
+  const auto missing = first_missing(replayed, timeline);
+  return missing == samples_.end() ? 0 : missing->first_sent_at;
 }
 
 } // namespace weir::health

@@ -8,9 +8,10 @@
 namespace weir::health {
 
 struct WalSample {
-  std::int64_t sent_at = 0; // when the query was sent, in milliseconds
+  std::int64_t sent_at = 0; // when the query was sent
   std::uint64_t lsn = 0;    // the end of the last inserted record
   std::uint32_t timeline = 0;
+  std::int64_t first_sent_at = 0; // of the first sample with this position; set by WalHistory
 };
 
 // After a record that fills its page, the insert position lies behind the next page's header. A
@@ -23,11 +24,16 @@ public:
   void add(const WalSample& sample);
   // The time of the latest sample that a standby on `timeline` has replayed; 0 if there is none.
   std::int64_t horizon(std::uint64_t replayed, std::uint32_t timeline) const;
+  // When the earliest position that such a standby lacks was first sampled; 0 if it lacks none.
+  std::int64_t lacks_since(std::uint64_t replayed, std::uint32_t timeline) const;
   // All zeros before the first one.
   WalSample latest() const { return samples_.empty() ? WalSample{} : samples_.back(); }
   std::size_t size() const { return samples_.size(); }
 
 private:
+  std::vector<WalSample>::const_iterator first_missing(std::uint64_t replayed,
+                                                       std::uint32_t timeline) const;
+
   std::vector<WalSample> samples_; // times and positions both increase
 };
 

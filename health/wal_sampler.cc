@@ -10,32 +10,56 @@
 namespace weir::health {
 namespace {
 
-// All in milliseconds.
-constexpr std::int64_t kBusyPeriod = 5;
-constexpr std::int64_t kUnawaitedPeriod = 50;
-constexpr std::int64_t kLaggingPeriod = 100;
-constexpr std::int64_t kIdlePeriod = 1000;
-constexpr std::int64_t kLongestPause = 16000;
-constexpr std::int64_t kLifetime = 3000; // of a standby's sample
-constexpr std::int64_t kFlushPatience = 250;
+// All in microseconds.
+constexpr std::int64_t kMillisecond = 1'000;
+constexpr std::int64_t kLongestPause = 16'000'000;
+constexpr std::int64_t kFlushPatience = 250'000;
+constexpr std::int64_t kStandbyPatience = 250'000;
+constexpr std::int64_t kSilenceLifetime = 200'000;
+constexpr std::int64_t kAdoptionTime = 10'000'000; // of a primary that another proxy has promoted
 constexpr Milliseconds kQueryTimeout{5000};
 
-constexpr const char* kPrimaryQuery =
+// The statement takes its snapshot before it reads the positions.
+constexpr std::string_view kPrimaryQuery =
     "SELECT pg_catalog.pg_current_wal_insert_lsn(), pg_catalog.pg_current_wal_flush_lsn(), "
-    "pg_catalog.current_setting('wal_block_size'), "
+    "pg_catalog.txid_current_snapshot(), pg_catalog.current_setting('default_transaction_read_only')";
+// Service connections override the server's value.
+constexpr std::string_view kShowReadOnly = "RESET default_transaction_read_only; ";
+// Neither value can change while the server accepts writes on one connection.
+constexpr std::string_view kFormatColumns =
+    ", pg_catalog.current_setting('wal_block_size'), "
     "pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn())";
 // A primary may keep the WAL of open transactions in memory for 15 s, and standbys cannot reach a
 // sample that includes it. An empty transaction with an ID makes the WAL writer flush it.
-constexpr std::string_view kFlushQuery =
-    "{}, CASE WHEN pg_catalog.pg_current_wal_flush_lsn() < '{}' THEN pg_catalog.txid_current() END";
-constexpr std::string_view kStandbyQuery = "SELECT pg_catalog.pg_last_wal_replay_lsn(), {}";
+constexpr std::string_view kFlushColumn =
+    ", CASE WHEN pg_catalog.pg_current_wal_flush_lsn() < '{}' THEN pg_catalog.txid_current() END";
+constexpr std::string_view kStandbyQuery =
+    "SELECT pg_catalog.pg_last_wal_replay_lsn(), pg_catalog.pg_last_wal_receive_lsn(), "
+    "pg_catalog.txid_snapshot_xmin(pg_catalog.txid_current_snapshot()), "
+    "pg_catalog.pg_is_in_recovery(), {}";
+// No rows if the server, a database or a role lets commits return before a standby has flushed
+// them. Both surveys need pg_read_all_stats.
+constexpr const char* kPrimarySurvey =
+    "SELECT application_name FROM pg_catalog.pg_stat_replication WHERE sync_priority > 0 "
+    "AND pg_catalog.current_setting('synchronous_commit') IN ('on', 'remote_apply') "
+    "AND NOT EXISTS (SELECT FROM pg_catalog.pg_db_role_setting, pg_catalog.unnest(setconfig) c "
+    "WHERE c ~* '^synchronous_commit=(?!(on|remote_apply)$)')";
+constexpr const char* kStandbySurvey =
+    "SELECT conninfo FROM pg_catalog.pg_stat_wal_receiver WHERE status = 'streaming'";
 
-std::int64_t clock_ms() {
-  return monotonic_milliseconds(monotonic_now());
+std::int64_t clock_us() {
+  return monotonic_microseconds(monotonic_now());
+}
+
+const std::string& text_in(const SqlRow& row, std::size_t column) {
+  static const std::string null;
+  if (column >= row.size()) return null;
+  const std::optional<std::string>& cell = row[column];
+  return cell ? *cell : null;
 }
 
 std::uint64_t lsn_in(const SqlRow& row, std::size_t column) {
-  return column < row.size() ? parse_lsn(row[column].value_or("")).value_or(0) : 0;
+  return parse_lsn(text_in(row, column)).value_or(0);
 }
 
 bool is_same_login(const ServerLogin& a, const ServerLogin& b) {
@@ -45,15 +69,17 @@ bool is_same_login(const ServerLogin& a, const ServerLogin& b) {
 
 } // namespace
 
-WalSampler::WalSampler(EventLoop& loop, shmem::Mapping& mapping, Login login)
-    : loop_(loop), mapping_(mapping), positions_(mapping.wal_positions()),
-      login_(std::move(login)) {
-  timer_.set(loop, [this] { sample(); });
-}
+WalSampler::WalSampler(EventLoop& loop, const process::RoleContext& context, Login login)
+    : loop_(loop), context_(context), mapping_(*context.mapping),
+      positions_(mapping_.wal_positions()), login_(std::move(login)),
+      timer_(loop, [this] { sample(); }) {}
 
 void WalSampler::update() {
-  positions_.set_sleeping(true);
-  if (positions_.requested() > 0) sample();
+  if (!positions_.requests().any()) {
+    positions_.requests().set_sleeping(true);
+    positions_.requests().set_accepts_barrier(true);
+  }
+  if (positions_.requests().any()) sample();
 }
 
 void WalSampler::follow_nodes() {
@@ -65,126 +91,311 @@ void WalSampler::follow_nodes() {
     const bool wanted = id < view_.count && row.keeps_connections() &&
                         (primary || row.role == shmem::NodeRole::Standby);
     const std::optional<ServerLogin> login = wanted ? login_(view_, id) : std::nullopt;
-    Node& node = at(id);
-    if (login && node.query && node.primary == primary && is_same_login(node.login, *login))
-      continue;
-    node = {};
-    reset(id);
-    if (!login) continue;
-    node = {std::make_unique<ServerQuery>(loop_, *login), *login, primary};
-    node.query->on_idle_close([this, id] { reset(id); });
-  }
-}
-
-// A standby that restarts may accept reads before it has replayed as far as it had.
-void WalSampler::reset(int node) {
-  at(node).horizon = 0;
-  positions_.publish(node, {});
-}
-
-// When to send the node's next query.
-std::int64_t WalSampler::due(const Node& node, std::int64_t requested) const {
-  const WalSample latest = history_.latest();
-  if (node.failing) return node.sent_at + node.pause;
-  const bool waits = node.horizon <= requested;
-  if (node.primary && waits) return std::max(node.sent_at + period_, requested + 1);
-  if (node.primary && unflushed_lsn_ != 0) return node.sent_at + kFlushPatience;
-  if (node.primary) return INT64_MAX;
-  if (!waits || node.horizon >= latest.sent_at) return node.sent_at + kIdlePeriod;
-  if (node.sent_at <= latest.sent_at) return node.sent_at + 1;
-  // The longer a standby has been lagging behind the last write, the less a delay matters.
-  return node.sent_at + std::clamp((node.sent_at - latest.sent_at) / 8, period_, kLaggingPeriod);
-}
-
-void WalSampler::sample() {
-  follow_nodes();
-  const std::int64_t now = clock_ms();
-  const std::int64_t requested = positions_.requested();
-  period_ = now - positions_.awaited_at() < kIdlePeriod ? kBusyPeriod : kUnawaitedPeriod;
-  for (int id = 0; std::cmp_less(id, nodes_.size()); ++id) {
+    if (primary && wanted && !login) primary_is_unreadable_ = true;
     const Node& node = at(id);
-    if (node.query == nullptr || node.query->busy() || due(node, requested) > now) continue;
-    node.primary ? sample_primary(id, now) : sample_standby(id, now);
+    const bool is_unchanged =
+        login && node.query && node.primary == primary && is_same_login(node.login, *login);
+    if (!is_unchanged) replace(id, login);
   }
-  schedule(now, requested);
+  publish();
 }
 
-void WalSampler::schedule(std::int64_t now, std::int64_t requested) {
-  std::int64_t next = now + kIdlePeriod;
-  for (const Node& node : nodes_) {
-    if (node.query != nullptr && !node.query->busy()) next = std::min(next, due(node, requested));
-  }
-  // During a stream of writes, polling is cheaper than a wake-up from every writer.
-  if (now - requested < 2 * period_) next = std::min(next, now + period_);
-  positions_.set_sleeping(next > now + period_);
-  if (positions_.requested() != requested) next = std::min(next, now + period_);
-  timer_.arm(Milliseconds(std::max<std::int64_t>(next - now, 1)));
-}
-
-void WalSampler::ask(int node, std::int64_t now, std::string sql,
-                     void (WalSampler::*handler)(int, const SqlRow&)) {
-  at(node).sent_at = now;
-  at(node).query->ask(std::move(sql), kQueryTimeout, [=, this](const Result<SqlRows>& rows) {
-    const bool failed = !rows || rows->size() != 1 || lsn_in(rows->front(), 0) == 0;
-    if (!std::exchange(at(node).failing, failed) && failed)
-      log::info("node {}: cannot read the WAL position, so reads after writes may stay on the "
-                "primary: {}",
-                node, rows ? "unexpected result" : rows.error().one_line());
-    // A server that rejects the query will do so again, and logs each attempt.
-    const bool rejected = !rows && rows.error().sqlstate != sqlstate::kConnectionFailure;
-    at(node).pause = std::clamp(rejected ? 2 * at(node).pause : 0, kIdlePeriod, kLongestPause);
-    failed ? reset(node) : (this->*handler)(node, rows->front());
-    sample();
+// The node's role or login has changed, or it has none.
+void WalSampler::replace(int id, const std::optional<ServerLogin>& login) {
+  Node& node = at(id);
+  const bool primary = id == view_.primary;
+  const bool was_standby = node.query != nullptr && !node.primary;
+  if (was_standby && !primary && view_.at(id).role == shmem::NodeRole::Primary) on_promoted(id);
+  if (node.primary) silence_.on_answered();
+  if (primary && !node.primary) positions_.set_replaced_until(0);
+  on_closed(id);
+  node = {};
+  if (primary) horizons_.remove(id);
+  if (!login) return;
+  node = {std::make_unique<ServerQuery>(loop_, *login), *login, primary};
+  node.query->on_idle_close([this, id] {
+    on_closed(id);
+    at(id).sent_at = 0;
+    publish();
+    timer_.fire_by(clock_us()); // sample() could destroy the query that is calling
   });
 }
 
-void WalSampler::sample_primary(int node, std::int64_t now) {
-  const bool flush = unflushed_lsn_ != 0 && now - unflushed_since_ >= kFlushPatience;
-  ask(node, now,
-      flush ? fmt::format(kFlushQuery, kPrimaryQuery, format_lsn(std::exchange(unflushed_lsn_, 0)))
-            : kPrimaryQuery,
-      &WalSampler::on_primary);
+void WalSampler::on_closed(int node) {
+  horizons_.forget(node);
+  if (at(node).primary) format_ = {};
 }
 
-void WalSampler::sample_standby(int node, std::int64_t now) {
-  ask(node, now, fmt::format(kStandbyQuery, kServerIdSql), &WalSampler::on_standby);
+// A sample covers a write only if it is sent in a later millisecond.
+SampleDemand WalSampler::demand(std::int64_t now) const {
+  const shmem::SampleRequests& requests = positions_.requests();
+  return {.write = (requests.write() + 1) * kMillisecond - 1,
+          .read = requests.read() * kMillisecond,
+          .barrier = requests.barrier_us(),
+          .period = sample_period(requests.missed_at() * kMillisecond, now)};
+}
+
+std::int64_t WalSampler::due(int id, const SampleDemand& demand) const {
+  const Node& node = at(id);
+  if (node.query == nullptr || node.query->busy()) return INT64_MAX;
+  if (node.health != Health::Answers) return node.sent_at + node.pause;
+  if (node.primary) {
+    const std::int64_t due = primary_due(demand, node.sent_at, reads_served_);
+    return unflushed_lsn_ != 0 ? std::min(due, node.sent_at + kFlushPatience) : due;
+  }
+  if (silence_.outage_since() != 0 || horizons_.primary_is_read_only())
+    return standby_due_in_outage(demand, node.sent_at);
+  return standby_due(demand, horizons_.progress(id, node.sent_at), horizons_.sampled_at_us());
+}
+
+void WalSampler::sample() {
+  static const std::string standby_query = fmt::format(kStandbyQuery, kServerIdSql);
+  follow_nodes();
+  if (watch_primary(clock_us())) publish();
+  // In this order, so that the sample's time is later than the requests that it serves.
+  const SampleDemand wanted = demand(clock_us());
+  const std::int64_t now = clock_us();
+  for (int id = 0; std::cmp_less(id, nodes_.size()); ++id) {
+    Node& node = at(id);
+    if (due(id, wanted) > now) {
+      if (needs_survey(node, now)) survey(id, now);
+    } else if (node.primary) {
+      sample_primary(id, now);
+    } else {
+      node.sent_at = now;
+      node.query->ask_prepared(standby_query, kQueryTimeout,
+                               [this, id](const Result<SqlRows>& rows) { on_answer(id, rows); });
+    }
+  }
+  schedule(now, wanted);
+}
+
+void WalSampler::schedule(std::int64_t now, const SampleDemand& wanted) {
+  shmem::SampleRequests& requests = positions_.requests();
+  std::int64_t next = std::min(now + kIdleSamplePeriod, silence_.next_update(now));
+  bool primary_is_free = true; // and no sample for a barrier is scheduled
+  for (int id = 0; std::cmp_less(id, nodes_.size()); ++id) {
+    next = std::min(next, due(id, wanted));
+    const Node& node = at(id);
+    const bool standbys_wait_too = silence_.outage_since() != 0 || horizons_.primary_is_read_only();
+    if (!node.primary || node.query == nullptr || standbys_wait_too) continue;
+    primary_is_free = !node.query->busy() && wanted.barrier < node.sent_at;
+  }
+  // During a stream of writes, polling is cheaper than a wake-up from every writer.
+  const std::int64_t last_request = std::max(wanted.write, wanted.read);
+  if (now - last_request < 2 * wanted.period) next = std::min(next, now + wanted.period);
+  requests.set_sleeping(next > now + wanted.period);
+  requests.set_accepts_barrier(primary_is_free);
+  const SampleDemand latest = demand(now);
+  if (latest.write != wanted.write || latest.read != wanted.read)
+    next = std::min(next, now + wanted.period);
+  if (primary_is_free && latest.barrier != wanted.barrier) next = now;
+  timer_.fire_by(std::max(next, now));
+}
+
+void WalSampler::sample_primary(int node, std::int64_t now) {
+  static const std::string short_query(kPrimaryQuery);
+  at(node).sent_at = now;
+  silence_.on_asked(now);
+  reads_served_ = positions_.requests().take_waiting_reads();
+  const auto done = [this, node](const Result<SqlRows>& rows) { on_answer(node, rows); };
+  const bool flushes = unflushed_lsn_ != 0 && now - unflushed_since_ >= kFlushPatience;
+  if (format_.timeline != 0 && !flushes)
+    return at(node).query->ask_prepared(short_query, kQueryTimeout, done);
+  std::string sql = fmt::format("{}{}{}", kShowReadOnly, kPrimaryQuery, kFormatColumns);
+  if (flushes) sql += fmt::format(kFlushColumn, format_lsn(std::exchange(unflushed_lsn_, 0)));
+  at(node).query->ask(std::move(sql), kQueryTimeout, done);
+}
+
+void WalSampler::on_answer(int id, const Result<SqlRows>& rows) {
+  Node& node = at(id);
+  const bool timed_out = !rows && clock_us() - node.sent_at >= kIdleSamplePeriod;
+  if (node.primary && !timed_out) silence_.on_answered();
+  if (!rows || rows->size() != 1 || lsn_in(rows->front(), 0) == 0) {
+    on_failure(id, rows);
+  } else {
+    node.health = Health::Answers;
+    node.pause = 0;
+    node.primary ? on_primary(id, rows->front()) : on_standby(id, rows->front());
+  }
+  watch_primary(clock_us());
+  publish();
+  sample();
+}
+
+void WalSampler::on_failure(int id, const Result<SqlRows>& rows) {
+  Node& node = at(id);
+  if (node.health == Health::Answers)
+    log::info("node {}: cannot read the WAL position, so {}: {}", id,
+              node.primary ? "causal reads may use the primary or wait for it"
+                           : "causal reads avoid this standby",
+              rows ? "unexpected result" : rows.error().one_line());
+  // A server that rejects the query will do so again, and logs each attempt. Class 57 is a shutdown
+  // or a canceled query.
+  const bool rejected = !rows && rows.error().sqlstate != sqlstate::kConnectionFailure &&
+                        !rows.error().sqlstate.starts_with("57");
+  node.health = rejected ? Health::Rejects : Health::Unreachable;
+  node.pause = std::clamp(rejected ? 2 * node.pause : 0, kIdleSamplePeriod, kLongestPause);
+  // 55000: it has become a standby, which is an outage and not a missing function.
+  if (node.primary && rejected && rows.error().sqlstate != "55000") primary_is_unreadable_ = true;
+  on_closed(id);
 }
 
 void WalSampler::on_primary(int node, const SqlRow& row) {
-  constexpr std::size_t kColumns = 4;
-  if (row.size() < kColumns) return;
-  const std::string timeline = row[3].value_or("").substr(0, 8);
-  const WalSample sample{
-      at(node).sent_at,
-      record_end(lsn_in(row, 0), std::strtoull(row[2].value_or("").c_str(), nullptr, 10)),
-      static_cast<std::uint32_t>(std::strtoul(timeline.c_str(), nullptr, 16))};
-  if (history_.size() > 0 && history_.latest().timeline != sample.timeline)
-    timeline_changed_at_ = sample.sent_at;
-  history_.add(sample);
-  at(node).horizon = sample.sent_at;
-  positions_.publish_primary(sample.lsn, sample.sent_at);
+  constexpr std::size_t kTimelineDigits = 8;
+  constexpr std::size_t kColumnsWithFormat = 6;
+  if (row.size() >= kColumnsWithFormat) {
+    const std::string timeline = text_in(row, 5).substr(0, kTimelineDigits);
+    format_ = {static_cast<std::uint32_t>(std::strtoul(timeline.c_str(), nullptr, 16)),
+               std::strtoull(text_in(row, 4).c_str(), nullptr, 10)};
+  }
+  const PrimarySample sample{.sent_at_us = at(node).sent_at,
+                             .inserted = record_end(lsn_in(row, 0), format_.page_size),
+                             .flushed = lsn_in(row, 1),
+                             .snapshot = text_in(row, 2),
+                             .timeline = format_.timeline,
+                             .page_size = format_.page_size,
+                             .read_only = text_in(row, 3) == "on"};
+  const SampleDemand wanted = demand(sample.sent_at_us);
+  const bool follows_write = wanted.write >= horizons_.sampled_at_us();
+  const bool follows_barrier = wanted.barrier >= horizons_.sampled_at_us();
+  horizons_.on_primary(sample);
+  silence_.on_sample();
+  if (!sample.read_only) positions_.set_replaced_until(0);
+  positions_.publish_primary(sample.inserted, sample.sent_at_us / kMillisecond);
+  primary_is_unreadable_ = false;
 
-  const std::uint64_t flushed = lsn_in(row, 1);
-  if (unflushed_lsn_ <= flushed) unflushed_lsn_ = 0;
-  if (unflushed_lsn_ == 0 && sample.lsn > flushed && row.size() == kColumns) {
-    unflushed_lsn_ = sample.lsn;
-    unflushed_since_ = sample.sent_at;
+  if (unflushed_lsn_ <= sample.flushed) unflushed_lsn_ = 0;
+  const bool is_needed =
+      follows_write || (follows_barrier && horizons_.barrier_may_be_unreachable());
+  const bool has_just_flushed = row.size() > kColumnsWithFormat;
+  if (unflushed_lsn_ == 0 && sample.inserted > sample.flushed && is_needed && !has_just_flushed) {
+    unflushed_lsn_ = sample.inserted;
+    unflushed_since_ = sample.sent_at_us;
   }
 }
 
 void WalSampler::on_standby(int node, const SqlRow& row) {
-  Node& standby = at(node);
-  const ServerId server = parse_server_id(row.back().value_or(""));
-  if (std::exchange(standby.server, server) != server) {
-    standby.horizon = 0;
-    mapping_.server_reports().report(node, {server, true, standby.sent_at});
+  const std::int64_t sent_at = at(node).sent_at;
+  const ServerId server = parse_server_id(text_in(row, 4));
+  const bool in_recovery = text_in(row, 3) == "t";
+  if (horizons_.server(node) != server)
+    mapping_.server_reports().report(node, {server, in_recovery, sent_at / kMillisecond});
+  horizons_.on_standby(node,
+                       {.sent_at_us = sent_at,
+                        .replayed = lsn_in(row, 0),
+                        .received = lsn_in(row, 1),
+                        .xmin = std::strtoull(text_in(row, 2).c_str(), nullptr, 10),
+                        .timeline = timeline_of(node)},
+                       server, !in_recovery);
+  if (!in_recovery) on_promoted(node);
+}
+
+// Beside a read-only primary, that is a switchover. This proxy's own holds the primary already.
+void WalSampler::on_promoted(int node) {
+  const bool is_foreign_switchover =
+      horizons_.primary_is_read_only() && view_.primary >= 0 && !view_.held;
+  if (!is_foreign_switchover || positions_.primary_is_replaced(clock_us())) return;
+  const std::int64_t until = clock_us() + kAdoptionTime;
+  horizons_.on_replaced(until);
+  positions_.set_replaced_until(until);
+  mapping_.looks().add(view_.primary);
+  mapping_.looks().add(node);
+  context_.wakes->at(process::RoleContext::kHealthWake).notify();
+}
+
+// The surveys describe the time before an outage, so they stop when it begins.
+bool WalSampler::needs_survey(const Node& node, std::int64_t now) const {
+  const bool is_free = node.query != nullptr && !node.query->busy();
+  return is_free && node.health == Health::Answers && silence_.outage_since() == 0 &&
+         now - node.surveyed_at >= kIdleSamplePeriod;
+}
+
+// Finds out which nodes are synchronous standbys. A failure costs only the proof in an outage.
+void WalSampler::survey(int node, std::int64_t now) {
+  at(node).surveyed_at = now;
+  shmem::Observation primary;
+  if (view_.primary < 0 || !mapping_.observations().read(view_.primary, primary)) return;
+  if (!primary.synchronous) return horizons_.on_synchronous({}, now);
+  const auto done = [this, node, now](const Result<SqlRows>& rows) {
+    const bool closed = !rows && rows.error().sqlstate == sqlstate::kConnectionFailure;
+    if (at(node).primary && !closed) silence_.on_answered();
+    std::vector<std::string> texts;
+    for (const SqlRow& row : rows.value_or(SqlRows{})) texts.push_back(text_in(row, 0));
+    if (closed) {
+      on_closed(node);
+      at(node).sent_at = 0;
+    } else if (at(node).primary) {
+      horizons_.on_synchronous({std::move(texts)}, now);
+    } else if (!texts.empty()) {
+      horizons_.on_streaming(node, receiver_name(texts.front()), now);
+    }
+    publish();
+    sample();
+  };
+  if (at(node).primary) silence_.on_asked(now);
+  at(node).query->ask(at(node).primary ? kPrimarySurvey : kStandbySurvey, kQueryTimeout, done);
+}
+
+// True if there is something to publish.
+bool WalSampler::watch_primary(std::int64_t now) {
+  PrimarySilence::Facts facts;
+  facts.is_sampled = std::ranges::any_of(nodes_, [](const Node& node) {
+    return node.primary && node.query != nullptr && node.health == Health::Answers;
+  });
+  if (silence_.is_overdue(now) && view_.primary >= 0) {
+    shmem::Observation seen;
+    if (mapping_.observations().read(view_.primary, seen))
+      facts.checked_at = seen.asked_at_ms * kMillisecond;
   }
-  const std::uint64_t replayed = lsn_in(row, 0);
-  const std::uint32_t timeline = timeline_of(node);
-  standby.horizon = std::max(standby.horizon, history_.horizon(replayed, timeline));
-  const bool follows = timeline >= history_.latest().timeline;
-  positions_.publish(
-      node, {standby.horizon, follows ? replayed : 0, standby.sent_at + kLifetime, server});
+  const bool changed = silence_.update(facts, now);
+  positions_.set_silent_until(silence_.is_silent() ? now + kSilenceLifetime : 0);
+  return changed;
+}
+
+bool WalSampler::all_standbys_reject() const {
+  const auto is_standby = [](const Node& node) { return node.query != nullptr && !node.primary; };
+  const auto may_answer = [&](const Node& node) {
+    return is_standby(node) && node.health != Health::Rejects;
+  };
+  return std::ranges::any_of(nodes_, is_standby) && std::ranges::none_of(nodes_, may_answer);
+}
+
+// Once for each outage in which a read has waited.
+void WalSampler::report_outage(std::int64_t now) {
+  const std::int64_t since = silence_.outage_since();
+  const bool matters = since != 0 && now - since >= kIdleSamplePeriod && !primary_is_unreadable_ &&
+                       positions_.requests().barrier_us() > horizons_.last_primary_sample_us();
+  if (!matters || std::exchange(reported_outage_, since) == since) return;
+  if (horizons_.standbys_have_all_commits())
+    return log::info("the primary does not respond; causal reads continue, because "
+                     "the synchronous standbys have every acknowledged commit");
+  log::warning("the primary does not respond, and no standby is known to "
+               "have every commit, because {}; reads that need recent "
+               "commits wait, unless causal_reads_outage_timeout is set",
+               horizons_.unmet_outage_condition());
+}
+
+void WalSampler::publish() {
+  horizons_.update(silence_.outage_since());
+  const std::int64_t now = clock_us();
+  for (int id = 0; std::cmp_less(id, nodes_.size()); ++id) {
+    const Node& node = at(id);
+    const bool is_asked = node.query != nullptr && node.query->busy();
+    shmem::Replay replay = horizons_.replay(id, is_asked ? now : 0);
+    const bool is_silent =
+        is_asked && now - std::max(node.sent_at, node.surveyed_at) >= kStandbyPatience;
+    if (node.query == nullptr || node.health != Health::Answers || is_silent)
+      replay.lag_us = shmem::Replay::kUnknownLag;
+    positions_.publish(id, replay);
+  }
+  report_outage(now);
+  positions_.set_unavailable(primary_is_unreadable_ || all_standbys_reject());
+  positions_.finish_publishing(horizons_.sampled_at_us(), silence_.outage_since());
+  positions_.requests().take_subscribers(mapping_.children(), [this](int slot) {
+    context_.wakes->at(process::RoleContext::kFirstChildWake + static_cast<std::size_t>(slot))
+        .notify_sample();
+  });
 }
 
 // Only a role with pg_read_all_stats can read a standby's timeline. Without it, a standby counts as
@@ -193,9 +404,9 @@ std::uint32_t WalSampler::timeline_of(int standby) const {
   shmem::Observation seen;
   if (!mapping_.observations().read(standby, seen)) return 0;
   if (seen.timeline != 0) return seen.timeline;
-  const bool follows =
-      timeline_changed_at_ == 0 || (seen.streams && seen.asked_at_ms > timeline_changed_at_);
-  return follows ? history_.latest().timeline : 0;
+  const std::int64_t changed_at = horizons_.timeline_changed_at_us() / kMillisecond;
+  const bool follows = changed_at == 0 || (seen.streams && seen.asked_at_ms > changed_at);
+  return follows ? horizons_.timeline() : 0;
 }
 
 } // namespace weir::health

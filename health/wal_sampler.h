@@ -1,16 +1,19 @@
-// Samples the primary's WAL position and the standbys' replay positions, and publishes the
-// standbys' horizons in WalPositions (rule 13). It connects at the first request of a child, with
-// one connection to each usable node. While a request is unmet it samples every 50 ms, or every 5
-// ms if a read has waited in the last second. Otherwise it checks the standbys once a second.
+// Queries the primary's WAL position and the standbys' replay positions, publishes what Horizons
+// makes of them in WalPositions, and wakes the children that wait for it. It connects at the first
+// request of a child, with one connection to each usable node, so at most one sample of the primary
+// is in flight. sample_schedule.h says when it samples.
 #pragma once
 
 #include <functional>
 #include <memory>
 #include <vector>
 
+#include "common/base/precise_timer.h"
 #include "common/pgclient/server_query.h"
+#include "common/process/role_context.h"
 #include "common/shmem/mapping.h"
-#include "health/wal_history.h"
+#include "health/horizons.h"
+#include "health/primary_silence.h"
 
 namespace weir::health {
 
@@ -19,49 +22,68 @@ public:
   // Returns the login for a node, or nothing if it must not be sampled.
   using Login = std::function<std::optional<ServerLogin>(const shmem::NodeView&, int node)>;
 
-  WalSampler(EventLoop& loop, shmem::Mapping& mapping, Login login);
+  WalSampler(EventLoop& loop, const process::RoleContext& context, Login login);
   // Call at least once a second, and when health is woken.
   void update();
   // The logins may have changed.
   void reconfigure() { view_.epoch = 0; }
 
 private:
+  enum class Health : std::uint8_t { Answers, Unreachable, Rejects };
+  // Times are in microseconds.
   struct Node {
     std::unique_ptr<ServerQuery> query; // null: not sampled
     ServerLogin login;
     bool primary = false;
-    bool failing = false;
-    std::int64_t pause = 0; // between attempts while it is failing
-    ServerId server = 0;    // of a standby: the one that `horizon` is about
-    std::int64_t sent_at = 0;
-    std::int64_t horizon = 0;
+    Health health = Health::Answers;
+    std::int64_t pause = 0;   // between attempts while it does not answer
+    std::int64_t sent_at = 0; // the last sample
+    std::int64_t surveyed_at = 0;
+  };
+  // Of the primary, as read on the current connection.
+  struct WalFormat {
+    std::uint32_t timeline = 0; // 0: not read yet
+    std::uint64_t page_size = 0;
   };
 
   void follow_nodes();
-  void reset(int node);
+  void replace(int id, const std::optional<ServerLogin>& login);
+  void on_closed(int node);
   void sample();
-  void schedule(std::int64_t now, std::int64_t requested);
-  std::int64_t due(const Node& node, std::int64_t requested) const;
+  SampleDemand demand(std::int64_t now) const;
+  std::int64_t due(int id, const SampleDemand& demand) const;
+  void schedule(std::int64_t now, const SampleDemand& demand);
   void sample_primary(int node, std::int64_t now);
-  void sample_standby(int node, std::int64_t now);
+  void on_answer(int id, const Result<SqlRows>& rows);
+  void on_failure(int id, const Result<SqlRows>& rows);
   void on_primary(int node, const SqlRow& row);
   void on_standby(int node, const SqlRow& row);
-  void ask(int node, std::int64_t now, std::string sql,
-           void (WalSampler::*handler)(int, const SqlRow&));
+  bool needs_survey(const Node& node, std::int64_t now) const;
+  void survey(int node, std::int64_t now);
+  bool watch_primary(std::int64_t now);
+  void on_promoted(int node);
+  bool all_standbys_reject() const;
+  void report_outage(std::int64_t now);
+  void publish();
   std::uint32_t timeline_of(int standby) const;
   Node& at(int node) { return nodes_.at(static_cast<std::size_t>(node)); }
+  const Node& at(int node) const { return nodes_.at(static_cast<std::size_t>(node)); }
 
   EventLoop& loop_;
+  const process::RoleContext& context_;
   shmem::Mapping& mapping_;
   shmem::WalPositions& positions_;
   Login login_;
-  Timer timer_;
+  PreciseTimer timer_;
   shmem::NodeView view_;
   std::vector<Node> nodes_;
-  WalHistory history_;
-  std::int64_t period_ = 0; // between samples while a request is unmet
-  std::int64_t timeline_changed_at_ = 0;
-  std::uint64_t unflushed_lsn_ = 0; // the earliest sample that the primary has not flushed
+  Horizons horizons_;
+  WalFormat format_;
+  std::uint32_t reads_served_ = 0;     // by the last sample of the primary
+  bool primary_is_unreadable_ = false; // there is no login, or it has rejected the query
+  PrimarySilence silence_;
+  std::int64_t reported_outage_ = 0; // its start
+  std::uint64_t unflushed_lsn_ = 0; // the earliest needed position that the primary has not flushed
   std::int64_t unflushed_since_ = 0;
 };
 

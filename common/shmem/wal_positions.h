@@ -1,12 +1,16 @@
-// How far the standbys have replayed, for causal reads. Health writes it and the children read it.
+// How far the standbys have replayed, for causal reads. Health writes the positions. The children
+// read them, and ask for samples.
 //
-// Children do not know the LSN of a commit, only when they read its completion. So health
-// translates each standby's replayed LSN into a time: its horizon. Times are milliseconds of the
-// machine's monotonic clock. All zeros is a valid initial state.
+// Children do not know the LSN of a commit, only when they read its completion or when a read
+// arrived. So health translates each standby's replayed LSN into times: its horizons. Times are on
+// the machine's monotonic clock, in microseconds if the name ends in `_us`, otherwise in
+// milliseconds. All zeros is a valid initial state.
 #pragma once
 
 #include <algorithm>
 #include <array>
+#include <atomic>
+#include <bit>
 #include <cstdint>
 
 #include "common/base/server_identity.h"
@@ -15,86 +19,174 @@
 
 namespace weir::shmem {
 
-// What a read must see.
-struct Visibility {
-  std::int64_t written_at = 0; // all writes that had completed by then; 0: none
-  std::uint64_t lsn = 0;       // all WAL up to here
-  bool none() const { return written_at == 0 && lsn == 0; }
-  void add(const Visibility& other) {
-    written_at = std::max(written_at, other.written_at);
-    lsn = std::max(lsn, other.lsn);
+// The requests of children for samples, and the children that wait for the answers.
+class SampleRequests {
+public:
+  // When a method returns true, the caller must wake health.
+
+  // Asks for horizons later than the write that completed at `time`. Not urgent.
+  bool after_write(std::int64_t time) { return raise_to(write_, time) && ends_sleep(); }
+  // The same for a read, after which its session may want to use another node.
+  bool after_read(std::int64_t time) { return raise_to(read_, time) && ends_sleep(); }
+  // A read has found a standby behind a write.
+  bool missed(std::int64_t now) {
+    constexpr std::int64_t kResolution = 100;
+    return now - missed_at_ >= kResolution && raise_to(missed_at_, now);
   }
+  // `reads` reads wait for a sample that is sent after `time_us`.
+  bool barrier(std::int64_t time_us, std::uint32_t reads) {
+    waiting_reads_ += reads;
+    return raise_to(barrier_us_, time_us) && accepts_barrier_ && accepts_barrier_.exchange(false);
+  }
+  // Health wakes this child once, when it next publishes anything.
+  void subscribe(int child) {
+    const auto slot = static_cast<std::size_t>(child);
+    subscribers_.at(slot / kBits) |= std::uint64_t{1} << (slot % kBits);
+  }
+
+  // For health. After setting one of the two flags it must read the requests once more.
+  std::int64_t write() const { return write_; }
+  std::int64_t read() const { return read_; }
+  std::int64_t barrier_us() const { return barrier_us_; }
+  std::int64_t missed_at() const { return missed_at_; }
+  bool any() const { return write_ != 0 || read_ != 0 || barrier_us_ != 0; }
+  std::uint32_t take_waiting_reads() { return waiting_reads_.exchange(0); }
+  void set_sleeping(bool sleeping) { sleeping_ = sleeping; }
+  void set_accepts_barrier(bool accepts) { accepts_barrier_ = accepts; }
+  template <typename Visit> void take_subscribers(int children, Visit visit) {
+    for (std::size_t word = 0; word * kBits < static_cast<std::size_t>(children); ++word) {
+      if (subscribers_.at(word) == 0) continue;
+      for (std::uint64_t bits = subscribers_.at(word).exchange(0); bits != 0; bits &= bits - 1)
+        visit(static_cast<int>(word * kBits) + std::countr_zero(bits));
+    }
+  }
+
+private:
+  static constexpr std::size_t kBits = 64;
+  static constexpr std::size_t kMaxSlots = 65536;
+
+  bool ends_sleep() { return sleeping_ && sleeping_.exchange(false); }
+
+  std::atomic<std::int64_t> write_{0};
+  std::atomic<std::int64_t> read_{0};
+  std::atomic<std::int64_t> barrier_us_{0};
+  std::atomic<std::int64_t> missed_at_{0};
+  std::atomic<std::uint32_t> waiting_reads_{0};
+  std::atomic<bool> sleeping_{false};
+  std::atomic<bool> accepts_barrier_{false};
+  std::array<std::atomic<std::uint64_t>, kMaxSlots / kBits> subscribers_{};
+};
+
+// What is known of one standby.
+struct Replay {
+  static constexpr std::int64_t kUnknownLag = INT64_MAX;
+
+  std::int64_t write_horizon_us = 0; // it has every write that completed before this time
+  std::int64_t flush_horizon_us = 0; // it has every commit that was flushed before this time
+  std::uint64_t lsn = 0;
+  std::int64_t expires_at = 0;
+  ServerId server = 0;               // that was sampled
+  std::int64_t running_since_us = 0; // it has not restarted since then
+  // For how long it has lacked a flushed position; 0 if it lacks none that is known.
+  std::int64_t lag_us = 0;
+  // These two are set only while the primary cannot be sampled. At this time it had all WAL that
+  // any standby had received or the primary had reported:
+  std::int64_t complete_at_us = 0;
+  bool most_advanced = false; // no other standby has replayed more
 };
 
 class WalPositions {
 public:
-  struct Replay {
-    std::int64_t horizon = 0; // it has replayed every write that completed before this time
-    std::uint64_t lsn = 0;
-    std::int64_t expires_at = 0;
-    ServerId server = 0; // that was sampled
-  };
+  SampleRequests& requests() { return requests_; }
+  const SampleRequests& requests() const { return requests_; }
 
-  bool has_replayed(int node, const Visibility& wanted, std::int64_t now) const {
-    const Standby& standby = standbys_.at(static_cast<std::size_t>(node));
-    return standby.expires_at > now && standby.horizon > wanted.written_at &&
-           standby.lsn >= wanted.lsn;
-  }
-  // The same for a connection to `server`. The node's address may lead to others than the sampled
-  // one, and their positions are unknown.
-  bool has_replayed(int node, ServerId server, const Visibility& wanted, std::int64_t now) const {
-    const std::atomic<ServerId>& sampled = standbys_.at(static_cast<std::size_t>(node)).server;
-    // The second comparison detects a change of the sampled server while its position was read.
-    return server != 0 && sampled == server && has_replayed(node, wanted, now) && sampled == server;
+  // The fields may come from two successive samples, but from one server.
+  Replay standby(int node) const {
+    const Standby& one = standbys_.at(static_cast<std::size_t>(node));
+    Replay replay{.server = one.server};
+    replay.expires_at = one.expires_at;
+    replay.write_horizon_us = one.write_horizon_us;
+    replay.flush_horizon_us = one.flush_horizon_us;
+    replay.lsn = one.lsn;
+    replay.running_since_us = one.running_since_us;
+    replay.lag_us = one.lag_us;
+    replay.complete_at_us = one.complete_at_us;
+    replay.most_advanced = one.most_advanced;
+    if (one.server != replay.server) replay.expires_at = 0;
+    return replay;
   }
   // A position of the primary that includes the writes completed by `written_at`; 0 if none is
   // known yet.
   std::uint64_t primary_lsn_after(std::int64_t written_at) const {
     return primary_sampled_at_ > written_at ? primary_lsn_.load() : 0;
   }
-  // Asks for horizons later than `time`. If it returns true, the caller must wake health.
-  bool request(std::int64_t time) {
-    return raise_to(requested_, time) && sampler_sleeps_ && sampler_sleeps_.exchange(false);
-  }
-  // A read is waiting for a sample. If it returns true, the caller must wake health.
-  bool await(std::int64_t now) {
-    constexpr std::int64_t kResolution = 100;
-    return now - awaited_at_ >= kResolution && raise_to(awaited_at_, now);
-  }
+  // When the latest answered sample was sent.
+  std::int64_t sampled_at_us() const { return sampled_at_us_; }
+  // Since when the primary has not answered; 0 while it does.
+  std::int64_t outage_since_us() const { return outage_since_us_; }
+  // There is no login for sampling, or the primary or all standbys reject the query.
+  bool unavailable() const { return unavailable_; }
+  // The primary leaves a sample unanswered, so it would not answer a read either.
+  bool primary_is_silent(std::int64_t now_us) const { return silent_until_us_ > now_us; }
+  // The primary is read-only and a standby has been promoted, but the node table lacks that yet.
+  bool primary_is_replaced(std::int64_t now_us) const { return replaced_until_us_ > now_us; }
+  // Grows whenever health has published something.
+  std::uint64_t version() const { return version_; }
 
-  // For health. After set_sleeping(true) it must read requested() once more.
-  std::int64_t requested() const { return requested_; }
-  std::int64_t awaited_at() const { return awaited_at_; }
-  void set_sleeping(bool sleeping) { sampler_sleeps_ = sleeping; }
+  // For health.
   void publish(int node, const Replay& replay) {
     Standby& standby = standbys_.at(static_cast<std::size_t>(node));
     if (standby.server != replay.server) {
       standby.expires_at = 0; // first, so that no reader pairs one server with another's position
       standby.server = replay.server;
     }
-    standby.horizon = replay.horizon;
+    standby.write_horizon_us = replay.write_horizon_us;
+    standby.flush_horizon_us = replay.flush_horizon_us;
     standby.lsn = replay.lsn;
+    standby.running_since_us = replay.running_since_us;
+    standby.lag_us = replay.lag_us;
+    standby.complete_at_us = replay.complete_at_us;
+    standby.most_advanced = replay.most_advanced;
     standby.expires_at = replay.expires_at;
   }
   void publish_primary(std::uint64_t lsn, std::int64_t sampled_at) {
     primary_lsn_ = lsn;
     primary_sampled_at_ = sampled_at;
   }
+  void set_unavailable(bool unavailable) { unavailable_ = unavailable; }
+  // These two expire, in case health stops.
+  void set_silent_until(std::int64_t time_us) { silent_until_us_ = time_us; }
+  void set_replaced_until(std::int64_t time_us) { replaced_until_us_ = time_us; }
+  // Call after publish(), and before waking the subscribers.
+  void finish_publishing(std::int64_t sampled_at_us, std::int64_t outage_since_us) {
+    sampled_at_us_ = sampled_at_us;
+    outage_since_us_ = outage_since_us;
+    ++version_;
+  }
 
 private:
   struct Standby {
-    std::atomic<std::int64_t> horizon;
+    std::atomic<std::int64_t> write_horizon_us;
+    std::atomic<std::int64_t> flush_horizon_us;
     std::atomic<std::uint64_t> lsn;
     std::atomic<std::int64_t> expires_at;
     std::atomic<ServerId> server;
+    std::atomic<std::int64_t> running_since_us;
+    std::atomic<std::int64_t> lag_us;
+    std::atomic<std::int64_t> complete_at_us;
+    std::atomic<bool> most_advanced;
   };
 
   std::array<Standby, kMaxNodes> standbys_{};
   std::atomic<std::uint64_t> primary_lsn_{0};
   std::atomic<std::int64_t> primary_sampled_at_{0};
-  std::atomic<std::int64_t> requested_{0};
-  std::atomic<std::int64_t> awaited_at_{0};
-  std::atomic<bool> sampler_sleeps_{false};
+  std::atomic<std::int64_t> sampled_at_us_{0};
+  std::atomic<std::int64_t> outage_since_us_{0};
+  std::atomic<std::int64_t> silent_until_us_{0};
+  std::atomic<std::int64_t> replaced_until_us_{0};
+  std::atomic<std::uint64_t> version_{0};
+  std::atomic<bool> unavailable_{false};
+  SampleRequests requests_;
 };
 
 } // namespace weir::shmem

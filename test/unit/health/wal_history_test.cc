@@ -44,24 +44,27 @@ TEST(WalHistory, APositionBehindAPageHeaderIsTheStartOfThePage) {
   EXPECT_EQ(record_end(8192 + 24, 16384), 8192U + 24);
 }
 
-TEST(WalPositions, AStaleSampleCountsAsBehind) {
-  shmem::WalPositions positions;
-  EXPECT_FALSE(positions.has_replayed(1, {.written_at = 5}, 10));
-  positions.publish(1, {.horizon = 20, .lsn = 700, .expires_at = 100});
-  EXPECT_TRUE(positions.has_replayed(1, {19, 700}, 99));
-  EXPECT_FALSE(positions.has_replayed(1, {20, 700}, 99));
-  EXPECT_FALSE(positions.has_replayed(1, {19, 701}, 99));
-  EXPECT_FALSE(positions.has_replayed(1, {19, 700}, 100));
+TEST(SampleRequests, OnlyANewRequestWakesASleepingSampler) {
+  shmem::SampleRequests requests;
+  EXPECT_FALSE(requests.after_write(5));
+  requests.set_sleeping(true);
+  EXPECT_FALSE(requests.after_write(5));
+  EXPECT_TRUE(requests.after_write(6));
+  EXPECT_FALSE(requests.after_write(7));
+  EXPECT_EQ(requests.write(), 7);
 }
 
-TEST(WalPositions, OnlyANewRequestWakesASleepingSampler) {
-  shmem::WalPositions positions;
-  EXPECT_FALSE(positions.request(5));
-  positions.set_sleeping(true);
-  EXPECT_FALSE(positions.request(5));
-  EXPECT_TRUE(positions.request(6));
-  EXPECT_FALSE(positions.request(7));
-  EXPECT_EQ(positions.requested(), 7);
+TEST(SampleRequests, ReadsShareOneWakeUpAndEachChildGetsOneAnswer) {
+  shmem::SampleRequests requests;
+  requests.set_accepts_barrier(true);
+  EXPECT_TRUE(requests.barrier(10, 2));
+  EXPECT_FALSE(requests.barrier(11, 3));
+  EXPECT_EQ(requests.take_waiting_reads(), 5U);
+  for (const int child : {0, 63, 64, 64, 3999}) requests.subscribe(child);
+  std::vector<int> woken;
+  for (int round = 0; round < 2; ++round)
+    requests.take_subscribers(4000, [&](int child) { woken.push_back(child); });
+  EXPECT_EQ(woken, (std::vector{0, 63, 64, 3999}));
 }
 
 TEST(Lsn, ReadsAndWritesTheNotationOfPostgres) {
