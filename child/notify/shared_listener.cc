@@ -27,8 +27,8 @@ constexpr std::chrono::seconds kSilence{10};
 NotificationPtr gap_notice() {
   Error notice = make_error(
       sqlstate::kWarning, "notifications may have been lost",
-      "The connection on which pgweir listens for its clients was lost. It is there again, with all channels.",
-      "Look for what the notifications would have told.");
+      "The shared LISTEN connection to the server was lost. pgweir has reconnected and listens on all channels again.",
+      "Check the data for changes that the lost notifications would have reported.");
   notice.severity = Severity::Warning;
   auto told = std::make_shared<Notification>();
   wire::encode_notice(told->message, notice);
@@ -85,7 +85,7 @@ public:
     if (may_stay && !backend.has_moved() && (primary < 0 || primary == backend.node())) return;
     lose(make_error(
         sqlstate::kConnectionFailure,
-        fmt::format("node {} is not the primary any more, or cannot be used", backend.node())));
+        fmt::format("node {} is no longer the primary, or is unavailable", backend.node())));
   }
 
   void sweep(Monotonic now) {
@@ -100,7 +100,7 @@ public:
     } else if (now - asked_.front().at >
                Milliseconds(services_.runtime.config().internal_query_timeout)) {
       lose(make_error(sqlstate::kConnectionFailure,
-                      fmt::format("node {} does not answer", connection_->backend().node())));
+                      fmt::format("node {} is not responding", connection_->backend().node())));
     }
   }
 
@@ -119,9 +119,9 @@ private:
     const std::string& user = services_.credentials.service_user();
     auto secret = services_.credentials.for_service(user);
     if (user.empty() || !secret)
-      return refuse("sr_check_user is not set, or has no password that can be used");
+      return refuse("sr_check_user is not set or has no usable password");
     if (!slot_ && !take_slot(primary))
-      return refuse("the primary has no room for another listener, see its max_connections");
+      return refuse("the primary has no free connection for a listener; see its max_connections");
     retry_at_ = now + kRetry;
     connection_ = std::make_unique<UnpooledConnection>(
         services_, primary,
@@ -146,7 +146,7 @@ private:
   void refuse(std::string_view why) {
     if (!std::exchange(refused_, true)) {
       log::warning(
-          "there is no shared connection that listens in database \"{}\", clients in LISTEN keep theirs: {}",
+          "cannot open a shared LISTEN connection to database \"{}\", so clients that run LISTEN stay pinned: {}",
           place_.first, why);
       waiters_.wake_soon();
     }
@@ -219,7 +219,8 @@ private:
     if (tag == 'E') {
       const auto fields = wire::parse_error_fields(body);
       return fields ? fields->to_error()
-                    : make_error(sqlstate::kProtocolViolation, "the server sent an invalid error");
+                    : make_error(sqlstate::kProtocolViolation,
+                                 "the server sent an invalid error message");
     }
     if (tag == 'A') {
       const auto notification = wire::parse_notification(body);
@@ -234,7 +235,7 @@ private:
     if (tag == 'Z') {
       if (asked_.empty())
         return make_error(sqlstate::kProtocolViolation,
-                          "the server answered what nothing had asked for");
+                          "the server sent an unexpected ReadyForQuery message");
       const Asked answered = std::move(asked_.front());
       asked_.pop_front();
       worked_ = true;
@@ -258,9 +259,8 @@ private:
   void lose(const Error& error) {
     const bool worked = worked_;
     if (worked && !subscriptions_.empty()) {
-      log::warning(
-          "the connection that listens in database \"{}\" for the clients of this process is lost: {}",
-          place_.first, error.one_line());
+      log::warning("lost the shared LISTEN connection of this child process to database \"{}\": {}",
+                   place_.first, error.one_line());
       gap_ = true;
     }
     close();

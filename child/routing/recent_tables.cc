@@ -15,7 +15,9 @@ constexpr std::string_view kSomeTable = "\n";
 
 // Its lowest bit tells kSomeTable apart from other keys.
 std::uint64_t key_of(std::string_view database, std::string_view name) {
-  return (shmem::written_key(database, name) & ~std::uint64_t{1}) | (name == kSomeTable ? 1U : 0U);
+  constexpr std::uint64_t kHashBits = ~(shmem::PendingWrites::kDatabaseBits | 1U);
+  return (shmem::written_key(database, name) & kHashBits) | database_key(database) |
+         (name == kSomeTable ? 1U : 0U);
 }
 
 // Of a write to the table of that name in any one schema. Reads of the bare name depend on it.
@@ -24,6 +26,10 @@ std::uint64_t some_schema_key(std::string_view database, std::string_view entry)
 }
 
 } // namespace
+
+std::uint64_t database_key(std::string_view database) {
+  return shmem::written_key(database, {}) & shmem::PendingWrites::kDatabaseBits;
+}
 
 TableKeys read_keys(std::string_view database, const lb::Resolved& read) {
   TableKeys keys;
@@ -60,7 +66,8 @@ std::array<std::uint64_t, 2> unknown_write_keys(std::string_view database) {
 
 RecentTables::RecentTables(const Runtime& runtime, Cluster& cluster)
     : runtime_(runtime), cluster_(cluster),
-      table_(shmem::RecentWrites::attach(runtime.context().mapping->recent_writes_region())) {}
+      table_(shmem::RecentWrites::attach(runtime.context().mapping->recent_writes_region())),
+      pending_(runtime.context().mapping->pending_writes()) {}
 
 lb::RecentLimits RecentTables::limits() const {
   const config::Config& config = runtime_.config();
@@ -82,6 +89,7 @@ void RecentTables::note(std::span<const std::uint64_t> written, std::int64_t now
 
 std::int64_t RecentTables::last_write(const TableKeys& read) const {
   std::int64_t last = read.empty() ? 0 : table_.created_at();
+  for (const std::uint64_t key : read) last = std::max(last, pending_.revealed_at(key));
   for (const std::uint64_t key : read) last = std::max(last, table_.find(key).last);
   return last;
 }
@@ -93,7 +101,7 @@ bool RecentTables::is_recent(const TableKeys& read) const {
   return std::ranges::any_of(read, [&, ttl = ttl(now)](std::uint64_t key) {
     shmem::RecentWrites::Written written = table_.find(key);
     // max_staleness limits a run of writes to one table. Some table is written all the time.
-    if ((key & 1U) != 0) written.first = written.last;
+    if (!is_table_key(key)) written.first = written.last;
     return written.last != 0 && lb::is_recent(written, ttl, limits(), now);
   });
 }

@@ -5,6 +5,7 @@
 #include <boost/container/small_vector.hpp>
 
 #include "child/runtime/cluster.h"
+#include "common/shmem/pending_writes.h"
 #include "common/shmem/recent_writes.h"
 #include "lb/recent.h"
 #include "lb/resolve.h"
@@ -19,6 +20,12 @@ TableKeys read_keys(std::string_view database, const lb::Resolved& read);
 TableKeys write_keys(std::string_view database, const lb::TableSet& tables);
 // Of a write whose targets are unknown.
 std::array<std::uint64_t, 2> unknown_write_keys(std::string_view database);
+// Has the bits that all keys of the database have in common: see shmem::PendingWrites.
+std::uint64_t database_key(std::string_view database);
+// False for the key that every write of a database has.
+inline bool is_table_key(std::uint64_t key) {
+  return (key & 1U) == 0;
+}
 
 class RecentTables {
 public:
@@ -27,8 +34,9 @@ public:
   void note(std::span<const std::uint64_t> written, std::int64_t now) const;
   // In all databases.
   void note_everything(std::int64_t now) const { table_.note_everything(now); }
-  // When a write last met the read. Writes before pgweir's start are unknown, so the result is
-  // never earlier than that, unless the read has no keys.
+  // When a write last met the read. A write whose outcome has not been read counts from the last
+  // time at which a client could have learned of it. Writes before pgweir's start are unknown, so
+  // the result is never earlier than that, unless the read has no keys.
   std::int64_t last_write(const TableKeys& read) const;
   // dml_adaptive_global keeps the read on the primary.
   bool is_recent(const TableKeys& read) const;
@@ -40,6 +48,7 @@ private:
   const Runtime& runtime_;
   Cluster& cluster_;
   shmem::RecentWrites table_;
+  shmem::PendingWrites pending_;
 };
 
 } // namespace weir::child

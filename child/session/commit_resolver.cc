@@ -53,16 +53,16 @@ SetupQueryPtr CommitResolver::query(Backend& primary,
 void CommitResolver::answer(std::string_view status) {
   const std::unique_ptr<LostCommit> lost = std::move(lost_);
   client_.write_log(log::Level::Log,
-                    "transaction {}, whose COMMIT was under way when node {} was lost: {}",
-                    std::exchange(xid_, 0), lost->node,
-                    status.empty() ? "it is not known whether it was carried out" : status);
+                    "outcome of transaction {}, which was committing when node {} was lost: {}",
+                    std::exchange(xid_, 0), lost->node, status.empty() ? "unknown" : status);
   std::string out;
   if (status == "committed") {
     for (const Sent message : lost->unanswered) encode_empty_reply(out, message, "COMMIT");
   } else if (status == "aborted") {
-    wire::encode_error(out, make_error(sqlstate::kSerializationFailure,
-                                       "the server was lost, and the transaction was not committed",
-                                       lost->unknown.detail, "Run it again."));
+    wire::encode_error(out,
+                       make_error(sqlstate::kSerializationFailure,
+                                  "server connection was lost; the transaction was not committed",
+                                  lost->unknown.detail, "Retry the transaction."));
   } else {
     wire::encode_error(out, lost->unknown);
   }

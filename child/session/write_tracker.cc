@@ -1,6 +1,7 @@
 #include "child/session/write_tracker.h"
 
 #include "child/routing/write_predictor.h"
+#include "lb/commit_points.h"
 #include "lb/table_name.h"
 
 namespace weir::child {
@@ -10,6 +11,15 @@ using lb::WriteKeeps;
 
 bool is_execute(const parser::Statement& statement) {
   return statement.kind == parser::StatementKind::Execute;
+}
+
+// One query string says all that the batch does.
+bool is_one_text(const RoutePlan& plan) {
+  return plan.entries.size() == 1 && !plan.any_statement(is_execute);
+}
+
+bool executes_unknown_portal(const BatchItem& item) {
+  return item.what == Sent::Execute && item.statement == nullptr;
 }
 
 // Only its unverified names make the text a possible write.
@@ -23,20 +33,41 @@ bool is_suspected_read(const Resolution& text) {
 
 } // namespace
 
-void WriteTracker::on_sent(const Backend& backend, const Batch& batch, const RoutePlan& plan,
-                           const Attempt& attempt) {
+void WriteTracker::before_send(const Backend& backend, const Batch& batch, const RoutePlan& plan,
+                               const Attempt& attempt) {
   if (client_.direct && backend.parameters.standby() == true) return; // nothing can be written
   if (plan.opening != 0) opening_ = plan.opening;
   if (batch.extended() && !batch.has_execute()) return;
+  const bool first = keys_.empty() && exchange_.at_sync_point();
   for (const RoutePlan::Entry& entry : plan.entries) {
     if (entry.executed != nullptr) add_tables(*entry.text);
-    add(entry.executed != nullptr ? *entry.executed : *entry.text, entry.executed != nullptr);
+    add(entry.executed != nullptr ? *entry.executed : *entry.text, entry.executed != nullptr,
+        &batch);
   }
   // A read that a standby has refused may write after all.
   const bool refused = attempt.resent() && attempt.primary_only() && attempt.is_read();
-  if (refused || batch.kind == Batch::Kind::Function ||
-      batch.any([](auto& item) { return item.what == Sent::Execute && item.statement == nullptr; }))
-    add_unknown();
+  const bool runs_unknown = batch.any(&executes_unknown_portal);
+  const bool unknown = refused || runs_unknown || batch.kind == Batch::Kind::Function;
+  if (unknown) add_unknown();
+
+  if (transaction_.idle() || runs_unknown || batch.any_executed(&lb::may_end_transaction))
+    pending_.allow_commit();
+  if (keys_.empty() || !pending_.mark(backend, keys_)) return;
+  if (first && !unknown && is_one_text(plan))
+    pending_.describe(*plan.entries.front().text, parsing_.id());
+}
+
+void WriteTracker::on_scanned(const Backend& backend, const Resolution& text) {
+  add(text, false);
+  if (std::ranges::any_of(text.facts->facts.statements, lb::may_end_transaction))
+    pending_.allow_commit();
+  if (!keys_.empty()) pending_.mark(backend, keys_);
+}
+
+void WriteTracker::on_plain_sent(const FactsPtr& facts) {
+  if (client_.services.runtime.checks_replay() &&
+      lb::may_request_lock(facts->facts, parsing_.resolve(facts).resolved))
+    pending_.expect(shmem::Cue::Explicit);
 }
 
 void WriteTracker::add_keys(std::span<const std::uint64_t> keys) {
@@ -62,6 +93,7 @@ void WriteTracker::add_tables(const Resolution& text) {
 
 void WriteTracker::add_unknown() {
   written_.add_everything();
+  pending_.expect(shmem::Cue::Explicit);
   add_keys(unknown_write_keys(client_.catalog()));
 }
 
@@ -93,7 +125,7 @@ void WriteTracker::verify_suspects() {
   suspected_write_ = 0;
 }
 
-void WriteTracker::add(const Resolution& text, bool executed) {
+void WriteTracker::add(const Resolution& text, bool executed, const Batch* batch) {
   const parser::Statement* only = only_statement(text.facts);
   if (!executed && is_suspected_read(text)) {
     add_suspects(text);
@@ -101,10 +133,15 @@ void WriteTracker::add(const Resolution& text, bool executed) {
     add_tables(text);
   }
   if (std::ranges::any_of(text.facts->facts.statements, is_execute)) add_unknown();
-  apply_mode(text, executed);
+  if (lb::may_request_lock(text.facts->facts, text.resolved)) {
+    pending_.expect(shmem::Cue::Explicit);
+  } else if (!keys_.empty()) {
+    pending_.expect(shmem::Cue::AnyWrite);
+  }
+  apply_mode(text, executed, batch);
 }
 
-void WriteTracker::apply_mode(const Resolution& text, bool executed) {
+void WriteTracker::apply_mode(const Resolution& text, bool executed, const Batch* batch) {
   const parser::StatementFacts& facts = text.facts->facts;
   // No read may run aside under a lock: a standby may lack what its last holder wrote.
   if (text.resolved.transaction_locks) written_.add_everything();
@@ -122,8 +159,11 @@ void WriteTracker::apply_mode(const Resolution& text, bool executed) {
                  : lb::counts_as_write(facts, text.resolved)))
     return;
   keeps_reads_ |= mode() == WriteKeeps::Everything;
-  keeps_transactions_ =
-      keeps_transactions_ || !transaction_.idle() || exchange_.begins_transaction();
+  // The exchange has not recorded a batch that is about to be sent.
+  const bool batch_begins = batch != nullptr && batch->any_executed(&is_begin);
+  const bool in_transaction =
+      !transaction_.idle() || exchange_.begins_transaction() || batch_begins;
+  keeps_transactions_ |= in_transaction;
 }
 
 // A Query commits before its last completion is sent, and so does COMMIT.
@@ -132,6 +172,12 @@ void WriteTracker::on_command_tag(std::string_view tag) {
   cluster_wide_ |=
       tag.ends_with("ROLE") || tag.ends_with("DATABASE") || tag.ends_with("TABLESPACE");
   if (transaction_.idle() || exchange_.ended_transaction() || tag.starts_with("COMMIT")) publish();
+}
+
+void WriteTracker::on_ready(bool transaction_ended) {
+  if (transaction_ended) on_transaction_end();
+  if (exchange_.replies().exchanges() == 0 && !exchange_.replies().unsynced())
+    pending_.on_all_answered(transaction_ended);
 }
 
 void WriteTracker::on_transaction_end() {

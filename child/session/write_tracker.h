@@ -5,6 +5,7 @@
 #include "child/routing/attempt.h"
 #include "child/routing/route_plan.h"
 #include "child/session/client_context.h"
+#include "child/session/pending_write.h"
 #include "child/session/side_effect_tracker.h"
 #include "child/state/transaction.h"
 #include "lb/written_tables.h"
@@ -19,13 +20,24 @@ public:
       : client_(client), transaction_(transaction), exchange_(exchange), effects_(effects),
         parsing_(parsing) {}
 
-  // Call after the exchange has recorded the batch.
-  void on_sent(const Backend& backend, const Batch& batch, const RoutePlan& plan,
-               const Attempt& attempt);
-  // `executed`: the text is a prepared statement that EXECUTE runs.
-  void add(const Resolution& text, bool executed);
-  // The next two must be called before the client sees the message.
+  // The server must not have the batch yet, or it could commit before its write is marked.
+  void before_send(const Backend& backend, const Batch& batch, const RoutePlan& plan,
+                   const Attempt& attempt);
+  // The same for the end of an oversize Query, whose text is known only now.
+  void on_scanned(const Backend& backend, const Resolution& text);
+  // `executed`: the text is a prepared statement that EXECUTE runs. `batch` is its batch, unless
+  // the exchange has recorded that.
+  void add(const Resolution& text, bool executed, const Batch* batch = nullptr);
+  // A plain read that needs the primary. It writes nothing, but it may request a lock.
+  void on_plain_sent(const FactsPtr& facts);
+  // The active connection has been closed.
+  void on_closed() { pending_.abandon(); }
+  // The next five must be called before the client sees the message. on_reply() is for any bytes
+  // of the active connection.
+  void on_reply(const Backend& backend) const { pending_.on_reply(backend, keys_); }
+  void on_plain_reply(const Backend& backend) { pending_.on_plain_reply(backend); }
   void on_command_tag(std::string_view tag);
+  void on_ready(bool transaction_ended);
   // The transaction has ended, or its outcome is unknown.
   void on_transaction_end();
 
@@ -70,7 +82,7 @@ private:
   void add_unknown();
   void add_suspects(const Resolution& text);
   void verify_suspects();
-  void apply_mode(const Resolution& text, bool executed);
+  void apply_mode(const Resolution& text, bool executed, const Batch* batch);
   void publish();
   void publish_direct(std::int64_t now) const;
 
@@ -79,6 +91,7 @@ private:
   const Exchange& exchange_;
   const SideEffectTracker& effects_;
   const ParseContext& parsing_;
+  PendingWrite pending_{client_};
   // These four are of the current transaction.
   std::uint64_t opening_ = 0; // see RoutePlan
   lb::WrittenTables written_; // for reads aside
