@@ -36,7 +36,7 @@ Result<ObjectRelations> ObjectRelations::compile(const std::vector<std::string>&
     std::string dependent = pair ? name_of(pair->second) : std::string();
     if (object.empty() || dependent.empty()) {
       if (!problems.empty()) problems += "; ";
-      problems += "\"" + text + "\" is not object:dependent";
+      problems += "\"" + text + "\" is not of the form object:dependent";
       continue;
     }
     relations.objects_[dependent] = true;

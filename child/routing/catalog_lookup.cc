@@ -59,7 +59,8 @@ std::string id_of(const lb::Missing& name) {
 
 CatalogLookup::CatalogLookup(const BackendServices& services, ServiceClient& client,
                              WaitQueue& waiters)
-    : services_(services), client_(client), waiters_(waiters) {}
+    : services_(services), client_(client), waiters_(waiters),
+      watch_(shared_facts(services.runtime)) {}
 
 CatalogLookup::Database& CatalogLookup::entry(const std::string& name) {
   const auto [it, added] = databases_.try_emplace(name);
@@ -200,7 +201,7 @@ void CatalogLookup::publish(const std::string& database, std::uint64_t epoch,
   for (const lb::CatalogFact& fact : facts)
     shared_facts(services_.runtime)
         .insert(epoch, database, fact.name.kind, fact.name.name, fact.schemas,
-                fact_time(services_.runtime.loop().now()), fact.dependencies);
+                fact_time(services_.runtime.loop().now()), fact.dependencies, fact.versions);
 }
 
 void CatalogLookup::drop_graph(Database& database) {
@@ -214,10 +215,12 @@ void CatalogLookup::ask(Database& database) {
     admit(database);
   } while (database.graph == nullptr && !database.wanted.empty());
   if (database.graph == nullptr) return;
-  // The server gives up before the deadline, so that answered() can isolate a slow name.
+  // The server gives up before the deadline, so that answered() can isolate a slow name. The
+  // versions are read first, so that DDL between the two statements shows as a change later.
   send(database,
-       fmt::format("SET statement_timeout = {}; {}",
+       fmt::format("SET statement_timeout = {}; {}; {}",
                    services_.runtime.config().internal_query_timeout * 9 / 10,
+                   lb::version_query(database.graph->requests()),
                    lb::catalog_query(database.graph->requests())),
        lb::catalog_preparation(),
        [this, &database](const Result<QueryRows>& rows) { answered(database, rows); });
@@ -281,7 +284,9 @@ void CatalogLookup::compared(Database& database, const Result<QueryRows>& rows) 
                     !rows->front().front().value_or("").empty();
   std::string fingerprint = told ? *rows->front().front() : "not told";
   if (database.checks_suspicion && (!told || database.fingerprint != fingerprint)) {
-    log::info("the catalogue of database \"{}\" may have changed", database.name);
+    log::info(
+        "the catalog of database \"{}\" may have changed; discarding cached catalog information",
+        database.name);
     shared_facts(services_.runtime).bump_epoch();
   }
   database.fingerprint = std::move(fingerprint);
@@ -295,7 +300,9 @@ void CatalogLookup::answered(Database& database, const Result<QueryRows>& rows) 
   database.has_answered = true;
   database.failing = !rows && rows.error().sqlstate == sqlstate::kQueryCanceled;
   auto objects = rows ? lb::parse_catalog_rows(*rows, services_.runtime.policy()) : std::nullopt;
-  if (!objects) {
+  const auto versions =
+      rows ? lb::parse_versions(*rows, database.graph->requests().size()) : std::nullopt;
+  if (!objects || !versions) {
     // One name that the server will not look up must not take the others along: each is asked
     // alone, and the culprit is left unknown (which is the primary) for kRejectedFor.
     const std::vector<lb::Missing> names = std::exchange(database.graph, nullptr)->names();
@@ -303,7 +310,7 @@ void CatalogLookup::answered(Database& database, const Result<QueryRows>& rows) 
       database.wanted.insert(database.wanted.begin(), names.begin(), names.end());
       database.one_by_one += names.size();
     } else {
-      log::info("the catalogue of database \"{}\" does not tell what \"{}\" is: {}", database.name,
+      log::info("catalog lookup in database \"{}\" failed for \"{}\": {}", database.name,
                 names.front().name,
                 rows ? "the result is too large or invalid" : rows.error().one_line());
       database.rejected[id_of(names.front())] = now + kRejectedFor;
@@ -312,7 +319,7 @@ void CatalogLookup::answered(Database& database, const Result<QueryRows>& rows) 
     return;
   }
   const std::vector<lb::Missing> names = database.graph->names();
-  database.graph->add(std::move(*objects));
+  database.graph->add(std::move(*objects), *versions);
   take_facts(database);
   const Monotonic end = monotonic_now(); // the loop's clock does not include the analysis
   database.spent += end - database.sent_at;
@@ -324,9 +331,9 @@ void CatalogLookup::answered(Database& database, const Result<QueryRows>& rows) 
 
 void CatalogLookup::give_up(Database& database, std::string_view cause) {
   if (!std::exchange(database.failing, true))
-    log::warning("the catalog of database \"{}\" cannot be read as \"{}\", so clients' connections "
-                 "are used: {}",
-                 database.name, services_.credentials.service_user(), cause);
+    log::warning(
+        "the catalog of database \"{}\" cannot be read as \"{}\", so lookups use client connections: {}",
+        database.name, services_.credentials.service_user(), cause);
   database.retry_at = services_.runtime.loop().now() + kLookupRetry;
   database.wanted.clear(); // they are wanted again when they are met again
   database.postponed.clear();
@@ -344,7 +351,34 @@ void CatalogLookup::sweep_direct(Monotonic now) {
   shared_facts(services_.runtime).bump_epoch();
 }
 
+void CatalogLookup::check_versions(Monotonic now) {
+  const std::chrono::seconds period(services_.runtime.config().catalog_check_period);
+  if (period.count() == 0 || !is_awaited(services_) || services_.cluster.nodes().primary < 0)
+    return;
+  const auto can_check = [this](const std::string& name) {
+    return has_service_login(name) && !services_.control.state().paused(name) &&
+           !entry(name).checks_versions;
+  };
+  for (const CatalogWatch::Check& check : watch_.take_for_service(now, period, can_check)) {
+    const std::string& name = check.database->name;
+    Database& database = entry(name);
+    database.checks_versions = true;
+    auto done = [this, &database, check](const Result<QueryRows>& rows) {
+      database.checks_versions = false;
+      const bool failed = !rows || watch_.finish(check, *rows) == CatalogWatch::Outcome::Failed;
+      if (failed) ++services_.runtime.context().mapping->status().lookup_failures;
+      if (!std::exchange(database.version_check_fails, failed) && failed)
+        log::warning("cannot check database \"{}\" for DDL on a service connection: {}",
+                     database.name, rows ? "unexpected rows" : rows.error().one_line());
+    };
+    const BackendKey login{name, services_.credentials.service_user(), {}, {}, true};
+    client_.run({login, check.query(), {}, ledger::ServiceUse::Lookup, lb::catalog_preparation()},
+                guard_, done);
+  }
+}
+
 void CatalogLookup::sweep(Monotonic now) {
+  check_versions(now);
   sweep_direct(now);
   for (auto& [name, database] : databases_) {
     std::erase_if(database.rejected, [now](const auto& one) { return now >= one.second; });

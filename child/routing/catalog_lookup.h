@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "child/backend/service_client.h"
+#include "child/routing/catalog_watch.h"
 #include "child/runtime/wait_queue.h"
 #include "lb/catalog/catalog_graph.h"
 
@@ -44,6 +45,7 @@ public:
   void sweep(Monotonic now);
   // The primary is another one, or gone.
   void primary_changed();
+  CatalogWatch& watch() { return watch_; }
 
 private:
   struct Database {
@@ -61,7 +63,9 @@ private:
     std::size_t one_by_one = 0;
     bool busy = false;
     bool failing = false;
-    bool has_answered = false;     // the service user has logged in at some time
+    bool has_answered = false;    // the service user has logged in at some time
+    bool checks_versions = false; // a query of CatalogWatch is running
+    bool version_check_fails = false;
     bool suspect = false;          // the catalogue may have changed
     bool checks_suspicion = false; // in the running query
     bool skipped = false;          // another child has made the running query unnecessary
@@ -77,6 +81,7 @@ private:
 
   Database& entry(const std::string& name);
   void sweep_direct(Monotonic now);
+  void check_versions(Monotonic now);
   void run(Database& database);
   void resume_postponed(Database& database, Monotonic now);
   void send(Database& database, std::string sql, std::string_view setup, ServiceClient::Done done);
@@ -92,6 +97,7 @@ private:
   const BackendServices& services_;
   ServiceClient& client_;
   WaitQueue& waiters_;
+  CatalogWatch watch_;
   std::map<std::string, Database> databases_;
   bool suspects_direct_ = false;
   Monotonic flush_at_{};

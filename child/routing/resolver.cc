@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "child/routing/catalog_lookup.h"
+#include "child/routing/statement_cause.h"
 #include "common/config/config.h"
 #include "common/shmem/mapping.h"
 #include "lb/route.h"
@@ -22,7 +23,21 @@ std::uint32_t whole_seconds(Monotonic now) {
       std::chrono::duration_cast<std::chrono::seconds>(now.time_since_epoch()).count());
 }
 
-std::optional<lb::Target> plain_target(const Resolution& resolution, const lb::Policy& policy) {
+FactsPtr long_entry(parser::StatementFacts facts) {
+  auto entry = std::make_shared<parser::Entry>();
+  entry->digest = parser::describe_long(facts.statements.front());
+  entry->facts = std::move(facts);
+  return entry;
+}
+
+lb::Target fresh_session_target(const Resolution& resolution, const lb::Policy& policy) {
+  lb::RouteItem item;
+  item.facts = &resolution.facts->facts;
+  item.resolved = &resolution.resolved;
+  return lb::route({&item, 1}, lb::SessionRouting{}, policy);
+}
+
+std::optional<lb::Target> plain_target(const Resolution& resolution, const lb::Target& target) {
   const parser::StatementFacts& facts = resolution.facts->facts;
   if (facts.statements.size() != 1 || !facts.runs.empty()) return std::nullopt;
   const parser::Statement& statement = facts.statements.front();
@@ -34,15 +49,31 @@ std::optional<lb::Target> plain_target(const Resolution& resolution, const lb::P
       !resolved.writes.empty() || lb::counts_as_write(facts, resolved))
     return std::nullopt;
   if (resolution.sequences.any() || resolution.sequences_told.any()) return std::nullopt;
-  lb::RouteItem item;
-  item.facts = &facts;
-  item.resolved = &resolved;
-  const lb::SessionRouting session;
-  const lb::Target target = lb::route({&item, 1}, session, policy);
   const bool whole = target.scope == lb::Scope::Primary || target.scope == lb::Scope::AnyReadable ||
                      target.scope == lb::Scope::Node;
   return whole ? std::optional(target) : std::nullopt;
 }
+
+// Reports each fact that it returns to the watch.
+class WatchedCatalog : public shmem::CatalogView {
+public:
+  WatchedCatalog(const shmem::SharedCatalog& catalog, CatalogWatch& watch, CatalogWatch::Uses& uses)
+      : catalog_(catalog), watch_(watch), uses_(uses), epoch_(catalog.epoch()) {}
+
+  shmem::CatalogAnswer find(std::string_view database, shmem::FactKind kind,
+                            std::string_view name) const override {
+    shmem::CatalogAnswer answer = catalog_.find(database, kind, name);
+    const auto [versions, learnt] = catalog_.origin();
+    watch_.add(uses_, versions, Monotonic(std::chrono::seconds(learnt)), epoch_);
+    return answer;
+  }
+
+private:
+  const shmem::SharedCatalog& catalog_;
+  CatalogWatch& watch_;
+  CatalogWatch::Uses& uses_;
+  std::uint64_t epoch_;
+};
 
 } // namespace
 
@@ -80,9 +111,7 @@ FactsPtr Resolver::long_facts(parser::StatementFacts facts) {
   const parser::Statement& statement = facts.statements.front();
   if (statement.kind == parser::StatementKind::Unknown) return unclassified_;
   if (!facts.runs.empty() || parser::kind_and_names(statement) != statement) {
-    auto entry = std::make_shared<parser::Entry>();
-    entry->facts = std::move(facts);
-    return entry;
+    return long_entry(std::move(facts));
   }
   std::string key = std::to_string(static_cast<int>(statement.kind));
   for (const auto* names : {&statement.relations, &statement.written_relations,
@@ -92,11 +121,7 @@ FactsPtr Resolver::long_facts(parser::StatementFacts facts) {
   }
   if (long_facts_.size() >= kMaxLongFacts) long_facts_.clear();
   FactsPtr& slot = long_facts_[std::move(key)];
-  if (slot == nullptr) {
-    auto entry = std::make_shared<parser::Entry>();
-    entry->facts = std::move(facts);
-    slot = std::move(entry);
-  }
+  if (slot == nullptr) slot = long_entry(std::move(facts));
   return slot;
 }
 
@@ -109,6 +134,7 @@ ContextId Resolver::context(NameContext context) {
   }
   const auto [it, added] =
       context_ids_.try_emplace(context, static_cast<ContextId>(contexts_.size()));
+  if (added) watched_.push_back(&lookup_.watch().database(context.database));
   if (added) contexts_.push_back(std::move(context));
   return it->second;
 }
@@ -129,15 +155,20 @@ void Resolver::fill(Resolution& resolution, ContextId context) {
   catalog_->set_now(whole_seconds(runtime_.loop().now()));
   catalog_->set_max_age(static_cast<std::uint32_t>(runtime_.config().relcache_expire));
   resolution.at = whole_seconds(runtime_.loop().now());
-  resolution.resolved =
-      lb::resolve(resolution.facts->facts, input(context), runtime_.policy(), *catalog_);
+  resolution.uses = {watched_[context], {}};
+  resolution.resolved = lb::resolve(resolution.facts->facts, input(context), runtime_.policy(),
+                                    WatchedCatalog(*catalog_, lookup_.watch(), resolution.uses));
+  CatalogWatch::on_use(resolution.uses, runtime_.loop().now());
   resolution.effects = lb::effects(resolution.facts->facts, resolution.resolved);
   resolution.sequences = lb::sequence_use(resolution.facts->facts, resolution.resolved, false);
   resolution.sequences_told = lb::sequence_use(resolution.facts->facts, resolution.resolved, true);
   resolution.prepared = lb::prepared_use(resolution.facts->facts, resolution.resolved);
   resolution.reads = read_keys(contexts_[context].database, resolution.resolved);
   resolution.writes = write_keys(contexts_[context].database, resolution.resolved.writes);
-  resolution.plain = plain_target(resolution, runtime_.policy());
+  const lb::Target target = fresh_session_target(resolution, runtime_.policy());
+  resolution.plain = plain_target(resolution, target);
+  resolution.own_reason = own_reason(resolution.facts->facts, target);
+  resolution.obstacle = find_obstacle(*this, context, runtime_.policy(), resolution);
   if (!resolution.resolved.missing.empty())
     lookup_.want(contexts_[context].database, resolution.resolved.missing);
 }
@@ -161,6 +192,7 @@ const Resolution& Resolver::resolve(const FactsPtr& text, ContextId context) {
   } else if (!slot->resolved.missing.empty() || expired(*slot)) {
     fill(*slot, context); // perhaps it is known by now, or known better
   }
+  CatalogWatch::on_use(slot->uses, runtime_.loop().now());
   return *slot;
 }
 

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "child/protocol/prepared.h"
+#include "child/routing/catalog_watch.h"
 #include "child/routing/recent_tables.h"
 #include "child/runtime/runtime.h"
 #include "common/shmem/catalog_facts.h"
@@ -21,6 +22,10 @@
 #include "lb/target.h"
 #include "parser/bound_set_cache.h"
 #include "parser/facts_cache.h"
+
+namespace weir::shmem {
+struct Obstacle;
+}
 
 namespace weir::child {
 
@@ -45,10 +50,14 @@ struct Resolution {
   lb::PreparedUse prepared = lb::PreparedUse::Code;
   TableKeys reads;
   TableKeys writes;
+  CatalogWatch::Uses uses;
   std::uint32_t at = 0; // seconds of the loop's clock when the catalogue was asked
   // One read that does nothing to its session, nor hangs on it: where it goes if the session has
   // nothing of its own.
   std::optional<lb::Target> plain;
+  // Why it needs the primary even in a fresh session, if it does.
+  std::optional<lb::Reason> own_reason;
+  std::shared_ptr<const shmem::Obstacle> obstacle; // the object behind that reason, if any
 };
 
 class Resolver {
@@ -73,6 +82,7 @@ public:
   }
   ContextId context(NameContext context);
   const NameContext& context_of(ContextId id) const { return contexts_[id]; }
+  CatalogWatch::Database& watched(ContextId id) const { return *watched_[id]; }
   // As lb::resolve() takes it; lives until the next call of context().
   lb::ResolveInput input(ContextId context) const;
   // To be called before the texts of a batch are resolved: drops what a change of the catalogue has
@@ -118,6 +128,7 @@ private:
   FactsPtr unclassified_;
   std::map<std::string, FactsPtr> long_facts_; // by kind and names
   std::vector<NameContext> contexts_;
+  std::vector<CatalogWatch::Database*> watched_; // by context
   boost::unordered_flat_map<NameContext, ContextId, ContextHash> context_ids_;
   boost::unordered_flat_map<Key, std::unique_ptr<Resolution>, KeyHash> resolutions_;
   std::size_t facts_memory_ = 0; // kept alive by resolutions_

@@ -7,6 +7,7 @@
 //   5 key: kind, length of database, length of name (a byte each), database, name; padded with
 //     zeros to whole words
 //   . epoch of the request, number of dependencies, then their indexes in the array of changes
+//   . length of the versions, then their bytes; padded likewise
 //   . number of schemas, then for each the flags, effects and texts, each text behind its length;
 //     all numbers have two bytes; padded likewise
 // Words 3 to the end of the key are compared as they are.
@@ -34,6 +35,7 @@ struct CatalogFacts::Header {
   std::uint32_t buckets;
   std::uint32_t arena_bytes; // of each half
   std::uint32_t changes;     // entries of that array
+  std::uint32_t check_words;
 };
 
 namespace {
@@ -174,6 +176,14 @@ void append_schemas(std::vector<std::uint64_t>& image, std::span<const SchemaFac
   }
 }
 
+// Removes the versions from the front of a verified slot's value.
+std::optional<std::string_view> take_versions(std::span<const std::uint64_t>& words) {
+  if (words.empty() || words[0] > (words.size() - 1) * 8) return std::nullopt;
+  const std::string_view bytes(reinterpret_cast<const char*>(words.data() + 1), words[0]);
+  words = words.subspan(1 + (bytes.size() + 7) / 8);
+  return bytes;
+}
+
 // The value part of a verified slot; views point into WORDS.
 std::optional<std::vector<SchemaFact>> read_schemas(std::span<const std::uint64_t> words) {
   if (words.empty()) return std::nullopt;
@@ -259,19 +269,21 @@ CatalogFacts CatalogFacts::create(std::span<std::byte> memory) {
   static_assert(sizeof(Header) <= kHeaderBytes);
   const std::size_t bytes = std::min(memory.size(), kMaxBytes) / 16 * 16;
   const std::size_t changes = bytes / 512;
-  const std::size_t half = (bytes - kHeaderBytes - changes * 8) / 16 * 8;
+  const std::size_t check_words = bytes / 256;
+  const std::size_t half = (bytes - kHeaderBytes - (changes + check_words) * 8) / 16 * 8;
   const std::size_t buckets = std::bit_floor(half / 256);
   auto* header = new (memory.data()) Header{};
   header->bytes = bytes;
   header->epoch = header->base = 1;
   header->changes = static_cast<std::uint32_t>(changes);
+  header->check_words = static_cast<std::uint32_t>(check_words);
   header->buckets = static_cast<std::uint32_t>(buckets);
   header->arena_bytes = static_cast<std::uint32_t>(half - buckets * 8);
   header->state = pair_of(1, kFirstOffset);
   CatalogFacts facts(header);
   for (const std::uint32_t generation : {0U, 1U})
     std::memset(facts.head_of(generation, 0), 0, buckets * 8);
-  std::ranges::fill(facts.changes(), 0);
+  std::fill_n(facts.changes().data(), changes + check_words, 0);
   header->magic = kMagic;
   return facts;
 }
@@ -319,6 +331,21 @@ void CatalogFacts::invalidate(std::string_view database, std::span<const std::st
   for (const std::string& name : names) words.push_back(&changes()[change_index(database, name)]);
   if (!names.empty()) words.push_back(&changes()[change_index(database, kAnyName)]);
   record_change(words);
+}
+
+std::uint64_t CatalogFacts::base_epoch() const {
+  return valid() ? load(header_->base, std::memory_order_acquire) : 0;
+}
+
+bool CatalogFacts::has_changed(std::string_view database, std::string_view name,
+                               std::uint64_t epoch) const {
+  return !valid() || base_epoch() > epoch ||
+         load(changes()[change_index(database, name)], std::memory_order_acquire) > epoch;
+}
+
+CatalogChecks CatalogFacts::checks() const {
+  if (!valid()) return CatalogChecks({});
+  return CatalogChecks({changes().data() + header_->changes, header_->check_words});
 }
 
 // Removes the epoch and the dependencies from the front of a slot's value.
@@ -381,8 +408,9 @@ bool CatalogFacts::publish(Claim claim, std::span<std::uint64_t> image) const {
 
 bool CatalogFacts::insert(std::uint64_t epoch, std::string_view database, FactKind kind,
                           std::string_view name, std::span<const SchemaFact> schemas,
-                          std::uint32_t now, std::span<const std::string> dependencies) const {
-  const std::uint64_t base = valid() ? load(header_->base, std::memory_order_acquire) : 0;
+                          std::uint32_t now, std::span<const std::string> dependencies,
+                          std::string_view versions) const {
+  const std::uint64_t base = base_epoch();
   if (!valid() || epoch < base || epoch > this->epoch()) return false;
   if (database.size() > kMaxNameBytes || name.size() > kMaxNameBytes) return false;
   static constexpr SchemaFact kAnySchema{};
@@ -403,6 +431,8 @@ bool CatalogFacts::insert(std::uint64_t epoch, std::string_view database, FactKi
     image.insert(image.end(), key.begin(), key.end());
     image.insert(image.end(), {epoch, indexes.size()});
     image.insert(image.end(), indexes.begin(), indexes.end());
+    image.push_back(versions.size());
+    WordWriter(image).text(versions);
     append_schemas(image, whole ? schemas : std::span(&kAnySchema, 1));
     const Claim slot = claim(image.size());
     if (slot.offset != 0) return publish(slot, image);
@@ -457,7 +487,8 @@ bool CatalogFacts::find_in(std::uint32_t generation, std::span<const std::uint64
 
 CatalogAnswer CatalogFacts::find(std::string_view database, FactKind kind, std::string_view name,
                                  std::uint32_t now, std::uint32_t max_age,
-                                 std::vector<std::uint64_t>& buffer) const {
+                                 std::vector<std::uint64_t>& buffer, Origin* origin) const {
+  if (origin != nullptr) *origin = {};
   if (!valid() || database.size() > kMaxNameBytes || name.size() > kMaxNameBytes) return {};
   const std::vector<std::uint64_t> key =
       make_key(load(header_->base, std::memory_order_acquire), database, kind, name);
@@ -470,14 +501,16 @@ CatalogAnswer CatalogFacts::find(std::string_view database, FactKind kind, std::
   if (max_age != 0 && age > max_age) return {};
   auto value = std::span<const std::uint64_t>(buffer).subspan(3 + key.size());
   if (!is_current(value)) return {};
-  auto schemas = read_schemas(value);
+  const auto versions = take_versions(value);
+  auto schemas = versions ? read_schemas(value) : std::nullopt;
   if (!schemas || (schemas->empty() && age > kAbsentSeconds)) return {};
+  if (origin != nullptr) *origin = {*versions, learnt};
   return {Known::Yes, std::move(*schemas)};
 }
 
 CatalogAnswer SharedCatalog::find(std::string_view database, FactKind kind,
                                   std::string_view name) const {
-  return facts_.find(database, kind, name, now_, max_age_, buffer_);
+  return facts_.find(database, kind, name, now_, max_age_, buffer_, &origin_);
 }
 
 } // namespace weir::shmem

@@ -13,6 +13,7 @@
 //
 // Behind the halves lies an array with the epoch of the last change for each hash of a name. A fact
 // lists the hashes that it depends on, and is valid while none has changed since it was requested.
+// The words of CatalogChecks come last.
 #pragma once
 
 #include <cstddef>
@@ -22,6 +23,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/shmem/catalog_checks.h"
 #include "common/shmem/catalog_view.h"
 
 namespace weir::shmem {
@@ -57,21 +59,33 @@ public:
   void bump_epoch() const;
   // The same for the facts of `database` that depend on one of these names, or on all.
   void invalidate(std::string_view database, std::span<const std::string> names) const;
+  // The epoch of the last bump_epoch().
+  std::uint64_t base_epoch() const;
+  // One of the two has affected this name after `epoch`.
+  bool has_changed(std::string_view database, std::string_view name, std::uint64_t epoch) const;
+  CatalogChecks checks() const;
+
+  // What a fact was derived from.
+  struct Origin {
+    std::string_view versions; // as given to insert()
+    std::uint32_t learnt = 0;
+  };
 
   // Publishes what is known of NAME as of EPOCH. False if it is too large, the epoch is over, or
   // there is no table. Of a fact that is too large one SchemaFact with an empty schema name and all
   // flags false is kept, which readers must take as "an object of any schema, nothing known of it".
   // NOW: any monotonic seconds, the same clock as for find(). `dependencies`: the names of
   // all objects that the fact describes, its own included; empty if they could be any.
+  // `versions`: any bytes, which find() returns.
   bool insert(std::uint64_t epoch, std::string_view database, FactKind kind, std::string_view name,
               std::span<const SchemaFact> schemas, std::uint32_t now,
-              std::span<const std::string> dependencies = {}) const;
+              std::span<const std::string> dependencies = {}, std::string_view versions = {}) const;
 
   // The newest fact that is still valid and not older than MAX_AGE seconds (0: of any age; see also
   // kAbsentSeconds). Copies it to BUFFER, into which the answer's views point.
   CatalogAnswer find(std::string_view database, FactKind kind, std::string_view name,
-                     std::uint32_t now, std::uint32_t max_age,
-                     std::vector<std::uint64_t>& buffer) const;
+                     std::uint32_t now, std::uint32_t max_age, std::vector<std::uint64_t>& buffer,
+                     Origin* origin = nullptr) const;
 
   // How often the table was full and began anew (for SHOW and tests).
   std::uint32_t generation() const;
@@ -116,12 +130,15 @@ public:
 
   CatalogAnswer find(std::string_view database, FactKind kind,
                      std::string_view name) const override;
+  // Of the fact that the last find() returned. Lives as long as that.
+  const CatalogFacts::Origin& origin() const { return origin_; }
 
 private:
   CatalogFacts facts_;
   std::uint32_t now_ = 0;
   std::uint32_t max_age_ = 0;
   mutable std::vector<std::uint64_t> buffer_;
+  mutable CatalogFacts::Origin origin_;
 };
 
 } // namespace weir::shmem

@@ -5,6 +5,8 @@
 
 #include <utility>
 
+#include "lb/catalog/object_version.h"
+
 namespace weir::lb {
 namespace {
 
@@ -15,6 +17,9 @@ constexpr std::size_t kMaxObjects = 100'000;
 // Beyond this much work on one name, its remaining schemas are analyzed together.
 constexpr std::size_t kMaxSteps = 20'000;
 constexpr std::size_t kExtraStepsPerSchema = 10;
+constexpr std::size_t kMaxVersions = 300; // of one fact
+// The version of ObjectKind::AnyRelation covers whole catalogs.
+constexpr std::uint32_t kObjectsOfAnyRelation = 5000;
 
 // Each round analyzes all objects again, so rounds grow with their number. The upper limit keeps
 // the result within what an internal query accepts.
@@ -63,12 +68,39 @@ public:
     fact_.steps = steps_;
     // ObjectKind::AnyRelation depends on everything, which an empty list means.
     if (!any_relation_) fact_.dependencies.assign(names_.begin(), names_.end());
+    if (missing_.empty()) fact_.versions = encode_versions(versions());
   }
 
   const std::set<CatalogRequest>& missing() const { return missing_; }
   CatalogFact take() { return std::move(fact_); }
 
 private:
+  ObjectVersion version_of(const CatalogRequest& request, std::int64_t version) const {
+    ObjectVersion result{request, version, 0, for_reads_.contains(request)};
+    for (const ObjectId id : catalog_.answers.at(request)) {
+      const CatalogObject& object = catalog_.by_id.at(id);
+      if (request.id.oid != 0) result.request.name = object.name;
+      if (!object.builtin) ++result.objects;
+    }
+    if (request.id.kind == ObjectKind::AnyRelation) result.objects = kObjectsOfAnyRelation;
+    return result;
+  }
+
+  std::vector<ObjectVersion> versions() const {
+    std::vector<ObjectVersion> result;
+    for (const CatalogRequest& request : requests_) {
+      if (const auto found = catalog_.versions.find(request); found != catalog_.versions.end())
+        result.push_back(version_of(request, found->second));
+    }
+    // If there are too many, partitions and the triggers of many schemas are left out first.
+    std::ranges::stable_sort(result, {}, [](const ObjectVersion& one) {
+      const ObjectId id = one.request.id;
+      return std::tuple(id.oid != 0, !one.affects_reads, id.kind == ObjectKind::Read);
+    });
+    result.resize(std::min(result.size(), kMaxVersions));
+    return result;
+  }
+
   std::map<std::string, Roots> find_roots() {
     std::map<std::string, Roots> schemas;
     for (const CatalogRequest& request : requests_for(fact_.name)) {
@@ -77,6 +109,8 @@ private:
         missing_.insert(request);
         continue;
       }
+      requests_.insert(request);
+      if (request.id.kind != ObjectKind::Written) for_reads_.insert(request);
       for (const ObjectId id : answer->second) {
         const CatalogObject& object = catalog_.by_id.at(id);
         if (id.kind == ObjectKind::EventTriggers && object.dependencies.empty()) continue;
@@ -103,6 +137,7 @@ private:
     Reachable reached = reachable_from(catalog_, roots);
     missing_.merge(reached.missing);
     names_.merge(reached.names);
+    requests_.insert(reached.requests.begin(), reached.requests.end());
     steps_ += reached.steps;
     any_relation_ |= reached.code.has(parser::Effect::AnyRelation);
     return reached;
@@ -128,6 +163,7 @@ private:
     fact.builtin = fact.quiet = roots.builtin;
     if (roots.builtin) return fact;
     Reachable use = follow(roots.used);
+    if (use.plain) for_reads_.merge(use.requests);
     std::vector<std::string> doubts;
     for (const auto& [schema, quiet] : use.path_doubts)
       doubts.push_back((quiet ? 'q' : 'n') + schema);
@@ -157,6 +193,8 @@ private:
   CatalogFact fact_;
   std::set<CatalogRequest> missing_;
   std::set<std::string> names_;
+  std::set<CatalogRequest> requests_;  // whose answers the fact is derived from
+  std::set<CatalogRequest> for_reads_; // those that a read on a standby relies on
   std::size_t steps_ = 0;
   bool any_relation_ = false;
 };
@@ -194,7 +232,9 @@ std::vector<CatalogFact> CatalogGraph::take_facts() {
   return facts;
 }
 
-void CatalogGraph::add(std::vector<CatalogObject> objects) {
+void CatalogGraph::add(std::vector<CatalogObject> objects, std::span<const std::int64_t> versions) {
+  for (std::size_t i = 0; i < std::min(versions.size(), requests_.size()); ++i)
+    catalog_.versions.emplace(requests_[i], versions[i]);
   for (const CatalogRequest& request : std::exchange(requests_, {})) catalog_.answers[request];
   for (CatalogObject& object : objects) {
     const ObjectId id = object.id;

@@ -19,6 +19,7 @@ struct CatalogFact {
   Missing name;
   std::vector<shmem::SchemaFact> schemas;
   std::vector<std::string> dependencies; // see CatalogFacts::insert()
+  std::string versions;                  // see encode_versions()
   std::list<std::string> texts;          // what the views in `schemas` point to
   std::size_t steps = 0;                 // objects visited for it: a measure of its cost
 
@@ -37,8 +38,8 @@ public:
   std::vector<CatalogFact> take_facts();
   // What the next round must request, as of the last take_facts(). Empty if no name is left.
   const std::vector<CatalogRequest>& requests() const { return requests_; }
-  // The result of the query for requests().
-  void add(std::vector<CatalogObject> objects);
+  // The result of the query for requests(), and that of a version_query() that ran before it.
+  void add(std::vector<CatalogObject> objects, std::span<const std::int64_t> versions = {});
   const std::vector<Missing>& names() const { return names_; }
 
 private:

@@ -188,7 +188,7 @@ std::optional<std::vector<CatalogObject>> parse_catalog_rows(std::span<const Cat
   // A result that is too large arrives without its last rows.
   if (rows.empty() || rows.back().empty() || rows.back().front() != "end") return std::nullopt;
   for (const CatalogRow& row : rows.first(rows.size() - 1)) {
-    if (row.size() == 1) continue; // of the settings
+    if (row.size() == 1 || row.size() == 2) continue; // of the settings and the versions
     std::optional<CatalogObject> object = read_object(row, policy);
     if (!object) return std::nullopt;
     objects.push_back(std::move(*object));

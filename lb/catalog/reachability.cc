@@ -57,7 +57,11 @@ private:
 
   const CatalogObject* find(ObjectId id) {
     const auto object = catalog_.by_id.find(id);
-    if (object != catalog_.by_id.end()) return &object->second;
+    if (object != catalog_.by_id.end()) {
+      const std::optional<std::string>& name = object->second.requested_name;
+      out_.requests.insert(name ? CatalogRequest{{id.kind, 0}, *name} : CatalogRequest{id});
+      return &object->second;
+    }
     // If the request was answered, the object has been dropped meanwhile.
     if (!catalog_.answers.contains({id})) out_.missing.insert({id});
     return nullptr;
@@ -189,6 +193,7 @@ private:
       out_.missing.insert(request);
       return;
     }
+    out_.requests.insert(request);
     bool found = false;
     for (const ObjectId id : answer->second) {
       const CatalogObject& object = catalog_.by_id.at(id);

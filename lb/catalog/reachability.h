@@ -14,6 +14,7 @@ struct CatalogObjects {
   std::map<ObjectId, CatalogObject> by_id;
   // An entry for every answered request. It is empty if there is no such object.
   std::map<CatalogRequest, std::vector<ObjectId>> answers;
+  std::map<CatalogRequest, std::int64_t> versions; // of those answers
 };
 
 struct Reachable {
@@ -36,7 +37,8 @@ struct Reachable {
   bool reads_others = false; // it reads another relation or calls a user-defined function
   bool writes_others = false;
   std::set<std::string> row_functions;
-  std::set<std::string> names; // of all objects involved, also missing ones
+  std::set<std::string> names;       // of all objects involved, also missing ones
+  std::set<CatalogRequest> requests; // the answered ones that it has used
   std::size_t steps = 0;
 };
 

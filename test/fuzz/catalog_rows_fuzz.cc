@@ -7,6 +7,7 @@
 
 #include "common/base/check.h"
 #include "lb/catalog/catalog_graph.h"
+#include "lb/catalog/object_version.h"
 
 namespace {
 
@@ -33,7 +34,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     graph.want({static_cast<shmem::FactKind>(kind & 3), word.empty() ? "" : word.substr(1)});
   }
   graph.take_facts();
-  const std::string question = lb::catalog_query(graph.requests());
+  const std::string question =
+      lb::version_query(graph.requests()) + lb::catalog_query(graph.requests());
   WEIR_CHECK(question.find('\0') == std::string::npos);
   std::vector<lb::CatalogRow> rows;
   for (std::size_t i = 1; i < lines.size(); ++i) {
@@ -50,8 +52,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   // Every round gets the same rows, so the lookup must end by itself.
   const auto objects = lb::parse_catalog_rows(rows, lb::Policy());
   while (objects && !graph.requests().empty()) {
-    graph.add(*objects);
+    const auto versions = lb::parse_versions(rows, graph.requests().size());
+    graph.add(*objects, versions.value_or(std::vector<std::int64_t>(graph.requests().size())));
     for (const lb::CatalogFact& fact : graph.take_facts()) {
+      WEIR_CHECK(lb::encode_versions(lb::decode_versions(fact.versions)) == fact.versions);
       for (const shmem::SchemaFact& one : fact.schemas) WEIR_CHECK(one.quiet || !one.plain);
     }
   }

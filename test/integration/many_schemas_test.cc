@@ -85,7 +85,16 @@ TEST(ManySchemasTest, a_write_holds_back_only_the_reads_of_its_schema) {
     writer.must("SET search_path = s2");
     for (const std::string& sql : one.statements) writer.must(sql);
   };
-  for (const Case& one : cases) run(one); // an unknown name would count for the whole database
+  // An unknown name would count for the whole database.
+  for (const Case& one : cases) {
+    run(one);
+    for (const std::string& sql : one.statements) {
+      expect_soon("the lookups of " + sql, [&] {
+        const Row route = writer.exec("SHOW ROUTE $$" + sql + "$$").rows.at(0);
+        return route.back().value_or("").find("not known yet") == std::string::npos;
+      });
+    }
+  }
   for (const Case& one : cases) {
     SCOPED_TRACE(testing::PrintToString(one.statements));
     const std::vector<std::string> reads = {"SELECT count(*) FROM s1.orders",
@@ -94,12 +103,15 @@ TEST(ManySchemasTest, a_write_holds_back_only_the_reads_of_its_schema) {
     for (const std::string& sql : reads) ASSERT_TRUE(weir.reaches_standby(reader, sql)) << sql;
     const PausedReplay paused(cluster);
     run(one);
+    // First, because a client that has read on the primary does not return to a paused standby.
+    const Row route = reader.exec("SHOW ROUTE $$" + other + "$$").rows.at(0);
+    EXPECT_TRUE(!one.schema_is_certain || route.at(0) != "primary")
+        << testing::PrintToString(route);
     for (const std::string& sql : reads) {
       if (sql == other) continue;
-      EXPECT_EQ(reader.value(sql), direct.value(sql)) << sql;
+      Connection fresh(weir.conninfo());
+      EXPECT_EQ(fresh.value(sql), direct.value(sql)) << sql;
     }
-    if (!one.schema_is_certain) continue;
-    EXPECT_NE(reader.exec("SHOW ROUTE $$" + other + "$$").rows.at(0).at(0).value_or(""), "primary");
   }
 }
 
