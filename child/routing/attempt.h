@@ -3,9 +3,9 @@
 
 #include "child/protocol/retry.h"
 #include "common/base/clock.h"
-#include "common/shmem/wal_positions.h"
 #include "lb/eligible.h"
 #include "lb/route.h"
+#include "lb/visibility.h"
 
 namespace weir::child {
 
@@ -43,23 +43,37 @@ public:
   const lb::NodeSet& excluded() const { return excluded_; }
 
   // The standbys that lack writes which the batch must see.
-  void set_behind(const lb::NodeSet& nodes, const shmem::Visibility& wanted) {
+  void set_behind(const lb::NodeSet& nodes, const lb::Visibility& wanted) {
     behind_ = nodes;
     if (node_ < 0) wanted_ = wanted;
   }
   // What it had to see when its node was chosen.
-  const shmem::Visibility& wanted() const { return wanted_; }
+  const lb::Visibility& wanted() const { return wanted_; }
   const lb::NodeSet& behind() const { return behind_; }
+  // Later reads of the session must not see an older state than this batch.
+  void set_reads_tables(bool reads) { reads_tables_ = reads; }
+  bool reads_tables() const { return reads_tables_; }
 
   // It needs a cursor, timestamp or snapshot of its standby, so it cannot be retried elsewhere.
   void set_tied(bool tied) { tied_ = tied; }
   bool tied() const { return tied_; }
-  // The last write that a new snapshot must include. Only the first call counts, because no standby
-  // could catch up with a target that moves while the batch waits.
-  std::int64_t snapshot_write(std::int64_t last_write) {
-    if (!snapshot_write_) snapshot_write_ = last_write;
-    return *snapshot_write_;
+  // From here on, what the batch must see stays the same. Only the first call counts. It must come
+  // after the replies to all earlier batches, because a server would start this one only then.
+  void note_arrival() {
+    if (arrived_at_us_ == 0) arrived_at_us_ = monotonic_microseconds(monotonic_now());
   }
+  std::int64_t arrived_at_us() const { return arrived_at_us_; } // 0 before note_arrival()
+
+  // It waits for a standby. `drawn`: the node that the weights chose, which it must not draw again,
+  // or the nodes without a wait would get more than their share.
+  void on_awaits_replay(int drawn) {
+    awaits_replay_ = true;
+    drawn_ = drawn;
+  }
+  int drawn() const { return drawn_; }
+  bool awaits_replay() const { return awaits_replay_; }
+  // True once after each wait.
+  bool take_replay_wait() { return std::exchange(awaits_replay_, false); }
 
   // The reason to report instead of the target's.
   void override_reason(lb::Reason reason) { reason_ = reason; }
@@ -95,18 +109,21 @@ public:
 private:
   lb::NodeSet excluded_;
   lb::NodeSet behind_;
-  shmem::Visibility wanted_;
+  lb::Visibility wanted_;
   Monotonic deadline_{};
   lb::Target target_;
   std::optional<int> dry_run_node_;
-  std::optional<std::int64_t> snapshot_write_;
+  std::int64_t arrived_at_us_ = 0;
   int node_ = -1;
+  int drawn_ = -1;
   int conflict_node_ = -1;
   int failures_ = 0;
   std::optional<lb::Reason> reason_;
   bool primary_only_ = false;
   bool aside_ = false;
   bool tied_ = false;
+  bool reads_tables_ = false;
+  bool awaits_replay_ = false;
   bool resent_ = false;
   bool reprepared_ = false;
 };

@@ -38,7 +38,7 @@ bool weight_differs(const shmem::NodeView& a, const shmem::NodeView& b, int node
 } // namespace
 
 Cluster::Cluster(Runtime& runtime, SharedRows& rows, std::function<void()> on_isolation)
-    : runtime_(runtime), rows_(rows),
+    : runtime_(runtime), rows_(rows), positions_(runtime.context().mapping->wal_positions()),
       isolation_(runtime.loop(), *runtime.context().mapping, std::move(on_isolation)) {}
 
 const shmem::NodeView& Cluster::direct_nodes() {
@@ -112,6 +112,7 @@ void Cluster::compare_node(int id, const shmem::NodeView& old, TopologyChange& c
   change.lost[index] = same && old.nodes[index].keeps_connections() && !keeps_connections(id);
   change.no_logins[index] = accepted && keeps_connections(id) && !node_accepts(id);
   change.recovered[index] = !accepted && node_accepts(id);
+  if (change.moved[index] || change.lost[index]) on_connection_lost(id);
 }
 
 bool Cluster::is_earlier_place(int node, std::uint64_t place) const {
@@ -189,42 +190,36 @@ std::int64_t Cluster::connect_timeout(int node) const {
   return runtime_.config().connect_timeout;
 }
 
-lb::NodeSet Cluster::standbys_behind(const shmem::Visibility& wanted) {
-  const shmem::WalPositions& positions = runtime_.context().mapping->wal_positions();
-  const std::int64_t now = monotonic_milliseconds(runtime_.loop().now());
-  lb::NodeSet behind;
-  for (int id = 0; id < nodes_.count; ++id) {
-    if (id != nodes_.primary && !positions.has_replayed(id, wanted, now))
-      behind.set(static_cast<std::size_t>(id));
-  }
-  if (behind.any()) await_sample(wanted.lsn != 0 ? now : wanted.written_at);
-  return behind;
-}
-
-bool Cluster::has_replayed(int node, ServerId server, const shmem::Visibility& wanted) const {
-  return runtime_.context().mapping->wal_positions().has_replayed(
-      node, server, wanted, monotonic_milliseconds(runtime_.loop().now()));
-}
-
 std::uint64_t Cluster::primary_lsn_after(std::int64_t written_at) {
   await_sample(written_at);
-  return runtime_.context().mapping->wal_positions().primary_lsn_after(written_at);
+  return positions_.primary_lsn_after(written_at);
 }
 
 void Cluster::request_sample(std::int64_t written_at) {
-  if (runtime_.context().mapping->wal_positions().request(written_at))
-    runtime_.context().wakes->at(process::RoleContext::kHealthWake).notify();
+  if (positions_.requests().after_write(written_at)) wake_sampler();
+}
+
+void Cluster::request_sample_after_read(std::int64_t read_at) {
+  if (positions_.requests().after_read(read_at)) wake_sampler();
 }
 
 void Cluster::await_sample(std::int64_t written_at) {
   request_sample(written_at);
-  if (runtime_.context().mapping->wal_positions().await(
-          monotonic_milliseconds(runtime_.loop().now())))
-    runtime_.context().wakes->at(process::RoleContext::kHealthWake).notify();
+  if (positions_.requests().missed(monotonic_milliseconds(runtime_.loop().now()))) wake_sampler();
+}
+
+void Cluster::wake_sampler() const {
+  runtime_.context().wakes->at(process::RoleContext::kHealthWake).notify_sample();
+}
+
+void Cluster::on_connection_lost(int node) {
+  connection_lost_at_us_.at(static_cast<std::size_t>(node)) =
+      monotonic_microseconds(monotonic_now());
 }
 
 void Cluster::suspect(int node) {
   if (node == shmem::kDirectNode) return;
+  on_connection_lost(node);
   runtime_.context().mapping->suspicions().add(node);
   runtime_.context().wakes->at(process::RoleContext::kHealthWake).notify();
 }

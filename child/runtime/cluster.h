@@ -100,16 +100,26 @@ public:
   // Sessions that chose their read node before this time choose again.
   Monotonic nodes_grown_at() const { return nodes_grown_at_; }
   void draw_readers_anew();
+  // The same for the time at which a read last had to queue for a connection.
+  Monotonic read_queued_at() const { return read_queued_at_; }
+  void on_read_queued() { read_queued_at_ = runtime_.loop().now(); }
   // Replication lag by node; unknown unless a setting needs it.
   std::span<const shmem::ReplicationDelay> delays();
   // Load by node over all children; null unless the balancing algorithm needs it.
   const lb::NodeLoads* loads();
 
-  // For causal reads; times are monotonic milliseconds. Both ask health for the samples they lack.
-  lb::NodeSet standbys_behind(const shmem::Visibility& wanted);
-  bool has_replayed(int node, ServerId server, const shmem::Visibility& wanted) const;
+  // For causal reads; times are as in WalPositions.
+  const shmem::WalPositions& positions() const { return positions_; }
   std::uint64_t primary_lsn_after(std::int64_t written_at); // 0 if there is no sample yet
   void request_sample(std::int64_t written_at);
+  void request_sample_after_read(std::int64_t read_at);
+  // The same as request_sample() for a read that has found a standby behind.
+  void await_sample(std::int64_t written_at);
+  // When a server last ended a connection of this child; 0 if never.
+  std::int64_t connection_lost_at_us(int node) const {
+    return connection_lost_at_us_.at(static_cast<std::size_t>(node));
+  }
+  void on_connection_lost(int node);
 
   // Requests an early health check.
   void suspect(int node);
@@ -124,7 +134,7 @@ public:
   NodeMask take_recalls();
 
 private:
-  void await_sample(std::int64_t written_at);
+  void wake_sampler() const;
   void read_delay(int node);
 
   void compare_node(int id, const shmem::NodeView& old, TopologyChange& change);
@@ -132,9 +142,11 @@ private:
 
   Runtime& runtime_;
   SharedRows& rows_;
+  shmem::WalPositions& positions_;
   Isolation isolation_;
   shmem::NodeView nodes_;
   Monotonic nodes_grown_at_{};
+  Monotonic read_queued_at_{};
   std::optional<Monotonic> no_node_since_;
   int last_primary_ = -1;
   int drained_primary_ = -1;
@@ -144,6 +156,7 @@ private:
   std::array<shmem::ReplicationDelay, shmem::kMaxNodes> delays_{};
   lb::NodeLoads loads_;
   Monotonic loads_at_{};
+  std::array<std::int64_t, shmem::kMaxNodes> connection_lost_at_us_{};
   std::array<Monotonic, shmem::kMaxNodes> recalled_{};
   std::array<std::uint64_t, shmem::kMaxNodes> recalls_seen_{};
 };

@@ -4,6 +4,22 @@
 #include "common/base/sqlstate.h"
 
 namespace weir::child {
+namespace {
+
+using config::CausalMode;
+
+constexpr std::int64_t kMicrosecondsPerMillisecond = 1000;
+constexpr std::int64_t kOwnPrimaryPeriod = 500; // ms
+
+// Built-in functions and casts can read the catalog.
+bool may_read_anything(const Resolution& text) {
+  return CausalReads::reads_tables(text) ||
+         std::ranges::any_of(text.facts->facts.statements, [](const parser::Statement& one) {
+           return !one.functions.empty() || !one.types.empty();
+         });
+}
+
+} // namespace
 
 // Code can set any value. No standby satisfies an invalid one.
 std::uint64_t CausalReads::min_lsn() const {
@@ -13,45 +29,236 @@ std::uint64_t CausalReads::min_lsn() const {
   return parse_lsn(setting.value.value_or("")).value_or(UINT64_MAX);
 }
 
-shmem::Visibility CausalReads::wanted(const Resolution& text) const {
+std::int64_t CausalReads::arrival_us() const {
+  return attempt_.arrived_at_us() != 0 ? attempt_.arrived_at_us()
+                                       : monotonic_microseconds(monotonic_now());
+}
+
+// Writes are dated in milliseconds. A read need not see those after its arrival, and no standby
+// could catch up with a target that moves while the read waits.
+std::int64_t CausalReads::end_of_write_us(std::int64_t written_at) const {
+  if (written_at == 0) return 0;
+  const std::int64_t end_us = (written_at + 1) * kMicrosecondsPerMillisecond - 1;
+  return attempt_.arrived_at_us() != 0 ? std::min(end_us, attempt_.arrived_at_us()) : end_us;
+}
+
+// The session's own write counts for all tables in every mode (rule 38): it may have depended on
+// rows, or fired triggers, that this pgweir knows nothing about.
+std::int64_t CausalReads::last_write_us(CausalMode mode, const TableKeys& tables) const {
+  const std::int64_t of_others =
+      mode >= CausalMode::Global ? client_.services.recent_tables.last_write(tables) : 0;
+  return end_of_write_us(std::max(writes_.last_write(), of_others));
+}
+
+lb::Visibility CausalReads::wanted(const Resolution& text) const {
   if (client_.direct) return {};
-  shmem::Visibility wanted{.lsn = min_lsn()};
-  if (client_.services.runtime.checks_replay()) {
-    const config::CausalMode mode = client_.causal_mode();
-    // The session's own write counts for all tables in every mode (rule 38): it may have depended
-    // on rows, or fired triggers, that this pgweir knows nothing about.
-    if (mode != config::CausalMode::Off) wanted.written_at = writes_.last_write();
-    if (mode == config::CausalMode::Global)
-      wanted.written_at =
-          std::max(wanted.written_at, client_.services.recent_tables.last_write(text.reads));
+  lb::Visibility wanted{.lsn = min_lsn()};
+  const CausalMode mode = this->mode();
+  if (mode == CausalMode::Off) return wanted;
+  wanted.written_at_us = last_write_us(mode, text.reads);
+  if (mode == CausalMode::Strict) {
+    if (may_read_anything(text)) wanted.barrier_us = arrival_us();
+  } else if (reads_tables(text)) {
+    add_previous_read(wanted);
   }
   return wanted;
 }
 
-std::int64_t CausalReads::last_write_for_snapshot() const {
-  const config::CausalMode mode = client_.causal_mode();
-  if (!client_.services.runtime.checks_replay() || mode == config::CausalMode::Off) return 0;
-  if (mode != config::CausalMode::Global) return writes_.last_write();
+lb::Visibility CausalReads::wanted_by_snapshot() const {
+  lb::Visibility wanted{.lsn = min_lsn()};
+  const CausalMode mode = this->mode();
+  if (mode == CausalMode::Off) return wanted;
   const auto keys = unknown_write_keys(client_.catalog()); // every write has one of them
-  return std::max(writes_.last_write(),
-                  client_.services.recent_tables.last_write({keys.begin(), keys.end()}));
+  wanted.written_at_us = last_write_us(mode, {keys.begin(), keys.end()});
+  if (mode == CausalMode::Strict) {
+    wanted.barrier_us = arrival_us();
+  } else {
+    add_previous_read(wanted);
+  }
+  return wanted;
 }
 
-shmem::Visibility CausalReads::wanted(std::int64_t written_at) const {
-  return {.written_at = written_at, .lsn = min_lsn()};
+// Without WAL positions, one read on the primary would keep the session there for good.
+void CausalReads::add_previous_read(lb::Visibility& wanted) const {
+  const Cluster& cluster = client_.services.cluster;
+  if (cluster.positions().unavailable()) return;
+  wanted.read_at_us = read_at_us_;
+  if (read_node_ >= 0 && !may_have_restarted(read_node_)) wanted.read_node = read_node_;
 }
 
-lb::NodeSet CausalReads::standbys_behind(const shmem::Visibility& wanted) const {
-  lb::NodeSet nodes = client_.services.cluster.standbys_behind(wanted);
+// Since the previous read. A standby then accepts reads before it has replayed as far as it had.
+// A restart ends all connections: those of this child, and the sampler's.
+bool CausalReads::may_have_restarted(int node) const {
+  const Cluster& cluster = client_.services.cluster;
+  if (cluster.connection_lost_at_us(node) < read_at_us_) return false;
+  const shmem::Replay standby = cluster.positions().standby(node);
+  const bool is_sampled = standby.expires_at > monotonic_milliseconds(client_.now());
+  return !is_sampled || standby.running_since_us == 0 || standby.running_since_us > read_at_us_;
+}
+
+lb::PrimaryOutage CausalReads::outage() const {
+  const Cluster& cluster = client_.services.cluster;
+  const std::int64_t since_us = cluster.positions().outage_since_us();
+  if (since_us == 0) return lb::PrimaryOutage::None;
+  // Otherwise only the sampler has a problem, and the primary can serve the read.
+  const bool is_lost = !cluster.node_accepts(cluster.nodes().primary) ||
+                       cluster.positions().primary_is_silent(monotonic_microseconds(client_.now()));
+  if (!is_lost) return lb::PrimaryOutage::None;
+  const std::int64_t timeout = client_.config().causal_reads_outage_timeout;
+  const std::int64_t lasted_us = monotonic_microseconds(client_.now()) - since_us;
+  return timeout >= 0 && lasted_us >= timeout * kMicrosecondsPerMillisecond
+             ? lb::PrimaryOutage::PastTimeout
+             : lb::PrimaryOutage::Recent;
+}
+
+lb::Lack CausalReads::lack_of(int node, const shmem::Replay& standby,
+                              const lb::Visibility& wanted) const {
+  // The other members may have replaced the primary that this one still samples.
+  if (wanted.barrier_us != 0 && client_.services.cluster.is_out_of_touch())
+    return lb::Lack::Barrier;
+  return lb::lack_of(standby, node, wanted, outage(), monotonic_milliseconds(client_.now()));
+}
+
+lb::NodeSet CausalReads::standbys_behind(const lb::Visibility& wanted) const {
+  Cluster& cluster = client_.services.cluster;
+  const shmem::NodeView& view = cluster.nodes();
+  lb::NodeSet nodes;
+  bool misses_write = false;
+  for (int id = 0; id < view.count; ++id) {
+    if (id == view.primary) continue;
+    const lb::Lack lack = lack_of(id, cluster.positions().standby(id), wanted);
+    nodes[static_cast<std::size_t>(id)] = lack != lb::Lack::Nothing;
+    misses_write |= lack == lb::Lack::Write;
+  }
+  if (misses_write)
+    cluster.await_sample(wanted.lsn != 0 ? monotonic_milliseconds(client_.now())
+                                         : wanted.written_at_us / kMicrosecondsPerMillisecond);
+  if (!wanted.needs_commits()) return nodes;
   for (const auto& held : connections_.all()) {
     if (is_behind(*held, wanted)) nodes.set(static_cast<std::size_t>(held->node()));
   }
   return nodes;
 }
 
-bool CausalReads::is_behind(const Backend& backend, const shmem::Visibility& wanted) const {
-  return !client_.is_primary(backend) &&
-         !client_.services.cluster.has_replayed(backend.node(), backend.server_id, wanted);
+bool CausalReads::is_behind(const Backend& backend, const lb::Visibility& wanted) const {
+  if (client_.is_primary(backend)) return false;
+  const shmem::Replay standby = client_.services.cluster.positions().standby(backend.node());
+  const bool is_sampled_server = backend.server_id != 0 && backend.server_id == standby.server;
+  return !is_sampled_server || lack_of(backend.node(), standby, wanted) != lb::Lack::Nothing;
+}
+
+lb::ReplayWait CausalReads::wait_for(int standby, const lb::Visibility& wanted,
+                                     bool falls_back) const {
+  const shmem::WalPositions& positions = client_.services.cluster.positions();
+  const shmem::Replay replay = positions.standby(standby);
+  const std::int64_t now_us = monotonic_microseconds(client_.now());
+  const lb::Lack lack = lack_of(standby, replay, wanted);
+  const Backend* held = connections_.at(standby);
+  const bool leads_elsewhere =
+      held != nullptr && replay.server != 0 && held->server_id != replay.server;
+  // The sample may have arrived since the standby was found behind.
+  const lb::Lack found = wanted.barrier_us != 0   ? lb::Lack::Barrier
+                         : wanted.needs_commits() ? lb::Lack::Write
+                                                  : lb::Lack::EarlierRead;
+  return {.lack = lack != lb::Lack::Nothing ? lack : found,
+          .strict = mode() == CausalMode::Strict,
+          .falls_back = falls_back,
+          .timeout = client_.config().causal_reads_timeout * kMicrosecondsPerMillisecond,
+          .waited = attempt_.arrived_at_us() != 0 ? now_us - attempt_.arrived_at_us() : 0,
+          .lag = positions.unavailable() || leads_elsewhere ? shmem::Replay::kUnknownLag
+                                                            : replay.lag_us,
+          .unanswered = client_.services.replay_queue.unanswered_us(now_us),
+          .stayed = now_us - moved_at_us_,
+          // Other modes do not wait for samples, so a slow one is no reason yet.
+          .primary_is_silent = positions.primary_is_silent(now_us) &&
+                               (wanted.barrier_us != 0 || positions.outage_since_us() != 0)};
+}
+
+bool CausalReads::should_wait(const lb::NodeSet& standbys, bool falls_back) const {
+  for (int id = 0; id < client_.nodes().count; ++id) {
+    if (standbys.test(static_cast<std::size_t>(id)) &&
+        lb::should_wait(wait_for(id, attempt_.wanted(), falls_back)))
+      return true;
+  }
+  return false;
+}
+
+// Outside strict mode, a transaction does not hold its connection to wait for a write.
+bool CausalReads::should_wait_in_transaction(int standby) const {
+  const lb::ReplayWait wait = wait_for(standby, attempt_.wanted(), true);
+  return (wait.strict || wait.lack != lb::Lack::Write) && lb::should_wait(wait);
+}
+
+lb::NodeSet CausalReads::out_of_reach(const lb::Visibility& wanted) const {
+  lb::NodeSet nodes = behind(wanted);
+  const lb::NodeSet lacks_write =
+      behind({.written_at_us = wanted.written_at_us, .lsn = wanted.lsn});
+  for (int id = 0; id < client_.nodes().count; ++id) {
+    const auto index = static_cast<std::size_t>(id);
+    if (nodes.test(index) && !lacks_write.test(index))
+      nodes[index] = !lb::should_wait(wait_for(id, wanted, true));
+  }
+  return nodes;
+}
+
+bool CausalReads::may_draw_again() const {
+  const Cluster& cluster = client_.services.cluster;
+  if (read_at_us_ == 0 || !is_one_of(mode(), CausalMode::Session, CausalMode::Global) ||
+      cluster.positions().unavailable())
+    return true;
+  std::int64_t least_lag = shmem::Replay::kUnknownLag;
+  for (int id = 0; id < cluster.nodes().count; ++id) {
+    if (lb::eligible_node(cluster.nodes(), id, lb::Candidates::Standbys))
+      least_lag = std::min(least_lag, cluster.positions().standby(id).lag_us);
+  }
+  return lb::may_draw_again(least_lag, monotonic_microseconds(client_.now()) - moved_at_us_);
+}
+
+void CausalReads::on_read_sent(int node) {
+  if (mode() == CausalMode::Off) return;
+  read_is_running_ = true;
+  if (outage() == lb::PrimaryOutage::PastTimeout) report_if_stale(node);
+  if (node == read_node_) return;
+  // A cursor or snapshot may be older than what the session has seen on another node since.
+  read_node_ = attempt_.tied() ? -1 : node;
+  moved_at_us_ = 0;
+}
+
+void CausalReads::report_if_stale(int node) const {
+  const lb::Lack lack =
+      lb::lack_of(client_.services.cluster.positions().standby(node), node, attempt_.wanted(),
+                  lb::PrimaryOutage::Recent, monotonic_milliseconds(client_.now()));
+  if (lack == lb::Lack::Nothing || node == client_.nodes().primary ||
+      !client_.services.stale_read_reports.happened(client_.now()))
+    return;
+  client_.write_log(log::Level::Warning,
+                    "causal_reads_outage_timeout has passed, so node {} serves reads although it "
+                    "may lack the last commits",
+                    node);
+}
+
+// The loop's clock may be earlier than the read's snapshot. The sample lets the session change its
+// node later without waiting.
+void CausalReads::finish_read(int own_node) {
+  read_is_running_ = false;
+  read_at_us_ = monotonic_microseconds(monotonic_now());
+  if (moved_at_us_ == 0) moved_at_us_ = read_at_us_;
+  Cluster& cluster = client_.services.cluster;
+  const std::int64_t read_at = (read_at_us_ / kMicrosecondsPerMillisecond) + 1;
+  // On the primary by its weight, the session needs a sample only if that fails.
+  const bool is_overdue = read_node_ == cluster.nodes().primary &&
+                          read_at - cluster.positions().requests().read() >= kOwnPrimaryPeriod;
+  if (read_node_ != own_node || is_overdue) cluster.request_sample_after_read(read_at);
+}
+
+void CausalReads::save(SessionSnapshot& snapshot) const {
+  snapshot.last_read_us = read_is_running_ ? monotonic_microseconds(monotonic_now()) : read_at_us_;
+  snapshot.last_read_node = read_node_ + 1;
+}
+
+void CausalReads::restore(const SessionSnapshot& snapshot) {
+  moved_at_us_ = read_at_us_ = snapshot.last_read_us;
+  read_node_ = std::clamp(snapshot.last_read_node, 0, shmem::kMaxNodes) - 1;
 }
 
 std::optional<Error> CausalReads::check_settings(const RoutePlan& plan) const {

@@ -73,40 +73,64 @@ bool ReadBalancer::has_standby() const {
                     lb::eligible(client_.nodes(), lb::Candidates::Standbys) & ~avoided(), 0.5) >= 0;
 }
 
-int ReadBalancer::choose(bool standby_only) {
+// Sessions on a node without a queue would get more than its share of the reads. With monotonic
+// reads a change of node needs a sample, so they draw after equal numbers of reads, not after each.
+bool ReadBalancer::must_draw_again() const {
+  constexpr std::uint32_t kReadsPerDraw = 128;
+  const Cluster& cluster = client_.services.cluster;
+  if (chosen_at_ <= cluster.nodes_grown_at()) return true;
+  if (chosen_at_ > cluster.read_queued_at()) return false;
+  const bool move_needs_sample =
+      is_one_of(client_.causal_mode(), config::CausalMode::Session, config::CausalMode::Global) &&
+      !cluster.positions().unavailable();
+  return !move_needs_sample || choices_ >= kReadsPerDraw;
+}
+
+ReadBalancer::Choice ReadBalancer::choose(bool standby_only, bool may_draw) {
   Cluster& cluster = client_.services.cluster;
   Random& random = client_.services.runtime.random();
   const shmem::NodeView& nodes = cluster.nodes();
-  if (transaction_.node() < 0 && chosen_at_ <= cluster.nodes_grown_at()) node_ = -1;
+  const bool has_drawn = attempt_.drawn() >= 0;
+  if (!has_drawn && transaction_.node() < 0 && must_draw_again()) node_ = -1;
   if (!redirect_) redirect_ = redirect();
-  if (redirect_unit_ < 0 || client_.config().statement_level_load_balance)
-    redirect_unit_ = random.unit();
-  lb::ReaderInputs choice = inputs(standby_only);
-  choice.kept = kept_node();
-  choice.redirect = *redirect_;
-  choice.loads = cluster.loads();
-  choice.redirect_unit = redirect_unit_;
-  choice.random_unit = random.unit();
+  if (redirect_unit_ < 0 || may_draw) redirect_unit_ = random.unit();
+  lb::ReaderInputs inputs = this->inputs(standby_only);
+  inputs.kept = has_drawn ? attempt_.drawn() : may_draw ? -1 : node_;
+  inputs.redirect = *redirect_;
+  inputs.loads = cluster.loads();
+  inputs.redirect_unit = redirect_unit_;
+  inputs.random_unit = random.unit();
   // A request for a suspected primary would wait, while a standby answers at once.
   if (nodes.primary >= 0 && !cluster.node_accepts(nodes.primary) &&
-      (lb::eligible(nodes, lb::Candidates::Standbys) & ~choice.excluded).any())
-    choice.excluded.set(static_cast<std::size_t>(nodes.primary));
-  const lb::Reader reader = lb::choose_reader(choice);
+      (lb::eligible(nodes, lb::Candidates::Standbys) & ~inputs.excluded).any())
+    inputs.excluded.set(static_cast<std::size_t>(nodes.primary));
+  const lb::Reader reader = lb::choose_reader(inputs);
   if (reader.drawn >= 0 && !standby_only && attempt_.excluded().none() && !nodes.held) {
+    choices_ = node_ < 0 ? 1 : choices_ + 1;
+    if (node_ < 0 || reader.drawn != node_) chosen_at_ = client_.now();
     node_ = reader.drawn;
-    chosen_at_ = client_.now();
   }
-  int node = reader.node;
-  // The session keeps its node and returns to it when that has caught up.
-  const bool behind = node >= 0 && attempt_.behind().test(static_cast<std::size_t>(node));
-  if (behind) {
-    choice.excluded |= attempt_.behind();
-    choice.candidates = lb::Candidates::Standbys;
-    node = lb::choose_reader(choice).node;
+  Choice choice{.node = reader.node, .drawn = reader.drawn};
+  if (choice.node >= 0 && attempt_.behind().test(static_cast<std::size_t>(choice.node)))
+    avoid_lagging(inputs, choice);
+  if (choice.node < 0) choice.node = nodes.primary;
+  return choice;
+}
+
+// The session keeps its node and returns to it when that has caught up.
+void ReadBalancer::avoid_lagging(const lb::ReaderInputs& inputs, Choice& choice) const {
+  const shmem::NodeView& nodes = client_.nodes();
+  choice.behind.set(static_cast<std::size_t>(choice.node));
+  lb::ReaderInputs others = inputs;
+  others.excluded |= attempt_.behind();
+  others.candidates = lb::Candidates::Standbys;
+  choice.node = lb::choose_reader(others).node;
+  if (choice.node >= 0 && choice.node != nodes.primary) return;
+  for (int id = 0; id < nodes.count; ++id) {
+    const auto index = static_cast<std::size_t>(id);
+    if (attempt_.behind().test(index) && nodes.at(id).weight > 0 && lb::may_read(inputs, id))
+      choice.behind.set(index);
   }
-  if (node < 0) node = nodes.primary;
-  fell_back_ = behind && node == nodes.primary;
-  return node;
 }
 
 std::vector<int> ReadBalancer::candidates(const lb::Target& target, int current,
@@ -145,7 +169,7 @@ void ReadBalancer::save(SessionSnapshot& snapshot) const {
 
 void ReadBalancer::restore(const SessionSnapshot& snapshot, Monotonic active_at) {
   if (active_at >= client_.services.cluster.nodes_grown_at()) node_ = snapshot.reader_node;
-  chosen_at_ = client_.now();
+  chosen_at_ = active_at;
   redirect_unit_ = snapshot.redirect_unit;
 }
 

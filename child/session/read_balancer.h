@@ -16,15 +16,19 @@ public:
                const ConnectionSet& connections)
       : client_(client), transaction_(transaction), attempt_(attempt), connections_(connections) {}
 
-  // The primary if no other node qualifies.
-  int choose(bool standby_only);
+  struct Choice {
+    int node = -1;  // -1 if that is the primary and there is none
+    int drawn = -1; // by the weights
+    // Standbys that would be better than `node`, but have not caught up.
+    lb::NodeSet behind{};
+  };
+  // The primary if no other node qualifies. `may_draw`: statement_level_load_balance applies.
+  Choice choose(bool standby_only, bool may_draw);
   // Every node that the target may lead to, for SHOW ROUTE. `current`: where the session is.
   std::vector<int> candidates(const lb::Target& target, int current,
                               const lb::NodeSet& behind) const;
   bool may_read(int node, bool standby_only) const;
   bool has_standby() const;
-  // The latest choice was the primary only because standbys are behind.
-  bool fell_back() const { return fell_back_; }
   // The latest choice, or -1.
   int node() const { return node_; }
   // The choice that the next read will keep, or -1.
@@ -52,6 +56,8 @@ public:
 
 private:
   lb::NodeSet avoided() const;
+  bool must_draw_again() const;
+  void avoid_lagging(const lb::ReaderInputs& inputs, Choice& choice) const;
   lb::ReaderInputs inputs(bool standby_only) const;
   lb::Redirect redirect() const;
 
@@ -60,7 +66,7 @@ private:
   const Attempt& attempt_;
   const ConnectionSet& connections_;
   int node_ = -1;
-  bool fell_back_ = false;
+  std::uint32_t choices_ = 0; // since node_ was drawn
   Monotonic chosen_at_{};
   Monotonic sent_at_{};
   std::optional<lb::Redirect> redirect_; // looked up at the first read

@@ -28,10 +28,10 @@ Error lost_error(std::string_view code, const Backend& backend, const Error& err
   const std::string detail =
       fmt::format("Node {}: {}.", backend.node(), cause_of_loss(backend, error));
   if (code != sqlstate::kStatementCompletionUnknown)
-    return make_error(code, "the server was lost, and nothing was done", detail, "Run it again.");
-  return make_error(code,
-                    "the server was lost, and it is not known whether what it was asked was done",
-                    detail, "Look before you run it again.");
+    return make_error(code, "server connection was lost; the request had no effect", detail,
+                      "Retry the transaction.");
+  return make_error(code, "server connection was lost; the outcome of the request is unknown",
+                    detail, "Check whether the changes were committed before you retry.");
 }
 
 // pgweir itself closed the connection, for example to enforce a lowered limit.
@@ -47,7 +47,7 @@ Rerun Recovery::on_error(const Backend& backend, std::string_view sqlstate, bool
   if (reprepare && !attempt_.reprepared() && transaction_.idle()) {
     client_.write_log(
         log::Level::Info,
-        "node {} has lost a prepared statement, or its result is of other types now: it is prepared again",
+        "preparing a statement again on node {}: it no longer exists there, or its result type has changed",
         backend.node());
     return Rerun::Reprepare;
   }
@@ -60,7 +60,7 @@ Rerun Recovery::on_error(const Backend& backend, std::string_view sqlstate, bool
                           attempt_.failures());
   if (!again || exchange_.retention() != Retention::ForRetry) return Rerun::No;
   client_.write_log(log::Level::Info,
-                    "node {} refused a read with {}: it is run again on another node",
+                    "node {} rejected a read with SQLSTATE {}; retrying on another node",
                     backend.node(), sqlstate);
   return is_recovery_conflict(sqlstate) ? Rerun::Elsewhere : Rerun::OnPrimary;
 }
@@ -97,7 +97,8 @@ Recovery::Verdict Recovery::on_lost(const Backend& backend, bool active, const E
   if (active && output_.mid_message())
     return {Action::Disconnect,
             make_fatal(sqlstate::kConnectionFailure,
-                       fmt::format("node {} was lost in the middle of a message", backend.node()))};
+                       fmt::format("connection to node {} was lost in the middle of a message",
+                                   backend.node()))};
   if (active && exchange_.forwarded_fatal()) return {Action::Close, backend.farewell};
   return busy ? on_lost_exchange(backend, error) : on_lost_idle(backend, error);
 }
@@ -111,12 +112,13 @@ Recovery::Verdict Recovery::on_lost_idle(const Backend& backend, const Error& er
     return {};
   }
   if (!survives(backend) || is_deliberate(error)) return disconnect(backend, error);
-  client_.write_log(log::Level::Log, "a transaction on node {} is lost with its connection: {}",
+  client_.write_log(log::Level::Log,
+                    "a transaction was aborted because its connection to node {} was lost: {}",
                     backend.node(), error.one_line());
   transaction_.on_lost(make_error(sqlstate::kSerializationFailure,
-                                  "the transaction was lost with the connection to its server",
+                                  "server connection was lost; the transaction was aborted",
                                   fmt::format("Node {}: {}.", backend.node(), error.message),
-                                  "Nothing of it was committed: run it again."));
+                                  "Nothing was committed. Retry the transaction."));
   return {};
 }
 
@@ -127,9 +129,12 @@ Recovery::Verdict Recovery::on_lost_exchange(const Backend& backend, const Error
   const bool primary_read = exchange_.retains() && attempt_.is_balanced() && transaction_.idle() &&
                             client_.has_other_nodes() && survives(backend) &&
                             error.sqlstate == sqlstate::kConnectionFailure;
-  if (!exchange_.reply_begun() && !attempt_.tied() &&
-      (standby_read ? attempt_.failures() < kMaxRetries
-                    : primary_read && !attempt_.overriding_reason())) {
+  // Any other reason for the primary, such as a standby's refusal, means that it may write.
+  const bool any_node_would_do =
+      attempt_.overriding_reason().value_or(lb::Reason::NotReplayed) == lb::Reason::NotReplayed;
+  const bool may_repeat = standby_read || (primary_read && any_node_would_do);
+  if (may_repeat && attempt_.failures() < kMaxRetries && !exchange_.reply_begun() &&
+      !attempt_.tied()) {
     if (standby_read && is_recovery_conflict(backend.farewell.sqlstate))
       attempt_.set_conflict_node(backend.node());
     prepare_retry(backend.node(), Rerun::Elsewhere);
@@ -141,29 +146,30 @@ Recovery::Verdict Recovery::on_lost_exchange(const Backend& backend, const Error
     return disconnect(backend, error);
   return {Action::Disconnect,
           make_fatal(sqlstate::kConnectionFailure, error.message,
-                     fmt::format("The connection to node {} was lost in the middle of an exchange.",
+                     fmt::format("The connection to node {} was lost in the middle of a request.",
                                  backend.node()))};
 }
 
 Recovery::Verdict Recovery::disconnect(const Backend& backend, const Error& error) const {
   if (is_deliberate(error)) return {Action::Disconnect, error};
   const Pin pin = effects_.pins().lasting();
-  return {Action::Disconnect,
-          make_fatal(sqlstate::kAdminShutdown, "the connection to the server was lost",
-                     fmt::format("Node {}: {}. The session cannot go on: {}.", backend.node(),
-                                 cause_of_loss(backend, error),
-                                 pin == Pin::None ? "what it has there cannot be set up again"
-                                                  : admin::pin_text(pin)))};
+  return {
+      Action::Disconnect,
+      make_fatal(sqlstate::kAdminShutdown, "the connection to the server was lost",
+                 fmt::format("Node {}: {}. The session cannot continue: {}.", backend.node(),
+                             cause_of_loss(backend, error),
+                             pin == Pin::None ? "its state cannot be restored on another connection"
+                                              : admin::pin_text(pin)))};
 }
 
 // The client has some of the rows, so the read cannot be repeated.
 Recovery::Verdict Recovery::answer_lost_read(const Backend& backend, const Error& error) {
-  client_.write_log(log::Level::Log, "node {} was lost while it answered a read: {}",
+  client_.write_log(log::Level::Log, "connection to node {} was lost during a read: {}",
                     backend.node(), error.one_line());
   if (!exchange_.failed())
     output_.error(make_error(
-        sqlstate::kSerializationFailure, "the server was lost while it answered a read",
-        fmt::format("Node {}: {}.", backend.node(), error.message), "Run the statement again."));
+        sqlstate::kSerializationFailure, "server connection was lost during a read",
+        fmt::format("Node {}: {}.", backend.node(), error.message), "Retry the statement."));
   if (attempt_.aside()) return {Action::FailTransaction};
   transaction_.on_local_ready(
       effective_status() != 'I' || reader_.batch().leaves_block_open() ? 'E' : 'I', true);
@@ -223,8 +229,9 @@ Recovery::Verdict Recovery::answer_lost_exchanges(const Backend& backend, const 
   const LostAnswers lost = answer_lost(exchanges, effective_status());
   const bool single = exchanges.size() == 1 && exchanges[0].ended;
   if (single && defer_lost_begin(exchanges[0])) return {Action::Answered};
-  client_.write_log(log::Level::Log, "node {} was lost in the middle of an exchange: {}",
-                    backend.node(), cause_of_loss(backend, error));
+  client_.write_log(log::Level::Log,
+                    "connection to node {} was lost in the middle of a request: {}", backend.node(),
+                    cause_of_loss(backend, error));
   const std::string_view first = lost.answers[0].sqlstate;
   if (single && first == sqlstate::kStatementCompletionUnknown && !transaction_.idle() &&
       commit_.begin(backend.node(), lost_error(first, backend, error)))

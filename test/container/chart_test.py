@@ -131,6 +131,25 @@ class ChartTest(unittest.TestCase):
             self.assertNotRegex(self.pgweir("--show-config"),
                                 r"\nserver_tls_sslmode = '?prefer")
 
+    def test_several_replicas_read_strictly_unless_a_mode_is_set(self):
+        variable = {"name": "PGWEIR_CAUSAL_READS", "value": "session"}
+        for values, mode in (
+                ({}, "strict"),
+                ({"replicas": 1}, "global"),
+                ({"replicas": None}, "strict"),
+                ({"image": {"tag": "0.5.0"}}, "global"),
+                ({"image": {"tag": "v0.10.1"}}, "strict"),
+                ({"parameters": {"causal_reads": "global"}}, "global"),
+                ({"parameters": {"causal_reads": None}}, "session"),
+                ({"parameters": {"causal_reads": "strict"}, "replicas": 1},
+                 "strict"),
+                ({"extraConfig": "causal_reads = off"}, "off"),
+                ({"extraEnv": [variable]}, "session")):
+            with self.subTest(values):
+                self.render(**values)
+                self.assertRegex(self.pgweir("--show-config"),
+                                 f"\ncausal_reads = '?{mode}")
+
     def test_scheduling(self):
         self.render(serviceAccountName="iam", priorityClassName="high",
                     podLabels={"use": True, "team": "db",

@@ -239,7 +239,7 @@ class ImageTest(unittest.TestCase):
         (files / "pgbouncer.ini").write_text("default_pool_size = 7\n")
         container.exec("type pkill stat; kill -HUP $(pgrep --exact pgbouncer)")
         wait_for("the reload",
-                 lambda: 'default_pool_size is "7"' in container.log())
+                 lambda: 'default_pool_size changed to "7"' in container.log())
         self.assertEqual(value(client, "SELECT 1"), 1)
 
 

@@ -21,8 +21,9 @@ parameters:
   ssl_cert_match_dns_names: false
   pool_mode: transaction
   default_pool_size: 20 # in each replica
-  # Holds within one replica only: a read may miss a write that went through another replica.
-  causal_reads: global
+  # auto is global for one replica, and otherwise strict, so that reads see the writes of the other replicas.
+  # Images before 0.6 do not start with strict. Set global for such an image, unless its tag is its version.
+  causal_reads: auto
   # The replicas do not coordinate and keep no state, so the cluster's operator must do the failover.
   auto_promote: false
 # Appended to pgweir.conf, for sections such as [databases].

@@ -33,6 +33,13 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
 {{- end }}
 
+{{/* The meaning of causal_reads: auto. If replicas is null or 0, an autoscaler may start several. */}}
+{{- define "pgweir.causalReads" -}}
+{{- $isSingle := eq (int .Values.replicas) 1 -}}
+{{- $predatesStrict := regexMatch "^v?0[.][1-5]([^0-9]|$)" (include "pgweir.tag" .) -}}
+{{- ternary "global" "strict" (or $isSingle $predatesStrict) -}}
+{{- end }}
+
 {{- define "pgweir.conf" -}}
 {{- range $name := list "port" "listen_port" "http_port" -}}
 {{- if hasKey $.Values.parameters $name -}}
@@ -43,7 +50,7 @@ listen_addresses = '*'
 port = 9999
 http_listen_addresses = '*'
 http_port = 9797
-unix_socket_directories = ''
+unix_socket_directories = '/tmp'
 pcp_listen_addresses = ''
 pcp_socket_dir = ''
 pid_file_name = '/tmp/pgweir.pid'
@@ -62,7 +69,9 @@ client_tls_cert_file = '/etc/pgweir/tls/tls.crt'
 client_tls_key_file = '/etc/pgweir/tls/tls.key'
 {{- end }}
 {{- range $name, $value := .Values.parameters }}
-{{- if not (kindIs "invalid" $value) }}
+{{- if and (eq $name "causal_reads") (eq (toString $value) "auto") }}
+causal_reads = '{{ include "pgweir.causalReads" $ }}'
+{{- else if not (kindIs "invalid" $value) }}
 {{ $name }} = {{ include "pgweir.value" $value }}
 {{- end }}
 {{- end }}

@@ -1,0 +1,66 @@
+// The reads of one child that wait for a standby. The queue asks health for the sample that they
+// need, once in a turn of the loop, and resumes them when health has published positions.
+#pragma once
+
+#include <boost/intrusive/list.hpp>
+
+#include "child/runtime/runtime.h"
+#include "common/base/event.h"
+#include "common/shmem/wal_positions.h"
+
+namespace weir::child {
+
+// Leaves the queue when it is resumed or destroyed.
+class WaitingRead {
+public:
+  // May also be called after the read has stopped waiting for another reason.
+  virtual void resume_read() = 0;
+
+protected:
+  ~WaitingRead() = default;
+
+private:
+  friend class ReplayQueue;
+  using Hook = boost::intrusive::list_member_hook<
+      boost::intrusive::link_mode<boost::intrusive::auto_unlink>>;
+  Hook hook_;
+  std::int64_t after_us_ = 0;
+};
+
+class ReplayQueue {
+public:
+  // Timed: the read is also resumed every few milliseconds, so that it can give up.
+  enum class Kind : std::uint8_t { Timed, Untimed };
+
+  explicit ReplayQueue(Runtime& runtime);
+
+  // The read needs a sample that is sent after `after_us`.
+  void wait(WaitingRead& read, std::int64_t after_us, Kind kind);
+  // Call when health has woken this child.
+  void on_published();
+  // The age of the oldest request that no sample has followed; 0 if there is none.
+  std::int64_t unanswered_us(std::int64_t now_us) const;
+
+private:
+  using List = boost::intrusive::list<
+      WaitingRead,
+      boost::intrusive::member_hook<WaitingRead, WaitingRead::Hook, &WaitingRead::hook_>,
+      boost::intrusive::constant_time_size<false>>;
+
+  void request_soon();
+  void request();
+  void resume(List& reads, std::int64_t sampled_at_us);
+
+  Runtime& runtime_;
+  shmem::WalPositions& positions_;
+  List timed_;
+  List untimed_;
+  Timer poll_;
+  std::uint64_t seen_version_ = 0; // no waiting read has seen older positions
+  std::int64_t oldest_request_us_ = 0;
+  std::int64_t newest_request_us_ = 0;
+  std::uint32_t new_reads_ = 0; // since the last request()
+  bool request_due_ = false;
+};
+
+} // namespace weir::child

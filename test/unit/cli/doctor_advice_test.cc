@@ -1,0 +1,51 @@
+#include "cli/doctor_advice.h"
+
+#include <gtest/gtest.h>
+
+namespace weir::cli {
+namespace {
+
+config::Config one_proxy(const char* causal_reads) {
+  config::Config config;
+  config.backends.resize(2);
+  config.backend_discovery = "off";
+  config.backend_clustering_mode = "streaming_replication";
+  config.load_balance_mode = true;
+  config.causal_reads = causal_reads;
+  return config;
+}
+
+TEST(DoctorAdviceTest, each_sign_of_other_proxies_is_named) {
+  config::Config config = one_proxy("global");
+  EXPECT_EQ(other_proxies_warning(config), "");
+  config.settings.peers[2] = {};
+  EXPECT_TRUE(other_proxies_warning(config).starts_with("[peers] shows"));
+  config.budget_coordination = "etcd";
+  EXPECT_TRUE(other_proxies_warning(config).starts_with("the shared connection budget shows"));
+  config.use_watchdog = true;
+  EXPECT_TRUE(other_proxies_warning(config).starts_with("use_watchdog shows"));
+}
+
+TEST(DoctorAdviceTest, other_proxies_matter_only_to_global_reads_on_standbys) {
+  const auto warns = [](config::Config config) {
+    config.use_watchdog = true;
+    return !other_proxies_warning(config).empty();
+  };
+  for (const char* mode : {"off", "session", "strict"}) EXPECT_FALSE(warns(one_proxy(mode)));
+  config::Config config = one_proxy("global");
+  config.backends.resize(1);
+  EXPECT_FALSE(warns(config));
+  config.backend_discovery = "replication";
+  EXPECT_TRUE(warns(config));
+  config.load_balance_mode = false;
+  EXPECT_FALSE(warns(config));
+}
+
+TEST(DoctorAdviceTest, strict_reads_stay_on_the_primary_without_wal_positions) {
+  EXPECT_TRUE(
+      reads_without_positions(one_proxy("strict"))
+          .starts_with("With causal_reads = strict, all reads of tables stay on the primary"));
+}
+
+} // namespace
+} // namespace weir::cli
