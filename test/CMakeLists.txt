@@ -114,5 +114,6 @@ if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/integration/CMakeLists.txt AND WEIR_INTEGR
   add_subdirectory(integration)
   add_subdirectory(network)
   add_subdirectory(compare)
+  add_subdirectory(history)
   add_subdirectory(container)
 endif()

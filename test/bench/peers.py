@@ -213,6 +213,7 @@ class Pgweir(Peer):
     mode = "session"
     logins = ("trust", "tls", "scram")
     children, max_pool, io_uring = 2, CLIENTS, "on"
+    more_settings = ""  # lines of pgweir.conf
 
     def program(self):
         return f"{self.runner.folder}/bin/pgweir"
@@ -244,7 +245,7 @@ load_balance_mode = on
 enable_pool_hba = off
 sr_check_user = '{ROLE}'
 sr_check_database = '{SERVICE_DATABASE}'
-{nodes}{tls}""")
+{nodes}{tls}{self.more_settings}""")
         return [self.program(), "-n", "-f", f"{self.folder}/pgweir.conf"]
 
 

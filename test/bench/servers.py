@@ -86,6 +86,7 @@ class Runner:
 
 class Cluster:
     connections = 300
+    more_settings = ""  # lines of postgresql.conf, which override SETTINGS
 
     def __init__(self, runner, port, scale):
         self.runner, self.port, self.scale = runner, port, scale
@@ -104,7 +105,7 @@ class Cluster:
     def _configure(self, i):
         self.runner.write(f"{self.node(i)}/postgresql.auto.conf.bench", SETTINGS.format(folder=self.runner.folder, port=self.ports[i], connections=self.connections))
         with open(f"{self.node(i)}/postgresql.auto.conf.bench") as more, open(f"{self.node(i)}/postgresql.auto.conf", "a") as conf:
-            conf.write(more.read())
+            conf.write(more.read() + self.more_settings)
 
     def _control(self, i, *arguments, check=True):
         return self.runner.run([f"{self.bin}/pg_ctl", "-s", "-w", "-D", self.node(i), *arguments], check=check)
@@ -129,7 +130,8 @@ class Cluster:
 
     def settle(self):
         """Until the standbys have replayed all: their work for one measurement is no part of the next."""
-        position = self.sql(self.port, "SELECT pg_current_wal_insert_lsn()")
+        # A synchronous commit flushes the WAL before it, which could otherwise stay unsent for 15 s.
+        position = self.sql(self.port, "SET synchronous_commit = on", "SELECT pg_logical_emit_message(true, 'bench', '')")
         for port in self.ports[1:]:
             wait_for(f"the standby on port {port} to catch up",
                      lambda p=port: self.sql(p, f"SELECT pg_last_wal_replay_lsn() >= '{position}'::pg_lsn", check=False) == "t", 120)
