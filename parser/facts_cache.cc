@@ -43,10 +43,18 @@ std::size_t bytes_of(const std::vector<Name>& names) {
   return bytes;
 }
 
+std::shared_ptr<Entry> parse_entry(std::string_view text) {
+  auto entry = std::make_shared<Entry>();
+  entry->facts = classify(text);
+  entry->digest = make_digest(text, entry->facts);
+  return entry;
+}
+
 } // namespace
 
 std::size_t memory_of(const Entry& entry) {
-  std::size_t bytes = sizeof(Entry) + entry.facts.statements.capacity() * sizeof(Statement);
+  std::size_t bytes = sizeof(Entry) + entry.digest.text.capacity() +
+                      entry.facts.statements.capacity() * sizeof(Statement);
   for (const Statement& statement : entry.facts.statements) {
     bytes +=
         bytes_of(statement.relations) + bytes_of(statement.written_relations) +
@@ -144,7 +152,7 @@ std::shared_ptr<const Entry> FactsCache::get_by_pattern(std::string_view text) {
     entry->pattern = *known;
   } else {
     ++counters_.misses;
-    entry->pattern = std::make_shared<Entry>(Entry{classify(values_.pattern())});
+    entry->pattern = parse_entry(values_.pattern());
     exact_.insert(values_.pattern(), entry->pattern);
   }
   entry->facts = entry->pattern->facts;
@@ -170,8 +178,7 @@ std::shared_ptr<const Entry> FactsCache::get(std::string_view text) {
     if (auto filled = get_by_pattern(text)) return filled;
   }
   ++counters_.misses;
-  auto entry = std::make_shared<Entry>();
-  entry->facts = classify(text);
+  auto entry = parse_entry(text);
   if (!kept) return entry;
   if (!key.empty() && !entry->facts.exact_text_only) {
     skeletons_.insert(key, entry);

@@ -13,6 +13,7 @@
 #include <string>
 #include <string_view>
 
+#include "parser/digest.h"
 #include "parser/facts.h"
 #include "parser/set_values.h"
 
@@ -30,6 +31,7 @@ struct Entry {
   mutable std::array<Memo, 4> memo{};
   // If set, a lasting entry that differs only in the values given to custom parameters.
   std::shared_ptr<const Entry> pattern{};
+  Digest digest{}; // an entry with a pattern has none of its own
 };
 
 // An estimate, in bytes.

@@ -1,4 +1,5 @@
 fuzz_target(classify weir_parser)
+fuzz_target(digest weir_parser)
 fuzz_target(fingerprint weir_parser)
 fuzz_target(hints weir_parser)
 fuzz_target(long_text weir_parser)
