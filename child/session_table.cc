@@ -232,7 +232,8 @@ void SessionTable::adopt(Bytes bytes, UniqueFd socket) {
   runtime_.context().mapping->child_row(runtime_.context().slot).end_arrival();
   std::optional<SessionSnapshot> snapshot = decode_snapshot(bytes);
   if (!snapshot || !socket.valid()) {
-    log::error("a client that came from another child is not understood, and is cut off");
+    log::error(
+        "disconnecting a client that was transferred from another child process: its session state is invalid or its socket is missing");
     return;
   }
   snapshot->number = 0;

@@ -155,9 +155,12 @@ void Worker::report(std::uint32_t wanted, admin::Census& into) {
 }
 
 void Worker::on_wake() {
-  context_.wakes
-      ->at(process::RoleContext::kFirstChildWake + static_cast<std::size_t>(context_.slot))
-      .drain();
+  const bool has_other_news =
+      context_.wakes
+          ->at(process::RoleContext::kFirstChildWake + static_cast<std::size_t>(context_.slot))
+          .drain();
+  replay_queue_.on_published();
+  if (!has_other_news) return;
   apply_control();
   cancels_.look();
   memory_.on_wake();

@@ -16,11 +16,13 @@
 #include "child/routing/known_settings.h"
 #include "child/routing/sequence_readers.h"
 #include "child/routing/unknown_code.h"
+#include "child/routing/write_marks.h"
 #include "child/routing/write_predictor.h"
 #include "child/session_table.h"
 #include "child/time_sweep.h"
 #include "child/vip_clients.h"
 #include "common/base/spaced_reports.h"
+#include "common/shmem/statement_table.h"
 
 namespace weir::child {
 
@@ -83,6 +85,7 @@ private:
   LoginCache logins_{runtime_, [this](const LoginInfo& info) { keep_reported_parameters(info); },
                      [this](const LoginInfo& info) { backends_.login_has_changed(info); }};
   WaitQueue waiters_{runtime_.loop()};
+  ReplayQueue replay_queue_{runtime_};
   BackendRows backend_rows_{context_};
   DirectHosts hosts_{runtime_, [this] { backends_.check_addresses(); }};
   PoolerView control_{*context_.mapping};
@@ -107,21 +110,34 @@ private:
   CatalogLookup catalog_lookup_{backend_services_, service_client_, waiters_};
   Resolver resolver_{runtime_, catalog_lookup_};
   RecentTables recent_tables_{runtime_, cluster_};
+  WriteMarks write_marks_{runtime_, resolver_, recent_tables_, backends_.leases()};
   WritePredictor write_predictor_;
+  shmem::StatementTable statement_table_{rows_.statement_region()};
   UnknownCode unknown_code_;
   SequenceReaders sequence_readers_;
   KnownSettings known_settings_;
   SharedListener shared_listener_{backend_services_, waiters_};
   SpacedReports conflict_reports_{std::chrono::minutes(1)};
+  SpacedReports stale_read_reports_{std::chrono::minutes(1)};
   Survey survey_;
   NodeAsker node_asker_{runtime_};
   const SessionServices session_services_{
-      login_services_,   waiters_,
-      resolver_,         catalog_lookup_,
-      recent_tables_,    write_predictor_,
-      unknown_code_,     sequence_readers_,
-      known_settings_,   shared_listener_,
-      conflict_reports_, {runtime_, cluster_, backends_.leases(), survey_, node_asker_, control_}};
+      login_services_,
+      waiters_,
+      replay_queue_,
+      resolver_,
+      catalog_lookup_,
+      recent_tables_,
+      write_marks_,
+      write_predictor_,
+      statement_table_,
+      unknown_code_,
+      sequence_readers_,
+      known_settings_,
+      shared_listener_,
+      conflict_reports_,
+      stale_read_reports_,
+      {runtime_, cluster_, backends_.leases(), survey_, node_asker_, control_}};
 
   SessionTable sessions_{session_services_, [this] { on_session_removed(); }};
   TimeSweep times_{runtime_, sessions_};

@@ -34,6 +34,11 @@ public:
     if (counts_ != nullptr) counts_->add_wait(microseconds(wait_since_, now));
     wait_since_ = {};
   }
+  // A read has waited for a standby. The loop's clock can be earlier than the read's arrival.
+  void waited_for_replay(std::int64_t microseconds) const {
+    if (counts_ != nullptr)
+      counts_->add_replay_wait(microseconds > 0 ? static_cast<std::uint64_t>(microseconds) : 0);
+  }
   // Zero if it does not wait.
   Monotonic wait_since() const { return wait_since_; }
 

@@ -169,6 +169,10 @@ shmem::NodeCounts& SharedRows::counts(int node) {
   return context_.mapping->counts(context_.slot, node);
 }
 
+std::span<std::byte> SharedRows::statement_region() {
+  return context_.mapping->statement_region(context_.slot);
+}
+
 void SharedRows::use_node(int node) {
   const auto index = static_cast<std::size_t>(node);
   if (!node_seen_.at(index) && node != shmem::kDirectNode) {

@@ -54,6 +54,7 @@ public:
   // The node table says that no client has been served by NODE: the next one is told of again.
   void not_seen(int node) { node_seen_.at(static_cast<std::size_t>(node)) = false; }
   shmem::NodeCounts& counts(int node);
+  std::span<std::byte> statement_region();
 
 private:
   struct Counted {

@@ -86,7 +86,7 @@ void Siblings::receive() {
     const Bytes bytes = Bytes(*room).first(static_cast<std::size_t>(got));
     const auto taker = got > 0 ? takers_.find(static_cast<Kind>(bytes[0])) : takers_.end();
     if ((message.msg_flags & MSG_TRUNC) != 0 || taker == takers_.end()) {
-      log::error("a message from another child is not understood");
+      log::error("ignoring an invalid message from another child process");
       continue;
     }
     taker->second(bytes.subspan(1), std::move(fd));

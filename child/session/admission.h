@@ -11,13 +11,21 @@
 
 namespace weir::child {
 
+// Another proxy has made a switchover, so the node that this one calls the primary lacks commits.
+inline bool awaits_new_primary(const ClientContext& client) {
+  return client.causal_mode() == config::CausalMode::Strict &&
+         client.services.cluster.positions().primary_is_replaced(
+             monotonic_microseconds(client.now()));
+}
+
 // A switchover holds new transactions. Without contact to the watchdog's quorum an open one stops
 // too, because the primary may have been replaced and its commit would be lost.
 inline bool is_admitted(const ClientContext& client, const Transaction& transaction, int node) {
   const Cluster& cluster = client.services.cluster;
   if (node < 0 || client.direct) return node >= 0;
   if (node != transaction.node())
-    return node != cluster.nodes().primary || (!cluster.nodes().held && !cluster.is_out_of_touch());
+    return node != cluster.nodes().primary ||
+           (!cluster.nodes().held && !cluster.is_out_of_touch() && !awaits_new_primary(client));
   if (transaction.status() != 'T' || transaction.on_standby() || !client.config().use_watchdog)
     return true;
   return !cluster.is_out_of_touch() && client.node(node).status != shmem::NodeStatus::Down;
@@ -50,13 +58,14 @@ inline std::optional<Error> admission_error(const ClientContext& client, Monoton
     return nothing_is_reachable();
   if (client.now() < deadline) return std::nullopt;
   if (const int drained = client.services.cluster.drained_primary(); drained >= 0) {
-    return make_error(sqlstate::kCannotConnectNow, "query_wait_timeout: the primary is drained", {},
-                      fmt::format("ATTACH NODE {} on the console resumes writes.", drained));
+    return make_error(
+        sqlstate::kCannotConnectNow, "query_wait_timeout: the primary is drained", {},
+        fmt::format("Run ATTACH NODE {} on the admin console to resume writes.", drained));
   }
   return make_error(
       sqlstate::kCannotConnectNow, "query_wait_timeout: no primary server was found in time",
-      "No node is known to be the primary and reachable.",
-      "See SHOW POOL_NODES for the state of each node and its reason, on the console (database pgweir) if no other can be reached.");
+      "No reachable node is known to be the primary.",
+      "Run SHOW POOL_NODES on the admin console (database pgweir) to see the state of each node and the reason.");
 }
 
 } // namespace weir::child

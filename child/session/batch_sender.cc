@@ -63,11 +63,14 @@ void BatchSender::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
   });
   start_scan(batch);
   effects_.on_sent(backend, batch, plan, attempt_, scan_ != nullptr);
-  if (!skipped) report(backend, batch);
+  if (!skipped) {
+    report(backend, batch);
+    meter_.on_sent(backend, batch);
+  }
+  writes_.before_send(backend, batch, plan, attempt_);
   write(backend, batch, plan, set_up);
   if (batch.kind == Batch::Kind::Simple && !skipped && !backend.prepared.empty())
     backend.prepared.erase(std::string());
-  writes_.on_sent(backend, batch, plan, attempt_);
   if (!skipped && (attempt_.target().read_only || transaction_.ties().any()))
     update_ties(backend, batch, plan);
 }
@@ -93,7 +96,9 @@ void BatchSender::send_plain(Backend& backend, const Batch& batch) {
   effects_.on_plain_sent(backend);
   statements_.on_plain_sent(batch);
   report(backend, batch);
+  meter_.on_plain_sent(backend, batch);
   const BatchItem& first = batch.items.front();
+  if (!attempt_.is_read()) writes_.on_plain_sent(first.text_facts());
   Bytes bytes = batch.bytes;
   if (first.what == Sent::Bind) {
     std::string& out = client_.services.runtime.message_room();
@@ -270,13 +275,13 @@ void BatchSender::pass_through(Backend& backend, Bytes bytes, bool complete) {
     const std::size_t end = scan_->text_ended ? 0 : rest.find('\0');
     scan_->text.feed(rest.substr(0, end));
     scan_->text_ended = end != std::string_view::npos;
-    if (complete) finish_scan();
+    if (complete) finish_scan(backend);
   }
   backend.send(bytes);
 }
 
 // The server does not have the whole message yet, so no reply to it can have arrived.
-void BatchSender::finish_scan() {
+void BatchSender::finish_scan(const Backend& backend) {
   Resolver& resolver = client_.services.resolver;
   const std::unique_ptr<Scan> scan = std::move(scan_);
   const FactsPtr facts = resolver.long_facts(scan->text.finish());
@@ -285,8 +290,9 @@ void BatchSender::finish_scan() {
     return effects_.on_scanned(facts, nullptr);
   }
   exchange_.set_oversize_facts(facts);
+  meter_.on_scanned(facts);
   const Resolution& text = resolver.resolve_once(facts, parsing_.id());
-  writes_.add(text, false);
+  writes_.on_scanned(backend, text);
   effects_.on_scanned(facts, &text);
 }
 

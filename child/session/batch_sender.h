@@ -13,6 +13,7 @@
 #include "child/session/side_effect_tracker.h"
 #include "child/session/state_sync.h"
 #include "child/session/statement_mapper.h"
+#include "child/session/statement_meter.h"
 #include "child/session/write_tracker.h"
 #include "child/state/session_state.h"
 #include "child/state/transaction.h"
@@ -26,11 +27,11 @@ public:
               const ParseContext& parsing, Transaction& transaction, Exchange& exchange,
               StatementNames& names, ClientWriter& output, SideEffectTracker& effects,
               WriteTracker& writes, ClientStatements& statements, StatementMapper& mapper,
-              StateSync& sync, CommitResolver& commit)
+              StateSync& sync, CommitResolver& commit, StatementMeter& meter)
       : client_(client), state_(state), attempt_(attempt), parsing_(parsing),
         transaction_(transaction), exchange_(exchange), names_(names), output_(output),
         effects_(effects), writes_(writes), statements_(statements), mapper_(mapper), sync_(sync),
-        commit_(commit) {}
+        commit_(commit), meter_(meter) {}
 
   // Opens a deferred transaction in the same write. The exchange's retention() then says whether
   // the batch must stay in the input.
@@ -57,7 +58,7 @@ private:
   Retention retention(const Backend& backend, const Batch& batch) const;
   void update_ties(Backend& backend, const Batch& batch, const RoutePlan& plan);
   void start_scan(const Batch& batch);
-  void finish_scan();
+  void finish_scan(const Backend& backend);
   void report(const Backend& backend, const Batch& batch);
   void inject(Backend& backend, std::string_view sql, std::string& out);
   bool supply_names(Backend& backend, const Batch& batch, const BatchItem& item, Supplied& done,
@@ -83,6 +84,7 @@ private:
   StatementMapper& mapper_;
   StateSync& sync_;
   CommitResolver& commit_;
+  StatementMeter& meter_;
   std::unique_ptr<Scan> scan_;
 };
 

@@ -85,6 +85,7 @@ bool ClientSession::server_is_full() const {
   case Event::NewBatch:
     if (client_.may_log_traffic()) log_client_messages(client_, reader_.batch().bytes);
     cancel_.on_new_batch();
+    meter_.on_new_batch();
     statements_.parse(reader_.batch());
     [[fallthrough]];
   case Event::SameBatch: return serve(reader_.batch());
@@ -106,7 +107,7 @@ bool ClientSession::server_is_full() const {
     if (const auto error = reader_.take_error()) output_.error(*error);
     if (event == Event::SkippedSync) output_.ready(transaction_.status());
     break;
-  case Event::Terminate: end("the client said goodbye"); break;
+  case Event::Terminate: end("the client ended the session"); break;
   case Event::Violation: fail(*reader_.take_error()); break;
   }
   return Step::Restart;
@@ -129,13 +130,17 @@ ClientSession::Step ClientSession::serve(Batch& batch) {
   RoutePlan plan;
   timers_.on_query(client_.now());
   if (client_.check_deferred && awaits_login_check(batch)) return Step::Wait;
+  if (exchange_.idle()) {
+    causal_.on_answered(balancer_.kept_node()); // an exchange without a Sync is not finished yet
+    if (causal_.mode() == config::CausalMode::Strict) attempt_.note_arrival();
+  }
   plain_reads_ = plain_reads_ && route_plain(batch);
   Step step = plain_reads_ ? Step::Next : route(batch, plan);
   if (step == Step::Next) step = admit(batch, plan);
   if (step == Step::Next) step = acquire();
   if (step != Step::Next) return step;
   Backend& backend = *connections_.at(attempt_.node());
-  if (!attempt_.wanted().none() && avoid_unsampled_server(backend)) return Step::Restart;
+  if (attempt_.wanted().needs_commits() && avoid_unsampled_server(backend)) return Step::Restart;
   if (signal_ != nullptr) step = deliver_signal(backend);
   if (step != Step::Next) return step;
   if (!plain_reads_ && listen_.active() && !listen_.claim(backend))
@@ -196,8 +201,8 @@ ClientSession::Step ClientSession::route(Batch& batch, RoutePlan& plan) {
   if (const Step step = answer_locally(batch); step != Step::Next) return step;
   if (const Step step = locate_signalled(batch); step != Step::Next) return step;
   Router::TieVerdict verdict = router_.plan(batch, plan);
-  if (const Step step = transaction_.ties().any() ? follow_ties(verdict) : Step::Next;
-      step != Step::Next)
+  const bool has_verdict = verdict.catches_up || transaction_.ties().any();
+  if (const Step step = has_verdict ? follow_ties(verdict) : Step::Next; step != Step::Next)
     return step;
   if (auto error = causal_.check_settings(plan);
       error && transaction_.status() != 'E' && !exchange_.replies().unsynced())
@@ -211,8 +216,8 @@ ClientSession::Step ClientSession::route(Batch& batch, RoutePlan& plan) {
       goes_on_behind_end(statements_of(batch)))
     return refuse(make_error(
         sqlstate::kFeatureNotSupported,
-        "no connection takes the settings that the session had before this transaction",
-        "More was to run behind the end of the transaction, in the same message or with AND CHAIN."));
+        "cannot restore the settings that the session had before this transaction",
+        "The server rejects those settings, and the request continues after the end of the transaction, in the same message or with AND CHAIN."));
   if (transaction_.idle() && exchange_.at_sync_point() && sync_.resets_startup_midway(batch))
     use_startup_packet();
   return Step::Next;
@@ -268,12 +273,13 @@ ClientSession::Step ClientSession::send_local_reply(const Batch& batch, LocalRep
 [[gnu::always_inline]] inline ClientSession::Step ClientSession::admit(const Batch& batch,
                                                                        const RoutePlan& plan) {
   if (!exchange_.at_sync_point()) return admit_pipelined(batch, plan);
-  const auto [node, behind] =
+  const Router::Choice choice =
       attempt_.node() >= 0 ? Router::Choice{attempt_.node()} : router_.choose_node();
-  if (behind && !has_waited(Milliseconds(client_.config().causal_reads_timeout)))
-    return await_replay();
+  const int node = choice.node;
+  if (const Step step = choice.behind.any() ? admit_lagging(choice, plan) : Step::Next;
+      step != Step::Next)
+    return step;
   if (!is_admitted(client_, transaction_, node)) return await_admission(plan);
-  if (behind) attempt_.override_reason(lb::Reason::NotReplayed);
   attempt_.use(node, attempt_.target().aside && node != transaction_.node());
   return Step::Next;
 }
@@ -324,9 +330,8 @@ ClientSession::Step ClientSession::request_connection(int node) {
   BackendCache::Acquired got = connections_.request(
       node, wait_deadline(), client_.shares_connections() ? sync_.image() : nullptr,
       attempt_.excluded().none(), *this);
-  // Sessions on a node without a queue would otherwise get more than its share of the reads.
   if (got.queued && attempt_.is_balanced() && client_.shares_connections())
-    client_.services.cluster.draw_readers_anew();
+    client_.services.cluster.on_read_queued();
   if (got.backend != nullptr) {
     hold(std::move(got.backend));
     return connections_.at(node) != nullptr ? Step::Next : Step::Restart;
@@ -383,6 +388,10 @@ ClientSession::Step ClientSession::send(Backend& backend, Batch& batch, const Ro
   set_phase(ClientState::InExchange);
   if (exchange_.at_sync_point())
     client_.traffic.asks(client_.now(), !transaction_.idle(), attempt_.resent());
+  if (attempt_.take_replay_wait())
+    client_.traffic.waited_for_replay(monotonic_microseconds(client_.now()) -
+                                      attempt_.arrived_at_us());
+  if (attempt_.reads_tables()) causal_.on_read_sent(backend.node());
   if (plain_reads_) {
     sender_.send_plain(backend, batch);
   } else {
@@ -414,6 +423,7 @@ std::size_t ClientSession::on_backend_bytes(Backend& backend, Bytes bytes) {
   if (closing()) return bytes.size();
   if (output_.full() && backend.user() == this) backend.pause_reading();
   if (exchange_.replies().unsynced()) timers_.on_activity(client_.now());
+  if (exchange_.idle()) meter_.on_answered(); // the client may have sent Flush, and no Sync
   if (exchange_.idle() || half_close_.active()) resume();
   if (taken == bytes.size()) {
     release();
@@ -430,7 +440,7 @@ std::size_t ClientSession::relay_prelude(Backend& backend, Bytes bytes) {
   case PreludeAnswers::Outcome::Invalid:
     on_backend_lost(backend,
                     make_error(sqlstate::kProtocolViolation,
-                               fmt::format("node {} sent a message out of turn", backend.node())));
+                               fmt::format("node {} sent an unexpected message", backend.node())));
     return bytes.size();
   case PreludeAnswers::Outcome::Refused:
     cancel_.set_postponed(sync_.prelude_cancelled());
@@ -490,12 +500,15 @@ void ClientSession::on_ready(Backend& backend) {
 void ClientSession::finish(Outcome outcome) {
   const bool batch_ends = outcome == Outcome::Local || exchange_.retains();
   const bool synced = outcome != Outcome::Local || reader_.batch().ends_exchange();
+  if (exchange_.idle() || outcome != Outcome::Relayed) causal_.on_answered(balancer_.kept_node());
   if (outcome == Outcome::Retry) {
+    meter_.on_retry();
     attempt_.resend(exchange_.rerun() == Rerun::Reprepare);
     names_.drop_pending();
     names_.rollback();
     preparer_.next_batch();
   } else {
+    meter_.on_answered();
     timers_.on_ready(client_.now());
     if (exchange_.at_sync_point()) client_.traffic.answered(client_.now(), transaction_.idle());
     if (batch_ends) next_batch();
@@ -589,8 +602,9 @@ SetupQueryPtr ClientSession::next_probe() {
 }
 
 [[gnu::always_inline]] inline void ClientSession::release_unpinned(Pin pin) {
-  connections_.release_unpinned(pin, state_.version(), sync_.image());
+  if (connections_.release_unpinned(pin, state_.version(), sync_.image())) recorder_.on_pinned(pin);
   if (!connections_.empty()) return;
+  recorder_.on_released();
   if (client_.is_rerouted()) follow_route();
   client_.services.host.on_idle();
   if (move_to_ >= 0) client_.services.host.migrate_soon(slot_);

@@ -50,6 +50,7 @@ struct StateSize {
 class ClientSession final : private StreamHandler,
                             private ClientConnection,
                             private Waiter,
+                            private WaitingRead,
                             private BackendUser,
                             private BackendWaiter {
 public:
@@ -181,11 +182,13 @@ private:
   void on_backend_failed(int node, const AcquireFailure& failure) override;
   void on_backend_lost(Backend& backend, const Error& error) override;
   void resume_parked() override;
+  void resume_read() override;
   Monotonic wait_deadline() {
     return attempt_.deadline(client_.now(), client_.login->limits.query_wait);
   }
   Step wait(ClientState reason);
-  Step await_replay();
+  Step await_replay(int drawn = -1);
+  Step admit_lagging(const Router::Choice& choice, const RoutePlan& plan);
   Step await_sync();
   bool has_waited(Milliseconds limit) const {
     return client_.now() - timers_.query_since() >= limit;
@@ -268,7 +271,7 @@ private:
   SideEffectTracker effects_{client_,      state_,  transaction_, exchange_,
                              connections_, listen_, parsing_};
   WriteTracker writes_{client_, transaction_, exchange_, effects_, parsing_};
-  CausalReads causal_{client_, state_, writes_, connections_};
+  CausalReads causal_{client_, state_, writes_, connections_, attempt_};
   ClientStatements statements_{client_,  state_,   transaction_, exchange_,
                                parsing_, effects_, names_};
   ReadBalancer balancer_{client_, transaction_, attempt_, connections_};
@@ -276,8 +279,8 @@ private:
                  listen_, effects_, writes_,      causal_,   statements_, attempt_, balancer_};
   StatementSetup preparer_{client_, state_, names_, effects_, statements_, transaction_, attempt_};
   StateSync sync_{client_, transaction_, attempt_, effects_, state_, parameters_};
-  ConnectionSetup setup_{client_,  state_,      connections_, effects_, transaction_,
-                         attempt_, parameters_, listen_,      sync_,    preparer_};
+  ConnectionSetup setup_{client_,     state_,  connections_, effects_,  transaction_, attempt_,
+                         parameters_, listen_, sync_,        preparer_, parsing_};
   LocalExecutor commands_{client_, transaction_, causal_,          balancer_,
                           router_, statements_,  client_.overrides};
   LocalTransaction local_transaction_{client_, names_,       router_,  sync_,
@@ -286,13 +289,16 @@ private:
                                     names_,  parameters_,  effects_, statements_};
   StatementMapper mapper_{client_, parsing_, effects_, exchange_, names_};
   CommitResolver commit_{client_, exchange_, transaction_, output_};
-  BatchSender sender_{client_, state_,   attempt_, parsing_,    transaction_, exchange_, names_,
-                      output_, effects_, writes_,  statements_, mapper_,      sync_,     commit_};
+  StatementRecorder recorder_{client_, parsing_};
+  StatementMeter meter_{client_, parsing_, attempt_, exchange_, recorder_};
+  BatchSender sender_{client_,     state_,  attempt_, parsing_, transaction_,
+                      exchange_,   names_,  output_,  effects_, writes_,
+                      statements_, mapper_, sync_,    commit_,  meter_};
   Recovery recovery_{client_,  exchange_, parsing_, state_,   transaction_,
                      attempt_, reader_,   output_,  effects_, commit_};
   ReplyRelay relay_{client_,      attempt_,  reader_,     mapper_, recovery_,   state_,
                     transaction_, exchange_, names_,      output_, parameters_, listen_,
-                    effects_,     writes_,   statements_, commit_};
+                    effects_,     writes_,   statements_, commit_, meter_};
   StateProbe probe_{client_, connections_, parameters_, state_, effects_, statements_};
 };
 

@@ -25,10 +25,34 @@ ClientSession::Step ClientSession::wait(ClientState reason) {
   return Step::Wait;
 }
 
-ClientSession::Step ClientSession::await_replay() {
-  constexpr Milliseconds kPoll{2};
-  client_.services.waiters.wake_within(kPoll);
-  return wait(ClientState::AwaitReplay);
+ClientSession::Step ClientSession::await_replay(int drawn) {
+  attempt_.note_arrival();
+  attempt_.on_awaits_replay(drawn);
+  set_phase(ClientState::AwaitReplay);
+  client_.services.replay_queue.wait(*this, attempt_.arrived_at_us(), ReplayQueue::Kind::Timed);
+  return Step::Wait;
+}
+
+// The admit step of a read whose standby has not caught up.
+ClientSession::Step ClientSession::admit_lagging(const Router::Choice& choice,
+                                                 const RoutePlan& plan) {
+  const bool falls_back = choice.node == client_.nodes().primary;
+  if (causal_.should_wait(choice.behind, falls_back)) return await_replay(choice.drawn);
+  if (is_admitted(client_, transaction_, choice.node)) {
+    if (falls_back) attempt_.override_reason(lb::Reason::NotReplayed);
+    return Step::Next;
+  }
+  // A standby may catch up before there is a primary.
+  attempt_.note_arrival();
+  attempt_.on_awaits_replay(choice.drawn);
+  client_.services.replay_queue.wait(*this, attempt_.arrived_at_us(), ReplayQueue::Kind::Untimed);
+  return await_admission(plan);
+}
+
+void ClientSession::resume_read() {
+  if (!is_one_of(phase_, ClientState::AwaitReplay, ClientState::AwaitPrimary)) return;
+  set_phase(ClientState::Idle);
+  run();
 }
 
 // A server runs messages as they come and reports an error at once. So the client may be waiting
@@ -75,9 +99,10 @@ ClientSession::Step ClientSession::add_sync() {
 ClientSession::Step ClientSession::follow_ties(Router::TieVerdict& verdict) {
   constexpr Milliseconds kLeastPatience{1000};
   if (verdict.unties && exchange_.idle()) transaction_.ties().clear();
+  const Milliseconds patience =
+      std::max(kLeastPatience, Milliseconds(client_.config().causal_reads_timeout));
   const bool waits =
-      verdict.waits && attempt_.node() < 0 &&
-      !has_waited(std::max(kLeastPatience, Milliseconds(client_.config().causal_reads_timeout)));
+      verdict.catches_up || (verdict.waits && attempt_.node() < 0 && !has_waited(patience));
   const bool interrupts = waits || verdict.error || attempt_.target().aside;
   // Inside a transaction a Sync has no effect.
   if (interrupts && !exchange_.at_sync_point())
@@ -218,6 +243,7 @@ void ClientSession::follow(SetupOutcome outcome, Backend& backend, InternalResul
 }
 
 ClientSession::Step ClientSession::refuse(Error error, bool on_server) {
+  meter_.on_refused(reader_.batch());
   cancel_.set_postponed(false);
   set_phase(ClientState::Idle);
   recover(recovery_.refuse(std::move(error), on_server), Outcome::Local);
@@ -238,7 +264,9 @@ ClientSession::Step ClientSession::reject(Error error) {
 void ClientSession::on_backend_lost(Backend& backend, const Error& error) {
   if (closing()) return;
   client_.services.cluster.suspect(backend.node());
-  Recovery::Verdict verdict = recovery_.on_lost(backend, &backend == connections_.active(), error);
+  const bool active = &backend == connections_.active();
+  Recovery::Verdict verdict = recovery_.on_lost(backend, active, error);
+  if (active && verdict.action != Recovery::Action::Retry) meter_.on_lost();
   close(backend);
   recover(std::move(verdict), Outcome::Lost);
 }
@@ -274,18 +302,18 @@ void ClientSession::finish_aside(bool failed) {
   };
   Backend* primary = connections_.at(transaction_.node());
   if (!failed || primary == nullptr) return report();
-  auto query =
-      setup_sql(*primary, "ROLLBACK TO SAVEPOINT \"pgweir: a read beside this block failed\"",
-                [report](InternalResult& result) {
-                  if (!result.lost && result.status != 'E') {
-                    result.error =
-                        make_fatal(sqlstate::kProtocolViolation,
-                                   "the server did not end a transaction that has failed");
-                    return SetupOutcome::Disconnect;
-                  }
-                  report();
-                  return SetupOutcome::Continue;
-                });
+  auto query = setup_sql(
+      *primary, "ROLLBACK TO SAVEPOINT \"pgweir: a read beside this block failed\"",
+      [report](InternalResult& result) {
+        if (!result.lost && result.status != 'E') {
+          result.error = make_fatal(
+              sqlstate::kProtocolViolation,
+              "the server did not abort the transaction after a read failed on a standby");
+          return SetupOutcome::Disconnect;
+        }
+        report();
+        return SetupOutcome::Continue;
+      });
   query->handles_loss = true;
   start(std::move(query));
 }
@@ -308,13 +336,15 @@ void ClientSession::resolve_commit() {
 }
 
 void ClientSession::close(Backend& backend) {
-  if (&backend == connections_.active()) {
+  const bool active = &backend == connections_.active();
+  if (active) {
     sync_.drop_prelude();
     exchange_.drop_replies();
     names_.drop_pending();
   }
   balancer_.forget(backend.node());
   connections_.close(backend);
+  if (active) writes_.on_closed();
 }
 
 bool ClientSession::is_in_use(const Backend& backend) const {
@@ -332,7 +362,7 @@ void ClientSession::close_outdated(bool keep_primary) {
   };
   while (Backend* moved = connections_.find(is_outdated))
     moved->give_up(make_error(sqlstate::kConnectionFailure,
-                              fmt::format("node {} has another address now", moved->node())));
+                              fmt::format("the address of node {} has changed", moved->node())));
   if (!transaction_.can_move() || transaction_.status() != 'T' || !exchange_.at_sync_point() ||
       transaction_.ties().any() || closing())
     return;
@@ -391,8 +421,8 @@ void ClientSession::nodes_changed(bool grown) {
           [&](Backend& one) { return one.alive() && (frozen(one) || demoted(one)); })) {
     lost->give_up(
         make_error(sqlstate::kConnectionFailure,
-                   fmt::format("node {} {} any more", lost->node(),
-                               frozen(*lost) ? "does not answer" : "is not the primary")));
+                   fmt::format("node {} {}", lost->node(),
+                               frozen(*lost) ? "stopped responding" : "is no longer the primary")));
     return scheduler_.defer([this] { nodes_changed(false); });
   }
   if (phase_ == ClientState::Preparing || connections_.acquiring()) return;
@@ -433,8 +463,8 @@ void ClientSession::cancel_waiting() {
   }
   // The transaction must fail on its server too.
   const Backend* open = transaction_.on_primary() ? connections_.at(transaction_.node()) : nullptr;
-  const bool brief = is_one_of(phase_, ClientState::AwaitSignal, ClientState::AwaitListener) ||
-                     (phase_ == ClientState::AwaitReplay && transaction_.ties().any());
+  const bool brief = is_one_of(phase_, ClientState::AwaitSignal, ClientState::AwaitListener,
+                               ClientState::AwaitReplay);
   if (brief && open != nullptr && exchange_.at_sync_point() && !connections_.is_busy(*open)) {
     reject(canceled_by_user());
   } else {
@@ -460,12 +490,13 @@ void ClientSession::cancel_batch() {
 
 void ClientSession::enforce_limits() {
   if (effects_.lost_state())
-    fail(make_fatal(sqlstate::kAdminShutdown, "the connection to the server was lost",
-                    "A trigger or view may have changed the session's state there."));
+    fail(make_fatal(
+        sqlstate::kAdminShutdown, "the connection to the server was lost",
+        "A trigger or view may have changed the session state on that connection, so the session cannot continue."));
   if (listen_.active() && listen_.overflowed())
     fail(make_fatal(
-        sqlstate::kProgramLimitExceeded, "too many notifications wait for this client",
-        "More than shared_listen_buffer allows have come while it did not read, or was in a transaction."));
+        sqlstate::kProgramLimitExceeded, "too many notifications are queued for this client",
+        "The queue exceeded shared_listen_buffer while the client was not reading or was in a transaction."));
   const std::size_t local = console_ != nullptr ? console_->memory() : commands_.memory();
   if (const auto error = client_.check_memory(relay_.session_memory() + local)) fail(*error);
 }
@@ -473,7 +504,8 @@ void ClientSession::enforce_limits() {
 Monotonic ClientSession::check_times(Monotonic now) {
   using enum TimeState::Phase;
   if (client_.login == nullptr || closing()) return Monotonic::max();
-  if (half_close_.expired(now) && waits()) end("the client has left while it waited for a server");
+  if (half_close_.expired(now) && waits())
+    end("the client disconnected while waiting for a server");
   if (half_close_.active() && has_cancellable_work() &&
       half_close_.is_gone(fd(), output_, parameters_.value("server_encoding"), now))
     on_end_of_input(Stream::Outcome::Failed);
@@ -482,14 +514,17 @@ Monotonic ClientSession::check_times(Monotonic now) {
   if (outdated && between_transactions() && !reader_.has_batch())
     fail(make_fatal(
         sqlstate::kAdminShutdown, "database configuration changed",
-        "The session's server connection was opened by settings that have changed since.",
+        "The session's server connection was opened with settings that have since changed.",
         "server_fast_close is on."));
   if (closing()) return Monotonic::max();
 
   const TimeState::Phase busy = waits() ? Waiting : Running;
   const auto [over, next] = timers_.check(phase_ == ClientState::Idle ? Idle : busy, now);
   if (over == TimeOver::NotifyWaiting) {
-    output_.notice(time_error(over, timers_.limits(), identity().user));
+    Error notice = time_error(over, timers_.limits(), identity().user);
+    if (attempt_.behind().any() && phase_ != ClientState::AwaitBackend)
+      notice.message = "waiting for the primary, or for a standby to catch up (causal_reads)";
+    output_.notice(notice);
   } else if (over != TimeOver::Nothing) {
     abort_work();
     fail(time_error(over, timers_.limits(), identity().user));

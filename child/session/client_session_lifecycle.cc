@@ -4,6 +4,7 @@
 #include "child/login/client_log.h"
 #include "child/login/client_login.h"
 #include "child/login/deferred_check.h"
+#include "child/login/failure_cause.h"
 #include "child/pool/leases.h"
 #include "child/protocol/pgbouncer_errors.h"
 #include "common/admin/show_version.h"
@@ -96,6 +97,7 @@ ClientSession::ClientSession(const SessionServices& services, int slot, Transpor
   parameters_.restore(snapshot);
   balancer_.restore(snapshot, active_at);
   writes_.restore(snapshot);
+  causal_.restore(snapshot);
   effects_.restore(snapshot);
   effects_.on_settings_changed();
   statements_.restore(snapshot);
@@ -191,6 +193,7 @@ void ClientSession::on_login_checked(const Status& outcome) {
   if (phase_ != ClientState::AwaitBackend) return;
   if (!outcome) {
     client_.write_log(log::Level::Log, "login failed: {}", outcome.error().message);
+    count_failed_login(client_.services.runtime, failure_cause({outcome.error().sqlstate}));
     return fail(outcome.error());
   }
   client_.check_deferred = false;
@@ -222,11 +225,13 @@ void ClientSession::keep_told(const LoginInfo& info) {
 
 // Like a server, pgweir still answers a client that has only closed its sending side.
 void ClientSession::on_end_of_input(Stream::Outcome outcome) {
-  if (outcome == Stream::Outcome::Failed && tls() != nullptr && tls()->rejected())
+  if (outcome == Stream::Outcome::Failed && tls() != nullptr && tls()->rejected()) {
     client_.write_log(log::Level::Log, "TLS connection from client failed: {}", tls()->error());
+    if (login_ != nullptr) count_failed_login(client_.services.runtime, shmem::LoginFailure::Tls);
+  }
   stream_.send_queued();
   if (outcome != Stream::Outcome::Closed || stream_.broken() || !owes_replies())
-    return end("the client closed the connection without saying goodbye");
+    return end("the client closed the connection without a Terminate message");
   if (half_close_.active()) return;
   half_close_.begin(client_.now());
   client_.services.host.set_deadline(client_.now() + HalfClose::kCheckInterval);
@@ -266,13 +271,14 @@ void ClientSession::kill(Error error) {
 
 void ClientSession::fail(Error error) {
   if (closing()) return;
+  if (login_ != nullptr) login_->count_refusal(error);
   error.severity = Severity::Fatal;
   if (client_.services.runtime.pgbouncer_errors()) error = as_pgbouncer(std::move(error));
   stream_.uncork();
   // A script that sees the error may read the log at once.
   const bool cut_off = output_.sent_partial_message();
   if (cut_off) {
-    client_.write_log(log::Level::Log, "client is cut off in the middle of an answer: {}",
+    client_.write_log(log::Level::Log, "disconnecting the client in the middle of a response: {}",
                       error.one_line());
   } else {
     log_client_error(client_.services.runtime, client_.log_context(), error);
@@ -292,6 +298,8 @@ void ClientSession::end(std::string_view why, const Error* last) {
     output_.error(*last);
     stream_.discard_input(); // closing with unread input would discard the error
   }
+  meter_.on_lost();
+  if (waits() && reader_.has_batch()) meter_.on_refused(reader_.batch());
   set_phase(ClientState::Closing);
   if (login_ != nullptr) login_->abandon();
   login_check_.reset();
@@ -335,6 +343,7 @@ std::optional<std::string> ClientSession::snapshot(For whom) const {
   parameters_.save(snapshot);
   balancer_.save(snapshot);
   writes_.save(snapshot);
+  causal_.save(snapshot);
   effects_.save(snapshot);
   statements_.save(snapshot);
   if (whom == For::ThisProcess) snapshot.number = client_.number;
@@ -369,7 +378,11 @@ void ClientSession::publish_phase() const {
 }
 
 std::int64_t ClientSession::waited_us() const {
-  return waits() ? microseconds_since(client_.traffic.wait_since()) : 0;
+  if (!waits()) return 0;
+  // Each look at the standbys' positions starts the wait again.
+  if (attempt_.awaits_replay())
+    return monotonic_microseconds(monotonic_now()) - attempt_.arrived_at_us();
+  return microseconds_since(client_.traffic.wait_since());
 }
 
 const Backend* ClientSession::linked() const {
@@ -421,13 +434,13 @@ std::string_view ClientSession::held_for() const {
   if (connections_.empty()) return {};
   if (phase_ == ClientState::InExchange ||
       (phase_ == ClientState::Preparing && !effects_.needs_probe()))
-    return "a query is under way";
+    return "a query is running";
   if (identity().is_replication()) return "a replication connection";
   if (!transaction_.idle()) return admin::pin_text(Pin::Transaction);
   if (!client_.shares_connections() && effects_.pins().survives_reconnect())
     return "pool_mode is session";
   const Pin pin = effects_.pin(names_.has_unrepeatable());
-  return pin != Pin::None ? admin::pin_text(pin) : "it is being given back";
+  return pin != Pin::None ? admin::pin_text(pin) : "the connection is being released";
 }
 
 StateSize ClientSession::state_size() const {

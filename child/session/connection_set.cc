@@ -82,7 +82,7 @@ void ConnectionSet::release_all() {
   }
 }
 
-void ConnectionSet::release_unpinned(Pin pin, StateVersion version, const StateImagePtr& image) {
+bool ConnectionSet::release_unpinned(Pin pin, StateVersion version, const StateImagePtr& image) {
   for (std::size_t i = set_.size(); i-- > 0;) {
     Backend& backend = *set_[i];
     if (!is_busy(backend) && (pin == Pin::None || !client_.is_writable(backend)))
@@ -90,8 +90,10 @@ void ConnectionSet::release_unpinned(Pin pin, StateVersion version, const StateI
   }
   // SHOW PINS counts each change of the reason.
   if (empty()) pin = Pin::None;
-  if (pin != Pin::LookUp && std::exchange(counted_pin_, pin) != pin && pin != Pin::None)
-    client_.traffic.count_pin(static_cast<std::size_t>(pin));
+  if (pin == Pin::LookUp || std::exchange(counted_pin_, pin) == pin || pin == Pin::None)
+    return false;
+  client_.traffic.count_pin(static_cast<std::size_t>(pin));
+  return true;
 }
 
 } // namespace weir::child

@@ -45,8 +45,8 @@ public:
   // Returns all connections to the pool for a reset, and closes the busy ones.
   void release_all();
   // Between transactions: returns the connections with their settings, which `version` and `image`
-  // describe. Keeps the primary's if there is a pin.
-  void release_unpinned(Pin pin, StateVersion version, const StateImagePtr& image);
+  // describe. Keeps the primary's if there is a pin. True if that is a new one for SHOW PINS.
+  bool release_unpinned(Pin pin, StateVersion version, const StateImagePtr& image);
 
 private:
   std::unique_ptr<Backend> take(Backend& backend);

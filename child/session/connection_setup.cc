@@ -45,6 +45,11 @@ std::vector<std::string> settings_of_block(const std::vector<std::string>& block
 
 SetupQueryPtr ConnectionSetup::next_query(Backend& backend, const Batch& batch,
                                           const RoutePlan& plan) {
+  // A transaction that has its snapshot cannot move, so a check could change nothing.
+  if (!transaction_.ties().has_snapshot()) {
+    if (auto query = definitions_.next_query(backend, batch, plan); query || attempt_.node() < 0)
+      return query;
+  }
   if (auto query = catch_up(backend, batch, plan)) return query;
   if (auto query = preparer_.read_settings(backend)) return query;
   if (auto query = preparer_.prepare(backend, batch, plan);
@@ -151,7 +156,8 @@ SetupQueryPtr ConnectionSetup::open_transaction(Backend& backend) {
     if (result.error && !(failed && (transaction_.lost() ||
                                      result.error->sqlstate == sqlstate::kInvalidSavepoint))) {
       if (client_.is_primary(backend)) return SetupOutcome::Disconnect;
-      client_.write_log(log::Level::Info, "node {} does not take the transaction: {}",
+      client_.write_log(log::Level::Info,
+                        "could not start the transaction on node {}; trying another node: {}",
                         backend.node(), result.error->one_line());
       return SetupOutcome::SkipNode;
     }

@@ -5,6 +5,7 @@
 #include "child/routing/attempt.h"
 #include "child/session/client_context.h"
 #include "child/session/connection_set.h"
+#include "child/session/definition_check.h"
 #include "child/session/listen_state.h"
 #include "child/session/parameter_reporter.h"
 #include "child/session/side_effect_tracker.h"
@@ -20,15 +21,18 @@ public:
   ConnectionSetup(const ClientContext& client, const SessionState& state,
                   const ConnectionSet& connections, const SideEffectTracker& effects,
                   Transaction& transaction, Attempt& attempt, ParameterReporter& parameters,
-                  ListenState& listen, StateSync& sync, StatementSetup& preparer)
+                  ListenState& listen, StateSync& sync, StatementSetup& preparer,
+                  const ParseContext& parsing)
       : client_(client), state_(state), connections_(connections), effects_(effects),
         transaction_(transaction), attempt_(attempt), parameters_(parameters), listen_(listen),
-        sync_(sync), preparer_(preparer) {}
+        sync_(sync), preparer_(preparer), definitions_(client, parsing, attempt) {}
 
   // The next round trip. If null, send the batch, unless the attempt now has another node.
   SetupQueryPtr next_query(Backend& backend, const Batch& batch, const RoutePlan& plan);
   // The same for a plain read, which depends only on the settings.
   SetupQueryPtr next_plain_query(Backend& backend, const Batch& batch) {
+    if (auto query = definitions_.next_query(backend, batch, {}); query || attempt_.node() < 0)
+      return query;
     if (!sync_.is_current(backend)) plan_prelude(backend, batch, RoutePlan());
     return sync_.replay(backend, batch);
   }
@@ -42,7 +46,10 @@ public:
     return backend.uses > 1 && effects_.may_hide_relation(plan) && backend.status != 'E' &&
            plans_discarded_on_ != backend.serial;
   }
-  void next_batch() { plans_discarded_on_ = 0; }
+  void next_batch() {
+    plans_discarded_on_ = 0;
+    definitions_.next_batch();
+  }
 
 private:
   SetupQueryPtr catch_up(Backend& backend, const Batch& batch, const RoutePlan& plan);
@@ -65,6 +72,7 @@ private:
   ListenState& listen_;
   StateSync& sync_;
   StatementSetup& preparer_;
+  DefinitionCheck definitions_;
   std::vector<std::string> tied_settings_; // of the transaction, that its tied standby has run
   std::uint64_t plans_discarded_on_ = 0;   // the connection's serial, for the current batch
 };

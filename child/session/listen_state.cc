@@ -1,5 +1,6 @@
 #include "child/session/listen_state.h"
 
+#include "child/session/pending_write.h"
 #include "common/base/ascii.h"
 #include "common/base/byte_reader.h"
 #include "common/base/sqlstate.h"
@@ -12,9 +13,9 @@ namespace {
 // In the place of a notification that the client could not read.
 NotificationPtr unreadable(const Notification& notification) {
   Error notice = make_error(
-      sqlstate::kWarning, "a notification on channel \"" + notification.channel + "\" is lost",
+      sqlstate::kWarning, "a notification on channel \"" + notification.channel + "\" was dropped",
       "client_encoding was changed after LISTEN, and the notification is not plain ASCII.",
-      "UNLISTEN and LISTEN again.");
+      "Run UNLISTEN, then LISTEN again.");
   notice.severity = Severity::Warning;
   auto told = std::make_shared<Notification>();
   told->channel = notification.channel;
@@ -143,6 +144,7 @@ bool ListenState::is_duplicate(Bytes message) const {
 }
 
 std::string ListenState::for_client(const Backend& backend, Bytes message) const {
+  note_notification(client_);
   std::string text(as_text(message));
   const bool own = ByteReader(message.subspan(5)).i32() == backend.pid && backend.pid != 0;
   return own ? with_sender(std::move(text), client_.cancel_key.pid) : text;
@@ -198,6 +200,7 @@ void ListenState::on_notification(const NotificationPtr& notification) {
       (state_->continues || (own != nullptr && sender_of(*notification) == own->pid));
   const std::string& channel = notification->channel;
   if (channel.empty() ? !listens() : !state_->channels.listens(channel) && !may_listen) return;
+  note_notification(client_);
   constexpr std::size_t kBinaryBytes = 9; // the type, the length and the sender's process ID
   const bool readable = state_->place.second == parameters_.value("client_encoding") ||
                         is_ascii(std::string_view(notification->message).substr(kBinaryBytes));

@@ -31,7 +31,7 @@ std::optional<Error> without_effect(const config::Parameter& parameter) {
   const bool later = parameter.effect == config::Effect::Later;
   Error warning = make_error(sqlstate::kWarning,
                              "parameter \"" + std::string(parameter.name) + "\" " +
-                                 (later ? "is not in effect yet" : "has no effect"),
+                                 (later ? "is not implemented and has no effect" : "has no effect"),
                              std::string(parameter.documentation));
   warning.severity = Severity::Warning;
   return warning;
@@ -60,15 +60,15 @@ Result<LocalAnswer> LocalExecutor::show_last_lsn() const {
   const std::optional<std::uint64_t> lsn = causal_.last_lsn();
   if (!lsn)
     return fail(make_error(sqlstate::kObjectNotInPrerequisiteState,
-                           "the primary's WAL position is not known", {},
-                           "It needs streaming replication and a working sr_check_user."));
+                           "the primary's WAL position is unknown", {},
+                           "This requires streaming replication and a working sr_check_user."));
   return LocalAnswer{
       {{{std::string(CausalReads::kLastLsn)}}, {admin::Row{format_lsn(*lsn)}}}, "SHOW", {}};
 }
 
 // With the value of causal_reads for the session's database and user.
 config::Config LocalExecutor::shown_config() const {
-  constexpr std::array kModes = {"off", "session", "global"};
+  constexpr std::array kModes = {"off", "session", "global", "strict"};
   config::Config shown = client_.config();
   shown.causal_reads = kModes.at(static_cast<std::size_t>(client_.causal_mode()));
   return client_.is_administrator() ? shown : config::without_sensitive_values(shown);
@@ -146,7 +146,9 @@ int LocalExecutor::load_balance_node(std::string_view command) {
       admin::show_command(command) == admin::ShowCommand::Nodes &&
       admin::pgpool_form(client_.config(), client_.identity.database) == admin::ShowForm::Exact;
   if (balancer_.node() >= 0 || !must_mark) return balancer_.node();
-  return client_.policy().load_balance() ? balancer_.choose(false) : client_.nodes().primary;
+  return client_.policy().load_balance()
+             ? balancer_.choose(false, client_.config().statement_level_load_balance).node
+             : client_.nodes().primary;
 }
 
 Result<LocalAnswer> LocalExecutor::run(const Batch& batch, const parser::Statement& command) {

@@ -72,9 +72,10 @@ LocalReply LocalTransaction::end_lost(const Batch& batch, std::string& out) {
   if (begins_with_rollback(batch)) return LocalReply::NeedsServer; // see ConnectionSetup
   // The client may not know yet that its COMMIT cannot succeed.
   out.clear();
-  wire::encode_error(out, make_error(sqlstate::kSerializationFailure,
-                                     "the transaction has failed, and no server has it any more",
-                                     {}, "ROLLBACK, and run it again."));
+  wire::encode_error(out,
+                     make_error(sqlstate::kSerializationFailure,
+                                "the transaction has failed, and its server connection is gone", {},
+                                "Run ROLLBACK, then retry the transaction."));
   transaction_.take_unreported();
   return LocalReply::Failed;
 }

@@ -126,6 +126,8 @@ ReplyRelay::Event ReplyRelay::violation(const Backend& backend, std::string_view
 bool ReplyRelay::feed_plain(Backend& backend, Bytes bytes) {
   if (output_.held() > 0 || output_.mid_message() || !exchange_.take_plain_reply(bytes))
     return false;
+  writes_.on_plain_reply(backend);
+  meter_.on_plain_reply(bytes);
   output_.write_soon(bytes);
   if (client_.may_log_traffic()) log_server_messages(client_, backend.node(), bytes);
   if (!names_.nothing_pending()) names_.unnamed_succeeded(backend);
@@ -135,6 +137,7 @@ bool ReplyRelay::feed_plain(Backend& backend, Bytes bytes) {
 
 ReplyRelay::Result ReplyRelay::feed(Backend& backend, Bytes bytes) {
   if (compare_parameters_) output_.cork(); // reports will be dropped, which would split the write
+  writes_.on_reply(backend);
   Run run(*this, bytes);
   if (output_.mid_message()) {
     run.take(output_.take_rest(bytes.size()));
@@ -158,8 +161,7 @@ std::optional<ReplyRelay::Event> ReplyRelay::next_message(Backend& backend, Run&
     return violation(backend, "an invalid message");
   // Checked before the message is complete, so that it cannot pass for the next batch's reply.
   if (exchange_.idle() && !is_one_of(tag, 'N', 'S', 'A', 'E', 'Z', 'K', 'R', 'v'))
-    return violation(backend,
-                     fmt::format("message \"{}\" that nothing had asked for", printable_tag(tag)));
+    return violation(backend, fmt::format("unsolicited message \"{}\"", printable_tag(tag)));
   if (is_incomplete(header, rest)) return Event::NeedMore;
   const std::size_t size = std::min(header.total(), rest.size());
   if (tag == 'Z' && !wire::parse_ready_for_query(rest.subspan(5, size - 5)))
@@ -175,6 +177,7 @@ std::optional<ReplyRelay::Event> ReplyRelay::next_message(Backend& backend, Run&
   } else if (tag == 'A' && size == header.total()) {
     run.drop(listen_.for_client(backend, message));
   }
+  if (!run.dropped()) meter_.on_message(tag, header.total());
   if (signalled_id_ != 0 && size == header.total() && !run.dropped())
     amend_signal_reply(tag, message, run);
   if (size < header.total() && !event) output_.expect_rest(header.total() - size, !run.dropped());
@@ -219,9 +222,9 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_reply(Backend& backend, char tag
   switch (progress.event) {
   case Reply::Unexpected:
     run.drop();
-    return violation(backend, fmt::format("message \"{}\" {}", printable_tag(tag),
-                                          exchange_.at_sync_point() ? "that nothing had asked for"
-                                                                    : "out of turn"));
+    return violation(backend,
+                     fmt::format("{} message \"{}\"", printable_tag(tag),
+                                 exchange_.at_sync_point() ? "unsolicited" : "out-of-sequence"));
   case Reply::Error: return on_error(backend, message, progress, run);
   case Reply::Ready: return on_ready_message(backend, static_cast<char>(body[0]), run);
   case Reply::ParsedAlready: run.drop(std::string_view("1\0\0\0\4", 5)); [[fallthrough]];
@@ -246,6 +249,7 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_completed(Backend& backend, char
   using enum parser::StatementKind;
   const std::string_view command = as_text(body).substr(0, as_text(body).find('\0'));
   const Exchange::Completion done = exchange_.complete(command);
+  meter_.on_completed(command);
   writes_.on_command_tag(command);
   if (tag == 'C') effects_.on_command_tag(command, done);
   if (done.statement == nullptr) return std::nullopt;
@@ -299,10 +303,11 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_error(Backend& backend, Bytes me
     return std::nullopt;
   }
   exchange_.fail(failure, progress.hidden);
+  meter_.on_error(progress.of);
   begin_reply();
   if (!translated.empty()) run.drop(translated);
   if (fatal) {
-    client_.write_log(log::Level::Log, "node {} ends the session: {}", backend.node(),
+    client_.write_log(log::Level::Log, "node {} terminated the session: {}", backend.node(),
                       backend.farewell.one_line());
     exchange_.forward_fatal();
   }
@@ -333,14 +338,13 @@ ReplyRelay::Event ReplyRelay::on_ready_message(Backend& backend, char status, Ru
   const bool compare = std::exchange(compare_parameters_, false) && !state_.owes_startup();
   if (!exchange_.discarding()) begin_reply();
   if (exchange_.discarding() || attempt_.aside()) {
+    if (!attempt_.aside()) writes_.on_ready(false);
     run.drop();
     return Event::Ready;
   }
   // Whatever the client does next, on any connection, must see these.
-  if (status == 'I') {
-    effects_.publish();
-    writes_.on_transaction_end();
-  }
+  if (status == 'I') effects_.publish();
+  writes_.on_ready(status == 'I');
   if (compare || listen_.active()) run.flush();
   if (compare) parameters_.report_all(backend);
   if (listen_.active()) listen_.on_ready(backend);
@@ -381,14 +385,14 @@ ReplyRelay::Result ReplyRelay::feed_idle(Backend& backend, Bytes bytes) {
     if (is_incomplete(header, rest)) break;
     if (header.status != wire::FrameStatus::Ok || header.total() > rest.size() ||
         !is_one_of(header.tag, 'A', 'N', 'S', 'E'))
-      return {violation(backend, "a message that nothing had asked for")};
+      return {violation(backend, "an unsolicited message")};
     const Bytes message = rest.first(header.total());
     if (header.tag == 'E') {
       const auto fields = wire::parse_error_fields(message.subspan(5));
       return {stop(
           Event::Lost,
           make_error(sqlstate::kConnectionFailure,
-                     std::string(fields ? fields->message : "the server ended the connection")))};
+                     std::string(fields ? fields->message : "the server closed the connection")))};
     }
     if ((header.tag != 'N' || client_.is_primary(backend)) &&
         on_asynchronous(backend, header.tag, message))

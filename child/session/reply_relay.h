@@ -15,6 +15,7 @@
 #include "child/session/recovery.h"
 #include "child/session/side_effect_tracker.h"
 #include "child/session/statement_mapper.h"
+#include "child/session/statement_meter.h"
 #include "child/session/write_tracker.h"
 #include "child/state/session_state.h"
 #include "child/state/transaction.h"
@@ -40,11 +41,11 @@ public:
              Transaction& transaction, Exchange& exchange, StatementNames& names,
              ClientWriter& output, ParameterReporter& parameters, ListenState& listen,
              SideEffectTracker& effects, WriteTracker& writes, ClientStatements& statements,
-             CommitResolver& commit)
+             CommitResolver& commit, StatementMeter& meter)
       : client_(client), attempt_(attempt), reader_(reader), mapper_(mapper), recovery_(recovery),
         state_(state), transaction_(transaction), exchange_(exchange), names_(names),
         output_(output), parameters_(parameters), listen_(listen), effects_(effects),
-        writes_(writes), statements_(statements), commit_(commit) {}
+        writes_(writes), statements_(statements), commit_(commit), meter_(meter) {}
 
   // Bytes of the active connection, up to the next event. Consecutive messages leave in one write.
   Result feed(Backend& backend, Bytes bytes);
@@ -109,6 +110,7 @@ private:
   WriteTracker& writes_;
   ClientStatements& statements_;
   CommitResolver& commit_;
+  StatementMeter& meter_;
   std::unique_ptr<Error> error_;
   std::uint64_t signal_exchange_ = 0;
   std::uint32_t signalled_id_ = 0; // 0: none

@@ -26,6 +26,11 @@ bool reads_prepared_view(const RoutePlan::Entry& entry) {
          (entry.executed != nullptr && entry.executed->prepared == lb::PreparedUse::Shown);
 }
 
+bool entry_reads_tables(const RoutePlan::Entry& entry) {
+  return CausalReads::reads_tables(*entry.text) ||
+         (entry.executed != nullptr && CausalReads::reads_tables(*entry.executed));
+}
+
 // Statements that differ only in their constants share their facts, so the address identifies them.
 std::uint64_t add_to_opening(std::uint64_t hash, const parser::Entry* facts) {
   constexpr std::uint64_t kMultiplier = 0x9e3779b97f4a7c15ULL;
@@ -175,7 +180,8 @@ Router::TieVerdict Router::plan(const Batch& batch, RoutePlan& plan) {
   if (plan.opening != 0 && client_.services.write_predictor.predicts_write(plan.opening))
     target = make_target(lb::Scope::Primary, lb::Reason::LikelyWrite, lb::Reason::LikelyWrite);
   attempt_.set_target(target);
-  if (attempt_.is_read() || transaction_.on_standby()) avoid_stale_standbys(plan);
+  attempt_.set_reads_tables(!all_known || target.repeatable || plan.any(entry_reads_tables));
+  if (avoid_stale_standbys(plan)) return {.catches_up = true};
   if (client_.config().routing_dry_run) apply_dry_run();
   if (!transaction_.ties().any()) return {};
   return follow_ties(batch, plan, {items.data(), items.size()});
@@ -186,23 +192,27 @@ bool Router::is_predictable(const lb::Target& target) const {
          !target.read_only;
 }
 
-void Router::avoid_stale_standbys(const RoutePlan& plan) {
-  if (transaction_.ties().has_snapshot()) return;
-  shmem::Visibility wanted;
+// True if the batch should first wait for the standby of its transaction.
+bool Router::avoid_stale_standbys(const RoutePlan& plan) {
+  const bool may_use_standby = attempt_.is_read() || transaction_.on_standby();
+  if (!may_use_standby || transaction_.ties().has_snapshot()) return false;
+  lb::Visibility wanted;
   if (attempt_.target().repeatable) { // its later statements may read any table
-    wanted = causal_.wanted(attempt_.snapshot_write(causal_.last_write_for_snapshot()));
+    wanted = causal_.wanted_by_snapshot();
   } else {
     for (const RoutePlan::Entry& entry : plan.entries) wanted.add(wanted_by(entry));
   }
   const lb::NodeSet nodes = causal_.behind(wanted);
   attempt_.set_behind(nodes, wanted);
-  if (must_move(attempt_.target(), nodes))
-    attempt_.set_target(
-        make_target(lb::Scope::Primary, lb::Reason::BlockMoves, lb::Reason::NotReplayed));
+  if (!must_move(attempt_.target(), nodes)) return false;
+  if (attempt_.node() < 0 && causal_.should_wait_in_transaction(transaction_.node())) return true;
+  attempt_.set_target(
+      make_target(lb::Scope::Primary, lb::Reason::BlockMoves, lb::Reason::NotReplayed));
+  return false;
 }
 
-shmem::Visibility Router::wanted_by(const RoutePlan::Entry& entry) const {
-  shmem::Visibility wanted = causal_.wanted(*entry.text);
+lb::Visibility Router::wanted_by(const RoutePlan::Entry& entry) const {
+  lb::Visibility wanted = causal_.wanted(*entry.text);
   if (entry.executed != nullptr) wanted.add(causal_.wanted(*entry.executed));
   return wanted;
 }
@@ -316,6 +326,10 @@ bool Router::may_read_aside(const Batch& batch) const {
 }
 
 void Router::apply_dry_run() {
+  // The read would have waited for its barrier, and earlier reads would not have used the primary.
+  lb::Visibility wanted = attempt_.wanted();
+  wanted.read_at_us = 0;
+  attempt_.set_behind(causal_.out_of_reach(wanted), wanted);
   lb::Target target = attempt_.target();
   if (attempt_.is_read()) {
     target.scope = std::exchange(target.aside, false) ? lb::Scope::SameNode : lb::Scope::Primary;
@@ -337,12 +351,13 @@ Router::Choice Router::choose_node() {
   Choice choice{primary};
   if (client_.direct) return choice;
   if (target.scope == lb::Scope::AnyReadable && !attempt_.primary_only()) {
-    choice.node = balancer_.choose(target.prefer_standby);
-    choice.behind = balancer_.fell_back();
+    const bool may_draw = client_.config().statement_level_load_balance && causal_.may_draw_again();
+    choice = balancer_.choose(target.prefer_standby, may_draw);
   } else if (target.scope == lb::Scope::Node && !attempt_.primary_only() &&
              target.node < client_.nodes().count) {
     if (balancer_.may_read(target.node, target.aside)) choice.node = target.node;
-    choice.behind = attempt_.behind().test(static_cast<std::size_t>(target.node));
+    const auto named = static_cast<std::size_t>(target.node);
+    choice.behind[named] = attempt_.behind().test(named);
   }
   if (target.aside && choice.node == primary) choice.node = transaction_.node();
   return choice;
@@ -370,9 +385,8 @@ RouteAnswer Router::explain(const Batch& batch, std::string_view text) const {
                                            add_to_opening(parsing_.id(), entry.text->facts.get())))
     answer.target =
         make_target(lb::Scope::Primary, lb::Reason::LikelyWrite, lb::Reason::LikelyWrite);
-  const lb::NodeSet lagging =
-      answer.target.repeatable ? causal_.behind(causal_.wanted(causal_.last_write_for_snapshot()))
-                               : behind(entry);
+  const lb::NodeSet lagging = causal_.out_of_reach(
+      answer.target.repeatable ? causal_.wanted_by_snapshot() : wanted_by(entry));
   if (transaction_.on_standby() && transaction_.ties().has_snapshot())
     answer.target =
         make_target(lb::Scope::SameNode, lb::Reason::BlockOnStandby, lb::Reason::BlockOnStandby);

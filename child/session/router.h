@@ -33,10 +33,11 @@ public:
         effects_(effects), writes_(writes), causal_(causal), statements_(statements),
         attempt_(attempt), balancer_(balancer) {}
 
-  // What the transaction's ties to a standby require before the attempt's target applies.
+  // What the transaction's standby and its ties there require before the attempt's target applies.
   struct TieVerdict {
-    bool unties = false; // the batch first ends the transaction, which may therefore move
-    bool waits = false;  // a lookup or replay may soon let the standby run the batch
+    bool unties = false;     // the batch first ends the transaction, which may therefore move
+    bool waits = false;      // a lookup or replay may soon let the standby run the batch
+    bool catches_up = false; // the transaction's standby is worth a wait, which has not run out
     std::optional<Error> error{};
   };
   // Fills the empty plan and sets the attempt's target.
@@ -47,16 +48,14 @@ public:
     const Resolution& text = parsing_.resolve(facts);
     if (!text.plain) return false;
     attempt_.set_target(*text.plain);
-    const shmem::Visibility wanted = causal_.wanted(text);
+    attempt_.set_reads_tables(CausalReads::reads_tables(text));
+    const lb::Visibility wanted = causal_.wanted(text);
     attempt_.set_behind(causal_.behind(wanted), wanted);
     return true;
   }
   // The session has nothing that plan_plain() would overlook.
   bool allows_plain_reads() const;
-  struct Choice {
-    int node = -1;       // -1 if that is the primary and there is none
-    bool behind = false; // a standby would serve it, but none has caught up
-  };
+  using Choice = ReadBalancer::Choice;
   // A node for the attempt's target.
   Choice choose_node();
   // The statement is a BEGIN whose transaction could run on a standby.
@@ -90,9 +89,9 @@ private:
   bool may_read_aside(const Batch& batch) const;
   bool is_predictable(const lb::Target& target) const;
   int current_node() const;
-  void avoid_stale_standbys(const RoutePlan& plan);
+  bool avoid_stale_standbys(const RoutePlan& plan);
   void apply_dry_run();
-  shmem::Visibility wanted_by(const RoutePlan::Entry& entry) const;
+  lb::Visibility wanted_by(const RoutePlan::Entry& entry) const;
   lb::NodeSet behind(const RoutePlan::Entry& entry) const {
     return causal_.behind(wanted_by(entry));
   }

@@ -20,9 +20,10 @@ bool awaits_lookup(const RoutePlan& plan) {
 }
 
 Error lost_standby() {
-  return make_error(sqlstate::kSerializationFailure, "the transaction has lost its standby",
+  return make_error(sqlstate::kSerializationFailure,
+                    "the transaction lost the connection to its standby",
                     "The statement needs a cursor, timestamp or snapshot that existed only there.",
-                    "Run the transaction again.");
+                    "Retry the transaction.");
 }
 
 Error needs_two_nodes(Reason cause) {

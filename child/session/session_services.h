@@ -3,8 +3,13 @@
 
 #include "child/console/console_services.h"
 #include "child/login/login_services.h"
+#include "child/runtime/replay_queue.h"
 #include "child/runtime/wait_queue.h"
 #include "common/base/spaced_reports.h"
+
+namespace weir::shmem {
+class StatementTable;
+}
 
 namespace weir::child {
 
@@ -15,19 +20,24 @@ class Resolver;
 class SequenceReaders;
 class SharedListener;
 class UnknownCode;
+class WriteMarks;
 class WritePredictor;
 
 struct SessionServices : LoginServices {
   WaitQueue& waiters;
+  ReplayQueue& replay_queue;
   Resolver& resolver;
   CatalogLookup& catalog_lookup;
   const RecentTables& recent_tables;
+  WriteMarks& write_marks;
   WritePredictor& write_predictor;
+  shmem::StatementTable& statement_table;
   UnknownCode& unknown_code;
   SequenceReaders& sequence_readers;
   KnownSettings& known_settings;
   SharedListener& shared_listener;
-  SpacedReports& conflict_reports; // of reads that recovery has canceled
+  SpacedReports& conflict_reports;   // of reads that recovery has canceled
+  SpacedReports& stale_read_reports; // of reads after causal_reads_outage_timeout
   ConsoleServices console;
 };
 

@@ -14,7 +14,7 @@ bool is_uncertain(const CodeEffects& code) {
 }
 
 std::string describe_use(lb::NameUse use, const parser::Name& name) {
-  const std::string_view kind = use == lb::NameUse::Function ? "function" : "code that belongs to";
+  const std::string_view kind = use == lb::NameUse::Function ? "function" : "code attached to";
   return fmt::format("{} \"{}{}{}\"", kind, name.schema, name.schema.empty() ? "" : ".", name.name);
 }
 
@@ -471,11 +471,10 @@ void SideEffectTracker::give_way() {
 void SideEffectTracker::log_giving_way() const {
   const std::string cause = cause_.empty() ? "a statement or DO block" : cause_;
   if (!client_.services.unknown_code.first_warning(client_.catalog() + '\n' + cause)) return;
-  client_.write_log(log::Level::Warning,
-                    "cannot tell what {} does to the session, but other clients wait for the "
-                    "connection: it is reset, and custom parameters set by that code are lost (see "
-                    "session_safe_function_list and uncertain_pin_timeout)",
-                    cause);
+  client_.write_log(
+      log::Level::Warning,
+      "cannot determine how {} changes session state, and other clients are waiting for the connection; resetting it, which discards custom parameters set by that code (see session_safe_function_list and uncertain_pin_timeout)",
+      cause);
 }
 
 void SideEffectTracker::on_findings(const Findings& findings) {

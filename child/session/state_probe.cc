@@ -5,6 +5,7 @@
 #include "common/base/sqlstate.h"
 #include "common/shmem/mapping.h"
 #include "common/wire/encode.h"
+#include "lb/catalog/object_version.h"
 
 namespace weir::child {
 
@@ -42,6 +43,7 @@ SetupQueryPtr StateProbe::look_up(Backend& backend, std::span<const lb::Missing>
   }
   std::string messages;
   wire::encode_run(messages, lb::local_catalog_settings());
+  wire::encode_run(messages, lb::version_query(lookup_->graph.requests()));
   wire::encode_run(messages, lb::unprepared_catalog_query(lookup_->graph.requests()));
   wire::encode_close(messages, 'S', "");
   wire::encode_sync(messages);
@@ -54,7 +56,8 @@ SetupQueryPtr StateProbe::look_up(Backend& backend, std::span<const lb::Missing>
 void StateProbe::on_catalog(const InternalResult& result) {
   auto objects =
       result.error ? std::nullopt : lb::parse_catalog_rows(result.rows, client_.policy());
-  if (!objects) {
+  const auto versions = lb::parse_versions(result.rows, lookup_->graph.requests().size());
+  if (!objects || !versions) {
     ++client_.services.runtime.context().mapping->status().lookup_failures;
     // A timeout or a cancel request concerns only this session.
     if (result.error && result.error->sqlstate != sqlstate::kQueryCanceled)
@@ -65,7 +68,7 @@ void StateProbe::on_catalog(const InternalResult& result) {
     lookup_.reset();
     return effects_.on_lookup_failed();
   }
-  lookup_->graph.add(std::move(*objects));
+  lookup_->graph.add(std::move(*objects), *versions);
   client_.services.catalog_lookup.publish(client_.catalog(), lookup_->epoch,
                                           lookup_->graph.take_facts());
   if (!lookup_->graph.names().empty()) return;

@@ -82,7 +82,8 @@ SetupQueryPtr StateSync::replay_missing(Backend& backend, const Batch& batch) {
 SetupOutcome StateSync::on_refused(const Backend& backend, const Batch& batch, Error& error) {
   const bool unopened = transaction_.node() < 0;
   if (!client_.is_primary(backend) && (unopened || attempt_.aside())) {
-    client_.write_log(log::Level::Info, "node {} does not take the state of the session: {}",
+    client_.write_log(log::Level::Info,
+                      "could not restore the session state on node {}; trying another node: {}",
                       backend.node(), error.one_line());
     return SetupOutcome::SkipNode;
   }
@@ -100,7 +101,7 @@ SetupOutcome StateSync::on_refused(const Backend& backend, const Batch& batch, E
   }
   if (error.hint.empty())
     error.hint =
-        "The session has set this before, and no connection takes it any more. RESET it, set it to something else, or DISCARD ALL.";
+        "The session set this value earlier, and the server no longer accepts it. RESET the parameter, set another value, or run DISCARD ALL.";
   return SetupOutcome::Refuse;
 }
 
@@ -140,18 +141,17 @@ SetupQueryPtr StateSync::restore_startup(Backend& backend, std::function<void()>
     messages = restore_by_set(owed, state_.owed_local());
   }
   if (messages.empty()) messages = restore_messages(state_.owed_startup(), state_.owed_local());
-  auto query =
-      setup_messages(backend, std::move(messages),
-                     [this, &backend, done = std::move(done)](InternalResult& result) {
-                       if (result.error && !result.lost)
-                         client_.write_log(log::Level::Warning,
-                                           "the startup parameters could not be set again: {}",
-                                           result.error->one_line());
-                       state_.startup_restored();
-                       if (!result.lost) parameters_.report_all(backend);
-                       done();
-                       return SetupOutcome::Release;
-                     });
+  auto query = setup_messages(backend, std::move(messages),
+                              [this, &backend, done = std::move(done)](InternalResult& result) {
+                                if (result.error && !result.lost)
+                                  client_.write_log(log::Level::Warning,
+                                                    "could not restore the startup parameters: {}",
+                                                    result.error->one_line());
+                                state_.startup_restored();
+                                if (!result.lost) parameters_.report_all(backend);
+                                done();
+                                return SetupOutcome::Release;
+                              });
   query->handles_loss = true;
   return query;
 }

@@ -19,13 +19,6 @@ shmem::StatementClass class_of(parser::StatementKind kind) {
   }
 }
 
-lb::Reason actual_reason(const ClientContext& client, const Attempt& attempt, int node) {
-  const lb::Target& target = attempt.target();
-  const bool fallback = target.scope == lb::Scope::AnyReadable && node == client.nodes().primary &&
-                        (target.prefer_standby || client.node(node).weight <= 0);
-  return attempt.overriding_reason().value_or(fallback ? lb::Reason::NoReader : target.reason);
-}
-
 std::string describe_decision(const Attempt& attempt, lb::Reason reason) {
   const lb::Target& target = attempt.target();
   std::string text = lb::reason_name(reason);
@@ -42,12 +35,19 @@ std::pair<std::string_view, std::string_view> logged_text(const Batch& batch,
                                                           const BatchItem& item) {
   if (item.what == Sent::FunctionCall) return {"", "(function call)"};
   if (item.what == Sent::Query)
-    return {"", batch.complete() ? batch.query(item) : "(a statement too long to be shown)"};
+    return {"", batch.complete() ? batch.query(item) : "(statement too long to show)"};
   return {item.parses() ? "Parse: " : "Execute: ",
           item.statement != nullptr ? item.statement->text() : "(unknown portal)"};
 }
 
 } // namespace
+
+lb::Reason actual_reason(const ClientContext& client, const Attempt& attempt, int node) {
+  const lb::Target& target = attempt.target();
+  const bool fallback = target.scope == lb::Scope::AnyReadable && node == client.nodes().primary &&
+                        (target.prefer_standby || client.node(node).weight <= 0);
+  return attempt.overriding_reason().value_or(fallback ? lb::Reason::NoReader : target.reason);
+}
 
 void count_statements(const ClientContext& client, const Batch& batch, const Attempt& attempt,
                       int node) {
@@ -64,7 +64,9 @@ void count_statements(const ClientContext& client, const Batch& batch, const Att
       if (statement.kind != parser::StatementKind::Empty) counts.count(class_of(statement.kind));
     }
   }
-  counts.count_decision(static_cast<std::size_t>(actual_reason(client, attempt, node)));
+  const auto reason = static_cast<std::size_t>(actual_reason(client, attempt, node));
+  counts.count_decision(reason);
+  if (node == client.nodes().primary) counts.count_as_primary(reason);
   if (const auto decided = attempt.dry_run_node())
     rows.counts(*decided >= 0 ? *decided : node)
         .count_dry_run(static_cast<std::size_t>(attempt.target().reason));

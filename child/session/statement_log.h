@@ -8,6 +8,8 @@
 
 namespace weir::child {
 
+// Why the batch runs on `node`.
+lb::Reason actual_reason(const ClientContext& client, const Attempt& attempt, int node);
 void count_statements(const ClientContext& client, const Batch& batch, const Attempt& attempt,
                       int node);
 // For log_statement, log_per_node_statement and notice_per_node_statement.

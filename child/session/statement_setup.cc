@@ -252,7 +252,8 @@ SetupOutcome StatementSetup::on_failure(const Backend& backend, const InternalRe
     if (!transaction_.can_move()) return SetupOutcome::Refuse;
     transaction_.detach();
   }
-  client_.write_log(log::Level::Info, "node {} does not take a prepared statement: {}",
+  client_.write_log(log::Level::Info,
+                    "could not prepare a statement on node {}; using the primary: {}",
                     backend.node(), result.error->one_line());
   use_primary(lb::Reason::RunAgain);
   return SetupOutcome::Continue;

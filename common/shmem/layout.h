@@ -20,6 +20,7 @@
 #include "common/shmem/client_counts.h"
 #include "common/shmem/database_counts.h"
 #include "common/shmem/database_recalls.h"
+#include "common/shmem/failed_logins.h"
 #include "common/shmem/host_cursors.h"
 #include "common/shmem/login_facts.h"
 #include "common/shmem/login_ids.h"
@@ -67,6 +68,9 @@ struct ServerStatus {
   // Clients that children have disconnected for max_total_client_state_size.
   std::atomic<std::uint64_t> memory_disconnects{0};
   std::atomic<std::uint64_t> lookup_failures{0}; // on the connections of sessions
+  FailedLogins failed_logins;
+  // When RESET STATEMENTS last ran, in microseconds since the epoch. Older tables count as empty.
+  std::atomic<std::int64_t> statements_reset_at{0};
   // Children set these two.
   std::atomic<bool> warned_of_newer_server{false};
   std::atomic<bool> currval_called{false};    // or lastval(), on a shared connection

@@ -13,6 +13,7 @@
 #include "common/base/sqlstate.h"
 #include "common/shmem/catalog_facts.h"
 #include "common/shmem/recent_writes.h"
+#include "common/shmem/statement_table.h"
 
 namespace weir::shmem {
 namespace {
@@ -61,21 +62,24 @@ Mapping::Offsets Mapping::offsets_of(const MappingPlan& plan) {
                                                 static_cast<std::size_t>(plan.backends_per_child));
   offsets.desk_text = offsets.desk + whole_pages(sizeof(ReportDesk::Word) *
                                                  static_cast<std::size_t>(plan.children));
-  offsets.child_size = offsets.desk_text + report_bytes(plan);
+  offsets.statements = offsets.desk_text + report_bytes(plan);
+  offsets.child_size = offsets.statements + whole_pages(StatementTable::bytes_for(plan.statements));
   offsets.first_child = whole_pages(sizeof(Head));
   offsets.catalog =
       offsets.first_child + offsets.child_size * static_cast<std::size_t>(plan.children);
   offsets.ledger = offsets.catalog + whole_pages(plan.catalog_bytes);
   offsets.recent_writes = offsets.ledger + whole_pages(plan.ledger_bytes);
-  offsets.total = offsets.recent_writes + whole_pages(RecentWrites::bytes_for(plan.recent_writes));
+  offsets.pending_writes =
+      offsets.recent_writes + whole_pages(RecentWrites::bytes_for(plan.recent_writes));
+  offsets.total = offsets.pending_writes + whole_pages(PendingWrites::bytes_for(plan.children));
   return offsets;
 }
 
 Result<std::unique_ptr<Mapping>> Mapping::create(const MappingPlan& plan) {
   if (!sensible(plan)) {
     return fail(make_fatal(sqlstate::kInvalidParameterValue,
-                           "shared memory of an impossible size was asked for", {},
-                           "Look at num_init_children and max_client_conn."));
+                           "the requested shared memory size is out of range", {},
+                           "Check num_init_children and max_client_conn."));
   }
   const Offsets offsets = offsets_of(plan);
   void* base = ::mmap(nullptr, offsets.total, PROT_READ | PROT_WRITE,
@@ -83,7 +87,7 @@ Result<std::unique_ptr<Mapping>> Mapping::create(const MappingPlan& plan) {
   if (base == MAP_FAILED) {
     return fail(make_fatal(sqlstate::kOutOfMemory,
                            std::string("cannot map shared memory: ") + std::strerror(errno),
-                           std::to_string(offsets.total) + " bytes were asked for.",
+                           std::to_string(offsets.total) + " bytes were requested.",
                            "Lower num_init_children or max_client_conn."));
   }
   return std::unique_ptr<Mapping>(new Mapping(plan, offsets, static_cast<std::byte*>(base)));
@@ -122,6 +126,11 @@ std::span<BackendSlot> Mapping::backend_rows(int slot) {
   auto* rows = reinterpret_cast<std::byte*>(&child(slot)) + offsets_.backends;
   return {std::launder(reinterpret_cast<BackendSlot*>(rows)),
           static_cast<std::size_t>(plan_.backends_per_child)};
+}
+
+std::span<std::byte> Mapping::statement_region(int slot) {
+  return {reinterpret_cast<std::byte*>(&child(slot)) + offsets_.statements,
+          StatementTable::bytes_for(plan_.statements)};
 }
 
 // The counts are a child's word, which may have gone wrong with it.
@@ -169,6 +178,11 @@ std::span<std::byte> Mapping::recent_writes_region() {
   return {base_ + offsets_.recent_writes, RecentWrites::bytes_for(plan_.recent_writes)};
 }
 
+PendingWrites Mapping::pending_writes() {
+  return {{base_ + offsets_.pending_writes, PendingWrites::bytes_for(plan_.children)},
+          plan_.children};
+}
+
 std::vector<ServiceRow*> Mapping::service_rows() {
   std::vector<ServiceRow*> rows;
   for (int slot = 0; slot < plan_.children; ++slot) rows.push_back(&child(slot).services);
@@ -210,6 +224,7 @@ void Mapping::reset_child(int slot) {
   memory.client_state = memory.largest_client = memory.resident = 0;
   report_desk(slot).wish_no_more();
   node_requests(slot).reset();
+  pending_writes().orphan(slot, monotonic_milliseconds(monotonic_now()));
 }
 
 std::uint64_t Mapping::selects(int node) {

@@ -9,6 +9,7 @@
 
 #include "common/base/result.h"
 #include "common/shmem/layout.h"
+#include "common/shmem/pending_writes.h"
 
 namespace weir::shmem {
 
@@ -19,6 +20,7 @@ struct MappingPlan {
   std::size_t catalog_bytes = 8U << 20U;
   std::size_t ledger_bytes = 0;     // Ledger::bytes(), which this folder cannot see
   std::size_t recent_writes = 2048; // entries
+  std::size_t statements = 16;      // in each child's StatementTable
 };
 
 class Mapping {
@@ -95,6 +97,9 @@ public:
   std::span<std::byte> ledger_region();
   // For recent_writes.h, already made a table.
   std::span<std::byte> recent_writes_region();
+  PendingWrites pending_writes();
+  // For statement_table.h. Zeros at first; it outlives the slot's children.
+  std::span<std::byte> statement_region(int slot);
 
   // By child slot.
   std::vector<ServiceRow*> service_rows();
@@ -122,11 +127,13 @@ private:
     std::size_t backends = 0;
     std::size_t desk = 0; // acknowledgements, then on a page of its own the text
     std::size_t desk_text = 0;
+    std::size_t statements = 0;
     std::size_t child_size = 0;
     std::size_t first_child = 0;
     std::size_t catalog = 0;
     std::size_t ledger = 0;
     std::size_t recent_writes = 0;
+    std::size_t pending_writes = 0;
     std::size_t total = 0;
   };
 

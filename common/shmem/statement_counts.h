@@ -9,6 +9,8 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "common/shmem/histogram.h"
+
 namespace weir::shmem {
 
 // Pgpool-II's classes of SHOW POOL_BACKEND_STATS.
@@ -24,8 +26,11 @@ inline constexpr std::size_t kMaxReasons = 128;
 struct NodeTotals {
   std::array<std::uint64_t, kStatementClasses> statements{};
   std::array<std::uint64_t, kErrorClasses> errors{};
-  std::array<std::uint64_t, kMaxReasons> decisions{}; // sent there, by number of the reason
-  std::array<std::uint64_t, kMaxReasons> dry_runs{};  // would have been, with routing_dry_run
+  std::array<std::uint64_t, kMaxReasons> decisions{};  // sent there, by number of the reason
+  std::array<std::uint64_t, kMaxReasons> dry_runs{};   // would have been, with routing_dry_run
+  std::array<std::uint64_t, kMaxReasons> as_primary{}; // the decisions while it was the primary
+  BucketCounts query_times{};                          // from sending a query to its ReadyForQuery
+  std::uint64_t query_us = 0;
 
   std::uint64_t of(StatementClass kind) const { return statements[static_cast<std::size_t>(kind)]; }
   std::uint64_t of(ErrorClass kind) const { return errors[static_cast<std::size_t>(kind)]; }
@@ -42,19 +47,29 @@ public:
   void count_dry_run(std::size_t reason) {
     if (reason < kMaxReasons) add(dry_runs_[reason]);
   }
+  void count_as_primary(std::size_t reason) {
+    if (reason < kMaxReasons) add(as_primary_[reason]);
+  }
+  void add_query(std::uint64_t microseconds) {
+    query_times_.add(microseconds);
+    add(query_us_, microseconds);
+  }
   // Anybody.
   void add_to(NodeTotals& totals) const {
     sum(totals.statements, statements_);
     sum(totals.errors, errors_);
     sum(totals.decisions, decisions_);
     sum(totals.dry_runs, dry_runs_);
+    sum(totals.as_primary, as_primary_);
+    query_times_.add_to(totals.query_times);
+    totals.query_us += query_us_.load(std::memory_order_relaxed);
   }
   std::uint64_t selects() const { return statements_[0].load(std::memory_order_relaxed); }
 
 private:
   using Count = std::atomic<std::uint64_t>;
-  static void add(Count& count) {
-    count.store(count.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
+  static void add(Count& count, std::uint64_t amount = 1) {
+    count.store(count.load(std::memory_order_relaxed) + amount, std::memory_order_relaxed);
   }
   template <std::size_t N>
   static void sum(std::array<std::uint64_t, N>& into, const std::array<Count, N>& counts) {
@@ -65,6 +80,9 @@ private:
   std::array<Count, kErrorClasses> errors_{};
   std::array<Count, kMaxReasons> decisions_{};
   std::array<Count, kMaxReasons> dry_runs_{};
+  std::array<Count, kMaxReasons> as_primary_{};
+  Histogram query_times_;
+  Count query_us_{};
 };
 
 static_assert(StatementClass::Select == StatementClass{0} &&

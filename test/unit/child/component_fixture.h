@@ -60,6 +60,7 @@ struct ComponentFixture : SessionFixture, StreamHandler {
   std::string reply(const std::string& bytes) {
     EXPECT_EQ(relay.feed(*connections.active(), as_bytes(bytes)).event, ReplyRelay::Event::Ready);
     relay.on_ready(*connections.active());
+    meter.on_answered();
     exchange.finish();
     return drain(to_client);
   }
@@ -102,27 +103,30 @@ struct ComponentFixture : SessionFixture, StreamHandler {
   ListenState listen{client, transaction, exchange, connections, parameters, output, [] {}};
   SideEffectTracker effects{client, state, transaction, exchange, connections, listen, parsing};
   WriteTracker writes{client, transaction, exchange, effects, parsing};
-  CausalReads causal{client, state, writes, connections};
+  CausalReads causal{client, state, writes, connections, attempt};
   ClientStatements statements{client, state, transaction, exchange, parsing, effects, names};
   ReadBalancer balancer{client, transaction, attempt, connections};
   Router router{client, state,   transaction, exchange, names,      parsing, connections,
                 listen, effects, writes,      causal,   statements, attempt, balancer};
   StatementSetup preparer{client, state, names, effects, statements, transaction, attempt};
   StateSync sync{client, transaction, attempt, effects, state, parameters};
-  ConnectionSetup setup{client,  state,      connections, effects, transaction,
-                        attempt, parameters, listen,      sync,    preparer};
+  ConnectionSetup setup{client,     state,  connections, effects,  transaction, attempt,
+                        parameters, listen, sync,        preparer, parsing};
   LocalExecutor commands{client, transaction, causal,          balancer,
                          router, statements,  client.overrides};
   LocalTransaction local_transaction{client, names,       router,  sync,
                                      state,  transaction, effects, statements};
   StatementMapper mapper{client, parsing, effects, exchange, names};
   CommitResolver commit{client, exchange, transaction, output};
-  BatchSender sender{client, state,   attempt, parsing,    transaction, exchange, names,
-                     output, effects, writes,  statements, mapper,      sync,     commit};
+  StatementRecorder recorder{client, parsing};
+  StatementMeter meter{client, parsing, attempt, exchange, recorder};
+  BatchSender sender{client,  state,  attempt,    parsing, transaction, exchange, names, output,
+                     effects, writes, statements, mapper,  sync,        commit,   meter};
   Recovery recovery{client,  exchange, parsing, state,   transaction,
                     attempt, reader,   output,  effects, commit};
-  ReplyRelay relay{client, attempt, reader,     mapper, recovery, state,  transaction, exchange,
-                   names,  output,  parameters, listen, effects,  writes, statements,  commit};
+  ReplyRelay relay{client,      attempt,  reader,     mapper, recovery,   state,
+                   transaction, exchange, names,      output, parameters, listen,
+                   effects,     writes,   statements, commit, meter};
   StateProbe probe{client, connections, parameters, state, effects, statements};
 
   Backend& primary = connections.add(std::make_unique<Backend>(client.services, 0, BackendKey{}));
