@@ -1,7 +1,9 @@
 #include "child/console/console.h"
 
+#include <bit>
 #include <charconv>
 
+#include "child/protocol/batch.h"
 #include "common/admin/exact_show.h"
 #include "common/admin/process_facts.h"
 #include "common/admin/show.h"
@@ -24,8 +26,8 @@ std::string_view hindrance(const shmem::ReplicationDelay& delay, const lb::Delay
                            Monotonic now) {
   switch (lb::judge_delay(delay, limit, monotonic_milliseconds(now))) {
   case lb::DelayVerdict::Within: return {};
-  case lb::DelayVerdict::Over: return "no reads: it is further behind than the limit of delay";
-  case lb::DelayVerdict::Unknown: return "no reads: its replication delay is not known";
+  case lb::DelayVerdict::Over: return "no reads: replication lag exceeds the delay threshold";
+  case lb::DelayVerdict::Unknown: return "no reads: replication lag is unknown";
   }
   return {};
 }
@@ -81,15 +83,6 @@ std::vector<shmem::CheckCounts> check_counts(const ConsoleServices& services) {
   return all;
 }
 
-std::vector<admin::ReasonText> reasons() {
-  std::vector<admin::ReasonText> texts;
-  for (std::size_t i = 0; i < lb::kReasonCount; ++i) {
-    const auto reason = static_cast<lb::Reason>(i);
-    texts.push_back({lb::reason_name(reason), lb::reason_text(reason)});
-  }
-  return texts;
-}
-
 std::int64_t client_limit(const config::Config& config) {
   if (config.max_client_conn == 0) return config::kNoLimit;
   return config.max_client_conn - config.reserved_connections;
@@ -142,7 +135,7 @@ admin::Rowset pool_rows(const ConsoleServices& services, admin::ShowCommand comm
         services,
         admin::show_health_checks(services.cluster.nodes(), check_counts(services), streaming));
   case admin::ShowCommand::RouteStats:
-    return admin::show_route_stats(services.cluster.nodes(), node_totals(services), reasons(),
+    return admin::show_route_stats(services.cluster.nodes(), node_totals(services), route_reasons(),
                                    streaming);
   case admin::ShowCommand::Processes:
     return form == admin::ShowForm::Exact
@@ -169,7 +162,7 @@ admin::Rowset pool_rows(const ConsoleServices& services, admin::ShowCommand comm
 
 tl::unexpected<Error> not_yet(std::string_view name) {
   return fail(make_error(sqlstate::kFeatureNotSupported,
-                         "SHOW " + std::string(name) + " is not available yet"));
+                         "SHOW " + std::string(name) + " is not supported"));
 }
 
 std::int16_t format_of(const std::vector<std::int16_t>& formats, std::size_t column) {
@@ -196,17 +189,31 @@ std::string numeric(std::int64_t number) {
 
 std::string binary(std::string_view text, std::uint32_t type) {
   std::int64_t number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number);
+  if (double real = 0; type == admin::kFloat8) {
+    std::from_chars(text.data(), text.data() + text.size(), real);
+    number = std::bit_cast<std::int64_t>(real);
+  } else {
+    std::from_chars(text.data(), text.data() + text.size(), number);
+  }
   std::string out;
   ByteWriter writer(out);
   if (type == admin::kNumeric) return numeric(number);
-  if (type == admin::kInt8)
+  if (type != admin::kInt4)
     writer.u32(static_cast<std::uint32_t>(static_cast<std::uint64_t>(number) >> 32U));
   writer.u32(static_cast<std::uint32_t>(static_cast<std::uint64_t>(number)));
   return out;
 }
 
 } // namespace
+
+std::vector<admin::ReasonText> route_reasons() {
+  std::vector<admin::ReasonText> texts;
+  for (std::size_t i = 0; i < lb::kReasonCount; ++i) {
+    const auto reason = static_cast<lb::Reason>(i);
+    texts.push_back({lb::reason_name(reason), lb::reason_text(reason)});
+  }
+  return texts;
+}
 
 Result<admin::Rowset> run_show(const ConsoleServices& services, std::string_view database,
                                std::string_view name, int load_balance_node, bool administrator) {
@@ -235,9 +242,9 @@ void encode_columns(std::string& out, const std::vector<admin::Column>& columns,
   const std::size_t start = out.size();
   writer.u32(0).i16(static_cast<std::int16_t>(columns.size()));
   for (std::size_t i = 0; i < columns.size(); ++i) {
-    const std::int16_t size = columns[i].type == admin::kInt4   ? 4
-                              : columns[i].type == admin::kInt8 ? 8
-                                                                : -1;
+    const std::int16_t size = columns[i].type == admin::kInt4                            ? 4
+                              : is_one_of(columns[i].type, admin::kInt8, admin::kFloat8) ? 8
+                                                                                         : -1;
     writer.cstring(columns[i].name)
         .u32(0)
         .i16(0)
@@ -260,7 +267,7 @@ void encode_rows(std::string& out, const admin::Rowset& rows, std::size_t first,
       const std::uint32_t type = rows.columns[i].type;
       const bool as_binary =
           format_of(formats, i) == 1 &&
-          (type == admin::kInt4 || type == admin::kInt8 || type == admin::kNumeric);
+          is_one_of(type, admin::kInt4, admin::kInt8, admin::kFloat8, admin::kNumeric);
       if (as_binary) converted[i] = binary(*row[i], type);
       values[i] = as_binary ? std::string_view(converted[i]) : std::string_view(*row[i]);
     }

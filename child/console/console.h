@@ -9,6 +9,7 @@
 
 #include "child/console/console_services.h"
 #include "common/admin/rowset.h"
+#include "common/admin/show_backend_stats.h"
 #include "common/base/bytes.h"
 #include "common/base/error.h"
 #include "common/base/result.h"
@@ -58,6 +59,8 @@ Result<admin::Rowset> run_show(const ConsoleServices& services, std::string_view
 // Its columns, for Describe.
 Result<std::vector<admin::Column>> describe_show(const config::Config& config,
                                                  std::string_view database, std::string_view name);
+// The routing reasons by number.
+std::vector<admin::ReasonText> route_reasons();
 
 // FORMATS: result format codes of a Bind; empty: text.
 void encode_columns(std::string& out, const std::vector<admin::Column>& columns,

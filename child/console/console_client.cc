@@ -23,7 +23,7 @@ constexpr std::size_t kNameShown = 63;
 
 Error too_many(const char* what) {
   return make_error(sqlstate::kProgramLimitExceeded, fmt::format("too many {}", what),
-                    fmt::format("The console keeps at most {} of a client.", kMaxNames));
+                    fmt::format("The admin console allows at most {} per client.", kMaxNames));
 }
 
 // The value of SET can be a secret. The parent logs the change without secrets.
@@ -47,13 +47,13 @@ std::size_t ConsoleClient::take(Bytes bytes) {
   const wire::FrameHeader header = wire::peek_frame(wire::Direction::FromClient, bytes);
   if (header.status == wire::FrameStatus::NeedMore) return 0;
   if (header.status == wire::FrameStatus::Violation || !header.known) {
-    session_.fail(make_fatal(sqlstate::kProtocolViolation, "invalid message on the console"));
+    session_.fail(make_fatal(sqlstate::kProtocolViolation, "invalid message on the admin console"));
     return bytes.size();
   }
   if (header.total() > kMaxMessage) {
     session_.fail(make_fatal(sqlstate::kProgramLimitExceeded,
-                             "the message is too long for the console",
-                             fmt::format("It may have {} bytes.", kMaxMessage)));
+                             "message is too long for the admin console",
+                             fmt::format("The limit is {} bytes.", kMaxMessage)));
     return bytes.size();
   }
   if (header.total() > bytes.size()) return 0;
@@ -63,7 +63,7 @@ std::size_t ConsoleClient::take(Bytes bytes) {
   if (!good)
     session_.fail(
         make_fatal(sqlstate::kProtocolViolation,
-                   fmt::format("invalid message of type \"{}\" on the console", header.tag)));
+                   fmt::format("invalid message of type \"{}\" on the admin console", header.tag)));
   return header.total();
 }
 
@@ -79,7 +79,7 @@ bool ConsoleClient::take_message(char tag, Bytes body) {
     query(message->text);
     return true;
   }
-  case 'X': session_.end("the client said goodbye"); return true;
+  case 'X': session_.end("the client ended the session"); return true;
   case 'S':
     skip_ = false;
     portals_.clear();
@@ -92,7 +92,8 @@ bool ConsoleClient::take_message(char tag, Bytes body) {
   case 'C': return skip_ || close(body);
   case 'F':
     extended_ = false;
-    refuse(make_error(sqlstate::kFeatureNotSupported, "the console has no functions to call"));
+    refuse(make_error(sqlstate::kFeatureNotSupported,
+                      "the admin console does not support function calls"));
     return true;
   case 'H':
   case 'd':
@@ -133,7 +134,7 @@ void ConsoleClient::run_portal(Portal& portal, std::size_t limit) {
   if (command.needs_admin() && !user_.is_administrator()) {
     log::info("{} may not run: {}", user_.description, command.logged_text);
     return refuse(make_error(sqlstate::kInsufficientPrivilege, "admin access needed", {},
-                             "admin_users names those who may change something."));
+                             "Only users in admin_users can run this command."));
   }
   if (command.needs_admin()) log::info("{} runs: {}", user_.description, command.logged_text);
   busy_ = true;
@@ -197,7 +198,7 @@ bool ConsoleClient::bind(Bytes body) {
   if (message->value_count != 0) {
     refuse(make_error(
         sqlstate::kProtocolViolation,
-        fmt::format("bind message supplies {} parameters, but the console's commands have none",
+        fmt::format("bind message supplies {} parameters, but admin console commands take none",
                     message->value_count)));
     return true;
   }

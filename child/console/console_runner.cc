@@ -36,10 +36,9 @@ Error silence(const std::vector<std::int32_t>& pids) {
   for (const std::int32_t pid : pids) list += fmt::format("{}{}", list.empty() ? "" : ", ", pid);
   Error error =
       make_error(sqlstate::kWarning,
-                 fmt::format("child process{} {} {} not answered: what {} is missing",
-                             pids.size() == 1 ? "" : "es", list, pids.size() == 1 ? "has" : "have",
-                             pids.size() == 1 ? "it has" : "they have"),
-                 "The console waits a second for an answer.");
+                 fmt::format("child process{} {} did not respond; the result is incomplete",
+                             pids.size() == 1 ? "" : "es", list),
+                 "The admin console waits one second for each child process.");
   error.severity = Severity::Notice;
   return error;
 }
@@ -57,6 +56,10 @@ std::map<std::string, std::int32_t> clients_by_user(const Runtime& runtime) {
     }
   }
   return clients;
+}
+
+bool shows_statements(admin::ConsoleShow show) {
+  return show == admin::ConsoleShow::Statements || show == admin::ConsoleShow::Advice;
 }
 
 ledger::OverrideKind kind_of(config::Section section) {
@@ -130,7 +133,12 @@ void ConsoleRunner::run(const admin::ConsoleCommand& command, Done done) {
     return finish(LocalAnswer{{columns(command), {admin::Row{command.value}}}, {}, {}});
   case CommandKind::Ignored: return finish(LocalAnswer{{}, "SET", {notice("SET ignored")}});
   case CommandKind::Block:
-    return finish(LocalAnswer{{}, command.name, {notice("the console has no transactions")}});
+    return finish(
+        LocalAnswer{{}, command.name, {notice("the admin console does not support transactions")}});
+  case CommandKind::ResetStatements:
+    admin::reset_statements(*services_.runtime.context().mapping);
+    log::print(log::Level::Log, {}, "the statement statistics were reset by {}", user_.description);
+    return finish(LocalAnswer{{}, "RESET", {}});
   case CommandKind::Node: return ask_for_node();
   case CommandKind::Pooler:
     if (command.pooler == shmem::PoolerAction::Set && is_exact())
@@ -153,6 +161,8 @@ void ConsoleRunner::show(admin::Census& census) {
     return finish(std::move(answer));
   }
   if (!census.silent.empty()) answer.notices.push_back(silence(census.silent));
+  if (shows_statements(command_.show) && !services_.runtime.config().track_statements)
+    answer.notices.push_back(notice("track_statements is off, so new statements are not counted"));
   if (!is_exact()) std::erase_if(census.pools, std::mem_fn(&admin::PoolFacts::empty));
   admin::ConsoleView shown = view(census);
   std::optional<config::Config> masked;
@@ -174,6 +184,10 @@ admin::ConsoleView ConsoleRunner::view(admin::Census& census) {
     const auto board = std::make_shared<shmem::BudgetBoard>();
     mapping.budget().read(*board);
     view.budget = board;
+  }
+  if (shows_statements(command_.show)) {
+    view.statements = admin::read_statement_report(
+        mapping, route_reasons(), static_cast<std::size_t>(view.config->track_statements_max));
   }
   // PgBouncer's LISTS and MEM count the rows of SHOW USERS.
   const bool counts_users =
@@ -219,8 +233,8 @@ void ConsoleRunner::ask_for_node() {
                                std::string(outcome.reason.view()))));
       });
   if (!asked)
-    finish(fail(make_error(sqlstate::kLockNotAvailable, "too many others wait for their nodes", {},
-                           "Try again in a moment.")));
+    finish(fail(make_error(sqlstate::kLockNotAvailable, "too many node commands are in progress",
+                           {}, "Try again in a moment.")));
 }
 
 // -----------------------------------------------------------------------------------------------------------------
@@ -232,15 +246,15 @@ void ConsoleRunner::try_to_set() {
   case ledger::Outcome::Done: return finish(LocalAnswer{{}, "SET", {}});
   case ledger::Outcome::Full:
     return finish(fail(make_error(
-        sqlstate::kProgramLimitExceeded, "there is no room for another limit",
+        sqlstate::kProgramLimitExceeded, "too many limits are set at run time",
         fmt::format("At most {} databases, users and pools can have limits set at run time.",
                     ledger::Ledger::kMaxOverrides),
-        "Set those that are not needed any more to -1; SHOW LIMITS lists all.")));
+        "Set limits that are no longer needed to -1. SHOW LIMITS lists them.")));
   default: break;
   }
   if (services_.runtime.loop().now() >= give_up_at_) {
-    return finish(fail(make_error(sqlstate::kLockNotAvailable, "the limits cannot be set now",
-                                  "Another process has the account of the connections for itself.",
+    return finish(fail(make_error(sqlstate::kLockNotAvailable, "could not set the limits",
+                                  "Another process holds the lock on the connection counters.",
                                   "Try again in a moment.")));
   }
   retry_.arm(kCommandRetry);
@@ -260,7 +274,7 @@ ledger::Outcome ConsoleRunner::set_limits() {
   static_cast<void>(config::parse_runtime_limits(command_.section, command_.limits, wanted.limits));
   const ledger::Outcome outcome = ledger.set_override(wanted, epoch);
   if (outcome != ledger::Outcome::Done) return outcome;
-  log::print(log::Level::Log, {}, "the console has set {} {}{}{}: {}, as asked by {}",
+  log::print(log::Level::Log, {}, "limits of {} {}{}{} set to {} by {}",
              command_.section == config::Section::Users       ? "user"
              : command_.section == config::Section::Databases ? "database"
                                                               : "pool",

@@ -51,7 +51,7 @@ void PoolerCommand::find_client(const admin::Census& census) {
   if (count != 1)
     return finish(
         fail(make_error(sqlstate::kUndefinedObject,
-                        count == 0 ? "client not found" : "several clients have that id")));
+                        count == 0 ? "client not found" : "more than one client has that id")));
   ask_parent(
       std::ranges::find(census.clients, command_.client_id, &admin::SocketFacts::id)->serial);
 }
@@ -93,7 +93,7 @@ void PoolerCommand::on_census(const admin::Census& census) {
   constexpr Milliseconds kPeriod{20};
   const bool pauses = command_.pooler == PoolerAction::Pause;
   if (pauses && !services_.control.state().paused(command_.database))
-    return finish(fail(make_error(sqlstate::kQueryCanceled, "PAUSE was cancelled by RESUME")));
+    return finish(fail(make_error(sqlstate::kQueryCanceled, "PAUSE was canceled by RESUME")));
   const auto is_awaited = [&](const admin::SocketFacts& server) {
     return (command_.database.empty() || server.database == command_.database) &&
            (pauses || server.close_needed);

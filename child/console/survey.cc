@@ -88,7 +88,7 @@ Survey::Heard Survey::hear(const Awaited& child) {
   if (!desk.read(text, holds)) return Heard::NotYet;
   if ((holds & wanted_) != wanted_) return Heard::Never;
   if (const Status status = admin::decode_census(as_bytes(text), census_); !status) {
-    log::warning("child {} has reported something that is not understood: {}", child.pid,
+    log::warning("child process {} sent an invalid report to the admin console: {}", child.pid,
                  status.error().one_line());
     return Heard::Never;
   }
@@ -151,7 +151,9 @@ void Survey::answer_others() {
   admin::encode_census(text, own_census);
   shmem::ReportDesk desk = mapping.report_desk(own);
   if (!desk.publish(wanted, as_bytes(text)))
-    log::warning("there is more to report to the console than fits: {} bytes", text.size());
+    log::warning(
+        "the report of this child process is too large for the admin console ({} bytes); its rows are missing from the result",
+        text.size());
   published_ = true;
   for (const auto& [slot, number] : askers) {
     desk.acknowledge(slot, number);

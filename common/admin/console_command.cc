@@ -21,7 +21,7 @@ namespace {
 constexpr std::size_t kLongestShown = 64; // of a client's text in an error of ours
 constexpr std::size_t kLongestName = 63;  // of a database or user, as servers have it
 constexpr char kSetForm[] =
-    "SET USER name = 'key=value ...', SET DATABASE name = '...' or SET POOL user.database = '...'; a name with other characters than letters, digits, _ and - in double quotes.";
+    "Use SET USER name = 'key=value ...', SET DATABASE name = '...' or SET POOL user.database = '...'. Double-quote a name that contains characters other than letters, digits, _ and -.";
 
 struct Show {
   std::string_view name;
@@ -204,13 +204,12 @@ Result<ConsoleCommand> parse_show(Words words, std::string_view text, bool selec
 
 Status check_name(std::string_view what, std::string_view name) {
   if (name.empty())
-    return fail(make_error(sqlstate::kSyntaxError, fmt::format("the name of the {} is empty", what),
-                           {}, kSetForm));
+    return fail(make_error(sqlstate::kSyntaxError, fmt::format("the {} name is empty", what), {},
+                           kSetForm));
   if (name.size() > kLongestName) {
-    return fail(
-        make_error(sqlstate::kNameTooLong,
-                   fmt::format("the name of the {} is longer than {} bytes", what, kLongestName),
-                   {}, "No server has such a name."));
+    return fail(make_error(sqlstate::kNameTooLong,
+                           fmt::format("the {} name is longer than {} bytes", what, kLongestName),
+                           {}, "PostgreSQL does not allow longer names."));
   }
   return {};
 }
@@ -238,9 +237,8 @@ Result<ConsoleCommand> parse_limits(Words words, std::string_view text, config::
       (command.database == "*" || is_console(command.database))) {
     return fail(make_error(
         sqlstate::kInvalidParameterValue,
-        fmt::format("database \"{}\" has no server connections to be limited", command.database),
-        {},
-        "Name one database of the servers; what holds for all stands in the configuration file."));
+        fmt::format("cannot set connection limits for database \"{}\"", command.database), {},
+        "Name a single database on the servers. Set limits for all databases in the configuration file."));
   }
   config::RuntimeLimits checked;
   WEIR_TRY(config::parse_runtime_limits(section, *limits, checked));
@@ -364,9 +362,7 @@ Result<ConsoleCommand> parse_switchover(Words words, std::string_view text) {
   words.take_word("node");
   good = good && read_number(words.word(), command.node) && read_timeout(words, command.timeout);
   if (!good || !words.at_end())
-    return invalid(
-        text,
-        "SWITCHOVER TO id [TIMEOUT seconds]; SHOW POOL_NODES on any other database lists the nodes.");
+    return invalid(text, "SWITCHOVER TO id [TIMEOUT seconds]; SHOW POOL_NODES lists the nodes.");
   return command;
 }
 
@@ -407,7 +403,7 @@ Result<ConsoleCommand> parse_node(Words words, std::string_view text, shmem::Nod
   if (!node || !number || !words.at_end())
     return invalid(
         text,
-        "ATTACH NODE id, DETACH NODE id [GRACEFULLY], or RECOVER NODE id; SHOW POOL_NODES on any other database lists them.");
+        "ATTACH NODE id, DETACH NODE id [GRACEFULLY], or RECOVER NODE id; SHOW POOL_NODES lists the nodes.");
   return command;
 }
 
@@ -436,7 +432,8 @@ std::string console_help() {
   text += "\tSET USER name = 'max_user_connections=N pool_size=N ...'\n";
   text += "\tSET DATABASE name = 'max_db_connections=N pool_size=N ...'\n";
   text += "\tSET POOL user.database = 'pool_size=N ...'\n";
-  text += "\t(N: 0 blocks, -1 is the configured value again)\n";
+  text += "\t(N: 0 blocks new connections, -1 restores the configured value)\n";
+  text += "\tRESET STATEMENTS\n";
   text += "\tATTACH NODE id\n";
   text += "\tDETACH NODE id [GRACEFULLY]\n";
   text += "\tDRAIN NODE id [TIMEOUT seconds]\n";
@@ -456,6 +453,11 @@ Result<ConsoleCommand> parse_console(std::string_view whole) {
   if (verb == "show") return parse_show(words, text, false);
   if (verb == "select") return parse_show(words, text, true);
   if (verb == "set") return parse_set(words, text);
+  if (verb == "reset" && words.take_word("statements") && words.at_end()) {
+    ConsoleCommand command;
+    command.kind = ConsoleCommand::Kind::ResetStatements;
+    return command;
+  }
   if (verb == "attach") return parse_node(words, text, shmem::NodeAction::Attach);
   if (verb == "detach") return parse_node(words, text, shmem::NodeAction::Detach);
   if (verb == "drain") return parse_drain(words, text);

@@ -60,6 +60,7 @@ struct ConsoleCommand {
     ShowPool,
     ShowParameter,
     SetLimits,
+    ResetStatements,
     Ignored,
     Block,
     Node,
@@ -86,7 +87,7 @@ struct ConsoleCommand {
 
   bool needs_admin() const {
     return kind == Kind::SetLimits || kind == Kind::Node || kind == Kind::Pooler ||
-           (kind == Kind::Show && show == ConsoleShow::Fds);
+           kind == Kind::ResetStatements || (kind == Kind::Show && show == ConsoleShow::Fds);
   }
 };
 

@@ -4,6 +4,7 @@
 
 #include "common/admin/console_tables.h"
 #include "common/admin/show_version.h"
+#include "common/admin/statement_advice.h"
 #include "common/config/pgbouncer.h"
 
 namespace weir::admin {
@@ -83,6 +84,8 @@ std::vector<Column> console_columns(ConsoleShow show) {
   case ConsoleShow::StatsAverages: return stats_columns(StatsPart::Averages);
   case ConsoleShow::Totals: return totals_columns();
   case ConsoleShow::ClientState: return client_state_columns();
+  case ConsoleShow::Statements: return statements_columns();
+  case ConsoleShow::Advice: return advice_columns();
   case ConsoleShow::Pins: return pins_columns();
   case ConsoleShow::Sockets:
   case ConsoleShow::ActiveSockets: return all_sockets_columns();
@@ -117,6 +120,8 @@ Rowset console_rows(ConsoleShow show, const ConsoleView& view) {
   case ConsoleShow::StatsAverages: return show_stats(view, StatsPart::Averages);
   case ConsoleShow::Totals: return show_totals(view);
   case ConsoleShow::ClientState: return show_client_state(view);
+  case ConsoleShow::Statements: return show_statements(view.statements);
+  case ConsoleShow::Advice: return show_advice(view.statements);
   case ConsoleShow::Pins: return show_pins(view);
   case ConsoleShow::Sockets: return show_all_sockets(view.census, false);
   case ConsoleShow::ActiveSockets: return show_all_sockets(view.census, true);

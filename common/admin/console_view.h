@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "common/admin/census.h"
+#include "common/admin/statement_report.h"
 #include "common/config/config.h"
 #include "common/config/effective.h"
 #include "common/ledger/ledger.h"
@@ -43,6 +44,7 @@ struct ConsoleView {
   std::vector<ledger::PoolRow> leases;
   std::vector<ledger::Override> overrides;
   std::vector<DatabaseTraffic> traffic;
+  StatementReport statements;                       // for SHOW STATEMENTS and SHOW ADVICE
   std::shared_ptr<const shmem::BudgetBoard> budget; // for SHOW BUDGET and SHOW TENANTS
   const shmem::PoolerState* pooler = nullptr;       // null: no command has set anything
   // By the name with which they logged in. The users of the password file are listed too.

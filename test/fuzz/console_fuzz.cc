@@ -35,7 +35,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (command->kind != Kind::SetLimits) {
     require(command->user.empty() && command->database.empty() && command->limits.empty() &&
             command->needs_admin() ==
-                (command->kind == Kind::Node ||
+                (command->kind == Kind::Node || command->kind == Kind::ResetStatements ||
                  (command->kind == Kind::Show && command->show == weir::admin::ConsoleShow::Fds)));
     return 0;
   }

@@ -112,6 +112,10 @@ TEST_F(ConsoleShowTest, each_row_has_as_many_values_as_columns) {
   view_.census.memory.push_back({1, 1});
   view_.traffic.push_back({"shop", {}, {}, {}, {}});
   view_.overrides.push_back({ledger::OverrideKind::User, "", "app", {}});
+  StatementSummary& write = view_.statements.statements.emplace_back();
+  write.fingerprint = "1";
+  write.reason = {"Write", "it writes"};
+  write.totals.sums[static_cast<std::size_t>(shmem::StatementSum::PrimaryTime)] = 1;
   for (int i = 0; i < static_cast<int>(ConsoleShow::Help); ++i) {
     const auto show = static_cast<ConsoleShow>(i);
     const Rowset rows = console_rows(show, view_);
