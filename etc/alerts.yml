@@ -57,3 +57,43 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations: {summary: "This member cannot reach the majority of etcd."}
+      - alert: PgweirSecondPrimary
+        expr: pgweir_node_second_primary == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations: {summary: "Node {{ $labels.node }} accepts writes, but is not the primary. Stop it, or rebuild it as a standby."}
+      - alert: PgweirLoginFailures
+        expr: sum without (cause) (rate(pgweir_login_failures_total[5m])) * 60 > 10
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "More than 10 logins a minute fail. The log has the reasons."}
+      - alert: PgweirCertificateExpiresSoon
+        expr: 0 < pgweir_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "A certificate in {{ $labels.file }} expires in {{ $value | humanizeDuration }}."}
+      - alert: PgweirCertificateExpired
+        expr: pgweir_certificate_expiry_timestamp_seconds <= time()
+        for: 0s
+        labels: {severity: critical}
+        annotations: {summary: "A certificate in {{ $labels.file }} has expired."}
+      # The next two ignore a node with less than one query a second.
+      - alert: PgweirNodeSlow
+        expr: >
+          histogram_quantile(0.99, rate(pgweir_node_latency_seconds_bucket[5m])) > 1
+          and rate(pgweir_node_latency_seconds_count[5m]) >= 1
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Over 1% of the queries on node {{ $labels.node }} take more than 1 s."}
+      - alert: PgweirNodeErrors
+        expr: >
+          sum without (severity) (rate(pgweir_node_errors_total[5m]))
+          / (rate(pgweir_node_latency_seconds_count[5m]) >= 1) > 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $value | humanizePercentage }} of the queries on node {{ $labels.node }} fail."}
+      - alert: PgweirMixedVersions
+        expr: count by (job) (count by (job, version) (pgweir_build_info)) > 1
+        for: 1h
+        labels: {severity: warning}
+        annotations: {summary: "The proxies of job {{ $labels.job }} run different versions. Finish the upgrade."}

@@ -98,7 +98,7 @@ bool trust_needs_known_user(const config::Config& config, bool has_auth_query) {
 Error no_password_for_server(const std::string& user) {
   return make_fatal(sqlstate::kInvalidPassword,
                     fmt::format("cannot log in to the server as user \"{}\"", user),
-                    "The server asks for a password, and pgweir has none for this user.",
+                    "The server requires a password, and pgweir has none for this user.",
                     "Add the password to pool_passwd, or use a password method for this client.");
 }
 
@@ -110,8 +110,9 @@ Result<ConsoleAccess> console_access(const config::Config& config, const std::st
   if (is_administrator(config, user)) return ConsoleAccess::Admin;
   if (std::ranges::count(config.stats_users, user) > 0 || config.auth_type == "any")
     return ConsoleAccess::Stats;
-  return unauthorized("not allowed", fmt::format("User \"{}\" may not use the console.", user),
-                      "admin_users and stats_users name those who may.");
+  return unauthorized("not allowed",
+                      fmt::format("User \"{}\" may not use the admin console.", user),
+                      "Add the user to admin_users or stats_users.");
 }
 
 } // namespace weir::child

@@ -123,7 +123,7 @@ void Authenticator::look_up_secret() {
       log::print(log::Level::Error, log_context_of(client_), "error in auth_query: {}",
                  found.error().one_line());
       return refuse(make_fatal(sqlstate::kCannotConnectNow, "could not look up the user's password",
-                               "auth_query failed.", "The log of pgweir has the cause."));
+                               "auth_query failed.", "See the pgweir log for the cause."));
     }
     found->exists = found->exists || listed;
     run_method(std::move(*found));
@@ -192,8 +192,8 @@ void Authenticator::run_server_method() {
   refuse(make_fatal(
       sqlstate::kInvalidPassword,
       fmt::format("password authentication failed for user \"{}\"", client_.user),
-      "The server asks for a password, and pgweir has none for this user.",
-      "Add the user to the file of pool_passwd, or set auth_user or allow_clear_text_frontend_auth."));
+      "The server requires a password, and pgweir has none for this user.",
+      "Add the user to the pool_passwd file, or set auth_user or allow_clear_text_frontend_auth."));
 }
 
 void Authenticator::prompt(auth::Method method, std::optional<auth::Secret> expected) {
@@ -336,7 +336,7 @@ void Authenticator::on_verdict(const Result<AccessVerdict>& verdict) {
     return refuse(
         make_fatal(sqlstate::kInvalidPassword,
                    fmt::format("password authentication failed for user \"{}\"", client_.user)),
-        "the user has no password in pool_passwd, and the server does not ask for one");
+        "the user has no password in pool_passwd, and the server does not request one");
   }
   if (verdict->method != auth::AskedMethod::Trust) {
     services_.credentials.accepted(client_.key.target(), *result_.secret, verdict->began);

@@ -6,6 +6,7 @@
 #include <cctype>
 
 #include "child/login/client_log.h"
+#include "child/login/failure_cause.h"
 #include "child/login/startup_request.h"
 #include "child/runtime/shared_rows.h"
 #include "common/admin/console_view.h"
@@ -70,6 +71,21 @@ void ClientLogin::fail(Error error) {
   session_.fail(std::move(error)); // calls abandon()
 }
 
+void ClientLogin::count_refusal(const Error& error) const {
+  // A port check that stays connected has not tried to log in.
+  const bool lacks_startup_packet = phase_ == Phase::Startup && identity_.user.empty();
+  const bool is_dropped = error.sqlstate == sqlstate::kQueryCanceled ||
+                          error.sqlstate == sqlstate::kTooManyConnections ||
+                          error.sqlstate == sqlstate::kAdminShutdown;
+  if (lacks_startup_packet && is_dropped) return;
+  const RefusedLogin login{
+      .sqlstate = error.sqlstate,
+      .lacks_required_tls = services_.runtime.security().client_tls.required() && offers_tls(),
+      .database_disabled = services_.control.state().of(identity_.database).disabled,
+      .awaited_server = awaits_server()};
+  count_failed_login(services_.runtime, failure_cause(login));
+}
+
 void ClientLogin::leave_pending() {
   if (pending_) services_.pending_logins.remove(*std::exchange(pending_, std::nullopt));
 }
@@ -103,7 +119,8 @@ void ClientLogin::answer_encryption_request(bool for_tls, bool more_input) {
         "This could be either a client-software bug or evidence of an attempted man-in-the-middle attack."));
   }
   if (++requests_ > 2 || session_.stream().tls() != nullptr)
-    return fail(make_fatal(sqlstate::kProtocolViolation, "encryption was asked for too often"));
+    return fail(
+        make_fatal(sqlstate::kProtocolViolation, "too many SSL or GSSAPI encryption requests"));
   if (!for_tls || !offers_tls()) return session_.write("N");
   session_.write("S");
   session_.stream().start_tls(
@@ -138,9 +155,9 @@ std::size_t ClientLogin::take_startup(Bytes bytes) {
       ByteReader key(result.cancel.key);
 
       services_.host.route_cancel({static_cast<std::uint32_t>(result.cancel.pid), key.u32()},
-                                  guard_.wrap([this] { session_.end("a cancel request"); }));
+                                  guard_.wrap([this] { session_.end("cancel request"); }));
     } else {
-      session_.end("a cancel request");
+      session_.end("cancel request");
     }
     return bytes.size();
   case wire::StartupResult::Kind::Startup: {
@@ -160,7 +177,8 @@ void ClientLogin::on_startup(const wire::StartupMessage& startup) {
   }
   if (!read_parameters(startup) || !admit()) return;
   if (identity_.is_replication() && admin::is_console(identity_.database))
-    return fail(make_fatal(sqlstate::kFeatureNotSupported, "the console has nothing to replicate"));
+    return fail(make_fatal(sqlstate::kFeatureNotSupported,
+                           "the admin console does not accept replication connections"));
   phase_ = Phase::Authentication;
   authenticator_.emplace(
       services_, session_.stream(), identity_,
@@ -174,7 +192,7 @@ std::size_t ClientLogin::take_password(Bytes bytes) {
   const wire::FrameHeader header = wire::peek_frame(wire::Direction::FromClient, bytes);
   if (limit == 0 || header.status == wire::FrameStatus::NeedMore) return 0;
   if (header.status == wire::FrameStatus::Ok && header.tag == 'X') {
-    session_.end("the client gave up while it was asked for a password");
+    session_.end("the client disconnected at the password request");
     return bytes.size();
   }
   if (header.status != wire::FrameStatus::Ok || header.tag != 'p' || header.total() > limit) {

@@ -34,6 +34,8 @@ public:
   std::size_t take(Bytes bytes);
   // How much unconsumed input is worth buffering.
   std::size_t input_limit() const;
+  // For the metrics. Call before abandon() when the session ends with this error.
+  void count_refusal(const Error& error) const;
   // The session ends: nothing calls back any more.
   void abandon();
 

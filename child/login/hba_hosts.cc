@@ -56,7 +56,8 @@ void HbaHosts::on_answer(const std::string& host, const Result<std::string>& ans
   const bool absent = answer.error().sqlstate == sqlstate::kUndefinedObject;
   if (absent) networks_[host].clear();
   if (!was_failing) {
-    log::warning("could not resolve \"{}\" of the HBA file: {}; {}", host, answer.error().message,
+    log::warning("could not resolve host name \"{}\" in the HBA file: {}; {}", host,
+                 answer.error().message,
                  absent ? "its rules match no client" : "its last addresses stay in use");
   }
 }

@@ -47,8 +47,7 @@ void PoolRequest::start() {
 void PoolRequest::wait_for_node(Error reason) {
   if (services_.runtime.loop().now() < deadline_) return retry_.arm(Milliseconds(200));
   reason.sqlstate = sqlstate::kCannotConnectNow;
-  if (reason.hint.empty())
-    reason.hint = "The log of pgweir tells the state of each node and its reason.";
+  if (reason.hint.empty()) reason.hint = "See the pgweir log for the state of each node.";
   fail(std::move(reason));
 }
 

@@ -54,7 +54,7 @@ install_packages() {
   printf '%s ' "${chosen[@]}"; echo
   apt_install "${chosen[@]}"
   case " ${chosen[*]} " in *" etcd-server "*) stop_etcd_service ;; esac
-  # The tests need only promtool, which Debian 12 has in the server's package.
+  # The tests use promtool and start their own Prometheus, so the package's service is not needed.
   if [[ " ${chosen[*]} " = *" prometheus "* && -d /run/systemd/system ]]; then
     as_root systemctl disable --now prometheus.service >/dev/null 2>&1 || still_enabled prometheus
   fi

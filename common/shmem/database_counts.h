@@ -55,6 +55,10 @@ public:
     add(Traffic::WaitTime, microseconds);
     wait_times_.add(microseconds);
   }
+  void add_replay_wait(std::uint64_t microseconds) {
+    replay_wait_us_.store(replay_wait_us() + microseconds, std::memory_order_relaxed);
+    replay_waits_.add(microseconds);
+  }
   void add_pin(std::size_t reason) {
     auto& count = pins_.at(reason);
     count.store(count.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
@@ -62,6 +66,8 @@ public:
   // Anybody.
   const Histogram& query_times() const { return query_times_; }
   const Histogram& wait_times() const { return wait_times_; }
+  const Histogram& replay_waits() const { return replay_waits_; }
+  std::uint64_t replay_wait_us() const { return replay_wait_us_.load(std::memory_order_relaxed); }
   void add_pins_to(PinSums& sums) const {
     for (std::size_t i = 0; i < kMaxPins; ++i) sums[i] += pins_[i].load(std::memory_order_relaxed);
   }
@@ -92,6 +98,8 @@ private:
   Counts now_{};
   Histogram query_times_;
   Histogram wait_times_;
+  Histogram replay_waits_;
+  std::atomic<std::uint64_t> replay_wait_us_{0};
   Counts before_{};  // at the start of the last full period
   Counts current_{}; // at the start of the one under way
   std::array<std::atomic<std::uint64_t>, kMaxPins> pins_{};

@@ -1,4 +1,4 @@
-# For "promtool test rules": ten healthy minutes, then every fault at once.
+# For "promtool test rules": ten healthy minutes, then every fault at once. Rules with arithmetic have their own tests.
 rule_files: [../../etc/alerts.yml]
 tests:
   - interval: 1m
@@ -34,3 +34,84 @@ tests:
           - {labels: '{alertname="PgweirClientsWaiting"}', value: 1}
           - {labels: '{alertname="PgweirClientLimit"}', value: 1}
           - {labels: '{alertname="PgweirNoQuorum"}', value: 1}
+  - name: a second primary
+    interval: 1m
+    input_series:
+      - {series: 'pgweir_node_second_primary{node="0"}', values: 0x9 1x10}
+    alert_rule_test:
+      - {alertname: PgweirSecondPrimary, eval_time: 8m, exp_alerts: []}
+      - alertname: PgweirSecondPrimary
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: critical, node: "0"}
+            exp_annotations: {summary: "Node 0 accepts writes, but is not the primary. Stop it, or rebuild it as a standby."}
+  - name: failed logins of all causes are added up
+    interval: 1m
+    input_series:
+      - {series: 'pgweir_login_failures_total{cause="authentication"}', values: 0+6x30}
+      - {series: 'pgweir_login_failures_total{cause="limit"}', values: 0x14 6+6x15}
+    alert_rule_test:
+      - {alertname: PgweirLoginFailures, eval_time: 14m, exp_alerts: []}
+      - alertname: PgweirLoginFailures
+        eval_time: 28m
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: "More than 10 logins a minute fail. The log has the reasons."}
+  - name: certificates that expire in 30 days and 10 minutes, and in 15 minutes
+    interval: 1m
+    input_series:
+      - {series: 'pgweir_certificate_expiry_timestamp_seconds{file="a.crt"}', values: 2592600x30}
+      - {series: 'pgweir_certificate_expiry_timestamp_seconds{file="b.crt"}', values: 900x30}
+    alert_rule_test:
+      - {alertname: PgweirCertificateExpiresSoon, eval_time: 4m, exp_alerts: []}
+      - alertname: PgweirCertificateExpiresSoon
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, file: a.crt}
+            exp_annotations: {summary: "A certificate in a.crt expires in 29d 23h 50m 0s."}
+      - {alertname: PgweirCertificateExpired, eval_time: 14m, exp_alerts: []}
+      - alertname: PgweirCertificateExpired
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, file: b.crt}
+            exp_annotations: {summary: "A certificate in b.crt has expired."}
+  - name: a busy node becomes slow and fails, and so does one that is nearly idle
+    interval: 1m
+    input_series:
+      - {series: 'pgweir_node_latency_seconds_bucket{node="0",le="1"}', values: 0+600x9 5900+500x20}
+      - {series: 'pgweir_node_latency_seconds_bucket{node="0",le="2.5"}', values: 0+600x30}
+      - {series: 'pgweir_node_latency_seconds_bucket{node="0",le="+Inf"}', values: 0+600x30}
+      - {series: 'pgweir_node_latency_seconds_count{node="0"}', values: 0+600x30}
+      - {series: 'pgweir_node_errors_total{node="0",severity="error"}', values: 0+6x9 204+150x20}
+      - {series: 'pgweir_node_latency_seconds_bucket{node="1",le="1"}', values: 0x30}
+      - {series: 'pgweir_node_latency_seconds_bucket{node="1",le="2.5"}', values: 0+5x30}
+      - {series: 'pgweir_node_latency_seconds_bucket{node="1",le="+Inf"}', values: 0+5x30}
+      - {series: 'pgweir_node_latency_seconds_count{node="1"}', values: 0+5x30}
+      - {series: 'pgweir_node_errors_total{node="1",severity="error"}', values: 0+5x30}
+    alert_rule_test:
+      - {alertname: PgweirNodeSlow, eval_time: 9m, exp_alerts: []}
+      - alertname: PgweirNodeSlow
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, node: "0"}
+            exp_annotations: {summary: "Over 1% of the queries on node 0 take more than 1 s."}
+      - {alertname: PgweirNodeErrors, eval_time: 9m, exp_alerts: []}
+      - alertname: PgweirNodeErrors
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, node: "0"}
+            exp_annotations: {summary: "25% of the queries on node 0 fail."}
+  - name: an unfinished upgrade
+    interval: 1m
+    input_series:
+      - {series: 'pgweir_build_info{job="a",instance="1",version="1.0.0"}', values: 1x70}
+      - {series: 'pgweir_build_info{job="a",instance="2",version="1.1.0"}', values: 1x70}
+      - {series: 'pgweir_build_info{job="b",instance="3",version="1.0.0"}', values: 1x70}
+      - {series: 'pgweir_build_info{job="b",instance="4",version="1.0.0"}', values: 1x70}
+    alert_rule_test:
+      - {alertname: PgweirMixedVersions, eval_time: 50m, exp_alerts: []}
+      - alertname: PgweirMixedVersions
+        eval_time: 65m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a}
+            exp_annotations: {summary: "The proxies of job a run different versions. Finish the upgrade."}
