@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include "common/admin/pins.h"
+#include "common/base/version.h"
+#include "monitor/problems.h"
 #include "monitor/route_reasons.h"
 
 namespace weir::monitor {
@@ -42,18 +44,19 @@ public:
     }
     text_ += fmt::format("{} {}\n", labels.empty() ? "" : "}", +value);
   }
-  void add_histogram(const std::string& database, const shmem::BucketCounts& counts,
-                     std::uint64_t sum) {
+  void add_histogram(const Labels& labels, const shmem::BucketCounts& counts, std::uint64_t sum) {
     std::uint64_t total = 0;
     for (std::size_t i = 0; i < counts.size(); ++i) {
       total += counts[i];
       const std::string bound = i < shmem::kBucketBounds.size()
                                     ? fmt::format("{}", in_seconds(shmem::kBucketBounds[i]))
                                     : "+Inf";
-      add(total, {{"database", database}, {"le", bound}}, "_bucket");
+      Labels with_bound = labels;
+      with_bound.emplace_back("le", bound);
+      add(total, with_bound, "_bucket");
     }
-    add(in_seconds(sum), {{"database", database}}, "_sum");
-    add(total, {{"database", database}}, "_count");
+    add(in_seconds(sum), labels, "_sum");
+    add(total, labels, "_count");
   }
   std::string finish() { return std::move(text_) + (open_ ? "# EOF\n" : ""); }
 
@@ -99,6 +102,22 @@ void write_process(const Snapshot& now, MetricsWriter& out) {
     out.add(one.leader, {{"member", std::to_string(one.id)}});
 }
 
+void write_health(const Snapshot& now, MetricsWriter& out) {
+  out.family("build_info", "Always 1. The label is the version of pgweir.")
+      .add(1, {{"version", std::string(release_version())}});
+  const std::vector<Problem> problems = find_problems(now);
+  out.family("problems", "Problems that the status page lists.");
+  for (const Urgency urgency : {Urgency::Warning, Urgency::Critical})
+    out.add(std::ranges::count(problems, urgency, &Problem::urgency),
+            {{"level", std::string(urgency_name(urgency))}});
+  out.family("login_failures_total", "Refused client logins.");
+  for (std::size_t i = 0; i < kLoginFailureNames.size(); ++i)
+    out.add(now.login_failures[i], {{"cause", std::string(kLoginFailureNames[i])}});
+  out.family("certificate_expiry_timestamp_seconds", "When a loaded certificate file expires.");
+  for (const security::CertificateExpiry& one : now.certificates)
+    out.add(one.expires_at, {{"kind", std::string(one.kind)}, {"file", one.file}});
+}
+
 void write_nodes(const std::vector<NodeState>& nodes, MetricsWriter& out) {
   const auto each = [&](std::string_view name, std::string_view help, auto field) {
     out.family(name, help);
@@ -115,6 +134,8 @@ void write_nodes(const std::vector<NodeState>& nodes, MetricsWriter& out) {
        &NodeState::failed_queries);
   each("node_not_following", "1 if a standby gets no reads until it follows the primary.",
        &NodeState::not_following);
+  each("node_second_primary", "1 if the node is writable, although another is the primary.",
+       &NodeState::second_primary);
   each("node_draining", "1 from DRAIN NODE until the last transaction there has ended.",
        [](const NodeState& node) { return node.drain.waits(); });
   each("node_drained", "1 from then until ATTACH NODE.",
@@ -156,6 +177,9 @@ void write_routing(const std::vector<NodeState>& nodes, MetricsWriter& out) {
     for (std::size_t i = 0; i < kLevels.size(); ++i)
       out.add(node.totals.errors[i], node_labels(node, "severity", kLevels[i]));
   }
+  out.family("node_latency_seconds", "Time from sending a query to its last reply.", "histogram");
+  for (const NodeState& node : nodes)
+    out.add_histogram(node_labels(node), node.totals.query_times, node.totals.query_us);
   out.family("route_decisions_total", "Routing decisions, by the reason codes of SHOW ROUTE.");
   for (const NodeState& node : nodes) {
     for (std::size_t i = 0; i < std::size(kRouteReasons); ++i) {
@@ -223,10 +247,13 @@ void write_databases(const Snapshot& now, MetricsWriter& out) {
   }
   out.family("query_duration_seconds", "Time from sending a query to its last reply.", "histogram");
   for (const auto& [database, one] : now.databases)
-    out.add_histogram(database, one.query_times, of(one, Traffic::QueryTime));
+    out.add_histogram({{"database", database}}, one.query_times, of(one, Traffic::QueryTime));
   out.family("wait_duration_seconds", "Waits for a server connection or a node.", "histogram");
   for (const auto& [database, one] : now.databases)
-    out.add_histogram(database, one.wait_times, of(one, Traffic::WaitTime));
+    out.add_histogram({{"database", database}}, one.wait_times, of(one, Traffic::WaitTime));
+  out.family("causal_read_wait_seconds", "Waits of reads for a standby to catch up.", "histogram");
+  for (const auto& [database, one] : now.databases)
+    out.add_histogram({{"database", database}}, one.replay_waits, one.replay_wait_us);
 }
 
 } // namespace
@@ -234,6 +261,7 @@ void write_databases(const Snapshot& now, MetricsWriter& out) {
 std::string metrics_text(const Snapshot& snapshot, MetricsFormat format) {
   MetricsWriter out(format);
   write_process(snapshot, out);
+  write_health(snapshot, out);
   write_nodes(snapshot.nodes, out);
   write_slots(snapshot, out);
   write_routing(snapshot.nodes, out);

@@ -3,11 +3,21 @@
 #include <csignal>
 
 #include "common/base/log.h"
+#include "common/base/utf8.h"
 #include "common/config/log_settings.h"
 #include "common/security/reload.h"
+#include "common/security/reload_channel.h"
+#include "monitor/history.h"
 #include "monitor/http_server.h"
 #include "monitor/metrics.h"
-#include "monitor/status.h"
+#include "monitor/route_reasons.h"
+#include "monitor/statements_api.h"
+#include "monitor/status_api.h"
+#include "monitor/status_json.h"
+
+namespace weir {
+std::string_view status_page_html(); // status_page.html, embedded by the build
+}
 
 namespace weir::monitor {
 namespace {
@@ -20,6 +30,9 @@ public:
 
   int run() {
     on_hup_.watch(loop_, SIGHUP, [this] { reload(); });
+    etcd_certificates_ =
+        security::etcd_certificate_expiries(*context_.config, epoch_seconds(wall_now()));
+    read_certificates();
     if (context_.mapping->status().config_generation != context_.config_generation) reload();
     for (process::ListenSocket& socket : *context_.http_sockets)
       server_.listen(socket.fd.release());
@@ -34,20 +47,56 @@ private:
     const auto reloaded = security::reload(*context_.reloads, *context_.config, *context_.security);
     if (!reloaded) return log::error("reload failed: {}", reloaded.error().one_line());
     context_.config = reloaded->config;
+    context_.security = reloaded->security;
     log::configure(config::log_settings(*context_.config));
+    read_certificates();
+  }
+
+  // From the bytes that the parent has accepted: a renewed file counts only after a reload.
+  void read_certificates() {
+    auto inputs = context_.reloads->accepted_inputs();
+    if (!inputs)
+      return log::error("could not read the certificates' expiry dates: {}",
+                        inputs.error().one_line());
+    certificates_ = security::certificate_expiries(*context_.config, *context_.security, *inputs,
+                                                   epoch_seconds(wall_now()));
+    std::ranges::copy(etcd_certificates_, std::back_inserter(certificates_));
+    for (security::CertificateExpiry& one : certificates_) one.file = valid_utf8(one.file);
+  }
+
+  Snapshot snapshot() {
+    Snapshot now = reader_.read_all(*context_.config);
+    now.certificates = certificates_;
+    history_.add_to(now);
+    return now;
+  }
+
+  // Merging the children's tables takes milliseconds, so all requests of one second share a report.
+  const admin::StatementReport& statement_report() {
+    if (!statement_report_) {
+      statement_report_ = admin::read_statement_report(
+          *context_.mapping, kRouteReasons,
+          static_cast<std::size_t>(context_.config->track_statements_max));
+    }
+    return *statement_report_;
   }
 
   void tick() {
     tick_.arm(std::chrono::seconds(1));
     ++context_.mapping->status().http_beat;
-    history_.record(reader_.read_cluster(*context_.config), epoch_seconds(wall_now()));
+    statement_report_.reset();
+    Snapshot now = reader_.read_cluster(*context_.config);
+    now.waiting_clients = reader_.count_waiting_clients();
+    history_.record(std::move(now));
   }
 
   HttpReply answer(std::string_view path, std::string_view accept) {
     const config::Config& config = *context_.config;
     if (path == "/") return {HTTP_OK, std::string(status_page_html()), "text/html; charset=utf-8"};
-    if (path == "/status.json")
-      return {HTTP_OK, history_.json(reader_.read_all(config)), "application/json"};
+    if (path == "/api/v1/status")
+      return {HTTP_OK, status_api(snapshot(), statements_api(statement_report(), config)),
+              "application/json"};
+    if (path == "/status.json") return {HTTP_OK, status_json(snapshot()), "application/json"};
     if (path == "/healthz") return {HTTP_OK, "ok\n"};
     if (path == "/readyz") {
       const std::string reason(reader_.read_cluster(config).not_ready);
@@ -56,16 +105,19 @@ private:
     }
     if (path != "/metrics") return {HTTP_NOTFOUND, "not found\n"};
     if (accept.find("application/openmetrics-text") != accept.npos)
-      return {HTTP_OK, metrics_text(reader_.read_all(config), MetricsFormat::OpenMetrics),
+      return {HTTP_OK, metrics_text(snapshot(), MetricsFormat::OpenMetrics),
               "application/openmetrics-text; version=1.0.0; charset=utf-8"};
-    return {HTTP_OK, metrics_text(reader_.read_all(config), MetricsFormat::Prometheus),
+    return {HTTP_OK, metrics_text(snapshot(), MetricsFormat::Prometheus),
             "text/plain; version=0.0.4; charset=utf-8"};
   }
 
   process::RoleContext& context_;
   EventLoop loop_;
   SnapshotReader reader_;
-  StatusHistory history_;
+  History history_;
+  std::optional<admin::StatementReport> statement_report_;
+  std::vector<security::CertificateExpiry> etcd_certificates_;
+  std::vector<security::CertificateExpiry> certificates_; // including those
   HttpServer server_;
   SignalEvent on_hup_;
   Timer tick_;

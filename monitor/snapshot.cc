@@ -56,9 +56,25 @@ bool is_at_client_limit(const config::Config& config, shmem::Mapping& mapping) {
          logged_in >= config.max_client_conn - config.reserved_connections;
 }
 
-bool is_shutting_down(shmem::Mapping& mapping) {
+void add_pooler_state(shmem::Mapping& mapping, Snapshot& out) {
   const auto state = std::make_unique<shmem::PoolerState>();
-  return mapping.pooler().read(*state) && state->shutdown != shmem::PoolerAction::None;
+  if (!mapping.pooler().read(*state)) return;
+  out.shutting_down = state->shutdown != shmem::PoolerAction::None;
+  if (state->all.paused != shmem::PauseCause::None || state->suspended)
+    out.paused_databases.emplace_back();
+  for (const shmem::DatabaseControl& one : state->databases()) {
+    if (one.paused != shmem::PauseCause::None)
+      out.paused_databases.push_back(valid_utf8(one.name.view()));
+    if (one.disabled) out.disabled_databases.push_back(valid_utf8(one.name.view()));
+  }
+}
+
+// A writable node that is up without being the primary is another address of the same server.
+bool is_second_primary(const shmem::NodeView& view, int id, const shmem::Observation& seen) {
+  const shmem::Node& node = view.at(id);
+  const bool is_writable = seen.answer == shmem::Answer::Ok && seen.in_recovery == 0 &&
+                           node.role == shmem::NodeRole::Primary;
+  return is_writable && view.primary >= 0 && id != view.primary && !node.usable();
 }
 
 } // namespace
@@ -73,6 +89,9 @@ std::pair<std::string, std::string> NameLimit::admit(std::string_view database,
 Snapshot SnapshotReader::read_cluster(const config::Config& config) {
   Snapshot out;
   const shmem::ServerStatus& status = mapping_.status();
+  out.time = epoch_seconds(wall_now());
+  for (std::size_t i = 0; i < out.login_failures.size(); ++i)
+    out.login_failures[i] = status.failed_logins.count(static_cast<shmem::LoginFailure>(i));
   out.started_at = status.started_at;
   out.primary_changes = status.primary_changes;
   out.lookup_failures = status.lookup_failures;
@@ -83,6 +102,8 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
   out.clients = mapping_.total_clients();
   out.max_clients = config.max_client_conn;
   out.slot_warning_bytes = config.inactive_slot_warning_size;
+  out.lag_limit_bytes = config.delay_threshold;
+  out.lag_limit_us = config.delay_threshold_by_time * 1000;
   for (int slot = 0; slot < mapping_.children(); ++slot)
     out.children += mapping_.child_row(slot).running() ? 1U : 0U;
   add_nodes(out);
@@ -93,7 +114,7 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
   out.failover_mode = admin::failover_mode_name(failover.mode);
   out.failover_obstacle = valid_utf8(failover.obstacle.view());
   add_budget(out);
-  out.shutting_down = is_shutting_down(mapping_);
+  add_pooler_state(mapping_, out);
   out.at_client_limit = is_at_client_limit(config, mapping_);
   out.isolated = refuses_clients(mapping_.watchdog());
   out.needs_nodes = config::has_nodes(config) || config.settings.databases.empty();
@@ -106,7 +127,20 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
 Snapshot SnapshotReader::read_all(const config::Config& config) {
   Snapshot out = read_cluster(config);
   for (int slot = 0; slot < mapping_.children(); ++slot) add_child(slot, out);
+  for (const auto& [key, pool] : out.pools) out.waiting_clients += pool.waiting;
   return out;
+}
+
+std::uint64_t SnapshotReader::count_waiting_clients() {
+  std::uint64_t count = 0;
+  shmem::SessionRow row;
+  for (int slot = 0; slot < mapping_.children(); ++slot) {
+    for (const shmem::SessionSlot& source : mapping_.used_session_rows(slot)) {
+      if (source.read(row) && row.in_use && row.phase() == shmem::ClientPhase::AwaitBackend)
+        ++count;
+    }
+  }
+  return count;
 }
 
 void SnapshotReader::add_budget(Snapshot& snapshot) {
@@ -141,8 +175,12 @@ void SnapshotReader::add_nodes(Snapshot& snapshot) {
     state.failed_checks = checks.failed;
     state.drain = node.drain;
     state.not_following = node.not_following();
-    if (shmem::Observation seen; mapping_.observations().read(id, seen))
+    state.fenced = node.fenced();
+    state.saturated = node.saturated;
+    if (shmem::Observation seen; mapping_.observations().read(id, seen)) {
       state.failed_queries = seen.failed_queries;
+      state.second_primary = is_second_primary(view_, id, seen);
+    }
     shmem::InactiveSlots slots;
     mapping_.observations().read_slots(id, slots);
     for (const auto& [name, bytes] : slots.largest) {
@@ -178,6 +216,8 @@ void SnapshotReader::add_child(int slot, Snapshot& snapshot) {
     row.add_pins_to(database.pins);
     row.query_times().add_to(database.query_times);
     row.wait_times().add_to(database.wait_times);
+    row.replay_waits().add_to(database.replay_waits);
+    database.replay_wait_us += row.replay_wait_us();
   }
 }
 

@@ -7,9 +7,15 @@
 #include <vector>
 
 #include "common/config/config.h"
+#include "common/security/certificate_expiry.h"
 #include "common/shmem/mapping.h"
+#include "monitor/recent_queries.h"
 
 namespace weir::monitor {
+
+// By shmem::LoginFailure.
+inline constexpr std::array<std::string_view, shmem::kLoginFailures> kLoginFailureNames = {
+    "authentication", "database", "limit", "tls", "timeout", "unavailable", "other"};
 
 struct NodeState {
   int id = 0;
@@ -23,9 +29,15 @@ struct NodeState {
   std::uint64_t failed_checks = 0;
   std::int64_t failed_queries = 0; // optional queries of the health check
   bool not_following = false;
+  bool second_primary = false; // it is writable, although another node is the primary
+  bool fenced = false;
+  bool saturated = false;
   shmem::Drain drain;
   std::uint64_t connections = 0;
   std::map<std::string, std::int64_t> inactive_slots; // bytes of retained WAL, by name
+  // From History:
+  RecentQueries recent;               // in the last kWindowSeconds
+  std::vector<std::uint64_t> traffic; // statements in each second, oldest first
 
   bool up() const { return status == "up"; }
 };
@@ -42,6 +54,8 @@ struct DatabaseState {
   shmem::PinSums pins{};
   shmem::BucketCounts query_times{};
   shmem::BucketCounts wait_times{};
+  shmem::BucketCounts replay_waits{};
+  std::uint64_t replay_wait_us = 0;
 };
 
 struct TenantState {
@@ -58,7 +72,13 @@ struct MemberState {
   bool leader = false;
 };
 
+struct Event {
+  std::int64_t time = 0; // seconds since the epoch
+  std::string text;
+};
+
 struct Snapshot {
+  std::int64_t time = 0; // seconds since the epoch
   std::int64_t started_at = 0;
   std::vector<NodeState> nodes;
   std::map<std::pair<std::string, std::string>, PoolState> pools; // by database and user
@@ -79,13 +99,24 @@ struct Snapshot {
   std::uint64_t children = 0; // that accept clients
   std::uint64_t clients = 0;
   std::int64_t max_clients = 0;
+  std::uint64_t waiting_clients = 0; // for a server connection
+  std::array<std::uint64_t, shmem::kLoginFailures> login_failures{};
+  std::vector<security::CertificateExpiry> certificates;
+  std::vector<std::string> paused_databases; // an empty name stands for all
+  std::vector<std::string> disabled_databases;
   std::int64_t slot_warning_bytes = 0;
-  bool shutting_down = false; // the children still run, but accept no clients
+  std::int64_t lag_limit_bytes = 0; // delay_threshold
+  std::int64_t lag_limit_us = 0;    // delay_threshold_by_time
+  bool shutting_down = false;       // the children still run, but accept no clients
   bool at_client_limit = false;
   bool isolated = false;     // a watchdog member that refuses clients
   bool needs_nodes = true;   // false if only [databases] entries with host= are served
   std::string login_problem; // see shmem::LoginProblem
   std::string not_ready;     // see why_not_ready()
+  // From History:
+  std::uint64_t recent_login_failures = 0; // in the last kWindowSeconds
+  std::int64_t waiting_seconds = 0;        // for how long there have always been waiting clients
+  std::vector<Event> events;               // newest first
 };
 
 // Clients choose database and user names. The first names that are seen become label values, and
@@ -103,8 +134,10 @@ private:
 class SnapshotReader {
 public:
   explicit SnapshotReader(shmem::Mapping& mapping) : mapping_(mapping) {}
-  // Everything but the pools and databases, whose cost grows with the number of clients.
+  // Everything but the pools, databases and waiting clients, whose cost grows with the number of
+  // clients. None of these functions fills in the certificates or the history.
   Snapshot read_cluster(const config::Config& config);
+  std::uint64_t count_waiting_clients();
   Snapshot read_all(const config::Config& config);
 
 private:

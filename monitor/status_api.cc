@@ -1,0 +1,157 @@
+#include "monitor/status_api.h"
+
+#include <algorithm>
+#include <boost/json.hpp>
+
+#include "common/base/version.h"
+#include "monitor/primary_reads.h"
+#include "monitor/problems.h"
+
+namespace weir::monitor {
+namespace {
+
+namespace json = boost::json;
+
+json::value known_or_null(bool is_known, json::value value) {
+  return is_known ? std::move(value) : json::value(nullptr);
+}
+
+json::value text_or_null(std::string_view text) {
+  return known_or_null(!text.empty(), json::string(text));
+}
+
+// `convert` returns the object for one element.
+json::array objects_of(const auto& range, auto convert) {
+  json::array out;
+  for (const auto& element : range) out.push_back(convert(element));
+  return out;
+}
+
+json::object problem_object(const Problem& problem) {
+  return {{"severity", urgency_name(problem.urgency)},
+          {"code", problem.code},
+          {"node", known_or_null(problem.node >= 0, problem.node)},
+          {"message", problem.message}};
+}
+
+json::object node_object(const NodeState& node) {
+  const bool has_lag = node.lag.measured_at != 0;
+  const RecentQueries& recent = node.recent;
+  const auto slot_object = [](const auto& slot) {
+    return json::object{{"name", slot.first}, {"retained_bytes", slot.second}};
+  };
+  return {{"id", node.id},
+          {"address", node.address},
+          {"status", node.status},
+          {"reason", text_or_null(node.reason)},
+          {"primary", node.primary},
+          {"weight", node.weight},
+          {"connections", node.connections},
+          {"lag_bytes", known_or_null(has_lag && node.lag.bytes >= 0, node.lag.bytes)},
+          {"lag_seconds", known_or_null(has_lag && node.lag.microseconds >= 0,
+                                        static_cast<double>(node.lag.microseconds) / 1e6)},
+          {"recent_queries", recent.count()},
+          {"recent_errors", recent.errors},
+          {"error_ratio", known_or_null(recent.count() + recent.errors > 0, recent.error_ratio())},
+          {"latency_mean_seconds", known_or_null(recent.count() > 0, recent.mean_seconds())},
+          {"latency_p99_seconds", known_or_null(recent.count() > 0, recent.p99_seconds())},
+          {"statements_per_second", json::array(node.traffic.begin(), node.traffic.end())},
+          {"inactive_slots", objects_of(node.inactive_slots, slot_object)}};
+}
+
+json::object pool_object(const decltype(Snapshot::pools)::value_type& entry) {
+  const auto& [key, pool] = entry;
+  return {{"database", key.first},
+          {"user", key.second},
+          {"clients", pool.clients},
+          {"waiting_clients", pool.waiting},
+          {"active_connections", pool.active},
+          {"idle_connections", pool.idle}};
+}
+
+json::object budget_object(const Snapshot& now) {
+  json::array nodes;
+  for (const shmem::NodeBudget& one : now.budgets) {
+    if (one.budget < 0) continue;
+    nodes.push_back(
+        json::object{{"node", one.node},
+                     {"connections", one.budget},
+                     {"proxies", one.proxies},
+                     {"granted_connections", known_or_null(one.granted >= 0, one.granted)},
+                     {"used_connections", one.used},
+                     {"demand_connections", one.demand}});
+  }
+  const auto tenant_object = [](const auto& entry) {
+    return json::object{{"name", entry.first.first},
+                        {"node", entry.first.second},
+                        {"granted_connections", entry.second.granted},
+                        {"used_connections", entry.second.used},
+                        {"demand_connections", entry.second.demand}};
+  };
+  return {{"coordination", now.coordination.empty() ? "none" : now.coordination},
+          {"nodes", std::move(nodes)},
+          {"tenants", objects_of(now.tenants, tenant_object)}};
+}
+
+json::value watchdog_object(const Snapshot& now) {
+  if (now.members.empty()) return nullptr;
+  const auto member_object = [](const MemberState& one) {
+    return json::object{{"id", one.id}, {"host", one.host}, {"state", one.state}};
+  };
+  return json::object{{"quorum", now.quorum},
+                      {"holds_vip", now.holds_vip},
+                      {"members", objects_of(now.members, member_object)}};
+}
+
+json::object login_failures_object(const Snapshot& now) {
+  json::object out;
+  for (std::size_t i = 0; i < kLoginFailureNames.size(); ++i)
+    out[kLoginFailureNames[i]] = now.login_failures[i];
+  return out;
+}
+
+json::object certificate_object(const security::CertificateExpiry& one) {
+  return {{"kind", one.kind}, {"file", one.file}, {"expiry_epoch_seconds", one.expires_at}};
+}
+
+json::array primary_reads_array(const Snapshot& now) {
+  std::vector<PrimaryReads> rows = primary_reads(now);
+  std::ranges::stable_sort(rows, std::greater(), &PrimaryReads::count);
+  return objects_of(rows, [](const PrimaryReads& one) {
+    return json::object{
+        {"reason", one.reason}, {"count", one.count}, {"explanation", one.explanation}};
+  });
+}
+
+json::object event_object(const Event& event) {
+  return {{"time_epoch_seconds", event.time}, {"message", event.text}};
+}
+
+} // namespace
+
+std::string status_api(const Snapshot& now, json::object statements) {
+  const std::vector<Problem> problems = find_problems(now);
+  return json::serialize(
+      json::object{{"format_version", 1},
+                   {"version", release_version()},
+                   {"time_epoch_seconds", now.time},
+                   {"start_epoch_seconds", now.started_at},
+                   {"health", problems.empty() ? "ok" : urgency_name(problems.front().urgency)},
+                   {"problems", objects_of(problems, problem_object)},
+                   {"ready", now.not_ready.empty()},
+                   {"clients", now.clients},
+                   {"max_clients", known_or_null(now.max_clients > 0, now.max_clients)},
+                   {"failover", now.failover_mode},
+                   {"window_seconds", kWindowSeconds},
+                   {"nodes", objects_of(now.nodes, node_object)},
+                   {"statements", std::move(statements)},
+                   {"primary_reads", primary_reads_array(now)},
+                   {"pools", objects_of(now.pools, pool_object)},
+                   {"budget", budget_object(now)},
+                   {"watchdog", watchdog_object(now)},
+                   {"login_failures", login_failures_object(now)},
+                   {"certificates", objects_of(now.certificates, certificate_object)},
+                   {"events", objects_of(now.events, event_object)}});
+}
+
+} // namespace weir::monitor

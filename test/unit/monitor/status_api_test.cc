@@ -1,0 +1,100 @@
+#include "monitor/status_api.h"
+
+#include <gtest/gtest.h>
+
+#include <boost/json.hpp>
+#include <fstream>
+#include <set>
+#include <sstream>
+
+#include "monitor/statements_api.h"
+#include "monitor/status_json.h"
+#include "test/support/paths.h"
+
+namespace weir::monitor {
+namespace {
+
+namespace json = boost::json;
+using Paths = std::set<std::string>;
+
+// Every list has an element.
+Snapshot full_snapshot() {
+  Snapshot now;
+  NodeState& node = now.nodes.emplace_back();
+  node.status = "up";
+  node.traffic = {4};
+  node.inactive_slots["old"] = 5;
+  node.totals.as_primary[0] = 6;
+  now.pools[{"db", "ann"}] = {1, 2, 3, 4};
+  now.budgets = {{.node = 0, .budget = 7, .proxies = 1, .granted = 0}};
+  now.tenants[{"shop", 0}] = {1, 2, 3};
+  now.members = {{0, "a", "LEADER", true, true}};
+  now.certificates = {{"client_tls", "a.crt", 0}};
+  now.events = {{8, "text"}};
+  return now;
+}
+
+// Adds the paths of the values that are neither objects nor arrays.
+void add_paths(const json::value& value, const std::string& path, Paths& paths) {
+  if (value.is_object()) {
+    for (const auto& field : value.get_object())
+      add_paths(field.value(), path + (path.empty() ? "" : ".") + std::string(field.key()), paths);
+  } else if (value.is_array()) {
+    for (const json::value& element : value.get_array()) add_paths(element, path + "[]", paths);
+  } else {
+    paths.insert(path);
+  }
+}
+
+std::vector<std::string> quoted_words(const std::string& cell) {
+  std::vector<std::string> words;
+  std::istringstream in(cell);
+  for (std::string word; std::getline(in, word, '`') && std::getline(in, word, '`');)
+    words.push_back(word);
+  return words;
+}
+
+// The first cell of a row names an object, and the second its fields.
+Paths documented_paths() {
+  Paths paths;
+  std::ifstream manual(test::source_dir() + "/doc/monitoring.md");
+  bool in_section = false;
+  for (std::string line; std::getline(manual, line);) {
+    if (line.starts_with("## ")) in_section = line == "## JSON";
+    if (!in_section || !line.starts_with('|')) continue;
+    std::istringstream cells(line.substr(1));
+    std::string object;
+    std::string fields;
+    std::getline(std::getline(cells, object, '|'), fields, '|');
+    const std::string prefix = quoted_words(object).empty() ? "" : quoted_words(object)[0] + '.';
+    for (const std::string& field : quoted_words(fields)) paths.insert(prefix + field);
+  }
+  return paths;
+}
+
+TEST(StatusApi, TheManualListsExactlyItsFields) {
+  admin::StatementReport report;
+  admin::StatementSummary& statement = report.statements.emplace_back();
+  statement.fingerprint = "0123456789abcdef";
+  statement.totals.sums.fill(1);
+  Paths paths;
+  add_paths(json::parse(status_api(full_snapshot(), statements_api(report, config::Config{}))), "",
+            paths);
+  EXPECT_EQ(paths, documented_paths());
+}
+
+TEST(StatusJson, KeepsTheReleasedFieldsAndShapes) {
+  json::value reply = json::parse(status_json(full_snapshot()));
+  reply.at("reasons").at(0).at(2) = "explanation";
+  EXPECT_EQ(reply, json::parse(R"({
+    "not_ready": "", "clients": 0, "failover": "", "failover_obstacle": "", "holds_vip": false,
+    "nodes": [{"id": 0, "address": "", "status": "up", "reason": "", "primary": false, "weight": 0.0,
+               "connections": 0, "lag_bytes": -1, "lag_us": -1, "traffic": [4]}],
+    "inactive_slots": [[0, "old", 5]], "slot_warning_bytes": 0, "pools": [["db", "ann", 1, 2, 3, 4]],
+    "budgets": [[0, 7, 1, 0, 0, 0]], "tenants": [["shop", 0, 1, 2, 3]], "coordination": "",
+    "members": [[0, "a", "LEADER"]], "reasons": [["PlainRead", 6, "explanation"]],
+    "events": [[8, "text"]]})"));
+}
+
+} // namespace
+} // namespace weir::monitor
