@@ -11,14 +11,26 @@
 #include <cstdint>
 #include <ctime>
 
+#include "common/base/journal.h"
 #include "common/base/log_file.h"
 #include "common/base/utf8.h"
 
 namespace weir::log {
 namespace {
 
+// The journal has its own timestamp. A log_line_prefix other than the default stays as it is.
+Settings without_timestamp(Settings settings) {
+  if (settings.as_pgbouncer) {
+    settings.line_prefix.clear();
+  } else if (settings.line_prefix == Settings().line_prefix) {
+    settings.line_prefix = "%a pid %p: ";
+  }
+  return settings;
+}
+
 struct State {
   Settings settings;
+  Settings for_journal = without_timestamp({});
   std::string process_name = "main";
   std::uint64_t lines = 0;
   bool detached = false;
@@ -144,6 +156,7 @@ int syslog_priority(Level level) {
 void configure(const Settings& settings) {
   State& s = state();
   s.settings = settings;
+  s.for_journal = without_timestamp(settings);
   closelog();
   openlog(s.settings.syslog_ident.c_str(), LOG_PID | (settings.to_syslog ? LOG_NDELAY : 0),
           settings.syslog_facility);
@@ -197,9 +210,12 @@ void write(Level level, const Context& context, std::string_view message) {
   const int file = file_descriptor();
   const bool to_stderr = s.settings.to_stderr && !s.detached && !s.quiet &&
                          (file < 0 || !s.settings.file_replaces_stderr);
-  if (to_stderr || file >= 0) {
+  const bool to_journal = to_stderr && stderr_is_journal();
+  if (to_journal) write_stderr(level, format_line(s.for_journal, level, context, message));
+  const int plain_stderr = to_stderr && !to_journal ? STDERR_FILENO : -1;
+  if (plain_stderr >= 0 || file >= 0) {
     const std::string line = format_line(s.settings, level, context, message) + '\n';
-    for (const int fd : {file, to_stderr ? STDERR_FILENO : -1}) {
+    for (const int fd : {file, plain_stderr}) {
       if (fd < 0) continue;
       [[maybe_unused]] auto written = ::write(fd, line.data(), line.size());
     }
