@@ -29,7 +29,8 @@ Result<InitPlan> discover(const InitConninfo& conninfo, const SetupConnection& p
   if (!primary.ok()) return init_failed(primary.error());
   const auto is_standby = primary.is_standby();
   if (!is_standby) return fail(is_standby.error());
-  if (*is_standby) return init_failed("that server is a standby; name the primary");
+  if (*is_standby)
+    return init_failed("that server is a standby; give the connection string of the primary");
   const auto existing = find_existing_objects(primary);
   if (!existing) return fail(existing.error());
   const auto privileges = test_privileges(primary, options.auto_promote);
@@ -92,7 +93,8 @@ void print_nodes(const InitPlan& plan) {
   const InitNode& primary = plan.nodes.front();
   for (const InitNode& node : plan.nodes)
     fmt::print(stderr, "{} {} port {}{}{}\n", &node == &primary ? "primary" : "standby", node.host,
-               node.port, node.verified ? "" : ": not found there, correct it in the file",
+               node.port,
+               node.verified ? "" : ": not reachable at this address, correct it in the file",
                node.problem.empty() ? "" : " (" + node.problem + ")");
   if (uses_unix_socket(primary) && !std::ranges::all_of(plan.nodes, uses_unix_socket))
     fmt::print(stderr, "Standbys on other hosts cannot follow a Unix socket. For failover, set "
@@ -116,6 +118,8 @@ void print_existing_roles(const InitPlan& plan, const std::string& passwords) {
   }
   fmt::print(stderr, "If there is no other proxy, set a new password with \\password ROLE in psql, "
                      "and add ROLE:PASSWORD to that file.\n");
+  if (plan.has_wal_positions)
+    fmt::print(stderr, "With several proxies, set causal_reads = strict in each of them.\n");
   if (plan.promotes())
     fmt::print(stderr, "Without use_watchdog, set auto_promote = off in all proxies but one.\n");
 }
@@ -147,6 +151,9 @@ Status run_init(const Options& options) {
   print_existing_roles(*plan, passwords);
   if (plan->prepares_rejoin()) fmt::print(stderr, "\n{}\n", rejoin_steps(*plan, servers));
   fmt::print(stderr, "Run the SQL on the primary, then: pgweir doctor -f {}\n", file.string());
+  fmt::print(stderr, "Once pgweir runs, see its nodes with: {} SHOW POOL_NODES\n",
+             file == "/etc/pgweir/pgweir.conf" ? "sudo pgweir console"
+                                               : "pgweir console -f " + file.string());
   const auto secret = [&](const std::string& password) {
     return plan->privileges.set_verifiers ? scram_verifier_of(primary, password) : password;
   };

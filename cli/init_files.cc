@@ -158,7 +158,8 @@ recovery_database = {database}
       fmt::arg(
           "causal_reads",
           plan.has_wal_positions
-              ? "causal_reads = global             # a read sees every earlier write through this pgweir"
+              ? "causal_reads = global             # a read sees every earlier write through this pgweir\n"
+                "#causal_reads = strict            # also those through other proxies, and direct ones"
               : "causal_reads = session            # a client that has written reads on the primary"),
       fmt::arg("database", conf_value(plan.database)),
       fmt::arg("authentication", authentication_lines(plan)));

@@ -6,6 +6,9 @@
 #include <filesystem>
 #include <system_error>
 
+#include "cli/console/console.h"
+#include "cli/console/instance.h"
+#include "cli/console/options.h"
 #include "cli/control.h"
 #include "cli/daemonize.h"
 #include "cli/doctor.h"
@@ -18,6 +21,7 @@
 #include "cli/rejoin/rejoin.h"
 #include "cli/state_directory.h"
 #include "common/base/cpu_count.h"
+#include "common/base/journal.h"
 #include "common/base/log.h"
 #include "common/base/log_file.h"
 #include "common/config/environment.h"
@@ -53,13 +57,16 @@ int show_config(const weir::config::Config& config) {
   return 0;
 }
 
+void print_error(std::string_view text) {
+  weir::log::write_stderr(weir::log::Level::Error, text);
+}
+
 void print_errors(const weir::config::LoadOutcome& outcome) {
-  for (const auto& error : outcome.errors)
-    std::fprintf(stderr, "%s\n", weir::parent::conf_error_text(error).c_str());
+  for (const auto& error : outcome.errors) print_error(weir::parent::conf_error_text(error));
 }
 
 int exit_status(const weir::Status& status) {
-  if (!status) std::fprintf(stderr, "pgweir: %s\n", status.error().one_line().c_str());
+  if (!status) print_error("pgweir: " + status.error().one_line());
   return status ? 0 : 1;
 }
 
@@ -76,7 +83,9 @@ bool is_witness(const weir::config::Config& config) {
   return config.use_watchdog && config.wd_role == "witness";
 }
 
-std::shared_ptr<const weir::config::Config> with_debian_paths(weir::config::Config config) {
+std::shared_ptr<const weir::config::Config> with_local_paths(weir::config::Config config,
+                                                             bool starts) {
+  if (starts) weir::console_command::add_private_socket(config);
   weir::cli::use_debian_paths(
       config, [](const std::string& path) { return ::access(path.c_str(), W_OK) == 0; });
   return std::make_shared<const weir::config::Config>(std::move(config));
@@ -167,10 +176,7 @@ int run(const weir::config::LoadOutcome& outcome, weir::security::Inputs& inputs
                                        .drains = options.drain,
                                        .replaces = options.reboot};
   weir::parent::Server server(*std::move(accepted), ready_pipe, flags, *std::move(activation));
-  if (const weir::Status prepared = server.prepare(inputs); !prepared) {
-    std::fprintf(stderr, "pgweir: %s\n", prepared.error().one_line().c_str());
-    return 1;
-  }
+  if (const weir::Status prepared = server.prepare(inputs); !prepared) return exit_status(prepared);
   weir::parent::log_load_messages(outcome, *settings);
   for (const std::string& warning : failover_warnings(*outcome.config))
     weir::log::warning("{}", warning);
@@ -188,10 +194,7 @@ int run_witness(const weir::config::Config& config, const Options& options) {
   if (possible && weir::parent::running_pid(file, true) != 0)
     possible = weir::fail(weir::make_fatal(
         "XX000", fmt::format("pid file \"{}\" found, is another pgweir running?", file)));
-  if (!possible) {
-    std::fprintf(stderr, "pgweir: %s\n", possible.error().one_line().c_str());
-    return 1;
-  }
+  if (!possible) return exit_status(possible);
   // A witness has no clients, so sockets are closed again.
   const auto watchdog_limit =
       weir::parent::take_activation().value_or(weir::parent::Activation{}).watchdog;
@@ -206,7 +209,7 @@ int run_witness(const weir::config::Config& config, const Options& options) {
         if (begun) begun = log_rotation.start(config);
         if (begun) begun = weir::parent::write_pid_file(file, ::getpid());
         if (begun) weir::parent::notify_systemd("READY=1");
-        if (!begun) std::fprintf(stderr, "pgweir: %s\n", begun.error().one_line().c_str());
+        if (!begun) print_error("pgweir: " + begun.error().one_line());
         if (!options.foreground) detach_log(config);
         if (ready_pipe < 0) return;
         if (begun) [[maybe_unused]]
@@ -222,14 +225,18 @@ int run_witness(const weir::config::Config& config, const Options& options) {
 int main(int argc, char** argv, char** envp) {
   if (argc == 0) return 1;
   setproctitle_init(argc, argv, envp);
+  const std::vector<std::string> arguments(argv + 1, argv + argc);
   if (argc > 1 && std::string_view(argv[1]) == "rejoin") {
-    const std::vector<std::string> arguments(argv + 2, argv + argc);
     setproctitle("rejoin"); // an argument may hold a password
-    return weir::rejoin::run_rejoin(arguments);
+    return weir::rejoin::run_rejoin({arguments.begin() + 1, arguments.end()});
   }
-  const auto parsed = weir::cli::parse_options({argv + 1, argv + argc}, argv[0]);
+  if (weir::console_command::is_console_command(arguments)) {
+    setproctitle("console"); // SET may hold a password
+    return weir::console_command::run_console(arguments);
+  }
+  const auto parsed = weir::cli::parse_options(arguments, argv[0]);
   if (!parsed.error.empty()) {
-    std::fprintf(stderr, "pgweir: %s\nTry \"pgweir --help\".\n", parsed.error.c_str());
+    print_error(fmt::format("pgweir: {}\nTry \"pgweir --help\".", parsed.error));
     return 1;
   }
   const Options& options = parsed.options;
@@ -244,8 +251,8 @@ int main(int argc, char** argv, char** envp) {
     print_errors(outcome);
     return 1;
   }
-  outcome.config = with_debian_paths(*outcome.config);
   const bool starts = options.action == Options::Action::Run;
+  outcome.config = with_local_paths(*outcome.config, starts);
   weir::Status usable;
   if (starts || options.action == Options::Action::CheckConfig ||
       options.action == Options::Action::Doctor)
@@ -253,18 +260,17 @@ int main(int argc, char** argv, char** envp) {
   // The state directory depends on the user.
   if (usable && starts && options.as_pgbouncer) usable = weir::cli::switch_user(*outcome.config);
   if (usable) usable = use_state_directory(outcome, starts);
-  if (!usable) {
-    std::fprintf(stderr, "pgweir: %s\n", usable.error().one_line().c_str());
-    return 1;
-  }
+  if (!usable) return exit_status(usable);
   switch (options.action) {
   case Options::Action::CheckConfig: return check_config(outcome, inputs, options);
   case Options::Action::Doctor: return doctor(outcome, inputs, options);
   case Options::Action::ShowConfig: return show_config(*outcome.config);
   case Options::Action::Stop:
   case Options::Action::Reload: return weir::cli::control(*outcome.config, options);
-  default:
-    return is_witness(*outcome.config) ? run_witness(*outcome.config, options)
-                                       : run(outcome, inputs, options);
+  default: break;
   }
+  const int status = is_witness(*outcome.config) ? run_witness(*outcome.config, options)
+                                                 : run(outcome, inputs, options);
+  weir::console_command::remove_private_socket(*outcome.config);
+  return status;
 }

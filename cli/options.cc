@@ -41,35 +41,45 @@ void declare(CLI::App& app, Options& options, Words& words) {
       ->capture_default_str();
   app.add_option("-a,--hba-file", options.hba_file, "client authentication rules (pool_hba.conf)")
       ->type_name("FILE");
-  app.add_option("-F,--pcp-file", options.pcp_file, "users of PCP")->type_name("FILE");
-  app.add_option("-k,--key-file", options.key_file,
-                 "key file that decrypts AES secrets; or a file of users instead of pool_passwd")
+  app.add_option("-F,--pcp-file", options.pcp_file,
+                 "PCP users and their password hashes (pcp.conf)")
+      ->type_name("FILE");
+  app.add_option(
+         "-k,--key-file", options.key_file,
+         "key that decrypts AES passwords, or a password file to use instead of pool_passwd")
       ->type_name("FILE");
   app.add_flag("-n,--dont-detach", options.foreground,
                "stay in the foreground and log to standard error");
   app.add_flag("--drain", options.drain,
                "on SIGTERM, let open transactions finish and then disconnect all clients");
   app.add_flag("-D,--discard-status", options.discard_status,
-               "forget the state of the nodes of the last run");
-  app.add_flag("-C,--clear-oidmaps", words.clear_oidmaps, "accepted; there is no query cache yet");
+               "discard the stored node status, such as which nodes are detached");
+  app.add_flag("-C,--clear-oidmaps", words.clear_oidmaps,
+               "no effect; accepted for compatibility with Pgpool-II");
   app.add_flag("-d,--debug", options.debug, "log debugging messages");
-  app.add_flag("-x,--debug-assertions", words.debug_assertions, "accepted");
-  app.add_option("-m,--mode", words.mode, "how to stop: smart (wait for clients), fast, immediate")
+  app.add_flag("-x,--debug-assertions", words.debug_assertions,
+               "no effect; accepted for compatibility with Pgpool-II");
+  app.add_option("-m,--mode", words.mode,
+                 "shutdown mode for stop: smart (wait for clients; the default), fast or immediate")
       ->check(CLI::IsMember({"s", "smart", "f", "fast", "i", "immediate"}))
       ->type_name("MODE");
-  app.add_option("--check-config", words.check, "say what is wrong with FILE and exit")
+  app.add_option("--check-config", words.check,
+                 "check the configuration in FILE, report errors and exit")
       ->type_name("FILE");
-  app.add_option("--show-config", words.show, "print every parameter with value and source")
+  app.add_option("--show-config", words.show,
+                 "print every parameter with its value and source, and exit")
       ->type_name("FILE")
       ->expected(0, 1);
-  app.add_option("--dialect", words.dialect, "pgpool or pgbouncer")
+  app.add_option("--dialect", words.dialect,
+                 "format of the configuration file: pgpool or pgbouncer; default: detected")
       ->check(CLI::IsMember({"pgpool", "pgbouncer"}))
       ->type_name("NAME");
   app.add_flag("--auto-promote", options.auto_promote, "with init: set up automatic failover");
   app.add_flag("-v,--version", words.version, "print the version");
   app.add_flag("--manual", words.manual, "print the manual page")->group("");
   app.add_option("command", words.commands,
-                 "stop, reload, doctor, init CONNINFO, or rejoin (see pgweir rejoin --help)")
+                 "stop, reload, doctor, init CONNINFO, console [COMMAND] or rejoin; "
+                 "the last two have their own --help")
       ->type_name("");
 }
 
@@ -96,11 +106,20 @@ std::string roff(const std::string& text) {
   return out;
 }
 
+constexpr std::string_view kConsoleManual = R"(.TP
+.B console [COMMAND]
+Runs COMMAND, such as SHOW POOLS or SHOW HELP, on the admin console of the instance on this machine.
+Without COMMAND it reads commands from standard input. Run it as root, or as the user that runs pgweir.
+\-x prints one line for each column, which is the default for a table that is wider than the terminal.
+\-\-table always prints a table, and \-\-csv prints comma\-separated values.
+Exits with status 1 if a command fails, and 2 if there is no connection.
+)";
+
 std::string rejoin_manual() {
   std::string out =
       ".SH REJOIN\n.B pgweir rejoin\n[OPTIONS] [VERSION/NAME] [CONNINFO]\n.PP\n"
-      "Run on a database machine, makes its server a standby of the current primary, with pg_rewind or pg_basebackup.\n"
-      "CONNINFO is a connection string that lists all servers. It needs no pgweir.conf.\n"
+      "Makes the PostgreSQL server on this machine a standby of the current primary, with pg_rewind or pg_basebackup.\n"
+      "CONNINFO is a connection string that lists all servers. The command does not read pgweir.conf.\n"
       "Exits with 0 when the server streams, 1 after a failure, 2 if it refuses and has changed nothing,\n"
       "and 3 if the server is a standby but does not stream.\n";
   for (const rejoin::OptionHelp& option : rejoin::option_help())
@@ -120,10 +139,11 @@ std::string options_manual() {
       ".TH PGWEIR 1\n.SH NAME\npgweir \\- proxy in front of a PostgreSQL streaming\\-replication cluster\n.SH SYNOPSIS\n"
       ".B pgweir\n[\\-f FILE] [\\-n] [\\-k FILE] [\\-d]\n.br\n.B pgweir\n[\\-f FILE] [\\-m smart|fast|immediate] stop\n.br\n"
       ".B pgweir\n[\\-f FILE] reload\n.br\n.B pgweir\n\\-\\-check\\-config FILE\n.br\n.B pgweir\n\\-\\-show\\-config [FILE]\n"
+      ".br\n.B pgweir\n[\\-f FILE] console [\\-x | \\-\\-table | \\-\\-csv] [COMMAND]\n"
       ".br\n.B pgweir\n[\\-d] [\\-q] [\\-v] [\\-R] [\\-u USER] FILE.ini\n"
-      ".SH DESCRIPTION\nPools connections, sends plain reads to the standbys by weight and everything else to the primary.\n"
-      "Without a command it starts, detached unless \\-n is given, and returns when clients can connect.\n"
-      "A start that fails exits with 1 and one line that says why.\n.SH OPTIONS\n";
+      ".SH DESCRIPTION\npgweir pools connections, balances reads over the standbys by weight, and sends all other statements to the primary.\n"
+      "Without a command, pgweir starts in the background and returns when clients can connect. With \\-n it stays in the foreground.\n"
+      "If it cannot start, it prints the reason and exits with status 1.\n.SH OPTIONS\n";
   for (const CLI::Option* option : app.get_options()) {
     if (option->get_group().empty() || option->get_positional()) continue;
     out += ".TP\n.B " + roff(option->get_name(false, true)) +
@@ -131,23 +151,25 @@ std::string options_manual() {
            roff(option->get_description()) + "\n";
   }
   out +=
-      ".SH COMMANDS\n.TP\n.B stop\nEnds the pgweir that runs with this configuration, and waits for its end.\n.TP\n.B reload\n"
-      "Makes it read its configuration again: everything takes effect, or nothing. Exits with status 1 if the reload fails.\n"
+      ".SH COMMANDS\n.TP\n.B stop\nStops the instance that uses this configuration, and waits until it has exited.\n.TP\n.B reload\n"
+      "Reloads the configuration of that instance. If a file has an error, nothing is changed and the exit status is 1.\n"
       ".TP\n.B init CONNINFO\nQueries a primary for its standbys, writes the configuration file and pool_passwd,\n"
       "and prints the SQL for the roles that they name. It changes no server and overwrites no file.\n"
       "With \\-\\-auto\\-promote it also writes rejoin.conf, and prints the steps for the database machines.\n"
       ".TP\n.B doctor\nTests the configuration against this machine and the servers, and prints a fix for each problem.\n"
       "Exits with status 1 if there is a problem.\n" +
-      rejoin_manual() +
+      std::string(kConsoleManual) + rejoin_manual() +
       ".SH PGBOUNCER DIALECT\nWith a file that has a [pgbouncer] section, with \\-\\-dialect=pgbouncer or under the name pgbouncer,\n"
       "the options are PgBouncer's: \\-d detaches, \\-q logs nothing to standard error, \\-v logs more,\n"
       "\\-u switches the user, \\-R replaces a running instance and \\-V prints the version.\n"
-      "TERM waits for clients, INT waits for servers, QUIT stops at once, HUP reloads, USR1 pauses and USR2 resumes.\n"
-      ".SH SIGNALS\nTERM stops smartly, INT fast, QUIT immediately; HUP reloads; USR1 reopens or rotates the log file.\n"
-      ".SH ENVIRONMENT\n.TP\n.B PGWEIR_NAME\nSets the parameter NAME, over the file.\n"
+      "SIGTERM shuts down when all clients have disconnected, SIGINT when all server connections are released, and SIGQUIT at once.\n"
+      "SIGHUP reloads the configuration, SIGUSR1 pauses and SIGUSR2 resumes.\n"
+      ".SH SIGNALS\nSIGTERM requests a smart shutdown, SIGINT a fast shutdown, and SIGQUIT an immediate shutdown.\n"
+      "SIGHUP reloads the configuration. SIGUSR1 reopens or rotates the log file.\n"
+      ".SH ENVIRONMENT\n.TP\n.B PGWEIR_NAME\nSets the parameter NAME, and overrides the configuration file.\n"
       ".TP\n.B PGWEIR_NAME_FILE\nReads the secret parameter NAME from this file.\n"
       ".TP\n.B PGWEIR_BACKENDS\nThe nodes, as HOST[:PORT] separated by commas. With it, pgweir needs no configuration file.\n"
-      ".TP\n.B PGWEIR_USERS\nThe lines of the password file.\n.TP\n.B PGPOOLKEYFILE\nKey file, if \\-k is not given.\n"
+      ".TP\n.B PGWEIR_USERS\nThe contents of the password file.\n.TP\n.B PGPOOLKEYFILE\nKey file, if \\-k is not given.\n"
       ".SH SEE ALSO\n.BR pgweir.conf (5)\n";
   return out;
 }
@@ -200,8 +222,10 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments, std::stri
       options.config_file = "pgweir.conf";
   } else if (!given.commands.empty() && given.commands[0] == "rejoin") {
     parsed.error = "rejoin must be the first argument";
+  } else if (!given.commands.empty() && given.commands[0] == "console") {
+    parsed.error = "only -f FILE may precede console";
   } else if (given.commands.size() > 1) {
-    parsed.error = "one command only: stop or reload";
+    parsed.error = "too many arguments: give only one command";
   } else if (!given.commands.empty()) {
     if (given.commands[0] == "stop") {
       options.action = Options::Action::Stop;
@@ -211,7 +235,7 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments, std::stri
       options.action = Options::Action::Doctor;
     } else {
       parsed.error = "unknown command \"" + given.commands[0] +
-                     "\": there are stop and reload, init, doctor and rejoin";
+                     "\": use stop, reload, console, init, doctor or rejoin";
     }
   }
   const bool names_file = app.get_option("-f")->count() > 0 || !given.check.empty() ||

@@ -46,7 +46,7 @@ TEST(EnvironmentTest, variables_alone_give_logins_splitting_reloads_and_a_gracef
 
   proxy.add_file("secret", "new secret\n");
   proxy.signal(SIGHUP);
-  expect_soon("the new secret", [&] { return proxy.logged("reload: sr_check_password is"); });
+  expect_soon("the new secret", [&] { return proxy.logged("reload: sr_check_password changed"); });
 
   Connection busy(login);
   busy.must("BEGIN; SELECT txid_current()");
@@ -55,6 +55,29 @@ TEST(EnvironmentTest, variables_alone_give_logins_splitting_reloads_and_a_gracef
   EXPECT_TRUE(http.replies("/healthz", " 200 "));
   EXPECT_EQ(busy.exec("COMMIT").tag, "COMMIT");
   EXPECT_EQ(proxy.wait_end(), 0) << proxy.log();
+}
+
+TEST(EnvironmentTest, a_discovery_host_is_enough_to_start_without_a_file) {
+  if (::access("/etc/pgweir/pgweir.conf", F_OK) == 0) GTEST_SKIP() << "pgweir is installed here";
+  const Cluster& cluster = Cluster::shared();
+  Pgweir proxy(cluster, {}, Pgweir::Unstarted{});
+  const std::string server_port = std::to_string(cluster.port(0));
+  SpawnOptions how;
+  how.environment = {{"PGWEIR_BACKEND_DISCOVERY", "dns"},
+                     {"PGWEIR_BACKEND_DISCOVERY_HOST", "127.0.0.1"},
+                     {"PGWEIR_BACKEND_DISCOVERY_PORT", server_port},
+                     {"PGWEIR_SR_CHECK_USER", "weir_scram"},
+                     {"PGWEIR_USERS", "weir_scram:scram secret"},
+                     {"PGWEIR_PORT", std::to_string(proxy.port())},
+                     {"PGWEIR_LISTEN_ADDRESSES", "127.0.0.1"},
+                     {"PGWEIR_HTTP_PORT", "0"},
+                     {"PGWEIR_WORK_DIR", proxy.folder()}};
+  proxy.launch_with({}, how);
+  const auto reaches_the_server = [&] {
+    Connection client(proxy.conninfo("weir_scram") + " password='scram secret'");
+    return client.ok() && client.exec("SELECT inet_server_port()").value() == server_port;
+  };
+  EXPECT_TRUE(wait_until(reaches_the_server)) << proxy.log();
 }
 
 TEST(EnvironmentTest, doctor_reaches_the_servers_as_a_user_id_without_a_name) {

@@ -44,6 +44,14 @@ TEST(InitFilesTest, a_superusers_lookup_serves_a_role_that_could_not_install_it)
   EXPECT_TRUE(plan.has_lookup());
 }
 
+TEST(InitFilesTest, strict_is_offered_only_with_wal_positions) {
+  InitPlan plan = plan_without(nullptr);
+  EXPECT_NE(init_config(plan).find("\ncausal_reads = global "), std::string::npos);
+  EXPECT_NE(init_config(plan).find("\n#causal_reads = strict "), std::string::npos);
+  plan.has_wal_positions = false;
+  EXPECT_EQ(init_config(plan).find("strict"), std::string::npos);
+}
+
 TEST(InitFilesTest, promotion_needs_wal_positions) {
   InitPlan plan = plan_without(nullptr);
   EXPECT_TRUE(plan.promotes());
