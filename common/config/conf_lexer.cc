@@ -90,7 +90,7 @@ void parameter_line(std::string_view line, int number, ConfSyntax syntax, ConfTe
   std::size_t end = 0;
   while (end < line.size() && name_char(line[end])) ++end;
   if (end == 0) {
-    out.errors.push_back({{}, number, "a line begins with a parameter's name, a [section] or #"});
+    out.errors.push_back({{}, number, "expected a parameter name, a [section] or a # comment"});
     return;
   }
   ConfEntry entry;
@@ -102,12 +102,13 @@ void parameter_line(std::string_view line, int number, ConfSyntax syntax, ConfTe
     out.errors.push_back({{}, number, std::move(message)});
   };
   if (!line.empty() && line.front() == '\'') {
-    if (!quoted(line, entry)) return error("a quoted value does not end on its line");
+    if (!quoted(line, entry)) return error("unterminated quoted value");
   } else {
     entry.value = entry.list_value = bare(line);
     entry.double_quoted = entry.value.starts_with('"') && entry.value.ends_with('"');
     if (entry.value.empty() && syntax == ConfSyntax::Pgpool)
-      out.warnings.push_back({{}, number, entry.name + ": there is no value, so it is empty"});
+      out.warnings.push_back(
+          {{}, number, entry.name + ": no value is given; using an empty value"});
     else if (entry.value.empty())
       return error("parameter \"" + entry.name + "\" has no value (write '' for an empty one)");
   }
@@ -116,8 +117,8 @@ void parameter_line(std::string_view line, int number, ConfSyntax syntax, ConfTe
   if (has_more && syntax == ConfSyntax::Pgpool && has_only_words(line)) {
     out.warnings.push_back({{}, number, entry.name + ": the words after the value are ignored"});
   } else if (has_more) {
-    return error("there is more behind the value of \"" + entry.name +
-                 "\" (a value with blanks needs single quotes)");
+    return error("unexpected text after the value of \"" + entry.name +
+                 "\" (put a value that contains spaces in single quotes)");
   }
   out.entries.push_back(std::move(entry));
 }
@@ -130,7 +131,7 @@ void section_line(std::string_view line, int number, const std::string& section,
   if (line.front() == '\'') {
     const std::size_t close = line.find('\'', 1);
     if (close == std::string_view::npos) {
-      out.errors.push_back({{}, number, "a quoted name does not end on its line"});
+      out.errors.push_back({{}, number, "unterminated quoted name"});
       return;
     }
     entry.name = line.substr(1, close - 1);
@@ -143,7 +144,7 @@ void section_line(std::string_view line, int number, const std::string& section,
   }
   line = skip_blanks(line);
   if (entry.name.empty() || line.empty() || line.front() != '=') {
-    out.errors.push_back({{}, number, "a line of [" + section + "] is: name = settings"});
+    out.errors.push_back({{}, number, "expected name = settings in section [" + section + "]"});
     return;
   }
   line = skip_blanks(line.substr(1));
@@ -168,7 +169,7 @@ ConfText lex_conf(std::string_view text, ConfSyntax syntax) {
     text = end == std::string_view::npos ? std::string_view() : text.substr(end + 1);
     ++number;
     if (line.find('\0') != std::string_view::npos) {
-      out.errors.push_back({{}, number, "the line has a NUL in it"});
+      out.errors.push_back({{}, number, "the line contains a NUL byte; save the file as UTF-8"});
       continue;
     }
     if (number == 1 && line.starts_with("\xef\xbb\xbf")) line.remove_prefix(3);
@@ -181,7 +182,7 @@ ConfText lex_conf(std::string_view text, ConfSyntax syntax) {
           close == std::string_view::npos ? line : skip_blanks(line.substr(close + 1));
       if (close == std::string_view::npos || close == 1 ||
           (!behind.empty() && behind.front() != '#')) {
-        out.errors.push_back({{}, number, "a section is a name in square brackets"});
+        out.errors.push_back({{}, number, "expected a section name in square brackets"});
         continue;
       }
       section = line.substr(1, close - 1);

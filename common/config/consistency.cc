@@ -30,12 +30,15 @@ constexpr std::array kListsOfRedirects{
 void check_reachable(const Config& config, std::vector<Conflict>& out) {
   if (config.listen_addresses.empty() && config.unix_socket_directories.empty()) {
     out.push_back(
-        {"", "listen_addresses and unix_socket_directories are both empty: nobody could connect"});
+        {"",
+         "listen_addresses and unix_socket_directories are both empty, so no client could connect"});
   }
   if (config.max_client_conn > 0 && config.reserved_connections >= config.max_client_conn) {
-    out.push_back({"", fmt::format("reserved_connections ({}) is not less than max_client_conn "
-                                   "({}): nobody could connect",
-                                   config.reserved_connections, config.max_client_conn)});
+    out.push_back(
+        {"",
+         fmt::format(
+             "reserved_connections ({}) is not less than max_client_conn ({}), so no client could connect",
+             config.reserved_connections, config.max_client_conn)});
   }
 }
 
@@ -43,7 +46,7 @@ void check_list_entries(const Config& config, std::vector<Conflict>& out) {
   for (const auto& [name, list] : kListsOfPatterns) {
     for (const std::string& text : config.*list) {
       if (const auto pattern = Pattern::compile(text); !pattern)
-        out.push_back({name, fmt::format("\"{}\" is no regular expression: {}", text,
+        out.push_back({name, fmt::format("\"{}\" is not a valid regular expression: {}", text,
                                          pattern.error().message)});
     }
   }
@@ -65,14 +68,13 @@ void check_watchdog_members(const Config& config, std::vector<Conflict>& out) {
     const PgweirConfig& member = config.pgweirs[id];
     if (!member.hostname.empty() && !addresses.emplace(member.hostname, member.wd_port).second)
       out.push_back(
-          {fmt::format("hostname{}", id), "another pgweir has the same host and wd_port"});
+          {fmt::format("hostname{}", id), "another watchdog member has the same host and wd_port"});
   }
   if (addresses.empty())
-    out.push_back(
-        {"use_watchdog",
-         "hostname0, wd_port0 and pgpool_port0 tell where the pgweirs are, and are not set"});
+    out.push_back({"use_watchdog",
+                   "no watchdog members are configured; set hostname0, wd_port0 and pgpool_port0"});
   if (config.wd_etcd == "external" && config.wd_etcd_endpoints.empty())
-    out.push_back({"wd_etcd", "wd_etcd_endpoints tells where that etcd is, and is empty"});
+    out.push_back({"wd_etcd", "external requires wd_etcd_endpoints, which is empty"});
 }
 
 bool is_configured(const BackendConfig& node) {
@@ -86,7 +88,7 @@ void note_missing_redirect_nodes(const Config& config, std::vector<std::string>&
       if (!entry || entry->to != RedirectEntry::To::Node) continue;
       const auto id = static_cast<std::size_t>(entry->node);
       if (id >= config.backends.size() || !is_configured(config.backends[id]))
-        out.push_back(fmt::format("{}: there is no node {} as \"{}\" says", name, id, text));
+        out.push_back(fmt::format("{}: node {} in \"{}\" is not configured", name, id, text));
     }
   }
 }

@@ -30,7 +30,7 @@ std::string text_of(const BackendConfig& node) {
 }
 
 std::string text_of(const PgweirConfig& pgweir) {
-  return pgweir.hostname.empty() ? "not there"
+  return pgweir.hostname.empty() ? "not set"
                                  : fmt::format("{}, wd_port {}, pgpool_port {}", pgweir.hostname,
                                                pgweir.wd_port, pgweir.pgpool_port);
 }
@@ -38,9 +38,9 @@ std::string text_of(const PgweirConfig& pgweir) {
 std::string text_of_line(const Config& config, const std::string& section,
                          const std::string& name) {
   const auto entries = config.sections.find(section);
-  if (entries == config.sections.end()) return "not there";
+  if (entries == config.sections.end()) return "not set";
   const auto line = entries->second.find(name);
-  if (line == entries->second.end()) return "not there";
+  if (line == entries->second.end()) return "not set";
   SettingPairs shown = line->second;
   for (auto& [key, value] : shown) {
     if (key == "auth_query" || key == "connect_query") value = "*****";

@@ -1,7 +1,9 @@
 // The sample files and the reference, made from the parameter table.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -9,6 +11,7 @@
 #include <vector>
 
 #include "common/config/describe.h"
+#include "common/config/ignored_parameters.h"
 #include "common/config/indexed.h"
 #include "common/config/loader.h"
 #include "common/config/parameter.h"
@@ -92,19 +95,29 @@ std::string values_of(const Parameter& parameter) {
 std::string_view change_of(const Parameter& parameter) {
   switch (parameter.context) {
   case Context::Startup: return "restart";
-  case Context::Reload: return "reload";
-  case Context::Session: return "reload"; // a session cannot set parameters of pgweir's yet
+  case Context::Reload:
+  case Context::Session: return "reload";
   }
   return {};
 }
 
 std::string_view effect_of(const Parameter& parameter) {
-  switch (parameter.effect) {
-  case Effect::Now: return "";
-  case Effect::Later: return "Not yet in effect. ";
-  case Effect::Retired: return "Accepted but has no effect: ";
+  return parameter.effect == Effect::Now ? "" : "Accepted but has no effect: ";
+}
+
+// For these, SHOW reports Pgpool-II's default, but pgweir uses the value only if it is set.
+bool applies_only_if_set(const Parameter& parameter) {
+  constexpr std::array<std::string_view, 5> kNames{"work_dir", "if_up_cmd", "if_down_cmd",
+                                                   "arping_cmd", "wd_heartbeat_deadtime"};
+  return std::ranges::count(kNames, parameter.name) > 0;
+}
+
+std::vector<const Parameter*> effective_parameters(std::string_view group) {
+  std::vector<const Parameter*> found;
+  for (const Parameter& parameter : parameters()) {
+    if (parameter.group == group && parameter.effect == Effect::Now) found.push_back(&parameter);
   }
-  return {};
+  return found;
 }
 
 std::string aliases_of(const Parameter& parameter) {
@@ -140,6 +153,10 @@ std::string default_of(const NumberedParameter& numbered) {
   return std::string(numbered.default_text);
 }
 
+constexpr std::string_view kIgnoredHead =
+    "pgweir accepts these parameters so that the files of Pgpool-II and PgBouncer load. "
+    "A value other than the default causes a notice.";
+
 } // namespace
 
 std::string sample_conf() {
@@ -154,7 +171,9 @@ std::string sample_conf() {
     for (const Parameter& parameter : parameters()) {
       if (parameter.group != group) continue;
       out += "\n" + comment(fmt::format("{}{}", effect_of(parameter), parameter.documentation));
-      if (parameter.effect != Effect::Retired) {
+      if (applies_only_if_set(parameter))
+        out += comment("The value below is Pgpool-II's default. It applies only if you set it.");
+      if (parameter.effect == Effect::Now) {
         out += comment(fmt::format("({}; a change requires a {})", values_of(parameter),
                                    change_of(parameter)));
       }
@@ -173,33 +192,6 @@ std::string sample_conf() {
   return out;
 }
 
-std::string minimal_conf() {
-  return "# One primary and two standbys. Reads are balanced across all three nodes; all other statements\n"
-         "# go to the current primary. See pgweir.conf.sample for the other parameters and their defaults.\n"
-         "listen_addresses = 'localhost'\n"
-         "port = 9999\n"
-         "unix_socket_directories = '/tmp'\n"
-         "pid_file_name = 'pgweir.pid'        # paths are relative to this file's directory\n"
-         "pool_passwd = 'pool_passwd'         # one user:secret per line, or PgBouncer's \"user\" \"secret\"\n"
-         "\n"
-         "# User for node checks and catalog queries. It should be a member of pg_monitor.\n"
-         "sr_check_user = 'pgweir'\n"
-         "sr_check_database = 'postgres'\n"
-         "auto_promote = off                  # on: promote a standby when the primary fails\n"
-         "\n"
-         "backend_hostname0 = '192.0.2.10'\n"
-         "backend_port0 = 5432\n"
-         "backend_weight0 = 1\n"
-         "\n"
-         "backend_hostname1 = '192.0.2.11'\n"
-         "backend_port1 = 5432\n"
-         "backend_weight1 = 1\n"
-         "\n"
-         "backend_hostname2 = '192.0.2.12'\n"
-         "backend_port2 = 5432\n"
-         "backend_weight2 = 1\n";
-}
-
 namespace {
 
 // A cell of a table: no bar may stand in it.
@@ -214,10 +206,12 @@ std::string cell(std::string_view text) {
 
 std::string row(const Parameter& parameter) {
   const std::string aliases = aliases_of(parameter);
-  return fmt::format("| `{}`{} | `{}` | {} | {} | {}{} |\n", parameter.name,
-                     aliases.empty() ? "" : fmt::format(" (also `{}`)", aliases),
-                     cell(default_in_file(parameter)), cell(values_of(parameter)),
-                     change_of(parameter), effect_of(parameter), cell(parameter.documentation));
+  return fmt::format(
+      "| `{}`{} | {} | {} | {} | {} |\n", parameter.name,
+      aliases.empty() ? "" : fmt::format(" (also `{}`)", aliases),
+      applies_only_if_set(parameter) ? "not set"
+                                     : fmt::format("`{}`", cell(default_in_file(parameter))),
+      cell(values_of(parameter)), change_of(parameter), cell(parameter.documentation));
 }
 
 constexpr std::string_view kPageHead = R"(
@@ -237,11 +231,13 @@ If a parameter appears more than once, the last value applies.
   [Sections](#sections).
 - Environment variables override the file: `PGWEIR_NUM_INIT_CHILDREN=2` sets `num_init_children`. The command line overrides
   both. A `PGWEIR_` variable that matches no parameter is ignored with a notice.
-- A [`pgbouncer.ini`](migrating-from-pgbouncer.md) has PgBouncer's syntax, defaults and signals instead. Its relative paths start at the working directory.
+- A [`pgbouncer.ini`](migrating-from-pgbouncer.md) has PgBouncer's syntax and defaults instead. Its relative paths start at the working directory.
 - `pgweir --show-config FILE` prints each value and its source.
 - An unknown parameter name is an error, except in a [`pgpool.conf`](migrating-from-pgpool.md#lines-that-pgpool-ii-ignores). pgweir reports all errors at once, each with its file name and line number.
 - A reload applies either all changes or none. If the "change" column says restart, the old value stays in effect until
   the next restart, and pgweir logs this.
+- Some parameters of Pgpool-II and PgBouncer [have no effect](#parameters-without-effect).
+- Where the default is "not set", `SHOW` can report Pgpool-II's default, which pgweir does not use.
 )";
 
 constexpr std::string_view kSectionsHead = R"(
@@ -276,7 +272,8 @@ std::string sections_part() {
     out += fmt::format("| `{}`{}{} | {} | {}{} |\n", key.name,
                        key.aliases.empty() ? "" : fmt::format(" (also `{}`)", key.aliases),
                        key.unit.empty() ? "" : fmt::format(", {}", key.unit), where,
-                       key.in_effect ? "" : "Not yet in effect. ", cell(key.documentation));
+                       key.in_effect ? "" : "Not implemented; has no effect. ",
+                       cell(key.documentation));
   }
   return out;
 }
@@ -287,22 +284,26 @@ std::string parameters_page() {
   std::string out = fmt::format("<!-- {} -->", kMadeFrom);
   out += kPageHead;
   for (std::string_view group : groups()) {
+    const auto members = effective_parameters(group);
+    if (members.empty()) continue;
     out += fmt::format(
         "\n## {}\n\n| name | default | values | change | meaning |\n|---|---|---|---|---|\n",
         group);
-    for (const Parameter& parameter : parameters()) {
-      if (parameter.group == group) out += row(parameter);
-    }
+    for (const Parameter* parameter : members) out += row(*parameter);
   }
   out +=
       "\n## Nodes\n\nAppend the node ID, 0 to 127, to the parameter name, as in `backend_hostname0`. A backend node is "
       "configured if its port is not 0.\n\n| name | default | meaning |\n|---|---|---|\n";
   for (const NumberedParameter& numbered : numbered_parameters()) {
-    const bool retired = numbered.part == NumberedParameter::Part::Retired;
-    out += fmt::format("| `{}N` | `{}` | {}{} |\n", numbered.name, quote(default_of(numbered)),
-                       retired ? "Accepted but has no effect: " : "", cell(numbered.documentation));
+    if (numbered.part == NumberedParameter::Part::Retired) continue;
+    out += fmt::format("| `{}N` | `{}` | {} |\n", numbered.name, quote(default_of(numbered)),
+                       cell(numbered.documentation));
   }
-  return out + sections_part();
+  out += fmt::format("{}\n## Parameters without effect\n\n{}\n\n| names | reason |\n|---|---|\n",
+                     sections_part(), kIgnoredHead);
+  for (const auto& [reason, names] : ignored_parameters())
+    out += fmt::format("| `{}` | {} |\n", fmt::join(names, "`, `"), cell(reason));
+  return out;
 }
 
 namespace {
@@ -344,16 +345,18 @@ std::string manual_page() {
   std::string out = fmt::format(".\\\" {}\n", kMadeFrom);
   out += kManualHead;
   for (std::string_view group : groups()) {
+    const auto members = effective_parameters(group);
+    if (members.empty()) continue;
     std::string title(group);
     std::transform(title.begin(), title.end(), title.begin(),
                    [](char c) { return c >= 'a' && c <= 'z' ? static_cast<char>(c - 32) : c; });
     out += fmt::format(".SH {}\n", title);
-    for (const Parameter& parameter : parameters()) {
-      if (parameter.group != group) continue;
-      out +=
-          fmt::format(".TP\n.BR {} \" = {}\"\n", parameter.name, roff(default_in_file(parameter)));
-      out += roff(fmt::format("{}{}", effect_of(parameter), parameter.documentation)) + "\n";
-      if (parameter.effect == Effect::Retired) continue;
+    for (const Parameter* member : members) {
+      const Parameter& parameter = *member;
+      out += fmt::format(".TP\n.BR {} \" {}\"\n", parameter.name,
+                         applies_only_if_set(parameter) ? "(not set)"
+                                                        : "= " + roff(default_in_file(parameter)));
+      out += roff(parameter.documentation) + "\n";
       const std::string aliases = aliases_of(parameter);
       out += roff(fmt::format(
                  "Values: {}.{}{}", values_of(parameter),
@@ -364,10 +367,12 @@ std::string manual_page() {
   }
   out += ".SH NODES\nAppend the node ID, 0 to 127, to the parameter name.\n";
   for (const NumberedParameter& numbered : numbered_parameters()) {
-    const bool retired = numbered.part == NumberedParameter::Part::Retired;
-    out += fmt::format(".TP\n.BI {} N\n{}{}\n", numbered.name,
-                       retired ? "Accepted but has no effect: " : "", roff(numbered.documentation));
+    if (numbered.part == NumberedParameter::Part::Retired) continue;
+    out += fmt::format(".TP\n.BI {} N\n{}\n", numbered.name, roff(numbered.documentation));
   }
+  out += fmt::format(".SH PARAMETERS WITHOUT EFFECT\n{}\n", roff(kIgnoredHead));
+  for (const auto& [reason, names] : ignored_parameters())
+    out += fmt::format(".TP\n.B {}\n{}\n", fmt::join(names, ", "), roff(reason));
   return out + ".SH SEE ALSO\n.BR pgweir (1)\n";
 }
 

@@ -240,12 +240,12 @@ Status set_runtime(unsigned section, std::string_view word, RuntimeLimits& limit
       });
   if (key == std::end(kRuntimeKeys))
     return bad_limit(fmt::format("unknown limit \"{}\"", name.substr(0, 63)),
-                     fmt::format("There are {}.", keys_for(section)));
+                     fmt::format("Valid limits are {}.", keys_for(section)));
   const auto value =
       equals == std::string_view::npos ? std::nullopt : parse_integer(word.substr(equals + 1), "");
   if (!value || *value < -1 || *value > kNoLimit) {
     return bad_limit(fmt::format("{} must be a number from -1 to {}", key->name, kNoLimit),
-                     "-1 is the configured value again, 0 lets nobody in.");
+                     "-1 restores the configured value, and 0 blocks new connections.");
   }
   limits.*key->field = static_cast<std::int32_t>(*value);
   return {};
@@ -266,8 +266,9 @@ Status parse_runtime_limits(Section section, std::string_view text, RuntimeLimit
     any = true;
   }
   if (!any)
-    return bad_limit("no limit is named", fmt::format("Write name=value; there are {}.",
-                                                      keys_for(static_cast<unsigned>(section))));
+    return bad_limit("no limit is specified",
+                     fmt::format("Use name=value. Valid limits are {}.",
+                                 keys_for(static_cast<unsigned>(section))));
   limits = parsed;
   return {};
 }

@@ -110,11 +110,11 @@ Indexed::Outcome Indexed::set(const std::string& name, const std::string& value,
   const NumberedParameter* numbered = find_numbered(base);
   if (numbered == nullptr) return Outcome::Unknown;
   if (id < 0) {
-    message = fmt::format("needs the number of a node at its end, as {}0", base);
+    message = fmt::format("the name must end with a node number, as in {}0", base);
     return Outcome::Bad;
   }
   if (id > kMaxNode) {
-    message = fmt::format("node numbers go from 0 to {}", kMaxNode);
+    message = fmt::format("the node number must be between 0 and {}", kMaxNode);
     return Outcome::Bad;
   }
   switch (numbered->part) {
@@ -136,7 +136,7 @@ Indexed::Outcome Indexed::set_pgweir(const std::string& base, int id, const std:
   }
   const auto port = parse_integer(value, "");
   if (!port || *port < 1 || *port > 65534) { // etcd needs the next one too
-    message = fmt::format("\"{}\" is no port", value);
+    message = fmt::format("\"{}\" is not a valid port (1 to 65534)", value);
     return Outcome::Bad;
   }
   (base == "wd_port" ? pgweir.wd_port : pgweir.pgpool_port) = *port;
@@ -173,7 +173,7 @@ Indexed::Outcome Indexed::set_flags(BackendConfig& node, const std::string& valu
       node.always_primary = true;
     } else {
       message = fmt::format(
-          "\"{}\" is none of ALLOW_TO_FAILOVER, DISALLOW_TO_FAILOVER, ALWAYS_PRIMARY", flag);
+          "\"{}\" is not one of: ALLOW_TO_FAILOVER, DISALLOW_TO_FAILOVER, ALWAYS_PRIMARY", flag);
       return Outcome::Bad;
     }
   }
@@ -193,21 +193,21 @@ Indexed::Outcome Indexed::set_backend(const std::string& base, int id, const std
   } else if (base == "backend_port") {
     const auto port = parse_integer(value, "");
     if (!port || *port < 0 || *port > 65535) {
-      message = fmt::format("\"{}\" is no port", value);
+      message = fmt::format("\"{}\" is not a valid port (0 to 65535)", value);
       return Outcome::Bad;
     }
     node.port = *port;
   } else if (base == "backend_weight") {
     const auto weight = parse_real(value);
     if (!weight || *weight < 0 || *weight > 1e9) {
-      message = fmt::format("\"{}\" is no weight (a number from 0)", value);
+      message = fmt::format("\"{}\" is not a valid weight (a number from 0 to 1000000000)", value);
       return Outcome::Bad;
     }
     node.weight = *weight;
   } else if (base == "backend_promote_priority") {
     const auto priority = parse_integer(value, "");
     if (!priority || *priority < 0 || *priority > 1000000) {
-      message = fmt::format("\"{}\" is no priority (a whole number from 0)", value);
+      message = fmt::format("\"{}\" is not a valid priority (an integer from 0 to 1000000)", value);
       return Outcome::Bad;
     }
     node.promote_priority = *priority;

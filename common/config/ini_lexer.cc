@@ -50,7 +50,7 @@ IniLine ini_setting(std::string_view line) {
 IniLine ini_line(std::string_view line) {
   constexpr std::string_view kInclude = "%include";
   if (line.find('\0') != line.npos)
-    return ini_error("the line has a zero byte; save the file as UTF-8");
+    return ini_error("the line contains a NUL byte; save the file as UTF-8");
   if (line.front() == '[') return ini_section(line);
   if (!line.starts_with(kInclude)) return ini_setting(line);
   const std::string_view file = strip_blanks(line.substr(kInclude.size()));

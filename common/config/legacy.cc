@@ -25,7 +25,7 @@ constexpr Removed kRemoved[] = {
     {"debug_level", "use log_min_messages"},
     {"print_timestamp", "use log_line_prefix"},
     {"print_user", "use log_line_prefix"},
-    {"pcp_timeout", "pgweir closes idle PCP connections when it needs room"},
+    {"pcp_timeout", "pgweir closes idle PCP connections when it reaches its connection limit"},
     {"enable_query_cache", "pgweir has no query cache"},
     {"replication_timeout", "pgweir does not replicate statements"},
     {"stats_users_prefix", "list the users in stats_users"}, // from Zalando's PgBouncer

@@ -217,7 +217,7 @@ private:
       section_entry(path, entry, std::move(parsed.at(entry.section).at(entry.name)));
     } else if (entry.name == "include") {
       if (entry.value.empty() || entry.value.find('\0') != std::string::npos) {
-        return error(path, entry.line, "include needs the name of a file");
+        return error(path, entry.line, "include requires a file name");
       }
       const std::filesystem::path beside = std::filesystem::path(path).parent_path();
       // an absolute name replaces the folder
@@ -240,7 +240,7 @@ private:
     }
     config_.sections[entry.section].insert_or_assign(entry.name, line);
     if (entry.section == "tenants" && config_.settings.tenants.contains(entry.name))
-      error(path, entry.line, fmt::format("tenant {} has an earlier line", entry.name));
+      error(path, entry.line, fmt::format("tenant {} is defined more than once", entry.name));
     for (std::string& wrong : add_settings(config_.settings, entry.section, entry.name, line))
       error(path, entry.line, std::move(wrong));
     config_.sources.insert_or_assign(fmt::format("[{}] {}", entry.section, entry.name),
@@ -371,7 +371,7 @@ private:
       error(
           place.file, place.line,
           fmt::format(
-              "backend_port{0} is set, backend_hostname{0} is not (write '' for the socket in /tmp)",
+              "backend_port{0} is set, but backend_hostname{0} is not (write '' for the socket in /tmp)",
               id));
     }
   }
@@ -384,7 +384,7 @@ private:
       // Saying again what is the default asks for nothing that is missing.
       if (raw_value(config_, parameter) == raw_value(defaults_, parameter)) continue;
       if (parameter.effect == Effect::Later)
-        notice(fmt::format("parameter {} is not yet in effect", parameter.name));
+        notice(fmt::format("parameter {} is not implemented and has no effect", parameter.name));
       if (parameter.effect == Effect::Retired) {
         notice(
             fmt::format("parameter {} has no effect: {}", parameter.name, parameter.documentation));
@@ -462,7 +462,7 @@ std::optional<ConfError> nothing_to_serve(const Config& config) {
                           [](auto& entry) { return entry.second.host.has_value(); }))
     return std::nullopt;
   return ConfError{config.file, 0,
-                   "there is no backend node: backend_hostname0 and backend_port0 are not set"};
+                   "no backend node is configured; set backend_hostname0 and backend_port0"};
 }
 
 LoadRequest reload_request(const Config& running, SettingPairs console) {

@@ -39,7 +39,7 @@ Result<std::pair<std::string, std::string>> parse_object_pair(std::string_view t
   if (colon && at == text.size() && !object.empty() && !dependent.empty())
     return std::pair(std::move(object), std::move(dependent));
   return fail(make_error(sqlstate::kInvalidParameterValue,
-                         fmt::format("\"{}\" is not object:dependent", text)));
+                         fmt::format("\"{}\" is not of the form object:dependent", text)));
 }
 
 } // namespace weir::config

@@ -87,9 +87,9 @@ Status set_enum(Config& config, const Parameter& parameter, std::string_view tex
   const std::string wanted = lower(text);
   if (parameter.name == "backend_clustering_mode" &&
       (wanted == "native_replication" || wanted == "snapshot_isolation" || wanted == "slony")) {
-    return bad(fmt::format("{} is not offered: pgweir does not replicate statements", wanted));
+    return bad(fmt::format("{} is not supported: pgweir does not replicate statements", wanted));
   }
-  return bad(fmt::format("\"{}\" is none of: {}", text, words_of(choices)));
+  return bad(fmt::format("\"{}\" is not one of: {}", text, words_of(choices)));
 }
 
 Status set_number(Config& config, const Parameter& parameter, std::string_view text) {
@@ -98,13 +98,14 @@ Status set_number(Config& config, const Parameter& parameter, std::string_view t
   if (!value) {
     const std::string unit =
         parameter.unit.empty() ? "" : fmt::format(" (unit {})", parameter.unit);
-    return bad(fmt::format("\"{}\" is no {}number{}", text, octal ? "octal " : "", unit));
+    return bad(fmt::format("\"{}\" is not a valid {}integer{}", text, octal ? "octal " : "", unit));
   }
   const auto low = static_cast<std::int64_t>(parameter.minimum);
   const auto high = static_cast<std::int64_t>(parameter.maximum);
   if (*value < low || *value > high) {
-    return bad(octal ? fmt::format("{:04o} is outside of {:04o} .. {:04o}", *value, low, high)
-                     : fmt::format("{} is outside of {} .. {}", *value, low, high));
+    return bad(octal ? fmt::format("{:04o} is outside the valid range ({:04o} .. {:04o})", *value,
+                                   low, high)
+                     : fmt::format("{} is outside the valid range ({} .. {})", *value, low, high));
   }
   config.*std::get<std::int64_t Config::*>(parameter.field) = *value;
   return {};
@@ -112,10 +113,10 @@ Status set_number(Config& config, const Parameter& parameter, std::string_view t
 
 Status set_real(Config& config, const Parameter& parameter, std::string_view text) {
   const auto value = parse_real(text);
-  if (!value) return bad(fmt::format("\"{}\" is no number", text));
+  if (!value) return bad(fmt::format("\"{}\" is not a valid number", text));
   if (*value < parameter.minimum || *value > parameter.maximum) {
-    return bad(
-        fmt::format("{} is outside of {} .. {}", *value, parameter.minimum, parameter.maximum));
+    return bad(fmt::format("{} is outside the valid range ({} .. {})", *value, parameter.minimum,
+                           parameter.maximum));
   }
   config.*std::get<double Config::*>(parameter.field) = *value;
   return {};
@@ -137,7 +138,7 @@ Status check_item(const Parameter& parameter, const std::vector<Choice>& choices
   if (!choices.empty()) {
     const Choice* choice = find_choice(choices, item);
     if (choice == nullptr)
-      return bad(fmt::format("\"{}\" is none of: {}", item, words_of(choices)));
+      return bad(fmt::format("\"{}\" is not one of: {}", item, words_of(choices)));
     item = choice->word;
   }
   const auto* list = std::find(std::begin(kPatternLists), std::end(kPatternLists), parameter.name);
@@ -147,7 +148,7 @@ Status check_item(const Parameter& parameter, const std::vector<Choice>& choices
   options.set_log_errors(false);
   const RE2 pattern(item, options);
   if (!pattern.ok())
-    return bad(fmt::format("\"{}\" is no regular expression: {}", item, pattern.error()));
+    return bad(fmt::format("\"{}\" is not a valid regular expression: {}", item, pattern.error()));
   return {};
 }
 
@@ -220,11 +221,11 @@ std::vector<Choice> choices_of(const Parameter& parameter) {
 }
 
 Status set_parameter(Config& config, const Parameter& parameter, std::string_view text) {
-  if (text.find('\0') != std::string_view::npos) return bad("the value has a NUL in it");
+  if (text.find('\0') != std::string_view::npos) return bad("the value contains a NUL byte");
   switch (parameter.kind) {
   case Kind::BOOL: {
     const auto value = parse_bool(text);
-    if (!value) return bad(fmt::format("\"{}\" is neither on nor off", text));
+    if (!value) return bad(fmt::format("\"{}\" is not a Boolean value; use on or off", text));
     config.*std::get<bool Config::*>(parameter.field) = *value;
     return {};
   }

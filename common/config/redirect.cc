@@ -56,32 +56,34 @@ bool set_node(RedirectEntry& entry, std::string_view text) {
 Result<RedirectEntry> parse_redirect(std::string_view text) {
   const std::size_t colon = text.rfind(':');
   if (colon == std::string_view::npos) {
-    return bad_redirect("\"{}\" has no colon: an entry is name:node or name:node(ratio)", text);
+    return bad_redirect("\"{}\" has no colon; expected name:node or name:node(ratio)", text);
   }
   RedirectEntry entry;
   entry.pattern = trimmed(text.substr(0, colon));
   std::string_view node = trimmed(text.substr(colon + 1));
-  if (entry.pattern.empty()) return bad_redirect("\"{}\" names nobody before the colon", text);
+  if (entry.pattern.empty()) return bad_redirect("\"{}\" has no name before the colon", text);
   if (node.ends_with(')')) {
     const std::size_t open = node.find('(');
     if (open == std::string_view::npos)
-      return bad_redirect("\"{}\" has no parenthesis to close", text);
+      return bad_redirect("\"{}\" has no opening parenthesis", text);
     const std::string_view ratio = trimmed(node.substr(open + 1, node.size() - open - 2));
     const auto [end, error] =
         std::from_chars(ratio.data(), ratio.data() + ratio.size(), entry.ratio);
     const bool number = error == std::errc() && end == ratio.data() + ratio.size();
     if (!number || !(entry.ratio >= 0 && entry.ratio <= 1)) {
-      return bad_redirect("\"{}\" in \"{}\" is no ratio (a number from 0 to 1)", ratio, text);
+      return bad_redirect("\"{}\" in \"{}\" is not a valid ratio (a number from 0 to 1)", ratio,
+                          text);
     }
     node = trimmed(node.substr(0, open));
   }
   if (!set_node(entry, node)) {
-    return bad_redirect("\"{}\" in \"{}\" is no node (primary, standby or a number from 0 to {})",
-                        node, text, kLastNode);
+    return bad_redirect(
+        "\"{}\" in \"{}\" is not a valid node (primary, standby or a number from 0 to {})", node,
+        text, kLastNode);
   }
   if (const auto pattern = Pattern::compile(entry.pattern); !pattern) {
-    return bad_redirect("\"{}\" in \"{}\" is no regular expression: {}", entry.pattern, text,
-                        pattern.error().message);
+    return bad_redirect("\"{}\" in \"{}\" is not a valid regular expression: {}", entry.pattern,
+                        text, pattern.error().message);
   }
   return entry;
 }

@@ -96,8 +96,8 @@ std::string sections_of(const KeyRow& row) {
 
 std::string unknown_key(std::string_view section, std::string_view name) {
   if (const KeyRow* elsewhere = find_key(name))
-    return fmt::format("{} is no key of [{}]: it belongs to {}", elsewhere->key.name, section,
-                       sections_of(*elsewhere));
+    return fmt::format("key {} is not allowed in [{}]; it belongs in {}", elsewhere->key.name,
+                       section, sections_of(*elsewhere));
   std::string_view best;
   const std::string wanted = lower(name.substr(0, 100));
   std::size_t least = std::max<std::size_t>(2, wanted.size() / 3) + 1;
@@ -118,13 +118,13 @@ std::string set_integer(SectionSettings& settings, const KeyRow& row,
                         const std::string& text) {
   const auto value = parse_integer(text, row.key.unit);
   if (!value) {
-    return fmt::format("{}: \"{}\" is no {}", row.key.name, shown(text),
-                       row.key.unit.empty() ? "whole number"
-                                            : "time: a number of seconds or one with a unit");
+    return fmt::format(
+        "{}: \"{}\" is not a valid {}", row.key.name, shown(text),
+        row.key.unit.empty() ? "integer" : "time (a number of seconds, or a number with a unit)");
   }
   if (static_cast<double>(*value) < row.minimum || static_cast<double>(*value) > row.maximum) {
-    return fmt::format("{}: {} is outside of {:.0f} ... {:.0f}", row.key.name, *value, row.minimum,
-                       row.maximum);
+    return fmt::format("{}: {} is outside the valid range ({:.0f} .. {:.0f})", row.key.name, *value,
+                       row.minimum, row.maximum);
   }
   settings.*field = *value == -1 ? std::nullopt : value;
   return {};
@@ -135,7 +135,7 @@ std::string set_mode(SectionSettings& settings, std::optional<PoolMode> SectionS
   settings.*field = parse_pool_mode(text);
   return settings.*field
              ? ""
-             : fmt::format("pool_mode: \"{}\" is none of: session, transaction, statement",
+             : fmt::format("pool_mode: \"{}\" is not one of: session, transaction, statement",
                            shown(text));
 }
 
@@ -143,7 +143,8 @@ std::string set_order(SectionSettings& settings, std::optional<HostOrder> Sectio
                       const std::string& text) {
   const std::string word = lower(text);
   if (word != "round-robin" && word != "disable") {
-    return fmt::format("load_balance_hosts: \"{}\" is none of: round-robin, disable", shown(text));
+    return fmt::format("load_balance_hosts: \"{}\" is not one of: round-robin, disable",
+                       shown(text));
   }
   settings.*field = word == "disable" ? HostOrder::Disable : HostOrder::RoundRobin;
   return {};
@@ -162,14 +163,15 @@ struct Setter {
   std::string operator()(std::optional<CausalMode> SectionSettings::*field) const {
     settings.*field = parse_causal_mode(text);
     if (settings.*field) return {};
-    return fmt::format("causal_reads: \"{}\" is none of: off, session, global", shown(text));
+    return fmt::format("causal_reads: \"{}\" is not one of: off, session, global, strict",
+                       shown(text));
   }
   std::string operator()(std::optional<HostOrder> SectionSettings::*field) const {
     return set_order(settings, field, text);
   }
   std::string operator()(std::optional<std::string> SectionSettings::*field) const {
     if (text.find('\0') != std::string::npos)
-      return fmt::format("{}: there is a zero byte in it", row.key.name);
+      return fmt::format("{}: the value contains a NUL byte", row.key.name);
     settings.*field = text;
     return {};
   }
@@ -188,7 +190,7 @@ std::string check_name(unsigned section, const std::string& name) {
   if (name.empty()) return "the name is empty";
   if (section == D) {
     if (name == "pgbouncer" || name == "pgweir")
-      return fmt::format("database name \"{}\" is reserved for the console", name);
+      return fmt::format("database name \"{}\" is reserved for the admin console", name);
     if (name.size() > kMaxDatabaseName)
       return fmt::format("database name \"{}\" is longer than {} bytes", shown(name),
                          kMaxDatabaseName);
@@ -198,14 +200,14 @@ std::string check_name(unsigned section, const std::string& name) {
   if (section == P) {
     const std::size_t dot = name.find('.', 1);
     if (dot == std::string::npos || dot + 1 == name.size())
-      return fmt::format("\"{}\" is no pool: its name is user.database", shown(name));
+      return fmt::format("pool name \"{}\" is not of the form user.database", shown(name));
     if (name.size() > kMaxUserName + 1 + kMaxDatabaseName)
       return fmt::format("the name of pool \"{}\" is too long", shown(name));
   }
   if (section == T && (name.size() > kMaxTenantName || name.find('/') != std::string::npos))
-    return fmt::format("a tenant's name has at most {} bytes and no slash", kMaxTenantName);
+    return fmt::format("a tenant name must have at most {} bytes and no slash", kMaxTenantName);
   if (section == E && !peer_id(name))
-    return fmt::format("\"{}\" is no peer: peers are numbers from 1 to 65535", shown(name));
+    return fmt::format("\"{}\" is not a valid peer ID (1 to 65535)", shown(name));
   return {};
 }
 
@@ -216,7 +218,7 @@ std::string check_whole(unsigned section, const std::string& name,
   if (section == D && settings.dbname && settings.dbname->empty()) return "dbname is empty";
   if (section == D && settings.user && settings.user->empty()) return "user is empty";
   if (section == T && settings.user.value_or("").empty() && settings.database.value_or("").empty())
-    return fmt::format("a new tenant, {}, needs user=, database= or both", name);
+    return fmt::format("tenant {} requires user=, database= or both", name);
   if (section == T && settings.limit > 0 && settings.guarantee > settings.limit)
     return fmt::format("the guarantee of tenant {} is above its limit", name);
   return {};
@@ -233,7 +235,8 @@ void store(SectionTables& tables, unsigned section, const std::string& name,
 
 std::string notice_of(std::string_view section, const KeyRow& row) {
   if (row.effect == Effect::Later)
-    return fmt::format("key {} of [{}] is not yet in effect", row.key.name, section);
+    return fmt::format("key {} of [{}] is not implemented and has no effect", row.key.name,
+                       section);
   return fmt::format("key {} of [{}] has no effect: {}", row.key.name, section,
                      row.key.documentation);
 }
@@ -243,7 +246,8 @@ std::string notice_of(std::string_view section, const KeyRow& row) {
 std::optional<CausalMode> parse_causal_mode(std::string_view text) {
   if (is_same_word(text, "off")) return CausalMode::Off;
   if (is_same_word(text, "session")) return CausalMode::Session;
-  return is_same_word(text, "global") ? std::optional(CausalMode::Global) : std::nullopt;
+  if (is_same_word(text, "global")) return CausalMode::Global;
+  return is_same_word(text, "strict") ? std::optional(CausalMode::Strict) : std::nullopt;
 }
 
 std::optional<PoolMode> parse_pool_mode(std::string_view text) {
@@ -303,7 +307,7 @@ section_notices(const std::map<std::string, std::set<std::string>>& keys_said) {
       return (row.key.sections & bit) != 0 && row.effect == Effect::Now;
     });
     if (!any) {
-      notices.push_back(fmt::format("section [{}] is not yet in effect", section));
+      notices.push_back(fmt::format("section [{}] is not implemented and has no effect", section));
       continue;
     }
     for (const KeyRow& row : kKeys) {

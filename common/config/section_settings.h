@@ -14,7 +14,8 @@
 namespace weir::config {
 
 enum class PoolMode : std::uint8_t { Session, Transaction, Statement };
-enum class CausalMode : std::uint8_t { Off, Session, Global };
+// Each mode includes the guarantees of those before it.
+enum class CausalMode : std::uint8_t { Off, Session, Global, Strict };
 enum class HostOrder : std::uint8_t { RoundRobin, Disable };
 
 // "session", "transaction", "statement", in any case; nothing for other words.

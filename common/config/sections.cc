@@ -55,7 +55,7 @@ bool is_section(std::string_view name, std::string& message) {
   }
   if (std::find(std::begin(kSections), std::end(kSections), name) == std::end(kSections)) {
     message = "unknown section [" + std::string(name) +
-              "]: there are [databases], [users], [pools], [tenants] and [peers]";
+              "]; valid sections are [databases], [users], [pools], [tenants] and [peers]";
     return false;
   }
   return true;
@@ -67,7 +67,7 @@ bool add_section_entry(std::map<std::string, SectionEntries>& sections, const Co
   std::vector<std::pair<std::string, std::string>> settings;
   if (!pairs(entry.value, settings)) {
     message = "syntax error in the settings of \"" + entry.name +
-              "\": they are key=value pairs with blanks between";
+              "\": expected key=value pairs separated by spaces";
     return false;
   }
   sections[entry.section].insert_or_assign(entry.name, std::move(settings));

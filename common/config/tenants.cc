@@ -41,10 +41,11 @@ TenantLine drop_unknown_keys(const SectionTables& tables, const std::string& nam
   SectionTables trial;
   trial.tenants = tables.tenants;
   std::vector<std::string> faults = add_settings(trial, "tenants", name, line);
-  if (tables.tenants.contains(name)) faults.emplace_back("it has an earlier line");
+  if (tables.tenants.contains(name)) faults.emplace_back("it is defined more than once");
   if (index_tenants(trial)) faults.emplace_back("it overlaps with another tenant");
   if (faults.empty()) return {std::move(line), std::move(warnings)};
-  warnings.push_back(fmt::format("the line of tenant {} is ignored: {}", name, faults.front()));
+  warnings.push_back(
+      fmt::format("the definition of tenant {} is ignored: {}", name, faults.front()));
   return {std::nullopt, std::move(warnings)};
 }
 

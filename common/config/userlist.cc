@@ -47,7 +47,7 @@ UserList parse_userlist(std::string_view text) {
     if (line.front() == '#' || line.front() == ';') continue;
     if (line.find('\0') != std::string_view::npos || line.size() > 131072) {
       list.errors.push_back(
-          {number, "the line is too long or has a NUL in it; save the file as UTF-8"});
+          {number, "the line is too long or contains a NUL byte; save the file as UTF-8"});
       continue;
     }
     std::string user;
@@ -58,7 +58,7 @@ UserList parse_userlist(std::string_view text) {
       while (!line.empty() && (line.front() == ' ' || line.front() == '\t')) line.remove_prefix(1);
       good = good && read_quoted(line, secret);
       if (!good) {
-        list.errors.push_back({number, "a line is: \"user\" \"secret\""});
+        list.errors.push_back({number, "expected \"user\" \"secret\""});
         continue;
       }
       // Prefixes are Pgpool-II's; PgBouncer's form has none, and such a secret is a password that
@@ -67,7 +67,7 @@ UserList parse_userlist(std::string_view text) {
     } else {
       const std::size_t colon = line.find(':');
       if (colon == std::string_view::npos || colon == 0) {
-        list.errors.push_back({number, "a line is: user:secret"});
+        list.errors.push_back({number, "expected user:secret"});
         continue;
       }
       user = line.substr(0, colon);

@@ -45,8 +45,11 @@ TEST(generated, every_parameter_is_in_each_text) {
     const std::string name(parameter.name);
     const std::string start = name == "auto_promote" ? "\n" : "\n#"; // the sample sets this one
     EXPECT_NE(sample.find(start + name + " = "), std::string::npos) << name;
-    EXPECT_NE(page.find("| `" + name + "`"), std::string::npos) << name;
-    EXPECT_NE(manual.find("\n.BR " + name + " "), std::string::npos) << name;
+    const bool has_effect = parameter.effect == Effect::Now;
+    const std::size_t list = page.find("\n## Parameters without effect");
+    EXPECT_EQ(page.find("\n| `" + name + "`") < list, has_effect) << name;
+    EXPECT_EQ(page.find("`" + name + "`", list) == std::string::npos, has_effect) << name;
+    EXPECT_EQ(manual.find("\n.BR " + name + " ") != std::string::npos, has_effect) << name;
   }
   for (const NumberedParameter& numbered : numbered_parameters()) {
     EXPECT_NE(sample.find("\n#" + std::string(numbered.name) + "0 = "), std::string::npos)

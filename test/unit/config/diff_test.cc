@@ -88,10 +88,10 @@ TEST(diff, lines_of_sections) {
   EXPECT_EQ(changes[0].before, "user=u password=*****") << "secrets are not told";
   EXPECT_EQ(changes[0].after, "user=u password=*****");
   EXPECT_EQ(changes[1].name, "[pools] u.app");
-  EXPECT_EQ(changes[1].before, "not there");
+  EXPECT_EQ(changes[1].before, "not set");
   EXPECT_EQ(changes[1].after, "pool_size=2");
   EXPECT_EQ(changes[2].name, "[users] old");
-  EXPECT_EQ(changes[2].after, "not there");
+  EXPECT_EQ(changes[2].after, "not set");
   EXPECT_FALSE(changes[0].needs_restart);
   EXPECT_TRUE(diff(after, after).empty());
 }

@@ -183,8 +183,8 @@ TEST(effective, limits_set_at_run_time) {
     const char* text;
     const char* message;
   } const bad[] = {
-      {Section::Users, "", "no limit is named"},
-      {Section::Users, "  ", "no limit is named"},
+      {Section::Users, "", "no limit is specified"},
+      {Section::Users, "  ", "no limit is specified"},
       {Section::Users, "max_db_connections=1", "unknown limit \"max_db_connections\""},
       {Section::Databases, "max_user_connections=1", "unknown limit"},
       {Section::Pools, "max_db_connections=1", "unknown limit"},

@@ -114,10 +114,10 @@ TEST(loader, a_node_or_a_database_with_a_host_is_something_to_serve) {
 TEST(loader, a_port_needs_a_host) {
   EXPECT_EQ(
       errors_of(load_text("\nbackend_port0 = 1\nbackend_hostname1 = 'h'\n")),
-      "/c/main.conf:2: backend_port0 is set, backend_hostname0 is not (write '' for the socket in /tmp)\n");
+      "/c/main.conf:2: backend_port0 is set, but backend_hostname0 is not (write '' for the socket in /tmp)\n");
   EXPECT_EQ(
       errors_of(load_text("backend_port00 = 1\n")),
-      "/c/main.conf:0: backend_port0 is set, backend_hostname0 is not (write '' for the socket in /tmp)\n");
+      "/c/main.conf:0: backend_port0 is set, but backend_hostname0 is not (write '' for the socket in /tmp)\n");
   EXPECT_EQ(errors_of(load_text("backend_port0 = 0\nbackend_hostname1 = ''\nbackend_port1 = 1\n")),
             "");
   EXPECT_NE(errors_of(load_files({{"/c/main.conf", ""}},
@@ -129,7 +129,7 @@ TEST(loader, a_port_needs_a_host) {
 TEST(loader, unknown_sections_are_told_once) {
   EXPECT_EQ(
       errors_of(load_text("port = 1\n[zzz]\n")),
-      "/c/main.conf:2: unknown section [zzz]: there are [databases], [users], [pools], [tenants] and [peers]\n");
+      "/c/main.conf:2: unknown section [zzz]; valid sections are [databases], [users], [pools], [tenants] and [peers]\n");
   EXPECT_EQ(load_text("[zzz]\na = b=c\nd = e=f\n[users]\n").errors.size(), 1u);
 }
 
@@ -180,19 +180,19 @@ TEST(loader, all_errors_at_once) {
   EXPECT_EQ(outcome.config, nullptr);
   const std::string text = errors_of(outcome);
   const char* const lines[] = {
-      "/c/main.conf:1: port: 99999 is outside of 1 .. 65535\n",
+      "/c/main.conf:1: port: 99999 is outside the valid range (1 .. 65535)\n",
       "/c/main.conf:2: unknown parameter \"listen_adresses\" (did you mean \"listen_addresses\"?)\n",
       "/c/main.conf:3: unknown parameter \"backend_hostnam0\" (did you mean \"backend_hostname0\"?)\n",
-      "/c/main.conf:4: backend_port0: \"big\" is no port\n",
-      "/c/main.conf:5: backend_port: needs the number of a node at its end, as backend_port0\n",
+      "/c/main.conf:4: backend_port0: \"big\" is not a valid port (0 to 65535)\n",
+      "/c/main.conf:5: backend_port: the name must end with a node number, as in backend_port0\n",
       "/c/main.conf:6: ",
-      "/c/main.conf:7: backend_port128: node numbers go from 0 to 127\n",
-      "/c/main.conf:8: backend_flag1: \"NEVER\" is none of",
-      "/c/main.conf:9: ssl: \"perhaps\" is neither on nor off\n",
+      "/c/main.conf:7: backend_port128: the node number must be between 0 and 127\n",
+      "/c/main.conf:8: backend_flag1: \"NEVER\" is not one of",
+      "/c/main.conf:9: ssl: \"perhaps\" is not a Boolean value; use on or off\n",
       "/c/main.conf:10: backend_weight0: ",
-      "/c/main.conf:11: backend_promote_priority0: \"-1\" is no priority",
-      "/c/main.conf:12: backend_clustering_mode: snapshot_isolation is not offered",
-      "/c/main.conf:13: health_check_timeout1: \"x\" is no number (unit s)\n",
+      "/c/main.conf:11: backend_promote_priority0: \"-1\" is not a valid priority",
+      "/c/main.conf:12: backend_clustering_mode: snapshot_isolation is not supported",
+      "/c/main.conf:13: health_check_timeout1: \"x\" is not a valid integer (unit s)\n",
       "/c/main.conf:14: unknown parameter \"zzzzzzzzzzzzzzzzzz\"\n",
   };
   for (const char* line : lines)
@@ -214,12 +214,12 @@ TEST(loader, patterns_and_redirects_that_cannot_be_read) {
   EXPECT_EQ(outcome.config, nullptr);
   const std::string text = errors_of(outcome);
   const char* const lines[] = {
-      "/c/main.conf:3: read_only_function_list: \"(open\" is no regular expression",
-      "command line:0: write_function_list: \"[a\" is no regular expression",
+      "/c/main.conf:3: read_only_function_list: \"(open\" is not a valid regular expression",
+      "command line:0: write_function_list: \"[a\" is not a valid regular expression",
       "/c/main.conf:6: app_name_redirect_preference_list: \"psql\" has no colon",
-      "/c/main.conf:5: database_redirect_preference_list: \"master\" in \"b:master\" is no node",
+      "/c/main.conf:5: database_redirect_preference_list: \"master\" in \"b:master\" is not a valid node",
       "/c/main.conf:5: database_redirect_preference_list: \"c\" has no colon",
-      "environment:0: user_redirect_preference_list: \"2\" in \"u:9(2)\" is no ratio",
+      "environment:0: user_redirect_preference_list: \"2\" in \"u:9(2)\" is not a valid ratio",
   };
   for (const char* line : lines)
     EXPECT_NE(text.find(line), std::string::npos) << line << " is missing in\n" << text;
@@ -232,7 +232,7 @@ TEST(loader, a_redirect_to_a_node_that_is_not_there_is_said) {
   ASSERT_NE(outcome.config, nullptr) << errors_of(outcome);
   ASSERT_EQ(outcome.notices.size(), 1u);
   EXPECT_EQ(outcome.notices[0],
-            "user_redirect_preference_list: there is no node 1 as \"b:1\" says");
+            "user_redirect_preference_list: node 1 in \"b:1\" is not configured");
 }
 
 TEST(loader, a_limit_of_delay_without_measurements_is_said) {
@@ -317,7 +317,8 @@ TEST(loader, notices) {
       "transaction\n"
       "heartbeat_hostname0 = 'h'\nheartbeat_hostname1 = ''\nmemory_cache_enabled = on\n[databases]\napp = dbname=x\n");
   ASSERT_NE(outcome.config, nullptr) << errors_of(outcome);
-  EXPECT_TRUE(has_notice(outcome, "parameter memory_cache_enabled is not yet in effect"));
+  EXPECT_TRUE(
+      has_notice(outcome, "parameter memory_cache_enabled is not implemented and has no effect"));
   EXPECT_TRUE(has_notice(outcome, "parameter serialize_accept has no effect: "));
   EXPECT_TRUE(has_notice(outcome, "parameter heartbeat_hostname0 has no effect: Leases"));
   EXPECT_EQ(outcome.notices.size(), 3u) << "each once, and none for what asks for nothing";
@@ -341,12 +342,13 @@ TEST(loader, pgweirs_of_the_watchdog) {
 TEST(loader, lines_of_sections_are_checked) {
   const LoadOutcome bad = load_text(
       "[databases]\napp = dbname=x prot=5 port=0\n[users]\nu = pool_mode=never\nv = host=h\n[pools]\nx = pool_size=1\n");
-  EXPECT_EQ(errors_of(bad),
-            "/c/main.conf:2: unknown key \"prot\" in [databases] (did you mean \"port\"?)\n"
-            "/c/main.conf:2: port: 0 is outside of 1 ... 65535\n"
-            "/c/main.conf:4: pool_mode: \"never\" is none of: session, transaction, statement\n"
-            "/c/main.conf:5: host is no key of [users]: it belongs to [databases], [peers]\n"
-            "/c/main.conf:7: \"x\" is no pool: its name is user.database\n");
+  EXPECT_EQ(
+      errors_of(bad),
+      "/c/main.conf:2: unknown key \"prot\" in [databases] (did you mean \"port\"?)\n"
+      "/c/main.conf:2: port: 0 is outside the valid range (1 .. 65535)\n"
+      "/c/main.conf:4: pool_mode: \"never\" is not one of: session, transaction, statement\n"
+      "/c/main.conf:5: key host is not allowed in [users]; it belongs in [databases], [peers]\n"
+      "/c/main.conf:7: pool name \"x\" is not of the form user.database\n");
   const LoadOutcome good = load_text(
       "[databases]\napp = pool_size=3\napp = pool_size=4\n[tenants]\nt = user=u\n[peers]\n7 = host=h port=1\n");
   ASSERT_NE(good.config, nullptr) << errors_of(good);
@@ -383,7 +385,7 @@ TEST(loader, bad_includes) {
             "/c/main.conf:1: \"/c/../c/./main.conf\" includes itself\n");
   EXPECT_EQ(
       text({{"/c/main.conf", std::string("include ''\ninclude 'a\0b'\n", 25)}}),
-      "/c/main.conf:2: the line has a NUL in it\n/c/main.conf:1: include needs the name of a file\n");
+      "/c/main.conf:2: the line contains a NUL byte; save the file as UTF-8\n/c/main.conf:1: include requires a file name\n");
   EXPECT_EQ(text({{"/c/main.conf", "include 'b'\n"}, {"/c/b", "\ninclude 'main.conf'\n"}}),
             "/c/b:2: \"/c/main.conf\" includes itself\n");
   Files chain{{"/c/main.conf", "include '0'\n"}};
