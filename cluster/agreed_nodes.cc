@@ -21,7 +21,7 @@ bool detached(const Node& node) {
 
 shmem::Observation as_agreed(shmem::Observation seen, bool agreed_down) {
   if (agreed_down && (seen.belief == Belief::Up || seen.belief == Belief::Doubtful)) {
-    if (seen.text.view().empty()) seen.text.assign("most pgweirs do not reach it");
+    if (seen.text.view().empty()) seen.text.assign("most watchdog members cannot reach it");
     seen.belief = Belief::Down;
   } else if (!agreed_down && seen.belief == Belief::Down) {
     seen.belief = Belief::Doubtful;

@@ -100,7 +100,7 @@ private:
     if (!may_act()) return;
     if (!state_.primary.known()) {
       if (facts_.all_checked && !facts_.plan.reason.empty())
-        out_.message = "nothing is promoted: " + facts_.plan.reason;
+        out_.message = "no standby is promoted: " + facts_.plan.reason;
       return;
     }
     if (!facts_.primary_lost) {
@@ -138,7 +138,7 @@ private:
     if (state_.step == Checking) return finish_check();
     // Only a health check counts, whatever a command or pg_promote() has reported.
     if (facts_.primary.known()) {
-      out_.message = fmt::format("node {} has taken the place of node {} as the primary",
+      out_.message = fmt::format("failover complete: node {} has replaced node {} as the primary",
                                  facts_.primary, state_.primary);
       adopt(facts_.primary);
       return enter(Repointing);
@@ -163,16 +163,16 @@ private:
   }
 
   void choose() {
-    if (!facts_.primary_lost) return give_up("it is back");
+    if (!facts_.primary_lost) return give_up("it responds again");
     if (facts_.plan.verdict == FailoverPlan::Verdict::Nothing) return give_up(facts_.plan.reason);
     out_.check_nodes = facts_.plan.verdict == FailoverPlan::Verdict::Wait;
     if (out_.check_nodes) return;
     state_.target = NodeId(facts_.plan.candidate);
     state_.floor = std::max(state_.floor, facts_.candidate_lsn);
-    out_.message = fmt::format("trying {} node {} in place of node {}: {}",
-                               facts_.mandate == Mandate::RunCommand ? "the failover command with"
-                                                                     : "to promote",
-                               state_.target, state_.primary, facts_.plan.reason);
+    out_.message = fmt::format(
+        "{} node {} to replace node {}: {}",
+        facts_.mandate == Mandate::RunCommand ? "running the failover command with" : "promoting",
+        state_.target, state_.primary, facts_.plan.reason);
     enter_next_step();
   }
 
@@ -180,8 +180,8 @@ private:
     const bool failed =
         facts_.task == TaskState::Uncertain && facts_.now - state_.since >= kFailedCommandGrace;
     if (failed || timed_out())
-      give_up("the command for that was run, and no server has become writable. It is not run "
-              "again: promote one yourself (SELECT pg_promote()), or start the old primary");
+      give_up("the failover command has run, but no server has become writable, and the "
+              "command is not repeated. Run PROMOTE NODE, or start the old primary");
   }
 
   void await_target() {
@@ -194,9 +194,9 @@ private:
       out_.fence.push_back(state_.target);
     }
     if (!refused)
-      out_.message =
-          fmt::format("node {} was to be promoted, and {}", state_.target,
-                      facts_.target_lost ? "is down now" : "has not become writable in time");
+      out_.message = fmt::format("promotion of node {} failed: {}", state_.target,
+                                 facts_.target_lost ? "the node is down"
+                                                    : "the node did not become writable in time");
     enter(Choosing);
   }
 
@@ -215,14 +215,16 @@ private:
     outage_.contenders.clear();
     outage_.command_ran = false;
     state_.target = {};
-    out_.message = fmt::format("another pgweir handles the loss of node {} now", state_.primary);
+    out_.message = fmt::format(
+        "this member is no longer the leader; the new leader handles the failure of node {}",
+        state_.primary);
     enter(Idle);
   }
 
   void explain(const std::string& reason) {
     if (!reason.empty())
       out_.message =
-          fmt::format("nothing is promoted in place of node {}: {}", state_.primary, reason);
+          fmt::format("no standby is promoted to replace node {}: {}", state_.primary, reason);
   }
 
   // ---- PROMOTE and SWITCHOVER

@@ -1,4 +1,4 @@
-// The replies to SWITCHOVER and PROMOTE NODE. Pure.
+// The replies to SWITCHOVER and PROMOTE NODE, and the descriptions of their steps. Pure.
 #pragma once
 
 #include <chrono>
@@ -21,5 +21,7 @@ struct FailedChange {
 std::string failure_reply(const FailedChange& failed);
 std::string switchover_reply(const ChangeState& state, std::chrono::duration<double> held,
                              bool has_follow_command);
+// What pgweir does during the step, for the log.
+std::string_view step_text(ChangeStep step);
 
 } // namespace weir::cluster

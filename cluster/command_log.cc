@@ -16,7 +16,7 @@ std::function<void(std::string_view)> into_log(std::string name) {
     if (++lines > kMostLines) return;
     log::info("{}: {}", name, line);
     if (lines == kMostLines)
-      log::info("{}: prints more than {} lines, the rest is not shown", name, kMostLines);
+      log::info("{}: output after the first {} lines is not logged", name, kMostLines);
   };
 }
 

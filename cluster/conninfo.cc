@@ -26,7 +26,7 @@ bool is_space(char c) {
 
 tl::unexpected<Error> malformed(std::string_view what) {
   return fail(make_error(sqlstate::kInvalidParameterValue,
-                         fmt::format("primary_conninfo cannot be read: {}", what)));
+                         fmt::format("could not parse primary_conninfo: {}", what)));
 }
 
 // A value from AT on; AT is behind it then. As libpq's conninfo_parse: \ takes the next character
@@ -53,9 +53,9 @@ Result<Settings> keywords(std::string_view text) {
     Setting setting{std::string(text.substr(at, end - at)), {}};
     at = skip(end);
     if (setting.keyword.empty() || at == text.size() || text[at] != '=')
-      return malformed("a keyword without a value");
+      return malformed("a keyword has no value");
     at = skip(at + 1);
-    if (!take_value(text, at, setting.value)) return malformed("a quote is not closed");
+    if (!take_value(text, at, setting.value)) return malformed("unterminated quoted string");
     settings.push_back(std::move(setting));
   }
   return settings;
@@ -67,7 +67,7 @@ Result<Settings> uri(const std::string& text) {
       PQconninfoParse(text.c_str(), &raw_problem), PQconninfoFree);
   const std::unique_ptr<char, void (*)(void*)> problem(raw_problem, PQfreemem);
   // libpq's words may hold parts of the text, and so a password.
-  if (options == nullptr) return malformed("it is no URI that libpq takes");
+  if (options == nullptr) return malformed("invalid connection URI");
   Settings settings;
   for (const PQconninfoOption* option = options.get(); option->keyword != nullptr; ++option) {
     if (option->val != nullptr) settings.push_back({option->keyword, option->val});
@@ -81,6 +81,12 @@ Result<Settings> settings_in(std::string_view conninfo) {
 }
 
 } // namespace
+
+bool is_local_host(std::string_view host) {
+  const bool is_socket = host.empty() || host.starts_with('/') || host.starts_with('@');
+  const bool is_loopback = host == "localhost" || host == "::1" || host.starts_with("127.");
+  return is_socket || is_loopback;
+}
 
 std::string conninfo_value(std::string_view value) {
   const bool plain =

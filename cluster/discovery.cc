@@ -54,7 +54,7 @@ void Discovery::tick(const config::Config& config, const shmem::NodeView& view,
   if (const std::string_view obstacle = discovery_obstacle(config); obstacle.empty()) {
     discover({config, view, seen, {}, false, now}, credentials);
   } else {
-    if (is_requested) warn_once(fmt::format("nothing is discovered, because {}", obstacle));
+    if (is_requested) warn_once(fmt::format("discovery is disabled, because {}", obstacle));
     sources_.reset();
     probes_.reset();
     memory_ = {};
@@ -83,7 +83,7 @@ void Discovery::discover(DiscoveryFacts facts, const security::ServiceCredential
   memory_ = std::move(plan.memory);
   if (plan.discovered == owner_.discovered()) return;
   if (const Status applied = owner_.set_discovered(plan.discovered); !applied)
-    return warn_once("cannot change the nodes: " + applied.error().one_line());
+    return warn_once("could not update the node list: " + applied.error().one_line());
   for (const std::string& change : plan.changes) log::info("discovery: {}", change);
 }
 
@@ -95,8 +95,9 @@ void Discovery::store(const std::string& path) {
   } else {
     std::filesystem::create_directories(std::filesystem::path(path).parent_path(), error);
     if (!replace_file(path, config::discovered_text(owner_.discovered())))
-      return warn_once(fmt::format("cannot write \"{}\", so a restart will forget the nodes: {}",
-                                   path, std::strerror(errno)));
+      return warn_once(fmt::format(
+          "could not write \"{}\", so the discovered nodes will be lost at a restart: {}", path,
+          std::strerror(errno)));
   }
   stored_ = owner_.discovered();
 }

@@ -33,7 +33,7 @@ constexpr const char* kProbeQuery =
 Result<ServerIdentity> parse_identity(const Result<SqlRows>& rows) {
   if (!rows) return fail(rows.error());
   if (rows->size() != 1 || rows->front().size() != 5)
-    return fail(make_error(sqlstate::kProtocolViolation, "it has returned an unexpected result"));
+    return fail(make_error(sqlstate::kProtocolViolation, "unexpected query result"));
   const SqlRow& row = rows->front();
   return ServerIdentity{std::strtoull(row[0].value_or("").c_str(), nullptr, 10),
                         std::strtoll(row[1].value_or("").c_str(), nullptr, 10), row[2] == "t",

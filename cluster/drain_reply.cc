@@ -20,7 +20,7 @@ std::string drained_text(const DrainFacts& facts) {
   std::string text = fmt::format("node {} is drained until ATTACH NODE {}", facts.node, facts.node);
   if (!all_members_know(facts)) {
     text += facts.lacks_quorum || facts.members->unaware < 0
-                ? ", but only on this member: the others cannot be reached"
+                ? ", but only on this member, because the other members are unreachable"
                 : fmt::format(", but not on member {}, which has not confirmed it",
                               facts.members->unaware);
     if (facts.is_primary) text += ". Run PAUSE FAILOVER before you stop the server";
@@ -47,14 +47,15 @@ std::string drain_obstacle(const DrainFacts& facts) {
     return facts.work.clients > 0 ? work_text(facts.work)
                                   : "not all child processes have confirmed it";
   if (facts.members && facts.members->busy >= 0 && !facts.lacks_quorum)
-    return fmt::format("clients of member {} are still at work there", facts.members->busy);
+    return fmt::format("clients of member {} are still using it", facts.members->busy);
   if (!all_members_know(facts) && facts.waited < kMembersConfirm)
     return "not all members have confirmed it";
   return {};
 }
 
 std::optional<shmem::NodeOutcome> drain_reply(const DrainFacts& facts) {
-  if (!facts.drain.active()) return shmem::refusal("the node was attached again meanwhile");
+  if (!facts.drain.active())
+    return shmem::refusal("the node was attached again while the command was waiting");
   const std::string obstacle = drain_obstacle(facts);
   if (obstacle.empty()) {
     shmem::NodeOutcome outcome{true, {}};

@@ -11,7 +11,7 @@ using shmem::NodeWish;
 
 constexpr std::chrono::seconds kLeaving{5};
 constexpr std::chrono::seconds kAfterRefusal{5};
-constexpr const char* kByOthers = "the other pgweirs";
+constexpr const char* kByOthers = "the watchdog cluster";
 
 void apply_decision(const NodeProposal& decision, NodeTableWriter& nodes) {
   switch (decision.wish) {
@@ -108,21 +108,21 @@ void EtcdCoordinator::fence_peer(const config::Config& config, const Done& done)
 void EtcdCoordinator::settle_agreement() {
   if (!agreement_) return;
   Agreement& agreement = *agreement_;
-  if (!leads()) return finish_agreement("this pgweir does not lead any more");
+  if (!leads()) return finish_agreement("this member is no longer the watchdog leader");
   const bool answered = !agreement.unsent && word_.wish_answered >= agreement.wish_number;
   if (answered && agreement.serial == 0) {
     if (!word_.wish_accepted)
-      return finish_agreement("the pgweirs have not agreed: " +
+      return finish_agreement("the watchdog members did not agree: " +
                               std::string(word_.wish_reason.view()));
     agreement.serial = word_.serial;
   }
   const bool accepted = agreement.serial > 0;
   if (accepted && word_.known_by_all >= agreement.serial) return finish_agreement({});
   if (monotonic_now() < agreement.deadline) return;
-  finish_agreement(
-      switching_ >= 0 && accepted
-          ? "a client of another pgweir had a transaction open for too long: nothing is changed"
-          : "the pgweirs have not agreed in time");
+  finish_agreement(switching_ >= 0 && accepted
+                       ? "a client of another member had a transaction open "
+                         "for too long; the switchover is canceled"
+                       : "the watchdog members did not agree in time; see SHOW POOL_WATCHDOG");
 }
 
 void EtcdCoordinator::finish_agreement(const std::string& refusal) {
@@ -165,7 +165,8 @@ void EtcdCoordinator::send(const NodeProposal& proposal) {
 void EtcdCoordinator::forward(const shmem::NodeRequest& request, const Answer& answer) {
   if (!has_quorum()) return answer(shmem::refusal("etcd has no quorum"));
   const auto ticket = mapping_.watchdog().to_peers.ask(request);
-  if (!ticket) return answer(shmem::refusal("too many commands wait for other members: try again"));
+  if (!ticket)
+    return answer(shmem::refusal("too many commands are waiting for other members; try again"));
   forwarded_.emplace_back(*ticket, answer);
   watchdog_.notify();
 }
@@ -181,7 +182,8 @@ void EtcdCoordinator::collect_answers() {
 void EtcdCoordinator::watchdog_exited() {
   collect_answers();
   for (const auto& [ticket, answer] : std::exchange(forwarded_, {}))
-    answer(shmem::refusal("the watchdog process has ended, so the outcome is unknown"));
+    answer(shmem::refusal(
+        "the watchdog process has exited, so the outcome is unknown; see SHOW POOL_NODES"));
   mapping_.watchdog().to_peers.reset();
   mapping_.watchdog().from_peers.reset();
 }

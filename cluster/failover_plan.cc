@@ -62,8 +62,10 @@ std::optional<FailoverPlan> go_on(const shmem::NodeView& view, const FailoverFac
         node.status == NodeStatus::Unused)
       continue;
     if (node.status != NodeStatus::Up)
-      return wait(fmt::format("node {} was told to take its place, and is in doubt", id));
-    return FailoverPlan{Verdict::Promote, id, "it was told to before"};
+      return wait(fmt::format(
+          "the promotion of node {} was already requested, and its health checks are failing", id));
+    return FailoverPlan{Verdict::Promote, id,
+                        "an earlier attempt to promote it may still be in progress"};
   }
   return std::nullopt;
 }
@@ -98,16 +100,20 @@ std::optional<FailoverPlan> doubt_of_record(const shmem::NodeView& view,
     return all.at(static_cast<std::size_t>(id));
   };
   if (!facts.stored || facts.stored->server != server_name(at(view.nodes, facts.lost)))
-    return nothing(
-        fmt::format("node {} has never answered at the address that it has now", facts.lost));
+    return nothing(fmt::format("node {} has never responded at its current address; check "
+                               "backend_hostnameN and backend_portN, or run PROMOTE NODE",
+                               facts.lost));
   for (int id = 0; id < view.count; ++id) {
     const Node& node = at(view.nodes, id);
     if (!node.fenced() && at(observations, id).timeline > facts.stored->timeline)
       return nothing(
-          fmt::format("node {} has followed a later primary than node {}", id, facts.lost));
+          fmt::format("node {} is on a later timeline than node {}, so a newer primary may exist",
+                      id, facts.lost));
     if (facts.stored->synchronous && node.status != NodeStatus::Up &&
         std::ranges::count(facts.stored->standbys, server_name(node)) > 0)
-      return nothing(fmt::format("node {} is away, and commits may have waited for it alone", id));
+      return nothing(fmt::format("node {} is unavailable, and may be the only "
+                                 "synchronous standby that has the latest commits",
+                                 id));
   }
   return std::nullopt;
 }
@@ -148,14 +154,15 @@ std::optional<FailoverPlan> find_candidates(const shmem::NodeView& view,
       // Who is in doubt may be the best, and a verdict comes soon.
       if (!excluded && node(id).admin == NodeAdmin::Ready &&
           node(id).status == NodeStatus::Suspect && before.synchronous) {
-        return wait(
-            fmt::format("node {} does not answer, and commits may have waited for it alone", id));
+        return wait(fmt::format("node {} does not respond, and may be the only "
+                                "synchronous standby that has the latest commits",
+                                id));
       }
       if (standby.lsn != 0) others.push_back(standby);
       continue;
     }
     if (seen(id).asked_at_ms < facts.fresh_since_ms)
-      return wait(fmt::format("the position of node {} is not known yet", id));
+      return wait(fmt::format("the WAL position of node {} is not known yet", id));
     if (from_record ? !was_streaming(node(id), seen(id), *facts.stored)
                     : had_stopped(seen(id), before)) {
       stopped = id;
@@ -170,11 +177,12 @@ std::optional<FailoverPlan> find_candidates(const shmem::NodeView& view,
         "acknowledged writes. Start the old primary, or accept the loss with PROMOTE NODE {0}",
         stopped));
   if (healthy.empty() && barred)
-    return nothing(
-        "the only standbys that are well have backend_promote_priorityN = 0, or are discovered without backend_discovery_promote: promote one yourself, or start the old primary");
+    return nothing("every healthy standby has backend_promote_priorityN = 0, "
+                   "or was discovered while backend_discovery_promote is off. "
+                   "Run PROMOTE NODE, or start the old primary");
   if (healthy.empty())
     return nothing(facts.excluded.empty() ? "there is no healthy standby"
-                                          : "no standby is left that could be promoted");
+                                          : "no other standby can be promoted");
   return std::nullopt;
 }
 
@@ -187,40 +195,43 @@ FailoverPlan choose(const shmem::NodeView& view, const std::vector<Observation>&
   const auto ahead = std::find_if(others.begin(), others.end(),
                                   [&](const Standby& other) { return lacks(best, other); });
   if (before.synchronous && ahead != others.end()) {
-    return nothing(fmt::format(
-        "node {} has WAL up to {}, but node {} had it up to {}: rows that clients were told of may be there alone",
-        best.id, lsn_text(best.lsn), ahead->id, lsn_text(ahead->lsn)));
+    return nothing(fmt::format("node {} has WAL up to {}, but node {} had WAL up to {}, "
+                               "so a promotion could lose acknowledged commits",
+                               best.id, lsn_text(best.lsn), ahead->id, lsn_text(ahead->lsn)));
   }
   if (before.synchronous && best.lsn < facts.floor) {
-    return nothing(fmt::format(
-        "node {} has WAL up to {}, but the one that was promoted before it had it up to {}: rows that clients were told of may be there alone",
-        best.id, lsn_text(best.lsn), lsn_text(facts.floor)));
+    return nothing(fmt::format("node {} has WAL up to {}, but the previous candidate had WAL up "
+                               "to {}, so a promotion could lose acknowledged commits",
+                               best.id, lsn_text(best.lsn), lsn_text(facts.floor)));
   }
   const std::uint64_t lag = before.lsn > best.lsn ? before.lsn - best.lsn : 0;
   if (const int away =
           before.synchronous && lag > 0 ? may_have_confirmed(view, observations, facts) : -1;
       away >= 0) {
-    return nothing(fmt::format(
-        "node {} lacks {} bytes, and node {}, which is away, may have them: rows that clients were told of may be there alone",
-        best.id, lag, away));
+    return nothing(fmt::format("node {} lacks {} bytes of WAL that the unavailable node {} may "
+                               "have, so a promotion could lose acknowledged commits",
+                               best.id, lag, away));
   }
   if (policy.max_lag > 0 && lag > policy.max_lag) {
     return nothing(fmt::format(
-        "the best standby, node {}, lacks {} bytes of what the primary had written, and promote_max_lag is {}",
+        "the best standby, node {}, lacks {} bytes of the primary's WAL, and "
+        "promote_max_lag is {}. Start the old primary, or accept the loss with PROMOTE NODE",
         best.id, lag, policy.max_lag));
   }
-  return {Verdict::Promote, best.id,
-          fmt::format(
-              "it has WAL up to {} of timeline {}{}{}", lsn_text(best.lsn), best.timeline,
-              lag > 0 ? fmt::format("; the primary was seen {} bytes further", lag) : std::string(),
-              ahead != others.end()
-                  ? fmt::format(
-                        "; node {} has more, but cannot be promoted, and will have to be rebuilt",
-                        ahead->id)
-                  : std::string()),
-          std::ranges::any_of(others, [&](const Standby& other) {
-            return lacks(best, other) && view.at(other.id).status == NodeStatus::Down;
-          })};
+  return {
+      Verdict::Promote, best.id,
+      fmt::format(
+          "this standby has WAL up to {} on timeline {}{}{}", lsn_text(best.lsn), best.timeline,
+          lag > 0 ? fmt::format(", {} bytes behind the primary's last known position", lag)
+                  : std::string(),
+          ahead != others.end()
+              ? fmt::format(
+                    "; node {} has more WAL but cannot be promoted, and will have to be rebuilt",
+                    ahead->id)
+              : std::string()),
+      std::ranges::any_of(others, [&](const Standby& other) {
+        return lacks(best, other) && view.at(other.id).status == NodeStatus::Down;
+      })};
 }
 
 } // namespace
@@ -269,8 +280,8 @@ FailoverPlan plan_failover(const shmem::NodeView& view,
   };
   if (view.primary >= 0) return nothing({});
   if (facts.lost < 0 || facts.lost >= view.count || node(facts.lost).status == NodeStatus::Unused) {
-    return nothing(
-        "no primary has been seen since pgweir was started, so nobody can tell which server is the last to be promoted");
+    return nothing("no primary has been seen since pgweir started, so it is unknown which server "
+                   "has the latest data. Start the primary, or run PROMOTE NODE");
   }
   const Node& lost = node(facts.lost);
   if (lost.status != NodeStatus::Down)

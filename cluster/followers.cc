@@ -45,9 +45,9 @@ void Followers::start(int primary, const std::vector<int>& standbys) {
   const auto report = [this, primary](const std::vector<Repointing::Outcome>& outcomes) {
     for (const auto& [node, status] : outcomes) {
       if (status) {
-        log::info("node {} follows node {} now", node, primary);
+        log::info("node {} now follows node {}", node, primary);
       } else {
-        log::warning("node {} does not follow node {}: {}", node, primary,
+        log::warning("could not make node {} follow node {}: {}", node, primary,
                      status.error().one_line());
       }
     }

@@ -31,9 +31,11 @@ shmem::Node previous_row(const shmem::NodeView& old, int id, const config::Backe
 }
 
 std::string_view reason_of(const shmem::Node& node, const shmem::Observation& seen) {
-  if (node.fenced()) return "it is fenced, and is used again when it streams from the primary";
+  if (node.fenced())
+    return "it is fenced, and will be attached again when it streams from the primary";
   if (node.detached()) return "it is detached";
-  if (node.admin == NodeAdmin::Draining) return "it will be detached when nobody uses it any more";
+  if (node.admin == NodeAdmin::Draining)
+    return "it will be detached when its connections are no longer in use";
   if (node.status == NodeStatus::Unknown && seen.text.view().empty()) return "not checked yet";
   return seen.text.view();
 }
@@ -180,8 +182,8 @@ struct ViewBuilder {
       const shmem::Observation& primary = seen(view.primary);
       if (node.usable() && is_same_server(seen(id), primary)) {
         node.exclusion = Exclusion::None;
-        return node.reason.assign("it leads to the same server as the primary, and gets reads "
-                                  "when it leads to a standby");
+        return node.reason.assign("its address leads to the same server as the primary; it "
+                                  "gets reads when the address leads to a standby");
       }
       const bool comparable = seen(id).timeline != 0 && seen(id).system == primary.system;
       if (comparable && seen(id).timeline < primary.timeline) node.exclusion = Exclusion::Overtaken;
@@ -198,22 +200,25 @@ struct ViewBuilder {
     if (view.primary >= 0 && node.fenced() && timeline(id) >= std::max(timeline(view.primary), 1U))
       return "it is writable, but another node is the primary and may have commits that it lacks: "
              "rebuild it, or choose it with pcp_promote_node";
+    if (view.primary >= 0 && node.fenced())
+      return "it is writable, but another node is the primary: run \"pgweir rejoin\" on its machine";
     if (view.primary >= 0) return "it is writable, but another node is the primary";
     constexpr std::string_view kUndecided =
         "it is writable, but another node may be the primary: waiting for the health checks";
     if (node.fenced() && incumbent.awaits_checks) return kUndecided;
     if (node.overtaken())
-      return "a newer primary was seen, and what was written there is missing here: attach it "
-             "to use it as the primary anyway";
+      return "it lacks the commits of a newer primary: start that "
+             "primary, or accept the loss with ATTACH NODE";
     if (node.fenced())
-      return "it is fenced, and no other node has become the primary yet: attach it to use it";
+      return "it is fenced, and no other node has become the "
+             "primary yet: run ATTACH NODE to use it again";
     if (node.admin != NodeAdmin::Ready) return "it is detached, and no other node is the primary";
     if (incumbent.awaits_checks || candidates.size() < 2) return kUndecided;
     if (std::ranges::count(candidates, timeline(id), timeline) > 1)
-      return "it is writable, and so is another that is as new: nothing is written until one of "
-             "them is detached";
-    return "it is writable, and so is another node; each may have commits that the other lacks: "
-           "nothing is written until one of them is detached";
+      return "it is writable, and so is another node on the same "
+             "timeline: writes are blocked until one of them is detached";
+    return "it is writable, and so is another node; each may have commits that the "
+           "other lacks: writes are blocked until one of them is detached";
   }
 };
 

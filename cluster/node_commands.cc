@@ -89,8 +89,8 @@ void NodeCommands::run(NodeEvent event, const NodeChange& change, const config::
   }
   Kind& kind = of(event);
   if (kind.waiting.size() >= kMostWaiting) {
-    log::error("{} is not run: {} others wait already", title, kMostWaiting);
-    return later(fail(failed("too many others wait")));
+    log::error("{} is not run: {} commands are already queued", title, kMostWaiting);
+    return later(fail(failed("too many commands are queued")));
   }
   command::Order order;
   order.line = std::move(*line);
@@ -108,23 +108,22 @@ void NodeCommands::next(Kind& kind) {
   Run run = std::move(kind.waiting.front());
   kind.waiting.pop_front();
   kind.node = run.node;
-  log::info("{}: runs now", run.title); // the command line can contain a password
-  kind.command->run(std::move(run.order),
-                    [this, &kind, title = run.title,
-                     ended = std::move(run.ended)](const command::Outcome& outcome) {
-                      if (outcome.ok())
-                        log::info("{} has ended with exit code 0", title);
-                      else
-                        log::error("{} {}", title, outcome.problem);
-                      // Later: what is told may ask for the next command, and this one still stands
-                      // on the stack.
-                      loop_.defer([this, &kind, ended, problem = outcome.problem] {
-                        next(kind);
-                        next(of(NodeEvent::Follow));
-                        if (ended)
-                          ended(problem.empty() ? Status{} : fail(failed("it " + problem)));
-                      });
-                    });
+  log::info("running {}", run.title); // the command line can contain a password
+  kind.command->run(
+      std::move(run.order), [this, &kind, title = run.title,
+                             ended = std::move(run.ended)](const command::Outcome& outcome) {
+        if (outcome.ok())
+          log::info("{} finished with exit code 0", title);
+        else
+          log::error("{} {}", title, outcome.problem);
+        // Later: what is told may ask for the next command, and this one still stands
+        // on the stack.
+        loop_.defer([this, &kind, ended, problem = outcome.problem] {
+          next(kind);
+          next(of(NodeEvent::Follow));
+          if (ended) ended(problem.empty() ? Status{} : fail(failed("the command " + problem)));
+        });
+      });
 }
 
 void NodeCommands::follow(int primary, int old_primary, const std::vector<int>& nodes,

@@ -39,11 +39,12 @@ NodeDecision may_detach(const shmem::NodeView& view, int id, bool streaming, int
         id, pid));
   }
   if (node.usable() && !another_is_usable(view, id))
-    return refuse(fmt::format("node {} is the only one that can be used", id));
+    return refuse(fmt::format("node {} is the only usable node", id));
   if (!streaming || (id != view.primary && !node.holds_place)) return accept();
   if (!node.usable())
-    return refuse(fmt::format(
-        "node {}, the primary, is in doubt: who takes its place is a matter of failover", id));
+    return refuse(fmt::format("node {} is the primary, and its health checks are failing; wait "
+                              "for the failover, or run PROMOTE NODE when it is down",
+                              id));
   return {true, {}, true};
 }
 
@@ -55,7 +56,8 @@ NodeDecision may_drain(const shmem::NodeView& view, int id) {
 // SWITCHOVER: the servers change their roles. Else pgweir is only told which of several servers
 // that can be written to is the right one.
 NodeDecision may_promote(const shmem::NodeView& view, int id, bool switchover, bool streaming) {
-  if (!streaming) return refuse("only a standby of streaming replication can become the primary");
+  if (!streaming)
+    return refuse("promotion requires backend_clustering_mode = streaming_replication");
   if (id == view.primary)
     return refuse(
         fmt::format("specified node is already primary node, can't promote node id {}", id));
@@ -67,36 +69,37 @@ NodeDecision may_promote(const shmem::NodeView& view, int id, bool switchover, b
     if (node.role == shmem::NodeRole::Primary && node.status != shmem::NodeStatus::Down)
       return accept();
     if (view.primary < 0)
-      return refuse(fmt::format(
-          "node {} is a standby, and this command changes no server. With -s (--switchover) it is promoted",
-          id));
-    return refuse(fmt::format(
-        "node {} is a standby: nobody could write if it were taken for the primary. With -s (--switchover) it becomes the primary",
-        id));
+      return refuse(fmt::format("node {} is a standby, and this command does not promote "
+                                "a server. Use -s (--switchover) to promote it",
+                                id));
+    return refuse(fmt::format("node {} is a standby, so it cannot accept writes. "
+                              "Use -s (--switchover) to make it the primary",
+                              id));
   }
   if (view.primary < 0)
-    return refuse(fmt::format(
-        "there is no primary now whose place it could take. SHOW POOL_NODES says why. If the primary is down, run PROMOTE NODE {}",
-        id));
+    return refuse(fmt::format("there is no primary to switch over from; see SHOW "
+                              "POOL_NODES. If the primary is down, run PROMOTE NODE {}",
+                              id));
   const shmem::Node& primary = view.nodes[static_cast<std::size_t>(view.primary)];
   if (!node.usable() || node.role != shmem::NodeRole::Standby)
-    return refuse(fmt::format("node {} is no standby that is well", id));
+    return refuse(fmt::format("node {} is not a healthy standby; see SHOW POOL_NODES", id));
   if (node.drain.active())
     return refuse(fmt::format("node {0} is drained: run ATTACH NODE {0} first", id));
   if (node.not_following())
     return refuse(fmt::format("node {} does not follow the primary: {}", id, node.reason.view()));
   if (!primary.usable())
-    return refuse(
-        fmt::format("node {}, the primary, is not well: {}", view.primary, primary.reason.view()));
+    return refuse(fmt::format("node {}, the primary, is not healthy: {}", view.primary,
+                              primary.reason.view()));
   if (!node.allow_to_failover || !primary.allow_to_failover || primary.always_primary) {
-    return refuse(
-        fmt::format("the flags of node {} or {} forbid it (backend_flagN)", id, view.primary));
+    return refuse(fmt::format("the backend_flag of node {} or node {} does not allow a switchover",
+                              id, view.primary));
   }
   return accept();
 }
 
 NodeDecision may_promote_standby(const shmem::NodeView& view, int id, bool streaming) {
-  if (!streaming) return refuse("only a standby of streaming replication can become the primary");
+  if (!streaming)
+    return refuse("promotion requires backend_clustering_mode = streaming_replication");
   if (view.primary >= 0)
     return refuse(
         fmt::format("node {} is the primary: use SWITCHOVER to change that", view.primary));
@@ -144,6 +147,28 @@ NodeDecision decide(const shmem::NodeView& view, const shmem::NodeRequest& reque
   case NodeAction::SignalPeers: break; // they name no node
   }
   return refuse("unknown request");
+}
+
+std::string request_text(const shmem::NodeRequest& request) {
+  const auto phrase = [&request](std::string_view verb) {
+    return fmt::format("{} node {}", verb, request.node);
+  };
+  switch (request.action) {
+  case NodeAction::Attach: return phrase("attach");
+  case NodeAction::Detach:
+  case NodeAction::DetachGracefully: return phrase("detach");
+  case NodeAction::Drain: return phrase("drain");
+  case NodeAction::Recover: return phrase("recover");
+  case NodeAction::PromoteAndSwitchover: return phrase("switch over to");
+  case NodeAction::Promote:
+  case NodeAction::PromoteStandby:
+  case NodeAction::ForcePromoteStandby: return phrase("promote");
+  case NodeAction::PauseFailover:
+  case NodeAction::ResumeFailover:
+  case NodeAction::Pooler:
+  case NodeAction::SignalPeers: break; // they name no node
+  }
+  return "run the command";
 }
 
 bool may_fail_back(const shmem::NodeView& view, int node, bool streams) {

@@ -19,6 +19,9 @@ struct NodeDecision {
 NodeDecision decide(const shmem::NodeView& view, const shmem::NodeRequest& request, bool streaming,
                     int pid);
 
+// The request as a verb phrase for the log, such as "detach node 1".
+std::string request_text(const shmem::NodeRequest& request);
+
 // The node that an operator's promotion replaces: LAST, the last primary, if it is down. If none is
 // known, the first node that is down and was no standby. -1: there is none.
 int lost_primary(const shmem::NodeView& view, int last);

@@ -64,8 +64,8 @@ void NodeDrains::merge(int node, std::int64_t stamp, std::string_view source) {
   const shmem::Drain drain{stamp, false};
   nodes_.set_drain(node, drain);
   if (drain.active() == before.active()) return;
-  log::info("node {} {}, as asked by {}", node,
-            drain.active() ? "is draining: it gets no new transactions" : "is no longer drained",
+  log::info("node {} {}, requested by {}", node,
+            drain.active() ? "is draining and gets no new transactions" : "is no longer drained",
             source);
 }
 
@@ -106,12 +106,12 @@ bool NodeDrains::has_become_idle(int node, const config::Config& config) {
 // once the server is stopped.
 bool NodeDrains::has_final_position(const config::Config& config) {
   shmem::WalPositions& positions = mapping_.wal_positions();
-  if (config.causal_reads == "off" && positions.requested() == 0) return true;
+  if (config.causal_reads == "off" && !positions.requests().any()) return true;
   if (!security::knows_roles(config)) return true;
   const Monotonic now = monotonic_now();
   if (!writes_ended_at_) writes_ended_at_ = now;
   const std::int64_t ended_at = monotonic_milliseconds(*writes_ended_at_);
-  if (positions.request(ended_at)) health_.notify();
+  if (positions.requests().after_write(ended_at)) health_.notify();
   if (positions.primary_lsn_after(ended_at) == 0 && now - *writes_ended_at_ < kFinalSampleLimit)
     return false;
   writes_ended_at_.reset();

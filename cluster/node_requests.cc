@@ -11,7 +11,7 @@ using shmem::NodeAction;
 using shmem::NodeAdmin;
 
 void refuse_request(const shmem::NodeRequest& request, const Answer& answer, std::string_view why) {
-  log::info("node {}: {} was refused: {}", request.node, enum_name(request.action), why);
+  log::info("could not {}: {}", request_text(request), why);
   answer(shmem::refusal(why));
 }
 
@@ -22,7 +22,7 @@ NodeDecision NodeRequests::judge(const shmem::NodeRequest& request) const {
       request.action == NodeAction::Detach || request.action == NodeAction::DetachGracefully ||
       request.action == NodeAction::Drain || request.action == NodeAction::Promote;
   if (takes_away && change_.state().runs_command())
-    return {false, "another node is becoming the primary: ask again when that is over", false};
+    return {false, "another node is being promoted; try again when that has finished", false};
   if (request.action == NodeAction::Promote && cluster_.managed_by_patroni())
     return {false, "Patroni manages the servers: change the primary with patronictl", false};
   const bool streaming = cluster_.config().backend_clustering_mode == "streaming_replication";
@@ -35,7 +35,7 @@ void NodeRequests::run(const shmem::NodeRequest& request, const Answer& answer) 
   if (request.action == SignalPeers) return cluster_.coordinator->forward(request, answer);
   if (request.action == PauseFailover || request.action == ResumeFailover) {
     const bool pause = request.action == PauseFailover;
-    log::info("{} FAILOVER, asked by {}", pause ? "PAUSE" : "RESUME", by);
+    log::info("{} FAILOVER requested by {}", pause ? "PAUSE" : "RESUME", by);
     return cluster_.pause.set(pause, answer);
   }
   const NodeDecision decision = judge(request);
@@ -72,16 +72,17 @@ void NodeRequests::change_primary(const shmem::NodeRequest& request, const Answe
 void NodeRequests::detach_primary(shmem::NodeRequest request, const Answer& answer) {
   if (!cluster_.config().auto_promote && !cluster_.has_script(NodeEvent::PrimaryLost))
     return refuse_request(request, answer,
-                          "it is the primary, and auto_promote is off: name the node that shall "
-                          "take its place (pcp_promote_node -s, SWITCHOVER TO)");
+                          "it is the primary, and auto_promote is off; choose the new "
+                          "primary with SWITCHOVER TO or pcp_promote_node -s");
   if (cluster_.managed_by_patroni())
-    return refuse_request(request, answer,
-                          "it is the primary, and another program decides who is: change it there");
+    return refuse_request(
+        request, answer,
+        "it is the primary, and Patroni manages the servers: change the primary with patronictl");
   const int target =
       successor(cluster_.view(), cluster_.nodes.observations(), cluster_.failover_policy());
   if (target < 0)
     return refuse_request(request, answer,
-                          "it is the primary, and no standby is well that could take its place");
+                          "it is the primary, and there is no healthy standby to replace it");
   request.action = NodeAction::PromoteAndSwitchover;
   request.node = target;
   run(request, answer);
@@ -107,12 +108,14 @@ void NodeRequests::update() {
       const int left = cluster_.host.ledger.leased_on(one.node);
       if (left > 0 && monotonic_now() < one.until) return false;
       if (left > 0)
-        log::info("node {}: {} connections are still in use there, and recovery_timeout is over",
-                  one.node, left);
+        log::info(
+            "node {}: recovery_timeout has expired; detaching it with {} connections still in use",
+            one.node, left);
       cluster_.nodes.set_admin(one.node, NodeAdmin::Detached, {});
     }
-    one.answer(admin == NodeAdmin::Ready ? shmem::refusal("the node was attached again meanwhile")
-                                         : shmem::NodeOutcome{true, {}});
+    one.answer(admin == NodeAdmin::Ready
+                   ? shmem::refusal("the node was attached again while the command was waiting")
+                   : shmem::NodeOutcome{true, {}});
     return true;
   });
 }

@@ -9,6 +9,7 @@
 
 #include "cluster/discovery_plan.h"
 #include "cluster/next_view.h"
+#include "common/base/ascii.h"
 #include "common/base/log.h"
 
 namespace weir::cluster {
@@ -125,8 +126,9 @@ void NodeTableWriter::mark_overtaken(const std::vector<shmem::Observation>& obse
 
 void NodeTableWriter::log_changes(const shmem::NodeView& old) const {
   if (view_.primary < 0 && old.primary < 0 && all_checked(view_) && !all_checked(old))
-    log::warning("there is no primary");
-  if (view_.primary < 0 && old.primary >= 0) log::warning("there is no primary now");
+    log::warning("there is no primary; see SHOW POOL_NODES");
+  if (view_.primary < 0 && old.primary >= 0)
+    log::warning("there is no primary any more; see SHOW POOL_NODES");
   if (view_.primary >= 0 && view_.primary != old.primary)
     log::info("node {} is the primary", view_.primary);
   for (int id = 0; id < view_.count; ++id) {
@@ -140,8 +142,9 @@ void NodeTableWriter::log_changes(const shmem::NodeView& old) const {
     const bool is_well = now.status == shmem::NodeStatus::Up && now.reason.view().empty();
     const log::Level level = is_well ? log::Level::Log : log::Level::Warning;
     log::print(level, {.client = {}, .database = {}, .user = {}, .application = {}, .node = id},
-               "node {} ({}:{}) is {} now{}{}", id, now.hostname.view(), now.port,
-               enum_name(now.status), now.reason.view().empty() ? "" : ": ", now.reason.view());
+               "node {} ({}:{}) is {}{}{}", id, now.hostname.view(), now.port,
+               lower(enum_name(now.status)), now.reason.view().empty() ? "" : ": ",
+               now.reason.view());
   }
 }
 
@@ -160,11 +163,12 @@ void NodeTableWriter::set_admin(int node, shmem::NodeAdmin admin, std::string_vi
   }
   it.changed_at = epoch_seconds(wall_now());
   admin_changed_ = true;
-  const char* what = admin == shmem::NodeAdmin::Ready      ? "attached"
-                     : admin == shmem::NodeAdmin::Draining ? "draining: it gets nothing new"
-                                                           : "detached";
-  log::info("node {} ({}:{}) is {} now{}{}", node, it.hostname.view(), it.port, what,
-            by.empty() ? "" : ", as asked by ", by);
+  const char* what = admin == shmem::NodeAdmin::Ready ? "attached"
+                     : admin == shmem::NodeAdmin::Draining
+                         ? "waiting to be detached and gets no new transactions"
+                         : "detached";
+  log::info("node {} ({}:{}) is {}{}{}", node, it.hostname.view(), it.port, what,
+            by.empty() ? "" : ", requested by ", by);
 }
 
 void NodeTableWriter::set_drain(int node, shmem::Drain drain) {

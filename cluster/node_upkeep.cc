@@ -33,8 +33,8 @@ void NodeUpkeep::update(const ChangeState& change) {
   const NodeProposal open =
       decides && change.is_free() ? cluster_.coordinator->open_change() : NodeProposal{};
   if (is_abandoned(open, seen)) {
-    log::warning("the leader that began to replace node {0} with node {1} is gone: node {0} stays "
-                 "the primary",
+    log::warning("the watchdog leader was lost while it was replacing node "
+                 "{0} with node {1}; node {0} stays the primary",
                  open.other, open.node);
     cluster_.nodes.release(open.other);
   }

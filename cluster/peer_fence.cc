@@ -19,7 +19,7 @@ void PeerFence::run(const config::Config& config, int peer, std::function<void(S
                               {{'d', std::to_string(peer)},
                                {'h', config.pgweirs.at(static_cast<std::size_t>(peer)).hostname}});
   if (!line) return finish("cannot be run: " + line.error().message);
-  log::warning("member {} and the primary are both lost: running wd_fence_command", peer);
+  log::warning("member {} and the primary are both unreachable: running wd_fence_command", peer);
   command::Order order;
   order.line = *std::move(line);
   order.limit = std::chrono::seconds(config.failover_command_timeout);

@@ -37,7 +37,7 @@ void PrimaryChange::restore() {
 
 void PrimaryChange::run(const shmem::NodeRequest& request, const Answer& answer) {
   if (const std::string why = objection_to(request); !why.empty()) {
-    log::info("node {}: {} was refused: {}", request.node, enum_name(request.action), why);
+    log::info("could not {}: {}", request_text(request), why);
     return answer(shmem::refusal(why));
   }
   const shmem::NodeView& view = cluster_.view();
@@ -52,8 +52,9 @@ void PrimaryChange::run(const shmem::NodeRequest& request, const Answer& answer)
 std::string PrimaryChange::objection_to(const shmem::NodeRequest& request) const {
   const Coordinator& members = *cluster_.coordinator;
   if (state_.step == ChangeStep::Repointing)
-    return "another change of the primary is under way: the standbys are being re-pointed";
-  if (!state_.is_free()) return "another change of the primary is under way";
+    return "another change of the primary is in progress: the "
+           "standbys are being pointed to the new primary";
+  if (!state_.is_free()) return "another change of the primary is in progress";
   if (!security::knows_roles(cluster_.config())) return "sr_check_user is not set";
   if (members.alone() && cluster_.view().primary >= 0)
     return "the other member of the pair is absent";
@@ -86,7 +87,8 @@ void PrimaryChange::log_blockers() {
   blockers_logged_at_ = now;
   const NodeWorkSum work = sum_work(cluster_.host.mapping, state_.primary.number());
   if (work.clients > 0)
-    log::info("switchover: writes wait for node {}: {}", state_.primary, work_text(work));
+    log::info("switchover: writes are waiting for node {} to become idle: {}", state_.primary,
+              work_text(work));
 }
 
 bool PrimaryChange::needs_polling() const {
@@ -184,8 +186,9 @@ void PrimaryChange::apply(Transition transition) {
   if (transition.check_nodes) cluster_.check_all();
   if (before.step == state_.step) return;
 
-  log::print(switchover ? log::Level::Info : log::Level::Debug1, {}, "{} to node {}: {}",
-             switchover ? "switchover" : "failover", before.target, enum_name(state_.step));
+  log::print(switchover ? log::Level::Info : log::Level::Debug1, {}, "{}: {}",
+             switchover ? fmt::format("switchover to node {}", before.target) : "failover",
+             step_text(state_.step));
   if (before.runs_command() && !state_.runs_command()) answer(!transition.fence.empty());
   start_task();
 }
@@ -212,8 +215,8 @@ void PrimaryChange::start_task() {
   switch (state_.step) {
   case Checking: return check();
   case Probing:
-    log::info("node {} shall be the primary in the place of node {}, as asked by {}", state_.target,
-              state_.primary, command_.request.asked_by.view());
+    log::info("starting a switchover from node {} to node {}, requested by {}", state_.primary,
+              state_.target, command_.request.asked_by.view());
     servers_ = std::make_unique<SwitchoverServers>(
         cluster_.host.loop, cluster_.address(primary).login,
         cluster_.address(state_.target.number()).login,
@@ -278,14 +281,12 @@ void PrimaryChange::promote() {
   if (state_.kind == ChangeKind::Failover && state_.outage.command_ran) {
     return cluster_.script_calls.promote(
         state_.primary, state_.target, cluster_.config(), [end = task_end()](const Status& ended) {
-          if (!ended)
-            log::warning("the command for the loss of the primary has failed: {}",
-                         ended.error().one_line());
+          if (!ended) log::warning("the failover command failed: {}", ended.error().one_line());
           end(ended ? TaskState::Done : TaskState::Uncertain, {});
         });
   }
   if (state_.kind == ChangeKind::Promotion)
-    log::warning("trying to promote node {} in place of node {}, as asked by {}", state_.target,
+    log::warning("promoting node {} to replace node {}, requested by {}", state_.target,
                  state_.primary, command_.request.asked_by.view());
   if (state_.kind != ChangeKind::Switchover) return promote_by_sql();
   // The command may promote the target, or only send an alert. A writable target is left alone.
@@ -337,12 +338,14 @@ void PrimaryChange::finish_switchover() {
         return node.status == shmem::NodeStatus::Up && node.role == shmem::NodeRole::Standby;
       });
   if (!has_standby && cluster_.nodes.observations().at(state_.primary.index()).synchronous)
-    log::warning("commits on node {} wait for a standby (synchronous_standby_names), and there is "
-                 "none until node {} is rebuilt",
+    log::warning("commits on node {} are blocked: synchronous_standby_names "
+                 "requires a standby, and there is none until node {} is rebuilt",
                  state_.primary, state_.replaced);
   servers_->keep_source_closed([node = state_.replaced](const std::string& error) {
     if (!error.empty())
-      log::warning("node {} may accept writes again after its next reload: {}", node, error);
+      log::warning("could not keep node {}, the old primary, read-only; it "
+                   "may accept writes after its next reload: {}",
+                   node, error);
   });
 }
 

@@ -39,7 +39,8 @@ void Promotion::promote() {
     begun_ = rows || rows.error().sqlstate == sqlstate::kConnectionFailure;
     if (!rows) return finish(fail(rows.error()));
     if (!is_true(*rows))
-      return finish(fail(make_error(sqlstate::kInternalError, "pg_promote() has failed there")));
+      return finish(fail(make_error(sqlstate::kInternalError,
+                                    "pg_promote() returned false; see the server's log")));
     next_.arm(kPromotionPause);
   });
 }
@@ -47,7 +48,7 @@ void Promotion::promote() {
 void Promotion::look() {
   if (monotonic_now() >= until_)
     return finish(fail(make_error(sqlstate::kConnectionFailure,
-                                  "it was told to become the primary, and is still in recovery")));
+                                  "pg_promote() was called, but the server is still in recovery")));
   server_.ask(kRole, left(), [this](const Result<SqlRows>& rows) {
     if (!rows) return finish(fail(rows.error()));
     is_true(*rows) ? next_.arm(kPromotionPause) : finish({});

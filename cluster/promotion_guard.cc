@@ -66,19 +66,20 @@ std::string PromotionGuard::objection_of(const StandbyReport& report, bool& sett
     standby.ping = std::make_unique<ReceiverPing>(
         loop_, login_(report.node, security::ServiceRole::Admin), report.silence);
   }
-  return fmt::format("node {} is still connected to the primary, which may only be idle. That is "
-                     "decided within its wal_receiver_timeout",
+  return fmt::format("node {} is still connected to the primary, which may only be "
+                     "idle; waiting up to the standby's wal_receiver_timeout",
                      report.node);
 }
 
 void PromotionGuard::judge() {
   const bool patroni = std::ranges::any_of(reports_, &StandbyReport::patroni);
   if (patroni && !std::exchange(saw_patroni_, true))
-    log::info("the servers are managed by Patroni: pgweir follows it and promotes nothing");
+    log::info(
+        "the servers are managed by Patroni: pgweir follows its failovers and promotes no standby");
   std::string objection;
   bool settled = true;
   if (reports_.empty() && !standbys_.empty())
-    objection = "no standby could be asked about the primary";
+    objection = "could not query any standby to confirm that the primary is down";
   for (const StandbyReport& report : reports_) {
     // Patroni's servers are left as they are, without a ping.
     if (std::string text = saw_patroni_ ? "" : objection_of(report, settled); !text.empty())

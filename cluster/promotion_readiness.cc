@@ -33,7 +33,7 @@ std::string obstacle_of(int id, const shmem::NodeView& view,
   if (index < policy.priorities.size() && policy.priorities[index] == 0)
     return std::ranges::count(policy.discovered, id) > 0
                ? "was discovered, and backend_discovery_promote is off"
-               : "has priority 0";
+               : "has promotion priority 0";
   if (const auto error = facts.errors.find(id); error != facts.errors.end()) return error->second;
   if (node.not_following() || had_stopped(standby, primary))
     return "does not stream from the primary";

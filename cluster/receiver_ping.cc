@@ -59,7 +59,8 @@ void ReceiverPing::lower(const SqlRows& rows) {
 void ReceiverPing::restore_file() {
   run(restore_, [this](bool restored) {
     if (!restored)
-      log::warning("could not restore a setting on a standby: run \"{}\" there", restore_);
+      log::warning("could not restore wal_receiver_timeout on a standby: run \"{}\" there",
+                   restore_);
     replied_.arm(kPingWithin + kReplyWithin - kAppliedWithin);
   });
 }

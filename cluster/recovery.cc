@@ -24,6 +24,18 @@ std::string folder_of(const std::string& path) {
   return path.substr(0, path.rfind('/') + 1);
 }
 
+std::string_view stage_text(RecoveryState state) {
+  switch (state) {
+  case RecoveryState::FirstStage: return "running the first stage";
+  case RecoveryState::SecondStage: return "running the second stage";
+  case RecoveryState::Starting: return "starting the server";
+  case RecoveryState::Waiting: return "waiting for the server to stream";
+  case RecoveryState::Idle:
+  case RecoveryState::Asking: break;
+  }
+  return "looking for the recovery script";
+}
+
 // What a script has said last is most often why it has failed.
 std::string last_line(std::string_view output) {
   const std::size_t end = output.find_last_not_of(" \t\r\n");
@@ -43,12 +55,13 @@ void Recovery::begin(const shmem::NodeRequest& request,
                      std::shared_ptr<const config::Config> config, Answer answer) {
   const std::string obstacle =
       state_ != RecoveryState::Idle
-          ? fmt::format("node {} is being recovered now: one at a time", order_.target.id)
+          ? fmt::format("node {} is being recovered, and only one recovery can run at a time",
+                        order_.target.id)
           : recovery_obstacle(*config, nodes_.view(), request.node);
   if (!obstacle.empty()) {
     shmem::NodeOutcome outcome;
     outcome.reason.assign(obstacle);
-    log::info("node {}: Recover was refused: {}", request.node, obstacle);
+    log::info("could not recover node {}: {}", request.node, obstacle);
     return answer(outcome);
   }
   config_ = std::move(config);
@@ -57,7 +70,7 @@ void Recovery::begin(const shmem::NodeRequest& request,
   asked_by_ = request.asked_by.view();
   answer_ = std::move(answer);
   asked_template_ = false;
-  log::info("node {} is to be recovered from node {}, as asked by {}", order_.target.id,
+  log::info("starting the recovery of node {} from node {}, requested by {}", order_.target.id,
             order_.primary.id, asked_by_);
   nodes_.set_admin(order_.target.id, shmem::NodeAdmin::Detached, asked_by_);
   enter(RecoveryState::Asking);
@@ -89,7 +102,7 @@ void Recovery::ask() {
 
 void Recovery::asked(const Result<SqlRows>& rows) {
   if (!rows && !asked_template_)
-    return end(fmt::format("node {} could not be asked for the extension pgpool_recovery: {}",
+    return end(fmt::format("could not check for the extension pgpool_recovery on node {}: {}",
                            order_.primary.id, rows.error().message));
   if (rows && !rows->empty() && rows->front().size() == 2) {
     extension_.schema = rows->front()[0].value_or("");
@@ -100,9 +113,9 @@ void Recovery::asked(const Result<SqlRows>& rows) {
   query_.reset();
   const std::string script = config_->resolve_path(order_.first_stage);
   if (::access(script.c_str(), X_OK) == 0) return step_ended({});
-  end(fmt::format(
-      "node {} has no extension pgpool_recovery in the database {}, and there is no script {} here",
-      order_.primary.id, config_->recovery_database, script));
+  end(fmt::format("node {} has no extension pgpool_recovery in the database "
+                  "{}, and pgweir's machine has no executable script {}",
+                  order_.primary.id, config_->recovery_database, script));
 }
 
 void Recovery::stage(const std::string& script) {
@@ -115,7 +128,8 @@ void Recovery::start() {
   const std::string script =
       folder_of(config_->resolve_path(order_.first_stage)) + "pgpool_remote_start";
   if (::access(script.c_str(), X_OK) == 0) return run_here(start_command(script, order_));
-  log::info("node {}: there is no {}: the stage before has to have started the server",
+  log::info("node {}: there is no executable script {}; assuming "
+            "that the previous stage has started the server",
             order_.target.id, script);
   step_ended({});
 }
@@ -129,9 +143,10 @@ void Recovery::run_there(const std::string& sql) {
     const bool done =
         rows && !rows->empty() && rows->front().size() == 1 && rows->front().front() == "t";
     step_ended(done   ? std::string()
-               : rows ? "the extension has not done it"
+               : rows ? "the function of the extension pgpool_recovery "
+                        "reported a failure; see the primary's server log"
                       : rows.error().message +
-                            " (the log of the primary's server has what the script printed)");
+                            " (see the primary's server log for the script's output)");
   });
 }
 
@@ -141,7 +156,7 @@ void Recovery::run_here(std::string line) {
   order.line = std::move(line);
   order.limit = std::chrono::seconds(config_->recovery_command_timeout);
   order.on_line = into_log(fmt::format("recovery of node {}", order_.target.id));
-  log::info("recovery of node {}: runs {}", order_.target.id, order.line);
+  log::info("recovery of node {}: running {}", order_.target.id, order.line);
   command_->run(std::move(order), [this, number = ++commands_](const command::Outcome& outcome) {
     // Later: this command stands on the stack, and the next step has another.
     loop_.defer([this, number,
@@ -169,7 +184,7 @@ void Recovery::look() {
 
 void Recovery::end(const std::string& problem) {
   const int node = order_.target.id;
-  const std::string state(enum_name(state_));
+  const std::string_view stage = stage_text(state_);
   state_ = RecoveryState::Idle;
   query_.reset();
   command_.reset();
@@ -181,10 +196,10 @@ void Recovery::end(const std::string& problem) {
     nodes_.set_note(node, {});
     nodes_.set_admin(node, shmem::NodeAdmin::Ready, asked_by_);
   } else {
-    log::error("node {} could not be recovered ({}): {}", node, state, problem);
+    log::error("recovery of node {} failed while {}: {}", node, stage, problem);
     const bool attached =
         nodes_.view().nodes.at(static_cast<std::size_t>(node)).admin == shmem::NodeAdmin::Ready;
-    nodes_.set_note(node, attached ? std::string() : "its recovery has failed: " + problem);
+    nodes_.set_note(node, attached ? std::string() : "recovery failed: " + problem);
     outcome.reason.assign(problem);
   }
   if (const Answer answer = std::exchange(answer_, nullptr)) answer(outcome);

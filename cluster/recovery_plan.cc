@@ -43,23 +43,23 @@ std::array<std::string, kMostArguments> arguments(const std::string& first,
 std::string recovery_obstacle(const config::Config& config, const shmem::NodeView& view, int id) {
   const shmem::Node& node = view.nodes.at(static_cast<std::size_t>(id));
   if (config.backend_clustering_mode != "streaming_replication")
-    return "only a standby of streaming replication can be recovered";
+    return "online recovery requires backend_clustering_mode = streaming_replication";
   if (id == view.primary) return "primary server cannot be recovered by online recovery.";
   if (node.usable() && !node.not_following())
     return fmt::format("node {} is in use: detach it first", id);
-  if (view.primary < 0) return "there is no primary now that it could get a copy of";
+  if (view.primary < 0) return "there is no primary to copy the data from";
   if (config.recovery_1st_stage_command.empty())
-    return "recovery_1st_stage_command is not set: it names the script that makes the copy";
+    return "recovery_1st_stage_command is not set; set it to the script that copies the data";
   for (const int each : {id, view.primary}) {
     const std::string& folder = config.backends.at(static_cast<std::size_t>(each)).data_directory;
     if (folder.empty()) return fmt::format("backend_data_directory{} is not set", each);
     if (!fits_extension(folder))
-      return fmt::format("backend_data_directory{} has a character that scripts cannot be given",
-                         each);
+      return fmt::format(
+          "backend_data_directory{} contains a character that cannot be passed to a script", each);
   }
   const RecoveryOrder order = recovery_order(config, view, id);
   if (order.target.host == order.primary.host && order.target.folder == order.primary.folder) {
-    return fmt::format("backend_data_directory{} is that of the primary, node {}", id,
+    return fmt::format("backend_data_directory{} is the data directory of the primary, node {}", id,
                        view.primary);
   }
   return {};
@@ -118,15 +118,17 @@ std::string recovery_text(RecoveryState state, const RecoveryOrder& order) {
   switch (state) {
   case RecoveryState::Idle: return {};
   case RecoveryState::Asking:
-    return fmt::format("it is being recovered: node {} is asked what it offers", order.primary.id);
+    return fmt::format(
+        "it is being recovered: checking for the extension pgpool_recovery on node {}",
+        order.primary.id);
   case RecoveryState::FirstStage:
-    return fmt::format("it is being recovered: {} makes it a copy of node {}", order.first_stage,
+    return fmt::format("it is being recovered: running {} to copy node {}", order.first_stage,
                        order.primary.id);
   case RecoveryState::SecondStage:
-    return fmt::format("it is being recovered: {} runs, the second stage", order.second_stage);
-  case RecoveryState::Starting: return "it is being recovered: its server is started";
+    return fmt::format("it is being recovered: running {}, the second stage", order.second_stage);
+  case RecoveryState::Starting: return "it is being recovered: starting the server";
   case RecoveryState::Waiting:
-    return fmt::format("it is being recovered: its server is to stream from node {}",
+    return fmt::format("it is being recovered: waiting for it to stream from node {}",
                        order.primary.id);
   }
   return {};
@@ -143,26 +145,28 @@ RecoveryLook look_at_recovery(RecoveryState state, const RecoveryOrder& order,
   const shmem::Node& node = view.nodes.at(static_cast<std::size_t>(order.target.id));
   const shmem::Node& primary = view.nodes.at(static_cast<std::size_t>(order.primary.id));
   if (order.target.id >= view.count || node.port != order.target.port)
-    return failed("the configuration has another server there now");
+    return failed("a reload has removed the node or changed its port");
   const bool fresh = state == RecoveryState::Waiting && seen.asked_at_ms > waiting_since_ms &&
                      seen.belief == shmem::Belief::Up;
   if (fresh && seen.in_recovery == 1 && !node.not_following() &&
       (seen.streams || seen.replication_state.view() == "streaming"))
     return {RecoveryVerdict::Done, {}};
-  if (node.admin == shmem::NodeAdmin::Ready) return failed("the node was attached meanwhile");
+  if (node.admin == shmem::NodeAdmin::Ready)
+    return failed("the node was attached during the recovery");
   if (view.primary >= 0 && view.primary != order.primary.id)
-    return failed(fmt::format("node {} is the primary now", view.primary));
+    return failed(fmt::format("node {} became the primary during the recovery", view.primary));
   if (primary.status == shmem::NodeStatus::Down)
     return failed(fmt::format("node {}, the primary, is down", order.primary.id));
   if (fresh && seen.in_recovery == 0)
-    return failed("its server is no standby: the script has not told it to be one");
+    return failed(
+        "the server started as a primary; the recovery script must configure it as a standby");
   if (state != RecoveryState::Waiting || now_ms - waiting_since_ms < limit_ms) return {};
   if (!fresh)
-    return failed(fmt::format("its server has not answered within {} s (recovery_timeout): {}",
+    return failed(fmt::format("the server did not respond within {} s (recovery_timeout): {}",
                               limit_ms / 1000, seen.text.view()));
-  return failed(fmt::format(
-      "its server answers, but has not streamed within {} s (recovery_timeout): see its log",
-      limit_ms / 1000));
+  return failed(fmt::format("the server is running, but did not start streaming "
+                            "within {} s (recovery_timeout); see its log",
+                            limit_ms / 1000));
 }
 
 } // namespace weir::cluster

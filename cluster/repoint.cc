@@ -16,15 +16,10 @@ namespace {
 
 constexpr Milliseconds kRepointPause{50}; // between two looks
 
-bool is_of_this_machine(std::string_view host) {
-  return host.empty() || host.front() == '/' || host == "localhost" || host == "::1" ||
-         host.starts_with("127.");
-}
-
 bool is_node(const SenderAddress& sender, const NodeAddress& node) {
   const std::string port = sender.port.empty() ? "5432" : sender.port;
   const bool same_host = sender.host == node.hostname || sender.host == node.login.address ||
-                         (is_of_this_machine(sender.host) && is_of_this_machine(node.hostname));
+                         (is_local_host(sender.host) && is_local_host(node.hostname));
   return same_host && port == std::to_string(node.port);
 }
 
@@ -39,14 +34,15 @@ Result<NewSender> new_sender(std::string_view now, const NodeAddress& standby,
     return other.node != standby.node && is_node(*sender, other);
   });
   if (cascade) return NewSender{false, {}};
-  if (is_of_this_machine(primary.hostname) && !is_of_this_machine(standby.hostname)) {
-    return fail(make_error(
-        sqlstate::kInvalidParameterValue,
-        fmt::format("the new primary is \"{}\" to pgweir, which is another machine there",
-                    primary.hostname),
-        {},
-        fmt::format("set backend_hostname{} to an address that the standbys reach too",
-                    primary.node)));
+  if (is_local_host(primary.hostname) && !is_local_host(standby.hostname)) {
+    return fail(
+        make_error(sqlstate::kInvalidParameterValue,
+                   fmt::format("the new primary's address \"{}\" is local to "
+                               "pgweir's machine, so this standby cannot use it",
+                               primary.hostname),
+                   {},
+                   fmt::format("set backend_hostname{} to an address that the standbys can reach",
+                               primary.node)));
   }
   auto changed =
       with_sender(now, primary.hostname.empty() ? "localhost" : primary.hostname, primary.port);
@@ -68,8 +64,9 @@ public:
         "SELECT pg_catalog.current_setting('primary_conninfo'), pg_catalog.current_setting('primary_slot_name')",
         left(), [this](const Result<SqlRows>& rows) {
           if (!rows)
-            return ended("its settings cannot be read", rows.error(),
-                         "let the user of pgweir be a member of pg_read_all_settings");
+            return ended(
+                "could not read its replication settings", rows.error(),
+                "grant pg_read_all_settings to recovery_user, or to sr_check_user if that is not set");
           const auto sender = new_sender((*rows)[0][0].value_or(""), standby_, primary_, standbys_);
           if (!sender) return end(fail(sender.error()));
           conninfo_ = sender->conninfo;
@@ -93,9 +90,11 @@ private:
             name),
         left(), [this, slot](const Result<SqlRows>& rows) {
           if (!rows)
-            return ended(fmt::format("its slot \"{}\" cannot be made on the new primary", slot),
-                         rows.error(),
-                         "make it there; the user of pgweir needs the attribute REPLICATION");
+            return ended(
+                fmt::format("could not create its replication slot \"{}\" on the new primary",
+                            slot),
+                rows.error(),
+                "create the slot there, and give pgweir's role the REPLICATION attribute");
           point();
         });
   }
@@ -106,19 +105,18 @@ private:
         fmt::format("ALTER SYSTEM SET primary_conninfo = {}", sql_literal(*conninfo_)), left(),
         [this](const Result<SqlRows>& rows) {
           if (!rows)
-            return ended(
-                "its primary_conninfo cannot be changed", rows.error(),
-                alter_system_hint(
-                    rows.error(),
-                    "GRANT ALTER SYSTEM ON PARAMETER primary_conninfo to the user of pgweir"));
+            return ended("could not change its primary_conninfo", rows.error(),
+                         alter_system_hint(
+                             rows.error(),
+                             "GRANT ALTER SYSTEM ON PARAMETER primary_conninfo to pgweir's role"));
           at_standby_.ask(
               "SELECT pg_catalog.pg_reload_conf()", left(),
               [this](const Result<SqlRows>& reloaded) {
                 if (!reloaded)
                   return ended(
-                      "it has a new primary_conninfo, but cannot be told to read it",
+                      "its primary_conninfo was changed, but its configuration could not be reloaded",
                       reloaded.error(),
-                      "reload it; GRANT EXECUTE ON FUNCTION pg_reload_conf() to the user of pgweir");
+                      "reload that server, and GRANT EXECUTE ON FUNCTION pg_reload_conf() to pgweir's role");
                 look();
               });
         });
@@ -137,8 +135,8 @@ private:
     if (monotonic_now() >= until_) {
       return end(
           fail(make_error(sqlstate::kConnectionFailure,
-                          "it was told to follow the new primary, and receives nothing from it", {},
-                          "the server's log says why; it may have to be rebuilt")));
+                          "it was pointed to the new primary, but receives no WAL from it", {},
+                          "see the standby's log; it may have to be rebuilt with pgweir rejoin")));
     }
     mapping_.looks().add(standby_.node);
     mapping_.looks().add(primary_.node);

@@ -61,8 +61,8 @@ std::string missing_rights(const Rights& rights) {
         to);
   if (!rights.slots) grants += fmt::format(" ALTER ROLE {} REPLICATION;", to);
   if (grants.empty()) return {};
-  return fmt::format("if the primary is lost, pgweir cannot {} as {}: it needs{}",
-                     rights.promote ? "let the other standbys follow the new one"
+  return fmt::format("if the primary is lost, pgweir cannot {} as {}. Run on the primary:{}",
+                     rights.promote ? "point the other standbys to the new primary"
                                     : "promote a standby",
                      to, grants);
 }
@@ -107,7 +107,7 @@ void RightsReporter::learn(int node, const Result<SqlRows>& rows) {
     text = missing_rights(*rights);
     if (is(6) && !std::exchange(managed_, true))
       log::info(
-          "node {} is managed by Patroni: pgweir follows what that promotes, and promotes nothing itself",
+          "node {} is managed by Patroni: pgweir follows its failovers and promotes no standby",
           node);
     if (is(8) && !managed_)
       log::warning("node {} has allow_alter_system = off: pgweir cannot point it to a new primary "
@@ -122,14 +122,14 @@ void RightsReporter::learn(int node, const Result<SqlRows>& rows) {
 // The setting is in effect and may not be in its file any more; where it is, nothing changes.
 void RightsReporter::reopen(int node) {
   ServerQuery& query = *asked_.at(static_cast<std::size_t>(node)).query;
-  log::info(
-      "node {} has default_transaction_read_only = on, as a planned change of the primary leaves it that was cut short: it reads its configuration anew",
-      node);
+  log::info("node {} has default_transaction_read_only = on, possibly left by "
+            "an interrupted switchover; reloading its configuration",
+            node);
   query.ask(
       "SELECT pg_catalog.pg_reload_conf()", kLimit, [this, node](const Result<SqlRows>& rows) {
         asked_.at(static_cast<std::size_t>(node)).query->close();
         if (!rows)
-          log::warning("node {} may take no writes until you run SELECT pg_reload_conf() there: {}",
+          log::warning("node {} may reject writes until you run SELECT pg_reload_conf() there: {}",
                        node, rows.error().one_line());
       });
 }

@@ -113,7 +113,7 @@ std::string_view StandbyProgress::reason(State state) {
   case State::Stalled:
     return "it has stopped receiving WAL from the primary, and gets no reads until it continues";
   case State::OtherTimeline:
-    return "it does not follow the new primary: what it has is old, and nothing is read there";
+    return "it does not follow the new primary, so its data is stale and it gets no reads";
   case State::Unseen:
   case State::Following: break;
   }

@@ -261,9 +261,9 @@ void StatusFile::write(const std::string& text) {
     return;
   }
   if (!failed_)
-    log::warning(
-        "{} cannot be written: {}; which nodes are detached is forgotten at the next start", path_,
-        std::strerror(errno));
+    log::warning("could not write the status file \"{}\": {}; detached "
+                 "nodes will not stay detached after a restart",
+                 path_, std::strerror(errno));
   failed_ = true;
 }
 

@@ -77,12 +77,13 @@ void SwitchoverServers::greet(Done done) {
             "SELECT pg_catalog.pg_is_in_recovery(), pg_catalog.has_function_privilege('pg_catalog.pg_promote(boolean, integer)', 'EXECUTE'), "
             "(SELECT w.status = 'streaming' FROM pg_catalog.pg_stat_wal_receiver w) IS FALSE OR NOT EXISTS (SELECT FROM pg_catalog.pg_stat_wal_receiver)",
             [this](const SqlRow& target) {
-              if (first(target) != "t") return finish("it is no standby");
+              if (first(target) != "t") return finish("the target is not a standby");
               if (target.at(1).value_or("") != "t")
-                return finish("the user for promotions may not run pg_promote() there");
+                return finish(
+                    "pgweir's role lacks the EXECUTE privilege on pg_promote() on the target");
               if (target.at(2).value_or("") == "t")
                 return finish(
-                    "it receives nothing from the primary now, so it would never have all of its changes");
+                    "the target is not streaming from the primary, so it cannot catch up");
               finish({});
             });
       });

@@ -63,7 +63,7 @@ constexpr std::array kQueryTexts{
               "FROM pg_catalog.pg_replication_slots s WHERE NOT active AND restart_lsn IS NOT NULL "
               "AND NOT (pg_catalog.pg_is_in_recovery() "
               "AND pg_catalog.to_jsonb(s) @> '{\"synced\": true}') ORDER BY 2"},
-    QueryText{CheckQuery::LivingBackends, "look up the backends of a dead child",
+    QueryText{CheckQuery::LivingBackends, "look up the server processes of a crashed child process",
               "SELECT pid FROM pg_catalog.pg_stat_activity WHERE pid IN ({})"},
     // A role that cannot see the application names of others counts their services as clients.
     QueryText{CheckQuery::Clients, "count the connections",
@@ -72,7 +72,7 @@ constexpr std::array kQueryTexts{
               "WHERE datid IS NOT NULL AND usesysid IS NOT NULL "
               "AND backend_type IS DISTINCT FROM 'parallel worker'"},
     // only those that the role may terminate
-    QueryText{CheckQuery::Terminate, "terminate the backends of a dead child",
+    QueryText{CheckQuery::Terminate, "terminate the server processes of a crashed child process",
               "SELECT pg_catalog.pg_terminate_backend(a.pid) FROM pg_catalog.pg_stat_activity a "
               "JOIN pg_catalog.pg_roles r ON r.oid = a.usesysid "
               "JOIN (VALUES {}) AS o (pid, age) ON o.pid = a.pid "

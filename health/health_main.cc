@@ -34,7 +34,7 @@ public:
   explicit Health(process::RoleContext& context)
       : context_(context), config_(context.config), resolver_(loop_, [this] { tick(); }),
         replication_(loop_, context.mapping->observations()), orphans_(context),
-        sampler_(loop_, *context.mapping, [this](const shmem::NodeView& view, int node) {
+        sampler_(loop_, context, [this](const shmem::NodeView& view, int node) {
           return sampler_login(view, node);
         }) {}
 
@@ -46,8 +46,9 @@ public:
     }
     on_hup_.watch(loop_, SIGHUP, [this] { reload(); });
     on_wake_.watch_read(loop_, context_.wakes->at(process::RoleContext::kHealthWake).fd(), [this] {
-      context_.wakes->at(process::RoleContext::kHealthWake).drain();
+      const bool has_other_news = context_.wakes->at(process::RoleContext::kHealthWake).drain();
       sampler_.update();
+      if (!has_other_news) return;
       hints();
       looks();
       take_reports();
@@ -272,7 +273,7 @@ private:
     auto secret = auth::service_password(security_->passwords, user, own, security_->password_key);
     if (secret) return *std::move(secret);
     if (!std::exchange(warned_secret_, true))
-      log::warning("the password of the checks cannot be used: {}", secret.error().one_line());
+      log::warning("could not use the health check's password: {}", secret.error().one_line());
     return {};
   }
 

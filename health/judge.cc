@@ -99,18 +99,19 @@ std::string evidence(const NodeHealth& health, const Rules& rules, std::int64_t 
   case Finding::Nothing: return {};
   case Finding::Good:
     return health.belief == Belief::Down
-               ? fmt::format("it answers again: {} of {} good checks", health.good, rules.rise)
+               ? fmt::format("it responds again: {} of {} required checks succeeded", health.good,
+                             rules.rise)
                : std::string();
   case Finding::Full: return answer_text(Answer::Saturated);
-  case Finding::Late: return "it does not answer as fast as ever";
-  case Finding::Closed: return "it takes no new connections, but answers on one that it has";
+  case Finding::Late: return "it responds more slowly than usual";
+  case Finding::Closed: return "it refuses new connections, but still responds on an existing one";
   case Finding::Starting:
     return health.belief == Belief::Down && seconds > 0
                ? fmt::format("starting up or shutting down for {:.1f} s", seconds)
                : std::string(answer_text(Answer::Starting));
   case Finding::Refused: return counted("refused");
-  case Finding::Garbled: return counted("not answered as PostgreSQL does");
-  case Finding::Silent: return counted("not answered");
+  case Finding::Garbled: return counted("got an invalid response");
+  case Finding::Silent: return counted("got no response");
   }
   return {};
 }
@@ -119,16 +120,16 @@ const char* answer_text(shmem::Answer answer) {
   switch (answer) {
   case shmem::Answer::None: return "not checked yet";
   case shmem::Answer::Ok: return "";
-  case shmem::Answer::Saturated: return "all its connection slots are taken";
+  case shmem::Answer::Saturated: return "all of its connection slots are in use";
   case shmem::Answer::Starting: return "it is starting up, recovering or shutting down";
   case shmem::Answer::Stopping: return "it is shutting down";
   case shmem::Answer::Refused: return "it refuses connections";
-  case shmem::Answer::Silent: return "it does not answer";
-  case shmem::Answer::WrongRole: return "it is not what it should be";
-  case shmem::Answer::BadCredentials: return "it does not let the check user in";
+  case shmem::Answer::Silent: return "it does not respond";
+  case shmem::Answer::WrongRole: return "it does not have the expected role";
+  case shmem::Answer::BadCredentials: return "the health check cannot log in";
   case shmem::Answer::Unresolved: return "its host name cannot be resolved";
-  case shmem::Answer::Garbled: return "it does not answer as PostgreSQL does";
-  case shmem::Answer::Error: return "it answers the health check with an error";
+  case shmem::Answer::Garbled: return "its response is not valid PostgreSQL protocol";
+  case shmem::Answer::Error: return "the health check returned an error";
   }
   return "";
 }

@@ -99,7 +99,7 @@ void NodeWatch::note_address(const ProbeAnswer& answer) {
   if (!answer.fresh) return;
   if (is_no_server(answer.answer)) return owner_.unreachable(answer.address);
   if (answer.address == seen_.address.view() || !justifies_switch(answer.answer)) return;
-  log::info("node {}: address {} of host name \"{}\" does not answer; using {}", node_,
+  log::info("node {}: address {} of host name \"{}\" does not respond; using {}", node_,
             seen_.address.view(), seen_.hostname.view(), answer.address);
   store_addresses(after_switch(addresses_in(seen_), answer.address), seen_);
   if (!late_) return;

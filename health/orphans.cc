@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "common/shmem/mapping.h"
+
 namespace weir::health {
 namespace {
 
@@ -61,7 +63,9 @@ void Orphans::expire_direct() {
 void Orphans::answered(int node, const ProbeAnswer& answer) {
   const std::int64_t now = monotonic_milliseconds(monotonic_now());
   for (const ledger::Orphan& orphan : context_.ledger->orphans()) {
-    if (orphan.node != node || !orphan_gone(orphan, answer, now)) continue;
+    if (orphan.node != node) continue;
+    context_.mapping->pending_writes().extend_orphans(now);
+    if (!orphan_gone(orphan, answer, now)) continue;
     const ledger::Wakes wakes = context_.ledger->free_orphan(orphan.slot, orphan.lease, now);
     for (int i = 0; i < wakes.count; ++i)
       context_.wakes

@@ -326,7 +326,7 @@ void Probe::query_failed() {
   answer.asked = asked_;
   if (error.sqlstate.empty()) {
     answer.answer = shmem::Answer::Garbled;
-    answer.text = "the connection ended during the check";
+    answer.text = "the connection was closed during the health check";
   } else {
     answer.answer = answer_of_sqlstate(error.sqlstate.c_str());
     // The login has succeeded, so this is not about credentials.

@@ -82,8 +82,8 @@ void Replication::run_command(const config::Config& config) {
     if (primary != primary_) return;
     const auto delays = outcome.ok() ? parse_delays(outcome.output, nodes.size()) : std::nullopt;
     if (!delays && !std::exchange(command_failed_, true)) {
-      log::warning("replication_delay_source_cmd has not told the delays: {}",
-                   outcome.ok() ? fmt::format("{} numbers were expected", nodes.size())
+      log::warning("could not get the replication lag from replication_delay_source_cmd: {}",
+                   outcome.ok() ? fmt::format("it must print {} numbers", nodes.size())
                                 : "it " + outcome.problem);
     }
     command_failed_ = !delays;

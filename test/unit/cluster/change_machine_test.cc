@@ -269,7 +269,7 @@ TEST(ChangeMachine, a_target_that_was_told_to_promote_is_fenced_when_the_switcho
   run.step(after(8s));
   EXPECT_EQ(run.step(task(TaskState::Done)), "Idle Timeout");
   EXPECT_EQ(failure_reply({run.state, "", 0, 8s, false}),
-            "node 1 did not have all of node 0's changes within 8 s: nothing is changed");
+            "node 1 did not replay all WAL of node 0 within 8 s; the switchover is canceled");
 }
 
 TEST(ChangeMachine, promotion) {

@@ -34,7 +34,7 @@ TEST(DrainReplyTest, waits_for_clients_until_the_limit) {
       "no: node 1 is not idle after 5 s: 2 clients have a statement or transaction in progress "
       "there (server process 123 and others). It keeps draining until ATTACH NODE 1");
   facts.drain.stamp = 8;
-  EXPECT_EQ(reply(facts), "no: the node was attached again meanwhile");
+  EXPECT_EQ(reply(facts), "no: the node was attached again while the command was waiting");
 }
 
 TEST(DrainReplyTest, says_what_a_restart_will_do) {
@@ -63,8 +63,8 @@ TEST(DrainReplyTest, waits_for_members_or_says_that_it_is_local) {
   facts.lacks_quorum = facts.is_primary = true;
   EXPECT_EQ(
       reply(facts),
-      "yes: node 1 is drained until ATTACH NODE 1, but only on this member: the others cannot "
-      "be reached. Run PAUSE FAILOVER before you stop the server");
+      "yes: node 1 is drained until ATTACH NODE 1, but only on this member, because the other "
+      "members are unreachable. Run PAUSE FAILOVER before you stop the server");
 }
 
 TEST(DrainReplyTest, only_a_drained_primary_pauses_failover) {

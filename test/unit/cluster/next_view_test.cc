@@ -168,7 +168,7 @@ TEST(NextView, the_highest_timeline_wins_unless_the_primary_works) {
   EXPECT_TRUE(with({}, "P3P3")
                   .nodes[1]
                   .reason.view()
-                  .starts_with("it is writable, and so is another that is as new"))
+                  .starts_with("it is writable, and so is another node on the same timeline"))
       << "it says so";
 }
 
@@ -331,7 +331,7 @@ TEST(NextView, AnOvertakenPrimary) {
   alone[1].timeline = 2;
   NodeView left = next_view(both, backends(2), Clustering::Streaming, true, alone, 100);
   EXPECT_EQ(left.primary, -1);
-  EXPECT_NE(left.nodes[0].reason.view().find("attach it"), std::string_view::npos);
+  EXPECT_NE(left.nodes[0].reason.view().find("ATTACH NODE"), std::string_view::npos);
   left.nodes[0].exclusion = shmem::Exclusion::None; // an operator has attached it
   EXPECT_EQ(next_view(left, backends(2), Clustering::Streaming, true, alone, 100).primary, 0);
   auto rebuilt = observed("SP");

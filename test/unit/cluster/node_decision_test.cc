@@ -69,8 +69,9 @@ TEST(NodeDecision, APrimaryInDoubtIsAMatterOfFailover) {
   view.nodes[0].holds_place = true;
   for (const int primary : {0, -1}) {
     view.primary = primary;
-    EXPECT_EQ(told(view, NodeAction::Detach, 0),
-              "node 0, the primary, is in doubt: who takes its place is a matter of failover");
+    EXPECT_EQ(
+        told(view, NodeAction::Detach, 0),
+        "node 0 is the primary, and its health checks are failing; wait for the failover, or run PROMOTE NODE when it is down");
   }
 }
 
@@ -78,7 +79,7 @@ TEST(NodeDecision, SomebodyMustBeLeft) {
   NodeView view = six();
   view.primary = -1;
   for (const std::size_t id : {0U, 4U}) view.nodes[id].status = NodeStatus::Down;
-  EXPECT_EQ(told(view, NodeAction::Detach, 1), "node 1 is the only one that can be used");
+  EXPECT_EQ(told(view, NodeAction::Detach, 1), "node 1 is the only usable node");
   EXPECT_EQ(told(view, NodeAction::Detach, 2), "yes");
 }
 
@@ -87,16 +88,17 @@ TEST(NodeDecision, Switchover) {
   EXPECT_EQ(told(six(), action, 1), "yes");
   EXPECT_EQ(told(six(), action, 0),
             "specified node is already primary node, can't promote node id 0");
-  EXPECT_EQ(told(six(), action, 2), "node 2 is no standby that is well");
+  EXPECT_EQ(told(six(), action, 2), "node 2 is not a healthy standby; see SHOW POOL_NODES");
   EXPECT_EQ(told(six(), action, 3), "node 3 is detached");
-  EXPECT_EQ(told(six(), action, 4), "the flags of node 4 or 0 forbid it (backend_flagN)");
+  EXPECT_EQ(told(six(), action, 4),
+            "the backend_flag of node 4 or node 0 does not allow a switchover");
   EXPECT_EQ(told(six(), action, 5), "there is no node 5");
   EXPECT_NE(told(six(), action, 1, false), "yes");
   NodeView view = six();
   view.nodes[0].status = NodeStatus::Suspect;
-  EXPECT_EQ(told(view, action, 1), "node 0, the primary, is not well: ");
+  EXPECT_EQ(told(view, action, 1), "node 0, the primary, is not healthy: ");
   view.primary = -1;
-  EXPECT_EQ(told(view, action, 1).find("there is no primary now whose place it could take"), 0U);
+  EXPECT_EQ(told(view, action, 1).find("there is no primary to switch over from"), 0U);
 }
 
 TEST(NodeDecision, WhichOfTwoIsThePrimary) {

@@ -39,7 +39,7 @@ TEST_F(PromotionObstacleTest, each_cause_is_named) {
   facts_.errors[1] = "cannot be queried";
   EXPECT_TRUE(says("node 1 cannot be queried"));
   policy_.priorities[1] = 0;
-  EXPECT_TRUE(says("node 1 has priority 0"));
+  EXPECT_TRUE(says("node 1 has promotion priority 0"));
   seen_[1].asked_at_ms = 1;
   EXPECT_TRUE(says("the WAL position of node 1 is unknown"));
   view_->nodes[1].status = shmem::NodeStatus::Down;

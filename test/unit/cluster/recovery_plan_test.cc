@@ -59,7 +59,7 @@ TEST(RecoveryObstacle, IsTold) {
                      }),
             "");
   EXPECT_EQ(obstacle(1, [](auto&, auto& view) { view.primary = -1; }),
-            "there is no primary now that it could get a copy of");
+            "there is no primary to copy the data from");
   EXPECT_NE(obstacle(1, [](auto& config, auto&) { config.recovery_1st_stage_command = ""; }), "");
   EXPECT_NE(obstacle(1, [](auto& config, auto&) { config.backend_clustering_mode = "raw"; }), "");
   EXPECT_EQ(obstacle(1, [](auto& config, auto&) { config.backends[0].data_directory = ""; }),
@@ -68,7 +68,7 @@ TEST(RecoveryObstacle, IsTold) {
       obstacle(1, [](auto& config, auto&) { config.backends[1].data_directory = "/data$(id)"; }),
       "");
   EXPECT_EQ(obstacle(1, [](auto& config, auto&) { config.backends[0] = config.backends[1]; }),
-            "backend_data_directory1 is that of the primary, node 0");
+            "backend_data_directory1 is the data directory of the primary, node 0");
 }
 
 TEST(RecoveryOrder, GivesScriptsTheArgumentsOfPgpool) {
@@ -126,19 +126,19 @@ TEST(RecoveryLook, SaysWhenItIsOver) {
       {"it does not stream yet", RecoveryState::Waiting, [](auto&, auto&) {}, 2000,
        RecoveryVerdict::GoOn, ""},
       {"it never does", RecoveryState::Waiting, [](auto&, auto&) {}, 91000, RecoveryVerdict::Failed,
-       "has not streamed within 90 s"},
+       "did not start streaming within 90 s"},
       {"it does not answer", RecoveryState::Waiting,
        [](auto&, auto& seen) { seen.belief = shmem::Belief::Down, seen.text.assign("it refuses"); },
        91000, RecoveryVerdict::Failed, "(recovery_timeout): it refuses"},
       {"a copy takes its time", RecoveryState::FirstStage, [](auto&, auto&) {}, 9'000'000,
        RecoveryVerdict::GoOn, ""},
       {"no standby", RecoveryState::Waiting, [](auto&, auto& seen) { seen.in_recovery = 0; }, 2000,
-       RecoveryVerdict::Failed, "no standby"},
+       RecoveryVerdict::Failed, "started as a primary"},
       {"attached", RecoveryState::FirstStage,
        [](auto& view, auto&) { view.nodes[1].admin = NodeAdmin::Ready; }, 2000,
-       RecoveryVerdict::Failed, "attached meanwhile"},
+       RecoveryVerdict::Failed, "attached during the recovery"},
       {"another primary", RecoveryState::FirstStage, [](auto& view, auto&) { view.primary = 2; },
-       2000, RecoveryVerdict::Failed, "node 2 is the primary now"},
+       2000, RecoveryVerdict::Failed, "node 2 became the primary"},
       {"a primary in doubt", RecoveryState::FirstStage,
        [](auto& view, auto&) { view.primary = -1; }, 2000, RecoveryVerdict::GoOn, ""},
       {"a primary that is down", RecoveryState::FirstStage,
@@ -146,7 +146,7 @@ TEST(RecoveryLook, SaysWhenItIsOver) {
        RecoveryVerdict::Failed, "is down"},
       {"another server", RecoveryState::FirstStage,
        [](auto& view, auto&) { view.nodes[1].port = 1; }, 2000, RecoveryVerdict::Failed,
-       "another server"},
+       "changed its port"},
   };
   for (const Row& row : rows) {
     const RecoveryOrder order = recovery_order(cluster(), nodes(), 1);

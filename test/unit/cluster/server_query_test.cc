@@ -42,7 +42,7 @@ TEST(ServerQueryDeadline, AppliesAfterTheFirstResult) {
   EventLoop loop;
   ServerQuery query(loop, login);
   query.ask("SET a.b = 1; SELECT 1", Milliseconds(2000), [&](const Result<SqlRows>& rows) {
-    EXPECT_EQ(rows ? "" : rows.error().message, "it has not answered in time");
+    EXPECT_EQ(rows ? "" : rows.error().message, "the server did not respond in time");
     loop.stop();
   });
   loop.run();

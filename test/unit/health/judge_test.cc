@@ -137,16 +137,16 @@ TEST(Evidence, Words) {
   EXPECT_EQ(told({}, two), "");
   EXPECT_EQ(told({Finding::Refused}, {}), "1 of 1 check refused in 0.0 s");
   EXPECT_EQ(told({Finding::Refused}, two), "1 of 3 checks refused in 0.0 s");
-  EXPECT_EQ(told({Finding::Silent}, {}, 3000), "1 of 2 checks not answered in 3.0 s")
+  EXPECT_EQ(told({Finding::Silent}, {}, 3000), "1 of 2 checks got no response in 3.0 s")
       << "from the first question on";
   EXPECT_EQ(told({Finding::Refused, Finding::Refused, Finding::Refused}, two),
             "3 of 3 checks refused in 1.4 s");
-  EXPECT_EQ(told({Finding::Silent, Finding::Silent}, {}), "2 of 2 checks not answered in 0.7 s");
+  EXPECT_EQ(told({Finding::Silent, Finding::Silent}, {}), "2 of 2 checks got no response in 0.7 s");
   EXPECT_EQ(told({Finding::Refused, Finding::Refused, Finding::Refused, Finding::Good}, two),
-            "it answers again: 1 of 3 good checks");
+            "it responds again: 1 of 3 required checks succeeded");
   EXPECT_EQ(told({Finding::Starting, Finding::Starting}, {.startup_ms = 600}),
             "starting up or shutting down for 0.7 s");
-  EXPECT_EQ(told({Finding::Full}, {}), "all its connection slots are taken");
+  EXPECT_EQ(told({Finding::Full}, {}), "all of its connection slots are in use");
   for (const Finding finding :
        {Finding::Late, Finding::Closed, Finding::Starting, Finding::Garbled})
     EXPECT_NE(told({finding}, two), "");
