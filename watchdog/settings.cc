@@ -71,13 +71,12 @@ Result<int> own_id(std::string_view text, const config::Config& config) {
   const bool whole = error == std::errc{} && end == text.data() + text.size();
   if (!whole)
     return fail(make_fatal(sqlstate::kInvalidParameterValue,
-                           "pgpool_node_id does not hold the number of a pgweir"));
+                           "the file pgpool_node_id must contain this member's number"));
   const bool exists = id >= 0 && static_cast<std::size_t>(id) < config.pgweirs.size() &&
                       !config.pgweirs[static_cast<std::size_t>(id)].hostname.empty();
   if (!exists)
-    return fail(
-        make_fatal(sqlstate::kInvalidParameterValue,
-                   fmt::format("pgpool_node_id says {}, and hostname{} is not set", id, id)));
+    return fail(make_fatal(sqlstate::kInvalidParameterValue,
+                           fmt::format("pgpool_node_id is {}, but hostname{} is not set", id, id)));
   return id;
 }
 

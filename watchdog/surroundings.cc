@@ -70,7 +70,7 @@ void Surroundings::start() {
 void Surroundings::ask() {
   const std::string& host = settings_.hosts[at_];
   if (!is_host(host)) {
-    log::warning("trusted_servers: \"{}\" is no name of a host", host);
+    log::warning("trusted_servers: \"{}\" is not a valid host name", host);
     return answered(false);
   }
   command::Order order;
@@ -104,13 +104,13 @@ void Surroundings::look_at_links() {
 void Surroundings::tell(bool before) {
   if (reached() == before) return;
   if (reached())
-    log::info("watchdog: the network beside this machine answers again");
+    log::info("watchdog: the network checks of this member succeed again");
   else
-    log::warning(
-        "watchdog: {}",
-        linked_
-            ? "none of trusted_servers answers: this pgweir does not lead while another reaches one"
-            : "no interface of wd_monitoring_interfaces_list has a link: this pgweir does not lead while another has one");
+    log::warning("watchdog: {}",
+                 linked_ ? "no host in trusted_servers responds; this member will not "
+                           "be the leader while another member reaches one"
+                         : "no interface in wd_monitoring_interfaces_list has a link; this "
+                           "member will not be the leader while another member has one");
   changed_();
 }
 

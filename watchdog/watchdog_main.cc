@@ -22,6 +22,7 @@
 #include "common/shmem/mapping.h"
 #include "watchdog/agreement/command_relay.h"
 #include "watchdog/agreement/lease_clock.h"
+#include "watchdog/agreement/log_text.h"
 #include "watchdog/agreement/shared_drains.h"
 #include "watchdog/settings.h"
 #include "watchdog/stale_sessions.h"
@@ -75,7 +76,8 @@ public:
       return 1;
     }
     if (config_->sources.contains("wd_heartbeat_deadtime"))
-      log::info("watchdog: wd_heartbeat_deadtime is {} s: a silent member is lost after {} s",
+      log::info("watchdog: wd_heartbeat_deadtime is {} s: a member that "
+                "does not respond is considered lost after {} s",
                 config_->wd_heartbeat_deadtime, lease_times(*config_).deadtime().count() / 1000);
     on_wake_.watch_read(loop_, context_.wakes->at(process::RoleContext::kWatchdogWake).fd(),
                         [this] {
@@ -138,7 +140,7 @@ private:
     config_ = reloaded->config;
     log::configure(config::log_settings(*config_));
     if (same) return;
-    log::info("watchdog: there are other pgweirs now: it starts anew");
+    log::info("watchdog: the member list has changed; restarting the watchdog process");
     begins_anew_ = monotonic_now();
     if (pgweir_ != nullptr) pgweir_->hand_over();
   }
@@ -162,7 +164,7 @@ private:
   void start() {
     const Status begun = config_->wd_etcd == "external" ? use_external() : use_managed();
     if (begun) return;
-    log::error("the watchdog cannot use its store: {}", begun.error().one_line());
+    log::error("watchdog: could not set up etcd, will retry: {}", begun.error().one_line());
     member_.reset();
     start_.arm(kStartAgain);
   }
@@ -205,7 +207,7 @@ private:
         CommandRelay::Parent{
             [this] { context_.wakes->at(process::RoleContext::kParentWake).notify(); },
             [this](int signal) {
-              log::info("watchdog: another member asks for a {}",
+              log::info("watchdog: another member has requested a {}",
                         signal == SIGHUP ? "reload" : "stop");
               ::kill(context_.mapping->status().parent_pid, signal);
             }});
@@ -269,7 +271,8 @@ private:
   void watch_parent() {
     const bool frozen = is_old(board_.parent_beat_ms);
     if (frozen && !std::exchange(stands_aside_, true)) {
-      log::warning("watchdog: the main process shows no sign of life: this pgweir stands aside");
+      log::warning("watchdog: the main process does not respond; this "
+                   "member leaves the cluster until it does");
       pgweir_->leave();
     }
     if (frozen || !stands_aside_ || !pgweir_->left()) return;
@@ -296,7 +299,8 @@ private:
     if (no_clients || (word_.stage == ParentWord::Stage::HandOver && vip_->drain()))
       pgweir_->hand_over();
     if (no_clients && !vip_->awaits_successor()) pgweir_->leave();
-    if (!token_.empty() && !pgweir_->asks(token_)) answer(false, "nobody has decided in time");
+    if (!token_.empty() && !pgweir_->asks(token_))
+      answer(false, "no leader made a decision in time");
     if (word_.wish == shmem::NodeWish::None || word_.wish_number == asked_ ||
         word_.wish_number <= said_.wish_answered)
       return;
@@ -343,11 +347,9 @@ private:
   void decided(const Decision& decision) {
     agreed_ = after(agreed_, decision);
     if (decision.what == What::Refuse) {
-      log::warning("watchdog: a wish for node {} was refused: {}", decision.node, decision.why);
+      log::warning("watchdog: {}", decision_text(decision));
     } else {
-      log::info("watchdog: decision {}: {} node {}{}", decision.serial, enum_name(decision.what),
-                decision.node,
-                decision.other >= 0 ? fmt::format(" in place of node {}", decision.other) : "");
+      log::info("watchdog: decision {}: {}", decision.serial, decision_text(decision));
     }
     if (token_.empty() || decision.token != token_) return;
     answer(decision.what != What::Refuse, decision.why);
@@ -407,11 +409,10 @@ private:
     };
     const bool is_news = news(next) != news(published_) || next.drains != published_.drains;
     if (next.alone != published_.alone)
-      log::info(
-          "watchdog: {}",
-          next.alone
-              ? "this member is alone: it serves clients, but promotes nothing unless the other is fenced"
-              : "both members of the pair are present");
+      log::info("watchdog: {}", next.alone
+                                    ? "the other member of the pair is absent; this member serves "
+                                      "clients, but promotes no standby unless the other is fenced"
+                                    : "both members of the pair are present");
     said_ = published_ = next;
     board_.watchdog.publish(next);
     if (is_news) context_.wakes->at(process::RoleContext::kParentWake).notify();
@@ -501,11 +502,10 @@ Result<int> read_own_id(const config::Config& config) {
   const std::string path = config.resolve_path("pgpool_node_id");
   std::ifstream file(path);
   if (!file)
-    return fail(make_fatal(
-        sqlstate::kInvalidParameterValue,
-        fmt::format(
-            "cannot read \"{}\": use_watchdog needs it, with this pgweir's number in the list hostname0, hostname1, ...",
-            path)));
+    return fail(make_fatal(sqlstate::kInvalidParameterValue,
+                           fmt::format("cannot read \"{}\": use_watchdog needs this file, which "
+                                       "must contain this member's number (N of hostnameN)",
+                                       path)));
   std::string text;
   std::getline(file, text);
   return own_id(text, config);

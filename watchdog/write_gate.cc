@@ -15,12 +15,12 @@ constexpr Milliseconds kProbeEvery{200};
 
 std::string_view passage_text(Passage passage) {
   switch (passage) {
-  case Passage::All: return "their store is down everywhere, so all goes on";
-  case Passage::Held: return "writes wait";
-  case Passage::Reads: return "only reads are let through";
+  case Passage::All: return "etcd is down on all members, so reads and writes continue";
+  case Passage::Held: return "writes are waiting";
+  case Passage::Reads: return "only reads are allowed";
   case Passage::None: break;
   }
-  return "nothing is let through";
+  return "reads and writes are refused";
 }
 
 } // namespace
@@ -44,7 +44,8 @@ void WriteGate::update(const Participant* participant, Outlook outlook) {
 
   if (until > now) {
     last_touch_ = until;
-    if (publish(until, Passage::Held)) log::info("this pgweir is in touch with the others");
+    if (publish(until, Passage::Held))
+      log::info("watchdog: this member is in contact with the cluster");
     return;
   }
   const auto lost = std::chrono::duration_cast<Milliseconds>(now - last_touch_);
@@ -53,7 +54,7 @@ void WriteGate::update(const Participant* participant, Outlook outlook) {
   // An etcd that comes back needs a moment, during which writes wait instead of failing.
   if (next == Passage::All) last_touch_ = now;
   if (publish({}, next))
-    log::warning("this pgweir is out of touch with the others: {}", passage_text(next));
+    log::warning("watchdog: this member has no contact with the cluster: {}", passage_text(next));
 }
 
 void WriteGate::update_pair(const shmem::NodeView& view) {

@@ -22,7 +22,7 @@ constexpr std::string_view kBase64 =
 
 tl::unexpected<EtcdError> malformed(std::string_view what) {
   return tl::unexpected(
-      EtcdError{KvStatus::Unknown, fmt::format("the answer cannot be understood ({})", what)});
+      EtcdError{KvStatus::Unknown, fmt::format("invalid response from etcd ({})", what)});
 }
 
 // Printable and short: it goes into the log.
@@ -48,7 +48,7 @@ public:
   Fields(const json::value* value, const char*& problem) : problem_(&problem) {
     if (value == nullptr) return;
     object_ = value->if_object();
-    if (object_ == nullptr && !value->is_null()) problem = "an object";
+    if (object_ == nullptr && !value->is_null()) problem = "expected an object";
   }
 
   const json::value* get(std::string_view name) const {
@@ -214,7 +214,7 @@ std::optional<EtcdError> read_error(int http_status, const json::value& value) {
   for (const auto& [words, status, login] : kMeanings) {
     if (text.find(words) != std::string::npos) return EtcdError{status, text, login};
   }
-  if (text.empty()) text = "an error without words";
+  if (text.empty()) text = "error without a message";
   if (fields.number<int>("code") == kUnauthenticated ||
       fields.number<int>("grpc_code") == kUnauthenticated) {
     return EtcdError{KvStatus::Unauthorised, text, true};
@@ -233,7 +233,7 @@ EtcdResult<json::value> parse_good(int status, std::string_view text) {
 }
 
 EtcdResult<EtcdAnswer> read_object(const json::value* value) {
-  if (value == nullptr || !value->is_object()) return malformed("no object");
+  if (value == nullptr || !value->is_object()) return malformed("expected an object");
   const char* problem = nullptr;
   EtcdAnswer answer = read_fields({value, problem}, problem);
   if (problem != nullptr) return malformed(problem);
@@ -259,7 +259,7 @@ EtcdResult<std::vector<ListedMember>> read_peer_list(std::string_view body) {
   const auto value = parse(body);
   if (!value) return tl::unexpected(value.error());
   const json::array* list = value->if_array();
-  if (list == nullptr || list->size() > kMostMembers) return malformed("no list of members");
+  if (list == nullptr || list->size() > kMostMembers) return malformed("expected a member list");
   const char* problem = nullptr;
   std::vector<ListedMember> members;
   for (const json::value& item : *list) members.push_back(read_member({&item, problem}, "id"));

@@ -81,7 +81,7 @@ LeaseAnswer lease_answer(const EtcdResult<EtcdAnswer>& got) {
   answer.ttl = std::chrono::seconds(std::min<std::int64_t>(got->ttl, 1'000'000));
   if (got->lease != 0 && got->ttl > 0) return answer;
   answer.status = got->lease != 0 ? KvStatus::LeaseGone : KvStatus::Unknown;
-  answer.message = got->lease != 0 ? "the lease has ended" : "the answer tells of no lease";
+  answer.message = got->lease != 0 ? "the lease has expired" : "the response contains no lease";
   return answer;
 }
 
@@ -127,7 +127,7 @@ private:
 
 Result<std::unique_ptr<EtcdClient>> EtcdClient::make(EventLoop& loop, EtcdClientSettings settings) {
   if (settings.endpoints.empty())
-    return fail(make_error(sqlstate::kInvalidParameterValue, "no address of an etcd is known"));
+    return fail(make_error(sqlstate::kInvalidParameterValue, "no etcd endpoint is configured"));
   std::unique_ptr<EtcdClient> client(new EtcdClient(loop, std::move(settings)));
   if (std::ranges::none_of(client->settings_.endpoints, &Endpoint::tls)) return client;
   auto context = client_context(client->settings_.credentials);
@@ -295,7 +295,7 @@ void EtcdClient::check_cluster(EtcdResult<EtcdAnswer>& answer) {
   answer = tl::unexpected(EtcdError{
       KvStatus::OtherCluster,
       fmt::format(
-          "it belongs to another cluster ({:x}) than before ({:x}); if that is meant, restart pgweir",
+          "the etcd cluster ID changed to {:x} from {:x}; if this is intended, restart pgweir",
           answer->cluster, cluster_)});
 }
 
@@ -311,7 +311,7 @@ void EtcdClient::leave(std::size_t endpoint) {
     for (const auto& each : streams) {
       const auto stream = each.lock();
       if (stream != nullptr && stream->endpoint == endpoint)
-        stream->end(KvStatus::Unknown, "its endpoint does not answer");
+        stream->end(KvStatus::Unknown, "the etcd endpoint is not responding");
     }
   });
 }
@@ -338,7 +338,7 @@ std::unique_ptr<Watch> EtcdClient::watch(KeyRange range, Revision from, Millisec
   stream->body = fmt::format(R"({{"create_request":{{{},"start_revision":"{}"}}}})",
                              range_fields(range), from);
   stream->limit.set(loop_, [it = stream.get()] {
-    it->end(KvStatus::Unknown, "the watch was not taken on in time");
+    it->end(KvStatus::Unknown, "etcd did not confirm the watch in time");
   });
   stream->limit.arm(within);
   streams_.push_back(stream);
@@ -365,7 +365,7 @@ void EtcdClient::open(const std::shared_ptr<Stream>& stream) {
                               if (it == nullptr) return;
                               it->drain(); // its last words
                               it->end(KvStatus::Unknown, answer.end == HttpAnswer::End::Answered
-                                                             ? "the stream has ended"
+                                                             ? "the watch stream ended"
                                                              : answer.problem);
                             });
 }
@@ -386,14 +386,15 @@ void EtcdClient::Stream::drain() {
     take(*answer);
   }
   buffer.erase(0, begin);
-  if (buffer.size() > kLongestLine) end(KvStatus::Unknown, "a line of the watch is too long");
+  if (buffer.size() > kLongestLine) end(KvStatus::Unknown, "a watch event is too long");
 }
 
 void EtcdClient::Stream::take(const EtcdAnswer& answer) {
   limit.disarm();
   if (answer.cancelled)
     return end(answer.compacted > 0 ? KvStatus::Compacted : KvStatus::Unknown,
-               answer.compacted > 0 ? "that revision is compacted" : "etcd has ended the watch");
+               answer.compacted > 0 ? "the requested revision has been compacted"
+                                    : "etcd canceled the watch");
   WatchNews told;
   told.status = KvStatus::Ok;
   told.revision = answer.revision;

@@ -28,12 +28,12 @@ constexpr timeval kNever{7 * 86400, 0}; // the library's own time limits: there 
 
 std::string_view error_words(evhttp_request_error error) {
   switch (error) {
-  case EVREQ_HTTP_TIMEOUT: return "was silent";
+  case EVREQ_HTTP_TIMEOUT: return "timed out";
   case EVREQ_HTTP_EOF: return "closed the connection";
-  case EVREQ_HTTP_INVALID_HEADER: return "sent what is no HTTP";
-  case EVREQ_HTTP_BUFFER_ERROR: return "broke the connection";
-  case EVREQ_HTTP_REQUEST_CANCEL: return "was not waited for";
-  case EVREQ_HTTP_DATA_TOO_LONG: return "sent too much";
+  case EVREQ_HTTP_INVALID_HEADER: return "sent an invalid HTTP response";
+  case EVREQ_HTTP_BUFFER_ERROR: return "had a connection error";
+  case EVREQ_HTTP_REQUEST_CANCEL: return "did not answer before the request was canceled";
+  case EVREQ_HTTP_DATA_TOO_LONG: return "sent a response that is too large";
   }
   return "failed";
 }
@@ -59,8 +59,8 @@ std::string Endpoint::url() const {
 Result<Endpoint> parse_endpoint(std::string_view text, bool tls) {
   const auto refuse = [text] {
     return fail(make_error(sqlstate::kInvalidParameterValue,
-                           fmt::format("\"{}\" is no address of an etcd", text.substr(0, 100)), "",
-                           "Give it as https://host:port."));
+                           fmt::format("\"{}\" is not a valid etcd endpoint", text.substr(0, 100)),
+                           "", "Use host:port or https://host:port."));
   };
   Endpoint endpoint{{}, 0, tls};
   std::string_view rest = text;
@@ -159,14 +159,14 @@ std::unique_ptr<HttpClient::Connection> HttpClient::connect(const Endpoint& endp
                                                             std::string& problem) {
   const std::string address = resolver_.address(endpoint.host);
   if (address.empty()) {
-    problem = "has a name of which no address is known";
+    problem = "has a host name that could not be resolved";
     return nullptr;
   }
   bufferevent* stream = nullptr;
   if (!endpoint.tls) {
     stream = bufferevent_socket_new(loop_.base(), -1, BEV_OPT_CLOSE_ON_FREE);
   } else if (tls_ == nullptr) {
-    problem = "wants TLS, for which nothing is set up";
+    problem = "requires TLS, which is not configured";
     return nullptr;
   } else if (SSL* ssl = SSL_new(tls_.get())) {
     if (!is_numeric(endpoint.host)) SSL_set_tlsext_host_name(ssl, endpoint.host.c_str());
@@ -184,7 +184,7 @@ std::unique_ptr<HttpClient::Connection> HttpClient::connect(const Endpoint& endp
     if (http == nullptr) bufferevent_free(stream);
   }
   if (http == nullptr) {
-    problem = "cannot be spoken to: out of memory";
+    problem = "could not be contacted: out of memory";
     return nullptr;
   }
   evhttp_connection_set_timeout_tv(http, &kNever);
@@ -228,8 +228,8 @@ void HttpClient::start(Call& call) {
     return end_later(call.id, {HttpAnswer::End::NotSent, 0, {}, {}, std::move(problem)});
   evhttp_request* request = evhttp_request_new(&Call::on_answer, &call);
   if (request == nullptr)
-    return end_later(call.id,
-                     {HttpAnswer::End::NotSent, 0, {}, {}, "cannot be asked: out of memory"});
+    return end_later(
+        call.id, {HttpAnswer::End::NotSent, 0, {}, {}, "could not be contacted: out of memory"});
   evhttp_request_set_error_cb(request, [](evhttp_request_error error, void* it) {
     static_cast<Call*>(it)->error = error;
     static_cast<Call*>(it)->failed = true;
@@ -249,7 +249,7 @@ void HttpClient::start(Call& call) {
   // It owns the request from now on, also if it fails.
   if (evhttp_make_request(call.connection->http, request, post ? EVHTTP_REQ_POST : EVHTTP_REQ_GET,
                           call.request.path.c_str()) != 0) {
-    return end_later(call.id, {HttpAnswer::End::NotSent, 0, {}, {}, "cannot be connected to"});
+    return end_later(call.id, {HttpAnswer::End::NotSent, 0, {}, {}, "is unreachable"});
   }
   // Over TLS the body is a write of its own, which Nagle's algorithm would delay by 40 ms.
   set_tcp_options(bufferevent_getfd(stream));
@@ -271,14 +271,14 @@ void HttpClient::Call::on_answer(evhttp_request* request, void* argument) noexce
   if (status == 0 || call->failed) {
     // Without an error of the request there was no connection on which it could have gone.
     answer.end = call->failed ? HttpAnswer::End::Unknown : HttpAnswer::End::NotSent;
-    answer.problem = call->failed ? error_words(call->error) : "cannot be connected to";
+    answer.problem = call->failed ? error_words(call->error) : "is unreachable";
     if (const unsigned long tls =
             request == nullptr ? 0
                                : bufferevent_get_openssl_error(
                                      evhttp_connection_get_bufferevent(call->connection->http))) {
       // A connection that fails below TLS leaves a code too, but one without a reason.
       if (const char* reason = ERR_reason_error_string(tls))
-        answer.problem = fmt::format("refuses TLS or is refused ({})", reason);
+        answer.problem = fmt::format("failed the TLS handshake ({})", reason);
     }
     call->connection->closed = true;
     return call->client->end_later(call->id, std::move(answer));

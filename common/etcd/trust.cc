@@ -201,20 +201,20 @@ Result<Authority> Authority::derive(std::string_view authkey) {
   if (!derive_secret(authkey, secret)) return broken("deriving a key from wd_authkey");
   Key key = make_key(secret);
   OPENSSL_cleanse(secret.data(), secret.size());
-  if (key == nullptr) return broken("making a key from wd_authkey");
+  if (key == nullptr) return broken("creating a key from wd_authkey");
   return Authority(key.release());
 }
 
 Result<Credentials> Authority::sign(const std::vector<std::string>& names) const {
   const Certificate authority = authority_certificate(key_.get());
   const Key key(EVP_EC_gen("P-256"));
-  if (!authority || !key) return broken("making the watchdog's authority");
+  if (!authority || !key) return broken("creating the watchdog's certificate authority");
   const Certificate certificate = begin_certificate(key.get(), "pgweir");
   std::string alternatives;
   for (const std::string& name : names) {
     if (!is_plain(name))
       return fail(make_error(sqlstate::kInvalidParameterValue,
-                             fmt::format("\"{}\" is no host name", name)));
+                             fmt::format("\"{}\" is not a valid host name", name)));
     alternatives += fmt::format("{}{}:{}", alternatives.empty() ? "" : ",",
                                 is_address(name) ? "IP" : "DNS", name);
   }
@@ -249,7 +249,7 @@ Result<TlsContext> client_context(const Credentials& credentials) {
   ERR_clear_error(); // the end of the text is one
   if (taken == 0)
     return fail(
-        make_error(sqlstate::kInvalidParameterValue, "there is no certificate of an authority"));
+        make_error(sqlstate::kInvalidParameterValue, "no CA certificate was found for etcd"));
   if (credentials.certificate.empty()) return context;
   const Memory chain = reader(credentials.certificate);
   const Certificate own(PEM_read_bio_X509(chain.get(), nullptr, nullptr, nullptr));

@@ -137,7 +137,7 @@ TEST_F(MemberFaultTest, AFullDiskIsReportedAndTheMemberStartsWhenThereIsSpace) {
   start(0);
   EXPECT_TRUE(reports(0, "No space left on device")) << states();
   fs::remove(filler); // enough for the certificates, but not for etcd's log
-  EXPECT_TRUE(reports(0, "the disk of etcd's folder is full")) << states();
+  EXPECT_TRUE(reports(0, "the disk that holds the etcd directory is full")) << states();
   ASSERT_TRUE(disk.enlarge());
   EXPECT_TRUE(reached([&] { return member(0)->works(); })) << states();
 }

@@ -237,7 +237,7 @@ TEST_F(TakeoverTest, FromALeaderThatMayNotSetTheAddress) {
   weir(first)->stop();
   expect_soon(
       "the third has it", [&] { return observer_->holder() == (first + 2) % kMachines; }, kLong);
-  EXPECT_TRUE(weir(unable)->logged("cannot be set"));
+  EXPECT_TRUE(weir(unable)->logged("could not acquire the virtual IP"));
 }
 
 } // namespace

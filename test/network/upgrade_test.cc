@@ -26,7 +26,8 @@ TEST_P(UpgradeTest, OneMachineAtATime) {
     expect_all_present();
     expect_served("the upgrade of member " + std::to_string(id));
     EXPECT_EQ(console(id, "SHOW POOL_NODES").rows.at(2).at(3), "down");
-    EXPECT_FALSE(weir(id).logged("moved aside")) << "etcd's data must be kept";
+    EXPECT_FALSE(weir(id).logged("data.old") || weir(id).logged("moved aside"))
+        << "etcd's data must be kept";
     if (step > 1) continue;
     // The two releases must also take over from each other after a failure.
     for (int round = 0; round < 2; ++round) {

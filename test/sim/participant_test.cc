@@ -166,7 +166,7 @@ TEST_F(ParticipantTest, a_second_one_with_the_same_id_keeps_out) {
   EXPECT_FALSE(twin.pgweir->leads());
   EXPECT_EQ(twin.pgweir->in_touch_until(), Monotonic{});
   ASSERT_FALSE(twin.said.empty());
-  EXPECT_NE(twin.said.back().find("another pgweir with the id 0"), std::string::npos);
+  EXPECT_NE(twin.said.back().find("another member with pgpool_node_id 0"), std::string::npos);
 }
 
 TEST_F(ParticipantTest, what_was_decided_outlives_an_emptied_store) {
@@ -188,7 +188,7 @@ TEST_F(ParticipantTest, a_damaged_value_stops_decisions_and_is_told) {
   one.pgweir->see({{watchdog::Seen::Down, 1}, {watchdog::Seen::Up, 1}}, 0);
   pass(2000);
   EXPECT_TRUE(one.decided.empty());
-  EXPECT_EQ(one.said.back(), "the store has a value that cannot be read: /weir/agreed");
+  EXPECT_EQ(one.said.back(), "watchdog: etcd contains an unreadable value: /weir/agreed");
 }
 
 // An idle cluster costs the store the same whatever the pgweirs do: no key changes.

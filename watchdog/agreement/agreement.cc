@@ -43,18 +43,18 @@ Decision answer(const ClusterState& state, int by, int self, const Wish& wish,
   const bool is_known = wish.what != What::Down && wish.what != What::Up &&
                         wish.what != What::Revoke && wish.what != What::Readmit &&
                         wish.what != What::Refuse;
-  if (!is_known) return refuse(wish, "nobody can ask for that");
+  if (!is_known) return refuse(wish, "a member cannot request this kind of decision");
   if (is_for_leaders(wish.what) && by != self)
-    return refuse(wish, "the pgweir that has asked for it does not lead any more");
+    return refuse(wish, "the member that requested it is no longer the leader");
   if (wish.node < 0) return refuse(wish, "there is no such node");
   if ((wish.what == What::Promote || wish.what == What::Switch) && lacks_peer(state, rules))
     return refuse(wish, "the other member of the pair is absent");
   if (wish.what == What::Promote && !agreed.node(wish.other).down)
-    return refuse(wish, "the node that it would replace is not agreed to be down");
+    return refuse(wish, "the members do not agree that the primary is down");
   if ((wish.what == What::Promote || wish.what == What::Switch) &&
       (agreed.node(wish.node).down || agreed.node(wish.node).detached ||
        agreed.node(wish.node).fenced || wish.node == wish.other)) {
-    return refuse(wish, "the node is not in service");
+    return refuse(wish, "the node is down, detached or already the primary");
   }
   Decision decision;
   decision.what = wish.what;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "watchdog/agreement/log_text.h"
+
 namespace weir::watchdog {
 namespace {
 
@@ -80,9 +82,8 @@ void Participant::take_picture(const RangeAnswer& answer, Monotonic sent) {
   if (!answered_) {
     stale_ = true;
     read_at_ = now + kReadAgain;
-    say(answer.status == KvStatus::Unknown
-            ? "the store of the watchdog does not answer: " + answer.message
-            : "the store of the watchdog is of no use: " + answer.message);
+    say(answer.status == KvStatus::Unknown ? "watchdog: etcd does not respond: " + answer.message
+                                           : "watchdog: etcd returned an error: " + answer.message);
     return;
   }
   read_at_ = now + kLookEvery;
@@ -90,7 +91,7 @@ void Participant::take_picture(const RangeAnswer& answer, Monotonic sent) {
   cluster_ = read_cluster(settings_.keys, answer, cluster_);
   say(cluster_.damaged.empty()
           ? std::string()
-          : "the store has a value that cannot be read: " + cluster_.damaged.front());
+          : "watchdog: etcd contains an unreadable value: " + cluster_.damaged.front());
   if (cluster_.leader)
     free_since_.reset();
   else if (!free_since_)
@@ -114,7 +115,8 @@ void Participant::take_picture(const RangeAnswer& answer, Monotonic sent) {
 // It was wiped, or restored from a snapshot. It is taken as it is once nobody can lead or hold the
 // address by the old one.
 void Participant::outlive_store(Monotonic now) {
-  say("the store of the watchdog has lost what it knew: the pgweirs begin anew with it");
+  say("watchdog: etcd has lost data, as after a wipe or a restore; "
+      "the members start again from its current contents");
   answered_ = false;
   stale_ = true;
   read_at_ = now + kReadAgain;
@@ -174,8 +176,8 @@ void Participant::look_at_leadership(Monotonic now) {
   const LeadershipStep next = step(cluster_, settings_.self, facts, settings_.times);
   if (next.resign && term_ != 0) given_up_ = term_;
   if (next.state != step_.state)
-    owner_.say("watchdog: " + std::string(enum_name(step_.state)) + " -> " +
-               std::string(enum_name(next.state)));
+    owner_.say("watchdog: this member was " + std::string(member_state_text(step_.state)) +
+               " and is now " + std::string(member_state_text(next.state)));
   step_ = next;
 }
 
@@ -261,8 +263,9 @@ std::optional<Transaction> Participant::own_record() {
   if (lease_.id() == 0) return std::nullopt;
   const Member* mine = cluster_.member(settings_.self);
   if (mine != nullptr && mine->lease != lease_.id()) {
-    say("another pgweir with the id " + std::to_string(settings_.self) +
-        " is there, or this one was a moment ago: waiting for its end");
+    say("watchdog: another member with pgpool_node_id " + std::to_string(settings_.self) +
+        " is registered in etcd, possibly this one before a "
+        "restart; waiting for its lease to expire");
     return std::nullopt;
   }
   if (MemberRecord now = record(); record_text_.empty() || now != record_) {

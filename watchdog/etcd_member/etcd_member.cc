@@ -128,8 +128,8 @@ void EtcdMember::look() {
 void EtcdMember::see(int machine, const HttpAnswer& answer) {
   Sight sight{machine, answer.cluster, {}, false};
   if (answer.problem.find("TLS") != std::string::npos && !std::exchange(told_of_key_, true)) {
-    log::warning("watchdog: {} {}: is wd_authkey the same there?", peer_url(machine),
-                 answer.problem);
+    log::warning("watchdog: {} {}; check that wd_authkey is the same on all members",
+                 peer_url(machine), answer.problem);
   }
   if (machine == settings_.machine)
     knows_nobody_ = answer.status == 200 && answer.body.starts_with("null");
@@ -161,10 +161,11 @@ void EtcdMember::decide() {
     if (own_) silent_since_ = now;
     if (now - silent_since_ >= kSilent) {
       if (knows_nobody_) {
-        say("etcd's data on this machine name no member, as after a first start that was cut short; they are moved aside");
+        say("the local etcd data lists no members, as after an "
+            "interrupted first start; moving it to data.old");
         return move_aside();
       }
-      say("etcd on this machine is frozen and is started again");
+      say("the local etcd does not respond; restarting it");
       return process_.stop();
     }
     if (!own_) return tick_.arm(kCheck);
@@ -182,7 +183,9 @@ void EtcdMember::decide() {
   case Kind::Wait: return tick_.arm(phase_ == Phase::Running ? kCheck : kLookAgain);
   case Kind::Start: {
     if (const std::string was = folder_.url(); !was.empty() && was != peer_url(settings_.machine)) {
-      say(fmt::format("the others know this machine's etcd as {}: it joins them anew", was), false);
+      say(fmt::format(
+              "the address of the local etcd has changed from {}; rejoining the etcd cluster", was),
+          false);
       return move_aside();
     }
     // The list is not heeded where there are data. Should etcd not find them after all, it must not
@@ -193,13 +196,14 @@ void EtcdMember::decide() {
   }
   case Kind::Found: {
     const ClusterToken token{settings_.machine, fmt::format("{:08x}", secure_random_u32())};
-    say("founds a cluster of etcd with the other machines", false);
+    say("creating a new etcd cluster with the other members", false);
     return found(token, all_machines(token), false);
   }
   case Kind::Follow: return found(step.token, std::move(step.members), false);
   case Kind::Rejoin: return rejoin(std::move(step));
   case Kind::MoveAside:
-    say("etcd's data on this machine are of a cluster that the others have left; they are moved aside");
+    say("the local etcd data belongs to a cluster that the "
+        "other members have left; moving it to data.old");
     return move_aside();
   }
 }
@@ -231,7 +235,7 @@ void EtcdMember::rejoin(MemberStep step) {
       [this, step = std::move(step)](const HttpAnswer& answer) mutable {
         const auto told = read_answer(answer.status, answer.body);
         if (!told)
-          return pause("etcd's member of this machine cannot be taken off the list yet: " +
+          return pause("could not remove the local etcd from the member list, will retry: " +
                        why(answer, told.error()));
         rejoin(std::move(step));
       });
@@ -243,9 +247,9 @@ void EtcdMember::add(const MemberStep& step) {
       [this, token = step.token](const HttpAnswer& answer) {
         auto told = read_answer(answer.status, answer.body);
         if (!told)
-          return pause("etcd's member of this machine cannot be added to the list yet: " +
+          return pause("could not add the local etcd to the member list, will retry: " +
                        why(answer, told.error()));
-        say("this machine's etcd joins the others anew", false);
+        say("the local etcd is rejoining the cluster", false);
         found(token, std::move(told->members), true);
       });
 }
@@ -280,7 +284,7 @@ void EtcdMember::drop_if_silent(std::uint64_t id, const std::string& url) {
   http_.call(*endpoint, {"/members"}, [this, id, url](const HttpAnswer& answer) {
     if (answer.end == HttpAnswer::End::Answered || !works_) return;
     log::info(
-        "watchdog: the etcd member at {} is neither configured nor there, and is taken off the list",
+        "watchdog: removing the etcd member at {}, which is not configured and does not respond",
         url);
     http_.call(client(settings_.machine),
                {"/v3/cluster/member/remove", fmt::format(R"({{"ID":"{}"}})", id)},
@@ -317,7 +321,7 @@ void EtcdMember::launch(const MemberName& name, std::vector<ListedMember> cluste
 void EtcdMember::check() {
   // etcd would go on writing to deleted files, and forget its votes at the next start.
   if (has_worked_ && folder_.data_was_removed()) {
-    say(fmt::format("{} was removed: etcd is restarted and rejoins the cluster",
+    say(fmt::format("{} was removed; restarting the local etcd, which will rejoin the cluster",
                     folder_.data_path()));
     return move_aside();
   }
@@ -330,7 +334,9 @@ void EtcdMember::checked(const HttpAnswer& answer) {
   const bool works = told && told->leader != 0;
   const Monotonic now = monotonic_now();
   if (std::exchange(works_, works) != works)
-    say(works ? "works" : "etcd on this machine has lost the others", !works);
+    say(works ? "the local etcd has a quorum"
+              : "the local etcd has lost its quorum; check the other members and the network",
+        !works);
   if (works) {
     has_worked_ = true;
     backoff_ = {};
@@ -355,7 +361,7 @@ void EtcdMember::ended(const command::Outcome& outcome, const std::vector<std::s
   const MemberEnd end = judge_member_end(
       outcome.end == command::Outcome::End::Exited ? outcome.code : -1, lines, has_worked_);
   if (end.cause == MemberEnd::Cause::Removed || end.cause == MemberEnd::Cause::Damaged) {
-    say(end.text + "; they are moved aside, and it joins the others anew");
+    say(end.text + "; moving its data to data.old and rejoining the cluster");
     return begin_anew();
   }
   pause(end.cause == MemberEnd::Cause::Other ? fmt::format("{} (it {})", end.text, outcome.problem)

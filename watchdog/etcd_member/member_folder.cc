@@ -61,10 +61,11 @@ Status MemberFolder::prepare() const {
     return {};
   }
   const int error = errno;
-  return fail(
-      make_error(sqlstate::kInvalidParameterValue,
-                 fmt::format("{} cannot be the folder of etcd", path_), std::strerror(error),
-                 "It must be a folder of the user that pgweir runs as, or one that can be made."));
+  return fail(make_error(sqlstate::kInvalidParameterValue,
+                         fmt::format("could not use \"{}\" as the etcd directory", path_),
+                         std::strerror(error),
+                         "The directory must belong to the user that runs "
+                         "pgweir, or that user must be able to create it."));
 }
 
 bool MemberFolder::has_data() const {
@@ -114,8 +115,8 @@ Status MemberFolder::move_data_aside() const {
   fs::remove_all(path_ + "/data.old", error);
   fs::rename(data_path(), path_ + "/data.old", error);
   if (!error) return sync_directory(path_);
-  return fail(
-      make_error(sqlstate::kInternalError, "etcd's data cannot be moved aside", error.message()));
+  return fail(make_error(sqlstate::kInternalError, "could not move the etcd data to data.old",
+                         error.message()));
 }
 
 Status MemberFolder::sync_directory(const std::string& path) const {

@@ -45,12 +45,12 @@ constexpr std::array kSymptoms{
 std::string_view words(Cause cause) {
   switch (cause) {
   case Cause::NoProgram: return "etcd is not installed (Debian package etcd-server)";
-  case Cause::DiskFull: return "the disk of etcd's folder is full";
+  case Cause::DiskFull: return "the disk that holds the etcd directory is full";
   case Cause::AddressTaken: return "etcd cannot listen on its address and ports";
-  case Cause::Denied: return "etcd may not use its folder or ports";
-  case Cause::Removed: return "the other machines have taken this one's etcd off their list";
-  case Cause::Damaged: return "etcd's data on this machine are damaged";
-  case Cause::Other: return "etcd has ended";
+  case Cause::Denied: return "etcd has no permission to use its directory or ports";
+  case Cause::Removed: return "the other members have removed the local etcd from the cluster";
+  case Cause::Damaged: return "the local etcd data is damaged";
+  case Cause::Other: return "etcd has exited";
   }
   return "";
 }

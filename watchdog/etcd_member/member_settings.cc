@@ -54,7 +54,7 @@ Status check_machine(const MemberSettings& settings, std::size_t id) {
 Status check_member_settings(const MemberSettings& settings) {
   if (settings.machine < 0 || std::cmp_greater_equal(settings.machine, settings.machines.size())) {
     return bad_member_setting(
-        fmt::format("pgpool_node_id is {0}, and there is no hostname{0}", settings.machine));
+        fmt::format("pgpool_node_id is {0}, but hostname{0} is not set", settings.machine));
   }
   for (std::size_t id = 0; id < settings.machines.size(); ++id)
     WEIR_TRY(check_machine(settings, id));

@@ -133,7 +133,7 @@ void Vip::remove_stale() {
   const auto commands =
       vip_commands(settings_, {interface_for(settings_.delegate_ip), is_privileged()});
   if (!commands || commands->removal.empty()) return;
-  log::warning("this machine has the virtual IP {} from before: if_down_cmd is run",
+  log::warning("the virtual IP {} is left over from an earlier run; running if_down_cmd",
                settings_.delegate_ip);
   command::Order order;
   order.line = commands->removal;
@@ -207,7 +207,7 @@ void Vip::renew() {
   if (!unread) write(commands_.renewal);
   if (unread_ > kMostUnread && commands_.leased) return holder_.stop();
   if (!gone) return;
-  log::warning("the virtual IP {} was gone from this machine and is set again",
+  log::warning("the virtual IP {} has disappeared from this machine; adding it again",
                settings_.delegate_ip);
   set_held(false);
   look();
@@ -221,12 +221,13 @@ void Vip::look() {
   } else if (evidence_ != Evidence::CommandSucceeded) {
     return look_.arm(kLook);
   }
-  log::info("this machine has the virtual IP {} now{}", settings_.delegate_ip,
-            evidence_ == Evidence::OnInterface ? ""
-                                               : ", by if_up_cmd; it is on no local interface");
+  log::info("acquired the virtual IP {}{}", settings_.delegate_ip,
+            evidence_ == Evidence::OnInterface
+                ? ""
+                : " through if_up_cmd; it is not on a local interface");
   if (!commands_.leased)
-    log::info(
-        "if_up_cmd is no \"ip addr add\": if this whole machine is frozen it keeps the virtual IP");
+    log::info("if_up_cmd is not a plain \"ip addr add\", so the "
+              "virtual IP will not expire if this machine freezes");
   announced_ = 0;
   announce();
   set_held(true);
@@ -292,7 +293,7 @@ void Vip::ended(const command::Outcome& outcome) {
     return gone();
   }
   state_ = State::Free;
-  complain(said_.empty() ? "the command that holds it " + outcome.problem : said_);
+  complain(said_.empty() ? "the command that maintains it " + outcome.problem : said_);
   set_held(false);
   renewal_.arm(kAgain);
 }
@@ -303,10 +304,9 @@ void Vip::gone() {
   if (still && monotonic_now() - left_ < kOutlives) return look_.arm(kLook);
   state_ = State::Free;
   if (still)
-    log::warning("this machine still has the virtual IP {}, though it was to be given up: {}",
+    log::warning("could not release the virtual IP {}, which is still on this machine: {}",
                  settings_.delegate_ip, said_);
-  if (!still && held_)
-    log::info("this machine has given up the virtual IP {}", settings_.delegate_ip);
+  if (!still && held_) log::info("released the virtual IP {}", settings_.delegate_ip);
   set_held(false);
   if (until_ > monotonic_now()) renewal_.arm(Milliseconds{0});
   if (const auto then = std::exchange(released_, nullptr)) then();
@@ -320,7 +320,7 @@ void Vip::complain(const std::string& problem) {
   if (!held_) ++failures_;
   failed_at_ = monotonic_now();
   if (complaints_.happened(monotonic_now()))
-    log::warning("the virtual IP {} cannot be set: {}", settings_.delegate_ip, problem);
+    log::warning("could not acquire the virtual IP {}: {}", settings_.delegate_ip, problem);
 }
 
 bool Vip::write(const std::string& line) {

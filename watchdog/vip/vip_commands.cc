@@ -127,8 +127,9 @@ Result<VipCommands> vip_commands(const VipSettings& settings, const VipPlace& pl
   std::array<unsigned char, 16> ignored{};
   const bool four = inet_pton(AF_INET, settings.delegate_ip.c_str(), ignored.data()) == 1;
   if (!four && inet_pton(AF_INET6, settings.delegate_ip.c_str(), ignored.data()) != 1) {
-    return fail(make_error(sqlstate::kInvalidParameterValue,
-                           fmt::format("delegate_ip is no address: \"{}\"", settings.delegate_ip)));
+    return fail(
+        make_error(sqlstate::kInvalidParameterValue,
+                   fmt::format("delegate_ip is not an IP address: \"{}\"", settings.delegate_ip)));
   }
   const std::string up = put_address(settings.if_up_cmd, settings.delegate_ip);
   const std::string down = put_address(settings.if_down_cmd, settings.delegate_ip);

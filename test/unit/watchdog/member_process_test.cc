@@ -31,9 +31,9 @@ TEST(MemberProcess, LastLinesTellTheCause) {
       {1,
        {full},
        Cause::DiskFull,
-       "disk of etcd's folder is full: write d0/member/snap/db: no space left on device"},
+       "disk that holds the etcd directory is full: write d0/member/snap/db: no space left on device"},
       {1, {taken}, Cause::AddressTaken, "cannot listen"},
-      {1, {crc}, Cause::Damaged, "data on this machine are damaged: walpb: crc mismatch"},
+      {1, {crc}, Cause::Damaged, "local etcd data is damaged: walpb: crc mismatch"},
       {1, {again}, Cause::Damaged, "has already been bootstrapped"},
       {2, {database, "panic: failed to open database"}, Cause::Damaged, "invalid database"},
       {2,
@@ -41,10 +41,10 @@ TEST(MemberProcess, LastLinesTellTheCause) {
        Cause::Damaged,
        "cannot use none as id"},
       {1, {chatter, taken}, Cause::AddressTaken, "address already in use"},
-      {0, {}, Cause::Removed, "off their list"},
+      {0, {}, Cause::Removed, "removed the local etcd"},
       {127, {}, Cause::NoProgram, "etcd-server"},
-      {-1, {}, Cause::Other, "etcd has ended"},
-      {1, {chatter}, Cause::Other, "etcd has ended: checks"},
+      {-1, {}, Cause::Other, "etcd has exited"},
+      {1, {chatter}, Cause::Other, "etcd has exited: checks"},
   };
   for (const Case& it : all) {
     const MemberEnd end = judge_member_end(it.code, it.lines, false);
@@ -82,8 +82,8 @@ TEST(MemberProcess, TheComplaintSurvivesTheTextThatFollowsIt) {
       for (int i = 0; i < 300; ++i) keep_member_line(lines, "  --name 'default'");
     }
     EXPECT_EQ(lines.size(), 40U);
-    EXPECT_EQ(judge_member_end(2, lines, false).text, "etcd has ended: " + std::string(it.reason));
-    EXPECT_EQ(judge_member_end(-1, lines, false).text, "etcd has ended");
+    EXPECT_EQ(judge_member_end(2, lines, false).text, "etcd has exited: " + std::string(it.reason));
+    EXPECT_EQ(judge_member_end(-1, lines, false).text, "etcd has exited");
   }
 }
 
