@@ -229,8 +229,8 @@ private:
     const bool was_starved = starvation.starved();
     starvation.observe(node.granted, clients_wait, monotonic_milliseconds(ticked_at_));
     if (starvation.starved() && !was_starved)
-      log::warning("budget: clients wait for node {}, and this proxy has no part of its budget; "
-                   "see SHOW BUDGET",
+      log::warning("budget: clients are waiting for node {}, but this proxy has "
+                   "no share of its connection budget; see SHOW BUDGET",
                    node.node);
     return starvation.starved();
   }

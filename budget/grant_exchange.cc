@@ -37,8 +37,8 @@ bool GrantExchange::has_leader() const {
 bool GrantExchange::succeeded(const KvAnswer& answer) {
   if (answer.status == KvStatus::LeaseGone) lease_.forget();
   if (!answer.ok() && answer.status != KvStatus::LeaseGone && !has_leader())
-    unreachable_.note("this proxy uses its last grant and the free connections of each server, "
-                      "because etcd does not work: " +
+    unreachable_.note("this proxy uses its last grant and the free connections "
+                      "of each server, because etcd is unavailable: " +
                       answer.message);
   return answer.ok();
 }
@@ -81,7 +81,7 @@ void GrantExchange::read_grant() {
     auto grant = decode_grant(answer.found[0].value);
     if (!grant)
       return unreadable_.note("the value of " + answer.found[0].key +
-                              " in etcd is unreadable; the last grant stays");
+                              " in etcd is unreadable; the last grant stays in effect");
     unreadable_.clear();
     grant_ = *std::move(grant);
     revision_ = answer.found[0].modified;

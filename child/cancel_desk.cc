@@ -44,11 +44,14 @@ void CancelDesk::route(CancelKey key, const Over& over) {
   case CancelRoute::Kind::Peer: return peers_->forward(route.peer, route.key, over);
   case CancelRoute::Kind::NoSuchPeer:
     log::print(log::Level::Log, {},
-               "a cancel request for peer {} is lost: [peers] has no such line", route.peer);
+               "dropped a cancel request for peer {}: the peer is not listed in [peers]",
+               route.peer);
     return over();
   case CancelRoute::Kind::NoHopsLeft:
-    log::print(log::Level::Log, {},
-               "a cancel request for peer {} is lost: it was handed on too often", route.peer);
+    log::print(
+        log::Level::Log, {},
+        "dropped a cancel request for peer {}: it was forwarded too many times; check [peers] on each instance",
+        route.peer);
     return over();
   case CancelRoute::Kind::Own: break;
   }

@@ -171,7 +171,7 @@ void Listener::pause(Milliseconds time) {
 
 void Listener::exhausted(std::string_view cause, Milliseconds time) {
   if (const auto failures = failures_.happened(services_.runtime.loop().now())) {
-    log::warning("cannot accept a client: {} ({} failed attempts since this was last said)", cause,
+    log::warning("cannot accept a client: {} ({} failed attempts since the last message)", cause,
                  *failures);
   }
   pause(time);
@@ -196,7 +196,7 @@ void Listener::accept_from(std::size_t index) {
   if (full ? !services_.pending_logins.free_descriptor(now)
            : !services_.pending_logins.make_room(most_pending, now))
     return exhausted(full ? "too many open files"
-                          : "too many clients are logging in, see max_pending_logins",
+                          : "too many clients are logging in; see max_pending_logins",
                      kPause);
   auto& socket = services_.runtime.context().sockets->at(index);
   sockaddr_storage address{};

@@ -151,8 +151,8 @@ void MemoryGuard::disconnect(int slot, MemoryShortage cause) {
       sqlstate::kOutOfMemory, "out of memory: client state exceeds max_total_client_state_size",
       fmt::format("{} This session is the largest, with {} bytes, mostly {}.",
                   describe_shortage(cause, limits_), size.bytes,
-                  size.largest_part.empty() ? "its login" : size.largest_part),
-      "Release what is no longer needed, or give pgweir more memory. See SHOW CLIENT_STATE.");
+                  size.largest_part.empty() ? "login data" : size.largest_part),
+      "Close prepared statements and portals that are no longer needed, or give pgweir more memory. See SHOW CLIENT_STATE.");
   log::warning("disconnecting client {} of user \"{}\" for max_total_client_state_size: {}",
                session->cancel_key().pid, session->identity().user, error.detail);
   session->kill(std::move(error));

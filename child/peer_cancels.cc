@@ -39,7 +39,8 @@ std::size_t PeerCancels::limit(int peer) const {
 void PeerCancels::forward(int peer, CancelKey key, Over over) {
   Peer& target = peers_[peer];
   if (target.waiting.size() >= kMaxWaiting) {
-    log::warning("a cancel request for peer {} is lost: too many wait already", peer);
+    log::warning("dropped a cancel request for peer {}: too many requests are queued for that peer",
+                 peer);
     return over();
   }
   target.waiting.push_back({key, std::move(over), services_.runtime.loop().now()});
@@ -64,8 +65,7 @@ void PeerCancels::dispatch() {
       Request request = std::move(target.waiting.front());
       target.waiting.pop_front();
       if (late) {
-        log::info("a cancel request for peer {} is lost: it has waited for cancel_wait_timeout",
-                  peer);
+        log::info("dropped a cancel request for peer {}: cancel_wait_timeout expired", peer);
         request.over();
       } else {
         send(peer, std::move(request));
@@ -105,7 +105,7 @@ void PeerCancels::not_delivered(int peer, Request request, const std::string& ho
     peers_[peer].waiting.push_front(std::move(request));
     return timer_.arm(Milliseconds::zero());
   }
-  log::warning("peer {} did not take a cancel request (host \"{}\")", peer, host);
+  log::warning("could not forward a cancel request to peer {} (host \"{}\")", peer, host);
   request.over();
 }
 

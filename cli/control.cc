@@ -9,6 +9,7 @@
 #include <cstring>
 #include <thread>
 
+#include "common/base/journal.h"
 #include "parent/pid_file.h"
 #include "parent/reload_file.h"
 
@@ -21,9 +22,10 @@ int await_reload(const std::string& path, pid_t pid, std::uint64_t attempt) {
   while (parent::is_alive(pid) && std::chrono::steady_clock::now() < deadline) {
     if (const auto state = parent::read_reload_file(path); state && state->ended >= attempt) {
       if (!state->warning.empty())
-        std::fprintf(stderr, "pgweir: warning: %s\n", state->warning.c_str());
+        log::write_stderr(log::Level::Warning, "pgweir: warning: " + state->warning);
       if (state->error.empty()) return 0;
-      std::fprintf(stderr, "pgweir: reload failed, nothing is changed: %s\n", state->error.c_str());
+      log::write_stderr(log::Level::Error,
+                        "pgweir: reload failed, nothing is changed: " + state->error);
       return 1;
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(10));

@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
+#include <set>
 
 #include "cli/doctor_advice.h"
 #include "cli/doctor_catalog.h"
@@ -18,6 +19,7 @@
 #include "common/base/sqlstate.h"
 #include "common/pgclient/service_login.h"
 #include "common/process/descriptors.h"
+#include "common/security/certificate_expiry.h"
 #include "health/check_queries.h"
 #include "parent/connection_report.h"
 #include "parent/listen_sockets.h"
@@ -57,10 +59,13 @@ public:
     if (config_.use_watchdog) check_watchdog();
     for (const std::string& text : credentials_.settings->warnings) warn(text);
     check_certificate_names();
+    check_certificate_expiry();
     if (exposes_passwords(config_))
       DoctorReport::warn(
           "allow_clear_text_frontend_auth is on, and clients on other machines can connect without TLS, so their passwords cross the network in clear text",
           "set client_tls_sslmode = require, client_tls_cert_file and client_tls_key_file");
+    if (const std::string text = other_proxies_warning(config_); !text.empty())
+      DoctorReport::warn(text, "set causal_reads = strict on all proxies");
     for (const std::string& text :
          failover_warnings(config_, config_.resolve_path(config_.work_dir)))
       warn(text);
@@ -98,6 +103,18 @@ private:
         matches_certificate_names(config_, *credentials_.settings))
       warn("a client certificate logs in as any user that one of its DNS names matches. Set "
            "ssl_cert_match_dns_names = off, so that only its common name counts, as in PostgreSQL");
+  }
+
+  void check_certificate_expiry() const {
+    const std::int64_t now = epoch_seconds(wall_now());
+    security::Inputs inputs;
+    auto all = security::certificate_expiries(config_, *credentials_.settings, inputs, now);
+    std::ranges::copy(security::etcd_certificate_expiries(config_, now), std::back_inserter(all));
+    std::set<std::string> files; // one file can have several uses
+    for (const security::CertificateExpiry& one : all) {
+      if (one.needs_renewal(now) && files.insert(one.file).second)
+        DoctorReport::warn(one.warning(now), std::string(one.fix()));
+    }
   }
 
   // pgweir creates some directories itself, so the parent of those may do.
@@ -295,7 +312,7 @@ private:
         is_revoked
             ? fmt::format(
                   "GRANT EXECUTE ON FUNCTION pg_current_wal_lsn(), pg_current_wal_insert_lsn(), "
-                  "pg_last_wal_replay_lsn(), pg_last_wal_receive_lsn() TO {};",
+                  "pg_current_wal_flush_lsn(), pg_last_wal_replay_lsn(), pg_last_wal_receive_lsn() TO {};",
                   double_quoted(PQuser(server.get())))
             : "none, if the service does not support these functions, as Aurora does not");
     return false;

@@ -11,6 +11,8 @@
 
 #include "cli/doctor_report.h"
 #include "cli/init_rejoin.h"
+#include "cli/rejoin/formats.h"
+#include "cluster/conninfo.h"
 #include "common/base/sql_literal.h"
 
 namespace weir::cli {
@@ -31,11 +33,6 @@ bool needs_rejoin(const config::Config& config, const SetupConnection& server) {
   return server.value("SELECT 1 FROM pg_stat_activity WHERE application_name ILIKE 'patroni%'")
       .value_or("")
       .empty();
-}
-
-bool is_local_host(const std::string& host) {
-  return host.starts_with('/') || host.starts_with('@') || host.starts_with("127.") ||
-         host == "localhost" || host == "::1";
 }
 
 // pg_rewind needs them on the old primary and on the new one. Without them, rejoin copies all data.
@@ -110,18 +107,12 @@ void DoctorRejoin::read_file(const std::string& path) {
   std::ifstream file(path);
   if (!file)
     return DoctorReport::warn(fmt::format("could not read {}: {}", path, std::strerror(errno)));
-  std::string text;
-  for (std::string line; std::getline(file, line);) {
-    if (!line.starts_with('#')) text += line + ' ';
-  }
-  // libpq's message is left out, because it could quote the password.
-  const std::unique_ptr<PQconninfoOption, void (*)(PQconninfoOption*)> parsed(
-      PQconninfoParse(text.c_str(), nullptr), PQconninfoFree);
+  std::ostringstream text;
+  text << file.rdbuf();
+  const auto parsed = rejoin::parse_conninfo(text.str());
   if (!parsed)
     return DoctorReport::warn(path + " is not a libpq connection string", kRejoinSetupFix);
-  for (const PQconninfoOption* option = parsed.get(); option->keyword != nullptr; ++option) {
-    if (option->val != nullptr) options_[option->keyword] = option->val;
-  }
+  for (const auto& [keyword, value] : *parsed) options_[keyword] = value;
   check_listed_servers(path);
 }
 
@@ -137,7 +128,8 @@ void DoctorRejoin::check_listed_servers(const std::string& path) const {
     DoctorReport::warn(fmt::format("{} lists {} servers, but the configuration has {}", path,
                                    hosts.size(), configured_nodes(config_)),
                        fix);
-  if (std::ranges::any_of(hosts, is_local_host) && !std::ranges::all_of(hosts, is_local_host))
+  if (std::ranges::any_of(hosts, cluster::is_local_host) &&
+      !std::ranges::all_of(hosts, cluster::is_local_host))
     DoctorReport::warn(path + " has a local address, which the other machines cannot reach", fix);
 }
 

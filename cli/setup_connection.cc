@@ -84,7 +84,8 @@ Result<std::string> SetupConnection::value(const std::string& sql) const {
 
 Status SetupConnection::test_wal_position(bool standby) const {
   return run(standby ? "SELECT pg_catalog.pg_last_wal_replay_lsn()"
-                     : "SELECT pg_catalog.pg_current_wal_insert_lsn()");
+                     : "SELECT pg_catalog.pg_current_wal_insert_lsn(), "
+                       "pg_catalog.pg_current_wal_flush_lsn()");
 }
 
 Result<std::string> SetupConnection::cluster() const {

@@ -79,20 +79,20 @@ std::vector<std::string_view> explain_session(const SessionRouting& session) {
       "a transaction is open on a standby");
   add(session.transaction_status == 'E', "the open transaction has failed");
   add(session.replication, "it is a replication connection");
-  add(session.unsafe_encoding, "its client_encoding is one in which a text cannot be read safely");
+  add(session.unsafe_encoding, "statements cannot be parsed safely in its client_encoding");
   add(session.nonstandard_strings, "standard_conforming_strings is off");
   add(session.may_have_temp, "it may have temporary objects");
-  add(session.opaque_state, "it ran something whose effects on its state are not known");
+  add(session.opaque_state, "it ran a statement with unknown effects on session state");
   add(session.open_cursor, "it has an open cursor");
-  add(session.listening || session.shared_listening, "it listens for notifications");
+  add(session.listening || session.shared_listening, "it is listening for notifications");
   add(session.advisory_locks, "it may hold an advisory lock");
   add(session.unusual_isolation,
       "its transactions may not be READ COMMITTED READ WRITE by default");
   add(session.serializable_default, "its transactions may be SERIALIZABLE by default");
   add(session.unverified_writes,
       "it wrote to a table whose triggers and defaults are not known yet");
-  add(session.unverified_effects, "it used names whose effects are not known yet");
-  add(session.pinned, "it is bound to its primary connection");
+  add(session.unverified_effects, "it used objects whose side effects are not known yet");
+  add(session.pinned, "it is pinned to its primary connection");
   return words;
 }
 

@@ -18,22 +18,23 @@ ConnectionReport connection_report(const config::Config& config, const shmem::No
       ledger::own_connections(config, primary, seen.max_connections - seen.reserved_connections, 0);
   const std::int32_t left = ledger::node_budget(config, seen, primary, 0);
   ConnectionReport report;
-  report.text = fmt::format(
-      "node {} ({}:{}) offers {} connections: {} are reserved or in use by others, {} are for pgweir's own checks and look-ups, {} for clients",
-      id, node.hostname.view(), node.port, seen.max_connections, seen.reserved_connections, service,
-      left);
+  report.text =
+      fmt::format("node {} ({}:{}) allows {} connections: {} are reserved or in use by others, "
+                  "{} are for pgweir's health checks and lookups, and {} are for clients",
+                  id, node.hostname.view(), node.port, seen.max_connections,
+                  seen.reserved_connections, service, left);
   if (config::shares_budget(config))
     report.text += ", less what other proxies and programs use (see SHOW BUDGET)";
   const std::int64_t wanted = config.num_init_children * config.max_pool;
   if (config.max_pool > 0 && wanted > left) {
     report.short_of = true;
-    report.text += fmt::format(
-        "; num_init_children ({}) times max_pool ({}) is {} for each database and user: some will have to wait",
-        config.num_init_children, config.max_pool, wanted);
+    report.text += fmt::format("; num_init_children ({}) times max_pool ({}) is {} for "
+                               "each database and user, so clients may have to wait",
+                               config.num_init_children, config.max_pool, wanted);
   } else if (config.default_pool_size > left) {
     report.short_of = true;
-    report.text +=
-        fmt::format("; default_pool_size is {}: some will have to wait", config.default_pool_size);
+    report.text += fmt::format("; default_pool_size is {}, so clients may have to wait",
+                               config.default_pool_size);
   }
   return report;
 }

@@ -131,13 +131,12 @@ Status ListenSockets::open_unix(const std::string& directory, std::int64_t port,
   const std::string path = fmt::format("{}/.s.PGSQL.{}", directory, port);
   sockaddr_un address{};
   const socklen_t size = process::unix_address(directory, port, address);
-  if (size == 0) return cannot(path, "the name is too long for a socket");
+  if (size == 0) return cannot(path, "the socket path is too long");
   const bool abstract = directory.starts_with('@');
   struct stat status {};
   if (!abstract && ::lstat(path.c_str(), &status) == 0) {
-    if (!S_ISSOCK(status.st_mode))
-      return cannot(path, "there is a file of that name which is no socket");
-    if (answers(address)) return cannot(path, "another server listens there");
+    if (!S_ISSOCK(status.st_mode)) return cannot(path, "the file exists and is not a socket");
+    if (answers(address)) return cannot(path, "another server is listening on that socket");
     ::unlink(path.c_str()); // left behind by a process that was killed
   }
   UniqueFd fd(::socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
@@ -147,8 +146,9 @@ Status ListenSockets::open_unix(const std::string& directory, std::int64_t port,
   if (!abstract && !config.unix_socket_group.empty()) {
     const group* entry = getgrnam(config.unix_socket_group.c_str());
     if (entry == nullptr)
-      return cannot(path,
-                    fmt::format("there is no group \"{}\"", config.unix_socket_group).c_str());
+      return cannot(path, fmt::format("group \"{}\" (unix_socket_group) does not exist",
+                                      config.unix_socket_group)
+                              .c_str());
     if (::chown(path.c_str(), static_cast<uid_t>(-1), entry->gr_gid) != 0)
       return cannot(path, std::strerror(errno));
   }
@@ -169,7 +169,7 @@ void ListenSockets::protect_files() {
 void ListenSockets::restore_files() const {
   for (const auto& [spare, file] : spares_) {
     if (::link(spare.c_str(), file.c_str()) == 0)
-      log::info("restored {}, which another process had removed", file);
+      log::info("restored the socket file {}, which another process had removed", file);
   }
 }
 

@@ -105,7 +105,7 @@ void LogRotation::open_or_warn(const config::Config& config, bool truncate) {
   const Status opened = open(config, truncate);
   if (opened || !warning_.empty()) return;
   warning_ = opened.error().one_line();
-  log::warning("{}; the log stays where it was", warning_);
+  log::warning("{}; logging continues to the previous destination", warning_);
 }
 
 } // namespace weir::parent

@@ -33,7 +33,9 @@ void forward_to_parent(int signal) {
 void LoneSignals::start(EventLoop& loop, Action act) {
   std::array<int, 2> ends{};
   if (::pipe2(ends.data(), O_CLOEXEC | O_NONBLOCK) != 0)
-    return log::warning("only the parent will react to stop signals: {}", std::strerror(errno));
+    return log::warning(
+        "could not create a pipe, so only the main process will handle stop signals: {}",
+        std::strerror(errno));
   read_end_ = UniqueFd(ends[0]);
   write_end_ = UniqueFd(ends[1]);
   act_ = std::move(act);

@@ -54,7 +54,7 @@ Status pid_file_possible(const std::string& file) {
     return fail(
         make_fatal(sqlstate::kInternalError,
                    fmt::format("cannot write the pid file \"{}\": {}", file, std::strerror(errno)),
-                   {}, "Set pid_file_name to a place where pgweir may write."));
+                   {}, "Set pid_file_name to a file in a directory that pgweir can write to."));
   }
   ::unlink(scratch.c_str());
   return {};
@@ -71,7 +71,7 @@ Status write_pid_file(const std::string& file, pid_t pid) {
     return fail(
         make_fatal(sqlstate::kInternalError,
                    fmt::format("cannot write the pid file \"{}\": {}", file, std::strerror(errno)),
-                   {}, "Set pid_file_name to a place where pgweir may write."));
+                   {}, "Set pid_file_name to a file in a directory that pgweir can write to."));
   }
   return {};
 }

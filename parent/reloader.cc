@@ -155,8 +155,8 @@ Status Reloader::read_config() {
   if (const auto error = config::nothing_to_serve(*loaded_.config))
     return refuse(conf_error_text(*error));
   if (context_.pgweir_id >= 0 && !watchdog::is_listed(context_.pgweir_id, *loaded_.config)) {
-    return refuse(fmt::format("this pgweir is number {}, which the member list no longer has; stop "
-                              "it before you remove it",
+    return refuse(fmt::format("this member (pgpool_node_id {}) is missing from the new "
+                              "member list; stop it before you remove it from the list",
                               context_.pgweir_id));
   }
   if (context_.pgweir_id < 0 || running.wd_etcd != "managed") return {};
@@ -215,7 +215,7 @@ void Reloader::log_changes() const {
                    config::name_in_file(*context_.config, change.name), change.before,
                    change.after);
     } else {
-      log::info("reload: {} is \"{}\" now, was \"{}\"",
+      log::info("reload: {} changed to \"{}\" (was \"{}\")",
                 config::name_in_file(*context_.config, change.name), change.after, change.before);
     }
   }

@@ -118,6 +118,7 @@ Status Server::prepare(const security::Inputs& inputs) {
   const ledger::LedgerPlan leases{plan.children, kMaxBackends};
   plan.ledger_bytes = ledger::Ledger::bytes(leases);
   plan.recent_writes = static_cast<std::size_t>(config_->track_table_mutation_table_size);
+  plan.statements = static_cast<std::size_t>(config_->track_statements_max);
   auto mapping = shmem::Mapping::create(plan);
   if (!mapping) return fail(mapping.error());
   mapping_ = std::move(*mapping);
@@ -235,8 +236,9 @@ void Server::watch_signals() {
   on_term_.watch(loop_, SIGTERM, [this] { flags_.drains ? drain() : stop(StopMode::Smart); });
   on_int_.watch(loop_, SIGINT, [this] { stop(StopMode::Fast); });
   on_usr1_.watch(loop_, SIGUSR1, [this] { log_rotation_.rotate(*config_); });
-  on_usr2_.watch(loop_, SIGUSR2,
-                 [] { log::warning("SIGUSR2: an upgrade without a stop comes later"); });
+  on_usr2_.watch(loop_, SIGUSR2, [] {
+    log::warning("ignoring SIGUSR2, which has an effect only with a PgBouncer configuration");
+  });
 }
 
 void Server::drain() {
@@ -345,7 +347,7 @@ void Server::tick() {
   announce_ready();
   if (ready_ && cluster_->nodes().view().count > 0 && !cluster_->nodes().any_serves() &&
       ++waits_ == 3)
-    log::warning("no node can be used: clients wait for the first one");
+    log::warning("no node is usable; clients wait until one becomes available");
   if (cluster_->nodes().any_serves()) waits_ = 0;
 }
 
@@ -373,7 +375,7 @@ void Server::announce_ready() {
 
 void Server::stop(StopMode mode) {
   notify_systemd("STOPPING=1");
-  log::info("stopping ({})", mode == StopMode::Smart  ? "smart: waiting for clients to leave"
+  log::info("stopping ({})", mode == StopMode::Smart  ? "smart: waiting for clients to disconnect"
                              : mode == StopMode::Fast ? "fast"
                                                       : "immediate");
   sockets_.unlink_files();

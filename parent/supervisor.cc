@@ -172,16 +172,17 @@ void Supervisor::ended(Slot& slot, int status) {
       std::chrono::duration_cast<std::chrono::milliseconds>(monotonic_now() - slot.started);
   if (!asked) {
     if (WIFSIGNALED(status)) {
-      log::warning("{} (pid {}) was ended by signal {} ({}), replacing it", slot.title, pid,
+      log::warning("{} (pid {}) was terminated by signal {} ({}); restarting it", slot.title, pid,
                    WTERMSIG(status), strsignal(WTERMSIG(status)));
     } else {
-      log::warning("{} (pid {}) ended with exit code {}, replacing it", slot.title, pid,
+      log::warning("{} (pid {}) exited with code {}; restarting it", slot.title, pid,
                    WEXITSTATUS(status));
     }
   }
   const auto delay = respawn_delay(slot.history, lived);
   if (delay.count() == 0) return spawn(slot);
-  log::warning("{} dies as soon as it is started: next try in {} ms", slot.title, delay.count());
+  log::warning("{} exited immediately after its start; next attempt in {} ms", slot.title,
+               delay.count());
   spawn_later(slot, delay);
 }
 
@@ -217,9 +218,9 @@ void Supervisor::watch_ledger() {
   if (holder == 0) return;
   for (auto& slot : slots_) {
     if (slot->pid != holder) continue;
-    log::warning(
-        "{} (pid {}) stands still while all others need the account of connections: it is killed and replaced",
-        slot->title, holder);
+    log::warning("{} (pid {}) is stuck while it holds the lock on the "
+                 "shared connection counts; killing and restarting it",
+                 slot->title, holder);
     ::kill(holder, SIGKILL);
   }
 }
@@ -237,8 +238,8 @@ void Supervisor::watch_beats() {
     if (std::exchange(slot->beat, beat) != beat || slot->pid == 0 || stopping_ != StopMode::None)
       slot->silent_seconds = 0;
     if (slot->silent_seconds++ < (health ? kHealthSilence : kPcpSilence)) continue;
-    log::warning("{} (pid {}) has shown no sign of life for {} s: it is killed and replaced",
-                 slot->title, slot->pid, std::exchange(slot->silent_seconds, 0) - 1);
+    log::warning("{} (pid {}) has not responded for {} s; killing and restarting it", slot->title,
+                 slot->pid, std::exchange(slot->silent_seconds, 0) - 1);
     ::kill(slot->pid, SIGKILL);
   }
 }
@@ -263,7 +264,7 @@ void Supervisor::stop(StopMode mode) {
   }
   if (mode == StopMode::Fast) {
     grace_.set(loop_, [this] {
-      log::warning("some processes did not end within {} s: they are killed", kGrace.count());
+      log::warning("some processes did not exit within {} s; killing them", kGrace.count());
       stop(StopMode::Immediate);
     });
     grace_.arm(kGrace);
@@ -275,8 +276,8 @@ void Supervisor::stop_one(pid_t pid, int signal) {
   const auto slot =
       std::ranges::find_if(slots_, [pid](const auto& one) { return one->pid == pid; });
   if (slot == slots_.end()) return;
-  log::info("{} (pid {}) alone received SIG{} and is stopped", (*slot)->title, pid,
-            sigabbrev_np(signal));
+  log::info("{} (pid {}) received SIG{}, but the main process did not; stopping only that process",
+            (*slot)->title, pid, sigabbrev_np(signal));
   // PgBouncer's SIGINT cuts off no transaction.
   const bool smart = signal == SIGTERM || context_.config->dialect == config::Dialect::PgBouncer;
   if ((*slot)->child < 0 || signal == SIGQUIT) {

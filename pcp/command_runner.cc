@@ -157,7 +157,7 @@ Status CommandRunner::answer(const Request& request, Outcome& outcome) {
     return {};
   case Command::InvalidateCache:
     return command_refused("process query cache invalidation request failed",
-                           "query cache is not enabled: it is not built yet");
+                           "query cache is not enabled: pgweir has no query cache");
   case Command::WatchdogInfo: {
     if (!config_->use_watchdog)
       return command_refused("PCP: informing watchdog info failed", "watchdog is not enabled");
@@ -170,7 +170,7 @@ Status CommandRunner::answer(const Request& request, Outcome& outcome) {
     add_done(out, request.command, {text});
     return {};
   }
-  default: return command_refused("invalid PCP packet", "it has no place here");
+  default: return command_refused("invalid PCP packet", "this command is not valid at this point");
   }
 }
 
@@ -218,7 +218,7 @@ CommandRunner::Outcome CommandRunner::ask_parent(const Request& request, const s
   Outcome outcome;
   outcome.awaits = context_.mapping->node_requests().ask(asked);
   if (!outcome.awaits)
-    add_error(outcome.answer, refusal_of(request, "too many others wait for an answer: try again"));
+    add_error(outcome.answer, refusal_of(request, "too many requests are pending; try again"));
   context_.wakes->at(process::RoleContext::kParentWake).notify();
   return outcome;
 }

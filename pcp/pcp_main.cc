@@ -100,7 +100,7 @@ private:
   static void refuse(int fd) {
     std::string out;
     add_error(out, make_fatal(sqlstate::kTooManyConnections, "too many PCP connections",
-                              "all of them are at work"));
+                              "all PCP connections are running a command; try again"));
     static_cast<void>(::send(fd, out.data(), out.size(), MSG_NOSIGNAL | MSG_DONTWAIT));
   }
 
@@ -130,10 +130,10 @@ private:
     }
     const bool any_stranger = stranger != sessions_.end();
     if (reports_.happened(loop_.now())) {
-      log::warning("PCP: there are {} connections: {}", most,
-                   any_stranger      ? "the oldest that has not logged in is closed"
-                   : idle != nullptr ? "the one that was idle for longest is closed"
-                                     : "no more are taken");
+      log::warning("PCP: the limit of {} connections is reached: {}", most,
+                   any_stranger      ? "closing the oldest connection that has not logged in"
+                   : idle != nullptr ? "closing the connection that has been idle longest"
+                                     : "refusing new connections");
     }
     if (any_stranger) {
       (*stranger)->end();

@@ -74,8 +74,8 @@ void PcpSession::end() {
 }
 
 void PcpSession::make_room() {
-  dismiss("the connection is closed to make room for others",
-          "it was idle for longer than any other");
+  dismiss("terminating PCP connection because the connection limit is reached",
+          "this connection had been idle longest");
 }
 
 void PcpSession::on_readable() {
@@ -117,8 +117,9 @@ void PcpSession::handle(const Packet& packet) {
   if (!request) {
     const bool printable = packet.letter > ' ' && packet.letter < '\x7f';
     return dismiss("invalid PCP packet",
-                   printable ? fmt::format("type \"{}\" is not known, or malformed", packet.letter)
-                             : "its type is not known");
+                   printable
+                       ? fmt::format("unknown or malformed packet of type \"{}\"", packet.letter)
+                       : "unknown packet type");
   }
   if (request->command == Command::Disconnect) return end();
   if (request->command == Command::AskSalt) return send_salt();

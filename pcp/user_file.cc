@@ -11,7 +11,8 @@ const std::string& UserFile::read(const std::string& path) {
     text_ = *std::move(text);
   } else if (inputs.is_missing(path)) {
     text_.clear();
-    log::warning("PCP: nobody can log in: \"{}\" does not exist", path);
+    log::warning("PCP: all logins will fail, because the password file \"{}\" does not exist",
+                 path);
   } else {
     log::warning("PCP: cannot read \"{}\": {}; its previous entries stay in effect", path,
                  text.error().message);

@@ -203,7 +203,7 @@ void Backend::on_readable() {
   // no user holds back more than a message of bounded size
   if (kept + Runtime::kReadSize > scratch.size()) {
     return lost(make_error(sqlstate::kProtocolViolation,
-                           "the server sent a message that is too long here"));
+                           name() + " sent a message that exceeds the read buffer"));
   }
   if (kept > 0) std::memcpy(scratch.data(), left_over_.data(), kept);
   const Stream::ReadResult got = stream_->read(scratch.subspan(kept, Runtime::kReadSize));

@@ -170,7 +170,7 @@ std::size_t BackendLogin::on_backend_bytes(Backend&, Bytes bytes) {
     if (header.total() > rest.size()) break;
     taken += header.total();
     if (header.tag == 'Z' && !only_unasked(bytes.subspan(taken))) {
-      break_off("said more than its welcome during login");
+      break_off("sent unexpected data after ReadyForQuery during login");
       return bytes.size();
     }
     if (!take(header.tag, rest.subspan(5, header.total() - 5))) {

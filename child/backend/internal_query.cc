@@ -70,8 +70,9 @@ std::size_t InternalQuery::on_backend_bytes(Backend& backend, Bytes bytes) {
     }
     if (header.status != wire::FrameStatus::Ok ||
         !take(backend, header.tag, rest.subspan(5, header.total() - 5))) {
-      backend.give_up(make_error(sqlstate::kProtocolViolation,
-                                 "the server's answer to a query of pgweir makes no sense"));
+      backend.give_up(
+          make_error(sqlstate::kProtocolViolation,
+                     backend.name() + " sent an invalid response to an internal query"));
       return bytes.size();
     }
     if (header.tag == 'A' && (bytes_ += header.total()) <= kMaxBytes)
@@ -81,8 +82,9 @@ std::size_t InternalQuery::on_backend_bytes(Backend& backend, Bytes bytes) {
       // Nothing more was asked: what stands behind must not become the answer to the next user's
       // question.
       if (!only_unasked(bytes.subspan(taken))) {
-        backend.give_up(
-            make_error(sqlstate::kProtocolViolation, "the server answered more than it was asked"));
+        backend.give_up(make_error(
+            sqlstate::kProtocolViolation,
+            backend.name() + " sent unexpected data after its response to an internal query"));
         return bytes.size();
       }
       if (!sends_again()) finish();

@@ -122,8 +122,9 @@ void ServiceClient::expire(Channel& channel) {
     std::string detail = channel.last_failure;
     if (detail.empty() && channel.slot != nullptr && !channel.slot->held())
       detail = "No service connection was free; see max_service_connections.";
-    deliver(request, fail(make_fatal(sqlstate::kCannotConnectNow, "no server answered in time",
-                                     detail, "See internal_query_timeout.")));
+    deliver(request, fail(make_fatal(sqlstate::kCannotConnectNow,
+                                     "no server answered an internal query in time", detail,
+                                     "See internal_query_timeout.")));
     return true;
   });
 }
@@ -198,9 +199,9 @@ void ServiceClient::on_answer(Channel& channel, InternalResult& result) {
     return enqueue(std::move(request), ServiceSearchPath::OfRole);
   if (!result.error && has_role_path &&
       need_role_path_.emplace(query.login.database, query.sql).second)
-    log::warning("auth_query in database \"{}\" depends on search_path, which the database's owner "
-                 "can change: add the schema to the names in it",
-                 query.login.database);
+    log::warning(
+        "auth_query in database \"{}\" depends on search_path, which the database's owner can change; schema-qualify the names in the query",
+        query.login.database);
   deliver(request, result.error ? fail(*result.error) : Result<QueryRows>(std::move(result.rows)));
 }
 

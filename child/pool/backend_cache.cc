@@ -81,7 +81,10 @@ private:
     }
   }
   void on_backend_drained(Backend&) override {}
-  void on_backend_lost(Backend& backend, const Error&) override { drop(backend); }
+  void on_backend_lost(Backend& backend, const Error&) override {
+    cache_.services_.cluster.on_connection_lost(backend.node());
+    drop(backend);
+  }
 
   void drop(Backend& backend) {
     Group& group = *backend.home;

@@ -141,7 +141,7 @@ void BackendCache::node_has_moved(int node) {
   }
   connector_.abort(node, false,
                    make_error(sqlstate::kConnectionFailure,
-                              fmt::format("node {} has another address now", node)));
+                              fmt::format("the address of node {} has changed", node)));
   drop_node(node);
 }
 
@@ -149,7 +149,7 @@ void BackendCache::node_has_moved(int node) {
 void BackendCache::give_up_logins(int node) {
   connector_.abort(node, true,
                    make_error(sqlstate::kConnectionFailure,
-                              fmt::format("node {} is not usable any more", node)));
+                              fmt::format("node {} is no longer available", node)));
 }
 
 void BackendCache::drop_node(int node) {
@@ -257,7 +257,7 @@ void BackendCache::note_refusal(Group& group, const std::optional<auth::Secret>&
   refusal.set_logged();
   log::print(
       log::Level::Warning, about(group),
-      "node {} takes no connection of user \"{}\" to database \"{}\", and is not read by it meanwhile: {}",
+      "node {} does not accept connections of user \"{}\" to database \"{}\"; that user's reads go to other nodes until it does: {}",
       node, user, database, failure.error.one_line());
 }
 
@@ -266,7 +266,7 @@ void BackendCache::note_taken(Group& group) {
   const auto [database, user, node] = group.key.name();
   if (group.refusal->logged())
     log::print(log::Level::Log, about(group),
-               "node {} takes connections of user \"{}\" to database \"{}\" again", node, user,
+               "node {} accepts connections of user \"{}\" to database \"{}\" again", node, user,
                database);
   group.refusal.reset();
   services_.cluster.draw_readers_anew();

@@ -39,7 +39,7 @@ void Connector::identify(Attempt& attempt) {
   if (!services_.roles.must_identify(*attempt.backend)) return run_connect_query(attempt);
   query(attempt, kIdentityQuery,
         [this, &attempt, asked_at = monotonic_now()](const InternalResult& result) {
-          if (result.lost) return query_lost(attempt, result, "the query for its identity");
+          if (result.lost) return query_lost(attempt, result, "the server identity query");
           services_.roles.on_identified(*attempt.backend, result, asked_at);
           run_connect_query(attempt);
         });
@@ -93,7 +93,7 @@ void Connector::compare_defaults(Attempt& attempt) {
   if (info->checked_change != changes || info->fingerprint.empty())
     return finish(attempt, Outcome::Opened);
   auto compare = [this, &attempt, info, changes](const InternalResult& result) {
-    if (result.lost) return query_lost(attempt, result, "a question for its defaults");
+    if (result.lost) return query_lost(attempt, result, "the query for its default settings");
     const bool same = result.rows.size() == 1 && result.rows[0].size() == 1 &&
                       result.rows[0][0] == info->fingerprint;
     if (same && info->checked_change == changes) attempt.backend->home->compared_change = changes;
@@ -108,8 +108,8 @@ void Connector::check(Job job) {
   query(attempt, check_query(services_.runtime.config()), [this, &attempt](const auto& result) {
     if (!result.lost && !result.error && result.status == 'I')
       return finish(attempt, Outcome::CheckPassed);
-    log::info("a connection to node {} is closed: server_check_query {}", attempt.backend->node(),
-              result.timed_out ? "was not answered"
+    log::info("closing a connection to node {}: server_check_query {}", attempt.backend->node(),
+              result.timed_out ? "timed out"
               : result.error   ? result.error->one_line()
                                : "left a transaction open");
     services_.cluster.suspect(attempt.backend->node());
@@ -126,7 +126,7 @@ void Connector::query(Attempt& attempt, std::string_view sql, InternalQuery::Don
 }
 
 void Connector::query_lost(Attempt& attempt, const InternalResult& result, std::string_view what) {
-  const char* verb = result.timed_out ? "did not answer" : "closed the connection at";
+  const char* verb = result.timed_out ? "did not answer" : "closed the connection during";
   LoginFailure failure;
   failure.kind = result.timed_out ? LoginFailure::Kind::Timeout : LoginFailure::Kind::Unreachable;
   failure.error = make_error(sqlstate::kConnectionFailure,

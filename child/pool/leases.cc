@@ -43,9 +43,9 @@ bool is_read_only(const PoolServices& services, const BackendGroup& group) {
 class Leases::Ending final : public StreamHandler {
 public:
   Ending(Leases& owner, Backend& backend, std::unique_ptr<Stream> stream)
-      : lease(backend.lease), node(backend.node()), since(owner.services_.runtime.loop().now()),
-        owner_(owner), server_(backend.server), pid_(backend.pid), key_(backend.cancel_key),
-        stream_(std::move(stream)) {
+      : lease(backend.lease), serial(backend.serial), node(backend.node()),
+        since(owner.services_.runtime.loop().now()), owner_(owner), server_(backend.server),
+        pid_(backend.pid), key_(backend.cancel_key), stream_(std::move(stream)) {
     stream_->set_handler(*this);
     stream_->uncork();
     stream_->shutdown_write();
@@ -61,6 +61,7 @@ public:
   }
 
   const ledger::LeaseId lease;
+  const std::uint64_t serial;
   const int node;
   const Monotonic since;
 
@@ -259,15 +260,15 @@ void Leases::enforce_evictions() {
     Backend& backend = *backends_[index];
     if (backend.state() != BackendState::Busy) continue;
     log::warning(
-        "closing a connection to node {} that is in use: there are more than a limit that was lowered allows",
+        "closing an active connection to node {}: a connection limit was lowered below the number of open connections",
         backend.node());
     services_.detached_cancels.start(backend);
-    backend.give_up(make_error(
-        sqlstate::kAdminShutdown,
-        "terminating connection: there are more server connections than a limit that was lowered allows",
-        fmt::format("Database \"{}\", user \"{}\", node {}.", backend.key().database,
-                    backend.key().user, backend.node()),
-        "See pool_size, max_db_connections and max_user_connections."));
+    backend.give_up(
+        make_error(sqlstate::kAdminShutdown,
+                   "terminating connection because a server connection limit was lowered",
+                   fmt::format("Database \"{}\", user \"{}\", node {}.", backend.key().database,
+                               backend.key().user, backend.node()),
+                   "See pool_size, max_db_connections and max_user_connections."));
   }
 }
 
@@ -334,6 +335,10 @@ void Leases::on_closing(Backend& backend, std::unique_ptr<Stream> stream) {
   if (BackendGroup* group = group_of(backend.lease)) ++group->ending;
   ending_.push_back(std::make_unique<Ending>(*this, backend, std::move(stream)));
   backend.lease = -1;
+}
+
+bool Leases::is_ending(std::uint64_t serial) const {
+  return std::ranges::any_of(ending_, [&](const auto& one) { return one->serial == serial; });
 }
 
 void Leases::end(Ending& ending) {

@@ -107,6 +107,8 @@ public:
   void forget_groups() { groups_.assign(groups_.size(), nullptr); }
   // Connections whose server process may still live.
   std::size_t ending() const { return ending_.size(); }
+  // The connection with that Backend::serial is one of them.
+  bool is_ending(std::uint64_t serial) const;
 
 private:
   class Ending;

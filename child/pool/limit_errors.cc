@@ -11,16 +11,17 @@ namespace {
 
 std::string all_in_use(std::int32_t limit, std::string_view of_what, std::int32_t reserve = 0) {
   if (limit == 0)
-    return fmt::format("No server connection{} is allowed now: the limit was set to 0.", of_what);
+    return fmt::format("No server connections{} are allowed: the limit is set to 0.", of_what);
   if (reserve > 0)
-    return fmt::format("All {} server connections{} are in use, and the reserve of {} too.", limit,
+    return fmt::format("All {} server connections{} are in use, as is the reserve of {}.", limit,
                        of_what, reserve);
   return fmt::format("All {} server connections{} are in use.", limit, of_what);
 }
 
 // Where the limit NAME comes from: at run time it is not raised in the file.
 std::string with_source(std::string_view name, bool at_run_time) {
-  return fmt::format("{}{}", name, at_run_time ? " (set on the console, see SHOW LIMITS)" : "");
+  return fmt::format("{}{}", name,
+                     at_run_time ? " (set on the admin console; see SHOW LIMITS)" : "");
 }
 
 } // namespace
@@ -52,7 +53,7 @@ Error no_connection_in_time(ledger::Limit limit, const ledger::PoolName& pool,
     remedy = with_source("max_user_connections", set.user.max_connections >= 0);
     break;
   case ledger::Limit::Node:
-    detail = fmt::format("Node {} has no connection left.", pool.node);
+    detail = fmt::format("Node {} has no free connections.", pool.node);
     remedy = config::plans_budget(config) || config::budget_cap(config) != config::kNoLimit
                  ? "the connection budget (see SHOW BUDGET and SHOW TENANTS)"
                  : "max_connections of the server";
@@ -65,39 +66,39 @@ Error no_connection_in_time(ledger::Limit limit, const ledger::PoolName& pool,
   case ledger::Limit::None:
   case ledger::Limit::Turn:
     detail = fmt::format(
-        "All connections of user \"{}\" to database \"{}\" on node {} that this process may open are in use.",
+        "All connections of user \"{}\" to database \"{}\" on node {} that this child process may open are in use.",
         pool.user, pool.database, pool.node);
     remedy = fmt::format("max_pool (now {}) or num_init_children", config.max_pool);
     break;
   }
   return make_error(sqlstate::kTooManyConnections,
-                    "query_wait_timeout: no connection to the server came free in time",
+                    "query_wait_timeout: no server connection became available in time",
                     std::move(detail),
                     fmt::format("Raise {}, or query_wait_timeout (now {} s).", remedy, waited));
 }
 
 Error no_room_in_ledger() {
   return make_error(
-      sqlstate::kTooManyConnections, "pgweir cannot keep account of any more server connections",
+      sqlstate::kTooManyConnections, "pgweir cannot track any more server connections",
       "There are too many connections in one process, or too many databases and users.",
-      fmt::format("At most {} databases and {} users are known at a time.",
+      fmt::format("At most {} databases and {} users can have server connections at a time.",
                   ledger::Ledger::kMaxDatabases, ledger::Ledger::kMaxUsers));
 }
 
 Error is_isolated() {
   return make_error(
       sqlstate::kReadOnlyTransaction,
-      "this pgweir is cut off from the others, and takes no writes: the primary may be another server by now",
-      "It can be read from standbys, unless isolation_mode is refuse.",
-      "Connect to another pgweir, or to their virtual address.");
+      "this pgweir instance is isolated from its watchdog cluster and refuses writes, because the primary may have changed",
+      "Reads still run on standbys, unless isolation_mode is refuse.",
+      "Connect to another pgweir instance, or to the virtual IP.");
 }
 
 Error nothing_is_reachable() {
   return make_error(
       sqlstate::kCannotConnectNow,
       "server login has been failing, cached error: no node can be reached (server_login_retry)",
-      "No node could be reached for server_login_retry.",
-      "See SHOW POOL_NODES for the state of each node and its reason, on the console (database pgweir) if no other can be reached.");
+      "No node has been reachable for the duration of server_login_retry.",
+      "Run SHOW POOL_NODES on the admin console (database pgweir) to see the state of each node and the reason.");
 }
 
 } // namespace weir::child

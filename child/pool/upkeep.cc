@@ -89,7 +89,7 @@ Error login_has_been_failing(const Error& last) {
       fmt::format("server login has been failing, cached error: {} (server_login_retry)",
                   last.message),
       last.detail,
-      "The server is tried again at most server_login_retry after it has failed. SHOW POOL_NODES tells the state of each node.");
+      "pgweir retries the server at least once every server_login_retry. SHOW POOL_NODES shows the state of each node.");
 }
 
 } // namespace weir::child

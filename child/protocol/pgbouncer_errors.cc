@@ -16,7 +16,7 @@ constexpr std::pair<std::string_view, std::string_view> kPgBouncerTexts[] = {
     {"pgweir is shutting down", "pooler is shutting down"},
     {"query_wait_timeout:", "query_wait_timeout"},
     {"the client closed the connection without", "client unexpected eof"},
-    {"the client said goodbye", "client close request"},
+    {"the client ended the session", "client close request"},
     {"the connection to the server was lost", "server conn crashed?"}};
 
 } // namespace

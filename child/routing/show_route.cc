@@ -16,9 +16,10 @@ std::string name_line(const lb::NameFact& fact) {
   if (!fact.name.schema.empty()) (line += fact.name.schema) += '.';
   line += fact.name.name;
   switch (fact.verdict) {
-  case lb::Verdict::Plain: return line + ": known, harmless";
+  case lb::Verdict::Plain:
+    return line + (fact.use == lb::NameUse::Written ? ": known" : ": safe on a standby");
   case lb::Verdict::Doubt:
-    return line + ": known, " + lb::reason_name(fact.reason) +
+    return line + ": needs the primary (" + lb::reason_name(fact.reason) + ")" +
            (fact.cause.empty() ? "" : " because of " + fact.cause);
   case lb::Verdict::Unknown: break;
   }
@@ -28,11 +29,11 @@ std::string name_line(const lb::NameFact& fact) {
 std::string facts_text(const RouteAnswer& answer) {
   std::string text;
   for (const lb::NameFact& fact : answer.names) add_line(text, name_line(fact));
-  if (answer.more_names) add_line(text, "more names than are told here");
+  if (answer.more_names) add_line(text, "(further names omitted)");
   for (const std::string_view word : answer.session)
     add_line(text, "session: " + std::string(word));
   if (answer.dry_run)
-    add_line(text, "routing_dry_run: it would be sent to the primary all the same");
+    add_line(text, "routing_dry_run is on: the statement would still run on the primary");
   return text;
 }
 

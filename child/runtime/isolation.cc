@@ -30,7 +30,7 @@ void let_through(shmem::NodeView& view, Passage passage) {
       continue;
     node.status = shmem::NodeStatus::Down;
     node.holds_place = false;
-    node.reason.assign("this pgweir is cut off from the others");
+    node.reason.assign("this pgweir instance is isolated from its watchdog cluster");
   }
   view.primary = -1;
 }

@@ -22,7 +22,7 @@ void Runtime::configure(std::shared_ptr<const config::Config> config,
   if (auto policy = lb::compile_policy(*config_)) {
     policy_ = std::move(*policy);
   } else {
-    log::error("the routing settings are not used: {}", policy.error().one_line());
+    log::error("could not apply the routing settings: {}", policy.error().one_line());
   }
   lends_ = config::lends_connections(*config_);
   has_session_pools_ = config::has_session_pools(*config_);

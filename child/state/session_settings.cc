@@ -35,7 +35,7 @@ Status SessionSettings::set(const config::Config& base, const config::Parameter&
     return fail(
         make_error(sqlstate::kInsufficientPrivilege,
                    "permission denied to set parameter \"" + std::string(parameter.name) + "\"",
-                   "Only users in admin_users can log less than the configuration does."));
+                   "Only users in admin_users can reduce logging below the configured level."));
   }
   const auto known = std::find_if(values_.begin(), values_.end(),
                                   [&](const auto& each) { return each.first == &parameter; });

@@ -87,6 +87,8 @@ struct SessionSnapshot {
   bool check_deferred = false;          // see ClientContext
   std::uint64_t nextval_connection = 0; // see SequenceTracker
   std::uint64_t unread_tables = 0;
+  std::int64_t last_read_us = 0;   // see CausalReads
+  std::int32_t last_read_node = 0; // plus one, so that none takes no space
 
   bool operator==(const SessionSnapshot&) const = default;
 };

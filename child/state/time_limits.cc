@@ -61,13 +61,13 @@ Told told(TimeOver over, const TimeLimits& limits) {
 
 std::string_view what_happened(TimeOver over) {
   switch (over) {
-  case TimeOver::ClientIdle: return "The client was idle for longer than that.";
+  case TimeOver::ClientIdle: return "The client was idle for longer than this limit.";
   case TimeOver::IdleTransaction:
-    return "The client was idle for longer than that within a transaction, which is rolled back.";
-  case TimeOver::Transaction: return "The transaction took longer than that, and is rolled back.";
+    return "The client was idle in a transaction for longer than this limit. The transaction is rolled back.";
+  case TimeOver::Transaction: return "The transaction exceeded this limit and is rolled back.";
   case TimeOver::QueryWaiting:
-    return "The query has waited longer than that for a server connection.";
-  default: return "The query took longer than that, and is cancelled on the server.";
+    return "The query waited longer than this limit for a server connection.";
+  default: return "The query exceeded this limit and is canceled on the server.";
   }
 }
 

@@ -44,6 +44,4 @@ std::string standby_auto_conf(std::string_view text, const Settings& settings);
 // The value of wal_keep_size with which rejoin keeps a shutdown from removing WAL.
 inline constexpr const char* kKeepAllWal = "2097150MB";
 
-std::string shell_quoted(std::string_view word);
-
 } // namespace weir::rejoin

@@ -116,12 +116,17 @@ LocalData::Comparison LocalData::compare_with(const Peer& primary) const {
   if (fork) {
     const Scan scan = scan_wal(*fork, Until::Commit);
     const bool on_last_timeline = timeline_at(history_, *fork) == history_.back().id;
-    const bool went_on = scan.failed || scan.last_record || checkpoint >= *fork ||
-                         replayed > *fork || history_.back().begin >= *fork;
+    // WAL that cannot be read may hold records.
+    const bool may_have_later_records = scan.failed || scan.last_record;
+    // The WAL at the fork may have been removed since. `checkpoint` is the start of a record, and
+    // `replayed` the end of one.
+    const bool control_file_is_later = checkpoint >= *fork || replayed > *fork;
+    const bool has_own_timeline = history_.back().begin >= *fork;
+    const bool diverged = may_have_later_records || control_file_is_later || has_own_timeline;
     // The scan proves that there is no commit only if it has reached the last checkpoint.
     const bool scanned_all =
         on_last_timeline && scan.last_record && *scan.last_record >= checkpoint;
-    if (went_on)
+    if (diverged)
       return {scanned_all && !scan.has_commit ? Divergence::NoCommits : Divergence::Commits, *fork};
   } else if (ran_as_primary()) {
     return {};

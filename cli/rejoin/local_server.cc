@@ -11,6 +11,7 @@
 
 #include "cli/rejoin/report.h"
 #include "common/base/text_lines.h"
+#include "common/command/placeholders.h"
 
 namespace weir::rejoin {
 namespace {
@@ -301,7 +302,7 @@ Status LocalServer::start() const {
                     "start"};
   } else {
     std::string words;
-    for (const std::string& word : start_options_) words += " " + shell_quoted(word);
+    for (const std::string& word : start_options_) words += " " + command::quoted(word);
     command.argv = {program("pg_ctl"), "start", "-s",           "-t", "30", "-D",
                     directory_,        "-l",    log_location(), "-o", words};
   }

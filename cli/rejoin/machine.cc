@@ -109,6 +109,18 @@ fs::path existing_part(fs::path path) {
   return path;
 }
 
+// Root must not give the server's user a directory that this user has chosen.
+bool only_root_can_have_chosen(const fs::path& directory) {
+  const bool may_follow_link = fs::weakly_canonical(directory) != directory;
+  const fs::path parent = directory.parent_path();
+  struct stat status {};
+  if (may_follow_link || ::stat(parent.c_str(), &status) != 0) return false;
+  const bool root_owns_parent = status.st_uid == 0;
+  if (root_owns_parent) return true;
+  const bool is_mount_point = !on_same_mount(parent, directory);
+  return is_mount_point;
+}
+
 } // namespace
 
 Status act_as(uid_t uid) {
@@ -128,17 +140,11 @@ void make_own_directory(const fs::path& directory) {
   std::error_code error;
   fs::create_directories(directory, error);
   if (::chmod(directory.c_str(), S_IRWXU) == 0) return;
-  // Root helps only where the owner cannot have chosen the path: with an empty mount point, or in
-  // a parent directory that is root's.
-  const fs::path parent = directory.parent_path();
-  struct stat status {};
-  const bool roots_choice = ::getuid() == 0 && fs::weakly_canonical(directory) == directory &&
-                            ::stat(parent.c_str(), &status) == 0 &&
-                            (status.st_uid == 0 || !on_same_mount(parent, directory));
+  const bool may_use_root = ::getuid() == 0 && only_root_can_have_chosen(directory);
   const std::string owner = std::to_string(::geteuid());
   const std::string group = std::to_string(::getegid());
   const bool made =
-      roots_choice &&
+      may_use_root &&
       run_program({.argv = {"install", "-d", "-m", "700", "-o", owner, "-g", group, directory},
                    .as_root = true})
           .ok;

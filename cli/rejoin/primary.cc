@@ -12,7 +12,8 @@ Primary::Primary(const Settings& login, Peer peer)
 Status Primary::refresh() {
   if (server_ == nullptr || !server_->run("SELECT"))
     server_ = std::make_unique<SetupConnection>("", with_defaults(login_));
-  if (!server_->ok()) return failure(fmt::format("lost the primary: {}", server_->error()));
+  if (!server_->ok())
+    return failure(fmt::format("lost the connection to the primary: {}", server_->error()));
   Peer now = peer_;
   WEIR_TRY(identify(with_defaults(login_), now));
   if (now.system_id != peer_.system_id || now.history != peer_.history ||

@@ -8,6 +8,7 @@
 
 #include "cli/rejoin/report.h"
 #include "common/base/lsn.h"
+#include "common/command/placeholders.h"
 
 namespace weir::rejoin {
 namespace {
@@ -34,9 +35,10 @@ fs::path name_for_old_data(const fs::path& directory, fs::path parent) {
 
 tl::unexpected<Error> no_room(const fs::path& where, std::uint64_t needed, std::uint64_t available,
                               const char* hint) {
-  return failure(fmt::format("there is no room in {}: {} MB are needed, and {} MB are available",
-                             where.string(), needed >> 20U, available >> 20U),
-                 hint);
+  return failure(
+      fmt::format("not enough disk space in {}: {} MB are needed, and {} MB are available",
+                  where.string(), needed >> 20U, available >> 20U),
+      hint);
 }
 
 Status copy_tree(const fs::path& from, const fs::path& to) {
@@ -183,9 +185,9 @@ Status Rebuild::keep_by_copying() {
 
 void Rebuild::report_kept() {
   plan_.keep = false;
-  say("the old data is kept in {0}. Remove it when it is no longer needed. To read it, as the "
+  say("the old data is kept in {2}. Remove it when it is no longer needed. To read it, as the "
       "server's user:\n  {1} start -D {0}\n  psql -h {0} -p 5432",
-      shell_quoted(kept_.string()), shell_quoted(server_.program("pg_ctl")));
+      command::quoted(kept_.string()), command::quoted(server_.program("pg_ctl")), kept_.string());
 }
 
 bool Rebuild::rewind() {

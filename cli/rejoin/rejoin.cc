@@ -90,7 +90,8 @@ Status Rejoin::run() {
 
 Status Rejoin::start_only() {
   if (!workspace_.directory_has_data())
-    return refusal(fmt::format("{} holds no server", server_.directory().string()));
+    return refusal(
+        fmt::format("{} is not a PostgreSQL data directory", server_.directory().string()));
   WEIR_TRY(server_.find_programs(server_.version()));
   WEIR_TRY(server_.find_unit(options_));
   return options_.dry_run ? Status{} : server_.start();
@@ -152,7 +153,7 @@ Status Rejoin::inspect() {
   const std::string directory = server_.directory();
   const int version = server_.version();
   if (version == 0 && !workspace_.directory_is_empty() && workspace_.system_id().empty()) {
-    return refusal(fmt::format("{} is not empty and holds no server", directory),
+    return refusal(fmt::format("{} is not empty and is not a PostgreSQL data directory", directory),
                    "Name the data directory, or an empty directory for a new standby.");
   }
   if (version != 0 && version < kOldestVersion)
@@ -256,8 +257,9 @@ Status Rejoin::join(const Peer& peer) {
   WEIR_TRY(primary.refresh());
   say("primary: {}", primary.name());
   if (server_.version() != 0 && server_.version() != primary.version()) {
-    return refusal(fmt::format("this data is of PostgreSQL {}, and the primary runs {}",
-                               server_.version(), primary.version()));
+    return refusal(
+        fmt::format("this data directory belongs to PostgreSQL {}, but the primary runs {}",
+                    server_.version(), primary.version()));
   }
   WEIR_TRY(server_.find_programs(primary.version()));
   StandbySetup setup(options_, server_, primary);

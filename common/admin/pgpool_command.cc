@@ -101,7 +101,7 @@ Result<PgpoolCommand> parse_pgpool_set(PgpoolWords& words) {
   if (!name) return syntax_error("SET", at, kForm);
   if (*name == "cache" && lower(words.rest()).starts_with("delete")) {
     return fail(
-        make_error(sqlstate::kFeatureNotSupported, "PGPOOL SET CACHE DELETE is not available yet"));
+        make_error(sqlstate::kFeatureNotSupported, "PGPOOL SET CACHE DELETE is not supported"));
   }
   command.name = std::move(*name);
   const std::string_view sign = words.rest();

@@ -122,8 +122,9 @@ Status apply_request(PoolerState& state, const shmem::PoolerRequest& request,
   forget_unused(state, now);
   DatabaseControl* target = name.empty() ? &state.all : entry_for(state, name);
   if (target == nullptr)
-    return not_possible(fmt::format("commands can name at most {} databases at a time",
-                                    PoolerState::kMaxDatabases));
+    return not_possible(
+        fmt::format("at most {} databases can be paused, disabled, killed or reconnected at a time",
+                    PoolerState::kMaxDatabases));
   change(state, *target, request, now);
   state.changed_at = now;
   return {};

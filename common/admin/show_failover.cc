@@ -23,13 +23,13 @@ std::string_view failover_detail(const shmem::FailoverStatus& status) {
   case shmem::FailoverMode::Command:
     return "pgweir runs the failover command when the primary fails";
   case shmem::FailoverMode::Paused:
-    return "nothing is promoted until RESUME FAILOVER, or after PAUSE until 10 s after RESUME, or while the primary is drained";
+    return "automatic promotion is suspended by PAUSE FAILOVER (until RESUME FAILOVER), by PAUSE (until 10 s after RESUME), or because the primary is drained";
   case shmem::FailoverMode::Patroni: return "Patroni manages the servers";
   case shmem::FailoverMode::Alone: return "the other member of the pair is absent";
   case shmem::FailoverMode::Blocked: return status.obstacle.view();
   case shmem::FailoverMode::Off: break;
   }
-  return "pgweir follows a promotion by others";
+  return "pgweir does not promote; it follows a promotion made by another tool";
 }
 
 std::vector<Column> failover_columns() {

@@ -75,7 +75,7 @@ Rowset show_nodes(const shmem::NodeView& nodes, std::span<const NodeFacts> facts
     const shmem::Observation& seen = known.observation;
     const bool is_drained = node.drain.active() && !node.detached();
     const std::string_view reason =
-        is_drained ? "it gets no new transactions until ATTACH NODE" : node.reason.view();
+        is_drained ? "receives no new transactions until ATTACH NODE" : node.reason.view();
     out.rows.push_back(
         Row{std::to_string(id), std::string(node.hostname.view()), std::to_string(node.port),
             std::string(status_text(node)), std::string(pg_status_text(seen)),

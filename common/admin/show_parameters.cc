@@ -72,11 +72,11 @@ Rowset list(const std::vector<Description>& items, std::string_view name) {
 } // namespace
 
 Error no_such_parameter(std::string_view name) {
-  constexpr std::size_t kLongestShown = 64;
-  const std::string shown(name.substr(0, kLongestShown));
+  constexpr std::size_t kShownNameBytes = 64;
+  const std::string shown(name.substr(0, kShownNameBytes));
   const std::string near = config::nearest_parameter(name);
   return make_error(sqlstate::kUndefinedObject, "config variable \"" + shown + "\" not found", {},
-                    near.empty() ? "PGPOOL SHOW ALL lists what there is."
+                    near.empty() ? "PGPOOL SHOW ALL lists all parameters."
                                  : "Perhaps you meant \"" + near + "\".");
 }
 

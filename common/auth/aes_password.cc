@@ -87,13 +87,14 @@ Result<std::string> encrypt_aes_password(std::string_view password, std::string_
 }
 
 Result<std::string> decrypt_aes_password(std::string_view text, std::string_view key) {
-  if (key.empty()) return undecryptable("It is encrypted, and there is no key.");
+  if (key.empty()) return undecryptable("The password is encrypted, and no key is available.");
   const auto sealed = base64_decode(text);
-  if (!sealed || sealed->empty()) return undecryptable("What stands behind AES is not base64.");
+  if (!sealed || sealed->empty())
+    return undecryptable("The text after the AES prefix is not valid base64.");
   auto password = decrypt(*sealed, key);
   // A wrong key mostly shows in the padding; what is left may still be no text.
   if (!password || password->find('\0') != std::string::npos)
-    return undecryptable("The key does not fit.");
+    return undecryptable("The password was encrypted with a different key, or is corrupt.");
   return std::move(*password);
 }
 

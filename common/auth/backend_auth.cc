@@ -25,7 +25,7 @@ constexpr const char* kSupportedMethods =
 
 tl::unexpected<Error> out_of_turn() {
   return fail(make_fatal(sqlstate::kProtocolViolation,
-                         "the server sent an authentication request out of turn"));
+                         "the server sent an unexpected authentication request"));
 }
 
 std::string_view what_there_is(const std::optional<Secret>& secret) {
@@ -48,7 +48,7 @@ BackendAuth::BackendAuth(std::string user, std::optional<Secret> secret, KeyCach
 tl::unexpected<Error> BackendAuth::unfit(std::string_view asked) const {
   return fail(make_fatal(
       sqlstate::kInvalidPassword, "cannot log in to the server as user \"" + user_ + "\"",
-      "The server asks for " + std::string(asked) + "; " + std::string(what_there_is(secret_)),
+      "The server requires " + std::string(asked) + "; " + std::string(what_there_is(secret_)),
       "Store the password in pool_passwd with pg_enc. A verifier, also from auth_query, works only for clients that send the password."));
 }
 
@@ -71,12 +71,12 @@ Result<std::string> BackendAuth::next(const wire::Authentication& request) {
   case kSaslContinue:
   case kSaslFinal: return sasl(request);
   default:
-    return fail(make_fatal(sqlstate::kFeatureNotSupported,
-                           "the server asks for an authentication method that pgweir does not have",
-                           "Authentication request code " + std::to_string(request.code) +
-                               (request.code == kGss ? " (GSSAPI)" : "") + " for user \"" + user_ +
-                               "\".",
-                           kSupportedMethods));
+    return fail(
+        make_fatal(sqlstate::kFeatureNotSupported,
+                   "the server requested an authentication method that pgweir does not support",
+                   "Authentication request code " + std::to_string(request.code) +
+                       (request.code == kGss ? " (GSSAPI)" : "") + " for user \"" + user_ + "\".",
+                   kSupportedMethods));
   }
 }
 

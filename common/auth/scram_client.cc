@@ -12,7 +12,7 @@ namespace {
 
 constexpr int kMaxIterations = 1000000; // a hostile server must not make pgweir compute for minutes
 constexpr std::size_t kMaxSalt = 1024;
-constexpr std::string_view kOutOfTurn = "The server's message is out of turn.";
+constexpr std::string_view kOutOfTurn = "The server's message is out of sequence.";
 
 std::optional<int> iterations_of(std::string_view text) {
   int value = 0;
@@ -51,8 +51,8 @@ Result<std::string> ScramClient::keys_for(const std::string& salt, int iteration
   }
   if (secret_.scram().salt != salt || secret_.scram().iterations != iterations) {
     return fail(make_fatal(
-        sqlstate::kInvalidPassword, "the stored SCRAM verifier is not the one that the server has",
-        "Salt or iteration count differ.",
+        sqlstate::kInvalidPassword, "the stored SCRAM verifier does not match the server's",
+        "The salt or the iteration count differs.",
         "If the password has changed, log in once with the new one. A verifier in pool_passwd must be a copy from pg_authid."));
   }
   server_key_ = secret_.scram().server_key;
@@ -70,12 +70,12 @@ Result<std::string> ScramClient::final(std::string_view message) {
   if (!nonce || !salt_text || !iterations_text)
     return malformed_scram("A field of the server's message is missing.");
   if (!valid_nonce(*nonce) || !nonce->starts_with(nonce_) || nonce->size() == nonce_.size()) {
-    return malformed_scram("The server's nonce is not an answer to ours.");
+    return malformed_scram("The server's nonce does not match the client nonce.");
   }
   const auto salt = base64_decode(*salt_text);
   const auto iterations = iterations_of(*iterations_text);
   if (!salt || salt->empty() || salt->size() > kMaxSalt || !iterations) {
-    return malformed_scram("Salt or iteration count of the server are invalid.");
+    return malformed_scram("The server's salt or iteration count is invalid.");
   }
   const Result<std::string> client_key = keys_for(*salt, *iterations);
   if (!client_key) return fail(client_key.error());
@@ -101,8 +101,8 @@ Status ScramClient::verify(std::string_view message) {
     return malformed_scram("The server's last message has no signature.");
   const auto signature = base64_decode(attribute->value);
   if (!signature || !same_secret(*signature, hmac_sha256(server_key_, auth_message_))) {
-    return fail(make_fatal(sqlstate::kInvalidPassword, "the server's SCRAM signature is wrong",
-                           "Whatever answered does not know the password."));
+    return fail(make_fatal(sqlstate::kInvalidPassword, "the server's SCRAM signature is incorrect",
+                           "The server could not prove that it knows the password."));
   }
   return {};
 }

@@ -29,8 +29,7 @@ Result<std::size_t> gs2_header_size(std::string_view message, bool binding_offer
   }
   if (message[0] != 'n' && message[0] != 'y')
     return malformed_scram("Unexpected channel-binding flag.");
-  if (message.size() < 3 || message[1] != ',')
-    return malformed_scram("Comma expected, but there is none.");
+  if (message.size() < 3 || message[1] != ',') return malformed_scram("Comma expected.");
   if (message[2] == 'a') {
     return fail(make_fatal(sqlstate::kFeatureNotSupported,
                            "client uses authorization identity, but it is not supported"));
@@ -48,7 +47,7 @@ ScramServer::ScramServer(ScramVerifier verifier, bool mock, std::string nonce,
 
 Result<std::string> ScramServer::first(std::string_view message) {
   if (std::exchange(state_, State::Over) != State::Start)
-    return malformed_scram("The message is out of turn.");
+    return malformed_scram("The message is out of sequence.");
   if (message.size() > kMaxScramMessage) return malformed_scram("The message is too long.");
   const Result<std::size_t> header = gs2_header_size(message, !channel_binding_.empty());
   if (!header) return fail(header.error());
@@ -75,7 +74,7 @@ Result<std::string> ScramServer::first(std::string_view message) {
 
 Result<std::string> ScramServer::final(std::string_view message) {
   if (std::exchange(state_, State::Over) != State::Challenged)
-    return malformed_scram("The message is out of turn.");
+    return malformed_scram("The message is out of sequence.");
   if (message.size() > kMaxScramMessage) return malformed_scram("The message is too long.");
   ScramAttributes attributes(message);
   const auto binding = attributes.take('c');

@@ -9,11 +9,14 @@ namespace weir::auth {
 namespace {
 
 tl::unexpected<Error> unusable_password(std::string_view where, std::string_view why) {
-  return fail(make_error(sqlstate::kInvalidParameterValue, fmt::format("in {} it {}", where, why)));
+  return fail(make_error(sqlstate::kInvalidParameterValue,
+                         fmt::format("the password in {} {}", where, why)));
 }
 
 Result<std::string> clear_text(const Secret& secret, std::string_view where) {
-  if (secret.kind() != Secret::Kind::Plain) return unusable_password(where, "is a hash");
+  if (secret.kind() != Secret::Kind::Plain)
+    return unusable_password(where,
+                             "is a hash, but a clear-text or AES-encrypted password is required");
   return secret.plain();
 }
 

@@ -6,7 +6,7 @@
 namespace weir {
 
 void check_failed(const char* expression, const char* file, int line) {
-  std::fprintf(stderr, "pgweir: impossible state: %s (%s:%d)\n", expression, file, line);
+  std::fprintf(stderr, "pgweir: internal check failed: %s (%s:%d)\n", expression, file, line);
   std::abort();
 }
 

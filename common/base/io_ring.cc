@@ -45,7 +45,7 @@ void IoRing::CloseRing::operator()(io_uring* ring) const {
 
 Status IoRing::open() {
   if (is_io_uring_fatal())
-    return fail(make_error(sqlstate::kFeatureNotSupported, "a seccomp filter forbids it"));
+    return fail(make_error(sqlstate::kFeatureNotSupported, "a seccomp filter blocks it"));
   auto ring = std::make_unique<io_uring>();
   if (const int result = io_uring_queue_init(kEntries, ring.get(), 0); result < 0)
     return fail(make_error(sqlstate::kFeatureNotSupported, std::strerror(-result)));

@@ -32,8 +32,10 @@ Command::~Command() {
 
 void Command::run(Order order, Done done) {
   if (running())
-    return done(
-        {Outcome::End::NotStarted, 0, {}, "was not started: the one before it cannot be ended"});
+    return done({Outcome::End::NotStarted,
+                 0,
+                 {},
+                 "was not started: its previous run is still active and could not be killed"});
   order_ = std::move(order);
   done_ = std::move(done);
   outcome_ = {};
@@ -108,7 +110,7 @@ void Command::take(std::string_view piece) {
   outcome_.output += piece.substr(0, kMostOutput - outcome_.output.size());
   const bool too_much = order_.purpose == Purpose::Answer && outcome_.output.size() == kMostOutput;
   if (too_much && outcome_.problem.empty())
-    return kill(Outcome::End::PrintedTooMuch, "printed too much and was killed");
+    return kill(Outcome::End::PrintedTooMuch, "produced too much output and was killed");
   if (order_.on_line == nullptr) return;
   for (const char c : piece) {
     if (c != '\n' && line_.size() < kLongestLine) line_ += c;
@@ -148,12 +150,12 @@ void Command::ended(int status) {
   read_output();
   if (order_.on_line != nullptr && !line_.empty()) order_.on_line(std::exchange(line_, {}));
   if (outcome_.problem.empty() && status == -1) {
-    outcome_.problem = "has ended, nobody knows how"; // somebody else has reaped it
+    outcome_.problem = "ended with an unknown exit status"; // somebody else has reaped it
   } else if (outcome_.problem.empty() && WIFSIGNALED(status)) {
     outcome_.end = Outcome::End::Signalled;
     outcome_.code = WTERMSIG(status);
     outcome_.problem =
-        fmt::format("was ended by signal {} ({})", outcome_.code, strsignal(outcome_.code));
+        fmt::format("was terminated by signal {} ({})", outcome_.code, strsignal(outcome_.code));
   } else if (outcome_.problem.empty() && WEXITSTATUS(status) != 0) {
     outcome_.code = WEXITSTATUS(status);
     outcome_.problem = fmt::format("ended with exit code {}", outcome_.code);

@@ -86,9 +86,8 @@ std::string within(std::string_view value, Place place) {
 }
 
 tl::unexpected<Error> refuse(char letter, std::string_view why) {
-  return fail(
-      make_error(sqlstate::kInvalidParameterValue,
-                 fmt::format("the value of %{} cannot be put into the command: {}", letter, why)));
+  return fail(make_error(sqlstate::kInvalidParameterValue,
+                         fmt::format("cannot substitute %{} in the command: {}", letter, why)));
 }
 
 } // namespace
@@ -119,12 +118,14 @@ Result<std::string> expand(std::string_view command, const std::vector<Placehold
     if (found == values.end()) continue;
     const std::string& value = found->value;
     const bool plain = std::all_of(value.begin(), value.end(), is_plain);
-    if (value.find('\0') != std::string::npos) return refuse(letter, "it has a zero byte");
-    if (!plain && shell.escaped()) return refuse(letter, "a backslash stands before it");
+    if (value.find('\0') != std::string::npos)
+      return refuse(letter, "the value contains a NUL byte");
+    if (!plain && shell.escaped())
+      return refuse(letter, "the value needs quoting, but the placeholder follows a backslash");
     if (!plain && shell.place() == Place::Lost)
       return refuse(
           letter,
-          "it needs quotes, and stands behind `, $(, ${, $' or <<. Put the command into a script, and give it the value as an argument");
+          "the value needs quoting, but the placeholder follows `, $(, ${, $' or <<; move the command into a script and pass the value as an argument");
     if (!plain && shell.place() == Place::Comment) continue; // a line break would end it
     const bool bare = shell.place() == Place::Bare;
     out += value.empty() && bare ? "\"\""

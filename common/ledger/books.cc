@@ -435,7 +435,7 @@ std::string Books::differences() {
   const auto after = all();
   for (std::size_t i = 0; i < before.size(); ++i) {
     if (before[i] != after[i])
-      return fmt::format("sum {} was {}, by the rows it is {}", i, before[i], after[i]);
+      return fmt::format("counter {} was {}, but its rows add up to {}", i, before[i], after[i]);
   }
   return {};
 }

@@ -12,6 +12,8 @@
 namespace weir {
 namespace {
 
+constexpr const char* kStatementName = "pgweir_service";
+
 std::string one_line(const char* message) {
   std::string text = message != nullptr ? message : "";
   for (char& c : text) c = c == '\n' ? ' ' : c;
@@ -42,8 +44,8 @@ Error error_of(const PGresult* result) {
 
 ServerQuery::ServerQuery(EventLoop& loop, ServerLogin login)
     : loop_(loop), login_(std::move(login)), token_(loop) {
-  deadline_.set(loop_, [this] { failed("it has not answered in time"); });
-  start_.set(loop_, [this] { stage_ == Stage::Ready ? send(sql_) : log_in(); });
+  deadline_.set(loop_, [this] { failed("the server did not respond in time"); });
+  start_.set(loop_, [this] { stage_ == Stage::Ready ? send_question() : log_in(); });
 }
 
 ServerQuery::~ServerQuery() = default;
@@ -56,6 +58,7 @@ void ServerQuery::close() {
   token_.cancel();
   connection_.reset();
   stage_ = Stage::Closed;
+  if (statement_ != Statement::Lost) statement_ = Statement::None;
   done_ = nullptr;
 }
 
@@ -64,8 +67,51 @@ void ServerQuery::ask(std::string sql, Milliseconds limit, Done done) {
   sql_ = std::move(sql);
   answer_ = SqlRows{};
   done_ = std::move(done);
+  uses_statement_ = false;
   deadline_.arm(limit);
   start_.arm(Milliseconds::zero());
+}
+
+void ServerQuery::ask_prepared(const std::string& sql, Milliseconds limit, Done done) {
+  WEIR_CHECK(!busy());
+  if (statement_ == Statement::Lost) return ask(sql, limit, std::move(done));
+  sql_ = sql;
+  answer_ = SqlRows{};
+  done_ = std::move(done);
+  uses_statement_ = true;
+  deadline_.arm(limit);
+  // If sending fails here, it fails again from the loop, where `done` may be called.
+  if (stage_ != Stage::Ready || !send_statement()) start_.arm(Milliseconds::zero());
+}
+
+bool ServerQuery::send_statement() {
+  PGconn* connection = connection_.get();
+  if (statement_ != Statement::Prepared) statement_ = Statement::Preparing;
+  const int sent =
+      statement_ == Statement::Prepared
+          ? PQsendQueryPrepared(connection, kStatementName, 0, nullptr, nullptr, nullptr, 0)
+          : PQsendPrepare(connection, kStatementName, sql_.c_str(), 0, nullptr);
+  return sent != 0 && PQflush(connection) == 0;
+}
+
+void ServerQuery::send_question() {
+  if (!uses_statement_) return send(sql_);
+  if (!send_statement()) failed("the connection was lost");
+}
+
+void ServerQuery::on_results() {
+  if (stage_ == Stage::SettingUp) return on_set_up();
+  if (!uses_statement_) return finish(std::move(answer_));
+  const bool was_preparing = statement_ == Statement::Preparing;
+  if (was_preparing) statement_ = answer_ ? Statement::Prepared : Statement::None;
+  const std::string_view state = answer_ ? std::string_view() : answer_.error().sqlstate;
+  const bool lost = state == "26000" || state == "42P05"; // it is missing, or it is another's
+  if (lost) {
+    statement_ = Statement::Lost;
+    uses_statement_ = false;
+    answer_ = SqlRows{};
+  }
+  lost || (was_preparing && answer_) ? send_question() : finish(std::move(answer_));
 }
 
 void ServerQuery::log_in() {
@@ -79,8 +125,8 @@ void ServerQuery::log_in() {
 void ServerQuery::login_failed() {
   const bool rejected = PQconnectionUsedPassword(connection_.get()) != 0 &&
                         security::reports_invalid_authorization(PQerrorMessage(connection_.get()));
-  if (!rejected || token_.text().empty()) return failed("it cannot be reached");
-  token_.replace([this](bool replaced) { replaced ? connect() : failed("it cannot be reached"); });
+  if (!rejected || token_.text().empty()) return failed("could not connect");
+  token_.replace([this](bool replaced) { replaced ? connect() : failed("could not connect"); });
 }
 
 void ServerQuery::connect() {
@@ -88,7 +134,7 @@ void ServerQuery::connect() {
   // A forked process inherits the TLS session, but neither uses nor closes it.
   connection_.reset(PQconnectStart(security::service_conninfo(login_).c_str()));
   if (connection_ == nullptr || PQstatus(connection_.get()) == CONNECTION_BAD)
-    return failed("it cannot be reached");
+    return failed("could not connect");
   if (login_.tokens) PQsetErrorVerbosity(connection_.get(), PQERRORS_VERBOSE);
   PQsetNoticeProcessor(
       connection_.get(), [](void*, const char*) {}, nullptr);
@@ -127,26 +173,26 @@ void ServerQuery::on_set_up() {
     return done(std::move(answer_));
   }
   stage_ = Stage::Ready;
-  send(sql_);
+  send_question();
 }
 
 void ServerQuery::send(const std::string& sql) {
   if (PQsendQuery(connection_.get(), sql.c_str()) == 0 || PQflush(connection_.get()) != 0)
-    failed("the connection to it has ended");
+    failed("the connection was lost");
 }
 
 void ServerQuery::reading() {
   if (PQconsumeInput(connection_.get()) == 0 || PQstatus(connection_.get()) != CONNECTION_OK) {
-    if (busy()) return failed("the connection to it has ended");
+    if (busy()) return failed("the connection was lost");
     close();
     if (closed_) closed_();
     return;
   }
+  if (start_.armed()) return; // the question has not been sent, so this was a notice
   // PQgetResult() blocks unless the next result has arrived completely.
   while (busy() && PQisBusy(connection_.get()) == 0) {
     PGresult* result = PQgetResult(connection_.get());
-    if (result == nullptr)
-      return stage_ == Stage::SettingUp ? on_set_up() : finish(std::move(answer_));
+    if (result == nullptr) return on_results();
     if (PQresultStatus(result) == PGRES_FATAL_ERROR) {
       answer_ = fail(error_of(result));
     } else if (answer_) {

@@ -38,6 +38,9 @@ public:
   // SQL: what a simple Query may be. If there is no connection, it first logs in and applies
   // service_settings_sql(); LIMIT is for all of it. One at a time.
   void ask(std::string sql, Milliseconds limit, Done done);
+  // The same for one statement that is asked often, and that stays prepared on the connection. A
+  // ServerQuery keeps only one. It may be sent before this returns.
+  void ask_prepared(const std::string& sql, Milliseconds limit, Done done);
   // As server_version_num; 0 without a connection.
   int server_version() const {
     return stage_ != Stage::Closed ? PQserverVersion(connection_.get()) : 0;
@@ -50,6 +53,8 @@ public:
 
 private:
   enum class Stage { Closed, SettingUp, Ready }; // Closed includes the login
+  // Lost: a pooler in front of the server does not keep prepared statements.
+  enum class Statement { None, Preparing, Prepared, Lost };
   struct Finish {
     void operator()(PGconn* connection) const { PQfinish(connection); }
   };
@@ -59,6 +64,9 @@ private:
   void connecting();
   void on_set_up();
   void send(const std::string& sql);
+  void send_question();
+  bool send_statement();
+  void on_results();
   void reading();
   void finish(Result<SqlRows> result);
   void failed(const char* what);
@@ -76,6 +84,8 @@ private:
   Done done_;
   std::function<void()> closed_;
   Stage stage_ = Stage::Closed;
+  Statement statement_ = Statement::None;
+  bool uses_statement_ = false; // the current question does
 };
 
 } // namespace weir

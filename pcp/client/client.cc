@@ -82,7 +82,8 @@ Status Client::login(const std::string& user, std::string_view password) {
   if (!salt) return fail(salt.error());
   const auto hash = password_hash(password);
   const auto digest = hash ? login_digest(*hash, user, as_text(salt->body)) : std::nullopt;
-  if (!digest) return broken("MD5, which PCP needs for passwords, is switched off on this machine");
+  if (!digest)
+    return broken("PCP authentication requires MD5, which OpenSSL does not allow on this machine");
   WEIR_TRY(send({.command = Command::Login, .first = user, .second = *digest}));
   const auto answer = receive();
   if (!answer) return fail(answer.error());
@@ -96,7 +97,7 @@ Result<Reply> Client::ask(const Request& request) {
     const auto packet = receive();
     if (!packet) return fail(packet.error());
     const std::vector<std::string_view> texts = texts_of(packet->body);
-    if (texts.empty()) return broken("the server sent an answer without words");
+    if (texts.empty()) return broken("the server sent an empty reply");
     if (texts[0] == "ArraySize") continue; // of the rows that follow
     std::vector<std::string> rest(texts.begin() + 1, texts.end());
     if (texts[0] == "CommandComplete") {
@@ -132,9 +133,9 @@ Result<Packet> Client::receive() {
   while (true) {
     const NextPacket next = next_packet(as_bytes(buffer_), kLongestAnswer);
     if (next.kind == NextPacket::Kind::Violation)
-      return broken(
-          fmt::format("the server sent a packet of an impossible length ({}): is it a PCP server?",
-                      next.length));
+      return broken(fmt::format(
+          "the server sent a packet with an invalid length ({}); check that this is the PCP port",
+          next.length));
     if (next.kind == NextPacket::Kind::Whole) {
       if (debug_)
         std::fprintf(stderr, "DEBUG: recv: tos=\"%c\", len=%zu\n", next.packet.letter,

@@ -42,6 +42,47 @@ constexpr Option kOptions[] = {
 #undef OPTION
 };
 
+constexpr const char* kManualDescription = R"(.SH DESCRIPTION
+These commands inspect and control a running proxy through PCP, the administration protocol of Pgpool\-II.
+They have the options and output of the Pgpool\-II commands, and are installed in /usr/lib/pgweir/bin.
+.PP
+A node is a PostgreSQL server. Its number is the N of backend_hostnameN in the configuration.
+.PP
+The user must be listed in the proxy's pcp.conf, which is separate from the database roles.
+PCP is not encrypted, so use it only locally or on a trusted network.
+)";
+
+constexpr const char* kManualEnd = R"(.SH FILES
+.TP
+.B ~/.pcppass
+The password file. Each line has the form host:port:user:password, and the first line that matches is used.
+An asterisk matches any host, port or user. The host localhost also matches a Unix socket.
+Escape a colon or a backslash with a backslash.
+The file is ignored if its group or other users have access to it.
+.SH ENVIRONMENT
+.TP
+.B PCPPASSFILE
+The password file to use instead of ~/.pcppass.
+.SH EXIT STATUS
+0 on success. 1 if the command line is invalid, the connection fails, or the proxy refuses the command.
+.SH EXAMPLES
+Show all nodes:
+.PP
+.RS
+pcp_node_info \-h localhost \-U admin \-v
+.RE
+.PP
+Switch over to node 1:
+.PP
+.RS
+pcp_promote_node \-h localhost \-U admin \-s 1
+.RE
+.SH SEE ALSO
+.BR pgweir (1),
+.BR pgweir.conf (5),
+.BR pg_md5 (1)
+)";
+
 std::vector<Option> options_of(const Tool& tool) {
   std::vector<Option> options;
   std::copy_if(std::begin(kOptions), std::end(kOptions), std::back_inserter(options),
@@ -207,8 +248,7 @@ ParsedLine parse_line(const std::vector<std::string>& arguments) {
   const auto* tool = std::find_if(std::begin(kTools), std::end(kTools),
                                   [&](const Tool& each) { return each.name == name; });
   if (tool == std::end(kTools)) {
-    line.text = fmt::format(
-        "{}: this program does what its name says, and must be called by one of these:\n", name);
+    line.text = fmt::format("{}: this program must be run under one of these names:\n", name);
     for (const Tool& each : kTools)
       line.text += fmt::format("  {:<28} {}\n", each.name, each.title);
     return line;
@@ -276,11 +316,11 @@ ParsedLine parse_line(const std::vector<std::string>& arguments) {
 }
 
 std::string client_manual() {
-  std::string out =
-      ".\\\" Made from pcp/client/tools.def and options.def\n.TH PCP 1\n.SH NAME\npcp \\- commands for those who operate pgweir or Pgpool\\-II\n"
-      ".SH SYNOPSIS\n";
+  std::string out = ".\\\" Made from pcp/client/tools.def and options.def\n.TH PCP 1\n.SH NAME\n"
+                    "pcp \\- administration commands for pgweir and Pgpool\\-II\n.SH SYNOPSIS\n";
   for (const Tool& tool : kTools)
     out += fmt::format(".B {}\n[OPTION...]{}\n.br\n", tool.name, roff(plain_argument(tool)));
+  out += kManualDescription;
   out += ".SH COMMANDS\n";
   for (const Tool& tool : kTools)
     out += fmt::format(".TP\n.B {}\n{}\n", tool.name, roff(tool.title));
@@ -289,17 +329,12 @@ std::string client_manual() {
     std::string only;
     for (const Tool& tool : kTools) {
       if (option.key != 'C' && tool.options.find(option.key) != std::string_view::npos)
-        only += (only.empty() ? "Of " : ", ") + std::string(tool.name);
+        only += (only.empty() ? ".br\nOnly for " : ", ") + std::string(tool.name);
     }
-    out += fmt::format(".TP\n.B {}\n{}{}\n", roff(option_text(option)), roff(option.help),
-                       only.empty() ? "." : ". " + only + ".");
+    out += fmt::format(".TP\n.B {}\n{}\n{}", roff(option_text(option)), roff(option.help),
+                       only.empty() ? "" : only + ".\n");
   }
-  out +=
-      ".SH FILES\n.TP\n.B ~/.pcppass\nLines host:port:user:password; * stands for anything, a backslash before : and \\e for the character itself; a Unix socket is localhost. "
-      "Only its owner may read it.\n"
-      ".SH ENVIRONMENT\n.TP\n.B PCPPASSFILE\nAnother file of passwords.\n"
-      ".SH EXIT STATUS\n0 if the server did what it was asked, else 1.\n.SH SEE ALSO\n.BR pgweir (1),\n.BR pgweir.conf (5)\n";
-  return out;
+  return out + kManualEnd;
 }
 
 } // namespace weir::pcp

@@ -85,8 +85,8 @@ constexpr ProcessColumn kProcessColumns[] = {{kDatabase, "Database"},
                                              {20, "statement"}};
 
 tl::unexpected<Error> senseless(std::string_view what) {
-  return fail(
-      make_error(sqlstate::kProtocolViolation, fmt::format("the server's answer has no {}", what)));
+  return fail(make_error(sqlstate::kProtocolViolation,
+                         fmt::format("the server's reply lacks the {}", what)));
 }
 
 std::string one_line(std::span<const std::string> texts) {
@@ -125,7 +125,7 @@ Result<Texts> node_texts(Texts fields) {
   static constexpr std::array<std::string_view, 4> kStatus = {"unused", "waiting", "up", "down"};
   static constexpr std::array<std::string_view, 4> kRole = {"main", "replica", "primary",
                                                             "standby"};
-  if (fields.size() < kOldNodeFields) return senseless("whole node in it");
+  if (fields.size() < kOldNodeFields) return senseless("expected node fields");
   std::string delay;
   if (fields.size() > kOldNodeFields) { // from 4.4 on, with the unit before the delay
     delay = fields[8] == "1" ? seconds(fields[9]) : fields[9];

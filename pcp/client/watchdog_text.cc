@@ -80,7 +80,7 @@ Result<std::string> print_watchdog(std::string_view text, bool verbose) {
   const json::value* nodes = all != nullptr ? all->if_contains("WatchdogNodes") : nullptr;
   if (nodes == nullptr || !nodes->is_array())
     return fail(make_error(sqlstate::kProtocolViolation,
-                           "the server's answer does not tell the members of a watchdog cluster"));
+                           "the server's reply lacks the list of watchdog members"));
   std::string out =
       verbose
           ? titled_cluster(*all)

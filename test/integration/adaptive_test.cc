@@ -415,7 +415,7 @@ TEST_F(GlobalTest, other_tables_are_read_on_standbys_at_once) {
   ASSERT_TRUE(wait_until([&] {
     return writer.exec("SHOW ROUTE 'INSERT INTO audit(what) VALUES (1)'")
                .text()
-               .find("audit: known, harmless") != std::string::npos;
+               .find("audit: known") != std::string::npos;
   }));
   ASSERT_TRUE(settled(weir, reader, kRead));
   ASSERT_TRUE(settled(weir, writer, kRead));
@@ -442,7 +442,7 @@ TEST_F(GlobalTest, a_block_counts_from_its_writes_on) {
   ASSERT_TRUE(wait_until([&] {
     return writer.exec("SHOW ROUTE 'INSERT INTO audit(what) VALUES (1)'")
                .text()
-               .find("audit: known, harmless") != std::string::npos;
+               .find("audit: known") != std::string::npos;
   }));
   ASSERT_TRUE(settled(weir, writer, kRead));
   ASSERT_TRUE(settled(weir, reader, "SELECT count(*) FROM audit"));
@@ -458,7 +458,7 @@ TEST_F(GlobalTest, the_beginning_is_cold) {
   Pgweir weir(cluster_, settings({{"track_table_mutation_cold_start_duration", "60000"}}));
   Connection client(weir.conninfo());
   ASSERT_TRUE(wait_until([&] {
-    return client.exec("SHOW ROUTE '" + kRead + "'").text().find("plain: known, harmless") !=
+    return client.exec("SHOW ROUTE '" + kRead + "'").text().find("plain: safe on a standby") !=
            std::string::npos;
   }));
   EXPECT_EQ(weir.node_of(client, kRead), 0);
@@ -517,7 +517,7 @@ TEST(DelaySource, a_command_tells_the_delays) {
   tell("1");
   EXPECT_TRUE(wait_until([&] {
     return weir.logged(
-        "replication_delay_source_cmd has not told the delays: 2 numbers were expected");
+        "could not get the replication lag from replication_delay_source_cmd: it must print 2 numbers");
   }));
 }
 

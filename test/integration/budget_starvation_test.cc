@@ -113,7 +113,7 @@ TEST_F(BudgetStarvationTest, a_proxy_is_not_ready_while_another_holds_the_whole_
   second.expect_metric("budget_disconnected 0");
   EXPECT_FALSE(Connection(second.conninfo() + " connect_timeout=4").ok());
   second.http.expect_not_ready("no part of the connection budget");
-  EXPECT_TRUE(second.logged("this proxy has no part of its budget"));
+  EXPECT_TRUE(second.logged("this proxy has no share of its connection budget"));
   EXPECT_TRUE(first.http.ready());
   holders.clear();
   second.http.expect_ready();

@@ -191,7 +191,7 @@ TEST_F(SharedBudgetTest, tenants_on_different_proxies_share_and_outlive_etcd) {
   etcd.kill();
   expect_soon("disconnected", [&] { return second->coordination() == "disconnected"; });
   ::kill(second->processes_named("budget").at(0), SIGKILL);
-  expect_soon("replaced", [&] { return second->logged("replacing it"); });
+  expect_soon("replaced", [&] { return second->logged("; restarting it"); });
   EXPECT_TRUE(second->admin("RECONNECT").ok());
   EXPECT_TRUE(second->admin("WAIT_CLOSE").ok());
   expect_split(8, 2);

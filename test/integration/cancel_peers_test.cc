@@ -212,12 +212,14 @@ TEST_F(PeersTest, requests_for_nobody_end) {
     EXPECT_TRUE(asker.wait_closed());
   };
   ask(cancel_request(0x00030000, std::string("\xff\xff\xff\xff", 4)));
-  EXPECT_TRUE(wait_until(
-      [&] { return one.logged("handed on too often") || two.logged("handed on too often"); }));
+  EXPECT_TRUE(wait_until([&] {
+    return one.logged("forwarded too many times") || two.logged("forwarded too many times");
+  }));
   ask(cancel_request(0x00040000, std::string("\xff\xff\xff\xff", 4)));
-  EXPECT_TRUE(wait_until([&] { return one.logged("peer 4 did not take a cancel request"); }));
+  EXPECT_TRUE(
+      wait_until([&] { return one.logged("could not forward a cancel request to peer 4"); }));
   ask(cancel_request(0x00050000, std::string("\xff\xff\xff\xff", 4)));
-  EXPECT_TRUE(wait_until([&] { return one.logged("for peer 5 is lost"); }));
+  EXPECT_TRUE(wait_until([&] { return one.logged("dropped a cancel request for peer 5"); }));
   ask(cancel_request(0x00030000, std::string(4, '\0')));
   ask(cancel_request(0, std::string(4, '\0')));
   ask(cancel_request(0xffffffff, std::string(4, '\xff')));
@@ -255,7 +257,7 @@ TEST_F(PeersTest, cancel_wait_timeout) {
   waits.send(request);
   EXPECT_TRUE(waits.wait_closed(std::chrono::seconds(8)));
   EXPECT_GE(std::chrono::steady_clock::now() - since, std::chrono::milliseconds(900));
-  EXPECT_TRUE(weir.logged("it has waited for cancel_wait_timeout"));
+  EXPECT_TRUE(weir.logged("cancel_wait_timeout expired"));
 }
 
 } // namespace

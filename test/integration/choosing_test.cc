@@ -77,8 +77,9 @@ TEST(Redirects, a_bad_entry_is_refused_with_its_place) {
               Pgweir::Unstarted{});
   weir.launch();
   EXPECT_FALSE(weir.wait_ready());
-  EXPECT_TRUE(weir.logged(weir.config_file() + ":1: app_name_redirect_preference_list: "
-                                               "\"nowhere\" in \"psql:nowhere\" is no node"))
+  EXPECT_TRUE(weir.logged(weir.config_file() +
+                          ":1: app_name_redirect_preference_list: "
+                          "\"nowhere\" in \"psql:nowhere\" is not a valid node"))
       << weir.log();
 }
 
@@ -141,7 +142,7 @@ TEST_F(DelayTest, a_standby_that_is_held_back_leaves_the_reads_and_comes_back) {
   EXPECT_EQ(weir.node_of(two, "/*pgweir: node=2*/ SELECT v FROM plain WHERE id = 1"), 0);
   const std::string delay = shown(one, 2, "replication_delay");
   EXPECT_GT(std::atol(delay.c_str()), 100000) << delay;
-  EXPECT_NE(shown(one, 2, "reason").find("further behind"), std::string::npos);
+  EXPECT_NE(shown(one, 2, "reason").find("lag exceeds the delay threshold"), std::string::npos);
   EXPECT_EQ(shown(one, 2, "status"), "up");
   EXPECT_TRUE(wait_until([&] { return shown(one, 1, "replication_delay") == "0"; }));
   EXPECT_EQ(shown(one, 1, "reason"), "");

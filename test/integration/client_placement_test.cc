@@ -73,7 +73,7 @@ TEST(ClientPlacementTest, the_clients_of_a_dead_child_no_longer_count) {
   for (const pid_t child : children) ::kill(child, SIGKILL);
   expect_soon("both are replaced", [&] {
     return std::ranges::all_of(children, [&](pid_t child) {
-      return weir.logged("(pid " + std::to_string(child) + ") was ended");
+      return weir.logged("(pid " + std::to_string(child) + ") was terminated");
     });
   });
   fill();

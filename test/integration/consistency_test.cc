@@ -187,9 +187,10 @@ TEST_P(ConsistencyTest, a_transaction_that_loses_its_standby_does_not_go_back_in
     EXPECT_EQ(client.value(kCounter), latest) << begin;
     EXPECT_EQ(client.value(kCounter), latest) << begin;
     client.must("COMMIT");
-    EXPECT_TRUE(weir.reaches_standby(client, kCounter));
+    EXPECT_EQ(client.value(kCounter), latest) << begin;
     cluster_.start(node);
     expect_soon("the standby is back", [&] { return shown(weir, node, "pg_status") == "up"; });
+    EXPECT_TRUE(weir.reaches_standby(client, kCounter));
   }
 }
 

@@ -216,7 +216,7 @@ TEST_F(ConsoleTest, why_a_client_holds_its_connection) {
   EXPECT_EQ(held()["state"], "idle");
   client.must("BEGIN; CREATE TEMP TABLE holder_t (a int)");
   Values row = held();
-  EXPECT_EQ(row["held_for"], "an open transaction block");
+  EXPECT_EQ(row["held_for"], "a transaction is open");
   EXPECT_EQ(row["state"], "active");
   EXPECT_EQ(row["node"], "0");
   const std::string link = row["link"];

@@ -68,7 +68,7 @@ TEST_F(DegradedTest, no_node_at_start_then_one_arrives) {
   Pgweir weir(cluster_, kQuick, Pgweir::Unstarted{});
   weir.launch();
   EXPECT_TRUE(weir.wait_ready()) << "it can be asked and stopped while it waits";
-  expect_soon("it says that it waits", [&] { return weir.logged("no node can be used"); });
+  expect_soon("it says that it waits", [&] { return weir.logged("no node is usable"); });
   RawClient early(weir.port());
   early.send(msg::startup({{"user", "app"}, {"database", "app"}}));
   cluster_.start(0);

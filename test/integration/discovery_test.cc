@@ -237,7 +237,7 @@ TEST(DiscoverySlowTest, a_discovered_standby_is_promoted_only_if_that_is_allowed
   expect_log(weir, "node 1 was discovered, and backend_discovery_promote is off");
   EXPECT_FALSE(Connection(weir.conninfo("app", "pgweir")).exec("DETACH NODE 0").ok());
   cluster.stop(0);
-  expect_log(weir, "the only standbys that are well");
+  expect_log(weir, "every healthy standby has backend_promote_priorityN = 0");
   EXPECT_EQ(Connection(cluster.conninfo(1)).value("SELECT pg_is_in_recovery()"), "t");
 
   weir.set("backend_discovery_promote", "on");

@@ -19,7 +19,7 @@ protected:
   // Until the health check has given its verdict.
   void stop_server(int node) {
     cluster_.stop(node);
-    expect_logged(std::to_string(cluster_.port(node)) + ") is Down now");
+    expect_logged(std::to_string(cluster_.port(node)) + ") is down");
   }
 };
 

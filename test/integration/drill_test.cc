@@ -279,8 +279,7 @@ TEST_P(DrillTest, clients_go_on) {
   for (const auto& [fault, pause] : pauses)
     std::printf("reads stopped for %lld ms at most by %s\n", static_cast<long long>(pause.count()),
                 fault.c_str());
-  EXPECT_FALSE(
-      weir_->logged("node 0 (127.0.0.1:" + std::to_string(cluster_.port(0)) + ") is standby"));
+  EXPECT_FALSE(weir_->logged("has replaced node 0 as the primary"));
   std::multiset<std::string> there;
   Connection direct(cluster_.conninfo(0));
   for (const Row& row : direct.exec("SELECT id FROM drill").rows) there.insert(row[0].value_or(""));

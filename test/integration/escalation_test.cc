@@ -41,7 +41,7 @@ TEST(EscalationTest, each_command_runs_once_and_in_order) {
   }
   expect_soon("the reload", [&] { return weir.logged("reload: done"); });
   Connection(weir.conninfo()).must("SELECT pg_sleep(0.3)");
-  EXPECT_FALSE(weir.logged("etcd has ended"));
+  EXPECT_FALSE(weir.logged("etcd has exited"));
   EXPECT_EQ(ran(), "escalation\nup 192.0.2.10\narping\n");
 
   weir.stop();

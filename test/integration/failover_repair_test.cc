@@ -54,7 +54,7 @@ TEST_F(FailoverRepairTest, a_failed_repointing_is_retried) {
   start({{"backend_port2", std::to_string(relay_.port())}});
   cluster_.kill_hard(0);
   expect_soon("two failed attempts", [&] { return relay_.changed() >= 2; });
-  EXPECT_TRUE(weir_->logged("node 2 does not follow node 1"));
+  EXPECT_TRUE(weir_->logged("could not make node 2 follow node 1"));
   relay_.change("", "");
   expect_node_2_follows_node_1();
 }
@@ -63,7 +63,7 @@ TEST_F(FailoverRepairTest, a_wrong_port_for_the_primary_promotes_nothing) {
   start();
   weir_->set("backend_port0", std::to_string(reserve_port()));
   weir_->reload();
-  expect_logged("node 0 has never answered at the address that it has now");
+  expect_logged("node 0 has never responded at its current address");
 
   weir_->set("backend_port0", std::to_string(cluster_.port(0)));
   weir_->reload();

@@ -185,8 +185,7 @@ TEST_F(FailoverTest, a_candidate_that_dies) {
           SIGSTOP);
   }
   cluster_.kill_hard(0);
-  expect_soon("it is told",
-              [&] { return weir_->logged("trying to promote node 1 in place of node 0"); });
+  expect_soon("it is told", [&] { return weir_->logged("promoting node 1 to replace node 0"); });
   cluster_.kill_hard(1);
   expect_primary("the other one", [](int node) { return node == 2; });
   // What was to be the primary must not be one beside it.
@@ -218,7 +217,7 @@ TEST_F(FailoverTest, nobody_is_left) {
   expect_soon("both are down", [&] { return is_down(*weir_, 1) && is_down(*weir_, 2); });
   cluster_.kill_hard(0);
   expect_soon("it says so", [&] {
-    return weir_->logged("nothing is promoted in place of node 0: there is no healthy standby");
+    return weir_->logged("no standby is promoted to replace node 0: there is no healthy standby");
   });
   cluster_.start(0);
   expect_primary("the same goes on", [](int node) { return node == 0; });
@@ -230,7 +229,7 @@ TEST_F(FailoverTest, nobody_is_left) {
 TEST_F(FailoverTest, off) {
   start({{"auto_promote", "off"}});
   cluster_.kill_hard(0);
-  expect_soon("it is down", [&] { return weir_->logged("there is no primary now"); });
+  expect_soon("it is down", [&] { return weir_->logged("there is no primary any more"); });
   cluster_.promote(2);
   const Clock::time_point promoted = Clock::now();
   expect_primary("it is followed", [](int node) { return node == 2; });
@@ -238,7 +237,7 @@ TEST_F(FailoverTest, off) {
       "followed after %d ms\n",
       static_cast<int>(
           std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - promoted).count()));
-  EXPECT_FALSE(weir_->logged("trying to promote"));
+  EXPECT_FALSE(weir_->logged("promoting node"));
 }
 
 TEST_F(FailoverTest, rights_that_are_missing_are_told_at_the_start) {
@@ -264,7 +263,7 @@ TEST_F(FailoverTest, no_superuser_is_needed) {
   expect_primary("a new primary", [](int node) { return node > 0; });
   const int now = primary();
   expect_follows(3 - now, now);
-  EXPECT_FALSE(weir_->logged("it needs"));
+  EXPECT_FALSE(weir_->logged("Run on the primary:"));
 }
 
 } // namespace

@@ -37,7 +37,7 @@ protected:
     std::istringstream lines(weir.log());
     for (std::string line; std::getline(lines, line);) {
       if (line.find("node " + std::to_string(node) + " (") != std::string::npos &&
-          line.find("is " + state + " now") != std::string::npos)
+          line.find(") is " + state) != std::string::npos)
         return true;
     }
     return false;
@@ -57,7 +57,7 @@ TEST_F(HealthTest, a_full_standby_is_no_dead_one) {
   SlotFiller others(cluster_.conninfo(1));
   expect_soon("it is known to be full", [&] {
     others.fill();
-    return shown(weir, 1, "reason") == "all its connection slots are taken";
+    return shown(weir, 1, "reason") == "all of its connection slots are in use";
   });
   EXPECT_NE(shown(weir, 1, "status"), "down");
   EXPECT_EQ(shown(weir, 1, "pg_status"), "up");
@@ -71,7 +71,7 @@ TEST_F(HealthTest, a_full_standby_is_no_dead_one) {
   expect_soon("it has room again", [&] { return shown(weir, 1, "reason").empty(); });
   Connection late(weir.conninfo());
   expect_soon("new clients read there", [&] { return weir.node_of(late, kRead) == 1; });
-  EXPECT_FALSE(said(weir, 1, "Down"));
+  EXPECT_FALSE(said(weir, 1, "down"));
 }
 
 // 53300 too, but only for the one who checks.
@@ -92,7 +92,7 @@ TEST_F(HealthTest, a_role_without_a_connection_left_is_no_full_standby) {
   expect_soon("node 1 is read", [&] { return weir.node_of(client, kRead) == 1; });
   const int before = checks(weir, 1, "success_count");
   expect_soon("more checks", [&] { return checks(weir, 1, "success_count") > before + 2; });
-  EXPECT_FALSE(weir.logged("all its connection slots are taken"));
+  EXPECT_FALSE(weir.logged("all of its connection slots are in use"));
 }
 
 TEST_F(HealthTest, a_killed_postmaster_is_told_with_its_evidence) {
@@ -109,9 +109,9 @@ TEST_F(HealthTest, a_killed_postmaster_is_told_with_its_evidence) {
   // A server process may outlive its postmaster for some milliseconds: what is seen till then does
   // not count against the node, but is a try.
   const bool lingered =
-      weir.logged("is Suspect now: it takes no new connections, but answers on one that it has");
-  EXPECT_TRUE(lingered || weir.logged("is Suspect now: 1 of 3 checks refused in 0.")) << weir.log();
-  EXPECT_TRUE(weir.logged("is Down now: 3 of 3 checks refused in "));
+      weir.logged("is suspect: it refuses new connections, but still responds on an existing one");
+  EXPECT_TRUE(lingered || weir.logged("is suspect: 1 of 3 checks refused in 0.")) << weir.log();
+  EXPECT_TRUE(weir.logged("is down: 3 of 3 checks refused in "));
   EXPECT_NE(shown(weir, 2, "reason").find("3 of 3 checks refused"), std::string::npos);
   EXPECT_EQ(checks(weir, 2, "max_retry_count"), lingered ? 3 : 2);
   EXPECT_GE(checks(weir, 2, "fail_count"), 1);
@@ -130,7 +130,7 @@ TEST_F(HealthTest, a_frozen_postmaster_beside_live_connections_is_no_verdict) {
   ASSERT_GT(frozen, 0);
   ::kill(frozen, SIGSTOP);
   expect_soon("it is in doubt", [&] {
-    return weir.logged("it takes no new connections, but answers on one that it has");
+    return weir.logged("it refuses new connections, but still responds on an existing one");
   });
   const int tries = checks(weir, 0, "retry_count");
   client.must("INSERT INTO written(v) VALUES ('meanwhile')");
@@ -139,8 +139,8 @@ TEST_F(HealthTest, a_frozen_postmaster_beside_live_connections_is_no_verdict) {
   client.must("INSERT INTO written(v) VALUES ('still')");
   ::kill(frozen, SIGCONT);
   expect_soon("it is well", [&] { return shown(weir, 0, "reason").empty(); });
-  EXPECT_FALSE(said(weir, 0, "Down"));
-  EXPECT_FALSE(weir.logged("there is no primary now"));
+  EXPECT_FALSE(said(weir, 0, "down"));
+  EXPECT_FALSE(weir.logged("there is no primary any more"));
 }
 
 // An overloaded machine looks like that.
@@ -153,7 +153,7 @@ TEST_F(HealthTest, all_in_doubt_at_once_are_read_over_live_connections) {
     for (int node = 0; node < kNodes; ++node) frozen.push_back(postmaster(node));
     for (const pid_t pid : frozen) ::kill(pid, SIGSTOP);
     for (int node = 0; node < kNodes; ++node)
-      expect_soon("it is in doubt", [&] { return said(weir, node, "Suspect"); });
+      expect_soon("it is in doubt", [&] { return said(weir, node, "suspect"); });
     for (int i = 0; i < 20; ++i) {
       EXPECT_GT(weir.node_of(client, kRead), 0) << mode;
       ASSERT_TRUE(client.ok()) << client.error();
@@ -165,7 +165,7 @@ TEST_F(HealthTest, all_in_doubt_at_once_are_read_over_live_connections) {
     for (const pid_t pid : frozen) ::kill(pid, SIGCONT);
     for (int node = 0; node < kNodes; ++node)
       expect_soon("it is well", [&] { return shown(weir, node, "reason").empty(); });
-    EXPECT_FALSE(weir.logged("no node can be used"));
+    EXPECT_FALSE(weir.logged("no node is usable"));
   }
 }
 
@@ -185,8 +185,8 @@ TEST_F(HealthTest, terminated_backends_are_no_dead_server) {
     ASSERT_TRUE(answer.ok()) << answer.text();
   }
   for (int node = 0; node < kNodes; ++node)
-    EXPECT_FALSE(said(weir, node, "Down") || said(weir, node, "Suspect")) << node;
-  EXPECT_FALSE(weir.logged("there is no primary now"));
+    EXPECT_FALSE(said(weir, node, "down") || said(weir, node, "suspect")) << node;
+  EXPECT_FALSE(weir.logged("there is no primary any more"));
 }
 
 TEST_F(HealthTest, a_restart_is_waited_for) {
@@ -200,7 +200,7 @@ TEST_F(HealthTest, a_restart_is_waited_for) {
     expect_soon("it is well", [&] {
       return shown(weir, node, "reason").empty() && shown(weir, node, "pg_status") == "up";
     });
-    EXPECT_FALSE(said(weir, node, "Down"));
+    EXPECT_FALSE(said(weir, node, "down"));
   }
   client.must("INSERT INTO written(v) VALUES ('after')");
 }
@@ -208,18 +208,17 @@ TEST_F(HealthTest, a_restart_is_waited_for) {
 TEST_F(HealthTest, a_checker_who_is_not_let_in_condemns_nobody) {
   Pgweir weir(cluster_, with({{"health_check_user1", "'weir_scram'"},
                               {"health_check_password1", "'wrong'"}}));
-  expect_soon("it is said", [&] {
-    return shown(weir, 1, "reason").find("it does not let the check user in") == 0;
-  });
+  expect_soon("it is said",
+              [&] { return shown(weir, 1, "reason").find("the health check cannot log in") == 0; });
   Connection client(weir.conninfo());
   expect_soon("node 1 is read", [&] { return weir.node_of(client, kRead) == 1; });
   EXPECT_EQ(shown(weir, 2, "reason"), "");
   const int before = checks(weir, 1, "success_count");
   expect_soon("more checks", [&] { return checks(weir, 1, "success_count") > before + 2; });
   const std::string log = weir.log();
-  const std::size_t first = log.find("it does not let the check user in");
+  const std::size_t first = log.find("the health check cannot log in");
   ASSERT_NE(first, std::string::npos);
-  EXPECT_EQ(log.find("it does not let the check user in", first + 1), std::string::npos)
+  EXPECT_EQ(log.find("the health check cannot log in", first + 1), std::string::npos)
       << "once is enough";
 }
 
@@ -229,7 +228,8 @@ TEST_F(HealthTest, who_comes_back_must_be_well_for_a_while) {
   expect_soon("node 1 is down", [&] { return is_down(weir, 1); });
   cluster_.start(1);
   expect_soon("it is seen", [&] {
-    return shown(weir, 1, "reason").find("it answers again: 1 of 1000 good checks") == 0;
+    return shown(weir, 1, "reason")
+               .find("it responds again: 1 of 1000 required checks succeeded") == 0;
   });
   EXPECT_TRUE(is_down(weir, 1));
   EXPECT_EQ(shown(weir, 1, "pg_status"), "up");

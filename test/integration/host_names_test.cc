@@ -85,7 +85,7 @@ TEST_F(HostNamesTest, a_switch_between_listed_addresses_keeps_sessions) {
   Connection other(weir_->conninfo());
   expect_address(other, "127.0.0.3");
   EXPECT_TRUE(
-      weir_->logged("127.0.0.2 of host name \"db0.test\" does not answer; using 127.0.0.3"));
+      weir_->logged("127.0.0.2 of host name \"db0.test\" does not respond; using 127.0.0.3"));
   EXPECT_EQ(writer.exec("COMMIT").tag, "COMMIT");
   EXPECT_EQ(pinned.value("SELECT count(*) FROM mine"), "0");
   EXPECT_EQ(pinned.value(kServerAddress), "127.0.0.2");
@@ -93,7 +93,7 @@ TEST_F(HostNamesTest, a_switch_between_listed_addresses_keeps_sessions) {
   names_->set_hosts("127.0.0.3 db0.test\n");
   expect_soon("the connection to the lost address ends",
               [&] { return !pinned.exec("SELECT count(*) FROM mine").ok(); });
-  EXPECT_FALSE(weir_->logged("is Down"));
+  EXPECT_FALSE(weir_->logged(") is down"));
   expect_no_failover();
 }
 
@@ -119,7 +119,7 @@ TEST_F(HostNamesTest, connections_follow_a_name_that_moves) {
 
   // A wrong record must not replace the primary, which is still running.
   names_->set_dns({"127.0.0.4"});
-  expect_logged("node 0 has never answered at the address that it has now");
+  expect_logged("node 0 has never responded at its current address");
   names_->set_dns({"127.0.0.2"});
   expect_address(client, "127.0.0.2");
   expect_no_failover();
@@ -145,7 +145,7 @@ TEST_F(HostNamesTest, a_new_first_address_changes_nothing_and_all_must_fail) {
   start({{"backend_hostname1", "'db1.test'"}});
   // Node 1 shows when the hosts file has been read again.
   names_->set_hosts("::1 db0.test\n127.0.0.1 db0.test\n127.0.0.1 db1.test\n");
-  expect_logged("node 1 (db1.test:" + std::to_string(cluster_->port(1)) + ") is Up");
+  expect_logged("node 1 (db1.test:" + std::to_string(cluster_->port(1)) + ") is up");
   EXPECT_EQ(Connection(weir_->conninfo()).value(kServerAddress), "127.0.0.1");
   expect_no_failover();
 
@@ -161,7 +161,7 @@ TEST_F(HostNamesTest, localhost_has_both_loopback_addresses) {
          {"backend_hostname1", "'localhost'"},
          {"listen_addresses", "'::1'"},
          {"peer_id", "1"}});
-  expect_logged("node 1 (localhost:" + std::to_string(cluster_->port(1)) + ") is Up");
+  expect_logged("node 1 (localhost:" + std::to_string(cluster_->port(1)) + ") is up");
   RawClient client(weir_->socket_path());
   client.login();
 

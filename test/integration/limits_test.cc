@@ -486,7 +486,7 @@ TEST_F(WaitingTest, query_wait_timeout_tells_the_limit) {
   const auto held = in_blocks(weir, 1);
   const Answer answer = waits.exec("CREATE TABLE never (x int)");
   EXPECT_EQ(answer.sqlstate, "53300");
-  EXPECT_EQ(answer.message, "query_wait_timeout: no connection to the server came free in time");
+  EXPECT_EQ(answer.message, "query_wait_timeout: no server connection became available in time");
   EXPECT_EQ(answer.detail,
             "All 1 server connections of user \"app\" to database \"app\" on node 0 are in use.");
   EXPECT_NE(answer.hint.find("default_pool_size"), std::string::npos) << answer.hint;
@@ -517,7 +517,7 @@ TEST_F(WaitingTest, a_lowered_limit_is_enforced) {
     if (client->ok()) continue;
     ++ended;
     for (const std::string& notice : client->notices()) told += notice;
-    EXPECT_NE(told.find("limit that was lowered"), std::string::npos) << told;
+    EXPECT_NE(told.find("limit was lowered"), std::string::npos) << told;
   }
   EXPECT_EQ(ended, 2);
 }

@@ -446,7 +446,8 @@ TEST_F(ListeningTest, a_client_that_does_not_read) {
     direct_.must(
         "DO $$ BEGIN FOR i IN 1..100 LOOP PERFORM pg_notify('a', i || repeat('x', 7000)); END LOOP; END $$; NOTIFY a, 'end'");
     EXPECT_TRUE(heard_until(one_, "=end").ends_with("x a=end"));
-    return weir_.log().find("too many notifications wait for this client") != std::string::npos;
+    return weir_.log().find("too many notifications are queued for this client") !=
+           std::string::npos;
   }));
 }
 
@@ -466,7 +467,7 @@ TEST_F(ListeningTest, in_the_clients_encoding) {
   other.ask(query("LISTEN a"));
   other.ask(query("SET client_encoding = 'LATIN1'"));
   direct_.must("NOTIFY a, 'gr\u00fcn'");
-  EXPECT_EQ(warning(other), "a notification on channel \"a\" is lost");
+  EXPECT_EQ(warning(other), "a notification on channel \"a\" was dropped");
   direct_.must("SELECT pg_notify('a', repeat('x', 150))"); // its length is not an ASCII byte
   EXPECT_EQ(other.read().value_or(Message{}).tag, 'A');
 }

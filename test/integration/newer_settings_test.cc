@@ -42,9 +42,9 @@ TEST_F(NewerSettingsTest, reserved_connections_are_not_for_clients) {
   if (!configure(2, "reserved_connections", "8"))
     relay.change("'reserved_connections'", "'max_worker_processes'"); // 8 by default
   const Pgweir weir(cluster_, {{"backend_port2", std::to_string(relay.port())}});
-  expect_logged(weir, std::to_string(relay.port()) + ") offers 200 connections: 11 are reserved");
+  expect_logged(weir, std::to_string(relay.port()) + ") allows 200 connections: 11 are reserved");
   expect_logged(weir,
-                std::to_string(cluster_.port(1)) + ") offers 200 connections: 3 are reserved");
+                std::to_string(cluster_.port(1)) + ") allows 200 connections: 3 are reserved");
 }
 
 TEST_F(NewerSettingsTest, allow_alter_system_off_is_named) {
@@ -73,7 +73,7 @@ TEST_F(NewerSettingsTest, allow_alter_system_off_is_named) {
 
   if (!real) reject(standby, "ALTER SYSTEM SET primary_conninfo");
   cluster_.kill_hard(0);
-  expect_logged(weir, "node 2 does not follow node 1");
+  expect_logged(weir, "could not make node 2 follow node 1");
   EXPECT_NE(weir.log().find("set allow_alter_system = on", before_failover), std::string::npos);
   EXPECT_FALSE(weir.logged("GRANT"));
 }

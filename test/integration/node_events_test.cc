@@ -18,7 +18,8 @@ TEST(NodeEventsTest, a_change_by_a_reload_runs_its_command) {
   expect_soon("it is quarantined", [&] { return shown(weir, 1, "status") == "quarantine"; });
   weir.set("backend_flag1", "'ALLOW_TO_FAILOVER'");
   weir.reload();
-  expect_soon("the command runs", [&] { return weir.logged("for node 1: runs"); });
+  expect_soon("the command runs",
+              [&] { return weir.logged("running standby_failover_command for node 1"); });
 }
 
 } // namespace

@@ -15,7 +15,7 @@ protected:
   void expect_failover() {
     ASSERT_TRUE(expect_promotion("armed"));
     cluster_.kill_hard(0);
-    ASSERT_TRUE(expect_logged("has taken the place of node 0"));
+    ASSERT_TRUE(expect_logged("has replaced node 0 as the primary"));
     EXPECT_TRUE(insert());
     expect_logged(" follows node ");
   }
@@ -67,7 +67,7 @@ TEST_F(NodeStatusTest, every_query_but_the_role_may_fail_and_is_tried_again) {
     expect_soon("no reason", [&] { return shown(*weir_, node, "reason").empty(); });
 
   sql(0, "REVOKE EXECUTE ON FUNCTION pg_is_in_recovery FROM PUBLIC");
-  expect_reason(0, "answers the health check with an error: permission denied");
+  expect_reason(0, "the health check returned an error: permission denied");
   EXPECT_TRUE(insert());
 }
 

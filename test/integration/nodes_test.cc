@@ -108,15 +108,16 @@ TEST_F(NodesTest, who_was_refused_reads_there_again) {
     super.must("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app'");
     expect_soon("all read elsewhere", [&] { return on_node(1) == 0; });
     expect_soon("it is said", [&] {
-      return weir.logged("node 1 takes no connection of user \"app\" to database \"app\"");
+      return weir.logged("node 1 does not accept connections of user \"app\" to database \"app\"");
     });
     EXPECT_TRUE(weir.logged("pg_hba.conf rejects connection"));
     EXPECT_EQ(shown(weir, 1, "reason"), "") << "the checks are let in";
     set_rules(usual);
     expect_soon("some read there again", [&] { return on_node(1) > 0; });
-    EXPECT_TRUE(weir.logged("node 1 takes connections of user \"app\" to database \"app\" again"));
+    EXPECT_TRUE(
+        weir.logged("node 1 accepts connections of user \"app\" to database \"app\" again"));
     const std::string log = weir.log();
-    const std::string once = "takes no connection of user";
+    const std::string once = "does not accept connections of user";
     EXPECT_EQ(log.find(once), log.rfind(once)) << "not for every attempt";
   }
 }
@@ -162,7 +163,8 @@ TEST_F(NodesTest, a_graceful_detach_waits_for_a_transaction) {
   ASSERT_EQ(PQsendQuery(console.raw(), "DETACH NODE 1 GRACEFULLY"), 1);
   PQflush(console.raw());
   expect_soon("it drains", [&] {
-    return shown(weir, 1, "reason") == "it will be detached when nobody uses it any more";
+    return shown(weir, 1, "reason") ==
+           "it will be detached when its connections are no longer in use";
   });
   EXPECT_EQ(client.value(kRead), "row 1");
   PQconsumeInput(console.raw());
@@ -266,7 +268,7 @@ TEST_F(NodesTest, a_moved_node_is_left_by_whoever_is_slow_to_hear_of_it) {
     weir.set("backend_port2", std::to_string(cluster.port(1)));
     weir.reload();
     expect_soon("it is well there", [&] {
-      return weir.logged("node 2 (127.0.0.1:" + std::to_string(cluster.port(1)) + ") is Up now");
+      return weir.logged("node 2 (127.0.0.1:" + std::to_string(cluster.port(1)) + ") is up");
     });
     ::kill(children.front(), SIGCONT);
     // Whatever is sent from now on, once the child has looked.
@@ -352,10 +354,10 @@ TEST_F(NodesTest, auto_failback_takes_back_who_was_away) {
   EXPECT_TRUE(is_down(weir, 1)) << "who was only detached stays so";
   cluster.stop(1);
   expect_soon("it is seen to be away",
-              [&] { return shown(weir, 1, "pg_status") == "down" && weir.logged("is Down now"); });
+              [&] { return shown(weir, 1, "pg_status") == "down" && weir.logged(") is down"); });
   cluster.start(1);
   expect_soon("it is attached again", [&] { return !is_down(weir, 1); });
-  EXPECT_TRUE(weir.logged("is attached now, as asked by auto_failback"));
+  EXPECT_TRUE(weir.logged("is attached, requested by auto_failback"));
 }
 
 } // namespace

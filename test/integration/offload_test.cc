@@ -42,11 +42,15 @@ protected:
     const std::size_t start = cluster_.log(0).size();
     for (int i = 0; i < 20; ++i) {
       work();
-      EXPECT_GT(weir.node_of(client, kRead), 0);
+      // Both standbys may still be rolling back their part of a transaction that has moved.
+      if (weir.node_of(client, kRead) > 0) continue;
+      const std::string text = weir.statements(kRead).back().text;
+      EXPECT_NE(text.find("(NoReader:"), std::string::npos) << text;
+      ASSERT_TRUE(weir.reaches_standby(client, kRead));
     }
     const std::string log = cluster_.log(0).substr(start);
     for (const char* extra :
-         {"what is left of the session", "hashtext(concat", "weir_objects", "DISCARD SEQ"})
+         {"what is left of the session", "hashtext(concat(kind", "weir_objects", "DISCARD SEQ"})
       EXPECT_EQ(log.find(extra), std::string::npos) << extra;
   }
   static std::string reason(Connection& client, const std::string& sql) {
@@ -265,10 +269,12 @@ TEST_P(OffloadTest, a_row_function_affects_only_statements_that_name_it) {
   EXPECT_TRUE(weir.reaches_standby(client, "SELECT p.v FROM plain p"));
   const std::string call = "SELECT p.stamp FROM plain p";
   expect_soon("the lookup", [&] { return reason(client, call) == "UserFunction"; });
-  EXPECT_NE(client.exec("SHOW ROUTE '" + call + "'")
-                .text()
-                .find("function stamp: known, UserFunction because of function public.f_writes"),
-            std::string::npos);
+  EXPECT_NE(
+      client.exec("SHOW ROUTE '" + call + "'")
+          .text()
+          .find(
+              "function stamp: needs the primary (UserFunction) because of function public.f_writes"),
+      std::string::npos);
 }
 
 TEST_P(OffloadTest, ddl_leaves_unrelated_reads_balanced) {

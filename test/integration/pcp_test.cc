@@ -179,7 +179,7 @@ TEST_F(PcpTest, refusals_exit_with_1) {
 TEST_F(PcpTest, reload_and_stop) {
   weir_.set("log_connections", "on");
   EXPECT_EQ(operator_.ours({"pcp_reload_config"}).code, 0);
-  expect_soon("the change", [&] { return weir_.logged("log_connections is \"on\" now"); });
+  expect_soon("the change", [&] { return weir_.logged("log_connections changed to \"on\""); });
   weir_.set("num_init_children", "'many'");
   const Output refused = operator_.ours({"pcp_reload_config"});
   EXPECT_EQ(refused.code, 1);
@@ -196,7 +196,7 @@ TEST_F(PcpTest, a_smart_stop_can_be_made_a_fast_one) {
   Connection client(weir_.conninfo());
   client.must("BEGIN");
   EXPECT_EQ(operator_.ours({"pcp_stop_pgpool"}).code, 0);
-  expect_soon("it waits", [&] { return weir_.logged("waiting for clients to leave"); });
+  expect_soon("it waits", [&] { return weir_.logged("waiting for clients to disconnect"); });
   EXPECT_EQ(operator_.ours({"pcp_stop_pgpool", "-m", "fast"}).code, 0);
   EXPECT_TRUE(weir_.wait_end());
 }

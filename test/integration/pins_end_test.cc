@@ -51,7 +51,7 @@ TEST_F(PinsEndTest, an_uncertain_pin_gives_way_and_keeps_the_visible_state) {
     EXPECT_EQ(other.value("SHOW work_mem"), "4MB");
     EXPECT_EQ(owner.value("SHOW work_mem"), "3MB");
   }
-  EXPECT_EQ(occurrences(weir.log(), "cannot tell what function \"state_runs\" does"), 1);
+  EXPECT_EQ(occurrences(weir.log(), "cannot determine how function \"state_runs\" changes"), 1);
 }
 
 TEST_F(PinsEndTest, clients_of_all_children_are_served) {

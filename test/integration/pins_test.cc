@@ -72,9 +72,9 @@ TEST_F(PinsTest, the_reason_is_told_until_it_ends) {
              "locks"},
         Case{"DECLARE c CURSOR WITH HOLD FOR SELECT 1", "CLOSE c", "hold_cursor", "HOLD"},
         Case{"LISTEN news", "UNLISTEN news", "listen", "LISTEN"},
-        Case{"SELECT setseed(0.5)", "DISCARD ALL", "unseen", "no query shows"},
+        Case{"SELECT setseed(0.5)", "DISCARD ALL", "unseen", "cannot be queried"},
         Case{"SELECT state_names('app.x', '1')", "DISCARD ALL", "unclear_names",
-             "names are not known"}}) {
+             "names are unknown"}}) {
     SCOPED_TRACE(c.begins);
     client.must(c.begins);
     EXPECT_TRUE(expect_soon("the reason is told", [&] {

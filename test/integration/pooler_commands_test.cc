@@ -200,7 +200,7 @@ TEST(PausedRestartTest, a_restart_of_the_primary_gives_no_error_and_no_failover)
               [&, before = load.done(0, 8)] { return load.done(0, 8) > before + 100; });
   load.stop();
   EXPECT_EQ(load.errors(), "");
-  EXPECT_FALSE(weir.logged("trying to promote"));
+  EXPECT_FALSE(weir.logged("promoting node"));
 }
 
 } // namespace

@@ -121,7 +121,7 @@ TEST_F(PrivilegesTest, only_administrators_see_commands_and_the_log_has_no_secre
   weir_->reload();
   console().must("SET auth_query = 'SELECT hunter6($1)'");
   console().must("DETACH NODE 2");
-  expect_soon("the command", [&] { return weir_->logged("has ended with exit code 0"); });
+  expect_soon("the command", [&] { return weir_->logged("finished with exit code 0"); });
   client.exec("CREATE USER MAPPING FOR app SERVER none OPTIONS (\"password\" 'hunter7')");
   client.must("SELECT 'host=h password=hunter8'; SELECT 'next statement'");
   expect_logged("reload: failover_command");
@@ -150,7 +150,7 @@ TEST_F(PrivilegesTest, a_reload_returns_when_the_children_have_applied_it) {
     weir_->set("min_pool_size", size);
     ::kill(child, SIGSTOP);
     auto returned = std::async(std::launch::async, reload);
-    expect_soon("the parent", [&] { return weir_->logged("min_pool_size is \"" + size); });
+    expect_soon("the parent", [&] { return weir_->logged("min_pool_size changed to \"" + size); });
     EXPECT_EQ(returned.wait_for(std::chrono::milliseconds(200)), std::future_status::timeout);
     ::kill(child, SIGCONT);
   };

@@ -233,7 +233,8 @@ TEST_F(ProcessTest, smart_stop_waits_for_clients) {
 }
 
 TEST_F(ProcessTest, who_is_not_logged_in_at_a_smart_stop_comes_too_late) {
-  Pgweir weir(cluster_);
+  // One child's refusal would not show that another has received the signal.
+  Pgweir weir(cluster_, {{"num_init_children", "1"}});
   RawClient client(weir.port());
   client.login();
   RawClient late(weir.port());
@@ -423,7 +424,7 @@ TEST_F(ProcessTest, signals_for_people_end_no_process) {
   expect_soon("the last one was heard", [&] { return weir.logged("reload: done"); });
   EXPECT_TRUE(serves(weir));
   EXPECT_EQ(weir.processes(), all);
-  EXPECT_FALSE(weir.logged("was ended by signal"));
+  EXPECT_FALSE(weir.logged("was terminated by signal"));
 }
 
 // --- the command line

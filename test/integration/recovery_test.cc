@@ -250,15 +250,15 @@ TEST_F(RecoveryTest, scripts_run_here_and_fail_and_run_again) {
   PQflush(console.raw());
   expect_soon("it is told", [&] {
     return shown(*weir_, 1, "reason") ==
-           "it is being recovered: stage/first makes it a copy of node 0";
+           "it is being recovered: running stage/first to copy node 0";
   });
-  EXPECT_NE(recover(2).message.find("one at a time"), std::string::npos);
+  EXPECT_NE(recover(2).message.find("only one recovery can run at a time"), std::string::npos);
   write_file(folder + "/go", "");
   const ResultPtr result(PQgetResult(console.raw()));
   EXPECT_EQ(to_answer(result.get()).message, "the script ended with exit code 3: no room");
   EXPECT_TRUE(is_down(*weir_, 1));
   EXPECT_EQ(shown(*weir_, 1, "reason"),
-            "its recovery has failed: the script ended with exit code 3: no room");
+            "recovery failed: the script ended with exit code 3: no room");
   EXPECT_TRUE(weir_->logged("recovery of node 1: got " + data(0) + " 127.0.0.1 " + data(1) + " " +
                             std::to_string(cluster_.port(0)) + " 1 " +
                             std::to_string(cluster_.port(1)) + " 127.0.0.1"));
@@ -269,12 +269,11 @@ TEST_F(RecoveryTest, scripts_run_here_and_fail_and_run_again) {
   Connection another(weir_->conninfo("postgres", "pgweir"));
   ASSERT_EQ(PQsendQuery(another.raw(), "RECOVER NODE 1"), 1);
   PQflush(another.raw());
-  expect_soon("it runs", [&] {
-    return shown(*weir_, 1, "reason").find("makes it a copy") != std::string::npos;
-  });
+  expect_soon("it runs",
+              [&] { return shown(*weir_, 1, "reason").find("to copy node") != std::string::npos; });
   Connection(weir_->conninfo("postgres", "pgweir")).must("ATTACH NODE 1");
   const ResultPtr given_up(PQgetResult(another.raw()));
-  EXPECT_EQ(to_answer(given_up.get()).message, "the node was attached meanwhile");
+  EXPECT_EQ(to_answer(given_up.get()).message, "the node was attached during the recovery");
   expect_soon("it is used", [&] { return in_use(1) && shown(*weir_, 1, "reason").empty(); });
 
   Connection(weir_->conninfo("postgres", "pgweir")).must("DETACH NODE 1");
@@ -287,7 +286,7 @@ TEST_F(RecoveryTest, scripts_run_here_and_fail_and_run_again) {
   cluster_.stop(1);
   EXPECT_EQ(recover(1).message, "the script ended with exit code 1: cannot start it");
   EXPECT_EQ(shown(*weir_, 1, "reason"),
-            "its recovery has failed: the script ended with exit code 1: cannot start it");
+            "recovery failed: the script ended with exit code 1: cannot start it");
   EXPECT_TRUE(weir_->logged("recovery of node 1: cannot start it"));
   install("pgpool_remote_start.sample", folder + "/pgpool_remote_start");
   const Answer answer = recover(1);
@@ -368,7 +367,7 @@ TEST_F(RecoveryTest, a_command_that_hangs) {
     return weir_->logged("failover_command for node 0 took longer than 2 s and was killed");
   });
   expect_soon("that is told", [&] {
-    return weir_->logged("the command for that was run, and no server has become writable");
+    return weir_->logged("the failover command has run, but no server has become writable");
   });
   cluster_.start(0);
   expect_soon("the same goes on",

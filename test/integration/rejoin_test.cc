@@ -52,7 +52,8 @@ TEST(RejoinRefusalTest, leaves_a_healthy_cluster_and_other_directories_alone) {
   EXPECT_TRUE(ends(run(rejoin_command(folder, proxy.conninfo("postgres"))), 2, "is a proxy"));
   EXPECT_TRUE(fs::is_empty(folder));
   write_file(folder + "/letters", "");
-  EXPECT_TRUE(ends(run(rejoin_command(folder, servers)), 2, "is not empty and holds no server"));
+  EXPECT_TRUE(ends(run(rejoin_command(folder, servers)), 2,
+                   "is not empty and is not a PostgreSQL data directory"));
   remove_folder(folder);
 }
 

@@ -45,7 +45,7 @@ TEST_F(RouteCommandTest, tells_target_nodes_reason_and_facts) {
   EXPECT_EQ(at(read, 0, "target"), "any");
   EXPECT_EQ(at(read, 0, "nodes"), "1,2");
   EXPECT_EQ(at(read, 0, "statements"), "1");
-  EXPECT_NE(at(read, 0, "facts").find("relation plain: known, harmless"), std::string::npos);
+  EXPECT_NE(at(read, 0, "facts").find("relation plain: safe on a standby"), std::string::npos);
   const Answer write = route("INSERT INTO written(v) VALUES ('x')");
   EXPECT_EQ(at(write, 0, "target"), "primary");
   EXPECT_EQ(at(write, 0, "nodes"), "0");

@@ -137,7 +137,7 @@ TEST_P(LentLimitsTest, zero_blocks_at_once) {
   set(admin, kWays[0], 0);
   const Answer late = all[0]->exec(kWork);
   EXPECT_EQ(late.sqlstate, "53300");
-  EXPECT_EQ(late.detail.find("No server connection of user \"app\" on node 0 is allowed now"), 0U)
+  EXPECT_EQ(late.detail.find("No server connections of user \"app\" on node 0 are allowed"), 0U)
       << late.text();
   set(admin, kWays[0], -1);
   EXPECT_EQ(all[0]->value(kWork), "1");

@@ -140,7 +140,7 @@ TEST_F(SafeFailoverTest, a_pause_outlasts_a_restart) {
               [&] { return weir_->log().find("is the primary", before) != std::string::npos; });
   EXPECT_EQ(console("SHOW POOL_FAILOVER").value(), "paused");
   cluster_.kill_hard(0);
-  expect_logged("is Down now");
+  expect_logged(") is down");
   EXPECT_FALSE(writes()) << "this waits much longer than promote_delay";
   EXPECT_FALSE(promoted());
   EXPECT_EQ(console("RESUME FAILOVER").tag, "RESUME");
@@ -166,7 +166,7 @@ TEST_F(SafeFailoverTest, a_primary_on_an_earlier_timeline_is_not_used_after_a_re
   cluster_.kill_hard(1);
   cluster_.start(0);
   weir_->launch();
-  expect_logged("a newer primary was seen");
+  expect_logged("it lacks the commits of a newer primary");
   EXPECT_FALSE(writes());
   EXPECT_TRUE(console("ATTACH NODE 0").ok());
   expect_soon("the operator has accepted the loss", [this] { return writes(); });

@@ -39,7 +39,7 @@ TEST_F(ScriptCallsTest, the_command_promotes_when_the_primary_is_detached) {
                   "/psql -h %H -p %r -U postgres -c \"SELECT pg_promote()\"");
   ASSERT_TRUE(console("DETACH NODE 0").ok());
   expect_calls("failover 0 1 0 0\nfollow 0 1 0 0\nfollow 2 1 0 0\n");
-  EXPECT_TRUE(weir_->logged("failover_command for node 0 has ended with exit code 0"));
+  EXPECT_TRUE(weir_->logged("failover_command for node 0 finished with exit code 0"));
 }
 
 } // namespace

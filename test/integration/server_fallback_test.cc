@@ -48,7 +48,7 @@ TEST(ServerFallbackTest, reads_do_not_wait_for_a_standby_without_slots) {
   SlotFiller others(cluster.conninfo(1));
   expect_soon("node 1 is known to be full", [&] {
     others.fill();
-    return weir.logged("all its connection slots are taken");
+    return weir.logged("all of its connection slots are in use");
   });
   const auto began = std::chrono::steady_clock::now();
   for (int i = 0; i < 20; ++i) {

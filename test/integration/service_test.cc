@@ -82,7 +82,7 @@ TEST_F(ServiceTest, a_frozen_lookup_does_not_hold_the_pool) {
       std::stoi(server_.value("SELECT pid FROM pg_stat_activity WHERE " + kBlockedLookup)));
   locker_.must("COMMIT");
   EXPECT_TRUE(writer.exec("SELECT txid_current()").ok());
-  EXPECT_TRUE(weir.logged("no server answered in time"));
+  EXPECT_TRUE(weir.logged("no server answered an internal query in time"));
   EXPECT_TRUE(weir.reaches_standby(reader, "SELECT count(*) FROM plain"));
 }
 
@@ -112,7 +112,7 @@ TEST_F(ServiceTest, a_blocked_lookup_leaves_room_for_logins_and_its_slot_survive
   EXPECT_EQ(backends(server_, kBlockedLookup), 1);
   ASSERT_EQ(::kill(weir.processes_named("child").at(0), SIGKILL), 0);
   locker_.must("COMMIT");
-  expect_soon("a new child", [&] { return weir.logged("replacing it"); });
+  expect_soon("a new child", [&] { return weir.logged("; restarting it"); });
   Connection next(weir.conninfo());
   EXPECT_TRUE(weir.reaches_standby(next, "SELECT count(*) FROM plain"));
 }
@@ -123,7 +123,7 @@ TEST_F(ServiceTest, listeners_lie_outside_the_limit_and_close_when_unused) {
   shared.must("LISTEN news");
   Connection second(weir.conninfo("app", "postgres"));
   second.must("LISTEN news");
-  EXPECT_FALSE(weir.logged("no shared connection"));
+  EXPECT_FALSE(weir.logged("cannot open a shared LISTEN connection"));
   Connection reader(weir.conninfo("postgres"));
   EXPECT_TRUE(weir.reaches_standby(reader, "SELECT count(*) FROM plain"));
   locker_.must("NOTIFY news");
@@ -187,14 +187,14 @@ TEST(ServiceScale, listeners_count_against_the_ceiling_of_the_primary) {
   Pgweir weir(cluster, pooled({{"num_init_children", "2"},
                                {"max_service_connections", "2"},
                                {"shared_listen", "on"}}));
-  expect_soon("max_connections is known", [&] { return weir.logged("offers 15 connections"); });
+  expect_soon("max_connections is known", [&] { return weir.logged("allows 15 connections"); });
   std::list<Connection> clients;
   for (const std::string& database : databases)
     clients.emplace_back(weir.conninfo("app", database)).must("LISTEN news");
   const int listeners =
       backends(server, "application_name = 'pgweir service' AND query ~ '^LISTEN'");
   EXPECT_LE(listeners, 4);
-  EXPECT_TRUE(weir.logged("no room for another listener"));
+  EXPECT_TRUE(weir.logged("no free connection for a listener"));
   Connection(weir.conninfo("app", databases.back())).must("NOTIFY news");
   PGconn* pinned = clients.back().raw();
   expect_soon("the notification", [&] {

@@ -21,7 +21,7 @@ void signal_every_process(Pgweir& weir, int number) {
 void expect_clean_exit(Pgweir& weir) {
   EXPECT_EQ(weir.wait_end(), 0);
   weir.expect_nothing_left();
-  EXPECT_FALSE(weir.logged("replacing it"));
+  EXPECT_FALSE(weir.logged("; restarting it"));
 }
 
 TEST(SignalsTest, sigint_lets_the_transactions_of_a_pgbouncer_ini_finish) {

@@ -56,10 +56,10 @@ TEST_F(StaleStandbyTest, no_failover_command_runs_for_a_node_that_its_follow_com
          {"standby_failover_command", "'echo lost %d'"},
          {"follow_primary_command", "'[ %d = 0 ] || sleep 600'"}});
   cluster_.kill_hard(0);
-  ASSERT_TRUE(expect_logged("follow_primary_command for node 2: runs"));
+  ASSERT_TRUE(expect_logged("running follow_primary_command for node 2"));
   cluster_.stop(2);
   expect_logged("standby_failover_command for node 2 is not run");
-  EXPECT_FALSE(weir_->logged("standby_failover_command for node 2: runs"));
+  EXPECT_FALSE(weir_->logged("running standby_failover_command for node 2"));
 }
 
 } // namespace

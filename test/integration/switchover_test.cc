@@ -91,7 +91,7 @@ TEST_P(SwitchoverTest, a_block_that_stays_open_stops_it) {
   const Answer answer = Connection(console()).exec("SWITCHOVER TO 1 TIMEOUT 5");
   EXPECT_NE(
       answer.message.find(
-          "1 client had a transaction open on node 0 for longer than 5 s: nothing is changed"),
+          "1 client had a transaction open on node 0 for longer than 5 s; the switchover is canceled"),
       std::string::npos)
       << answer.text();
   const int before = writers.written();
@@ -115,10 +115,10 @@ TEST_P(SwitchoverTest, nobody_is_detached_meanwhile) {
     return Connection(console()).exec("SWITCHOVER TO 1 TIMEOUT 60").tag;
   });
   expect_soon("it waits for the transaction",
-              [&] { return weir_->logged("switchover to node 1: Draining"); });
+              [&] { return weir_->logged("switchover to node 1: holding new writes"); });
   Connection desk(console());
   for (const char* node : {"0", "1", "2"})
-    EXPECT_NE(desk.exec(std::string("DETACH NODE ") + node).message.find("is becoming the primary"),
+    EXPECT_NE(desk.exec(std::string("DETACH NODE ") + node).message.find("is being promoted"),
               std::string::npos)
         << node;
   EXPECT_EQ(slow.exec("COMMIT").tag, "COMMIT");
@@ -160,7 +160,9 @@ TEST_P(SwitchoverTest, the_target_dies) {
   from_primary(1, "SELECT pg_wal_replay_pause()"); // so that it will not be done before
   auto answer = std::async(
       std::launch::async, [&] { return Connection(console()).exec("SWITCHOVER TO 1 TIMEOUT 30"); });
-  expect_soon("it replays", [&] { return weir_->logged("switchover to node 1: Following"); });
+  expect_soon("it replays", [&] {
+    return weir_->logged("switchover to node 1: waiting for the standby to replay");
+  });
   cluster_.kill_hard(1);
   const Answer told = answer.get();
   EXPECT_NE(told.message.find("node 0 stays the primary"), std::string::npos) << told.text();
@@ -179,7 +181,9 @@ TEST_P(SwitchoverTest, the_primary_dies_and_it_becomes_a_failover) {
   from_primary(1, "SELECT pg_wal_replay_pause()");
   auto answer = std::async(
       std::launch::async, [&] { return Connection(console()).exec("SWITCHOVER TO 1 TIMEOUT 30"); });
-  expect_soon("it replays", [&] { return weir_->logged("switchover to node 1: Following"); });
+  expect_soon("it replays", [&] {
+    return weir_->logged("switchover to node 1: waiting for the standby to replay");
+  });
   const std::string last = from_primary(0, "SELECT pg_current_wal_flush_lsn()");
   for (const int node : {1, 2}) {
     expect_soon("a standby has all of it", [&] {
@@ -223,7 +227,8 @@ TEST_P(SwitchoverTest, what_is_refused) {
   start({{"backend_flag2", "'DISALLOW_TO_FAILOVER'"}});
   Connection desk(console());
   EXPECT_NE(desk.exec("SWITCHOVER TO 0").message.find("already primary node"), std::string::npos);
-  EXPECT_NE(desk.exec("SWITCHOVER TO 2").message.find("forbid it"), std::string::npos);
+  EXPECT_NE(desk.exec("SWITCHOVER TO 2").message.find("does not allow a switchover"),
+            std::string::npos);
   EXPECT_NE(desk.exec("SWITCHOVER TO 7").message.find("there is no node 7"), std::string::npos);
   EXPECT_NE(desk.exec("DETACH NODE 0").message.find("it is the primary, and auto_promote is off"),
             std::string::npos);

@@ -148,7 +148,7 @@ TEST_F(SystemdTest, commands_inherit_neither_variables_nor_sockets) {
     });
   };
   soon("node 2", [&] {
-    return weir_.logged(std::to_string(cluster_.port(2)) + ") is Up") &&
+    return weir_.logged(std::to_string(cluster_.port(2)) + ") is up") &&
            weir_.logged("is the primary");
   });
   Connection(weir_.conninfo("app", "pgweir")).must("DETACH NODE 2");

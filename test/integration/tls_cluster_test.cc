@@ -110,7 +110,7 @@ struct ServerTlsTest : testing::Test {
       });
     }
     EXPECT_FALSE(writes());
-    EXPECT_FALSE(weir->logged("is Down"));
+    EXPECT_FALSE(weir->logged(") is down"));
     for (const int standby : {1, 2}) EXPECT_EQ(sql(standby, "SELECT pg_is_in_recovery()"), "t");
   }
 

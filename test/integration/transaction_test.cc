@@ -89,6 +89,8 @@ TEST_F(TransactionTest, bound_values_do_not_hide_an_opening_that_leads_to_writes
   for (int i = 0; i <= 20; ++i) {
     const std::string tenant = std::to_string(i);
     const char* value = tenant.c_str();
+    // A standby is not chosen while it rolls back its part of the last transaction.
+    ASSERT_TRUE(weir_.reaches_standby(client_, kRead));
     client_.must("BEGIN");
     const ResultPtr set(PQexecParams(client_.raw(), "SELECT set_config('app.tenant', $1, true)", 1,
                                      nullptr, &value, nullptr, nullptr, 0));

@@ -75,14 +75,12 @@ public:
   }
   bool leads(std::size_t id) const {
     const std::string log = weirs_[id]->log();
-    const std::size_t last = log.rfind("watchdog: ", log.rfind(" -> "));
-    return last != std::string::npos && log.compare(log.rfind(" -> ") + 4, 6, "Leader") == 0;
+    const std::size_t last = log.rfind(" and is now ");
+    return last != std::string::npos && last == log.rfind(" and is now the leader");
   }
   int leader() const {
     for (std::size_t id = 0; id < 3; ++id)
-      if (weirs_[id] != nullptr && weirs_[id]->log().find(" -> Leader") != std::string::npos &&
-          leads(id))
-        return static_cast<int>(id);
+      if (weirs_[id] != nullptr && leads(id)) return static_cast<int>(id);
     return -1;
   }
   bool writes(std::size_t id) const {
@@ -115,14 +113,14 @@ TEST_F(WatchdogTest, a_drain_applies_to_all_members_including_one_that_was_away)
   Connection open(weirs_[1]->conninfo());
   open.must("BEGIN; INSERT INTO written(v) VALUES ('open')");
   const std::string late = console(0, "DRAIN NODE 0 TIMEOUT 3").message;
-  EXPECT_NE(late.find("clients of member 1 are still at work"), std::string::npos) << late;
+  EXPECT_NE(late.find("clients of member 1 are still using it"), std::string::npos) << late;
   open.must("COMMIT");
   ASSERT_TRUE(console(0, "DRAIN NODE 0").ok());
   EXPECT_EQ(everywhere(0, "status"), "drained drained drained ");
 
   cluster_.stop(0);
   expect_soon("the members agree that it is down",
-              [this] { return decisions(0, "Down node 0") > 0; });
+              [this] { return decisions(0, "treat node 0 as down") > 0; });
   weirs_[2]->stop();
   cluster_.start(0);
   ASSERT_TRUE(console(1, "ATTACH NODE 0").ok());
@@ -206,8 +204,8 @@ TEST_F(WatchdogTest, a_lost_primary_is_replaced_once) {
   int promotions = 0;
   for (std::size_t id = 0; id < 3; ++id) {
     const std::string log = weirs_[id]->log();
-    if (log.find("trying to promote node") != std::string::npos) ++promotions;
-    EXPECT_EQ(decisions(id, "Promote node"), 1);
+    if (log.find("promoting node") != std::string::npos) ++promotions;
+    EXPECT_EQ(decisions(id, "promote node"), 1);
   }
   EXPECT_EQ(promotions, 1);
   std::printf("writes stopped for %d ms\n", static_cast<int>(first.longest_pause().count()));
@@ -217,7 +215,7 @@ TEST_F(WatchdogTest, a_leader_that_stops_hands_over) {
   make();
   const auto led = static_cast<std::size_t>(leader());
   weirs_[led]->stop();
-  EXPECT_TRUE(weirs_[led]->logged("Leader -> Leaving"));
+  EXPECT_TRUE(weirs_[led]->logged("was the leader and is now leaving"));
   weirs_[led].reset();
   expect_soon(
       "another leads", [this] { return leader() >= 0; }, kLong);
@@ -289,7 +287,7 @@ TEST_F(WatchdogTest, who_is_left_alone_takes_no_writes) {
   const std::size_t before = weirs_[0]->log_size();
   signal_others(SIGSTOP);
   expect_soon("it notices",
-              [&] { return weirs_[0]->log().find("out of touch", before) != std::string::npos; });
+              [&] { return weirs_[0]->log().find("has no contact", before) != std::string::npos; });
   EXPECT_EQ(open.exec("COMMIT").sqlstate, "25006");
   EXPECT_EQ(open.exec("SELECT 1").value(), "1");
   EXPECT_EQ(
@@ -313,7 +311,7 @@ TEST_F(WatchdogTest, a_switchover_waits_for_transactions_of_the_others) {
   slow.must("BEGIN");
   slow.must("INSERT INTO written(v) VALUES ('slow')");
   Connection console(weirs_[led]->conninfo("app", "pgweir"));
-  EXPECT_NE(console.exec("SWITCHOVER TO 1 TIMEOUT 3").message.find("nothing is changed"),
+  EXPECT_NE(console.exec("SWITCHOVER TO 1 TIMEOUT 3").message.find("the switchover is canceled"),
             std::string::npos);
   expect_soon("all is as before", [this] {
     return writes(0) && writes(1) && writes(2) &&
@@ -321,7 +319,7 @@ TEST_F(WatchdogTest, a_switchover_waits_for_transactions_of_the_others) {
   });
   auto change = std::async(std::launch::async,
                            [&] { return console.exec("SWITCHOVER TO 2 TIMEOUT 60").tag; });
-  expect_soon("it is decided", [&] { return other.logged("Switch node 2"); });
+  expect_soon("it is decided", [&] { return other.logged(": switch over to node 2"); });
   EXPECT_EQ(slow.exec("COMMIT").tag, "COMMIT");
   EXPECT_EQ(change.get(), "SWITCHOVER");
   EXPECT_EQ(Connection(cluster_.conninfo(2)).value("SELECT count(*) FROM written WHERE v = 'slow'"),
@@ -372,8 +370,9 @@ TEST_F(WatchdogTest, a_switchover_whose_leader_dies_is_undone) {
   auto change = std::async(std::launch::async, [&] {
     Connection(weirs_[led]->conninfo("app", "pgweir")).exec("SWITCHOVER TO 1 TIMEOUT 60");
   });
-  expect_soon("the primary is closed",
-              [&] { return weirs_[led]->logged("switchover to node 1: Following"); });
+  expect_soon("the primary is closed", [&] {
+    return weirs_[led]->logged("switchover to node 1: waiting for the standby to replay");
+  });
   for (const pid_t pid : process_tree(weirs_[led]->pid())) ::kill(pid, SIGKILL);
   weirs_[led]->wait_end();
   expect_soon(

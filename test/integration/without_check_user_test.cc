@@ -96,7 +96,7 @@ TEST_F(CheckUserTest, without_one_a_failover_is_followed_and_the_old_primary_sta
   cluster_.wait_replayed();
   Connection client(weir_->conninfo());
   cluster_.stop(0);
-  expect_logged("there is no primary now");
+  expect_logged("there is no primary any more");
   PQsendQuery(client.raw(), kInsert);
   cluster_.promote(2);
   const ResultPtr result(PQgetResult(client.raw()));
@@ -108,7 +108,8 @@ TEST_F(CheckUserTest, without_one_a_failover_is_followed_and_the_old_primary_sta
   EXPECT_EQ(sql(2, kCount), "2");
   cluster_.stop(2);
   expect_soon("node 0 is not used", [&] {
-    return console("SHOW POOL_NODES").text().find("a newer primary was seen") != std::string::npos;
+    return console("SHOW POOL_NODES").text().find("it lacks the commits of a newer primary") !=
+           std::string::npos;
   });
 }
 

@@ -77,13 +77,6 @@ std::string state_file() {
   return set != nullptr ? set : test::binary_dir() + "/test-cluster";
 }
 
-// Empty if start_shared() has not run.
-std::string shared_template() {
-  const std::string text = read_file(state_file());
-  const std::string folder = text.substr(0, text.find('\n'));
-  return fs::exists(folder) ? folder : "";
-}
-
 // A slot file holds the folder and the ports of one reusable cluster.
 std::string slot_file(const std::string& template_folder, int slot) {
   return template_folder + "/slot" + std::to_string(slot);
@@ -181,6 +174,12 @@ void remove_shared_memory(const std::string& data_folder) {
 }
 
 } // namespace
+
+std::string shared_template() {
+  const std::string text = read_file(state_file());
+  const std::string folder = text.substr(0, text.find('\n'));
+  return fs::exists(folder) ? folder : "";
+}
 
 const std::string& postgres_bin() {
   static const std::string path = [] {

@@ -18,6 +18,9 @@ inline constexpr int kNodes = 3;
 // Folder of PostgreSQL's programs.
 const std::string& postgres_bin();
 
+// The folder that all tests of a run share. Empty if Cluster::start_shared() has not run.
+std::string shared_template();
+
 class Cluster {
 public:
   // A reusable cluster, which no other process uses until this one ends. Later tests see what is

@@ -14,6 +14,7 @@
 #include <sstream>
 #include <stdexcept>
 
+#include "common/base/ascii.h"
 #include "test/support/wait.h"
 
 namespace weir::test {
@@ -25,7 +26,7 @@ std::vector<std::string> fault_markers(bool crashes_expected) {
   std::vector<std::string> markers{"Sanitizer", "runtime error:", "check failed", "PANIC"};
   if (crashes_expected) return markers;
   for (const int number : {SIGSEGV, SIGABRT, SIGBUS, SIGILL, SIGFPE, SIGTRAP, SIGSYS})
-    markers.push_back("was ended by signal " + std::to_string(number) + " (");
+    markers.push_back(" by signal " + std::to_string(number) + " (");
   return markers;
 }
 
@@ -68,6 +69,22 @@ Settings default_settings(const Cluster& cluster, const std::string& folder, int
   return settings;
 }
 
+// The program in the file system of the tests' folders, where they can link to it. It is copied
+// once for all tests, and again after a rebuild. Empty if the tests share no folder.
+std::string shared_copy_of(const std::string& program) {
+  const std::string folder = shared_template();
+  if (folder.empty()) return {};
+  std::string copy = folder + "/program" + std::to_string(std::hash<std::string>()(program));
+  const auto built_at = fs::last_write_time(program);
+  std::error_code missing;
+  if (fs::last_write_time(copy, missing) == built_at) return copy;
+  const std::string partial = copy + "." + std::to_string(::gettid());
+  fs::copy_file(program, partial, fs::copy_options::overwrite_existing);
+  fs::last_write_time(partial, built_at);
+  fs::rename(partial, copy);
+  return copy;
+}
+
 } // namespace
 
 std::string program_under_test(const std::string& name) {
@@ -92,6 +109,7 @@ Pgweir::Pgweir(const Cluster& cluster, const Settings& changes, Unstarted)
   binary_ = folder_ + "/pgweir";
   std::error_code error;
   fs::create_hard_link(program_under_test(), binary_, error);
+  if (error) fs::create_hard_link(shared_copy_of(program_under_test()), binary_, error);
   if (error) fs::copy_file(program_under_test(), binary_);
 }
 
@@ -162,14 +180,15 @@ void Pgweir::start(const std::vector<std::string>& options) {
   if (!wait_ready()) throw std::runtime_error("pgweir did not get ready:\n" + log());
   // Asking whether a node answers starts a server process, so the log is read first.
   const auto await = [this](int node, const std::string& line) {
-    const auto is_logged = [&] { return logged(line); };
+    // Earlier releases write "is Up".
+    const auto is_logged = [&] { return lower(log()).find(line) != std::string::npos; };
     if (!wait_until(is_logged, std::chrono::milliseconds(50)) && cluster_.answers(node))
       expect_soon("the log has: " + line, is_logged);
   };
   for (int node = 0; node < kNodes; ++node) {
     const auto port = settings_.find("backend_port" + std::to_string(node));
     if (port != settings_.end())
-      await(node, "node " + std::to_string(node) + " (127.0.0.1:" + port->second + ") is Up");
+      await(node, "node " + std::to_string(node) + " (127.0.0.1:" + port->second + ") is up");
   }
   await(0, "is the primary");
 }

@@ -191,7 +191,7 @@ bool Session::is_fault(const Message& reply, Faults faults) const {
   // Without a server, a failed transaction takes only its own end, or a batch that starts with
   // ROLLBACK.
   if (sqlstate == "40001" && status_ == 'E' && may_lack_server_ &&
-      reply.field('M').find("no server has it") != std::string::npos)
+      reply.field('M').find("its server connection is gone") != std::string::npos)
     return true;
   if (sqlstate == "40001" || sqlstate == "40003") return faults.termination;
   // A failed transaction may be reported instead of another error, or already for a Describe or

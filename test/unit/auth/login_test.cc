@@ -314,17 +314,17 @@ TEST(BackendAuth, SaysWhatIsMissingAndWhereToPutIt) {
     std::string_view detail;
   } rows[] = {
       {request(3), AskedMethod::Cleartext, std::nullopt,
-       "The server asks for a clear text password; pgweir has no password for this user."},
+       "The server requires a clear text password; pgweir has no password for this user."},
       {request(3), AskedMethod::Cleartext, md5(),
-       "The server asks for a clear text password; pgweir has only an md5 hash for this user."},
+       "The server requires a clear text password; pgweir has only an md5 hash for this user."},
       {request(5, "salt"), AskedMethod::Md5, scram(),
-       "The server asks for an md5 password; pgweir has only a SCRAM verifier for this user."},
+       "The server requires an md5 password; pgweir has only a SCRAM verifier for this user."},
       {sasl(), AskedMethod::Scram, md5(),
-       "The server asks for a SCRAM-SHA-256 password; pgweir has only an md5 hash for this user."},
+       "The server requires a SCRAM-SHA-256 password; pgweir has only an md5 hash for this user."},
       {sasl(), AskedMethod::Scram, scram(),
-       "The server asks for a SCRAM-SHA-256 password; pgweir has only a SCRAM verifier for this user."},
+       "The server requires a SCRAM-SHA-256 password; pgweir has only a SCRAM verifier for this user."},
       {sasl(), AskedMethod::Scram, std::nullopt,
-       "The server asks for a SCRAM-SHA-256 password; pgweir has no password for this user."},
+       "The server requires a SCRAM-SHA-256 password; pgweir has no password for this user."},
   };
   for (const auto& row : rows) {
     KeyCache cache;
@@ -391,7 +391,7 @@ TEST(BackendAuth, AServerThatDoesNotKnowThePassword) {
   const std::string last = "v=" + base64_encode(std::string(32, 'x'));
   const auto answer = client.step(request(12, last));
   ASSERT_FALSE(answer);
-  EXPECT_EQ(answer.error().message, "the server's SCRAM signature is wrong");
+  EXPECT_EQ(answer.error().message, "the server's SCRAM signature is incorrect");
   EXPECT_FALSE(client.step(request(0)));
   EXPECT_FALSE(client.done());
 }

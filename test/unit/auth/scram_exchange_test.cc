@@ -105,8 +105,7 @@ TEST(ScramExchange, PassThroughOfAStoredVerifier) {
   for (const ScramVerifier& elsewhere :
        {verifier_of("pencil", "another salt"), verifier_of("pencil", kSalt, 4097)}) {
     const Outcome refused = exchange(stored, elsewhere, cache);
-    EXPECT_EQ(refused.error.message,
-              "the stored SCRAM verifier is not the one that the server has");
+    EXPECT_EQ(refused.error.message, "the stored SCRAM verifier does not match the server's");
     EXPECT_EQ(refused.error.sqlstate, "28P01");
   }
 }

@@ -100,9 +100,9 @@ TEST(ShowRoute, one_row_as_long_as_the_columns) {
   EXPECT_EQ(cell(5), "2");
   EXPECT_EQ(
       cell(6),
-      "relation s.t: known, harmless\nfunction f: known, UserFunction\ntype y: not known yet\n"
+      "relation s.t: safe on a standby\nfunction f: needs the primary (UserFunction)\ntype y: not known yet\n"
       "session: it may have temporary objects\n"
-      "routing_dry_run: it would be sent to the primary all the same");
+      "routing_dry_run is on: the statement would still run on the primary");
   EXPECT_EQ(rows.columns[5].type, admin::kInt4);
 }
 

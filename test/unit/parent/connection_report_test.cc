@@ -22,12 +22,12 @@ ConnectionReport report(int max_pool, int default_pool_size, bool primary = fals
 
 TEST(ConnectionReport, TheArithmetic) {
   const char* const standby =
-      "node 1 (h:5432) offers 100 connections: 5 are reserved or in use by others, 2 are for pgweir's own checks and look-ups, 93 for clients";
+      "node 1 (h:5432) allows 100 connections: 5 are reserved or in use by others, 2 are for pgweir's health checks and lookups, and 93 are for clients";
   EXPECT_EQ(report(0, 0).text, standby);
   EXPECT_FALSE(report(23, 93).short_of);
-  EXPECT_NE(
-      report(0, 0, true).text.find("9 are for pgweir's own checks and look-ups, 86 for clients"),
-      std::string::npos);
+  EXPECT_NE(report(0, 0, true)
+                .text.find("9 are for pgweir's health checks and lookups, and 86 are for clients"),
+            std::string::npos);
 }
 
 TEST(ConnectionReport, MoreIsAskedForThanThereIs) {
