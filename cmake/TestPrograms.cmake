@@ -9,7 +9,7 @@ function(test_program name)
   set(isolate ${PROJECT_SOURCE_DIR}/cmake/isolate_test.sed)
   set(programs ${name})
   add_executable(${name})
-  set_target_properties(${name} PROPERTIES UNITY_BUILD ${WEIR_UNITY} UNITY_BUILD_BATCH_SIZE 12
+  set_target_properties(${name} PROPERTIES UNITY_BUILD ${WEIR_UNITY} UNITY_BUILD_BATCH_SIZE 32
                                            UNITY_BUILD_UNIQUE_ID WEIR_TEST_FILE)
   foreach(source IN LISTS ARG_SOURCES)
     get_filename_component(stem ${source} NAME_WE)

@@ -1,9 +1,9 @@
 # The files of a folder need the same templates, which are then compiled once for many of them. So names that are local to a
 # file differ within its folder.
 option(WEIR_UNITY "compile several files of a folder as one" ON)
-# Large batches shorten a whole build, small ones the rebuild after an edit.
+# Large batches shorten a whole build, small ones the rebuild after an edit. ./check builds the sanitized tree whole.
 set(weir_unity_batch 32)
-if(CMAKE_BUILD_TYPE STREQUAL "Debug")
+if(CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT WEIR_SANITIZE)
   set(weir_unity_batch 12)
 endif()
 

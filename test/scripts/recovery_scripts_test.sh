@@ -49,15 +49,15 @@ refuses 'needs 7 arguments' recovery_1st_stage "$folder/primary" localhost "$fol
 for path in '' / // /. /.. . .. ./standby ../standby standby '~' /home /tmp "$folder/" "$folder//standby" "$folder/standby/" "$folder/./standby" "$folder/home/../standby" \
   "$folder/standby;rm" "$folder/stand by" "$folder/*" "'$folder/standby'" "\$HOME/x" "-rf" "$folder/standby
 /"; do
-  stage '" is no ' "$path"
-  refuses 'is no ' recovery_1st_stage "$path" localhost "$folder/standby" 5432 1 5433 localhost
+  stage '" is not a valid ' "$path"
+  refuses 'is not a valid ' recovery_1st_stage "$path" localhost "$folder/standby" 5432 1 5433 localhost
 done
 for host in '' -oProxyCommand=x 'a b' "a'b" 'a;b' 'a$b'; do
-  stage 'is no host' "$folder/standby" "$host"
-  refuses 'is no host' pgpool_remote_start "$host" "$folder/standby"
+  stage 'is not a valid host' "$folder/standby" "$host"
+  refuses 'is not a valid host' pgpool_remote_start "$host" "$folder/standby"
 done
-stage 'is no id of a node' "$folder/standby" localhost ''
-stage 'is no port' "$folder/standby" localhost 1 '5433 x'
+stage 'is not a valid node number' "$folder/standby" localhost ''
+stage 'is not a valid port' "$folder/standby" localhost 1 '5433 x'
 for path in '' / . standby "$folder/stand by"; do refuses "$path" pgpool_remote_start localhost "$path"; done
 if [ -n "$as" ]; then
   was=$as as=''

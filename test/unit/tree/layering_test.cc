@@ -43,7 +43,7 @@ void add_parts(std::map<std::string, Rule>& table, const std::string& folder,
 }
 
 std::map<std::string, Rule> with_subfolders(std::map<std::string, Rule> table) {
-  add_parts(table, "cli", {"rejoin"});
+  add_parts(table, "cli", {"console", "rejoin"});
   add_parts(table, "lb", {"catalog"});
   add_parts(table, "watchdog", {"agreement", "etcd_member", "vip"});
   return with_child_folders(std::move(table));
@@ -89,7 +89,8 @@ const std::map<std::string, Rule>& rules() {
        {{"common/base", "parser"},
         {"common/shmem/node_view.h", "common/shmem/replication_delay.h",
          "common/shmem/catalog_view.h", "common/config/config.h", "common/config/pattern.h",
-         "common/config/redirect.h", "common/config/object_pair.h", "common/shmem/recent_writes.h"},
+         "common/config/redirect.h", "common/config/object_pair.h", "common/shmem/recent_writes.h",
+         "common/shmem/wal_positions.h"},
         {"re2/", "boost/", "fmt/"}}},
       {"child",
        {{"common/base", "common/wire", "common/config", "common/shmem", "common/ledger",
@@ -146,7 +147,7 @@ const std::map<std::string, Rule>& rules() {
          "watchdog/watchdog_main.h", "watchdog/settings.h", "watchdog/witness.h",
          "common/admin/show_failover.h", "common/admin/show_version.h", "common/auth/ip_network.h",
          "lb/catalog/catalog_query.h"},
-        {"CLI/", "openssl/crypto.h", "libpq-fe.h", "event2/", "fmt/", "bsd/"}}},
+        {"CLI/", "boost/algorithm/", "openssl/crypto.h", "libpq-fe.h", "event2/", "fmt/", "bsd/"}}},
   };
   static const auto all = with_subfolders(table);
   return all;
