@@ -54,10 +54,13 @@ install_packages() {
   printf '%s ' "${chosen[@]}"; echo
   apt_install "${chosen[@]}"
   case " ${chosen[*]} " in *" etcd-server "*) stop_etcd_service ;; esac
-  # The tests use promtool and start their own Prometheus, so the package's service is not needed.
-  if [[ " ${chosen[*]} " = *" prometheus "* && -d /run/systemd/system ]]; then
-    as_root systemctl disable --now prometheus.service >/dev/null 2>&1 || still_enabled prometheus
-  fi
+  # The tests start their own Prometheus and PgBouncer, so the packages' services are not needed.
+  local service
+  for service in prometheus pgbouncer; do
+    if [[ " ${chosen[*]} " = *" $service "* && -d /run/systemd/system ]]; then
+      as_root systemctl disable --now $service.service >/dev/null 2>&1 || still_enabled $service
+    fi
+  done
 }
 
 still_enabled() { echo "warning: cannot disable the $1 service that its package has enabled" >&2; }
