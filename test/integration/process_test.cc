@@ -332,6 +332,12 @@ TEST_F(ProcessTest, servers_are_let_go_when_pgweir_stops) {
     RawClient client(weir.port());
     client.login();
     client.send(query("SELECT pg_sleep(60)"));
+    // PostgreSQL ignores a cancel request that arrives before the statement starts.
+    Connection super(cluster.conninfo(0, "postgres", "postgres"));
+    expect_soon("the statement runs", [&] {
+      return super.value("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'") ==
+             "1";
+    });
     weir.stop(SIGINT);
   }
   expect_soon("no connection of pgweir's is left", [&] {
