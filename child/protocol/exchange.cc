@@ -1,38 +1,7 @@
 #include "child/protocol/exchange.h"
 
-#include "common/wire/frame.h"
-
 namespace weir::child {
 namespace {
-
-constexpr std::size_t kReadySize = 6;
-
-// The answer to one read from its first message to the ReadyForQuery outside of any block, and
-// nothing else: BEFORE the rows come just these messages.
-bool is_whole_answer(Bytes bytes, std::string_view before) {
-  if (bytes.size() < kReadySize || static_cast<char>(bytes[bytes.size() - kReadySize]) != 'Z' ||
-      static_cast<char>(bytes.back()) != 'I')
-    return false;
-  bool completed = false;
-  std::size_t at = 0;
-  while (at < bytes.size()) {
-    const wire::FrameHeader header =
-        wire::peek_frame(wire::Direction::FromServer, bytes.subspan(at));
-    if (header.status != wire::FrameStatus::Ok || header.total() > bytes.size() - at) return false;
-    at += header.total();
-    if (!before.empty()) {
-      if (header.tag != before.front()) return false;
-      before.remove_prefix(1);
-    } else if (completed) {
-      return header.tag == 'Z' && at == bytes.size();
-    } else if (header.tag == 'C') {
-      completed = true;
-    } else if (header.tag != 'D') {
-      return false;
-    }
-  }
-  return false;
-}
 
 // What a text that could not be looked at turned out to be, by its tag.
 const parser::Statement& discard_all() {
@@ -85,7 +54,6 @@ void Exchange::start(const Batch& batch) {
     now_.reply_begun = false;
     now_.failure = Failure::None;
   }
-  now_.plain_prefix = {};
   now_.flushed = false;
   now_.client_flushed = batch.end == Batch::End::Flush;
   // A pipeline may never become idle.
@@ -108,38 +76,13 @@ void Exchange::sent(const BatchItem& item, bool added_sync) {
         {item.text_facts(), {}, item.what != Sent::Execute, item.size > Batch::kLimit});
 }
 
-void Exchange::start_plain(const Batch& batch) {
-  const BatchItem& first = batch.items.front();
-  const bool described =
-      batch.extended() && batch.items[batch.items.size() - 3].what == Sent::DescribePortal;
-  now_ = {};
-  running_.push_back({first.text_facts(), {}, !batch.extended()});
-  if (first.what == Sent::Query) {
-    now_.plain_prefix = "T";
-    tracker_.sent_query();
-  } else if (first.parses()) {
-    now_.plain_prefix = {"12T", described ? 3U : 2U};
-    tracker_.sent_whole(described);
-  } else {
-    now_.plain_prefix = {"2T", described ? 2U : 1U};
-    for (const BatchItem& item : batch.items) tracker_.sent(item.what, false, error_label(item));
-  }
-}
-
 // There is no entry if the server skips the message after an error.
 void Exchange::set_oversize_facts(const FactsPtr& facts) {
   if (!tracker_.skipping() && !running_.empty() && running_.back().oversize)
     running_.back().facts = facts;
 }
 
-bool Exchange::take_plain_reply(Bytes bytes) {
-  if (!is_whole_answer(bytes, std::exchange(now_.plain_prefix, {}))) return false;
-  tracker_.clear();
-  return true;
-}
-
 Progress Exchange::feed(char tag) {
-  now_.plain_prefix = {};
   const Progress progress = tracker_.feed(tag);
   if (opening() && progress.hidden && progress.event == Progress::Event::StatementDone)
     --now_.opening;

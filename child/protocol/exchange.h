@@ -69,8 +69,6 @@ public:
   }
   void injected(Sent what, std::uint64_t label = 0) { tracker_.sent(what, true, label); }
   void sent_copy_end() { tracker_.sent(Sent::CopyEnd); }
-  // Replaces start() and sent() for a plain read.
-  void start_plain(const Batch& batch);
   // That many injected statements open the client's transaction.
   void opens_transaction(std::size_t statements) { now_.opening = statements; }
   // The client's BEGIN follows injected messages, and is skipped if one of them fails.
@@ -89,10 +87,7 @@ public:
   Retention retention() const { return now_.retention; }
   bool retains() const { return now_.retention != Retention::None; }
 
-  // Receiving. True if the bytes are the whole, expected reply to a plain read. Otherwise they, and
-  // the rest of the reply, must go through feed().
-  bool take_plain_reply(Bytes bytes);
-  bool expects_plain_reply() const { return !now_.plain_prefix.empty(); }
+  // Receiving.
   Progress feed(char tag);
   Completion complete(std::string_view tag);
   // A COMMIT or ROLLBACK has completed in the current exchange.
@@ -120,7 +115,6 @@ public:
 
 private:
   struct Flags {
-    std::string_view plain_prefix; // the message types that precede the rows
     std::size_t opening = 0;
     Retention retention = Retention::None;
     Rerun rerun = Rerun::No;

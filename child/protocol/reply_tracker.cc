@@ -43,30 +43,6 @@ void ReplyTracker::sent(Sent what, bool hidden, std::uint64_t label) {
   count(what, 1);
 }
 
-void ReplyTracker::begin_whole() {
-  queue_.clear();
-  head_ = 0;
-  swallowed_ = 0;
-  exchanges_ = executing_ = 1;
-}
-
-void ReplyTracker::sent_query() {
-  begin_whole();
-  queue_.push_back({Sent::Query, false});
-}
-
-void ReplyTracker::sent_whole(bool described) {
-  static constexpr Item kItems[] = {{Sent::Parse, false},
-                                    {Sent::Bind, false},
-                                    {Sent::DescribePortal, false},
-                                    {Sent::Execute, false},
-                                    {Sent::Sync, false}};
-  begin_whole();
-  queue_.assign(std::begin(kItems), std::end(kItems));
-  describing_ = described ? 1 : 0;
-  if (!described) queue_.erase(queue_.begin() + 2);
-}
-
 void ReplyTracker::sent_close_for_parse() {
   const std::size_t before = queue_.size() - head_;
   sent(Sent::Close);

@@ -54,10 +54,6 @@ public:
   // HIDDEN: sent by pgweir itself, ahead of what the client asked for. LABEL means something to the
   // owner alone.
   void sent(Sent what, bool hidden = false, std::uint64_t label = 0);
-  // One statement and its end, while nothing else is under way: a Query, or Parse, Bind, perhaps
-  // Describe, Execute and Sync.
-  void sent_query();
-  void sent_whole(bool described);
   // A Close of what does not exist, in the place of a Parse of what the server has already: it
   // fails, is skipped and is answered just where that would be.
   void sent_close_for_parse();
@@ -97,7 +93,6 @@ private:
     bool ready_hidden = false; // a Query's ReadyForQuery: that of the Sync behind it counts
   };
   Sent head() const { return queue_[head_].what; }
-  void begin_whole();
   void pop();
   Progress error();
   void begin_copy_in();

@@ -89,31 +89,9 @@ void BatchSender::update_ties(Backend& backend, const Batch& batch, const RouteP
     });
 }
 
-void BatchSender::send_plain(Backend& backend, const Batch& batch) {
-  const Retention kept = retention(backend, batch);
-  exchange_.start_plain(batch);
-  exchange_.retain(kept);
-  effects_.on_plain_sent(backend);
-  statements_.on_plain_sent(batch);
-  report(backend, batch);
-  meter_.on_plain_sent(backend, batch);
-  const BatchItem& first = batch.items.front();
-  if (!attempt_.is_read()) writes_.on_plain_sent(first.text_facts());
-  Bytes bytes = batch.bytes;
-  if (first.what == Sent::Bind) {
-    std::string& out = client_.services.runtime.message_room();
-    out.clear();
-    append_renamed(out, batch, first);
-    bytes = as_bytes(out.append(as_text(bytes.subspan(first.size))));
-  }
-  if (first.what == Sent::Query && !backend.prepared.empty()) backend.prepared.erase(std::string());
-  backend.send_soon(sync_.with_prelude(bytes));
-}
-
 // A batch runs twice only if the server itself reports that it cannot write, if the batch is a
 // plain read, or if nothing of it has run.
-[[gnu::always_inline]] inline Retention BatchSender::retention(const Backend& backend,
-                                                               const Batch& batch) const {
+Retention BatchSender::retention(const Backend& backend, const Batch& batch) const {
   const bool movable =
       transaction_.status() == 'T' && !transaction_.on_primary() && state_.block_is_repeatable();
   if (!client_.is_writable(backend) &&

@@ -36,7 +36,8 @@ public:
   // Opens a deferred transaction in the same write. The exchange's retention() then says whether
   // the batch must stay in the input.
   void send(Backend& backend, Batch& batch, const RoutePlan& plan);
-  void send_plain(Backend& backend, const Batch& batch);
+  // How long a batch that starts an exchange must stay in the input.
+  Retention retention(const Backend& backend, const Batch& batch) const;
   // Forwards COPY data or a part of an oversize message. `complete`: it ends with a message.
   void pass_through(Backend& backend, Bytes bytes, bool complete);
 
@@ -55,7 +56,6 @@ private:
     bool all = false;
   };
 
-  Retention retention(const Backend& backend, const Batch& batch) const;
   void update_ties(Backend& backend, const Batch& batch, const RoutePlan& plan);
   void start_scan(const Batch& batch);
   void finish_scan(const Backend& backend);

@@ -134,8 +134,7 @@ ClientSession::Step ClientSession::serve(Batch& batch) {
     causal_.on_answered(balancer_.kept_node()); // an exchange without a Sync is not finished yet
     if (causal_.mode() == config::CausalMode::Strict) attempt_.note_arrival();
   }
-  plain_reads_ = plain_reads_ && route_plain(batch);
-  Step step = plain_reads_ ? Step::Next : route(batch, plan);
+  Step step = plain_.route(batch) ? Step::Next : route(batch, plan);
   if (step == Step::Next) step = admit(batch, plan);
   if (step == Step::Next) step = acquire();
   if (step != Step::Next) return step;
@@ -143,7 +142,7 @@ ClientSession::Step ClientSession::serve(Batch& batch) {
   if (attempt_.wanted().needs_commits() && avoid_unsampled_server(backend)) return Step::Restart;
   if (signal_ != nullptr) step = deliver_signal(backend);
   if (step != Step::Next) return step;
-  if (!plain_reads_ && listen_.active() && !listen_.claim(backend))
+  if (!plain_.active() && listen_.active() && !listen_.claim(backend))
     return wait(ClientState::AwaitListener);
   step = set_up(backend, batch, plan);
   return step == Step::Next ? send(backend, batch, plan) : step;
@@ -159,19 +158,6 @@ bool ClientSession::avoid_unsampled_server(const Backend& backend) {
   attempt_.exclude(backend.node());
   attempt_.override_reason(lb::Reason::NotReplayed);
   return true;
-}
-
-// The fast path. A plain read leaves the session as it was, so it needs no plan.
-[[gnu::always_inline]] inline bool ClientSession::route_plain(Batch& batch) {
-  if (!exchange_.at_sync_point() || attempt_.resent() || attempt_.overriding_reason() ||
-      connections_.find([this](Backend& held) {
-        return (client_.shares_connections() && held.node() != attempt_.node()) ||
-               held.status != 'I' || held.has_moved();
-      }) != nullptr)
-    return false;
-  const FactsPtr* facts = statements_.resolve_single(batch);
-  return facts != nullptr && router_.plan_plain(*facts) &&
-         !parser::calls_signal_function((*facts)->facts.statements.front());
 }
 
 // Code that the session ran counts as lost state unless it is examined before its connection
@@ -369,11 +355,12 @@ void ClientSession::hold(std::unique_ptr<Backend> backend) {
 [[gnu::always_inline]] inline ClientSession::Step
 ClientSession::set_up(Backend& backend, Batch& batch, const RoutePlan& plan) {
   SetupQueryPtr query;
-  if (plain_reads_) {
-    plain_reads_ =
-        batch.items.front().what != Sent::Bind || StatementMapper::plan_plain(backend, batch);
-    if (!plain_reads_) return Step::Restart;
-    query = setup_.next_plain_query(backend, batch);
+  if (plain_.active()) {
+    if (!plain_.read().can_run_on(backend)) {
+      plain_.allow(false);
+      return Step::Restart;
+    }
+    query = setup_.next_settings_query(backend, batch);
   } else if (attempt_.aside() && client_.is_writable(backend)) {
     attempt_.exclude(backend.node()); // it was promoted
   } else if (exchange_.at_sync_point()) {
@@ -392,8 +379,8 @@ ClientSession::Step ClientSession::send(Backend& backend, Batch& batch, const Ro
     client_.traffic.waited_for_replay(monotonic_microseconds(client_.now()) -
                                       attempt_.arrived_at_us());
   if (attempt_.reads_tables()) causal_.on_read_sent(backend.node());
-  if (plain_reads_) {
-    sender_.send_plain(backend, batch);
+  if (plain_.active()) {
+    plain_.send(backend, sender_.retention(backend, batch));
   } else {
     balancer_.on_sent(attempt_.is_read() && exchange_.idle());
     if (attempt_.resent()) recovery_.on_resent(backend);
@@ -409,9 +396,9 @@ std::size_t ClientSession::on_backend_bytes(Backend& backend, Bytes bytes) {
   if (closing()) return bytes.size();
   if (&backend == connections_.active()) {
     if (sync_.in_prelude()) return relay_prelude(backend, bytes);
-    if (exchange_.expects_plain_reply() && plain_reads_ && !cancel_.in_progress() &&
-        relay_.feed_plain(backend, bytes)) {
-      client_.traffic.count(shmem::Traffic::Sent, bytes.size());
+    if (cancel_.in_progress()) plain_.allow(false);
+    if (plain_.take_reply(backend, bytes)) {
+      relay_.on_bypassed();
       finish(Outcome::Relayed);
       if (client_.shares_connections()) release_unpinned(Pin::None);
       return bytes.size();
@@ -572,9 +559,9 @@ void ClientSession::release() {
     start(std::move(query));
   } else if (shares) {
     release_unpinned(effects_.pin(names_.has_unrepeatable()));
-    plain_reads_ = connections_.empty() && router_.allows_plain_reads();
+    plain_.allow(connections_.empty() && router_.allows_plain_reads());
   } else {
-    plain_reads_ = !identity().is_replication() && router_.allows_plain_reads();
+    plain_.allow(!identity().is_replication() && router_.allows_plain_reads());
   }
 }
 

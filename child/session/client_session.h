@@ -12,6 +12,7 @@
 #include "child/session/local_executor.h"
 #include "child/session/local_statements.h"
 #include "child/session/local_transaction.h"
+#include "child/session/plain_reader.h"
 #include "child/session/query_cancel.h"
 #include "child/session/reply_relay.h"
 #include "child/session/session_timers.h"
@@ -147,7 +148,6 @@ private:
   Step read();
   Step read_raw();
   Step serve(Batch& batch);
-  bool route_plain(Batch& batch);
   bool avoid_unsampled_server(const Backend& backend);
   Step route(Batch& batch, RoutePlan& plan);
   bool may_undo_settings() const;
@@ -239,7 +239,6 @@ private:
 
   const int slot_;
   ClientState phase_ = ClientState::Startup;
-  bool plain_reads_ = false; // Router::allows_plain_reads(), and only plain reads have run since
   int move_to_ = -1;
   Monotonic too_large_at_ = Monotonic::max();
   ClientContext client_;
@@ -294,6 +293,8 @@ private:
   BatchSender sender_{client_,     state_,  attempt_, parsing_, transaction_,
                       exchange_,   names_,  output_,  effects_, writes_,
                       statements_, mapper_, sync_,    commit_,  meter_};
+  PlainReader plain_{client_, parsing_, connections_, causal_, attempt_, exchange_, names_,
+                     output_, effects_, writes_, statements_, sync_, meter_};
   Recovery recovery_{client_,  exchange_, parsing_, state_,   transaction_,
                      attempt_, reader_,   output_,  effects_, commit_};
   ReplyRelay relay_{client_,      attempt_,  reader_,     mapper_, recovery_,   state_,

@@ -382,7 +382,7 @@ bool ClientSession::follow_route() {
   client_.catalog_name = client_.login->catalog;
   parsing_.refresh();
   attempt_.choose_again();
-  plain_reads_ = false;
+  plain_.allow(false);
   return true;
 }
 

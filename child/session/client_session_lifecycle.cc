@@ -166,14 +166,14 @@ bool ClientSession::begin_session(LoginResult& login, std::string& out) {
   parameters_.on_login(std::move(login.reported), out);
   effects_.on_settings_changed();
   timers_.schedule();
-  plain_reads_ = client_.shares_connections() && router_.allows_plain_reads();
+  plain_.allow(client_.shares_connections() && router_.allows_plain_reads());
   services.host.on_idle();
   return true;
 }
 
 // While the pause lasts, pgweir's own SHOW and PGPOOL commands are answered without the check.
 bool ClientSession::awaits_login_check(Batch& batch) {
-  plain_reads_ = false;
+  plain_.allow(false);
   if (client_.services.control.state().paused(identity().database)) {
     statements_.resolve(batch, commands_.in_progress());
     if (commands_.handles(batch)) return false;
@@ -208,7 +208,7 @@ void ClientSession::resume_input() {
 
 void ClientSession::config_changed() {
   client_.overrides.rebase(client_.services.runtime.config(), client_.is_administrator());
-  plain_reads_ = false;
+  plain_.allow(false);
   if (client_.login == nullptr || closing()) return;
   if (!client_.login->route) return kill("database removed");
   restrict_messages();

@@ -315,12 +315,9 @@ void ClientStatements::on_sent(const BatchItem& item) {
   }
 }
 
-// The unnamed portal ends with the batch, and the client already knows the columns.
-void ClientStatements::on_plain_sent(const Batch& batch) {
-  if (!batch.extended()) return names_.forget_unnamed();
+void ClientStatements::on_transient_bind(const BatchItem& item) {
   described_.clear();
-  count(shmem::Traffic::Binds, batch.items.front());
-  if (batch.items.front().parses()) on_sent(batch.items.front());
+  count(shmem::Traffic::Binds, item);
 }
 
 void ClientStatements::on_local(const BatchItem& item) {

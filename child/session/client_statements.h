@@ -47,7 +47,8 @@ public:
 
   // Call after the exchange has recorded the message.
   void on_sent(const BatchItem& item);
-  void on_plain_sent(const Batch& batch);
+  // A Bind of the item's statement. Its portal ends with the batch, and its columns need no check.
+  void on_transient_bind(const BatchItem& item);
   // pgweir has answered the message itself.
   void on_local(const BatchItem& item);
   void on_local_error(const BatchItem& item) {

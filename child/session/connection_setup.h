@@ -29,8 +29,8 @@ public:
 
   // The next round trip. If null, send the batch, unless the attempt now has another node.
   SetupQueryPtr next_query(Backend& backend, const Batch& batch, const RoutePlan& plan);
-  // The same for a plain read, which depends only on the settings.
-  SetupQueryPtr next_plain_query(Backend& backend, const Batch& batch) {
+  // The same for a batch that depends only on the settings and the catalog.
+  SetupQueryPtr next_settings_query(Backend& backend, const Batch& batch) {
     if (auto query = definitions_.next_query(backend, batch, {}); query || attempt_.node() < 0)
       return query;
     if (!sync_.is_current(backend)) plan_prelude(backend, batch, RoutePlan());

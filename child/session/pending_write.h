@@ -39,8 +39,8 @@ public:
   void on_reply(const Backend& backend, std::span<const std::uint64_t> keys) const {
     if (cue_) note_reply(backend, keys);
   }
-  // The whole reply to a plain read.
-  void on_plain_reply(const Backend& backend) {
+  // The last reply of a transaction that has written nothing.
+  void on_last_reply(const Backend& backend) {
     on_reply(backend, {});
     cue_.reset();
   }

@@ -123,18 +123,6 @@ ReplyRelay::Event ReplyRelay::violation(const Backend& backend, std::string_view
                                       fmt::format("node {} sent {}", backend.node(), what)));
 }
 
-bool ReplyRelay::feed_plain(Backend& backend, Bytes bytes) {
-  if (output_.held() > 0 || output_.mid_message() || !exchange_.take_plain_reply(bytes))
-    return false;
-  writes_.on_plain_reply(backend);
-  meter_.on_plain_reply(bytes);
-  output_.write_soon(bytes);
-  if (client_.may_log_traffic()) log_server_messages(client_, backend.node(), bytes);
-  if (!names_.nothing_pending()) names_.unnamed_succeeded(backend);
-  compare_parameters_ = false;
-  return true;
-}
-
 ReplyRelay::Result ReplyRelay::feed(Backend& backend, Bytes bytes) {
   if (compare_parameters_) output_.cork(); // reports will be dropped, which would split the write
   writes_.on_reply(backend);

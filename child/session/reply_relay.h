@@ -51,8 +51,6 @@ public:
   Result feed(Backend& backend, Bytes bytes);
   // Bytes of another connection of the session.
   Result feed_idle(Backend& backend, Bytes bytes);
-  // True if the bytes were the whole reply to a plain read. It needs no on_ready().
-  bool feed_plain(Backend& backend, Bytes bytes);
   Error take_error() { return std::move(*std::exchange(error_, nullptr)); }
 
   // Of the state that replies add to.
@@ -65,6 +63,8 @@ public:
   bool on_ready(Backend& backend);
   // The server reports only what differs from its last report, which was to another session.
   void on_prelude_done() { compare_parameters_ = true; }
+  // The reply has bypassed feed(), and had no ParameterStatus.
+  void on_bypassed() { compare_parameters_ = false; }
   // pgweir has signalled this client, so the call in the next exchange returns true, without the
   // server's warning about an unknown process.
   void confirm_signal(std::uint32_t login_id) {

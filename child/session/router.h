@@ -42,18 +42,7 @@ public:
   };
   // Fills the empty plan and sets the attempt's target.
   TieVerdict plan(const Batch& batch, RoutePlan& plan);
-  // Replaces plan() if the text is a read that neither changes nor depends on the session.
-  bool plan_plain(const FactsPtr& facts) {
-    client_.services.resolver.refresh();
-    const Resolution& text = parsing_.resolve(facts);
-    if (!text.plain) return false;
-    attempt_.set_target(*text.plain);
-    attempt_.set_reads_tables(CausalReads::reads_tables(text));
-    const lb::Visibility wanted = causal_.wanted(text);
-    attempt_.set_behind(causal_.behind(wanted), wanted);
-    return true;
-  }
-  // The session has nothing that plan_plain() would overlook.
+  // The session has nothing that PlainReader would overlook.
   bool allows_plain_reads() const;
   using Choice = ReadBalancer::Choice;
   // A node for the attempt's target.

@@ -69,7 +69,8 @@ public:
   // Call before the exchange records the batch. `scanned`: on_scanned() will follow.
   void on_sent(Backend& backend, const Batch& batch, const RoutePlan& plan, const Attempt& attempt,
                bool scanned);
-  void on_plain_sent(const Backend& backend) {
+  // All that a batch without effects needs of on_sent().
+  void on_exchange_start(const Backend& backend) {
     before_ = checkpoint();
     sequences_.on_exchange_start(backend);
   }

@@ -122,18 +122,6 @@ void StatementMapper::plan(const Backend& backend, Batch& batch, const RoutePlan
   }
 }
 
-bool StatementMapper::plan_plain(ServerStatements& server, Batch& batch) {
-  BatchItem& bind = batch.items.front();
-  const auto there = server.shared.find(bind.shared_number());
-  if (there == server.shared.end() || !server.unusable.empty()) return false;
-  const bool described = batch.items[1].what == Sent::DescribePortal;
-  const ResultShape known = bind.statement->shape;
-  if (known == 0 ? described : !described && known != there->second.shape) return false;
-  there->second.used = ++server.shared_uses;
-  bind.naming = Naming::Shared;
-  return true;
-}
-
 Naming StatementMapper::naming(const Backend& backend, const Batch& batch, const BatchItem& item,
                                const RoutePlan& route, Planned& planned) const {
   using enum Naming;

@@ -32,8 +32,6 @@ public:
 
   // Decides under which name each message goes to the connection.
   void plan(const Backend& backend, Batch& batch, const RoutePlan& route);
-  // Replaces plan() for a plain read of a named statement. False if the connection is not ready.
-  static bool plan_plain(ServerStatements& server, Batch& batch);
   // The batch uses a shared statement that the server may have lost or invalidated.
   static bool relies_on_server(const Batch& batch);
 

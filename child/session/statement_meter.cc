@@ -57,16 +57,6 @@ void StatementMeter::set_server(const Backend& backend) {
   server_ = client_.is_primary(backend) ? MeteredServer::Primary : MeteredServer::Standby;
 }
 
-void StatementMeter::on_plain_sent(const Backend& backend, const Batch& batch) {
-  set_server(backend);
-  Call& call = add_call(batch.items.front().text_facts());
-  call.is_query = !batch.extended();
-  call.reason = actual_reason(client_, attempt_, node_);
-  if (server_ != MeteredServer::Primary) return;
-  if (!attempt_.is_read()) return explain_primary(call, call.facts);
-  if (!client_.has_other_nodes()) call.reason = lb::Reason::NoReader;
-}
-
 void StatementMeter::on_sent(const Backend& backend, const Batch& batch) {
   if (client_.identity.is_replication()) return; // START_REPLICATION runs for days
   set_server(backend);
@@ -154,13 +144,6 @@ void StatementMeter::on_error(Sent cause) {
   const bool ends_call = is_one_of(cause, Sent::Query, Sent::FunctionCall) ||
                          calls_.size() - running_ > exchange_.replies().executing_count();
   if (ends_call && running_ < calls_.size()) take_reply(calls_[running_], 0, State::Failed);
-}
-
-void StatementMeter::on_plain_reply(Bytes reply) {
-  constexpr std::size_t kAfterTag = 7; // its zero, and ReadyForQuery
-  bytes_ = reply.size();
-  take_reply(calls_.back(), rows_in_tag(as_text(reply.first(reply.size() - kAfterTag))),
-             State::Completed);
 }
 
 shmem::StatementCall StatementMeter::measured(const Call& call, std::uint64_t time) const {

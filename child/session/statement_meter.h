@@ -27,7 +27,6 @@ public:
   void on_new_batch() { arrived_at_ = client_.now(); }
   // Call for each batch that the server will run, and again if it is retried.
   void on_sent(const Backend& backend, const Batch& batch);
-  void on_plain_sent(const Backend& backend, const Batch& batch);
   // The last message sent was too long to be parsed, and has been scanned by now.
   void on_scanned(const FactsPtr& facts);
 
@@ -38,8 +37,6 @@ public:
   }
   void on_completed(std::string_view command_tag);
   void on_error(Sent cause);
-  // Replaces those three for the whole reply to a plain read.
-  void on_plain_reply(Bytes reply);
   // Records the statements that expect no further reply.
   void on_answered();
 

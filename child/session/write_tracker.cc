@@ -64,7 +64,7 @@ void WriteTracker::on_scanned(const Backend& backend, const Resolution& text) {
   if (!keys_.empty()) pending_.mark(backend, keys_);
 }
 
-void WriteTracker::on_plain_sent(const FactsPtr& facts) {
+void WriteTracker::expect_lock_wait(const FactsPtr& facts) {
   if (client_.services.runtime.checks_replay() &&
       lb::may_request_lock(facts->facts, parsing_.resolve(facts).resolved))
     pending_.expect(shmem::Cue::Explicit);

@@ -28,14 +28,14 @@ public:
   // `executed`: the text is a prepared statement that EXECUTE runs. `batch` is its batch, unless
   // the exchange has recorded that.
   void add(const Resolution& text, bool executed, const Batch* batch = nullptr);
-  // A plain read that needs the primary. It writes nothing, but it may request a lock.
-  void on_plain_sent(const FactsPtr& facts);
+  // For a statement that writes nothing, but may request a lock.
+  void expect_lock_wait(const FactsPtr& facts);
   // The active connection has been closed.
   void on_closed() { pending_.abandon(); }
   // The next five must be called before the client sees the message. on_reply() is for any bytes
   // of the active connection.
   void on_reply(const Backend& backend) const { pending_.on_reply(backend, keys_); }
-  void on_plain_reply(const Backend& backend) { pending_.on_plain_reply(backend); }
+  void on_last_reply(const Backend& backend) { pending_.on_last_reply(backend); }
   void on_command_tag(std::string_view tag);
   void on_ready(bool transaction_ended);
   // The transaction has ended, or its outcome is unknown.

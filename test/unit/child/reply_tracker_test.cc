@@ -367,43 +367,5 @@ TEST(ReplyTracker, an_error_has_the_label_of_what_failed) {
   EXPECT_EQ(tracker.feed('E').label, 0U);
 }
 
-// What is noted in one go is awaited as if it had been noted one by one.
-TEST(ReplyTracker, a_whole_exchange_in_one_go) {
-  const auto expect_same = [](ReplyTracker at_once, ReplyTracker one_by_one) {
-    for (const std::string_view replies :
-         {"12TDDCZ", "12DCZ", "TDCZ", "1EZ", "EZ", "12TDEZ", "TDEZ", "12TsZ", "Z", "C"}) {
-      ReplyTracker a = at_once;
-      ReplyTracker b = one_by_one;
-      for (const char reply : replies) {
-        const Progress one = a.feed(reply);
-        const Progress other = b.feed(reply);
-        EXPECT_EQ(one.event, other.event) << replies;
-        EXPECT_EQ(one.of, other.of) << replies;
-        EXPECT_EQ(one.skipped_parses, other.skipped_parses) << replies;
-        EXPECT_EQ(a.exchanges(), b.exchanges()) << replies;
-        EXPECT_EQ(a.executing(), b.executing()) << replies;
-        EXPECT_EQ(a.idle(), b.idle()) << replies;
-        EXPECT_EQ(a.unsynced(), b.unsynced()) << replies;
-      }
-    }
-  };
-  for (const bool described : {true, false}) {
-    ReplyTracker at_once;
-    at_once.sent_whole(described);
-    ReplyTracker one_by_one;
-    one_by_one.sent(Sent::Parse);
-    one_by_one.sent(Sent::Bind);
-    if (described) one_by_one.sent(Sent::DescribePortal);
-    one_by_one.sent(Sent::Execute);
-    one_by_one.sent(Sent::Sync);
-    expect_same(at_once, one_by_one);
-  }
-  ReplyTracker at_once;
-  at_once.sent_query();
-  ReplyTracker one_by_one;
-  one_by_one.sent(Sent::Query);
-  expect_same(at_once, one_by_one);
-}
-
 } // namespace
 } // namespace weir::child

@@ -37,19 +37,6 @@ TEST_F(ExchangeTest, AFailureEndsWithItsExchangeAndABarrierWithThePipeline) {
   EXPECT_TRUE(exchange.at_sync_point() && exchange.allows_pipelining());
 }
 
-TEST_F(ExchangeTest, APlainReplyIsWholeAndHasNothingElse) {
-  const std::string rows = msg::row();
-  const std::pair<std::string, bool> cases[] = {
-      {rows + msg::done("SELECT 1"), true},
-      {rows, false},
-      {rows + msg::frame('N', {'\0'}) + msg::done("SELECT 1"), false},
-      {rows + msg::done("SELECT 1", 'T'), false}};
-  for (const auto& [bytes, plain] : cases) {
-    exchange.start_plain(read(msg::query("SELECT 1")));
-    EXPECT_EQ(exchange.take_plain_reply(as_bytes(bytes)), plain) << msg::tags(bytes);
-  }
-}
-
 TEST_F(BatchSenderTest, AFailedDeferredBeginSkipsTheQuery) {
   defer_begin();
   EXPECT_EQ(msg::tags(send(primary, msg::query("DELETE FROM t"))), "PBEQ");

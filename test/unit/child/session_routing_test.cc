@@ -46,8 +46,8 @@ TEST_F(RouterTest, WhatMovesATransactionOffAStandby) {
 }
 
 TEST_F(RouterTest, ThePlainPathNeedsAReadAndAnUnpinnedSession) {
-  EXPECT_TRUE(router.allows_plain_reads() && router.plan_plain(parsing.parse("SELECT 1")));
-  EXPECT_FALSE(router.plan_plain(parsing.parse("SELECT nextval('s')")));
+  EXPECT_TRUE(router.allows_plain_reads() && parsing.resolve(parsing.parse("SELECT 1")).plain);
+  EXPECT_FALSE(parsing.resolve(parsing.parse("SELECT nextval('s')")).plain);
   run_sql("LISTEN a", "LISTEN");
   EXPECT_FALSE(router.allows_plain_reads());
 }

@@ -27,7 +27,7 @@ struct Rule {
 std::map<std::string, Rule> with_child_folders(std::map<std::string, Rule> table) {
   Rule& child = table.at("child");
   for (const std::string name : {"protocol", "state", "runtime", "backend", "pool", "routing",
-                                 "notify", "console", "login", "session"}) {
+                                 "read", "notify", "console", "login", "session"}) {
     table["child/" + name] = child;
     child.folders.push_back("child/" + name);
   }

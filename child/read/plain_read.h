@@ -1,0 +1,51 @@
+// A complete batch that runs one read, which neither changes its session nor depends on more than
+// the session's settings. Any connection with those settings can answer it. Does no I/O.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "child/protocol/batch.h"
+#include "child/protocol/server_statements.h"
+#include "child/routing/resolver.h"
+
+namespace weir::child {
+
+class PlainRead {
+public:
+  enum class Form : std::uint8_t {
+    Simple,   // Query
+    Unnamed,  // Parse, Bind, perhaps Describe, Execute, Sync
+    Prepared, // the same without Parse, for a statement that connections share
+  };
+
+  // `text.plain` must be set. Once the batch is consumed, only form() and match_reply() are valid.
+  PlainRead(Batch& batch, const Resolution& text);
+
+  Form form() const { return form_; }
+  const Batch& batch() const { return *batch_; }
+  const FactsPtr& facts() const { return batch_->items.front().text_facts(); }
+  // A standby would accept it, so running it twice is harmless.
+  bool is_repeatable() const { return is_repeatable_; }
+  // Only a standby guarantees that such code does not write.
+  bool calls_user_functions() const { return calls_user_functions_; }
+
+  // The connection has its prepared statement, if it needs one, with the columns that the client
+  // expects.
+  bool can_run_on(const ServerStatements& server) const;
+  // Appends its messages for a connection on which it can run.
+  void append_messages(ServerStatements& server, std::string& out) const;
+  // The command tag, if the bytes are its whole reply without any error, notice or ParameterStatus.
+  std::optional<std::string_view> match_reply(Bytes bytes) const;
+
+private:
+  Batch* batch_;
+  Form form_;
+  bool is_described_; // the reply has a RowDescription
+  bool is_repeatable_;
+  bool calls_user_functions_;
+};
+
+} // namespace weir::child
