@@ -254,6 +254,7 @@ void Worker::tick() {
     session.publish_phase();
     if (session.tls() != nullptr && session.idle_for(now, kTick)) session.trim_buffers();
   });
+  read_channels_.sweep(now);
   backends_.sweep(now);
   backends_.leases().sweep();
   logins_.expire(now,

@@ -12,6 +12,7 @@
 #include "child/memory_guard.h"
 #include "child/node_work.h"
 #include "child/notify/shared_listener.h"
+#include "child/read/read_channels.h"
 #include "child/routing/catalog_lookup.h"
 #include "child/routing/known_settings.h"
 #include "child/routing/sequence_readers.h"
@@ -113,6 +114,7 @@ private:
   WriteMarks write_marks_{runtime_, resolver_, recent_tables_, backends_.leases()};
   WritePredictor write_predictor_;
   shmem::StatementTable statement_table_{rows_.statement_region()};
+  ReadChannels read_channels_{backend_services_, backends_};
   UnknownCode unknown_code_;
   SequenceReaders sequence_readers_;
   KnownSettings known_settings_;
@@ -131,6 +133,7 @@ private:
       write_marks_,
       write_predictor_,
       statement_table_,
+      read_channels_,
       unknown_code_,
       sequence_readers_,
       known_settings_,

@@ -180,6 +180,12 @@ void write_routing(const std::vector<NodeState>& nodes, MetricsWriter& out) {
   out.family("node_latency_seconds", "Time from sending a query to its last reply.", "histogram");
   for (const NodeState& node : nodes)
     out.add_histogram(node_labels(node), node.totals.query_times, node.totals.query_us);
+  out.family("node_pipelined_reads_total", "Reads that were sent on a shared connection.");
+  for (const NodeState& node : nodes) {
+    const auto [answered, repeated] = node.totals.shared_reads;
+    out.add(answered, node_labels(node, "outcome", "answered"));
+    out.add(repeated, node_labels(node, "outcome", "repeated"));
+  }
   out.family("route_decisions_total", "Routing decisions, by the reason codes of SHOW ROUTE.");
   for (const NodeState& node : nodes) {
     for (std::size_t i = 0; i < std::size(kRouteReasons); ++i) {

@@ -20,6 +20,7 @@
 #include "common/base/clock.h"
 #include "common/base/enum_text.h"
 #include "common/base/error.h"
+#include "common/base/round_trip.h"
 #include "common/base/server_identity.h"
 #include "common/base/stream.h"
 #include "common/base/unique_fd.h"
@@ -145,6 +146,11 @@ public:
     return tls_version_ != services_.runtime.server_tls_version();
   }
   int fd() const { return stream_ ? stream_->fd() : -1; }
+  // In microseconds, measured at the first call.
+  std::int64_t round_trip_us() {
+    if (round_trip_us_ < 0) round_trip_us_ = least_round_trip_us(fd());
+    return round_trip_us_;
+  }
   void start_reading() {
     if (stream_) stream_->resume_reading();
   }
@@ -226,6 +232,7 @@ private:
   const BackendKey key_;
   BackendState state_ = BackendState::Connecting;
   BackendUser* user_ = nullptr;
+  std::int64_t round_trip_us_ = -1;
   std::unique_ptr<Stream> stream_;
   std::string left_over_; // bytes that the user did not take yet
 };

@@ -21,10 +21,10 @@ constexpr std::chrono::seconds kRejectedPasswordPause{2};
 void BackendCache::withdraw(BackendWaiter& waiter) {
   waiting_ -= connector_.withdraw(waiter); // the login goes on: the connection will be cached
   for (auto& [key, group] : groups_) {
-    const auto gone =
-        std::erase_if(group->waiters, [&](const Waiting& w) { return w.waiter == &waiter; });
-    if (gone == 0) continue;
-    waiting_ -= static_cast<std::size_t>(gone);
+    const auto entry = std::ranges::find(group->waiters, &waiter, &Waiting::waiter);
+    if (entry == group->waiters.end()) continue;
+    group->waiters.erase(entry);
+    --waiting_;
     leases_->waiters_changed(*group);
   }
   services_.rows.set_waiting(waiting_);

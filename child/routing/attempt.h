@@ -99,6 +99,13 @@ public:
   bool resent() const { return resent_; }
   bool reprepared() const { return reprepared_; }
 
+  // A shared connection has not answered it, so it needs one of its own.
+  void on_declined() {
+    declined_ = true;
+    choose_again();
+  }
+  bool was_declined() const { return declined_; }
+
   // The end of all waiting, counted from the first call. A limit of 0 means none.
   Monotonic deadline(Monotonic now, std::chrono::seconds limit) {
     if (deadline_ == Monotonic{})
@@ -126,6 +133,7 @@ private:
   bool awaits_replay_ = false;
   bool resent_ = false;
   bool reprepared_ = false;
+  bool declined_ = false;
 };
 
 } // namespace weir::child

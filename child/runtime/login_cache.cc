@@ -26,8 +26,9 @@ void configure(LoginInfo& info, const config::Config& config) {
     info.direct = info.route->direct();
   }
   info.limits = time_limits(config, info.target.database, info.target.user);
-  info.causal_reads =
-      config::effective_client(config, info.target.database, info.target.user).causal_reads;
+  const auto client = config::effective_client(config, info.target.database, info.target.user);
+  info.causal_reads = client.causal_reads;
+  info.read_pipelining = client.read_pipelining;
 }
 
 } // namespace

@@ -136,6 +136,7 @@ ClientSession::Step ClientSession::serve(Batch& batch) {
   }
   Step step = plain_.route(batch) ? Step::Next : route(batch, plan);
   if (step == Step::Next) step = admit(batch, plan);
+  if (step == Step::Next && plain_.active() && shared_.join()) step = await_shared_read();
   if (step == Step::Next) step = acquire();
   if (step != Step::Next) return step;
   Backend& backend = *connections_.at(attempt_.node());
@@ -145,7 +146,9 @@ ClientSession::Step ClientSession::serve(Batch& batch) {
   if (!plain_.active() && listen_.active() && !listen_.claim(backend))
     return wait(ClientState::AwaitListener);
   step = set_up(backend, batch, plan);
-  return step == Step::Next ? send(backend, batch, plan) : step;
+  if (step != Step::Next) return step;
+  return plain_.active() && shared_.open_channel(backend) ? await_shared_read()
+                                                          : send(backend, batch, plan);
 }
 
 // The node was chosen by the position of one server, but its address may lead to several. True if
@@ -329,6 +332,7 @@ ClientSession::Step ClientSession::request_connection(int node) {
   }
   if (got.failure) on_backend_failed(node, *got.failure);
   if (connections_.acquiring()) set_phase(ClientState::AwaitBackend);
+  if (connections_.acquiring() && plain_.active()) shared_.on_waiting();
   if (connections_.acquiring() && connections_.empty() && signal_ != nullptr &&
       signal_->stage() == ClientSignal::Stage::Unchecked)
     signal_->check_outside_pool(state_);
@@ -397,7 +401,9 @@ std::size_t ClientSession::on_backend_bytes(Backend& backend, Bytes bytes) {
   if (&backend == connections_.active()) {
     if (sync_.in_prelude()) return relay_prelude(backend, bytes);
     if (cancel_.in_progress()) plain_.allow(false);
-    if (plain_.take_reply(backend, bytes)) {
+    const bool is_whole = plain_.take_reply(backend, bytes);
+    shared_.on_own_reply(backend, bytes.size(), is_whole);
+    if (is_whole) {
       relay_.on_bypassed();
       finish(Outcome::Relayed);
       if (client_.shares_connections()) release_unpinned(Pin::None);
@@ -605,10 +611,11 @@ void ClientSession::resume() {
 void ClientSession::set_phase(ClientState phase) {
   using enum ClientState;
   const ClientState old = std::exchange(phase_, phase);
+  if (old == phase) return;
+  if (old == AwaitBackend) shared_.stop_waiting();
   // These change with every transaction. The worker's tick publishes them within a second.
-  if (old == phase || (client_.shares_connections() && is_one_of(old, Idle, InExchange) &&
-                       is_one_of(phase, Idle, InExchange)))
-    return;
+  const auto is_brief = [](ClientState one) { return is_one_of(one, Idle, InExchange, Sharing); };
+  if (client_.shares_connections() && is_brief(old) && is_brief(phase)) return;
   WEIR_CHECK(old != Closing);
   waits() ? client_.traffic.waits(client_.now()) : client_.traffic.waits_no_more(client_.now());
   old == Startup || closing() ? publish() : publish_phase();

@@ -16,6 +16,7 @@
 #include "child/session/query_cancel.h"
 #include "child/session/reply_relay.h"
 #include "child/session/session_timers.h"
+#include "child/session/shared_reader.h"
 #include "child/session/state_probe.h"
 #include "common/admin/census.h"
 
@@ -31,6 +32,7 @@ enum class ClientState : std::uint8_t {
   Idle,
   InExchange,
   Preparing, // a setup query runs
+  Sharing,   // its read is on a shared connection
   Closing,
   // The reasons for waiting.
   AwaitBackend,  // a pool's queue, or a server login
@@ -53,7 +55,8 @@ class ClientSession final : private StreamHandler,
                             private Waiter,
                             private WaitingRead,
                             private BackendUser,
-                            private BackendWaiter {
+                            private BackendWaiter,
+                            private SharedReadHost {
 public:
   ClientSession(const SessionServices& services, int slot, UniqueFd fd, std::string peer,
                 int peer_port);
@@ -175,6 +178,12 @@ private:
   void set_phase(ClientState phase);
   void resume();
 
+  // Reads on a shared connection.
+  Step await_shared_read();
+  void on_shared_read_done(Monotonic sent_at) override;
+  void on_shared_read_declined() override;
+  void on_channel_offered() override;
+
   // Waiting, setup queries and failures.
   void on_drained() override;
   void on_backend_drained(Backend&) override { resume(); }
@@ -295,6 +304,8 @@ private:
                       statements_, mapper_, sync_,    commit_,  meter_};
   PlainReader plain_{client_, parsing_, connections_, causal_, attempt_, exchange_, names_,
                      output_, effects_, writes_, statements_, sync_, meter_};
+  SharedReader shared_{client_, state_, parameters_, setup_, reader_, attempt_, connections_,
+                       causal_, sync_, recorder_, meter_, plain_, *this};
   Recovery recovery_{client_,  exchange_, parsing_, state_,   transaction_,
                      attempt_, reader_,   output_,  effects_, commit_};
   ReplyRelay relay_{client_,      attempt_,  reader_,     mapper_, recovery_,   state_,

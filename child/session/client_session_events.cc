@@ -456,6 +456,7 @@ void ClientSession::cancel(std::int64_t received_ms) {
 }
 
 void ClientSession::cancel_waiting() {
+  shared_.leave();
   connections_.withdraw();
   if (commit_.pending()) {
     commit_.answer({});
@@ -474,7 +475,7 @@ void ClientSession::cancel_waiting() {
 
 void ClientSession::cancel_batch() {
   if (closing()) return;
-  if (waits()) return cancel_waiting();
+  if (waits() || phase_ == ClientState::Sharing) return cancel_waiting();
   sync_.on_cancel();
   if (!cancel_.in_progress() && !exchange_.at_sync_point()) {
     cancel_.request([this] {

@@ -57,7 +57,8 @@ shmem::ClientPhase shared_phase(ClientState state) {
   switch (state) {
   case ClientState::Startup: return Startup;
   case ClientState::Idle: return Idle;
-  case ClientState::InExchange: return InExchange;
+  case ClientState::InExchange:
+  case ClientState::Sharing: return InExchange;
   case ClientState::Preparing: return Preparing;
   case ClientState::Closing: return Closing;
   case ClientState::AwaitBackend: return AwaitBackend;
@@ -299,6 +300,7 @@ void ClientSession::end(std::string_view why, const Error* last) {
     stream_.discard_input(); // closing with unread input would discard the error
   }
   meter_.on_lost();
+  shared_.leave();
   if (waits() && reader_.has_batch()) meter_.on_refused(reader_.batch());
   set_phase(ClientState::Closing);
   if (login_ != nullptr) login_->abandon();
@@ -466,6 +468,7 @@ admin::SocketFacts ClientSession::facts() const {
     facts.replication = identity().key.replication == "database" ? "logical" : "physical";
   facts.state = connections_.empty() && console_ == nullptr ? admin::SocketState::Idle
                                                             : admin::SocketState::Active;
+  if (phase_ == ClientState::Sharing) facts.state = admin::SocketState::Active;
   if (waits()) facts.state = admin::SocketState::Waiting;
   facts.connected_at = client_.connected_epoch;
   facts.requested_at =

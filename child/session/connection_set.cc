@@ -3,18 +3,24 @@
 namespace weir::child {
 namespace {
 
+// Makes the image the whole description of the connection's state. False if it cannot be.
+bool reduce_to_image(Backend& backend, StateVersion version, const StateImagePtr& image) {
+  auto& prepared = backend.prepared;
+  if (backend.applied != version || prepared.size() > 1) return false;
+  if (!prepared.empty()) {
+    auto& [name, generation] = *prepared.begin();
+    if (!name.empty()) return false;
+    generation = 0; // the next session must not use this unnamed statement
+  }
+  if (backend.image != image) backend.image = image;
+  backend.applied = Backend::kAsImage;
+  return true;
+}
+
 void return_to_pool(BackendCache& pool, std::unique_ptr<Backend> backend, StateVersion version,
                     const StateImagePtr& image) {
   if (backend->status != 'I' || !backend->alive()) return pool.discard(std::move(backend));
-  auto& prepared = backend->prepared;
-  if (backend->applied != version || prepared.size() > 1) return pool.release(std::move(backend));
-  if (!prepared.empty()) {
-    auto& [name, generation] = *prepared.begin();
-    if (!name.empty()) return pool.release(std::move(backend));
-    generation = 0; // the next session must not use this unnamed statement
-  }
-  if (backend->image != image) backend->image = image;
-  backend->applied = Backend::kAsImage;
+  if (!reduce_to_image(*backend, version, image)) return pool.release(std::move(backend));
   pool.give_back(std::move(backend));
 }
 
@@ -63,6 +69,15 @@ Backend& ConnectionSet::add(std::unique_ptr<Backend> backend) {
   std::unique_ptr<Backend> taken = std::move(*it);
   set_.erase(it);
   return taken;
+}
+
+std::unique_ptr<Backend> ConnectionSet::share(Backend& backend, StateVersion version,
+                                              const StateImagePtr& image) {
+  const bool is_idle = backend.status == 'I' && backend.alive() && backend.quiet();
+  const bool is_reusable =
+      !backend.tainted && !backend.needs_reset && !client_.config().server_reset_query_always;
+  if (set_.size() != 1 || !is_idle || !is_reusable) return nullptr;
+  return reduce_to_image(backend, version, image) ? take(backend) : nullptr;
 }
 
 void ConnectionSet::close(Backend& backend) {

@@ -47,6 +47,10 @@ public:
   // Between transactions: returns the connections with their settings, which `version` and `image`
   // describe. Keeps the primary's if there is a pin. True if that is a new one for SHOW PINS.
   bool release_unpinned(Pin pin, StateVersion version, const StateImagePtr& image);
+  // Gives up the only connection for use by any session with the same settings. Null, without any
+  // effect, if it has more of this session than those, or must be reset after each use.
+  std::unique_ptr<Backend> share(Backend& backend, StateVersion version,
+                                 const StateImagePtr& image);
 
 private:
   std::unique_ptr<Backend> take(Backend& backend);

@@ -36,6 +36,10 @@ public:
     if (!sync_.is_current(backend)) plan_prelude(backend, batch, RoutePlan());
     return sync_.replay(backend, batch);
   }
+  // next_settings_query() might check the catalog before this statement.
+  bool may_check_definitions(const Backend& backend, const FactsPtr& facts) const {
+    return definitions_.may_be_due(backend, facts);
+  }
   // Rolls back, in the background, a transaction that the session has left on a connection.
   SetupQueryPtr roll_back_abandoned() const;
   // After a move: keeps the server from ending the transaction that stays open on the standby.

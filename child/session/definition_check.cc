@@ -60,12 +60,34 @@ SetupQueryPtr DefinitionCheck::next_query(Backend& backend, const Batch& batch,
   return is_strict_read ? strict_check(backend, batch, plan) : nullptr;
 }
 
-SetupQueryPtr DefinitionCheck::periodic_check(Backend& backend, CatalogWatch::Server server) {
-  const std::chrono::seconds period(client_.config().catalog_check_period);
+// The checks of plain tables are limited in rate, and other reads use up that rate.
+bool DefinitionCheck::may_be_due(const Backend& backend, const FactsPtr& facts) const {
+  using Server = CatalogWatch::Server;
+  const Server server = client_.is_primary(backend) ? Server::Primary : Server::Standby;
+  const CatalogWatch::Database& database = client_.services.resolver.watched(parsing_.id());
+  if (CatalogWatch::may_be_due(database, server, client_.now()) && checks_periodically())
+    return true;
+  if (server == Server::Primary || client_.causal_mode() != config::CausalMode::Strict)
+    return false;
+  const Resolution& text = parsing_.resolve(facts);
+  if (!text.resolved.reads_beyond && !text.resolved.user_functions) return false;
+  CatalogWatch::Check check;
+  check.lsn = client_.services.cluster.positions().standby(backend.node()).lsn;
+  client_.services.catalog_lookup.watch().add_unverified(text.uses, check);
+  return !check.empty();
+}
+
+bool DefinitionCheck::checks_periodically() const {
   // Otherwise facts affect neither the choice of a node nor the release of a connection.
   const bool uses_facts = client_.shares_connections() ||
                           (client_.has_other_nodes() && client_.policy().load_balance());
-  if (period.count() == 0 || !uses_facts || client_.identity.is_replication()) return nullptr;
+  return client_.config().catalog_check_period != 0 && uses_facts &&
+         !client_.identity.is_replication();
+}
+
+SetupQueryPtr DefinitionCheck::periodic_check(Backend& backend, CatalogWatch::Server server) {
+  if (!checks_periodically()) return nullptr;
+  const std::chrono::seconds period(client_.config().catalog_check_period);
   CatalogWatch::Check check = client_.services.catalog_lookup.watch().take_due(
       client_.services.resolver.watched(parsing_.id()), server, client_.now(), period);
   if (check.empty()) return nullptr;

@@ -26,9 +26,12 @@ public:
 
   // If null, go on, unless the attempt now has another node. A plain read has an empty plan.
   SetupQueryPtr next_query(Backend& backend, const Batch& batch, const RoutePlan& plan);
+  // False if a read of this text can do without next_query().
+  bool may_be_due(const Backend& backend, const FactsPtr& facts) const;
   void next_batch() { verified_on_ = 0; }
 
 private:
+  bool checks_periodically() const;
   SetupQueryPtr periodic_check(Backend& backend, CatalogWatch::Server server);
   SetupQueryPtr strict_check(Backend& backend, const Batch& batch, const RoutePlan& plan);
   SetupQueryPtr run(Backend& backend, CatalogWatch::Check check);

@@ -15,6 +15,7 @@ namespace weir::child {
 
 class CatalogLookup;
 class KnownSettings;
+class ReadChannels;
 class RecentTables;
 class Resolver;
 class SequenceReaders;
@@ -32,6 +33,7 @@ struct SessionServices : LoginServices {
   WriteMarks& write_marks;
   WritePredictor& write_predictor;
   shmem::StatementTable& statement_table;
+  ReadChannels& read_channels;
   UnknownCode& unknown_code;
   SequenceReaders& sequence_readers;
   KnownSettings& known_settings;

@@ -88,6 +88,13 @@ void StatementMeter::on_sent(const Backend& backend, const Batch& batch) {
   }
 }
 
+void StatementMeter::on_pipelined(Monotonic started_at) {
+  Call& call = calls_.back();
+  call.pipelined = true;
+  call.sent_at = started_at;
+  call.wait = microseconds_between(arrived_at_, started_at);
+}
+
 void StatementMeter::explain_primary(Call& call, const FactsPtr& facts) {
   if (facts == nullptr || facts == client_.services.resolver.unclassified()) {
     call.reason = reasons_.of_statement(std::nullopt);
@@ -150,6 +157,7 @@ shmem::StatementCall StatementMeter::measured(const Call& call, std::uint64_t ti
   return {.server = server_,
           .reason = static_cast<std::uint8_t>(call.reason),
           .failed = call.state == State::Failed,
+          .pipelined = call.pipelined,
           .time = time,
           .wait = call.wait,
           .rows = call.rows,

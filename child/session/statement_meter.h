@@ -27,6 +27,8 @@ public:
   void on_new_batch() { arrived_at_ = client_.now(); }
   // Call for each batch that the server will run, and again if it is retried.
   void on_sent(const Backend& backend, const Batch& batch);
+  // The last call has shared its connection, and began at this earlier time.
+  void on_pipelined(Monotonic started_at);
   // The last message sent was too long to be parsed, and has been scanned by now.
   void on_scanned(const FactsPtr& facts);
 
@@ -60,6 +62,7 @@ private:
     State state = State::Sent;
     bool is_query = false; // it may have several completions
     bool does_work = true;
+    bool pipelined = false;
   };
 
   Call& add_call(const FactsPtr& facts);

@@ -25,7 +25,7 @@ std::uint64_t mix_bits(std::uint64_t value) {
 
 } // namespace
 
-shmem::StatementRow& StatementRecorder::row_of(const FactsPtr& facts) {
+std::uint64_t StatementRecorder::key_of(const FactsPtr& facts) {
   const shmem::ServerStatus& status = client_.services.runtime.context().mapping->status();
   const ClientIdentity& identity = client_.identity;
   if (login_hash_ == 0) {
@@ -34,12 +34,18 @@ shmem::StatementRow& StatementRecorder::row_of(const FactsPtr& facts) {
     login_hash_ =
         mix_bits(mix_bits(status.instance_id ^ hash(identity.database)) ^ hash(identity.user));
   }
-  const parser::Digest& digest = digest_of(facts);
-  const std::uint64_t key =
-      std::max(mix_bits(login_hash_ ^ digest.fingerprint), shmem::StatementTable::kOthersKey + 1);
+  return std::max(mix_bits(login_hash_ ^ digest_of(facts).fingerprint),
+                  shmem::StatementTable::kOthersKey + 1);
+}
+
+shmem::StatementRow& StatementRecorder::row_of(const FactsPtr& facts) {
+  const shmem::ServerStatus& status = client_.services.runtime.context().mapping->status();
+  const std::uint64_t key = key_of(facts);
   shmem::StatementTable& table = client_.services.statement_table;
   table.apply_reset(status.statements_reset_at.load(std::memory_order_relaxed));
   if (shmem::StatementRow* row = table.find(key)) return *row;
+  const parser::Digest& digest = digest_of(facts);
+  const ClientIdentity& identity = client_.identity;
   return table.insert(key, digest.fingerprint, identity.database, identity.user, digest.text);
 }
 

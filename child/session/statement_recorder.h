@@ -22,6 +22,14 @@ public:
   void record(const FactsPtr& facts, const shmem::StatementCall& call,
               const shmem::Obstacle* obstacle = nullptr);
 
+  // Identifies the statement's row; never 0.
+  std::uint64_t key_of(const FactsPtr& facts);
+  // Null if the key is 0 or has no row. Valid until the next statement is recorded.
+  shmem::RecentRuns* recent_runs(std::uint64_t key) const {
+    shmem::StatementRow* row = key != 0 ? client_.services.statement_table.find(key) : nullptr;
+    return row != nullptr ? &row->recent_runs() : nullptr;
+  }
+
   // Whether log_min_duration_statement applies to this many microseconds.
   bool is_slow(std::uint64_t duration) const {
     const std::int64_t limit = client_.config().log_min_duration_statement;

@@ -159,6 +159,7 @@ std::vector<Column> statements_columns() {
           {"primary_time_ms", kFloat8},
           {"primary_reason"},
           {"pins", kInt8},
+          {"pipelined", kInt8},
           {"statement"}};
 }
 
@@ -173,7 +174,7 @@ Rowset show_statements(const StatementReport& report) {
                         count(StatementSum::Rows), count(StatementSum::Bytes),
                         count(StatementSum::Errors), fmt::format("{:.1f}", one.standby_percent()),
                         time(one.milliseconds(StatementSum::PrimaryTime)),
-                        std::string(one.reason.name), count(StatementSum::Pins), one.text});
+                        std::string(one.reason.name), count(StatementSum::Pins), count(StatementSum::PipelinedCalls), one.text});
   }
   return out;
 }

@@ -187,6 +187,8 @@ EffectiveClient effective_client(const Config& config, std::string_view database
                                     config.query_wait_timeout);
   client.causal_reads = said.user.causal_reads.value_or(said.database.causal_reads.value_or(
       parse_causal_mode(config.causal_reads).value_or(CausalMode::Session)));
+  client.read_pipelining = said.user.read_pipelining.value_or(
+      said.database.read_pipelining.value_or(config.read_pipelining));
   client.client_idle_timeout = said.user.client_idle_timeout.value_or(config.client_idle_limit);
   client.max_db_client_connections =
       total(runtime.database.max_client_connections, said.database.max_db_client_connections,

@@ -61,6 +61,7 @@ struct EffectiveClient {
   std::int32_t max_db_client_connections = kNoLimit;
   std::int32_t max_user_client_connections = kNoLimit;
   CausalMode causal_reads = CausalMode::Session;
+  bool read_pipelining = true;
   bool operator==(const EffectiveClient&) const = default;
 };
 

@@ -147,7 +147,8 @@ constexpr std::pair<std::string_view, std::string_view> kPgBouncerDefaults[] = {
     {"log_file_mode", "0644"},
     {"log_format", "pgbouncer"},
     {"pcp_listen_addresses", ""},
-    {"pcp_socket_dir", ""}};
+    {"pcp_socket_dir", ""},
+    {"read_pipelining", "off"}};
 
 // PgBouncer reads integers with strtol(): 0777 is octal.
 std::optional<long long> c_integer(const std::string& text) {

@@ -34,11 +34,11 @@ struct KeyRow {
   std::variant<
       std::optional<std::int64_t> SectionSettings::*, std::optional<PoolMode> SectionSettings::*,
       std::optional<CausalMode> SectionSettings::*, std::optional<HostOrder> SectionSettings::*,
-      std::optional<std::string> SectionSettings::*>
+      std::optional<bool> SectionSettings::*, std::optional<std::string> SectionSettings::*>
       field;
 };
 
-enum class KeyKind { INT, MODE, CAUSAL, BALANCE, TEXT, SECRET };
+enum class KeyKind { INT, BOOL, MODE, CAUSAL, BALANCE, TEXT, SECRET };
 
 const KeyRow kKeys[] = {
 #define KEY(kind, name, sections, low, high, unit, effect, aliases, doc)                           \
@@ -165,6 +165,11 @@ struct Setter {
     if (settings.*field) return {};
     return fmt::format("causal_reads: \"{}\" is not one of: off, session, global, strict",
                        shown(text));
+  }
+  std::string operator()(std::optional<bool> SectionSettings::*field) const {
+    settings.*field = parse_bool(text);
+    if ((settings.*field).has_value()) return {};
+    return fmt::format("{}: \"{}\" is not one of: on, off", row.key.name, shown(text));
   }
   std::string operator()(std::optional<HostOrder> SectionSettings::*field) const {
     return set_order(settings, field, text);

@@ -25,6 +25,7 @@ std::optional<CausalMode> parse_causal_mode(std::string_view text);
 
 namespace detail::section {
 using INT = std::int64_t; // times in seconds
+using BOOL = bool;
 using MODE = PoolMode;
 using CAUSAL = CausalMode;
 using BALANCE = HostOrder;

@@ -22,6 +22,10 @@ inline constexpr std::size_t kErrorClasses = 3;
 // shared memory does not know the reasons, only their numbers
 inline constexpr std::size_t kMaxReasons = 128;
 
+// What became of a read on a shared connection.
+enum class SharedRead : std::uint8_t { Answered, Repeated };
+inline constexpr std::size_t kSharedReadOutcomes = 2;
+
 // The sum over all slots, or part of it.
 struct NodeTotals {
   std::array<std::uint64_t, kStatementClasses> statements{};
@@ -31,6 +35,7 @@ struct NodeTotals {
   std::array<std::uint64_t, kMaxReasons> as_primary{}; // the decisions while it was the primary
   BucketCounts query_times{};                          // from sending a query to its ReadyForQuery
   std::uint64_t query_us = 0;
+  std::array<std::uint64_t, kSharedReadOutcomes> shared_reads{};
 
   std::uint64_t of(StatementClass kind) const { return statements[static_cast<std::size_t>(kind)]; }
   std::uint64_t of(ErrorClass kind) const { return errors[static_cast<std::size_t>(kind)]; }
@@ -41,6 +46,7 @@ public:
   // The slot's child only. A reason beyond the table is not counted.
   void count(StatementClass kind) { add(statements_[static_cast<std::size_t>(kind)]); }
   void count(ErrorClass kind) { add(errors_[static_cast<std::size_t>(kind)]); }
+  void count(SharedRead outcome) { add(shared_reads_[static_cast<std::size_t>(outcome)]); }
   void count_decision(std::size_t reason) {
     if (reason < kMaxReasons) add(decisions_[reason]);
   }
@@ -61,6 +67,7 @@ public:
     sum(totals.decisions, decisions_);
     sum(totals.dry_runs, dry_runs_);
     sum(totals.as_primary, as_primary_);
+    sum(totals.shared_reads, shared_reads_);
     query_times_.add_to(totals.query_times);
     totals.query_us += query_us_.load(std::memory_order_relaxed);
   }
@@ -83,6 +90,7 @@ private:
   std::array<Count, kMaxReasons> as_primary_{};
   Histogram query_times_;
   Count query_us_{};
+  std::array<Count, kSharedReadOutcomes> shared_reads_{};
 };
 
 static_assert(StatementClass::Select == StatementClass{0} &&

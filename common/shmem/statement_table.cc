@@ -95,6 +95,7 @@ void StatementRow::add(const StatementCall& call) {
   add(StatementSum::Wait, call.wait);
   if (call.failed) add(StatementSum::Errors, 1);
   if (call.server == StatementCall::Server::None) return;
+  if (call.pipelined) add(StatementSum::PipelinedCalls, 1);
   add(StatementSum::Time, call.time);
   add(StatementSum::Rows, call.rows);
   add(StatementSum::Bytes, call.bytes);
@@ -143,6 +144,7 @@ void StatementRow::begin(std::uint64_t key, std::uint64_t fingerprint,
   for (Word& reason : reasons_) store_relaxed(reason, 0);
   for (auto& count : times_) store_relaxed(count, 0);
   store_relaxed(max_time_, 0);
+  recent_runs_ = {};
   store_relaxed(obstacle_stamp_, 0);
   store_relaxed(fingerprint_, fingerprint);
   std::array<std::uint64_t, kNameWords> words{};

@@ -17,6 +17,7 @@
 
 #include "common/shmem/node_view.h"
 #include "common/shmem/published.h"
+#include "common/shmem/recent_runs.h"
 
 namespace weir::shmem {
 
@@ -52,6 +53,7 @@ enum class StatementSum : std::uint8_t {
   PrimaryCalls,
   PrimaryTime,
   Errors,
+  PipelinedCalls,
   Pins,
 };
 inline constexpr std::size_t kStatementSums = static_cast<std::size_t>(StatementSum::Pins) + 1;
@@ -78,6 +80,7 @@ struct StatementCall {
   Server server = Server::None;
   std::uint8_t reason = 0; // for the primary
   bool failed = false;
+  bool pipelined = false;
   std::uint64_t time = 0;
   std::uint64_t wait = 0;
   std::uint64_t rows = 0;
@@ -101,6 +104,7 @@ public:
   // True if `reason` is the row's main one, and its obstacle is missing or older than `epoch`.
   bool needs_obstacle(std::uint8_t reason, std::uint64_t epoch) const;
   void set_obstacle(const Obstacle& obstacle);
+  RecentRuns& recent_runs() { return recent_runs_; }
 
   // Any process. The row may get another statement meanwhile, so compare key() before and after.
   std::uint64_t key() const { return key_.load(std::memory_order_acquire); } // 0: unused
@@ -128,6 +132,7 @@ private:
   Word key_;
   std::array<Word, kStatementSums> sums_;
   Word max_time_;
+  RecentRuns recent_runs_;
   std::array<Word, kReasons> reasons_; // the time, and the reason in the lowest byte
   Word obstacle_stamp_;                // the same for the obstacle's epoch, plus one
   std::array<std::atomic<std::uint32_t>, TimeBuckets::kCount> times_;

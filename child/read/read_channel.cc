@@ -1,0 +1,136 @@
+#include "child/read/read_channel.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace weir::child {
+
+using DeclineCause = ChannelUser::Cause;
+
+void ReadChannel::open(std::unique_ptr<Backend> backend) {
+  backend_ = std::move(backend);
+  backend_->set_user(this);
+  round_trip_us_ = backend_->round_trip_us();
+  progress_at_ = services_.runtime.loop().now();
+}
+
+bool ReadChannel::has_room(std::int64_t budget_us) const {
+  const std::int64_t now_us = monotonic_microseconds(services_.runtime.loop().now());
+  const std::int64_t age = sent_ > 0 ? now_us - queue_.front().sent_at_us - round_trip_us_ : 0;
+  return state_ == State::Running &&
+         child::has_room({age, unanswered_work_us_, queue_.size()}, budget_us);
+}
+
+std::size_t ReadChannel::add(const PlainRead& read, std::int64_t work_us, ChannelUser& user) {
+  read.append_messages(*backend_, unsent_);
+  // Generation 0: no session may use this unnamed statement, even if the read is never answered.
+  if (read.form() == PlainRead::Form::Unnamed && backend_->prepared.empty())
+    backend_->prepared.emplace(std::string(), 0);
+  unanswered_work_us_ += work_us;
+  queue_.push_back({&user, work_us});
+  return queue_.size() - 1;
+}
+
+void ReadChannel::flush() {
+  if (unsent_.empty()) return;
+  const std::int64_t now_us = monotonic_microseconds(monotonic_now());
+  for (; sent_ < queue_.size(); ++sent_) queue_[sent_].sent_at_us = now_us;
+  backend_->send_soon(as_bytes(unsent_));
+  unsent_.clear();
+}
+
+std::size_t ReadChannel::on_backend_bytes(Backend& /*backend*/, Bytes bytes) {
+  using Kind = ReplySplitter::Kind;
+  // The loop's time can be earlier than these replies.
+  const std::int64_t now_us = monotonic_microseconds(monotonic_now());
+  const std::size_t first = head_;
+  std::size_t taken = 0;
+  while (head_ < queue_.size() && taken < bytes.size()) {
+    const auto [kind, size] = splitter_.next(bytes.subspan(taken));
+    if (kind == Kind::NeedMore) break;
+    if (kind == Kind::Invalid || head_ == sent_) {
+      pool_.discard(close());
+      return bytes.size();
+    }
+    if (kind != Kind::Whole) decline(head_, DeclineCause::OwnReply);
+    if (kind != Kind::LargePart) finish_head(bytes.subspan(taken, size), now_us);
+    taken += size;
+  }
+  if (head_ > first) progress_at_ = services_.runtime.loop().now();
+  if (head_ < queue_.size()) return taken;
+  // A cancel request may still be on its way.
+  const bool is_reusable = taken == bytes.size() && state_ != State::Canceling;
+  is_reusable ? pool_.give_back(close()) : pool_.discard(close());
+  return bytes.size();
+}
+
+void ReadChannel::finish_head(Bytes reply, std::int64_t now_us) {
+  const std::int64_t busy_us = now_us - queue_.front().sent_at_us - round_trip_us_;
+  const std::int64_t stall = state_ == State::Running ? 0 : stall_us(now_us);
+  const Entry entry = queue_[head_++];
+  unanswered_work_us_ -= entry.work_us;
+  if (head_ == 1) owner_.on_start_delay(*this, busy_us - entry.work_us);
+  if (entry.user == nullptr) return;
+  entry.user->on_reply(*backend_, reply,
+                       {progress_at_, busy_us / static_cast<std::int64_t>(head_), stall});
+}
+
+std::int64_t ReadChannel::stall_us(std::int64_t now_us) const {
+  return now_us - queue_[head_].sent_at_us - round_trip_us_;
+}
+
+void ReadChannel::on_backend_lost(Backend& backend, const Error& /*error*/) {
+  services_.cluster.suspect(backend.node());
+  services_.cluster.on_connection_lost(backend.node());
+  pool_.discard(close());
+}
+
+void ReadChannel::check_progress() {
+  if (head_ == sent_) return;
+  const std::int64_t waited = stall_us(monotonic_microseconds(services_.runtime.loop().now()));
+  const Overdue overdue = judge_wait(waited);
+  if (overdue == Overdue::No) return;
+  if (overdue == Overdue::Close) return pool_.discard(close());
+  if (state_ == State::Running) {
+    state_ = State::Stalled;
+    decline_from(head_ + 1);
+    if (queue_[head_].user != nullptr) queue_[head_].user->on_overdue();
+  }
+  if (overdue != Overdue::Cancel) return;
+  state_ = State::Canceling;
+  decline(head_, DeclineCause::OwnRunTime, waited);
+  cancel_head();
+}
+
+// Closing the connection would not be enough: the server would go on with the remaining reads, and
+// they may wait for the same lock. So each check cancels one, until all are answered.
+void ReadChannel::cancel_head() {
+  if (cancel_ != nullptr) return;
+  cancel_ = CancelRequest::start(
+      services_, backend_->server, backend_->pid, backend_->cancel_key,
+      [this](bool) { services_.runtime.loop().destroy_later(std::move(cancel_)); });
+}
+
+void ReadChannel::decline(std::size_t place, DeclineCause cause, std::int64_t stall_us) {
+  if (ChannelUser* user = std::exchange(queue_[place].user, nullptr))
+    user->on_declined(cause, stall_us);
+}
+
+void ReadChannel::decline_from(std::size_t place) {
+  for (; place < queue_.size(); ++place) decline(place, DeclineCause::Other);
+}
+
+std::unique_ptr<Backend> ReadChannel::close() {
+  decline_from(head_);
+  owner_.on_closing(*this);
+  cancel_.reset();
+  splitter_ = {};
+  unsent_.clear();
+  queue_.clear();
+  head_ = sent_ = 0;
+  unanswered_work_us_ = 0;
+  state_ = State::Running;
+  return std::move(backend_);
+}
+
+} // namespace weir::child
