@@ -240,7 +240,10 @@ Digest make_digest(std::string_view text, const StatementFacts& facts) {
   const Pieces pieces = builder.finish();
   const bool rejected =
       std::ranges::count(facts.statements, StatementKind::Unknown, &Statement::kind) > 0;
-  return {fingerprint_of(pieces), displayed_text(render_pieces(pieces, rejected))};
+  std::string shown = displayed_text(render_pieces(pieces, rejected));
+  // A rejected text can have the same tokens as a valid one, such as an unterminated string.
+  if (rejected) return {describe_as(shown).fingerprint, std::move(shown)};
+  return {fingerprint_of(pieces), std::move(shown)};
 }
 
 Digest describe_long(const Statement& statement) {

@@ -55,6 +55,10 @@ TEST(Digest, FingerprintIgnoresOnlyTheForm) {
   EXPECT_FALSE(same("SELECT f(1)", "SELECT f(1, 2)"));
 }
 
+TEST(Digest, ARejectedTextDoesNotShareTheRowOfAValidOne) {
+  EXPECT_NE(digest("SELECT 'abc").fingerprint, digest("SELECT 1").fingerprint);
+}
+
 TEST(Digest, LongTextKeepsBothEndsAndWholeCharacters) {
   std::string columns;
   for (int i = 0; i < 500; ++i) columns += "é" + std::to_string(i) + "éé, ";
