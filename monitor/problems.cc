@@ -64,7 +64,7 @@ void check_node_state(const NodeState& node, Problems& out) {
                    node.id});
   } else if (node.fenced) {
     add(Warning, "node_fenced", "is fenced");
-  } else if (node.not_following) {
+  } else if (node.not_following && node.up()) {
     add(Warning, "node_not_following", "gets no reads");
   } else if (node.status == "unknown") {
     add(Warning, "node_not_up", "has not been checked yet");

@@ -51,6 +51,11 @@ TEST(Problems, EachConditionIsReportedOnceWithItsSeverity) {
       {"warning node_fenced;", [](Snapshot& s) { s.nodes[1].fenced = true; }},
       {"warning node_not_following;", [](Snapshot& s) { s.nodes[1].not_following = true; }},
       {"warning node_not_up;", [](Snapshot& s) { s.nodes[1].status = "down"; }},
+      {"warning node_not_up;",
+       [](Snapshot& s) {
+         s.nodes[1].status = "down";
+         s.nodes[1].not_following = true;
+       }},
       {"warning node_not_up;", [](Snapshot& s) { s.nodes[1].status = "suspect"; }},
       {"warning node_not_up;", [](Snapshot& s) { s.nodes[1].status = "drained"; }},
       {"warning node_not_up;", [](Snapshot& s) { s.nodes[1].status = "unknown"; }},
