@@ -46,6 +46,7 @@ public:
   std::string path() const {
     return has_via() ? fmt::format("{}, which uses {}", object(), via()) : object();
   }
+  bool via_is_function() const { return obstacle_.via.view().starts_with(kFunction); }
   // Built-in functions have no schema.
   bool via_is_user_function() const {
     const std::string_view via = obstacle_.via.view();
@@ -101,9 +102,10 @@ void advise_on_code(ObstacleKind kind, const ObstacleWords& words, Advice& advic
   }
   if (words.has_via() && !words.via_is_user_function()) {
     advice.cause = fmt::format("It uses {}, which needs the primary.", words.path());
-    advice.fix = fmt::format(
-        "Avoid that use of {}. If it is an unlogged table, ALTER TABLE ... SET LOGGED makes it available on standbys.",
-        words.via());
+    advice.fix = fmt::format("Avoid that use of {}.", words.via());
+    if (!words.via_is_function())
+      advice.fix +=
+          " If it is an unlogged table, ALTER TABLE ... SET LOGGED makes it available on standbys.";
     return;
   }
   advice.cause = fmt::format(
@@ -235,11 +237,16 @@ std::vector<const StatementSummary*> ranked_by(const StatementReport& report,
 std::vector<Advice> advise(const StatementReport& report, ObjectNames names) {
   using shmem::StatementSum;
   std::vector<Advice> all;
+  constexpr std::size_t kRowsBeforeFirstCalls = 3;
   int movable_left = 10;
   int unmovable_left = 3;
   int pins_left = 5;
   for (const StatementSummary* one : ranked_by(report, StatementSum::PrimaryTime)) {
     Advice advice = primary_advice(report, *one, names);
+    // The first call of any statement waits for a lookup.
+    const bool is_first_call =
+        advice.reason == "CatalogPending" && one->totals[StatementSum::PrimaryCalls] == 1;
+    if (is_first_call && all.size() >= kRowsBeforeFirstCalls) continue;
     int& left = advice.topic == Topic::Movable ? movable_left : unmovable_left;
     if (left-- > 0) all.push_back(std::move(advice));
   }

@@ -174,7 +174,8 @@ Rowset show_statements(const StatementReport& report) {
                         count(StatementSum::Rows), count(StatementSum::Bytes),
                         count(StatementSum::Errors), fmt::format("{:.1f}", one.standby_percent()),
                         time(one.milliseconds(StatementSum::PrimaryTime)),
-                        std::string(one.reason.name), count(StatementSum::Pins), count(StatementSum::PipelinedCalls), one.text});
+                        std::string(one.reason.name), count(StatementSum::Pins),
+                        count(StatementSum::PipelinedCalls), one.text});
   }
   return out;
 }
