@@ -6,11 +6,9 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "common/shmem/recent_runs.h"
-
 namespace weir::child {
 
-inline constexpr std::int64_t kMaxWorkAheadUs = 1'000;
+inline constexpr std::int64_t kMaxWorkAheadUs = 2'000;
 // A connection takes new reads for this long, so that it soon returns to its pool.
 inline constexpr std::int64_t kJoinWindowUs = 2'000;
 // A repeated read costs another round trip, and must stay within 20 ms.
@@ -44,11 +42,12 @@ enum class Overdue : std::uint8_t {
 };
 
 constexpr Overdue judge_wait(std::int64_t waited) {
+  constexpr std::int64_t kDeclineAfter = 8'000;
   constexpr std::int64_t kCancelAfter = 100'000;
   constexpr std::int64_t kCloseAfter = 3'000'000;
   if (waited >= kCloseAfter) return Overdue::Close;
   if (waited >= kCancelAfter) return Overdue::Cancel;
-  return waited >= shmem::RecentRuns::kSlowUs ? Overdue::DeclineOthers : Overdue::No;
+  return waited >= kDeclineAfter ? Overdue::DeclineOthers : Overdue::No;
 }
 
 } // namespace weir::child

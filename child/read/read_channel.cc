@@ -65,17 +65,20 @@ std::size_t ReadChannel::on_backend_bytes(Backend& /*backend*/, Bytes bytes) {
 }
 
 void ReadChannel::finish_head(Bytes reply, std::int64_t now_us) {
-  const std::int64_t busy_us = now_us - queue_.front().sent_at_us - round_trip_us_;
-  const std::int64_t stall = state_ == State::Running ? 0 : stall_us(now_us);
-  const Entry entry = queue_[head_++];
+  ChannelUser::Timing timing{progress_at_, {}, state_ == State::Running ? 0 : head_age_us(now_us)};
+  const Entry entry = queue_[head_];
+  if (head_ == 0) {
+    first_reply_at_us_ = now_us;
+    owner_.on_start_delay(*this, head_age_us(now_us) - entry.work_us);
+  } else {
+    timing.work_us = (now_us - first_reply_at_us_) / static_cast<std::int64_t>(head_);
+  }
+  ++head_;
   unanswered_work_us_ -= entry.work_us;
-  if (head_ == 1) owner_.on_start_delay(*this, busy_us - entry.work_us);
-  if (entry.user == nullptr) return;
-  entry.user->on_reply(*backend_, reply,
-                       {progress_at_, busy_us / static_cast<std::int64_t>(head_), stall});
+  if (entry.user != nullptr) entry.user->on_reply(*backend_, reply, timing);
 }
 
-std::int64_t ReadChannel::stall_us(std::int64_t now_us) const {
+std::int64_t ReadChannel::head_age_us(std::int64_t now_us) const {
   return now_us - queue_[head_].sent_at_us - round_trip_us_;
 }
 
@@ -87,7 +90,7 @@ void ReadChannel::on_backend_lost(Backend& backend, const Error& /*error*/) {
 
 void ReadChannel::check_progress() {
   if (head_ == sent_) return;
-  const std::int64_t waited = stall_us(monotonic_microseconds(services_.runtime.loop().now()));
+  const std::int64_t waited = head_age_us(monotonic_microseconds(services_.runtime.loop().now()));
   const Overdue overdue = judge_wait(waited);
   if (overdue == Overdue::No) return;
   if (overdue == Overdue::Close) return pool_.discard(close());

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -23,13 +24,13 @@ namespace weir::child {
 class ChannelUser {
 public:
   struct Timing {
-    Monotonic started_at;       // about when the server began the read
-    std::int64_t work_us = 0;   // the mean of the channel's reads so far
-    std::int64_t stall_us = 0;  // how long it has blocked the channel; 0 unless that was too long
+    Monotonic started_at;                // about when the server began the read
+    std::optional<std::int64_t> work_us; // the mean time between the replies so far
+    std::int64_t stall_us = 0; // how long it has blocked the channel; 0 unless that was too long
   };
   enum class Cause : std::uint8_t {
-    Other,     // another read, or the connection
-    OwnReply,  // too large
+    Other,    // another read, or the connection
+    OwnReply, // too large
     OwnRunTime,
   };
   // The reply may have an error.
@@ -91,7 +92,7 @@ private:
   void on_backend_drained(Backend&) override {}
   void on_backend_lost(Backend& backend, const Error& error) override;
   void finish_head(Bytes reply, std::int64_t now_us);
-  std::int64_t stall_us(std::int64_t now_us) const;
+  std::int64_t head_age_us(std::int64_t now_us) const;
   void decline(std::size_t place, ChannelUser::Cause cause, std::int64_t stall_us = 0);
   void decline_from(std::size_t place);
   void cancel_head();
@@ -109,6 +110,7 @@ private:
   std::size_t sent_ = 0;
   std::int64_t unanswered_work_us_ = 0;
   std::int64_t round_trip_us_ = 0;
+  std::int64_t first_reply_at_us_ = 0;
   Monotonic progress_at_{}; // the opening, or the last turn of the loop that brought a reply
   State state_ = State::Running;
 };

@@ -10,6 +10,7 @@ namespace weir::child {
 namespace {
 
 constexpr Milliseconds kProgressPeriod{2};
+constexpr Milliseconds kLongestBusyTurn{10};
 
 } // namespace
 
@@ -34,7 +35,8 @@ bool ReadChannels::takes_reads(const ReadChannel& channel, std::int64_t budget_u
 
 ReadChannel* ReadChannels::find(const BackendGroup& group, const ChannelCandidate& read) {
   if (offered_ != nullptr)
-    return offered_->backend().home == &group && read.fits(offered_->backend()) ? offered_ : nullptr;
+    return offered_->backend().home == &group && read.fits(offered_->backend()) ? offered_
+                                                                                : nullptr;
   const auto entry = lanes_.find(&group);
   if (entry == lanes_.end() || !entry->second.waiting.empty()) return nullptr;
   const std::int64_t budget_us = budget(group, entry->second);
@@ -51,8 +53,7 @@ bool ReadChannels::is_worth_opening(Backend& backend, const StateImage* settings
                                     std::uint64_t session, std::int64_t work_us) {
   Lane& lane = lanes_[backend.home];
   const Monotonic now = services_.runtime.loop().now();
-  const bool is_soon =
-      now - std::exchange(lane.last_read_at, now) <= std::chrono::microseconds(2 * kJoinWindowUs);
+  const bool is_soon = now - std::exchange(lane.last_read_at, now) <= kLongestBusyTurn;
   const bool is_other_session = std::exchange(lane.last_session, session) != session;
   const bool has_same_settings = std::exchange(lane.last_settings, settings) == settings;
   const bool has_company =

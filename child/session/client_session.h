@@ -302,10 +302,10 @@ private:
   BatchSender sender_{client_,     state_,  attempt_, parsing_, transaction_,
                       exchange_,   names_,  output_,  effects_, writes_,
                       statements_, mapper_, sync_,    commit_,  meter_};
-  PlainReader plain_{client_, parsing_, connections_, causal_, attempt_, exchange_, names_,
-                     output_, effects_, writes_, statements_, sync_, meter_};
+  PlainReader plain_{client_, parsing_, connections_, causal_,     attempt_, exchange_, names_,
+                     output_, effects_, writes_,      statements_, sync_,    meter_};
   SharedReader shared_{client_, state_, parameters_, setup_, reader_, attempt_, connections_,
-                       causal_, sync_, recorder_, meter_, plain_, *this};
+                       causal_, sync_,  recorder_,   meter_, plain_,  *this};
   Recovery recovery_{client_,  exchange_, parsing_, state_,   transaction_,
                      attempt_, reader_,   output_,  effects_, commit_};
   ReplyRelay relay_{client_,      attempt_,  reader_,     mapper_, recovery_,   state_,

@@ -14,8 +14,8 @@ bool SharedReader::is_eligible() const {
 
 const BackendGroup* SharedReader::group() const {
   const auto& groups = client_.login->groups;
-  const auto node = static_cast<std::size_t>(attempt_.node());
-  return node < groups.size() && !client_.is_rerouted() ? groups[node] : nullptr;
+  const auto index = static_cast<std::size_t>(attempt_.node());
+  return index < groups.size() && !client_.is_rerouted() ? groups[index] : nullptr;
 }
 
 bool SharedReader::join() {
@@ -93,7 +93,7 @@ void SharedReader::on_reply(Backend& backend, Bytes reply, const Timing& timing)
   if (!tag) return on_declined(Cause::OwnReply, timing.stall_us);
   channel_ = nullptr;
   if (shmem::RecentRuns* runs = recorder_.recent_runs(std::exchange(statement_, 0))) {
-    runs->add_shared_run(timing.work_us, reply.size());
+    runs->add_shared_run(timing.work_us, reply.size(), now_ms());
     if (timing.stall_us > 0) runs->add_stall(timing.stall_us, now_ms());
   }
   reader_.next(); // the input has moved since the batch was routed
@@ -109,8 +109,8 @@ void SharedReader::on_reply(Backend& backend, Bytes reply, const Timing& timing)
 }
 
 void SharedReader::on_declined(Cause cause, std::int64_t stall_us) {
-  const int node = std::exchange(channel_, nullptr)->backend().node();
-  client_.services.rows.counts(node).count(shmem::SharedRead::Repeated);
+  const Backend& backend = std::exchange(channel_, nullptr)->backend();
+  client_.services.rows.counts(backend.node()).count(shmem::SharedRead::Repeated);
   shmem::RecentRuns* runs = recorder_.recent_runs(std::exchange(statement_, 0));
   if (runs != nullptr && cause != Cause::Other) runs->add_stall(stall_us, now_ms());
   attempt_.on_declined();

@@ -15,7 +15,7 @@ from pathlib import Path
 SANITIZED_FILES = {
     "access_test", "authentication_test", "hostile_test", "interleaving_test",
     "lending_test", "libpq_test", "login_test", "protocol_test",
-    "startup_test",
+    "read_pipelining_stress_test", "startup_test",
 }
 
 # For these it is the sanitized run that is left to ./check --long.
@@ -35,6 +35,7 @@ BUSY_FILES = {
     "interleaving_test": 2, "large_test": 2, "limits_test": 2,
     "pgbench_test": 2, "runtime_limits_test": 2, "session_state_test": 2,
     "client_limits_test": 2, "budget_test": 2, "frameworks_test": 2,
+    "read_pipelining_stress_test": 3,
 }
 
 # These tests have a deadline of about a second, so they run alone.

@@ -4,9 +4,11 @@
 
 #include <array>
 #include <atomic>
+#include <deque>
 #include <thread>
 
 #include "test/support/paths.h"
+#include "test/support/pending.h"
 #include "test/support/shown.h"
 #include "test/support/tls_files.h"
 #include "test/support/writers.h"
@@ -118,6 +120,26 @@ struct ServerTlsTest : testing::Test {
   Cluster cluster;
   std::unique_ptr<Pgweir> weir;
 };
+
+TEST_F(ServerTlsTest, pipelines_reads) {
+  start({{"pool_mode", "transaction"}, {"default_pool_size", "1"}, {"num_init_children", "1"}});
+  std::deque<Connection> clients;
+  for (int i = 0; i < 8; ++i) clients.emplace_back(conninfo());
+  Connection console(weir->socket_conninfo("postgres", "pgweir"));
+  expect_soon("a pipelined read", [&] {
+    for (int round = 0; round < 20; ++round) {
+      std::vector<Pending> reads;
+      reads.reserve(clients.size());
+      for (Connection& client : clients)
+        reads.emplace_back(client, fmt::format("SELECT {}", reads.size()));
+      for (std::size_t i = 0; i < reads.size(); ++i)
+        EXPECT_EQ(reads[i].answer().value(), std::to_string(i));
+    }
+    const Answer top = console.exec("SHOW STATEMENTS");
+    const auto column = std::ranges::find(top.columns, "pipelined") - top.columns.begin();
+    return top.rows.at(0).at(static_cast<std::size_t>(column)) != "0";
+  });
+}
 
 TEST_F(ServerTlsTest, every_mode_reaches_hostssl_servers) {
   for (const char* mode : {"", "allow", "require", "verify-ca", "verify-full"}) {
