@@ -13,6 +13,11 @@ inline constexpr std::int64_t kMaxWorkAheadUs = 2'000;
 inline constexpr std::int64_t kJoinWindowUs = 2'000;
 // A repeated read costs another round trip, and must stay within 20 ms.
 inline constexpr std::int64_t kMaxRoundTripUs = 5'000;
+// With fewer reads at a time in one pool, sharing saves little and makes the slowest reads slower.
+inline constexpr std::size_t kLeastConcurrency = 12;
+// More would only compete for the server's processors, and each would stall. Further reads get
+// connections of their own.
+inline constexpr std::size_t kMaxChannelsPerPool = 4;
 inline constexpr std::size_t kMaxChannelReads = 256;
 inline constexpr std::size_t kMaxSharedRequest = 8U << 10U;
 
@@ -33,7 +38,7 @@ constexpr bool has_room(const ChannelLoad& load, std::int64_t budget) {
          load.reads < kMaxChannelReads;
 }
 
-// What a channel does about its oldest unanswered read.
+// What a channel does when its running read has taken this long.
 enum class Overdue : std::uint8_t {
   No,
   DeclineOthers, // the reads behind it run elsewhere

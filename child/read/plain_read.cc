@@ -58,18 +58,18 @@ void PlainRead::append_messages(ServerStatements& server, std::string& out) cons
 }
 
 std::optional<std::string_view> PlainRead::match_reply(Bytes bytes) const {
-  constexpr std::string_view kReady("Z\0\0\0\5I", 6);
-  constexpr std::size_t kHeader = 5;
-  if (!as_text(bytes).ends_with(kReady)) return std::nullopt;
+  constexpr std::string_view kIdleReady("Z\0\0\0\5I", 6);
+  constexpr std::size_t kTagAndLength = 5;
+  if (!as_text(bytes).ends_with(kIdleReady)) return std::nullopt;
   std::string_view expected = tags_before_rows(form_, is_described_);
-  for (Bytes rest = bytes.first(bytes.size() - kReady.size()); !rest.empty();) {
+  for (Bytes rest = bytes.first(bytes.size() - kIdleReady.size()); !rest.empty();) {
     const wire::FrameHeader header = wire::peek_frame(wire::Direction::FromServer, rest);
     if (header.status != wire::FrameStatus::Ok || header.total() > rest.size()) break;
     if (!expected.empty()) {
       if (header.tag != expected.front()) break;
       expected.remove_prefix(1);
-    } else if (header.tag == 'C' && header.total() == rest.size() && rest.size() > kHeader) {
-      return as_text(rest.subspan(kHeader, rest.size() - kHeader - 1));
+    } else if (header.tag == 'C' && header.total() == rest.size() && rest.size() > kTagAndLength) {
+      return as_text(rest.subspan(kTagAndLength, rest.size() - kTagAndLength - 1));
     } else if (header.tag != 'D') {
       break;
     }

@@ -74,12 +74,13 @@ void ReadChannel::finish_head(Bytes reply, std::int64_t now_us) {
     timing.work_us = (now_us - first_reply_at_us_) / static_cast<std::int64_t>(head_);
   }
   ++head_;
+  if (state_ == State::Running) last_reply_at_us_ = now_us;
   unanswered_work_us_ -= entry.work_us;
   if (entry.user != nullptr) entry.user->on_reply(*backend_, reply, timing);
 }
 
 std::int64_t ReadChannel::head_age_us(std::int64_t now_us) const {
-  return now_us - queue_[head_].sent_at_us - round_trip_us_;
+  return now_us - std::max(queue_[head_].sent_at_us + round_trip_us_, last_reply_at_us_);
 }
 
 void ReadChannel::on_backend_lost(Backend& backend, const Error& /*error*/) {
@@ -131,6 +132,7 @@ std::unique_ptr<Backend> ReadChannel::close() {
   unsent_.clear();
   queue_.clear();
   head_ = sent_ = 0;
+  last_reply_at_us_ = 0;
   unanswered_work_us_ = 0;
   state_ = State::Running;
   return std::move(backend_);

@@ -67,6 +67,7 @@ public:
   bool is_open() const { return backend_ != nullptr; }
   const Backend& backend() const { return *backend_; }
 
+  std::size_t unanswered() const { return queue_.size() - head_; }
   bool has_room(std::int64_t budget_us) const;
   // Returns the read's place, for leave(). Nothing is sent before flush().
   std::size_t add(const PlainRead& read, std::int64_t work_us, ChannelUser& user);
@@ -111,6 +112,7 @@ private:
   std::int64_t unanswered_work_us_ = 0;
   std::int64_t round_trip_us_ = 0;
   std::int64_t first_reply_at_us_ = 0;
+  std::int64_t last_reply_at_us_ = 0;
   Monotonic progress_at_{}; // the opening, or the last turn of the loop that brought a reply
   State state_ = State::Running;
 };

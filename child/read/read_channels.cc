@@ -1,7 +1,6 @@
 #include "child/read/read_channels.h"
 
 #include <algorithm>
-#include <ranges>
 #include <utility>
 
 #include "child/pool/leases.h"
@@ -11,6 +10,7 @@ namespace {
 
 constexpr Milliseconds kProgressPeriod{2};
 constexpr Milliseconds kLongestBusyTurn{10};
+constexpr Milliseconds kCrowdedFor{50};
 
 } // namespace
 
@@ -23,6 +23,12 @@ ReadChannels::ReadChannels(const BackendServices& services, BackendCache& pool)
 
 std::int64_t ReadChannels::budget(const BackendGroup& group, const Lane& lane) {
   return work_budget(lane.start_delay_us, !group.waiters.empty());
+}
+
+void ReadChannels::note_concurrency(const BackendGroup& group, Lane& lane) const {
+  std::size_t reads = static_cast<std::size_t>(group.total) - group.idle.size();
+  for (const ReadChannel* channel : lane.channels) reads += channel->unanswered() - 1;
+  if (reads >= kLeastConcurrency) lane.crowded_at = services_.runtime.loop().now();
 }
 
 bool ReadChannels::takes_reads(const ReadChannel& channel, std::int64_t budget_us) const {
@@ -39,8 +45,9 @@ ReadChannel* ReadChannels::find(const BackendGroup& group, const ChannelCandidat
                                                                                 : nullptr;
   const auto entry = lanes_.find(&group);
   if (entry == lanes_.end() || !entry->second.waiting.empty()) return nullptr;
+  note_concurrency(group, entry->second);
   const std::int64_t budget_us = budget(group, entry->second);
-  for (ReadChannel* channel : std::views::reverse(entry->second.channels)) {
+  for (ReadChannel* channel : entry->second.channels) {
     if (!takes_reads(*channel, budget_us) || !read.fits(channel->backend())) continue;
     if (std::ranges::find(unflushed_, channel) == unflushed_.end()) unflushed_.push_back(channel);
     flush_soon();
@@ -56,9 +63,10 @@ bool ReadChannels::is_worth_opening(Backend& backend, const StateImage* settings
   const bool is_soon = now - std::exchange(lane.last_read_at, now) <= kLongestBusyTurn;
   const bool is_other_session = std::exchange(lane.last_session, session) != session;
   const bool has_same_settings = std::exchange(lane.last_settings, settings) == settings;
-  const bool has_company =
-      !lane.waiting.empty() || (is_soon && is_other_session && has_same_settings);
-  return has_company && work_us <= budget(*backend.home, lane) &&
+  const bool is_crowded = now - lane.crowded_at <= kCrowdedFor;
+  const bool expects_more = is_crowded && is_soon && is_other_session && has_same_settings;
+  if (lane.waiting.empty() && !expects_more) return false;
+  return lane.channels.size() < kMaxChannelsPerPool && work_us <= budget(*backend.home, lane) &&
          backend.round_trip_us() <= kMaxRoundTripUs;
 }
 
@@ -70,7 +78,8 @@ ReadChannel& ReadChannels::open(std::unique_ptr<Backend> backend) {
   }
   ReadChannel& channel = *closed_.back();
   closed_.pop_back();
-  lanes_[backend->home].channels.push_back(&channel);
+  std::vector<ReadChannel*>& of_lane = lanes_[backend->home].channels;
+  of_lane.insert(of_lane.begin(), &channel);
   channel.open(std::move(backend));
   unflushed_.push_back(&channel);
   flush_soon();

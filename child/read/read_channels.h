@@ -51,9 +51,10 @@ private:
   using Candidates =
       boost::intrusive::list<ChannelCandidate, boost::intrusive::constant_time_size<false>>;
   struct Lane {
-    std::vector<ReadChannel*> channels; // the newest is last
+    std::vector<ReadChannel*> channels; // the newest is first
     Candidates waiting;
     std::int64_t start_delay_us = 0; // a moving average
+    Monotonic crowded_at{};          // when it last had kLeastConcurrency reads
     // The last read that had no channel to join.
     Monotonic last_read_at{};
     std::uint64_t last_session = 0;
@@ -63,6 +64,7 @@ private:
   void on_start_delay(ReadChannel& channel, std::int64_t delay_us) override;
   void on_closing(ReadChannel& channel) override;
   static std::int64_t budget(const BackendGroup& group, const Lane& lane);
+  void note_concurrency(const BackendGroup& group, Lane& lane) const;
   bool takes_reads(const ReadChannel& channel, std::int64_t budget_us) const;
   void flush_soon();
   void flush();

@@ -16,7 +16,8 @@ ReplySplitter::Piece ReplySplitter::next(Bytes bytes) {
     const Bytes rest = bytes.subspan(end);
     const wire::FrameHeader header = wire::peek_frame(wire::Direction::FromServer, rest);
     if (header.status == wire::FrameStatus::NeedMore) break;
-    if (header.status != wire::FrameStatus::Ok || kReadTags.find(header.tag) == kReadTags.npos)
+    if (header.status != wire::FrameStatus::Ok ||
+        kReadTags.find(header.tag) == std::string_view::npos)
       return {Kind::Invalid};
     if (header.tag != 'Z') {
       end += header.total();

@@ -1,5 +1,6 @@
 #include "child/session/shared_reader.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace weir::child {

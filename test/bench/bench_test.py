@@ -119,7 +119,7 @@ class Report(unittest.TestCase):
 class Options(unittest.TestCase):
     def test_workloads(self):
         self.assertEqual(workloads.parse_list("rows, simple:2"), [("rows", 4), ("simple", 2)])
-        self.assertEqual(workloads.parse_list("simple"), [("simple", 1), ("simple", 16)])
+        self.assertEqual(workloads.parse_list("simple"), [("simple", 1), ("simple", 16), ("simple", 64)])
         self.assertTrue(workloads.parse_list(workloads.QUICK))
         for bad in ("", "nothing", "simple:0", "simple:101", "simple:x"):
             with self.subTest(bad), self.assertRaises(ValueError):

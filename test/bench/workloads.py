@@ -12,6 +12,10 @@ SCRIPTS = {
 SELECT a.aid, a.abalance, b.bbalance FROM pgbench_accounts a JOIN pgbench_branches b USING (bid)
 WHERE a.aid = :id ORDER BY a.aid LIMIT 21 /*action='show',traceparent='00-:span-01'*/;
 """,
+    "uneven.sql": """\\set id random(1, 100000)
+\\set last case when random(1, 2000) = 1 then :id + 500000 else :id end
+SELECT sum(abalance) FROM pgbench_accounts WHERE aid BETWEEN :id AND :last;
+""",
     "orm.sql": """\\set id random(1, 100000)
 BEGIN;
 SET LOCAL app.tenant = :id;
@@ -22,10 +26,11 @@ COMMIT;
 """,
 }
 WORKLOADS = {
-    "simple": (["-S", "-M", "simple"], [1, 16], False, "a select by key, simple protocol"),
-    "extended": (["-S", "-M", "extended"], [16], False, "the same, extended protocol"),
+    "simple": (["-S", "-M", "simple"], [1, 16, 64], False, "a select by key, simple protocol"),
+    "extended": (["-S", "-M", "extended"], [16, 64], False, "the same, extended protocol"),
     "prepared": (["-S", "-M", "prepared"], [16], False, "the same, prepared"),
     "tagged": (["-f", "{tagged.sql}"], [16], False, "a join with a different comment each time"),
+    "uneven": (["-f", "{uneven.sql}"], [64], False, "a select by key, of which one in 2,000 is slow"),
     "tpcb": (["-b", "tpcb-like"], [16], True, "TPC-B: a transaction of seven statements that writes"),
     "orm": (["-f", "{orm.sql}"], [16], True, "BEGIN, SET LOCAL, two reads, UPDATE and COMMIT"),
     "select1": (["-f", "{select1.sql}"], [16], False, "SELECT 1"),
