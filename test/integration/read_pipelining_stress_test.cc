@@ -69,7 +69,8 @@ long count_pipelined(Connection& console) {
   const Answer answer = console.exec("SHOW STATEMENTS");
   const auto column = std::ranges::find(answer.columns, "pipelined") - answer.columns.begin();
   long sum = 0;
-  for (const Row& row : answer.rows) sum += std::stol(row.at(std::size_t(column)).value());
+  for (const Row& row : answer.rows)
+    sum += std::stol(row.at(static_cast<std::size_t>(column)).value_or(""));
   return sum;
 }
 
@@ -83,6 +84,7 @@ TEST(ReadPipeliningStressTest, no_client_gets_another_s_reply) {
   }
   const Cluster& cluster = Cluster::shared();
   Pgweir weir(cluster, {{"pool_mode", "transaction"},
+                        {"read_pipelining", "on"},
                         {"admin_users", "'postgres'"},
                         {"num_init_children", "1"},
                         {"default_pool_size", "2"},

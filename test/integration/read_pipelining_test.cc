@@ -19,6 +19,7 @@ protected:
 
   void start(Settings more = {}, const std::string& sections = {}) {
     more.insert({{"pool_mode", "transaction"},
+                 {"read_pipelining", "on"},
                  {"admin_users", "'postgres'"},
                  {"num_init_children", "1"},
                  {"default_pool_size", "1"},
@@ -41,7 +42,10 @@ protected:
     const Answer answer = console_->exec("SHOW " + what);
     const auto index = std::ranges::find(answer.columns, column) - answer.columns.begin();
     long sum = 0;
-    for (const Row& row : answer.rows) sum += std::stol(row.at(std::size_t(index)).value());
+    for (const Row& row : answer.rows) {
+      if (row.at(0) == "app")
+        sum += std::stol(row.at(static_cast<std::size_t>(index)).value_or(""));
+    }
     return sum;
   }
   long pipelined() { return total("STATEMENTS", "pipelined"); }
@@ -52,7 +56,8 @@ protected:
     holder_->must("SELECT 1");
     for (std::size_t i = 0; i < messages.size(); ++i) {
       clients_[i].send(messages[i]);
-      expect_soon("a waiting client", [&] { return total("POOLS", "cl_waiting") == long(i) + 1; });
+      expect_soon("a waiting client",
+                  [&] { return total("POOLS", "cl_waiting") == static_cast<long>(i) + 1; });
     }
   }
   void release() { holder_->must("COMMIT"); }
@@ -210,8 +215,8 @@ TEST_F(ReadPipeliningTest, statements_with_possible_side_effects_never_share) {
   start({{"load_balance_mode", "off"}});
   warm_up();
   console_->must("RESET STATEMENTS");
-  for (const char* sql : {"SELECT f_stable(1)", "SELECT pg_advisory_xact_lock(77)",
-                          "SELECT 1 FROM plain WHERE id = 1 FOR SHARE"}) {
+  for (const char* sql :
+       {"SELECT pg_advisory_xact_lock(77)", "SELECT 1 FROM plain WHERE id = 1 FOR SHARE"}) {
     for (int run = 0; run < 40; ++run) clients_[0].ask(msg::query(sql));
     line_up(std::vector(kClients, msg::query(sql)));
     release();

@@ -122,7 +122,10 @@ struct ServerTlsTest : testing::Test {
 };
 
 TEST_F(ServerTlsTest, pipelines_reads) {
-  start({{"pool_mode", "transaction"}, {"default_pool_size", "1"}, {"num_init_children", "1"}});
+  start({{"pool_mode", "transaction"},
+         {"read_pipelining", "on"},
+         {"default_pool_size", "1"},
+         {"num_init_children", "1"}});
   std::deque<Connection> clients;
   for (int i = 0; i < 8; ++i) clients.emplace_back(conninfo());
   Connection console(weir->socket_conninfo("postgres", "pgweir"));
