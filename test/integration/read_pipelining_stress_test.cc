@@ -2,6 +2,7 @@
 // abandoned, and server processes are terminated. WEIR_PIPELINING=SEED:SECONDS sets the run.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cstdio>
 #include <cstdlib>
