@@ -364,6 +364,9 @@ ClientSession::set_up(Backend& backend, Batch& batch, const RoutePlan& plan) {
       plain_.allow(false);
       return Step::Restart;
     }
+    // The batch is then kept for a retry, in case the server has lost the statement.
+    if (plain_.read().form() == PlainRead::Form::Prepared)
+      batch.items.front().naming = Naming::Shared;
     query = setup_.next_settings_query(backend, batch);
   } else if (attempt_.aside() && client_.is_writable(backend)) {
     attempt_.exclude(backend.node()); // it was promoted
