@@ -140,12 +140,10 @@ std::string format_table(Table table, Format format, std::optional<std::size_t> 
   const std::vector<std::size_t> widths = column_widths(table);
   std::size_t total = 0;
   for (const std::size_t width : widths) total += width + (total == 0 ? 2 : 3);
-  constexpr std::size_t kLongestPipedRule = 100;
   const std::size_t available = terminal_width.value_or(std::string::npos);
   const bool expands =
       format == Format::Expanded || (format == Format::Automatic && total > available);
-  return expands ? expanded_table(table, terminal_width.value_or(kLongestPipedRule))
-                 : aligned_table(table, widths);
+  return expands ? expanded_table(table, available) : aligned_table(table, widths);
 }
 
 } // namespace weir::console_command
