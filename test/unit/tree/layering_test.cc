@@ -249,7 +249,7 @@ TEST(layering, no_component_sees_its_session) {
     EXPECT_TRUE(include.file.starts_with("child/session/client_session")) << include.file;
     ++found;
   }
-  EXPECT_EQ(found, 3);
+  EXPECT_EQ(found, 4);
 }
 
 TEST(layering, rules_have_no_cycle) {
