@@ -61,7 +61,8 @@ bool Client::connect() {
   }
   const bool waits_for_signals = job_ == Job::Listener || job_ == Job::Locker;
   const int proxies = static_cast<int>(state_.proxies.size());
-  const int turn = (number_ + connects_++) % (waits_for_signals ? proxies : proxies + 1);
+  const bool may_be_direct = !waits_for_signals && job_ != Job::Hammer;
+  const int turn = (number_ + connects_++) % (may_be_direct ? proxies + 1 : proxies);
   const int proxy = turn == proxies ? kDirect : turn;
   connected_epoch_ = state_.epoch;
   session_ = open(proxy);
@@ -75,6 +76,11 @@ void Client::step() {
   switch (job_) {
   case Job::Listener: read_after_notification(); return;
   case Job::Locker: read_after_lock(); return;
+  case Job::Hammer:
+    read_token(key_to_read());
+    // In bursts, so that the history of a long run fits in memory.
+    if (state_.now() % 400'000 > 100'000) random_.pause(2 * state_.pause);
+    return;
   case Job::Reader:
     read_by_any_path(key_to_read());
     random_.pause(state_.pause);
@@ -182,6 +188,25 @@ void Client::read_pipeline(int key) {
   }
   const std::vector<Answer> answers = session_->pipeline(statements);
   for (std::size_t i = 0; i < reads.size(); ++i) finish_read(reads[i], answers[i]);
+}
+
+void Client::read_token(int key) {
+  const std::string token = fmt::format("{}-{}", session_->id(), ++last_token_);
+  const std::string seconds = random_.one_in(3000) ? "0.012" : "0.0";
+  const Operation read = start(Action::Read, key, "token", "table");
+  if (random_.one_in(2)) {
+    session_->send(fmt::format(kTokenRead, key, "'" + token + "'", seconds));
+  } else {
+    session_->send(fmt::format(kTokenRead, key, "$1", "$2"), {token, seconds});
+  }
+  const bool cancels = random_.one_in(300);
+  if (cancels) session_->cancel();
+  if (random_.one_in(300)) random_.pause(20ms);
+  if (random_.one_in(1000)) return session_.reset();
+  const Answer answer = session_->last_result();
+  if (cancels && answer.sqlstate == "57014") return;
+  if (answer.ok() && answer.rows.at(0).at(3) != token) ++errors_[kForeignToken];
+  finish_read(read, answer);
 }
 
 // A listening session reads on the primary, so the read uses the other connection.

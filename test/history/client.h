@@ -15,6 +15,7 @@ namespace weir::test::history {
 enum class Job {
   Writer,   // writes its key, and reads
   Reader,   // only reads
+  Hammer,   // sends one short read after another, and cancels or neglects some of them
   Listener, // reads a key when another connection receives its notification
   Locker,   // reads a key when it gets the advisory lock that its writer held
 };
@@ -23,6 +24,7 @@ enum class Job {
 inline constexpr const char* kPrimaryHintPath = "primary hint";
 inline constexpr const char* kHeldLockPath = "held lock";
 
+inline constexpr const char* kForeignToken = "the reply has another read's token";
 inline constexpr const char* kStatementLost = "26000 after a change of primary";
 
 class Client {
@@ -59,6 +61,7 @@ private:
   void read_snapshot(int key);
   void read_cursor(int key);
   void read_pipeline(int key);
+  void read_token(int key);
   void read_after_notification();
   void read_after_lock();
 
@@ -85,6 +88,7 @@ private:
   int connected_epoch_ = 0;
   int step_epoch_ = 0;
   int last_value_ = 0;
+  int last_token_ = 0;
   std::vector<Operation> operations_;
   std::map<std::string, int> errors_;
 };

@@ -8,6 +8,7 @@
 
 #include "test/history/statements.h"
 #include "test/support/shown.h"
+#include "test/support/statement_total.h"
 
 namespace weir::test::history {
 namespace {
@@ -196,7 +197,16 @@ void Deployment::kill_one(const Pgweir& proxy, const std::string& title) {
         [&] { return !process_exists(victim) && is_running() && pids.size() >= count; });
 }
 
+long Deployment::count_pipelined() {
+  for (const auto& proxy : proxies_) {
+    pipelined_ += statement_total(*proxy, "pipelined");
+    Connection(proxy->conninfo("postgres", "pgweir")).exec("RESET STATEMENTS");
+  }
+  return pipelined_;
+}
+
 std::string Deployment::inject(Fault fault) {
+  count_pipelined(); // a killed proxy loses its statistics
   const int index = random_.below(static_cast<int>(proxies_.size()));
   Pgweir& proxy = *proxies_[static_cast<std::size_t>(index)];
   const int standby = any_standby();

@@ -40,6 +40,8 @@ public:
   std::string inject(Fault fault);
   // Ends the connections of all clients of the proxies.
   void kill_proxies();
+  // The reads that have shared a server connection so far. Resets the proxies' statistics.
+  long count_pipelined();
   // The values in a table on the primary.
   std::vector<int> values_in(const std::string& table) const;
 
@@ -59,6 +61,7 @@ private:
   Random random_;
   Cluster cluster_;
   std::vector<std::unique_ptr<Pgweir>> proxies_;
+  long pipelined_ = 0;
 };
 
 } // namespace weir::test::history

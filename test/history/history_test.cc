@@ -40,6 +40,7 @@ void expect_guarantee(const RunOptions& defaults, Guarantee guarantee) {
     EXPECT_TRUE(verdict.anomalies.empty()) << describe_anomalies(recording, verdict);
     EXPECT_EQ(unexpected_errors(recording), "");
     EXPECT_GE(standby_share(recording.history), kMinimumStandbyShare);
+    if (options.hammers > 0) EXPECT_GT(recording.pipelined, 0);
   });
 }
 
@@ -71,6 +72,16 @@ TEST(LongHistoryTest, session_keeps_its_guarantee) {
 
 TEST(LongHistoryTest, global_keeps_its_guarantee) {
   expect_guarantee(long_run("global"), Guarantee::Global);
+}
+
+TEST(LongHistoryTest, pipelined_reads_keep_the_guarantee) {
+  RunOptions options = long_run("global");
+  options.hammers = 32;
+  options.settings.insert({{"pool_mode", "transaction"},
+                           {"read_pipelining", "on"},
+                           {"shared_listen", "on"},
+                           {"default_pool_size", "4"}});
+  expect_guarantee(options, Guarantee::Global);
 }
 
 TEST(LongHistoryTest, strict_has_no_anomaly_across_failovers) {

@@ -17,13 +17,16 @@ constexpr int kMinimumReads = 500;
 // Runs each client in a thread until stop() or the destructor.
 class Clients {
 public:
-  Clients(RunState& state, unsigned seed) : state_(state) {
-    const std::pair<Job, int> jobs[] = {
-        {Job::Writer, kKeys}, {Job::Reader, 6}, {Job::Listener, 2}, {Job::Locker, 2}};
+  Clients(RunState& state, const RunOptions& options) : state_(state) {
+    const std::pair<Job, int> jobs[] = {{Job::Writer, kKeys},
+                                        {Job::Reader, 6},
+                                        {Job::Listener, 2},
+                                        {Job::Locker, 2},
+                                        {Job::Hammer, options.hammers}};
     unsigned stream = 0;
     for (const auto& [job, count] : jobs) {
       for (int number = 0; number < count; ++number) {
-        Client& client = clients_.emplace_back(state, job, number, Random(seed, ++stream));
+        Client& client = clients_.emplace_back(state, job, number, Random(options.seed, ++stream));
         threads_.emplace_back([this, &client] {
           client.run();
           ++finished_;
@@ -121,7 +124,7 @@ void record_history(const RunOptions& options, const std::function<void(const Re
   RunState state;
   state.pause = options.pause;
   Deployment deployment(state, options.topology, options.settings, options.seed);
-  Clients clients(state, options.seed);
+  Clients clients(state, options);
   recording.events = inject_faults(options, state, deployment);
   expect_soon("enough reads", [&] { return state.proxied_reads >= kMinimumReads; });
   if (!clients.stop()) {
@@ -129,6 +132,7 @@ void record_history(const RunOptions& options, const std::function<void(const Re
     deployment.kill_proxies();
   }
   clients.collect(recording);
+  if (!::testing::Test::HasFailure()) recording.pipelined = deployment.count_pipelined();
   for (int key = 0; key < kKeys; ++key) {
     recording.history.final_rows.push_back({deployment.values_in(fmt::format("first{}", key)),
                                             deployment.values_in(fmt::format("second{}", key))});

@@ -18,6 +18,7 @@ struct RunOptions {
   unsigned seed = 1;
   // A run also lasts until each kind of fault has occurred and 500 reads have passed a proxy.
   std::chrono::seconds duration{0};
+  int hammers = 0; // clients with Job::Hammer
   // A reader's mean time between operations. A writer's is four times as long.
   std::chrono::milliseconds pause{10};
   // The mean time from a change of the lag to the next fault, and from there to the next change.
@@ -38,6 +39,7 @@ struct Recording {
   History history;
   std::vector<Event> events;         // faults and changes of the lag
   std::map<std::string, int> errors; // counts by "SQLSTATE message"
+  long pipelined = 0;                // reads that shared a server connection; a lower bound
 };
 
 // Calls CHECK before it stops the servers, so that a failure of the test keeps their logs.

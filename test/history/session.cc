@@ -3,6 +3,8 @@
 #include <poll.h>
 #include <sys/socket.h>
 
+#include <array>
+#include <memory>
 #include <sstream>
 
 namespace weir::test::history {
@@ -28,6 +30,25 @@ Answer Session::sql_execute(const std::string& sql, const Row& parameters) {
   Answer answer = simple("EXECUTE " + name + arguments);
   if (answer.sqlstate == "26000") name.clear();
   return answer;
+}
+
+void Session::send(const std::string& sql, const std::vector<std::string>& parameters) {
+  if (parameters.empty()) {
+    PQsendQuery(connection_.raw(), sql.c_str());
+    return;
+  }
+  std::vector<const char*> values;
+  values.reserve(parameters.size());
+  for (const std::string& value : parameters) values.push_back(value.c_str());
+  PQsendQueryParams(connection_.raw(), sql.c_str(), static_cast<int>(values.size()), nullptr,
+                    values.data(), nullptr, nullptr, 0);
+}
+
+void Session::cancel() {
+  const std::unique_ptr<PGcancel, decltype(&PQfreeCancel)> request(PQgetCancel(connection_.raw()),
+                                                                   PQfreeCancel);
+  std::array<char, 256> error{};
+  if (request != nullptr) PQcancel(request.get(), error.data(), error.size());
 }
 
 Answer Session::last_result() {

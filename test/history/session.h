@@ -28,6 +28,11 @@ public:
   Answer sql_execute(const std::string& sql, const Row& parameters);
   // Sends all statements, each with its own Sync, before it reads. Returns an answer for each.
   std::vector<Answer> pipeline(const std::vector<std::string>& statements);
+  // Starts a statement, whose answer last_result() returns. Without parameters it is a simple
+  // query.
+  void send(const std::string& sql, const std::vector<std::string>& parameters = {});
+  void cancel();
+  Answer last_result();
   Answer copy_in(const std::string& table, const std::string& line);
   Answer copy_out(const std::string& query); // of one row
   // Waits briefly for notifications. Returns the payload of the last one, or "".
@@ -36,8 +41,6 @@ public:
   void roll_back();
 
 private:
-  Answer last_result();
-
   Connection connection_;
   int id_;
   int proxy_;

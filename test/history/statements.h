@@ -56,6 +56,12 @@ inline constexpr Statement kReads[] = {
     {"function", "SELECT a, b, current_setting('history.node') FROM read{0}()"},
 };
 
+// Also returns the token {1}, after sleeping for {2} seconds. Each of the two is a literal or a
+// parameter, so pgweir cannot tell a slow run from a fast one.
+inline constexpr const char* kTokenRead =
+    "SELECT max(v), max(v), current_setting('history.node'), {1}::text, pg_sleep({2}) "
+    "FROM first{0}";
+
 // Each writes both tables.
 inline constexpr Statement kWrites[] = {
     {"with", "WITH a AS (INSERT INTO first{0} VALUES ({1})) INSERT INTO second{0} VALUES ({1})"},

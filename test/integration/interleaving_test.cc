@@ -1,5 +1,5 @@
-// Interleaves the protocol messages of several clients with DDL, cancel requests, reloads and
-// terminated server connections, and checks every reply against test/support/session_model.h.
+// Interleaves the protocol messages of several clients with DDL, cancel requests, reloads, slow
+// readers and terminated server connections, and checks every reply against session_model.h.
 // WEIR_INTERLEAVING=SEED:SECONDS selects another run. The seed fixes the random choices, but not
 // the timing of the processes.
 #include <fmt/format.h>
@@ -15,6 +15,7 @@
 #include "test/compare/random.h"
 #include "test/support/pgweir.h"
 #include "test/support/pipeline_builder.h"
+#include "test/support/statement_total.h"
 
 namespace weir::test {
 namespace {
@@ -58,7 +59,13 @@ private:
   long count_ = 0;
 };
 
+enum class Mix : std::uint8_t {
+  Everything,
+  MostlyShortReads, // from clients that log in with the same settings, and so can share connections
+};
+
 struct SharedState {
+  Mix mix = Mix::Everything;
   int port = 0;
   Trace trace;
   model::Writes writes;
@@ -74,18 +81,25 @@ public:
   Client(SharedState& shared, std::uint64_t seed, unsigned number)
       : shared_(shared), random_(compare::script_seed(seed, number)),
         name_(fmt::format("c{}_", number)),
-        parameter_(random_.pick({"application_name", "TimeZone", "model.setting"})),
-        socket_(shared.port), session_(name_, shared.writes),
-        pipelines_left_(random_.between(3, 30)) {
+        parameter_(reads_mostly()
+                       ? "TimeZone"
+                       : random_.pick({"application_name", "TimeZone", "model.setting"})),
+        socket_(shared.port), session_(login_setting(), shared.writes),
+        pipelines_left_(random_.between(3, 30) * (reads_mostly() ? 10 : 1)) {
     socket_.send(msg::startup({{"user", "weir_trust"},
                                {"database", "app"},
-                               {parameter_, model::parameter_value(parameter_, name_)}}));
+                               {parameter_, model::parameter_value(parameter_, login_setting())}}));
     session_.expect({Step::Sync});
   }
 
   int fd() const { return socket_.fd(); }
   bool gone() const { return fd() < 0; }
+  bool is_reading() const { return Clock::now() >= reads_at_; }
   void finish() { pipelines_left_ = 0; }
+  void stop_reading() {
+    note("stops reading");
+    reads_at_ = Clock::now() + random_.between(1, 40) * 1ms;
+  }
 
   void receive() {
     while (const auto reply = socket_.read(0ms)) {
@@ -141,6 +155,8 @@ public:
   }
 
 private:
+  bool reads_mostly() const { return shared_.mix == Mix::MostlyShortReads; }
+  std::string login_setting() const { return reads_mostly() ? "c" : name_; }
   void note(const std::string& step) { shared_.trace.add(name_, step); }
 
   // Until pgweir has read the catalog again after DDL, any function or trigger may have changed the
@@ -179,10 +195,13 @@ private:
     if (session_.status() == 'I') --loss_window_;
     if (!shared_.terminating.empty()) loss_window_ = 2;
     const std::string prefix = name_ + std::to_string(pipelines_left_--);
-    outgoing_ = PipelineBuilder(random_, session_, prefix, parameter_).build();
-    in_one_write_ = random_.chance(40);
+    PipelineBuilder builder(random_, session_, prefix, parameter_);
+    const bool is_short_read = reads_mostly() && session_.status() == 'I' && random_.chance(98);
+    outgoing_ = is_short_read ? builder.build_short_read() : builder.build();
+    in_one_write_ = random_.chance(is_short_read ? 95 : 40);
     // After a second, pgweir replaces an idle session with a snapshot.
-    if (session_.status() == 'I' && random_.below(300) == 0) active_at_ += 1300ms;
+    if (session_.status() == 'I' && random_.below(reads_mostly() ? 3000 : 300) == 0)
+      active_at_ += 1300ms;
   }
 
   void send_some() {
@@ -222,6 +241,7 @@ private:
   bool sent_unparsable_ = false;
   bool primary_terminated_ = false;
   Clock::time_point active_at_ = Clock::now();
+  Clock::time_point reads_at_;
   std::string cancel_key_;
   std::optional<RawClient> cancel_;
   Clock::time_point cancel_sent_at_;
@@ -231,8 +251,8 @@ private:
 
 class InterleavingTest : public testing::Test {
 protected:
-  static constexpr std::size_t kClients = 6;
   static constexpr int kMinReplies = 3000; // a busy machine takes longer instead of testing less
+  static constexpr long kMinPipelined = 100;
 
   void SetUp() override {
     if (const char* text = std::getenv("WEIR_INTERLEAVING")) {
@@ -264,14 +284,33 @@ protected:
     run(weir_->port());
   }
 
+  // Fails unless reads share connections.
+  void run_short_reads(Settings settings) {
+    shared_.mix = Mix::MostlyShortReads;
+    settings.insert({{"pool_mode", "transaction"},
+                     {"read_pipelining", "on"},
+                     {"admin_users", "'postgres'"},
+                     {"num_init_children", "1"},
+                     {"default_pool_size", "2"}});
+    run_through_pgweir(settings);
+    fmt::print("{} reads pipelined\n", pipelined_);
+    EXPECT_GE(pipelined_, kMinPipelined);
+  }
+
   void run(int port) {
     SCOPED_TRACE(fmt::format("WEIR_INTERLEAVING={}:{}", seed_, seconds_));
     shared_.port = port;
     const auto end = Clock::now() + std::chrono::seconds(seconds_);
     unsigned number = 0;
-    while ((Clock::now() < end || shared_.replies < kMinReplies) &&
-           shared_.failures < 3 * seconds_) {
-      while (clients_.size() < kClients) clients_.emplace_back(shared_, seed_, ++number);
+    const bool reads_mostly = shared_.mix == Mix::MostlyShortReads;
+    const std::size_t clients = reads_mostly ? 16 : 6;
+    const auto needs_more = [&] {
+      const bool awaits_sharing =
+          reads_mostly && pipelined_ < kMinPipelined && Clock::now() < end + kPatience;
+      return Clock::now() < end || shared_.replies < kMinReplies || awaits_sharing;
+    };
+    while (needs_more() && shared_.failures < 3 * seconds_) {
+      while (clients_.size() < clients) clients_.emplace_back(shared_, seed_, ++number);
       if (shared_.replies >= next_fault_) inject_fault();
       step();
     }
@@ -291,9 +330,14 @@ private:
 
   void step() {
     std::erase_if(shared_.terminating, [](pid_t pid) { return !process_exists(pid); });
-    any_client().step();
+    if (shared_.mix == Mix::MostlyShortReads) { // reads share only if they arrive together
+      for (Client& client : clients_) client.step();
+    } else {
+      any_client().step();
+    }
     std::vector<pollfd> sockets;
-    for (const Client& client : clients_) sockets.push_back({client.fd(), POLLIN, 0});
+    for (const Client& client : clients_)
+      sockets.push_back({client.is_reading() ? client.fd() : -1, POLLIN, 0});
     const timespec timeout{0, 100'000}; // lets pgweir read the pieces of a message separately
     ::ppoll(sockets.data(), sockets.size(), &timeout, nullptr);
     auto socket = sockets.begin();
@@ -306,12 +350,20 @@ private:
   // Faults are spaced by replies, so their density does not depend on the speed of the machine.
   void inject_fault() {
     next_fault_ = shared_.replies + random_.between(1, 120);
+    if (shared_.mix == Mix::MostlyShortReads && random_.chance(3)) return take_statistics();
+    if (random_.chance(10)) return any_client().stop_reading();
     if (random_.chance(55)) return any_client().cancel();
     if (random_.chance(15)) return any_client().disconnect();
     if (!weir_) return;
     if (random_.chance(15)) return reload();
     // A termination excuses errors of all clients, so half of the run has none.
     if (shared_.replies / 1000 % 2 == 1) terminate_connection();
+  }
+
+  // The reset lets a statement share again after it has stalled connections.
+  void take_statistics() {
+    pipelined_ += statement_total(*weir_, "pipelined");
+    Connection(weir_->conninfo("postgres", "pgweir")).must("RESET STATEMENTS");
   }
 
   void terminate_connection() {
@@ -361,6 +413,7 @@ private:
   SharedState shared_;
   std::list<Client> clients_;
   int next_fault_ = 200;
+  long pipelined_ = 0;
 };
 
 TEST_F(InterleavingTest, the_model_agrees_with_postgresql) {
@@ -380,6 +433,10 @@ TEST_F(InterleavingTest, transaction_pooling_with_plan_unnamed) {
                       {"plan_unnamed", "on"},
                       {"num_init_children", "1"},
                       {"default_pool_size", "2"}});
+}
+
+TEST_F(InterleavingTest, pipelined_reads) {
+  run_short_reads({});
 }
 
 } // namespace

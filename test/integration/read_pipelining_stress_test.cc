@@ -2,7 +2,6 @@
 // abandoned, and server processes are terminated. WEIR_PIPELINING=SEED:SECONDS sets the run.
 #include <gtest/gtest.h>
 
-#include <algorithm>
 #include <atomic>
 #include <cstdio>
 #include <cstdlib>
@@ -10,6 +9,7 @@
 #include <thread>
 
 #include "test/support/pgweir.h"
+#include "test/support/statement_total.h"
 #include "test/support/token_read.h"
 
 namespace weir::test {
@@ -66,15 +66,6 @@ private:
   unsigned sequence_ = 0;
 };
 
-long count_pipelined(Connection& console) {
-  const Answer answer = console.exec("SHOW STATEMENTS");
-  const auto column = std::ranges::find(answer.columns, "pipelined") - answer.columns.begin();
-  long sum = 0;
-  for (const Row& row : answer.rows)
-    sum += std::stol(row.at(static_cast<std::size_t>(column)).value_or(""));
-  return sum;
-}
-
 TEST(ReadPipeliningStressTest, no_client_gets_another_s_reply) {
   unsigned seed = 1;
   unsigned seconds = 2;
@@ -109,7 +100,7 @@ TEST(ReadPipeliningStressTest, no_client_gets_another_s_reply) {
     std::this_thread::sleep_for(250ms);
     standby.must("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app' "
                  "AND query LIKE '%pg_sleep%' LIMIT 1");
-    pipelined += count_pipelined(console);
+    pipelined += statement_total(weir, "pipelined");
     console.must("RESET STATEMENTS"); // or the stalls would soon end all sharing
     return pipelined >= 100 || HasFailure();
   };

@@ -6,6 +6,7 @@
 #include <deque>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "test/compare/random.h"
 #include "test/support/connection.h"
@@ -32,7 +33,24 @@ public:
         status_(session.status()) {}
 
   std::deque<Outgoing> build() {
-    for (int n = count(); n > 0; --n) random_.chance(40) ? add_query() : add_batch();
+    for (int n = count(); n > 0; --n)
+      random_.chance(40) ? add_query(next_statements()) : add_batch();
+    return std::move(messages_);
+  }
+
+  // One complete read in any form, such as may share a server connection with other clients' reads.
+  std::deque<Outgoing> build_short_read() {
+    const Statement read{Sql::Read, random_.below(300) == 0 ? "3" : "2"};
+    if (random_.chance(40)) {
+      add_query({read});
+      return std::move(messages_);
+    }
+    const std::string name = random_.pick({"", "s1"});
+    const bool is_prepared =
+        !name.empty() && statements_.contains(name) && statements_.at(name).kind == Sql::Read;
+    if (!is_prepared) add_parse(name, read);
+    add_execution(name);
+    add({Step::Sync}, msg::sync(), "Sync");
     return std::move(messages_);
   }
 
@@ -70,14 +88,22 @@ private:
     return fmt::format("SELECT {} ... n <= {}", value, statement.argument);
   }
 
-  void add_query() {
-    const auto statements = static_cast<std::size_t>(count());
-    std::string text;
-    std::string description = "Query ";
-    for (std::size_t i = 0; i < statements; ++i) {
+  std::vector<Statement> next_statements() {
+    std::vector<Statement> statements;
+    for (int n = count(); n > 0; --n) {
       Statement statement = next_statement();
       // A syntax error would also reject the statements before it.
-      if (i > 0 && statement.kind == Sql::SyntaxError) statement.kind = Sql::UnknownTable;
+      if (!statements.empty() && statement.kind == Sql::SyntaxError)
+        statement.kind = Sql::UnknownTable;
+      statements.push_back(statement);
+    }
+    return statements;
+  }
+
+  void add_query(const std::vector<Statement>& statements) {
+    std::string text;
+    std::string description = "Query ";
+    for (const Statement& statement : statements) {
       const std::string value = new_value();
       session_.expect({Step::Simple, "", statement, value});
       text += statement.text("'" + value + "'", parameter_) + ";";
@@ -85,24 +111,25 @@ private:
     }
     session_.expect({Step::Sync});
     statements_.erase("");
-    messages_.push_back({msg::query(text), description, statements + 1});
+    messages_.push_back({msg::query(text), description, statements.size() + 1});
   }
 
   void add_batch() {
     for (int n = count(); n > 0; --n) {
       const std::string name = random_.pick({"", "", "", "s1", "s2", "s3"});
       const int reuse_percent = name.empty() ? 20 : 60;
-      if (!random_.chance(statements_.contains(name) ? reuse_percent : 2)) add_parse(name);
+      if (!random_.chance(statements_.contains(name) ? reuse_percent : 2))
+        add_parse(name, next_statement());
       if (random_.chance(15)) add({Step::Describe, name}, msg::describe('S', name), "Describe");
       if (random_.chance(90)) add_execution(name);
     }
     add({Step::Sync}, msg::sync(), "Sync");
   }
 
-  void add_parse(const std::string& name) {
+  void add_parse(const std::string& name, const Statement& statement) {
     if (random_.chance(!name.empty() && statements_.contains(name) ? 95 : 3))
       add({Step::Close, name}, msg::close('S', name), "Close");
-    const Statement& statement = statements_[name] = next_statement();
+    statements_[name] = statement;
     add({Step::Parse, name, statement}, msg::parse(name, statement.text("$1", parameter_)),
         "Parse [" + describe(statement, "$1") + "]");
   }
