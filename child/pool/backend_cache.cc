@@ -239,7 +239,7 @@ BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWait
     open(wanted, std::move(waiting), lease);
   } else {
     if (opening == Opening::NoRoom) refuse_at_once(waiting);
-    wanted.waiters.push_back(std::move(waiting));
+    wanted.enqueue(std::move(waiting));
     arm_deadlines(wanted);
   }
   services_.rows.set_waiting(waiting_);

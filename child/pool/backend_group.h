@@ -1,6 +1,7 @@
 // One pool of BackendCache, and the requests for its connections.
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <set>
 
@@ -48,6 +49,8 @@ struct AcquireRequest {
   bool fresh = false; // a new login, not a cached connection (to verify a password)
   // The session holds another connection. PAUSE waits for that one, so it must not hold this up.
   bool holds_another = false;
+  // A read that a shared connection has declined. It queues before those that have had no turn.
+  bool has_had_turn = false;
   // the state that is wanted: a connection that has it is taken before all others
   StateImagePtr image;
   Monotonic deadline{}; // of waiting
@@ -90,6 +93,15 @@ struct BackendGroup {
   int total = 0;                              // idle, handed out, resetting and connecting
   std::vector<std::unique_ptr<Backend>> idle; // most recently used last
   std::deque<Waiting> waiters;
+  void enqueue(Waiting waiting) {
+    if (!waiting.request.has_had_turn || waiting.no_room)
+      return waiters.push_back(std::move(waiting));
+    const auto next = std::ranges::find(
+        waiters, false, [](const Waiting& other) { return other.request.has_had_turn; });
+    // Leases takes the first waiter's time for the longest wait.
+    if (next != waiters.end()) waiting.since = next->since;
+    waiters.insert(next, std::move(waiting));
+  }
   // What Leases knows of it.
   ledger::Limits limits;
   std::uint64_t limits_version = 0;

@@ -316,9 +316,9 @@ ClientSession::Step ClientSession::acquire() {
 
 ClientSession::Step ClientSession::request_connection(int node) {
   if (client_.is_rerouted() && follow_route()) return Step::Restart;
-  BackendCache::Acquired got = connections_.request(
-      node, wait_deadline(), client_.shares_connections() ? sync_.image() : nullptr,
-      attempt_.excluded().none(), *this);
+  BackendCache::Acquired got =
+      connections_.request(node, wait_deadline(),
+                           client_.shares_connections() ? sync_.image() : nullptr, attempt_, *this);
   if (got.queued && attempt_.is_balanced() && client_.shares_connections())
     client_.services.cluster.on_read_queued();
   if (got.backend != nullptr) {

@@ -27,10 +27,11 @@ void return_to_pool(BackendCache& pool, std::unique_ptr<Backend> backend, StateV
 } // namespace
 
 BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, StateImagePtr image,
-                                              bool first_choice, BackendWaiter& waiter) {
+                                              const Attempt& attempt, BackendWaiter& waiter) {
   const bool primary = node == client_.nodes().primary;
   // A session that holds no connection cannot deadlock, so it queues for its standby (rule 12). In
   // session pooling a connection rarely becomes free.
+  const bool first_choice = attempt.excluded().none();
   const Milliseconds patience(client_.config().standby_wait_timeout);
   const bool queues =
       !primary && first_choice && empty() && client_.shares_connections() && patience.count() > 0;
@@ -49,6 +50,7 @@ BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, Stat
                                             .has_alternative = queues,
                                             .lent = client_.shares_connections(),
                                             .holds_another = !empty(),
+                                            .has_had_turn = attempt.was_declined(),
                                             .image = std::move(image),
                                             .deadline = deadline},
                                            waiter);

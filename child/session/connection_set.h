@@ -1,6 +1,7 @@
 // The server connections that a session holds, at most one for each node.
 #pragma once
 
+#include "child/routing/attempt.h"
 #include "child/session/client_context.h"
 #include "child/session/setup_runner.h"
 #include "child/state/pin_set.h"
@@ -35,7 +36,7 @@ public:
   // Only a request for the primary queues (rule 12). If the result is empty, `waiter` is called,
   // possibly before this returns. Follow with add(), request_failed() or withdraw().
   BackendCache::Acquired request(int node, Monotonic deadline, StateImagePtr image,
-                                 bool first_choice, BackendWaiter& waiter);
+                                 const Attempt& attempt, BackendWaiter& waiter);
   bool acquiring() const { return waiter_ != nullptr; }
   void withdraw();
   void request_failed() { waiter_ = nullptr; }

@@ -145,6 +145,17 @@ TEST_F(ReadPipeliningTest, a_slow_read_lets_the_others_pass_and_can_be_canceled)
   EXPECT_EQ(sleepers(), "0");
 }
 
+TEST_F(ReadPipeliningTest, reads_that_run_again_keep_their_turn) {
+  start({{"load_balance_mode", "off"}});
+  warm_up();
+  std::vector<std::string> messages = ordinary_reads();
+  messages[0] = TokenRead{.token = "t0", .sleep_ms = 300}.messages(form_);
+  messages[3] = msg::query("BEGIN; SELECT 1"); // it will not release the connection
+  line_up(messages);
+  release();
+  for (std::size_t i = 0; i < 3; ++i) expect_token(i);
+}
+
 TEST_F(ReadPipeliningTest, reads_whose_clients_have_left_do_not_stay_on_the_server) {
   start();
   warm_up();
