@@ -349,8 +349,10 @@ private:
 
   // Faults are spaced by replies, so their density does not depend on the speed of the machine.
   void inject_fault() {
-    next_fault_ = shared_.replies + random_.between(1, 120);
-    if (shared_.mix == Mix::MostlyShortReads && random_.chance(3)) return take_statistics();
+    // A statement shares a connection only after a series of runs without a fault.
+    const bool reads_mostly = shared_.mix == Mix::MostlyShortReads;
+    next_fault_ = shared_.replies + random_.between(1, reads_mostly ? 600 : 120);
+    if (reads_mostly && random_.chance(10)) return take_statistics();
     if (random_.chance(10)) return any_client().stop_reading();
     if (random_.chance(55)) return any_client().cancel();
     if (random_.chance(15)) return any_client().disconnect();
