@@ -55,6 +55,8 @@ void SharedReader::on_waiting() {
 
 bool SharedReader::open_channel(Backend& backend) {
   sent_at_ = client_.now();
+  // The time and the reports of a prelude say nothing about the statement.
+  if (sync_.in_prelude()) statement_ = 0;
   const bool may_write = plain_.read().calls_user_functions() && client_.is_writable(backend);
   if (!work_us_ || may_write || sync_.in_prelude()) return false;
   ReadChannels& channels = client_.services.read_channels;
