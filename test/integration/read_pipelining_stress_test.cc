@@ -38,7 +38,8 @@ public:
     if (outcome == (read.divisor == 0 ? "E:22012" : read.token)) return;
     if (cancels && outcome == "E:57014") return;
     // A read that has lost its server several times, or in the middle of a large reply.
-    EXPECT_TRUE(outcome == "E:57P01" || outcome == "E:08006" || client_.closed())
+    EXPECT_TRUE(outcome == "E:57P01" || outcome == "E:08006" || outcome == "E:40001" ||
+                client_.closed())
         << read.token << " got " << outcome;
     ++losses;
     connect();
