@@ -312,9 +312,13 @@ std::size_t SessionState::memory() const {
 // INHERITED: from the block that this one is chained to. Those it keeps when it fails, as a server
 // does; what BEGIN and SET TRANSACTION say a failed block has forgotten.
 void SessionState::begin_block(const parser::TransactionModes& modes, bool inherited) {
-  if (in_block_) return; // a second BEGIN is only a warning
+  if (in_block_) { // a second BEGIN causes a warning, but its modes apply
+    if (modes != parser::TransactionModes{}) set_block_modes(modes);
+    return;
+  }
   in_block_ = true;
-  block_repeatable_ = true;
+  // BEGIN takes over what earlier statements of its request have set, and block() lacks that.
+  block_repeatable_ = locals_.empty() && !has_implicit_modes_;
   block_failed_ = false;
   block_version_ = version_;
   query_at_ = kNoQuery;
@@ -343,6 +347,7 @@ void SessionState::note_query() {
 
 void SessionState::set_block_modes(const parser::TransactionModes& modes) {
   using parser::Tristate;
+  has_implicit_modes_ |= !in_block_;
   if (!in_block_) return;
   const bool isolation = modes.isolation != parser::TransactionModes::Isolation::Unset;
   // a snapshot
@@ -360,7 +365,7 @@ bool SessionState::has_savepoint(std::string_view name) const {
 }
 
 void SessionState::end_block() {
-  in_block_ = false;
+  in_block_ = has_implicit_modes_ = false;
   savepoints_.clear();
   truncate_block(0);
 }

@@ -256,6 +256,7 @@ private:
   parser::TransactionModes inherited_modes_;
   bool in_block_ = false;
   bool has_local_ = false;
+  bool has_implicit_modes_ = false; // SET TRANSACTION has run before a BEGIN in the same request
   StateVersion version_ = 1;
   StateVersion startup_stamp_ = 1; // backends behind this need the startup parameters (again)
   StateVersion reset_stamp_ = 0; // backends behind this, that ever had state, need RESET ALL first
