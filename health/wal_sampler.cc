@@ -123,7 +123,9 @@ void WalSampler::replace(int id, const std::optional<ServerLogin>& login) {
 
 void WalSampler::on_closed(int node) {
   horizons_.forget(node);
-  if (at(node).primary) format_ = {};
+  if (!at(node).primary) return;
+  format_ = {};
+  quiet_ = {};
 }
 
 // A sample covers a write only if it is sent in a later millisecond.
@@ -260,6 +262,7 @@ void WalSampler::on_primary(int node, const SqlRow& row) {
   const bool follows_write = wanted.write >= horizons_.sampled_at_us();
   const bool follows_barrier = wanted.barrier >= horizons_.sampled_at_us();
   horizons_.on_primary(sample);
+  positions_.publish_quiet_period(quiet_.add(sample, clock_us()));
   silence_.on_sample();
   if (!sample.read_only) positions_.set_replaced_until(0);
   positions_.publish_primary(sample.inserted, sample.sent_at_us / kMillisecond);

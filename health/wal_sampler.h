@@ -14,6 +14,7 @@
 #include "common/shmem/mapping.h"
 #include "health/horizons.h"
 #include "health/primary_silence.h"
+#include "health/quiet_tracker.h"
 
 namespace weir::health {
 
@@ -78,6 +79,7 @@ private:
   shmem::NodeView view_;
   std::vector<Node> nodes_;
   Horizons horizons_;
+  QuietTracker quiet_;
   WalFormat format_;
   std::uint32_t reads_served_ = 0;     // by the last sample of the primary
   bool primary_is_unreadable_ = false; // there is no login, or it has rejected the query

@@ -95,6 +95,12 @@ struct Replay {
   bool most_advanced = false; // no other standby has replayed more
 };
 
+// No transaction has ended on the primary in this time.
+struct QuietPeriod {
+  std::int64_t since_us = 0;
+  std::int64_t until_us = 0;
+};
+
 class WalPositions {
 public:
   SampleRequests& requests() { return requests_; }
@@ -119,6 +125,10 @@ public:
   // known yet.
   std::uint64_t primary_lsn_after(std::int64_t written_at) const {
     return primary_sampled_at_ > written_at ? primary_lsn_.load() : 0;
+  }
+  QuietPeriod quiet_period() const {
+    const std::int64_t until_us = quiet_until_us_; // first, so that it gets no older start
+    return {quiet_since_us_, until_us};
   }
   // When the latest answered sample was sent.
   std::int64_t sampled_at_us() const { return sampled_at_us_; }
@@ -153,6 +163,10 @@ public:
     primary_lsn_ = lsn;
     primary_sampled_at_ = sampled_at;
   }
+  void publish_quiet_period(const QuietPeriod& period) {
+    quiet_since_us_ = period.since_us;
+    quiet_until_us_ = period.until_us;
+  }
   void set_unavailable(bool unavailable) { unavailable_ = unavailable; }
   // These two expire, in case health stops.
   void set_silent_until(std::int64_t time_us) { silent_until_us_ = time_us; }
@@ -181,6 +195,8 @@ private:
   std::atomic<std::uint64_t> primary_lsn_{0};
   std::atomic<std::int64_t> primary_sampled_at_{0};
   std::atomic<std::int64_t> sampled_at_us_{0};
+  std::atomic<std::int64_t> quiet_since_us_{0};
+  std::atomic<std::int64_t> quiet_until_us_{0};
   std::atomic<std::int64_t> outage_since_us_{0};
   std::atomic<std::int64_t> silent_until_us_{0};
   std::atomic<std::int64_t> replaced_until_us_{0};
