@@ -240,6 +240,14 @@ bool takes_transaction_lock(std::string_view function) {
          function.starts_with("pg_try_advisory_xact_lock");
 }
 
+bool is_random(std::string_view function) {
+  static constexpr std::array<std::string_view, 9> kRandom = {
+      "array_sample",  "array_shuffle", "bernoulli", "gen_random_uuid", "random",
+      "random_normal", "system",        "uuidv4",    "uuidv7"};
+  static_assert(strictly_sorted(kRandom));
+  return contains(kRandom, function);
+}
+
 bool looks_names_up(std::string_view function) {
   // Of text, numbers and types that have been looked up.
   if (function.starts_with("regexp_") || function.starts_with("regr_")) return false;

@@ -24,6 +24,9 @@ bool outlives_reset(std::string_view function);
 // It takes an advisory lock that lasts until the end of the transaction.
 bool takes_transaction_lock(std::string_view function);
 
+// A harmless function whose result is random, or a method of TABLESAMPLE.
+bool is_random(std::string_view function);
+
 // The function looks a name up that is given at run time, or says whether an object is visible: its
 // answer hangs on the session's temporary objects. Told by the name alone; true for more than do.
 bool looks_names_up(std::string_view function);

@@ -21,6 +21,17 @@ bool may_commit_inside(const parser::Statement& statement) {
   return statement.kind == Call || statement.kind == Do || statement.kind == Unknown;
 }
 
+// set_config() needs the primary, but takes no lock.
+bool calls_only_set_config(const parser::StatementFacts& facts, const Resolved& resolved) {
+  const auto calls_other = [](const parser::Statement& statement) {
+    return std::ranges::any_of(statement.functions, [](const parser::Name& function) {
+      return function.name != "set_config";
+    });
+  };
+  return !resolved.uses_user_objects && resolved.reads.empty() &&
+         std::ranges::none_of(facts.statements, calls_other);
+}
+
 } // namespace
 
 CommitPoints commit_points(const parser::StatementFacts& facts) {
@@ -55,7 +66,8 @@ bool may_request_lock(const parser::StatementFacts& facts, const Resolved& resol
     return code.has(ChangesTransaction, ChangesSession) ||
            (resolved.writes.empty() && code.has(NeedsPrimary));
   };
-  return locks_tables_explicitly(facts) || may_lock(resolved.code) ||
+  const bool names_may_lock = may_lock(resolved.code) && !calls_only_set_config(facts, resolved);
+  return locks_tables_explicitly(facts) || names_may_lock ||
          std::ranges::any_of(facts.statements, may_lock, &parser::Statement::code);
 }
 

@@ -81,6 +81,7 @@ void add(Judgement& sum, const Judgement& one) {
   sum.session_lock = sum.session_lock || one.session_lock;
   sum.late = sum.late || one.late;
   sum.clock = sum.clock || one.clock;
+  sum.varies = sum.varies || one.varies;
   sum.beyond = sum.beyond || one.beyond;
   sum.user_defined = sum.user_defined || one.user_defined;
   sum.code.add(one.code);
@@ -136,10 +137,18 @@ Judgement own_function(std::string_view name) {
   result.code = builtin_effects(name, true);
   result.code.remove(Effect::CallsCurrval); // a statement's own calls are found by their names
   result.late = looks_names_up(name);
+  result.varies = is_random(name);
   result.user_defined = uses_text_search_objects(name);
   result.beyond = result.late || result.effect == Verification::Opaque;
   if (result.late) result.reads.add_all();
   return result;
+}
+
+// The query cache needs such settings for its key, whatever read_only_function_list says. Code that
+// cannot be analyzed has OutlivesReset too, and for that the list is believed.
+bool visibly_sets_parameters(const CodeEffects& code) {
+  return code.has(Effect::ChangesTransaction, Effect::ChangesSession) &&
+         !code.has(Effect::OutlivesReset);
 }
 
 bool is_ascii(std::string_view text) {
@@ -256,6 +265,7 @@ Judgement Judge::user_fact(const shmem::SchemaFact& fact, Reason reason, const H
   if (!plain) result.cause = fact.cause;
   result.late = fact.late;
   result.clock = fact.tells_time;
+  result.varies = fact.varies;
   result.user_defined = true;
   result.beyond = true;
   add_reach(fact.on_use, homes, result);
@@ -319,7 +329,10 @@ Judgement Judge::function(const Name& name) const {
     listed.late = true;
     // Believed to write nothing; whether it tells the time is found out.
     const Judgement known = function_by_catalog(name);
+    if (policy_.caches_results() && (known.must_ask || visibly_sets_parameters(known.code)))
+      return known;
     listed.clock = known.clock;
+    listed.varies = known.varies || known.verdict != Verdict::Plain;
     listed.must_ask = known.must_ask;
     listed.beyond = true;
     listed.reads = known.reads;

@@ -21,6 +21,7 @@ struct Judgement {
   bool must_ask = false; // the catalogue has not been asked for it
   bool late = false;     // names are looked up when it runs: temporary objects may be met
   bool clock = false;    // the time of the transaction may be told by what runs with it
+  bool varies = false;   // see shmem::SchemaFact
   // it may reach relations that the text does not name (which it reads, unless it is no plain read)
   bool beyond = false;
   bool user_defined = false; // DDL or a change of privileges can alter what it does

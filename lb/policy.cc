@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/sqlstate.h"
+#include "common/config/effective.h"
 #include "common/config/pattern.h"
 
 namespace weir::lb {
@@ -28,6 +29,11 @@ void compile_into(Patterns& patterns, const std::vector<std::string>& texts, con
 bool any_matches(const Patterns& patterns, std::string_view text) {
   return std::any_of(patterns.begin(), patterns.end(),
                      [&](const config::Pattern& pattern) { return pattern.matches(text); });
+}
+
+bool has_name(const Patterns& list, std::string_view schema, std::string_view name) {
+  return !list.empty() && (any_matches(list, name) ||
+                           any_matches(list, std::string(schema) + "." + std::string(name)));
 }
 
 // How long a measurement counts: a few periods, since one may be missed and its answer takes its
@@ -72,6 +78,8 @@ struct Policy::Lists {
   Patterns write_functions;
   Patterns safe_functions;
   Patterns primary_queries;
+  Patterns cache_safe_tables;
+  Patterns cache_unsafe_tables;
   RedirectLists redirects;
   bool ignore_leading_white_space = true;
 };
@@ -109,9 +117,14 @@ FunctionListing Policy::function_listing_slow(std::string_view schema,
 }
 
 bool Policy::is_session_safe(std::string_view schema, std::string_view name) const {
-  return lists_ != nullptr &&
-         (any_matches(lists_->safe_functions, name) ||
-          any_matches(lists_->safe_functions, std::string(schema) + "." + std::string(name)));
+  return lists_ != nullptr && has_name(lists_->safe_functions, schema, name);
+}
+
+CacheListing Policy::cache_listing(std::string_view schema, std::string_view name) const {
+  if (!caches_results_) return CacheListing::Unlisted;
+  if (has_name(lists_->cache_unsafe_tables, schema, name)) return CacheListing::Unsafe;
+  return has_name(lists_->cache_safe_tables, schema, name) ? CacheListing::Safe
+                                                           : CacheListing::Unlisted;
 }
 
 Redirect Policy::redirect_slow(std::string_view app_name, std::string_view database,
@@ -123,6 +136,7 @@ Result<Policy> compile_policy(const PolicySettings& settings) {
   Policy policy;
   policy.load_balance_ = settings.load_balance_mode;
   policy.per_statement_ = settings.statement_level_load_balance;
+  policy.caches_results_ = settings.caches_results;
   policy.write_keeps_ = settings.write_keeps;
   policy.delay_limit_ = settings.delay_limit;
   policy.algorithm_ = settings.algorithm;
@@ -137,6 +151,10 @@ Result<Policy> compile_policy(const PolicySettings& settings) {
                "session_safe_function_list", problems);
   compile_into(lists.primary_queries, settings.primary_routing_query_pattern_list,
                "primary_routing_query_pattern_list", problems);
+  compile_into(lists.cache_safe_tables, settings.cache_safe_tables,
+               "cache_safe_memqcache_table_list", problems);
+  compile_into(lists.cache_unsafe_tables, settings.cache_unsafe_tables,
+               "cache_unsafe_memqcache_table_list", problems);
   if (!problems.empty()) {
     return fail(make_error(sqlstate::kInvalidParameterValue, "invalid regular expression",
                            std::move(problems)));
@@ -165,6 +183,11 @@ Result<Policy> compile_policy(const config::Config& config) {
   settings.write_function_list = config.write_function_list;
   settings.session_safe_function_list = config.session_safe_function_list;
   settings.primary_routing_query_pattern_list = config.primary_routing_query_pattern_list;
+  settings.caches_results = config::caches_results(config);
+  if (settings.caches_results) { // otherwise a bad pattern must not prevent the start
+    settings.cache_safe_tables = config.cache_safe_memqcache_table_list;
+    settings.cache_unsafe_tables = config.cache_unsafe_memqcache_table_list;
+  }
   settings.delay_limit = delay_limit_of(config);
   settings.algorithm = algorithm_of(config);
   settings.redirects.app_name_redirect_preference_list = config.app_name_redirect_preference_list;

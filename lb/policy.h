@@ -39,6 +39,9 @@ struct PolicySettings {
   std::vector<std::string> write_function_list;
   std::vector<std::string> session_safe_function_list;
   std::vector<std::string> primary_routing_query_pattern_list;
+  bool caches_results = false;
+  std::vector<std::string> cache_safe_tables;
+  std::vector<std::string> cache_unsafe_tables;
   RedirectSettings redirects;
   DelayLimit delay_limit;
   Algorithm algorithm = Algorithm::Weighted;
@@ -47,6 +50,9 @@ struct PolicySettings {
 
 // What the two function lists say of one function. Unlisted: nothing, the catalogue decides.
 enum class FunctionListing { Unlisted, ReadOnly, Write };
+
+// What the query cache's two table lists say of one relation. Unsafe wins.
+enum class CacheListing : std::uint8_t { Unlisted, Safe, Unsafe };
 
 class Policy {
 public:
@@ -79,6 +85,10 @@ public:
   // session_safe_function_list has the name, or "schema.name".
   bool is_session_safe(std::string_view schema, std::string_view name) const;
 
+  bool caches_results() const { return caches_results_; }
+  // The lists may have the name, or "schema.name".
+  CacheListing cache_listing(std::string_view schema, std::string_view name) const;
+
   Algorithm algorithm() const { return algorithm_; }
   // Empty unless write_keeps() is Tables.
   const ObjectRelations& relations() const { return relations_; }
@@ -101,6 +111,7 @@ private:
 
   bool load_balance_ = true;
   bool per_statement_ = false;
+  bool caches_results_ = false;
   WriteKeeps write_keeps_ = WriteKeeps::Transaction;
   bool has_primary_patterns_ = false;
   bool has_function_lists_ = false;

@@ -7,6 +7,7 @@
 #include "lb/catalog/catalog_graph.h"
 #include "lb/judge.h"
 #include "lb/object_relations.h"
+#include "lb/table_name.h"
 
 namespace weir::lb {
 namespace {
@@ -100,7 +101,7 @@ class Resolver {
 public:
   Resolver(const ResolveInput& input, const Policy& policy, const shmem::CatalogView& catalog,
            bool fields_known)
-      : judge_(input, policy, catalog), relations_(policy.relations()),
+      : judge_(input, policy, catalog), policy_(policy), relations_(policy.relations()),
         fields_known_(fields_known) {
     out_.verdict = Verdict::Plain;
     out_.reason = Reason::PlainRead;
@@ -155,6 +156,7 @@ private:
     if (judgement.clock) out_.tells_time = true;
     note_code(use, judgement);
     note_reach(use, name, judgement);
+    if (out_.cacheability.bar == CacheBar::None) note_cacheability(use, name, judgement);
     if (judgement.effect == Verification::Unknown) note_unverified(entry);
     for (const std::string& function : judgement.row_functions) {
       if (!fields_known_ ||
@@ -165,6 +167,7 @@ private:
 
   void note_too_many() {
     note_doubt(Reason::TooManyNames);
+    out_.cacheability = {CacheBar::NeedsPrimary};
     out_.reads_beyond = out_.writes_beyond = out_.user_functions = out_.shows_session = true;
     out_.writes_verified = false;
     out_.code.add(parser::CodeEffects::unknown_sql());
@@ -199,6 +202,29 @@ private:
     if (writes && !(function && listed && relations_.is_object(told))) out_.writes_beyond = true;
   }
 
+  void note_cacheability(NameUse use, const Name& name, const Judgement& judgement) {
+    const CacheListing listing = use == NameUse::Read
+                                     ? policy_.cache_listing(name.schema, name.name)
+                                     : CacheListing::Unlisted;
+    const auto is_unsafe = [this](const std::string& table) {
+      return policy_.cache_listing({}, bare_name(table)) == CacheListing::Unsafe;
+    };
+    const auto& tables = judgement.reads.names();
+    if (listing == CacheListing::Unsafe) {
+      out_.cacheability = {CacheBar::Listed, name.name};
+    } else if (const auto table = std::ranges::find_if(tables, is_unsafe); table != tables.end()) {
+      out_.cacheability = {CacheBar::Listed, std::string(bare_name(*table))};
+    } else if (listing == CacheListing::Safe && judgement.effect == Verification::Harmless) {
+      return;
+    } else if (judgement.varies || judgement.clock) {
+      out_.cacheability = {CacheBar::Varies, name.name};
+    } else if (judgement.reads.all()) {
+      out_.cacheability = {CacheBar::ReadsAnything, name.name};
+    } else if (judgement.verdict != Verdict::Plain) {
+      out_.cacheability = {CacheBar::NeedsPrimary, name.name};
+    }
+  }
+
   void note_doubt(Reason reason) {
     if (out_.verdict == Verdict::Doubt) return;
     out_.verdict = Verdict::Doubt;
@@ -211,6 +237,7 @@ private:
   }
 
   Judge judge_;
+  const Policy& policy_;
   const ObjectRelations& relations_;
   const bool fields_known_;
   const Statement* statement_ = nullptr;

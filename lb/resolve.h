@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "common/shmem/catalog_view.h"
+#include "lb/cacheability.h"
 #include "lb/policy.h"
 #include "lb/table_set.h"
 #include "lb/target.h"
@@ -111,6 +112,9 @@ struct Resolved {
   // The text itself takes a transaction-level advisory lock. In a function, that counts as
   // Effect::ChangesTransaction.
   bool transaction_locks = false;
+
+  // What its names alone say: see lb::cacheability().
+  Cacheability cacheability = {};
 };
 
 Resolved resolve(const parser::StatementFacts& facts, const ResolveInput& input,

@@ -106,6 +106,12 @@ bool lends_connections(const Config& config) {
          lends(lines.databases) || lends(lines.users) || lends(lines.pools);
 }
 
+bool caches_results(const Config& config) {
+  const auto caches = [](const auto& entry) { return entry.second.memory_cache_enabled == true; };
+  return config.memory_cache_enabled || std::ranges::any_of(config.settings.databases, caches) ||
+         std::ranges::any_of(config.settings.users, caches);
+}
+
 bool has_session_pools(const Config& config) {
   const auto has_one = [](const auto& table) {
     return std::any_of(table.begin(), table.end(), [](const auto& entry) {
@@ -189,6 +195,8 @@ EffectiveClient effective_client(const Config& config, std::string_view database
       parse_causal_mode(config.causal_reads).value_or(CausalMode::Session)));
   client.read_pipelining = said.user.read_pipelining.value_or(
       said.database.read_pipelining.value_or(config.read_pipelining));
+  client.caches_results = said.user.memory_cache_enabled.value_or(
+      said.database.memory_cache_enabled.value_or(config.memory_cache_enabled));
   client.client_idle_timeout = said.user.client_idle_timeout.value_or(config.client_idle_limit);
   client.max_db_client_connections =
       total(runtime.database.max_client_connections, said.database.max_db_client_connections,

@@ -62,6 +62,7 @@ struct EffectiveClient {
   std::int32_t max_user_client_connections = kNoLimit;
   CausalMode causal_reads = CausalMode::Session;
   bool read_pipelining = true;
+  bool caches_results = false;
   bool operator==(const EffectiveClient&) const = default;
 };
 
@@ -73,6 +74,8 @@ EffectiveClient effective_client(const Config& config, std::string_view database
 // Somebody's connections are given back before the client leaves: some level says transaction or
 // statement.
 bool lends_connections(const Config& config);
+// memory_cache_enabled is on for some database or user.
+bool caches_results(const Config& config);
 // pool_mode is session, globally or in an entry of [databases], [users] or [pools].
 bool has_session_pools(const Config& config);
 // The fewest server connections to which the file limits any pool, or kNoLimit.

@@ -26,7 +26,7 @@ constexpr Removed kRemoved[] = {
     {"print_timestamp", "use log_line_prefix"},
     {"print_user", "use log_line_prefix"},
     {"pcp_timeout", "pgweir closes idle PCP connections when it reaches its connection limit"},
-    {"enable_query_cache", "pgweir has no query cache"},
+    {"enable_query_cache", "use memory_cache_enabled"},
     {"replication_timeout", "pgweir does not replicate statements"},
     {"stats_users_prefix", "list the users in stats_users"}, // from Zalando's PgBouncer
     {"parallel_mode", kParallel},

@@ -55,6 +55,9 @@ struct SchemaFact {
   // The time of the transaction, or who runs it, may be told by whatever it runs: now() in a view,
   // say.
   bool tells_time = false;
+  // Its result may change although no table has, for another reason than the time: it runs
+  // random(), say, or a function that is declared VOLATILE.
+  bool varies = false;
   Reach on_use = {};
   Reach on_write = {}; // of a relation
   // Relation: the functions f for which t.f is a call.

@@ -96,6 +96,7 @@ bool read_line(const std::string& line, CatalogObject& object) {
   } else if (line.starts_with('!')) {
     object.body.now_like |= rest == "clock";
     object.own_search_path |= rest == "path";
+    object.varies |= rest == "varies";
     if (rest == "primary") object.body.code.add(Effect::NeedsPrimary);
     if (rest == "nextval") object.body.code.add(Effect::CallsNextval);
   } else if (const auto id = id_of(line.substr(0, 1), rest)) {
@@ -126,10 +127,12 @@ void read_function(const CatalogRow& row, std::string_view traits, const Policy&
       .language = traits.substr(3),
       .source = {source, arguments, traits[2] == 't', traits[2] == 's'},
       .is_volatile = traits[1] == 'v' && traits[0] != 'a',
+      .is_immutable = traits[1] == 'i' || traits[0] == 'a',
       .listed_as_safe = policy.is_session_safe(object.schema, object.name)};
   const FunctionEffects effects = function_effects(function);
   object.body = effects.body;
   object.reads_anywhere = effects.reads_anywhere;
+  object.varies = may_vary(function) || effects.body.guessed;
   if (traits[0] == 'p') object.body.code.add(Effect::NeedsPrimary);
 }
 

@@ -53,6 +53,7 @@ struct CatalogObject {
   // Its own effects, and the names that a function's body looks up when it runs.
   parser::Statement body;
   bool own_search_path = false;
+  bool varies = false; // see shmem::SchemaFact
   bool reads_anywhere = false;
 };
 

@@ -111,6 +111,14 @@ FunctionEffects function_effects(const FunctionDefinition& function) {
   return effects;
 }
 
+bool may_vary(const FunctionDefinition& function) {
+  if (function.is_volatile) return true;
+  const bool has_known_body = function.language == "sql" || function.language == "plpgsql";
+  const bool is_known_library =
+      function.language == "c" && is_stateless_library(library_name(function.source.body));
+  return !function.is_immutable && !has_known_body && !is_known_library;
+}
+
 CodeEffects builtin_effects(std::string_view function, bool analyzed) {
   const BuiltinFunction kind = builtin_function(function);
   CodeEffects code;

@@ -10,6 +10,7 @@ struct FunctionDefinition {
   std::string_view language;
   parser::PlpgsqlSource source; // for a C function, the body is its library
   bool is_volatile = true;
+  bool is_immutable = false;
   bool listed_as_safe = false; // in session_safe_function_list
 };
 
@@ -21,6 +22,9 @@ struct FunctionEffects {
 // The body of an SQL or PL/pgSQL function decides, whatever its declared volatility. A C function
 // is trusted if it is not volatile or comes from a known library.
 FunctionEffects function_effects(const FunctionDefinition& function);
+
+// Its result may change although no table has, whatever the objects that its body uses.
+bool may_vary(const FunctionDefinition& function);
 
 // `analyzed`: the parser has seen the call, and has accounted for its arguments.
 parser::CodeEffects builtin_effects(std::string_view function, bool analyzed);

@@ -98,6 +98,7 @@ private:
             ? ""
             : (function ? "function " : "relation ") + object->schema + '.' + object->name);
     out_.tells_time |= object->body.now_like;
+    out_.varies |= object->varies;
     out_.reads_others |= function;
     out_.late_names |= object->reads_anywhere;
     if (object->reads_anywhere || id.kind == ObjectKind::AnyRelation) out_.reads.add_all();
@@ -155,6 +156,7 @@ private:
   void add_builtin(const std::string& function, bool analyzed, Condition condition) {
     add(builtin_effects(function, analyzed), condition, "function " + function);
     out_.tells_time |= parser::is_now_like(function);
+    out_.varies |= is_random(function);
     if (!looks_names_up(function)) return;
     out_.late_names = true;
     out_.reads.add_all();

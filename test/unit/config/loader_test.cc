@@ -313,12 +313,12 @@ TEST(loader, somebody_must_be_let_in) {
 
 TEST(loader, notices) {
   const LoadOutcome outcome = load_text(
-      "backend_hostname0 = 'h'\nbackend_port0 = 1\nmemory_cache_enabled = on\nuse_watchdog = off\nserialize_accept = on\npool_mode = "
+      "backend_hostname0 = 'h'\nbackend_port0 = 1\nmemqcache_method = memcached\nuse_watchdog = off\nserialize_accept = on\npool_mode = "
       "transaction\n"
-      "heartbeat_hostname0 = 'h'\nheartbeat_hostname1 = ''\nmemory_cache_enabled = on\n[databases]\napp = dbname=x\n");
+      "heartbeat_hostname0 = 'h'\nheartbeat_hostname1 = ''\nmemqcache_method = memcached\n[databases]\napp = dbname=x\n");
   ASSERT_NE(outcome.config, nullptr) << errors_of(outcome);
-  EXPECT_TRUE(
-      has_notice(outcome, "parameter memory_cache_enabled is not implemented and has no effect"));
+  EXPECT_TRUE(has_notice(
+      outcome, "parameter memqcache_method has no effect: pgweir always uses its built-in"));
   EXPECT_TRUE(has_notice(outcome, "parameter serialize_accept has no effect: "));
   EXPECT_TRUE(has_notice(outcome, "parameter heartbeat_hostname0 has no effect: Leases"));
   EXPECT_EQ(outcome.notices.size(), 3u) << "each once, and none for what asks for nothing";
