@@ -94,6 +94,7 @@ void Worker::reload() {
   service_client_.disconnect_entries();
   access_.invalidate();
   resolver_.forget();
+  query_cache_.clear();
   logins_.config_changed();
   backends_.leases().limits_changed();
   backends_.config_changed(reconnect);
@@ -120,6 +121,7 @@ void Worker::apply_control() {
     access_.invalidate();
     logins_.invalidate(); // the same address may lead to another server now
   }
+  query_cache_.clear(); // after PAUSE or RECONNECT, a database may have another server
   backends_.control_changed();
   service_client_.on_wake();
   if (kills->any()) disconnect(*kills);
@@ -255,6 +257,7 @@ void Worker::tick() {
     if (session.tls() != nullptr && session.idle_for(now, kTick)) session.trim_buffers();
   });
   read_channels_.sweep(now);
+  query_cache_.sweep();
   backends_.sweep(now);
   backends_.leases().sweep();
   logins_.expire(now,

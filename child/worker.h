@@ -12,6 +12,7 @@
 #include "child/memory_guard.h"
 #include "child/node_work.h"
 #include "child/notify/shared_listener.h"
+#include "child/read/query_cache.h"
 #include "child/read/read_channels.h"
 #include "child/routing/catalog_lookup.h"
 #include "child/routing/known_settings.h"
@@ -115,6 +116,7 @@ private:
   WritePredictor write_predictor_;
   shmem::StatementTable statement_table_{rows_.statement_region()};
   ReadChannels read_channels_{backend_services_, backends_};
+  QueryCache query_cache_{runtime_};
   UnknownCode unknown_code_;
   SequenceReaders sequence_readers_;
   KnownSettings known_settings_;
@@ -134,6 +136,7 @@ private:
       write_predictor_,
       statement_table_,
       read_channels_,
+      query_cache_,
       unknown_code_,
       sequence_readers_,
       known_settings_,

@@ -82,6 +82,14 @@ void write_process(const Snapshot& now, MetricsWriter& out) {
       .add(now.client_state_bytes);
   out.family("memory_disconnects_total", "Clients ended by max_total_client_state_size.")
       .add(now.memory_disconnects);
+  if (now.cache) {
+    out.family("query_cache_hits_total", "Reads answered from the query cache.")
+        .add(now.cache->hits);
+    out.family("query_cache_misses_total", "Cacheable reads that needed a server.")
+        .add(now.cache->misses);
+    out.family("query_cache_entries", "Results in the query cache.").add(now.cache->entries);
+    out.family("query_cache_bytes", "Memory of the query cache.").add(now.cache->bytes);
+  }
   out.family("catalog_lookup_failures_total",
              "Catalog lookups that failed on clients' connections.")
       .add(now.lookup_failures);

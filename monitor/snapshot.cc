@@ -10,6 +10,7 @@
 #include "common/base/clock.h"
 #include "common/base/utf8.h"
 #include "common/config/database_route.h"
+#include "common/config/effective.h"
 #include "monitor/readiness.h"
 
 namespace weir::monitor {
@@ -98,6 +99,7 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
   out.memory_disconnects = status.memory_disconnects;
   for (int child = 0; child < mapping_.children(); ++child)
     out.client_state_bytes += mapping_.memory_row(child).client_state;
+  if (config::caches_results(config)) out.cache = mapping_.cache_totals();
   out.reloads = status.config_generation;
   out.clients = mapping_.total_clients();
   out.max_clients = config.max_client_conn;

@@ -8,6 +8,7 @@
 
 #include "common/config/config.h"
 #include "common/security/certificate_expiry.h"
+#include "common/shmem/cache_row.h"
 #include "common/shmem/mapping.h"
 #include "monitor/recent_queries.h"
 
@@ -96,7 +97,8 @@ struct Snapshot {
   std::uint64_t client_state_bytes = 0;
   std::uint64_t memory_disconnects = 0;
   std::uint64_t lookup_failures = 0;
-  std::uint64_t children = 0; // that accept clients
+  std::optional<shmem::CacheTotals> cache; // if the query cache is on
+  std::uint64_t children = 0;              // that accept clients
   std::uint64_t clients = 0;
   std::int64_t max_clients = 0;
   std::uint64_t waiting_clients = 0; // for a server connection

@@ -42,6 +42,7 @@ json::object top_statement(const admin::StatementSummary& one, bool with_text) {
   out["rows"] = one.totals[StatementSum::Rows];
   out["bytes"] = one.totals[StatementSum::Bytes];
   out["errors"] = one.totals[StatementSum::Errors];
+  out["cache_hits"] = one.totals[StatementSum::CachedCalls];
   out["standby_ratio"] = one.standby_percent() / 100;
   out["primary_reason"] = nullptr;
   if (!one.reason.name.empty()) out["primary_reason"] = one.reason.name;

@@ -127,6 +127,14 @@ json::object event_object(const Event& event) {
   return {{"time_epoch_seconds", event.time}, {"message", event.text}};
 }
 
+json::value cache_object(const Snapshot& now) {
+  if (!now.cache) return nullptr;
+  return json::object{{"hits", now.cache->hits},
+                      {"misses", now.cache->misses},
+                      {"entries", now.cache->entries},
+                      {"used_bytes", now.cache->bytes}};
+}
+
 } // namespace
 
 std::string status_api(const Snapshot& now, json::object statements) {
@@ -146,6 +154,7 @@ std::string status_api(const Snapshot& now, json::object statements) {
                    {"nodes", objects_of(now.nodes, node_object)},
                    {"statements", std::move(statements)},
                    {"primary_reads", primary_reads_array(now)},
+                   {"query_cache", cache_object(now)},
                    {"pools", objects_of(now.pools, pool_object)},
                    {"budget", budget_object(now)},
                    {"watchdog", watchdog_object(now)},

@@ -60,7 +60,6 @@ public:
   Usage exact_usage() const { return exact_.usage(); }
   Usage skeleton_usage() const { return skeletons_.usage(); }
 
-private:
   // Seeded, so that clients can't aim at one bucket.
   struct Hash {
     using is_transparent = void;
@@ -70,6 +69,8 @@ private:
     std::uint64_t other;
     std::size_t operator()(std::string_view text) const;
   };
+
+private:
   struct Line {
     std::string text;
     std::shared_ptr<const Entry> entry;

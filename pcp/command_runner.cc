@@ -10,6 +10,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
+#include "common/config/effective.h"
 #include "common/config/log_settings.h"
 #include "common/security/reload.h"
 #include "common/security/reload_channel.h"
@@ -156,8 +157,12 @@ Status CommandRunner::answer(const Request& request, Outcome& outcome) {
     add_done(out, request.command);
     return {};
   case Command::InvalidateCache:
-    return command_refused("process query cache invalidation request failed",
-                           "query cache is not enabled: pgweir has no query cache");
+    if (!config::caches_results(*config_))
+      return command_refused("process query cache invalidation request failed",
+                             "query cache is not enabled");
+    ++context_.mapping->status().cache_generation;
+    add_done(out, request.command);
+    return {};
   case Command::WatchdogInfo: {
     if (!config_->use_watchdog)
       return command_refused("PCP: informing watchdog info failed", "watchdog is not enabled");

@@ -155,7 +155,9 @@ admin::Rowset pool_rows(const ConsoleServices& services, admin::ShowCommand comm
     return admin::show_watchdog(services.runtime.config(), watchdog_word(services));
   case admin::ShowCommand::Failover:
     return admin::show_failover(services.runtime.context().mapping->status());
-  case admin::ShowCommand::Cache: return admin::show_cache();
+  case admin::ShowCommand::Cache:
+    return admin::show_cache(services.runtime.config(),
+                             services.runtime.context().mapping->cache_totals());
   }
   return {};
 }

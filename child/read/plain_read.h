@@ -9,22 +9,19 @@
 
 #include "child/protocol/batch.h"
 #include "child/protocol/server_statements.h"
+#include "child/read/read_shape.h"
 #include "child/routing/resolver.h"
 
 namespace weir::child {
 
 class PlainRead {
 public:
-  enum class Form : std::uint8_t {
-    Simple,   // Query
-    Unnamed,  // Parse, Bind, perhaps Describe, Execute, Sync
-    Prepared, // the same without Parse, for a statement that connections share
-  };
+  using Form = ReadShape::Form; // a Prepared one has a statement that connections share
 
   // `text.plain` must be set. Once the batch is consumed, only form() and match_reply() are valid.
   PlainRead(Batch& batch, const Resolution& text);
 
-  Form form() const { return form_; }
+  Form form() const { return shape_.form(); }
   const Batch& batch() const { return *batch_; }
   const FactsPtr& facts() const { return batch_->items.front().text_facts(); }
   // A standby would accept it, so running it twice is harmless.
@@ -37,13 +34,13 @@ public:
   bool can_run_on(const ServerStatements& server) const;
   // Appends its messages for a connection on which it can run.
   void append_messages(ServerStatements& server, std::string& out) const;
-  // The command tag, if the bytes are its whole reply without any error, notice or ParameterStatus.
-  std::optional<std::string_view> match_reply(Bytes bytes) const;
+  std::optional<std::string_view> match_reply(Bytes bytes) const {
+    return shape_.match_reply(bytes, 'I');
+  }
 
 private:
   Batch* batch_;
-  Form form_;
-  bool is_described_; // the reply has a RowDescription
+  ReadShape shape_;
   bool is_repeatable_;
   bool calls_user_functions_;
 };

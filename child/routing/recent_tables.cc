@@ -94,6 +94,13 @@ std::int64_t RecentTables::last_write(const TableKeys& read) const {
   return last;
 }
 
+std::int64_t RecentTables::last_possible_write(std::span<const std::uint64_t> read) const {
+  std::int64_t last = 0;
+  for (const std::uint64_t key : read) last = std::max(last, pending_.pending_until(key));
+  for (const std::uint64_t key : read) last = std::max(last, table_.find(key).last);
+  return last;
+}
+
 bool RecentTables::is_recent(const TableKeys& read) const {
   if (read.empty()) return false;
   const std::int64_t now = monotonic_milliseconds(monotonic_now());

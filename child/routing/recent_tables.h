@@ -38,6 +38,12 @@ public:
   // time at which a client could have learned of it. Writes before pgweir's start are unknown, so
   // the result is never earlier than that, unless the read has no keys.
   std::int64_t last_write(const TableKeys& read) const;
+  // For the query cache, which must not miss a write even before any client knows of it: the time
+  // until which a write may have met the read. That can be in the future, and is 0 if there has
+  // been none since pgweir started.
+  std::int64_t last_possible_write(std::span<const std::uint64_t> read) const;
+  std::int64_t last_note(std::uint64_t key) const { return table_.find(key).last; }
+  std::int64_t started_at() const { return table_.created_at(); }
   // dml_adaptive_global keeps the read on the primary.
   bool is_recent(const TableKeys& read) const;
 

@@ -167,6 +167,8 @@ void Resolver::fill(Resolution& resolution, ContextId context) {
   resolution.writes = write_keys(contexts_[context].database, resolution.resolved.writes);
   const lb::Target target = fresh_session_target(resolution, runtime_.policy());
   resolution.plain = plain_target(resolution, target);
+  resolution.cacheability =
+      lb::cacheability(resolution.facts->facts, resolution.resolved, resolution.plain.has_value());
   resolution.own_reason = own_reason(resolution.facts->facts, target);
   resolution.obstacle = find_obstacle(*this, context, runtime_.policy(), resolution);
   if (!resolution.resolved.missing.empty())

@@ -55,6 +55,7 @@ struct Resolution {
   // One read that does nothing to its session, nor hangs on it: where it goes if the session has
   // nothing of its own.
   std::optional<lb::Target> plain;
+  lb::Cacheability cacheability;
   // Why it needs the primary even in a fresh session, if it does.
   std::optional<lb::Reason> own_reason;
   std::shared_ptr<const shmem::Obstacle> obstacle; // the object behind that reason, if any

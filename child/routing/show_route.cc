@@ -32,6 +32,7 @@ std::string facts_text(const RouteAnswer& answer) {
   if (answer.more_names) add_line(text, "(further names omitted)");
   for (const std::string_view word : answer.session)
     add_line(text, "session: " + std::string(word));
+  if (!answer.cache.empty()) add_line(text, answer.cache);
   if (answer.dry_run)
     add_line(text, "routing_dry_run is on: the statement would still run on the primary");
   return text;

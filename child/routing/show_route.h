@@ -23,6 +23,7 @@ struct RouteAnswer {
   std::vector<lb::NameFact> names;
   bool more_names = false; // there are more than are told
   std::vector<std::string_view> session;
+  std::string cache;    // a line about the query cache, if it is on
   bool dry_run = false; // routing_dry_run: the primary gets it whatever is decided
 };
 

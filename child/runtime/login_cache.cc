@@ -29,6 +29,7 @@ void configure(LoginInfo& info, const config::Config& config) {
   const auto client = config::effective_client(config, info.target.database, info.target.user);
   info.causal_reads = client.causal_reads;
   info.read_pipelining = client.read_pipelining;
+  info.caches_results = client.caches_results;
 }
 
 } // namespace

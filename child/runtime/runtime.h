@@ -40,6 +40,8 @@ public:
   bool lets_reads_through() const { return lets_reads_through_; }
   // Reads may go to standbys whose WAL positions are known, so causal_reads applies.
   bool checks_replay() const { return checks_replay_; }
+  // Causal reads or the query cache need the writes whose outcome is not known yet: see WriteMarks.
+  bool marks_writes() const { return checks_replay_ || policy_.caches_results(); }
   // Statements are logged or reported in notices, unless a session overrides that.
   bool tells_statements() const { return tells_statements_; }
 

@@ -28,12 +28,16 @@ void CatalogChanges::publish(bool unknown_code) {
     services.access.invalidate_soon();
   }
   if (!std::exchange(changed_, false)) return;
-  const std::vector<std::string> objects = std::exchange(objects_, {});
-  if (std::exchange(changed_anything_, false)) return services.resolver.catalog_changed();
-  services.resolver.objects_changed(client_.catalog(), objects);
-  // The server of a host= entry may be the nodes' primary.
-  if (client_.direct && client_.login->route)
-    services.resolver.objects_changed(client_.login->route->dbname, objects);
+  invalidate_facts();
+  objects_ = {};
+  changed_anything_ = false;
+}
+
+void CatalogChanges::invalidate_facts() const {
+  Resolver& resolver = client_.services.resolver;
+  if (changed_anything_) return resolver.catalog_changed();
+  resolver.objects_changed(client_.catalog(), objects_);
+  if (client_.direct) resolver.objects_changed(client_.database_on_nodes(), objects_);
 }
 
 void CatalogChanges::recheck_catalog() const {

@@ -29,6 +29,11 @@ public:
   // Call before the client sees the end of a transaction. `unknown_code`: it called a function that
   // is still being looked up.
   void publish(bool unknown_code);
+  // A transaction has committed, but the next has begun or may begin in the same request. The list
+  // includes the later DDL of that request, so it stays.
+  void on_early_commit() const {
+    if (changed_) invalidate_facts();
+  }
   void on_transaction_end() {
     if (std::exchange(suspected_, false)) recheck_catalog();
   }
@@ -36,6 +41,8 @@ public:
   void recheck_catalog() const;
 
 private:
+  void invalidate_facts() const;
+
   const ClientContext& client_;
   std::vector<std::string> objects_;
   LoginChange login_change_ = LoginChange::None;

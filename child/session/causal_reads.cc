@@ -47,7 +47,7 @@ std::int64_t CausalReads::end_of_write_us(std::int64_t written_at) const {
 std::int64_t CausalReads::last_write_us(CausalMode mode, const TableKeys& tables) const {
   const std::int64_t of_others =
       mode >= CausalMode::Global ? client_.services.recent_tables.last_write(tables) : 0;
-  return end_of_write_us(std::max(writes_.last_write(), of_others));
+  return end_of_write_us(std::max({writes_.last_write(), cached_write_, of_others}));
 }
 
 lb::Visibility CausalReads::wanted(const Resolution& text) const {
@@ -224,6 +224,12 @@ void CausalReads::on_read_sent(int node) {
   moved_at_us_ = 0;
 }
 
+// Without WAL positions, the session would stay on the primary for good.
+void CausalReads::on_cached_read(std::int64_t written_at) {
+  if (!client_.services.cluster.positions().unavailable())
+    cached_write_ = std::max(cached_write_, written_at);
+}
+
 void CausalReads::report_if_stale(int node) const {
   const lb::Lack lack =
       lb::lack_of(client_.services.cluster.positions().standby(node), node, attempt_.wanted(),
@@ -254,6 +260,7 @@ void CausalReads::finish_read(int own_node) {
 void CausalReads::save(SessionSnapshot& snapshot) const {
   snapshot.last_read_us = read_is_running_ ? monotonic_microseconds(monotonic_now()) : read_at_us_;
   snapshot.last_read_node = read_node_ + 1;
+  snapshot.last_write = std::max(writes_.last_write(), cached_write_);
 }
 
 void CausalReads::restore(const SessionSnapshot& snapshot) {

@@ -27,6 +27,7 @@ public:
     return client_.services.runtime.checks_replay() && !client_.direct ? client_.causal_mode()
                                                                        : config::CausalMode::Off;
   }
+  std::uint64_t min_lsn() const; // 0 if it is not set
   // What the read must see, and what a snapshot of the whole database must see.
   lb::Visibility wanted(const Resolution& text) const;
   lb::Visibility wanted_by_snapshot() const;
@@ -48,6 +49,8 @@ public:
 
   // The batch is sent to `node`, and may read tables there.
   void on_read_sent(int node);
+  // The session has got a cached result that includes the writes until `written_at`.
+  void on_cached_read(std::int64_t written_at);
   // All replies have arrived. `own_node`: the one that the session's next read prefers, or -1.
   void on_answered(int own_node) {
     if (read_is_running_) finish_read(own_node);
@@ -67,7 +70,6 @@ public:
   void restore(const SessionSnapshot& snapshot);
 
 private:
-  std::uint64_t min_lsn() const;
   std::int64_t arrival_us() const;
   std::int64_t end_of_write_us(std::int64_t written_at) const;
   std::int64_t last_write_us(config::CausalMode mode, const TableKeys& tables) const;
@@ -85,9 +87,10 @@ private:
   const WriteTracker& writes_;
   const ConnectionSet& connections_;
   const Attempt& attempt_;
-  std::int64_t read_at_us_ = 0;  // when the previous read ended; 0 if there was none
-  std::int64_t moved_at_us_ = 0; // when the first read on its node ended
-  int read_node_ = -1;           // -1 if no single node has all that the session has seen
+  std::int64_t read_at_us_ = 0;   // when the previous read ended; 0 if there was none
+  std::int64_t moved_at_us_ = 0;  // when the first read on its node ended
+  int read_node_ = -1;            // -1 if no single node has all that the session has seen
+  std::int64_t cached_write_ = 0; // the last write that a cached result has shown, in milliseconds
   bool read_is_running_ = false;
 };
 

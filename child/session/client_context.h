@@ -49,6 +49,11 @@ struct ClientContext {
   const std::string& catalog() const {
     return catalog_name != nullptr ? *catalog_name : *login->catalog;
   }
+  // The server of a host= entry may be the nodes' primary, whose clients know the database by its
+  // dbname. The entry's own facts are kept apart, so its keys match none of theirs.
+  std::string_view database_on_nodes() const {
+    return direct && login->route ? std::string_view(login->route->dbname) : catalog();
+  }
   bool is_rerouted() const { return catalog_name != login->catalog; }
   const shmem::Node& node(int id) const { return nodes().nodes[static_cast<std::size_t>(id)]; }
   EventLoop& loop() const { return services.runtime.loop(); }

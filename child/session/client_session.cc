@@ -134,7 +134,8 @@ ClientSession::Step ClientSession::serve(Batch& batch) {
     causal_.on_answered(balancer_.kept_node()); // an exchange without a Sync is not finished yet
     if (causal_.mode() == config::CausalMode::Strict) attempt_.note_arrival();
   }
-  Step step = plain_.route(batch) ? Step::Next : route(batch, plan);
+  Step step = client_.login->caches_results ? read_cached(batch) : Step::Next;
+  if (step == Step::Next && !plain_.route(batch)) step = route(batch, plan);
   if (step == Step::Next) step = admit(batch, plan);
   if (step == Step::Next && plain_.active() && shared_.join()) step = await_shared_read();
   if (step == Step::Next) step = acquire();
@@ -386,6 +387,7 @@ ClientSession::Step ClientSession::send(Backend& backend, Batch& batch, const Ro
     client_.traffic.waited_for_replay(monotonic_microseconds(client_.now()) -
                                       attempt_.arrived_at_us());
   if (attempt_.reads_tables()) causal_.on_read_sent(backend.node());
+  cached_.on_sent(backend);
   if (plain_.active()) {
     plain_.send(backend, sender_.retention(backend, batch));
   } else {
@@ -497,6 +499,8 @@ void ClientSession::finish(Outcome outcome) {
   const bool batch_ends = outcome == Outcome::Local || exchange_.retains();
   const bool synced = outcome != Outcome::Local || reader_.batch().ends_exchange();
   if (exchange_.idle() || outcome != Outcome::Relayed) causal_.on_answered(balancer_.kept_node());
+  if (is_one_of(outcome, Outcome::Retry, Outcome::Lost)) cached_.abandon();
+  cached_.on_finished();
   if (outcome == Outcome::Retry) {
     meter_.on_retry();
     attempt_.resend(exchange_.rerun() == Rerun::Reprepare);
@@ -513,6 +517,7 @@ void ClientSession::finish(Outcome outcome) {
   if (outcome == Outcome::Lost) {
     reader_.restart();
     attempt_ = {};
+    cached_.next_batch();
     signal_.reset();
     parameters_.invalidate();
     effects_.on_exchange_lost();
@@ -535,6 +540,7 @@ void ClientSession::next_batch() {
   names_.commit();
   attempt_ = {};
   signal_.reset();
+  cached_.next_batch();
   sync_.next_batch();
   setup_.next_batch();
   preparer_.next_batch();
@@ -616,6 +622,7 @@ void ClientSession::set_phase(ClientState phase) {
   const ClientState old = std::exchange(phase_, phase);
   if (old == phase) return;
   if (old == AwaitBackend) shared_.stop_waiting();
+  if (old == AwaitFill) cached_.stop_waiting();
   // These change with every transaction. The worker's tick publishes them within a second.
   const auto is_brief = [](ClientState one) { return is_one_of(one, Idle, InExchange, Sharing); };
   if (client_.shares_connections() && is_brief(old) && is_brief(phase)) return;

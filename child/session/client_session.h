@@ -5,6 +5,7 @@
 #pragma once
 
 #include "child/session/batch_sender.h"
+#include "child/session/cached_reader.h"
 #include "child/session/client_signal.h"
 #include "child/session/connection_setup.h"
 #include "child/session/half_close.h"
@@ -40,6 +41,7 @@ enum class ClientState : std::uint8_t {
   AwaitListener, // the shared LISTEN connection
   AwaitSignal,   // the child that has the target of pg_cancel_backend()
   AwaitCatalog,
+  AwaitFill,   // another session that fetches the same result for the query cache
   AwaitReplay, // a standby, or a sample of the primary's position
   AwaitCommit, // the outcome of a lost COMMIT
 };
@@ -56,7 +58,8 @@ class ClientSession final : private StreamHandler,
                             private WaitingRead,
                             private BackendUser,
                             private BackendWaiter,
-                            private SharedReadHost {
+                            private SharedReadHost,
+                            private CachedReadHost {
 public:
   ClientSession(const SessionServices& services, int slot, UniqueFd fd, std::string peer,
                 int peer_port);
@@ -178,10 +181,11 @@ private:
   void set_phase(ClientState phase);
   void resume();
 
-  // Reads on a shared connection.
+  // Reads from the query cache, and on a shared connection.
+  Step read_cached(Batch& batch);
+  void serve_again_soon() override;
   Step await_shared_read();
   void on_shared_read_done(Monotonic sent_at) override;
-  void on_shared_read_declined() override;
   void on_channel_offered() override;
 
   // Waiting, setup queries and failures.
@@ -289,8 +293,10 @@ private:
   StateSync sync_{client_, transaction_, attempt_, effects_, state_, parameters_};
   ConnectionSetup setup_{client_,     state_,  connections_, effects_,  transaction_, attempt_,
                          parameters_, listen_, sync_,        preparer_, parsing_};
-  LocalExecutor commands_{client_, transaction_, causal_,          balancer_,
-                          router_, statements_,  client_.overrides};
+  CacheAccess cache_access_{client_, state_,   transaction_, parameters_, parsing_, connections_,
+                            listen_, effects_, writes_,      causal_,     router_,  sync_};
+  LocalExecutor commands_{client_, transaction_,  causal_,     balancer_,
+                          router_, cache_access_, statements_, client_.overrides};
   LocalTransaction local_transaction_{client_, names_,       router_,  sync_,
                                       state_,  transaction_, effects_, statements_};
   LocalStatements local_statements_{client_, connections_, state_,   transaction_,
@@ -306,6 +312,8 @@ private:
                      output_, effects_, writes_,      statements_, sync_,    meter_};
   SharedReader shared_{client_, state_, parameters_, setup_, reader_, attempt_, connections_,
                        causal_, sync_,  recorder_,   meter_, plain_,  *this};
+  CachedReader cached_{client_, parsing_, transaction_, connections_, cache_access_, state_,
+                       output_, causal_,  statements_,  recorder_,    *this};
   Recovery recovery_{client_,  exchange_, parsing_, state_,   transaction_,
                      attempt_, reader_,   output_,  effects_, commit_};
   ReplyRelay relay_{client_,      attempt_,  reader_,     mapper_, recovery_,   state_,

@@ -61,6 +61,7 @@ shmem::ClientPhase shared_phase(ClientState state) {
   case ClientState::Sharing: return InExchange;
   case ClientState::Preparing: return Preparing;
   case ClientState::Closing: return Closing;
+  case ClientState::AwaitFill:
   case ClientState::AwaitBackend: return AwaitBackend;
   default: return AwaitPrimary;
   }
@@ -301,6 +302,7 @@ void ClientSession::end(std::string_view why, const Error* last) {
   }
   meter_.on_lost();
   shared_.leave();
+  cached_.abandon();
   if (waits() && reader_.has_batch()) meter_.on_refused(reader_.batch());
   set_phase(ClientState::Closing);
   if (login_ != nullptr) login_->abandon();

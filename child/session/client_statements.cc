@@ -230,24 +230,30 @@ void ClientStatements::resolve(Batch& batch, bool names_only) const {
   }
 }
 
-const FactsPtr* ClientStatements::resolve_single(Batch& batch) const {
+const FactsPtr* ClientStatements::resolve_whole(Batch& batch) const {
   if (!batch.complete() || batch.pattern) return nullptr;
   BatchItem& first = batch.items.front();
   if (!batch.extended()) return first.facts != nullptr ? &first.facts : nullptr;
   const std::span<BatchItem> run = std::span(batch.items).subspan(first.parses() ? 1 : 0);
   if (!runs_unnamed_portal(run, batch.bytes)) return nullptr;
   const std::string_view name = ByteReader(batch.body(run.front()).subspan(1)).cstring();
-  // Either the unnamed statement of this batch, or a shared one from an earlier batch.
+  // Either the unnamed statement of this batch, or a named one from an earlier batch.
   if (first.parses() != name.empty()) return nullptr;
-  if (!first.parses())
-    first.statement = client_.shares_statements() ? names_.find_parsed(name) : nullptr;
+  if (!first.parses()) first.statement = names_.find_parsed(name);
   const PreparedPtr& statement = first.statement;
   if (statement == nullptr || statement->primary_pattern ||
-      statement->name.empty() != first.parses() || (statement->shared == nullptr) != first.parses())
+      statement->name.empty() != first.parses())
     return nullptr;
   run[run.size() - 2].statement = statement; // the Execute, for statistics and the log
-
   return &statement->facts;
+}
+
+const FactsPtr* ClientStatements::resolve_single(Batch& batch) const {
+  const FactsPtr* facts = resolve_whole(batch);
+  if (facts == nullptr || !batch.extended()) return facts;
+  const BatchItem& first = batch.items.front();
+  const bool is_shared = first.statement->shared != nullptr;
+  return (first.parses() ? !is_shared : is_shared && client_.shares_statements()) ? facts : nullptr;
 }
 
 bool ClientStatements::is_current(const PreparedStatement& statement) const {

@@ -28,6 +28,8 @@ public:
   void resolve(Batch& batch, bool names_only = false) const;
   // Replaces resolve() if the batch runs one query string to its end and does nothing else.
   // Returns the facts of that string, otherwise null.
+  const FactsPtr* resolve_whole(Batch& batch) const;
+  // The same, but a prepared statement must be one that any connection can have.
   const FactsPtr* resolve_single(Batch& batch) const;
 
   // Preparing it again now would give the same statement.

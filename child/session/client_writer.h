@@ -9,6 +9,15 @@ namespace weir::child {
 // With this many unsent bytes on a socket, pgweir stops producing more for it.
 inline constexpr std::size_t kOutputHighMark = 256U << 10U;
 
+// Sees the replies that a ClientWriter gets through write_soon() and hold().
+class ReplyTap {
+public:
+  virtual void on_reply_bytes(Bytes bytes) = 0;
+
+protected:
+  ~ReplyTap() = default;
+};
+
 class ClientWriter {
 public:
   explicit ClientWriter(Stream& stream) : stream_(stream) {}
@@ -16,7 +25,11 @@ public:
   bool full() const { return stream_.pending() > kOutputHighMark; }
   void write(std::string_view bytes) { stream_.write(bytes); }
   // Leaves at the end of this turn, in one system call with other sockets' output.
-  void write_soon(Bytes bytes) { stream_.write_soon(bytes); }
+  void write_soon(Bytes bytes) {
+    if (tap_ != nullptr) tap_->on_reply_bytes(bytes);
+    stream_.write_soon(bytes);
+  }
+  void set_tap(ReplyTap* tap) { tap_ = tap; }
   // Gathers all writes until the stream's owner uncorks it.
   void cork() { stream_.cork(); }
   void error(const Error& error) {
@@ -33,7 +46,10 @@ public:
     if (!mid_message()) encode([&](auto& out) { wire::encode_notice(out, notice); });
   }
 
-  void hold(Bytes bytes) { held_.append(as_text(bytes)); }
+  void hold(Bytes bytes) {
+    if (tap_ != nullptr) tap_->on_reply_bytes(bytes);
+    held_.append(as_text(bytes));
+  }
   std::size_t held() const { return held_.size(); }
   void drop_held() { held_.clear(); }
   void release_held() {
@@ -67,6 +83,7 @@ private:
   }
 
   Stream& stream_;
+  ReplyTap* tap_ = nullptr;
   std::string held_;
   std::size_t message_left_ = 0;
   bool forwards_rest_ = true;

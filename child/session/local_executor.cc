@@ -156,7 +156,7 @@ Result<LocalAnswer> LocalExecutor::run(const Batch& batch, const parser::Stateme
   if (command.identifier == CausalReads::kLastLsn) return show_last_lsn();
   Result<admin::Rowset> rows =
       command.identifier == "route"
-          ? show_route(router_.explain(batch, command.argument))
+          ? explain(batch, command.argument)
           : run_show(client_.services.console, client_.identity.database, command.identifier,
                      load_balance_node(command.identifier), client_.is_administrator());
   if (!rows) return fail(rows.error());
@@ -177,6 +177,25 @@ Result<std::vector<admin::Column>> LocalExecutor::describe(const parser::Stateme
   return std::move(rows->columns);
 }
 
+admin::Rowset LocalExecutor::explain(const Batch& batch, std::string_view text) const {
+  RouteAnswer answer = router_.explain(batch, text);
+  answer.cache = cache_.explain(text);
+  return show_route(answer);
+}
+
+// It counts as a write that only the results of this query string depend on, so all children see
+// it.
+LocalAnswer LocalExecutor::delete_cached(std::string_view text) const {
+  Error notice = make_error(sqlstate::kSuccessfulCompletion, "query cache is not enabled");
+  notice.severity = Severity::Notice;
+  if (client_.login->caches_results) {
+    const std::array key{query_string_key(client_.catalog(), text)};
+    client_.services.recent_tables.note(key, monotonic_milliseconds(monotonic_now()));
+    notice.message = fmt::format("query cache deleted. query: \"{}\"", text);
+  }
+  return {{}, "SET", {std::move(notice)}};
+}
+
 Result<LocalAnswer> LocalExecutor::run_pgpool(std::string_view words) {
   using Kind = admin::PgpoolCommand::Kind;
   const auto command = admin::parse_pgpool(words);
@@ -186,6 +205,7 @@ Result<LocalAnswer> LocalExecutor::run_pgpool(std::string_view words) {
     if (!rows) return fail(rows.error());
     return LocalAnswer{std::move(*rows), {}, {}};
   }
+  if (command->kind == Kind::DeleteCached) return delete_cached(command->value);
   if (command->kind == Kind::ResetAll) {
     overrides_.reset_all();
     return LocalAnswer{{}, "RESET", {}};

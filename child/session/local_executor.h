@@ -3,6 +3,7 @@
 
 #include "child/console/console.h"
 #include "child/protocol/local_replies.h"
+#include "child/session/cache_access.h"
 #include "child/session/client_context.h"
 #include "child/session/client_statements.h"
 #include "child/session/read_balancer.h"
@@ -17,9 +18,9 @@ class LocalExecutor {
 public:
   LocalExecutor(const ClientContext& client, const Transaction& transaction,
                 const CausalReads& causal, ReadBalancer& balancer, const Router& router,
-                ClientStatements& statements, SessionSettings& overrides)
+                const CacheAccess& cache, ClientStatements& statements, SessionSettings& overrides)
       : client_(client), transaction_(transaction), causal_(causal), balancer_(balancer),
-        router_(router), statements_(statements), overrides_(overrides) {}
+        router_(router), cache_(cache), statements_(statements), overrides_(overrides) {}
 
   // All statements of the batch are such commands.
   bool handles(const Batch& batch) const;
@@ -44,6 +45,8 @@ private:
   Result<LocalAnswer> run(const Batch& batch, const parser::Statement& command);
   Result<LocalAnswer> show_last_lsn() const;
   config::Config shown_config() const;
+  admin::Rowset explain(const Batch& batch, std::string_view text) const;
+  LocalAnswer delete_cached(std::string_view text) const;
   Result<LocalAnswer> run_pgpool(std::string_view words);
   Result<std::vector<admin::Column>> describe(const parser::Statement& command) const;
 
@@ -52,6 +55,7 @@ private:
   const CausalReads& causal_;
   ReadBalancer& balancer_;
   const Router& router_;
+  const CacheAccess& cache_;
   ClientStatements& statements_;
   SessionSettings& overrides_;
   std::map<std::string, LocalPortal> portals_;

@@ -29,6 +29,7 @@ public:
   }
   // Settings were rolled back without a server. The next connection reports the differences.
   void invalidate() { login_change_ = UINT64_MAX; }
+  bool is_invalidated() const { return login_change_ == UINT64_MAX; }
   // Call before the shared values of the database and user change.
   void copy_shared_values();
 

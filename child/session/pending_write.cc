@@ -2,35 +2,24 @@
 
 #include <cstdint>
 #include <span>
-#include <string_view>
 
 #include "child/routing/recent_tables.h"
 #include "child/routing/write_marks.h"
 #include "common/shmem/pending_writes.h"
 
 namespace weir::child {
-namespace {
-
-// The server of a host= entry may be the nodes' primary, whose clients know the database by its
-// dbname. The entry's own facts are kept apart, so its keys match none of theirs.
-std::string_view database_on_nodes(const ClientContext& client) {
-  const auto& route = client.login->route;
-  return client.direct && route ? std::string_view(route->dbname) : client.catalog();
-}
-
-} // namespace
 
 void note_notification(const ClientContext& client) {
-  client.services.write_marks.note_cue(database_on_nodes(client), shmem::Cue::Explicit);
+  client.services.write_marks.note_cue(client.database_on_nodes(), shmem::Cue::Explicit);
 }
 
 bool PendingWrite::mark(const Backend& backend, std::span<const std::uint64_t> keys) {
-  if (!may_commit_ || !client_.services.runtime.checks_replay() || !client_.is_writable(backend))
+  if (!may_commit_ || !client_.services.runtime.marks_writes() || !client_.is_writable(backend))
     return false;
   WriteMarks& marks = client_.services.write_marks;
   if (!mark_) mark_ = marks.open(backend.serial);
   if (client_.direct) {
-    marks.add(*mark_, unknown_write_keys(database_on_nodes(client_)));
+    marks.add(*mark_, unknown_write_keys(client_.database_on_nodes()));
   } else {
     marks.add(*mark_, keys);
   }
@@ -50,7 +39,7 @@ void PendingWrite::abandon() {
 
 void PendingWrite::note_reply(const Backend& backend, std::span<const std::uint64_t> keys) const {
   if (!cue_ || !client_.services.runtime.checks_replay() || !client_.is_writable(backend)) return;
-  client_.services.write_marks.note_cue(database_on_nodes(client_),
+  client_.services.write_marks.note_cue(client_.database_on_nodes(),
                                         client_.direct ? shmem::Cue::Explicit : *cue_, keys);
 }
 

@@ -36,6 +36,7 @@ public:
   void expect(shmem::Cue cue) {
     if (cue_ != shmem::Cue::Explicit) cue_ = cue;
   }
+  bool expects_cue() const { return cue_.has_value(); }
   void on_reply(const Backend& backend, std::span<const std::uint64_t> keys) const {
     if (cue_) note_reply(backend, keys);
   }

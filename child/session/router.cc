@@ -114,6 +114,20 @@ parser::TransactionModes Router::default_modes() const {
   return modes;
 }
 
+bool Router::takes_new_snapshot() const {
+  using enum parser::TransactionModes::Isolation;
+  auto level = transaction_.idle() ? Unset : state_.block_modes().isolation;
+  if (level == Unset)
+    level = effects_.has_unusual_isolation() ? default_modes().isolation : ReadCommitted;
+  if (transaction_.idle()) return level != Unset; // a SERIALIZABLE read can fail or wait
+  const bool modes_are_known = !state_.block().empty() && state_.block_is_repeatable();
+  // The default at its BEGIN counts, and may have been another.
+  const bool default_may_differ = effects_.has_unusual_isolation() &&
+                                  (state_.has_uncommitted() || state_.has_local()) &&
+                                  state_.block_modes().isolation == Unset;
+  return modes_are_known && !default_may_differ && is_one_of(level, ReadCommitted, ReadUncommitted);
+}
+
 // The transaction is READ ONLY, and is or could be on a standby.
 bool Router::is_read_only() const {
   return (transaction_.deferred() || transaction_.on_standby()) && !client_.direct &&

@@ -44,6 +44,9 @@ public:
   TieVerdict plan(const Batch& batch, RoutePlan& plan);
   // The session has nothing that PlainReader would overlook.
   bool allows_plain_reads() const;
+  // The next statement sees all that has been committed before it. False too if the transaction has
+  // modes or settings that SessionState::block() lacks.
+  bool takes_new_snapshot() const;
   using Choice = ReadBalancer::Choice;
   // A node for the attempt's target.
   Choice choose_node();

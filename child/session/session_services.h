@@ -15,6 +15,7 @@ namespace weir::child {
 
 class CatalogLookup;
 class KnownSettings;
+class QueryCache;
 class ReadChannels;
 class RecentTables;
 class Resolver;
@@ -34,6 +35,7 @@ struct SessionServices : LoginServices {
   WritePredictor& write_predictor;
   shmem::StatementTable& statement_table;
   ReadChannels& read_channels;
+  QueryCache& query_cache;
   UnknownCode& unknown_code;
   SequenceReaders& sequence_readers;
   KnownSettings& known_settings;

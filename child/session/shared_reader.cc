@@ -117,7 +117,7 @@ void SharedReader::on_declined(Cause cause, std::int64_t stall_us) {
   shmem::RecentRuns* runs = recorder_.recent_runs(std::exchange(statement_, 0));
   if (runs != nullptr && cause != Cause::Other) runs->add_stall(stall_us, now_ms());
   attempt_.on_declined();
-  host_.on_shared_read_declined();
+  host_.serve_again_soon();
 }
 
 void SharedReader::on_overdue() {

@@ -18,7 +18,7 @@ public:
   // The client has its reply, so the batch must be finished.
   virtual void on_shared_read_done(Monotonic sent_at) = 0;
   // The batch must be served again. Must not run the session's loop at once.
-  virtual void on_shared_read_declined() = 0;
+  virtual void serve_again_soon() = 0;
   // The batch should leave its pool's queue and be served again at once.
   virtual void on_channel_offered() = 0;
 
@@ -47,6 +47,8 @@ public:
   void stop_waiting() { unlink(); }
   // The session's connection is ready for the read. True if it has become a channel.
   bool open_channel(Backend& backend);
+  // Of the channel that it has joined or opened.
+  const Backend& backend() const { return channel_->backend(); }
   // Gives up the read's place on its channel, if it has one.
   void leave();
 

@@ -254,6 +254,8 @@ void SideEffectTracker::on_completed(Backend& backend, const Exchange::Completio
   if (statement.kind != Commit) made_temp_ = makes_lasting_temp(statement);
   if (statement.kind == Discard) on_discard(backend, done);
   if (statement.kind == Commit) on_commit();
+  if (statement.kind == Commit && (statement.transaction.chain || !done.is_last()))
+    changes_.on_early_commit();
   if (statement.needs_unused_database) client_.services.cluster.end_recall(statement.identifier);
   if (statement.kind == Listen && !listen_.is_shared(statement.identifier)) pins_.add(Pin::Listen);
   if (!statement.all) return;

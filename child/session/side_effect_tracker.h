@@ -56,6 +56,7 @@ public:
   // Finished statements used objects that are still being looked up.
   bool awaits_catalog() const { return names_.has_finished(); }
   bool may_have_changed_catalog() const { return changes_.may_have_changed_catalog(); }
+  bool has_unusual_isolation() const { return isolation_.unusual; }
   bool used_sql_prepare() const { return sql_prepared_; }
   bool needs_probe() const { return needs_probe_ || pins_.has(Pin::Code); }
   // A lookup has shown that a lost connection may have had session state.

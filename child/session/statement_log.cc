@@ -72,6 +72,17 @@ void count_statements(const ClientContext& client, const Batch& batch, const Att
         .count_dry_run(static_cast<std::size_t>(attempt.target().reason));
 }
 
+void log_cached_read(const ClientContext& client, const Batch& batch) {
+  const auto item = std::ranges::find_if(batch.items, &BatchItem::executes);
+  const auto [prefix, text] = logged_text(batch, *item);
+  const std::string safe = redact_passwords(text);
+  if (client.config().log_statement)
+    client.write_log(log::Level::Log, "statement: {}{}", prefix, safe);
+  if (client.config().log_per_node_statement)
+    client.write_log(log::Level::Log, "query result fetched from cache. statement: {}{}", prefix,
+                     safe);
+}
+
 void log_statements(const ClientContext& client, const Batch& batch, const Attempt& attempt,
                     const Backend& backend, ClientWriter& output) {
   const config::Config& config = client.config();

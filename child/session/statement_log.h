@@ -15,5 +15,7 @@ void count_statements(const ClientContext& client, const Batch& batch, const Att
 // For log_statement, log_per_node_statement and notice_per_node_statement.
 void log_statements(const ClientContext& client, const Batch& batch, const Attempt& attempt,
                     const Backend& backend, ClientWriter& output);
+// log_statement and log_per_node_statement, for a read that the query cache has answered.
+void log_cached_read(const ClientContext& client, const Batch& batch);
 
 } // namespace weir::child

@@ -1,11 +1,10 @@
 #include "child/session/statement_meter.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
+#include "child/read/read_shape.h"
 #include "child/session/statement_log.h"
-#include "common/base/ascii.h"
 
 namespace weir::child {
 namespace {
@@ -15,15 +14,6 @@ using MeteredServer = shmem::StatementCall::Server;
 std::uint64_t microseconds_between(Monotonic from, Monotonic to) {
   const auto time = std::chrono::duration_cast<std::chrono::microseconds>(to - from).count();
   return time > 0 ? static_cast<std::uint64_t>(time) : 0;
-}
-
-// The count at the end of a tag such as "INSERT 0 5", or 0.
-std::uint64_t rows_in_tag(std::string_view tag) {
-  std::size_t start = tag.size();
-  while (start > 0 && is_digit(tag[start - 1])) --start;
-  std::uint64_t rows = 0;
-  std::from_chars(tag.data() + start, tag.data() + tag.size(), rows);
-  return rows;
 }
 
 bool is_call(const BatchItem& item) {

@@ -65,7 +65,7 @@ void WriteTracker::on_scanned(const Backend& backend, const Resolution& text) {
 }
 
 void WriteTracker::expect_lock_wait(const FactsPtr& facts) {
-  if (client_.services.runtime.checks_replay() &&
+  if (client_.services.runtime.marks_writes() &&
       lb::may_request_lock(facts->facts, parsing_.resolve(facts).resolved))
     pending_.expect(shmem::Cue::Explicit);
 }

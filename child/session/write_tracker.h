@@ -63,11 +63,12 @@ public:
            (mode() == lb::WriteKeeps::Transactions && effects_.found_write_in_transaction());
   }
   bool idle() const { return written_.none() && keys_.empty(); }
+  // The current transaction has neither written nor requested a lock.
+  bool has_only_read() const { return idle() && !pending_.expects_cue(); }
 
   void save(SessionSnapshot& snapshot) const {
     snapshot.reads_kept = keeps_reads();
     snapshot.transactions_kept = keeps_transactions();
-    snapshot.last_write = last_write();
   }
   void restore(const SessionSnapshot& snapshot) {
     keeps_reads_ = snapshot.reads_kept;

@@ -33,6 +33,7 @@ struct LoginInfo : boost::intrusive_ref_counter<LoginInfo, boost::thread_unsafe_
   TimeLimits limits;                 // of its clients; the configuration's
   config::CausalMode causal_reads = config::CausalMode::Session; // likewise
   bool read_pipelining = false;                                  // likewise
+  bool caches_results = false;                                   // likewise
   std::optional<config::DatabaseRoute>
       route; // likewise; empty if a reload has removed the database
   // DatabaseRoute::catalog_name(). It is replaced only when the text changes.

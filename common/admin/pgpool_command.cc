@@ -92,6 +92,15 @@ Result<PgpoolCommand> parse_one_name(PgpoolWords& words, PgpoolCommand::Kind kin
   return command;
 }
 
+Result<PgpoolCommand> parse_cache_delete(PgpoolWords& words) {
+  const std::string_view at = words.rest();
+  const bool has_verb = lower(words.word()) == "delete";
+  std::optional<std::string> query = words.quoted('\'');
+  if (!has_verb || !query || !words.at_end())
+    return syntax_error("SET", at, "PGPOOL SET CACHE DELETE 'query'");
+  return PgpoolCommand{PgpoolCommand::Kind::DeleteCached, {}, std::move(*query)};
+}
+
 Result<PgpoolCommand> parse_pgpool_set(PgpoolWords& words) {
   constexpr const char* kForm = "PGPOOL SET name TO value";
   PgpoolCommand command;
@@ -99,10 +108,8 @@ Result<PgpoolCommand> parse_pgpool_set(PgpoolWords& words) {
   const std::string_view at = words.rest();
   auto name = take_name(words);
   if (!name) return syntax_error("SET", at, kForm);
-  if (*name == "cache" && lower(words.rest()).starts_with("delete")) {
-    return fail(
-        make_error(sqlstate::kFeatureNotSupported, "PGPOOL SET CACHE DELETE is not supported"));
-  }
+  if (*name == "cache" && lower(words.rest()).starts_with("delete"))
+    return parse_cache_delete(words);
   command.name = std::move(*name);
   const std::string_view sign = words.rest();
   if (!words.take('=') && lower(words.word()) != "to") return syntax_error("SET", sign, kForm);

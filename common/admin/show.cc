@@ -14,7 +14,7 @@ std::vector<Column> show_columns(ShowCommand command) {
   case ShowCommand::Version: return version_columns();
   case ShowCommand::Watchdog: return watchdog_columns();
   case ShowCommand::Failover: return failover_columns();
-  case ShowCommand::Cache: return show_cache().columns;
+  case ShowCommand::Cache: return cache_columns();
   }
   return {};
 }

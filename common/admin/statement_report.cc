@@ -160,6 +160,7 @@ std::vector<Column> statements_columns() {
           {"primary_reason"},
           {"pins", kInt8},
           {"pipelined", kInt8},
+          {"cache_hits", kInt8},
           {"statement"}};
 }
 
@@ -175,7 +176,8 @@ Rowset show_statements(const StatementReport& report) {
                         count(StatementSum::Errors), fmt::format("{:.1f}", one.standby_percent()),
                         time(one.milliseconds(StatementSum::PrimaryTime)),
                         std::string(one.reason.name), count(StatementSum::Pins),
-                        count(StatementSum::PipelinedCalls), one.text});
+                        count(StatementSum::PipelinedCalls), count(StatementSum::CachedCalls),
+                        one.text});
   }
   return out;
 }

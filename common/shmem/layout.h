@@ -15,6 +15,7 @@
 #include <type_traits>
 
 #include "common/shmem/budget_board.h"
+#include "common/shmem/cache_row.h"
 #include "common/shmem/cancel_mailbox.h"
 #include "common/shmem/child_rows.h"
 #include "common/shmem/client_counts.h"
@@ -71,6 +72,7 @@ struct ServerStatus {
   FailedLogins failed_logins;
   // When RESET STATEMENTS last ran, in microseconds since the epoch. Older tables count as empty.
   std::atomic<std::int64_t> statements_reset_at{0};
+  std::atomic<std::uint64_t> cache_generation{0}; // grows with each pcp_invalidate_query_cache
   // Children set these two.
   std::atomic<bool> warned_of_newer_server{false};
   std::atomic<bool> currval_called{false};    // or lastval(), on a shared connection
@@ -119,6 +121,7 @@ struct ChildPart {
   ServiceRow services;
   std::atomic<std::uint64_t> logins; // of all children that have had this slot
   MemoryRow memory;
+  CacheRow cache;
   CancelMailbox cancels;
   RequestRing requests;
   NodeRequestDesk node_requests;            // of its console; looked at when the ring says so

@@ -222,9 +222,18 @@ void Mapping::reset_child(int slot) {
   peer_ids().release_all(slot);
   MemoryRow& memory = memory_row(slot);
   memory.client_state = memory.largest_client = memory.resident = 0;
+  CacheRow& cache = cache_row(slot);
+  cache.entries = cache.bytes = 0;
+  cache.in_use = false;
   report_desk(slot).wish_no_more();
   node_requests(slot).reset();
   pending_writes().orphan(slot, monotonic_milliseconds(monotonic_now()));
+}
+
+CacheTotals Mapping::cache_totals() {
+  CacheTotals totals;
+  for (int slot = 0; slot < children(); ++slot) totals.add(cache_row(slot));
+  return totals;
 }
 
 std::uint64_t Mapping::selects(int node) {

@@ -57,6 +57,7 @@ public:
   NodeTotals totals(int node);
   // Of that, the SELECTs.
   std::uint64_t selects(int node);
+  CacheTotals cache_totals();
   WatchdogBoard& watchdog() { return head().watchdog; }
   RequestRing& health_requests() { return head().health_requests; }
   NodeRequestDesk& node_requests() { return head().node_requests; }
@@ -65,6 +66,7 @@ public:
   ChildRow& child_row(int slot) { return child(slot).row; }
   std::atomic<std::uint64_t>& logins(int slot) { return child(slot).logins; }
   MemoryRow& memory_row(int slot) { return child(slot).memory; }
+  CacheRow& cache_row(int slot) { return child(slot).cache; }
   CancelMailbox& cancel_mailbox(int slot) { return child(slot).cancels; }
   NodeRequestDesk& node_requests(int slot) { return child(slot).node_requests; }
   RequestRing& requests(int slot) { return child(slot).requests; }

@@ -103,6 +103,14 @@ std::int64_t PendingWrites::revealed_at(std::uint64_t key) const {
   return std::max({revealed, orphaned, std::min(last_cue(key, Cue::AnyWrite), ended)});
 }
 
+std::int64_t PendingWrites::pending_until(std::uint64_t key) const {
+  // A mark can move between the two cues meanwhile. The third test finds one that the others miss.
+  if (is_marked(key, Cue::Explicit) || is_marked(key, Cue::AnyWrite) ||
+      is_marked(key, Cue::Explicit))
+    return INT64_MAX;
+  return load_time(orphaned_at(bucket_of(key))) == 0 ? 0 : load_time(words_[kOrphansUntil]);
+}
+
 void PendingWrites::orphan(int child, std::int64_t now) const {
   for (std::size_t bucket = 0; bucket < kBuckets; ++bucket) {
     for (const Cue cue : {Cue::AnyWrite, Cue::Explicit}) {

@@ -50,6 +50,10 @@ public:
   // none. Call before RecentWrites::find(), or a write that completes meanwhile is in neither.
   std::int64_t revealed_at(std::uint64_t key) const;
 
+  // The same for every pending write, known or not: it may commit until this time, which can be in
+  // the future.
+  std::int64_t pending_until(std::uint64_t key) const;
+
   // The parent, when a child is gone. Its writes count as completed at `now`, and stay pending
   // for kOrphanGrace, because their server processes may still run.
   void orphan(int child, std::int64_t now) const;

@@ -95,10 +95,11 @@ void StatementRow::add(const StatementCall& call) {
   add(StatementSum::Wait, call.wait);
   if (call.failed) add(StatementSum::Errors, 1);
   if (call.server == StatementCall::Server::None) return;
-  if (call.pipelined) add(StatementSum::PipelinedCalls, 1);
-  add(StatementSum::Time, call.time);
   add(StatementSum::Rows, call.rows);
   add(StatementSum::Bytes, call.bytes);
+  if (call.server == StatementCall::Server::Cache) return add(StatementSum::CachedCalls, 1);
+  if (call.pipelined) add(StatementSum::PipelinedCalls, 1);
+  add(StatementSum::Time, call.time);
   add_to_bucket(TimeBuckets::index(call.time), 1);
   if (call.time > load_relaxed(max_time_)) store_relaxed(max_time_, call.time);
   if (call.server == StatementCall::Server::Standby) return add(StatementSum::StandbyCalls, 1);

@@ -54,6 +54,7 @@ enum class StatementSum : std::uint8_t {
   PrimaryTime,
   Errors,
   PipelinedCalls,
+  CachedCalls,
   Pins,
 };
 inline constexpr std::size_t kStatementSums = static_cast<std::size_t>(StatementSum::Pins) + 1;
@@ -76,7 +77,7 @@ struct StatementTotals {
 };
 
 struct StatementCall {
-  enum class Server : std::uint8_t { None, Primary, Standby };
+  enum class Server : std::uint8_t { None, Primary, Standby, Cache };
   Server server = Server::None;
   std::uint8_t reason = 0; // for the primary
   bool failed = false;

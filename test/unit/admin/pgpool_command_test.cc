@@ -65,9 +65,13 @@ TEST(ParsePgpool, all_else_is_a_syntax_error) {
   EXPECT_LT(parse_pgpool(std::string(100'000, 'x')).error().message.size(), 200U);
 }
 
-TEST(ParsePgpool, the_query_cache_is_not_there_yet) {
-  EXPECT_EQ(parse_pgpool("set CACHE DELETE 'SELECT 1'").error().sqlstate,
-            sqlstate::kFeatureNotSupported);
+TEST(ParsePgpool, set_cache_delete) {
+  const auto command = parse_pgpool("set CACHE DELETE 'SELECT ''a'';'");
+  ASSERT_TRUE(command);
+  EXPECT_EQ(command->kind, PgpoolCommand::Kind::DeleteCached);
+  EXPECT_EQ(command->value, "SELECT 'a';");
+  for (const char* words : {"set cache delete", "set cache deleted 'x'", "set cache delete 'x' y"})
+    EXPECT_EQ(parse_pgpool(words).error().sqlstate, "42601") << words;
 }
 
 } // namespace

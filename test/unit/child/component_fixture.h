@@ -112,8 +112,10 @@ struct ComponentFixture : SessionFixture, StreamHandler {
   StateSync sync{client, transaction, attempt, effects, state, parameters};
   ConnectionSetup setup{client,     state,  connections, effects,  transaction, attempt,
                         parameters, listen, sync,        preparer, parsing};
-  LocalExecutor commands{client, transaction, causal,          balancer,
-                         router, statements,  client.overrides};
+  CacheAccess cache{client, state,   transaction, parameters, parsing, connections,
+                    listen, effects, writes,      causal,     router,  sync};
+  LocalExecutor commands{client, transaction, causal,     balancer,
+                         router, cache,       statements, client.overrides};
   LocalTransaction local_transaction{client, names,       router,  sync,
                                      state,  transaction, effects, statements};
   StatementMapper mapper{client, parsing, effects, exchange, names};
