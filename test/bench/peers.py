@@ -258,12 +258,16 @@ class PgweirWithoutIoUring(PgweirTransaction):
     name, io_uring = "pgweir-no-io-uring", "off"
 
 
+class PgweirWithCache(PgweirTransaction):
+    name, more_settings = "pgweir-cache", "memory_cache_enabled = on\n"
+
+
 class PgweirWithPgpoolSizes(Pgweir):
     name, children, max_pool = "pgweir-32", 32, 4
 
 
 PEERS = {peer.name: peer for peer in (Forwarder, PgBouncerSession, PgBouncerTransaction, Pgpool, Pgweir, PgweirTransaction,
-                                      PgweirWithoutIoUring, PgweirWithPgpoolSizes)}
+                                      PgweirWithoutIoUring, PgweirWithCache, PgweirWithPgpoolSizes)}
 
 
 def parse_list(text):

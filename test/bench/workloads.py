@@ -16,6 +16,9 @@ WHERE a.aid = :id ORDER BY a.aid LIMIT 21 /*action='show',traceparent='00-:span-
 \\set last case when random(1, 2000) = 1 then :id + 500000 else :id end
 SELECT sum(abalance) FROM pgbench_accounts WHERE aid BETWEEN :id AND :last;
 """,
+    "hot.sql": """\\set id random(1, 1000)
+SELECT abalance FROM pgbench_accounts WHERE aid = :id;
+""",
     "orm.sql": """\\set id random(1, 100000)
 BEGIN;
 SET LOCAL app.tenant = :id;
@@ -31,6 +34,7 @@ WORKLOADS = {
     "prepared": (["-S", "-M", "prepared"], [16], False, "the same, prepared"),
     "tagged": (["-f", "{tagged.sql}"], [16], False, "a join with a different comment each time"),
     "uneven": (["-f", "{uneven.sql}"], [64], False, "a select by key, of which one in 2,000 is slow"),
+    "hot": (["-f", "{hot.sql}"], [16], False, "a select by one of 1,000 keys"),
     "tpcb": (["-b", "tpcb-like"], [16], True, "TPC-B: a transaction of seven statements that writes"),
     "orm": (["-f", "{orm.sql}"], [16], True, "BEGIN, SET LOCAL, two reads, UPDATE and COMMIT"),
     "select1": (["-f", "{select1.sql}"], [16], False, "SELECT 1"),
@@ -40,7 +44,7 @@ WORKLOADS = {
     "tls-connect": (["-S", "-C"], [8], False, "connect over TLS"),
     "scram-connect": (["-S", "-C"], [8], False, "connect with a SCRAM login"),
 }
-DEFAULT = ",".join(name for name in WORKLOADS if name != "select1")
+DEFAULT = ",".join(name for name in WORKLOADS if name not in ("select1", "hot"))
 QUICK = "simple:16,prepared:16,orm:16,rows:4,connect:8"
 
 

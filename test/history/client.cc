@@ -87,6 +87,7 @@ void Client::step() {
     return;
   case Job::Writer:
     write_by_any_path();
+    if (session_ == nullptr) return;
     session_->roll_back();
     if (random_.one_in(2)) read_by_any_path(random_.one_in(4) ? key_to_read() : number_);
     random_.pause(4 * state_.pause);
@@ -251,7 +252,7 @@ void Client::write_by_any_path() {
   };
   const std::string notify = fmt::format("NOTIFY history, '{} {}'", key, value);
   const std::string lock = fmt::format("SELECT pg_advisory_xact_lock({})", key);
-  switch (random_.below(14)) {
+  switch (random_.below(15)) {
   case 0: write_in_transaction(write, "transaction", "", "COMMIT"); break;
   case 1: write_in_transaction(write, "read, then write", kReads[0].sql(key), "COMMIT"); break;
   case 2: write_in_transaction(write, "ROLLBACK", "", "ROLLBACK"); break;
@@ -265,6 +266,7 @@ void Client::write_by_any_path() {
     write.path = "COPY";
     finish_write(write, session_->copy_in(fmt::format("inbox{}", key), fmt::format("{}\n", value)));
     break;
+  case 10: write_and_leave(write); break;
   default: write_statement(write);
   }
 }
@@ -295,6 +297,19 @@ void Client::write_in_transaction(Operation& write, const char* path, const std:
     return;
   }
   write.outcome = Outcome::Failed; // COMMIT was never sent
+  write.completed = state_.now();
+  operations_.push_back(write);
+}
+
+// The server commits after the client has disconnected.
+void Client::write_and_leave(Operation& write) {
+  write.path = "disconnect";
+  write.outcome = Outcome::Failed;
+  if (execute("BEGIN") && execute(kWrites[0].sql(write.key, std::to_string(write.value)))) {
+    session_->send("SELECT pg_sleep(0.01); COMMIT");
+    write.outcome = Outcome::Unknown;
+  }
+  session_.reset();
   write.completed = state_.now();
   operations_.push_back(write);
 }

@@ -69,6 +69,7 @@ private:
   void write_statement(Operation& write);
   void write_in_transaction(Operation& write, const char* path, const std::string& before,
                             const std::string& end);
+  void write_and_leave(Operation& write);
   void write_pipeline(Operation& write);
 
   Operation start(Action action, int key, const char* path, const char* statement = "");

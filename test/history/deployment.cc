@@ -197,16 +197,17 @@ void Deployment::kill_one(const Pgweir& proxy, const std::string& title) {
         [&] { return !process_exists(victim) && is_running() && pids.size() >= count; });
 }
 
-long Deployment::count_pipelined() {
+ProxyCounts Deployment::take_counts() {
   for (const auto& proxy : proxies_) {
-    pipelined_ += statement_total(*proxy, "pipelined");
+    counts_.pipelined += statement_total(*proxy, "pipelined");
+    counts_.cache_hits += statement_total(*proxy, "cache_hits");
     Connection(proxy->conninfo("postgres", "pgweir")).exec("RESET STATEMENTS");
   }
-  return pipelined_;
+  return counts_;
 }
 
 std::string Deployment::inject(Fault fault) {
-  count_pipelined(); // a killed proxy loses its statistics
+  take_counts(); // a killed proxy loses its statistics
   const int index = random_.below(static_cast<int>(proxies_.size()));
   Pgweir& proxy = *proxies_[static_cast<std::size_t>(index)];
   const int standby = any_standby();

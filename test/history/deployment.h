@@ -27,6 +27,12 @@ enum class Fault {
   Switchover,   // likewise
 };
 
+// Of all proxies. These are lower bounds.
+struct ProxyCounts {
+  long pipelined = 0;
+  long cache_hits = 0;
+};
+
 // Each method returns a line for the run's log. A fault that does not heal fails the current test.
 class Deployment {
 public:
@@ -40,8 +46,8 @@ public:
   std::string inject(Fault fault);
   // Ends the connections of all clients of the proxies.
   void kill_proxies();
-  // The reads that have shared a server connection so far. Resets the proxies' statistics.
-  long count_pipelined();
+  // The counts so far. Resets the proxies' statistics.
+  ProxyCounts take_counts();
   // The values in a table on the primary.
   std::vector<int> values_in(const std::string& table) const;
 
@@ -61,7 +67,7 @@ private:
   Random random_;
   Cluster cluster_;
   std::vector<std::unique_ptr<Pgweir>> proxies_;
-  long pipelined_ = 0;
+  ProxyCounts counts_;
 };
 
 } // namespace weir::test::history

@@ -40,7 +40,8 @@ void expect_guarantee(const RunOptions& defaults, Guarantee guarantee) {
     EXPECT_TRUE(verdict.anomalies.empty()) << describe_anomalies(recording, verdict);
     EXPECT_EQ(unexpected_errors(recording), "");
     EXPECT_GE(standby_share(recording.history), kMinimumStandbyShare);
-    if (options.hammers > 0) EXPECT_GT(recording.pipelined, 0);
+    if (options.hammers > 0) EXPECT_GT(recording.counts.pipelined, 0);
+    if (guarantee == Guarantee::Cached) EXPECT_GT(recording.counts.cache_hits, 0);
   });
 }
 
@@ -72,6 +73,35 @@ TEST(LongHistoryTest, session_keeps_its_guarantee) {
 
 TEST(LongHistoryTest, global_keeps_its_guarantee) {
   expect_guarantee(long_run("global"), Guarantee::Global);
+}
+
+RunOptions cached_run() {
+  RunOptions options = long_run("global");
+  options.settings["memory_cache_enabled"] = "on";
+  options.pause = 3ms;
+  return options;
+}
+
+TEST(LongHistoryTest, cached_reads_keep_their_guarantee) {
+  expect_guarantee(cached_run(), Guarantee::Cached);
+}
+
+TEST(LongHistoryTest, cached_reads_keep_their_guarantee_across_failovers) {
+  RunOptions options = cached_run();
+  options.topology = Topology::Failovers;
+  options.fault_interval = 1500ms;
+  expect_guarantee(options, Guarantee::Cached);
+}
+
+TEST(LongHistoryTest, a_cache_without_invalidation_has_stale_reads) {
+  RunOptions options = cached_run();
+  options.settings["memqcache_auto_cache_invalidation"] = "off";
+  options.duration = 0s;
+  record_history(with_environment(options), [](const Recording& recording) {
+    const Verdict verdict = judge(recording.history, Guarantee::Cached);
+    std::fputs(summary(recording, verdict).c_str(), stdout);
+    EXPECT_GT(count_of(verdict, AnomalyKind::Stale), 0);
+  });
 }
 
 TEST(LongHistoryTest, pipelined_reads_keep_the_guarantee) {

@@ -150,7 +150,9 @@ private:
   void check_freshness(const Operation& read, ConnectionState& connection) {
     KeyTimelines& key = keys_[read.key];
     const Operation* required = connection.written[read.key];
-    if (!misses(read, required) && guarantee_ == Guarantee::Global)
+    if (required != nullptr && is_exempt(read, *required)) required = nullptr;
+    const bool is_global = guarantee_ == Guarantee::Cached || guarantee_ == Guarantee::Global;
+    if (!misses(read, required) && is_global)
       required = key.known_to_proxy[read.proxy].before(read.invoked);
     if (!misses(read, required) && guarantee_ == Guarantee::Strict)
       required = key.visible.before(read.invoked);
@@ -166,7 +168,7 @@ private:
 
   void check_order(const Operation& read, ConnectionState& connection) {
     const Operation* earlier = connection.read[read.key];
-    if (misses(read, earlier)) {
+    if (misses(read, earlier) && !is_exempt(read, *earlier)) {
       if (!is_early_on_standby(*earlier, read)) {
         report(AnomalyKind::NonMonotonic, read, earlier->value, earlier);
         return;
@@ -174,8 +176,13 @@ private:
       ++verdict_.early_on_standby;
     }
     const Operation* implied = keys_[read.key].acknowledged.before(connection.horizon);
-    if (misses(read, implied))
+    if (misses(read, implied) && !is_exempt(read, *implied))
       report(AnomalyKind::NonMonotonic, read, implied->value, connection.newest_read);
+  }
+
+  // A cached result may miss a write that did not pass through its proxy.
+  bool is_exempt(const Operation& read, const Operation& evidence) {
+    return guarantee_ == Guarantee::Cached && write_of(evidence)->operation->proxy != read.proxy;
   }
 
   bool is_early_on_standby(const Operation& earlier, const Operation& later) {

@@ -11,7 +11,8 @@ namespace weir::test::history {
 // Which writes a read must see. Each level includes the ones before it.
 enum class Guarantee {
   Session, // those of its connection
-  Global,  // those that its proxy has acknowledged, or has both executed and signaled
+  Cached,  // those that its proxy has acknowledged, or has both executed and signaled
+  Global,  // the same, and a read does not lose another proxy's write that an earlier read has seen
   Strict,  // those that any client knows to be visible on the primary
 };
 

@@ -104,7 +104,8 @@ std::string summary(const Recording& recording, const Verdict& verdict) {
   for (const auto& [kind, count] : totals) text += fmt::format("{:9} {}\n", count, kind);
   for (const auto& [error, count] : recording.errors)
     text += fmt::format("{:9} error {}\n", count, error);
-  text += fmt::format("{:9} pipelined\n", recording.pipelined);
+  text += fmt::format("{:9} pipelined\n{:9} cache hits\n", recording.counts.pipelined,
+                      recording.counts.cache_hits);
   text += fmt::format("reads on standbys: {:.0f} %\n", 100 * standby_share(recording.history));
   for (const auto& [path, share] : paths)
     text += fmt::format("{:7.0f} % of {} {}\n", 100 * share.fraction(), share.reads, path);

@@ -110,11 +110,6 @@ RunOptions with_environment(RunOptions options) {
     options.duration = std::chrono::seconds(number);
     if (in >> colon >> number) options.pause = std::chrono::milliseconds(number);
   }
-  if (const char* text = std::getenv("WEIR_HISTORY_SETTINGS")) {
-    std::istringstream in(text);
-    for (std::string name, value; std::getline(in, name, '=') && std::getline(in, value, ';');)
-      options.settings[name] = value;
-  }
   return options;
 }
 
@@ -132,7 +127,7 @@ void record_history(const RunOptions& options, const std::function<void(const Re
     deployment.kill_proxies();
   }
   clients.collect(recording);
-  if (!::testing::Test::HasFailure()) recording.pipelined = deployment.count_pipelined();
+  if (!::testing::Test::HasFailure()) recording.counts = deployment.take_counts();
   for (int key = 0; key < kKeys; ++key) {
     recording.history.final_rows.push_back({deployment.values_in(fmt::format("first{}", key)),
                                             deployment.values_in(fmt::format("second{}", key))});

@@ -25,7 +25,7 @@ struct RunOptions {
   std::chrono::milliseconds fault_interval{1000};
 };
 
-// Applies WEIR_HISTORY=SEED:SECONDS[:PAUSE_MS] and WEIR_HISTORY_SETTINGS="NAME=VALUE;...".
+// Applies WEIR_HISTORY=SEED:SECONDS[:PAUSE_MS].
 RunOptions with_environment(RunOptions options);
 
 struct Event {
@@ -39,7 +39,7 @@ struct Recording {
   History history;
   std::vector<Event> events;         // faults and changes of the lag
   std::map<std::string, int> errors; // counts by "SQLSTATE message"
-  long pipelined = 0;                // reads that shared a server connection; a lower bound
+  ProxyCounts counts;
 };
 
 // Calls CHECK before it stops the servers, so that a failure of the test keeps their logs.

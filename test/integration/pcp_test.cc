@@ -157,6 +157,23 @@ TEST_F(PcpTest, what_operators_are_told) {
             std::string::npos);
 }
 
+TEST_F(PcpTest, empties_the_query_cache) {
+  weir_.set("memory_cache_enabled", "on");
+  weir_.set("memqcache_max_staleness", "0");
+  weir_.signal(SIGHUP);
+  expect_soon("the reload",
+              [&] { return operator_.ours({"pcp_invalidate_query_cache"}).code == 0; });
+  Connection client(weir_.conninfo());
+  const std::string read = "/*FORCE QUERY CACHE*/ SELECT random()";
+  std::string value;
+  expect_soon("a hit", [&] {
+    const std::string before = std::exchange(value, client.value(read));
+    return before == value;
+  });
+  EXPECT_EQ(operator_.ours({"pcp_invalidate_query_cache"}).code, 0);
+  EXPECT_NE(client.value(read), value);
+}
+
 TEST_F(PcpTest, refusals_exit_with_1) {
   for (const Words& command : std::vector<Words>{{"pcp_node_info", "7"},
                                                  {"pcp_proc_info", "1"},

@@ -113,6 +113,7 @@ class Pgweir:
         folder = self.runner.folder
         nodes = "".join(f"backend_hostname{i} = '127.0.0.1'\nbackend_port{i} = {port}\nbackend_weight{i} = 1\n"
                         for i, port in enumerate(self.servers.ports))
+        more = os.environ.get("PGWEIR_TEST_SETTINGS", "").replace(";", "\n")
         self.runner.write(f"{folder}/pgweir.conf", f"""
 listen_addresses = '127.0.0.1'
 port = {self.port}
@@ -127,7 +128,7 @@ load_balance_mode = on
 log_per_node_statement = {'on' if len(self.servers.ports) > 1 else 'off'}
 sr_check_user = '{ROLE}'
 sr_check_database = '{DATABASE}'
-{nodes}""")
+{nodes}{more}""")
         self.process = self.runner.start([self.program, "-n", "-f", f"{folder}/pgweir.conf"], f"{folder}/pgweir.log")
         wait_for("pgweir to see its nodes", self._ready)
 

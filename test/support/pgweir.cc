@@ -104,6 +104,11 @@ Pgweir::Pgweir(const Cluster& cluster, const Settings& changes, Unstarted)
     : cluster_(cluster), folder_(make_folder("w")), port_(reserve_port()),
       settings_(default_settings(cluster, folder_, port_)) {
   for (const auto& [name, value] : changes) set(name, value);
+  if (const char* text = std::getenv("PGWEIR_TEST_SETTINGS")) {
+    std::istringstream in(text);
+    for (std::string name, value; std::getline(in, name, '=') && std::getline(in, value, ';');)
+      set(name, value);
+  }
   write_config();
   // A name of its own tells the processes of this instance from those of all others.
   binary_ = folder_ + "/pgweir";
