@@ -134,8 +134,7 @@ ClientSession::Step ClientSession::serve(Batch& batch) {
     causal_.on_answered(balancer_.kept_node()); // an exchange without a Sync is not finished yet
     if (causal_.mode() == config::CausalMode::Strict) attempt_.note_arrival();
   }
-  Step step = client_.login->caches_results ? read_cached(batch) : Step::Next;
-  if (step == Step::Next && !plain_.route(batch)) step = route(batch, plan);
+  Step step = answer_or_route(batch, plan);
   if (step == Step::Next) step = admit(batch, plan);
   if (step == Step::Next && plain_.active() && shared_.join()) step = await_shared_read();
   if (step == Step::Next) step = acquire();

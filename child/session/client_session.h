@@ -182,6 +182,7 @@ private:
   void resume();
 
   // Reads from the query cache, and on a shared connection.
+  Step answer_or_route(Batch& batch, RoutePlan& plan);
   Step read_cached(Batch& batch);
   void serve_again_soon() override;
   Step await_shared_read();

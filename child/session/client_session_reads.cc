@@ -4,6 +4,12 @@
 
 namespace weir::child {
 
+// Tries the cheapest way first: the cache, a plain read, and then a full plan.
+ClientSession::Step ClientSession::answer_or_route(Batch& batch, RoutePlan& plan) {
+  const Step step = client_.login->caches_results ? read_cached(batch) : Step::Next;
+  return step == Step::Next && !plain_.route(batch) ? route(batch, plan) : step;
+}
+
 ClientSession::Step ClientSession::read_cached(Batch& batch) {
   if (!exchange_.at_sync_point()) return Step::Next;
   switch (cached_.serve(batch, timers_.query_since())) {
