@@ -23,6 +23,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     require(command.error().message.size() < 200 && command.error().sqlstate.size() == 5);
     return 0;
   }
+  if (command->kind == PgpoolCommand::Kind::DeleteCached) {
+    require(command->name.empty() && command->value.size() < size);
+    return 0;
+  }
   require(!command->name.empty() && command->name.size() < size);
   require(command->value.size() < size);
   require(command->value.empty() || command->kind == PgpoolCommand::Kind::Set);

@@ -772,7 +772,7 @@ TEST(SessionState, TextsThatRebuildABlock) {
                  true},
            Block{"a second BEGIN",
                  {"BEGIN READ ONLY", "BEGIN READ WRITE"},
-                 {"BEGIN READ ONLY"},
+                 {"BEGIN READ ONLY", "SET TRANSACTION READ WRITE"},
                  true},
            Block{"COMMIT", {"BEGIN", "SET ROLE r", "COMMIT"}, {}, true},
            Block{"ROLLBACK", {"BEGIN", "SET ROLE r", "ROLLBACK"}, {}, true},

@@ -30,6 +30,7 @@ Snapshot full_snapshot() {
   now.tenants[{"shop", 0}] = {1, 2, 3};
   now.members = {{0, "a", "LEADER", true, true}};
   now.certificates = {{"client_tls", "a.crt", 0}};
+  now.cache.emplace();
   now.events = {{8, "text"}};
   return now;
 }
