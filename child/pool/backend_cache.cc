@@ -344,8 +344,10 @@ void BackendCache::reset_done(Backend* backend, bool clean) {
 }
 
 void BackendCache::store(Group& group, std::unique_ptr<Backend> backend) {
-  // since it was reset, asked or sent here
-  if (is_out_of_date(*backend) || group.paused) return discard(std::move(backend));
+  // Any of these can have changed during its login, reset, check or hand-over.
+  if (is_out_of_date(*backend) || group.paused ||
+      !services_.cluster.keeps_connections(backend->node()))
+    return discard(std::move(backend));
   if (const Leases::Fate fate = leases_->fate_of(group, *backend); fate.goes)
     return part_with(std::move(backend), fate.call);
   backend->released_at = services_.runtime.loop().now();

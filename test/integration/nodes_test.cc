@@ -63,6 +63,25 @@ TEST_F(NodesTest, nobody_is_dropped_when_a_node_comes_and_goes) {
   }
 }
 
+TEST_F(NodesTest, a_connection_that_becomes_idle_on_a_detached_node_is_closed) {
+  Cluster& cluster = Cluster::shared();
+  Pgweir weir(cluster, with({{"num_init_children", "1"},
+                             {"reset_query_list", "'SELECT pg_advisory_xact_lock(1804)'"}}));
+  Connection standby(cluster.conninfo(1, "postgres"));
+  standby.must("SELECT pg_advisory_lock(1804)");
+  {
+    Connection client(weir.conninfo());
+    expect_soon("a read there", [&] { return weir.node_of(client, kRead) == 1; });
+  }
+  expect_soon("the blocked reset", [&] {
+    return standby.value("SELECT count(*) FROM pg_locks WHERE objid = 1804 AND NOT granted") == "1";
+  });
+  ASSERT_TRUE(Connection(admin(weir)).exec("DETACH NODE 1").ok());
+  expect_soon("the child knows it", [&] { return is_down(weir, 1); });
+  standby.must("SELECT pg_advisory_unlock(1804)");
+  expect_soon("it is closed", [&] { return shown(weir, 1, "connections") == "0"; });
+}
+
 TEST_F(NodesTest, who_was_idle_reads_there_again) {
   Pgweir weir(Cluster::shared(), with({{"pool_mode", "'transaction'"}}));
   Connection console(admin(weir));
