@@ -43,7 +43,9 @@ struct PreparedStatement {
   FactsPtr facts;               // null: a PREPARE too long to be kept
   std::uint64_t generation = 0; // a name may be used again for another statement
   bool primary_pattern = false;
-  mutable ResultShape shape = 0; // as the client was last told, if it is shared and has a name
+  mutable ResultShape shape = 0; // as the client was last told, if it has a name
+  // It is not shared, and had other columns when it was last prepared on another connection.
+  mutable bool has_other_shape = false;
 
   // The text in the message. Empty if that was not kept.
   std::string_view text() const;

@@ -31,8 +31,7 @@ bool add_key_prepared(const Batch& batch, std::string& key) {
   const PreparedStatement& statement = *batch.items.front().statement;
   if (!statement.settings || statement.parse_message.empty()) return false;
   // Only the normal path records the columns that the client learns first.
-  const bool learns_columns =
-      statement.shared != nullptr && statement.shape == 0 && ReadShape(batch).is_described();
+  const bool learns_columns = statement.shape == 0 && ReadShape(batch).is_described();
   if (learns_columns) return false;
   const std::size_t name_size = statement.name.size() + 1;
   key += 'B';

@@ -353,8 +353,10 @@ void ClientStatements::on_columns(ServerStatements& server, Bytes body) {
   const std::size_t open = exchange_.replies().describing(); // no longer includes this one
   if (described_.size() <= open) return;
   const PreparedPtr& statement = described_[described_.size() - open - 1];
-  if (statement == nullptr || statement->shared == nullptr || statement->name.empty()) return;
+  if (statement == nullptr || statement->name.empty()) return;
   statement->shape = shape_of(body);
+  statement->has_other_shape = false;
+  if (statement->shared == nullptr) return;
   const auto there = server.shared.find(statement->shared->number);
   if (there != server.shared.end() && !server.prepared.contains(statement->name))
     there->second.shape = statement->shape;

@@ -51,11 +51,9 @@ SetupQueryPtr ConnectionSetup::next_query(Backend& backend, const Batch& batch,
       return query;
   }
   if (auto query = catch_up(backend, batch, plan)) return query;
-  if (auto query = preparer_.read_settings(backend)) return query;
-  if (auto query = preparer_.prepare(backend, batch, plan);
+  if (auto query = prepare_statements(backend, batch, plan);
       query || attempt_.node() != backend.node())
     return query;
-  if (auto query = preparer_.check_columns(backend, batch, plan)) return query;
   if (backend.status != 'E' && effects_.sequences().must_discard(backend, batch, plan))
     return discard_sequences(backend);
   if (transaction_.idle()) return listen_.active() ? listen_.show_channels(backend, plan) : nullptr;
@@ -64,6 +62,19 @@ SetupQueryPtr ConnectionSetup::next_query(Backend& backend, const Batch& batch,
   if (transaction_.node() < 0 || transaction_.can_move()) return open_transaction(backend);
   attempt_.use(transaction_.node()); // the standby will refuse what it cannot do
   return nullptr;
+}
+
+SetupQueryPtr ConnectionSetup::prepare_statements(Backend& backend, const Batch& batch,
+                                                  const RoutePlan& plan) {
+  if (auto query = preparer_.read_settings(backend)) return query;
+  // The check passes over an unshared statement that the connection has, so it must come first.
+  if (!client_.shares_statements()) {
+    if (auto query = preparer_.check_columns(backend, batch, plan)) return query;
+  }
+  if (auto query = preparer_.prepare(backend, batch, plan);
+      query || attempt_.node() != backend.node())
+    return query;
+  return preparer_.check_columns(backend, batch, plan);
 }
 
 // Removes what earlier users have left on the connection, and applies the session's settings.

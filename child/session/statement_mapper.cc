@@ -52,13 +52,23 @@ bool names_prepared(const parser::Statement& statement) {
 }
 
 bool relies_on_columns(const Batch& batch, const BatchItem& item) {
-  if (item.what != Sent::Bind || item.shared_number() == 0 || item.statement->shape == 0)
+  if (item.what != Sent::Bind || item.statement == nullptr || item.statement->shape == 0)
     return false;
   const auto describes = [&](const BatchItem* other, Sent what) {
     return other->what == what && other->statement == item.statement;
   };
   return (&item == &batch.items.back() || !describes(&item + 1, Sent::DescribePortal)) &&
          (&item == &batch.items.front() || !describes(&item - 1, Sent::DescribeStatement));
+}
+
+bool has_own_copy(const ServerStatements& server, const PreparedStatement& statement) {
+  const auto there = server.prepared.find(statement.name);
+  return there != server.prepared.end() && there->second == statement.generation;
+}
+
+bool binds_outdated(const ServerStatements& server, const Batch& batch, const BatchItem& item) {
+  return relies_on_columns(batch, item) && item.statement->has_other_shape &&
+         !has_own_copy(server, *item.statement);
 }
 
 ResultShape columns_on(const ServerStatements& server, const BatchItem& item) {
@@ -106,9 +116,8 @@ void StatementMapper::plan(const Backend& backend, Batch& batch, const RoutePlan
   std::size_t after_execute = 0;
   for (std::size_t i = 0; i < batch.items.size(); ++i) {
     BatchItem& item = batch.items[i];
-    const bool renames =
-        item.names_statement() && !batch.is_oversize(item) && client_.shares_statements();
-    item.naming = renames ? naming(backend, batch, item, route, planned) : Naming::AsSent;
+    const bool may_rename = item.names_statement() && !batch.is_oversize(item);
+    item.naming = may_rename ? naming(backend, batch, item, route, planned) : Naming::AsSent;
     // As early as possible. But a statement that was first parsed under unknown settings stays
     // behind the statements that may set them.
     const bool stays = batch.changes_reading && item.statement != nullptr &&
@@ -125,6 +134,7 @@ void StatementMapper::plan(const Backend& backend, Batch& batch, const RoutePlan
 Naming StatementMapper::naming(const Backend& backend, const Batch& batch, const BatchItem& item,
                                const RoutePlan& route, Planned& planned) const {
   using enum Naming;
+  if (!client_.shares_statements()) return binds_outdated(backend, batch, item) ? Outdated : AsSent;
   const std::string_view name = item.statement_name;
   if (names_.is_by_sql(name)) return AsSent;
   if (item.statement == nullptr && name.starts_with(kServerNamePrefix)) return Foreign;

@@ -16,6 +16,10 @@ namespace weir::child {
 bool names_prepared(const parser::Statement& statement);
 // A Bind whose client will decode the rows by an earlier Describe.
 bool relies_on_columns(const Batch& batch, const BatchItem& item);
+// The connection has the statement under the client's name.
+bool has_own_copy(const ServerStatements& server, const PreparedStatement& statement);
+// A Bind that must fail, because its unshared statement would be prepared with other columns.
+bool binds_outdated(const ServerStatements& server, const Batch& batch, const BatchItem& item);
 // Of the item's shared statement on this connection; 0 if unknown.
 ResultShape columns_on(const ServerStatements& server, const BatchItem& item);
 // The least recently used statements that the batch does not need, to get below `limit`.

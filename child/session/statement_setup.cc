@@ -27,11 +27,6 @@ bool leaves_texts_alone(const BatchItem& item) {
   return !sets_modes && !may_change_parse_settings(facts, true);
 }
 
-bool has_unchecked_columns(const Backend& backend, const Batch& batch, const BatchItem& item) {
-  return relies_on_columns(batch, item) && columns_on(backend, item) != item.statement->shape &&
-         !backend.prepared.contains(item.statement->name);
-}
-
 } // namespace
 
 struct StatementSetup::Work {
@@ -91,7 +86,8 @@ StatementSetup::Work StatementSetup::missing(const Backend& backend, const Batch
     return work;
   }
   for (const BatchItem& item : batch.items) {
-    if (needs_other_settings(backend, item)) add_with_settings(backend, *item.statement, work);
+    if (needs_other_settings(backend, item) && !binds_outdated(backend, batch, item))
+      add_with_settings(backend, *item.statement, work);
   }
   for (const RoutePlan::Entry& entry : plan.entries) add_sql_names(backend, *entry.text, work);
   for (const BatchItem& item : batch.items) {
@@ -186,8 +182,7 @@ bool StatementSetup::needs_other_settings(const Backend& backend, const BatchIte
   if (backend.shared.contains(item.shared_number()) ||
       names_.is_shared_pending(item.shared_number()) || names_.is_pending(statement.name))
     return false;
-  const auto own = backend.prepared.find(statement.name);
-  if (own != backend.prepared.end() && own->second == statement.generation) return false;
+  if (has_own_copy(backend, statement)) return false;
   return !item.follows_parse() && settings_for_parse(state_) != statement.settings;
 }
 
@@ -243,19 +238,26 @@ SetupOutcome StatementSetup::on_prepared(Backend& backend, const Work& work,
   return SetupOutcome::Continue;
 }
 
+// False if the transaction cannot leave the standby.
+bool StatementSetup::leave_standby(const Backend& standby) {
+  if (transaction_.node() == standby.node()) {
+    if (!transaction_.can_move()) return false;
+    transaction_.detach();
+  }
+  checked_offset_ = 0;
+  use_primary(lb::Reason::RunAgain);
+  return true;
+}
+
 SetupOutcome StatementSetup::on_failure(const Backend& backend, const InternalResult& result) {
   checked_offset_ = 0;
   if (client_.is_writable(backend))
     return result.status == 'I' && !std::exchange(current_names_, true) ? SetupOutcome::Continue
                                                                         : SetupOutcome::Refuse;
-  if (transaction_.node() == backend.node()) {
-    if (!transaction_.can_move()) return SetupOutcome::Refuse;
-    transaction_.detach();
-  }
+  if (!leave_standby(backend)) return SetupOutcome::Refuse;
   client_.write_log(log::Level::Info,
                     "could not prepare a statement on node {}; using the primary: {}",
                     backend.node(), result.error->one_line());
-  use_primary(lb::Reason::RunAgain);
   return SetupOutcome::Continue;
 }
 
@@ -271,11 +273,20 @@ SetupQueryPtr StatementSetup::read_settings(Backend& backend) {
   return query;
 }
 
+bool StatementSetup::has_unchecked_columns(const Backend& backend, const Batch& batch,
+                                           const BatchItem& item) const {
+  if (!relies_on_columns(batch, item)) return false;
+  const PreparedStatement& statement = *item.statement;
+  if (!client_.shares_statements())
+    return !has_own_copy(backend, statement) && !names_.is_pending(statement.name) &&
+           !statement.parse_message.empty();
+  return item.shared_number() != 0 && columns_on(backend, item) != statement.shape &&
+         !backend.prepared.contains(statement.name);
+}
+
 const BatchItem* StatementSetup::unchecked_bind(const Backend& backend, const Batch& batch,
                                                 const RoutePlan& plan) const {
-  if (!batch.extended() || !client_.shares_statements() || plan.shows_prepared ||
-      transaction_.status() == 'E')
-    return nullptr;
+  if (!batch.extended() || plan.shows_prepared || transaction_.status() == 'E') return nullptr;
   for (const BatchItem& item : batch.items) {
     if (item.offset >= checked_offset_ && has_unchecked_columns(backend, batch, item))
       return std::all_of(batch.items.data(), &item, leaves_texts_alone) ? &item : nullptr;
@@ -283,48 +294,88 @@ const BatchItem* StatementSetup::unchecked_bind(const Backend& backend, const Ba
   return nullptr;
 }
 
+// Takes many for one round trip, because the batch is routed again after each.
+std::vector<PreparedPtr> StatementSetup::take_unchecked(const Backend& backend, const Batch& batch,
+                                                        const BatchItem& first, bool before_begin) {
+  std::vector<PreparedPtr> statements;
+  SmallMap<std::uint64_t, bool> seen;
+  std::size_t size = 0;
+  for (const BatchItem& bind : std::span(&first, batch.items.data() + batch.items.size())) {
+    if (!leaves_texts_alone(bind) || size > 4 * Batch::kLimit) break;
+    checked_offset_ = bind.offset + 1;
+    if (!has_unchecked_columns(backend, batch, bind)) continue;
+    const PreparedStatement& statement = *bind.statement;
+    const std::uint64_t id =
+        client_.shares_statements() ? bind.shared_number() : statement.generation;
+    if ((before_begin && !statement.settings) || std::exchange(seen[id], true)) continue;
+    statements.push_back(bind.statement);
+    size += statement.parse_message.size() + (statement.settings ? statement.settings->size() : 0);
+  }
+  return statements;
+}
+
 SetupQueryPtr StatementSetup::check_columns(Backend& backend, const Batch& batch,
                                             const RoutePlan& plan) {
   const BatchItem* first = unchecked_bind(backend, batch, plan);
   if (first == nullptr) return nullptr;
   const bool before_begin = !transaction_.idle() && backend.status == 'I';
+  const std::vector<PreparedPtr> statements = take_unchecked(backend, batch, *first, before_begin);
+  if (statements.empty()) return nullptr;
   const bool lacks_settings =
       before_begin && (state_.has_local() || state_.version() != state_.block_version());
   const auto current = statements_.parse_settings(batch.changes_reading);
-  // Many in one round trip, because the batch is routed again after each.
+  const bool is_shared = client_.shares_statements();
   std::string messages;
-  std::vector<std::uint64_t> numbers; // one for each Sync
-  SmallMap<std::uint64_t, bool> seen;
   bool keeps_unnamed = true;
-  for (const BatchItem& bind : std::span(first, batch.items.data() + batch.items.size())) {
-    if (!leaves_texts_alone(bind) || messages.size() > 4 * Batch::kLimit) break;
-    checked_offset_ = bind.offset + 1;
-    if (!has_unchecked_columns(backend, batch, bind)) continue;
-    const PreparedStatement& statement = *bind.statement;
-    const std::uint64_t number = bind.shared_number();
-    if ((before_begin && !statement.settings) || std::exchange(seen[number], true)) continue;
-    numbers.push_back(number);
+  for (const PreparedPtr& statement : statements) {
+    const std::string& name = is_shared ? statement->shared->server_name : statement->name;
     std::string describe;
-    encode_renamed(describe, as_bytes(statement.parse_message), statement.shared->server_name);
-    wire::encode_describe(describe, 'S', statement.shared->server_name);
+    encode_renamed(describe, as_bytes(statement->parse_message), name);
+    wire::encode_describe(describe, 'S', name);
     client_.traffic.count(shmem::Traffic::ServerParses);
-    if (statement.settings && (lacks_settings || current != statement.settings)) {
-      messages += as_then(describe, *statement.settings, backend.status == 'T', !before_begin);
+    if (statement->settings && (lacks_settings || current != statement->settings)) {
+      messages += as_then(describe, *statement->settings, backend.status == 'T', !before_begin);
       keeps_unnamed = false;
     } else {
       wire::encode_sync(messages += describe);
     }
   }
-  if (numbers.empty()) return nullptr;
-  auto query = describe_again(backend, batch, numbers, messages);
+  auto query = is_shared ? describe_shared(backend, batch, statements, messages)
+                         : describe_own(backend, statements, messages);
   query->keeps_unnamed = keeps_unnamed;
+  query->takes_locks = true;
   return query;
 }
 
-// `messages` parse and describe the shared statements with these numbers, each with a Sync.
-SetupQueryPtr StatementSetup::describe_again(Backend& backend, const Batch& batch,
-                                             const std::vector<std::uint64_t>& numbers,
-                                             const std::string& messages) {
+SetupQueryPtr StatementSetup::describe_own(Backend& backend,
+                                           const std::vector<PreparedPtr>& statements,
+                                           const std::string& messages) {
+  std::string closes;
+  for (const PreparedPtr& statement : statements) {
+    wire::encode_close(closes, 'S', statement->name);
+    backend.prepared.insert_or_assign(statement->name, kPlaceholder);
+  }
+  const auto described = [this, &backend, statements](InternalResult& result) {
+    for (const auto& [index, shape] : result.shapes) {
+      const PreparedStatement& statement = *statements.at(index);
+      statement.has_other_shape = shape != statement.shape;
+      if (!statement.has_other_shape) backend.prepared[statement.name] = statement.generation;
+    }
+    if (result.error && result.status != 'I') return on_failure(backend, result);
+    // The standby may only lag. If the transaction must stay there, the Bind fails.
+    const bool any_differs = std::ranges::any_of(statements, &PreparedStatement::has_other_shape);
+    if (any_differs && !client_.is_writable(backend)) leave_standby(backend);
+    return SetupOutcome::Continue;
+  };
+  return setup_messages(backend, closes + messages, described, static_cast<int>(statements.size()));
+}
+
+SetupQueryPtr StatementSetup::describe_shared(Backend& backend, const Batch& batch,
+                                              const std::vector<PreparedPtr>& statements,
+                                              const std::string& messages) {
+  std::vector<std::uint64_t> numbers(statements.size());
+  std::ranges::transform(statements, numbers.begin(),
+                         [](const PreparedPtr& one) { return one->shared->number; });
   std::string closes;
   const auto close = [&](std::uint64_t number) {
     wire::encode_close(closes, 'S', client_.registry().server_name(number));
@@ -344,10 +395,7 @@ SetupQueryPtr StatementSetup::describe_again(Backend& backend, const Batch& batc
     return result.error && result.status != 'I' ? on_failure(backend, result)
                                                 : SetupOutcome::Continue;
   };
-  auto query =
-      setup_messages(backend, closes + messages, described, static_cast<int>(numbers.size()));
-  query->takes_locks = true;
-  return query;
+  return setup_messages(backend, closes + messages, described, static_cast<int>(numbers.size()));
 }
 
 } // namespace weir::child

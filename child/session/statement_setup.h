@@ -59,11 +59,19 @@ private:
   bool needs_other_settings(const Backend& backend, const BatchItem& item) const;
   const BatchItem* unchecked_bind(const Backend& backend, const Batch& batch,
                                   const RoutePlan& plan) const;
-  SetupQueryPtr describe_again(Backend& backend, const Batch& batch,
-                               const std::vector<std::uint64_t>& numbers,
-                               const std::string& messages);
+  bool has_unchecked_columns(const Backend& backend, const Batch& batch,
+                             const BatchItem& item) const;
+  std::vector<PreparedPtr> take_unchecked(const Backend& backend, const Batch& batch,
+                                          const BatchItem& first, bool before_begin);
+  // `messages` parse and describe the statements, each with a Sync.
+  SetupQueryPtr describe_own(Backend& backend, const std::vector<PreparedPtr>& statements,
+                             const std::string& messages);
+  SetupQueryPtr describe_shared(Backend& backend, const Batch& batch,
+                                const std::vector<PreparedPtr>& statements,
+                                const std::string& messages);
   SetupOutcome on_prepared(Backend& backend, const Work& work, const InternalResult& result);
   SetupOutcome on_failure(const Backend& backend, const InternalResult& result);
+  bool leave_standby(const Backend& standby);
   void use_primary(lb::Reason reason);
 
   const ClientContext& client_;
