@@ -87,7 +87,11 @@ std::string CacheAccess::explain(std::string_view text) const {
     why = "it matches primary_routing_query_pattern_list";
   if (!lb::may_cache(statement.bar, hint))
     why = hint == lb::CacheHint::Never ? "it has the hint NO QUERY CACHE" : lb::explain(statement);
-  return why.empty() ? "query cache: can be cached" : "query cache: not cached, because " + why;
+  if (!why.empty()) return "query cache: not cached, because " + why;
+  if (!client_.direct && client_.services.cluster.positions().unavailable())
+    return "query cache: can be cached, but only the primary's results are stored, because "
+           "sr_check_user cannot read WAL positions";
+  return "query cache: can be cached";
 }
 
 void CacheAccess::add_session(std::string& key) const {
