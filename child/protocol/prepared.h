@@ -44,7 +44,7 @@ struct PreparedStatement {
   std::uint64_t generation = 0; // a name may be used again for another statement
   bool primary_pattern = false;
   mutable ResultShape shape = 0; // as the client was last told, if it has a name
-  // It is not shared, and had other columns when it was last prepared on another connection.
+  // It is not shared, and the current batch's connection would prepare it with other columns.
   mutable bool has_other_shape = false;
 
   // The text in the message. Empty if that was not kept.

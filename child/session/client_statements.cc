@@ -355,7 +355,6 @@ void ClientStatements::on_columns(ServerStatements& server, Bytes body) {
   const PreparedPtr& statement = described_[described_.size() - open - 1];
   if (statement == nullptr || statement->name.empty()) return;
   statement->shape = shape_of(body);
-  statement->has_other_shape = false;
   if (statement->shared == nullptr) return;
   const auto there = server.shared.find(statement->shared->number);
   if (there != server.shared.end() && !server.prepared.contains(statement->name))

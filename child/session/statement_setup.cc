@@ -238,13 +238,13 @@ SetupOutcome StatementSetup::on_prepared(Backend& backend, const Work& work,
   return SetupOutcome::Continue;
 }
 
-// False if the transaction cannot leave the standby.
+// False if the transaction cannot leave the standby, or if that stands in for the primary.
 bool StatementSetup::leave_standby(const Backend& standby) {
+  if (client_.is_primary(standby)) return false;
   if (transaction_.node() == standby.node()) {
     if (!transaction_.can_move()) return false;
     transaction_.detach();
   }
-  checked_offset_ = 0;
   use_primary(lb::Reason::RunAgain);
   return true;
 }
@@ -287,8 +287,9 @@ bool StatementSetup::has_unchecked_columns(const Backend& backend, const Batch& 
 const BatchItem* StatementSetup::unchecked_bind(const Backend& backend, const Batch& batch,
                                                 const RoutePlan& plan) const {
   if (!batch.extended() || plan.shows_prepared || transaction_.status() == 'E') return nullptr;
+  const std::size_t checked = backend.serial == checked_on_ ? checked_offset_ : 0;
   for (const BatchItem& item : batch.items) {
-    if (item.offset >= checked_offset_ && has_unchecked_columns(backend, batch, item))
+    if (item.offset >= checked && has_unchecked_columns(backend, batch, item))
       return std::all_of(batch.items.data(), &item, leaves_texts_alone) ? &item : nullptr;
   }
   return nullptr;
@@ -300,6 +301,7 @@ std::vector<PreparedPtr> StatementSetup::take_unchecked(const Backend& backend, 
   std::vector<PreparedPtr> statements;
   SmallMap<std::uint64_t, bool> seen;
   std::size_t size = 0;
+  checked_on_ = backend.serial;
   for (const BatchItem& bind : std::span(&first, batch.items.data() + batch.items.size())) {
     if (!leaves_texts_alone(bind) || size > 4 * Batch::kLimit) break;
     checked_offset_ = bind.offset + 1;
@@ -353,21 +355,33 @@ SetupQueryPtr StatementSetup::describe_own(Backend& backend,
   std::string closes;
   for (const PreparedPtr& statement : statements) {
     wire::encode_close(closes, 'S', statement->name);
-    backend.prepared.insert_or_assign(statement->name, kPlaceholder);
+    backend.prepared.erase(statement->name);
   }
   const auto described = [this, &backend, statements](InternalResult& result) {
-    for (const auto& [index, shape] : result.shapes) {
-      const PreparedStatement& statement = *statements.at(index);
-      statement.has_other_shape = shape != statement.shape;
-      if (!statement.has_other_shape) backend.prepared[statement.name] = statement.generation;
-    }
-    if (result.error && result.status != 'I') return on_failure(backend, result);
-    // The standby may only lag. If the transaction must stay there, the Bind fails.
-    const bool any_differs = std::ranges::any_of(statements, &PreparedStatement::has_other_shape);
-    if (any_differs && !client_.is_writable(backend)) leave_standby(backend);
-    return SetupOutcome::Continue;
+    return on_described(backend, statements, result);
   };
   return setup_messages(backend, closes + messages, described, static_cast<int>(statements.size()));
+}
+
+SetupOutcome StatementSetup::on_described(Backend& backend,
+                                          const std::vector<PreparedPtr>& statements,
+                                          const InternalResult& result) {
+  std::vector<PreparedPtr> changed;
+  for (const auto& [index, shape] : result.shapes) {
+    const PreparedPtr& statement = statements.at(index);
+    const bool is_same = shape == statement->shape;
+    backend.prepared[statement->name] = is_same ? statement->generation : kPlaceholder;
+    if (!is_same) changed.push_back(statement);
+  }
+  if (result.error && result.status != 'I') return on_failure(backend, result);
+  // A standby may only lag, so the primary decides if it can.
+  const bool may_lag = !client_.is_writable(backend) && client_.nodes().primary >= 0;
+  if (!changed.empty() && may_lag && leave_standby(backend)) return SetupOutcome::Continue;
+  for (PreparedPtr& statement : changed) {
+    statement->has_other_shape = true;
+    outdated_.push_back(std::move(statement));
+  }
+  return SetupOutcome::Continue;
 }
 
 SetupQueryPtr StatementSetup::describe_shared(Backend& backend, const Batch& batch,

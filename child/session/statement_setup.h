@@ -40,6 +40,7 @@ public:
   void next_batch() {
     checked_offset_ = 0;
     current_names_ = false;
+    for (; !outdated_.empty(); outdated_.pop_back()) outdated_.back()->has_other_shape = false;
   }
 
 private:
@@ -69,6 +70,8 @@ private:
   SetupQueryPtr describe_shared(Backend& backend, const Batch& batch,
                                 const std::vector<PreparedPtr>& statements,
                                 const std::string& messages);
+  SetupOutcome on_described(Backend& backend, const std::vector<PreparedPtr>& statements,
+                            const InternalResult& result);
   SetupOutcome on_prepared(Backend& backend, const Work& work, const InternalResult& result);
   SetupOutcome on_failure(const Backend& backend, const InternalResult& result);
   bool leave_standby(const Backend& standby);
@@ -81,8 +84,10 @@ private:
   ClientStatements& statements_;
   Transaction& transaction_;
   Attempt& attempt_;
-  std::size_t checked_offset_ = 0; // the columns of earlier messages have been checked
-  bool current_names_ = false;     // the statement's original search path or role failed
+  std::size_t checked_offset_ = 0;    // the columns of earlier messages have been checked
+  std::uint64_t checked_on_ = 0;      // on the connection with this serial
+  std::vector<PreparedPtr> outdated_; // those with has_other_shape
+  bool current_names_ = false;        // the statement's original search path or role failed
 };
 
 } // namespace weir::child

@@ -6,6 +6,7 @@
 
 #include "test/support/pgweir.h"
 #include "test/support/raw_client.h"
+#include "test/support/replay.h"
 #include "test/support/shown.h"
 
 namespace weir::test {
@@ -110,6 +111,46 @@ TEST_F(ChangedColumnsTest, it_fails_in_a_transaction_that_must_stay_on_the_stand
     return read_node() == 1;
   });
   EXPECT_EQ(run(), "E:0A000 Z:E");
+}
+
+TEST_F(ChangedColumnsTest, a_lagging_standby_causes_no_error) {
+  {
+    const PausedReplay paused(cluster_);
+    direct_.must("BEGIN; SET LOCAL synchronous_commit = local; "
+                 "ALTER TABLE retyped ALTER x TYPE float4 USING 3; COMMIT");
+    prepare_on_primary();
+    EXPECT_EQ(run(), "2 D:3 C:SELECT 1 Z:I");
+  }
+  cluster_.wait_replayed();
+  // The function call prevents a check, so only the earlier verdict could cause an error.
+  const std::string count =
+      parse("", "SELECT count(*) FROM retyped") + msg::bind("", "") + execute("");
+  const long before = reads_on_standby();
+  expect_soon("a run on the standby", [&] {
+    EXPECT_EQ(outline(client_.ask(count + msg::bind("", "s") + execute("") + sync())),
+              "1 2 D:1 C:SELECT 1 2 D:3 C:SELECT 1 Z:I");
+    return reads_on_standby() > before;
+  });
+}
+
+TEST_F(ChangedColumnsTest, it_fails_if_all_nodes_are_standbys) {
+  Pgweir weir(cluster_, {{"pool_mode", "session"},
+                         {"causal_reads", "off"},
+                         {"backend_port0", std::to_string(cluster_.port(2))},
+                         {"backend_flag0", "'ALWAYS_PRIMARY'"},
+                         {"backend_weight2", "0"},
+                         {"admin_users", "'postgres'"},
+                         {"backend_weight0", "0"}});
+  RawClient client(weir.port());
+  client.login("app", "app");
+  expect_soon("reads on node 1", [&] {
+    client.ask(query("SELECT x FROM retyped"));
+    return shown(weir, 1, "select_cnt") != "0";
+  });
+  client.ask(parse("s", "SELECT x FROM retyped") + describe('S', "s") + sync());
+  change_type("float4");
+  ASSERT_TRUE(Connection(weir.conninfo("postgres", "pgweir")).exec("DETACH NODE 1").ok());
+  EXPECT_EQ(outline(client.ask(msg::bind("", "s") + execute("") + sync())), "E:0A000 Z:I");
 }
 
 } // namespace
