@@ -2,6 +2,8 @@
 # compiled once: weir_headers for the program, weir_test_headers for the tests. Each file still includes what it uses; the
 # header check (all_verify_interface_header_sets) and WEIR_PRECOMPILE=OFF see to that.
 add_compile_options(-pthread) # some libraries ask for it, and precompiled headers fit only where all flags are the same
+# g++ otherwise spends nearly a tenth of its time collecting garbage, to save little memory.
+add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=2000000>)
 option(WEIR_PRECOMPILE "precompile the headers of other libraries" ON)
 
 # precompiled_headers(NAME LIBRARIES... HEADERS headers...)
