@@ -19,9 +19,19 @@ SKIPPED_FOLDERS = {".git", "build", "corpus", "node_modules"}
 CXX_FLAGS = ["-std=c++20", "-w", f"-I{ROOT}",
              "-isystem", "/usr/include/postgresql",
              "-isystem", "/usr/include/pg_query"]
-# This check searches the whole batch again for each parameter that it finds,
-# also in exempt headers. That takes over a minute for the whole project.
-WITHOUT_SLOW_CHECKS = "--checks=-performance-unnecessary-value-param"
+SLOW_CHECKS = (
+    # It searches the whole batch again for each parameter that it finds, also
+    # in exempt headers. That takes over a minute for the whole project.
+    "performance-unnecessary-value-param",
+    # These visit every expression, and overlap with compiler warnings.
+    "bugprone-assert-side-effect",
+    "bugprone-multiple-statement-macro",
+    "bugprone-sizeof-expression",
+    "bugprone-stringview-nullptr",
+    "bugprone-suspicious-semicolon",
+    "bugprone-suspicious-string-compare",
+)
+WITHOUT_SLOW_CHECKS = "--checks=-" + ",-".join(SLOW_CHECKS)
 
 
 def project_files() -> list[Path]:
@@ -143,7 +153,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("files", nargs="*", type=Path)
     parser.add_argument("--quick", action="store_true",
-                        help="leave out the slowest check of clang-tidy")
+                        help="leave out the slowest checks of clang-tidy")
     args = parser.parse_args()
     files = [file.resolve() for file in args.files]
     for file in files:
