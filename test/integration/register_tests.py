@@ -60,6 +60,7 @@ def list_tests(program):
 
 
 def properties_of(test, file):
+    is_very_slow = file == "failover_soak_test" or "among_a_million" in test
     return {
         "LABELS": f"integration;{file}",
         "FIXTURES_REQUIRED": "integration.cluster",
@@ -67,7 +68,7 @@ def properties_of(test, file):
         "PROCESSORS": BUSY_FILES.get(file, 1),
         "COST": 1000 * BUSY_FILES.get(file, 0),
         "RUN_SERIAL": any(name in test for name in SERIAL_TESTS),
-        "TIMEOUT": 900 if file == "failover_soak_test" else 300,
+        "TIMEOUT": 900 if is_very_slow else 300,
     }
 
 
