@@ -4,6 +4,14 @@
 #include <utility>
 
 namespace weir::child {
+namespace {
+
+// A client that pipelines by itself is faster on one connection.
+bool is_single(const Batch& batch) {
+  return !batch.more_follows && batch.length <= kMaxSharedRequest;
+}
+
+} // namespace
 
 bool SharedReader::is_eligible() const {
   const bool is_enabled = client_.login->read_pipelining && client_.shares_connections() &&
@@ -23,10 +31,7 @@ bool SharedReader::join() {
   work_us_.reset();
   statement_ = is_eligible() ? recorder_.key_of(plain_.read().facts()) : 0;
   const shmem::RecentRuns* runs = recorder_.recent_runs(statement_);
-  const Batch& batch = plain_.read().batch();
-  // A client that pipelines by itself is faster on one connection.
-  const bool is_single = !batch.more_follows && batch.length <= kMaxSharedRequest;
-  if (runs == nullptr || !is_single || attempt_.was_declined()) return false;
+  if (runs == nullptr || !is_single(plain_.read().batch()) || attempt_.was_declined()) return false;
   work_us_ = runs->expected_work_us(now_ms());
   if (!work_us_ || !connections_.empty() || group() == nullptr) return false;
   ReadChannel* channel = client_.services.read_channels.find(*group(), *this);
@@ -38,6 +43,10 @@ bool SharedReader::join() {
 
 // Everything that the set-up step would examine must be in order already.
 bool SharedReader::fits(const Backend& backend) const {
+  if (!work_us_) { // see on_waiting()
+    const shmem::RecentRuns* runs = recorder_.recent_runs(statement_);
+    if (runs == nullptr || !runs->expected_work_us(now_ms())) return false;
+  }
   const PlainRead& read = plain_.read();
   const bool has_settings = backend.key() == client_.identity.key && sync_.is_current(backend) &&
                             parameters_.knows_defaults(backend);
@@ -48,8 +57,12 @@ bool SharedReader::fits(const Backend& backend) const {
   return !setup_.may_check_definitions(backend, read.facts());
 }
 
+// A statement that may not share now often may again before its turn. Without a place in the line,
+// its read would wait for a whole connection while later reads passed it on channels.
 void SharedReader::on_waiting() {
-  if (work_us_ && connections_.empty() && group() != nullptr)
+  const bool may_share =
+      statement_ != 0 && is_single(plain_.read().batch()) && !attempt_.was_declined();
+  if (may_share && connections_.empty() && group() != nullptr)
     client_.services.read_channels.add_waiting(*group(), *this);
 }
 

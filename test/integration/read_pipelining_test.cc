@@ -110,6 +110,22 @@ protected:
   std::deque<RawClient> clients_;
 };
 
+TEST_F(ReadPipeliningTest, waiting_reads_share_once_their_statement_has_a_record) {
+  constexpr std::size_t kWaiting = 30; // more than a record needs
+  start();
+  while (clients_.size() < kWaiting) clients_.emplace_back(weir_->port()).login();
+  warm_up();
+  expect_soon("the last reads share", [&] {
+    console_->must("RESET STATEMENTS");
+    std::vector<std::string> messages(kWaiting);
+    for (std::size_t i = 0; i < kWaiting; ++i) messages[i] = read(i).messages(form_);
+    line_up(messages);
+    release();
+    for (std::size_t i = 0; i < kWaiting; ++i) expect_token(i);
+    return pipelined() > 0;
+  });
+}
+
 TEST_F(ReadPipeliningTest, every_form_shares_on_a_standby_and_on_a_lone_primary) {
   using enum TokenRead::Form;
   for (const Settings& settings : {Settings{}, Settings{{"load_balance_mode", "off"}}}) {
