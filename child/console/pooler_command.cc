@@ -39,6 +39,7 @@ PoolerCommand::PoolerCommand(const ConsoleServices& services, std::string asked_
 
 void PoolerCommand::run(const admin::ConsoleCommand& command, Done done) {
   command_ = command;
+  canceled_ = false;
   done_ = std::move(done);
   if (command.pooler != PoolerAction::KillClient) return ask_parent();
   services_.survey.ask(static_cast<std::uint32_t>(admin::Asked::Clients), this,
@@ -79,6 +80,7 @@ void PoolerCommand::on_outcome(const shmem::NodeOutcome& outcome) {
   // The process may end as soon as the children have applied a shutdown.
   if (command_.name == "SHUTDOWN") return on_census({});
   poll_.arm(Milliseconds::zero());
+  if (canceled_) cancel();
 }
 
 void PoolerCommand::poll() {
@@ -116,6 +118,7 @@ void PoolerCommand::resume() {
 }
 
 void PoolerCommand::cancel() {
+  canceled_ = true;
   if (!waiting_ ||
       (command_.pooler != PoolerAction::Pause && command_.pooler != PoolerAction::WaitClose))
     return;

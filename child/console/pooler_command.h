@@ -39,7 +39,8 @@ private:
   Done done_;
   Timer poll_;
   std::string notice_;
-  bool waiting_ = false; // the parent has accepted the command
+  bool waiting_ = false;  // the parent has accepted the command
+  bool canceled_ = false; // before that; it takes effect when the parent has answered
   bool suspended_ = false;
 };
 

@@ -3,6 +3,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <csignal>
 #include <filesystem>
 
 #include "test/support/ini_fixture.h"
@@ -82,6 +83,23 @@ TEST(ConsoleCommandTest, ctrl_c_cancels_a_pause) {
   pause.signal(SIGINT);
   EXPECT_EQ(WEXITSTATUS(pause.wait().value_or(0)), 1);
   EXPECT_TRUE(contains(read_file(how.output), "canceling statement")) << read_file(how.output);
+  EXPECT_EQ(Connection(weir.conninfo()).value("SELECT 1"), "1");
+}
+
+TEST(ConsoleCommandTest, ctrl_c_cancels_a_pause_that_the_parent_has_not_seen_yet) {
+  const Pgweir weir(Cluster::shared(),
+                    {{"pool_mode", "transaction"}, {"query_wait_timeout", "20"}});
+  Connection busy(weir.conninfo());
+  busy.must("BEGIN; SELECT txid_current()");
+  SpawnOptions how = console_of(weir, {"PAUSE"});
+  how.output = weir.folder() + "/console.out";
+  ::kill(weir.pid(), SIGSTOP);
+  ChildProcess pause(how);
+  expect_soon("the pause", [&] { return weir.logged("runs: PAUSE"); });
+  pause.signal(SIGINT);
+  expect_soon("the request", [&] { return contains(read_file(how.output), "request sent"); });
+  ::kill(weir.pid(), SIGCONT);
+  EXPECT_EQ(WEXITSTATUS(pause.wait().value_or(0)), 1);
   EXPECT_EQ(Connection(weir.conninfo()).value("SELECT 1"), "1");
 }
 
