@@ -157,7 +157,8 @@ TEST_P(TimesTest, transaction_timeout) {
   client.must("BEGIN");
   client.must(kOnPrimary);
   Answer answer;
-  do answer = ask(client, "SELECT pg_sleep(0.1)");
+  // The limit must expire during a statement: between two, libpq can miss the error.
+  do answer = ask(client, "SELECT pg_sleep(1.7)");
   while (answer.ok() && Clock::now() - since < seconds(30));
   EXPECT_EQ(answer.sqlstate, "25P04") << answer.text();
   EXPECT_EQ(answer.message, "transaction timeout");
