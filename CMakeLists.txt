@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.24)
-project(pgweir VERSION 0.9.0 LANGUAGES CXX)
+project(pgweir VERSION 0.10.0 LANGUAGES CXX)
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
@@ -8,6 +8,7 @@ set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
 
+include(CompilerCache)
 include(Warnings)
 include(Sanitizers)
 include(Libraries)
