@@ -15,6 +15,7 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 LISTS = Path(__file__).resolve().parent.parent / "test"
+GUARANTEES = LISTS / "guarantee_tests.txt"
 SLOWEST_SHOWN = 20
 SUMMARY_START = re.compile(r"\d+% tests passed")
 # The user selects tests with these, and gets them even if they are long.
@@ -33,12 +34,14 @@ def read_patterns(file: Path) -> list[str]:
     return [line for line in lines if line and not line.startswith("#")]
 
 
-def selection(long: bool, arguments: list[str],
-              long_patterns: list[str]) -> list[str]:
+def selection(scope: str, labels: str, arguments: list[str]) -> list[str]:
     """Returns the ctest arguments that leave out what should not run."""
-    if long or any(argument in SELECTORS for argument in arguments):
+    if scope == "long" or any(argument in SELECTORS for argument in arguments):
         return []
-    return ["-E", "|".join(long_patterns), "-LE", "repeated"]
+    if scope == "guarantees":
+        return ["-R", "|".join(read_patterns(GUARANTEES)), "-LE", "repeated"]
+    return ["-E", "|".join(read_patterns(LISTS / "long_tests.txt")),
+            "-LE", "repeated", *(["-L", labels] if labels else [])]
 
 
 def read_results(junit: str) -> list[Result]:
@@ -50,6 +53,11 @@ def read_results(junit: str) -> list[Result]:
 def unexpected_skips(results: list[Result], patterns: list[str]) -> list[str]:
     return [result.name for result in results if result.skipped
             and not any(re.search(one, result.name) for one in patterns)]
+
+
+def unmatched(patterns: list[str], results: list[Result]) -> list[str]:
+    return [pattern for pattern in patterns
+            if not any(re.search(pattern, one.name) for one in results)]
 
 
 def run_ctest(command: list[str]) -> tuple[int, str]:
@@ -79,7 +87,10 @@ def print_times(results: list[Result], phases: list[tuple[str, int]]) -> None:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--long", action="store_true")
+    parser.add_argument("--scope", default="default",
+                        choices=("default", "quick", "guarantees", "long"))
+    parser.add_argument("--labels", default="",
+                        help="run only the tests whose label matches")
     parser.add_argument("--phase", nargs=2, action="append", default=[],
                         metavar=("NAME", "SECONDS"), help="an earlier phase")
     parser.add_argument("folder", type=Path)
@@ -88,12 +99,11 @@ def main() -> int:
 
     junit = args.folder.resolve() / "results.xml"
     junit.unlink(missing_ok=True)
+    selected = selection(args.scope, args.labels, args.arguments)
     began = time.monotonic()
     status, summary = run_ctest([
         "ctest", "--test-dir", str(args.folder), "--output-junit", str(junit),
-        *selection(args.long, args.arguments,
-                   read_patterns(LISTS / "long_tests.txt")),
-        *args.arguments])
+        *selected, *args.arguments])
     if not junit.exists():  # ctest only listed the tests, or found none
         print(summary, end="")
         return status
@@ -106,8 +116,13 @@ def main() -> int:
                              read_patterns(LISTS / "expected_skips.txt"))
     for name in skips:
         print(f"Skipped, and not in test/expected_skips.txt: {name}")
+    # A renamed test must not leave CI unnoticed.
+    missing = (unmatched(read_patterns(GUARANTEES), results)
+               if args.scope == "guarantees" and selected else [])
+    for pattern in missing:
+        print(f"No test matches, in test/guarantee_tests.txt: {pattern}")
     print(summary, end="")
-    return status or int(bool(skips) and bool(os.environ.get("CI")))
+    return status or int(bool(missing or (skips and os.environ.get("CI"))))
 
 
 if __name__ == "__main__":

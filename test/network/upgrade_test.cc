@@ -16,6 +16,11 @@ TEST_P(UpgradeTest, OneMachineAtATime) {
   ::setenv("PGWEIR_TEST_BINARY", current.c_str(), 1);
   const int first = holder();
   ASSERT_TRUE(console(first, "DETACH NODE 2").ok());
+  // The reply does not wait for the other members, and each must store the node's status itself.
+  for (int id = 0; id < members(); ++id) {
+    expect_soon("every member has detached the node",
+                [id] { return console(id, "SHOW POOL_NODES").rows.at(2).at(3) == "down"; });
+  }
 
   for (int step = 1; step <= members(); ++step) {
     const int id = (first + step) % members();

@@ -33,9 +33,18 @@ class RunTestsTest(unittest.TestCase):
     def test_a_long_test_runs_only_on_request(self):
         tests = PASSES + LONG_ONE_FAILS
         self.assertEqual(run(tests).returncode, 0)
-        self.assertNotEqual(run(tests, options=["--long"]).returncode, 0)
+        self.assertNotEqual(run(tests, options=["--scope=long"]).returncode,
+                            0)
         self.assertIn("1 tests failed out of 1",
                       run(tests, arguments=["-R", "Drill"]).stdout)
+
+    def test_a_guarantee_without_its_test_fails(self):
+        tests = PASSES + "add_test(network.PairTest.LinksAreCut true)\n"
+        result = run(tests, options=["--scope=guarantees"])
+        self.assertEqual(result.returncode, 1)
+        self.assertIn("0 tests failed out of 1", result.stdout)
+        self.assertIn("guarantee_tests.txt: UpgradeTest", result.stdout)
+        self.assertNotIn("guarantee_tests.txt: PairTest", result.stdout)
 
     def test_ci_fails_on_a_skip_that_is_not_listed(self):
         tests = PASSES + skip("surprise")
