@@ -88,10 +88,10 @@ class Cluster:
     connections = 300
     more_settings = ""  # lines of postgresql.conf, which override SETTINGS
 
-    def __init__(self, runner, port, scale):
+    def __init__(self, runner, port, scale, standbys=2):
         self.runner, self.port, self.scale = runner, port, scale
         self.bin = find_bin()
-        self.ports = [port, port + 1, port + 2]
+        self.ports = list(range(port, port + 1 + standbys))
 
     def node(self, i):
         return f"{self.runner.folder}/node{i}"
@@ -122,7 +122,7 @@ class Cluster:
         self._start(0)
         run([f"{binaries}/createdb", "-h", "127.0.0.1", "-p", str(self.port), "-U", ROLE, "--maintenance-db", SERVICE_DATABASE, DATABASE])
         run([f"{binaries}/pgbench", "-i", "-q", "-s", str(self.scale), "-h", "127.0.0.1", "-p", str(self.port), "-U", ROLE, DATABASE], timeout=600)
-        for i in (1, 2):
+        for i in range(1, len(self.ports)):
             run([f"{binaries}/pg_basebackup", "-h", "127.0.0.1", "-p", str(self.port), "-U", ROLE, "-D", self.node(i), "-R", "-c", "fast", "--no-sync"], timeout=600)
             self._configure(i)
             self._start(i)
@@ -152,6 +152,6 @@ class Cluster:
         return [int(self.sql(p, f"SELECT xact_commit FROM pg_stat_database WHERE datname = '{DATABASE}'")) for p in self.ports]
 
     def stop(self):
-        for i in (2, 1, 0):
+        for i in reversed(range(len(self.ports))):
             if os.path.exists(f"{self.node(i)}/postmaster.pid"):
                 self._control(i, "-m", "immediate", "stop", check=False)
