@@ -58,9 +58,31 @@ void Horizons::on_standby(int node, const ReplaySample& sample, ServerId server,
   // The first query may have been sent before the server had started.
   if (standby.facts.sample.sent_at_us != 0 && standby.running_since_us == 0)
     standby.running_since_us = sample.sent_at_us;
+  measure_delays(standby, sample);
   standby.server = server;
   standby.facts.sample = sample;
   standby.facts.promoted = promoted;
+}
+
+void Horizons::measure_delays(Standby& standby, const ReplaySample& next) const {
+  const ReplaySample& last = standby.facts.sample;
+  if (last.sent_at_us == 0) return;
+  const auto measure = [&](ReplayDelay& delay, std::int64_t lacked_since,
+                           std::int64_t lacks_since) {
+    if (lacked_since != 0 && lacks_since != lacked_since)
+      delay.on_reached(lacked_since, last.sent_at_us, next.sent_at_us);
+  };
+  measure(standby.flush_delay, flushes_.lacks_since_us(last), flushes_.lacks_since_us(next));
+  measure(standby.write_delay, lacks_write_since_us(last), lacks_write_since_us(next));
+}
+
+std::int64_t Horizons::least_delay_us() const {
+  std::int64_t least = INT64_MAX;
+  for (const Standby& standby : standbys_) {
+    if (const std::int64_t sent_at_us = standby.facts.sample.sent_at_us; sent_at_us != 0)
+      least = std::min(least, standby.flush_delay.at(sent_at_us));
+  }
+  return least != INT64_MAX ? least : 0;
 }
 
 void Horizons::forget(int node) {
@@ -112,9 +134,13 @@ shmem::Replay Horizons::replay(int node, std::int64_t asked_until_us) const {
   const Standby& standby = at(node);
   const ReplaySample& sample = standby.facts.sample;
   if (sample.sent_at_us == 0) return {};
-  if (standby.facts.promoted) return {.lag_us = shmem::Replay::kUnknownLag};
-  const std::int64_t lacks_since = flushes_.lacks_since_us(sample);
+  if (standby.facts.promoted) return {.flushes = {shmem::ReplayPace::kUnknownLag}};
   const std::int64_t lacked_until = std::max(sample.sent_at_us, asked_until_us);
+  const auto pace = [&](std::int64_t lacks_since, const ReplayDelay& delay) {
+    return shmem::ReplayPace{
+        lacks_since != 0 ? std::max<std::int64_t>(lacked_until - lacks_since, 1) : 0,
+        delay.at(sample.sent_at_us)};
+  };
   const bool follows = sample.timeline >= timeline();
   const bool is_compared = outage_.at_us != 0 && follows;
   return {.write_horizon_us = standby.write_horizon_us,
@@ -123,7 +149,8 @@ shmem::Replay Horizons::replay(int node, std::int64_t asked_until_us) const {
           .expires_at = sample.sent_at_us / kMicroseconds + kSampleLifetime,
           .server = standby.server,
           .running_since_us = standby.running_since_us,
-          .lag_us = lacks_since != 0 ? std::max<std::int64_t>(lacked_until - lacks_since, 0) : 0,
+          .flushes = pace(flushes_.lacks_since_us(sample), standby.flush_delay),
+          .writes = pace(lacks_write_since_us(sample), standby.write_delay),
           .complete_at_us = is_compared && sample.replayed >= outage_.known_end ? outage_.at_us : 0,
           .most_advanced = is_compared && sample.replayed >= outage_.most_replayed};
 }

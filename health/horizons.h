@@ -6,6 +6,7 @@
 
 #include "common/shmem/wal_positions.h"
 #include "health/outage_positions.h"
+#include "health/replay_delay.h"
 #include "health/sample_schedule.h"
 
 namespace weir::health {
@@ -30,6 +31,8 @@ public:
   void update(std::int64_t since_us);
   // `asked_until_us`: the present if a query to the standby is unanswered, otherwise 0.
   shmem::Replay replay(int node, std::int64_t asked_until_us) const;
+  // The usual replay delay of the quickest standby.
+  std::int64_t least_delay_us() const;
   StandbyProgress progress(int node, std::int64_t sent_at_us) const;
 
   std::int64_t sampled_at_us() const { return flushes_.latest().sent_at; }
@@ -56,8 +59,14 @@ private:
     std::int64_t running_since_us = 0;
     std::int64_t write_horizon_us = 0;
     std::int64_t flush_horizon_us = 0;
+    ReplayDelay write_delay{};
+    ReplayDelay flush_delay{};
   };
 
+  std::int64_t lacks_write_since_us(const ReplaySample& standby) const {
+    return inserts_.lacks_since(standby.replayed, standby.timeline);
+  }
+  void measure_delays(Standby& standby, const ReplaySample& next) const;
   std::int64_t unreplaced_at_us() const;
   void follow_outage(std::int64_t since_us);
   Standby& at(int node);

@@ -23,7 +23,8 @@ std::int64_t primary_due(const SampleDemand& demand, std::int64_t sent_at, std::
     if (request >= sent_at) due = std::min(due, std::max(sent_at + demand.period, request + 1));
   }
   if (demand.barrier < sent_at) return due;
-  return std::min(due, reads > 1 ? sent_at + kShortestGap : sent_at);
+  const std::int64_t gap = std::clamp(demand.replay_delay / kLagPerPoll, kShortestGap, kBusyPeriod);
+  return std::min(due, reads > 1 || gap > kShortestGap ? sent_at + gap : sent_at);
 }
 
 std::int64_t standby_due(const SampleDemand& demand, const StandbyProgress& standby,

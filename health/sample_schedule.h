@@ -9,8 +9,9 @@ namespace weir::health {
 struct SampleDemand {
   std::int64_t write = 0;
   std::int64_t read = 0;
-  std::int64_t barrier = 0; // reads are waiting for this one
-  std::int64_t period = 0;  // between samples for the first two
+  std::int64_t barrier = 0;      // reads are waiting for this one
+  std::int64_t period = 0;       // between samples for the first two
+  std::int64_t replay_delay = 0; // a read that needs a new position waits this long anyway
 };
 
 inline constexpr std::int64_t kIdleSamplePeriod = 1'000'000;

@@ -134,7 +134,8 @@ SampleDemand WalSampler::demand(std::int64_t now) const {
   return {.write = (requests.write() + 1) * kMillisecond - 1,
           .read = requests.read() * kMillisecond,
           .barrier = requests.barrier_us(),
-          .period = sample_period(requests.missed_at() * kMillisecond, now)};
+          .period = sample_period(requests.missed_at() * kMillisecond, now),
+          .replay_delay = horizons_.least_delay_us()};
 }
 
 std::int64_t WalSampler::due(int id, const SampleDemand& demand) const {
@@ -389,7 +390,7 @@ void WalSampler::publish() {
     const bool is_silent =
         is_asked && now - std::max(node.sent_at, node.surveyed_at) >= kStandbyPatience;
     if (node.query == nullptr || node.health != Health::Answers || is_silent)
-      replay.lag_us = shmem::Replay::kUnknownLag;
+      replay.flushes.lag_us = shmem::ReplayPace::kUnknownLag;
     positions_.publish(id, replay);
   }
   report_outage(now);

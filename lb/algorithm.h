@@ -5,6 +5,6 @@
 
 namespace weir::lb {
 
-enum class Algorithm : std::uint8_t { Weighted, LeastConnections, LeastLatency };
+enum class Algorithm : std::uint8_t { Adaptive, Weighted, LeastConnections, LeastLatency };
 
 } // namespace weir::lb

@@ -63,6 +63,7 @@ int choose_by(Algorithm algorithm, const shmem::NodeView& view, const NodeSet& a
               const NodeLoads& loads, double random_unit) {
   const NodeSet nodes = with_weight(view, allowed);
   switch (algorithm) {
+  case Algorithm::Adaptive: // ClusterLoad has assigned a node that cannot be used
   case Algorithm::Weighted: break;
   case Algorithm::LeastConnections:
     return choose(view, least_connections(view, nodes, loads), random_unit);

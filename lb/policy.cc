@@ -54,6 +54,7 @@ DelayLimit delay_limit_of(const config::Config& config) {
 }
 
 Algorithm algorithm_of(const config::Config& config) {
+  if (config.load_balance_algorithm == "adaptive") return Algorithm::Adaptive;
   if (config.load_balance_algorithm == "least_connections") return Algorithm::LeastConnections;
   return config.load_balance_algorithm == "least_latency" ? Algorithm::LeastLatency
                                                           : Algorithm::Weighted;

@@ -1,5 +1,5 @@
-// What a read must see, what a standby lacks of that, and whether the read waits for it (rules 38
-// and 39). Pure. Times are as in common/shmem/wal_positions.h.
+// What a read must see, and what a standby lacks of that (rules 38 and 39). Pure. Times are as in
+// common/shmem/wal_positions.h.
 #pragma once
 
 #include <algorithm>
@@ -17,11 +17,19 @@ struct Visibility {
   // Whatever the session's previous read can have seen, which ended at this time.
   std::int64_t read_at_us = 0;
   int read_node = -1; // that served that read and still has its state; -1 if there is none
+  bool written_by_others = false; // the last of the writes is not the session's own
 
   bool needs_commits() const { return written_at_us != 0 || lsn != 0 || barrier_us != 0; }
   bool none() const { return !needs_commits() && read_at_us == 0; }
+  // Without the previous read, if `node` served it.
+  Visibility on(int node) const {
+    Visibility rest = *this;
+    if (node == read_node) rest.read_at_us = 0;
+    return rest;
+  }
   // Both must be of the same session.
   void add(const Visibility& other) {
+    if (other.written_at_us > written_at_us) written_by_others = other.written_by_others;
     written_at_us = std::max(written_at_us, other.written_at_us);
     lsn = std::max(lsn, other.lsn);
     barrier_us = std::max(barrier_us, other.barrier_us);
@@ -33,6 +41,12 @@ struct Visibility {
 
 // If a standby lacks several, the first of them counts.
 enum class Lack : std::uint8_t { Barrier, Write, EarlierRead, Nothing };
+
+// What a standby lacks if it has nothing.
+inline Lack first_need(const Visibility& wanted) {
+  if (wanted.barrier_us != 0) return Lack::Barrier;
+  return wanted.needs_commits() ? Lack::Write : Lack::EarlierRead;
+}
 
 enum class PrimaryOutage : std::uint8_t {
   None,
@@ -60,26 +74,5 @@ inline Lack lack_of(const shmem::Replay& standby, int node, const Visibility& wa
       outage != PrimaryOutage::None && sampled && standby.complete_at_us > wanted.read_at_us;
   return has_all_that_is_left ? Lack::Nothing : Lack::EarlierRead;
 }
-
-// A read and one standby that could serve it. Durations are in microseconds.
-struct ReplayWait {
-  Lack lack = Lack::Nothing;
-  bool strict = false;
-  bool falls_back = false;     // otherwise another standby serves the read
-  std::int64_t timeout = 0;    // causal_reads_timeout
-  std::int64_t waited = 0;     // by this read
-  std::int64_t lag = 0;        // of the standby
-  std::int64_t unanswered = 0; // the age of the oldest request for a sample
-  std::int64_t stayed = 0;     // of the session on the node of its previous read
-  bool primary_is_silent = false;
-};
-
-// False if the read should run elsewhere now. Unless the user has set a timeout, a read does not
-// wait for a standby that is known to need longer than the read would wait.
-bool should_wait(const ReplayWait& wait);
-
-// Whether a session that draws a node for each statement does so now. A change of node makes it
-// wait for about `lag`, so it stays for longer the more the standbys lag.
-bool may_draw_again(std::int64_t lag, std::int64_t stayed);
 
 } // namespace weir::lb

@@ -147,7 +147,7 @@ public:
   }
   int fd() const { return stream_ ? stream_->fd() : -1; }
   // In microseconds, measured at the first call.
-  std::int64_t round_trip_us() {
+  std::int64_t round_trip_us() const {
     if (round_trip_us_ < 0) round_trip_us_ = least_round_trip_us(fd());
     return round_trip_us_;
   }
@@ -232,7 +232,7 @@ private:
   const BackendKey key_;
   BackendState state_ = BackendState::Connecting;
   BackendUser* user_ = nullptr;
-  std::int64_t round_trip_us_ = -1;
+  mutable std::int64_t round_trip_us_ = -1;
   std::unique_ptr<Stream> stream_;
   std::string left_over_; // bytes that the user did not take yet
 };

@@ -54,6 +54,10 @@ public:
   void set_reads_tables(bool reads) { reads_tables_ = reads; }
   bool reads_tables() const { return reads_tables_; }
 
+  // See LoadMeter::read_key().
+  void set_read_key(std::uint64_t key) { read_key_ = key; }
+  std::uint64_t read_key() const { return read_key_; }
+
   // It needs a cursor, timestamp or snapshot of its standby, so it cannot be retried elsewhere.
   void set_tied(bool tied) { tied_ = tied; }
   bool tied() const { return tied_; }
@@ -63,6 +67,13 @@ public:
     if (arrived_at_us_ == 0) arrived_at_us_ = monotonic_microseconds(monotonic_now());
   }
   std::int64_t arrived_at_us() const { return arrived_at_us_; } // 0 before note_arrival()
+
+  // The writes in wanted() are all that it must see, unless the catalog leaves this epoch and so
+  // gives it other tables. Later ones would only lengthen its wait.
+  void fix_writes(std::uint64_t catalog_epoch) { writes_epoch_ = catalog_epoch; }
+  bool has_fixed_writes(std::uint64_t catalog_epoch) const {
+    return writes_epoch_ == catalog_epoch;
+  }
 
   // It waits for a standby. `drawn`: the node that the weights chose, which it must not draw again,
   // or the nodes without a wait would get more than their share.
@@ -90,6 +101,7 @@ public:
   // The batch was sent before, so its side effects are already recorded.
   void resend(bool reprepared) {
     resent_ = true;
+    writes_epoch_.reset();
     reprepared_ |= reprepared;
     deadline_ = {};
   }
@@ -121,6 +133,8 @@ private:
   lb::Target target_;
   std::optional<int> dry_run_node_;
   std::int64_t arrived_at_us_ = 0;
+  std::uint64_t read_key_ = 0;
+  std::optional<std::uint64_t> writes_epoch_;
   int node_ = -1;
   int drawn_ = -1;
   int conflict_node_ = -1;

@@ -39,7 +39,8 @@ bool weight_differs(const shmem::NodeView& a, const shmem::NodeView& b, int node
 
 Cluster::Cluster(Runtime& runtime, SharedRows& rows, std::function<void()> on_isolation)
     : runtime_(runtime), rows_(rows), positions_(runtime.context().mapping->wal_positions()),
-      isolation_(runtime.loop(), *runtime.context().mapping, std::move(on_isolation)) {}
+      isolation_(runtime.loop(), *runtime.context().mapping, std::move(on_isolation)),
+      load_(std::make_unique<lb::ClusterLoad>(secure_random_u64())) {}
 
 const shmem::NodeView& Cluster::direct_nodes() {
   static const auto view = [] {
@@ -77,10 +78,7 @@ TopologyChange Cluster::refresh() {
     compare_node(id, *old, change);
     any = any || keeps_connections(id);
   }
-  // Otherwise the sessions that read on a standby would stay there after its promotion.
-  const bool primary_weight_changed =
-      weight_differs(*old, nodes_, nodes_.primary) || weight_differs(*old, nodes_, old->primary);
-  change.grown = (change.recovered.any() && old->count > 0) || primary_weight_changed;
+  change.grown |= change.recovered.any() && old->count > 0;
   if (change.grown) draw_readers_anew();
   if (any) no_node_since_.reset();
   if (!any && !no_node_since_) no_node_since_ = runtime_.loop().now();
@@ -112,6 +110,11 @@ void Cluster::compare_node(int id, const shmem::NodeView& old, TopologyChange& c
   change.lost[index] = same && old.nodes[index].keeps_connections() && !keeps_connections(id);
   change.no_logins[index] = accepted && keeps_connections(id) && !node_accepts(id);
   change.recovered[index] = !accepted && node_accepts(id);
+  change.grown |= weight_differs(old, nodes_, id);
+  const bool was_out_of_service = same && old.nodes[index].status != shmem::NodeStatus::Unknown &&
+                                  !old.nodes[index].keeps_connections();
+  if (change.recovered[index] && was_out_of_service && id != nodes_.primary)
+    load_->node(id).start_slowly();
   if (change.moved[index] || change.lost[index]) on_connection_lost(id);
 }
 
@@ -175,13 +178,12 @@ void Cluster::read_delay(int node) {
   delay.measured_at = monotonic_milliseconds(runtime_.loop().now());
 }
 
-const lb::NodeLoads* Cluster::loads() {
-  if (runtime_.policy().algorithm() == lb::Algorithm::Weighted) return nullptr;
+const lb::NodeLoads& Cluster::loads() {
   if (loads_at_ != runtime_.loop().now()) { // once a turn of the loop
     loads_at_ = runtime_.loop().now();
     rows_.read_loads(nodes_.count, loads_);
   }
-  return &loads_;
+  return loads_;
 }
 
 std::int64_t Cluster::connect_timeout(int node) const {

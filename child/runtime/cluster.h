@@ -15,6 +15,7 @@
 #include "common/shmem/replication_delay.h"
 #include "common/shmem/wal_positions.h"
 #include "lb/choose.h"
+#include "lb/cluster_load.h"
 
 namespace weir::child {
 
@@ -25,7 +26,7 @@ struct TopologyChange {
   NodeMask lost;                 // its connections must be closed
   NodeMask no_logins;            // keeps its connections but takes no new ones
   NodeMask recovered;            // takes new connections again
-  bool grown = false;            // sessions have a new node to read from
+  bool grown = false;            // sessions have a new node to read from, or new weights
   bool primary_changed = false;  // includes losing or regaining the primary
   bool primary_replaced = false; // the primary is a different server than the last one
 };
@@ -105,8 +106,10 @@ public:
   void on_read_queued() { read_queued_at_ = runtime_.loop().now(); }
   // Replication lag by node; unknown unless a setting needs it.
   std::span<const shmem::ReplicationDelay> delays();
-  // Load by node over all children; null unless the balancing algorithm needs it.
-  const lb::NodeLoads* loads();
+  // Load by node over all children.
+  const lb::NodeLoads& loads();
+  // What this child has measured.
+  lb::ClusterLoad& load() { return *load_; }
 
   // For causal reads; times are as in WalPositions.
   const shmem::WalPositions& positions() const { return positions_; }
@@ -154,6 +157,7 @@ private:
   std::array<std::vector<std::uint64_t>, shmem::kMaxNodes> earlier_places_;
   std::uint64_t dropped_addresses_seen_ = 0;
   std::array<shmem::ReplicationDelay, shmem::kMaxNodes> delays_{};
+  std::unique_ptr<lb::ClusterLoad> load_;
   lb::NodeLoads loads_;
   Monotonic loads_at_{};
   std::array<std::int64_t, shmem::kMaxNodes> connection_lost_at_us_{};

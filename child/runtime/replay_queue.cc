@@ -6,19 +6,34 @@ namespace weir::child {
 
 ReplayQueue::ReplayQueue(Runtime& runtime)
     : runtime_(runtime), positions_(runtime.context().mapping->wal_positions()) {
-  poll_.set(runtime.loop(), [this] { resume(timed_, INT64_MAX); });
+  poll_.set(runtime.loop(), [this] {
+    resume(timed_, INT64_MAX);
+    poll_soon();
+  });
 }
 
-void ReplayQueue::wait(WaitingRead& read, std::int64_t after_us, Kind kind) {
+void ReplayQueue::poll_soon() {
   constexpr Milliseconds kPoll{4};
   constexpr Milliseconds kOutagePoll{50}; // many reads may wait for a long time
-  read.hook_.unlink();
-  (kind == Kind::Timed ? timed_ : untimed_).push_back(read);
-  if (kind == Kind::Timed && !poll_.armed())
+  if (!timed_.empty() && !poll_.armed())
     poll_.arm(positions_.outage_since_us() != 0 ? kOutagePoll : kPoll);
-  if (std::exchange(read.after_us_, after_us) != after_us) ++new_reads_;
-  if (positions_.sampled_at_us() > oldest_request_us_ || oldest_request_us_ == 0)
+}
+
+void ReplayQueue::wait(WaitingRead& read, std::int64_t after_us, Kind kind,
+                       std::int64_t expected_us) {
+  constexpr std::int64_t kLongestSleep = 50'000;
+  constexpr std::int64_t kEstimateError = 2'000;
+  const std::int64_t now_us = monotonic_microseconds(runtime_.loop().now());
+  read.hook_.unlink();
+  read.not_before_us_ = now_us + std::min(expected_us / 2 - kEstimateError, kLongestSleep);
+  (kind == Kind::Timed ? timed_ : untimed_).push_back(read);
+  poll_soon();
+  const bool needs_sample = positions_.sampled_at_us() <= after_us;
+  if (std::exchange(read.after_us_, after_us) != after_us && needs_sample) ++new_reads_;
+  if (positions_.sampled_at_us() > oldest_request_us_ || oldest_request_us_ == 0) {
     oldest_request_us_ = after_us;
+    oldest_asked_at_us_ = now_us;
+  }
   newest_request_us_ = std::max(newest_request_us_, after_us);
   request_soon();
 }
@@ -50,18 +65,20 @@ void ReplayQueue::on_published() {
 }
 
 void ReplayQueue::resume(List& reads, std::int64_t sampled_at_us) {
+  const std::int64_t now_us = monotonic_microseconds(runtime_.loop().now());
   List queued;
   queued.swap(reads);
   while (!queued.empty()) {
     WaitingRead& read = queued.front();
     queued.pop_front();
-    read.after_us_ < sampled_at_us ? read.resume_read() : reads.push_back(read);
+    const bool is_due = read.after_us_ < sampled_at_us && read.not_before_us_ <= now_us;
+    is_due ? read.resume_read() : reads.push_back(read);
   }
 }
 
 std::int64_t ReplayQueue::unanswered_us(std::int64_t now_us) const {
   const bool answered = oldest_request_us_ == 0 || positions_.sampled_at_us() > oldest_request_us_;
-  return answered ? 0 : now_us - oldest_request_us_;
+  return answered ? 0 : now_us - oldest_asked_at_us_;
 }
 
 } // namespace weir::child

@@ -25,6 +25,7 @@ private:
       boost::intrusive::link_mode<boost::intrusive::auto_unlink>>;
   Hook hook_;
   std::int64_t after_us_ = 0;
+  std::int64_t not_before_us_ = 0;
 };
 
 class ReplayQueue {
@@ -34,8 +35,9 @@ public:
 
   explicit ReplayQueue(Runtime& runtime);
 
-  // The read needs a sample that is sent after `after_us`.
-  void wait(WaitingRead& read, std::int64_t after_us, Kind kind);
+  // The read needs a sample that is sent after `after_us`. It sleeps through the first part of
+  // `expected_us`, so that many waiting reads do not all run again for each sample.
+  void wait(WaitingRead& read, std::int64_t after_us, Kind kind, std::int64_t expected_us = 0);
   // Call when health has woken this child.
   void on_published();
   // The age of the oldest request that no sample has followed; 0 if there is none.
@@ -47,6 +49,7 @@ private:
       boost::intrusive::member_hook<WaitingRead, WaitingRead::Hook, &WaitingRead::hook_>,
       boost::intrusive::constant_time_size<false>>;
 
+  void poll_soon();
   void request_soon();
   void request();
   void resume(List& reads, std::int64_t sampled_at_us);
@@ -58,6 +61,7 @@ private:
   Timer poll_;
   std::uint64_t seen_version_ = 0; // no waiting read has seen older positions
   std::int64_t oldest_request_us_ = 0;
+  std::int64_t oldest_asked_at_us_ = 0;
   std::int64_t newest_request_us_ = 0;
   std::uint32_t new_reads_ = 0; // since the last request()
   bool request_due_ = false;

@@ -44,10 +44,18 @@ std::int64_t CausalReads::end_of_write_us(std::int64_t written_at) const {
 
 // The session's own write counts for all tables in every mode (rule 38): it may have depended on
 // rows, or fired triggers, that this pgweir knows nothing about.
-std::int64_t CausalReads::last_write_us(CausalMode mode, const TableKeys& tables) const {
+void CausalReads::add_writes(lb::Visibility& wanted, const TableKeys& tables) const {
+  if (attempt_.arrived_at_us() != 0 &&
+      attempt_.has_fixed_writes(client_.services.resolver.epoch())) {
+    wanted.written_at_us = std::min(attempt_.wanted().written_at_us, attempt_.arrived_at_us());
+    wanted.written_by_others = attempt_.wanted().written_by_others;
+    return;
+  }
+  const std::int64_t own = std::max(writes_.last_write(), cached_write_);
   const std::int64_t of_others =
-      mode >= CausalMode::Global ? client_.services.recent_tables.last_write(tables) : 0;
-  return end_of_write_us(std::max({writes_.last_write(), cached_write_, of_others}));
+      mode() >= CausalMode::Global ? client_.services.recent_tables.last_write(tables) : 0;
+  wanted.written_at_us = end_of_write_us(std::max(own, of_others));
+  wanted.written_by_others = of_others > own;
 }
 
 lb::Visibility CausalReads::wanted(const Resolution& text) const {
@@ -55,7 +63,7 @@ lb::Visibility CausalReads::wanted(const Resolution& text) const {
   lb::Visibility wanted{.lsn = min_lsn()};
   const CausalMode mode = this->mode();
   if (mode == CausalMode::Off) return wanted;
-  wanted.written_at_us = last_write_us(mode, text.reads);
+  add_writes(wanted, text.reads);
   if (mode == CausalMode::Strict) {
     if (may_read_anything(text)) wanted.barrier_us = arrival_us();
   } else if (reads_tables(text)) {
@@ -69,7 +77,7 @@ lb::Visibility CausalReads::wanted_by_snapshot() const {
   const CausalMode mode = this->mode();
   if (mode == CausalMode::Off) return wanted;
   const auto keys = unknown_write_keys(client_.catalog()); // every write has one of them
-  wanted.written_at_us = last_write_us(mode, {keys.begin(), keys.end()});
+  add_writes(wanted, {keys.begin(), keys.end()});
   if (mode == CausalMode::Strict) {
     wanted.barrier_us = arrival_us();
   } else {
@@ -147,71 +155,47 @@ bool CausalReads::is_behind(const Backend& backend, const lb::Visibility& wanted
   return !is_sampled_server || lack_of(backend.node(), standby, wanted) != lb::Lack::Nothing;
 }
 
-lb::ReplayWait CausalReads::wait_for(int standby, const lb::Visibility& wanted,
-                                     bool falls_back) const {
+lb::StandbyOption CausalReads::lagging_option(int standby, const lb::Visibility& wanted) const {
+  // The first sample needs a login. After this time the sampler or the primary has stalled.
+  constexpr std::int64_t kStalledSample = 100'000;
   const shmem::WalPositions& positions = client_.services.cluster.positions();
   const shmem::Replay replay = positions.standby(standby);
-  const std::int64_t now_us = monotonic_microseconds(client_.now());
   const lb::Lack lack = lack_of(standby, replay, wanted);
   const Backend* held = connections_.at(standby);
   const bool leads_elsewhere =
       held != nullptr && replay.server != 0 && held->server_id != replay.server;
   // The sample may have arrived since the standby was found behind.
-  const lb::Lack found = wanted.barrier_us != 0   ? lb::Lack::Barrier
-                         : wanted.needs_commits() ? lb::Lack::Write
-                                                  : lb::Lack::EarlierRead;
-  return {.lack = lack != lb::Lack::Nothing ? lack : found,
-          .strict = mode() == CausalMode::Strict,
-          .falls_back = falls_back,
-          .timeout = client_.config().causal_reads_timeout * kMicrosecondsPerMillisecond,
-          .waited = attempt_.arrived_at_us() != 0 ? now_us - attempt_.arrived_at_us() : 0,
-          .lag = positions.unavailable() || leads_elsewhere ? shmem::Replay::kUnknownLag
-                                                            : replay.lag_us,
-          .unanswered = client_.services.replay_queue.unanswered_us(now_us),
-          .stayed = now_us - moved_at_us_,
-          // Other modes do not wait for samples, so a slow one is no reason yet.
-          .primary_is_silent = positions.primary_is_silent(now_us) &&
-                               (wanted.barrier_us != 0 || positions.outage_since_us() != 0)};
+  const lb::Lack found = lack != lb::Lack::Nothing ? lack : lb::first_need(wanted);
+  if (positions.unavailable() || leads_elsewhere) return {standby, found, lb::kEndlessWait};
+  if (lack == lb::Lack::Nothing) return {standby, found};
+  const std::int64_t now_us = monotonic_microseconds(client_.now());
+  const std::int64_t unanswered = client_.services.replay_queue.unanswered_us(now_us);
+  return {standby, lack,
+          std::max(lb::expected_wait(replay, lack, wanted.on(standby), now_us),
+                   unanswered >= kStalledSample ? unanswered : 0)};
 }
 
-bool CausalReads::should_wait(const lb::NodeSet& standbys, bool falls_back) const {
-  for (int id = 0; id < client_.nodes().count; ++id) {
-    if (standbys.test(static_cast<std::size_t>(id)) &&
-        lb::should_wait(wait_for(id, attempt_.wanted(), falls_back)))
-      return true;
-  }
-  return false;
+// Only strict reads depend on every sample, so for the others a slow one is no reason yet.
+bool CausalReads::primary_is_silent(const lb::Visibility& wanted) const {
+  const shmem::WalPositions& positions = client_.services.cluster.positions();
+  return positions.primary_is_silent(monotonic_microseconds(client_.now())) &&
+         (wanted.barrier_us != 0 || positions.outage_since_us() != 0);
 }
 
-// Outside strict mode, a transaction does not hold its connection to wait for a write.
-bool CausalReads::should_wait_in_transaction(int standby) const {
-  const lb::ReplayWait wait = wait_for(standby, attempt_.wanted(), true);
-  return (wait.strict || wait.lack != lb::Lack::Write) && lb::should_wait(wait);
+std::int64_t CausalReads::return_wait(const lb::Visibility& wanted) const {
+  if (wanted.read_node < 0) return 0;
+  const shmem::ReplayPace pace =
+      client_.services.cluster.positions().standby(wanted.read_node).flushes;
+  // The standbys catch up during the pauses of a client that reads rarely.
+  const std::int64_t pause_us = monotonic_microseconds(client_.now()) - wanted.read_at_us;
+  return std::max<std::int64_t>(pace.delay_us - pause_us, 0);
 }
 
-lb::NodeSet CausalReads::out_of_reach(const lb::Visibility& wanted) const {
-  lb::NodeSet nodes = behind(wanted);
-  const lb::NodeSet lacks_write =
-      behind({.written_at_us = wanted.written_at_us, .lsn = wanted.lsn});
-  for (int id = 0; id < client_.nodes().count; ++id) {
-    const auto index = static_cast<std::size_t>(id);
-    if (nodes.test(index) && !lacks_write.test(index))
-      nodes[index] = !lb::should_wait(wait_for(id, wanted, true));
-  }
-  return nodes;
-}
-
-bool CausalReads::may_draw_again() const {
-  const Cluster& cluster = client_.services.cluster;
-  if (read_at_us_ == 0 || !is_one_of(mode(), CausalMode::Session, CausalMode::Global) ||
-      cluster.positions().unavailable())
-    return true;
-  std::int64_t least_lag = shmem::Replay::kUnknownLag;
-  for (int id = 0; id < cluster.nodes().count; ++id) {
-    if (lb::eligible_node(cluster.nodes(), id, lb::Candidates::Standbys))
-      least_lag = std::min(least_lag, cluster.positions().standby(id).lag_us);
-  }
-  return lb::may_draw_again(least_lag, monotonic_microseconds(client_.now()) - moved_at_us_);
+std::int64_t CausalReads::needed_sample_us(int standby) const {
+  const lb::Visibility wanted = attempt_.wanted().on(standby);
+  if (wanted.lsn != 0) return arrival_us();
+  return std::min(std::max({wanted.written_at_us, wanted.barrier_us, wanted.read_at_us}),
+                  arrival_us());
 }
 
 void CausalReads::on_read_sent(int node) {
@@ -221,7 +205,6 @@ void CausalReads::on_read_sent(int node) {
   if (node == read_node_) return;
   // A cursor or snapshot may be older than what the session has seen on another node since.
   read_node_ = attempt_.tied() ? -1 : node;
-  moved_at_us_ = 0;
 }
 
 // Without WAL positions, the session would stay on the primary for good.
@@ -248,7 +231,6 @@ void CausalReads::report_if_stale(int node) const {
 void CausalReads::finish_read(int own_node) {
   read_is_running_ = false;
   read_at_us_ = monotonic_microseconds(monotonic_now());
-  if (moved_at_us_ == 0) moved_at_us_ = read_at_us_;
   Cluster& cluster = client_.services.cluster;
   const std::int64_t read_at = (read_at_us_ / kMicrosecondsPerMillisecond) + 1;
   // On the primary by its weight, the session needs a sample only if that fails.
@@ -264,7 +246,7 @@ void CausalReads::save(SessionSnapshot& snapshot) const {
 }
 
 void CausalReads::restore(const SessionSnapshot& snapshot) {
-  moved_at_us_ = read_at_us_ = snapshot.last_read_us;
+  read_at_us_ = snapshot.last_read_us;
   read_node_ = std::clamp(snapshot.last_read_node, 0, shmem::kMaxNodes) - 1;
 }
 

@@ -1,5 +1,5 @@
 // What a session's reads must see by causal_reads and pgweir.min_lsn, which standbys have not
-// replayed that yet, and whether a read waits for them (rules 13, 38 and 39). It owns the record of
+// replayed that yet, and how long they will need (rules 13, 38 and 39). It owns the record of
 // the session's previous read.
 #pragma once
 
@@ -8,7 +8,7 @@
 #include "child/session/connection_set.h"
 #include "child/session/write_tracker.h"
 #include "child/state/session_state.h"
-#include "lb/visibility.h"
+#include "lb/scheduler.h"
 
 namespace weir::child {
 
@@ -35,17 +35,18 @@ public:
   lb::NodeSet behind(const lb::Visibility& wanted) const {
     return wanted.none() ? lb::NodeSet{} : standbys_behind(wanted);
   }
-  // The same without those that the read would wait for, for SHOW ROUTE.
-  lb::NodeSet out_of_reach(const lb::Visibility& wanted) const;
   // The same for one connection, which may lead to another server than its node's sampled one.
   bool is_behind(const Backend& backend, const lb::Visibility& wanted) const;
-  // Whether the current batch should wait for one of these standbys. `falls_back`: it would
-  // otherwise run on the primary.
-  bool should_wait(const lb::NodeSet& standbys, bool falls_back) const;
-  // The same for the standby of the open transaction.
-  bool should_wait_in_transaction(int standby) const;
-  // Whether statement_level_load_balance may choose another node than the previous read's.
-  bool may_draw_again() const;
+  // For lb::place_read(). The standby is one of behind(), and its cost is left at 0.
+  lb::StandbyOption lagging_option(int standby, const lb::Visibility& wanted) const;
+  bool primary_is_silent(const lb::Visibility& wanted) const;
+  std::int64_t return_wait(const lb::Visibility& wanted) const;
+  // The current batch needs a sample of the primary that is sent after this time.
+  std::int64_t needed_sample_us(int standby) const;
+  // False if a change of node could show the session an older state, against its mode.
+  bool allows_move() const {
+    return mode() == config::CausalMode::Off || !client_.services.cluster.positions().unavailable();
+  }
 
   // The batch is sent to `node`, and may read tables there.
   void on_read_sent(int node);
@@ -72,13 +73,12 @@ public:
 private:
   std::int64_t arrival_us() const;
   std::int64_t end_of_write_us(std::int64_t written_at) const;
-  std::int64_t last_write_us(config::CausalMode mode, const TableKeys& tables) const;
+  void add_writes(lb::Visibility& wanted, const TableKeys& tables) const;
   void add_previous_read(lb::Visibility& wanted) const;
   bool may_have_restarted(int node) const;
   lb::PrimaryOutage outage() const;
   lb::Lack lack_of(int node, const shmem::Replay& standby, const lb::Visibility& wanted) const;
   lb::NodeSet standbys_behind(const lb::Visibility& wanted) const;
-  lb::ReplayWait wait_for(int standby, const lb::Visibility& wanted, bool falls_back) const;
   void report_if_stale(int node) const;
   void finish_read(int own_node);
 
@@ -88,7 +88,6 @@ private:
   const ConnectionSet& connections_;
   const Attempt& attempt_;
   std::int64_t read_at_us_ = 0;   // when the previous read ended; 0 if there was none
-  std::int64_t moved_at_us_ = 0;  // when the first read on its node ended
   int read_node_ = -1;            // -1 if no single node has all that the session has seen
   std::int64_t cached_write_ = 0; // the last write that a cached result has shown, in milliseconds
   bool read_is_running_ = false;

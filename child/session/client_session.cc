@@ -134,6 +134,7 @@ ClientSession::Step ClientSession::serve(Batch& batch) {
     causal_.on_answered(balancer_.kept_node()); // an exchange without a Sync is not finished yet
     if (causal_.mode() == config::CausalMode::Strict) attempt_.note_arrival();
   }
+  attempt_.set_read_key(load_.read_key(batch));
   Step step = answer_or_route(batch, plan);
   if (step == Step::Next) step = admit(batch, plan);
   if (step == Step::Next && plain_.active() && shared_.join()) step = await_shared_read();
@@ -190,7 +191,7 @@ ClientSession::Step ClientSession::route(Batch& batch, RoutePlan& plan) {
   if (const Step step = answer_locally(batch); step != Step::Next) return step;
   if (const Step step = locate_signalled(batch); step != Step::Next) return step;
   Router::TieVerdict verdict = router_.plan(batch, plan);
-  const bool has_verdict = verdict.catches_up || transaction_.ties().any();
+  const bool has_verdict = verdict.catch_up.waits() || transaction_.ties().any();
   if (const Step step = has_verdict ? follow_ties(verdict) : Step::Next; step != Step::Next)
     return step;
   if (auto error = causal_.check_settings(plan);
@@ -263,13 +264,15 @@ ClientSession::Step ClientSession::send_local_reply(const Batch& batch, LocalRep
                                                                        const RoutePlan& plan) {
   if (!exchange_.at_sync_point()) return admit_pipelined(batch, plan);
   const Router::Choice choice =
-      attempt_.node() >= 0 ? Router::Choice{attempt_.node()} : router_.choose_node();
+      attempt_.node() >= 0 ? Router::Choice{{attempt_.node()}} : router_.choose_node();
   const int node = choice.node;
-  if (const Step step = choice.behind.any() ? admit_lagging(choice, plan) : Step::Next;
+  if (const Step step = choice.avoids_lag ? admit_lagging(choice, plan) : Step::Next;
       step != Step::Next)
     return step;
   if (!is_admitted(client_, transaction_, node)) return await_admission(plan);
   attempt_.use(node, attempt_.target().aside && node != transaction_.node());
+  if (choice.drawn >= 0) balancer_.placer().on_placed(choice.drawn, node);
+  load_.start();
   return Step::Next;
 }
 
@@ -327,6 +330,7 @@ ClientSession::Step ClientSession::request_connection(int node) {
   }
   if (got.full) { // a read tries another node instead of waiting
     connections_.request_failed();
+    client_.services.rows.counts(node).count(shmem::Diversion::NoConnection);
     attempt_.exclude(node);
     return Step::Restart;
   }
@@ -500,6 +504,7 @@ void ClientSession::finish(Outcome outcome) {
   if (exchange_.idle() || outcome != Outcome::Relayed) causal_.on_answered(balancer_.kept_node());
   if (is_one_of(outcome, Outcome::Retry, Outcome::Lost)) cached_.abandon();
   cached_.on_finished();
+  outcome == Outcome::Relayed && !exchange_.failed() ? load_.on_answered() : load_.stop();
   if (outcome == Outcome::Retry) {
     meter_.on_retry();
     attempt_.resend(exchange_.rerun() == Rerun::Reprepare);

@@ -10,6 +10,7 @@
 #include "child/session/connection_setup.h"
 #include "child/session/half_close.h"
 #include "child/session/input_scheduler.h"
+#include "child/session/load_meter.h"
 #include "child/session/local_executor.h"
 #include "child/session/local_statements.h"
 #include "child/session/local_transaction.h"
@@ -201,7 +202,7 @@ private:
     return attempt_.deadline(client_.now(), client_.login->limits.query_wait);
   }
   Step wait(ClientState reason);
-  Step await_replay(int drawn = -1);
+  Step await_replay(const lb::Placement& placement = {}, int drawn = -1);
   Step admit_lagging(const Router::Choice& choice, const RoutePlan& plan);
   Step await_sync();
   bool has_waited(Milliseconds limit) const {
@@ -287,7 +288,8 @@ private:
   CausalReads causal_{client_, state_, writes_, connections_, attempt_};
   ClientStatements statements_{client_,  state_,   transaction_, exchange_,
                                parsing_, effects_, names_};
-  ReadBalancer balancer_{client_, transaction_, attempt_, connections_};
+  ReadBalancer balancer_{client_, transaction_, attempt_, connections_, causal_};
+  LoadMeter load_{client_, attempt_};
   Router router_{client_, state_,   transaction_, exchange_, names_,      parsing_, connections_,
                  listen_, effects_, writes_,      causal_,   statements_, attempt_, balancer_};
   StatementSetup preparer_{client_, state_, names_, effects_, statements_, transaction_, attempt_};

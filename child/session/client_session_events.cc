@@ -25,11 +25,16 @@ ClientSession::Step ClientSession::wait(ClientState reason) {
   return Step::Wait;
 }
 
-ClientSession::Step ClientSession::await_replay(int drawn) {
+// Without an awaited standby, it waits for a sample that follows its arrival.
+ClientSession::Step ClientSession::await_replay(const lb::Placement& placement, int drawn) {
   attempt_.note_arrival();
   attempt_.on_awaits_replay(drawn);
+  if (placement.waits()) attempt_.fix_writes(client_.services.resolver.epoch());
+  load_.stop();
   set_phase(ClientState::AwaitReplay);
-  client_.services.replay_queue.wait(*this, attempt_.arrived_at_us(), ReplayQueue::Kind::Timed);
+  const std::int64_t sample_us =
+      placement.waits() ? causal_.needed_sample_us(placement.awaited) : attempt_.arrived_at_us();
+  client_.services.replay_queue.wait(*this, sample_us, ReplayQueue::Kind::Timed, placement.wait);
   return Step::Wait;
 }
 
@@ -37,7 +42,7 @@ ClientSession::Step ClientSession::await_replay(int drawn) {
 ClientSession::Step ClientSession::admit_lagging(const Router::Choice& choice,
                                                  const RoutePlan& plan) {
   const bool falls_back = choice.node == client_.nodes().primary;
-  if (causal_.should_wait(choice.behind, falls_back)) return await_replay(choice.drawn);
+  if (choice.waits()) return await_replay(choice, choice.drawn);
   if (is_admitted(client_, transaction_, choice.node)) {
     if (falls_back) attempt_.override_reason(lb::Reason::NotReplayed);
     return Step::Next;
@@ -102,12 +107,12 @@ ClientSession::Step ClientSession::follow_ties(Router::TieVerdict& verdict) {
   const Milliseconds patience =
       std::max(kLeastPatience, Milliseconds(client_.config().causal_reads_timeout));
   const bool waits =
-      verdict.catches_up || (verdict.waits && attempt_.node() < 0 && !has_waited(patience));
+      verdict.catch_up.waits() || (verdict.waits && attempt_.node() < 0 && !has_waited(patience));
   const bool interrupts = waits || verdict.error || attempt_.target().aside;
   // Inside a transaction a Sync has no effect.
   if (interrupts && !exchange_.at_sync_point())
     return exchange_.idle() ? add_sync() : await_replies();
-  if (waits) return await_replay();
+  if (waits) return await_replay(verdict.catch_up);
   return verdict.error ? reject(std::move(*verdict.error)) : Step::Next;
 }
 
@@ -189,7 +194,10 @@ void ClientSession::on_backend_failed(int node, const AcquireFailure& failure) {
     return;
   }
   set_phase(ClientState::Idle);
-  if (node != client_.nodes().primary) balancer_.forget(node);
+  if (node != client_.nodes().primary) {
+    balancer_.forget(node);
+    client_.services.rows.counts(node).count(shmem::Diversion::NoConnection);
+  }
   recover(recovery_.on_acquire_failed(node, failure, wait_deadline()), Outcome::Local);
 }
 

@@ -37,6 +37,7 @@ ClientSession::Step ClientSession::await_shared_read() {
 
 void ClientSession::on_shared_read_done(Monotonic sent_at) {
   client_.traffic.asks(sent_at, false, false);
+  load_.on_answered();
   finish(Outcome::Local);
   release_unpinned(Pin::None);
 }

@@ -146,9 +146,7 @@ int LocalExecutor::load_balance_node(std::string_view command) {
       admin::show_command(command) == admin::ShowCommand::Nodes &&
       admin::pgpool_form(client_.config(), client_.identity.database) == admin::ShowForm::Exact;
   if (balancer_.node() >= 0 || !must_mark) return balancer_.node();
-  return client_.policy().load_balance()
-             ? balancer_.choose(false, client_.config().statement_level_load_balance).node
-             : client_.nodes().primary;
+  return client_.policy().load_balance() ? balancer_.choose(false).node : client_.nodes().primary;
 }
 
 Result<LocalAnswer> LocalExecutor::run(const Batch& batch, const parser::Statement& command) {

@@ -57,9 +57,10 @@ lb::NodeSet ReadBalancer::avoided() const {
           .now = monotonic_milliseconds(client_.now())};
 }
 
-bool ReadBalancer::may_read(int node, bool standby_only) const {
-  return lb::may_read(inputs(standby_only), node) &&
-         !attempt_.behind().test(static_cast<std::size_t>(node));
+ReadBalancer::Choice ReadBalancer::choose_named(int node, bool standby_only) const {
+  if (!lb::may_read(inputs(standby_only), node)) return {{client_.nodes().primary}};
+  if (!attempt_.behind().test(static_cast<std::size_t>(node))) return {{node}};
+  return {placer_.place(node), node, true};
 }
 
 lb::Redirect ReadBalancer::redirect() const {
@@ -73,64 +74,119 @@ bool ReadBalancer::has_standby() const {
                     lb::eligible(client_.nodes(), lb::Candidates::Standbys) & ~avoided(), 0.5) >= 0;
 }
 
-// Sessions on a node without a queue would get more than its share of the reads. With monotonic
-// reads a change of node needs a sample, so they draw after equal numbers of reads, not after each.
 bool ReadBalancer::must_draw_again() const {
   constexpr std::uint32_t kReadsPerDraw = 128;
+  constexpr std::chrono::seconds kMeasuredChoiceLifetime{1};
   const Cluster& cluster = client_.services.cluster;
   if (chosen_at_ <= cluster.nodes_grown_at()) return true;
-  if (chosen_at_ > cluster.read_queued_at()) return false;
-  const bool move_needs_sample =
-      is_one_of(client_.causal_mode(), config::CausalMode::Session, config::CausalMode::Global) &&
-      !cluster.positions().unavailable();
-  return !move_needs_sample || choices_ >= kReadsPerDraw;
+  const lb::Algorithm algorithm = client_.policy().algorithm();
+  if (algorithm == lb::Algorithm::Adaptive || !client_.shares_connections()) return false;
+  if (algorithm != lb::Algorithm::Weighted && client_.now() - chosen_at_ >= kMeasuredChoiceLifetime)
+    return causal_.allows_move();
+  // Sessions on a node without a queue would get more than its share of the reads.
+  const bool move_needs_sample = attempt_.wanted().read_at_us != 0;
+  return chosen_at_ <= cluster.read_queued_at() &&
+         (!move_needs_sample || choices_ >= kReadsPerDraw);
 }
 
-ReadBalancer::Choice ReadBalancer::choose(bool standby_only, bool may_draw) {
+// In session pooling, a session keeps each connection that it has used. So it takes another one
+// for the sake of the weights only from a pool that is mostly free.
+lb::NodeSet ReadBalancer::closed_to_moves() const {
+  constexpr std::int64_t kUsablePart = 4;
+  if (!causal_.allows_move()) return lb::NodeSet{}.set();
+  lb::NodeSet nodes;
+  if (client_.shares_connections() || connections_.empty()) return nodes;
+  // The pools of one database and user have the same size on all nodes.
+  const BackendGroup& own = *connections_.all().front()->home;
+  const std::int64_t limit =
+      std::min({own.limits.pool_size, own.limits.database, own.limits.user, own.limits.node});
+  const std::int64_t max_pool = client_.config().max_pool;
+  const auto& groups = client_.login->groups;
+  for (std::size_t id = 0; std::cmp_less(id, client_.nodes().count); ++id) {
+    if (connections_.at(static_cast<int>(id)) != nullptr) continue;
+    const BackendGroup* group = id < groups.size() ? groups[id] : nullptr;
+    const std::int64_t used_here = group != nullptr ? group->total - std::ssize(group->idle) : 0;
+    const std::int64_t used = client_.services.cluster.loads().connections[id];
+    nodes[id] = (used + 1) * kUsablePart > limit ||
+                (max_pool > 0 && (used_here + 1) * kUsablePart > max_pool);
+  }
+  return nodes;
+}
+
+// For load_balance_algorithm = adaptive.
+int ReadBalancer::assign(const lb::ReaderInputs& in) const {
+  constexpr double kSlowFactor = 0.25;
+  lb::ClusterLoad& load = client_.services.cluster.load();
+  const std::int64_t now_us = monotonic_microseconds(client_.now());
+  lb::RedirectChoice allowed =
+      lb::apply_redirect(in.redirect, in.redirect_unit, in.view.primary,
+                         lb::eligible(in.view, in.candidates) & ~in.excluded);
+  if (allowed.node >= 0) return allowed.node;
+  const auto kept = static_cast<std::size_t>(in.kept);
+  const bool may_stay = in.kept >= 0 && allowed.nodes.test(kept) && in.view.at(in.kept).weight > 0;
+  if (may_stay && (load.node(in.kept).factor(now_us) > kSlowFactor || !causal_.allows_move()))
+    allowed.nodes &= ~closed_to_moves().reset(kept);
+  const auto [node, passed_over] =
+      load.assign(in.view, allowed.nodes, may_stay ? in.kept : -1, now_us);
+  if (passed_over >= 0) {
+    client_.services.rows.counts(passed_over)
+        .count(load.node(passed_over).is_recovering() ? shmem::Diversion::Recovering
+                                                      : shmem::Diversion::Slow);
+  }
+  return node;
+}
+
+ReadBalancer::Choice ReadBalancer::choose(bool standby_only) {
+  using enum lb::Algorithm;
   Cluster& cluster = client_.services.cluster;
   Random& random = client_.services.runtime.random();
   const shmem::NodeView& nodes = cluster.nodes();
+  const lb::Algorithm algorithm = client_.policy().algorithm();
   const bool has_drawn = attempt_.drawn() >= 0;
   if (!has_drawn && transaction_.node() < 0 && must_draw_again()) node_ = -1;
   if (!redirect_) redirect_ = redirect();
-  if (redirect_unit_ < 0 || may_draw) redirect_unit_ = random.unit();
+  if (redirect_unit_ < 0 || client_.config().statement_level_load_balance)
+    redirect_unit_ = random.unit();
   lb::ReaderInputs inputs = this->inputs(standby_only);
-  inputs.kept = has_drawn ? attempt_.drawn() : may_draw ? -1 : node_;
+  inputs.kept = has_drawn ? attempt_.drawn() : kept_node();
   inputs.redirect = *redirect_;
-  inputs.loads = cluster.loads();
+  if (is_one_of(algorithm, LeastConnections, LeastLatency)) inputs.loads = &cluster.loads();
   inputs.redirect_unit = redirect_unit_;
   inputs.random_unit = random.unit();
   // A request for a suspected primary would wait, while a standby answers at once.
   if (nodes.primary >= 0 && !cluster.node_accepts(nodes.primary) &&
       (lb::eligible(nodes, lb::Candidates::Standbys) & ~inputs.excluded).any())
     inputs.excluded.set(static_cast<std::size_t>(nodes.primary));
+  if (algorithm == Adaptive && !has_drawn && nodes.count > 1) inputs.kept = assign(inputs);
   const lb::Reader reader = lb::choose_reader(inputs);
   if (reader.drawn >= 0 && !standby_only && attempt_.excluded().none() && !nodes.held) {
     choices_ = node_ < 0 ? 1 : choices_ + 1;
     if (node_ < 0 || reader.drawn != node_) chosen_at_ = client_.now();
     node_ = reader.drawn;
   }
-  Choice choice{.node = reader.node, .drawn = reader.drawn};
-  if (choice.node >= 0 && attempt_.behind().test(static_cast<std::size_t>(choice.node)))
-    avoid_lagging(inputs, choice);
-  if (choice.node < 0) choice.node = nodes.primary;
-  return choice;
+  return reader.node < 0 ? Choice{{nodes.primary}} : place(inputs, reader);
 }
 
-// The session keeps its node and returns to it when that has caught up.
-void ReadBalancer::avoid_lagging(const lb::ReaderInputs& inputs, Choice& choice) const {
-  const shmem::NodeView& nodes = client_.nodes();
-  choice.behind.set(static_cast<std::size_t>(choice.node));
-  lb::ReaderInputs others = inputs;
-  others.excluded |= attempt_.behind();
-  others.candidates = lb::Candidates::Standbys;
-  choice.node = lb::choose_reader(others).node;
-  if (choice.node >= 0 && choice.node != nodes.primary) return;
-  for (int id = 0; id < nodes.count; ++id) {
-    const auto index = static_cast<std::size_t>(id);
-    if (attempt_.behind().test(index) && nodes.at(id).weight > 0 && lb::may_read(inputs, id))
-      choice.behind.set(index);
+// The session keeps its node, even if this read runs on another.
+ReadBalancer::Choice ReadBalancer::place(const lb::ReaderInputs& in,
+                                         const lb::Reader& reader) const {
+  const int primary = in.view.primary;
+  const int previous = attempt_.wanted().read_node;
+  const bool lags = attempt_.behind().test(static_cast<std::size_t>(reader.node));
+  const bool moves_to_primary =
+      reader.drawn == primary && previous != primary && in.redirect.to == lb::Redirect::To::None;
+  if (!lags && (!moves_to_primary || causal_.return_wait(attempt_.wanted()) == 0))
+    return {{reader.node}, reader.drawn};
+  lb::NodeSet standbys;
+  for (int id = 0; id < in.view.count; ++id) {
+    const bool is_alternative = in.view.at(id).weight > 0 && lb::may_read(in, id);
+    standbys[static_cast<std::size_t>(id)] = id != primary && (id == reader.node || is_alternative);
   }
+  // A redirect that keeps reads off a node still does.
+  standbys &= lb::apply_redirect(in.redirect, in.redirect_unit, primary,
+                                 lb::NodeSet(standbys).reset(static_cast<std::size_t>(reader.node)))
+                  .nodes.set(static_cast<std::size_t>(reader.node));
+  return {placer_.place(reader.node, standbys), reader.drawn, lags};
 }
 
 std::vector<int> ReadBalancer::candidates(const lb::Target& target, int current,

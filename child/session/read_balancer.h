@@ -1,9 +1,10 @@
-// Chooses the node for a session's reads, and keeps it unless statement_level_load_balance is on.
+// Owns the node that is assigned to a session's reads, and chooses the node for each of them.
 #pragma once
 
 #include "child/routing/attempt.h"
 #include "child/session/client_context.h"
 #include "child/session/connection_set.h"
+#include "child/session/read_placer.h"
 #include "child/state/transaction.h"
 #include "lb/reader.h"
 #include "lb/redirect.h"
@@ -13,25 +14,26 @@ namespace weir::child {
 class ReadBalancer {
 public:
   ReadBalancer(const ClientContext& client, const Transaction& transaction, const Attempt& attempt,
-               const ConnectionSet& connections)
-      : client_(client), transaction_(transaction), attempt_(attempt), connections_(connections) {}
+               const ConnectionSet& connections, const CausalReads& causal)
+      : client_(client), transaction_(transaction), attempt_(attempt), connections_(connections),
+        causal_(causal), placer_(client, transaction, attempt, causal) {}
 
-  struct Choice {
-    int node = -1;  // -1 if that is the primary and there is none
-    int drawn = -1; // by the weights
-    // Standbys that would be better than `node`, but have not caught up.
-    lb::NodeSet behind{};
+  struct Choice : lb::Placement { // its node is -1 if that is the primary and there is none
+    int drawn = -1;               // by the weights
+    bool avoids_lag = false;      // a better node has not caught up
   };
-  // The primary if no other node qualifies. `may_draw`: statement_level_load_balance applies.
-  Choice choose(bool standby_only, bool may_draw);
+  // The primary if no other node qualifies.
+  Choice choose(bool standby_only);
+  // The same for a node that a hint names.
+  Choice choose_named(int node, bool standby_only) const;
+  ReadPlacer& placer() { return placer_; }
   // Every node that the target may lead to, for SHOW ROUTE. `current`: where the session is.
   std::vector<int> candidates(const lb::Target& target, int current,
                               const lb::NodeSet& behind) const;
-  bool may_read(int node, bool standby_only) const;
   bool has_standby() const;
   // The latest choice, or -1.
   int node() const { return node_; }
-  // The choice that the next read will keep, or -1.
+  // The choice that the next read will probably keep, or -1.
   int kept_node() const { return client_.config().statement_level_load_balance ? -1 : node_; }
   void forget(int node) {
     if (node_ == node) node_ = -1;
@@ -57,7 +59,9 @@ public:
 private:
   lb::NodeSet avoided() const;
   bool must_draw_again() const;
-  void avoid_lagging(const lb::ReaderInputs& inputs, Choice& choice) const;
+  int assign(const lb::ReaderInputs& inputs) const;
+  lb::NodeSet closed_to_moves() const;
+  Choice place(const lb::ReaderInputs& inputs, const lb::Reader& reader) const;
   lb::ReaderInputs inputs(bool standby_only) const;
   lb::Redirect redirect() const;
 
@@ -65,6 +69,8 @@ private:
   const Transaction& transaction_;
   const Attempt& attempt_;
   const ConnectionSet& connections_;
+  const CausalReads& causal_;
+  ReadPlacer placer_;
   int node_ = -1;
   std::uint32_t choices_ = 0; // since node_ was drawn
   Monotonic chosen_at_{};

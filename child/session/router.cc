@@ -191,25 +191,33 @@ Router::TieVerdict Router::plan(const Batch& batch, RoutePlan& plan) {
                                                                : lb::Reason::Unfinished);
   lb::Target target = decide(batch, plan, {items.data(), items.size()}, all_known);
   if (is_predictable(target)) plan.opening = opening_of(parsing_.id(), batch);
-  if (plan.opening != 0 && client_.services.write_predictor.predicts_write(plan.opening))
+  if (plan.opening != 0 && starts_on_primary(plan.opening))
     target = make_target(lb::Scope::Primary, lb::Reason::LikelyWrite, lb::Reason::LikelyWrite);
   attempt_.set_target(target);
   attempt_.set_reads_tables(!all_known || target.repeatable || plan.any(entry_reads_tables));
-  if (avoid_stale_standbys(plan)) return {.catches_up = true};
+  if (const lb::Placement wait = avoid_stale_standbys(plan); wait.waits())
+    return {.catch_up = wait};
   if (client_.config().routing_dry_run) apply_dry_run();
   if (!transaction_.ties().any()) return {};
   return follow_ties(batch, plan, {items.data(), items.size()});
 }
 
 bool Router::is_predictable(const lb::Target& target) const {
-  return target.reason == lb::Reason::BeginBalanced && client_.config().predict_writes &&
-         !target.read_only;
+  return target.reason == lb::Reason::BeginBalanced && !target.read_only &&
+         client_.config().predict_writes != std::string_view("off");
 }
 
-// True if the batch should first wait for the standby of its transaction.
-bool Router::avoid_stale_standbys(const RoutePlan& plan) {
+bool Router::starts_on_primary(std::uint64_t opening) const {
+  const WritePredictor& predictor = client_.services.write_predictor;
+  return predictor.predicts_write(opening) &&
+         (lb::costs_less_than_move(predictor.read_work(opening)) ||
+          client_.config().predict_writes == "on");
+}
+
+// The result waits if the batch should first wait for the standby of its transaction.
+lb::Placement Router::avoid_stale_standbys(const RoutePlan& plan) {
   const bool may_use_standby = attempt_.is_read() || transaction_.on_standby();
-  if (!may_use_standby || transaction_.ties().has_snapshot()) return false;
+  if (!may_use_standby || transaction_.ties().has_snapshot()) return {};
   lb::Visibility wanted;
   if (attempt_.target().repeatable) { // its later statements may read any table
     wanted = causal_.wanted_by_snapshot();
@@ -218,11 +226,15 @@ bool Router::avoid_stale_standbys(const RoutePlan& plan) {
   }
   const lb::NodeSet nodes = causal_.behind(wanted);
   attempt_.set_behind(nodes, wanted);
-  if (!must_move(attempt_.target(), nodes)) return false;
-  if (attempt_.node() < 0 && causal_.should_wait_in_transaction(transaction_.node())) return true;
+  if (!must_move(attempt_.target(), nodes)) return {};
+  if (attempt_.node() < 0) {
+    const lb::Placement placement = balancer_.placer().place(transaction_.node());
+    if (placement.waits()) return placement;
+    client_.services.rows.counts(transaction_.node()).count(shmem::Diversion::Lag);
+  }
   attempt_.set_target(
       make_target(lb::Scope::Primary, lb::Reason::BlockMoves, lb::Reason::NotReplayed));
-  return false;
+  return {};
 }
 
 lb::Visibility Router::wanted_by(const RoutePlan::Entry& entry) const {
@@ -343,7 +355,7 @@ void Router::apply_dry_run() {
   // The read would have waited for its barrier, and earlier reads would not have used the primary.
   lb::Visibility wanted = attempt_.wanted();
   wanted.read_at_us = 0;
-  attempt_.set_behind(causal_.out_of_reach(wanted), wanted);
+  attempt_.set_behind(balancer_.placer().out_of_reach(wanted), wanted);
   lb::Target target = attempt_.target();
   if (attempt_.is_read()) {
     target.scope = std::exchange(target.aside, false) ? lb::Scope::SameNode : lb::Scope::Primary;
@@ -359,19 +371,16 @@ int Router::current_node() const {
 
 Router::Choice Router::choose_node() {
   const lb::Target& target = attempt_.target();
-  if (target.scope == lb::Scope::SameNode && current_node() >= 0) return {current_node()};
-  if (attempt_.tied() && target.aside) return {target.node};
+  if (target.scope == lb::Scope::SameNode && current_node() >= 0) return {{current_node()}};
+  if (attempt_.tied() && target.aside) return {{target.node}};
   const int primary = client_.nodes().primary;
-  Choice choice{primary};
+  Choice choice{{primary}};
   if (client_.direct) return choice;
   if (target.scope == lb::Scope::AnyReadable && !attempt_.primary_only()) {
-    const bool may_draw = client_.config().statement_level_load_balance && causal_.may_draw_again();
-    choice = balancer_.choose(target.prefer_standby, may_draw);
+    choice = balancer_.choose(target.prefer_standby);
   } else if (target.scope == lb::Scope::Node && !attempt_.primary_only() &&
              target.node < client_.nodes().count) {
-    if (balancer_.may_read(target.node, target.aside)) choice.node = target.node;
-    const auto named = static_cast<std::size_t>(target.node);
-    choice.behind[named] = attempt_.behind().test(named);
+    choice = balancer_.choose_named(target.node, target.aside);
   }
   if (target.aside && choice.node == primary) choice.node = transaction_.node();
   return choice;
@@ -395,11 +404,11 @@ RouteAnswer Router::explain(const Batch& batch, std::string_view text) const {
   answer.target = only != nullptr && may_defer(*only)
                       ? make_target(lb::Scope::Local, lb::Reason::BlockHeld, lb::Reason::BlockHeld)
                       : lb::route({&item, 1}, session, client_.policy());
-  if (is_predictable(answer.target) && client_.services.write_predictor.predicts_write(
-                                           add_to_opening(parsing_.id(), entry.text->facts.get())))
+  if (is_predictable(answer.target) &&
+      starts_on_primary(add_to_opening(parsing_.id(), entry.text->facts.get())))
     answer.target =
         make_target(lb::Scope::Primary, lb::Reason::LikelyWrite, lb::Reason::LikelyWrite);
-  const lb::NodeSet lagging = causal_.out_of_reach(
+  const lb::NodeSet lagging = balancer_.placer().out_of_reach(
       answer.target.repeatable ? causal_.wanted_by_snapshot() : wanted_by(entry));
   if (transaction_.on_standby() && transaction_.ties().has_snapshot())
     answer.target =

@@ -35,9 +35,9 @@ public:
 
   // What the transaction's standby and its ties there require before the attempt's target applies.
   struct TieVerdict {
-    bool unties = false;     // the batch first ends the transaction, which may therefore move
-    bool waits = false;      // a lookup or replay may soon let the standby run the batch
-    bool catches_up = false; // the transaction's standby is worth a wait, which has not run out
+    bool unties = false;      // the batch first ends the transaction, which may therefore move
+    bool waits = false;       // a lookup or replay may soon let the standby run the batch
+    lb::Placement catch_up{}; // if it waits, the transaction's standby is worth that
     std::optional<Error> error{};
   };
   // Fills the empty plan and sets the attempt's target.
@@ -80,8 +80,9 @@ private:
                                                       std::span<const lb::RouteItem> items) const;
   bool may_read_aside(const Batch& batch) const;
   bool is_predictable(const lb::Target& target) const;
+  bool starts_on_primary(std::uint64_t opening) const;
   int current_node() const;
-  bool avoid_stale_standbys(const RoutePlan& plan);
+  lb::Placement avoid_stale_standbys(const RoutePlan& plan);
   void apply_dry_run();
   lb::Visibility wanted_by(const RoutePlan::Entry& entry) const;
   lb::NodeSet behind(const RoutePlan::Entry& entry) const {

@@ -2,6 +2,7 @@
 
 #include "child/routing/write_predictor.h"
 #include "lb/commit_points.h"
+#include "lb/scheduler.h"
 #include "lb/table_name.h"
 
 namespace weir::child {
@@ -49,6 +50,12 @@ void WriteTracker::before_send(const Backend& backend, const Batch& batch, const
   const bool runs_unknown = batch.any(&executes_unknown_portal);
   const bool unknown = refused || runs_unknown || batch.kind == Batch::Kind::Function;
   if (unknown) add_unknown();
+  if (opening_ != 0 && keys_.empty() && attempt.read_key() != 0) {
+    const lb::UsualTimes& times = client_.services.cluster.load().usual_times();
+    read_work_ +=
+        lb::read_work(times.find(attempt.read_key(), monotonic_microseconds(client_.now())),
+                      backend.round_trip_us());
+  }
 
   if (transaction_.idle() || runs_unknown || batch.any_executed(&lb::may_end_transaction))
     pending_.allow_commit();
@@ -182,7 +189,8 @@ void WriteTracker::on_ready(bool transaction_ended) {
 
 void WriteTracker::on_transaction_end() {
   if (opening_ != 0)
-    client_.services.write_predictor.record(std::exchange(opening_, 0), !keys_.empty());
+    client_.services.write_predictor.record(std::exchange(opening_, 0), !keys_.empty(),
+                                            std::exchange(read_work_, 0));
   if (idle()) return;
   if (!keys_.empty()) publish();
   if (exchange_.replies().exchanges() > 0 || exchange_.replies().unsynced()) return;

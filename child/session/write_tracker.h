@@ -93,9 +93,10 @@ private:
   const SideEffectTracker& effects_;
   const ParseContext& parsing_;
   PendingWrite pending_{client_};
-  // These four are of the current transaction.
-  std::uint64_t opening_ = 0; // see RoutePlan
-  lb::WrittenTables written_; // for reads aside
+  // These five are of the current transaction.
+  std::uint64_t opening_ = 0;  // see RoutePlan
+  std::int64_t read_work_ = 0; // see WritePredictor
+  lb::WrittenTables written_;  // for reads aside
   std::vector<std::uint64_t> keys_;
   std::uint64_t keys_epoch_ = 0; // of the catalog from which the first of keys_ was taken
   std::int64_t last_write_ = 0;

@@ -80,6 +80,9 @@ Status set_enum(Config& config, const Parameter& parameter, std::string_view tex
     return {};
   }
   const std::vector<Choice> choices = choices_of(parameter);
+  // As in PostgreSQL, a parameter with the values on and off takes every spelling of a Boolean.
+  if (const auto value = parse_bool(text); value && find_choice(choices, "on") != nullptr)
+    text = *value ? "on" : "off";
   if (const Choice* choice = find_choice(choices, text)) {
     config.*std::get<std::string Config::*>(parameter.field) = choice->word;
     return {};

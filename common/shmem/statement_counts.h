@@ -26,6 +26,10 @@ inline constexpr std::size_t kMaxReasons = 128;
 enum class SharedRead : std::uint8_t { Answered, Repeated };
 inline constexpr std::size_t kSharedReadOutcomes = 2;
 
+// Why a read that a node's weight gave it ran elsewhere.
+enum class Diversion : std::uint8_t { Lag, Slow, Recovering, NoConnection };
+inline constexpr std::size_t kDiversions = 4;
+
 // The sum over all slots, or part of it.
 struct NodeTotals {
   std::array<std::uint64_t, kStatementClasses> statements{};
@@ -36,6 +40,7 @@ struct NodeTotals {
   BucketCounts query_times{};                          // from sending a query to its ReadyForQuery
   std::uint64_t query_us = 0;
   std::array<std::uint64_t, kSharedReadOutcomes> shared_reads{};
+  std::array<std::uint64_t, kDiversions> diversions{};
 
   std::uint64_t of(StatementClass kind) const { return statements[static_cast<std::size_t>(kind)]; }
   std::uint64_t of(ErrorClass kind) const { return errors[static_cast<std::size_t>(kind)]; }
@@ -47,6 +52,7 @@ public:
   void count(StatementClass kind) { add(statements_[static_cast<std::size_t>(kind)]); }
   void count(ErrorClass kind) { add(errors_[static_cast<std::size_t>(kind)]); }
   void count(SharedRead outcome) { add(shared_reads_[static_cast<std::size_t>(outcome)]); }
+  void count(Diversion cause) { add(diversions_[static_cast<std::size_t>(cause)]); }
   void count_decision(std::size_t reason) {
     if (reason < kMaxReasons) add(decisions_[reason]);
   }
@@ -68,6 +74,7 @@ public:
     sum(totals.dry_runs, dry_runs_);
     sum(totals.as_primary, as_primary_);
     sum(totals.shared_reads, shared_reads_);
+    sum(totals.diversions, diversions_);
     query_times_.add_to(totals.query_times);
     totals.query_us += query_us_.load(std::memory_order_relaxed);
   }
@@ -91,6 +98,7 @@ private:
   Histogram query_times_;
   Count query_us_{};
   std::array<Count, kSharedReadOutcomes> shared_reads_{};
+  std::array<Count, kDiversions> diversions_{};
 };
 
 static_assert(StatementClass::Select == StatementClass{0} &&

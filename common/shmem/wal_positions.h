@@ -77,18 +77,24 @@ private:
   std::array<std::atomic<std::uint64_t>, kMaxSlots / kBits> subscribers_{};
 };
 
-// What is known of one standby.
-struct Replay {
+// How a standby follows one kind of position of the primary.
+struct ReplayPace {
   static constexpr std::int64_t kUnknownLag = INT64_MAX;
 
+  std::int64_t lag_us = 0;   // for how long it has lacked one; 0 if it lacks none that is known
+  std::int64_t delay_us = 0; // how long it usually lacks one
+};
+
+// What is known of one standby.
+struct Replay {
   std::int64_t write_horizon_us = 0; // it has every write that completed before this time
   std::int64_t flush_horizon_us = 0; // it has every commit that was flushed before this time
   std::uint64_t lsn = 0;
   std::int64_t expires_at = 0;
   ServerId server = 0;               // that was sampled
   std::int64_t running_since_us = 0; // it has not restarted since then
-  // For how long it has lacked a flushed position; 0 if it lacks none that is known.
-  std::int64_t lag_us = 0;
+  ReplayPace flushes{};              // its lag is kUnknownLag if the standby does not answer
+  ReplayPace writes{};
   // These two are set only while the primary cannot be sampled. At this time it had all WAL that
   // any standby had received or the primary had reported:
   std::int64_t complete_at_us = 0;
@@ -115,7 +121,8 @@ public:
     replay.flush_horizon_us = one.flush_horizon_us;
     replay.lsn = one.lsn;
     replay.running_since_us = one.running_since_us;
-    replay.lag_us = one.lag_us;
+    replay.flushes = {one.flush_lag_us, one.flush_delay_us};
+    replay.writes = {one.write_lag_us, one.write_delay_us};
     replay.complete_at_us = one.complete_at_us;
     replay.most_advanced = one.most_advanced;
     if (one.server != replay.server) replay.expires_at = 0;
@@ -154,7 +161,10 @@ public:
     standby.flush_horizon_us = replay.flush_horizon_us;
     standby.lsn = replay.lsn;
     standby.running_since_us = replay.running_since_us;
-    standby.lag_us = replay.lag_us;
+    standby.flush_lag_us = replay.flushes.lag_us;
+    standby.flush_delay_us = replay.flushes.delay_us;
+    standby.write_lag_us = replay.writes.lag_us;
+    standby.write_delay_us = replay.writes.delay_us;
     standby.complete_at_us = replay.complete_at_us;
     standby.most_advanced = replay.most_advanced;
     standby.expires_at = replay.expires_at;
@@ -186,7 +196,10 @@ private:
     std::atomic<std::int64_t> expires_at;
     std::atomic<ServerId> server;
     std::atomic<std::int64_t> running_since_us;
-    std::atomic<std::int64_t> lag_us;
+    std::atomic<std::int64_t> flush_lag_us;
+    std::atomic<std::int64_t> flush_delay_us;
+    std::atomic<std::int64_t> write_lag_us;
+    std::atomic<std::int64_t> write_delay_us;
     std::atomic<std::int64_t> complete_at_us;
     std::atomic<bool> most_advanced;
   };

@@ -105,7 +105,7 @@ struct ComponentFixture : SessionFixture, StreamHandler {
   WriteTracker writes{client, transaction, exchange, effects, parsing};
   CausalReads causal{client, state, writes, connections, attempt};
   ClientStatements statements{client, state, transaction, exchange, parsing, effects, names};
-  ReadBalancer balancer{client, transaction, attempt, connections};
+  ReadBalancer balancer{client, transaction, attempt, connections, causal};
   Router router{client, state,   transaction, exchange, names,      parsing, connections,
                 listen, effects, writes,      causal,   statements, attempt, balancer};
   StatementSetup preparer{client, state, names, effects, statements, transaction, attempt};

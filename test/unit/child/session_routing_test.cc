@@ -53,11 +53,11 @@ TEST_F(RouterTest, ThePlainPathNeedsAReadAndAnUnpinnedSession) {
 }
 
 TEST_F(ReadBalancerTest, AnExclusionLastsForOneBatch) {
-  EXPECT_EQ(balancer.choose(false, false).node, 1);
+  EXPECT_EQ(balancer.choose(false).node, 1);
   attempt.exclude(1);
-  EXPECT_EQ(balancer.choose(false, false).node, 0);
+  EXPECT_EQ(balancer.choose(false).node, 0);
   attempt = {};
-  EXPECT_EQ(balancer.choose(false, false).node, 1);
+  EXPECT_EQ(balancer.choose(false).node, 1);
 }
 
 TEST(Attempt, LimitsFailuresAndKeepsItsFirstDeadline) {

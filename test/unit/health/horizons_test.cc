@@ -45,10 +45,10 @@ TEST_F(HorizonsTest, ABarrierNeedsOnlyFlushedWal) {
   standby(1, 27'000, 150);
   EXPECT_EQ(replay(1).flush_horizon_us, 10'000);
   EXPECT_EQ(replay(1).write_horizon_us, 10'000);
-  EXPECT_EQ(replay(1).lag_us, 7'000);
+  EXPECT_EQ(replay(1).flushes.lag_us, 7'000);
   standby(1, 28'000, 200);
   EXPECT_EQ(replay(1).flush_horizon_us, 25'000);
-  EXPECT_EQ(replay(1).lag_us, 0);
+  EXPECT_EQ(replay(1).flushes.lag_us, 0);
   horizons_.forget(1);
   EXPECT_EQ(replay(1).expires_at, 0);
 }

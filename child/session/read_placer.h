@@ -1,0 +1,49 @@
+// Gathers the facts about a read and the nodes for lb::place_read(). It owns the patience that the
+// session has collected on other nodes than its own.
+#pragma once
+
+#include "child/session/causal_reads.h"
+#include "child/state/transaction.h"
+#include "lb/scheduler.h"
+
+namespace weir::child {
+
+class ReadPlacer {
+public:
+  ReadPlacer(const ClientContext& client, const Transaction& transaction, const Attempt& attempt,
+             const CausalReads& causal)
+      : client_(client), transaction_(transaction), attempt_(attempt), causal_(causal) {}
+
+  // For the current batch, which may use these standbys or the primary.
+  lb::Placement place(int assigned, const lb::NodeSet& standbys) const;
+  // The same with one standby.
+  lb::Placement place(const lb::StandbyOption& standby) const {
+    return decide(standby.node, attempt_.wanted(), {&standby, 1});
+  }
+  lb::Placement place(int standby) const {
+    return place(causal_.lagging_option(standby, attempt_.wanted()));
+  }
+  // The standbys that lack `wanted` and are not worth a wait, for SHOW ROUTE.
+  lb::NodeSet out_of_reach(const lb::Visibility& wanted) const;
+
+  // The current batch runs on `node`.
+  void on_placed(int assigned, int node) {
+    if (node != assigned) return on_detour(assigned, node);
+    if (node != attempt_.wanted().read_node && attempt_.reads_tables()) patience_us_ = 0;
+  }
+
+private:
+  lb::Placement decide(int assigned, const lb::Visibility& wanted,
+                       std::span<const lb::StandbyOption> standbys) const;
+  void on_detour(int assigned, int node);
+  std::int64_t usual_time() const;
+  std::int64_t cost_of(int node) const;
+
+  const ClientContext& client_;
+  const Transaction& transaction_;
+  const Attempt& attempt_;
+  const CausalReads& causal_;
+  std::int64_t patience_us_ = 0;
+};
+
+} // namespace weir::child
