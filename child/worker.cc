@@ -162,6 +162,7 @@ void Worker::on_wake() {
           ->at(process::RoleContext::kFirstChildWake + static_cast<std::size_t>(context_.slot))
           .drain();
   replay_queue_.on_published();
+  client_sampler_.serve_requests();
   if (!has_other_news) return;
   apply_control();
   cancels_.look();

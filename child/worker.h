@@ -2,6 +2,7 @@
 // changes and a one-second tick. Nothing in a subfolder includes it.
 #pragma once
 
+#include "child/backend/client_sampler.h"
 #include "child/backend/role_finder.h"
 #include "child/balancer.h"
 #include "child/cancel_desk.h"
@@ -101,6 +102,7 @@ private:
 
   ServiceClient service_client_{backend_services_};
   RoleFinder roles_{backend_services_, service_client_};
+  ClientSampler client_sampler_{backend_services_, service_client_};
   LookupMonitor lookup_monitor_{backend_services_, service_client_};
   AuthThreads auth_threads_{ThreadPool(loop()), ThreadPool(loop()), ThreadPool(loop())};
   PendingLogins pending_logins_{rows_};
@@ -129,6 +131,7 @@ private:
       login_services_,
       waiters_,
       replay_queue_,
+      client_sampler_,
       resolver_,
       catalog_lookup_,
       recent_tables_,

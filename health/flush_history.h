@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include "health/wal_history.h"
+#include "common/base/wal_history.h"
 
 namespace weir::health {
 

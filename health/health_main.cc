@@ -133,8 +133,9 @@ private:
     const bool missing = no_login || std::ranges::any_of(nodes_, &Watched::lacks_position);
     if (std::exchange(warned_of_positions_, missing) || !missing) return;
     if (no_login)
-      log::warning("no health check can log in, so roles come from backend_flag and from clients' "
-                   "connections, and no standby is promoted: set a working sr_check_user");
+      return log::warning(
+          "no health check can log in, so roles come from backend_flag and from clients' "
+          "connections, and no standby is promoted: set a working sr_check_user");
     if (const std::string text = missing_positions_message(*config_); !text.empty())
       log::warning("{}", text);
   }

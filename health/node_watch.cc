@@ -271,8 +271,7 @@ void NodeWatch::count_servers(const ProbeAnswer& answer) {
 // For a node that is up.
 std::string_view NodeWatch::warning() const {
   if (seen_.several_servers)
-    return "its address leads to several servers; reads that depend on replication lag may go "
-           "elsewhere: give each standby its own node";
+    return "its address leads to several servers; the lag shown is that of one of them";
   return query_errors_.empty() ? std::string_view() : query_errors_.front();
 }
 

@@ -112,10 +112,9 @@ bool Replication::answered(const config::Config& config, int node, const ProbeAn
       publish(config, measured);
     return meter_.waiting();
   }
-  if (several_servers && config.replication_delay_source_cmd.empty()) {
-    observations_.publish_delay(node, {});
-    return false;
-  }
+  const bool is_partial = several_servers && config.replication_delay_source_cmd.empty();
+  if (std::exchange(partial_.at(index), is_partial) != is_partial)
+    due_.at(index) |= is_partial && config.sr_check_period > 0;
   if (node == primary_ || answer.in_recovery != 1 || !due_.at(index)) return false;
   due_.at(index) = false;
   if (answer.replayed == 0) return false; // unknown
@@ -136,7 +135,9 @@ void Replication::learn_rows(const config::Config& config,
 }
 
 void Replication::publish(const config::Config& config, const DelayMeter::Measured& measured) {
-  observations_.publish_delay(measured.node, measured.delay);
+  shmem::ReplicationDelay delay = measured.delay;
+  delay.is_partial = partial_.at(static_cast<std::size_t>(measured.node));
+  observations_.publish_delay(measured.node, delay);
   const std::string message = delay_message(config, measured.node, primary_, measured.delay);
   if (!message.empty()) {
     log::print(log::Level::Log,

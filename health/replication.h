@@ -28,7 +28,7 @@ public:
   void tick(const config::Config& config, int primary, Monotonic now);
 
   // A node has answered. True: the primary shall be asked once more, for a standby's sample to be
-  // compared with. `several_servers`: the node's other servers may lag more, so its lag is unknown.
+  // compared with. `several_servers`: the node's other servers may lag more.
   bool answered(const config::Config& config, int node, const ProbeAnswer& answer,
                 bool several_servers);
 
@@ -52,6 +52,7 @@ private:
   int primary_ = -1;
   Monotonic next_{}; // when the delays are due again
   std::array<bool, shmem::kMaxNodes> due_{};
+  std::array<bool, shmem::kMaxNodes> partial_{};
   std::array<ReplicationRow, shmem::kMaxNodes> rows_{};
 };
 

@@ -245,11 +245,9 @@ void WalSampler::on_failure(int id, const Result<SqlRows>& rows) {
 }
 
 void WalSampler::on_primary(int node, const SqlRow& row) {
-  constexpr std::size_t kTimelineDigits = 8;
   constexpr std::size_t kColumnsWithFormat = 6;
   if (row.size() >= kColumnsWithFormat) {
-    const std::string timeline = text_in(row, 5).substr(0, kTimelineDigits);
-    format_ = {static_cast<std::uint32_t>(std::strtoul(timeline.c_str(), nullptr, 16)),
+    format_ = {timeline_of_wal_file(text_in(row, 5)),
                std::strtoull(text_in(row, 4).c_str(), nullptr, 10)};
   }
   const PrimarySample sample{.sent_at_us = at(node).sent_at,
@@ -267,6 +265,8 @@ void WalSampler::on_primary(int node, const SqlRow& row) {
   silence_.on_sample();
   if (!sample.read_only) positions_.set_replaced_until(0);
   positions_.publish_primary(sample.inserted, sample.sent_at_us / kMillisecond);
+  positions_.primary_samples().by_health.publish(
+      {sample.sent_at_us, sample.inserted, sample.read_only ? 0 : sample.flushed, sample.timeline});
   primary_is_unreadable_ = false;
 
   if (unflushed_lsn_ <= sample.flushed) unflushed_lsn_ = 0;

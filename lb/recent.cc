@@ -18,7 +18,7 @@ std::int64_t ttl_of_writes(const shmem::NodeView& view,
     const shmem::ReplicationDelay delay =
         index < delays.size() ? delays[index] : shmem::ReplicationDelay{};
     const bool old = limits.stale_after > 0 && now - delay.measured_at > limits.stale_after;
-    if (delay.microseconds < 0 || delay.measured_at <= 0 || old)
+    if (delay.microseconds < 0 || delay.measured_at <= 0 || old || delay.is_partial)
       return std::numeric_limits<std::int64_t>::max();
     highest = std::max(highest, delay.microseconds);
   }

@@ -103,6 +103,12 @@ std::int64_t expected_wait(const shmem::Replay& standby, Lack lack, const Visibi
   return std::max(for_write, wait_for(flushed_at_us, standby.flushes));
 }
 
+// The first sample needs a login, and a read on the primary would be no faster than a slow sample.
+std::int64_t wait_for_sample(std::int64_t unanswered) {
+  constexpr std::int64_t kStalled = 100'000;
+  return unanswered >= kStalled ? unanswered : 0;
+}
+
 std::int64_t added_patience(const Detour& detour) {
   // On idle nodes, a session spends at most this fraction of its time waiting to move.
   constexpr std::int64_t kTimePerWait = 20;

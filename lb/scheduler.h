@@ -59,6 +59,9 @@ Placement place_read(const ReadRequest& read, const PrimaryOption& primary,
 std::int64_t expected_wait(const shmem::Replay& standby, Lack lack, const Visibility& wanted,
                            std::int64_t now_us);
 
+// The time until the primary answers a sample that has been awaited for `unanswered`.
+std::int64_t wait_for_sample(std::int64_t unanswered);
+
 // A read that ran on another node than its session's, to avoid a wait.
 struct Detour {
   std::int64_t usual_time = 0;

@@ -18,9 +18,12 @@ struct Visibility {
   std::int64_t read_at_us = 0;
   int read_node = -1; // that served that read and still has its state; -1 if there is none
   bool written_by_others = false; // the last of the writes is not the session's own
+  ServerId read_server = 0;       // the server of read_node that the previous read used
 
   bool needs_commits() const { return written_at_us != 0 || lsn != 0 || barrier_us != 0; }
   bool none() const { return !needs_commits() && read_at_us == 0; }
+  // A sample of the primary must follow this time.
+  std::int64_t latest_us() const { return std::max({written_at_us, barrier_us, read_at_us}); }
   // Without the previous read, if `node` served it.
   Visibility on(int node) const {
     Visibility rest = *this;
@@ -36,6 +39,7 @@ struct Visibility {
     if (other.read_at_us == 0) return;
     read_at_us = other.read_at_us;
     read_node = other.read_node;
+    read_server = other.read_server;
   }
 };
 

@@ -180,6 +180,7 @@ public:
   ServerAddress server;
   std::uint64_t serial = 0; // Runtime::next_serial(), for pooled connections
   ServerId server_id = 0;   // of a pooled connection that RoleFinder has identified
+  ProbedReplay replay;
   auth::AskedMethod auth_method = auth::AskedMethod::Unknown;
   std::int32_t pid = 0;
   std::string cancel_key; // as the server sent it; never leaves this process

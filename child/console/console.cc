@@ -57,8 +57,9 @@ std::vector<admin::NodeFacts> node_facts(const ConsoleServices& services) {
     }
     const bool standby = seen.in_recovery == 1 && !primary;
     if (standby)
-      facts[id].hindrance = hindrance(behind[id], services.runtime.policy().delay_limit(),
-                                      services.runtime.loop().now());
+      facts[id].hindrance =
+          hindrance(services.cluster.delays()[id], services.runtime.policy().delay_limit(),
+                    services.runtime.loop().now());
   }
   return facts;
 }

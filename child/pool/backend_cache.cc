@@ -147,7 +147,9 @@ std::vector<std::unique_ptr<Backend>>::iterator
 BackendCache::best_idle(Group& group, const BackendKey& key, const AcquireRequest& request) {
   const auto count = static_cast<std::ptrdiff_t>(group.idle.size());
   const bool oldest_first = services_.runtime.config().server_round_robin;
+  const std::int64_t now_us = monotonic_microseconds(services_.runtime.loop().now());
   auto best = group.idle.end();
+  auto last_resort = group.idle.end();
   for (std::ptrdiff_t i = 0; i < count; ++i) {
     const auto it = group.idle.begin() + (oldest_first ? i : count - 1 - i);
     // Half of a message that nobody has asked for is nobody's: the rest of it would be taken for an
@@ -156,6 +158,12 @@ BackendCache::best_idle(Group& group, const BackendKey& key, const AcquireReques
     if (has.fixed != key.fixed || has.replication != key.replication ||
         has.on_nodes != key.on_nodes || !(*it)->quiet() || leases_->is_evicted(**it))
       continue;
+    const bool leads_elsewhere = request.server != 0 && (*it)->server_id != request.server;
+    const bool lags = (*it)->replay.lags_until_us > now_us;
+    if (leads_elsewhere || lags) {
+      if (last_resort == group.idle.end() || !lags) last_resort = it;
+      continue;
+    }
     if ((*it)->image == request.image) return it;
     // Of those with a state of their own the one that was not used for longest, a fresh one before
     // them.
@@ -164,7 +172,7 @@ BackendCache::best_idle(Group& group, const BackendKey& key, const AcquireReques
         (oldest_first ? fresh && (*best)->image != nullptr : (*best)->image != nullptr))
       best = it;
   }
-  return best;
+  return best != group.idle.end() ? best : last_resort;
 }
 
 std::unique_ptr<Backend> BackendCache::take_idle(Group& group, const BackendKey& key,

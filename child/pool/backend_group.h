@@ -53,6 +53,7 @@ struct AcquireRequest {
   bool has_had_turn = false;
   // the state that is wanted: a connection that has it is taken before all others
   StateImagePtr image;
+  ServerId server = 0;  // preferred, if the node's address leads to several
   Monotonic deadline{}; // of waiting
 };
 

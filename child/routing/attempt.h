@@ -40,6 +40,12 @@ public:
     excluded_.set(static_cast<std::size_t>(node));
     choose_again();
   }
+  // The connection to that node lacks what the batch must see.
+  void reject_lagging(int node) {
+    exclude(node);
+    rejected_lagging_ = true;
+  }
+  bool rejected_lagging() const { return rejected_lagging_; }
   const lb::NodeSet& excluded() const { return excluded_; }
 
   // The standbys that lack writes which the batch must see.
@@ -65,6 +71,7 @@ public:
   // after the replies to all earlier batches, because a server would start this one only then.
   void note_arrival() {
     if (arrived_at_us_ == 0) arrived_at_us_ = monotonic_microseconds(monotonic_now());
+    wanted_.written_at_us = std::min(wanted_.written_at_us, arrived_at_us_);
   }
   std::int64_t arrived_at_us() const { return arrived_at_us_; } // 0 before note_arrival()
 
@@ -141,6 +148,7 @@ private:
   int failures_ = 0;
   std::optional<lb::Reason> reason_;
   bool primary_only_ = false;
+  bool rejected_lagging_ = false;
   bool aside_ = false;
   bool tied_ = false;
   bool reads_tables_ = false;

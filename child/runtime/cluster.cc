@@ -71,6 +71,7 @@ TopologyChange Cluster::refresh() {
   withhold_drained(nodes_);
   let_through(nodes_, isolation_.passage());
   drained_primary_ = find_drained_primary(nodes_);
+  lacks_check_login_ = shmem::has_client_roles(nodes_);
   TopologyChange change;
   for (int id = nodes_.count; id < old->count; ++id) change.lost.set(static_cast<std::size_t>(id));
   bool any = drained_primary_ >= 0; // clients wait for it, also while it restarts
@@ -172,6 +173,8 @@ void Cluster::read_delay(int node) {
   shmem::ReplicationDelay& delay = delays_[static_cast<std::size_t>(node)];
   const shmem::ReplicationDelay last = delay;
   runtime_.context().mapping->observations().read_delay(node, delay);
+  if (has_client_positions() && runtime_.config().replication_delay_source_cmd.empty())
+    delay = {0, 0, monotonic_milliseconds(runtime_.loop().now()), true};
   if (drained_primary_ < 0) return;
   if (delay.measured_at == 0)
     delay = last.measured_at != 0 ? last : shmem::ReplicationDelay{0, 0, 0};
@@ -195,6 +198,10 @@ std::int64_t Cluster::connect_timeout(int node) const {
 std::uint64_t Cluster::primary_lsn_after(std::int64_t written_at) {
   await_sample(written_at);
   return positions_.primary_lsn_after(written_at);
+}
+
+void Cluster::request_barrier(std::int64_t after_us) {
+  if (positions_.requests().barrier(after_us, 1)) wake_sampler();
 }
 
 void Cluster::request_sample(std::int64_t written_at) {

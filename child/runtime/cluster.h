@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "child/runtime/isolation.h"
+#include "child/runtime/primary_history.h"
 #include "child/runtime/runtime.h"
 #include "child/runtime/shared_rows.h"
 #include "common/shmem/node_view.h"
@@ -113,6 +114,22 @@ public:
 
   // For causal reads; times are as in WalPositions.
   const shmem::WalPositions& positions() const { return positions_; }
+  // No health check can log in.
+  bool lacks_check_login() const { return lacks_check_login_; }
+  // ClientSampler and ReplayCheck take its place.
+  bool has_client_positions() const {
+    return lacks_check_login_ && positions_.primary_samples().retry_at_us == 0 &&
+           node_accepts(nodes_.primary);
+  }
+  bool has_positions() const {
+    return lacks_check_login_ ? has_client_positions() : !positions_.unavailable();
+  }
+  PrimaryHistory& primary_history() {
+    primary_history_.update(positions_.primary_samples());
+    return primary_history_;
+  }
+  // Asks health for a sample at once, unless it has sent one after this time.
+  void request_barrier(std::int64_t after_us);
   std::uint64_t primary_lsn_after(std::int64_t written_at); // 0 if there is no sample yet
   void request_sample(std::int64_t written_at);
   void request_sample_after_read(std::int64_t read_at);
@@ -151,6 +168,8 @@ private:
   Monotonic nodes_grown_at_{};
   Monotonic read_queued_at_{};
   std::optional<Monotonic> no_node_since_;
+  bool lacks_check_login_ = false;
+  PrimaryHistory primary_history_;
   int last_primary_ = -1;
   int drained_primary_ = -1;
   std::array<std::uint64_t, shmem::kMaxNodes> places_{};

@@ -5,7 +5,8 @@
 namespace weir::child {
 
 ReplayQueue::ReplayQueue(Runtime& runtime)
-    : runtime_(runtime), positions_(runtime.context().mapping->wal_positions()) {
+    : runtime_(runtime), positions_(runtime.context().mapping->wal_positions()),
+      alarm_(runtime.loop(), [this] { wake_sleeping(); }) {
   poll_.set(runtime.loop(), [this] {
     resume(timed_, INT64_MAX);
     poll_soon();
@@ -36,6 +37,18 @@ void ReplayQueue::wait(WaitingRead& read, std::int64_t after_us, Kind kind,
   }
   newest_request_us_ = std::max(newest_request_us_, after_us);
   request_soon();
+}
+
+void ReplayQueue::sleep(WaitingRead& read, std::int64_t until_us) {
+  read.hook_.unlink();
+  read.not_before_us_ = until_us;
+  sleeping_.push_back(read);
+  alarm_.fire_by(until_us);
+}
+
+void ReplayQueue::wake_sleeping() {
+  resume(sleeping_, INT64_MAX);
+  for (const WaitingRead& read : sleeping_) alarm_.fire_by(read.not_before_us_);
 }
 
 // One sample can then serve all reads of the turn.

@@ -6,6 +6,7 @@
 
 #include "child/runtime/runtime.h"
 #include "common/base/event.h"
+#include "common/base/precise_timer.h"
 #include "common/shmem/wal_positions.h"
 
 namespace weir::child {
@@ -38,6 +39,8 @@ public:
   // The read needs a sample that is sent after `after_us`. It sleeps through the first part of
   // `expected_us`, so that many waiting reads do not all run again for each sample.
   void wait(WaitingRead& read, std::int64_t after_us, Kind kind, std::int64_t expected_us = 0);
+  // The read polls by itself, and is resumed at this time.
+  void sleep(WaitingRead& read, std::int64_t until_us);
   // Call when health has woken this child.
   void on_published();
   // The age of the oldest request that no sample has followed; 0 if there is none.
@@ -49,6 +52,7 @@ private:
       boost::intrusive::member_hook<WaitingRead, WaitingRead::Hook, &WaitingRead::hook_>,
       boost::intrusive::constant_time_size<false>>;
 
+  void wake_sleeping();
   void poll_soon();
   void request_soon();
   void request();
@@ -58,7 +62,9 @@ private:
   shmem::WalPositions& positions_;
   List timed_;
   List untimed_;
+  List sleeping_;
   Timer poll_;
+  PreciseTimer alarm_;
   std::uint64_t seen_version_ = 0; // no waiting read has seen older positions
   std::int64_t oldest_request_us_ = 0;
   std::int64_t oldest_asked_at_us_ = 0;

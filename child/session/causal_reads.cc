@@ -1,5 +1,6 @@
 #include "child/session/causal_reads.h"
 
+#include "child/backend/client_sampler.h"
 #include "common/base/lsn.h"
 #include "common/base/sqlstate.h"
 
@@ -47,7 +48,7 @@ std::int64_t CausalReads::end_of_write_us(std::int64_t written_at) const {
 void CausalReads::add_writes(lb::Visibility& wanted, const TableKeys& tables) const {
   if (attempt_.arrived_at_us() != 0 &&
       attempt_.has_fixed_writes(client_.services.resolver.epoch())) {
-    wanted.written_at_us = std::min(attempt_.wanted().written_at_us, attempt_.arrived_at_us());
+    wanted.written_at_us = attempt_.wanted().written_at_us;
     wanted.written_by_others = attempt_.wanted().written_by_others;
     return;
   }
@@ -89,7 +90,8 @@ lb::Visibility CausalReads::wanted_by_snapshot() const {
 // Without WAL positions, one read on the primary would keep the session there for good.
 void CausalReads::add_previous_read(lb::Visibility& wanted) const {
   const Cluster& cluster = client_.services.cluster;
-  if (cluster.positions().unavailable()) return;
+  if (!cluster.has_positions()) return;
+  wanted.read_server = read_server_;
   wanted.read_at_us = read_at_us_;
   if (read_node_ >= 0 && !may_have_restarted(read_node_)) wanted.read_node = read_node_;
 }
@@ -131,6 +133,7 @@ lb::NodeSet CausalReads::standbys_behind(const lb::Visibility& wanted) const {
   Cluster& cluster = client_.services.cluster;
   const shmem::NodeView& view = cluster.nodes();
   lb::NodeSet nodes;
+  if (cluster.has_client_positions()) return nodes; // only a connection can tell
   bool misses_write = false;
   for (int id = 0; id < view.count; ++id) {
     if (id == view.primary) continue;
@@ -141,38 +144,66 @@ lb::NodeSet CausalReads::standbys_behind(const lb::Visibility& wanted) const {
   if (misses_write)
     cluster.await_sample(wanted.lsn != 0 ? monotonic_milliseconds(client_.now())
                                          : wanted.written_at_us / kMicrosecondsPerMillisecond);
-  if (!wanted.needs_commits()) return nodes;
+  return nodes;
+}
+
+lb::NodeSet CausalReads::behind_or_unchecked(const lb::Visibility& wanted) const {
+  lb::NodeSet nodes = behind(wanted);
   for (const auto& held : connections_.all()) {
     if (is_behind(*held, wanted)) nodes.set(static_cast<std::size_t>(held->node()));
   }
   return nodes;
 }
 
+// Without a primary, no sample could show that another server of the node has caught up.
+lb::Visibility CausalReads::wanted_of(const Backend& backend, const lb::Visibility& wanted) const {
+  const bool is_same_server =
+      backend.node() == wanted.read_node && backend.server_id == wanted.read_server;
+  lb::Visibility rest = wanted;
+  rest.read_node = -1;
+  if (is_same_server || outage() != lb::PrimaryOutage::None) rest.read_at_us = 0;
+  return rest;
+}
+
 bool CausalReads::is_behind(const Backend& backend, const lb::Visibility& wanted) const {
-  if (client_.is_primary(backend)) return false;
-  const shmem::Replay standby = client_.services.cluster.positions().standby(backend.node());
-  const bool is_sampled_server = backend.server_id != 0 && backend.server_id == standby.server;
-  return !is_sampled_server || lack_of(backend.node(), standby, wanted) != lb::Lack::Nothing;
+  if (client_.is_primary(backend) || wanted.none()) return false;
+  const lb::Visibility rest = wanted_of(backend, wanted);
+  if (rest.none()) return false;
+  Cluster& cluster = client_.services.cluster;
+  const shmem::Replay sampled = cluster.positions().standby(backend.node());
+  const bool is_sampled_server = backend.server_id != 0 && backend.server_id == sampled.server;
+  if (is_sampled_server && lack_of(backend.node(), sampled, rest) == lb::Lack::Nothing)
+    return false;
+  return lack_of(backend.node(), cluster.primary_history().replay_of(backend.replay), rest) !=
+         lb::Lack::Nothing;
+}
+
+bool CausalReads::admits(const Backend& backend) const {
+  if (client_.is_primary(backend)) return true;
+  if (is_behind(backend, attempt_.wanted())) return false;
+  if (!client_.policy().delay_limit().set() || !attempt_.is_read()) return true;
+  const auto delays = client_.services.cluster.delays();
+  const auto node = static_cast<std::size_t>(backend.node());
+  return node >= delays.size() || !delays[node].is_partial ||
+         backend.replay.within_threshold_until_us > monotonic_microseconds(client_.now());
 }
 
 lb::StandbyOption CausalReads::lagging_option(int standby, const lb::Visibility& wanted) const {
-  // The first sample needs a login. After this time the sampler or the primary has stalled.
-  constexpr std::int64_t kStalledSample = 100'000;
-  const shmem::WalPositions& positions = client_.services.cluster.positions();
-  const shmem::Replay replay = positions.standby(standby);
+  const Cluster& cluster = client_.services.cluster;
+  if (cluster.lacks_check_login() || cluster.positions().unavailable())
+    return {standby, lb::first_need(wanted), lb::kEndlessWait};
+  const shmem::Replay replay = cluster.positions().standby(standby);
   const lb::Lack lack = lack_of(standby, replay, wanted);
-  const Backend* held = connections_.at(standby);
-  const bool leads_elsewhere =
-      held != nullptr && replay.server != 0 && held->server_id != replay.server;
-  // The sample may have arrived since the standby was found behind.
-  const lb::Lack found = lack != lb::Lack::Nothing ? lack : lb::first_need(wanted);
-  if (positions.unavailable() || leads_elsewhere) return {standby, found, lb::kEndlessWait};
-  if (lack == lb::Lack::Nothing) return {standby, found};
+  if (lack == lb::Lack::Nothing) {
+    // Unless its connection is the reason, a sample has arrived since it was found behind.
+    const Backend* held = connections_.at(standby);
+    const bool leads_elsewhere = held != nullptr && is_behind(*held, wanted);
+    return {standby, lb::first_need(wanted), leads_elsewhere ? lb::kEndlessWait : 0};
+  }
   const std::int64_t now_us = monotonic_microseconds(client_.now());
-  const std::int64_t unanswered = client_.services.replay_queue.unanswered_us(now_us);
   return {standby, lack,
           std::max(lb::expected_wait(replay, lack, wanted.on(standby), now_us),
-                   unanswered >= kStalledSample ? unanswered : 0)};
+                   lb::wait_for_sample(client_.services.replay_queue.unanswered_us(now_us)))};
 }
 
 // Only strict reads depend on every sample, so for the others a slow one is no reason yet.
@@ -193,24 +224,23 @@ std::int64_t CausalReads::return_wait(const lb::Visibility& wanted) const {
 
 std::int64_t CausalReads::needed_sample_us(int standby) const {
   const lb::Visibility wanted = attempt_.wanted().on(standby);
-  if (wanted.lsn != 0) return arrival_us();
-  return std::min(std::max({wanted.written_at_us, wanted.barrier_us, wanted.read_at_us}),
-                  arrival_us());
+  return wanted.lsn != 0 ? arrival_us() : std::min(wanted.latest_us(), arrival_us());
 }
 
-void CausalReads::on_read_sent(int node) {
+void CausalReads::on_read_sent(const Backend& backend) {
+  const int node = backend.node();
   if (mode() == CausalMode::Off) return;
   read_is_running_ = true;
   if (outage() == lb::PrimaryOutage::PastTimeout) report_if_stale(node);
-  if (node == read_node_) return;
+  if (node == read_node_ && backend.server_id == read_server_) return;
+  read_server_ = backend.server_id;
   // A cursor or snapshot may be older than what the session has seen on another node since.
   read_node_ = attempt_.tied() ? -1 : node;
 }
 
 // Without WAL positions, the session would stay on the primary for good.
 void CausalReads::on_cached_read(std::int64_t written_at) {
-  if (!client_.services.cluster.positions().unavailable())
-    cached_write_ = std::max(cached_write_, written_at);
+  if (client_.services.cluster.has_positions()) cached_write_ = std::max(cached_write_, written_at);
 }
 
 void CausalReads::report_if_stale(int node) const {
@@ -237,16 +267,21 @@ void CausalReads::finish_read(int own_node) {
   const bool is_overdue = read_node_ == cluster.nodes().primary &&
                           read_at - cluster.positions().requests().read() >= kOwnPrimaryPeriod;
   if (read_node_ != own_node || is_overdue) cluster.request_sample_after_read(read_at);
+  if (read_node_ != own_node)
+    client_.services.client_sampler.request(ClientSampler::Urgency::Soon, client_.identity.key,
+                                            client_.secret);
 }
 
 void CausalReads::save(SessionSnapshot& snapshot) const {
   snapshot.last_read_us = read_is_running_ ? monotonic_microseconds(monotonic_now()) : read_at_us_;
   snapshot.last_read_node = read_node_ + 1;
+  snapshot.last_read_server = read_server_;
   snapshot.last_write = std::max(writes_.last_write(), cached_write_);
 }
 
 void CausalReads::restore(const SessionSnapshot& snapshot) {
   read_at_us_ = snapshot.last_read_us;
+  read_server_ = snapshot.last_read_server;
   read_node_ = std::clamp(snapshot.last_read_node, 0, shmem::kMaxNodes) - 1;
 }
 

@@ -35,8 +35,14 @@ public:
   lb::NodeSet behind(const lb::Visibility& wanted) const {
     return wanted.none() ? lb::NodeSet{} : standbys_behind(wanted);
   }
-  // The same for one connection, which may lead to another server than its node's sampled one.
-  bool is_behind(const Backend& backend, const lb::Visibility& wanted) const;
+  // Those, and the nodes whose connection to this session is not known to have it. For a batch that
+  // ReplayCheck does not cover.
+  lb::NodeSet behind_or_unchecked(const lb::Visibility& wanted) const;
+  // Whether the current batch may read on this connection, by its server's position and the delay
+  // thresholds. That can be another server than the node's sampled one.
+  bool admits(const Backend& backend) const;
+  // `wanted` without the previous read, if this connection's server has served it.
+  lb::Visibility wanted_of(const Backend& backend, const lb::Visibility& wanted) const;
   // For lb::place_read(). The standby is one of behind(), and its cost is left at 0.
   lb::StandbyOption lagging_option(int standby, const lb::Visibility& wanted) const;
   bool primary_is_silent(const lb::Visibility& wanted) const;
@@ -45,11 +51,11 @@ public:
   std::int64_t needed_sample_us(int standby) const;
   // False if a change of node could show the session an older state, against its mode.
   bool allows_move() const {
-    return mode() == config::CausalMode::Off || !client_.services.cluster.positions().unavailable();
+    return mode() == config::CausalMode::Off || client_.services.cluster.has_positions();
   }
 
-  // The batch is sent to `node`, and may read tables there.
-  void on_read_sent(int node);
+  // The batch is sent on this connection, and may read tables there.
+  void on_read_sent(const Backend& backend);
   // The session has got a cached result that includes the writes until `written_at`.
   void on_cached_read(std::int64_t written_at);
   // All replies have arrived. `own_node`: the one that the session's next read prefers, or -1.
@@ -79,6 +85,7 @@ private:
   lb::PrimaryOutage outage() const;
   lb::Lack lack_of(int node, const shmem::Replay& standby, const lb::Visibility& wanted) const;
   lb::NodeSet standbys_behind(const lb::Visibility& wanted) const;
+  bool is_behind(const Backend& backend, const lb::Visibility& wanted) const;
   void report_if_stale(int node) const;
   void finish_read(int own_node);
 
@@ -87,8 +94,9 @@ private:
   const WriteTracker& writes_;
   const ConnectionSet& connections_;
   const Attempt& attempt_;
-  std::int64_t read_at_us_ = 0;   // when the previous read ended; 0 if there was none
-  int read_node_ = -1;            // -1 if no single node has all that the session has seen
+  std::int64_t read_at_us_ = 0; // when the previous read ended; 0 if there was none
+  int read_node_ = -1;          // -1 if no single node has all that the session has seen
+  ServerId read_server_ = 0;
   std::int64_t cached_write_ = 0; // the last write that a cached result has shown, in milliseconds
   bool read_is_running_ = false;
 };

@@ -141,7 +141,8 @@ ClientSession::Step ClientSession::serve(Batch& batch) {
   if (step == Step::Next) step = acquire();
   if (step != Step::Next) return step;
   Backend& backend = *connections_.at(attempt_.node());
-  if (attempt_.wanted().needs_commits() && avoid_unsampled_server(backend)) return Step::Restart;
+  if (exchange_.at_sync_point() && ReplayCheck::covers(attempt_) && !causal_.admits(backend))
+    return check_replay(backend);
   if (signal_ != nullptr) step = deliver_signal(backend);
   if (step != Step::Next) return step;
   if (!plain_.active() && listen_.active() && !listen_.claim(backend))
@@ -150,18 +151,6 @@ ClientSession::Step ClientSession::serve(Batch& batch) {
   if (step != Step::Next) return step;
   return plain_.active() && shared_.open_channel(backend) ? await_shared_read()
                                                           : send(backend, batch, plan);
-}
-
-// The node was chosen by the position of one server, but its address may lead to several. True if
-// the read must choose another node.
-bool ClientSession::avoid_unsampled_server(const Backend& backend) {
-  // Otherwise the session held the connection already, and Router has taken it into account.
-  const bool may_be_new =
-      !attempt_.tied() && exchange_.at_sync_point() && backend.node() != transaction_.node();
-  if (!may_be_new || !causal_.is_behind(backend, attempt_.wanted())) return false;
-  attempt_.exclude(backend.node());
-  attempt_.override_reason(lb::Reason::NotReplayed);
-  return true;
 }
 
 // Code that the session ran counts as lost state unless it is examined before its connection
@@ -389,7 +378,7 @@ ClientSession::Step ClientSession::send(Backend& backend, Batch& batch, const Ro
   if (attempt_.take_replay_wait())
     client_.traffic.waited_for_replay(monotonic_microseconds(client_.now()) -
                                       attempt_.arrived_at_us());
-  if (attempt_.reads_tables()) causal_.on_read_sent(backend.node());
+  if (attempt_.reads_tables()) causal_.on_read_sent(backend);
   cached_.on_sent(backend);
   if (plain_.active()) {
     plain_.send(backend, sender_.retention(backend, batch));

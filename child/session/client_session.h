@@ -16,6 +16,7 @@
 #include "child/session/local_transaction.h"
 #include "child/session/plain_reader.h"
 #include "child/session/query_cancel.h"
+#include "child/session/replay_check.h"
 #include "child/session/reply_relay.h"
 #include "child/session/session_timers.h"
 #include "child/session/shared_reader.h"
@@ -155,7 +156,6 @@ private:
   Step read();
   Step read_raw();
   Step serve(Batch& batch);
-  bool avoid_unsampled_server(const Backend& backend);
   Step route(Batch& batch, RoutePlan& plan);
   bool may_undo_settings() const;
   Step answer_locally(const Batch& batch);
@@ -204,6 +204,7 @@ private:
   Step wait(ClientState reason);
   Step await_replay(const lb::Placement& placement = {}, int drawn = -1);
   Step admit_lagging(const Router::Choice& choice, const RoutePlan& plan);
+  Step check_replay(Backend& backend);
   Step await_sync();
   bool has_waited(Milliseconds limit) const {
     return client_.now() - timers_.query_since() >= limit;
@@ -289,6 +290,7 @@ private:
   ClientStatements statements_{client_,  state_,   transaction_, exchange_,
                                parsing_, effects_, names_};
   ReadBalancer balancer_{client_, transaction_, attempt_, connections_, causal_};
+  ReplayCheck replay_check_{client_, causal_, attempt_, balancer_.placer()};
   LoadMeter load_{client_, attempt_};
   Router router_{client_, state_,   transaction_, exchange_, names_,      parsing_, connections_,
                  listen_, effects_, writes_,      causal_,   statements_, attempt_, balancer_};

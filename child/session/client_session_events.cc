@@ -54,6 +54,17 @@ ClientSession::Step ClientSession::admit_lagging(const Router::Choice& choice,
   return await_admission(plan);
 }
 
+ClientSession::Step ClientSession::check_replay(Backend& backend) {
+  load_.stop();
+  ReplayCheck::Next next = replay_check_.next(backend);
+  if (next.query != nullptr) return start(std::move(next.query));
+  if (next.retry_at_us == 0) return Step::Restart;
+  attempt_.on_awaits_replay(attempt_.drawn());
+  set_phase(ClientState::AwaitReplay);
+  client_.services.replay_queue.sleep(*this, next.retry_at_us);
+  return Step::Wait;
+}
+
 void ClientSession::resume_read() {
   if (!is_one_of(phase_, ClientState::AwaitReplay, ClientState::AwaitPrimary)) return;
   set_phase(ClientState::Idle);

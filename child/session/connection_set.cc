@@ -42,18 +42,20 @@ BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, Stat
   const auto index = static_cast<std::size_t>(node);
   if (groups.size() <= index) groups.resize(index + 1);
   waiter_ = &waiter;
-  return client_.services.backends.acquire({.key = &client_.identity.key,
-                                            .group = &groups[index],
-                                            .node = node,
-                                            .secret = &client_.secret,
-                                            .may_wait = primary || queues,
-                                            .has_alternative = queues,
-                                            .lent = client_.shares_connections(),
-                                            .holds_another = !empty(),
-                                            .has_had_turn = attempt.was_declined(),
-                                            .image = std::move(image),
-                                            .deadline = deadline},
-                                           waiter);
+  return client_.services.backends.acquire(
+      {.key = &client_.identity.key,
+       .group = &groups[index],
+       .node = node,
+       .secret = &client_.secret,
+       .may_wait = primary || queues,
+       .has_alternative = queues,
+       .lent = client_.shares_connections(),
+       .holds_another = !empty(),
+       .has_had_turn = attempt.was_declined(),
+       .image = std::move(image),
+       .server = node == attempt.wanted().read_node ? attempt.wanted().read_server : 0,
+       .deadline = deadline},
+      waiter);
 }
 
 void ConnectionSet::withdraw() {

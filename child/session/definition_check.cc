@@ -10,40 +10,12 @@
 #include "child/routing/unknown_code.h"
 #include "common/base/log.h"
 #include "common/shmem/mapping.h"
-#include "common/wire/encode.h"
 #include "lb/catalog/object_version.h"
 
 namespace weir::child {
 namespace {
 
-constexpr std::string_view kCheckName = "pgweir_check";
 constexpr std::string_view kNoPrivilege = "42501";
-
-// The client's unnamed statement and portal must survive.
-void encode_check_step(std::string& messages, std::string_view sql) {
-  wire::encode_parse(messages, kCheckName, sql);
-  wire::encode_bind(messages, kCheckName, kCheckName, {});
-  wire::encode_execute(messages, kCheckName, 0);
-  wire::encode_close(messages, 'P', kCheckName);
-  wire::encode_close(messages, 'S', kCheckName);
-}
-
-// Two exchanges. The second one cleans up, even if the first has failed.
-std::string check_messages(std::string_view query, bool in_transaction) {
-  std::string messages;
-  if (in_transaction) encode_check_step(messages, "SAVEPOINT pgweir_check");
-  encode_check_step(messages, lb::version_settings());
-  encode_check_step(messages, query);
-  wire::encode_sync(messages);
-  wire::encode_close(messages, 'P', kCheckName);
-  wire::encode_close(messages, 'S', kCheckName);
-  if (in_transaction) {
-    encode_check_step(messages, "ROLLBACK TO pgweir_check");
-    encode_check_step(messages, "RELEASE pgweir_check");
-  }
-  wire::encode_sync(messages);
-  return messages;
-}
 
 } // namespace
 
@@ -125,7 +97,7 @@ SetupQueryPtr DefinitionCheck::strict_check(Backend& backend, const Batch& batch
 }
 
 SetupQueryPtr DefinitionCheck::run(Backend& backend, CatalogWatch::Check check) {
-  std::string messages = check_messages(check.query(), backend.status != 'I');
+  const std::string query = check.query();
   auto answered = [this, &backend, check = std::move(check)](InternalResult& result) {
     using enum CatalogWatch::Outcome;
     const CatalogWatch::Outcome outcome =
@@ -134,9 +106,7 @@ SetupQueryPtr DefinitionCheck::run(Backend& backend, CatalogWatch::Check check) 
     if (outcome == Failed) on_failure(backend, check, result);
     return SetupOutcome::Continue;
   };
-  auto query = setup_messages(backend, std::move(messages), std::move(answered), 2);
-  query->keeps_unnamed = true;
-  return query;
+  return setup_check(backend, {lb::version_settings(), query}, std::move(answered));
 }
 
 void DefinitionCheck::on_failure(const Backend& backend, const CatalogWatch::Check& check,

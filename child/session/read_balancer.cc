@@ -157,7 +157,11 @@ ReadBalancer::Choice ReadBalancer::choose(bool standby_only) {
   if (nodes.primary >= 0 && !cluster.node_accepts(nodes.primary) &&
       (lb::eligible(nodes, lb::Candidates::Standbys) & ~inputs.excluded).any())
     inputs.excluded.set(static_cast<std::size_t>(nodes.primary));
-  if (algorithm == Adaptive && !has_drawn && nodes.count > 1) inputs.kept = assign(inputs);
+  if (attempt_.rejected_lagging()) {
+    const int previous = attempt_.wanted().read_node; // it needs no further check
+    inputs.kept = nodes.has(previous) && nodes.at(previous).weight > 0 ? previous : -1;
+  } else if (algorithm == Adaptive && !has_drawn && nodes.count > 1)
+    inputs.kept = assign(inputs);
   const lb::Reader reader = lb::choose_reader(inputs);
   if (reader.drawn >= 0 && !standby_only && attempt_.excluded().none() && !nodes.held) {
     choices_ = node_ < 0 ? 1 : choices_ + 1;

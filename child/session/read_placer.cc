@@ -78,13 +78,22 @@ lb::NodeSet ReadPlacer::out_of_reach(const lb::Visibility& wanted) const {
   return nodes;
 }
 
-void ReadPlacer::on_detour(int assigned, int node) {
+// A session that avoids the primary does so because of its later reads.
+lb::Lack ReadPlacer::lack_on(int node) const {
+  return node == client_.nodes().primary ? lb::Lack::EarlierRead
+                                         : causal_.lagging_option(node, attempt_.wanted()).lack;
+}
+
+void ReadPlacer::on_rejected(const lb::StandbyOption& standby) {
+  const int previous = attempt_.wanted().read_node;
+  const int node = previous >= 0 && previous != standby.node ? previous : client_.nodes().primary;
+  if (node >= 0) on_detour(standby.lack, standby.node, node);
+}
+
+void ReadPlacer::on_detour(lb::Lack lack, int assigned, int node) {
   const lb::Visibility& wanted = attempt_.wanted();
-  const int primary = client_.nodes().primary;
   client_.services.rows.counts(assigned).count(shmem::Diversion::Lag);
-  if (node != wanted.read_node && node != primary) patience_us_ = 0;
-  const lb::Lack lack =
-      assigned == primary ? lb::Lack::EarlierRead : causal_.lagging_option(assigned, wanted).lack;
+  detour_node_ = node;
   if (next_read_waits_too(lack, wanted)) return;
   const bool is_trapped =
       lack == lb::Lack::EarlierRead && node == wanted.read_node && client_.node(node).weight <= 0;

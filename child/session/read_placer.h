@@ -28,14 +28,18 @@ public:
 
   // The current batch runs on `node`.
   void on_placed(int assigned, int node) {
-    if (node != assigned) return on_detour(assigned, node);
-    if (node != attempt_.wanted().read_node && attempt_.reads_tables()) patience_us_ = 0;
+    const int previous = attempt_.wanted().read_node;
+    if (previous >= 0 && previous != detour_node_) patience_us_ = 0; // the session has moved
+    if (node != assigned) on_detour(lack_on(assigned), assigned, node);
   }
+  // ReplayCheck has given up on this standby.
+  void on_rejected(const lb::StandbyOption& standby);
 
 private:
   lb::Placement decide(int assigned, const lb::Visibility& wanted,
                        std::span<const lb::StandbyOption> standbys) const;
-  void on_detour(int assigned, int node);
+  lb::Lack lack_on(int node) const;
+  void on_detour(lb::Lack lack, int assigned, int node);
   std::int64_t usual_time() const;
   std::int64_t cost_of(int node) const;
 
@@ -44,6 +48,7 @@ private:
   const Attempt& attempt_;
   const CausalReads& causal_;
   std::int64_t patience_us_ = 0;
+  int detour_node_ = -1; // where it was collected
 };
 
 } // namespace weir::child

@@ -3,6 +3,7 @@
 #include "child/protocol/small_map.h"
 #include "child/routing/tie_use.h"
 #include "child/routing/write_predictor.h"
+#include "child/session/replay_check.h"
 #include "common/base/ascii.h"
 #include "lb/explain.h"
 
@@ -224,12 +225,15 @@ lb::Placement Router::avoid_stale_standbys(const RoutePlan& plan) {
   } else {
     for (const RoutePlan::Entry& entry : plan.entries) wanted.add(wanted_by(entry));
   }
-  const lb::NodeSet nodes = causal_.behind(wanted);
+  const bool is_checked_later = exchange_.at_sync_point() && ReplayCheck::covers(attempt_);
+  lb::NodeSet nodes =
+      is_checked_later ? causal_.behind(wanted) : causal_.behind_or_unchecked(wanted);
+  if (attempt_.rejected_lagging()) nodes |= attempt_.excluded();
   attempt_.set_behind(nodes, wanted);
   if (!must_move(attempt_.target(), nodes)) return {};
   if (attempt_.node() < 0) {
     const lb::Placement placement = balancer_.placer().place(transaction_.node());
-    if (placement.waits()) return placement;
+    if (placement.waits() && !attempt_.rejected_lagging()) return placement;
     client_.services.rows.counts(transaction_.node()).count(shmem::Diversion::Lag);
   }
   attempt_.set_target(

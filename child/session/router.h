@@ -86,7 +86,7 @@ private:
   void apply_dry_run();
   lb::Visibility wanted_by(const RoutePlan::Entry& entry) const;
   lb::NodeSet behind(const RoutePlan::Entry& entry) const {
-    return causal_.behind(wanted_by(entry));
+    return causal_.behind_or_unchecked(wanted_by(entry));
   }
   bool must_move(const lb::Target& target, const lb::NodeSet& behind) const;
 

@@ -14,6 +14,7 @@ class StatementTable;
 namespace weir::child {
 
 class CatalogLookup;
+class ClientSampler;
 class KnownSettings;
 class QueryCache;
 class ReadChannels;
@@ -28,6 +29,7 @@ class WritePredictor;
 struct SessionServices : LoginServices {
   WaitQueue& waiters;
   ReplayQueue& replay_queue;
+  ClientSampler& client_sampler;
   Resolver& resolver;
   CatalogLookup& catalog_lookup;
   const RecentTables& recent_tables;

@@ -16,6 +16,36 @@ SetupQueryPtr setup_sql(Backend& backend, std::string_view sql, SetupQuery::Hand
   return setup_messages(backend, std::move(message), std::move(handler));
 }
 
+// Two exchanges. The second one cleans up, even if the first has failed.
+SetupQueryPtr setup_check(Backend& backend, std::initializer_list<std::string_view> statements,
+                          SetupQuery::Handler handler) {
+  static constexpr std::string_view kName = "pgweir_check";
+  std::string messages;
+  const auto close = [&] {
+    wire::encode_close(messages, 'P', kName);
+    wire::encode_close(messages, 'S', kName);
+  };
+  const auto run = [&](std::string_view sql) {
+    wire::encode_parse(messages, kName, sql);
+    wire::encode_bind(messages, kName, kName, {});
+    wire::encode_execute(messages, kName, 0);
+    close();
+  };
+  const bool in_transaction = backend.status != 'I';
+  if (in_transaction) run("SAVEPOINT pgweir_check");
+  for (const std::string_view sql : statements) run(sql);
+  wire::encode_sync(messages);
+  close();
+  if (in_transaction) {
+    run("ROLLBACK TO pgweir_check");
+    run("RELEASE pgweir_check");
+  }
+  wire::encode_sync(messages);
+  auto query = setup_messages(backend, std::move(messages), std::move(handler), 2);
+  query->keeps_unnamed = true;
+  return query;
+}
+
 SetupQueryPtr setup_sync(Backend& backend) {
   auto query = setup_messages(backend, {}, [](InternalResult&) { return SetupOutcome::Continue; });
   wire::encode_sync(query->messages);

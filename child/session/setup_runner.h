@@ -38,6 +38,10 @@ SetupQueryPtr setup_messages(Backend& backend, std::string messages, SetupQuery:
                              int ready_count = 1);
 SetupQueryPtr setup_sql(Backend& backend, std::string_view sql, SetupQuery::Handler handler = {});
 
+// Runs the statements in a transaction or savepoint of their own. The client's transaction and its
+// unnamed statement survive them, even if one fails.
+SetupQueryPtr setup_check(Backend& backend, std::initializer_list<std::string_view> statements,
+                          SetupQuery::Handler handler);
 SetupQueryPtr setup_sync(Backend& backend);
 
 class SetupRunner {

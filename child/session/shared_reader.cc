@@ -52,8 +52,7 @@ bool SharedReader::fits(const Backend& backend) const {
                             parameters_.knows_defaults(backend);
   if (!has_settings || !read.can_run_on(backend)) return false;
   if (read.calls_user_functions() && client_.is_writable(backend)) return false;
-  if (attempt_.wanted().needs_commits() && causal_.is_behind(backend, attempt_.wanted()))
-    return false;
+  if (!causal_.admits(backend)) return false;
   return !setup_.may_check_definitions(backend, read.facts());
 }
 
@@ -116,7 +115,7 @@ void SharedReader::on_reply(Backend& backend, Bytes reply, const Timing& timing)
   if (!opened_channel_) client_.traffic.count(shmem::Traffic::Assignments);
   if (attempt_.take_replay_wait())
     client_.traffic.waited_for_replay(monotonic_microseconds(sent_at_) - attempt_.arrived_at_us());
-  if (attempt_.reads_tables()) causal_.on_read_sent(backend.node());
+  if (attempt_.reads_tables()) causal_.on_read_sent(backend);
   client_.services.rows.counts(backend.node()).count(shmem::SharedRead::Answered);
   plain_.record(backend);
   meter_.on_pipelined(std::max(sent_at_, timing.started_at));

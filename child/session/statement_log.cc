@@ -44,6 +44,8 @@ std::pair<std::string_view, std::string_view> logged_text(const Batch& batch,
 
 lb::Reason actual_reason(const ClientContext& client, const Attempt& attempt, int node) {
   const lb::Target& target = attempt.target();
+  if (attempt.rejected_lagging() && attempt.is_read() && node == client.nodes().primary)
+    return attempt.overriding_reason().value_or(lb::Reason::NotReplayed);
   const bool fallback = target.scope == lb::Scope::AnyReadable && node == client.nodes().primary &&
                         (target.prefer_standby || client.node(node).weight <= 0);
   return attempt.overriding_reason().value_or(fallback ? lb::Reason::NoReader : target.reason);

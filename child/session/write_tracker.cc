@@ -1,5 +1,6 @@
 #include "child/session/write_tracker.h"
 
+#include "child/backend/client_sampler.h"
 #include "child/routing/write_predictor.h"
 #include "lb/commit_points.h"
 #include "lb/scheduler.h"
@@ -210,8 +211,11 @@ void WriteTracker::publish() {
   if (client_.catalog_epoch() != keys_epoch_) add_unknown();
   has_known_write_ = had_known_write;
   client_.services.recent_tables.note(keys_, now);
-  if (client_.causal_mode() != config::CausalMode::Off && client_.services.runtime.checks_replay())
-    client_.services.cluster.request_sample(now);
+  if (client_.causal_mode() == config::CausalMode::Off || !client_.services.runtime.checks_replay())
+    return;
+  client_.services.cluster.request_sample(now);
+  client_.services.client_sampler.request(ClientSampler::Urgency::Soon, client_.identity.key,
+                                          client_.secret);
 }
 
 // The server of a host= entry may be the nodes' primary under any name. The facts about its tables

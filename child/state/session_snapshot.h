@@ -89,6 +89,7 @@ struct SessionSnapshot {
   std::uint64_t unread_tables = 0;
   std::int64_t last_read_us = 0;   // see CausalReads
   std::int32_t last_read_node = 0; // plus one, so that none takes no space
+  std::int64_t last_read_server = 0;
 
   bool operator==(const SessionSnapshot&) const = default;
 };

@@ -16,6 +16,7 @@
 #include "common/base/server_identity.h"
 #include "common/shmem/atomic_max.h"
 #include "common/shmem/node_view.h"
+#include "common/shmem/primary_samples.h"
 
 namespace weir::shmem {
 
@@ -111,6 +112,8 @@ class WalPositions {
 public:
   SampleRequests& requests() { return requests_; }
   const SampleRequests& requests() const { return requests_; }
+  PrimarySamples& primary_samples() { return primary_samples_; }
+  const PrimarySamples& primary_samples() const { return primary_samples_; }
 
   // The fields may come from two successive samples, but from one server.
   Replay standby(int node) const {
@@ -216,6 +219,7 @@ private:
   std::atomic<std::uint64_t> version_{0};
   std::atomic<bool> unavailable_{false};
   SampleRequests requests_;
+  PrimarySamples primary_samples_{};
 };
 
 } // namespace weir::shmem

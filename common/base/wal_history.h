@@ -3,9 +3,10 @@
 #pragma once
 
 #include <cstdint>
+#include <string_view>
 #include <vector>
 
-namespace weir::health {
+namespace weir {
 
 struct WalSample {
   std::int64_t sent_at = 0; // when the query was sent
@@ -17,6 +18,9 @@ struct WalSample {
 // After a record that fills its page, the insert position lies behind the next page's header. A
 // standby never reports such a position, so this returns the start of the page instead.
 std::uint64_t record_end(std::uint64_t insert_lsn, std::uint64_t page_size);
+
+// From a result of pg_walfile_name(); 0 if it is none.
+std::uint32_t timeline_of_wal_file(std::string_view name);
 
 class WalHistory {
 public:
@@ -37,4 +41,4 @@ private:
   std::vector<WalSample> samples_; // times and positions both increase
 };
 
-} // namespace weir::health
+} // namespace weir

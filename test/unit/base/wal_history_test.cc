@@ -1,11 +1,11 @@
-#include "health/wal_history.h"
+#include "common/base/wal_history.h"
 
 #include <gtest/gtest.h>
 
 #include "common/base/lsn.h"
 #include "common/shmem/wal_positions.h"
 
-namespace weir::health {
+namespace weir {
 namespace {
 
 TEST(WalHistory, TheHorizonIsTheLatestReplayedSample) {
@@ -77,4 +77,4 @@ TEST(Lsn, ReadsAndWritesTheNotationOfPostgres) {
 }
 
 } // namespace
-} // namespace weir::health
+} // namespace weir

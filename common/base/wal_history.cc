@@ -1,8 +1,9 @@
-#include "health/wal_history.h"
+#include "common/base/wal_history.h"
 
 #include <algorithm>
+#include <charconv>
 
-namespace weir::health {
+namespace weir {
 
 // A page header has at most 40 bytes and a record at least 24. So a record that ends this early
 // began on an earlier page, and a standby that has reached the page has replayed it.
@@ -10,6 +11,13 @@ std::uint64_t record_end(std::uint64_t insert_lsn, std::uint64_t page_size) {
   constexpr std::uint64_t kLongestHeader = 40;
   const std::uint64_t offset = page_size > 0 ? insert_lsn % page_size : 0;
   return offset <= kLongestHeader ? insert_lsn - offset : insert_lsn;
+}
+
+std::uint32_t timeline_of_wal_file(std::string_view name) {
+  constexpr std::size_t kDigits = 8;
+  std::uint32_t timeline = 0;
+  std::from_chars(name.data(), name.data() + std::min(name.size(), kDigits), timeline, 16);
+  return timeline;
 }
 
 void WalHistory::add(const WalSample& sample) {
@@ -46,4 +54,4 @@ std::int64_t WalHistory::lacks_since(std::uint64_t replayed, std::uint32_t timel
   return missing == samples_.end() ? 0 : missing->first_sent_at;
 }
 
-} // namespace weir::health
+} // namespace weir

@@ -1,0 +1,44 @@
+// The last check before a read is sent to a standby. Its node was chosen by the position of the
+// server that health samples, but the connection may lead to another one, or health may have no
+// login. The check then queries the position on the connection itself.
+#pragma once
+
+#include "child/session/read_placer.h"
+#include "child/session/setup_runner.h"
+
+namespace weir::child {
+
+class ReplayCheck {
+public:
+  ReplayCheck(const ClientContext& client, const CausalReads& causal, Attempt& attempt,
+              ReadPlacer& placer)
+      : client_(client), causal_(causal), attempt_(attempt), placer_(placer) {}
+
+  // Router relies on the check for exactly these batches, if they start an exchange. In an open
+  // REPEATABLE READ transaction, the query would take the snapshot.
+  static bool covers(const Attempt& attempt) {
+    const lb::Target& target = attempt.target();
+    if (attempt.is_read()) return !attempt.tied();
+    return target.reason == lb::Reason::BlockOnStandby && !target.repeatable;
+  }
+
+  // If it has neither, the attempt has excluded the node.
+  struct Next {
+    SetupQueryPtr query{};
+    std::int64_t retry_at_us = 0;
+  };
+  // For a connection that CausalReads::admits() rejects.
+  Next next(Backend& backend);
+
+private:
+  std::int64_t request_sample(std::int64_t after_us) const;
+  SetupQueryPtr probe(Backend& backend) const;
+  void on_probed(Backend& backend, const InternalResult& result) const;
+
+  const ClientContext& client_;
+  const CausalReads& causal_;
+  Attempt& attempt_;
+  ReadPlacer& placer_;
+};
+
+} // namespace weir::child
