@@ -25,7 +25,10 @@ History::Counters History::counters_of(const Snapshot& now) {
   for (const NodeState& node : now.nodes) {
     counters.nodes[node.id] = {node.totals.query_times, node.totals.query_us,
                                sum_of(node.totals.errors)};
+    counters.reads[node.id] = {node.totals.of(shmem::StatementClass::Select),
+                               node.totals.diversions};
   }
+  counters.replay_waits = now.replay_waits;
   counters.login_failures = sum_of(now.login_failures);
   return counters;
 }
@@ -69,7 +72,12 @@ void History::record_changes(const Snapshot& now) {
 void History::add_to(Snapshot& now) const {
   if (window_.empty()) return;
   const Counters current = counters_of(now);
+  const Counters& split = *(window_.end() - std::min(std::ssize(window_), kSplitSeconds));
+  now.recent_replay_waits = {current.replay_waits.count - split.replay_waits.count,
+                             current.replay_waits.total_us - split.replay_waits.total_us};
   for (NodeState& node : now.nodes) {
+    if (split.reads.contains(node.id))
+      node.reads = current.reads.at(node.id).since(split.reads.at(node.id));
     // A reload may have added the node after the window began.
     const auto first = std::ranges::find_if(
         window_, [&](const Counters& sample) { return sample.nodes.contains(node.id); });

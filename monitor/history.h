@@ -20,6 +20,8 @@ public:
 private:
   struct Counters {
     std::map<int, RecentQueries> nodes; // since pgweir started
+    std::map<int, RecentReads> reads;
+    ReplayWaits replay_waits;
     std::uint64_t login_failures = 0;
   };
 

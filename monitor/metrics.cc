@@ -203,6 +203,23 @@ void write_routing(const std::vector<NodeState>& nodes, MetricsWriter& out) {
   }
 }
 
+void write_split(const Snapshot& now, MetricsWriter& out) {
+  out.family("standby_read_ratio", "Share of the last 10 seconds' SELECTs that ran on standbys.");
+  if (const auto ratio = now.standby_read_ratio()) out.add(*ratio);
+  out.family("node_diverted_reads_total",
+             "Reads that the node's weight gave it, but that ran elsewhere.");
+  for (const NodeState& node : now.nodes) {
+    for (std::size_t i = 0; i < kDiversionTexts.size(); ++i)
+      out.add(node.totals.diversions[i], node_labels(node, "reason", kDiversionTexts[i].code));
+  }
+  out.family("node_read_shortfall_ratio",
+             "Share of its reads that a node below its weight has lost in the last 10 seconds.");
+  for (const NodeState& node : now.nodes) {
+    if (const auto lost = now.shortfall(node))
+      out.add(lost->ratio, node_labels(node, "reason", lost->cause.code));
+  }
+}
+
 void write_pools(const Snapshot& now, MetricsWriter& out) {
   const auto each = [&](std::string_view name, std::string_view help, auto field) {
     out.family(name, help);
@@ -279,6 +296,7 @@ std::string metrics_text(const Snapshot& snapshot, MetricsFormat format) {
   write_nodes(snapshot.nodes, out);
   write_slots(snapshot, out);
   write_routing(snapshot.nodes, out);
+  write_split(snapshot, out);
   write_pools(snapshot, out);
   write_budget(snapshot, out);
   write_databases(snapshot, out);

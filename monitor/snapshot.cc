@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <numeric>
 
 #include "common/admin/console_view.h"
 #include "common/admin/show_failover.h"
@@ -78,7 +79,42 @@ bool is_second_primary(const shmem::NodeView& view, int id, const shmem::Observa
   return is_writable && view.primary >= 0 && id != view.primary && !node.usable();
 }
 
+ReplayWaits count_replay_waits(shmem::Mapping& mapping) {
+  shmem::BucketCounts counts{};
+  std::uint64_t total_us = 0;
+  for (int slot = 0; slot < mapping.children(); ++slot) {
+    const shmem::DatabaseTable& table = mapping.databases(slot);
+    for (std::uint32_t i = 0; i < table.used(); ++i) {
+      table.row(i).replay_waits().add_to(counts);
+      total_us += table.row(i).replay_wait_us();
+    }
+  }
+  return {std::reduce(counts.begin(), counts.end()), total_us};
+}
+
 } // namespace
+
+std::uint64_t Snapshot::recent_reads() const {
+  std::uint64_t count = 0;
+  for (const NodeState& node : nodes) count += node.reads.served;
+  return count;
+}
+
+std::optional<double> Snapshot::standby_read_ratio() const {
+  if (recent_reads() == 0) return std::nullopt;
+  const auto primary = std::ranges::find_if(nodes, &NodeState::primary);
+  const std::uint64_t on_primary = primary != nodes.end() ? primary->reads.served : 0;
+  return 1 - static_cast<double>(on_primary) / static_cast<double>(recent_reads());
+}
+
+std::optional<Shortfall> Snapshot::shortfall(const NodeState& node) const {
+  constexpr double kFullShare = 0.9;
+  double weights = 0;
+  for (const NodeState& one : nodes) weights += one.up() ? one.weight : 0;
+  const bool has_its_share = static_cast<double>(node.reads.served) * weights >=
+                             kFullShare * node.weight * static_cast<double>(recent_reads());
+  return has_its_share ? std::nullopt : node.reads.shortfall();
+}
 
 std::pair<std::string, std::string> NameLimit::admit(std::string_view database,
                                                      std::string_view user) {
@@ -96,6 +132,7 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
   out.started_at = status.started_at;
   out.primary_changes = status.primary_changes;
   out.lookup_failures = status.lookup_failures;
+  out.replay_waits = count_replay_waits(mapping_);
   out.memory_disconnects = status.memory_disconnects;
   for (int child = 0; child < mapping_.children(); ++child)
     out.client_state_bytes += mapping_.memory_row(child).client_state;

@@ -10,6 +10,7 @@
 #include "common/security/certificate_expiry.h"
 #include "common/shmem/cache_row.h"
 #include "common/shmem/mapping.h"
+#include "monitor/read_split.h"
 #include "monitor/recent_queries.h"
 
 namespace weir::monitor {
@@ -38,6 +39,7 @@ struct NodeState {
   std::map<std::string, std::int64_t> inactive_slots; // bytes of retained WAL, by name
   // From History:
   RecentQueries recent;               // in the last kWindowSeconds
+  RecentReads reads;                  // in the last kSplitSeconds
   std::vector<std::uint64_t> traffic; // statements in each second, oldest first
 
   bool up() const { return status == "up"; }
@@ -97,6 +99,7 @@ struct Snapshot {
   std::uint64_t client_state_bytes = 0;
   std::uint64_t memory_disconnects = 0;
   std::uint64_t lookup_failures = 0;
+  ReplayWaits replay_waits;
   std::optional<shmem::CacheTotals> cache; // if the query cache is on
   std::uint64_t children = 0;              // that accept clients
   std::uint64_t clients = 0;
@@ -119,6 +122,14 @@ struct Snapshot {
   std::uint64_t recent_login_failures = 0; // in the last kWindowSeconds
   std::int64_t waiting_seconds = 0;        // for how long there have always been waiting clients
   std::vector<Event> events;               // newest first
+  ReplayWaits recent_replay_waits;         // in the last kSplitSeconds
+
+  std::uint64_t recent_reads() const;
+  // The part of those that standbys have served; nothing if there were none.
+  std::optional<double> standby_read_ratio() const;
+  // A node can lose some reads and take over others, so this also compares its share with its
+  // weight.
+  std::optional<Shortfall> shortfall(const NodeState& node) const;
 };
 
 // Clients choose database and user names. The first names that are seen become label values, and

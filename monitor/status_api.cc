@@ -59,6 +59,25 @@ json::object node_object(const NodeState& node) {
           {"inactive_slots", objects_of(node.inactive_slots, slot_object)}};
 }
 
+json::object read_split_object(const Snapshot& now) {
+  const auto node_split = [&](const NodeState& node) {
+    const std::optional<Shortfall> found = now.shortfall(node);
+    const Shortfall lost = found.value_or(Shortfall{});
+    return json::object{{"id", node.id},
+                        {"reads", node.reads.served},
+                        {"shortfall_ratio", known_or_null(found.has_value(), lost.ratio)},
+                        {"reason", text_or_null(lost.cause.code)},
+                        {"explanation", text_or_null(lost.cause.explanation)}};
+  };
+  const std::optional<double> ratio = now.standby_read_ratio();
+  return {{"window_seconds", kSplitSeconds},
+          {"reads", now.recent_reads()},
+          {"standby_ratio", known_or_null(ratio.has_value(), ratio.value_or(0))},
+          {"replay_waits", now.recent_replay_waits.count},
+          {"replay_wait_seconds", static_cast<double>(now.recent_replay_waits.total_us) / 1e6},
+          {"nodes", objects_of(now.nodes, node_split)}};
+}
+
 json::object pool_object(const decltype(Snapshot::pools)::value_type& entry) {
   const auto& [key, pool] = entry;
   return {{"database", key.first},
@@ -152,6 +171,7 @@ std::string status_api(const Snapshot& now, json::object statements) {
                    {"failover", now.failover_mode},
                    {"window_seconds", kWindowSeconds},
                    {"nodes", objects_of(now.nodes, node_object)},
+                   {"read_split", read_split_object(now)},
                    {"statements", std::move(statements)},
                    {"primary_reads", primary_reads_array(now)},
                    {"query_cache", cache_object(now)},
