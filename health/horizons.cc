@@ -160,7 +160,8 @@ StandbyProgress Horizons::progress(int node, std::int64_t sent_at_us) const {
   return {.sent_at = sent_at_us,
           .flush_horizon = standby.flush_horizon_us,
           .write_horizon = standby.write_horizon_us,
-          .lacks_since = flushes_.lacks_since_us(standby.facts.sample)};
+          .lacks_since = flushes_.lacks_since_us(standby.facts.sample),
+          .delay = standby.flush_delay.at(sent_at_us)};
 }
 
 } // namespace weir::health

@@ -10,6 +10,7 @@ constexpr std::int64_t kUnawaitedPeriod = 50'000;
 constexpr std::int64_t kLaggingPeriod = 100'000;
 constexpr std::int64_t kShortestGap = 200;
 constexpr std::int64_t kLagPerPoll = 8; // the longer a standby lags, the less a delay matters
+constexpr std::int64_t kDelayPerSample = 3;
 
 } // namespace
 
@@ -19,11 +20,14 @@ std::int64_t sample_period(std::int64_t missed_at, std::int64_t now) {
 
 std::int64_t primary_due(const SampleDemand& demand, std::int64_t sent_at, std::uint32_t reads) {
   std::int64_t due = sent_at + kIdleSamplePeriod;
+  const std::int64_t period =
+      std::max(demand.period, std::min(demand.replay_delay / 2, kUnawaitedPeriod));
   for (const std::int64_t request : {demand.write, demand.read}) {
-    if (request >= sent_at) due = std::min(due, std::max(sent_at + demand.period, request + 1));
+    if (request >= sent_at) due = std::min(due, std::max(sent_at + period, request + 1));
   }
   if (demand.barrier < sent_at) return due;
-  const std::int64_t gap = std::clamp(demand.replay_delay / kLagPerPoll, kShortestGap, kBusyPeriod);
+  const std::int64_t gap =
+      std::clamp(demand.replay_delay / kDelayPerSample, kShortestGap, 2 * kBusyPeriod);
   return std::min(due, reads > 1 || gap > kShortestGap ? sent_at + gap : sent_at);
 }
 
@@ -38,9 +42,14 @@ std::int64_t standby_due(const SampleDemand& demand, const StandbyProgress& stan
   // The first query after a new position follows it at once.
   const bool is_first = standby.sent_at <= (read_waits ? since : sampled_at);
   const std::int64_t shortest = read_waits ? kShortestGap : demand.period;
-  if (is_first) return standby.sent_at + kShortestGap;
-  return standby.sent_at +
-         std::clamp((standby.sent_at - since) / kLagPerPoll, shortest, kLaggingPeriod);
+  const std::int64_t gap =
+      is_first ? kShortestGap
+               : std::clamp((standby.sent_at - since) / kLagPerPoll, shortest, kLaggingPeriod);
+  // Before its usual delay is over, a query can only show that the delay has become shorter.
+  const std::int64_t promising_at =
+      std::min(since + standby.delay + standby.delay / kLagPerPoll,
+               standby.sent_at + std::min(standby.delay * 2 / 3, kLaggingPeriod));
+  return std::max(standby.sent_at + gap, promising_at);
 }
 
 std::int64_t standby_due_in_outage(const SampleDemand& demand, std::int64_t sent_at) {

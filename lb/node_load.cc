@@ -49,7 +49,7 @@ void NodeLoad::start_slowly() {
 // Times are known only afterwards. Without the present queue, all clients would go to the same node
 // until then, and next to another.
 double NodeLoad::slowdown() const {
-  const double queue_growth = std::clamp((running_ + 1) / concurrency_, 0.25, 2.0);
+  const double queue_growth = std::clamp((running_ + 1) / concurrency_, 0.25, 16.0);
   return std::max(std::exp(log_slowdown_) * queue_growth, 1.0);
 }
 
@@ -75,15 +75,18 @@ void NodeLoad::update_factor(double best_slowdown, std::int64_t elapsed) {
   constexpr double kRestPerRead = 20;
   constexpr double kLongestRest = 3'000'000;
 
-  double target = 1;
-  if (is_measured()) {
+  const auto factor_for = [&](double slower) {
+    if (!is_measured()) return 1.0;
     const double tolerated =
         std::max(kToleratedRatio * best_slowdown, best_slowdown + kToleratedDelay / usual_time_);
-    const double speed = tolerated / slowdown();
-    target = std::clamp(speed * speed, kLeastFactor, 1.0);
-  }
+    const double speed = tolerated / slower;
+    return std::clamp(speed * speed * speed, kLeastFactor, 1.0);
+  };
+  const double target = factor_for(slowdown());
   if (ceiling_ < 1) ceiling_ *= std::exp2(static_cast<double>(elapsed) / kDoublingTime);
-  ceiling_ = std::min({ceiling_, kQuickRecovery * target, 1.0});
+  // A long queue alone has no lasting effect.
+  const double confirmed = std::max(target, factor_for(std::exp(log_slowdown_)));
+  ceiling_ = std::min({ceiling_, kQuickRecovery * confirmed, 1.0});
   factor_ = std::min(target, ceiling_);
   rest_ = target > kLeastFactor
               ? 0

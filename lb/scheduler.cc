@@ -93,7 +93,8 @@ std::int64_t expected_wait(const shmem::Replay& standby, Lack lack, const Visibi
   const auto wait_for = [now_us](std::int64_t time_us, const shmem::ReplayPace& pace) {
     // A standby that is late is expected to stay late for as long again.
     const std::int64_t overdue = std::max<std::int64_t>(pace.lag_us - pace.delay_us, 0);
-    return std::max<std::int64_t>(time_us + pace.delay_us - now_us, 0) + overdue;
+    const std::int64_t sampling = pace.delay_us / 4; // the longer the delay, the rarer the samples
+    return std::max<std::int64_t>(time_us + pace.delay_us - now_us, 0) + overdue + sampling;
   };
   const bool lacks_write = lack == Lack::Write || standby.write_horizon_us < wanted.written_at_us;
   const std::int64_t for_write = lacks_write ? wait_for(wanted.written_at_us, standby.writes) : 0;

@@ -178,6 +178,18 @@ TEST(OutagePositions, AReceiverHasItsApplicationNameOrTheFallback) {
   EXPECT_EQ(receiver_name("not a connection string"), "");
 }
 
+TEST(ReplayDelay, IsTheMedianOfWhatTheSamplesProve) {
+  ReplayDelay delay;
+  for (int i = 0; i < 5; ++i) delay.on_reached(1'000, 19'000, 22'000);
+  EXPECT_EQ(delay.at(22'000), 18'000);
+  delay.on_reached(1'000, 900'000, 901'000);
+  for (int i = 0; i < 5; ++i) delay.on_reached(1'000, 1'200, 51'000);
+  EXPECT_EQ(delay.at(51'000), 18'000) << "neither one stall nor rare samples change it";
+  for (int i = 0; i < 3; ++i) delay.on_reached(1'000, 0, 1'300);
+  EXPECT_EQ(delay.at(2'000), 300);
+  EXPECT_EQ(delay.at(9'000'000), 0);
+}
+
 TEST(SampleSchedule, OneReadIsSampledAtOnceAndManyShareSpacedSamples) {
   constexpr std::int64_t kSent = 1'000'000;
   const SampleDemand waiting{.barrier = kSent + 20, .period = 50'000};
