@@ -57,7 +57,7 @@ std::int64_t NodeLoad::cost(std::int64_t usual_time, std::int64_t now) const {
   // A primary that has been spared gets a read after this time, to measure it again.
   constexpr std::int64_t kLifetime = 1'000'000;
   constexpr double kMostCost = 1e12;
-  const bool is_outdated = now - tried_at_ > kLifetime && rest_ == 0;
+  const bool is_outdated = now - tried_at_ > kLifetime + rest_;
   const double slower = is_outdated ? 1 : slowdown();
   // On a server that is N times slower, about N statements share each processor.
   const double delayed = std::min<double>(slower, running_ + 1);
