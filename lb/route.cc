@@ -34,6 +34,20 @@ bool plain_set(const SetChange& change) {
          !name.starts_with("default_transaction_");
 }
 
+// It ends with its transaction, and leaves the meaning of every name as it is.
+bool is_local_tuning(const SetChange& change) {
+  static constexpr std::string_view kOthers[] = {"jit",
+                                                 "lock_timeout",
+                                                 "max_parallel_workers_per_gather",
+                                                 "plan_cache_mode",
+                                                 "statement_timeout",
+                                                 "work_mem"};
+  const std::string_view name = change.parameter;
+  const bool tunes_planner = name.starts_with("enable_") || name.ends_with("_cost");
+  return change.scope == parser::SetScope::Local &&
+         (change.is_custom() || tunes_planner || std::ranges::count(kOthers, name) > 0);
+}
+
 bool is_read(const Statement& statement, const RouteItem& item) {
   switch (statement.kind) {
   case StatementKind::Select: return statement.sets.empty();
@@ -75,12 +89,18 @@ public:
   // A read from now on may mean something else than its facts were resolved for.
   void state_has_changed() { state_changed_ = true; }
 
+  // The exchange has a read, which SET LOCAL may precede.
+  void expect_read() { has_read_ = true; }
+
   std::optional<Reason> step(const Statement& statement, const RouteItem& item) {
     if (statement.kind != StatementKind::Empty) only_empty_ = false;
+    const bool tunes_read = has_read_ && !statement.sets.empty() &&
+                            std::ranges::all_of(statement.sets, is_local_tuning);
     if (block_ == Block::Opening && statement.kind != StatementKind::SetTransaction &&
         statement.kind != StatementKind::Empty) {
       // One that may write and does not begin with a read is likely to write next.
-      if (modes_.read_only != Tristate::Yes && !session_.block_held && !is_read(statement, item))
+      if (modes_.read_only != Tristate::Yes && !session_.block_held && !is_read(statement, item) &&
+          !tunes_read)
         return Reason::BeginReadWrite;
       if (const auto objection = open()) return objection;
     }
@@ -93,7 +113,7 @@ public:
     const bool sets = statement.kind == StatementKind::Set ||
                       statement.kind == StatementKind::Reset ||
                       (statement.kind == StatementKind::Select && !statement.sets.empty());
-    if (sets && (block_ != Block::None || session_.no_primary)) return set(statement);
+    if (sets && (block_ != Block::None || session_.no_primary || tunes_read)) return set(statement);
     switch (statement.kind) {
     case StatementKind::Empty: return std::nullopt;
     case StatementKind::Select:
@@ -242,7 +262,8 @@ private:
     if (!std::all_of(statement.sets.begin(), statement.sets.end(), plain_set))
       return Reason::SessionChange;
     if (block_ == Block::None && objection_of_session(session_)) return Reason::SessionChange;
-    state_changed_ |= !std::ranges::all_of(statement.sets, &SetChange::is_custom);
+    state_changed_ |= !std::ranges::all_of(
+        statement.sets, [](auto& one) { return one.is_custom() || is_local_tuning(one); });
     return std::nullopt;
   }
 
@@ -253,6 +274,7 @@ private:
   bool repeatable_ = false; // it has opened a REPEATABLE READ transaction
   bool state_changed_ = false;
   bool only_empty_ = true;
+  bool has_read_ = false;
 };
 
 struct Objection {
@@ -355,6 +377,10 @@ Target route_idle(std::span<const RouteItem> items, const SessionRouting& sessio
   if (const auto objection = objection_of_hint(hint))
     return make_target(Scope::Primary, *objection);
   Walk walk(session, session.block_held ? Walk::Block::Opening : Walk::Block::None);
+  for (const RouteItem& item : items) {
+    if (std::ranges::any_of(item.facts->statements, [&](auto& one) { return is_read(one, item); }))
+      walk.expect_read();
+  }
   if (const auto objection = walk_all(items, walk)) {
     return make_target(Scope::Primary, objection->reason, objection->cause);
   }
