@@ -10,14 +10,40 @@ namespace weir::lb::sql {
 // Follows "WITH want (kind, name, obj) AS (...)". Returns one row for each object with a wanted OID
 // or name; catalog_query.h explains the kinds and the columns. It looks one step deep, by indexes
 // only, so its cost does not depend on the size of the catalog, except for kind 'a'.
-inline constexpr std::string_view kObjects = R"(, object (kind, obj, asked) AS (
+//
+// A "bound" overload is a dependency of its argument's type, and not of its name, because only a
+// value of that type selects it. A literal would be ambiguous, or select its sibling. Those are:
+// - an operator between two values of an enum or composite type, if text has one of that name;
+// - PostGIS's variant of a function for topogeometry, such as ST_SRID(). That type needs the
+// primary
+//   anyway. For another type, every read of it would start to depend on such functions.
+inline constexpr std::string_view kObjects = R"(, bound (kind, obj, type) AS (
+  SELECT 'o', p.oid, t.oid FROM want w CROSS JOIN LATERAL (
+      SELECT oid FROM pg_operator WHERE w.kind = 'o' AND oprname = w.name::name AND oid >= 16384
+      UNION ALL SELECT objid FROM pg_depend WHERE w.kind IN ('t', 'c') AND refclassid = 1247 AND classid = 2617
+        AND refobjid = ANY (w.obj || ARRAY(SELECT oid FROM pg_type WHERE typname = w.name::name))) x (obj)
+    JOIN pg_operator p ON p.oid = x.obj JOIN pg_type t ON t.oid = p.oprleft
+    WHERE p.oprright = t.oid AND t.oid >= 16384 AND (p.oprresult < 16384 OR p.oprresult = t.oid)
+      AND (t.typtype = 'e' OR (SELECT relkind = 'c' FROM pg_class WHERE oid = t.typrelid))
+      AND EXISTS (SELECT FROM pg_operator WHERE oprname = p.oprname AND oprleft = 25 AND oprright = 25 AND oid < 16384)
+      AND NOT EXISTS (SELECT FROM pg_cast WHERE oid >= 16384 AND casttarget = t.oid AND castcontext = 'i')
+  UNION SELECT 'f', p.oid, t.oid FROM want w CROSS JOIN LATERAL (
+      SELECT oid FROM pg_proc WHERE w.kind = 'f' AND proname = w.name::name AND proargtypes[0] >= 16384
+      UNION ALL SELECT objid FROM pg_depend WHERE w.kind IN ('t', 'c') AND refclassid = 1247 AND classid = 1255
+        AND refobjid = ANY (ARRAY(SELECT oid FROM pg_type WHERE typname = 'topogeometry'))) x (obj)
+    JOIN pg_proc p ON p.oid = x.obj JOIN pg_type t ON t.oid = p.proargtypes[0]
+    WHERE t.typname = 'topogeometry' AND p.pronargdefaults = 0
+      AND EXISTS (SELECT FROM pg_depend WHERE classid = 1255 AND objid = p.oid AND deptype = 'e')
+      AND EXISTS (SELECT FROM pg_proc s WHERE s.proname = p.proname AND s.proargtypes[0] <> t.oid
+        AND (s.proargtypes::oid[])[1:] = (p.proargtypes::oid[])[1:])
+), object (kind, obj, asked) AS (
   SELECT kind, obj, NULL::text FROM want WHERE obj <> 0
   UNION ALL SELECT w.kind, c.oid, w.name FROM want w JOIN pg_class c ON c.relname = w.name::name
     WHERE w.kind IN ('r', 'w') AND w.obj = 0 AND c.relpersistence <> 't'
   UNION ALL SELECT w.kind, p.oid, w.name FROM want w JOIN pg_proc p ON p.proname = w.name::name
-    WHERE w.kind = 'f' AND w.obj = 0
+    WHERE w.kind = 'f' AND w.obj = 0 AND p.oid NOT IN (SELECT obj FROM bound WHERE kind = 'f')
   UNION ALL SELECT w.kind, o.oid, w.name FROM want w JOIN pg_operator o ON o.oprname = w.name::name
-    WHERE w.kind = 'o' AND w.obj = 0
+    WHERE w.kind = 'o' AND w.obj = 0 AND o.oid NOT IN (SELECT obj FROM bound WHERE kind = 'o')
   UNION ALL SELECT w.kind, t.oid, w.name FROM want w JOIN pg_type t ON t.typname = w.name::name
     WHERE w.kind = 't' AND w.obj = 0
 )
@@ -70,9 +96,16 @@ SELECT o.kind, o.obj, o.asked, d.name, n.nspname, d.class, (
       FROM pg_type t WHERE o.kind IN ('t', 'c') AND t.oid = o.obj
     UNION SELECT 'f', c.castfunc FROM pg_cast c JOIN pg_proc p ON p.oid = c.castfunc
       WHERE c.oid >= 16384 AND (p.provolatile = 'v' OR p.prolang NOT IN (12, 13)) AND CASE
-        WHEN o.kind IN ('t', 'c') THEN o.obj IN (c.castsource, c.casttarget)
+        -- A cast needs a value of its source type, and is found from there. But no edge leads to a
+        -- built-in type, or to an array, multirange or table row that a statement builds.
+        WHEN o.kind IN ('t', 'c') THEN c.castsource = o.obj OR (c.casttarget = o.obj AND EXISTS (
+          SELECT FROM pg_type s WHERE s.oid = c.castsource AND (s.oid < 16384 OR s.typelem <> 0 OR s.typtype = 'm'
+            OR (SELECT relkind <> 'c' FROM pg_class WHERE oid = s.typrelid))))
         WHEN o.kind IN ('r', 'w') AND c.castsource < 16384 AND c.casttarget < 16384
           THEN EXISTS (SELECT FROM pg_attribute WHERE attrelid = o.obj AND atttypid IN (c.castsource, c.casttarget)) END
+    UNION SELECT b.kind, b.obj FROM bound b WHERE o.kind IN ('t', 'c') AND b.type = o.obj AND NOT EXISTS (
+      SELECT FROM pg_operator x JOIN pg_proc p ON p.oid = x.oprcode
+      WHERE b.kind = 'o' AND x.oid = b.obj AND p.provolatile = 'i' AND p.prolang IN (12, 13))
     UNION SELECT 'f', evtfoid FROM pg_event_trigger WHERE o.kind = 'e' AND evtenabled <> 'D' AND evtevent <> 'login'
     UNION SELECT 'f', refobjid FROM pg_depend WHERE o.kind = 'a' AND refclassid = 'pg_proc'::regclass AND refobjid >= 16384
       AND classid IN ('pg_trigger'::regclass, 'pg_attrdef'::regclass, 'pg_constraint'::regclass, 'pg_class'::regclass, 'pg_type'::regclass)

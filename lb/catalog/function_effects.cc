@@ -40,6 +40,8 @@ bool is_stateless_library(std::string_view library) {
                     "postgis",
                     "tablefunc",
                     "tcn",
+                    "tsm_system_rows",
+                    "tsm_system_time",
                     "unaccent",
                     "uuid-ossp",
                     "vector"},
@@ -52,9 +54,13 @@ bool writes_large_object(std::string_view function) {
                    function);
 }
 
-// The function is VOLATILE only because it uses random numbers or the clock.
-bool is_only_random(std::string_view library, std::string_view function) {
-  return library == "pgcrypto" || library == "uuid-ossp" ||
+// The function is VOLATILE only because it uses random numbers or the clock, or by default, as the
+// parts of PostGIS's aggregates are.
+bool only_computes(std::string_view library, std::string_view function) {
+  if (library == "postgis")
+    return function.starts_with("pgis_") ||
+           is_listed({"st_clusterkmeans", "st_generatepoints"}, function);
+  return is_listed({"pgcrypto", "tsm_system_rows", "tsm_system_time", "uuid-ossp"}, library) ||
          (library == "tablefunc" && function == "normal_rand");
 }
 
@@ -69,13 +75,16 @@ FunctionEffects c_function_effects(const FunctionDefinition& function) {
   const std::string_view library = library_name(function.source.body);
   FunctionEffects effects;
   CodeEffects& code = effects.body.code;
-  if (function.is_volatile && !is_only_random(library, function.name)) code.add(NeedsPrimary);
+  if (function.is_volatile && !only_computes(library, function.name)) code.add(NeedsPrimary);
   if (parser::runs_query_text(function.name)) {
     code.add(NeedsPrimary); // the caller's analysis covers the query
   } else if (is_listed({"connectby", "xpath_table"}, function.name)) {
     code.add(NeedsPrimary, AnyRelation); // they are STABLE, but run queries
   } else if (library == "refint") {
     code.add(AnyRelation, WritesAnywhere);
+  } else if (function.is_volatile &&
+             function.source.body.find("postgis_topology") != std::string_view::npos) {
+    code.add(WritesAnywhere); // it edits the tables of a topology
   } else if (library == "autoinc") {
     code.add(CallsNextval);
   } else if (library == "pg_trgm" && function.name == "set_limit") {

@@ -45,6 +45,7 @@ constexpr std::string_view kParentColumns =
 constexpr std::string_view kTypeColumns = R"(typnamespace::regnamespace, xmin,
   (SELECT sum(hashtext(xmin::text)) FROM pg_constraint WHERE contypid = x.oid),
   (SELECT sum(hashoid(atttypid)) FROM pg_attribute WHERE attrelid = x.typrelid),
+  (SELECT sum(hashoid(objid)) FROM pg_depend WHERE x.typtype <> 'b' AND refclassid = 1247 AND refobjid = x.oid AND classid = 2617),
   (SELECT sum(hashoid(oid)) FROM pg_cast WHERE oid >= 16384 AND x.oid IN (castsource, casttarget)))";
 
 constexpr std::string_view kAllCode =

@@ -22,7 +22,7 @@ TEST(Builtin, NothingThatDependsOnTheNodeOrTheConnectionIsHarmless) {
       "txid_.*|pg_current_xact_id.*|pg_current_snapshot|pg_snapshot.*|pg_visible_in_snapshot|pg_xact_.*|pg_stat_.*|"
       "pg_backend_pid|inet_(client|server)_.*|pg_is_.*wal.*|pg_is_in_.*|pg_last_.*|pg_wal.*|pg_current_.*|"
       "pg_postmaster_start_time|pg_conf_load_time|pg_.*_size|current_setting|pg_my_temp_schema|"
-      "pg_is_other_temp_schema|.*_to_xml|.*_to_xmlschema|.*_and_xmlschema|ts_stat|ts_rewrite|lo_.*|loread|lowrite|"
+      ".*_to_xml|.*_to_xmlschema|.*_and_xmlschema|ts_stat|ts_rewrite|lo_.*|loread|lowrite|"
       "currval|lastval|nextval|setval|pg_listening_channels|pg_cursor|pg_prepared_statement|pg_prepared_xact|"
       "pg_show_.*|pg_ls_.*|pg_read.*|.*advisory.*|dblink.*|set_config|setseed|pg_notify|pg_export_snapshot|"
       "pg_terminate_backend|pg_cancel_backend|pg_reload_conf|pg_promote|pg_switch_wal|pg_create_.*|pg_drop_.*|"
@@ -33,6 +33,8 @@ TEST(Builtin, NothingThatDependsOnTheNodeOrTheConnectionIsHarmless) {
       "pg_hba_.*|pg_get_replication_slots|pg_blocking_pids|pg_stop_making_pinned_objects|pg_nextoid|currtid.*|"
       "pg_sequence_last_value|pg_relation_file.*|pg_filenode_.*");
   ASSERT_TRUE(forbidden.ok());
+  // It differs only for a session with temporary objects, whose lookups of names need the primary.
+  EXPECT_TRUE(looks_names_up("pg_is_other_temp_schema"));
   for (const std::string_view name : harmless_functions()) {
     if (name == "pg_column_size" || name == "pg_wal_lsn_diff") continue; // of values
     EXPECT_FALSE(RE2::FullMatch(re2::StringPiece(name.data(), name.size()), forbidden)) << name;
