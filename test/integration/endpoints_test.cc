@@ -164,7 +164,7 @@ TEST_F(EndpointsTest, no_stale_read_passes_through_a_balancer) {
   }
 }
 
-TEST_F(EndpointsTest, a_balancer_has_no_known_lag_and_a_restart_is_no_balancer) {
+TEST_F(EndpointsTest, a_balancer_is_noticed_and_a_restart_is_no_balancer) {
   Meddler balancer(cluster_.port(1));
   start_behind(balancer,
                {{"causal_reads", "session"}, {"delay_threshold", "1GB"}, {"sr_check_period", "1"}});
@@ -179,7 +179,7 @@ TEST_F(EndpointsTest, a_balancer_has_no_known_lag_and_a_restart_is_no_balancer) 
 
   balancer.lead_to(cluster_.port(2)); // only the health check connects
   ASSERT_TRUE(expect_logged("leads to several servers"));
-  expect_reads_on(0);
+  expect_reads_on(1);
 }
 
 } // namespace

@@ -40,10 +40,8 @@ TEST(WithoutCheckUser, reads_are_balanced_with_the_flags_of_the_samples) {
     Connection writer(weir.conninfo());
     EXPECT_EQ(weir.node_of(writer, "SELECT f_writes('without a check user')"), 0);
     EXPECT_EQ(weir.node_of(writer, "SELECT f_writes('without a check user')"), 0);
-    EXPECT_EQ(weir.node_of(writer, kPlainRead), 0) << "no standby is known to have the write";
-    writer.must("PGPOOL SET causal_reads = off");
     EXPECT_TRUE(weir.reaches_standby(writer, kPlainRead));
-    expect_soon("the log", [&] { return weir.logged("WAL positions are unavailable"); });
+    expect_soon("the log", [&] { return weir.logged("no health check can log in"); });
   }
 }
 

@@ -1,0 +1,134 @@
+// Where reads run by weights, lag and load. A setting on a server makes kRead slow there.
+#include <gtest/gtest.h>
+
+#include <deque>
+
+#include "test/support/node_fixture.h"
+#include "test/support/replay.h"
+
+namespace weir::test {
+namespace {
+
+const char* const kRead = "SELECT count(*), pg_sleep(current_setting('test.sleep', true)::float) "
+                          "FROM written WHERE v = 'counted'";
+const char* const kWrite = "INSERT INTO written(v) VALUES ('counted')";
+
+class SchedulingTest : public NodeFixture, public testing::WithParamInterface<const char*> {
+protected:
+  void start_with(int clients, Settings settings = {}) {
+    settings.insert(
+        {{"pool_mode", GetParam()}, {"causal_reads", "global"}, {"num_init_children", "1"}});
+    start(settings);
+    for (int i = 0; i < clients; ++i)
+      ASSERT_TRUE(weir_->reaches_standby(clients_.emplace_back(weir_->conninfo()), kRead));
+  }
+  void set_sleep(int node, const std::string& seconds) const {
+    Connection server(cluster_.conninfo(node, "postgres"));
+    server.must("SET test.sleep = 0"); // ALTER SYSTEM rejects a name that it has not seen
+    server.must("ALTER SYSTEM SET test.sleep = " + seconds);
+    server.must("SELECT pg_reload_conf()");
+  }
+  double share_of(int node, std::size_t reads) {
+    const std::string mark = "/*round " + std::to_string(++rounds_) + "*/";
+    for (std::size_t i = 0; i < reads; ++i) clients_[i % clients_.size()].must(kRead + mark);
+    return static_cast<double>(std::ranges::count(weir_->nodes_of(mark), node)) /
+           static_cast<double>(reads);
+  }
+  // A pause of the test machine looks like a slow node, so one measurement proves nothing.
+  void expect_share(int node, double share) {
+    expect_soon("the share " + std::to_string(share),
+                [&] { return std::abs(share_of(node, 2000) - share) < 0.07; });
+  }
+  // The second client writes. Returns the node on which the first then sees that write.
+  int node_after_write() {
+    clients_[1].must(kWrite);
+    const std::string mark = "/*write " + std::to_string(++writes_) + "*/";
+    EXPECT_EQ(clients_[0].value(kRead + mark), std::to_string(writes_));
+    return weir_->nodes_of(mark).at(0);
+  }
+
+  std::deque<Connection> clients_;
+  int rounds_ = 0;
+  int writes_ = 0;
+};
+INSTANTIATE_TEST_SUITE_P(modes, SchedulingTest, testing::Values("session", "transaction"),
+                         [](const auto& mode) { return std::string(mode.param); });
+
+TEST_P(SchedulingTest, four_connected_clients_follow_the_weights) {
+  start_with(4, {{"backend_weight1", "5"}, {"backend_weight2", "3"}});
+  expect_share(1, 0.625); // no fixed assignment of four clients gives that
+  weir_->set("backend_weight1", "0");
+  weir_->reload();
+  expect_soon("all leave", [&] { return share_of(2, 100) == 1; });
+  weir_->set("backend_weight0", "5");
+  weir_->reload();
+  expect_share(0, 0.625);
+}
+
+TEST_P(SchedulingTest, weighted_keeps_a_session_on_its_node_until_the_weights_change) {
+  start_with(1, {{"load_balance_algorithm", "weighted"}, {"causal_reads", "off"}});
+  const int node = weir_->node_of(clients_[0], kRead);
+  EXPECT_EQ(share_of(node, 2000), 1);
+  weir_->set("backend_weight" + std::to_string(node), "0");
+  weir_->reload();
+  expect_soon("it leaves", [&] { return share_of(3 - node, 100) == 1; });
+}
+
+TEST_P(SchedulingTest, clients_leave_a_slow_standby_and_return) {
+  start_with(4, {{"causal_reads", "off"}});
+  set_sleep(2, "0.2");
+  expect_soon("the metric", [&] {
+    EXPECT_EQ(share_of(0, 20), 0);
+    return http_.replies("/metrics", R"(pgweir_node_read_shortfall_ratio{node="2",reason="slow"})");
+  });
+  EXPECT_LT(share_of(2, 500), 0.1);
+  EXPECT_TRUE(http_.replies("/api/v1/status", R"("reason":"slow")"));
+  EXPECT_EQ(shown(*weir_, 2, "status"), "up");
+  set_sleep(2, "0");
+  expect_share(2, 0.5);
+}
+
+TEST_P(SchedulingTest, reads_and_transactions_wait_for_replay_only_while_the_primary_is_busy) {
+  start_with(2);
+  for (const int node : {1, 2}) delay_replay(cluster_, node, "60ms");
+  const auto expect_run = [&](const char* what, const std::function<bool()>& holds) {
+    int run = 0;
+    expect_soon(what, [&] { return (run = holds() ? run + 1 : 0) == 4; });
+  };
+  expect_run("the idle primary answers", [&] { return node_after_write() == 0; });
+  set_sleep(0, "0.4");
+  expect_run("the standbys answer", [&] { return node_after_write() > 0; });
+  expect_run("transactions stay there", [&] {
+    clients_[0].must("BEGIN; SELECT 1");
+    const int node = node_after_write();
+    clients_[0].must("COMMIT");
+    return node > 0;
+  });
+  EXPECT_FALSE(http_.replies("/api/v1/status", R"("replay_waits":0,)"));
+  EXPECT_TRUE(http_.replies("/metrics", "\npgweir_standby_read_ratio 0."));
+
+  const PausedReplay paused(cluster_);
+  EXPECT_EQ(node_after_write(), 0) << "no wait is endless";
+}
+
+TEST_P(SchedulingTest, a_transaction_that_reads_much_before_it_writes_starts_on_a_standby) {
+  start_with(1, {{"causal_reads", "off"}});
+  Connection& client = clients_[0];
+  client.must(kWrite);
+  ASSERT_TRUE(weir_->reaches_standby(client, kRead));
+  const auto share_on_primary = [&] {
+    client.must("BEGIN");
+    const double share = share_of(0, 10);
+    client.must(kWrite);
+    client.must("COMMIT");
+    return share;
+  };
+  for (int i = 0; i < 25; ++i) share_on_primary();
+  expect_soon("a standby", [&] { return share_on_primary() == 0; });
+  EXPECT_FALSE(weir_->logged("LikelyWrite"));
+  client.must("PGPOOL SET predict_writes = true");
+  EXPECT_EQ(share_on_primary(), 1);
+}
+
+} // namespace
+} // namespace weir::test
