@@ -75,6 +75,12 @@ TEST(LongHistoryTest, global_keeps_its_guarantee) {
   expect_guarantee(long_run("global"), Guarantee::Global);
 }
 
+TEST(LongHistoryTest, global_keeps_its_guarantee_without_a_check_user) {
+  RunOptions options = long_run("global");
+  options.settings.insert({{"sr_check_user", "''"}, {"health_check_user", "''"}});
+  expect_guarantee(options, Guarantee::Global);
+}
+
 RunOptions cached_run() {
   RunOptions options = long_run("global");
   options.settings["memory_cache_enabled"] = "on";
