@@ -250,10 +250,9 @@ private:
       DoctorReport::warn(
           fmt::format(
               "sr_check_user {}. Reads are still balanced, because pgweir learns the nodes' roles from clients' connections. "
-              "It cannot measure replication lag or promote a standby. {}",
-              login.user.empty() ? "is not set" : "cannot log in",
-              reads_without_positions(config_)),
-          "for causal reads and failover, set sr_check_user to a role that can log in");
+              "It cannot measure replication lag or promote a standby.",
+              login.user.empty() ? "is not set" : "cannot log in"),
+          "for monitoring and failover, set sr_check_user to a role that can log in");
     login.database = config_.sr_check_database;
     if (!logins_.answers(node_label(id), login)) return;
     if (!config_.auth_user.empty()) check_auth_query(id, login);
@@ -294,9 +293,7 @@ private:
       report_.problem(subject + ", and one of them is a primary", fix);
     } else {
       DoctorReport::warn(
-          subject +
-              ", so reads that must see a recent write, or that have a limit on replication lag, may go to the primary",
-          fix);
+          subject + ", so a read that must see a recent write needs another round trip", fix);
       has_shared_address_ = true;
     }
     return false;

@@ -47,14 +47,14 @@ TEST_F(ExtensionsTest, postgis_with_its_usual_extensions) {
 
 TEST_F(ExtensionsTest, an_operator_or_cast_counts_only_with_a_value_of_its_type) {
   expect_routes(
-      "CREATE TYPE loud AS (a int); CREATE TYPE mute AS ENUM ('a'); CREATE TYPE mood AS ENUM ('a');"
-      "CREATE TABLE louds (l loud); CREATE TABLE mutes (m mute); CREATE TABLE moods (m mood);"
+      "CREATE TYPE loud AS (a int); CREATE TYPE mute AS ENUM ('a'); CREATE TYPE tone AS ENUM ('a');"
+      "CREATE TABLE louds (l loud); CREATE TABLE mutes (m mute); CREATE TABLE tones (m tone);"
       "CREATE FUNCTION to_mute(loud) RETURNS mute LANGUAGE sql AS $$SELECT f_writes(''); SELECT 'a'::mute$$;"
       "CREATE CAST (loud AS mute) WITH FUNCTION to_mute AS IMPLICIT;"
-      "CREATE FUNCTION same(mood, mood) RETURNS bool LANGUAGE sql AS $$SELECT f_writes('') IS NULL$$;"
-      "CREATE OPERATOR = (leftarg = mood, rightarg = mood, function = same)",
+      "CREATE FUNCTION same(tone, tone) RETURNS bool LANGUAGE sql AS $$SELECT f_writes('') IS NULL$$;"
+      "CREATE OPERATOR = (leftarg = tone, rightarg = tone, function = same)",
       {"SELECT v FROM plain WHERE id = 1", "SELECT count(*) FROM mutes WHERE m = 'a'"},
-      {"SELECT l::mute FROM louds", "SELECT m = 'a' FROM moods", "SELECT 'a'::mood = 'a'"});
+      {"SELECT l::mute FROM louds", "SELECT m = 'a' FROM tones", "SELECT 'a'::tone = 'a'"});
 }
 
 } // namespace

@@ -118,6 +118,7 @@ TEST_P(SchedulingTest, a_transaction_that_reads_much_before_it_writes_starts_on_
   ASSERT_TRUE(weir_->reaches_standby(client, kRead));
   const auto share_on_primary = [&] {
     client.must("BEGIN");
+    client.must(kCount);
     const double share = share_of(0, 10);
     client.must(kWrite);
     client.must("COMMIT");
