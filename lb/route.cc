@@ -173,6 +173,7 @@ private:
   std::optional<Reason> begin(const Statement& statement) {
     // the server's warning is the primary's to give
     if (block_ != Block::None) return Reason::TransactionControl;
+    if (set_before_begin_) return Reason::SessionChange; // a move could not repeat it
     if (statement.opaque_effects || !statement.sets.empty()) return Reason::BeginReadWrite;
     modes_ = with_defaults(statement.transaction, session_.default_modes);
     block_ = Block::Opening;
@@ -262,6 +263,7 @@ private:
     if (!std::all_of(statement.sets.begin(), statement.sets.end(), plain_set))
       return Reason::SessionChange;
     if (block_ == Block::None && objection_of_session(session_)) return Reason::SessionChange;
+    set_before_begin_ |= block_ == Block::None && !session_.no_primary;
     state_changed_ |= !std::ranges::all_of(
         statement.sets, [](auto& one) { return one.is_custom() || is_local_tuning(one); });
     return std::nullopt;
@@ -275,6 +277,7 @@ private:
   bool state_changed_ = false;
   bool only_empty_ = true;
   bool has_read_ = false;
+  bool set_before_begin_ = false;
 };
 
 struct Objection {
