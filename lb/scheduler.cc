@@ -20,11 +20,15 @@ bool is_ready(const StandbyOption& standby) {
 }
 
 // The meaning of causal_reads_timeout, for a read that no standby can serve now.
-bool waits_by_timeout(const ReadRequest& read, const StandbyOption& standby) {
+bool waits_by_timeout(const ReadRequest& read, const PrimaryOption& primary,
+                      const StandbyOption& standby) {
   constexpr std::int64_t kStrictTimeout = 50'000;
   // A standby that has passed the barrier lacks only unflushed WAL, which can take much longer.
   constexpr std::int64_t kUnflushedTimeout = 10'000;
   if (read.in_transaction && !read.strict && standby.lack == Lack::Write) return false;
+  // A client that only reads has no use for a move to a standby that has stalled.
+  if (standby.lack == Lack::EarlierRead && primary.has_weight && standby.wait >= read.timeout)
+    return false;
   if (read.timeout != 0 || !read.strict) return read.waited < read.timeout;
   return std::max(read.waited, standby.wait) <
          (standby.lack == Lack::Barrier ? kStrictTimeout : kUnflushedTimeout);
@@ -82,8 +86,8 @@ Placement place_read(const ReadRequest& read, const PrimaryOption& primary,
     return waits ? Placement{ready->node, late->node, late->wait} : Placement{ready->node};
   }
   if (late != nullptr && beats_primary(*late)) return {primary.node, late->node, late->wait};
-  const StandbyOption* required =
-      cheapest([&](auto& one) { return primary.is_silent || waits_by_timeout(read, one); });
+  const StandbyOption* required = cheapest(
+      [&](auto& one) { return primary.is_silent || waits_by_timeout(read, primary, one); });
   return {primary.node, required != nullptr ? required->node : -1};
 }
 

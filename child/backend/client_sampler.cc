@@ -91,6 +91,7 @@ void ClientSampler::on_answer(const Result<QueryRows>& rows, std::int64_t sent_a
   const auto position = position_in(*rows, sent_at_us);
   if (!position) return on_failure("unexpected result");
   if (is_sampling_child()) samples_.by_child.publish(*position);
+  samples_.child_has_sampled = true;
   samples_.retry_at_us = pause_us_ = 0;
 }
 

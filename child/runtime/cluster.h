@@ -121,8 +121,11 @@ public:
     return lacks_check_login_ && positions_.primary_samples().retry_at_us == 0 &&
            node_accepts(nodes_.primary);
   }
+  // Also true during a failure of client samples that have worked before.
   bool has_positions() const {
-    return lacks_check_login_ ? has_client_positions() : !positions_.unavailable();
+    if (!lacks_check_login_) return !positions_.unavailable();
+    return has_client_positions() ||
+           (positions_.primary_samples().child_has_sampled && node_accepts(nodes_.primary));
   }
   PrimaryHistory& primary_history() {
     primary_history_.update(positions_.primary_samples());

@@ -227,6 +227,13 @@ std::int64_t CausalReads::needed_sample_us(int standby) const {
   return wanted.lsn != 0 ? arrival_us() : std::min(wanted.latest_us(), arrival_us());
 }
 
+void CausalReads::retry_failed_sampling() const {
+  const Cluster& cluster = client_.services.cluster;
+  if (cluster.lacks_check_login() && cluster.positions().primary_samples().retry_at_us != 0)
+    client_.services.client_sampler.request(ClientSampler::Urgency::Soon, client_.identity.key,
+                                            client_.secret);
+}
+
 void CausalReads::on_read_sent(const Backend& backend) {
   const int node = backend.node();
   if (mode() == CausalMode::Off) return;

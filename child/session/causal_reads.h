@@ -49,6 +49,8 @@ public:
   std::int64_t return_wait(const lb::Visibility& wanted) const;
   // The current batch needs a sample of the primary that is sent after this time.
   std::int64_t needed_sample_us(int standby) const;
+  // Reads may avoid all standbys after a sample with a client's login has failed.
+  void retry_failed_sampling() const;
   // False if a change of node could show the session an older state, against its mode.
   bool allows_move() const {
     return mode() == config::CausalMode::Off || client_.services.cluster.has_positions();

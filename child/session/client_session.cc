@@ -141,7 +141,7 @@ ClientSession::Step ClientSession::serve(Batch& batch) {
   if (step == Step::Next) step = acquire();
   if (step != Step::Next) return step;
   Backend& backend = *connections_.at(attempt_.node());
-  if (exchange_.at_sync_point() && ReplayCheck::covers(attempt_) && !causal_.admits(backend))
+  if (exchange_.at_sync_point() && replay_check_.is_needed(backend, transaction_))
     return check_replay(backend);
   if (signal_ != nullptr) step = deliver_signal(backend);
   if (step != Step::Next) return step;

@@ -91,9 +91,8 @@ bool ReadBalancer::must_draw_again() const {
 
 // In session pooling, a session keeps each connection that it has used. So it takes another one
 // for the sake of the weights only from a pool that is mostly free.
-lb::NodeSet ReadBalancer::closed_to_moves() const {
+lb::NodeSet ReadBalancer::crowded() const {
   constexpr std::int64_t kUsablePart = 4;
-  if (!causal_.allows_move()) return lb::NodeSet{}.set();
   lb::NodeSet nodes;
   if (client_.shares_connections() || connections_.empty()) return nodes;
   // The pools of one database and user have the same size on all nodes.
@@ -124,8 +123,14 @@ int ReadBalancer::assign(const lb::ReaderInputs& in) const {
   if (allowed.node >= 0) return allowed.node;
   const auto kept = static_cast<std::size_t>(in.kept);
   const bool may_stay = in.kept >= 0 && allowed.nodes.test(kept) && in.view.at(in.kept).weight > 0;
-  if (may_stay && (load.node(in.kept).factor(now_us) > kSlowFactor || !causal_.allows_move()))
-    allowed.nodes &= ~closed_to_moves().reset(kept);
+  if (may_stay && !causal_.allows_move()) return in.kept;
+  if (may_stay && load.node(in.kept).factor(now_us) > kSlowFactor) {
+    allowed.nodes &= ~crowded().reset(kept);
+  } else if ((may_stay || attempt_.excluded().any()) && in.view.primary >= 0) {
+    // A full standby refuses at once, but on the primary the read would queue with the writers.
+    const auto primary = static_cast<std::size_t>(in.view.primary);
+    if (crowded()[primary]) allowed.nodes.reset(primary);
+  }
   const auto [node, passed_over] =
       load.assign(in.view, allowed.nodes, may_stay ? in.kept : -1, now_us);
   if (passed_over >= 0) {
@@ -136,6 +141,18 @@ int ReadBalancer::assign(const lb::ReaderInputs& in) const {
   return node;
 }
 
+// The node that the read should use if it can, or -1 to draw one.
+int ReadBalancer::own_node(const lb::ReaderInputs& in) const {
+  if (attempt_.rejected_lagging()) {
+    const int previous = attempt_.wanted().read_node; // it has what the session has read
+    const bool is_usable = in.view.has(previous) && in.view.at(previous).weight > 0;
+    return is_usable && in.redirect.to == lb::Redirect::To::None ? previous : -1;
+  }
+  if (attempt_.drawn() >= 0) return attempt_.drawn();
+  return in.policy.algorithm() == lb::Algorithm::Adaptive && in.view.count > 1 ? assign(in)
+                                                                               : in.kept;
+}
+
 ReadBalancer::Choice ReadBalancer::choose(bool standby_only) {
   using enum lb::Algorithm;
   Cluster& cluster = client_.services.cluster;
@@ -144,11 +161,12 @@ ReadBalancer::Choice ReadBalancer::choose(bool standby_only) {
   const lb::Algorithm algorithm = client_.policy().algorithm();
   const bool has_drawn = attempt_.drawn() >= 0;
   if (!has_drawn && transaction_.node() < 0 && must_draw_again()) node_ = -1;
+  causal_.retry_failed_sampling();
   if (!redirect_) redirect_ = redirect();
   if (redirect_unit_ < 0 || client_.config().statement_level_load_balance)
     redirect_unit_ = random.unit();
   lb::ReaderInputs inputs = this->inputs(standby_only);
-  inputs.kept = has_drawn ? attempt_.drawn() : kept_node();
+  inputs.kept = kept_node();
   inputs.redirect = *redirect_;
   if (is_one_of(algorithm, LeastConnections, LeastLatency)) inputs.loads = &cluster.loads();
   inputs.redirect_unit = redirect_unit_;
@@ -157,11 +175,7 @@ ReadBalancer::Choice ReadBalancer::choose(bool standby_only) {
   if (nodes.primary >= 0 && !cluster.node_accepts(nodes.primary) &&
       (lb::eligible(nodes, lb::Candidates::Standbys) & ~inputs.excluded).any())
     inputs.excluded.set(static_cast<std::size_t>(nodes.primary));
-  if (attempt_.rejected_lagging()) {
-    const int previous = attempt_.wanted().read_node; // it needs no further check
-    inputs.kept = nodes.has(previous) && nodes.at(previous).weight > 0 ? previous : -1;
-  } else if (algorithm == Adaptive && !has_drawn && nodes.count > 1)
-    inputs.kept = assign(inputs);
+  inputs.kept = own_node(inputs);
   const lb::Reader reader = lb::choose_reader(inputs);
   if (reader.drawn >= 0 && !standby_only && attempt_.excluded().none() && !nodes.held) {
     choices_ = node_ < 0 ? 1 : choices_ + 1;

@@ -60,7 +60,8 @@ private:
   lb::NodeSet avoided() const;
   bool must_draw_again() const;
   int assign(const lb::ReaderInputs& inputs) const;
-  lb::NodeSet closed_to_moves() const;
+  lb::NodeSet crowded() const;
+  int own_node(const lb::ReaderInputs& inputs) const;
   Choice place(const lb::ReaderInputs& inputs, const lb::Reader& reader) const;
   lb::ReaderInputs inputs(bool standby_only) const;
   lb::Redirect redirect() const;

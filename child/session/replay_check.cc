@@ -27,7 +27,11 @@ constexpr std::string_view kReplayQuery =
 
 ReplayCheck::Next ReplayCheck::next(Backend& backend) {
   attempt_.note_arrival();
-  attempt_.fix_writes(client_.services.resolver.epoch());
+  if (attempt_.target().reason == lb::Reason::BlockOnStandby) {
+    // Router may move the transaction in a later pass, so the batch must not keep its node.
+    attempt_.fix_writes(client_.services.resolver.epoch());
+    attempt_.choose_again();
+  }
   const std::int64_t now_us = monotonic_microseconds(client_.now());
   if (causal_.admits(backend)) return {.retry_at_us = now_us}; // a sample has just arrived
   const PrimaryHistory& history = client_.services.cluster.primary_history();
@@ -51,12 +55,33 @@ ReplayCheck::Next ReplayCheck::next(Backend& backend) {
   } else {
     option.wait = std::max(lb::expected_wait(replay, lack, wanted, now_us), retry_at_us - now_us);
   }
-  if ((needs_sample || may_catch_up) && placer_.place(option).waits())
-    return {.retry_at_us = std::min(retry_at_us, now_us + kLongestProbeGap)};
+  const bool probe_has_failed = backend.replay.next_probe_us - now_us > kLongestProbeGap;
+  const bool waits =
+      needs_sample ? is_worth_waiting(option)
+                   : may_catch_up && !prefers_other_standby(backend) && is_worth_waiting(option);
+  if (waits && !probe_has_failed) return {.retry_at_us = retry_at_us};
   if (!needs_sample) backend.replay.lags_until_us = now_us + kThresholdPeriod;
   if (attempt_.is_read()) placer_.on_rejected(option);
   attempt_.reject_lagging(backend.node());
   return {};
+}
+
+// No other node has the cursors or the time of a tied transaction.
+bool ReplayCheck::is_worth_waiting(const lb::StandbyOption& option) const {
+  constexpr std::int64_t kTiedPatience = 1'000'000;
+  const std::int64_t waited = monotonic_microseconds(client_.now()) - attempt_.arrived_at_us();
+  return (attempt_.tied() && waited < kTiedPatience) || placer_.place(option).waits();
+}
+
+// causal_reads_timeout applies only if no standby has caught up, so the others are tried first.
+bool ReplayCheck::prefers_other_standby(const Backend& backend) const {
+  if (client_.config().causal_reads_timeout <= 0 ||
+      attempt_.target().scope != lb::Scope::AnyReadable)
+    return false;
+  lb::NodeSet others =
+      lb::eligible(client_.nodes(), lb::Candidates::Standbys) & ~attempt_.excluded();
+  return lb::choose(client_.nodes(), others.reset(static_cast<std::size_t>(backend.node())), 0) >=
+         0;
 }
 
 // Returns for how long this child has waited for a sample.

@@ -14,7 +14,7 @@ public:
               ReadPlacer& placer)
       : client_(client), causal_(causal), attempt_(attempt), placer_(placer) {}
 
-  // Router relies on the check for exactly these batches, if they start an exchange. In an open
+  // Router relies on the check for these batches, if they start an exchange. In an open
   // REPEATABLE READ transaction, the query would take the snapshot.
   static bool covers(const Attempt& attempt) {
     const lb::Target& target = attempt.target();
@@ -22,15 +22,22 @@ public:
     return target.reason == lb::Reason::BlockOnStandby && !target.repeatable;
   }
 
+  // A read also keeps its standby if its target changes while it waits for a connection.
+  bool is_needed(const Backend& backend, const Transaction& transaction) const {
+    const bool is_new_node = backend.node() != transaction.node() && !attempt_.tied();
+    return (is_new_node || covers(attempt_)) && !causal_.admits(backend);
+  }
   // If it has neither, the attempt has excluded the node.
   struct Next {
     SetupQueryPtr query{};
     std::int64_t retry_at_us = 0;
   };
-  // For a connection that CausalReads::admits() rejects.
+  // Call until is_needed() is false.
   Next next(Backend& backend);
 
 private:
+  bool is_worth_waiting(const lb::StandbyOption& option) const;
+  bool prefers_other_standby(const Backend& backend) const;
   std::int64_t request_sample(std::int64_t after_us) const;
   SetupQueryPtr probe(Backend& backend) const;
   void on_probed(Backend& backend, const InternalResult& result) const;

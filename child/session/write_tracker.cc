@@ -51,18 +51,20 @@ void WriteTracker::before_send(const Backend& backend, const Batch& batch, const
   const bool runs_unknown = batch.any(&executes_unknown_portal);
   const bool unknown = refused || runs_unknown || batch.kind == Batch::Kind::Function;
   if (unknown) add_unknown();
-  if (opening_ != 0 && keys_.empty() && attempt.read_key() != 0) {
-    const lb::UsualTimes& times = client_.services.cluster.load().usual_times();
-    read_work_ +=
-        lb::read_work(times.find(attempt.read_key(), monotonic_microseconds(client_.now())),
-                      backend.round_trip_us());
-  }
+  add_read_work(backend, attempt);
 
   if (transaction_.idle() || runs_unknown || batch.any_executed(&lb::may_end_transaction))
     pending_.allow_commit();
   if (keys_.empty() || !pending_.mark(backend, keys_)) return;
   if (first && !unknown && is_one_text(plan))
     pending_.describe(*plan.entries.front().text, parsing_.id());
+}
+
+void WriteTracker::add_read_work(const Backend& backend, const Attempt& attempt) {
+  if (opening_ == 0 || !keys_.empty() || attempt.read_key() == 0) return;
+  const lb::UsualTimes& times = client_.services.cluster.load().usual_times();
+  read_work_ += lb::read_work(times.find(attempt.read_key(), monotonic_microseconds(client_.now())),
+                              backend.round_trip_us());
 }
 
 void WriteTracker::on_scanned(const Backend& backend, const Resolution& text) {

@@ -80,6 +80,7 @@ private:
   lb::WriteKeeps mode() const { return client_.policy().write_keeps(); }
   void add_keys(std::span<const std::uint64_t> keys);
   void add_tables(const Resolution& text);
+  void add_read_work(const Backend& backend, const Attempt& attempt);
   void add_unknown();
   void add_suspects(const Resolution& text);
   void verify_suspects();

@@ -23,6 +23,7 @@ struct PrimarySamples {
   std::atomic<int> sampling_child;       // its slot plus one; only this child writes by_child
   std::atomic<std::int64_t> wanted_us;   // that child must send a sample after this time
   std::atomic<std::int64_t> retry_at_us; // not 0 while the children's samples fail
+  std::atomic<bool> child_has_sampled;
 };
 
 } // namespace weir::shmem

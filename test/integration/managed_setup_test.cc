@@ -225,7 +225,7 @@ TEST(ManagedDoctorTest, a_missing_check_role_is_no_problem_but_a_missing_server_
   expect_parts(doctor_of(weir).out,
                {"sr_check_user is not set. Reads are still balanced", "problems: 0"});
   weir.set("delay_threshold", "1000");
-  expect_parts(doctor_of(weir).out, {"all reads stay on the primary"});
+  EXPECT_FALSE(contains(doctor_of(weir).out, "all reads stay on the primary"));
   weir.set("sr_check_user", "nobody");
   weir.set("sr_check_period", "0");
   weir.set("health_check_period", "0");

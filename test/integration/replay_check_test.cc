@@ -77,6 +77,18 @@ TEST_P(ReplayCheckTest, reads_do_not_go_back_in_time_between_the_servers) {
   EXPECT_EQ(holder_->value(kCount), "2");
 }
 
+TEST_P(ReplayCheckTest, a_transaction_that_has_used_the_time_waits_on_its_server) {
+  start_with({{"causal_reads", "global"}, {"causal_reads_timeout", "10s"}});
+  const std::string read = "SELECT now(), count(*) FROM written WHERE v = 'counted'";
+  Connection reader(weir_->conninfo());
+  ASSERT_TRUE(weir_->reaches_standby(reader, read));
+  reader.must("BEGIN READ ONLY");
+  const std::string time = reader.value(read);
+  delay_replay(cluster_, 2, "50ms");
+  ASSERT_TRUE(insert());
+  EXPECT_EQ(reader.exec(read).rows, std::vector<Row>{(Row{time, "2"})});
+}
+
 TEST_P(ReplayCheckTest, a_delay_threshold_applies_to_each_server) {
   start_with({{"causal_reads", "off"}, {"delay_threshold", "100kB"}, {"sr_check_period", "1"}});
   expect_reads_on(1);

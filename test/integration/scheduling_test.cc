@@ -88,6 +88,22 @@ TEST_P(SchedulingTest, clients_leave_a_slow_standby_and_return) {
   expect_share(2, 0.5);
 }
 
+TEST_P(SchedulingTest, clients_do_not_take_the_last_connections_of_the_primary) {
+  start_with(0, {{"default_pool_size", "2"},
+                 {"backend_weight0", "1"},
+                 {"query_wait_timeout", "5"},
+                 {"causal_reads", "off"}});
+  const std::string on_standby = std::string("/*pgweir: standby*/") + kRead;
+  Connection writer(weir_->conninfo());
+  ASSERT_TRUE(weir_->reaches_standby(writer, on_standby));
+  expect_soon("a client on a standby", [&] {
+    clients_.clear();
+    return weir_->node_of(clients_.emplace_back(weir_->conninfo()), kRead) > 0;
+  });
+  share_of(0, 1000);
+  EXPECT_TRUE(insert());
+}
+
 TEST_P(SchedulingTest, reads_and_transactions_wait_for_replay_only_while_the_primary_is_busy) {
   start_with(2);
   for (const int node : {1, 2}) delay_replay(cluster_, node, "60ms");

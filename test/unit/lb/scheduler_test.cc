@@ -94,6 +94,7 @@ TEST(Scheduler, ATimeoutReplacesTheCosts) {
       {"zero", read(0, 0), kBusy, {{1, Write}}, "run 0"},
       {"zero allows a move", read(0, 0), kIdle, {{1, EarlierRead}}, "wait 1"},
       {"within it", read(9, 8), kIdle, {{1, Write, kEndlessWait}}, "wait 1"},
+      {"no move to a stalled one", read(9, 0), kIdle, {{1, EarlierRead, 900 * kMs}}, "run 0"},
       {"it is over", read(9, 9), kBusy, {{1, Write}}, "run 0"},
       {"another standby has it", read(9, 0), kIdle, {{1, Write}, {2}}, "run 2"},
       {"a transaction", read(9, 0, false, true), kBusy, {{1, Write}}, "run 0"},
