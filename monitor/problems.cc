@@ -81,6 +81,17 @@ void check_node_state(const NodeState& node, Problems& out) {
   }
 }
 
+// Lag and short bursts divert reads in normal operation, so only this case needs attention.
+void check_read_share(const Snapshot& now, const NodeState& node, Problems& out) {
+  constexpr double kMaxLostRatio = 0.5;
+  const std::optional<Shortfall> lost = now.shortfall(node);
+  if (!lost || lost->cause.code != "slow" || lost->ratio <= kMaxLostRatio) return;
+  out.push_back({Warning, "node_avoided",
+                 fmt::format("Node {} has lost most of its reads, because {}.", node.id,
+                             lost->cause.explanation),
+                 node.id});
+}
+
 void check_lag(const Snapshot& now, const NodeState& node, Problems& out) {
   if (node.lag.measured_at == 0) return;
   const bool by_time = now.lag_limit_us > 0; // overrides the limit in bytes
@@ -180,6 +191,7 @@ std::vector<Problem> find_problems(const Snapshot& now) {
   for (const NodeState& node : now.nodes) {
     check_node_state(node, out);
     check_lag(now, node, out);
+    check_read_share(now, node, out);
     check_queries(node, out);
     check_slots(now, node, out);
   }
