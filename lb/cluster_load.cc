@@ -79,6 +79,12 @@ ClusterLoad::Assignment ClusterLoad::assign(const shmem::NodeView& view, const N
   const std::size_t node = current < 0
                                ? take_turn(sessions_, shares, -1, 0)
                                : take_turn(reads_, shares, current, kLeastSlack + recent_reads_);
+  nodes_[node].on_turn();
+  if (nodes_[node].factor(now) <= NodeLoad::kSlowFactor) {
+    for (std::size_t id = 0; std::cmp_less(id, view.count); ++id) {
+      if (!allowed[id]) nodes_[id].on_turn();
+    }
+  }
   Assignment assignment{static_cast<int>(node)};
   for (const Share& one : shares) {
     double& lost = passed_over_[one.node];
@@ -100,10 +106,10 @@ void ClusterLoad::update(const shmem::NodeView& view, std::int64_t now) {
   recent_reads_ *= std::exp(-static_cast<double>(elapsed) / kSlackTime);
   double best = HUGE_VAL;
   for (int id = 0; id < view.count; ++id) {
-    if (node(id).is_measured() && view.at(id).weight > 0 && eligible_node(view, id))
+    if (node(id).is_comparable() && view.at(id).weight > 0 && eligible_node(view, id))
       best = std::min(best, node(id).slowdown());
   }
-  for (int id = 0; id < view.count; ++id) node(id).update_factor(best, elapsed);
+  for (int id = 0; id < view.count; ++id) node(id).update_factor(best, elapsed, now);
 }
 
 } // namespace weir::lb

@@ -31,13 +31,18 @@ void NodeLoad::on_read_end(std::int64_t time, std::int64_t usual_time, int concu
                            std::int64_t now) {
   // The averages cover about this time, and between 4 and 512 reads.
   constexpr double kSpan = 30'000;
-  const double share = std::clamp(static_cast<double>(now - measured_at_) / kSpan, 1.0 / 512, 0.25);
+  // Very slow reads tend to end together, and must each count.
+  constexpr double kLongRead = 1'000'000;
+  const double share = std::clamp(std::max(static_cast<double>(now - measured_at_) / kSpan,
+                                           static_cast<double>(time - usual_time) / kLongRead),
+                                  1.0 / 512, 0.25);
   const double usual = static_cast<double>(std::min(usual_time, time)) + kTimeNoise;
   log_slowdown_ +=
       share * (std::log((static_cast<double>(time) + kTimeNoise) / usual) - log_slowdown_);
   concurrency_ += share * (concurrency - concurrency_);
   usual_time_ += share * (usual - usual_time_);
   measured_at_ = now;
+  unmeasured_turns_ = unanswered_ = 0;
 }
 
 void NodeLoad::start_slowly() {
@@ -65,7 +70,17 @@ std::int64_t NodeLoad::cost(std::int64_t usual_time, std::int64_t now) const {
       std::min((static_cast<double>(usual_time) + kTimeNoise) * slower * delayed, kMostCost));
 }
 
-void NodeLoad::update_factor(double best_slowdown, std::int64_t elapsed) {
+// A node that answers nothing falls behind its share, and would attract all sessions before its
+// first read shows how slow it is.
+bool NodeLoad::has_stalled(std::int64_t now) const {
+  constexpr double kLeastStall = 30'000;
+  constexpr double kTimesPerStall = 10;
+  if (!is_measured() || std::min<std::int64_t>(unanswered_, running_) < kStallReads) return false;
+  return static_cast<double>(now - stalled_at_) >
+         std::max(kLeastStall, kTimesPerStall * usual_time_ * std::exp(log_slowdown_));
+}
+
+void NodeLoad::update_factor(double best_slowdown, std::int64_t elapsed, std::int64_t now) {
   // An outlier exceeds both. The second keeps a longer network path from counting.
   constexpr double kToleratedRatio = 3;
   constexpr double kToleratedDelay = 3'000;
@@ -91,6 +106,7 @@ void NodeLoad::update_factor(double best_slowdown, std::int64_t elapsed) {
   rest_ = target > kLeastFactor
               ? 0
               : std::llround(std::min(kRestPerRead * usual_time_ * slowdown(), kLongestRest));
+  if (has_stalled(now)) rest_ = std::llround(kLongestRest);
 }
 
 } // namespace weir::lb

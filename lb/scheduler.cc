@@ -116,11 +116,11 @@ std::int64_t wait_for_sample(std::int64_t unanswered) {
 
 std::int64_t added_patience(const Detour& detour) {
   // On idle nodes, a session spends at most this fraction of its time waiting to move.
-  constexpr std::int64_t kTimePerWait = 20;
+  const std::int64_t time_per_wait = detour.has_weight ? 40 : 20;
   constexpr std::int64_t kLeastTime = 200;
   // The costs of equally loaded nodes can differ by this factor.
   constexpr std::int64_t kCostNoise = 3;
-  return std::max({detour.usual_time, detour.unwanted_time, kLeastTime}) / kTimePerWait +
+  return std::max(detour.usual_time + detour.pause, kLeastTime) / time_per_wait +
          std::max<std::int64_t>(detour.cost - kCostNoise * detour.assigned_cost, 0);
 }
 

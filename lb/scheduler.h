@@ -67,8 +67,9 @@ struct Detour {
   std::int64_t usual_time = 0;
   std::int64_t cost = 0;
   std::int64_t assigned_cost = 0;
-  // If the node should get no reads at all: the time since the session's previous read there.
-  std::int64_t unwanted_time = 0;
+  std::int64_t pause =
+      0; // since the previous read, if nothing but that read keeps the session there
+  bool has_weight = true;
 };
 
 // A client that reads more often than the standbys lag can change its node only by waiting. It

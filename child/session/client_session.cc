@@ -134,7 +134,6 @@ ClientSession::Step ClientSession::serve(Batch& batch) {
     causal_.on_answered(balancer_.kept_node()); // an exchange without a Sync is not finished yet
     if (causal_.mode() == config::CausalMode::Strict) attempt_.note_arrival();
   }
-  attempt_.set_read_key(load_.read_key(batch));
   Step step = answer_or_route(batch, plan);
   if (step == Step::Next) step = admit(batch, plan);
   if (step == Step::Next && plain_.active() && shared_.join()) step = await_shared_read();
@@ -179,6 +178,7 @@ ClientSession::Step ClientSession::route(Batch& batch, RoutePlan& plan) {
   if (exchange_.replies().skipping()) return send(*connections_.active(), batch, plan);
   if (const Step step = answer_locally(batch); step != Step::Next) return step;
   if (const Step step = locate_signalled(batch); step != Step::Next) return step;
+  attempt_.set_read_key(LoadMeter::read_key(client_, batch));
   Router::TieVerdict verdict = router_.plan(batch, plan);
   const bool has_verdict = verdict.catch_up.waits() || transaction_.ties().any();
   if (const Step step = has_verdict ? follow_ties(verdict) : Step::Next; step != Step::Next)

@@ -2,11 +2,10 @@
 
 namespace weir::child {
 
-std::uint64_t LoadMeter::read_key(const Batch& batch) const {
+std::uint64_t LoadMeter::read_key(const ClientContext& client, const Batch& batch) {
   using enum parser::StatementKind;
-  if (!batch.complete() || !client_.has_other_nodes()) return 0;
-  // The same statement can take much longer in another database.
-  std::uint64_t key = std::hash<const void*>()(&client_.catalog());
+  if (!batch.complete()) return 0;
+  std::uint64_t key = 0;
   bool reads = false;
   for (const BatchItem& item : batch.items) {
     if (!item.executes()) continue;
@@ -16,7 +15,7 @@ std::uint64_t LoadMeter::read_key(const Batch& batch) const {
       if (!is_one_of(one.kind, Select, Execute, Begin, Set, Commit) || one.row_locks) return 0;
       reads |= is_one_of(one.kind, Select, Execute) && one.sets.empty();
     }
-    key += (facts->pattern != nullptr ? facts->pattern : facts)->digest.fingerprint;
+    key += read_key(client, item.statement != nullptr ? item.statement->facts : facts);
   }
   return reads ? key : 0;
 }

@@ -16,8 +16,14 @@ public:
   LoadMeter(const LoadMeter&) = delete;
   LoadMeter& operator=(const LoadMeter&) = delete;
 
-  // Identifies a batch that only reads, in lb::UsualTimes. 0 for any other.
-  std::uint64_t read_key(const Batch& batch) const;
+  // Identifies a batch that only reads, in lb::UsualTimes. 0 for any other. The names of its
+  // prepared statements must have been resolved.
+  static std::uint64_t read_key(const ClientContext& client, const Batch& batch);
+  // The same for one read. It can take much longer in another database.
+  static std::uint64_t read_key(const ClientContext& client, const FactsPtr& facts) {
+    return std::hash<const void*>()(&client.catalog()) +
+           (facts->pattern != nullptr ? facts->pattern : facts)->digest.fingerprint;
+  }
 
   // The attempt has its node. Repeating the call for the same node has no effect.
   void start();

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "child/session/load_meter.h"
 #include "child/session/message_log.h"
 #include "child/session/statement_log.h"
 #include "parser/signal_call.h"
@@ -26,6 +27,7 @@ bool PlainReader::route(Batch& batch) {
   if (!text.plain || parser::calls_signal_function((*facts)->facts.statements.front()))
     return false;
   attempt_.set_target(*text.plain);
+  attempt_.set_read_key(LoadMeter::read_key(client_, *facts));
   attempt_.set_reads_tables(CausalReads::reads_tables(text));
   const lb::Visibility wanted = causal_.wanted(text);
   attempt_.set_behind(causal_.behind(wanted), wanted);

@@ -114,7 +114,6 @@ lb::NodeSet ReadBalancer::crowded() const {
 
 // For load_balance_algorithm = adaptive.
 int ReadBalancer::assign(const lb::ReaderInputs& in) const {
-  constexpr double kSlowFactor = 0.25;
   lb::ClusterLoad& load = client_.services.cluster.load();
   const std::int64_t now_us = monotonic_microseconds(client_.now());
   lb::RedirectChoice allowed =
@@ -124,7 +123,7 @@ int ReadBalancer::assign(const lb::ReaderInputs& in) const {
   const auto kept = static_cast<std::size_t>(in.kept);
   const bool may_stay = in.kept >= 0 && allowed.nodes.test(kept) && in.view.at(in.kept).weight > 0;
   if (may_stay && !causal_.allows_move()) return in.kept;
-  if (may_stay && load.node(in.kept).factor(now_us) > kSlowFactor) {
+  if (may_stay && load.node(in.kept).factor(now_us) > lb::NodeLoad::kSlowFactor) {
     allowed.nodes &= ~crowded().reset(kept);
   } else if ((may_stay || attempt_.excluded().any()) && in.view.primary >= 0) {
     // A full standby refuses at once, but on the primary the read would queue with the writers.

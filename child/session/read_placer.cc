@@ -44,6 +44,8 @@ lb::Placement ReadPlacer::decide(int assigned, const lb::Visibility& wanted,
   const bool buys_one_read = std::ranges::all_of(
       options, [&](auto& one) { return next_read_waits_too(one.lack, wanted); });
   const std::int64_t arrived_at_us = attempt_.arrived_at_us();
+  const std::int64_t patience_us =
+      assigned == client_.nodes().primary ? primary_patience_us_ : patience_us_;
   const lb::ReadRequest read{
       .assigned = assigned,
       .previous = wanted.read_node,
@@ -51,7 +53,7 @@ lb::Placement ReadPlacer::decide(int assigned, const lb::Visibility& wanted,
       .waited = arrived_at_us != 0 ? std::max<std::int64_t>(
                                          monotonic_microseconds(client_.now()) - arrived_at_us, 0)
                                    : 0,
-      .patience = buys_one_read ? 0 : patience_us_,
+      .patience = buys_one_read ? 0 : patience_us,
       .timeout = client_.config().causal_reads_timeout * kMicroseconds,
       .strict = causal_.mode() == config::CausalMode::Strict,
       .in_transaction = transaction_.on_standby()};
@@ -95,13 +97,14 @@ void ReadPlacer::on_detour(lb::Lack lack, int assigned, int node) {
   client_.services.rows.counts(assigned).count(shmem::Diversion::Lag);
   detour_node_ = node;
   if (next_read_waits_too(lack, wanted)) return;
-  const bool is_trapped =
-      lack == lb::Lack::EarlierRead && node == wanted.read_node && client_.node(node).weight <= 0;
+  const bool is_trapped = lack == lb::Lack::EarlierRead && node == wanted.read_node;
   const std::int64_t pause_us = monotonic_microseconds(client_.now()) - wanted.read_at_us;
-  patience_us_ += lb::added_patience({.usual_time = usual_time(),
-                                      .cost = cost_of(node),
-                                      .assigned_cost = cost_of(assigned),
-                                      .unwanted_time = is_trapped ? pause_us : 0});
+  (assigned == client_.nodes().primary ? primary_patience_us_ : patience_us_) +=
+      lb::added_patience({.usual_time = usual_time(),
+                          .cost = cost_of(node),
+                          .assigned_cost = cost_of(assigned),
+                          .pause = is_trapped ? pause_us : 0,
+                          .has_weight = client_.node(node).weight > 0});
 }
 
 } // namespace weir::child

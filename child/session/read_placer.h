@@ -30,6 +30,7 @@ public:
   void on_placed(int assigned, int node) {
     const int previous = attempt_.wanted().read_node;
     if (previous >= 0 && previous != detour_node_) patience_us_ = 0; // the session has moved
+    if (previous == client_.nodes().primary) primary_patience_us_ = 0;
     if (node != assigned) on_detour(lack_on(assigned), assigned, node);
   }
   // ReplayCheck has given up on this standby.
@@ -49,6 +50,8 @@ private:
   const CausalReads& causal_;
   std::int64_t patience_us_ = 0;
   int detour_node_ = -1; // where it was collected
+  // For a move to the primary. It counts apart, so that such moves follow the primary's weight.
+  std::int64_t primary_patience_us_ = 0;
 };
 
 } // namespace weir::child

@@ -53,7 +53,10 @@ ReplayCheck::Next ReplayCheck::next(Backend& backend) {
   } else if (retry_at_us <= now_us) {
     return {probe(backend)};
   } else {
-    option.wait = std::max(lb::expected_wait(replay, lack, wanted, now_us), retry_at_us - now_us);
+    // The lag so far is only a lower bound of the server's delay.
+    const std::int64_t lag_us = (lack == lb::Lack::Write ? replay.writes : replay.flushes).lag_us;
+    option.wait = std::max(
+        {lb::expected_wait(replay, lack, wanted, now_us), lag_us * 2 / 3, retry_at_us - now_us});
   }
   const bool probe_has_failed = backend.replay.next_probe_us - now_us > kLongestProbeGap;
   const bool waits =

@@ -83,9 +83,31 @@ TEST_P(SchedulingTest, clients_leave_a_slow_standby_and_return) {
   });
   EXPECT_LT(share_of(2, 500), 0.1);
   EXPECT_TRUE(http_.replies("/api/v1/status", R"("reason":"slow")"));
+  expect_soon("the warning", [&] {
+    share_of(2, 100);
+    return http_.replies("/api/v1/status", "node_avoided");
+  });
   EXPECT_EQ(shown(*weir_, 2, "status"), "up");
   set_sleep(2, "0");
   expect_share(2, 0.5);
+}
+
+TEST_P(SchedulingTest, prepared_reads_show_that_a_standby_is_slow) {
+  start_with(1, {{"causal_reads", "off"}});
+  Connection& client = clients_[0];
+  ASSERT_TRUE(client.prepare("read", kRead).ok());
+  const bool in_transaction = GetParam() == std::string("session"); // covers both read paths
+  const auto read = [&] {
+    if (in_transaction) client.must("BEGIN");
+    EXPECT_TRUE(client.exec_prepared("read", {}).ok());
+    if (in_transaction) client.must("COMMIT");
+  };
+  for (int i = 0; i < 500; ++i) read();
+  set_sleep(2, "0.2");
+  expect_soon("the warning", [&] {
+    for (int i = 0; i < 20; ++i) read();
+    return http_.replies("/api/v1/status", "Node 2 has lost most of its reads");
+  });
 }
 
 TEST_P(SchedulingTest, clients_do_not_take_the_last_connections_of_the_primary) {

@@ -164,6 +164,13 @@ TEST_P(ReadSimulation, ClientsLeaveASlowStandbyAndReturnGradually) {
   EXPECT_NEAR(simulation.run(10 * kSecond).share(2), 0.5, 0.05);
 }
 
+TEST_P(ReadSimulation, AStandbyThatStopsAnsweringDoesNotCollectAllClients) {
+  Simulation simulation(GetParam(), {0, 1, 1}, {32, 100'000});
+  simulation.set_slowness(2, 5000);
+  simulation.run(2 * kSecond);
+  EXPECT_GT(simulation.run(kSecond).statements, 150);
+}
+
 TEST(ClusterLoad, ARestartedStandbyStartsSlowly) {
   const shmem::NodeView view = cluster({0, 1, 1});
   ClusterLoad load(1);
@@ -177,6 +184,17 @@ TEST(ClusterLoad, ARestartedStandbyStartsSlowly) {
   load.node(2).start_slowly();
   EXPECT_NEAR(reads_on_it(2), 16, 3);
   EXPECT_NEAR(reads_on_it(6), 50, 1);
+}
+
+TEST(ClusterLoad, ABusyStandbyIsNotSlowBesideOneThatServesNothing) {
+  const shmem::NodeView view = cluster({0, 1, 1});
+  ClusterLoad load(1);
+  load.node(2).on_read_end(100, 100, 1, kSecond);
+  for (std::int64_t now = kSecond; now < 9 * kSecond; now += 10'000) {
+    load.assign(view, NodeSet{}.set(), 1, now);
+    load.node(1).on_read_end(50'000, 100, 1, now);
+  }
+  EXPECT_EQ(load.node(1).factor(9 * kSecond), 1);
 }
 
 TEST(UsualTimes, AFullTableForgetsAndNeverMixesStatements) {

@@ -78,7 +78,7 @@ TEST(Scheduler, ASessionMovesOnceItsDetoursHaveCostAsMuch) {
   });
   EXPECT_LT(added_patience({300, 900, 400}), 50);
   EXPECT_GT(added_patience({300, 9 * kMs, 400}), 5 * kMs);
-  EXPECT_EQ(added_patience({.unwanted_time = 20 * kMs}), kMs);
+  EXPECT_EQ(added_patience({.pause = 20 * kMs, .has_weight = false}), kMs);
 }
 
 TEST(Scheduler, ATimeoutReplacesTheCosts) {
