@@ -109,7 +109,12 @@ void ClusterLoad::update(const shmem::NodeView& view, std::int64_t now) {
     if (node(id).is_comparable() && view.at(id).weight > 0 && eligible_node(view, id))
       best = std::min(best, node(id).slowdown());
   }
-  for (int id = 0; id < view.count; ++id) node(id).update_factor(best, elapsed, now);
+  // The primary gives way sooner, because every write and every sample waits in its queue.
+  constexpr double kPrimaryTolerance = 1.25;
+  constexpr double kStandbyTolerance = 3;
+  for (int id = 0; id < view.count; ++id)
+    node(id).update_factor(best, id == view.primary ? kPrimaryTolerance : kStandbyTolerance,
+                           elapsed, now);
 }
 
 } // namespace weir::lb

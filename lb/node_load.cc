@@ -80,9 +80,9 @@ bool NodeLoad::has_stalled(std::int64_t now) const {
          std::max(kLeastStall, kTimesPerStall * usual_time_ * std::exp(log_slowdown_));
 }
 
-void NodeLoad::update_factor(double best_slowdown, std::int64_t elapsed, std::int64_t now) {
-  // An outlier exceeds both. The second keeps a longer network path from counting.
-  constexpr double kToleratedRatio = 3;
+void NodeLoad::update_factor(double best_slowdown, double tolerated_ratio, std::int64_t elapsed,
+                             std::int64_t now) {
+  // An outlier also exceeds this, so that a longer network path does not count.
   constexpr double kToleratedDelay = 3'000;
   // Up to this ratio the factor recovers at once, or each burst would idle the node.
   constexpr double kQuickRecovery = 4;
@@ -93,7 +93,7 @@ void NodeLoad::update_factor(double best_slowdown, std::int64_t elapsed, std::in
   const auto factor_for = [&](double slower) {
     if (!is_measured()) return 1.0;
     const double tolerated =
-        std::max(kToleratedRatio * best_slowdown, best_slowdown + kToleratedDelay / usual_time_);
+        std::max(tolerated_ratio * best_slowdown, best_slowdown + kToleratedDelay / usual_time_);
     const double speed = tolerated / slower;
     return std::clamp(speed * speed * speed, kLeastFactor, 1.0);
   };

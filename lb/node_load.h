@@ -54,7 +54,8 @@ public:
   std::int64_t cost(std::int64_t usual_time, std::int64_t now) const;
 
   // Compares the node with the fastest one. `elapsed` is the time since the last call.
-  void update_factor(double best_slowdown, std::int64_t elapsed, std::int64_t now);
+  void update_factor(double best_slowdown, double tolerated_ratio, std::int64_t elapsed,
+                     std::int64_t now);
   // The part of its weight that the node gets: 1 unless it is a clear outlier, or recently was. A
   // node at kLeastFactor also has 0 for a while after each read, or it would hold most clients.
   double factor(std::int64_t now) const { return now - tried_at_ < rest_ ? 0 : factor_; }

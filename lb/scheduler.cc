@@ -71,7 +71,9 @@ Placement place_read(const ReadRequest& read, const PrimaryOption& primary,
   };
   // Only a standby's lag can move its reads to the primary. Its load lowers its weight instead.
   const auto beats_primary = [&](StandbyOption one) {
-    one.cost = std::min(one.cost, primary.cost);
+    // A busy standby also answers its samples late, which must not pass for lag here.
+    if (!primary.has_weight) one.wait -= std::min(one.wait, one.cost);
+    one.cost = 0;
     return total_cost(read, one) <= total_cost(read, primary);
   };
   const StandbyOption* ready = cheapest(is_ready);
