@@ -57,6 +57,14 @@ std::int64_t total_cost(const ReadRequest& read, const PrimaryOption& primary) {
   return margin * primary.cost + grace + std::min(read.patience, kMostPatience);
 }
 
+// Only a standby's lag can move its reads to the primary. Its load lowers its weight instead.
+bool beats_primary(const ReadRequest& read, StandbyOption standby, const PrimaryOption& primary) {
+  // A busy standby also answers its samples late, which must not pass for lag here.
+  if (!primary.has_weight) standby.wait -= std::min(standby.wait, standby.cost);
+  standby.cost = 0;
+  return total_cost(read, standby) <= total_cost(read, primary);
+}
+
 } // namespace
 
 Placement place_read(const ReadRequest& read, const PrimaryOption& primary,
@@ -69,13 +77,6 @@ Placement place_read(const ReadRequest& read, const PrimaryOption& primary,
     }
     return best;
   };
-  // Only a standby's lag can move its reads to the primary. Its load lowers its weight instead.
-  const auto beats_primary = [&](StandbyOption one) {
-    // A busy standby also answers its samples late, which must not pass for lag here.
-    if (!primary.has_weight) one.wait -= std::min(one.wait, one.cost);
-    one.cost = 0;
-    return total_cost(read, one) <= total_cost(read, primary);
-  };
   const StandbyOption* ready = cheapest(is_ready);
   if (read.assigned == primary.node)
     return {ready != nullptr && total_cost(read, *ready) < total_cost(read, primary)
@@ -87,7 +88,8 @@ Placement place_read(const ReadRequest& read, const PrimaryOption& primary,
     const bool waits = late != nullptr && total_cost(read, *late) <= total_cost(read, *ready);
     return waits ? Placement{ready->node, late->node, late->wait} : Placement{ready->node};
   }
-  if (late != nullptr && beats_primary(*late)) return {primary.node, late->node, late->wait};
+  if (late != nullptr && beats_primary(read, *late, primary))
+    return {primary.node, late->node, late->wait};
   const StandbyOption* required = cheapest(
       [&](auto& one) { return primary.is_silent || waits_by_timeout(read, primary, one); });
   return {primary.node, required != nullptr ? required->node : -1};

@@ -2,7 +2,6 @@
 
 A CPU quota on each server's client backends imitates separate machines. WAL
 senders and replay are outside the quota. It needs root and the cpu cgroup.
-doc/benchmarks.md describes the cases.
 """
 import argparse
 import os
