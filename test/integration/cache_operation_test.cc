@@ -107,7 +107,9 @@ TEST(CacheFailoverTest, a_write_that_the_new_primary_lacks_is_no_longer_served) 
   cluster.kill_hard(0);
   cluster.start(1);
   cluster.promote(1);
-  expect_soon("the new primary", [&] { return shown(weir, 1, "role") == "primary"; });
+  // SHOW POOL_NODES reports the server's role before pgweir sends statements there.
+  expect_soon("the new primary",
+              [&] { return client.exec("SELECT pg_is_in_recovery()").value() == "f"; });
   EXPECT_EQ(client.value("TABLE kept"), "1");
 }
 
