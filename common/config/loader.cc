@@ -80,6 +80,7 @@ public:
     if (request_.environment.contains(kBackendsVariable)) route_entries_to_nodes(config_);
     weigh_listed_nodes_by_role(config_, request_.environment);
     follow_cpu_quota();
+    keep_sessions_on_one_node();
     if (limit_ssl_to_servers(config_))
       warn(request_.path, 0, "ssl: ssl_cert is not set, so only server connections use TLS");
     check_whole();
@@ -262,6 +263,14 @@ private:
       set(parameter, value, value, {"environment variable " + variable, 0, "environment"});
     for (const ConfError& wrong : variables.errors) error(wrong.file, wrong.line, wrong.message);
     ignored_variables_ = variables.unknown;
+  }
+
+  // A file that asks for one node for each session must not get the default, which moves sessions.
+  void keep_sessions_on_one_node() {
+    const auto asked = config_.sources.find("statement_level_load_balance");
+    if (asked == config_.sources.end() || config_.statement_level_load_balance) return;
+    if (config_.sources.emplace("load_balance_algorithm", asked->second).second)
+      config_.load_balance_algorithm = "weighted";
   }
 
   void follow_cpu_quota() {

@@ -32,6 +32,13 @@ TEST(effective, without_a_word_the_native_defaults) {
   EXPECT_EQ(client, (EffectiveClient{120, 0, kNoLimit, kNoLimit}));
 }
 
+TEST(effective, an_explicit_choice_for_each_session_selects_weighted) {
+  const std::string off = "statement_level_load_balance = off\n";
+  EXPECT_EQ(load("")->load_balance_algorithm, "adaptive");
+  EXPECT_EQ(load(off)->load_balance_algorithm, "weighted");
+  EXPECT_EQ(load(off + "load_balance_algorithm = adaptive\n")->load_balance_algorithm, "adaptive");
+}
+
 TEST(effective, the_smallest_pool) {
   const std::pair<const char*, std::int32_t> cases[] = {
       {"", kNoLimit},
