@@ -95,7 +95,6 @@ std::size_t InternalQuery::on_backend_bytes(Backend& backend, Bytes bytes) {
 }
 
 bool InternalQuery::take(Backend& backend, char tag, Bytes body) {
-  if (tag == 'T') result_.shapes.emplace_back(ready_asked_ - ready_expected_, shape_of(body));
   switch (tag) {
   case 'Z': {
     const auto ready = wire::parse_ready_for_query(body);
@@ -147,7 +146,6 @@ bool InternalQuery::sends_again() {
   ready_expected_ = ready_asked_;
   result_.error.reset();
   result_.rows.clear();
-  result_.shapes.clear();
   backend_->send(messages_);
   return true;
 }

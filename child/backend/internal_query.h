@@ -25,8 +25,6 @@ struct InternalResult {
   bool lost = false;          // the connection ended; the backend is closed
   bool timed_out = false;     // lost because the time limit was reached
   char status = 'I';
-  // Of each RowDescription, with the number of ReadyForQuery before it.
-  std::vector<std::pair<std::size_t, ResultShape>> shapes;
   std::vector<std::vector<std::optional<std::string>>> rows;
   std::vector<std::pair<std::string, std::string>> parameters; // ParameterStatus that came with it
   std::vector<std::string> notifications; // ... and whole NotificationResponses

@@ -36,9 +36,6 @@ enum class Naming : std::uint8_t {
   AlreadyThere, // a Parse of what the server has: a Close of nothing stands for it
   Nothing,      // a Close of a shared statement: the others keep it
   Foreign,      // not known, and looks like one of pgweir's own names
-  // a Bind of what has other columns than the client knows: it names nothing, and fails in its
-  // place
-  Outdated,
 };
 
 struct BatchItem {

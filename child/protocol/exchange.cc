@@ -19,7 +19,6 @@ std::uint64_t error_label(const BatchItem& item) {
   switch (item.naming) {
   case Naming::Shared: return item.shared_number();
   case Naming::Foreign: return kForeignStatement;
-  case Naming::Outdated: return kOutdatedStatement;
   default: return 0;
   }
 }

@@ -168,11 +168,12 @@ void StatementNames::succeeded(ServerStatements& backend) {
             done.statement->shared->number,
             ServerStatements::SharedStatement{++backend.shared_uses, done.catalog});
     } else if (!done.ended) {
+      if (!done.name.empty()) backend.shapes.erase(done.name);
       backend.prepared.insert_or_assign(done.name, done.statement->generation);
     }
     if (!done.hidden && !done.ended) define(std::move(done.statement));
   } else {
-    backend.prepared.erase(done.name);
+    backend.forget_own(done.name);
     if (!done.hidden) forget(done.name);
   }
 }

@@ -43,9 +43,8 @@ struct PreparedStatement {
   FactsPtr facts;               // null: a PREPARE too long to be kept
   std::uint64_t generation = 0; // a name may be used again for another statement
   bool primary_pattern = false;
-  mutable ResultShape shape = 0; // as the client was last told, if it has a name
-  // It is not shared, and the current batch's connection would prepare it with other columns.
-  mutable bool has_other_shape = false;
+  bool infers_types = false;     // its Parse may leave the type of a parameter to the server
+  mutable ResultShape shape = 0; // as the client was last told
 
   // The text in the message. Empty if that was not kept.
   std::string_view text() const;

@@ -12,6 +12,7 @@ namespace weir::child {
 struct ServerStatements {
   // Prepared statements that exist here, by name, with the generation of the session's statement.
   NameMap<std::uint64_t> prepared;
+  NameMap<ResultShape> shapes; // of those that have been described
   // Shared statements that exist here, by number.
   struct SharedStatement {
     std::uint64_t used = 0;    // when last, in uses
@@ -23,7 +24,12 @@ struct ServerStatements {
   // ... and those that the server may have, but that are of no use: closed before it is next given
   // one.
   std::vector<std::uint64_t> unusable;
+  void forget_own(const std::string& name) {
+    prepared.erase(name);
+    shapes.erase(name);
+  }
   void forget_statements() {
+    shapes.clear();
     prepared.clear();
     shared.clear();
     unusable.clear();

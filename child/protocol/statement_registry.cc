@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <charconv>
 #include <functional>
 #include <utility>
 
@@ -160,6 +161,23 @@ void encode_renamed(std::string& out, Bytes message, std::string_view name) {
   out += text.substr(kHeader, offset - kHeader);
   out += name;
   out += text.substr(offset + old_size);
+}
+
+bool may_infer_types(Bytes parse) {
+  constexpr std::uint32_t kUnknownType = 705;
+  ByteReader body(parse.subspan(kHeader));
+  body.cstring();
+  const std::string_view text = body.cstring();
+  const auto stated = static_cast<std::uint16_t>(body.i16());
+  for (unsigned i = 0; i < stated; ++i) {
+    if (const std::uint32_t type = body.u32(); type == 0 || type == kUnknownType) return true;
+  }
+  for (std::size_t at = text.find('$'); at != text.npos; at = text.find('$', at + 1)) {
+    unsigned number = 0;
+    std::from_chars(text.data() + at + 1, text.data() + text.size(), number);
+    if (number > stated) return true;
+  }
+  return false;
 }
 
 std::string with_parameter_types(Bytes parse, Bytes told) {

@@ -61,8 +61,8 @@ private:
 
 // How a message about a statement is marked that a client names like one of ours.
 inline constexpr std::uint64_t kForeignStatement = ~std::uint64_t{0};
-// ... and a Bind that is made to fail, since its result has other columns than the client knows.
-inline constexpr std::uint64_t kOutdatedStatement = kForeignStatement - 1;
+// A name that no statement has, because numbers start at 1.
+inline constexpr std::string_view kNoStatement = "pgweir_0";
 
 // Such words in a text mean the moment at which it is parsed ('now', 'today', ...), or may: two who
 // send it do not mean the same. Sees more of them than there are.
@@ -75,6 +75,9 @@ std::string rename_in_error(Bytes message, std::string_view old_name, std::strin
 // Appends MESSAGE, a whole Parse, Bind, Describe or Close of a statement that was checked, with
 // NAME as that of the statement.
 void encode_renamed(std::string& out, Bytes message, std::string_view name);
+
+// False if that whole, checked Parse message states the types of all its parameters.
+bool may_infer_types(Bytes parse);
 
 // PARSE, a whole message that was checked, with the types in the body of a ParameterDescription; as
 // it is if TOLD is malformed.

@@ -24,7 +24,7 @@ bool PlainRead::can_run_on(const ServerStatements& server) const {
   const ResultShape known = bind.statement->shape;
   // The client's first RowDescription must be recorded, which only the normal path does.
   if (known == 0) return !shape_.is_described();
-  return shape_.is_described() || known == there->second.shape;
+  return known == there->second.shape;
 }
 
 void PlainRead::append_messages(ServerStatements& server, std::string& out) const {

@@ -24,11 +24,10 @@ bool may_need_supply(const ClientStatements& statements, const Batch& batch,
          (batch.extended() || !plan.any_statement(copies));
 }
 
-// Appends the batch from `copied` up to the item. Returns where to go on: behind a renamed item.
-std::size_t copy_before(const Batch& batch, const BatchItem& item, std::size_t copied,
-                        std::string& out) {
-  out += as_text(batch.bytes.subspan(copied, item.offset - copied));
-  return item.naming == Naming::AsSent ? item.offset : item.offset + item.size;
+// Appends the batch from `copied` up to `end`, which it returns.
+std::size_t copy_up_to(const Batch& batch, std::size_t end, std::size_t copied, std::string& out) {
+  out += as_text(batch.bytes.subspan(copied, end - copied));
+  return end;
 }
 
 // Preparing it now gives the same statement.
@@ -207,21 +206,47 @@ void BatchSender::write(Backend& backend, const Batch& batch, const RoutePlan& p
   const bool supplies = !set_up && !skipped && may_need_supply(statements_, batch, plan);
   Supplied supplied;
   std::size_t copied = 0; // an unchanged batch is never copied
+  const bool maps = batch.extended() && !skipped;
   for (const BatchItem& item : batch.items) {
-    if (batch.extended() && !skipped) copied = prepare(backend, batch, item, copied, out);
-    const bool renamed = item.naming != Naming::AsSent;
-    if (supplies || renamed) copied = copy_before(batch, item, copied, out);
-    adds_sync |= supplies && supply_names(backend, batch, item, supplied, out) && !batch.extended();
-    if (renamed) append_renamed(out, batch, item);
+    if (maps) copied = prepare(backend, batch, item, copied, out);
+    if (supplies) {
+      copied = copy_up_to(batch, item.offset, copied, out);
+      adds_sync |= supply_names(backend, batch, item, supplied, out) && !batch.extended();
+    }
+    if (maps) {
+      copied = add_extended(backend, batch, item, copied, out);
+      continue;
+    }
     exchange_.sent(item, adds_sync);
     if (!skipped) statements_.on_sent(item);
   }
   if (!out.empty()) out += as_text(batch.bytes.subspan(copied));
+  types_.withhold(out);
   if (!out.empty() || batch.length > 0)
     backend.send_soon(sync_.with_prelude(out.empty() ? batch.bytes : as_bytes(out)));
 }
 
-// `copied` bytes of the batch are in `out`. Returns their new number.
+// In these two, `copied` bytes of the batch are in `out`. They return the new number.
+std::size_t BatchSender::add_extended(const Backend& backend, const Batch& batch,
+                                      const BatchItem& item, std::size_t copied, std::string& out) {
+  if (item.what == Sent::Bind && types_.needs_check(backend, batch, item)) {
+    copied = copy_up_to(batch, item.offset, copied, out);
+    types_.add_check(item, out);
+  }
+  if (item.naming != Naming::AsSent) {
+    copied = copy_up_to(batch, item.offset, copied, out) + item.size;
+    append_renamed(out, batch, item);
+  }
+  exchange_.sent(item, false);
+  statements_.on_sent(item);
+  types_.on_sent(item);
+  if (TypeCheck::needs_description(batch, item)) {
+    copied = copy_up_to(batch, item.offset + item.size, copied, out);
+    types_.add_description(item, out);
+  }
+  return copied;
+}
+
 std::size_t BatchSender::prepare(Backend& backend, const Batch& batch, const BatchItem& item,
                                  std::size_t copied, std::string& out) {
   const auto index = static_cast<std::size_t>(&item - batch.items.data());

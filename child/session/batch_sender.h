@@ -14,6 +14,7 @@
 #include "child/session/state_sync.h"
 #include "child/session/statement_mapper.h"
 #include "child/session/statement_meter.h"
+#include "child/session/type_check.h"
 #include "child/session/write_tracker.h"
 #include "child/state/session_state.h"
 #include "child/state/transaction.h"
@@ -27,11 +28,11 @@ public:
               const ParseContext& parsing, Transaction& transaction, Exchange& exchange,
               StatementNames& names, ClientWriter& output, SideEffectTracker& effects,
               WriteTracker& writes, ClientStatements& statements, StatementMapper& mapper,
-              StateSync& sync, CommitResolver& commit, StatementMeter& meter)
+              StateSync& sync, CommitResolver& commit, StatementMeter& meter, TypeCheck& types)
       : client_(client), state_(state), attempt_(attempt), parsing_(parsing),
         transaction_(transaction), exchange_(exchange), names_(names), output_(output),
         effects_(effects), writes_(writes), statements_(statements), mapper_(mapper), sync_(sync),
-        commit_(commit), meter_(meter) {}
+        commit_(commit), meter_(meter), types_(types) {}
 
   // Opens a deferred transaction in the same write. The exchange's retention() then says whether
   // the batch must stay in the input.
@@ -68,6 +69,8 @@ private:
   bool write_prefix(Backend& backend, const Batch& batch, const RoutePlan& plan, std::string& out);
   std::size_t prepare(Backend& backend, const Batch& batch, const BatchItem& item,
                       std::size_t copied, std::string& out);
+  std::size_t add_extended(const Backend& backend, const Batch& batch, const BatchItem& item,
+                           std::size_t copied, std::string& out);
   void write(Backend& backend, const Batch& batch, const RoutePlan& plan, bool set_up);
 
   const ClientContext& client_;
@@ -85,6 +88,7 @@ private:
   StateSync& sync_;
   CommitResolver& commit_;
   StatementMeter& meter_;
+  TypeCheck& types_;
   std::unique_ptr<Scan> scan_;
 };
 

@@ -36,6 +36,7 @@ bool add_key_prepared(const Batch& batch, std::string& key) {
   const std::size_t name_size = statement.name.size() + 1;
   key += 'B';
   add_key_number(key, statement.under.catalog);
+  add_key_number(key, statement.shape);
   add_key_field(key, *statement.settings);
   add_key_field(key, std::string_view(statement.parse_message).substr(kTagAndLength + name_size));
   key += as_text(batch.bytes.subspan(kTagAndLength + 1 + name_size));

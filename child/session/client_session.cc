@@ -69,6 +69,7 @@ bool ClientSession::blocked() const {
   if (phase_ > ClientState::InExchange || exchange_.retains() || listen_.owes_ready() ||
       server_is_full())
     return true;
+  if (types_.is_withholding()) return true;
   // While a server replies, a client that does not read slows down that server instead.
   return exchange_.idle() && (output_.full() || cancel_.in_progress() || scheduler_.yielded());
 }
@@ -408,13 +409,14 @@ std::size_t ClientSession::on_backend_bytes(Backend& backend, Bytes bytes) {
     }
     balancer_.on_reply(backend.node());
   }
+  const bool was_withholding = types_.is_withholding();
   const std::size_t taken = relay(backend, bytes);
   stream_.uncork();
   if (closing()) return bytes.size();
   if (output_.full() && backend.user() == this) backend.pause_reading();
   if (exchange_.replies().unsynced()) timers_.on_activity(client_.now());
   if (exchange_.idle()) meter_.on_answered(); // the client may have sent Flush, and no Sync
-  if (exchange_.idle() || half_close_.active()) resume();
+  if (exchange_.idle() || half_close_.active() || was_withholding) resume();
   if (taken == bytes.size()) {
     release();
   } else if (exchange_.idle()) {
@@ -507,6 +509,7 @@ void ClientSession::finish(Outcome outcome) {
     if (batch_ends) next_batch();
   }
   if (outcome != Outcome::Local) exchange_.finish();
+  if (exchange_.idle()) types_.reset();
   if (outcome == Outcome::Lost) {
     reader_.restart();
     attempt_ = {};

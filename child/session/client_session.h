@@ -307,12 +307,13 @@ private:
   LocalStatements local_statements_{client_, connections_, state_,   transaction_,
                                     names_,  parameters_,  effects_, statements_};
   StatementMapper mapper_{client_, parsing_, effects_, exchange_, names_};
+  TypeCheck types_{exchange_, names_, statements_};
   CommitResolver commit_{client_, exchange_, transaction_, output_};
   StatementRecorder recorder_{client_, parsing_};
   StatementMeter meter_{client_, parsing_, attempt_, exchange_, recorder_};
-  BatchSender sender_{client_,     state_,  attempt_, parsing_, transaction_,
-                      exchange_,   names_,  output_,  effects_, writes_,
-                      statements_, mapper_, sync_,    commit_,  meter_};
+  BatchSender sender_{client_, state_,  attempt_, parsing_, transaction_, exchange_,
+                      names_,  output_, effects_, writes_,  statements_,  mapper_,
+                      sync_,   commit_, meter_,   types_};
   PlainReader plain_{client_, parsing_, connections_, causal_,     attempt_, exchange_, names_,
                      output_, effects_, writes_,      statements_, sync_,    meter_};
   SharedReader shared_{client_, state_, parameters_, setup_, reader_, attempt_, connections_,
@@ -323,7 +324,7 @@ private:
                      attempt_, reader_,   output_,  effects_, commit_};
   ReplyRelay relay_{client_,      attempt_,  reader_,     mapper_, recovery_,   state_,
                     transaction_, exchange_, names_,      output_, parameters_, listen_,
-                    effects_,     writes_,   statements_, commit_, meter_};
+                    effects_,     writes_,   statements_, commit_, meter_,      types_};
   StateProbe probe_{client_, connections_, parameters_, state_, effects_, statements_};
 };
 

@@ -35,10 +35,17 @@ bool changes_session(const Statement& statement) {
          statement.kind == StatementKind::Discard;
 }
 
+bool may_share(const PreparedStatement& statement) {
+  return statement.settings && !names_a_moment(statement.text());
+}
+
 // For plan_unnamed.
 bool is_worth_keeping(const PreparedStatement& prepared) {
   using enum StatementKind;
   const Statement* only = only_statement(prepared.facts);
+  // Until pgweir notices outside DDL, the kept copy would store values with the old types.
+  if (only != nullptr && prepared.infers_types && (only->kind != Select || only->modifying_cte))
+    return false;
   return only != nullptr && prepared.facts->facts.runs.empty() &&
          is_one_of(only->kind, Select, Insert, Update, Delete, Merge) && !only->mentions_temp &&
          !changes_session(*only) && !names_a_moment(prepared.text());
@@ -152,6 +159,7 @@ std::shared_ptr<PreparedStatement> ClientStatements::create(std::string_view nam
 
 void ClientStatements::classify(PreparedStatement& statement) const {
   statement.facts = parsing_.parse(statement.text());
+  statement.infers_types = may_infer_types(as_bytes(statement.parse_message));
   statement.primary_pattern = client_.policy().matches_primary_pattern(statement.text());
   if (!statement.name.empty() && client_.shares_statements()) statement.shared = share(statement);
 }
@@ -169,8 +177,10 @@ PreparedPtr ClientStatements::from_parse(const Batch& batch, const BatchItem& it
   if (last_unnamed_ != nullptr && last_unnamed_version_ == parsing_.version() &&
       last_unnamed_->parse_message == as_text(message) &&
       (last_unnamed_->shared != nullptr ? knows_settings(settings_changed)
-                                        : last_unnamed_->never_kept || !plans))
+                                        : last_unnamed_->never_kept || !plans)) {
+    last_unnamed_->shape = 0; // the client has not described this Parse
     return last_unnamed_;
+  }
   auto statement = create(ByteReader(batch.body(item)).cstring());
   statement->parse_message = as_text(message);
   if (!statement->name.empty()) {
@@ -200,8 +210,7 @@ std::optional<std::string> ClientStatements::parse_settings(bool changed_in_batc
 
 SharedStatementPtr ClientStatements::share(const PreparedStatement& statement) const {
   const Bytes message = as_bytes(statement.parse_message);
-  if (!statement.settings || names_a_moment(statement.text()))
-    return client_.registry().alone(message);
+  if (!may_share(statement)) return client_.registry().alone(message);
   return client_.registry().intern(message, *statement.settings);
 }
 
@@ -311,18 +320,11 @@ void ClientStatements::on_sent(const BatchItem& item) {
                              : names_.unrelated_sent();
   case Sent::Bind: return count(shmem::Traffic::Binds, item);
   case Sent::Query: return names_.forget_unnamed();
-  case Sent::DescribeStatement:
-  case Sent::DescribePortal:
-    described_.push_back(item.statement);
-    if (const std::uint32_t open = exchange_.replies().describing(); described_.size() / 2 >= open)
-      described_.erase(described_.begin(), described_.end() - open);
-    return;
   default: return;
   }
 }
 
 void ClientStatements::on_transient_bind(const BatchItem& item) {
-  described_.clear();
   count(shmem::Traffic::Binds, item);
 }
 
@@ -333,32 +335,27 @@ void ClientStatements::on_local(const BatchItem& item) {
   if (item.what == Sent::Query) names_.forget_unnamed();
 }
 
-// The client encodes its values for these types, so every later Parse of the statement states them.
-void ClientStatements::on_parameter_types(Bytes body) {
-  const std::size_t open = exchange_.replies().describing();
-  if (described_.size() < open) return;
-  PreparedPtr& statement = described_[described_.size() - open];
-  if (statement == nullptr || statement->name.empty() || statement->parse_message.empty() ||
-      names_.find(statement->name) != statement)
-    return;
-  std::string parse = with_parameter_types(as_bytes(statement->parse_message), body);
-  if (parse == statement->parse_message) return;
+PreparedPtr ClientStatements::state_parameter_types(const PreparedPtr& statement, Bytes body) {
+  if (!statement->infers_types || names_.find(statement->name) != statement) return statement;
+  const bool is_repeated = statement == last_unnamed_ && last_typed_ != nullptr &&
+                           last_typed_->generation == statement->generation &&
+                           last_typed_->parse_message.ends_with(as_text(body));
+  if (is_repeated) {
+    names_.define(last_typed_);
+    return last_typed_;
+  }
   auto typed = std::make_shared<PreparedStatement>(*statement);
-  typed->parse_message = std::move(parse);
-  if (typed->shared != nullptr) typed->shared = share(*typed);
-  names_.define(statement = typed);
-}
-
-void ClientStatements::on_columns(ServerStatements& server, Bytes body) {
-  const std::size_t open = exchange_.replies().describing(); // no longer includes this one
-  if (described_.size() <= open) return;
-  const PreparedPtr& statement = described_[described_.size() - open - 1];
-  if (statement == nullptr || statement->name.empty()) return;
-  statement->shape = shape_of(body);
-  if (statement->shared == nullptr) return;
-  const auto there = server.shared.find(statement->shared->number);
-  if (there != server.shared.end() && !server.prepared.contains(statement->name))
-    there->second.shape = statement->shape;
+  typed->parse_message = with_parameter_types(as_bytes(statement->parse_message), body);
+  typed->infers_types = false;
+  if (typed->name.empty()) last_typed_ = typed;
+  if (const SharedStatementPtr& old = statement->shared; old != nullptr) {
+    // A statement that no other client can have keeps its copies: they have these types.
+    if (typed->name.empty() || may_share(*typed))
+      typed->shared = client_.registry().intern(as_bytes(typed->parse_message),
+                                                typed->settings.value_or(old->settings));
+  }
+  names_.define(typed);
+  return typed;
 }
 
 void ClientStatements::on_completed(ServerStatements& server, const Exchange::Completion& done) {
@@ -369,11 +366,12 @@ void ClientStatements::on_completed(ServerStatements& server, const Exchange::Co
   } else if (statement.all && is_one_of(statement.kind, Discard, Deallocate)) {
     names_.forget_all();
     erase_if(server.prepared, [](const auto& entry) { return !entry.first.empty(); });
+    server.shapes.clear();
     server.shared.clear();
     server.unusable.clear();
   } else if (statement.kind == Deallocate) {
     names_.forget(statement.identifier);
-    server.prepared.erase(statement.identifier);
+    server.forget_own(statement.identifier);
   } else if (statement.transaction.chain && done.running[0].query &&
              exchange_.replies().exchanges() == 1 && !exchange_.replies().unsynced()) {
     on_transaction_end(); // ReadyForQuery will not show it

@@ -56,9 +56,8 @@ public:
   void on_local_error(const BatchItem& item) {
     if (item.what == Sent::Query || (item.parses() && item.name.empty())) names_.forget_unnamed();
   }
-  // Replies to Describe.
-  void on_parameter_types(Bytes body);
-  void on_columns(ServerStatements& server, Bytes body);
+  // Replaces the statement by one whose Parse states the types of this ParameterDescription.
+  PreparedPtr state_parameter_types(const PreparedPtr& statement, Bytes body);
   void on_completed(ServerStatements& server, const Exchange::Completion& done);
   void on_settings_read(const std::optional<std::string>& settings);
   // `found`: the names that SQL PREPARE has defined on the connection.
@@ -98,8 +97,8 @@ private:
   NameMap<PreparedPtr> portals_;
   std::size_t portal_memory_ = 0;
   std::size_t checked_memory_ = 0;
-  std::vector<PreparedPtr> described_;     // the last entries belong to outstanding Describes
   PreparedPtr last_unnamed_;               // reused while the driver repeats the same Parse
+  PreparedPtr last_typed_;                 // the same with its parameter types
   std::uint64_t last_unnamed_version_ = 0; // of ParseContext
   std::uint64_t generation_ = 0;
   bool unread_settings_ = false;

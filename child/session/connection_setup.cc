@@ -1,5 +1,6 @@
 #include "child/session/connection_setup.h"
 
+#include "child/session/type_check.h"
 #include "child/state/server_timeouts.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/encode.h"
@@ -50,8 +51,10 @@ SetupQueryPtr ConnectionSetup::next_query(Backend& backend, const Batch& batch,
     if (auto query = definitions_.next_query(backend, batch, plan); query || attempt_.node() < 0)
       return query;
   }
+  drop_copies_with_other_columns(backend, batch);
   if (auto query = catch_up(backend, batch, plan)) return query;
-  if (auto query = prepare_statements(backend, batch, plan);
+  if (auto query = preparer_.read_settings(backend)) return query;
+  if (auto query = preparer_.prepare(backend, batch, plan);
       query || attempt_.node() != backend.node())
     return query;
   if (backend.status != 'E' && effects_.sequences().must_discard(backend, batch, plan))
@@ -62,19 +65,6 @@ SetupQueryPtr ConnectionSetup::next_query(Backend& backend, const Batch& batch,
   if (transaction_.node() < 0 || transaction_.can_move()) return open_transaction(backend);
   attempt_.use(transaction_.node()); // the standby will refuse what it cannot do
   return nullptr;
-}
-
-SetupQueryPtr ConnectionSetup::prepare_statements(Backend& backend, const Batch& batch,
-                                                  const RoutePlan& plan) {
-  if (auto query = preparer_.read_settings(backend)) return query;
-  // The check passes over an unshared statement that the connection has, so it must come first.
-  if (!client_.shares_statements()) {
-    if (auto query = preparer_.check_columns(backend, batch, plan)) return query;
-  }
-  if (auto query = preparer_.prepare(backend, batch, plan);
-      query || attempt_.node() != backend.node())
-    return query;
-  return preparer_.check_columns(backend, batch, plan);
 }
 
 // Removes what earlier users have left on the connection, and applies the session's settings.
@@ -136,9 +126,7 @@ void ConnectionSetup::plan_prelude(Backend& backend, const Batch& batch, const R
   if (transaction_.idle() ? !sequences && sync_.is_current(backend) : !opens_with_batch(batch))
     return;
   const Replay replay = sync_.prelude_for(backend, sequences);
-  if (replay.empty() || !preparer_.has_statements(backend, batch, plan) ||
-      !preparer_.knows_columns(backend, batch, plan))
-    return;
+  if (replay.empty() || !preparer_.has_statements(backend, batch, plan)) return;
   sync_.start_prelude(backend, replay);
   if (sequences) backend.drawn_by = 0;
 }

@@ -57,7 +57,6 @@ public:
 
 private:
   SetupQueryPtr catch_up(Backend& backend, const Batch& batch, const RoutePlan& plan);
-  SetupQueryPtr prepare_statements(Backend& backend, const Batch& batch, const RoutePlan& plan);
   SetupQueryPtr discard_plans(Backend& backend);
   SetupQueryPtr check_role(Backend& backend);
   void plan_prelude(Backend& backend, const Batch& batch, const RoutePlan& plan);

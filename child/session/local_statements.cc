@@ -87,7 +87,7 @@ SetupQueryPtr LocalStatements::next_close() {
     deallocated_.clear();
     return nullptr;
   }
-  backend->prepared.erase(deallocated_);
+  backend->forget_own(deallocated_);
   std::string messages;
   wire::encode_close(messages, 'S', deallocated_);
   wire::encode_sync(messages);

@@ -219,10 +219,14 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_reply(Backend& backend, char tag
   case Reply::Parsed:
   case Reply::Closed: names_.succeeded(backend); break;
   case Reply::Other:
-    if (tag == 't') statements_.on_parameter_types(body);
-    if (tag == 'T' && is_one_of(progress.of, Sent::DescribeStatement, Sent::DescribePortal))
-      statements_.on_columns(backend, body);
-    break;
+    if (!is_one_of(progress.of, Sent::DescribeStatement, Sent::DescribePortal) ||
+        on_description(backend, tag, body))
+      break;
+    run.drop();
+    return stop(Event::Disconnect,
+                make_fatal(sqlstate::kFeatureNotSupported,
+                           "the result type of the unnamed statement changed after its Describe",
+                           "The statement may have run.", "Reconnect."));
   default:
     if (progress.hidden && tag == 'D' && !exchange_.opening()) commit_.on_xid_row(body);
     if (progress.hidden || exchange_.discarding()) break;
@@ -231,6 +235,13 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_reply(Backend& backend, char tag
   }
   if (progress.hidden) run.drop();
   return statements_.take_growth() ? check_memory() : std::nullopt;
+}
+
+// False if the client would misread the rows that follow.
+bool ReplyRelay::on_description(Backend& backend, char tag, Bytes body) {
+  if (tag != 't') return types_.on_columns(backend, tag == 'T' ? shape_of(body) : 0);
+  types_.on_parameter_types(body);
+  return true;
 }
 
 std::optional<ReplyRelay::Event> ReplyRelay::on_completed(Backend& backend, char tag, Bytes body) {
@@ -269,11 +280,16 @@ std::optional<ReplyRelay::Event> ReplyRelay::check_memory() {
 std::optional<ReplyRelay::Event> ReplyRelay::on_error(Backend& backend, Bytes message,
                                                       const Progress& progress, Run& run) {
   if (const Bytes sync = exchange_.take_withheld_sync(); !sync.empty()) backend.send_soon(sync);
-  const auto fields = wire::parse_error_fields(message.subspan(5)).value_or(wire::ErrorFields{});
-  const std::string translated =
-      mapper_.translate_error(reader_.batch(), message, progress, fields.sqlstate);
+  auto fields = wire::parse_error_fields(message.subspan(5)).value_or(wire::ErrorFields{});
   const bool fatal = is_one_of(fields.severity, "FATAL", "PANIC");
-  const bool reprepare = StatementMapper::on_error(backend, progress, fields.sqlstate);
+  const bool changed_type =
+      types_.on_error(backend, progress) && fields.sqlstate == sqlstate::kInvalidSqlStatementName;
+  if (changed_type) fields.sqlstate = sqlstate::kFeatureNotSupported;
+  const std::string translated =
+      changed_type ? changed_shape_error()
+                   : mapper_.translate_error(reader_.batch(), message, progress, fields.sqlstate);
+  const bool reprepare =
+      !changed_type && StatementMapper::on_error(backend, progress, fields.sqlstate);
   const Exchange::Failure failure = failure_of(message, fields.sqlstate, !fields.where.empty());
   names_.skipped(progress.skipped_parses + progress.skipped_closes, progress.of == Sent::Parse);
   if ((failure == Exchange::Failure::DuringExecution || exchange_.completed_any()) &&

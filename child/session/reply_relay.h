@@ -16,6 +16,7 @@
 #include "child/session/side_effect_tracker.h"
 #include "child/session/statement_mapper.h"
 #include "child/session/statement_meter.h"
+#include "child/session/type_check.h"
 #include "child/session/write_tracker.h"
 #include "child/state/session_state.h"
 #include "child/state/transaction.h"
@@ -41,11 +42,11 @@ public:
              Transaction& transaction, Exchange& exchange, StatementNames& names,
              ClientWriter& output, ParameterReporter& parameters, ListenState& listen,
              SideEffectTracker& effects, WriteTracker& writes, ClientStatements& statements,
-             CommitResolver& commit, StatementMeter& meter)
+             CommitResolver& commit, StatementMeter& meter, TypeCheck& types)
       : client_(client), attempt_(attempt), reader_(reader), mapper_(mapper), recovery_(recovery),
         state_(state), transaction_(transaction), exchange_(exchange), names_(names),
         output_(output), parameters_(parameters), listen_(listen), effects_(effects),
-        writes_(writes), statements_(statements), commit_(commit), meter_(meter) {}
+        writes_(writes), statements_(statements), commit_(commit), meter_(meter), types_(types) {}
 
   // Bytes of the active connection, up to the next event. Consecutive messages leave in one write.
   Result feed(Backend& backend, Bytes bytes);
@@ -81,6 +82,7 @@ private:
   class Run;
   std::optional<Event> next_message(Backend& backend, Run& run);
   std::optional<Event> on_reply(Backend& backend, char tag, Bytes message, Run& run);
+  bool on_description(Backend& backend, char tag, Bytes body);
   bool on_asynchronous(Backend& backend, char tag, Bytes message);
   void amend_signal_reply(char tag, Bytes message, Run& run);
 
@@ -111,6 +113,7 @@ private:
   ClientStatements& statements_;
   CommitResolver& commit_;
   StatementMeter& meter_;
+  TypeCheck& types_;
   std::unique_ptr<Error> error_;
   std::uint64_t signal_exchange_ = 0;
   std::uint32_t signalled_id_ = 0; // 0: none

@@ -8,8 +8,6 @@
 namespace weir::child {
 namespace {
 
-constexpr std::string_view kNoStatement = "pgweir_0"; // numbers start at 1
-
 bool goes_shared(const BatchItem& item) {
   return is_one_of(item.naming, Naming::Shared, Naming::AlreadyThere);
 }
@@ -41,41 +39,7 @@ bool parsed_as_sent_before(const BatchItem& item, const PreparedPtr& statement) 
          item.last_parse->naming == Naming::AsSent;
 }
 
-} // namespace
-
-bool names_prepared(const parser::Statement& statement) {
-  using enum parser::StatementKind;
-  if (is_one_of(statement.kind, Explain, Ddl))
-    return statement.opaque_effects && !statement.identifier.empty();
-  return is_one_of(statement.kind, Prepare, Execute) ||
-         (statement.kind == Deallocate && !statement.all);
-}
-
-bool relies_on_columns(const Batch& batch, const BatchItem& item) {
-  if (item.what != Sent::Bind || item.statement == nullptr || item.statement->shape == 0)
-    return false;
-  const auto describes = [&](const BatchItem* other, Sent what) {
-    return other->what == what && other->statement == item.statement;
-  };
-  return (&item == &batch.items.back() || !describes(&item + 1, Sent::DescribePortal)) &&
-         (&item == &batch.items.front() || !describes(&item - 1, Sent::DescribeStatement));
-}
-
-bool has_own_copy(const ServerStatements& server, const PreparedStatement& statement) {
-  const auto there = server.prepared.find(statement.name);
-  return there != server.prepared.end() && there->second == statement.generation;
-}
-
-bool binds_outdated(const ServerStatements& server, const Batch& batch, const BatchItem& item) {
-  return relies_on_columns(batch, item) && item.statement->has_other_shape &&
-         !has_own_copy(server, *item.statement);
-}
-
-ResultShape columns_on(const ServerStatements& server, const BatchItem& item) {
-  const auto there = server.shared.find(item.shared_number());
-  return there != server.shared.end() ? there->second.shape : 0;
-}
-
+// The least recently used statements that the batch does not need, to get below `limit`.
 std::vector<std::uint64_t> statements_to_evict(const ServerStatements& server, const Batch& batch,
                                                std::int64_t limit) {
   if (std::ssize(server.shared) < limit) return {};
@@ -93,11 +57,25 @@ std::vector<std::uint64_t> statements_to_evict(const ServerStatements& server, c
   return numbers;
 }
 
+} // namespace
+
+bool names_prepared(const parser::Statement& statement) {
+  using enum parser::StatementKind;
+  if (is_one_of(statement.kind, Explain, Ddl))
+    return statement.opaque_effects && !statement.identifier.empty();
+  return is_one_of(statement.kind, Prepare, Execute) ||
+         (statement.kind == Deallocate && !statement.all);
+}
+
+bool has_own_copy(const ServerStatements& server, const PreparedStatement& statement) {
+  const auto there = server.prepared.find(statement.name);
+  return there != server.prepared.end() && there->second == statement.generation;
+}
+
 void append_renamed(std::string& out, const Batch& batch, const BatchItem& item) {
   const Bytes message = batch.message(item);
   switch (item.naming) {
   case Naming::Shared: return encode_renamed(out, message, item.statement->shared->server_name);
-  case Naming::Outdated: return encode_renamed(out, message, kNoStatement);
   case Naming::Foreign:
     return encode_renamed(out, message, std::string(kServerNamePrefix).append(item.statement_name));
   default: return wire::encode_close(out, 'S', kNoStatement);
@@ -117,7 +95,7 @@ void StatementMapper::plan(const Backend& backend, Batch& batch, const RoutePlan
   for (std::size_t i = 0; i < batch.items.size(); ++i) {
     BatchItem& item = batch.items[i];
     const bool may_rename = item.names_statement() && !batch.is_oversize(item);
-    item.naming = may_rename ? naming(backend, batch, item, route, planned) : Naming::AsSent;
+    item.naming = may_rename ? naming(backend, item, route, planned) : Naming::AsSent;
     // As early as possible. But a statement that was first parsed under unknown settings stays
     // behind the statements that may set them.
     const bool stays = batch.changes_reading && item.statement != nullptr &&
@@ -131,10 +109,10 @@ void StatementMapper::plan(const Backend& backend, Batch& batch, const RoutePlan
   }
 }
 
-Naming StatementMapper::naming(const Backend& backend, const Batch& batch, const BatchItem& item,
+Naming StatementMapper::naming(const Backend& backend, const BatchItem& item,
                                const RoutePlan& route, Planned& planned) const {
   using enum Naming;
-  if (!client_.shares_statements()) return binds_outdated(backend, batch, item) ? Outdated : AsSent;
+  if (!client_.shares_statements()) return AsSent;
   const std::string_view name = item.statement_name;
   if (names_.is_by_sql(name)) return AsSent;
   if (item.statement == nullptr && name.starts_with(kServerNamePrefix)) return Foreign;
@@ -144,9 +122,6 @@ Naming StatementMapper::naming(const Backend& backend, const Batch& batch, const
   // The server must see a duplicate name to reject it.
   if (backend.prepared.contains(name) || item.parsed_twice) return AsSent;
   if (item.what == Sent::Close) return Nothing;
-  if (relies_on_columns(batch, item) &&
-      !is_one_of(columns_on(backend, item), ResultShape{0}, item.statement->shape))
-    return Outdated;
   const bool keeps_name = item.parses() ? (names_.find(name) != nullptr && !item.closed_before) ||
                                               planned.named_in_sql.contains(name)
                                         : parsed_as_sent_before(item, item.statement);
@@ -160,6 +135,8 @@ Naming StatementMapper::shared_naming(const Backend& backend, const BatchItem& i
   const bool repeated = std::exchange(planned.shared[number], true);
   if (!item.parses()) return Naming::Shared;
   if (repeated) return Naming::AlreadyThere;
+  // The copy may be older than DDL that pgweir has not seen.
+  if (item.parses_named() && item.statement->infers_types) return Naming::Shared;
   const auto there = backend.shared.find(number);
   const bool valid = there == backend.shared.end()
                          ? names_.is_shared_pending(number)
@@ -289,7 +266,7 @@ void StatementMapper::hide_foreign(Backend& backend, const Batch& batch, const R
 
 bool StatementMapper::on_error(ServerStatements& server, const Progress& failed,
                                std::string_view sqlstate) {
-  if (is_one_of(failed.label, 0U, kForeignStatement, kOutdatedStatement)) return false;
+  if (is_one_of(failed.label, 0U, kForeignStatement)) return false;
   if (failed.of != Sent::Parse && sqlstate == sqlstate::kInvalidSqlStatementName) {
     // Probably DEALLOCATE ALL ran on the connection.
     for (const auto& entry : server.shared) server.unusable.push_back(entry.first);
@@ -315,7 +292,6 @@ std::string StatementMapper::translate_error(const Batch& batch, Bytes message,
     return {};
   if (message.size() != std::size_t{1} + ByteReader(message.subspan(1)).u32())
     return {}; // oversize
-  if (failed.label == kOutdatedStatement) return changed_shape_error();
   if (failed.label == kForeignStatement)
     return rename_in_error(message, "pgweir_pgweir_", kServerNamePrefix);
   const auto item = std::ranges::find_if(batch.items, [&](const BatchItem& one) {

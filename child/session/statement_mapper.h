@@ -14,17 +14,8 @@ namespace weir::child {
 
 // It is PREPARE, EXECUTE or DEALLOCATE of one name, or contains an EXECUTE.
 bool names_prepared(const parser::Statement& statement);
-// A Bind whose client will decode the rows by an earlier Describe.
-bool relies_on_columns(const Batch& batch, const BatchItem& item);
 // The connection has the statement under the client's name.
 bool has_own_copy(const ServerStatements& server, const PreparedStatement& statement);
-// A Bind that must fail, because its unshared statement would be prepared with other columns.
-bool binds_outdated(const ServerStatements& server, const Batch& batch, const BatchItem& item);
-// Of the item's shared statement on this connection; 0 if unknown.
-ResultShape columns_on(const ServerStatements& server, const BatchItem& item);
-// The least recently used statements that the batch does not need, to get below `limit`.
-std::vector<std::uint64_t> statements_to_evict(const ServerStatements& server, const Batch& batch,
-                                               std::int64_t limit);
 // Appends the message under its planned name.
 void append_renamed(std::string& out, const Batch& batch, const BatchItem& item);
 
@@ -62,8 +53,8 @@ private:
     SmallMap<std::uint64_t, bool> shared; // by an earlier message
   };
 
-  Naming naming(const Backend& backend, const Batch& batch, const BatchItem& item,
-                const RoutePlan& route, Planned& planned) const;
+  Naming naming(const Backend& backend, const BatchItem& item, const RoutePlan& route,
+                Planned& planned) const;
   Naming shared_naming(const Backend& backend, const BatchItem& item, Planned& planned) const;
   void prepare_shared(Backend& backend, const Batch& batch, const BatchItem& item,
                       std::string& out);

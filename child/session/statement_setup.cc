@@ -17,16 +17,6 @@ std::string stand_in(std::string_view name) {
   return text + "\" AS SELECT 1";
 }
 
-// What stands behind ITEM in its batch could as well be prepared before it.
-bool leaves_texts_alone(const BatchItem& item) {
-  if (item.what != Sent::Execute) return true;
-  if (item.statement == nullptr || item.statement->facts == nullptr) return false;
-  const parser::StatementFacts& facts = item.statement->facts->facts;
-  const bool sets_modes = !facts.statements.empty() &&
-                          facts.statements.front().kind == parser::StatementKind::SetTransaction;
-  return !sets_modes && !may_change_parse_settings(facts, true);
-}
-
 } // namespace
 
 struct StatementSetup::Work {
@@ -58,8 +48,7 @@ bool StatementSetup::needs_idle_connection(const Backend& backend, const Batch& 
   };
   return !names_.empty() &&
          (statements_.parses_existing_name(batch) || batch.any(depends) ||
-          statements_.names_sql_statement(batch) || !knows_columns(backend, batch, plan) ||
-          plan.any_statement(names_prepared));
+          statements_.names_sql_statement(batch) || plan.any_statement(names_prepared));
 }
 
 // What the name means on the connection depends on whether an earlier batch fails.
@@ -86,8 +75,7 @@ StatementSetup::Work StatementSetup::missing(const Backend& backend, const Batch
     return work;
   }
   for (const BatchItem& item : batch.items) {
-    if (needs_other_settings(backend, item) && !binds_outdated(backend, batch, item))
-      add_with_settings(backend, *item.statement, work);
+    if (needs_other_settings(backend, item)) add_with_settings(backend, *item.statement, work);
   }
   for (const RoutePlan::Entry& entry : plan.entries) add_sql_names(backend, *entry.text, work);
   for (const BatchItem& item : batch.items) {
@@ -223,6 +211,7 @@ SetupQueryPtr StatementSetup::prepare(Backend& backend, const Batch& batch, cons
 SetupOutcome StatementSetup::on_prepared(Backend& backend, const Work& work,
                                          const InternalResult& result) {
   for (const auto& [name, generation] : work.names) {
+    backend.shapes.erase(name);
     backend.prepared.insert_or_assign(name, result.error ? kPlaceholder : generation);
     if (generation == kClosed && !result.error) backend.prepared.erase(name);
   }
@@ -250,7 +239,6 @@ bool StatementSetup::leave_standby(const Backend& standby) {
 }
 
 SetupOutcome StatementSetup::on_failure(const Backend& backend, const InternalResult& result) {
-  checked_offset_ = 0;
   if (client_.is_writable(backend))
     return result.status == 'I' && !std::exchange(current_names_, true) ? SetupOutcome::Continue
                                                                         : SetupOutcome::Refuse;
@@ -271,145 +259,6 @@ SetupQueryPtr StatementSetup::read_settings(Backend& backend) {
   });
   query->keeps_unnamed = true;
   return query;
-}
-
-bool StatementSetup::has_unchecked_columns(const Backend& backend, const Batch& batch,
-                                           const BatchItem& item) const {
-  if (!relies_on_columns(batch, item)) return false;
-  const PreparedStatement& statement = *item.statement;
-  if (!client_.shares_statements())
-    return !has_own_copy(backend, statement) && !names_.is_pending(statement.name) &&
-           !statement.parse_message.empty();
-  return item.shared_number() != 0 && columns_on(backend, item) != statement.shape &&
-         !backend.prepared.contains(statement.name);
-}
-
-const BatchItem* StatementSetup::unchecked_bind(const Backend& backend, const Batch& batch,
-                                                const RoutePlan& plan) const {
-  if (!batch.extended() || plan.shows_prepared || transaction_.status() == 'E') return nullptr;
-  const std::size_t checked = backend.serial == checked_on_ ? checked_offset_ : 0;
-  for (const BatchItem& item : batch.items) {
-    if (item.offset >= checked && has_unchecked_columns(backend, batch, item))
-      return std::all_of(batch.items.data(), &item, leaves_texts_alone) ? &item : nullptr;
-  }
-  return nullptr;
-}
-
-// Takes many for one round trip, because the batch is routed again after each.
-std::vector<PreparedPtr> StatementSetup::take_unchecked(const Backend& backend, const Batch& batch,
-                                                        const BatchItem& first, bool before_begin) {
-  std::vector<PreparedPtr> statements;
-  SmallMap<std::uint64_t, bool> seen;
-  std::size_t size = 0;
-  checked_on_ = backend.serial;
-  for (const BatchItem& bind : std::span(&first, batch.items.data() + batch.items.size())) {
-    if (!leaves_texts_alone(bind) || size > 4 * Batch::kLimit) break;
-    checked_offset_ = bind.offset + 1;
-    if (!has_unchecked_columns(backend, batch, bind)) continue;
-    const PreparedStatement& statement = *bind.statement;
-    const std::uint64_t id =
-        client_.shares_statements() ? bind.shared_number() : statement.generation;
-    if ((before_begin && !statement.settings) || std::exchange(seen[id], true)) continue;
-    statements.push_back(bind.statement);
-    size += statement.parse_message.size() + (statement.settings ? statement.settings->size() : 0);
-  }
-  return statements;
-}
-
-SetupQueryPtr StatementSetup::check_columns(Backend& backend, const Batch& batch,
-                                            const RoutePlan& plan) {
-  const BatchItem* first = unchecked_bind(backend, batch, plan);
-  if (first == nullptr) return nullptr;
-  const bool before_begin = !transaction_.idle() && backend.status == 'I';
-  const std::vector<PreparedPtr> statements = take_unchecked(backend, batch, *first, before_begin);
-  if (statements.empty()) return nullptr;
-  const bool lacks_settings =
-      before_begin && (state_.has_local() || state_.version() != state_.block_version());
-  const auto current = statements_.parse_settings(batch.changes_reading);
-  const bool is_shared = client_.shares_statements();
-  std::string messages;
-  bool keeps_unnamed = true;
-  for (const PreparedPtr& statement : statements) {
-    const std::string& name = is_shared ? statement->shared->server_name : statement->name;
-    std::string describe;
-    encode_renamed(describe, as_bytes(statement->parse_message), name);
-    wire::encode_describe(describe, 'S', name);
-    client_.traffic.count(shmem::Traffic::ServerParses);
-    if (statement->settings && (lacks_settings || current != statement->settings)) {
-      messages += as_then(describe, *statement->settings, backend.status == 'T', !before_begin);
-      keeps_unnamed = false;
-    } else {
-      wire::encode_sync(messages += describe);
-    }
-  }
-  auto query = is_shared ? describe_shared(backend, batch, statements, messages)
-                         : describe_own(backend, statements, messages);
-  query->keeps_unnamed = keeps_unnamed;
-  query->takes_locks = true;
-  return query;
-}
-
-SetupQueryPtr StatementSetup::describe_own(Backend& backend,
-                                           const std::vector<PreparedPtr>& statements,
-                                           const std::string& messages) {
-  std::string closes;
-  for (const PreparedPtr& statement : statements) {
-    wire::encode_close(closes, 'S', statement->name);
-    backend.prepared.erase(statement->name);
-  }
-  const auto described = [this, &backend, statements](InternalResult& result) {
-    return on_described(backend, statements, result);
-  };
-  return setup_messages(backend, closes + messages, described, static_cast<int>(statements.size()));
-}
-
-SetupOutcome StatementSetup::on_described(Backend& backend,
-                                          const std::vector<PreparedPtr>& statements,
-                                          const InternalResult& result) {
-  std::vector<PreparedPtr> changed;
-  for (const auto& [index, shape] : result.shapes) {
-    const PreparedPtr& statement = statements.at(index);
-    const bool is_same = shape == statement->shape;
-    backend.prepared[statement->name] = is_same ? statement->generation : kPlaceholder;
-    if (!is_same) changed.push_back(statement);
-  }
-  if (result.error && result.status != 'I') return on_failure(backend, result);
-  // A standby may only lag, so the primary decides if it can.
-  const bool may_lag = !client_.is_writable(backend) && client_.nodes().primary >= 0;
-  if (!changed.empty() && may_lag && leave_standby(backend)) return SetupOutcome::Continue;
-  for (PreparedPtr& statement : changed) {
-    statement->has_other_shape = true;
-    outdated_.push_back(std::move(statement));
-  }
-  return SetupOutcome::Continue;
-}
-
-SetupQueryPtr StatementSetup::describe_shared(Backend& backend, const Batch& batch,
-                                              const std::vector<PreparedPtr>& statements,
-                                              const std::string& messages) {
-  std::vector<std::uint64_t> numbers(statements.size());
-  std::ranges::transform(statements, numbers.begin(),
-                         [](const PreparedPtr& one) { return one->shared->number; });
-  std::string closes;
-  const auto close = [&](std::uint64_t number) {
-    wire::encode_close(closes, 'S', client_.registry().server_name(number));
-    backend.shared.erase(number);
-    std::erase(backend.unusable, number);
-  };
-  std::ranges::for_each(numbers, close); // the connection's copy may be the outdated one
-  const std::int64_t limit = client_.config().max_prepared_statements - std::ssize(numbers) + 1;
-  std::ranges::for_each(statements_to_evict(backend, batch, limit), close);
-  const auto described = [this, &backend, numbers](InternalResult& result) {
-    const auto record = [&](std::uint64_t number, ResultShape shape) {
-      backend.shared[number] = {++backend.shared_uses, client_.catalog_epoch(), shape};
-    };
-    if (!result.error) std::ranges::for_each(numbers, [&](auto number) { record(number, 0); });
-    for (const auto& [index, shape] : result.shapes) record(numbers.at(index), shape);
-    // Outside a transaction the batch will meet the same error in its proper place.
-    return result.error && result.status != 'I' ? on_failure(backend, result)
-                                                : SetupOutcome::Continue;
-  };
-  return setup_messages(backend, closes + messages, described, static_cast<int>(numbers.size()));
 }
 
 } // namespace weir::child

@@ -1,6 +1,5 @@
 // Prepares the statements that need a round trip of their own before a batch: those that SQL
-// names, those that were parsed under other settings, and those whose columns must be compared
-// with what the client knows.
+// names, and those that were parsed under other settings.
 #pragma once
 
 #include "child/protocol/prepared.h"
@@ -26,22 +25,12 @@ public:
   bool needs_idle_connection(const Backend& backend, const Batch& batch, const RoutePlan& plan,
                              bool after_sync) const;
   bool has_statements(const Backend& backend, const Batch& batch, const RoutePlan& plan) const;
-  bool knows_columns(const Backend& backend, const Batch& batch, const RoutePlan& plan) const {
-    return unchecked_bind(backend, batch, plan) == nullptr;
-  }
 
   // Reads the settings that code may have changed before statements were prepared.
   SetupQueryPtr read_settings(Backend& backend);
   // Sends the attempt to the primary if a statement cannot be prepared on this standby.
   SetupQueryPtr prepare(Backend& backend, const Batch& batch, const RoutePlan& plan);
-  // A newly prepared statement would run even if its columns had changed, and the driver would
-  // misread the rows. This describes it first, so that StatementMapper can make the Bind fail.
-  SetupQueryPtr check_columns(Backend& backend, const Batch& batch, const RoutePlan& plan);
-  void next_batch() {
-    checked_offset_ = 0;
-    current_names_ = false;
-    for (; !outdated_.empty(); outdated_.pop_back()) outdated_.back()->has_other_shape = false;
-  }
+  void next_batch() { current_names_ = false; }
 
 private:
   struct Work;
@@ -58,20 +47,6 @@ private:
                          Work& work) const;
   bool awaits_parse(const BatchItem& item) const;
   bool needs_other_settings(const Backend& backend, const BatchItem& item) const;
-  const BatchItem* unchecked_bind(const Backend& backend, const Batch& batch,
-                                  const RoutePlan& plan) const;
-  bool has_unchecked_columns(const Backend& backend, const Batch& batch,
-                             const BatchItem& item) const;
-  std::vector<PreparedPtr> take_unchecked(const Backend& backend, const Batch& batch,
-                                          const BatchItem& first, bool before_begin);
-  // `messages` parse and describe the statements, each with a Sync.
-  SetupQueryPtr describe_own(Backend& backend, const std::vector<PreparedPtr>& statements,
-                             const std::string& messages);
-  SetupQueryPtr describe_shared(Backend& backend, const Batch& batch,
-                                const std::vector<PreparedPtr>& statements,
-                                const std::string& messages);
-  SetupOutcome on_described(Backend& backend, const std::vector<PreparedPtr>& statements,
-                            const InternalResult& result);
   SetupOutcome on_prepared(Backend& backend, const Work& work, const InternalResult& result);
   SetupOutcome on_failure(const Backend& backend, const InternalResult& result);
   bool leave_standby(const Backend& standby);
@@ -84,10 +59,7 @@ private:
   ClientStatements& statements_;
   Transaction& transaction_;
   Attempt& attempt_;
-  std::size_t checked_offset_ = 0;    // the columns of earlier messages have been checked
-  std::uint64_t checked_on_ = 0;      // on the connection with this serial
-  std::vector<PreparedPtr> outdated_; // those with has_other_shape
-  bool current_names_ = false;        // the statement's original search path or role failed
+  bool current_names_ = false; // the statement's original search path or role failed
 };
 
 } // namespace weir::child

@@ -26,6 +26,7 @@ struct VersionSource {
 // pg_class is compared by content, because TRUNCATE and REFRESH MATERIALIZED VIEW rewrite its rows.
 constexpr std::string_view kReadColumns =
     R"(relnamespace::regnamespace, relname, relkind, relpersistence, relrowsecurity,
+  (SELECT sum(attnum * atttypid::bigint) FROM pg_attribute WHERE attrelid = x.oid AND attnum > 0),
   CASE WHEN relhasrules THEN (SELECT sum(hashtext(xmin::text)) FROM pg_rewrite WHERE ev_class = x.oid) END,
   CASE WHEN relrowsecurity THEN (SELECT sum(hashtext(xmin::text)) FROM pg_policy WHERE polrelid = x.oid) END,
   CASE WHEN relhassubclass THEN (SELECT sum(hashoid(inhrelid)) FROM pg_inherits WHERE inhparent = x.oid) END)";

@@ -122,13 +122,14 @@ struct ComponentFixture : SessionFixture, StreamHandler {
   CommitResolver commit{client, exchange, transaction, output};
   StatementRecorder recorder{client, parsing};
   StatementMeter meter{client, parsing, attempt, exchange, recorder};
+  TypeCheck types{exchange, names, statements};
   BatchSender sender{client,  state,  attempt,    parsing, transaction, exchange, names, output,
-                     effects, writes, statements, mapper,  sync,        commit,   meter};
+                     effects, writes, statements, mapper,  sync,        commit,   meter, types};
   Recovery recovery{client,  exchange, parsing, state,   transaction,
                     attempt, reader,   output,  effects, commit};
   ReplyRelay relay{client,      attempt,  reader,     mapper, recovery,   state,
                    transaction, exchange, names,      output, parameters, listen,
-                   effects,     writes,   statements, commit, meter};
+                   effects,     writes,   statements, commit, meter,      types};
   StateProbe probe{client, connections, parameters, state, effects, statements};
 
   Backend& primary = connections.add(std::make_unique<Backend>(client.services, 0, BackendKey{}));
