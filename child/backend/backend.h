@@ -14,6 +14,7 @@
 #include "child/protocol/reported_parameters.h"
 #include "child/protocol/result_shape.h"
 #include "child/protocol/server_statements.h"
+#include "child/state/baseline.h"
 #include "child/state/database_target.h"
 #include "child/state/session_state.h"
 #include "common/auth/backend_auth.h"
@@ -212,8 +213,8 @@ public:
   char status = 'I';
   // What the server said before it ended this connection; empty: nothing, or it has not.
   Error farewell;
-  // Its user has taken settings back, perhaps those of connect_query.
-  bool was_reset = false;
+  Baseline baseline;
+  bool owes_baseline = false; // a RESET of its client has just removed a part of it
   // Something may have been left that DISCARD ALL does not clear: close instead of reuse.
   bool tainted = false;
   // It may have settings that no probe shows: DISCARD ALL must run before another client uses it.

@@ -4,9 +4,9 @@
 
 #include "child/backend/internal_query.h"
 #include "child/backend/server_log.h"
+#include "child/pool/baseline_query.h"
 #include "child/pool/hand_over.h"
 #include "child/pool/leases.h"
-#include "common/base/ascii.h"
 #include "common/base/log.h"
 #include "common/config/config.h"
 #include "common/wire/backend.h"
@@ -18,24 +18,6 @@ namespace {
 
 // At idle connections of which the server has something to say, before one is opened instead.
 constexpr int kLooks = 16;
-
-// What connect_query has set is gone, or would be when the settings of its last user are reset for
-// the next.
-bool undoes_connect_query(const Backend& backend) {
-  if (backend.home->times.connect_query.empty()) return false;
-  if (backend.was_reset || backend.image == nullptr) return backend.was_reset;
-  std::string text = lower(backend.home->times.connect_query);
-  std::erase(text, ' '); // TIME ZONE
-  const auto names = [&text](std::string_view word) {
-    return text.find(word) != std::string::npos;
-  };
-  return std::any_of(backend.image->settings.begin(), backend.image->settings.end(),
-                     [&](const StateImage::Setting& setting) {
-                       return is_identity(setting.parameter)
-                                  ? names("role") || names("authorization")
-                                  : names(setting.parameter);
-                     });
-}
 
 std::string_view evident_reason(const Backend& backend) {
   const BackendGroup& group = *backend.home;
@@ -291,8 +273,8 @@ void BackendCache::release(std::unique_ptr<Backend> backend) {
 }
 
 void BackendCache::give_back(std::unique_ptr<Backend> backend) {
-  if (backend->needs_reset || services_.runtime.config().server_reset_query_always ||
-      undoes_connect_query(*backend))
+  backend->needs_reset |= !can_return_to_baseline(*backend);
+  if (backend->needs_reset || services_.runtime.config().server_reset_query_always)
     return release(std::move(backend));
   if (!may_keep(*backend)) return discard(std::move(backend));
   backend->set_state(BackendState::Idle, true);
@@ -315,11 +297,12 @@ void BackendCache::reset(std::unique_ptr<Backend> backend) {
   if (const std::string& made_by = backend->home->times.connect_query; !made_by.empty()) {
     wire::encode_query(messages, made_by);
     ++queries;
+    if (std::ranges::count(list, "DISCARD ALL") > 0) backend->baseline = {Baseline::Kind::Unknown};
   }
   backend->applied = 0;
   backend->image = nullptr;
   backend->drawn_by = 0;
-  backend->was_reset = false;
+  backend->owes_baseline = false;
   backend->forget_statements();
   run_reset(std::move(backend), std::move(messages), queries);
 }
@@ -329,14 +312,19 @@ void BackendCache::run_reset(std::unique_ptr<Backend> backend, std::string messa
   Backend* raw = backend.get();
   resetting_.push_back(std::move(backend));
   if (queries == 0) return reset_done(raw, raw->status == 'I');
-  InternalQuery::start(services_, *raw, std::move(messages), queries,
-                       [this, raw](InternalResult& result) {
-                         if (result.error && !result.lost) {
-                           log::warning("reset of a connection to node {} failed, closing it: {}",
-                                        raw->node(), result.error->one_line());
-                         }
-                         reset_done(raw, !result.lost && !result.error && result.status == 'I');
-                       });
+  InternalQuery::start(
+      services_, *raw, std::move(messages), queries, [this, raw](InternalResult& result) {
+        if (result.error && !result.lost) {
+          log::warning("reset of a connection to node {} failed, closing it: {}", raw->node(),
+                       result.error->one_line());
+        }
+        const bool clean = !result.lost && !result.error && result.status == 'I';
+        // The settings of a connection from another child include its last client's.
+        if (!clean || raw->baseline.kind != Baseline::Kind::Unknown || raw->applied != 0)
+          return reset_done(raw, clean);
+        record_baseline(services_, *raw,
+                        [this, raw](InternalResult& recorded) { reset_done(raw, !recorded.lost); });
+      });
 }
 
 void BackendCache::reset_done(Backend* backend, bool clean) {

@@ -121,6 +121,8 @@ struct BackendGroup {
   Monotonic contended_until{}; // see Leases::is_wanted()
   std::optional<RefusalBackoff> refusal;
   bool refuses() const { return refusal && refusal->blocks_reads(); }
+  std::vector<std::string> baseline_names; // the custom parameters that a Baseline asks for
+  bool warned_of_baseline = false;
   // The hosts of a direct entry on which connect_query has failed since it last succeeded.
   std::set<std::string> failing_hosts;
   // Upkeep of its connections (backend_upkeep.cc).

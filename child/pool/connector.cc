@@ -5,6 +5,7 @@
 #include "child/backend/internal_query.h"
 #include "child/backend/role_finder.h"
 #include "child/backend/server_log.h"
+#include "child/pool/baseline_query.h"
 #include "child/state/login_defaults.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
@@ -60,11 +61,18 @@ void Connector::run_connect_query(Attempt& attempt) {
     } else {
       attempt.backend->home->failing_hosts.clear();
     }
-    if (result.status == 'I') return compare_defaults(attempt);
+    if (result.status == 'I') return read_baseline(attempt);
     query(attempt, "ROLLBACK", [this, &attempt](const InternalResult& end) {
       if (end.lost || end.status != 'I') return query_lost(attempt, end, "connect_query");
-      compare_defaults(attempt);
+      read_baseline(attempt);
     });
+  });
+}
+
+void Connector::read_baseline(Attempt& attempt) {
+  record_baseline(services_, *attempt.backend, [this, &attempt](const InternalResult& result) {
+    if (result.lost) return query_lost(attempt, result, "the query for its settings");
+    compare_defaults(attempt);
   });
 }
 

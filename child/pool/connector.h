@@ -78,6 +78,7 @@ private:
   void update_gate(const PoolKey& pool, const LoginFailure* failure);
   void identify(Attempt& attempt);
   void run_connect_query(Attempt& attempt);
+  void read_baseline(Attempt& attempt);
   bool skip_host(Backend& backend);
   void compare_defaults(Attempt& attempt);
   void query(Attempt& attempt, std::string_view sql, std::function<void(InternalResult&)> then);

@@ -70,6 +70,7 @@ bool HandOver::give(std::unique_ptr<Backend>& backend, const ledger::CallIn& cal
   parcel.login_change = backend->login_change;
   parcel.parameters.assign(backend->parameters.begin(), backend->parameters.end());
   if (backend->image != nullptr) parcel.image = *backend->image;
+  parcel.baseline = backend->baseline;
   const std::string bytes = encode_parcel(parcel);
   if (bytes.size() > kMaxParcelBytes) return false;
   backend->set_user(nullptr);
@@ -161,6 +162,7 @@ bool HandOver::adopt(Arrived& arrived) {
   backend->drawn_by = parcel.has_drawn ? Backend::kSeveral : 0;
   backend->image = cache_.images().intern(std::move(parcel.image));
   backend->applied = backend->image != nullptr ? Backend::kAsImage : 0;
+  backend->baseline = std::move(parcel.baseline);
   backend->take_over(std::move(arrived.fd));
   cache_.leases().bind(*backend);
   cache_.take_in(std::move(backend), parcel.has_statements);

@@ -55,6 +55,7 @@ struct Parcel {
   std::uint64_t route = 0; // ConnectionTimes::route
   std::uint64_t serial = 0;
   ServerId server_id = 0;
+  Baseline baseline = {};
   bool operator==(const Parcel& other) const;
 };
 

@@ -9,10 +9,11 @@ namespace weir::child {
 // Append new members at the end: see record.h.
 BOOST_DESCRIBE_STRUCT(StateImage::Setting, (), (parameter, replay))
 BOOST_DESCRIBE_STRUCT(StateImage, (), (settings))
+BOOST_DESCRIBE_STRUCT(Baseline, (), (kind, values, statements, asked, privileged))
 BOOST_DESCRIBE_STRUCT(Parcel, (),
                       (giver, lease, node, place, database, user, backend_pid, cancel_key,
                        has_statements, has_drawn, connected_ms, sent_ms, uses, login_change,
-                       parameters, image, host, address, port, route, serial, server_id))
+                       parameters, image, host, address, port, route, serial, server_id, baseline))
 
 namespace {
 
@@ -25,6 +26,7 @@ bool is_valid_parcel(const Parcel& parcel) {
   for (const StateImage::Setting& setting : parcel.image.settings) {
     if (!is_name(setting.parameter) || !is_name(setting.replay)) return false;
   }
+  if (parcel.baseline.values.size() != parcel.baseline.statements.size()) return false;
   return parcel.giver >= 0 && parcel.lease >= 0 && parcel.node >= 0 &&
          parcel.node < shmem::kMaxNodes && is_name(parcel.database) && is_name(parcel.user) &&
          parcel.backend_pid > 0 && parcel.connected_ms >= 0 && parcel.sent_ms >= 0 &&

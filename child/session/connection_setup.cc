@@ -125,9 +125,9 @@ void ConnectionSetup::plan_prelude(Backend& backend, const Batch& batch, const R
   const bool sequences = effects_.sequences().must_discard(backend, batch, plan);
   if (transaction_.idle() ? !sequences && sync_.is_current(backend) : !opens_with_batch(batch))
     return;
-  const Replay replay = sync_.prelude_for(backend, sequences);
+  Replay replay = sync_.prelude_for(backend, sequences);
   if (replay.empty() || !preparer_.has_statements(backend, batch, plan)) return;
-  sync_.start_prelude(backend, replay);
+  sync_.start_prelude(backend, std::move(replay));
   if (sequences) backend.drawn_by = 0;
 }
 

@@ -36,12 +36,16 @@ bool is_farewell(Bytes notice) {
          (fields->sqlstate == sqlstate::kAdminShutdown || fields->sqlstate == "57P02");
 }
 
-bool takes_settings_back(const parser::Statement& statement) {
-  const auto takes_back = [](const parser::SetChange& change) {
-    return change.to_default || change.action != parser::SetAction::Value;
+bool resets_baseline(const parser::Statement& statement, const Baseline& baseline) {
+  using parser::SetAction;
+  if (baseline.kind == Baseline::Kind::Login) return false;
+  const auto resets = [&](const parser::SetChange& change) {
+    const bool is_reset = change.to_default || change.action == SetAction::Reset;
+    return change.action == SetAction::ResetAll ||
+           (is_reset && baseline.may_have(change.parameter));
   };
   return (statement.kind == parser::StatementKind::Discard && statement.all) ||
-         std::any_of(statement.sets.begin(), statement.sets.end(), takes_back);
+         std::ranges::any_of(statement.sets, resets);
 }
 
 Exchange::Failure failure_of(Bytes message, std::string_view sqlstate, bool has_context) {
@@ -267,7 +271,10 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_completed(Backend& backend, char
   if (listen_.active()) listen_.on_completed(statement, command);
   effects_.on_completed(backend, done);
   statements_.on_completed(backend, done);
-  backend.was_reset |= takes_settings_back(statement);
+  if (resets_baseline(statement, backend.baseline)) {
+    backend.owes_baseline = true;
+    backend.needs_reset |= client_.shares_connections();
+  }
   return check_memory();
 }
 
@@ -339,7 +346,8 @@ ReplyRelay::Event ReplyRelay::on_ready_message(Backend& backend, char status, Ru
                            "transaction blocks not allowed in statement pooling mode",
                            "pool_mode is statement."));
   }
-  const bool compare = std::exchange(compare_parameters_, false) && !state_.owes_startup();
+  const bool owes_settings = state_.owes_startup() || backend.owes_baseline;
+  const bool compare = std::exchange(compare_parameters_, false) && !owes_settings;
   if (!exchange_.discarding()) begin_reply();
   if (exchange_.discarding() || attempt_.aside()) {
     if (!attempt_.aside()) writes_.on_ready(false);
@@ -352,8 +360,7 @@ ReplyRelay::Event ReplyRelay::on_ready_message(Backend& backend, char status, Ru
   if (compare || listen_.active()) run.flush();
   if (compare) parameters_.report_all(backend);
   if (listen_.active()) listen_.on_ready(backend);
-  const bool restores =
-      state_.owes_startup() && exchange_.idle() && status != 'E' && !exchange_.opening();
+  const bool restores = owes_settings && exchange_.idle() && status != 'E' && !exchange_.opening();
   if (exchange_.opening() ||
       (listen_.active() && status == 'I' && listen_.delays_ready(exchange_.idle() && !restores)) ||
       restores)

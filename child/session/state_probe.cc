@@ -18,6 +18,9 @@ SetupQueryPtr StateProbe::next_query() {
   if (probe.kind == Kind::Catalog) return look_up(backend, probe.names);
   std::vector<std::string> settings = state_.known_parameters();
   settings.insert(settings.end(), effects_.parameters().begin(), effects_.parameters().end());
+  for (const auto& [name, value] : backend.baseline.values) settings.push_back(name);
+  std::ranges::sort(settings);
+  settings.erase(std::unique(settings.begin(), settings.end()), settings.end());
   const std::string& user = client_.identity.key.user;
   std::string messages;
   if (probe.kind == Kind::PinsAndSettings || timeout_ != Limit::AsItIs) {
@@ -77,12 +80,12 @@ void StateProbe::on_catalog(const InternalResult& result) {
 }
 
 void StateProbe::on_state(Backend& backend, const InternalResult& result) {
-  const std::optional<Findings> findings =
-      result.error ? std::nullopt : parse_findings(result.rows);
+  std::optional<Findings> findings = result.error ? std::nullopt : parse_findings(result.rows);
   if (!findings) {
     log_failure("cannot query the session's state", result);
     return effects_.on_probe_failed();
   }
+  backend.needs_reset |= !backend.baseline.subtract_from(*findings, state_);
   // What a SECURITY DEFINER function set with its owner's rights cannot be replayed.
   const auto set_by_code = [this](const std::string& name) {
     return !state_.has_set(name) && !state_.literal(name);

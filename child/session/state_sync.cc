@@ -7,8 +7,16 @@
 namespace weir::child {
 namespace {
 
+Replay with_baseline(Backend& backend, Replay replay) {
+  if (backend.baseline.kind == Baseline::Kind::Login) return replay;
+  backend.baseline.apply_to(replay);
+  // These also remove what the baseline does not know, such as temporary tables.
+  backend.needs_reset |= replay.reset_all || replay.discard_all;
+  return replay;
+}
+
 SetupQueryPtr replay_query(Backend& backend, const Replay& replay, SetupQuery::Handler handler) {
-  ReplayMessages messages = replay_messages(replay);
+  ReplayMessages messages = replay_messages(with_baseline(backend, replay));
   if (messages.ready == 0) return nullptr;
   if (messages.discards) backend.forget_statements();
   return setup_messages(backend, std::move(messages.bytes), std::move(handler), messages.ready);
@@ -43,8 +51,9 @@ Replay StateSync::prelude_for(const Backend& backend, bool discard_sequences) {
   return replay;
 }
 
-void StateSync::start_prelude(Backend& backend, const Replay& replay) {
-  prelude_ = std::make_unique<Prelude>(Prelude{prelude_messages(replay)});
+void StateSync::start_prelude(Backend& backend, Replay replay) {
+  prelude_ = std::make_unique<Prelude>(
+      Prelude{prelude_messages(with_baseline(backend, std::move(replay)))});
   backend.applied = wanted_version();
   backend.prepared.erase(std::string());
 }
@@ -135,12 +144,15 @@ bool StateSync::resets_startup_midway(const Batch& batch) const {
 
 SetupQueryPtr StateSync::restore_startup(Backend& backend, std::function<void()> done) {
   std::string messages;
+  SessionState::Parameters lost = state_.owed_startup();
+  if (std::exchange(backend.owes_baseline, false))
+    std::ranges::move(backend.baseline.in_effect(state_), std::back_inserter(lost));
   if (state_.before_queries()) { // a SELECT would rule out SET TRANSACTION
-    SessionState::Parameters owed = state_.owed_startup();
+    SessionState::Parameters owed = lost;
     std::erase_if(owed, [this](const auto& parameter) { return state_.has_set(parameter.first); });
     messages = restore_by_set(owed, state_.owed_local());
   }
-  if (messages.empty()) messages = restore_messages(state_.owed_startup(), state_.owed_local());
+  if (messages.empty()) messages = restore_messages(lost, state_.owed_local());
   auto query = setup_messages(backend, std::move(messages),
                               [this, &backend, done = std::move(done)](InternalResult& result) {
                                 if (result.error && !result.lost)

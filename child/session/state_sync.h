@@ -34,7 +34,7 @@ public:
   // What a prelude would have to replay. Empty if none is needed or allowed.
   Replay prelude_for(const Backend& backend, bool discard_sequences);
   // From now on the connection counts as current, and the batch must be its next message.
-  void start_prelude(Backend& backend, const Replay& replay);
+  void start_prelude(Backend& backend, Replay replay);
   bool in_prelude() const { return prelude_ != nullptr; }
   Bytes with_prelude(Bytes batch) {
     return in_prelude() ? as_bytes(prelude_->messages.append(as_text(batch))) : batch;
@@ -57,7 +57,7 @@ public:
   bool resets_startup(const RoutePlan& plan) const;
   // There is no chance to restore them before the batch's next statement.
   bool resets_startup_midway(const Batch& batch) const;
-  // Restores them, then calls `done`, also if the connection is lost.
+  // Restores them and the baseline, then calls `done`, also if the connection is lost.
   SetupQueryPtr restore_startup(Backend& backend, std::function<void()> done);
 
 private:

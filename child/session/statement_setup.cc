@@ -154,8 +154,8 @@ void StatementSetup::add_definition(const Backend& backend, const PreparedStatem
   const std::string parse =
       statement.by_sql ? prepare_messages(statement.prepare_text) : statement.parse_message;
   if (statement.settings && settings_for_parse(state_) != statement.settings)
-    return work.add_synced(
-        as_then(parse, *statement.settings, backend.status == 'T', current_names_));
+    return work.add_synced(as_then(parse, backend.baseline.complete(*statement.settings),
+                                   backend.status == 'T', current_names_));
   work.messages += parse;
   work.sync();
 }
@@ -183,7 +183,8 @@ void StatementSetup::add_with_settings(const Backend& backend, const PreparedSta
     wire::encode_close(work.messages, 'S', statement.shared->server_name);
     std::string parse;
     encode_renamed(parse, as_bytes(statement.parse_message), statement.shared->server_name);
-    work.add_synced(as_then(parse, *statement.settings, backend.status == 'T', current_names_));
+    work.add_synced(as_then(parse, backend.baseline.complete(*statement.settings),
+                            backend.status == 'T', current_names_));
   }
 }
 

@@ -33,7 +33,9 @@ void restore(std::string& out, const SessionState::Parameters& parameters, bool 
   // Parameters of applications ("app.user") are not in pg_settings; RESET makes them empty.
   sql +=
       ") AS p(n, v) LEFT JOIN pg_catalog.pg_settings AS s ON pg_catalog.lower(s.name) = p.n "
-      "WHERE CASE WHEN s.name IS NULL THEN coalesce(pg_catalog.current_setting(p.n, true), '') = '' ELSE s.source <> 'session' END";
+      "WHERE CASE WHEN p.n = 'role' THEN pg_catalog.current_setting(p.n) = 'none' "
+      "WHEN p.n = 'session_authorization' THEN pg_catalog.current_setting(p.n) <> p.v "
+      "WHEN s.name IS NULL THEN coalesce(pg_catalog.current_setting(p.n, true), '') = '' ELSE s.source <> 'session' END";
   wire::encode_run(out, sql, values);
 }
 
@@ -92,6 +94,7 @@ void add_settings(std::string& out, const Replay& replay) {
     wire::encode_run(out, "RESET ROLE");
   }
   if (replay.reset_all) wire::encode_run(out, "RESET ALL");
+  for (const std::string& statement : replay.baseline) wire::encode_run(out, statement);
   set_all(out, replay.parameters, false);
   for (const std::string& statement : replay.statements) {
     if (!limits || !names_limit(statement)) wire::encode_run(out, statement);

@@ -22,7 +22,7 @@ UNION ALL SELECT CASE WHEN s.name IS NULL THEN 'own' ELSE 'unset' END, w.name, C
   WHERE CASE WHEN s.name IS NULL THEN pg_catalog.strpos(w.name, '.') > 0 ELSE s.source <> 'session' END
 UNION ALL SELECT 'user', 'session_authorization', CASE WHEN session_user <> u.name THEN session_user::pg_catalog.text END FROM login u
 UNION ALL SELECT 'privileged', s.name, '' FROM settings s WHERE s.source = 'session' AND s.context = 'superuser'
-  AND NOT EXISTS (SELECT FROM pg_catalog.pg_roles r, login u WHERE r.rolname = u.name AND r.rolsuper)
+  AND NOT EXISTS (SELECT FROM pg_catalog.pg_roles r, login u WHERE r.rolname = u.name AND r.rolsuper AND u.replays)
 UNION ALL SELECT 'lock', '', '' WHERE EXISTS (SELECT FROM pg_catalog.pg_locks l WHERE l.locktype = 'advisory' AND l.pid = pg_catalog.pg_backend_pid())
 UNION ALL SELECT 'listen', '', '' WHERE EXISTS (SELECT FROM pg_catalog.pg_listening_channels())
 UNION ALL SELECT 'cursor', '', '' WHERE EXISTS (SELECT FROM pg_catalog.pg_cursors c WHERE c.is_holdable)
@@ -34,9 +34,10 @@ constexpr std::string_view kLift =
     "SELECT 'lifted', 'statement_timeout', pg_catalog.current_setting('statement_timeout'), pg_catalog.set_config('statement_timeout', '0', true)";
 
 std::string findings_query(std::span<const std::string> parameters, std::string_view user,
-                           bool settings) {
+                           bool settings, bool replays_as_login = true) {
   std::string text(kTag);
-  text += " WITH login (name) AS (SELECT ";
+  text += " WITH login (replays, name) AS (SELECT ";
+  text += replays_as_login ? "true, " : "false, ";
   text += sql_literal(user);
   text +=
       "::pg_catalog.name::pg_catalog.text), wanted (name) AS (SELECT * FROM pg_catalog.unnest(ARRAY[";
@@ -56,6 +57,12 @@ std::string findings_query(std::span<const std::string> parameters, std::string_
 std::string ask_pins(std::string_view user) {
   std::string out;
   wire::encode_query(out, findings_query({}, user, false));
+  return out;
+}
+
+std::string ask_baseline(std::span<const std::string> parameters, std::string_view user) {
+  std::string out;
+  wire::encode_query(out, findings_query(parameters, user, true, false));
   return out;
 }
 

@@ -37,6 +37,8 @@ std::string ask_findings(std::span<const std::string> parameters, std::string_vi
                          Limit limit = Limit::AsItIs);
 // The same without the settings, which take the server most of the time.
 std::string ask_pins(std::string_view user);
+// As ask_findings(), for values that are set again under any role.
+std::string ask_baseline(std::span<const std::string> parameters, std::string_view user);
 // For a session that can have no other pin. The server plans this much faster.
 std::string ask_temp_objects();
 

@@ -568,7 +568,7 @@ Replay SessionState::difference(StateVersion applied, bool before_block) const {
       if (!startup) replay.parameters.emplace_back(entry->parameter, *value);
       continue;
     }
-    replay.statements.push_back(entry->replay);
+    replay.statements.push_back(entry->is_reset ? reset_text(entry->parameter) : entry->replay);
   }
   if (work || replay.discard_all) {
     for (std::string_view identity_name :

@@ -36,6 +36,8 @@ struct Replay {
   // then: set_config(name, value, false)
   std::vector<std::pair<std::string, std::string>> parameters;
   std::vector<std::string> statements; // then these, in order
+  // What the three resets remove of the Baseline. It runs before `parameters`.
+  std::vector<std::string> baseline = {};
   bool empty() const {
     return !discard_all && !reset_identity && !reset_all && parameters.empty() &&
            statements.empty();

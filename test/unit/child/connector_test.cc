@@ -129,7 +129,7 @@ struct ConnectorTest : SessionFixture, BackendWaiter {
 TEST_F(ConnectorTest, RollsBackATransactionThatConnectQueryLeftOpen) {
   group.times.connect_query = "BEGIN";
   open();
-  EXPECT_EQ(play({login_ok(), ready('T'), ready()}), Opened);
+  EXPECT_EQ(play({login_ok(), ready('T'), ready(), ready()}), Opened);
   EXPECT_NE(server.received.find("ROLLBACK", server.received.find("BEGIN")), std::string::npos);
   EXPECT_EQ(job.waiting.waiter, this);
   EXPECT_FALSE(connector.has_job(group));
