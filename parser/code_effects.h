@@ -23,39 +23,59 @@ enum class Effect : std::uint8_t {
   WritesAnywhere,
   CallsNextval,
   CallsCurrval, // or lastval()
-  // Unknown code does not count as having these two.
+  // Unknown code does not count as having the rest.
   SetsHiddenState, // OutlivesReset by a known statement, such as setseed() or LOAD
   NeedsReset,      // hidden settings are unlikely: no pin, but the next client must not see them
+  SetsParameter,   // visibly, for the session or the transaction
+  SetsPassedName,  // a session parameter whose name is the first argument or a bound value
+  SetsUnknownName, // a session parameter whose name is computed
+  OtherLanguage,   // neither SQL nor PL/pgSQL, so it may keep state in variables
+  Excused,         // an operator's list stands in for a part of the analysis
+  FoldsSetting,    // an IMMUTABLE function reads a setting, so a cached plan contains its value
 };
+
+// In dynamic SQL, words with this prefix stand for the parts that are computed. The suffix marks an
+// unchanged argument of the function.
+inline constexpr std::string_view kPlaceholderPrefix = "pgweir_any_";
+inline constexpr std::string_view kPassedSuffix = "_passed";
 
 class CodeEffects {
 public:
-  using Bits = std::uint16_t;
+  using Bits = std::uint32_t;
 
   CodeEffects() = default;
   explicit CodeEffects(Bits bits) : bits_(bits) {}
   template <typename... Effects> static CodeEffects of(Effects... effects) {
-    return CodeEffects(mask(effects...));
+    CodeEffects code;
+    code.add(effects...);
+    return code;
   }
   // Of SQL that cannot be read.
   static CodeEffects unknown_sql() { return CodeEffects(kAll & ~mask(Effect::AnyRelation)); }
   // Of a function in another language. These rarely set custom parameters.
   static CodeEffects unknown_language() {
-    return CodeEffects(kAll & ~mask(Effect::AnyRelation, Effect::UnknownParameters));
+    return CodeEffects(probed().bits_ | mask(Effect::OutlivesReset, Effect::OtherLanguage));
   }
 
   // Of code that cannot be found. A probe of the connection is all that pgweir can do about it.
   static CodeEffects probed() {
-    return CodeEffects(unknown_language().bits_ & ~mask(Effect::OutlivesReset));
+    return CodeEffects(unknown_sql().bits_ &
+                       ~mask(Effect::UnknownParameters, Effect::OutlivesReset));
   }
 
   // Of code that normally only evaluates expressions, such as EXPLAIN or a type's input function.
   static CodeEffects incidental() {
-    return of(Effect::NeedsPrimary, Effect::ChangesTransaction, Effect::ChangesSession,
-              Effect::NeedsReset);
+    return CodeEffects(mask(Effect::NeedsPrimary, Effect::ChangesTransaction,
+                            Effect::ChangesSession, Effect::NeedsReset));
   }
 
   Bits bits() const { return bits_; }
+  // Without what the four constructors above only assume.
+  CodeEffects seen() const {
+    CodeEffects code = *this;
+    code.bits_ &= seen_;
+    return code;
+  }
   bool none() const { return bits_ == 0; }
   template <typename... Effects> bool has(Effects... any) const {
     return (bits_ & mask(any...)) != 0;
@@ -69,36 +89,55 @@ public:
 
   template <typename... Effects> void add(Effect first, Effects... more) {
     bits_ |= mask(first, more...);
+    seen_ |= mask(first, more...);
   }
-  template <typename... Effects> void remove(Effects... effects) {
-    bits_ &= static_cast<Bits>(~mask(effects...));
-  }
+  template <typename... Effects> void remove(Effects... effects) { bits_ &= ~mask(effects...); }
   // It sets this parameter for the session.
   void add_parameter(std::string_view name) {
     constexpr std::size_t kMaxParameters = 200;
     constexpr std::size_t kMaxNameBytes = 128;
-    add(Effect::NeedsPrimary, Effect::ChangesSession);
+    add(Effect::NeedsPrimary, Effect::ChangesSession, Effect::SetsParameter);
+    if (name.find(kPlaceholderPrefix) != name.npos)
+      return add_computed_name(is_passed(name) ? Effect::SetsPassedName : Effect::SetsUnknownName);
     if (name == "seed") add(Effect::OutlivesReset, Effect::SetsHiddenState);
     if (name.find('.') == name.npos || std::ranges::find(parameters_, name) != parameters_.end())
       return;
     if (parameters_.size() == kMaxParameters || name.size() > kMaxNameBytes)
-      return add(Effect::UnknownParameters);
+      return add_computed_name(Effect::SetsUnknownName);
     parameters_.emplace_back(name);
+  }
+  // `kind` is SetsPassedName or SetsUnknownName.
+  void add_computed_name(Effect kind) {
+    add(Effect::NeedsPrimary, Effect::ChangesSession, Effect::SetsParameter,
+        Effect::UnknownParameters, kind);
+  }
+  // The caller may compute the name that it passes.
+  void lose_passed_name() {
+    if (has(Effect::SetsPassedName)) add(Effect::SetsUnknownName);
   }
   void add(const CodeEffects& other) {
     for (const std::string& name : other.parameters_) add_parameter(name);
     bits_ |= other.bits_;
+    seen_ |= other.seen_;
   }
   void restore(Bits bits) { bits_ = bits; }
-  bool operator==(const CodeEffects&) const = default;
+  bool operator==(const CodeEffects& other) const {
+    return bits_ == other.bits_ && parameters_ == other.parameters_;
+  }
 
 private:
   template <typename... Effects> static constexpr Bits mask(Effects... effects) {
     return static_cast<Bits>(((1U << static_cast<unsigned>(effects)) | ...));
   }
+  // The name is one placeholder, of an argument.
+  static bool is_passed(std::string_view name) {
+    if (name.starts_with(' ') && name.ends_with(' ')) name = name.substr(1, name.size() - 2);
+    return name.rfind(kPlaceholderPrefix) == 0 && name.ends_with(kPassedSuffix);
+  }
   static constexpr unsigned kAll = (2U << static_cast<unsigned>(Effect::CallsCurrval)) - 1;
 
   Bits bits_ = 0;
+  Bits seen_ = 0;
   std::vector<std::string> parameters_;
 };
 

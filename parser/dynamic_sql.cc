@@ -1,5 +1,6 @@
 #include "parser/dynamic_sql.h"
 
+#include <boost/algorithm/string/replace.hpp>
 #include <charconv>
 #include <functional>
 #include <utility>
@@ -17,15 +18,16 @@ namespace {
 // The placeholders. They are parsed as a name and a string.
 constexpr std::string_view kNameMark = "pgweir_any_name";
 constexpr std::string_view kValueMark = "'pgweir_any_value'";
-constexpr std::string_view kTextMark = " pgweir_any_text "; // a part that could be anything
-constexpr std::string_view kMarks = "pgweir_any_";
+constexpr std::string_view kTextMark = " pgweir_any_text"; // a part that could be anything
+constexpr std::string_view kPassedValueMark = "'pgweir_any_value_passed'";
+constexpr std::string_view kMarks = kPlaceholderPrefix;
 
 bool has_mark(std::string_view text, std::string_view mark = kNameMark) {
   return text.find(mark) != text.npos;
 }
 
 SqlTexts any_text() {
-  return SqlTexts(std::string(kTextMark));
+  return SqlTexts(std::string(kTextMark) + ' ');
 }
 
 SqlTexts or_any_text(SqlTexts texts) {
@@ -35,6 +37,22 @@ SqlTexts or_any_text(SqlTexts texts) {
 SqlTexts placeholder(char type) {
   if (type == 's') return any_text();
   return SqlTexts(std::string(type == '%' ? "%" : type == 'I' ? kNameMark : kValueMark));
+}
+
+// For %I or %L.
+SqlTexts quoted_argument(char type, const SqlTexts& argument) {
+  if (argument == SqlTexts::passed())
+    return SqlTexts(type == 'I' ? std::string(kNameMark).append(kPassedSuffix)
+                                : std::string(kPassedValueMark));
+  const bool is_constant = argument.texts().size() == 1 && !has_mark(argument.texts()[0], kMarks);
+  if (!is_constant) return placeholder(type);
+  const std::string quote = type == 'I' ? "\"" : "'";
+  return SqlTexts(quote + boost::replace_all_copy(argument.texts()[0], quote, quote + quote) +
+                  quote);
+}
+
+SqlTexts formatted_argument(char type, SqlTexts argument) {
+  return type == 's' ? or_any_text(std::move(argument)) : quoted_argument(type, argument);
 }
 
 // `argument` evaluates an argument of format(), counted from 1.
@@ -53,8 +71,9 @@ SqlTexts format_text(std::string_view format,
     if (format[type] != '%') ++position;
     if (number.find('$') != number.npos) std::from_chars(number.begin(), number.end(), position);
     const bool padded = !number.empty() && !number.ends_with('$');
-    text.append(format[type] == 's' && !padded ? or_any_text(argument(position))
-                                               : placeholder(format[type]));
+    text.append(format[type] != '%' && !padded
+                    ? formatted_argument(format[type], argument(position))
+                    : placeholder(format[type]));
     format.remove_prefix(type + 1);
   }
   text.append(SqlTexts(std::string(format)));
@@ -69,10 +88,10 @@ SqlTexts evaluate(const PgQuery__Node* node, const TextVariables& variables, int
 
 SqlTexts evaluate_call(const PgQuery__FuncCall& call, const TextVariables& variables, int depth) {
   const std::string_view name = last_name(call.n_funcname, call.funcname);
-  if (name == "quote_ident") return SqlTexts(std::string(kNameMark));
-  if (name == "quote_literal" || name == "quote_nullable") return SqlTexts(std::string(kValueMark));
   if (call.n_args == 0) return {};
   SqlTexts result = evaluate(call.args[0], variables, depth);
+  if (name == "quote_ident") return quoted_argument('I', result);
+  if (name == "quote_literal" || name == "quote_nullable") return quoted_argument('L', result);
   if (name != "format" && name != "concat") {
     // A function such as replace() usually fills in a template, and keeps the kind of statement.
     result.append(any_text());
@@ -130,8 +149,8 @@ SqlTexts evaluate(const PgQuery__Node* node, const TextVariables& variables, int
 bool marks_are_tokens(std::string_view text) {
   Lexer lexer(text);
   for (Token token = lexer.next(); token.kind != TokenKind::End; token = lexer.next()) {
-    if (token.kind != TokenKind::Word && token.text != kValueMark && has_mark(token.text, kMarks))
-      return false;
+    const bool is_value = token.text == kValueMark || token.text == kPassedValueMark;
+    if (token.kind != TokenKind::Word && !is_value && has_mark(token.text, kMarks)) return false;
   }
   return true;
 }
@@ -175,13 +194,23 @@ CodeEffects effects_by_kind(const std::string& text) {
   return code;
 }
 
+// Its known parts show what it sets and calls.
+Statement analyze_partial_text(const std::string& text) {
+  Statement code;
+  code.code = effects_by_kind(text);
+  if (!code.code.has(Effect::UnknownParameters)) return code;
+  Statement known = guess_code(text);
+  code.code.add(known.code);
+  code.functions = std::move(known.functions);
+  std::erase_if(code.functions, [](const Name& name) { return has_mark(name.name, kMarks); });
+  code.guessed = !code.functions.empty();
+  return code;
+}
+
 Statement analyze_text(const std::string& text) {
-  if (has_mark(text, kTextMark)) {
-    Statement code;
-    code.code = effects_by_kind(text);
-    return code;
-  }
+  if (has_mark(text, kTextMark)) return analyze_partial_text(text);
   Statement code = analyze_sql(text);
+  if (has_mark(text, "$")) code.code.lose_passed_name(); // USING supplies the parameters
   if (!has_mark(text, kMarks)) return code;
   const auto take_marked = [](std::vector<Name>& names) {
     return std::erase_if(names, is_marked) > 0;
@@ -198,6 +227,15 @@ Statement analyze_text(const std::string& text) {
 }
 
 } // namespace
+
+SqlTexts SqlTexts::passed() {
+  return SqlTexts(std::string(kTextMark).append(kPassedSuffix) + ' ');
+}
+
+bool SqlTexts::has_known_kind() const {
+  return known() &&
+         std::ranges::none_of(texts_, [](auto& text) { return text.starts_with(kTextMark); });
+}
 
 void SqlTexts::limit() {
   constexpr std::size_t kMaxTexts = 16;

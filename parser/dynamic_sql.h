@@ -18,8 +18,14 @@ public:
   SqlTexts() = default; // unknown
   explicit SqlTexts(std::string text) : texts_{std::move(text)} {}
 
+  // The first argument of the function.
+  static SqlTexts passed();
+
+  // Each text begins with a known word.
+  bool has_known_kind() const;
   bool known() const { return !texts_.empty(); }
   const std::vector<std::string>& texts() const { return texts_; }
+  bool operator==(const SqlTexts&) const = default;
   void append(const SqlTexts& tail);
   void add_alternatives(const SqlTexts& others);
 

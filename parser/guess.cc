@@ -9,6 +9,7 @@
 #include "common/base/ascii.h"
 #include "parser/lexical.h"
 #include "parser/names.h"
+#include "parser/setting_names.h"
 
 namespace weir::parser {
 namespace {
@@ -143,19 +144,39 @@ private:
   }
 
   void on_set(std::size_t i) {
+    const bool is_statement = starts_statement(i - 1);
     const bool local = at(i).is("local");
     if (local || at(i).is("session")) ++i;
     std::string name = at(i).text;
     for (; at(i + 1).is("."); i += 2) name += '.' + at(i + 2).text;
+    // A computed part may continue the name.
+    if (name.find('.') != name.npos && at(i + 1).text.starts_with(kPlaceholderPrefix))
+      name += at(i + 1).text;
     out_.code.add(Effect::NeedsPrimary, Effect::ChangesTransaction);
+    if (!is_statement && name.find(kPlaceholderPrefix) != name.npos) return; // as in ALTER TABLE
+    out_.code.add(Effect::SetsParameter);
     if (!local || name == "seed") out_.code.add_parameter(lower(name));
+  }
+
+  // The call that begins at this parenthesis ends with ", true)".
+  bool ends_with_true(std::size_t i) const {
+    constexpr std::size_t kMaxCall = 200;
+    int depth = 0;
+    for (const std::size_t end = i + kMaxCall; i < end; ++i) {
+      depth += static_cast<int>(at(i).is("(")) - static_cast<int>(at(i).is(")"));
+      if (depth == 0) return at(i - 1).is("true") && at(i - 2).is(",");
+    }
+    return false;
   }
 
   void on_set_config(std::size_t i) {
     const std::string& name = at(i + 2).text;
-    if (at(i + 1).is("(") && name.starts_with('\'') && at(i + 3).is(","))
+    out_.code.add(Effect::NeedsPrimary, Effect::ChangesTransaction, Effect::SetsParameter);
+    if (ends_with_true(i + 1) && name != "'seed'") return;
+    if (at(i + 1).is("(") && name.starts_with('\'') && at(i + 3).is(",") &&
+        name.find(kPlaceholderPrefix) == name.npos)
       return out_.code.add_parameter(lower(name.substr(1, name.size() - 2)));
-    out_.code.add(Effect::NeedsPrimary, Effect::ChangesSession, Effect::UnknownParameters);
+    out_.code.add_computed_name(Effect::SetsUnknownName);
   }
 
   void on_name(std::size_t first) {
@@ -202,7 +223,9 @@ private:
 } // namespace
 
 Statement guess_code(std::string_view text) {
-  return Guesser(text).run();
+  Statement code = Guesser(text).run();
+  if (code.code.has(Effect::UnknownParameters)) code.code.add(settings_in_sql_strings(text));
+  return code;
 }
 
 Statement guess_unsafe_text(std::string_view text) {

@@ -108,7 +108,6 @@ private:
   }
 
   void add_step(StepKind kind, std::string text, const json::value* node) {
-    result_.executes |= kind == StepKind::Execute;
     result_.steps.push_back(
         {kind, std::move(text),
          kind == StepKind::Default ? text_at(node, "refname") : variable_at(node, "varno")});
@@ -132,8 +131,8 @@ private:
   // Only declared variables have a line. One whose name is used twice is not followed.
   void on_variable(const json::value& node) {
     const std::string name = text_at(&node, "refname");
-    if (member(&node, "lineno") == nullptr || !result_.assigned_only.insert(name).second)
-      changed_otherwise_.insert(name);
+    if (member(&node, "lineno") == nullptr) result_.inputs.insert(name);
+    if (!result_.assigned_only.insert(name).second) changed_otherwise_.insert(name);
     std::string type = text_at(member(member(&node, "datatype"), "PLpgSQL_type"), "typname");
     if (member(&node, "lineno") != nullptr && !type.empty() && type != "UNKNOWN")
       result_.types.push_back(std::move(type));

@@ -28,9 +28,9 @@ struct PlpgsqlStep {
 struct PlpgsqlFunction {
   std::vector<PlpgsqlStep> steps; // declarations first, then in the order of the body
   std::vector<std::string> types; // of variables, as written
-  // Local variables that only their Default and Assignment steps change.
+  // Variables that only their Default and Assignment steps change.
   std::set<std::string> assigned_only;
-  bool executes = false; // it has an Execute step
+  std::set<std::string> inputs; // those among them that the caller or the server initializes
 };
 
 // Nothing if the parser rejects the body. It knows no types, so it rejects some valid code, such as

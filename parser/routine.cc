@@ -2,6 +2,8 @@
 
 #include <map>
 
+#include "common/base/ascii.h"
+#include "common/base/sql_literal.h"
 #include "parser/big_stack.h"
 #include "parser/classify.h"
 #include "parser/dynamic_sql.h"
@@ -9,6 +11,7 @@
 #include "parser/lexical.h"
 #include "parser/nesting.h"
 #include "parser/plpgsql.h"
+#include "parser/setting_names.h"
 
 namespace weir::parser {
 namespace {
@@ -40,7 +43,7 @@ Statement unknown_code() {
 
 void add_settings(const Statement& statement, CodeEffects& code) {
   for (const SetChange& change : statement.sets) {
-    code.add(NeedsPrimary, ChangesTransaction);
+    code.add(NeedsPrimary, ChangesTransaction, SetsParameter);
     if (change.scope == SetScope::Session) code.add_parameter(change.parameter);
   }
 }
@@ -103,25 +106,88 @@ std::pair<std::string_view, std::string_view> split_assignment(std::string_view 
   return {{}, text};
 }
 
+// Replaces the variable in set_config(variable, ...) by its value, if it can have only one.
+std::string with_setting_names(std::string_view text, const TextVariables& variables) {
+  std::string out;
+  std::string_view previous;
+  bool is_name = false;
+  Lexer lexer(text);
+  for (Token token = lexer.next(); token.kind != TokenKind::End; token = lexer.next()) {
+    const auto value = is_name ? variables.find(lower(token.text)) : variables.end();
+    const bool is_known = value != variables.end() && value->second.texts().size() == 1;
+    out += is_known ? sql_literal(value->second.texts().front()) : std::string(token.text);
+    if (token.kind == TokenKind::Blank) continue;
+    is_name = token.text == "(" && is_same_word(previous, "set_config");
+    previous = token.text;
+  }
+  return out;
+}
+
+// Only the first argument is followed to the function's callers, and only if it is unchanged.
+void add_numbered_arguments(std::span<const std::string> arguments, TextVariables& variables) {
+  for (std::size_t i = 0; i < arguments.size(); ++i) {
+    const auto named = variables.find(arguments[i]);
+    if (i > 0 || (named != variables.end() && named->second != SqlTexts::passed()))
+      variables['$' + std::to_string(i + 1)] = SqlTexts(std::string(kPlaceholderPrefix));
+  }
+}
+
 class PlpgsqlAnalysis {
 public:
-  explicit PlpgsqlAnalysis(const PlpgsqlFunction& function) : function_(function) {}
+  PlpgsqlAnalysis(const PlpgsqlFunction& function, const PlpgsqlSource& source)
+      : function_(function), source_(source) {}
 
   Statement run() {
+    // First, because a loop can use a variable after an assignment that follows the use.
+    const std::string body = lower(source_.body);
+    if (body.find("execute") != body.npos || body.find("set_config") != body.npos)
+      evaluate_variables(body.find("loop") != body.npos);
     for (const std::string& type : function_.types) add_type(type);
     for (const PlpgsqlStep& step : function_.steps) add_step(step);
-    // A loop can run an EXECUTE after an assignment that follows it.
+    bool runs_anything = false;
     for (const PlpgsqlStep& step : function_.steps) {
-      if (step.kind == PlpgsqlStep::Kind::Execute)
-        merge_code(analyze_dynamic_sql(evaluate_text(step.text, texts_)), summary_);
+      if (step.kind != PlpgsqlStep::Kind::Execute) continue;
+      const SqlTexts sql = evaluate_text(step.text, texts_);
+      runs_anything |= !sql.has_known_kind();
+      merge_code(analyze_dynamic_sql(sql), summary_);
     }
+    if (runs_anything) summary_.code.add(settings_in_sql_strings(source_.body));
     return std::move(summary_);
   }
 
 private:
-  void add_expression(std::string_view text) {
-    merge_code(summarize(classify("SELECT " + std::string(text))), summary_);
+  // In a loop, a variable can get the value that another has at the end of the body.
+  void evaluate_variables(bool has_loop) {
+    constexpr int kMaxPasses = 5;
+    for (int pass = 1;; ++pass) {
+      const TextVariables earlier = texts_;
+      follow_assignments();
+      if (!has_loop || texts_ == earlier) break;
+      if (pass < kMaxPasses) continue;
+      texts_.clear();
+      break;
+    }
+    add_numbered_arguments(source_.arguments, texts_);
   }
+
+  void follow_assignments() {
+    TextVariables own; // the values of this pass, so that "x := x || y" counts once
+    for (const std::string& name : function_.inputs) {
+      const bool is_passed = function_.assigned_only.contains(name) && !source_.arguments.empty() &&
+                             source_.arguments.front() == name;
+      texts_.try_emplace(name, own[name] = is_passed ? SqlTexts::passed() : SqlTexts());
+    }
+    for (const PlpgsqlStep& step : function_.steps) {
+      if (step.kind == PlpgsqlStep::Kind::Default) assign(step.variable, step.text, own);
+      if (step.kind == PlpgsqlStep::Kind::Assignment)
+        assign(step.variable, split_assignment(step.text).second, own);
+    }
+  }
+
+  void add_sql(std::string_view text) {
+    merge_code(summarize(classify(with_setting_names(text, texts_))), summary_);
+  }
+  void add_expression(std::string_view text) { add_sql("SELECT " + std::string(text)); }
 
   // A domain's checks run on assignment. The row type of t stands in for t.c%TYPE.
   void add_type(std::string_view type) {
@@ -136,38 +202,50 @@ private:
   void add_step(const PlpgsqlStep& step) {
     using enum PlpgsqlStep::Kind;
     switch (step.kind) {
-    case Sql: return merge_code(summarize(classify(step.text)), summary_);
+    case Sql: return add_sql(step.text);
+    case Default:
     case Expression:
     case Execute: return add_expression(step.text);
     case Cursor: return summary_.code.add(NeedsPrimary, ChangesTransaction, MayUnpin);
     case EndTransaction: return summary_.code.add(NeedsPrimary);
-    case Default: return assign(step.variable, step.text);
     case Assignment: break;
     }
     const auto [target, value] = split_assignment(step.text);
     if (target.find('[') != target.npos) add_expression(target);
-    assign(step.variable, value);
+    add_expression(value);
   }
 
-  void assign(const std::string& variable, std::string_view value) {
-    add_expression(value);
-    if (!function_.executes || !function_.assigned_only.contains(variable)) return;
+  void assign(const std::string& variable, std::string_view value, TextVariables& own) {
+    if (!function_.assigned_only.contains(variable)) return;
+    const auto [current, first] = own.try_emplace(variable);
+    const auto [all, is_new] = texts_.try_emplace(variable);
+    std::swap(all->second, current->second);
     const SqlTexts added = evaluate_text(value, texts_);
-    const auto [known, first] = texts_.try_emplace(variable, added);
-    if (!first) known->second.add_alternatives(added);
+    std::swap(all->second, current->second);
+    if (first) current->second = added;
+    if (is_new) all->second = added;
+    current->second.add_alternatives(added);
+    all->second.add_alternatives(added);
   }
 
   const PlpgsqlFunction& function_;
+  const PlpgsqlSource& source_;
   Statement summary_;
   TextVariables texts_;
 };
 
 } // namespace
 
-Statement analyze_sql(std::string_view text) {
+Statement analyze_sql(std::string_view text, std::span<const std::string> arguments) {
   const Nesting nesting;
   if (Nesting::too_deep()) return unknown_code();
-  return text.size() > kMaxText ? guess_code(text) : summarize(classify(text));
+  if (text.size() > kMaxText) return guess_code(text);
+  TextVariables variables;
+  // A column hides an argument of the same name.
+  if (!arguments.empty() && lower(text).find("from") == std::string::npos)
+    variables[arguments.front()] = SqlTexts::passed();
+  add_numbered_arguments(arguments, variables);
+  return summarize(classify(with_setting_names(text, variables)));
 }
 
 Statement analyze_plpgsql(const PlpgsqlSource& source) {
@@ -175,7 +253,8 @@ Statement analyze_plpgsql(const PlpgsqlSource& source) {
   if (Nesting::too_deep()) return unknown_code();
   std::optional<Statement> summary;
   const auto analyze = [&] {
-    if (const auto function = parse_plpgsql(source)) summary = PlpgsqlAnalysis(*function).run();
+    if (const auto function = parse_plpgsql(source))
+      summary = PlpgsqlAnalysis(*function, source).run();
   };
   if (source.body.size() <= kSmallText) {
     analyze();

@@ -11,8 +11,8 @@
 
 namespace weir::parser {
 
-// Any number of SQL statements.
-Statement analyze_sql(std::string_view text);
+// Any number of SQL statements. `arguments`: the names, if it is the body of a function.
+Statement analyze_sql(std::string_view text, std::span<const std::string> arguments = {});
 
 struct PlpgsqlSource {
   std::string_view body;

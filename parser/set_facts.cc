@@ -332,11 +332,12 @@ void add_set_config_effects(const PgQuery__FuncCall& call, CodeEffects& code) {
     return argument ? argument->value : std::nullopt;
   };
   const std::optional<std::string> name = constant(0);
-  code.add(Effect::NeedsPrimary, Effect::ChangesTransaction);
+  code.add(Effect::NeedsPrimary, Effect::ChangesTransaction, Effect::SetsParameter);
   if (boolean_of(constant(2).value_or("")) == Tristate::Yes && lower(name.value_or("")) != "seed")
     return;
-  name ? code.add_parameter(parameter_named(*name))
-       : code.add(Effect::ChangesSession, Effect::UnknownParameters);
+  if (name) return code.add_parameter(parameter_named(*name));
+  const bool is_passed = call.n_args == 3 && read_argument(call.args[0]);
+  code.add_computed_name(is_passed ? Effect::SetsPassedName : Effect::SetsUnknownName);
 }
 
 bool reads_replayed_setting(const PgQuery__FuncCall& call) {

@@ -1,10 +1,12 @@
 // What a child remembers about code that it could not examine: the databases whose catalog cannot
-// be read, and the warnings that it has logged. Both tables are bounded. Does no I/O.
+// be read, the parameters that their code names, and the warnings that it has logged. The tables
+// are bounded. Does no I/O.
 #pragma once
 
 #include <map>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "common/base/clock.h"
 
@@ -21,6 +23,16 @@ public:
     const auto entry = retry_at_.find(database);
     return entry != retry_at_.end() && now < entry->second;
   }
+  // The custom parameters that the code of a database names.
+  struct SettingNames {
+    std::vector<std::string> names;
+    std::uint64_t epoch = 0; // of the catalog
+    Monotonic expires_at;
+  };
+  SettingNames& setting_names(const std::string& database) {
+    if (setting_names_.size() > kMaxEntries) setting_names_.clear();
+    return setting_names_[database];
+  }
   // True the first time for each subject. A full table starts again.
   bool first_warning(std::string subject) {
     if (warned_.size() >= kMaxEntries) warned_.clear();
@@ -32,6 +44,7 @@ private:
   static constexpr std::chrono::seconds kRetryAfter{5};
 
   std::map<std::string, Monotonic> retry_at_;
+  std::map<std::string, SettingNames> setting_names_;
   std::set<std::string> warned_;
 };
 

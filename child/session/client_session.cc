@@ -590,7 +590,8 @@ SetupQueryPtr ClientSession::next_probe() {
   if (operator_wants_it ||
       (effects_.sequences().read_is_overdue() && leases.wanted_since(primary) != 0))
     effects_.stop_awaiting_read();
-  if (effects_.has_uncertain_pin() && leases.is_wanted(primary)) {
+  if (effects_.has_uncertain_pin() &&
+      (leases.is_wanted(primary) || effects_.should_return_to_standbys())) {
     effects_.give_way();
     return probe_.next_query();
   }

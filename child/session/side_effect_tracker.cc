@@ -141,8 +141,33 @@ void SideEffectTracker::add_batch(const Batch& batch, const RoutePlan& plan) {
     if (!std::ranges::all_of(entry.executed->facts->facts.statements, is_preparable))
       add_code(CodeEffects::unknown_sql());
   }
+  if (has_lookups() || is_uncertain(code_)) follow_batch(batch, plan);
   lookup_in_transaction_ |= names_.has_running() && !transaction_.idle();
   if (names_.has_running()) verify_names();
+}
+
+void SideEffectTracker::follow_batch(const Batch& batch, const RoutePlan& plan) {
+  if (!client_.shares_connections()) return;
+  const auto may_set = [](const Resolution* text) {
+    return text != nullptr &&
+           (is_uncertain(text->effects.code) || !text->effects.unverified.empty());
+  };
+  const bool runs_code =
+      plan.any([&](auto& one) { return may_set(one.text) || may_set(one.executed); });
+  if (mentioned_ == nullptr) mentioned_ = std::make_unique<MentionedSettings>();
+  mentioned_->add(batch, runs_code);
+  // The text of an SQL PREPARE is not in the batch.
+  if (plan.any([&](auto& one) { return may_set(one.executed); })) code_.lose_passed_name();
+  const bool suits_standby = plan.any(
+      [](auto& one) { return one.text->plain && one.text->plain->scope != lb::Scope::Primary; });
+  if (suits_standby && diverted_reads_ < read_patience_) ++diverted_reads_;
+  if (runs_code) diverted_reads_ = 0;
+}
+
+std::vector<std::string> SideEffectTracker::parameters() const {
+  std::vector<std::string> names = code_.parameters();
+  if (mentioned_ != nullptr) mentioned_->append_to(names);
+  return names;
 }
 
 void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
@@ -374,6 +399,8 @@ void SideEffectTracker::forget_code() {
     code_ = {};
   }
   needs_probe_ = made_temp_ = migrates_ = false;
+  mentioned_.reset();
+  diverted_reads_ = 0;
   names_.reset_lookups();
   hold_ = Hold::None;
   cause_.clear();
@@ -432,6 +459,8 @@ SideEffectTracker::Probe SideEffectTracker::next_probe() {
 SideEffectTracker::Probe SideEffectTracker::probe_code(bool pinned) {
   taint();
   if (code_.has(Effect::SetsHiddenState)) hold_ = Hold::Hidden;
+  if (hold_ != Hold::Hidden && has_unknown_setting())
+    stay_pinned("sets a parameter whose name pgweir cannot determine");
   // Unknown code in a transaction that changes the schema generates DDL, not session state. The
   // connection is tainted, so nothing can leak.
   if (std::exchange(migrates_, false) && hold_ == Hold::None && code_.has(Effect::OutlivesReset))
@@ -439,10 +468,10 @@ SideEffectTracker::Probe SideEffectTracker::probe_code(bool pinned) {
   if (hold_ == Hold::Justified && needs_probe_) hold_ = Hold::None;
   if (hold_ == Hold::None && is_uncertain(code_)) hold_ = Hold::Uncertain;
   if (is_uncertain(code_) && is_one_of(hold_, Hold::Uncertain, Hold::Hidden)) {
-    const bool names = hold_ == Hold::Uncertain && code_.has(Effect::UnknownParameters);
+    const bool names = !code_.has(Effect::SetsHiddenState) && code_.has(Effect::UnknownParameters);
     pins_.set_code_reason(names ? Pin::UnclearNames : Pin::Unseen);
   }
-  if (hold_ == Hold::GivingWay) return {Probe::Kind::PinsAndSettings};
+  if (hold_ == Hold::GivingWay) return {Probe::Kind::Everything};
   if (hold_ != Hold::None) return {};
   if (code_.has(Effect::ChangesSession)) {
     needs_probe_ = true;
@@ -465,7 +494,29 @@ bool SideEffectTracker::has_uncertain_pin() const {
   return hold_ == Hold::Uncertain || pin(false) == Pin::Sequences;
 }
 
+bool SideEffectTracker::has_unknown_setting() const {
+  if (!client_.shares_connections() || !is_uncertain(code_)) return false;
+  return code_.has(Effect::SetsUnknownName) ||
+         (mentioned_ != nullptr && !mentioned_->is_complete(code_.has(Effect::SetsPassedName)));
+}
+
+void SideEffectTracker::stay_pinned(std::string_view why) {
+  hold_ = Hold::Hidden;
+  const std::string cause = fmt::format("{} {}", cause_.empty() ? "a statement" : cause_, why);
+  if (client_.services.unknown_code.first_warning(client_.catalog() + '\n' + cause))
+    client_.write_log(log::Level::Warning,
+                      "{}, so the session stays pinned until DISCARD ALL; use SET LOCAL", cause);
+}
+
+bool SideEffectTracker::should_return_to_standbys() const {
+  if (hold_ != Hold::Uncertain || diverted_reads_ < read_patience_) return false;
+  return !code_.has(Effect::OtherLanguage) && client_.has_other_nodes() &&
+         client_.config().uncertain_pin_timeout != 0;
+}
+
 void SideEffectTracker::give_way() {
+  constexpr std::uint16_t kMaxPatience = 1024;
+  if (should_return_to_standbys() && read_patience_ < kMaxPatience) read_patience_ *= 2;
   if (hold_ == Hold::Uncertain) hold_ = Hold::GivingWay;
   sequences_.give_way();
 }
@@ -475,7 +526,7 @@ void SideEffectTracker::log_giving_way() const {
   if (!client_.services.unknown_code.first_warning(client_.catalog() + '\n' + cause)) return;
   client_.write_log(
       log::Level::Warning,
-      "cannot determine how {} changes session state, and other clients are waiting for the connection; resetting it, which discards custom parameters set by that code (see session_safe_function_list and uncertain_pin_timeout)",
+      "cannot determine how {} changes session state; the session keeps the parameters that its statements or the database name, and its connection is reset (see session_safe_function_list and uncertain_pin_timeout)",
       cause);
 }
 
@@ -514,6 +565,8 @@ void SideEffectTracker::on_probe_failed() {
     hold_ = Hold::Uncertain;
     return;
   }
+  if (code_.has(Effect::SetsParameter))
+    return stay_pinned("sets a parameter whose value pgweir cannot read");
   log_giving_way();
   pins_.remove(Pin::Code, Pin::Prepared);
   forget_code();

@@ -10,6 +10,7 @@
 #include "child/session/client_context.h"
 #include "child/session/connection_set.h"
 #include "child/session/listen_state.h"
+#include "child/session/mentioned_settings.h"
 #include "child/session/parse_context.h"
 #include "child/session/sequence_tracker.h"
 #include "child/session/unverified_names.h"
@@ -30,6 +31,7 @@ public:
       TempObjects,
       Pins,
       PinsAndSettings,
+      Everything, // also the custom parameters that the database's code names
     } kind = Kind::None;
     std::vector<lb::Missing> names{};
   };
@@ -100,7 +102,7 @@ public:
   // Between transactions. Removes the pins that need no probe.
   Probe next_probe();
   // The custom parameters that code may have set since the last probe.
-  const std::vector<std::string>& parameters() const { return code_.parameters(); }
+  std::vector<std::string> parameters() const;
   // The names of a Probe::Kind::Catalog cannot be looked up.
   void on_lookup_failed() { names_.on_lookup_failed(); }
   void on_lookup_done() { names_.on_lookup_done(); } // unless the next probe finds the facts
@@ -112,6 +114,8 @@ public:
   // Between transactions: the pin is only a precaution, and ends when other clients need the
   // connection (rule 36).
   bool has_uncertain_pin() const;
+  // That pin only keeps reads off the standbys, and the probe can show that it is needless.
+  bool should_return_to_standbys() const;
   // Ends that pin. A probe may follow, which records the visible state.
   void give_way();
   // The session was expected to call lastval(), and has not.
@@ -153,6 +157,9 @@ private:
   Probe probe_code(bool pinned);
   void taint();
   void note_cause(const Resolution& text);
+  void follow_batch(const Batch& batch, const RoutePlan& plan);
+  bool has_unknown_setting() const;
+  void stay_pinned(std::string_view why);
   void log_giving_way() const;
 
   const ClientContext& client_;
@@ -164,8 +171,11 @@ private:
   ParseContext& parsing_;
   PinSet pins_;
   SequenceTracker sequences_{client_, transaction_};
-  parser::CodeEffects code_;     // behind Pin::Code
-  bool path_may_change_ = false; // by a statement of an unfinished exchange
+  parser::CodeEffects code_;                     // behind Pin::Code
+  bool path_may_change_ = false;                 // by a statement of an unfinished exchange
+  std::unique_ptr<MentionedSettings> mentioned_; // while there is uncertain or unverified code
+  std::uint16_t diverted_reads_ = 0;             // since the last uncertain code
+  std::uint16_t read_patience_ = 2; // doubles with each return, because that costs the connection
   CatalogChanges changes_{client_};
   UnverifiedNames names_{client_, parsing_};
   Checkpoint before_;      // the exchanges in progress

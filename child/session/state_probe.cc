@@ -17,13 +17,20 @@ SetupQueryPtr StateProbe::next_query() {
   Backend& backend = *connections_.primary();
   if (probe.kind == Kind::Catalog) return look_up(backend, probe.names);
   std::vector<std::string> settings = state_.known_parameters();
-  settings.insert(settings.end(), effects_.parameters().begin(), effects_.parameters().end());
+  std::ranges::move(effects_.parameters(), std::back_inserter(settings));
+  if (probe.kind == Kind::Everything) {
+    const auto& known = client_.services.unknown_code.setting_names(client_.catalog());
+    const bool is_current =
+        known.epoch == client_.catalog_epoch() && client_.now() < known.expires_at;
+    if (!std::exchange(has_read_names_, false) && !is_current) return read_setting_names(backend);
+    settings.insert(settings.end(), known.names.begin(), known.names.end());
+  }
   for (const auto& [name, value] : backend.baseline.values) settings.push_back(name);
   std::ranges::sort(settings);
   settings.erase(std::unique(settings.begin(), settings.end()), settings.end());
   const std::string& user = client_.identity.key.user;
   std::string messages;
-  if (probe.kind == Kind::PinsAndSettings || timeout_ != Limit::AsItIs) {
+  if (probe.kind >= Kind::PinsAndSettings || timeout_ != Limit::AsItIs) {
     messages = ask_findings(settings, user, timeout_);
   } else {
     messages = probe.kind == Kind::Pins ? ask_pins(user) : ask_temp_objects();
@@ -35,6 +42,29 @@ SetupQueryPtr StateProbe::next_query() {
     if (!repeat) on_state(backend, result);
     return SetupOutcome::Release;
   });
+}
+
+// Outside DDL can add names, so the result is kept only long enough to bound the cost of the scans.
+SetupQueryPtr StateProbe::read_setting_names(Backend& backend) {
+  static constexpr int kLifetimeInScans = 50;
+  std::string messages;
+  wire::encode_run(messages, lb::local_catalog_settings());
+  wire::encode_run(messages, lb::setting_names_query());
+  wire::encode_close(messages, 'S', "");
+  wire::encode_sync(messages);
+  const auto answered = [this, epoch = client_.catalog_epoch(),
+                         sent_at = client_.now()](InternalResult& result) {
+    auto& known = client_.services.unknown_code.setting_names(client_.catalog());
+    has_read_names_ = true;
+    if (result.error) {
+      log_failure("cannot find the parameters that the database's code reads", result);
+    } else {
+      known = {lb::parse_setting_names(result.rows), epoch,
+               sent_at + (kLifetimeInScans * (client_.now() - sent_at))};
+    }
+    return SetupOutcome::Release;
+  };
+  return setup_messages(backend, std::move(messages), answered);
 }
 
 // One round of the lookup that a service connection would otherwise do.

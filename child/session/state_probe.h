@@ -32,6 +32,7 @@ private:
   };
 
   SetupQueryPtr look_up(Backend& backend, std::span<const lb::Missing> names);
+  SetupQueryPtr read_setting_names(Backend& backend);
   void on_catalog(const InternalResult& result);
   void on_state(Backend& backend, const InternalResult& result);
   void log_failure(std::string_view what, const InternalResult& result) const;
@@ -43,6 +44,7 @@ private:
   SideEffectTracker& effects_;
   ClientStatements& statements_;
   std::unique_ptr<Lookup> lookup_;
+  bool has_read_names_ = false;   // for this probe
   Limit timeout_ = Limit::AsItIs; // lifted after the client's statement_timeout cancelled a probe
 };
 

@@ -9,7 +9,7 @@
 //   . epoch of the request, number of dependencies, then their indexes in the array of changes
 //   . length of the versions, then their bytes; padded likewise
 //   . number of schemas, then for each the flags, effects and texts, each text behind its length;
-//     all numbers have two bytes; padded likewise
+//     effects have four bytes, other numbers two; padded likewise
 // Words 3 to the end of the key are compared as they are.
 #include "common/shmem/catalog_facts.h"
 
@@ -161,8 +161,10 @@ void append_schemas(std::vector<std::uint64_t>& image, std::span<const SchemaFac
     unsigned flags = 0;
     for (const bool* flag : flags_of(fact)) flags = flags << 1U | (*flag ? 1U : 0U);
     writer.number(flags);
-    writer.number(fact.on_use.effects);
-    writer.number(fact.on_write.effects);
+    for (const std::uint32_t effects : {fact.on_use.effects, fact.on_write.effects}) {
+      writer.number(effects & 0xffffU);
+      writer.number(effects >> 16U);
+    }
     for (const std::string_view* text : texts_of(fact)) {
       writer.number(text->size());
       writer.text(*text);
@@ -202,8 +204,10 @@ std::optional<std::vector<SchemaFact>> read_schemas(std::span<const std::uint64_
     const unsigned flags = number();
     std::size_t shift = flags_of(fact).size();
     for (bool* flag : flags_of(fact)) *flag = (flags >> --shift & 1U) != 0;
-    fact.on_use.effects = number();
-    fact.on_write.effects = number();
+    for (std::uint32_t* effects : {&fact.on_use.effects, &fact.on_write.effects}) {
+      *effects = number();
+      *effects |= std::uint32_t{number()} << 16U;
+    }
     for (std::string_view* text : texts_of(fact)) *text = take(number());
   }
   return whole ? std::optional(std::move(schemas)) : std::nullopt;

@@ -15,7 +15,7 @@ enum class FactKind : std::uint8_t { Relation, Function, Operator, Type };
 struct Reach {
   bool known = false; // otherwise anything is possible
   bool reads_anywhere = false;
-  std::uint16_t effects = 0; // the bits of parser::CodeEffects
+  std::uint32_t effects = 0; // the bits of parser::CodeEffects
   std::string_view parameters = {};
   // A partition or child table appears under the name of its root.
   std::string_view tables_read = {};

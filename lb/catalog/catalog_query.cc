@@ -11,6 +11,7 @@
 #include "common/base/sql_literal.h"
 #include "lb/catalog/catalog_sql.h"
 #include "lb/catalog/function_effects.h"
+#include "parser/setting_names.h"
 
 namespace weir::lb {
 namespace {
@@ -183,6 +184,21 @@ std::string unprepared_catalog_query(std::span<const CatalogRequest> requests) {
 
 std::string_view catalog_fingerprint_query() {
   return sql::kFingerprint;
+}
+
+std::string_view setting_names_query() {
+  return sql::kSettingNames;
+}
+
+std::vector<std::string> parse_setting_names(std::span<const CatalogRow> rows) {
+  std::vector<std::string> names;
+  for (const CatalogRow& row : rows) {
+    if (row.size() != 2) continue;
+    const std::string text = row[1].value_or("");
+    std::string name = lower(row[0] == "bytes" ? text_of_bytes(text) : text);
+    if (parser::is_custom_setting_name(name) && is_ascii(name)) names.push_back(std::move(name));
+  }
+  return names;
 }
 
 std::optional<std::vector<CatalogObject>> parse_catalog_rows(std::span<const CatalogRow> rows,

@@ -72,6 +72,11 @@ std::string_view catalog_fingerprint_query();
 
 using CatalogRow = std::vector<std::optional<std::string>>;
 
+// One statement, to follow local_catalog_settings(). It scans the catalog.
+std::string_view setting_names_query();
+// The custom parameters that policies, views, defaults and functions name.
+std::vector<std::string> parse_setting_names(std::span<const CatalogRow> rows);
+
 // Also analyzes the bodies of functions. Nothing if a row has an unexpected form.
 std::optional<std::vector<CatalogObject>> parse_catalog_rows(std::span<const CatalogRow> rows,
                                                              const Policy& policy);

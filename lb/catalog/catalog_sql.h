@@ -144,6 +144,25 @@ JOIN pg_namespace n ON n.oid = d.namespace
 WHERE o.asked IS NULL OR n.nspname !~ '^pg_(toast_)?temp_'
 UNION ALL SELECT 'end', 0, NULL, NULL, NULL, NULL, NULL, NULL, NULL)";
 
+// The custom parameters that the database's code reads or sets, as text or as the bytes of a
+// constant. The OIDs are those of current_setting() and set_config().
+inline constexpr std::string_view kSettingNames = R"(WITH tree (text) AS (
+  SELECT ev_action::text FROM pg_rewrite WHERE oid >= 16384
+  UNION ALL SELECT concat(polqual, polwithcheck) FROM pg_policy
+  UNION ALL SELECT adbin::text FROM pg_attrdef
+  UNION ALL SELECT conbin::text FROM pg_constraint WHERE oid >= 16384
+  UNION ALL SELECT tgqual::text FROM pg_trigger
+  UNION ALL SELECT typdefaultbin::text FROM pg_type WHERE typtype = 'd'
+  UNION ALL SELECT concat(proargdefaults, CASE WHEN prosrc = '' THEN to_jsonb(p) ->> 'prosqlbody' END)
+    FROM pg_proc p WHERE oid >= 16384
+)
+SELECT 'bytes', m[1] FROM tree,
+    regexp_matches(text, ':funcid (?:2077|2078|3294) [^{]*[{]CONST [^[}]*[[] (?:-?[0-9]+ ){4}([-0-9 ]*)', 'g') m
+  WHERE strpos(text, ':funcid 207') > 0 OR strpos(text, ':funcid 3294') > 0
+UNION SELECT 'text', m[1] FROM pg_proc,
+    regexp_matches(lower(prosrc), '(?:''|(?:set|session|show) +"?)([a-z_][a-z0-9_]*(?:[.][a-z_][a-z0-9_]*)+)', 'g') m
+  WHERE oid >= 16384 AND prosrc ~* 'current_setting|set_config|(set|session|show) +"?[a-z0-9_]+[.]')";
+
 // Which rows there are, and by which transaction each was written.
 inline constexpr std::string_view kFingerprint =
     R"(SET jit = off; SET statement_timeout = '10s';

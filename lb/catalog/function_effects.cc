@@ -2,6 +2,7 @@
 
 #include "lb/builtin.h"
 #include "parser/names.h"
+#include "parser/setting_names.h"
 
 namespace weir::lb {
 namespace {
@@ -105,13 +106,14 @@ FunctionEffects function_effects(const FunctionDefinition& function) {
     effects.reads_anywhere = true;
     if (function.is_volatile) code.add(NeedsPrimary, WritesAnywhere, CallsNextval);
   } else if (function.language == "sql") {
-    effects.body = parser::analyze_sql(function.source.body);
+    effects.body = parser::analyze_sql(function.source.body, function.source.arguments);
   } else if (function.language == "plpgsql") {
     effects.body = parser::analyze_plpgsql(function.source);
   } else if (function.language == "c") {
     return c_function_effects(function);
   } else if (function.language != "internal") {
     code = CodeEffects::unknown_language();
+    code.add(parser::settings_in_strings(function.source.body));
   } else if (function.is_volatile) {
     code = builtin_effects(function.source.body, false);
     code.add(NeedsPrimary);
@@ -140,7 +142,7 @@ CodeEffects builtin_effects(std::string_view function, bool analyzed) {
   if (kind == BuiltinFunction::SessionLock) code.add(ChangesSession, MayUnpin);
   // The transaction's later reads must not run on a standby beside it.
   if (takes_transaction_lock(function)) code.add(ChangesTransaction);
-  if (function == "set_config" && !analyzed) code.add(ChangesSession, UnknownParameters);
+  if (function == "set_config" && !analyzed) code.add_computed_name(SetsUnknownName);
   if (outlives_reset(function)) {
     code.add(ChangesSession, OutlivesReset, SetsHiddenState);
   } else if (reads_value_of_any_type(function)) {

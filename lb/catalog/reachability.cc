@@ -93,7 +93,9 @@ private:
     const bool function = id.kind == ObjectKind::Function;
     if (object->own_search_path && condition == kAlways) condition = kAnyPath;
     out_.names.insert(object->name);
-    add(object->body.code, condition,
+    CodeEffects code = object->body.code;
+    if (!is_root(*object)) code.lose_passed_name();
+    add(code, condition,
         is_root(*object)
             ? ""
             : (function ? "function " : "relation ") + object->schema + '.' + object->name);

@@ -227,5 +227,36 @@ TEST(DdlFacts, ChangedObjectsAndUnusedDatabases) {
   }
 }
 
+TEST(Routine, NamesOfParameters) {
+  const auto verdict = [](const CodeEffects& code) -> std::string {
+    if (code.has(Effect::SetsUnknownName)) return "unknown";
+    if (code.has(Effect::SetsPassedName)) return "passed";
+    return code.parameters().empty() ? "" : code.parameters().front();
+  };
+  for (const auto& [text, name] : Cases{
+           {"k := 'a.b'; PERFORM set_config(k, v, false)", "a.b"},
+           {"EXECUTE 'SET a.b = ' || v", "a.b"},
+           {"EXECUTE format('SELECT set_config(%L, %L, false)', 'a.b', v)", "a.b"},
+           {"SELECT 'SET a.b TO ' || x INTO k FROM t; EXECUTE k", "a.b"},
+           {"PERFORM set_config(v, 'x', false)", "passed"},
+           {"EXECUTE 'SET ' || v || ' = 1'", "passed"},
+           {"v := v || 'x'; PERFORM set_config(v, 'x', false)", "unknown"},
+           {"SELECT x INTO v FROM t; PERFORM set_config(v, 'x', false)", "unknown"},
+           {"EXECUTE 'SET a.b' || v || ' = 1'", "unknown"},
+           {"EXECUTE 'SELECT set_config($1, $1, false)' USING k", "unknown"},
+           {"SELECT 'SET a.' || x INTO k FROM t; EXECUTE k", "unknown"},
+           {"v := v || 'x'; PERFORM set_config($1, 'x', false)", "unknown"},
+           {"PERFORM set_config($2, 'x', false)", "unknown"},
+           {"n := 'a.b'; LOOP k := n; PERFORM set_config(k, v, false); n := 'a.c'; END LOOP",
+            "unknown"},
+           {"LOOP k := 'a.b'; PERFORM set_config(k, v, false); END LOOP", "a.b"},
+           {"EXECUTE 'SET LOCAL a.' || v", ""},
+           {"EXECUTE 'UPDATE t SET ' || v", ""},
+           {"EXECUTE 'ALTER TABLE t SET ' || v", ""},
+           {"EXECUTE 'SET ROLE ' || v", ""},
+       })
+    EXPECT_EQ(verdict(trigger("k text; n text;", text).code), name) << text;
+}
+
 } // namespace
 } // namespace weir::parser

@@ -154,7 +154,8 @@ const std::map<std::string, Rule>& rules() {
 }
 
 // What lb may see of the parser is its facts: the tree stays inside.
-const std::vector<std::string> kParserForLb{"parser/facts.h", "parser/names.h", "parser/routine.h"};
+const std::vector<std::string> kParserForLb{"parser/facts.h", "parser/names.h", "parser/routine.h",
+                                            "parser/setting_names.h"};
 
 struct Include {
   std::string file;

@@ -1,0 +1,45 @@
+// The custom parameters that a session's statements and bound values name. Code that pgweir cannot
+// analyze may have set them, and a server reports a custom parameter only by name (rule 45).
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "child/protocol/batch.h"
+#include "child/routing/route_plan.h"
+
+namespace weir::child {
+
+class MentionedSettings {
+public:
+  // True if the batch may run such code. A string that is nothing but a name then counts too.
+  bool add(const Batch& batch, const RoutePlan& plan);
+  // The functions whose first argument is neither a constant nor a bound value.
+  const std::vector<parser::Name>& computed_calls() const { return computed_calls_; }
+  // False if a name is missing. `whole_values`: also one that was a string by itself.
+  bool is_complete(bool whole_values) const {
+    return in_sql_.is_complete && (!whole_values || values_.is_complete);
+  }
+  void append_to(std::vector<std::string>& names) const;
+
+private:
+  struct Names {
+    std::vector<std::string> list;
+    bool is_complete = true;
+    void add(std::string name);
+  };
+
+  void add_messages(const Batch& batch, bool whole_values);
+  void add_calls(const Batch& batch, const std::vector<parser::Name>& functions);
+  void add_sql(std::string_view text);
+  void add_value(std::string_view value);
+  void add_strings(std::string_view text);
+  void add_bound_values(Bytes bind, bool whole_values);
+
+  std::vector<parser::Name> computed_calls_;
+  Names in_sql_;
+  Names values_; // apart, because file and host names look the same
+};
+
+} // namespace weir::child
