@@ -77,6 +77,7 @@ void add(Judgement& sum, const Judgement& one) {
     sum.reason = one.reason;
     sum.cause = one.cause;
   }
+  if (sum.verdict == Verdict::Plain && sum.cause.empty()) sum.cause = one.cause;
   if (one.effect == Verification::Opaque) sum.effect = Verification::Opaque;
   sum.session_lock = sum.session_lock || one.session_lock;
   sum.late = sum.late || one.late;
@@ -149,6 +150,11 @@ Judgement own_function(std::string_view name) {
 bool visibly_sets_parameters(const CodeEffects& code) {
   return code.has(Effect::ChangesTransaction, Effect::ChangesSession) &&
          !code.has(Effect::OutlivesReset);
+}
+
+// The effects that a read on a standby can have.
+CodeEffects of_plain_read(const CodeEffects& code) {
+  return CodeEffects(code.bits() & CodeEffects::of(Effect::Excused, Effect::FoldsSetting).bits());
 }
 
 bool is_ascii(std::string_view text) {
@@ -262,7 +268,8 @@ Judgement Judge::user_fact(const shmem::SchemaFact& fact, Reason reason, const H
   });
   Judgement result;
   if (!plain) result = doubt(reason, quiet ? Verification::Harmless : Verification::Opaque);
-  if (!plain) result.cause = fact.cause;
+  if (!plain || CodeEffects(fact.on_use.effects).has(Effect::FoldsSetting))
+    result.cause = fact.cause;
   result.late = fact.late;
   result.clock = fact.tells_time;
   result.varies = fact.varies;
@@ -272,7 +279,7 @@ Judgement Judge::user_fact(const shmem::SchemaFact& fact, Reason reason, const H
   if (!fact.on_use.known) result.reads.add_all();
   if (!fact.on_use.known && !quiet) result.code = CodeEffects::unknown_sql();
   if (plain) { // the rest of its reach needs another search path
-    result.code = {};
+    result.code = of_plain_read(result.code);
     result.writes = {};
   }
   return result;
@@ -329,11 +336,13 @@ Judgement Judge::function(const Name& name) const {
     listed.late = true;
     // Believed to write nothing; whether it tells the time is found out.
     const Judgement known = function_by_catalog(name);
-    if (policy_.caches_results() && (known.must_ask || visibly_sets_parameters(known.code)))
-      return known;
+    // A setting would stay on the standby, and be missing when the transaction moves (rule 46).
+    if (known.must_ask || known.code.has(Effect::SetsParameter)) return known;
+    if (policy_.caches_results() && visibly_sets_parameters(known.code)) return known;
+    listed.code = of_plain_read(known.code);
+    if (!known.code.is_quiet()) listed.code.add(Effect::Excused);
     listed.clock = known.clock;
     listed.varies = known.varies || known.verdict != Verdict::Plain;
-    listed.must_ask = known.must_ask;
     listed.beyond = true;
     listed.reads = known.reads;
     listed.user_defined = true;

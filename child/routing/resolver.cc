@@ -48,6 +48,7 @@ std::optional<lb::Target> plain_target(const Resolution& resolution, const lb::T
   if (!resolved.missing.empty() || resolved.outlives_reset || !resolution.effects.none() ||
       !resolved.writes.empty() || lb::counts_as_write(facts, resolved))
     return std::nullopt;
+  if (resolved.code.has(parser::Effect::FoldsSetting)) return std::nullopt; // it needs a new plan
   if (resolution.sequences.any() || resolution.sequences_told.any()) return std::nullopt;
   const bool whole = target.scope == lb::Scope::Primary || target.scope == lb::Scope::AnyReadable ||
                      target.scope == lb::Scope::Node;
@@ -166,6 +167,7 @@ void Resolver::fill(Resolution& resolution, ContextId context) {
   resolution.reads = read_keys(contexts_[context].database, resolution.resolved);
   resolution.writes = write_keys(contexts_[context].database, resolution.resolved.writes);
   const lb::Target target = fresh_session_target(resolution, runtime_.policy());
+  has_seen_folding_ |= resolution.resolved.code.has(parser::Effect::FoldsSetting);
   resolution.plain = plain_target(resolution, target);
   resolution.cacheability =
       lb::cacheability(resolution.facts->facts, resolution.resolved, resolution.plain.has_value());

@@ -104,6 +104,8 @@ public:
   void objects_changed(std::string_view database, std::span<const std::string> names);
   void forget();
   const shmem::SharedCatalog& catalog() const { return *catalog_; }
+  // A statement has had Effect::FoldsSetting, so one that is being looked up again may have it.
+  bool has_seen_folding() const { return has_seen_folding_; }
 
 private:
   struct Key {
@@ -136,6 +138,7 @@ private:
   Resolution once_;
   std::uint64_t epoch_ = 0;
   std::unique_ptr<shmem::SharedCatalog> catalog_;
+  bool has_seen_folding_ = false;
 };
 
 } // namespace weir::child

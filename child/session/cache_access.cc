@@ -71,6 +71,8 @@ std::string_view CacheAccess::objection() const {
     return "the session has state on a server, such as a temporary table or a lock";
   if (transaction_.status() == 'E' || transaction_.lost() || !writes_.has_only_read())
     return "the transaction has written, taken a lock or failed";
+  if (!transaction_.idle() && effects_.ran_excused_code())
+    return "the transaction has called a function that pgweir has not analyzed";
   if (!router_.takes_new_snapshot()) return "the transaction is not READ COMMITTED";
   if (has_unknown_state()) return "the session's settings are not all known";
   if (needs_server_activity()) return "the server has an idle timeout for the session's connection";

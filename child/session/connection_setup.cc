@@ -82,6 +82,22 @@ SetupQueryPtr ConnectionSetup::catch_up(Backend& backend, const Batch& batch,
   return sync_.replay(backend, batch);
 }
 
+bool ConnectionSetup::must_discard_plans(const Backend& backend, const RoutePlan& plan) const {
+  if (backend.uses <= 1 || plans_discarded_on_ == backend.serial || backend.status == 'E')
+    return false;
+  // PostgreSQL plans cached statements again only when a connection gets its first temporary
+  // object. On a reused connection they would keep using the table that a temporary one hides.
+  if (effects_.may_hide_relation(plan)) return true;
+  // A plan, also one inside a function, may contain another client's setting.
+  const auto may_fold = [this](const Resolution* text) {
+    if (text == nullptr) return false;
+    return text->resolved.code.has(parser::Effect::FoldsSetting) ||
+           (!text->resolved.missing.empty() && client_.services.resolver.has_seen_folding());
+  };
+  return client_.shares_connections() &&
+         plan.any([&](auto& one) { return may_fold(one.text) || may_fold(one.executed); });
+}
+
 SetupQueryPtr ConnectionSetup::discard_plans(Backend& backend) {
   std::string messages;
   encode_named_run(messages, "DISCARD PLANS");

@@ -44,12 +44,8 @@ public:
   SetupQueryPtr roll_back_abandoned() const;
   // After a move: keeps the server from ending the transaction that stays open on the standby.
   SetupQueryPtr keep_tied_standby() const;
-  // PostgreSQL plans cached statements again only when a connection gets its first temporary
-  // object. On a reused connection they would keep using the table that a temporary one hides.
-  bool must_discard_plans(const Backend& backend, const RoutePlan& plan) const {
-    return backend.uses > 1 && effects_.may_hide_relation(plan) && backend.status != 'E' &&
-           plans_discarded_on_ != backend.serial;
-  }
+  // The connection's cached plans may be wrong for this batch.
+  bool must_discard_plans(const Backend& backend, const RoutePlan& plan) const;
   void next_batch() {
     plans_discarded_on_ = 0;
     definitions_.next_batch();

@@ -171,6 +171,7 @@ std::vector<std::string> SideEffectTracker::parameters() const {
 }
 
 void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
+  ran_excused_code_ |= effects.code.has(Effect::Excused);
   if (effects.none()) return;
   if (effects.may_have_temp) pins_.add_temporary();
   if (effects.temp_unclear && pins_.has(Pin::Temporary)) pins_.lose_temp_names();
@@ -241,6 +242,7 @@ bool SideEffectTracker::is_verified(const lb::Unverified& use, bool finished) {
     verdict = {.effect = Opaque, .absent = true, .code = absent_code(use)};
   if (verdict.effect == Unknown) return false;
   if (verdict.code.has(Effect::CallsNextval)) sequences_.set_confirmed(true);
+  ran_excused_code_ |= verdict.code.has(Effect::Excused);
   found_write_ |= verdict.writes || verdict.effect == Opaque;
   if (verdict.effect != Opaque) return true;
   if (!pins_.has(Pin::Code))
@@ -336,7 +338,7 @@ void SideEffectTracker::on_ready(Backend& backend, bool settings_changed) {
   }
   if (transaction_.idle()) {
     on_commit();
-
+    ran_excused_code_ &= !exchange_.idle();
     if (!pins_.has(Pin::HoldCursor)) pins_.remove(Pin::Cursor);
     changes_.on_transaction_end();
   }

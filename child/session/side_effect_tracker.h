@@ -68,6 +68,8 @@ public:
   bool found_write_in_transaction() const { return found_write_ && lookup_in_transaction_; }
   bool idle() const { return pins_.empty() && !has_lookups(); }
   bool allows_plain_reads() const;
+  // The transaction has called a listed function, which may have used SET LOCAL.
+  bool ran_excused_code() const { return ran_excused_code_; }
 
   // Call before the exchange records the batch. `scanned`: on_scanned() will follow.
   void on_sent(Backend& backend, const Batch& batch, const RoutePlan& plan, const Attempt& attempt,
@@ -187,6 +189,7 @@ private:
   bool needs_probe_ = false; // a pin may have been added or removed since the last probe
   bool made_temp_ = false;   // the last change made a temporary relation, which must exist
   bool sql_prepared_ = false;
+  bool ran_excused_code_ = false;
   bool committed_unknown_ = false; // a finished transaction may have left session state
   bool lost_unverified_ = false;   // the connection that used the finished names is gone
   bool lost_state_ = false;

@@ -97,6 +97,7 @@ bool read_line(const std::string& line, CatalogObject& object) {
   } else if (line.starts_with('!')) {
     object.body.now_like |= rest == "clock";
     object.own_search_path |= rest == "path";
+    object.reads_setting |= rest == "setting";
     object.varies |= rest == "varies";
     if (rest == "primary") object.body.code.add(Effect::NeedsPrimary);
     if (rest == "nextval") object.body.code.add(Effect::CallsNextval);
@@ -132,7 +133,10 @@ void read_function(const CatalogRow& row, std::string_view traits, const Policy&
       .listed_as_safe = policy.is_session_safe(object.schema, object.name)};
   const FunctionEffects effects = function_effects(function);
   object.body = effects.body;
+  if (!object.body.functions.empty()) object.source = source;
   object.reads_anywhere = effects.reads_anywhere;
+  object.is_immutable = traits[1] == 'i' && traits[0] != 'a';
+  object.reads_setting = lower(source).find("current_setting") != std::string::npos;
   object.varies = may_vary(function) || effects.body.guessed;
   if (traits[0] == 'p') object.body.code.add(Effect::NeedsPrimary);
 }

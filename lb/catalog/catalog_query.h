@@ -52,9 +52,12 @@ struct CatalogObject {
   std::vector<std::string> row_functions;
   // Its own effects, and the names that a function's body looks up when it runs.
   parser::Statement body;
+  std::string source; // of a function that calls others
   bool own_search_path = false;
   bool varies = false; // see shmem::SchemaFact
   bool reads_anywhere = false;
+  bool reads_setting = false;
+  bool is_immutable = false;
 };
 
 // A simple Query that a service connection needs once. It prepares catalog_query(), which takes

@@ -122,6 +122,7 @@ SELECT o.kind, o.obj, o.asked, d.name, n.nspname, d.class, (
     UNION SELECT '!clock' FROM tree WHERE text ~ 'SQLVALUEFUNCTION :op [0-8] '
     -- TABLESAMPLE, or text that may be 'now' and is cast to date, time, timestamp, timestamptz or timetz
     UNION SELECT '!varies' FROM tree WHERE text ~ ':tsmhandler |:resulttype (1082|1083|1114|1184|1266) :resultcollid [0-9]+ :coerceformat '
+    UNION SELECT '!setting' FROM tree WHERE text ~ ':funcid (2077|3294) '
     UNION SELECT '!primary' FROM tree WHERE text ~ ':rowMarks [(]|:hasForUpdate true'
     UNION SELECT '!nextval' FROM pg_attribute WHERE o.kind = 'w' AND attrelid = o.obj AND attidentity <> ''
     UNION SELECT '!path' FROM pg_proc WHERE o.kind = 'f' AND oid = o.obj AND proconfig::text ~ 'search_path'

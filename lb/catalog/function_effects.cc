@@ -102,15 +102,12 @@ FunctionEffects c_function_effects(const FunctionDefinition& function) {
 FunctionEffects function_effects(const FunctionDefinition& function) {
   FunctionEffects effects;
   CodeEffects& code = effects.body.code;
-  if (function.listed_as_safe) {
-    effects.reads_anywhere = true;
-    if (function.is_volatile) code.add(NeedsPrimary, WritesAnywhere, CallsNextval);
-  } else if (function.language == "sql") {
+  if (function.language == "sql") {
     effects.body = parser::analyze_sql(function.source.body, function.source.arguments);
   } else if (function.language == "plpgsql") {
     effects.body = parser::analyze_plpgsql(function.source);
   } else if (function.language == "c") {
-    return c_function_effects(function);
+    if (!function.listed_as_safe) return c_function_effects(function);
   } else if (function.language != "internal") {
     code = CodeEffects::unknown_language();
     code.add(parser::settings_in_strings(function.source.body));
@@ -119,7 +116,22 @@ FunctionEffects function_effects(const FunctionDefinition& function) {
     code.add(NeedsPrimary);
   }
   if (effects.body.guessed && function.is_volatile) code.add(NeedsPrimary);
+  effects.reads_anywhere = function.listed_as_safe;
+  if (!function.listed_as_safe) return effects;
+  code = excused(code);
+  if (function.is_volatile) code.add(NeedsPrimary, WritesAnywhere, CallsNextval);
   return effects;
+}
+
+CodeEffects excused(const CodeEffects& code) {
+  CodeEffects rest = code.seen();
+  // Only the unknown names of its tables need the primary.
+  if (rest.has(AnyRelation) && rest.is_quiet() && !rest.has(WritesAnywhere))
+    rest.remove(NeedsPrimary);
+  rest.remove(AnyRelation, SetsUnknownName);
+  if (!rest.has(OutlivesReset)) rest.remove(SetsHiddenState); // dblink, which may have disconnected
+  rest.add(Excused);
+  return rest;
 }
 
 bool may_vary(const FunctionDefinition& function) {

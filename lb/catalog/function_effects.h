@@ -23,6 +23,9 @@ struct FunctionEffects {
 // is trusted if it is not volatile or comes from a known library.
 FunctionEffects function_effects(const FunctionDefinition& function);
 
+// Of code that session_safe_function_list covers: only what the analysis has seen (rule 46).
+parser::CodeEffects excused(const parser::CodeEffects& code);
+
 // Its result may change although no table has, whatever the objects that its body uses.
 bool may_vary(const FunctionDefinition& function);
 

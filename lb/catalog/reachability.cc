@@ -6,6 +6,7 @@
 #include "lb/catalog/function_effects.h"
 #include "lb/table_name.h"
 #include "parser/names.h"
+#include "parser/setting_names.h"
 
 namespace weir::lb {
 namespace {
@@ -22,13 +23,18 @@ public:
     home_ = common_schema();
     for (const ObjectId root : roots_) enqueue(root, kAlways);
     while (!queue_.empty()) {
-      for (; !queue_.empty(); queue_.pop_front())
-        visit(queue_.front().first, queue_.front().second);
+      for (; !queue_.empty(); queue_.pop_front()) {
+        callers_ = queue_.front().callers;
+        visit(queue_.front().id, queue_.front().condition);
+      }
+      callers_ = {};
+      source_ = {};
       for (const std::string& function : out_.row_functions) {
         if (fields_.contains(parser::field_hash(function)))
           follow_name(ObjectKind::Function, {{}, function}, kAnyPath, true);
       }
     }
+    if (out_.cause.empty()) out_.cause = folding_function_;
     return std::move(out_);
   }
 
@@ -37,6 +43,17 @@ private:
   using Condition = std::string_view;
   static constexpr Condition kAlways = "";
   static constexpr Condition kAnyPath = "\n"; // a function has set the path for all that it calls
+
+  // The functions through which an object is reached, including itself.
+  struct Callers {
+    bool are_listed = false;     // one is in session_safe_function_list
+    std::uint32_t immutable = 0; // the OID of the first IMMUTABLE one
+  };
+  struct Step {
+    ObjectId id;
+    Condition condition;
+    Callers callers;
+  };
 
   // Empty if the roots are in several schemas.
   std::string_view common_schema() const {
@@ -52,7 +69,8 @@ private:
 
   void enqueue(ObjectId id, Condition condition) {
     ++out_.steps;
-    if (seen_.emplace(id, condition).second) queue_.emplace_back(id, condition);
+    if (seen_.emplace(id, condition, callers_.are_listed, callers_.immutable != 0).second)
+      queue_.push_back({id, condition, callers_});
   }
 
   const CatalogObject* find(ObjectId id) {
@@ -71,7 +89,8 @@ private:
     return std::ranges::any_of(roots_, [&](ObjectId root) { return root.oid == object.id.oid; });
   }
 
-  void add(const CodeEffects& code, Condition condition, const std::string& cause) {
+  void add(CodeEffects code, Condition condition, const std::string& cause) {
+    if (callers_.are_listed) code = excused(code);
     out_.code.add(code);
     if (code.has(Effect::AnyRelation)) enqueue({ObjectKind::AnyRelation, 1}, condition);
     if (code.has(Effect::RunsDdl)) enqueue({ObjectKind::EventTriggers, 1}, condition);
@@ -93,8 +112,10 @@ private:
     const bool function = id.kind == ObjectKind::Function;
     if (object->own_search_path && condition == kAlways) condition = kAnyPath;
     out_.names.insert(object->name);
+    follow_callers(*object);
     CodeEffects code = object->body.code;
-    if (!is_root(*object)) code.lose_passed_name();
+    if (!is_root(*object)) code.remove(Effect::SetsPassedName); // see add_passed_names()
+    source_ = object->source;
     add(code, condition,
         is_root(*object)
             ? ""
@@ -111,11 +132,33 @@ private:
     visit_body(object->body, object->own_search_path ? kAnyPath : condition);
   }
 
+  void follow_callers(const CatalogObject& object) {
+    callers_.are_listed |= object.body.code.has(Effect::Excused);
+    if (object.is_immutable && callers_.immutable == 0) callers_.immutable = object.id.oid;
+    if (!object.reads_setting || callers_.immutable == 0) return;
+    out_.code.add(Effect::FoldsSetting);
+    out_.varies = true;
+    const CatalogObject& function = catalog_.by_id.at({ObjectKind::Function, callers_.immutable});
+    if (!is_root(function)) folding_function_ = "function " + function.schema + '.' + function.name;
+  }
+
+  // The callee sets the parameter that its caller names.
+  void add_passed_names(const CatalogObject& callee) {
+    if (!callee.body.code.has(Effect::SetsPassedName)) return;
+    const std::vector<std::string> names = parser::passed_names(source_, callee.name);
+    for (const std::string& name : names) out_.code.add_parameter(name);
+    const bool is_computed =
+        names.empty() || std::ranges::any_of(names, [](auto& name) { return name[0] == '$'; });
+    if (is_computed && !callers_.are_listed && !callee.body.code.has(Effect::Excused))
+      out_.code.add(Effect::SetsUnknownName);
+  }
+
   void add_dependency(ObjectId dependency, Condition condition) {
     if (dependency.kind != ObjectKind::Parent) enqueue(dependency, condition);
     // No parser sees the argument of crosstab() in a view.
     const CatalogObject* callee =
         dependency.kind == ObjectKind::Function ? find(dependency) : nullptr;
+    if (callee != nullptr) add_passed_names(*callee);
     if (callee != nullptr && parser::runs_query_text(callee->name))
       add(CodeEffects::of(Effect::AnyRelation), condition, "");
   }
@@ -203,6 +246,7 @@ private:
       const CatalogObject& object = catalog_.by_id.at(id);
       if (!name.schema.empty() && name.schema != object.schema) continue;
       found = true;
+      add_passed_names(object);
       const bool certain =
           !name.schema.empty() || object.schema == "pg_catalog" || condition == kAnyPath;
       const bool listable = object.schema.find('\n') == std::string::npos;
@@ -227,8 +271,11 @@ private:
   const CatalogObjects& catalog_;
   std::span<const ObjectId> roots_;
   std::string_view home_; // the schema of the roots
-  std::set<std::pair<ObjectId, Condition>> seen_;
-  std::deque<std::pair<ObjectId, Condition>> queue_;
+  std::set<std::tuple<ObjectId, Condition, bool, bool>> seen_;
+  std::deque<Step> queue_;
+  Callers callers_;         // of the object that is being visited
+  std::string_view source_; // of the same
+  std::string folding_function_;
   std::set<std::uint32_t> fields_;
   Reachable out_;
 };

@@ -389,9 +389,9 @@ TEST_F(Resolve, ReadOnlyFunctionListOverridesTheCatalogue) {
   settings.read_only_function_list = {"f", "never_asked"};
   policy_ = std::move(compile_policy(settings)).value();
   expect_plain(calling({"", "f"}));
-  // What is listed may tell the time all the same: that is asked, and nothing waits for it.
+  // It may visibly set a parameter, which no list excuses.
   Resolved listed = calling({"", "never_asked"});
-  EXPECT_EQ(listed.verdict, Verdict::Plain);
+  EXPECT_EQ(listed.verdict, Verdict::Unknown);
   ASSERT_EQ(listed.missing.size(), 1U);
   EXPECT_EQ(listed.missing[0].name, "never_asked");
   catalog_.add(FactKind::Function, "never_asked",
