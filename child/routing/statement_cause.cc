@@ -20,6 +20,7 @@ bool is_about_one_statement(lb::Reason reason) {
 shmem::Obstacle::Kind obstacle_kind(const lb::Judgement& judgement) {
   using enum parser::Effect;
   using Kind = shmem::Obstacle::Kind;
+  if (judgement.code.has(SetsParameter)) return Kind::SetsParameter;
   // Unknown code counts as writing, so these come first.
   if (judgement.code.has(UnknownParameters)) return Kind::DynamicSql;
   if (judgement.code.has(OutlivesReset)) return Kind::ForeignCode;
@@ -110,11 +111,17 @@ std::shared_ptr<const shmem::Obstacle> find_obstacle(const Resolver& resolver, C
                                                      const lb::Policy& policy,
                                                      const Resolution& text) {
   const lb::Reason reason = text.own_reason.value_or(lb::Reason::PlainRead);
+  const bool folds = text.resolved.code.has(parser::Effect::FoldsSetting);
   // In lb/reasons.def, the reasons that are about an object come last.
-  if (reason != lb::Reason::WriteFunctionList && reason < lb::Reason::SystemCatalog) return nullptr;
+  const bool has_object =
+      reason == lb::Reason::WriteFunctionList || reason >= lb::Reason::SystemCatalog;
+  if (!has_object && !folds) return nullptr;
+  const auto is_cause = [&](const lb::Judgement& one) {
+    return has_object ? one.reason == reason : one.code.has(parser::Effect::FoldsSetting);
+  };
   auto obstacle = std::make_shared<shmem::Obstacle>(
-      first_obstacle(resolver, context, policy, text.facts->facts,
-                     [reason](const lb::Judgement& one) { return one.reason == reason; }));
+      first_obstacle(resolver, context, policy, text.facts->facts, is_cause));
+  if (!has_object) obstacle->kind = shmem::Obstacle::Kind::FoldsSetting;
   obstacle->reason = static_cast<std::uint8_t>(reason);
   obstacle->epoch = resolver.epoch();
   return obstacle;

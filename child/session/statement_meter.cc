@@ -59,6 +59,9 @@ void StatementMeter::on_sent(const Backend& backend, const Batch& batch) {
     call.is_query = item.what != Sent::Execute;
     call.does_work = does_work(call.facts);
     call.reason = reported;
+    // That advice applies on standbys too.
+    if (client_.services.resolver.has_seen_folding() && item.text_facts() != nullptr)
+      call.obstacle = parsing_.resolve(item.text_facts()).obstacle;
     working += call.does_work ? 1 : 0;
   }
   prepared_ = {};

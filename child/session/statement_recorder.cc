@@ -54,7 +54,9 @@ void StatementRecorder::record(const FactsPtr& facts, const shmem::StatementCall
   if (!client_.config().track_statements) return;
   shmem::StatementRow& row = row_of(facts);
   row.add(call);
-  if (obstacle != nullptr && row.needs_obstacle(obstacle->reason, obstacle->epoch))
+  if (obstacle == nullptr || row.has_obstacle(obstacle->reason, obstacle->epoch)) return;
+  if (obstacle->kind == shmem::Obstacle::Kind::FoldsSetting ||
+      row.needs_obstacle(obstacle->reason, obstacle->epoch))
     row.set_obstacle(*obstacle);
 }
 

@@ -18,6 +18,15 @@ using Topic = Advice::Topic;
 constexpr std::string_view kTuneIt =
     "It must run on the primary. Run it less often, or make it faster.";
 
+// Under these conditions, the change that follows them does not affect a result.
+constexpr std::string_view kIfStable =
+    "If it only reads, sets no parameter, takes no locks and returns the same throughout a statement";
+constexpr std::string_view kIfStateless =
+    "If it sets no parameter, even locally, and leaves nothing in the session";
+
+constexpr std::string_view kSetItDirectly =
+    "Set the parameter in a statement of its own, with SET or SELECT set_config().";
+
 struct ReasonAdvice {
   std::string_view reason;
   Topic topic;
@@ -89,15 +98,20 @@ void advise_on_code(ObstacleKind kind, const ObstacleWords& words, Advice& advic
     advice.cause =
         fmt::format("It uses {}. pgweir cannot analyze that function's language.", words.path());
     advice.fix = fmt::format(
-        "If it only reads, declare {} STABLE. Unless it is written in C, also list it in session_safe_function_list.",
-        function);
+        "{}, declare {} STABLE. Unless it is written in C, also list it in session_safe_function_list.",
+        kIfStable, function);
     return;
   case ObstacleKind::DynamicSql:
     advice.cause =
         fmt::format("It uses {}. pgweir cannot analyze that function's dynamic SQL.", words.path());
-    advice.fix = fmt::format(
-        "If it only reads, declare {} STABLE and list it in session_safe_function_list.", function);
+    advice.fix = fmt::format("{}, declare {} STABLE and list it in session_safe_function_list.",
+                             kIfStable, function);
     return;
+  case ObstacleKind::SetsParameter:
+    advice.cause = fmt::format("It uses {}. That code sets a parameter.", words.path());
+    advice.fix = kSetItDirectly;
+    return;
+  case ObstacleKind::FoldsSetting: return;
   case ObstacleKind::Other: break;
   }
   if (words.has_via() && !words.via_is_user_function()) {
@@ -111,8 +125,8 @@ void advise_on_code(ObstacleKind kind, const ObstacleWords& words, Advice& advic
   advice.cause = fmt::format(
       "It uses {}. That function may write or lock, as far as pgweir can tell.", words.path());
   advice.fix = fmt::format(
-      "If it only reads and takes no locks, declare {} STABLE. If that is not enough, also list it in session_safe_function_list.",
-      function);
+      "{}, declare {} STABLE. If that is not enough, also list it in session_safe_function_list.",
+      kIfStable, function);
 }
 
 // The most frequent statement of the same database and user whose code cannot be analyzed.
@@ -136,8 +150,7 @@ void blame_unknown_code(const StatementSummary& culprit, ObjectNames names, Advi
       "Earlier, the session ran code whose effects on the session are unknown, probably {}.",
       words.path());
   advice.fix =
-      fmt::format("If it leaves nothing in the session, list {} in session_safe_function_list.",
-                  words.function());
+      fmt::format("{}, list {} in session_safe_function_list.", kIfStateless, words.function());
 }
 
 Advice primary_advice(const StatementReport& report, const StatementSummary& statement,
@@ -189,13 +202,12 @@ std::pair<std::string, std::string> pin_cause_and_fix(Pin pin, const ObstacleWor
     return {
         code + " runs SQL that pgweir cannot analyze, which may set parameters.",
         fmt::format(
-            "Build dynamic SQL with format(), %I and %L. Or, if it leaves nothing in the session, list {} in session_safe_function_list.",
-            words.function())};
+            "Build dynamic SQL with format(), %I and %L. {}, you can instead list {} in session_safe_function_list.",
+            kIfStateless, words.function())};
   default:
     return {
         code + " may leave state in the session that pgweir cannot restore.",
-        fmt::format("If it leaves nothing in the session, list {} in session_safe_function_list.",
-                    words.function())};
+        fmt::format("{}, list {} in session_safe_function_list.", kIfStateless, words.function())};
   }
 }
 
@@ -207,7 +219,26 @@ Advice pin_advice(const StatementSummary& statement, ObjectNames names) {
   advice.reason = kPins[cause.reason].name;
   std::tie(advice.cause, advice.fix) = pin_cause_and_fix(
       static_cast<Pin>(cause.reason), ObstacleWords(cause, names), !cause.object.view().empty());
+  const bool is_about_code = static_cast<Pin>(cause.reason) == Pin::UnclearNames ||
+                             static_cast<Pin>(cause.reason) == Pin::Unseen ||
+                             static_cast<Pin>(cause.reason) == Pin::Code;
+  if (is_about_code && cause.kind == ObstacleKind::SetsParameter)
+    advise_on_code(cause.kind, ObstacleWords(cause, names), advice);
   advice.cause += " The session then keeps its server connection between transactions.";
+  return advice;
+}
+
+Advice folding_advice(const StatementSummary& statement, ObjectNames names) {
+  const ObstacleWords words(statement.obstacle, names);
+  Advice advice;
+  advice.statement = &statement;
+  advice.topic = Topic::Unmovable;
+  advice.reason = "ImmutableReadsSetting";
+  advice.cause = fmt::format(
+      "It uses {}. That function reads a setting but is IMMUTABLE, so a cached plan would keep an "
+      "old value. In transaction pooling, pgweir discards the connection's plans before each call.",
+      words.path());
+  advice.fix = fmt::format("Declare {} STABLE.", words.function());
   return advice;
 }
 
@@ -232,11 +263,21 @@ std::vector<const StatementSummary*> ranked_by(const StatementReport& report,
   return ranked;
 }
 
+std::vector<Advice> all_folding_advice(const StatementReport& report, ObjectNames names) {
+  constexpr std::size_t kMaxRows = 2;
+  std::vector<Advice> all;
+  for (const StatementSummary* one : ranked_by(report, shmem::StatementSum::Calls)) {
+    if (one->obstacle.kind == ObstacleKind::FoldsSetting && all.size() < kMaxRows)
+      all.push_back(folding_advice(*one, names));
+  }
+  return all;
+}
+
 } // namespace
 
 std::vector<Advice> advise(const StatementReport& report, ObjectNames names) {
   using shmem::StatementSum;
-  std::vector<Advice> all;
+  std::vector<Advice> all = all_folding_advice(report, names);
   constexpr std::size_t kRowsBeforeFirstCalls = 3;
   int movable_left = 10;
   int unmovable_left = 3;

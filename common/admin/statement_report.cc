@@ -76,7 +76,8 @@ void add_causes(const MergedStatement& group, std::span<const ReasonText> reason
     const shmem::Obstacle pin_cause = row->pin_cause();
     if (row->key() != group.key) continue;
     const bool explains_main = main != times.end() && obstacle.reason == main->first;
-    if (explains_main && obstacle.epoch >= summary.obstacle.epoch) summary.obstacle = obstacle;
+    const bool applies = explains_main || obstacle.kind == shmem::Obstacle::Kind::FoldsSetting;
+    if (applies && obstacle.epoch >= summary.obstacle.epoch) summary.obstacle = obstacle;
     if (pin_cause.reason != 0) summary.pin_cause = pin_cause;
   }
   summary.obstacle = with_valid_names(summary.obstacle);

@@ -122,8 +122,12 @@ void StatementRow::add_pin(std::uint8_t pin, const Obstacle& cause) {
   add(StatementSum::Pins, 1);
 }
 
+bool StatementRow::has_obstacle(std::uint8_t reason, std::uint64_t epoch) const {
+  return load_relaxed(obstacle_stamp_) == with_reason(epoch + 1, reason);
+}
+
 bool StatementRow::needs_obstacle(std::uint8_t reason, std::uint64_t epoch) const {
-  if (load_relaxed(obstacle_stamp_) == with_reason(epoch + 1, reason)) return false;
+  if (has_obstacle(reason, epoch)) return false;
   const Word& main = *std::ranges::max_element(reasons_, {}, load_relaxed<std::uint64_t>);
   return static_cast<std::uint8_t>(load_relaxed(main)) == reason;
 }

@@ -28,6 +28,8 @@ struct Obstacle {
     Writes,
     ForeignCode, // a function that cannot be analyzed because of its language
     DynamicSql,
+    SetsParameter,
+    FoldsSetting, // an IMMUTABLE function reads a setting; this is no reason for the primary
   };
   Kind kind = Kind::Other;
   std::uint8_t reason = 0; // the routing reason that it explains
@@ -104,6 +106,7 @@ public:
   void add_pin(std::uint8_t pin, const Obstacle& cause);
   // True if `reason` is the row's main one, and its obstacle is missing or older than `epoch`.
   bool needs_obstacle(std::uint8_t reason, std::uint64_t epoch) const;
+  bool has_obstacle(std::uint8_t reason, std::uint64_t epoch) const;
   void set_obstacle(const Obstacle& obstacle);
   RecentRuns& recent_runs() { return recent_runs_; }
 

@@ -237,7 +237,7 @@ TEST_F(StatementStatsTest, a_read_in_a_transaction_has_the_transactions_reason) 
   };
   EXPECT_EQ(reason_after("INSERT INTO written(v) VALUES ('x')"), "InTransaction");
   EXPECT_EQ(row_with("INSERT")["primary_reason"], "Write");
-  EXPECT_TRUE(has(row_with(kReadText, "ADVICE")["fix"], "before the transaction's first write"));
+  EXPECT_TRUE(has(row_with(kReadText, "ADVICE")["fix"], "before the first write"));
   EXPECT_EQ(reason_after("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE"), "BeginReadWrite");
   EXPECT_EQ(reason_after("SELECT 1"), "");
 }
