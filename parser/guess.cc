@@ -58,6 +58,7 @@ public:
     out_.guessed = true;
     for (std::size_t i = 0; i < words_.size(); ++i) {
       if (at(i).is(";")) lists_tables_ = updates_ = false;
+      follow_parentheses(at(i));
       if (at(i).kind == TokenKind::Word) on_keyword(i);
       if (at(i).is_name()) on_name(i);
       if (at(i).kind == TokenKind::Symbol) on_symbol(i);
@@ -98,6 +99,14 @@ private:
     for (; at(index + 1).is(".") && at(index + 2).is_name(); index += 2)
       name.schema = std::exchange(name.name, at(index + 2).text);
     return name;
+  }
+
+  // A list of tables goes on after a subquery.
+  void follow_parentheses(const Word& word) {
+    if (word.is("(")) outer_lists_.push_back(lists_tables_);
+    if (!word.is(")") || outer_lists_.empty()) return;
+    lists_tables_ = lists_tables_ || outer_lists_.back();
+    outer_lists_.pop_back();
   }
 
   bool starts_statement(std::size_t i) const {
@@ -217,6 +226,7 @@ private:
   std::vector<Word> words_;
   Statement out_;
   bool lists_tables_ = false;
+  std::vector<bool> outer_lists_;
   bool updates_ = false; // the next SET belongs to an UPDATE
 };
 

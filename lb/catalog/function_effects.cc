@@ -116,7 +116,8 @@ FunctionEffects function_effects(const FunctionDefinition& function) {
     code.add(NeedsPrimary);
   }
   if (effects.body.guessed && function.is_volatile) code.add(NeedsPrimary);
-  effects.reads_anywhere = function.listed_as_safe;
+  // A guessed list of tables is never complete (rule 46).
+  effects.reads_anywhere = function.listed_as_safe || effects.body.guessed;
   if (!function.listed_as_safe) return effects;
   code = excused(code);
   if (function.is_volatile) code.add(NeedsPrimary, WritesAnywhere, CallsNextval);
