@@ -44,6 +44,11 @@ constexpr const char* kPrimarySurvey =
     "AND pg_catalog.current_setting('synchronous_commit') IN ('on', 'remote_apply') "
     "AND NOT EXISTS (SELECT FROM pg_catalog.pg_db_role_setting, pg_catalog.unnest(setconfig) c "
     "WHERE c ~* '^synchronous_commit=(?!(on|remote_apply)$)')";
+// One row with a null if commits can return before the primary has flushed them.
+constexpr const char* kCommitSurvey =
+    "SELECT NULL WHERE pg_catalog.current_setting('synchronous_commit') = 'off' "
+    "OR EXISTS (SELECT FROM pg_catalog.pg_db_role_setting, pg_catalog.unnest(setconfig) c "
+    "WHERE c ~* '^synchronous_commit=(off|false|no|0)$')";
 constexpr const char* kStandbySurvey =
     "SELECT conninfo FROM pg_catalog.pg_stat_wal_receiver WHERE status = 'streaming'";
 
@@ -315,30 +320,40 @@ bool WalSampler::needs_survey(const Node& node, std::int64_t now) const {
          now - node.surveyed_at >= kIdleSamplePeriod;
 }
 
-// Finds out which nodes are synchronous standbys. A failure costs only the proof in an outage.
+// Finds out which nodes are synchronous standbys, and whether commits wait for the flush.
 void WalSampler::survey(int node, std::int64_t now) {
   at(node).surveyed_at = now;
   shmem::Observation primary;
   if (view_.primary < 0 || !mapping_.observations().read(view_.primary, primary)) return;
-  if (!primary.synchronous) return horizons_.on_synchronous({}, now);
-  const auto done = [this, node, now](const Result<SqlRows>& rows) {
-    const bool closed = !rows && rows.error().sqlstate == sqlstate::kConnectionFailure;
-    if (at(node).primary && !closed) silence_.on_answered();
-    std::vector<std::string> texts;
-    for (const SqlRow& row : rows.value_or(SqlRows{})) texts.push_back(text_in(row, 0));
-    if (closed) {
-      on_closed(node);
-      at(node).sent_at = 0;
-    } else if (at(node).primary) {
-      horizons_.on_synchronous({std::move(texts)}, now);
-    } else if (!texts.empty()) {
-      horizons_.on_streaming(node, receiver_name(texts.front()), now);
-    }
-    publish();
-    sample();
-  };
-  if (at(node).primary) silence_.on_asked(now);
-  at(node).query->ask(at(node).primary ? kPrimarySurvey : kStandbySurvey, kQueryTimeout, done);
+  if (!primary.synchronous) horizons_.on_synchronous({}, now);
+  if (!primary.synchronous && !at(node).primary) return;
+  const auto done = [this, node, now](const Result<SqlRows>& rows) { on_survey(node, now, rows); };
+  if (!at(node).primary) return at(node).query->ask(kStandbySurvey, kQueryTimeout, done);
+  silence_.on_asked(now);
+  at(node).query->ask(primary.synchronous
+                          ? fmt::format("{} UNION ALL {}", kPrimarySurvey, kCommitSurvey)
+                          : kCommitSurvey,
+                      kQueryTimeout, done);
+}
+
+void WalSampler::on_survey(int node, std::int64_t sent_at, const Result<SqlRows>& rows) {
+  const bool closed = !rows && rows.error().sqlstate == sqlstate::kConnectionFailure;
+  if (at(node).primary && !closed) silence_.on_answered();
+  std::vector<std::string> texts;
+  for (const SqlRow& row : rows.value_or(SqlRows{})) {
+    if (!row.empty() && row[0]) texts.push_back(text_in(row, 0));
+  }
+  if (closed) {
+    on_closed(node);
+    at(node).sent_at = 0;
+  } else if (at(node).primary) {
+    if (rows) positions_.primary_samples().commits_before_flush = rows->size() > texts.size();
+    horizons_.on_synchronous({std::move(texts)}, sent_at);
+  } else if (!texts.empty()) {
+    horizons_.on_streaming(node, receiver_name(texts.front()), sent_at);
+  }
+  publish();
+  sample();
 }
 
 // True if there is something to publish.

@@ -61,6 +61,7 @@ private:
   void on_standby(int node, const SqlRow& row);
   bool needs_survey(const Node& node, std::int64_t now) const;
   void survey(int node, std::int64_t now);
+  void on_survey(int node, std::int64_t sent_at, const Result<SqlRows>& rows);
   bool watch_primary(std::int64_t now);
   void on_promoted(int node);
   bool all_standbys_reject() const;

@@ -13,10 +13,11 @@ namespace {
 constexpr std::string_view kPositionQuery =
     "SELECT pg_catalog.pg_current_wal_insert_lsn(), pg_catalog.pg_current_wal_flush_lsn(), "
     "pg_catalog.current_setting('wal_block_size'), "
-    "pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn())";
+    "pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), "
+    "pg_catalog.current_setting('synchronous_commit')";
 
 std::optional<shmem::PrimaryPosition> position_in(const QueryRows& rows, std::int64_t sent_at_us) {
-  constexpr std::size_t kColumns = 4;
+  constexpr std::size_t kColumns = 5;
   if (rows.size() != 1 || rows[0].size() != kColumns) return std::nullopt;
   const auto cell = [&](std::size_t column) { return rows[0][column].value_or(""); };
   const auto inserted = parse_lsn(cell(0));
@@ -90,6 +91,7 @@ void ClientSampler::on_answer(const Result<QueryRows>& rows, std::int64_t sent_a
   if (!rows) return on_failure(rows.error().one_line());
   const auto position = position_in(*rows, sent_at_us);
   if (!position) return on_failure("unexpected result");
+  samples_.commits_before_flush = rows->front().back() == "off";
   if (is_sampling_child()) samples_.by_child.publish(*position);
   samples_.child_has_sampled = true;
   samples_.retry_at_us = pause_us_ = 0;

@@ -59,6 +59,14 @@ void CausalReads::add_writes(lb::Visibility& wanted, const TableKeys& tables) co
   wanted.written_by_others = of_others > own;
 }
 
+void CausalReads::add_barrier(lb::Visibility& wanted) const {
+  wanted.barrier_us = arrival_us();
+  if (!client_.services.cluster.positions().primary_samples().commits_before_flush) return;
+  // The flush position can lack another proxy's commits, so the insert position counts.
+  wanted.written_at_us = wanted.barrier_us;
+  wanted.written_by_others = true;
+}
+
 lb::Visibility CausalReads::wanted(const Resolution& text) const {
   if (client_.direct) return {};
   lb::Visibility wanted{.lsn = min_lsn()};
@@ -66,7 +74,7 @@ lb::Visibility CausalReads::wanted(const Resolution& text) const {
   if (mode == CausalMode::Off) return wanted;
   add_writes(wanted, text.reads);
   if (mode == CausalMode::Strict) {
-    if (may_read_anything(text)) wanted.barrier_us = arrival_us();
+    if (may_read_anything(text)) add_barrier(wanted);
   } else if (reads_tables(text)) {
     add_previous_read(wanted);
   }
@@ -80,7 +88,7 @@ lb::Visibility CausalReads::wanted_by_snapshot() const {
   const auto keys = unknown_write_keys(client_.catalog()); // every write has one of them
   add_writes(wanted, {keys.begin(), keys.end()});
   if (mode == CausalMode::Strict) {
-    wanted.barrier_us = arrival_us();
+    add_barrier(wanted);
   } else {
     add_previous_read(wanted);
   }

@@ -82,6 +82,7 @@ private:
   std::int64_t arrival_us() const;
   std::int64_t end_of_write_us(std::int64_t written_at) const;
   void add_writes(lb::Visibility& wanted, const TableKeys& tables) const;
+  void add_barrier(lb::Visibility& wanted) const;
   void add_previous_read(lb::Visibility& wanted) const;
   bool may_have_restarted(int node) const;
   lb::PrimaryOutage outage() const;

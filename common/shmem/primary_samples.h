@@ -24,6 +24,8 @@ struct PrimarySamples {
   std::atomic<std::int64_t> wanted_us;   // that child must send a sample after this time
   std::atomic<std::int64_t> retry_at_us; // not 0 while the children's samples fail
   std::atomic<bool> child_has_sampled;
+  // The server, a role or a database has synchronous_commit = off.
+  std::atomic<bool> commits_before_flush;
 };
 
 } // namespace weir::shmem
