@@ -158,7 +158,9 @@ bool Router::allows_plain_reads() const {
 bool Router::affects_route(const Batch& batch, const BatchItem& item) const {
   if (is_one_of(item.what, Sent::Sync, Sent::Close)) return false;
   // A standby's portal was checked at its Bind, and no later write or DDL can move it.
-  const bool on_standby = transaction_.ties().has_cursor(item.name) || reads_cursor_on_standby();
+  const bool is_unnamed_there = transaction_.on_standby() && item.name.empty();
+  const bool on_standby =
+      is_unnamed_there || transaction_.ties().has_cursor(item.name) || reads_cursor_on_standby();
   return !on_standby || !continues_portal(batch, item);
 }
 
