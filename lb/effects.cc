@@ -88,6 +88,7 @@ void add_temp(const Statement& statement, Effects& out) {
     out.unnamed_temp |= statement.creates_temp && !statement.written_relations.empty();
   }
   if (statement.creates_temp) out.may_have_temp = true;
+  out.temp_view |= statement.creates_temp && !statement.select_into && !statement.relations.empty();
   if (!statement.mentions_temp || statement.kind == StatementKind::Discard) return;
   // Naming pg_temp in a search_path is enough: with it in front a plain CREATE TABLE makes a temp
   // table.

@@ -45,6 +45,7 @@ struct Effects {
   bool temp_unclear = false;
   // It may create a temporary relation for which `named` has no CreateTemp.
   bool unnamed_temp = false;
+  bool temp_view = false; // a new temporary relation refers to others
   // session state may change in ways that the text does not tell (temp objects included)
   bool opaque_state = false;
   bool session_locks = false; // session-level advisory locks may be held afterwards

@@ -55,6 +55,20 @@ std::string id_of(const lb::Missing& name) {
   return std::to_string(static_cast<int>(name.kind)) + ":" + name.name;
 }
 
+std::atomic<std::int64_t>& suspicion_of(const Runtime& runtime, const std::string& database) {
+  auto& all = runtime.context().mapping->status().ddl_suspected_until;
+  return all[std::hash<std::string>()(database) % all.size()];
+}
+
+// Each call changes the value, so a comparison that began earlier does not clear it.
+void extend_suspicion(std::atomic<std::int64_t>& until, Monotonic check_at) {
+  constexpr std::chrono::seconds kCheckTime{2};
+  const std::int64_t end_us =
+      monotonic_microseconds(std::max(check_at, monotonic_now()) + kCheckTime);
+  for (std::int64_t old = until; !until.compare_exchange_weak(old, std::max(old + 1, end_us));) {
+  }
+}
+
 } // namespace
 
 CatalogLookup::CatalogLookup(const BackendServices& services, ServiceClient& client,
@@ -120,13 +134,20 @@ bool CatalogLookup::ask_again(const std::string& database, const lb::Missing& na
   return true;
 }
 
+bool CatalogLookup::is_suspect(const std::string& database, std::int64_t now_ms) const {
+  return suspicion_of(services_.runtime, database) > now_ms * 1000;
+}
+
 void CatalogLookup::suspect(const std::string& database) {
   if (is_left_to_sessions(services_, database)) {
     suspects_direct_ = true;
+    if (services_.runtime.loop().now() < flush_at_)
+      extend_suspicion(suspicion_of(services_.runtime, database), flush_at_);
     return sweep_direct(services_.runtime.loop().now());
   }
   Database& state = entry(database);
   state.suspect = true;
+  extend_suspicion(suspicion_of(services_.runtime, database), state.compare_at);
   run(state);
 }
 
@@ -151,8 +172,12 @@ void CatalogLookup::run(Database& database) {
   if (services_.credentials.service_user().empty()) return;
   if (!compares) return ask(database);
   database.checks_suspicion = std::exchange(database.suspect, false);
+  std::atomic<std::int64_t>& until = suspicion_of(services_.runtime, database.name);
   send(database, std::string(lb::catalog_fingerprint_query()), {},
-       [this, &database](const Result<QueryRows>& rows) { compared(database, rows); });
+       [this, &database, &until, seen = until.load()](const Result<QueryRows>& rows) mutable {
+         compared(database, rows);
+         if (rows) until.compare_exchange_strong(seen, 0);
+       });
 }
 
 // New names join a lookup in progress, unless what it has read may be outdated for them.

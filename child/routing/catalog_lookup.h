@@ -45,6 +45,8 @@ public:
   void sweep(Monotonic now);
   // The primary is another one, or gone.
   void primary_changed();
+  // Any child has called suspect(), and the facts may still be the old ones.
+  bool is_suspect(const std::string& database, std::int64_t now_ms) const;
   CatalogWatch& watch() { return watch_; }
 
 private:

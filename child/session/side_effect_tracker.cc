@@ -148,16 +148,8 @@ void SideEffectTracker::add_batch(const Batch& batch, const RoutePlan& plan) {
 
 void SideEffectTracker::follow_batch(const Batch& batch, const RoutePlan& plan) {
   if (!client_.shares_connections()) return;
-  const auto may_set = [](const Resolution* text) {
-    return text != nullptr &&
-           (is_uncertain(text->effects.code) || !text->effects.unverified.empty());
-  };
-  const bool runs_code =
-      plan.any([&](auto& one) { return may_set(one.text) || may_set(one.executed); });
   if (mentioned_ == nullptr) mentioned_ = std::make_unique<MentionedSettings>();
-  mentioned_->add(batch, runs_code);
-  // The text of an SQL PREPARE is not in the batch.
-  if (plan.any([&](auto& one) { return may_set(one.executed); })) code_.lose_passed_name();
+  const bool runs_code = mentioned_->add(batch, plan);
   const bool suits_standby = plan.any(
       [](auto& one) { return one.text->plain && one.text->plain->scope != lb::Scope::Primary; });
   if (suits_standby && diverted_reads_ < read_patience_) ++diverted_reads_;
@@ -174,6 +166,7 @@ void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
   ran_excused_code_ |= effects.code.has(Effect::Excused);
   if (effects.none()) return;
   if (effects.may_have_temp) pins_.add_temporary();
+  if (effects.temp_view) pins_.add_temp_view();
   if (effects.temp_unclear && pins_.has(Pin::Temporary)) pins_.lose_temp_names();
   // A table without a schema is temporary if the search path starts with pg_temp.
   const auto path = state_.literal("search_path");
@@ -498,8 +491,17 @@ bool SideEffectTracker::has_uncertain_pin() const {
 
 bool SideEffectTracker::has_unknown_setting() const {
   if (!client_.shares_connections() || !is_uncertain(code_)) return false;
-  return code_.has(Effect::SetsUnknownName) ||
-         (mentioned_ != nullptr && !mentioned_->is_complete(code_.has(Effect::SetsPassedName)));
+  if (code_.has(Effect::SetsUnknownName)) return true;
+  if (mentioned_ == nullptr) return false;
+  const bool has_passed = code_.has(Effect::SetsPassedName);
+  const auto may_set_its_argument = [this](const parser::Name& function) {
+    const lb::Verified verdict =
+        client_.services.resolver.verify({lb::NameUse::Function, function, true}, parsing_.id());
+    return verdict.effect == lb::Verification::Unknown ||
+           (verdict.code.has(Effect::SetsPassedName) && !verdict.code.has(Effect::Excused));
+  };
+  return !mentioned_->is_complete(has_passed) ||
+         (has_passed && std::ranges::any_of(mentioned_->computed_calls(), may_set_its_argument));
 }
 
 void SideEffectTracker::stay_pinned(std::string_view why) {

@@ -1,6 +1,7 @@
 #include "child/session/write_tracker.h"
 
 #include "child/backend/client_sampler.h"
+#include "child/routing/catalog_lookup.h"
 #include "child/routing/write_predictor.h"
 #include "lb/commit_points.h"
 #include "lb/scheduler.h"
@@ -31,6 +32,15 @@ bool is_suspected_read(const Resolution& text) {
          only->kind == parser::StatementKind::Select && !only->select_into &&
          !only->code.has(parser::Effect::WritesAnywhere) &&
          !lb::counts_as_write(text.facts->facts, text.resolved);
+}
+
+bool may_write_temp(const Resolution& text, const PinSet& pins) {
+  const auto is_temp = [&](const std::string& table) {
+    return pins.is_temp_table(lb::bare_name(table));
+  };
+  return std::ranges::any_of(text.resolved.writes.names(), is_temp) ||
+         std::ranges::count(text.resolved.unverified, lb::NameUse::Written, &lb::Unverified::use) >
+             0;
 }
 
 } // namespace
@@ -94,6 +104,7 @@ void WriteTracker::add_keys(std::span<const std::uint64_t> keys) {
 }
 
 void WriteTracker::add_tables(const Resolution& text) {
+  if (effects_.pins().may_have_temp_view() && may_write_temp(text, effects_.pins())) add_unknown();
   const lb::TableSet& tables = text.resolved.writes;
   if (effects_.knows_search_path() || std::ranges::none_of(tables.names(), lb::has_schema))
     return add_keys({text.writes.data(), text.writes.size()});
@@ -210,7 +221,9 @@ void WriteTracker::publish() {
   if (client_.direct) return publish_direct(now);
   // The write may have waited for DDL that gave it more targets, such as CREATE TRIGGER.
   const bool had_known_write = has_known_write_;
-  if (client_.catalog_epoch() != keys_epoch_) add_unknown();
+  if (client_.catalog_epoch() != keys_epoch_ ||
+      client_.services.catalog_lookup.is_suspect(client_.catalog(), now))
+    add_unknown();
   has_known_write_ = had_known_write;
   client_.services.recent_tables.note(keys_, now);
   if (client_.causal_mode() == config::CausalMode::Off || !client_.services.runtime.checks_replay())

@@ -42,6 +42,7 @@ public:
     if (has(Pin::Temporary)) return;
     add(Pin::Temporary);
     knows_temp_names_ = true;
+    has_temp_view_ = false;
     temp_names_.clear();
   }
   void add_temp_name(std::string_view name) {
@@ -49,6 +50,11 @@ public:
     if (temp_names_.size() >= kMaxTempNames || name.size() > kMaxNameBytes)
       return lose_temp_names();
     temp_names_.emplace_back(name);
+  }
+  void add_temp_view() { has_temp_view_ = true; }
+  // A write to a temporary relation may change permanent ones.
+  bool may_have_temp_view() const {
+    return has(Pin::Temporary) && (has_temp_view_ || !knows_temp_names_);
   }
   void lose_temp_names() { knows_temp_names_ = false; }
   bool knows_temp_names() const { return knows_temp_names_; }
@@ -83,6 +89,7 @@ private:
   unsigned bits_ = 0;
   Pin code_reason_ = Pin::Code;
   bool knows_temp_names_ = false;
+  bool has_temp_view_ = false;
 };
 
 } // namespace weir::child

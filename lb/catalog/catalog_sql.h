@@ -120,8 +120,10 @@ SELECT o.kind, o.obj, o.asked, d.name, n.nspname, d.class, (
       WHERE o.kind IN ('r', 'w', 'p') AND c.oid = o.obj AND p.proargtypes[0] = c.reltype AND p.pronargs - p.pronargdefaults <= 1
     UNION SELECT 'S' || m[1] FROM tree, regexp_matches(text, ':funcid 2078 [^{]*[{]CONST [^[}]*[[] (?:-?[0-9]+ ){4}([-0-9 ]*)', 'g') m
     UNION SELECT '!clock' FROM tree WHERE text ~ 'SQLVALUEFUNCTION :op [0-8] '
-    -- TABLESAMPLE, or text that may be 'now' and is cast to date, time, timestamp, timestamptz or timetz
-    UNION SELECT '!varies' FROM tree WHERE text ~ ':tsmhandler |:resulttype (1082|1083|1114|1184|1266) :resultcollid [0-9]+ :coerceformat '
+    -- TABLESAMPLE, or text that may be 'now' and is cast to a date or time, or an array or range of them
+    UNION SELECT '!varies' FROM tree WHERE text ~ ':tsmhandler |:resulttype (1082|1083|1114|1115|118[2-5]|1266|1270|390[89]|391[0-3]|453[3-5]|615[235]) :resultcollid [0-9]+ :coerceformat '
+    UNION SELECT '!varies' FROM tree, regexp_matches(text, ':resulttype ([0-9]{5,}) :resultcollid [0-9]+ :coerceformat ', 'g') m
+      JOIN pg_type t ON t.oid = m[1]::oid WHERE t.typcategory IN ('A', 'C', 'D', 'R')
     UNION SELECT '!setting' FROM tree WHERE text ~ ':funcid (2077|3294) '
     UNION SELECT '!primary' FROM tree WHERE text ~ ':rowMarks [(]|:hasForUpdate true'
     UNION SELECT '!nextval' FROM pg_attribute WHERE o.kind = 'w' AND attrelid = o.obj AND attidentity <> ''
