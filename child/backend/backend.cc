@@ -14,6 +14,7 @@
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/process/socket_options.h"
+#include "common/shmem/mapping.h"
 #include "common/wire/encode.h"
 #include "common/wire/frame.h"
 
@@ -96,7 +97,13 @@ UniqueFd connect_socket(std::string_view host, int port, const config::Config* t
 
 Backend::Backend(const BackendServices& services, int node, BackendKey key)
     : connected_at(services.runtime.loop().now()), released_at(connected_at), services_(services),
-      node_(node), place_(services.cluster.place(node)), key_(std::move(key)) {}
+      node_(node), place_(services.cluster.place(node)), key_(std::move(key)) {
+  outside_ddl = services.runtime.context().mapping->status().outside_ddl;
+}
+
+bool Backend::predates_outside_ddl() const {
+  return outside_ddl != services_.runtime.context().mapping->status().outside_ddl;
+}
 
 Backend::~Backend() {
   close();

@@ -219,6 +219,10 @@ public:
   bool tainted = false;
   // It may have settings that no probe shows: DISCARD ALL must run before another client uses it.
   bool needs_reset = false;
+  // ServerStatus::outside_ddl at its login or last reset.
+  std::uint64_t outside_ddl = 0;
+  // Its clients may have run code whose definition pgweir did not know, and left state.
+  bool predates_outside_ddl() const;
 
 private:
   void on_readable() override;

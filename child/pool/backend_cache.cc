@@ -9,6 +9,7 @@
 #include "child/pool/leases.h"
 #include "common/base/log.h"
 #include "common/config/config.h"
+#include "common/shmem/mapping.h"
 #include "common/wire/backend.h"
 #include "common/wire/encode.h"
 #include "common/wire/frame.h"
@@ -176,6 +177,11 @@ std::unique_ptr<Backend> BackendCache::take_idle(Group& group, const BackendKey&
     backend->set_user(nullptr);
     backend->set_state(BackendState::Busy, request.lent);
     leases_->note_in_use(*backend);
+    if (request.lent && backend->predates_outside_ddl()) {
+      backend->needs_reset = true;
+      reset(std::move(backend));
+      continue;
+    }
     ++backend->uses;
     return backend;
   }
@@ -299,6 +305,7 @@ void BackendCache::reset(std::unique_ptr<Backend> backend) {
     ++queries;
     if (std::ranges::count(list, "DISCARD ALL") > 0) backend->baseline = {Baseline::Kind::Unknown};
   }
+  backend->outside_ddl = services_.runtime.context().mapping->status().outside_ddl;
   backend->applied = 0;
   backend->image = nullptr;
   backend->drawn_by = 0;

@@ -71,6 +71,7 @@ bool HandOver::give(std::unique_ptr<Backend>& backend, const ledger::CallIn& cal
   parcel.parameters.assign(backend->parameters.begin(), backend->parameters.end());
   if (backend->image != nullptr) parcel.image = *backend->image;
   parcel.baseline = backend->baseline;
+  parcel.outside_ddl = backend->outside_ddl;
   const std::string bytes = encode_parcel(parcel);
   if (bytes.size() > kMaxParcelBytes) return false;
   backend->set_user(nullptr);
@@ -163,6 +164,7 @@ bool HandOver::adopt(Arrived& arrived) {
   backend->image = cache_.images().intern(std::move(parcel.image));
   backend->applied = backend->image != nullptr ? Backend::kAsImage : 0;
   backend->baseline = std::move(parcel.baseline);
+  backend->outside_ddl = parcel.outside_ddl;
   backend->take_over(std::move(arrived.fd));
   cache_.leases().bind(*backend);
   cache_.take_in(std::move(backend), parcel.has_statements);

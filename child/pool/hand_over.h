@@ -56,6 +56,7 @@ struct Parcel {
   std::uint64_t serial = 0;
   ServerId server_id = 0;
   Baseline baseline = {};
+  std::uint64_t outside_ddl = 0;
   bool operator==(const Parcel& other) const;
 };
 

@@ -74,7 +74,8 @@ void extend_suspicion(std::atomic<std::int64_t>& until, Monotonic check_at) {
 CatalogLookup::CatalogLookup(const BackendServices& services, ServiceClient& client,
                              WaitQueue& waiters)
     : services_(services), client_(client), waiters_(waiters),
-      watch_(shared_facts(services.runtime)) {}
+      watch_(shared_facts(services.runtime),
+             &services.runtime.context().mapping->status().outside_ddl) {}
 
 CatalogLookup::Database& CatalogLookup::entry(const std::string& name) {
   const auto [it, added] = databases_.try_emplace(name);

@@ -219,6 +219,8 @@ CatalogWatch::Outcome CatalogWatch::finish(const Check& check,
   }
   if (changed.empty()) return Outcome::Unchanged;
   log::debug("the definition of \"{}\" has changed", changed.objects.front()->seen.request.name);
+  const auto is_news = [&](const auto& object) { return !is_outdated(*check.database, *object); };
+  if (outside_ddl_ != nullptr && std::ranges::any_of(changed.objects, is_news)) ++*outside_ddl_;
   discard(changed);
   return Outcome::Changed;
 }

@@ -68,7 +68,10 @@ public:
   };
   enum class Outcome : std::uint8_t { Unchanged, Changed, Failed };
 
-  explicit CatalogWatch(shmem::CatalogFacts facts) : facts_(facts) {}
+  // `outside_ddl` counts the changes that pgweir did not know.
+  explicit CatalogWatch(shmem::CatalogFacts facts,
+                        std::atomic<std::uint64_t>* outside_ddl = nullptr)
+      : facts_(facts), outside_ddl_(outside_ddl) {}
 
   // The result lives as long as the watch.
   Database& database(const std::string& name);
@@ -122,6 +125,7 @@ private:
   void make_room();
 
   shmem::CatalogFacts facts_;
+  std::atomic<std::uint64_t>* outside_ddl_;
   std::map<std::string, Database, std::less<>> databases_;
   std::size_t added_ = 0; // objects since the last make_room()
 };

@@ -104,7 +104,10 @@ SetupQueryPtr DefinitionCheck::run(Backend& backend, CatalogWatch::Check check) 
         result.error ? Failed : client_.services.catalog_lookup.watch().finish(check, result.rows);
     if (outcome == Changed) attempt_.choose_again();
     if (outcome == Failed) on_failure(backend, check, result);
-    return SetupOutcome::Continue;
+    // The pool resets its other connections, but this one is already taken.
+    const bool may_have_leak =
+        backend.applied == Backend::kAsImage && backend.predates_outside_ddl();
+    return may_have_leak ? SetupOutcome::Reconnect : SetupOutcome::Continue;
   };
   return setup_check(backend, {lb::version_settings(), query}, std::move(answered));
 }

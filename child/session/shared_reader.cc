@@ -52,7 +52,7 @@ bool SharedReader::fits(const Backend& backend) const {
                             parameters_.knows_defaults(backend);
   if (!has_settings || !read.can_run_on(backend)) return false;
   if (read.calls_user_functions() && client_.is_writable(backend)) return false;
-  if (!causal_.admits(backend)) return false;
+  if (!causal_.admits(backend) || backend.predates_outside_ddl()) return false;
   return !setup_.may_check_definitions(backend, read.facts());
 }
 
