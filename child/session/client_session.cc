@@ -198,9 +198,7 @@ ClientSession::Step ClientSession::route(Batch& batch, RoutePlan& plan) {
         sqlstate::kFeatureNotSupported,
         "cannot restore the settings that the session had before this transaction",
         "The server rejects those settings, and the request continues after the end of the transaction, in the same message or with AND CHAIN."));
-  if (transaction_.idle() && exchange_.at_sync_point() && sync_.resets_startup_midway(batch))
-    use_startup_packet();
-  return Step::Next;
+  return sync_.resets_startup_midway(batch) ? use_startup_packet(batch) : Step::Next;
 }
 
 // The end of the transaction may change what the client was told.
@@ -509,7 +507,7 @@ void ClientSession::finish(Outcome outcome) {
     if (batch_ends) next_batch();
   }
   if (outcome != Outcome::Local) exchange_.finish();
-  if (exchange_.idle()) types_.reset();
+  types_.on_finished();
   if (outcome == Outcome::Lost) {
     reader_.restart();
     attempt_ = {};

@@ -232,7 +232,7 @@ private:
   bool follow_route();
   void restrict_messages();
   void end(std::string_view why, const Error* last);
-  void use_startup_packet();
+  Step use_startup_packet(const Batch& batch);
   void cancel_waiting();
   void cancel_batch();
   void enforce_limits();

@@ -456,13 +456,30 @@ void ClientSession::nodes_changed(bool grown) {
 
 // From now on the session uses connections that have its startup parameters in their own startup
 // packet, so that RESET finds them.
-void ClientSession::use_startup_packet() {
-  if (!effects_.pins().survives_reconnect() || effects_.used_sql_prepare()) return;
+ClientSession::Step ClientSession::use_startup_packet(const Batch& batch) {
+  const bool is_unopened =
+      transaction_.idle() || (transaction_.deferred() && !transaction_.ties().any());
+  const bool can_reconnect = is_unopened && exchange_.at_sync_point() &&
+                             effects_.pins().survives_reconnect() && !effects_.used_sql_prepare();
+  if (!can_reconnect) {
+    const std::string_view lost = sync_.startup_lost_midway(batch);
+    if (lost.empty()) return Step::Next;
+    if (!exchange_.idle()) return await_replies();
+    Error error = make_error(
+        sqlstate::kFeatureNotSupported,
+        fmt::format("cannot reset startup parameter \"{}\" in the middle of a request", lost));
+    error.hint = "Send the RESET separately from the statements that follow it.";
+    if (exchange_.at_sync_point()) return reject(std::move(error));
+    error.severity = Severity::Fatal; // a Sync would commit the earlier part of the request
+    fail(std::move(error));
+    return Step::Wait;
+  }
   state_.startup_is_in_packets();
   auto& fixed = client_.identity.key.fixed;
   fixed.insert(fixed.end(), state_.startup_parameters().begin(), state_.startup_parameters().end());
   std::sort(fixed.begin(), fixed.end());
   connections_.release_all();
+  return Step::Next;
 }
 
 // Nothing here may be deferred: the sender may send its next statement as soon as this returns.

@@ -1,7 +1,9 @@
 #include "child/session/state_sync.h"
 
 #include "child/state/overruled_state.h"
+#include "child/state/parse_settings.h"
 #include "child/state/replay_messages.h"
+#include "common/base/ascii.h"
 #include "common/base/sqlstate.h"
 
 namespace weir::child {
@@ -20,6 +22,29 @@ SetupQueryPtr replay_query(Backend& backend, const Replay& replay, SetupQuery::H
   if (messages.ready == 0) return nullptr;
   if (messages.discards) backend.forget_statements();
   return setup_messages(backend, std::move(messages.bytes), std::move(handler), messages.ready);
+}
+
+// False for what drivers send to clean up a connection.
+bool may_use_settings(const parser::Statement& statement) {
+  using enum parser::StatementKind;
+  const bool only_unlocks = statement.relations.empty() && statement.functions.size() == 1 &&
+                            statement.functions[0].name == "pg_advisory_unlock_all";
+  return !only_unlocks &&
+         !is_one_of(statement.kind, Empty, Set, Reset, Discard, Begin, Commit, Rollback, Savepoint,
+                    Release, RollbackTo, CloseCursor, Unlisten, Deallocate);
+}
+
+bool is_used_after_reset(const Batch& batch, const std::string& parameter) {
+  bool is_reset = false;
+  return batch.any_executed([&](const parser::Statement& statement) {
+    if (is_reset && may_use_settings(statement)) return true;
+    is_reset |= statement.kind == parser::StatementKind::Discard && statement.all;
+    for (const parser::SetChange& change : statement.sets) {
+      if (change.parameter.empty() || change.parameter == parameter)
+        is_reset = change.to_default || change.action != parser::SetAction::Value;
+    }
+    return false;
+  });
 }
 
 } // namespace
@@ -140,6 +165,22 @@ bool StateSync::resets_startup_midway(const Batch& batch) const {
     return std::exchange(reset, state_.takes_back_startup(statement)) ||
            (reset && statement.kind == parser::StatementKind::Select);
   });
+}
+
+std::string_view StateSync::startup_lost_midway(const Batch& batch) const {
+  for (const auto& startup : state_.startup_parameters()) {
+    const std::string& name = startup.first;
+    // A prefix, because drivers send only the first half of DateStyle.
+    const auto is_default = [&](const auto& reported) {
+      return lower(reported.first) == name &&
+             lower(reported.second).starts_with(lower(startup.second));
+    };
+    const bool affects_results = is_parse_setting(name) || name.find('.') != std::string::npos;
+    if (affects_results && std::ranges::none_of(client_.login->parameters, is_default) &&
+        is_used_after_reset(batch, name))
+      return name;
+  }
+  return {};
 }
 
 SetupQueryPtr StateSync::restore_startup(Backend& backend, std::function<void()> done) {
