@@ -5,6 +5,7 @@
 
 #include "child/routing/tie_use.h"
 #include "child/session/statement_log.h"
+#include "child/state/server_timeouts.h"
 
 namespace weir::child {
 namespace {
@@ -77,6 +78,9 @@ void CachedReader::deliver(const Lookup& lookup, const ResultStore::Result& resu
 
 bool CachedReader::may_wait(const Lookup& lookup, const CacheFill& fill, Monotonic since) const {
   constexpr Milliseconds kPatience{2000};
+  // The server does not count the wait, so that must be a small part of the session's limit.
+  const Milliseconds limit = statement_limit(state_, client_.login->timeouts);
+  if (limit.count() > 0 && limit < 10 * kPatience) return false;
   // The other session may need this one's connection, or wait behind its locks.
   const bool may_block_it =
       transaction_.node() >= 0 || (client_.shares_connections() && !connections_.empty());

@@ -3,17 +3,29 @@
 #include "common/config/units.h"
 
 namespace weir::child {
+namespace {
+
+Milliseconds timeout_at(std::size_t index, const SessionState& state,
+                        const TimeoutDefaults& defaults) {
+  const SessionState::Current setting = state.current(kTimeoutParameters.at(index));
+  const std::string_view fallback =
+      setting.known && index < defaults.size() ? std::string_view(defaults[index]) : "";
+  const std::string_view text = setting.value.value_or(fallback);
+  return Milliseconds(text.empty() || text == "0" ? 0
+                                                  : config::parse_integer(text, "ms").value_or(0));
+}
+
+} // namespace
 
 ServerTimeouts server_timeouts(const SessionState& state, const TimeoutDefaults& defaults) {
-  const auto timeout = [&](std::size_t index) {
-    const SessionState::Current setting = state.current(kTimeoutParameters.at(index));
-    const std::string_view fallback =
-        setting.known && index < defaults.size() ? std::string_view(defaults[index]) : "";
-    const std::string_view text = setting.value.value_or(fallback);
-    return Milliseconds(
-        text.empty() || text == "0" ? 0 : config::parse_integer(text, "ms").value_or(0));
-  };
-  return {timeout(0), timeout(1), timeout(2)};
+  return {timeout_at(0, state, defaults), timeout_at(1, state, defaults),
+          timeout_at(2, state, defaults)};
+}
+
+Milliseconds statement_limit(const SessionState& state, const TimeoutDefaults& defaults) {
+  const auto [shorter, longer] =
+      std::minmax({timeout_at(3, state, defaults), timeout_at(4, state, defaults)});
+  return shorter.count() > 0 ? shorter : longer;
 }
 
 } // namespace weir::child

@@ -17,11 +17,14 @@ struct ServerTimeouts {
   bool operator==(const ServerTimeouts&) const = default;
 };
 
-// The parameters in that order, with the values of a new connection; empty if the server has none.
+// The parameters below, with the values of a new connection; empty if the server has none.
 using TimeoutDefaults = std::vector<std::string>;
-inline constexpr std::array<std::string_view, 3> kTimeoutParameters = {
-    "idle_session_timeout", "idle_in_transaction_session_timeout", "transaction_timeout"};
+inline constexpr std::array<std::string_view, 5> kTimeoutParameters = {
+    "idle_session_timeout", "idle_in_transaction_session_timeout", "transaction_timeout",
+    "statement_timeout", "lock_timeout"};
 
 ServerTimeouts server_timeouts(const SessionState& state, const TimeoutDefaults& defaults);
+// The shorter of statement_timeout and lock_timeout, which only the server enforces.
+Milliseconds statement_limit(const SessionState& state, const TimeoutDefaults& defaults);
 
 } // namespace weir::child
