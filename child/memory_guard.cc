@@ -6,6 +6,7 @@
 
 #include <fstream>
 
+#include "child/read/query_cache.h"
 #include "child/session_table.h"
 #include "common/base/sqlstate.h"
 #include "common/shmem/mapping.h"
@@ -55,9 +56,11 @@ std::string describe_shortage(MemoryShortage cause, const MemoryLimits& limits) 
 
 } // namespace
 
-MemoryGuard::MemoryGuard(Runtime& runtime, SessionTable& sessions)
-    : runtime_(runtime), sessions_(sessions), limits_{.machine = machine_memory_limit()} {
+MemoryGuard::MemoryGuard(Runtime& runtime, SessionTable& sessions, QueryCache& cache)
+    : runtime_(runtime), sessions_(sessions),
+      cache_(cache), limits_{.machine = machine_memory_limit()} {
   check_soon_.set(runtime.loop(), [this] { check(); });
+  check_soon_.arm(Milliseconds::zero());
 }
 
 void MemoryGuard::on_growth(std::size_t bytes) {
@@ -96,19 +99,19 @@ std::uint64_t MemoryGuard::measure() {
       bytes_of_pages(resident - std::min(resident, shared));
   mapped = bytes_of_pages(mapped);
   // Freed heap stays mapped. Counting it walks the free lists, so that waits until it matters.
-  if (limits_.address_space > 0 && mapped > usable_part(limits_.address_space))
+  if (limits_.address_space > 0 && mapped > part_with_cache(limits_.address_space))
     mapped -= std::min<std::uint64_t>(mapped, ::mallinfo2().fordblks);
   return mapped;
 }
 
-MemoryShortage MemoryGuard::shortage(std::uint64_t address_space) const {
+MemoryUse MemoryGuard::use(std::uint64_t address_space) const {
   shmem::Mapping& mapping = *runtime_.context().mapping;
   MemoryUse use{.address_space = address_space};
   for (int child = 0; child < mapping.children(); ++child) {
     use.client_state += mapping.memory_row(child).client_state;
     use.resident += mapping.memory_row(child).resident;
   }
-  return memory_shortage(limits_, use);
+  return use;
 }
 
 int MemoryGuard::child_with_largest_client() const {
@@ -126,7 +129,11 @@ void MemoryGuard::check() {
   limits_.configured = runtime_.config().max_total_client_state_size;
   limits_.address_space = address_space_limit();
   const Largest largest = publish_state();
-  MemoryShortage cause = shortage(measure());
+  std::uint64_t address_space = measure();
+  const auto children = static_cast<std::uint64_t>(runtime_.context().mapping->children());
+  if (cache_.limit_to(cache_ceiling(limits_, use(address_space), cache_.bytes(), children)))
+    address_space = measure();
+  MemoryShortage cause = shortage(address_space);
   if (cause == MemoryShortage::Machine) {
     ::malloc_trim(0);
     cause = shortage(measure());

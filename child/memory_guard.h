@@ -1,5 +1,5 @@
 // Enforces max_total_client_state_size. Each child publishes its memory use. At the limit, the
-// child that has the largest client disconnects it.
+// child that has the largest client disconnects it. The query cache shrinks well before that.
 #pragma once
 
 #include "child/memory_limit.h"
@@ -8,11 +8,12 @@
 
 namespace weir::child {
 
+class QueryCache;
 class SessionTable;
 
 class MemoryGuard {
 public:
-  MemoryGuard(Runtime& runtime, SessionTable& sessions);
+  MemoryGuard(Runtime& runtime, SessionTable& sessions, QueryCache& cache);
 
   // Schedules a check after each megabyte of growth.
   void on_growth(std::size_t bytes);
@@ -30,12 +31,16 @@ private:
   Largest publish_state();
   // Publishes this child's resident memory, and returns its address space in use.
   std::uint64_t measure();
-  MemoryShortage shortage(std::uint64_t address_space) const;
+  MemoryUse use(std::uint64_t address_space) const;
+  MemoryShortage shortage(std::uint64_t address_space) const {
+    return memory_shortage(limits_, use(address_space));
+  }
   int child_with_largest_client() const;
   void disconnect(int slot, MemoryShortage cause);
 
   Runtime& runtime_;
   SessionTable& sessions_;
+  QueryCache& cache_;
   MemoryLimits limits_;
   Timer check_soon_;
   std::size_t growth_ = 0; // since the last check

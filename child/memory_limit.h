@@ -30,6 +30,23 @@ constexpr std::uint64_t usable_part(std::uint64_t limit) {
   return limit - std::min(limit / 10, kLargestReserve);
 }
 
+// The query cache leaves the rest of each limit to the clients.
+constexpr std::uint64_t part_with_cache(std::uint64_t limit) {
+  return limit / 10 * 7;
+}
+
+// What a child's query cache of `size` bytes may hold until the next measurement.
+constexpr std::uint64_t cache_ceiling(const MemoryLimits& limits, const MemoryUse& use,
+                                      std::uint64_t size, std::uint64_t children) {
+  const auto under = [size](std::uint64_t limit, std::uint64_t used, std::uint64_t sharers) {
+    if (limit == 0) return UINT64_MAX;
+    const std::uint64_t part = part_with_cache(limit);
+    return used <= part ? size + ((part - used) / sharers) : size - std::min(size, used - part);
+  };
+  return std::min(under(limits.address_space, use.address_space, 1),
+                  under(limits.machine, use.resident, children));
+}
+
 constexpr MemoryShortage memory_shortage(const MemoryLimits& limits, const MemoryUse& use) {
   if (limits.configured == 0) return MemoryShortage::None;
   if (limits.address_space > 0 && use.address_space > usable_part(limits.address_space))

@@ -151,7 +151,7 @@ private:
   SessionTable sessions_{session_services_, [this] { on_session_removed(); }};
   TimeSweep times_{runtime_, sessions_};
   CancelDesk cancels_{backend_services_, sessions_};
-  MemoryGuard memory_{runtime_, sessions_};
+  MemoryGuard memory_{runtime_, sessions_, query_cache_};
   Listener listener_{login_services_, sessions_, [this] { reload(); }};
   Balancer balancer_{runtime_, sessions_};
   VipClients vip_clients_{runtime_, sessions_};

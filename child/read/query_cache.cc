@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "common/base/log.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
@@ -36,6 +37,9 @@ CacheFill* QueryCache::find_fill(const CacheKey& key) {
 }
 
 std::unique_ptr<CacheFill> QueryCache::start_fill(const CacheKey& key, const ResultOrigin& origin) {
+  constexpr std::uint64_t kMaxKeyBytes = 2U << 20U;
+  if (filling_key_bytes_ > kMaxKeyBytes) return nullptr;
+  filling_key_bytes_ += key.bytes.size();
   if (spare_fills_.empty()) spare_fills_.push_back(std::make_unique<CacheFill>());
   std::unique_ptr<CacheFill> fill = std::move(spare_fills_.back());
   spare_fills_.pop_back();
@@ -75,6 +79,7 @@ void QueryCache::abandon(std::unique_ptr<CacheFill> fill) {
   constexpr std::size_t kMaxSpares = 64;
   constexpr std::size_t kMaxSpareSize = 4096;
   fills_.erase(CacheKey{fill->key, fill->hash});
+  filling_key_bytes_ -= fill->key.size();
   filling_bytes_ -= fill->reply.size();
   fill->reply.clear();
   fill->waiters.clear_and_dispose([](FillWaiter* waiter) { waiter->on_fill_ended(); });
@@ -96,7 +101,21 @@ void QueryCache::update_limit() {
                      all.bytes - own.bytes),
             share_of(static_cast<std::uint64_t>(config.memqcache_max_num_cache), all.children,
                      all.entries - own.entries)};
+  const bool is_held_back = ceiling_ < limit_.bytes && own.bytes >= ceiling_ - (ceiling_ / 16);
+  if (is_held_back && !std::exchange(has_warned_, true))
+    log::warning("the query cache stays below memqcache_total_size, because memory is short; this "
+                 "child keeps {} bytes",
+                 ceiling_);
+  limit_.bytes = std::min(limit_.bytes, ceiling_);
   allowance_ = {limit_.bytes / kSteps, (limit_.entries / kSteps) + 1};
+}
+
+bool QueryCache::limit_to(std::uint64_t bytes) {
+  ceiling_ = bytes;
+  if (store_.size().bytes <= bytes) return false;
+  sweep();
+  ::malloc_trim(0);
+  return true;
 }
 
 void QueryCache::publish() {

@@ -51,7 +51,8 @@ public:
   void count_miss() { increment(row_.misses); }
 
   CacheFill* find_fill(const CacheKey& key);
-  // The key must have no fill. End it with one of the next two.
+  // The key must have no fill. End it with one of the next two. Null if pending fills use too much
+  // memory.
   std::unique_ptr<CacheFill> start_fill(const CacheKey& key, const ResultOrigin& origin);
   // Stores the first `size` bytes of the reply.
   void finish(std::unique_ptr<CacheFill> fill, std::size_t size, std::uint64_t rows);
@@ -65,6 +66,9 @@ public:
   void clear();
   // Call about once a second. It makes room for other children.
   void sweep();
+  std::uint64_t bytes() const { return store_.size().bytes; }
+  // Limits the size further, because memory is short. True if that has removed results.
+  bool limit_to(std::uint64_t bytes);
 
 private:
   static void increment(std::atomic<std::uint64_t>& count) {
@@ -80,10 +84,13 @@ private:
   ResultStore store_;
   ResultStore::Size limit_;
   ResultStore::Size allowance_; // what it may store before it computes the limit again
+  std::uint64_t ceiling_ = UINT64_MAX;
+  bool has_warned_ = false; // of the ceiling
   std::uint64_t peak_bytes_ = 0;
   boost::unordered_flat_map<CacheKey, CacheFill*, CacheKey::Hash> fills_;
   std::vector<std::unique_ptr<CacheFill>> spare_fills_;
   std::uint64_t filling_bytes_ = 0;
+  std::uint64_t filling_key_bytes_ = 0;
   std::vector<std::pair<std::uint64_t, HitRecord>> records_; // by a hash of the statement
   std::uint64_t shared_generation_ = 0;
   std::uint64_t generation_ = 0;

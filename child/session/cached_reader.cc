@@ -104,6 +104,7 @@ void CachedReader::start_fill(const Lookup& lookup) {
       lookup.key, {.stamp_us = lookup.rules.now_us,
                    .catalog_epoch = client_.services.resolver.epoch(),
                    .query_key = query_string_key(client_.catalog(), text_of_read(batch))});
+  if (fill_ == nullptr) return;
   last_write_ = lookup.rules.last_write;
   shape_ = ReadShape(batch);
   stage_ = Stage::Filling;

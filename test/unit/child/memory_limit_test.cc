@@ -20,5 +20,13 @@ TEST(MemoryLimit, causes) {
   for (const auto& c : cases) EXPECT_EQ(memory_shortage(c.limits, c.use), c.cause) << &c - cases;
 }
 
+TEST(MemoryLimit, TheCacheTakesOnlyWhatIsFree) {
+  EXPECT_EQ(cache_ceiling({}, {}, 5, 2), UINT64_MAX);
+  EXPECT_EQ(cache_ceiling({.address_space = 1000}, {.address_space = 500}, 100, 2), 300U);
+  EXPECT_EQ(cache_ceiling({.machine = 1000}, {.resident = 500}, 100, 2), 200U);
+  EXPECT_EQ(cache_ceiling({.machine = 1000}, {.resident = 760}, 100, 2), 40U);
+  EXPECT_EQ(cache_ceiling({.machine = 1000}, {.resident = 990}, 100, 2), 0U);
+}
+
 } // namespace
 } // namespace weir::child
