@@ -96,7 +96,15 @@ private:
   }
 
   // The value of SET needs no quotes.
-  void on_assignment() { in_set_value_ = statement().front().is_word({"set"}); }
+  void on_assignment() {
+    const std::span<const Piece> pieces = statement();
+    // As in ALTER ROLE r SET a.b = value.
+    std::size_t name = pieces.size() - std::min<std::size_t>(pieces.size(), 2);
+    while (name >= 2 && pieces[name - 1].is('.')) name -= 2;
+    const bool is_clause = pieces.front().is_word({"alter", "create"}) && name > 0 &&
+                           pieces[name - 1].is_word({"set"});
+    in_set_value_ |= pieces.front().is_word({"set"}) || is_clause;
+  }
 
   void add_symbol(std::string_view symbol) {
     push({Piece::Kind::Symbol, symbol});
@@ -203,7 +211,21 @@ std::string displayed_text(std::string text) {
   return text.substr(0, head).append(kGap).append(text, tail);
 }
 
-std::string render_pieces(const Pieces& pieces, bool ends_at_string) {
+// In a text that the parser rejects, any token after this one may be a mistyped secret.
+bool may_precede_secret(const Piece* previous, const Piece& piece) {
+  if (piece.quoted || piece.is_word({"password", "identified", "options", "connection"}))
+    return true;
+  const bool is_first = previous == nullptr || previous->is(';');
+  if (is_first) return piece.is_word({"set"});
+  // A pasted URI or shell assignment.
+  if (piece.is('/') && previous->is(':')) return true;
+  if (piece.is('=') && lower(previous->text).ends_with("password")) return true;
+  return previous->is_word({"alter", "create"}) &&
+         piece.is_word({"role", "user", "group", "database", "system", "server", "subscription"});
+}
+
+std::string render_pieces(const Pieces& pieces, bool is_rejected) {
+  const Piece* previous = nullptr;
   std::string text;
   int values = 0;
   for (const Piece& piece : pieces) {
@@ -214,7 +236,8 @@ std::string render_pieces(const Pieces& pieces, bool ends_at_string) {
     text += piece.text;
     if (piece.kind == Piece::Kind::More) text += ", ...";
     if (piece.kind == Piece::Kind::Value) (text += '$') += std::to_string(++values);
-    if (piece.quoted && ends_at_string) return text + " ...";
+    if (is_rejected && may_precede_secret(std::exchange(previous, &piece), piece))
+      return text + " ...";
   }
   return text;
 }

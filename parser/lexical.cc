@@ -18,6 +18,16 @@ std::size_t dollar_tag(std::string_view text) {
   return i < text.size() && text[i] == '$' ? i + 1 : 0;
 }
 
+// The length up to and including the quote with which a string continues on another line, or 0.
+std::size_t continuation_length(std::string_view text) {
+  std::size_t i = 0;
+  while (i < text.size() && (is_blank(text[i]) || text.substr(i).starts_with("--")))
+    i = is_blank(text[i]) ? i + 1 : text.find_first_of("\r\n", i);
+  const bool continues = i < text.size() && text[i] == '\'' &&
+                         text.substr(0, i).find_first_of("\r\n") != std::string_view::npos;
+  return continues ? i + 1 : 0;
+}
+
 } // namespace
 
 bool is_blank(char c) {
@@ -73,6 +83,8 @@ Token Lexer::quoted(TokenKind kind, std::size_t prefix, bool escapes) {
       ++i;
     } else if (i + 1 < text_.size() && text_[i + 1] == quote) {
       i += 2;
+    } else if (const std::size_t gap = escapes ? continuation_length(text_.substr(i + 1)) : 0) {
+      i += gap + 1; // the next part has escapes too
     } else {
       return take(kind, i + 1);
     }

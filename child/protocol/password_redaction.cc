@@ -89,6 +89,8 @@ private:
     follows_verb_ = word.ends_with("create") || word.ends_with("alter");
     defines_object_ = defines_object_ || follows_verb_;
     has_options_ = has_options_ || word == "options";
+    sets_parameter_ = sets_parameter_ || (word == "set" && (defines_object_ || is_first_));
+    is_first_ = false;
   }
 
   bool names_password(std::string_view word) const {
@@ -96,13 +98,17 @@ private:
       return std::ranges::any_of(endings, [word](auto end) { return word.ends_with(end); });
     };
     if (ends_with_any({"password", "passwd", "pwd", "passphrase"})) return true;
-    // Foreign data wrappers have their own names.
-    return has_options_ && ends_with_any({"secret", "token", "_key"});
+    if (defines_role_ && word == "identified") return true;
+    if (sets_parameter_ && word == "key") return true;
+    // Foreign data wrappers and applications have their own names.
+    return (has_options_ || sets_parameter_) && ends_with_any({"secret", "token", "_key"});
   }
 
   bool starts_value(std::string_view rest, SpanKind kind) const {
     while (!rest.empty() && is_space(rest.front())) rest.remove_prefix(1);
     if (rest.starts_with('=') && kind != SpanKind::Code) return true;
+    if (sets_parameter_ && (rest.starts_with('=') || rest.substr(0, word_size(rest)) == "to"))
+      return true;
     if (!defines_object_) return false;
     // A forgotten quote is a syntax error, but the statement is logged first.
     const std::string_view word = rest.substr(0, word_size(rest));
@@ -127,6 +133,8 @@ private:
   bool defines_object_ = false; // any word was
   bool defines_role_ = false;
   bool has_options_ = false;
+  bool sets_parameter_ = false;
+  bool is_first_ = true;
 };
 
 } // namespace
