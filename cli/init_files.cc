@@ -138,6 +138,7 @@ std::string init_config(const InitPlan& plan) {
 listen_addresses = 'localhost'    # '*' for all; set up TLS first
 port = 9999
 http_port = 9797                  # status page and metrics, on loopback
+http_allowed_hosts = 'localhost'  # the names in its URLs
 num_init_children = {}             # one for each core
 pool_mode = transaction
 default_pool_size = 20            # server connections per database, user and node

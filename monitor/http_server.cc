@@ -1,7 +1,12 @@
 #include "monitor/http_server.h"
 
+#include <arpa/inet.h>
 #include <event2/buffer.h>
 #include <sys/socket.h>
+
+#include <algorithm>
+
+#include "common/base/ascii.h"
 
 namespace weir::monitor {
 namespace {
@@ -19,6 +24,16 @@ bool is_finished(bufferevent* stream) {
 }
 
 } // namespace
+
+bool is_allowed_host(std::string_view host, const std::vector<std::string>& allowed) {
+  const bool is_ipv6 = host.starts_with('[') && host.ends_with(']');
+  const std::string name = lower(is_ipv6 ? host.substr(1, host.size() - 2) : host);
+  in6_addr address{};
+  // Only a name can be made to point somewhere else, and browsers always send theirs.
+  if (host.empty() || ::inet_pton(is_ipv6 ? AF_INET6 : AF_INET, name.c_str(), &address) == 1)
+    return true;
+  return std::ranges::any_of(allowed, [&](auto& one) { return one == "*" || lower(one) == name; });
+}
 
 HttpServer::HttpServer(EventLoop& loop, Handler handler)
     : loop_(loop), handler_(std::move(handler)), http_(evhttp_new(loop.base()), evhttp_free) {
@@ -65,7 +80,9 @@ void HttpServer::sweep() {
 void HttpServer::answer(evhttp_request* request) const {
   const char* path = evhttp_uri_get_path(evhttp_request_get_evhttp_uri(request));
   const char* accept = evhttp_find_header(evhttp_request_get_input_headers(request), "Accept");
-  const HttpReply reply = handler_(path != nullptr ? path : "", accept != nullptr ? accept : "");
+  const char* host = evhttp_request_get_host(request);
+  const HttpReply reply = handler_(host != nullptr ? host : "", path != nullptr ? path : "",
+                                   accept != nullptr ? accept : "");
   evkeyvalq* headers = evhttp_request_get_output_headers(request);
   evhttp_add_header(headers, "Content-Type", reply.type);
   evhttp_add_header(headers, "Connection", "close");

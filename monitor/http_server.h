@@ -8,6 +8,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "common/base/event.h"
 
@@ -19,9 +20,13 @@ struct HttpReply {
   const char* type = "text/plain; charset=utf-8";
 };
 
+// `host` is without its port, and empty if the request has none.
+bool is_allowed_host(std::string_view host, const std::vector<std::string>& allowed);
+
 class HttpServer {
 public:
-  using Handler = std::function<HttpReply(std::string_view path, std::string_view accept)>;
+  using Handler = std::function<HttpReply(std::string_view host, std::string_view path,
+                                          std::string_view accept)>;
 
   HttpServer(EventLoop& loop, Handler handler);
   // Takes over a listening socket.

@@ -90,8 +90,11 @@ private:
     history_.record(std::move(now));
   }
 
-  HttpReply answer(std::string_view path, std::string_view accept) {
+  HttpReply answer(std::string_view host, std::string_view path, std::string_view accept) {
     const config::Config& config = *context_.config;
+    constexpr int kForbidden = 403;
+    if (!is_allowed_host(host, config.http_allowed_hosts))
+      return {kForbidden, "this host name is not in http_allowed_hosts\n"};
     if (path == "/") return {HTTP_OK, std::string(status_page_html()), "text/html; charset=utf-8"};
     if (path == "/api/v1/status")
       return {HTTP_OK, status_api(snapshot(), statements_api(statement_report(), config)),

@@ -19,13 +19,13 @@ public:
   std::string number() const { return std::to_string(port_); }
 
   // The whole reply, with its status line. Empty if nothing listens.
-  std::string get(const std::string& path) const {
+  std::string get(const std::string& path, const std::string& headers = {}) const {
     const UniqueFd fd(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
     const sockaddr_in address{
         AF_INET, htons(static_cast<std::uint16_t>(port_)), {htonl(INADDR_LOOPBACK)}, {}};
     if (::connect(fd.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0)
       return {};
-    const std::string request = "GET " + path + " HTTP/1.0\r\n\r\n";
+    const std::string request = "GET " + path + " HTTP/1.0\r\n" + headers + "\r\n";
     ::send(fd.get(), request.data(), request.size(), MSG_NOSIGNAL);
     std::string text;
     std::array<char, 4096> part{};
