@@ -1,5 +1,7 @@
 #include <arpa/inet.h>
 
+#include <re2/re2.h>
+
 #include <algorithm>
 #include <array>
 #include <optional>
@@ -82,6 +84,8 @@ Status add_name(const AuthToken& token, bool database, HbaNames& out) {
   } else if (token.is_pattern()) {
     auto pattern = compile_name_pattern(token);
     if (!pattern) return fail(pattern.error());
+    const auto other = compile_name_pattern(token, Escapes::Re2);
+    if (other && (*other)->pattern() != (*pattern)->pattern()) out.other_meanings.push_back(*other);
     out.patterns.push_back(std::move(*pattern));
   } else {
     out.names.push_back(token.text);
@@ -226,6 +230,9 @@ private:
     for (const AuthToken& token : fields_.front()) {
       if (!note(add_name(token, what == "database", out))) out.has_unknown = true;
     }
+    if (!out.other_meanings.empty())
+      remarks_.emplace_back(R"(\b and \B are no word boundaries here, so write \y and \Y; )"
+                            "a client is refused if its login depends on the difference");
     fields_ = fields_.subspan(1);
     std::sort(out.names.begin(), out.names.end());
   }

@@ -119,7 +119,6 @@ TEST(UnenforceableRules, PostgreSqlFormsNeedNoWarning) {
       {"host all all all pam pam_use_hostname=0", "pam"},
       {"host all /\\yann\\Z all trust", "trust"},
       {"host all /a\\Yn all trust", "trust"},
-      {"host all /\\bann all trust", "md5"},
       {"include_if_exists none", "md5"},
       {"include_if_exists d/2.conf", "reject"},
       {"include_dir d", "password"}};
@@ -128,6 +127,21 @@ TEST(UnenforceableRules, PostgreSqlFormsNeedNoWarning) {
     ASSERT_TRUE(hba) << hba.error().message;
     EXPECT_EQ(method(*hba), expected) << line;
     EXPECT_TRUE(hba->warnings.empty()) << line;
+  }
+}
+
+TEST(UnenforceableRules, AnEscapeWithTwoMeaningsAdmitsOnlyWhomBothAdmit) {
+  const std::pair<std::string, const char*> rows[] = {
+      {"host all /^ann\\b all reject", "refused"},
+      {"host /d\\Bb all all reject", "refused"},
+      {"host all /^bob\\b all reject", "md5"},
+      {"host all /\\bann all scram-sha-256", "scram-sha-256"},
+      {"host all /\\bann all trust", "md5"}};
+  for (const auto& [line, expected] : rows) {
+    const auto hba = parse(line + kLastRule, false);
+    ASSERT_TRUE(hba) << hba.error().message;
+    EXPECT_EQ(method(*hba), expected) << line;
+    EXPECT_EQ(hba->warnings.size(), 1U) << line;
   }
 }
 
