@@ -152,10 +152,11 @@ Result<Policy> compile_policy(const PolicySettings& settings) {
                "session_safe_function_list", problems);
   compile_into(lists.primary_queries, settings.primary_routing_query_pattern_list,
                "primary_routing_query_pattern_list", problems);
-  compile_into(lists.cache_safe_tables, settings.cache_safe_tables,
-               "cache_safe_memqcache_table_list", problems);
-  compile_into(lists.cache_unsafe_tables, settings.cache_unsafe_tables,
-               "cache_unsafe_memqcache_table_list", problems);
+  // Release 0.1.0 accepted any text in these two, so the loader only warns.
+  std::string ignored;
+  compile_into(lists.cache_unsafe_tables, settings.cache_unsafe_tables, "", ignored);
+  if (!ignored.empty()) compile_into(lists.cache_unsafe_tables, {".*"}, "", ignored);
+  compile_into(lists.cache_safe_tables, settings.cache_safe_tables, "", ignored);
   if (!problems.empty()) {
     return fail(make_error(sqlstate::kInvalidParameterValue, "invalid regular expression",
                            std::move(problems)));
@@ -185,7 +186,7 @@ Result<Policy> compile_policy(const config::Config& config) {
   settings.session_safe_function_list = config.session_safe_function_list;
   settings.primary_routing_query_pattern_list = config.primary_routing_query_pattern_list;
   settings.caches_results = config::caches_results(config);
-  if (settings.caches_results) { // otherwise a bad pattern must not prevent the start
+  if (settings.caches_results) {
     settings.cache_safe_tables = config.cache_safe_memqcache_table_list;
     settings.cache_unsafe_tables = config.cache_unsafe_memqcache_table_list;
   }

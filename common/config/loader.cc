@@ -24,6 +24,7 @@
 #include "common/config/ini_lexer.h"
 #include "common/config/legacy.h"
 #include "common/config/parameter.h"
+#include "common/config/pattern.h"
 #include "common/config/pgbouncer.h"
 #include "common/config/sections.h"
 #include "common/config/tenants.h"
@@ -83,6 +84,10 @@ public:
     keep_sessions_on_one_node();
     if (limit_ssl_to_servers(config_))
       warn(request_.path, 0, "ssl: ssl_cert is not set, so only server connections use TLS");
+    warn_of_patterns("cache_safe_memqcache_table_list", config_.cache_safe_memqcache_table_list,
+                     "it is ignored");
+    warn_of_patterns("cache_unsafe_memqcache_table_list", config_.cache_unsafe_memqcache_table_list,
+                     "no read of a table is cached");
     check_whole();
     add_notices();
     if (errors_ > kMaxErrors) {
@@ -328,6 +333,16 @@ private:
     if (place.line > 0 && is_pgpool_file(config_) && !is_security_parameter(nearest))
       return warn(place.file, place.line, message + "; it is ignored");
     error(place.file, place.line, message);
+  }
+
+  void warn_of_patterns(std::string_view name, const std::vector<std::string>& list,
+                        std::string_view effect) {
+    for (const std::string& text : list) {
+      if (const auto pattern = Pattern::compile(text); !pattern)
+        warn(request_.path, 0,
+             fmt::format("{}: invalid regular expression \"{}\" ({}); {}", name, text,
+                         pattern.error().message, effect));
+    }
   }
 
   void check_whole() {
