@@ -82,6 +82,11 @@ public:
     weigh_listed_nodes_by_role(config_, request_.environment);
     follow_cpu_quota();
     keep_sessions_on_one_node();
+    // Release 0.1.0 took this word for a file name, and the file is the narrower trust.
+    if (config_.server_tls_ca_file == "system" && read_(config_.resolve_path("system"))) {
+      config_.server_tls_ca_file = "./system";
+      warn(request_.path, 0, "server_tls_ca_file: using the file \"system\", not the system's CAs");
+    }
     if (limit_ssl_to_servers(config_))
       warn(request_.path, 0, "ssl: ssl_cert is not set, so only server connections use TLS");
     warn_of_patterns("cache_safe_memqcache_table_list", config_.cache_safe_memqcache_table_list,

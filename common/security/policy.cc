@@ -211,8 +211,9 @@ std::vector<std::string> policy_warnings(const Config& config) {
         {"server_tls_ciphers", "server_tls13_ciphers"},
         "health checks, failover and recovery use libpq, which takes its cipher suites from openssl.cnf");
     if (server_ca_source(config) == CaSource::None)
-      warn({"server_tls_ca_file", "server_tls_crl_file"},
-           "not used, because server_tls_sslmode is not verify-ca or verify-full");
+      warn(
+          {"server_tls_ca_file", "server_tls_crl_file"},
+          "not used, because server_tls_sslmode is not verify-ca or verify-full; the servers' certificates are not verified");
   }
   if (server_ca_source(config) == CaSource::System &&
       server_ssl_mode(config) != SslMode::VerifyFull)
