@@ -202,6 +202,10 @@ void ServiceClient::on_answer(Channel& channel, InternalResult& result) {
     log::warning(
         "auth_query in database \"{}\" depends on search_path, which the database's owner can change; schema-qualify the names in the query",
         query.login.database);
+  if (!result.error && result.rows.empty() && !query.if_empty.empty() && !has_role_path) {
+    request.query.sql = std::exchange(request.query.if_empty, {});
+    return enqueue(std::move(request), channel.search_path);
+  }
   deliver(request, result.error ? fail(*result.error) : Result<QueryRows>(std::move(result.rows)));
 }
 

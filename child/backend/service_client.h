@@ -32,6 +32,7 @@ struct ServiceQuery {
   // with the search path of its role.
   bool may_need_role_path = false;
   ClientLoginUse as_client = {};
+  std::string if_empty = {}; // runs in place of `sql` if that returns no rows
 };
 
 class ServiceClient {

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "common/auth/citext_comparison.h"
 #include "common/base/sqlstate.h"
 #include "common/config/parameter.h"
 
@@ -11,6 +12,7 @@ ServiceQuery make_auth_query(const config::EffectiveAuthQuery& settings, const s
   ServiceQuery query{{settings.database, settings.user, {}, {}}, settings.query, {user}};
   static const std::string_view default_query = config::find_parameter("auth_query")->default_text;
   query.may_need_role_path = settings.query != default_query;
+  if (query.may_need_role_path) query.if_empty = auth::with_citext_comparison(settings.query);
   return query;
 }
 

@@ -95,5 +95,21 @@ TEST_F(ServiceSettingsTest, an_auth_query_that_needs_the_search_path_still_works
   EXPECT_TRUE(mentions(login(as_ann()), "could not look up"));
 }
 
+TEST_F(ServiceSettingsTest, an_auth_query_compares_citext_without_case) {
+  admin.must("CREATE EXTENSION citext; CREATE TABLE logins AS SELECT usename, passwd, "
+             "upper(usename)::citext AS folded, upper(usename)::name AS exact FROM pg_shadow");
+  as_owner(kTraps);
+  const std::string select = "'SELECT usename, passwd FROM public.logins l WHERE ";
+  for (const std::string condition : {"folded = $1", "true AND ($1=l.folded) LIMIT 1", "exact = $1",
+                                      "length($1) > 0 AND folded = $1"}) {
+    start({{"auth_user", "postgres"}, {"auth_query", select + condition + "'"}}, {});
+    EXPECT_EQ(login(as_ann()) == kAdmitted,
+              !mentions(condition, "exact") && !mentions(condition, "length"))
+        << condition;
+    EXPECT_TRUE(mentions(login(as_ann("wrong")), kWrongPassword)) << condition;
+  }
+  expect_no_trap();
+}
+
 } // namespace
 } // namespace weir::test
