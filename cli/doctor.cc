@@ -64,8 +64,10 @@ public:
       DoctorReport::warn(
           "allow_clear_text_frontend_auth is on, and clients on other machines can connect without TLS, so their passwords cross the network in clear text",
           "set client_tls_sslmode = require, client_tls_cert_file and client_tls_key_file");
-    if (const std::string text = other_proxies_warning(config_); !text.empty())
-      DoctorReport::warn(text, "set causal_reads = strict on all proxies");
+    if (const std::string text = stale_reads_warning(config_); !text.empty())
+      DoctorReport::warn(
+          text,
+          "set causal_reads = strict on all proxies, or global if all writes pass through one");
     for (const std::string& text :
          failover_warnings(config_, config_.resolve_path(config_.work_dir)))
       warn(text);

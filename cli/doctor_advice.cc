@@ -89,20 +89,23 @@ std::string reads_without_positions(const config::Config& config) {
          ", all reads of tables stay on the primary; with session, only those of clients that have written";
 }
 
-std::string other_proxies_warning(const config::Config& config) {
+std::string stale_reads_warning(const config::Config& config) {
   const bool has_standbys = config.backends.size() > 1 || config.backend_discovery != "off";
   const bool reads_on_standbys = has_standbys && config.load_balance_mode &&
                                  config.backend_clustering_mode == "streaming_replication";
-  if (config.causal_reads != "global" || !reads_on_standbys) return {};
-  const auto warning = [](std::string_view evidence) {
-    return fmt::format("{} shows that there are several proxies. With causal_reads = global, a "
+  const bool is_local = config.causal_reads == "global" || config.causal_reads == "session";
+  if (!is_local || !reads_on_standbys) return {};
+  const auto warning = [&](std::string_view evidence) {
+    return fmt::format("{} shows that there are several proxies. With causal_reads = {}, a "
                        "read may miss a write that went through another one",
-                       evidence);
+                       evidence, config.causal_reads);
   };
   if (config.use_watchdog) return warning("use_watchdog");
   if (config.budget_coordination == "etcd") return warning("the shared connection budget");
   if (!config.settings.peers.empty()) return warning("[peers]");
-  return {};
+  if (config.causal_reads != "session" || config.sources.contains("causal_reads")) return {};
+  return "causal_reads has its default, session. A read may miss a write that was made on another "
+         "connection, also of the same application's pool";
 }
 
 bool exposes_passwords(const config::Config& config) {

@@ -32,9 +32,9 @@ std::string auth_query_fix(const Error& error, const std::string& database,
 // What causal reads do while WAL positions are unavailable: one or two sentences.
 std::string reads_without_positions(const config::Config& config);
 
-// A warning if causal_reads = global can miss the writes of other proxies that the configuration
-// shows. Otherwise empty.
-std::string other_proxies_warning(const config::Config& config);
+// A warning if reads can miss the writes of other proxies that the configuration shows, or if
+// causal_reads has not been chosen. Otherwise empty.
+std::string stale_reads_warning(const config::Config& config);
 
 // Whether pgweir requests clear-text passwords on an unencrypted listener that is not local.
 bool exposes_passwords(const config::Config& config);

@@ -17,21 +17,21 @@ config::Config one_proxy(const char* causal_reads) {
 
 TEST(DoctorAdviceTest, each_sign_of_other_proxies_is_named) {
   config::Config config = one_proxy("global");
-  EXPECT_EQ(other_proxies_warning(config), "");
+  EXPECT_EQ(stale_reads_warning(config), "");
   config.settings.peers[2] = {};
-  EXPECT_TRUE(other_proxies_warning(config).starts_with("[peers] shows"));
+  EXPECT_TRUE(stale_reads_warning(config).starts_with("[peers] shows"));
   config.budget_coordination = "etcd";
-  EXPECT_TRUE(other_proxies_warning(config).starts_with("the shared connection budget shows"));
+  EXPECT_TRUE(stale_reads_warning(config).starts_with("the shared connection budget shows"));
   config.use_watchdog = true;
-  EXPECT_TRUE(other_proxies_warning(config).starts_with("use_watchdog shows"));
+  EXPECT_TRUE(stale_reads_warning(config).starts_with("use_watchdog shows"));
 }
 
-TEST(DoctorAdviceTest, other_proxies_matter_only_to_global_reads_on_standbys) {
+TEST(DoctorAdviceTest, other_proxies_matter_only_to_causal_reads_on_standbys) {
   const auto warns = [](config::Config config) {
     config.use_watchdog = true;
-    return !other_proxies_warning(config).empty();
+    return !stale_reads_warning(config).empty();
   };
-  for (const char* mode : {"off", "session", "strict"}) EXPECT_FALSE(warns(one_proxy(mode)));
+  for (const char* mode : {"off", "strict"}) EXPECT_FALSE(warns(one_proxy(mode)));
   config::Config config = one_proxy("global");
   config.backends.resize(1);
   EXPECT_FALSE(warns(config));
@@ -45,6 +45,13 @@ TEST(DoctorAdviceTest, strict_reads_stay_on_the_primary_without_wal_positions) {
   EXPECT_TRUE(
       reads_without_positions(one_proxy("strict"))
           .starts_with("With causal_reads = strict, all reads of tables stay on the primary"));
+}
+
+TEST(DoctorAdviceTest, the_default_mode_is_explained_until_one_is_chosen) {
+  config::Config config = one_proxy("session");
+  EXPECT_TRUE(stale_reads_warning(config).starts_with("causal_reads has its default"));
+  config.sources["causal_reads"] = "environment";
+  EXPECT_EQ(stale_reads_warning(config), "");
 }
 
 } // namespace
