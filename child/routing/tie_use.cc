@@ -132,15 +132,24 @@ bool is_driver_cursor(const Batch& batch) {
 }
 
 std::optional<Error> objection_of_snapshot(const Batch& batch, const RoutePlan& plan) {
-  const auto locks = [](const Resolution* text) {
-    return text != nullptr && (text->effects.session_locks || text->resolved.transaction_locks);
+  // A standby's locks exclude nothing, and its connections are not probed for settings.
+  const auto leaves_state = [](const Resolution* text) {
+    using enum parser::Effect;
+    if (text == nullptr) return false;
+    const parser::CodeEffects& code = text->effects.code;
+    // Unknown code counts as changing the session, even if it shows only SET LOCAL.
+    const bool sets_session =
+        code.has(OutlivesReset)
+            ? !code.parameters().empty() || code.has(SetsPassedName, SetsUnknownName)
+            : code.has(SetsParameter) && code.has(ChangesSession);
+    return sets_session || text->effects.session_locks || text->resolved.transaction_locks;
   };
   bool ended = false;
   const bool runs_after_end = batch.any_executed([&](const Statement& statement) {
     return std::exchange(ended, ends_transaction(statement));
   });
   if (!runs_after_end && !plan.any_statement(needs_primary_session) &&
-      !plan.any([&](auto& one) { return locks(one.text) || locks(one.executed); }))
+      !plan.any([&](auto& one) { return leaves_state(one.text) || leaves_state(one.executed); }))
     return std::nullopt;
   return make_error(
       sqlstate::kFeatureNotSupported,
