@@ -6,6 +6,7 @@
 
 #include "test/support/cache_fixture.h"
 #include "test/support/http_port.h"
+#include "test/support/pending.h"
 
 namespace weir::test {
 namespace {
@@ -111,6 +112,33 @@ TEST(CacheFailoverTest, a_write_that_the_new_primary_lacks_is_no_longer_served) 
   expect_soon("the new primary",
               [&] { return client.exec("SELECT pg_is_in_recovery()").value() == "f"; });
   EXPECT_EQ(client.value("TABLE kept"), "1");
+}
+
+class CacheSettingsTest : public CacheFixture {};
+
+TEST_F(CacheSettingsTest, a_read_with_a_short_timeout_does_not_wait_for_anothers_result) {
+  start({{"num_init_children", "1"}, {"load_balance_mode", "off"}});
+  std::array clients{connect(), connect()};
+  for (Connection& client : clients) client.must("SET lock_timeout = 1500");
+  cached(clients[0], "TABLE t");
+  direct_.must("BEGIN; LOCK t");
+  const Pending first(clients[0], "SELECT id FROM t");
+  const Pending second(clients[1], "SELECT id FROM t");
+  expect_soon("both on the server", [&] {
+    return server_.value("SELECT count(*) FROM pg_locks WHERE NOT granted") == "2";
+  });
+  direct_.must("COMMIT");
+}
+
+TEST_F(CacheSettingsTest, a_bad_pattern_affects_only_its_list) {
+  for (const std::string kind : {"safe", "unsafe"}) {
+    const std::string list = "cache_" + kind + "_memqcache_table_list";
+    start({{list, "'a[b'"}, {"database_redirect_preference_list", "'app:primary'"}});
+    EXPECT_TRUE(weir_->logged(list + ": invalid regular expression"));
+    Connection client = connect();
+    EXPECT_EQ(contains(verdict(client, "TABLE t"), "can be cached"), kind == "safe");
+    EXPECT_EQ(weir_->node_of(client, "SELECT 1"), 0);
+  }
 }
 
 } // namespace
