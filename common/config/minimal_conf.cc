@@ -16,6 +16,7 @@ std::string minimal_conf() {
          "sr_check_user = 'pgweir'\n"
          "sr_check_database = 'postgres'\n"
          "auto_promote = off                  # on: promote a standby when the primary fails\n"
+         "causal_reads = global               # strict with several proxies\n"
          "\n"
          "backend_hostname0 = '192.0.2.10'\n"
          "backend_port0 = 5432\n"

@@ -23,6 +23,8 @@ spec:
           # Without these variables pgweir only pools. With them it sends reads to the standbys.
           env:
             - {name: PGWEIR_BACKENDS, value: "db-rw,db-ro"}
+            # A read must see the writes that went through the other instance.
+            - {name: PGWEIR_CAUSAL_READS, value: strict}
             # The operator moves these Services, so pgweir must not detach them.
             - {name: PGWEIR_BACKEND_FLAG0, value: "ALWAYS_PRIMARY|DISALLOW_TO_FAILOVER"}
             - {name: PGWEIR_BACKEND_FLAG1, value: DISALLOW_TO_FAILOVER}
