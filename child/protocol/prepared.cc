@@ -148,6 +148,11 @@ void StatementNames::close_sent(std::string name, bool hidden) {
   push({nullptr, std::move(name), hidden, false, 0});
 }
 
+void StatementNames::renamed_close_sent(std::string name) {
+  close_sent(std::move(name), false);
+  pending_.back().renamed = true;
+}
+
 void StatementNames::shared_close_sent(std::uint64_t number) {
   if (is_shared_pending(number)) {
     for (Pending& pending : pending_)
@@ -173,7 +178,7 @@ void StatementNames::succeeded(ServerStatements& backend) {
     }
     if (!done.hidden && !done.ended) define(std::move(done.statement));
   } else {
-    backend.forget_own(done.name);
+    if (!done.renamed) backend.forget_own(done.name);
     if (!done.hidden) forget(done.name);
   }
 }

@@ -94,6 +94,8 @@ public:
   void commit() { undo_.reset(); }
   void rollback();
   void close_sent(std::string name, bool hidden);
+  // The client's Close was sent under another name, so it closes nothing on the server.
+  void renamed_close_sent(std::string name);
   // A Parse or Close whose reply changes none of the names.
   void unrelated_sent() { close_sent(std::string(1, '\0'), true); }
   // A Close of this shared statement was sent. Replies to earlier Parses no longer record it.
@@ -122,8 +124,9 @@ private:
     bool hidden = false;
     bool shared = false; // on the server under its shared name
     std::uint64_t catalog = 0;
-    bool ended = false;  // ... and gone by what was sent behind it
-    bool closed = false; // the shared statement is closed by a later message
+    bool ended = false;   // ... and gone by what was sent behind it
+    bool closed = false;  // the shared statement is closed by a later message
+    bool renamed = false; // a Close
   };
   // The latest pending entry for each search, once there are too many to scan.
   struct Index {

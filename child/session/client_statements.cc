@@ -316,6 +316,7 @@ void ClientStatements::on_sent(const BatchItem& item) {
     if (item.naming == Naming::AsSent) return names_.parse_sent(item.statement, false);
     return names_.shared_parse_sent(item.statement, false, client_.catalog_epoch());
   case Sent::Close:
+    if (item.naming == Naming::Nothing) return names_.renamed_close_sent(std::string(item.name));
     return item.of_statement ? names_.close_sent(std::string(item.name), false)
                              : names_.unrelated_sent();
   case Sent::Bind: return count(shmem::Traffic::Binds, item);
