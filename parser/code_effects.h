@@ -24,14 +24,15 @@ enum class Effect : std::uint8_t {
   CallsNextval,
   CallsCurrval, // or lastval()
   // Unknown code does not count as having the rest.
-  SetsHiddenState, // OutlivesReset by a known statement, such as setseed() or LOAD
-  NeedsReset,      // hidden settings are unlikely: no pin, but the next client must not see them
-  SetsParameter,   // visibly, for the session or the transaction
-  SetsPassedName,  // a session parameter whose name is the first argument or a bound value
-  SetsUnknownName, // a session parameter whose name is computed
-  OtherLanguage,   // neither SQL nor PL/pgSQL, so it may keep state in variables
-  Excused,         // an operator's list stands in for a part of the analysis
-  FoldsSetting,    // an IMMUTABLE function reads a setting, so a cached plan contains its value
+  SetsHiddenState,   // OutlivesReset by a known statement, such as setseed() or LOAD
+  NeedsReset,        // hidden settings are unlikely: no pin, but the next client must not see them
+  SetsParameter,     // visibly, for the session or the transaction
+  SetsPassedName,    // a session parameter whose name is the first argument or a bound value
+  SetsUnknownName,   // a session parameter whose name is computed
+  MaySetUnknownName, // the same if a caller passes false for is_local
+  OtherLanguage,     // neither SQL nor PL/pgSQL, so it may keep state in variables
+  Excused,           // an operator's list stands in for a part of the analysis
+  FoldsSetting,      // an IMMUTABLE function reads a setting, so a cached plan contains its value
 };
 
 // In dynamic SQL, words with this prefix stand for the parts that are computed. The suffix marks an
@@ -106,7 +107,7 @@ public:
       return add_computed_name(Effect::SetsUnknownName);
     parameters_.emplace_back(name);
   }
-  // `kind` is SetsPassedName or SetsUnknownName.
+  // `kind` is one of the three effects for such names.
   void add_computed_name(Effect kind) {
     add(Effect::NeedsPrimary, Effect::ChangesSession, Effect::SetsParameter,
         Effect::UnknownParameters, kind);

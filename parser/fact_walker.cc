@@ -118,6 +118,13 @@ void FactWalker::statement(const Message& message) {
   if (const auto* select = as<PgQuery__SelectStmt>(message))
     plain_set_configs_ = read_set_config(*select, statement_);
   visit(message, false);
+  // pg_dump and drivers take the name from this view, and a probe shows all of its parameters.
+  const std::vector<Name>& read = statement_.relations;
+  if (read.size() == 1 && read[0].name == "pg_settings" && statement_.functions.size() == 1) {
+    statement_.code.remove(Effect::SetsUnknownName);
+  } else if (!read.empty() && statement_.code.has(Effect::MaySetUnknownName)) {
+    statement_.code.add(Effect::SetsUnknownName); // is_local may be a column
+  }
   statement_.temp_use = temp_use(message, statement_);
   if (const auto* insert = as<PgQuery__InsertStmt>(message))
     statement_.returning = insert->n_returning_list > 0;

@@ -158,6 +158,9 @@ private:
     if (local || at(i).is("session")) ++i;
     std::string name = at(i).text;
     for (; at(i + 1).is("."); i += 2) name += '.' + at(i + 2).text;
+    const bool is_scope =
+        name.starts_with(kPlaceholderPrefix) && at(i + 1).is_name() && !at(i + 1).is("to");
+    if (is_scope) name = kPlaceholderPrefix;
     // A computed part may continue the name.
     if (name.find('.') != name.npos && at(i + 1).text.starts_with(kPlaceholderPrefix))
       name += at(i + 1).text;

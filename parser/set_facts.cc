@@ -337,7 +337,12 @@ void add_set_config_effects(const PgQuery__FuncCall& call, CodeEffects& code) {
     return;
   if (name) return code.add_parameter(parameter_named(*name));
   const bool is_passed = call.n_args == 3 && read_argument(call.args[0]);
-  code.add_computed_name(is_passed ? Effect::SetsPassedName : Effect::SetsUnknownName);
+  if (is_passed) return code.add_computed_name(Effect::SetsPassedName);
+  const auto scope =
+      call.n_args == 3 ? without_cast(call.args[2])->node_case : PG_QUERY__NODE__NODE__NOT_SET;
+  const bool has_passed_scope =
+      scope == PG_QUERY__NODE__NODE_PARAM_REF || scope == PG_QUERY__NODE__NODE_COLUMN_REF;
+  code.add_computed_name(has_passed_scope ? Effect::MaySetUnknownName : Effect::SetsUnknownName);
 }
 
 bool reads_replayed_setting(const PgQuery__FuncCall& call) {

@@ -96,12 +96,15 @@ void MentionedSettings::add_sql(std::string_view text) {
 }
 
 void MentionedSettings::add_value(std::string_view value) {
+  has_false_ |=
+      is_same_word(value, "false") || is_one_of(value, "f", "0", "off", std::string_view("\0", 1));
   value = value.substr(0, value.find_first_of(" =")); // code may put SET before it
   if (parser::is_custom_setting_name(value)) values_.add(lower(value));
 }
 
 void MentionedSettings::add_strings(std::string_view text) {
   using parser::TokenKind;
+  has_false_ |= lower(text).find("false") != std::string::npos;
   parser::Lexer lexer(text);
   for (parser::Token token = lexer.next(); token.kind != TokenKind::End; token = lexer.next()) {
     if (token.kind != TokenKind::String) continue;

@@ -491,14 +491,15 @@ bool SideEffectTracker::has_uncertain_pin() const {
 
 bool SideEffectTracker::has_unknown_setting() const {
   if (!client_.shares_connections() || !is_uncertain(code_)) return false;
+  if (!client_.config().pin_computed_settings) return false;
   if (code_.has(Effect::SetsUnknownName)) return true;
   if (mentioned_ == nullptr) return false;
+  if (code_.has(Effect::MaySetUnknownName) && mentioned_->has_false()) return true;
   const bool has_passed = code_.has(Effect::SetsPassedName);
   const auto may_set_its_argument = [this](const parser::Name& function) {
     const lb::Verified verdict =
         client_.services.resolver.verify({lb::NameUse::Function, function, true}, parsing_.id());
-    return verdict.effect == lb::Verification::Unknown ||
-           (verdict.code.has(Effect::SetsPassedName) && !verdict.code.has(Effect::Excused));
+    return verdict.effect == lb::Verification::Unknown || verdict.code.has(Effect::SetsPassedName);
   };
   return !mentioned_->is_complete(has_passed) ||
          (has_passed && std::ranges::any_of(mentioned_->computed_calls(), may_set_its_argument));
@@ -508,8 +509,10 @@ void SideEffectTracker::stay_pinned(std::string_view why) {
   hold_ = Hold::Hidden;
   const std::string cause = fmt::format("{} {}", cause_.empty() ? "a statement" : cause_, why);
   if (client_.services.unknown_code.first_warning(client_.catalog() + '\n' + cause))
-    client_.write_log(log::Level::Warning,
-                      "{}, so the session stays pinned until DISCARD ALL; use SET LOCAL", cause);
+    client_.write_log(
+        log::Level::Warning,
+        "{}, so the session stays pinned until DISCARD ALL; use SET LOCAL, or see pin_computed_settings",
+        cause);
 }
 
 bool SideEffectTracker::should_return_to_standbys() const {
@@ -569,7 +572,7 @@ void SideEffectTracker::on_probe_failed() {
     hold_ = Hold::Uncertain;
     return;
   }
-  if (code_.has(Effect::SetsParameter))
+  if (code_.has(Effect::SetsParameter) && client_.config().pin_computed_settings)
     return stay_pinned("sets a parameter whose value pgweir cannot read");
   log_giving_way();
   pins_.remove(Pin::Code, Pin::Prepared);

@@ -98,6 +98,7 @@ bool read_line(const std::string& line, CatalogObject& object) {
     object.body.now_like |= rest == "clock";
     object.own_search_path |= rest == "path";
     object.reads_setting |= rest == "setting";
+    object.has_false |= rest == "false";
     object.varies |= rest == "varies";
     if (rest == "primary") object.body.code.add(Effect::NeedsPrimary);
     if (rest == "nextval") object.body.code.add(Effect::CallsNextval);
@@ -136,7 +137,14 @@ void read_function(const CatalogRow& row, std::string_view traits, const Policy&
   if (!object.body.functions.empty()) object.source = source;
   object.reads_anywhere = effects.reads_anywhere;
   object.is_immutable = traits[1] == 'i' && traits[0] != 'a';
-  object.reads_setting = lower(source).find("current_setting") != std::string::npos;
+  const auto mentions = [text = lower(source)](std::string_view word) {
+    return text.find(word) != text.npos;
+  };
+  static constexpr std::string_view kSettingWords[] = {"current_setting", "pg_settings",
+                                                       "current_user",    "current_role",
+                                                       "session_user",    "current_schema"};
+  object.reads_setting = std::ranges::any_of(kSettingWords, mentions);
+  object.has_false = mentions("false");
   object.varies = may_vary(function) || effects.body.guessed;
   if (traits[0] == 'p') object.body.code.add(Effect::NeedsPrimary);
 }

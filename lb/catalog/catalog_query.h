@@ -57,6 +57,7 @@ struct CatalogObject {
   bool varies = false; // see shmem::SchemaFact
   bool reads_anywhere = false;
   bool reads_setting = false;
+  bool has_false = false; // which it may pass as is_local
   bool is_immutable = false;
 };
 

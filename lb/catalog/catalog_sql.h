@@ -124,9 +124,10 @@ SELECT o.kind, o.obj, o.asked, d.name, n.nspname, d.class, (
     UNION SELECT '!varies' FROM tree WHERE text ~ ':tsmhandler |:resulttype (1082|1083|1114|1115|118[2-5]|1266|1270|390[89]|391[0-3]|453[3-5]|615[235]) :resultcollid [0-9]+ :coerceformat '
     UNION SELECT '!varies' FROM tree, regexp_matches(text, ':resulttype ([0-9]{5,}) :resultcollid [0-9]+ :coerceformat ', 'g') m
       JOIN pg_type t ON t.oid = m[1]::oid WHERE t.typcategory IN ('A', 'C', 'D', 'R')
-    UNION SELECT '!setting' FROM tree WHERE text ~ ':funcid (2077|3294) '
+    UNION SELECT '!setting' FROM tree WHERE text ~ ':funcid (2077|3294) |SQLVALUEFUNCTION :op (9|1[0-24]) '
     UNION SELECT '!primary' FROM tree WHERE text ~ ':rowMarks [(]|:hasForUpdate true'
     UNION SELECT '!nextval' FROM pg_attribute WHERE o.kind = 'w' AND attrelid = o.obj AND attidentity <> ''
+    UNION SELECT '!false' FROM tree WHERE text ~ ':consttype 16 [^}]*:constvalue 1 [[] 0 '
     UNION SELECT '!path' FROM pg_proc WHERE o.kind = 'f' AND oid = o.obj AND proconfig::text ~ 'search_path'
   ) SELECT string_agg(text, chr(10)) FROM line WHERE o.obj >= 16384 OR o.kind IN ('a', 'e')
 ), d.source, d.arguments

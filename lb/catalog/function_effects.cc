@@ -129,7 +129,7 @@ CodeEffects excused(const CodeEffects& code) {
   // Only the unknown names of its tables need the primary.
   if (rest.has(AnyRelation) && rest.is_quiet() && !rest.has(WritesAnywhere))
     rest.remove(NeedsPrimary);
-  rest.remove(AnyRelation, SetsUnknownName);
+  rest.remove(AnyRelation);
   if (!rest.has(OutlivesReset)) rest.remove(SetsHiddenState); // dblink, which may have disconnected
   rest.add(Excused);
   return rest;

@@ -34,6 +34,8 @@ public:
           follow_name(ObjectKind::Function, {{}, function}, kAnyPath, true);
       }
     }
+    if (has_false_ && out_.code.has(Effect::MaySetUnknownName))
+      out_.code.add(Effect::SetsUnknownName);
     if (out_.cause.empty()) out_.cause = folding_function_;
     return std::move(out_);
   }
@@ -113,6 +115,7 @@ private:
     if (object->own_search_path && condition == kAlways) condition = kAnyPath;
     out_.names.insert(object->name);
     follow_callers(*object);
+    has_false_ |= object->has_false;
     CodeEffects code = object->body.code;
     if (!is_root(*object)) code.remove(Effect::SetsPassedName); // see add_passed_names()
     source_ = object->source;
@@ -149,8 +152,14 @@ private:
     for (const std::string& name : names) out_.code.add_parameter(name);
     const bool is_computed =
         names.empty() || std::ranges::any_of(names, [](auto& name) { return name[0] == '$'; });
-    if (is_computed && !callers_.are_listed && !callee.body.code.has(Effect::Excused))
-      out_.code.add(Effect::SetsUnknownName);
+    if (is_computed) out_.code.add(Effect::SetsUnknownName);
+  }
+
+  // The callee may run the strings of its caller.
+  void add_passed_sql(const CatalogObject& callee, Condition condition) {
+    if (callee.body.code.has(Effect::OutlivesReset, Effect::Excused))
+      add(parser::settings_in_sql_strings(source_), condition,
+          "function " + callee.schema + '.' + callee.name);
   }
 
   void add_dependency(ObjectId dependency, Condition condition) {
@@ -247,6 +256,7 @@ private:
       if (!name.schema.empty() && name.schema != object.schema) continue;
       found = true;
       add_passed_names(object);
+      add_passed_sql(object, condition);
       const bool certain =
           !name.schema.empty() || object.schema == "pg_catalog" || condition == kAnyPath;
       const bool listable = object.schema.find('\n') == std::string::npos;
@@ -276,6 +286,7 @@ private:
   Callers callers_;         // of the object that is being visited
   std::string_view source_; // of the same
   std::string folding_function_;
+  bool has_false_ = false;
   std::set<std::uint32_t> fields_;
   Reachable out_;
 };

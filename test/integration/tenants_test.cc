@@ -70,6 +70,62 @@ TEST_F(TenantsTest, a_computed_name_keeps_the_connection) {
   EXPECT_TRUE(weir_->logged("\"by_suffix\" sets a parameter whose name pgweir cannot determine"));
 }
 
+TEST_F(TenantsTest, a_computed_name_gives_way_if_nothing_can_be_lost) {
+  direct_.must(
+      "CREATE FUNCTION put(k text, is_local bool = true) RETURNS text LANGUAGE sql AS "
+      "$$SELECT set_config('own.' || k, '7', is_local)$$; "
+      "CREATE FUNCTION keep(is_local bool = false) RETURNS text LANGUAGE sql AS $$SELECT put('x', is_local)$$");
+  start_pool({{"query_wait_timeout", "2"}});
+  const auto gives_way = [this](const std::string& sql, const Row& values = {}) {
+    Connection other = connect();
+    Connection client = connect();
+    EXPECT_TRUE(client.exec_params(sql, values).ok()) << sql;
+    return other.exec("SELECT txid_current()").ok();
+  };
+  EXPECT_TRUE(gives_way("SELECT put('x')"));
+  EXPECT_TRUE(gives_way("SELECT set_config('own.' || $1, '7', $2)", {"x", "t"}));
+  EXPECT_TRUE(
+      gives_way("SELECT set_config(name, 'off', false) FROM pg_settings WHERE name = 'jit'"));
+  EXPECT_FALSE(gives_way("SELECT put('x', $1)", {"f"}));
+  EXPECT_FALSE(gives_way("SELECT keep()"));
+  start_pool({{"pin_computed_settings", "off"}});
+  EXPECT_TRUE(gives_way("SELECT keep()"));
+}
+
+TEST_F(TenantsTest, the_list_does_not_hide_a_setting_that_another_function_runs) {
+  direct_.must("CREATE FUNCTION wrapper(t int) RETURNS void LANGUAGE sql AS "
+               "$$SELECT run(format('SET app.tenant = %L', t))$$");
+  start_pool({{"session_safe_function_list", "'wrapper'"}});
+  Connection client = connect();
+  Connection other = connect();
+  client.must("SELECT wrapper(2)");
+  EXPECT_EQ(on_primary(other, kReadTenants), "1,2,3");
+  EXPECT_EQ(client.value(kReadTenants), "2");
+}
+
+TEST_F(TenantsTest, reset_finds_a_custom_parameter_from_a_function_of_connect_query) {
+  start_with_connect_query("SELECT qc.by_format(1)", {{"pool_mode", "session"}});
+  Connection client = connect();
+  for (const char* sql : {"RESET app.tenant", "RESET ALL", "DISCARD ALL"}) {
+    client.must("SET app.tenant = 2");
+    client.must(sql);
+    EXPECT_EQ(client.value(kReadTenants), "1") << sql;
+  }
+}
+
+TEST_F(TenantsTest, a_cached_plan_does_not_keep_another_role) {
+  direct_.must(
+      "GRANT USAGE ON SCHEMA qc TO PUBLIC; "
+      "CREATE FUNCTION me() RETURNS name IMMUTABLE LANGUAGE sql AS 'SELECT current_user'; "
+      "CREATE FUNCTION inside() RETURNS name LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT me()); END'");
+  start_pool({{"load_balance_mode", "off"}});
+  for (const std::string role : {"app", "weir_trust", "app"}) {
+    Connection client = connect("postgres");
+    client.must("SET ROLE " + role);
+    EXPECT_EQ(client.value("SELECT inside()"), role);
+  }
+}
+
 TEST_F(TenantsTest, a_session_without_hidden_state_returns_to_the_standbys) {
   start_pool({{"default_pool_size", "5"}});
   for (const std::vector<std::string>& steps : std::vector<std::vector<std::string>>{
