@@ -223,14 +223,9 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_reply(Backend& backend, char tag
   case Reply::Parsed:
   case Reply::Closed: names_.succeeded(backend); break;
   case Reply::Other:
-    if (!is_one_of(progress.of, Sent::DescribeStatement, Sent::DescribePortal) ||
-        on_description(backend, tag, body))
-      break;
-    run.drop();
-    return stop(Event::Disconnect,
-                make_fatal(sqlstate::kFeatureNotSupported,
-                           "the result type of the unnamed statement changed after its Describe",
-                           "The statement may have run.", "Reconnect."));
+    if (is_one_of(progress.of, Sent::DescribeStatement, Sent::DescribePortal))
+      on_description(backend, tag, body);
+    break;
   default:
     if (progress.hidden && tag == 'D' && !exchange_.opening()) commit_.on_xid_row(body);
     if (progress.hidden || exchange_.discarding()) break;
@@ -241,11 +236,9 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_reply(Backend& backend, char tag
   return statements_.take_growth() ? check_memory() : std::nullopt;
 }
 
-// False if the client would misread the rows that follow.
-bool ReplyRelay::on_description(Backend& backend, char tag, Bytes body) {
-  if (tag != 't') return types_.on_columns(backend, tag == 'T' ? shape_of(body) : 0);
-  types_.on_parameter_types(body);
-  return true;
+void ReplyRelay::on_description(Backend& backend, char tag, Bytes body) {
+  if (tag == 't') return types_.on_parameter_types(body);
+  types_.on_columns(backend, tag == 'T' ? shape_of(body) : 0);
 }
 
 std::optional<ReplyRelay::Event> ReplyRelay::on_completed(Backend& backend, char tag, Bytes body) {

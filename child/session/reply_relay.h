@@ -82,7 +82,7 @@ private:
   class Run;
   std::optional<Event> next_message(Backend& backend, Run& run);
   std::optional<Event> on_reply(Backend& backend, char tag, Bytes message, Run& run);
-  bool on_description(Backend& backend, char tag, Bytes body);
+  void on_description(Backend& backend, char tag, Bytes body);
   bool on_asynchronous(Backend& backend, char tag, Bytes message);
   void amend_signal_reply(char tag, Bytes message, Run& run);
 

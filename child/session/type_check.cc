@@ -50,7 +50,6 @@ bool TypeCheck::needs_check(const ServerStatements& server, const Batch& batch,
 
 void TypeCheck::add_check(const BatchItem& bind, std::string& out) {
   describe(bind, true, out);
-  if (bind.statement->name.empty()) return;
   wire::encode_flush(out);
   if (withheld_ == nullptr) withheld_ = std::make_unique<Withheld>();
   withheld_->starts.push_back(out.size());
@@ -114,25 +113,20 @@ void TypeCheck::on_parameter_types(Bytes body) {
     describe.statement = statements_.state_parameter_types(describe.statement, body);
 }
 
-bool TypeCheck::on_columns(Backend& backend, ResultShape shape) {
+void TypeCheck::on_columns(Backend& backend, ResultShape shape) {
   const std::size_t open = exchange_.replies().describing(); // without this one
-  if (described_.size() <= open) return true;
+  if (described_.size() <= open) return;
   const Describe& describe = described_[described_.size() - open - 1];
-  if (describe.statement == nullptr) return true;
+  if (describe.statement == nullptr) return;
   const PreparedStatement& statement = *describe.statement;
   if (!describe.is_check) statement.shape = shape;
-  if (statement.name.empty()) return shape == statement.shape;
-  if (shape != statement.shape) {
-    reject(backend, describe);
-    return true;
-  }
-  if (backend.prepared.contains(statement.name)) {
+  if (shape != statement.shape) return reject(backend, describe);
+  if (!statement.name.empty() && backend.prepared.contains(statement.name)) {
     backend.shapes[statement.name] = shape;
   } else if (const auto copy = backend.shared.find(describe.shared); copy != backend.shared.end()) {
     copy->second.shape = shape;
   }
   if (describe.is_check) send_next_part(backend, kNoStatement);
-  return true;
 }
 
 void TypeCheck::reject(Backend& backend, const Describe& check) {

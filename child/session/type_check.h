@@ -7,9 +7,6 @@
 // Columns: a copy is described just before the first Bind that relies on an earlier description.
 // The rest of the batch is withheld until the reply. If the columns differ, the copy is closed, so
 // that the Bind fails in its place. From then on the server itself rejects a change of the copy.
-//
-// The unnamed statement is prepared again for nearly every Bind, so its batch does not wait. If its
-// columns differ, the client is disconnected before it gets a row.
 #pragma once
 
 #include <deque>
@@ -49,8 +46,7 @@ public:
 
   // Replies to Describe. Call after Exchange::feed().
   void on_parameter_types(Bytes body);
-  // False if the statement has run with other columns than its client knows.
-  bool on_columns(Backend& backend, ResultShape shape);
+  void on_columns(Backend& backend, ResultShape shape);
   // Call after any ErrorResponse. True if it stands for changed_shape_error().
   bool on_error(Backend& backend, const Progress& failed);
   // An exchange has ended, or its connection is lost.

@@ -92,7 +92,7 @@ TEST_P(SchemaChangeTest, the_unnamed_statement_keeps_its_types_between_two_reque
   ask(again, msg::parse("", "TABLE t"));
   EXPECT_EQ(ask(again, call("")), "2 D:1 C:SELECT 1 Z:I");
   EXPECT_EQ(ask(writer, call("", {"1.5"})), "E:22P02 Z:I");
-  EXPECT_EQ(ask(reader, call("")), "E:0A000");
+  EXPECT_EQ(ask(reader, call("")), "E:0A000 Z:I");
 }
 
 TEST_F(SchemaChangeTest, a_statement_is_prepared_again_before_a_large_value) {
