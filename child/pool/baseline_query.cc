@@ -6,6 +6,7 @@
 #include "child/pool/backend_group.h"
 #include "common/base/ascii.h"
 #include "common/base/log.h"
+#include "lb/catalog/catalog_query.h"
 #include "parser/setting_names.h"
 
 namespace weir::child {
@@ -19,19 +20,20 @@ void add_baseline_name(BackendGroup& group, const std::string& name) {
   names.push_back(name);
 }
 
-} // namespace
-
-void record_baseline(const BackendServices& services, Backend& backend, InternalQuery::Done done) {
-  BackendGroup& group = *backend.home;
-  for (const std::string& name : parser::named_settings(group.times.connect_query))
-    add_baseline_name(group, name);
-  auto answered = [&backend, asked = group.baseline_names,
-                   done = std::move(done)](InternalResult& result) {
+// Of the `candidates`, only those that are set are remembered.
+void query_baseline(const BackendServices& services, Backend& backend,
+                    const std::vector<std::string>& candidates, InternalQuery::Done done) {
+  std::vector<std::string> names = backend.home->baseline_names;
+  auto answered = [&backend, asked = names, done = std::move(done)](InternalResult& result) {
     const auto findings = result.error ? std::nullopt : parse_findings(result.rows);
     const auto encoding = backend.parameters.find("client_encoding");
     backend.baseline = {.kind = Baseline::Kind::Unknown};
     if (findings && encoding != backend.parameters.end()) {
       backend.baseline = Baseline::of(*findings, asked, encoding->second);
+      backend.home->scanned_for = backend.home->times.connect_query;
+      for (const auto& [name, value] : backend.baseline.values) {
+        if (parser::is_custom_setting_name(name)) add_baseline_name(*backend.home, name);
+      }
     } else if (!result.lost && !std::exchange(backend.home->warned_of_baseline, true)) {
       log::warning("cannot read what connect_query of database \"{}\" has set, so connections are "
                    "reset after each client that has settings: {}",
@@ -40,8 +42,26 @@ void record_baseline(const BackendServices& services, Backend& backend, Internal
     }
     done(result);
   };
-  InternalQuery::start(services, backend, ask_baseline(group.baseline_names, backend.key().user), 1,
+  names.insert(names.end(), candidates.begin(), candidates.end());
+  InternalQuery::start(services, backend, ask_baseline(names, backend.key().user), 1,
                        std::move(answered));
+}
+
+} // namespace
+
+void record_baseline(const BackendServices& services, Backend& backend, InternalQuery::Done done) {
+  const BackendGroup& group = *backend.home;
+  std::vector<std::string> names = parser::named_settings(group.times.connect_query);
+  const bool calls_function = group.times.connect_query.find('(') != std::string::npos;
+  if (!calls_function || group.scanned_for == group.times.connect_query || group.warned_of_baseline)
+    return query_baseline(services, backend, names, std::move(done));
+  auto scanned = [&services, &backend, names,
+                  done = std::move(done)](InternalResult& result) mutable {
+    if (result.lost) return done(result);
+    std::ranges::move(lb::parse_setting_names(result.rows), std::back_inserter(names));
+    query_baseline(services, backend, names, std::move(done));
+  };
+  InternalQuery::start(services, backend, ask_setting_names(), 1, std::move(scanned));
 }
 
 bool can_return_to_baseline(const Backend& backend) {

@@ -47,11 +47,6 @@ SetupQueryPtr StateProbe::next_query() {
 // Outside DDL can add names, so the result is kept only long enough to bound the cost of the scans.
 SetupQueryPtr StateProbe::read_setting_names(Backend& backend) {
   static constexpr int kLifetimeInScans = 50;
-  std::string messages;
-  wire::encode_run(messages, lb::local_catalog_settings());
-  wire::encode_run(messages, lb::setting_names_query());
-  wire::encode_close(messages, 'S', "");
-  wire::encode_sync(messages);
   const auto answered = [this, epoch = client_.catalog_epoch(),
                          sent_at = client_.now()](InternalResult& result) {
     auto& known = client_.services.unknown_code.setting_names(client_.catalog());
@@ -64,7 +59,7 @@ SetupQueryPtr StateProbe::read_setting_names(Backend& backend) {
     }
     return SetupOutcome::Release;
   };
-  return setup_messages(backend, std::move(messages), answered);
+  return setup_messages(backend, ask_setting_names(), answered);
 }
 
 // One round of the lookup that a service connection would otherwise do.

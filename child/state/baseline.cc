@@ -41,7 +41,8 @@ Baseline Baseline::of(const Findings& findings, std::span<const std::string> ask
 bool Baseline::covers(const std::string& parameter) const {
   if (kind != Kind::Recorded) return kind == Kind::Login;
   const bool is_custom = parameter.find('.') != std::string::npos;
-  return !is_among(privileged, parameter) && (!is_custom || is_among(asked, parameter));
+  return !is_among(privileged, parameter) &&
+         (!is_custom || is_among(asked, parameter) || value_in(values, parameter) != nullptr);
 }
 
 bool Baseline::may_have(const std::string& parameter) const {

@@ -3,6 +3,7 @@
 #include "common/base/ascii.h"
 #include "common/base/sql_literal.h"
 #include "common/wire/encode.h"
+#include "lb/catalog/catalog_query.h"
 #include "parser/names.h"
 
 namespace weir::child {
@@ -64,6 +65,15 @@ std::string ask_baseline(std::span<const std::string> parameters, std::string_vi
   std::string out;
   wire::encode_query(out, findings_query(parameters, user, true, false));
   return out;
+}
+
+std::string ask_setting_names() {
+  std::string messages;
+  wire::encode_run(messages, lb::local_catalog_settings());
+  wire::encode_run(messages, lb::setting_names_query());
+  wire::encode_close(messages, 'S', "");
+  wire::encode_sync(messages);
+  return messages;
 }
 
 std::string ask_temp_objects() {

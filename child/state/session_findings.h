@@ -41,6 +41,8 @@ std::string ask_pins(std::string_view user);
 std::string ask_baseline(std::span<const std::string> parameters, std::string_view user);
 // For a session that can have no other pin. The server plans this much faster.
 std::string ask_temp_objects();
+// For lb::parse_setting_names().
+std::string ask_setting_names();
 
 // Nothing if the rows are not of the expected form.
 std::optional<Findings>
