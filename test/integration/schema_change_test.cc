@@ -96,13 +96,14 @@ TEST_P(SchemaChangeTest, the_unnamed_statement_keeps_its_types_between_two_reque
 }
 
 TEST_F(SchemaChangeTest, a_statement_is_prepared_again_before_a_large_value) {
-  start_pool();
+  start_pool({{"load_balance_mode", "off"}});
   const std::string parse = msg::parse("s", "SELECT length($1)");
   const std::string request = msg::close('S', "s") + parse + call("s", {std::string(200000, 'x')});
   for (int i = 0; i < 2; ++i) {
     RawClient client = log_in(weir_->port());
     ask(client, parse);
     EXPECT_EQ(ask(client, request), "3 1 2 D:200000 C:SELECT 1 Z:I");
+    EXPECT_EQ(ask(client, call("s", {std::string(200000, 'x')})), "2 D:200000 C:SELECT 1 Z:I");
   }
 }
 

@@ -244,7 +244,7 @@ TEST_P(StandbyTiesTest, code_leaves_no_state_on_the_standby) {
   const int node = weir_.node_of(client_, kIds);
   ASSERT_GT(node, 0);
   const std::string pid = client_.value("SELECT pg_backend_pid()");
-  client_.must("DO $$BEGIN EXECUTE 'SET ' || lower('app.trace = 1'); END$$");
+  client_.must("DO $$BEGIN EXECUTE reverse('1 = ecart.ppa TES'); END$$");
   client_.must("COMMIT");
   client_ = Connection(weir_.conninfo());
   Connection standby(cluster_.conninfo(node, "postgres"));

@@ -1,6 +1,8 @@
 // No client loses its settings silently, or gets those of another (rules 45 and 46).
 #include <gtest/gtest.h>
 
+#include <deque>
+
 #include "test/support/tenant_fixture.h"
 
 namespace weir::test {
@@ -119,8 +121,10 @@ TEST_F(TenantsTest, a_cached_plan_does_not_keep_another_role) {
       "CREATE FUNCTION me() RETURNS name IMMUTABLE LANGUAGE sql AS 'SELECT current_user'; "
       "CREATE FUNCTION inside() RETURNS name LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT me()); END'");
   start_pool({{"load_balance_mode", "off"}});
+  std::deque<Connection> clients;
   for (const std::string role : {"app", "weir_trust", "app"}) {
-    Connection client = connect("postgres");
+    Connection& client =
+        clients.emplace_back(weir_->conninfo("postgres") + " options='-c search_path=qc'");
     client.must("SET ROLE " + role);
     EXPECT_EQ(client.value("SELECT inside()"), role);
   }
@@ -248,8 +252,10 @@ TEST(TenantsWithoutPrivilegeTest, settings_that_cannot_be_read_are_not_lost) {
 
 TEST_F(TenantsTest, a_listed_function_selects_the_tenant_of_a_write) {
   for (const char* list : {"session_safe_function_list", "read_only_function_list"}) {
-    start_pool({{list, "'enter'"}, {"predict_writes", "off"}});
+    start_pool({{list, "'enter'"}, {"predict_writes", "off"}, {"causal_reads", "off"}});
     Connection client = connect();
+    client.must("SELECT enter(2)");
+    ASSERT_TRUE(weir_->reaches_standby(client, "TABLE doc"));
     for (int i = 0; i < 10; ++i) {
       client.must("BEGIN");
       client.must("SELECT enter(2)");

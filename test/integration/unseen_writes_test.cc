@@ -90,9 +90,9 @@ TEST_F(UnseenCacheWritesTest, a_write_to_a_partition_that_a_function_has_just_at
 
 TEST_F(UnseenCacheWritesTest, a_view_that_casts_text_to_the_current_time_is_not_cached) {
   direct_.must("CREATE TYPE moment AS (at timestamptz); "
-               "CREATE VIEW a AS SELECT '[now,)'::text::tstzrange; "
-               "CREATE VIEW b AS SELECT '{now}'::text::timestamp[]; "
-               "CREATE VIEW c AS SELECT '(now)'::text::moment");
+               "CREATE VIEW a AS SELECT '[now,)'::text::tstzrange FROM t; "
+               "CREATE VIEW b AS SELECT '{now}'::text::timestamp[] FROM t; "
+               "CREATE VIEW c AS SELECT '(now)'::text::moment FROM t");
   start();
   Connection client = connect();
   for (const char* sql : {"TABLE a", "TABLE b", "TABLE c"})
