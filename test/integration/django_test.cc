@@ -35,8 +35,12 @@ TEST_P(DjangoTest, migrates_serves_and_tests) {
   for (const int node : {1, 2}) delay_replay(cluster_, node, "100ms");
   manage({"migrate"});
   manage({"shell", "-c", "from blog.visit import visit\nfor i in range(20): visit(f'user{i}')"});
-  const std::vector<int> reads = weir_.nodes_of("FROM \"");
-  EXPECT_GT(std::ranges::count_if(reads, [](int node) { return node > 0; }), 0);
+  // On a fast machine, every read of a visit follows a write by less than the lag.
+  expect_soon("a read on a standby", [&] {
+    manage({"shell", "-c",
+            "from django.contrib.auth.models import User\nUser.objects.get(username='user19')"});
+    return weir_.nodes_of("FROM \"").back() > 0;
+  });
   manage({"test", "--noinput", "blog"});
 }
 
