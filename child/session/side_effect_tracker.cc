@@ -470,7 +470,9 @@ SideEffectTracker::Probe SideEffectTracker::probe_code(bool pinned) {
   if (hold_ != Hold::None) return {};
   if (code_.has(Effect::ChangesSession)) {
     needs_probe_ = true;
-    return {Probe::Kind::PinsAndSettings};
+    // After a migration's unknown code, the connection is about to be closed.
+    return {connections_.primary()->tainted ? Probe::Kind::Everything
+                                            : Probe::Kind::PinsAndSettings};
   }
   pins_.remove(Pin::Code);
   if (pinned && (needs_probe_ || code_.has(Effect::MayUnpin))) {

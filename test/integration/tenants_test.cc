@@ -33,6 +33,15 @@ TEST_F(TenantsTest, a_pin_that_gives_way_keeps_the_tenant) {
   }
 }
 
+TEST_F(TenantsTest, a_migration_keeps_the_tenant) {
+  start_pool();
+  Connection client = connect();
+  client.must("CREATE TABLE added (); SELECT by_table(2)");
+  Connection other = connect();
+  EXPECT_EQ(on_primary(other, kReadTenants), "1,2,3");
+  EXPECT_EQ(client.value(kReadTenants), "2");
+}
+
 TEST_F(TenantsTest, a_name_that_only_the_client_uses_is_kept) {
   direct_.must("CREATE FUNCTION wrapper(v int) RETURNS void LANGUAGE plpgsql AS "
                "$$BEGIN PERFORM by_name('own.x', v::text); END$$");
