@@ -451,8 +451,7 @@ SideEffectTracker::Probe SideEffectTracker::next_probe() {
   return {};
 }
 
-SideEffectTracker::Probe SideEffectTracker::probe_code(bool pinned) {
-  taint();
+void SideEffectTracker::update_hold() {
   if (code_.has(Effect::SetsHiddenState)) hold_ = Hold::Hidden;
   if (hold_ != Hold::Hidden && has_unknown_setting())
     stay_pinned("sets a parameter whose name pgweir cannot determine");
@@ -466,6 +465,11 @@ SideEffectTracker::Probe SideEffectTracker::probe_code(bool pinned) {
     const bool names = !code_.has(Effect::SetsHiddenState) && code_.has(Effect::UnknownParameters);
     pins_.set_code_reason(names ? Pin::UnclearNames : Pin::Unseen);
   }
+}
+
+SideEffectTracker::Probe SideEffectTracker::probe_code(bool pinned) {
+  taint();
+  update_hold();
   if (hold_ == Hold::GivingWay) return {Probe::Kind::Everything};
   if (hold_ != Hold::None) return {};
   if (code_.has(Effect::ChangesSession)) {

@@ -156,6 +156,7 @@ private:
   std::vector<lb::Missing> unanswered_lookups();
   void on_commit();
   void update_isolation();
+  void update_hold();
   Probe probe_code(bool pinned);
   void taint();
   void note_cause(const Resolution& text);
