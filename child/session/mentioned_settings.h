@@ -17,6 +17,7 @@ public:
   bool add(const Batch& batch, const RoutePlan& plan);
   // The functions whose first argument is neither a constant nor a bound value.
   const std::vector<parser::Name>& computed_calls() const { return computed_calls_; }
+  void remove_calls_if(auto predicate) { std::erase_if(computed_calls_, predicate); }
   // The code may have been given false for the is_local of set_config().
   bool has_false() const { return has_false_; }
   // False if a name is missing. `whole_values`: also one that was a string by itself.

@@ -162,6 +162,8 @@ private:
   void note_cause(const Resolution& text);
   void follow_batch(const Batch& batch, const RoutePlan& plan);
   bool has_unknown_setting() const;
+  std::optional<bool> sets_its_argument(const parser::Name& function) const; // empty: not known
+  void drop_harmless_calls();
   void stay_pinned(std::string_view why);
   void log_giving_way() const;
 

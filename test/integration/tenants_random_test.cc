@@ -109,6 +109,7 @@ TEST_P(TenantsRandomTest, each_client_gets_the_replies_of_a_direct_connection) {
   int steps = 0;
   for (; !HasFailure() && (steps < 600 || std::chrono::steady_clock::now() < end); ++steps)
     step(clients.at(pick(clients.size())));
+  EXPECT_FALSE(weir_->logged("stays pinned"));
   std::cout << steps << " steps, " << counter("num_cache_hits") << " cache hits\n";
 }
 
