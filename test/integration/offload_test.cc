@@ -369,8 +369,10 @@ TEST_P(OffloadTest, features_of_postgresql_17) {
       << last.text();
 }
 
+// The default algorithm also avoids a node that other tests slow down.
 TEST(Offload, weights_hold_with_more_clients_than_connections) {
   Pgweir weir(Cluster::shared(), {{"pool_mode", "transaction"},
+                                  {"load_balance_algorithm", "weighted"},
                                   {"backend_weight0", "1"},
                                   {"backend_weight1", "2"},
                                   {"backend_weight2", "2"},

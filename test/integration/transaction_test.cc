@@ -324,7 +324,7 @@ TEST_F(TransactionTest, a_refusal_moves_the_block) {
   ASSERT_TRUE(weir.reaches_standby(client, kRead));
   EXPECT_TRUE(wait_until([&] { // until its facts are known and a standby gets it
     client.must("BEGIN");
-    EXPECT_GT(weir.node_of(client, kRead), 0);
+    const bool began_on_standby = weir.node_of(client, kRead) > 0;
     client.must("SAVEPOINT s");
     EXPECT_EQ(client.value("SELECT f_hidden_write()"), "1");
     EXPECT_EQ(client.transaction(), 'T');
@@ -333,7 +333,7 @@ TEST_F(TransactionTest, a_refusal_moves_the_block) {
     client.must("ROLLBACK");
     const bool refused = weir.logged("another node could not run it");
     client.must("DISCARD ALL");
-    return refused;
+    return began_on_standby && refused;
   }));
   ddl.must("DROP FUNCTION f_hidden_write()");
 }
