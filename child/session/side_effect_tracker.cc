@@ -148,9 +148,7 @@ void SideEffectTracker::add_batch(const Batch& batch, const RoutePlan& plan) {
 
 void SideEffectTracker::follow_batch(const Batch& batch, const RoutePlan& plan) {
   if (!client_.shares_connections()) return;
-  if (mentioned_ == nullptr) mentioned_ = std::make_unique<MentionedSettings>();
-  const bool runs_code = mentioned_->add(batch, plan);
-  drop_harmless_calls();
+  const bool runs_code = settings_.add(batch, plan);
   const bool suits_standby = plan.any(
       [](auto& one) { return one.text->plain && one.text->plain->scope != lb::Scope::Primary; });
   if (suits_standby && diverted_reads_ < read_patience_) ++diverted_reads_;
@@ -159,7 +157,7 @@ void SideEffectTracker::follow_batch(const Batch& batch, const RoutePlan& plan) 
 
 std::vector<std::string> SideEffectTracker::parameters() const {
   std::vector<std::string> names = code_.parameters();
-  if (mentioned_ != nullptr) mentioned_->append_to(names);
+  settings_.append_known(names);
   return names;
 }
 
@@ -219,7 +217,7 @@ void SideEffectTracker::on_scanned(const FactsPtr& facts, const Resolution* exec
 void SideEffectTracker::verify_names() {
   names_.remove_if(
       [this](const lb::Unverified& use, bool finished) { return is_verified(use, finished); });
-  drop_harmless_calls();
+  settings_.drop_harmless_calls();
   lost_unverified_ &= awaits_catalog();
   if (!has_lookups()) sequences_.on_lookups_done(connections_.primary());
 }
@@ -396,7 +394,7 @@ void SideEffectTracker::forget_code() {
     code_ = {};
   }
   needs_probe_ = made_temp_ = migrates_ = false;
-  mentioned_.reset();
+  settings_.clear();
   diverted_reads_ = 0;
   names_.reset_lookups();
   hold_ = Hold::None;
@@ -500,31 +498,8 @@ bool SideEffectTracker::has_uncertain_pin() const {
 bool SideEffectTracker::has_unknown_setting() const {
   if (!client_.shares_connections() || !is_uncertain(code_)) return false;
   if (!client_.config().pin_computed_settings) return false;
-  if (code_.has(Effect::SetsUnknownName)) return true;
-  if (mentioned_ == nullptr) return false;
-  if (code_.has(Effect::MaySetUnknownName) && mentioned_->has_false()) return true;
-  const bool has_passed = code_.has(Effect::SetsPassedName);
   // A lookup that is under way has time until the session gives up its connection.
-  const bool must_decide = hold_ == Hold::GivingWay || migrates_;
-  const auto counts = [&](const parser::Name& function) {
-    return sets_its_argument(function).value_or(must_decide);
-  };
-  return !mentioned_->is_complete(has_passed) ||
-         (has_passed && std::ranges::any_of(mentioned_->computed_calls(), counts));
-}
-
-std::optional<bool> SideEffectTracker::sets_its_argument(const parser::Name& function) const {
-  const lb::Verified verdict =
-      client_.services.resolver.verify({lb::NameUse::Function, function, true}, parsing_.id());
-  if (verdict.effect == lb::Verification::Unknown) return std::nullopt;
-  return verdict.code.has(Effect::SetsPassedName);
-}
-
-// Done as soon as the facts are there, because any DDL may discard them again.
-void SideEffectTracker::drop_harmless_calls() {
-  if (mentioned_ == nullptr) return;
-  mentioned_->remove_calls_if(
-      [this](const parser::Name& function) { return sets_its_argument(function) == false; });
+  return settings_.may_exist(code_, hold_ == Hold::GivingWay || migrates_);
 }
 
 void SideEffectTracker::stay_pinned(std::string_view why) {

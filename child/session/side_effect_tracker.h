@@ -10,9 +10,9 @@
 #include "child/session/client_context.h"
 #include "child/session/connection_set.h"
 #include "child/session/listen_state.h"
-#include "child/session/mentioned_settings.h"
 #include "child/session/parse_context.h"
 #include "child/session/sequence_tracker.h"
+#include "child/session/unknown_settings.h"
 #include "child/session/unverified_names.h"
 #include "child/state/isolation_defaults.h"
 #include "child/state/session_findings.h"
@@ -162,8 +162,6 @@ private:
   void note_cause(const Resolution& text);
   void follow_batch(const Batch& batch, const RoutePlan& plan);
   bool has_unknown_setting() const;
-  std::optional<bool> sets_its_argument(const parser::Name& function) const; // empty: not known
-  void drop_harmless_calls();
   void stay_pinned(std::string_view why);
   void log_giving_way() const;
 
@@ -176,11 +174,11 @@ private:
   ParseContext& parsing_;
   PinSet pins_;
   SequenceTracker sequences_{client_, transaction_};
-  parser::CodeEffects code_;                     // behind Pin::Code
-  bool path_may_change_ = false;                 // by a statement of an unfinished exchange
-  std::unique_ptr<MentionedSettings> mentioned_; // while there is uncertain or unverified code
-  std::uint16_t diverted_reads_ = 0;             // since the last uncertain code
-  std::uint16_t read_patience_ = 2; // doubles with each return, because that costs the connection
+  parser::CodeEffects code_;     // behind Pin::Code
+  bool path_may_change_ = false; // by a statement of an unfinished exchange
+  UnknownSettings settings_{client_, parsing_};
+  std::uint16_t diverted_reads_ = 0; // since the last uncertain code
+  std::uint16_t read_patience_ = 2;  // doubles with each return, because that costs the connection
   CatalogChanges changes_{client_};
   UnverifiedNames names_{client_, parsing_};
   Checkpoint before_;      // the exchanges in progress
