@@ -8,6 +8,7 @@
 #include <iterator>
 #include <string_view>
 
+#include "common/base/ascii.h"
 #include "health/probe.h"
 
 namespace weir::health {
@@ -48,7 +49,14 @@ constexpr std::array kQueryTexts{
         "SELECT pg_catalog.current_setting('max_connections'), "
         "pg_catalog.current_setting('superuser_reserved_connections')::pg_catalog.int4 + "
         "COALESCE(pg_catalog.current_setting('reserved_connections', true)::pg_catalog.int4, 0), "
-        "pg_catalog.current_setting('synchronous_standby_names') <> ''"},
+        "pg_catalog.current_setting('synchronous_standby_names'), "
+        "pg_catalog.current_setting('synchronous_commit') NOT IN ('off', 'local'), "
+        "EXTRACT(EPOCH FROM pg_catalog.current_setting('recovery_min_apply_delay', true)::interval) * 1000, "
+        // The name is extracted on the server, because primary_conninfo can contain a password.
+        "CASE WHEN pg_catalog.pg_has_role('pg_read_all_settings', 'USAGE') THEN COALESCE("
+        "pg_catalog.btrim(pg_catalog.substring(pg_catalog.current_setting('primary_conninfo', true), "
+        "'^(?:.*[ ?&])?application_name *= *(''[^'']+''|[^ ''&]+)'), pg_catalog.chr(39)), "
+        "NULLIF(pg_catalog.current_setting('cluster_name'), ''), 'walreceiver') END"},
     QueryText{CheckQuery::Archive, "read restore_command",
               "SELECT pg_catalog.current_setting('restore_command', true) <> '', "
               "pg_catalog.pg_size_bytes(pg_catalog.current_setting('wal_segment_size'))"},
@@ -71,6 +79,27 @@ constexpr std::array kQueryTexts{
               "'pgweir service') AS clients, pg_catalog.count(*) FROM pg_catalog.pg_stat_activity "
               "WHERE datid IS NOT NULL AND usesysid IS NOT NULL "
               "AND backend_type IS DISTINCT FROM 'parallel worker'"},
+    QueryText{
+        CheckQuery::Commits, "look for commits that wait for a standby",
+        "SELECT pg_catalog.min(backend_xid::text::int8), "
+        "(SELECT pg_catalog.count(*) FROM pg_catalog.pg_stat_replication WHERE sync_priority > 0) "
+        "FROM pg_catalog.pg_stat_activity WHERE wait_event = 'SyncRep' "
+        "HAVING pg_catalog.pg_has_role('pg_read_all_stats', 'USAGE')"},
+    QueryText{
+        CheckQuery::Logical, "list logical slots and subscriptions",
+        "SELECT (SELECT pg_catalog.string_agg(slot_name, ' ' ORDER BY slot_name) "
+        "FROM pg_catalog.pg_replication_slots s WHERE slot_type = 'logical' AND NOT temporary "
+        "AND (NOT pg_catalog.pg_is_in_recovery() OR pg_catalog.to_jsonb(s) @> "
+        "'{{\"synced\": true, \"invalidation_reason\": null}}')), "
+        "pg_catalog.string_agg(subname, ', '), "
+        "pg_catalog.string_agg(subname, ', ') FILTER (WHERE {}) "
+        "FROM pg_catalog.pg_subscription WHERE subenabled"},
+    // Any client can choose that name, so only a superuser's session counts.
+    QueryText{CheckQuery::Patroni, "look for Patroni's sessions",
+              "SELECT pg_catalog.count(*) > 0, EXTRACT(EPOCH FROM pg_catalog.clock_timestamp() - "
+              "pg_catalog.max(a.state_change)) * 1000 FROM pg_catalog.pg_stat_activity a "
+              "JOIN pg_catalog.pg_roles r ON r.oid = a.usesysid WHERE r.rolsuper "
+              "AND a.application_name IN ('Patroni', 'Patroni heartbeat')"},
     // only those that the role may terminate
     QueryText{CheckQuery::Terminate, "terminate the server processes of a crashed child process",
               "SELECT pg_catalog.pg_terminate_backend(a.pid) FROM pg_catalog.pg_stat_activity a "
@@ -110,7 +139,7 @@ public:
     return static_cast<Number>(std::strtoull(text(column), nullptr, 10));
   }
   // -1 for NULL. A clock that is behind the primary's gives a negative value, which counts as 0.
-  std::int64_t microseconds(int column) const {
+  std::int64_t duration(int column) const {
     return *text(column) == '\0' ? -1 : std::max<std::int64_t>(number<std::int64_t>(column), 0);
   }
 
@@ -121,8 +150,12 @@ private:
 
 } // namespace
 
-std::string check_sql(CheckQuery query, const ProbeTarget& target) {
+std::string check_sql(CheckQuery query, const ProbeTarget& target, int server_version) {
   const std::string_view sql = text_of(query).sql;
+  // Before PostgreSQL 14, only a superuser may read subsynccommit.
+  if (query == CheckQuery::Logical)
+    return fmt::format(fmt::runtime(sql),
+                       server_version >= 140000 ? "subsynccommit IN ('off', 'local')" : "true");
   std::string list;
   if (query == CheckQuery::LivingBackends) {
     for (const std::int32_t pid : target.pids) fmt::format_to(std::back_inserter(list), ",{}", pid);
@@ -143,11 +176,14 @@ void read_check_result(CheckQuery query, const PGresult* result, ProbeAnswer& an
     break;
   case CheckQuery::NextTransaction: answer.next_xid = first.number(0); break;
   case CheckQuery::ReplayPosition:
-    answer.replayed = first.number(0);
+    answer.facts.replayed = answer.replayed = first.number(0);
     if (answer.in_recovery == 1) answer.lsn = std::max(answer.lsn, answer.replayed);
     break;
-  case CheckQuery::ReceivePosition: answer.lsn = std::max(answer.lsn, first.number(0)); break;
-  case CheckQuery::ReplayTime: answer.commit_age = first.microseconds(0); break;
+  case CheckQuery::ReceivePosition:
+    answer.lsn = std::max(answer.lsn, first.number(0));
+    answer.facts.knows_wal_end = first.number(0) != 0;
+    break;
+  case CheckQuery::ReplayTime: answer.commit_age = first.duration(0); break;
   case CheckQuery::Receiver:
     answer.receiver_pid = first.number<std::int32_t>(0);
     answer.timeline = first.number<std::uint32_t>(1);
@@ -155,7 +191,24 @@ void read_check_result(CheckQuery query, const PGresult* result, ProbeAnswer& an
   case CheckQuery::Settings:
     answer.max_connections = first.number<int>(0);
     answer.reserved_connections = first.number<int>(1);
-    answer.synchronous = first.is_true(2);
+    answer.synchronous = *first.text(2) != '\0';
+    answer.facts.synchronous_list.assign(first.text(2));
+    answer.facts.commits_wait = first.is_true(3);
+    answer.facts.apply_delay_ms = first.number<std::int64_t>(4);
+    answer.facts.name.assign(lower(first.text(5)));
+    break;
+  case CheckQuery::Commits:
+    answer.facts.oldest_waiting_xid = first.number(0);
+    if (PQntuples(result) > 0) answer.facts.confirming = first.number<std::int32_t>(1);
+    break;
+  case CheckQuery::Logical:
+    answer.facts.logical_slots.assign(first.text(0));
+    answer.facts.subscriptions.assign(first.text(1));
+    answer.facts.lazy_subscriptions.assign(first.text(2));
+    break;
+  case CheckQuery::Patroni:
+    answer.facts.has_patroni = first.is_true(0);
+    answer.facts.patroni_idle_ms = first.duration(1);
     break;
   case CheckQuery::Archive:
     answer.restores = first.is_true(0);
@@ -165,7 +218,7 @@ void read_check_result(CheckQuery query, const PGresult* result, ProbeAnswer& an
     answer.replication_told = true;
     for (int i = 0; i < PQntuples(result); ++i) {
       const ResultRow row(result, i);
-      answer.replication.push_back({row.text(0), row.text(1), row.text(2), row.microseconds(3)});
+      answer.replication.push_back({row.text(0), row.text(1), row.text(2), row.duration(3)});
     }
     break;
   case CheckQuery::InactiveSlots:
@@ -206,6 +259,17 @@ try_check_queries(bool in_recovery, const std::function<Status(const std::string
   return queries.errors();
 }
 
+shmem::ReplicationFacts read_replication_facts(PGconn* connection) {
+  using enum CheckQuery;
+  ProbeAnswer answer;
+  for (const CheckQuery query : {Settings, Commits, Logical, Patroni}) {
+    const std::unique_ptr<PGresult, decltype(&PQclear)> result(
+        PQexec(connection, check_sql(query, {}, PQserverVersion(connection)).c_str()), PQclear);
+    read_check_result(query, result.get(), answer);
+  }
+  return answer.facts;
+}
+
 void CheckQueries::connected() {
   answered_.clear();
   was_in_recovery_ = false;
@@ -216,11 +280,11 @@ std::vector<CheckQuery> CheckQueries::due(const ProbeTarget& target, bool in_rec
                                           Monotonic now) {
   using enum CheckQuery;
   was_in_recovery_ = was_in_recovery_ || in_recovery;
-  std::vector<CheckQuery> queries{Settings, Clients};
+  std::vector<CheckQuery> queries{Settings, Clients, Logical, Patroni};
   if (in_recovery) {
     queries.insert(queries.end(), {ReplayPosition, ReceivePosition, ReplayTime, Receiver, Archive});
   } else {
-    queries.insert(queries.end(), {WritePosition, NextTransaction});
+    queries.insert(queries.end(), {WritePosition, NextTransaction, Commits});
     // After a promotion this is where its timeline forked, but only until the server restarts.
     if (was_in_recovery_) queries.push_back(ReplayPosition);
   }

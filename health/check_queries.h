@@ -13,6 +13,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/result.h"
+#include "common/shmem/replication_facts.h"
 
 namespace weir::health {
 
@@ -34,13 +35,16 @@ enum class CheckQuery : std::uint8_t {
   InactiveSlots,
   LivingBackends,
   Clients,
+  Commits,
+  Logical,
+  Patroni,
   Terminate,
   StartTime,
   Control
 };
 
 // One statement, without a semicolon.
-std::string check_sql(CheckQuery query, const ProbeTarget& target);
+std::string check_sql(CheckQuery query, const ProbeTarget& target, int server_version = 0);
 // Adds the query's rows to `answer`. Ignores rows of another shape.
 void read_check_result(CheckQuery query, const PGresult* result, ProbeAnswer& answer);
 
@@ -48,6 +52,9 @@ void read_check_result(CheckQuery query, const PGresult* result, ProbeAnswer& an
 // CheckQueries::errors().
 std::vector<std::string>
 try_check_queries(bool in_recovery, const std::function<Status(const std::string& sql)>& run);
+
+// For commands: blocks until the server has answered.
+shmem::ReplicationFacts read_replication_facts(PGconn* connection);
 
 // Chooses the optional queries for the checks of one node, and remembers their errors.
 class CheckQueries {

@@ -234,6 +234,7 @@ void NodeWatch::store_role_and_position(const ProbeAnswer& answer) {
   if (answer.max_connections > 0) {
     seen_.max_connections = answer.max_connections;
     seen_.synchronous = answer.synchronous;
+    seen_.replication = answer.facts;
   }
   seen_.observed_at = epoch_seconds(wall_now());
 }

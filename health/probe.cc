@@ -305,7 +305,8 @@ void Probe::details_answered() {
 void Probe::ask_details() {
   results_.clear();
   std::string sql;
-  for (const CheckQuery query : pending_) sql += check_sql(query, target_) + ';';
+  for (const CheckQuery query : pending_)
+    sql += check_sql(query, target_, PQserverVersion(connection_.get())) + ';';
   if (!sql.empty()) return send(sql);
   answer_.errors = queries_.errors();
   answer_.answered = monotonic_now();

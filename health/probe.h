@@ -71,6 +71,7 @@ struct ProbeAnswer {
   std::uint32_t least_timeline = 0; // of a standby, by its control file; 0: not told
   std::uint64_t system = 0;         // its system identifier; 0: not told
   bool synchronous = false;         // it is told to wait for standbys at each commit
+  shmem::ReplicationFacts facts;
   // microseconds since the last commit that a standby has replayed, -1: not told
   std::int64_t commit_age = -1;
   int max_connections = 0;

@@ -11,6 +11,7 @@
 #include "common/shmem/node_view.h"
 #include "common/shmem/published.h"
 #include "common/shmem/replication_delay.h"
+#include "common/shmem/replication_facts.h"
 
 namespace weir::shmem {
 
@@ -94,6 +95,7 @@ struct Observation {
   std::int8_t reported_in_recovery = -1;
   std::int64_t reported_started_at = 0;
   bool several_servers = false; // its address leads to more than one server
+  ReplicationFacts replication;
 };
 
 class Observations {

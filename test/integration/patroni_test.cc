@@ -1,0 +1,120 @@
+// pgweir in front of two servers that Debian's Patroni manages.
+#include "test/support/etcd_server.h"
+#include "test/support/replication_fixture.h"
+#include "test/support/scoped_folder.h"
+
+namespace weir::test {
+namespace {
+
+class Patroni {
+public:
+  ~Patroni() {
+    process_.kill_and_reap();
+    stop_server();
+  }
+  void start(const std::string& name, const EtcdServer& etcd) {
+    const std::string api = "127.0.0.1:" + std::to_string(reserve_port());
+    const std::string server = "127.0.0.1:" + port;
+    folder_.write(
+        "patroni.yml",
+        "scope: test\nname: " + name + "\nrestapi: {listen: '" + api + "', connect_address: '" +
+            api +
+            "'}\n"
+            "etcd3: {url: '" +
+            etcd.url() +
+            "'}\nwatchdog: {mode: 'off'}\n"
+            "bootstrap: {dcs: {ttl: 20, loop_wait: 2, retry_timeout: 5}, initdb: [no-sync]}\n"
+            "postgresql:\n  listen: '" +
+            server + "'\n  connect_address: '" + server +
+            "'\n"
+            "  data_dir: " +
+            folder_.path("data") + "\n  bin_dir: " + postgres_bin() +
+            "\n  pgpass: " + folder_.path("pgpass") +
+            "\n  basebackup: [{checkpoint: fast}]\n  parameters: {unix_socket_directories: '', fsync: 'off'}\n"
+            "  pg_hba: ['host all,replication all 127.0.0.1/32 trust']\n"
+            "  authentication: {superuser: {username: postgres}, replication: {username: replicator}}\n");
+    SpawnOptions how = folder_.command({"/usr/bin/patroni", folder_.path("patroni.yml")});
+    how.output = folder_.path("log");
+    how.environment = {{"LC_ALL", "C.UTF-8"}, {"HOME", folder_.path()}};
+    process_ = ChildProcess(how);
+    expect("SELECT count(*) > 0 FROM pg_stat_activity WHERE application_name LIKE 'Patroni%'", "t");
+  }
+  std::string conninfo() const { return "host=127.0.0.1 user=postgres port=" + port; }
+  void expect(const std::string& query, const std::string& value) const {
+    EXPECT_TRUE(wait_until([&] { return Connection(conninfo()).exec(query).value() == value; },
+                           3 * kPatience))
+        << query << '\n'
+        << read_file(folder_.path("log"));
+  }
+  void freeze() const { process_.signal(SIGSTOP); }
+  void stop_server() const {
+    run(folder_.command(
+        {postgres_bin() + "/pg_ctl", "stop", "-m", "immediate", "-D", folder_.path("data")}));
+  }
+
+  const std::string port = std::to_string(reserve_port());
+
+private:
+  ScopedFolder folder_{"patroni"};
+  ChildProcess process_;
+};
+
+TEST(PatroniTest, its_leader_is_the_primary_although_the_deposed_one_is_writable) {
+  EtcdServer etcd;
+  etcd.start();
+  Patroni first;
+  Patroni second;
+  first.start("first", etcd);
+  second.start("second", etcd);
+  first.expect("SELECT state FROM pg_stat_replication", "streaming");
+  Pgweir weir(Cluster::shared(),
+              {{"backend_port0", first.port},
+               {"backend_port1", second.port},
+               {"backend_hostname2", ""},
+               {"backend_port2", ""},
+               {"backend_weight2", ""},
+               {"sr_check_user", "'postgres'"},
+               {"sr_check_database", "'postgres'"},
+               {"health_check_user", ""},
+               {"synchronous_mode", "on"}},
+              Pgweir::Unstarted{});
+  weir.launch();
+  ASSERT_TRUE(weir.wait_ready());
+  expect_soon("the mode is refused", [&] { return weir.logged("it is refused, because Patroni"); });
+
+  const ScopedFolder setup("init");
+  const Output init = run(setup.command(
+      {weir.binary(), "-f", "pgweir.conf", "init", "--auto-promote", first.conninfo()}));
+  EXPECT_TRUE(has_text(init.out, "Patroni manages the servers, so auto_promote is off"));
+  EXPECT_TRUE(has_text(read_file(setup.path("pgweir.conf")), "synchronous_mode = off"));
+
+  Connection client(weir.conninfo("postgres", "postgres"));
+  client.must("CREATE TABLE rows (n int)");
+  first.freeze();
+  second.expect("SELECT pg_is_in_recovery()", "f");
+  expect_soon("pgweir follows", [&] { return weir.logged("node 1 is the primary"); });
+  EXPECT_EQ(client.value("INSERT INTO rows VALUES (1) RETURNING inet_server_port()"), second.port);
+  EXPECT_EQ(Connection(first.conninfo()).value("SHOW synchronous_standby_names"), "");
+  first.stop_server();
+  EXPECT_EQ(client.value("SELECT count(*) FROM rows"), "1");
+}
+
+class PatroniSessionTest : public ReplicationFixture {};
+
+TEST_F(PatroniSessionTest, a_replica_promoted_by_mistake_does_not_replace_a_live_leader) {
+  Connection leader(cluster_.conninfo(0, "postgres") + " application_name=Patroni");
+  const Connection replica(cluster_.conninfo(1, "postgres") + " application_name=Patroni");
+  start();
+  leader.must("SELECT 1");
+  cluster_.promote(1);
+  expect_logged("writes wait until Patroni's leader is known");
+  expect_soon("its next cycle settles it", [&] {
+    leader.must("SELECT 1");
+    return weir_->logged("Patroni keeps the first");
+  });
+  ASSERT_TRUE(insert());
+  EXPECT_EQ(sql(0, kCount), "1");
+}
+
+} // namespace
+} // namespace weir::test

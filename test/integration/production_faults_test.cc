@@ -1,0 +1,192 @@
+// Random faults and changes of the primary on a ProductionCluster. WEIR_FAULTS=SEED:COUNT sets the
+// seed and their number; by default each kind occurs once. It prints each fault's longest wait.
+#include <iostream>
+#include <random>
+
+#include "test/support/production_cluster.h"
+
+namespace weir::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+class ProductionFaultsTest : public ProductionCluster {
+public:
+  void crash() {
+    cluster_.kill_hard(primary_);
+    await_failover();
+  }
+  void power_cut() {
+    cluster_.freeze(primary_);
+    await_failover();
+  }
+  void switchover() {
+    sql(primary_, "ALTER SUBSCRIPTION feed DISABLE");
+    EXPECT_TRUE(has_text(notice_of("SWITCHOVER TO " + std::to_string(standby_)), "cdc"));
+    sql(standby_, "ALTER SUBSCRIPTION feed ENABLE");
+    writers_->expect_progress("the switchover");
+    const int old = std::exchange(primary_, standby_);
+    EXPECT_TRUE(wait_until([&] { return follows(3); })) << "the delayed standby is broken";
+    rejoin(old, "--no-start");
+  }
+  void standby_crash() {
+    cluster_.kill_hard(standby_);
+    writers_->expect_progress("the loss of a standby");
+    cluster_.start(standby_);
+  }
+  void crash_with_stalled_sender() {
+    stall({standby_});
+    crash();
+  }
+  void crash_with_stalled_senders() {
+    stall({standby_, other()});
+    crash();
+  }
+  void crash_with_the_best_standby() {
+    stall({other()});
+    kill_together(primary_, standby_);
+    await_log("no standby is promoted");
+    cluster_.start(standby_);
+    await_failover();
+  }
+  void crash_without_standbys() {
+    kill_together(standby_, other());
+    writers_->expect_progress("the loss of all standbys");
+    cluster_.kill_hard(primary_);
+    cluster_.start(standby_);
+    cluster_.start(other());
+    await_log("no standby is promoted");
+    rejoin(primary_, "--before-start");
+  }
+  void crash_with_pgweir() {
+    stall({standby_});
+    weir_->signal(SIGKILL);
+    weir_->wait_end();
+    cluster_.kill_hard(primary_);
+    expect_soon("its processes exit", [&] { return weir_->processes().empty(); });
+    weir_->launch();
+    await_failover();
+  }
+  void standby_restart() { restart(standby_); }
+  void primary_restart() { restart(primary_); }
+
+protected:
+  int other() const { return 0 + 1 + 2 - primary_ - standby_; }
+  bool follows(int node) const {
+    const std::string position = sql(primary_, "SELECT pg_current_wal_flush_lsn()");
+    Connection standby(node < kNodes ? cluster_.conninfo(node, "postgres") : delayed_.conninfo());
+    const std::string timeline = sql(
+        primary_, "SELECT ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int");
+    return standby
+               .exec(
+                   "SELECT received_tli FROM pg_stat_wal_receiver WHERE status = 'streaming' AND flushed_lsn >= '" +
+                   position + "'")
+               .value() == timeline;
+  }
+  void await_health() {
+    const auto [first, second] = std::minmax({standby_, other()});
+    expect_stored("n" + std::to_string(first) + " n" + std::to_string(second));
+    expect_status("automatic_promotion", "armed");
+    log_before_ = weir_->log_size();
+  }
+
+  int primary_ = 0;
+  int standby_ = 1; // the one that the fault concerns
+  std::unique_ptr<Writers> writers_;
+
+private:
+  void await_log(const std::string& text) const {
+    expect_soon(text, [&] { return weir_->log().find(text, log_before_) != std::string::npos; });
+  }
+  void stall(const std::vector<int>& standbys) const {
+    std::vector<pid_t> senders;
+    for (const int node : standbys)
+      senders.push_back(std::stoi(
+          sql(primary_, "SELECT pid FROM pg_stat_replication WHERE application_name = 'n" +
+                            std::to_string(node) + "'")));
+    for (const pid_t pid : senders) ::kill(pid, SIGSTOP);
+    // With both stalled, no commit may return.
+    wait_until([this, before = writers_->written()] { return writers_->went_on(before); }, 500ms);
+  }
+  void restart(int node) {
+    notice_of("DRAIN NODE " + std::to_string(node));
+    cluster_.stop(node);
+    rejoin(node, "--before-start");
+    notice_of("ATTACH NODE " + std::to_string(node));
+  }
+  void await_failover() {
+    await_log("failover complete");
+    ASSERT_NE(is_standby(standby_), is_standby(other())) << "exactly one is promoted";
+    const int old = std::exchange(primary_, is_standby(standby_) ? other() : standby_);
+    writers_->expect_progress("the failover");
+    cluster_.kill_hard(old);
+    rejoin(old, "--before-start");
+    // It may have received unacknowledged WAL that the new primary lacks.
+    if (wait_until([&] { return follows(3); }, 10s)) return;
+    run_rejoin(delayed_.data(), "--no-start");
+    start_delayed();
+  }
+  void rejoin(int node, const std::string& option) {
+    run_rejoin(cluster_.socket_folder() + "/n" + std::to_string(node), option);
+    cluster_.start(node);
+  }
+  void run_rejoin(const std::string& data, const std::string& option) const {
+    const ScopedFolder kept("kept");
+    SpawnOptions how = kept.command({weir_->binary(), "rejoin", "-D", data, "--bindir",
+                                     postgres_bin(), "--keep-in", kept.path(), "--servers-file",
+                                     weir_->folder() + "/rejoin.conf", option});
+    const Output output = run(how);
+    EXPECT_EQ(output.code, 0) << output.out;
+  }
+
+  std::size_t log_before_ = 0;
+};
+
+TEST_F(ProductionFaultsTest, no_acknowledged_row_is_lost) {
+  using Self = ProductionFaultsTest;
+  std::vector<std::pair<const char*, void (Self::*)()>> faults{
+      {"crash", &Self::crash},
+      {"power cut", &Self::power_cut},
+      {"switchover", &Self::switchover},
+      {"crash of a standby", &Self::standby_crash},
+      {"crash, one sender stalled", &Self::crash_with_stalled_sender},
+      {"crash, both senders stalled", &Self::crash_with_stalled_senders},
+      {"crash with the best standby", &Self::crash_with_the_best_standby},
+      {"crash without standbys", &Self::crash_without_standbys},
+      {"crash with pgweir", &Self::crash_with_pgweir},
+      {"drain of a standby", &Self::standby_restart},
+      {"drain of the primary", &Self::primary_restart}};
+  unsigned seed = 1;
+  std::size_t count = faults.size();
+  if (const char* set = std::getenv("WEIR_FAULTS"))
+    ASSERT_EQ(std::sscanf(set, "%u:%zu", &seed, &count), 2);
+  std::mt19937 random(seed);
+  await_health();
+  writers_ = std::make_unique<Writers>(weir_->conninfo(), "rows", 4, 20ms);
+  Writers feed(publisher_.conninfo(), "feed", 1, 50ms);
+  for (std::size_t number = 0; number < count && !HasFailure(); ++number) {
+    if (number % faults.size() == 0) std::shuffle(faults.begin(), faults.end(), random);
+    const auto& [name, fault] = faults[number % faults.size()];
+    SCOPED_TRACE(testing::Message() << "seed " << seed << ", fault " << number << ": " << name);
+    standby_ = (primary_ + 1 + static_cast<int>(random() % 2)) % kNodes;
+    make_background_work(primary_);
+    await_health();
+    writers_->take_longest_pause();
+    (this->*fault)();
+    writers_->expect_progress(name);
+    std::cout << name << ": " << writers_->take_longest_pause().count() << " ms" << std::endl;
+  }
+  ASSERT_FALSE(HasFailure());
+  writers_->stop();
+  feed.stop();
+  expect_value(primary_, "SELECT count(*) FROM feed", std::to_string(feed.written()));
+  for (const std::string& server :
+       {cluster_.conninfo(primary_, "postgres"), restored(primary_).conninfo("app")}) {
+    EXPECT_EQ(writers_->compare(server).substr(0, 500), "") << server;
+    EXPECT_EQ(feed.compare(server).substr(0, 500), "") << server;
+  }
+  std::printf("%d acknowledged and %d subscribed rows\n", writers_->written(), feed.written());
+}
+
+} // namespace
+} // namespace weir::test
