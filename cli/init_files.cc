@@ -144,7 +144,7 @@ pool_mode = transaction
 default_pool_size = 20            # server connections per database, user and node
 {causal_reads}
 auto_promote = {}                # on: promote a standby when the primary fails
-health_check_timeout = 5          # a server that is silent for this many seconds is down
+health_check_timeout = 3          # a server that is silent for this many seconds is down
 
 # The passwords of pgweir's own roles are in the file pool_passwd.
 sr_check_user = {:<17} # health checks and catalog lookups

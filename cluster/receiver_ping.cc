@@ -11,7 +11,8 @@ namespace weir::cluster {
 namespace {
 
 constexpr Milliseconds kPingStatementLimit{3000};
-constexpr Milliseconds kPingWithin{1500};
+constexpr Milliseconds kLeastSilence{1500};
+constexpr Milliseconds kPingAfterReload{1000};
 constexpr Milliseconds kReplyWithin{1000};
 constexpr Milliseconds kAppliedWithin{300};
 constexpr const char* kReloadConf = "SELECT pg_catalog.pg_reload_conf()";
@@ -42,8 +43,9 @@ void ReceiverPing::lower(const SqlRows& rows) {
                  ? "ALTER SYSTEM SET wal_receiver_timeout = " + sql_literal(rows[0][0].value_or(""))
                  : "ALTER SYSTEM RESET wal_receiver_timeout";
   // A timeout below the silence would end the connection instead.
-  const Milliseconds half =
-      server_.server_version() >= kCountsFromReload ? kPingWithin : std::max(silence_, kPingWithin);
+  const bool from_reload = server_.server_version() >= kCountsFromReload;
+  const Milliseconds half = from_reload ? kPingAfterReload : std::max(silence_, kLeastSilence);
+  ping_within_ = from_reload ? half : half - silence_;
   const auto seconds = std::chrono::floor<std::chrono::seconds>(2 * half).count();
   run(fmt::format("ALTER SYSTEM SET wal_receiver_timeout = {}{}", seconds, kLoweredMark),
       [this](bool set) {
@@ -61,7 +63,7 @@ void ReceiverPing::restore_file() {
     if (!restored)
       log::warning("could not restore wal_receiver_timeout on a standby: run \"{}\" there",
                    restore_);
-    replied_.arm(kPingWithin + kReplyWithin - kAppliedWithin);
+    replied_.arm(ping_within_ + kReplyWithin - kAppliedWithin);
   });
 }
 

@@ -32,6 +32,7 @@ private:
 
   ServerQuery server_;
   const Milliseconds silence_;
+  Milliseconds ping_within_{0}; // after the reload
   State state_ = State::Running;
   std::string restore_;
   bool lowered_ = false;

@@ -41,6 +41,7 @@ NodeWatch::NodeWatch(EventLoop& loop, shmem::Observations& observations, int nod
       fresh_(loop, [this](const ProbeAnswer& answer) { fresh_answered(answer); }) {
   next_.set(loop, [this] { check(); });
   second_look_.set(loop, [this] { look(); });
+  second_check_.set(loop, [this] { check(); });
   reconnect_.set(loop, [this] {
     if (!kept_.idle()) return;
     kept_.close();
@@ -52,7 +53,10 @@ NodeWatch::NodeWatch(EventLoop& loop, shmem::Observations& observations, int nod
 
 void NodeWatch::tick() {
   const ProbeTarget target = current_targets().kept;
-  if (kept_.idle()) return kept_.ask(target);
+  if (kept_.idle()) {
+    if (owner_.policy().is_primary) second_check_.arm(target.query_timeout / 10);
+    return kept_.ask(target);
+  }
   const auto since = kept_.unanswered_since();
   if (!since || late_ || loop_.now() - *since < kLate) return;
   late_ = true;
@@ -112,6 +116,7 @@ void NodeWatch::stop() {
   kept_.close();
   fresh_.close();
   next_.disarm();
+  second_check_.disarm();
   seen_ = {};
   full_.reset();
 }
@@ -188,6 +193,7 @@ void NodeWatch::unresolved() {
 void NodeWatch::kept_answered(const ProbeAnswer& answer) {
   const bool good = answer.answer == shmem::Answer::Ok;
   late_ = false;
+  second_check_.disarm();
   note_address(answer);
   if (good) {
     store_role_and_position(answer);

@@ -96,6 +96,8 @@ private:
   Timer next_;
   Timer second_look_; // at a new WAL receiver
   Timer reconnect_;   // of kept_
+  // Silence counts after two failed checks. For the primary they overlap, because writes wait.
+  Timer second_check_;
   NodeHealth health_;
   CheckTally tally_;
   ServerTracker servers_;
