@@ -82,6 +82,7 @@ public:
     weigh_listed_nodes_by_role(config_, request_.environment);
     follow_cpu_quota();
     keep_sessions_on_one_node();
+    honor_disabled_failover();
     // Release 0.1.0 took this word for a file name, and the file is the narrower trust.
     if (config_.server_tls_ca_file == "system" && read_(config_.resolve_path("system"))) {
       config_.server_tls_ca_file = "./system";
@@ -281,6 +282,19 @@ private:
     if (asked == config_.sources.end() || config_.statement_level_load_balance) return;
     if (config_.sources.emplace("load_balance_algorithm", asked->second).second)
       config_.load_balance_algorithm = "weighted";
+  }
+
+  // With these settings, Pgpool-II never fails over.
+  void honor_disabled_failover() {
+    const bool checks_health = std::ranges::any_of(
+        config_.backends, [](const BackendConfig& node) { return node.health_check_period > 0; });
+    const bool has_trigger =
+        checks_health || config_.failover_on_backend_error || config_.failover_on_backend_shutdown;
+    const bool has_command =
+        !config_.failover_command.empty() || !config_.primary_failover_command.empty();
+    if (has_trigger || has_command || !config_.auto_promote) return;
+    if (config_.sources.emplace("auto_promote", "failover_on_backend_error").second)
+      config_.auto_promote = false;
   }
 
   void follow_cpu_quota() {
