@@ -109,6 +109,10 @@ struct ViewBuilder {
       if (seen(id).system == 0 || !may_vote) continue;
       int vote = node.usable() ? 2 : 0;
       if (node.role == NodeRole::Primary) vote = old.at(id).role == NodeRole::Primary ? 6 : 5;
+      // After pg_upgrade, all standbys still have the old identifier.
+      const bool is_settled = incumbent.may_be_upgraded || seen(id).system == incumbent.system;
+      if (id == incumbent.node && node.role == NodeRole::Primary && is_settled)
+        vote *= shmem::kMaxNodes;
       most = std::max(most, votes[seen(id).system] += vote);
     }
     for (int id = 0; id < view.count; ++id) {

@@ -74,6 +74,8 @@ void NodeTableWriter::note_primary(const shmem::Node& primary, const shmem::Obse
   if (first_server_.empty()) first_server_ = incumbent_server_;
   incumbent_.started_at = seen.started_at;
   incumbent_.watched = true;
+  if (primary.usable() && std::exchange(incumbent_.may_be_upgraded, false))
+    incumbent_.system = seen.system;
   incumbent_.was_writable |= seen.reported_in_recovery == 0;
 }
 
@@ -172,7 +174,11 @@ void NodeTableWriter::set_admin(int node, shmem::NodeAdmin admin, std::string_vi
 }
 
 void NodeTableWriter::set_drain(int node, shmem::Drain drain) {
-  if (view_.has(node) && std::exchange(view_.at(node).drain, drain) != drain) admin_changed_ = true;
+  if (!view_.has(node)) return;
+  const shmem::Drain before = std::exchange(view_.at(node).drain, drain);
+  if (before != drain) admin_changed_ = true;
+  if (node == incumbent_.node && before.active() && !drain.active())
+    incumbent_.may_be_upgraded = true;
 }
 
 void NodeTableWriter::hold(bool held) {
@@ -198,6 +204,7 @@ void NodeTableWriter::remember(const LastPrimary& primary) {
   newest_ = {primary.system, primary.timeline};
   incumbent_server_ = primary.server;
   incumbent_.started_at = primary.started_at;
+  incumbent_.system = primary.system;
 }
 
 void NodeTableWriter::set_note(int node, std::string note) {

@@ -19,6 +19,9 @@ struct Incumbent {
   bool shared = false;         // other members of a watchdog use the same servers
   bool was_writable = false;   // a client's connection has found a primary writable in this run
   int first = -1;              // the first primary of this run; -1: none yet
+  // With this system identifier, `node` outvotes all other nodes. 0: none.
+  std::uint64_t system = 0;
+  bool may_be_upgraded = false; // its drain has just ended, so any identifier is accepted
 };
 
 // Both nodes lead to one server, as a writer endpoint and a reader endpoint without standbys do.
