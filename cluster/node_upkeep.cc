@@ -17,6 +17,7 @@ void NodeUpkeep::update(const ChangeState& change) {
   const shmem::NodeView& view = cluster_.view();
   const config::Config& config = cluster_.config();
   const std::vector<shmem::Observation> seen = cluster_.nodes.observations();
+  heed_patroni(seen);
   const bool decides = cluster_.coordinator->leads() && !change.runs_command();
   if (decides && config.detach_false_primary) {
     for (const int id : false_primaries(view, seen))
@@ -39,6 +40,21 @@ void NodeUpkeep::update(const ChangeState& change) {
     cluster_.nodes.release(open.other);
   }
   cluster_.publish();
+}
+
+// No fence may keep Patroni's leader out, because pcp_promote_node is refused.
+void NodeUpkeep::heed_patroni(const std::vector<shmem::Observation>& seen) {
+  for (std::size_t id = 0; id < seen.size(); ++id) {
+    const shmem::Observation& server = seen[id];
+    if (!server.replication.has_patroni) continue;
+    cluster_.guard.note_patroni();
+    const auto is_as_new = [&](const shmem::Observation& other) {
+      return other.in_recovery == 0 && other.timeline >= server.timeline;
+    };
+    const bool writable = server.belief == shmem::Belief::Up && server.in_recovery == 0;
+    if (writable && std::ranges::count_if(seen, is_as_new) == 1)
+      cluster_.nodes.release(static_cast<int>(id));
+  }
 }
 
 // An earlier leader was lost in the middle of `open`, and no server has changed its role.

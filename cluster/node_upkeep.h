@@ -24,6 +24,7 @@ public:
 
 private:
   RivalArbiter::Policy rival_policy(const ChangeState& change) const;
+  void heed_patroni(const std::vector<shmem::Observation>& seen);
   bool is_abandoned(const NodeProposal& open, const std::vector<shmem::Observation>& seen);
 
   ClusterContext& cluster_;

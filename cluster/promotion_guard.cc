@@ -71,11 +71,14 @@ std::string PromotionGuard::objection_of(const StandbyReport& report, bool& sett
                      report.node);
 }
 
-void PromotionGuard::judge() {
-  const bool patroni = std::ranges::any_of(reports_, &StandbyReport::patroni);
-  if (patroni && !std::exchange(saw_patroni_, true))
+void PromotionGuard::note_patroni() {
+  if (!std::exchange(saw_patroni_, true))
     log::info(
         "the servers are managed by Patroni: pgweir follows its failovers and promotes no standby");
+}
+
+void PromotionGuard::judge() {
+  if (std::ranges::any_of(reports_, &StandbyReport::patroni)) note_patroni();
   std::string objection;
   bool settled = true;
   if (reports_.empty() && !standbys_.empty())

@@ -30,6 +30,7 @@ public:
   // Some check has seen Patroni. That holds until pgweir restarts, because Patroni may be stopped
   // for maintenance.
   bool saw_patroni() const { return saw_patroni_; }
+  void note_patroni();
 
 private:
   struct Standby {

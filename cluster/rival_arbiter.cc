@@ -18,12 +18,16 @@ constexpr std::int64_t kRivalDrainMs = 1000;
 void RivalArbiter::look(Policy policy) {
   const shmem::NodeView& view = cluster_.view();
   const std::vector<shmem::Observation> seen = cluster_.nodes.observations();
-  const int found = policy == Policy::Ignore ? -1 : find_rival(view, seen);
+  int found = find_rival(view, seen);
+  const bool by_patroni =
+      found >= 0 && seen.at(static_cast<std::size_t>(found)).replication.has_patroni;
+  if (policy == Policy::Ignore && !by_patroni) found = -1;
   if (found != rival_) {
     end();
     rival_ = found;
   }
   if (!busy()) return;
+  if (by_patroni) return follow_patroni(seen);
   const shmem::Observation& primary = seen.at(static_cast<std::size_t>(view.primary));
   if (primary.asked_at_ms <= since_ms_ || primary.in_recovery != 0)
     return cluster_.check(view.primary);
@@ -44,7 +48,26 @@ void RivalArbiter::look(Policy policy) {
     if (primary.asked_at_ms - since_ms_ > kRivalDrainMs) detach();
     break;
   case Phase::Verifying: adopt(); break;
+  case Phase::AwaitingPatroni: end(); break;
   }
+}
+
+void RivalArbiter::follow_patroni(const std::vector<shmem::Observation>& seen) {
+  const int primary = cluster_.view().primary;
+  const PatroniLeader leader = patroni_leader(cluster_.view(), seen, rival_, since_ms_);
+  if (leader == PatroniLeader::Rival) {
+    log::warning("Patroni has promoted node {}, so it replaces node {}, which is still writable",
+                 rival_, primary);
+    cluster_.nodes.overtaken(primary);
+    return end();
+  }
+  const bool holds = leader == PatroniLeader::Unknown;
+  const Phase phase = holds ? Phase::AwaitingPatroni : Phase::Confirming;
+  if (std::exchange(phase_, phase) == phase) return;
+  log::warning("nodes {} and {} are both writable: {}", primary, rival_,
+               holds ? "writes wait until Patroni's leader is known"
+                     : "Patroni keeps the first as its leader");
+  cluster_.nodes.hold(holds);
 }
 
 void RivalArbiter::enter(Phase phase) {

@@ -3,7 +3,7 @@
 // Nothing is decided until the primary has answered a check that began after the rival appeared, so
 // a promotion by a tool that stops the primary first is not disturbed. Before an adoption, clients
 // are held and the primary is checked again, so that no commit falls between the check and the
-// change.
+// change. If Patroni runs on the rival, every member follows its leader, whatever the policy.
 #pragma once
 
 #include <cstdint>
@@ -28,11 +28,12 @@ public:
   bool busy() const { return rival_ >= 0; }
 
 private:
-  enum class Phase : std::uint8_t { Confirming, Draining, Verifying };
+  enum class Phase : std::uint8_t { Confirming, Draining, Verifying, AwaitingPatroni };
   void enter(Phase phase);
   void end();
   void detach();
   void adopt();
+  void follow_patroni(const std::vector<shmem::Observation>& seen);
 
   ClusterContext& cluster_;
   int rival_ = -1;
