@@ -33,20 +33,24 @@ struct Standby {
   std::uint32_t timeline;
   std::uint64_t lsn;
   std::int64_t priority;
+  std::uint64_t replayed;
 };
 
 bool better(const Standby& a, const Standby& b) {
-  return std::tuple(b.timeline, b.lsn, b.priority, a.id) <
-         std::tuple(a.timeline, a.lsn, a.priority, b.id);
+  return std::tuple(b.timeline, b.lsn, b.priority, b.replayed, a.id) <
+         std::tuple(a.timeline, a.lsn, a.priority, a.replayed, b.id);
 }
 
 bool lacks(const Standby& a, const Standby& b) {
   return std::tuple(a.timeline, a.lsn) < std::tuple(b.timeline, b.lsn);
 }
 
-std::int64_t priority_of(const FailoverPolicy& policy, int id) {
+// A promotion would end the purpose of a delayed standby, so it has priority 0.
+Standby standby_of(int id, const Observation& seen, const FailoverPolicy& policy) {
   const auto index = static_cast<std::size_t>(id);
-  return index < policy.priorities.size() ? policy.priorities[index] : 1;
+  const std::int64_t priority = index < policy.priorities.size() ? policy.priorities[index] : 1;
+  return {id, seen.timeline, seen.lsn, seen.replication.is_delayed() ? 0 : priority,
+          seen.replication.replayed};
 }
 
 bool contains(const std::vector<int>& list, int id) {
@@ -145,7 +149,7 @@ std::optional<FailoverPlan> find_candidates(const shmem::NodeView& view,
     if (id == facts.lost || node(id).role != NodeRole::Standby ||
         node(id).status == NodeStatus::Unused)
       continue;
-    const Standby standby{id, seen(id).timeline, seen(id).lsn, priority_of(policy, id)};
+    const Standby standby = standby_of(id, seen(id), policy);
     const bool excluded = contains(facts.excluded, id) || standby.priority == 0 ||
                           node(id).not_following() || node(id).drain.active();
     if (node(id).not_following() && node(id).usable()) stopped = id;
@@ -177,7 +181,7 @@ std::optional<FailoverPlan> find_candidates(const shmem::NodeView& view,
         "acknowledged writes. Start the old primary, or accept the loss with PROMOTE NODE {0}",
         stopped));
   if (healthy.empty() && barred)
-    return nothing("every healthy standby has backend_promote_priorityN = 0, "
+    return nothing("every healthy standby has backend_promote_priorityN = 0, is delayed, "
                    "or was discovered while backend_discovery_promote is off. "
                    "Run PROMOTE NODE, or start the old primary");
   if (healthy.empty())
@@ -212,6 +216,11 @@ FailoverPlan choose(const shmem::NodeView& view, const std::vector<Observation>&
                                "have, so a promotion could lose acknowledged commits",
                                best.id, lag, away));
   }
+  if (const int silent = silent_confirmer(observations, facts.lost); silent >= 0)
+    return nothing(fmt::format(
+        "node {} is unavailable, and may be the only synchronous standby that has the latest "
+        "commits. Start it or the old primary, or accept the loss with PROMOTE NODE",
+        silent));
   if (policy.max_lag > 0 && lag > policy.max_lag) {
     return nothing(fmt::format(
         "the best standby, node {}, lacks {} bytes of the primary's WAL, and "
@@ -234,7 +243,58 @@ FailoverPlan choose(const shmem::NodeView& view, const std::vector<Observation>&
       })};
 }
 
+// With synchronous_mode. The proof replaces the estimates of find_candidates() and choose().
+FailoverPlan choose_proven(const shmem::NodeView& view,
+                           const std::vector<Observation>& observations, const FailoverFacts& facts,
+                           const FailoverPolicy& policy, const CommitProof& proof) {
+  constexpr const char* kRemedy =
+      ". Start the missing servers, or accept the loss with PROMOTE NODE n FORCE";
+  if (!proof.gap.empty()) return proof.is_pending ? wait(proof.gap) : nothing(proof.gap + kRemedy);
+  const std::optional<FailoverPlan> begun = go_on(view, facts);
+  if (begun && begun->verdict != Verdict::Promote) return *begun;
+  std::vector<Standby> proven;
+  for (const Replica& replica : replicas_of(view, observations, policy)) {
+    const Observation& seen = observations.at(static_cast<std::size_t>(replica.node));
+    if (!view.at(replica.node).usable()) continue;
+    if (seen.timeline > proof.timeline)
+      return nothing(
+          fmt::format("node {} is on a later timeline than node {}, so a newer primary may exist",
+                      replica.node, facts.lost));
+    const bool is_eligible = begun ? replica.node == begun->candidate
+                                   : replica.candidate && !contains(facts.excluded, replica.node);
+    if (is_eligible && proof.covers(seen)) proven.push_back(standby_of(replica.node, seen, policy));
+  }
+  if (proven.empty())
+    return nothing(fmt::format("no standby that can be promoted has the WAL up to {}{}",
+                               lsn_text(proof.lsn), kRemedy));
+  const Standby best = *std::ranges::min_element(proven, better);
+  return {Verdict::Promote, best.id,
+          fmt::format("this standby has WAL up to {}, which includes every acknowledged commit",
+                      lsn_text(best.lsn))};
+}
+
 } // namespace
+
+CommitProof proof_for(const std::vector<Observation>& observations, const FailoverFacts& facts,
+                      const SynchronousSet& set) {
+  std::uint32_t timeline = observations.at(static_cast<std::size_t>(facts.lost)).timeline;
+  if (timeline == 0 && facts.stored) timeline = facts.stored->timeline;
+  return prove_commits(set, timeline, observations, facts.fresh_since_ms);
+}
+
+Replicas replicas_of(const shmem::NodeView& view, const std::vector<Observation>& observations,
+                     const FailoverPolicy& policy) {
+  Replicas all;
+  for (int id = 0; id < view.count; ++id) {
+    const Node& node = view.at(id);
+    if (node.role != NodeRole::Standby || node.status == NodeStatus::Unused) continue;
+    const Observation& seen = observations.at(static_cast<std::size_t>(id));
+    const bool in_service = node.admin == NodeAdmin::Ready && !node.drain.active();
+    all.push_back({id, node.status == NodeStatus::Up && !node.not_following(),
+                   in_service && standby_of(id, seen, policy).priority > 0, seen.replication});
+  }
+  return all;
+}
 
 std::string server_name(const Node& node) {
   return fmt::format("{}:{}", node.hostname.view(), node.port);
@@ -289,6 +349,14 @@ FailoverPlan plan_failover(const shmem::NodeView& view,
   if (!lost.allow_to_failover)
     return nothing(fmt::format("node {} has the flag DISALLOW_TO_FAILOVER", facts.lost));
 
+  if (policy.synchronous) {
+    FailoverPlan plan = choose_proven(view, observations, facts, policy,
+                                      proof_for(observations, facts, *policy.synchronous));
+    // Commits that did not wait for a standby still need the limits below.
+    const Observation& before = observations.at(static_cast<std::size_t>(facts.lost));
+    const bool opted_out = before.asked_at_ms != 0 && !before.replication.commits_wait;
+    if (plan.verdict != Verdict::Promote || !opted_out) return plan;
+  }
   if (auto begun = go_on(view, facts)) return *begun;
 
   Candidates candidates;
@@ -305,7 +373,7 @@ int successor(const shmem::NodeView& view, const std::vector<Observation>& obser
         node.not_following() || node.drain.active())
       continue;
     const Observation& seen = observations.at(static_cast<std::size_t>(id));
-    const Standby standby{id, seen.timeline, seen.lsn, priority_of(policy, id)};
+    const Standby standby = standby_of(id, seen, policy);
     if (standby.priority == 0) continue;
     if (!best || better(standby, *best)) best = standby;
   }

@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "cluster/commit_proof.h"
+#include "cluster/replica.h"
 #include "common/shmem/node_view.h"
 #include "common/shmem/observations.h"
 
@@ -16,6 +18,7 @@ struct FailoverPolicy {
   // backend_promote_priorityN by node; who is not in it has 1. 0: never
   std::vector<std::int64_t> priorities = {};
   std::vector<int> discovered = {}; // for messages: backend_discovery_promote sets their priority
+  std::optional<SynchronousSet> synchronous = {}; // with synchronous_mode
 };
 
 // The primary as it was last seen, which the status file keeps over a restart.
@@ -63,12 +66,23 @@ struct FailoverPlan {
 //
 // Who was told before is told again, as long as it is there: two that were promoted one after the
 // other would both take writes. Else the best is the healthy standby with the highest timeline,
-// then the most WAL, then the highest priority, then the lowest id. If commits waited for standbys
-// (synchronous_standby_names) one that lacks what another had is never taken: rows that a client
-// was told of may be only there. Neither is one that had stopped receiving WAL before the loss.
+// then the most WAL, then the highest priority, then the most replayed, then the lowest id. If
+// commits waited for standbys (synchronous_standby_names) one that lacks what another had is never
+// taken: rows that a client was told of may be only there. Neither is one that had stopped
+// receiving WAL before the loss, or a delayed one. With synchronous_mode, commit_proof.h decides
+// which standbys qualify.
 FailoverPlan plan_failover(const shmem::NodeView& view,
                            const std::vector<shmem::Observation>& observations,
                            const FailoverFacts& facts, const FailoverPolicy& policy);
+
+// The proof on which that plan rests.
+CommitProof proof_for(const std::vector<shmem::Observation>& observations,
+                      const FailoverFacts& facts, const SynchronousSet& set);
+
+// The nodes that were standbys when they last answered.
+Replicas replicas_of(const shmem::NodeView& view,
+                     const std::vector<shmem::Observation>& observations,
+                     const FailoverPolicy& policy);
 
 // The primary still answered when STANDBY had no WAL receiver. Pure.
 bool was_disconnected(const shmem::Observation& standby, const shmem::Observation& primary);

@@ -30,11 +30,13 @@ std::string obstacle_of(int id, const shmem::NodeView& view,
   if (node.drain.active()) return "is drained";
   if (node.status != shmem::NodeStatus::Up) return "is not up";
   if (node.role != shmem::NodeRole::Standby) return "is not known to be a standby";
+  if (standby.replication.is_delayed()) return "is delayed by recovery_min_apply_delay";
   if (index < policy.priorities.size() && policy.priorities[index] == 0)
     return std::ranges::count(policy.discovered, id) > 0
                ? "was discovered, and backend_discovery_promote is off"
                : "has promotion priority 0";
   if (const auto error = facts.errors.find(id); error != facts.errors.end()) return error->second;
+  if (policy.synchronous && primary.replication.commits_wait) return {}; // the proof decides
   if (node.not_following() || had_stopped(standby, primary))
     return "does not stream from the primary";
   if (policy.max_lag > 0 && primary.lsn > standby.lsn + policy.max_lag)
@@ -68,7 +70,9 @@ std::string promotion_obstacle(const shmem::NodeView& view,
     has_candidate = has_candidate || obstacle.empty();
     obstacles += fmt::format("{} node {} {}", obstacles.empty() ? ":" : ";", id, obstacle);
   }
-  return has_candidate ? "" : "no standby can be promoted" + obstacles;
+  if (!has_candidate) return "no standby can be promoted" + obstacles;
+  if (!policy.synchronous || view.primary < 0) return {};
+  return proof_for(seen, {view.primary, 0, 0, {}}, *policy.synchronous).gap;
 }
 
 std::string PromotionReadiness::look(const shmem::NodeView& view,

@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <cctype>
 
+#include "cluster/synchronous_list.h"
+
 namespace weir::rejoin {
 namespace {
 
@@ -46,28 +48,7 @@ std::vector<std::string> slot_candidates(const SlotFacts& facts) {
 }
 
 std::vector<std::string> synchronous_names(std::string_view setting) {
-  std::vector<std::string> names;
-  std::string name;
-  bool quoted = false;
-  const auto end_name = [&] {
-    if (!name.empty() && name != "*") names.push_back(name);
-    name.clear();
-  };
-  for (std::size_t at = 0; at < setting.size(); ++at) {
-    const char c = setting[at];
-    if (quoted && setting.substr(at, 2) == "\"\"") {
-      name += setting[at++];
-    } else if (c == '"') {
-      quoted = !quoted;
-    } else if (quoted || std::string_view("(), \t\n").find(c) == std::string_view::npos) {
-      name += c;
-    } else {
-      end_name();
-      if (c == '(') names.clear(); // those were the method and the number
-    }
-  }
-  end_name();
-  return names;
+  return cluster::parse_synchronous_list(setting).names;
 }
 
 bool has_name(const std::vector<std::string>& names, std::string_view name) {
