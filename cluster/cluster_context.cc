@@ -70,7 +70,26 @@ FailoverPolicy ClusterContext::failover_policy() const {
     if (backend.discovered) policy.discovered.push_back(static_cast<int>(policy.priorities.size()));
     policy.priorities.push_back(backend.promote_priority);
   }
+  if (synchronous_mode() != SynchronousMode::Off) policy.synchronous = synchronous.state().set;
   return policy;
+}
+
+SynchronousMode ClusterContext::synchronous_mode() const {
+  return managed_by_patroni() ? SynchronousMode::Off
+                              : synchronous_mode_of(config().synchronous_mode);
+}
+
+ReplicationLayout ClusterContext::layout() const {
+  const std::vector<shmem::Observation> seen = nodes.observations();
+  ReplicationLayout layout{synchronous_mode(), {}, replicas_of(view(), seen, failover_policy())};
+  if (view().primary >= 0) layout.primary = seen.at(NodeId(view().primary).index()).replication;
+  return layout;
+}
+
+StandbyNames ClusterContext::proven_standbys() const {
+  if (view().primary < 0) return {};
+  return synchronous.state().set.names_on(
+      nodes.observations().at(NodeId(view().primary).index()).timeline);
 }
 
 } // namespace weir::cluster

@@ -9,10 +9,12 @@
 #include "cluster/node_commands.h"
 #include "cluster/node_drains.h"
 #include "cluster/promotion_guard.h"
+#include "cluster/replication_risks.h"
 #include "cluster/repoint.h"
 #include "cluster/rights.h"
 #include "cluster/script_calls.h"
 #include "cluster/stored_state.h"
+#include "cluster/synchronous_store.h"
 #include "common/ledger/ledger.h"
 
 namespace weir::cluster {
@@ -56,6 +58,11 @@ public:
   // Off, Paused, Patroni, Command or Armed.
   shmem::FailoverMode failover_mode() const;
   FailoverPolicy failover_policy() const;
+  // Off under Patroni, whatever the configuration says.
+  SynchronousMode synchronous_mode() const;
+  ReplicationLayout layout() const;
+  // The stored set, if it is about the current primary.
+  StandbyNames proven_standbys() const;
 
   const ClusterHost host;
   NodeTableWriter nodes;
@@ -63,6 +70,7 @@ public:
   NodeDrains drains{host.mapping, host.health, nodes};
   StoredState stored;
   const std::unique_ptr<Coordinator> coordinator;
+  SynchronousStore synchronous{stored, *coordinator};
   NodeCommands scripts;
   ScriptCalls script_calls{scripts, nodes.view()};
   PromotionGuard guard;

@@ -18,6 +18,7 @@ ClusterController::ClusterController(ClusterHost host)
 void ClusterController::start(bool discard_status) {
   cluster_.nodes.update(cluster_.config());
   cluster_.stored.restore(cluster_.config(), discard_status);
+  cluster_.synchronous.update(cluster_.config());
   change_.restore();
 }
 
@@ -26,22 +27,27 @@ void ClusterController::update() {
   Coordinator& members = *cluster_.coordinator;
   FailoverPause& pause = cluster_.pause;
   members.synchronize();
+  cluster_.synchronous.update(cluster_.config());
   pause.merge(members.share_pause(pause.stamp()));
   cluster_.drains.merge_members();
   requests_.update();
   recovery_.look();
   cluster_.publish();
-  while (cluster_.drains.settle(cluster_.config(), cluster_.stored.primary())) cluster_.publish();
+  while (cluster_.drains.settle(cluster_.config(), cluster_.stored.primary(), cluster_.layout(),
+                                cluster_.proven_standbys()))
+    cluster_.publish();
 
   // Then the decisions that need a current table. Each publishes what it changes.
   if (security::knows_roles(cluster_.config())) {
     upkeep_.update(change_.state());
     followers_.repoint_latecomers(change_.state().is_free());
     change_.update();
+    keeper_.update(change_.state().holds_clients() && change_.state().step != ChangeStep::Draining);
     reporter_.update();
   } else {
     // A reload may have removed the check user in the middle of a change.
     if (!change_.state().is_free()) change_.update();
+    keeper_.update(true);
     cluster_.host.mapping.status().failover.publish({});
   }
   pause.confirm(members.share_pause(pause.stamp()), monotonic_now());

@@ -39,7 +39,8 @@ private:
   Followers followers_{cluster_};
   PrimaryChange change_{cluster_, followers_};
   NodeUpkeep upkeep_{cluster_};
-  FailoverReporter reporter_{cluster_, change_};
+  SynchronousKeeper keeper_{cluster_};
+  FailoverReporter reporter_{cluster_, change_, keeper_};
   Recovery recovery_;
   NodeRequests requests_{cluster_, change_, followers_, recovery_};
   Timer poll_;

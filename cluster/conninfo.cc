@@ -126,4 +126,16 @@ Result<std::string> with_sender(std::string_view conninfo, std::string_view host
   return out;
 }
 
+Result<std::string> with_application_name(std::string_view conninfo, std::string_view name) {
+  const auto settings = settings_in(conninfo);
+  if (!settings) return fail(settings.error());
+  if (settings->empty()) return malformed("it is empty");
+  std::string out;
+  for (const Setting& setting : *settings) {
+    if (setting.keyword != "application_name")
+      out += fmt::format("{}={} ", setting.keyword, conninfo_value(setting.value));
+  }
+  return out + "application_name=" + conninfo_value(name);
+}
+
 } // namespace weir::cluster

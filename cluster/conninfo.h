@@ -23,6 +23,9 @@ Result<SenderAddress> sender_in(std::string_view conninfo);
 // and values.
 Result<std::string> with_sender(std::string_view conninfo, std::string_view host, int port);
 
+// The same with another application_name.
+Result<std::string> with_application_name(std::string_view conninfo, std::string_view name);
+
 // Whether libpq's `host` names a Unix socket or a loopback address. Empty is the default socket.
 bool is_local_host(std::string_view host);
 

@@ -47,6 +47,9 @@ public:
   }
   // Offers a stamp of FailoverPause. Returns the one that every member can read.
   virtual std::int64_t share_pause(std::int64_t stamp) { return stamp; }
+  // See synchronous_store.h.
+  virtual void offer_synchronous(const shmem::SynchronousOffer& /*offer*/) {}
+  virtual shmem::SharedSynchronous shared_synchronous() const { return {}; }
 
   // Applies the others' decisions to the node table, and proposes the local ones.
   virtual void synchronize() {}

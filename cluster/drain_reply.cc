@@ -9,6 +9,7 @@ namespace {
 
 // A member that has not confirmed by then runs an older release, or cannot be reached.
 constexpr std::chrono::seconds kMembersConfirm{5};
+constexpr std::chrono::seconds kListChange{10};
 
 bool all_members_know(const DrainFacts& facts) {
   if (!facts.members) return true;
@@ -27,6 +28,8 @@ std::string drained_text(const DrainFacts& facts) {
   } else if (facts.is_primary) {
     text += "; writes wait, and automatic failover is paused";
   }
+  if (!facts.commit_hang.empty())
+    text += ". Commits will wait while it is stopped: " + facts.commit_hang;
   if (facts.work.pinned > 0)
     text += fmt::format(". A restart disconnects {} pinned client{} (SHOW PINS)", facts.work.pinned,
                         facts.work.pinned == 1 ? "" : "s");
@@ -50,6 +53,8 @@ std::string drain_obstacle(const DrainFacts& facts) {
     return fmt::format("clients of member {} are still using it", facts.members->busy);
   if (!all_members_know(facts) && facts.waited < kMembersConfirm)
     return "not all members have confirmed it";
+  if (facts.is_synchronous && facts.waited < kListChange)
+    return "it is still a synchronous standby";
   return {};
 }
 

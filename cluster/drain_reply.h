@@ -23,6 +23,8 @@ struct DrainFacts {
   NodeWorkSum work;
   std::optional<shmem::PeerDrain> members; // with use_watchdog
   bool lacks_quorum = false;
+  bool is_synchronous = false; // synchronous_mode has not removed it from the list yet
+  std::string commit_hang;     // why commits will wait while it is stopped
   Milliseconds waited{};
   std::chrono::seconds limit{}; // 0: none
 };

@@ -193,6 +193,10 @@ std::int64_t EtcdCoordinator::share_pause(std::int64_t stamp) {
   return word_.pause_stamp;
 }
 
+void EtcdCoordinator::offer_synchronous(const shmem::SynchronousOffer& offer) {
+  if (std::exchange(own_.synchronous, offer) != offer) notify();
+}
+
 void EtcdCoordinator::hand_over() {
   if (own_.stage != shmem::ParentWord::Stage::Run) return;
   own_.stage = shmem::ParentWord::Stage::HandOver;

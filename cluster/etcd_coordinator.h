@@ -31,6 +31,8 @@ public:
   NodeProposal open_change() const override;
   void forward(const shmem::NodeRequest& request, const Answer& answer) override;
   std::int64_t share_pause(std::int64_t stamp) override;
+  void offer_synchronous(const shmem::SynchronousOffer& offer) override;
+  shmem::SharedSynchronous shared_synchronous() const override { return word_.synchronous; }
   void synchronize() override;
   void published() override;
   void hand_over() override;

@@ -1,5 +1,7 @@
 #include "cluster/failover_reporter.h"
 
+#include <fmt/ranges.h>
+
 #include <utility>
 
 #include "common/admin/show_failover.h"
@@ -8,7 +10,8 @@
 namespace weir::cluster {
 
 void FailoverReporter::update() {
-  const shmem::FailoverStatus now = status();
+  shmem::FailoverStatus now = status();
+  add_risks(now);
   cluster_.host.mapping.status().failover.publish(now);
   const bool blocked = now.mode == shmem::FailoverMode::Blocked;
   if (blocked && cluster_.nodes.awaits_checks()) return;
@@ -19,12 +22,58 @@ void FailoverReporter::update() {
     log::print(blocked ? log::Level::Warning : log::Level::Log, {}, "{}", text);
 }
 
+void FailoverReporter::add_risks(shmem::FailoverStatus& status) {
+  if (const std::string problem = keeper_.problem(); !problem.empty())
+    status.synchronous_problem.assign("synchronous_mode: " + problem);
+  const NodeId primary(cluster_.view().primary);
+  if (!primary.known() || cluster_.nodes.awaits_checks()) {
+    commits_ = {};
+    return;
+  }
+  const ReplicationLayout layout = cluster_.layout();
+  if (commits_.is_blocked(layout.primary,
+                          cluster_.nodes.observations().at(primary.index()).asked_at_ms))
+    status.blocked_commits.assign(blocked_commits_text(layout));
+  // Patroni chooses the standby and sets the lists by its own rules.
+  if (!cluster_.managed_by_patroni()) {
+    status.loss_cause.assign(data_loss_cause(layout, cluster_.proven_standbys()));
+    if (layout.mode != SynchronousMode::Off && cluster_.synchronous.member_lacks_mode())
+      status.loss_cause.assign("not every member has synchronous_mode");
+    status.lossless = status.loss_cause.view().empty();
+    const FailoverRisks risks = failover_risks(layout);
+    // A tool that promotes by itself usually rewrites the list too. In strict mode, waiting is
+    // wanted.
+    if (status.mode != shmem::FailoverMode::Off && layout.mode == SynchronousMode::Off)
+      status.hang_risk.assign(risks.hang);
+    status.losses.assign(fmt::format("{}", fmt::join(risks.losses, "; ")));
+  }
+  log_risks(status);
+}
+
+void FailoverReporter::log_risks(const shmem::FailoverStatus& status) {
+  const auto warn_if_new = [&](auto field) {
+    if (status.*field != logged_risks_.*field && !(status.*field).view().empty())
+      log::warning("{}", (status.*field).view());
+  };
+  warn_if_new(&shmem::FailoverStatus::blocked_commits);
+  warn_if_new(&shmem::FailoverStatus::synchronous_problem);
+  warn_if_new(&shmem::FailoverStatus::hang_risk);
+  warn_if_new(&shmem::FailoverStatus::losses);
+  if (status.blocked_commits.view().empty() && !logged_risks_.blocked_commits.view().empty())
+    log::info("commits are no longer blocked");
+  logged_risks_ = status;
+}
+
 // The configured mode, unless a promotion could not happen now.
 shmem::FailoverStatus FailoverReporter::status() {
   using enum shmem::FailoverMode;
-  shmem::FailoverStatus status{cluster_.failover_mode(), {}};
+  shmem::FailoverStatus status;
+  status.mode = cluster_.failover_mode();
   if (status.mode != Armed && status.mode != Command) return status;
-  if (cluster_.coordinator->alone() && !cluster_.can_fence_peer()) return {Alone, {}};
+  if (cluster_.coordinator->alone() && !cluster_.can_fence_peer()) {
+    status.mode = Alone;
+    return status;
+  }
   status.obstacle.assign(obstacle(status.mode == Command));
   if (!status.obstacle.view().empty()) status.mode = Blocked;
   return status;

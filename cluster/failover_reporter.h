@@ -1,4 +1,5 @@
-// Publishes whether a failover could happen now, for SHOW POOL_FAILOVER, and logs each change.
+// Publishes whether a failover could happen now and what it would lose, for SHOW POOL_FAILOVER, and
+// logs each change.
 #pragma once
 
 #include <string>
@@ -6,13 +7,16 @@
 #include "cluster/cluster_context.h"
 #include "cluster/primary_change.h"
 #include "cluster/promotion_readiness.h"
+#include "cluster/synchronous_keeper.h"
 
 namespace weir::cluster {
 
 class FailoverReporter {
 public:
-  FailoverReporter(ClusterContext& cluster, const PrimaryChange& change)
-      : cluster_(cluster), change_(change), readiness_(cluster.host.loop, cluster.logins()) {}
+  FailoverReporter(ClusterContext& cluster, const PrimaryChange& change,
+                   const SynchronousKeeper& keeper)
+      : cluster_(cluster), change_(change), keeper_(keeper),
+        readiness_(cluster.host.loop, cluster.logins()) {}
 
   void update();
   void reloaded() { readiness_.rehearse_soon(); }
@@ -20,11 +24,16 @@ public:
 private:
   shmem::FailoverStatus status();
   std::string obstacle(bool by_command);
+  void add_risks(shmem::FailoverStatus& status);
+  void log_risks(const shmem::FailoverStatus& status);
 
   ClusterContext& cluster_;
   const PrimaryChange& change_;
+  const SynchronousKeeper& keeper_;
   PromotionReadiness readiness_;
   std::string logged_;
+  CommitWatch commits_;
+  shmem::FailoverStatus logged_risks_;
 };
 
 } // namespace weir::cluster

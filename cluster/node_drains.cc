@@ -80,7 +80,8 @@ void NodeDrains::merge_members() {
 }
 
 bool NodeDrains::settle(const config::Config& config,
-                        const std::optional<LastPrimary>& last_primary) {
+                        const std::optional<LastPrimary>& last_primary,
+                        const ReplicationLayout& layout, const StandbyNames& proven) {
   watch_primary(last_primary);
   bool changed = false;
   for (int node = 0; node < nodes_.view().count; ++node) {
@@ -92,7 +93,8 @@ bool NodeDrains::settle(const config::Config& config,
   }
   // The next call answers, so that the operator finds the new state everywhere.
   if (changed) return true;
-  std::erase_if(commands_, [&](Command& command) { return try_answer(command, config); });
+  std::erase_if(commands_,
+                [&](Command& command) { return try_answer(command, config, layout, proven); });
   return false;
 }
 
@@ -126,7 +128,8 @@ void NodeDrains::watch_primary(const std::optional<LastPrimary>& last_primary) {
   held_until_ = view.at(drained).usable() ? Monotonic{} : monotonic_now() + kStartAfterAttach;
 }
 
-bool NodeDrains::try_answer(Command& command, const config::Config& config) {
+bool NodeDrains::try_answer(Command& command, const config::Config& config,
+                            const ReplicationLayout& layout, const StandbyNames& proven) {
   const shmem::NodeView& view = nodes_.view();
   const Monotonic now = monotonic_now();
   DrainFacts facts;
@@ -138,6 +141,12 @@ bool NodeDrains::try_answer(Command& command, const config::Config& config) {
   facts.lacks_quorum = config.use_watchdog && !has_quorum_;
   facts.waited = std::chrono::duration_cast<Milliseconds>(now - command.since);
   facts.limit = command.limit;
+  facts.commit_hang = hang_without(layout, command.node);
+  const auto replica = std::ranges::find(layout.replicas, command.node, &Replica::node);
+  if (layout.mode != SynchronousMode::Off && replica != layout.replicas.end())
+    facts.is_synchronous =
+        proven.contains(replica->name()) ||
+        parse_synchronous_list(layout.primary.synchronous_list.view()).matches(replica->name());
   if (const std::optional<shmem::NodeOutcome> reply = drain_reply(facts)) {
     if (!reply->accepted) log::warning("DRAIN NODE: {}", reply->reason.view());
     command.answer(*reply);

@@ -9,6 +9,7 @@
 
 #include "cluster/drain_reply.h"
 #include "cluster/node_table_writer.h"
+#include "cluster/replication_risks.h"
 #include "common/base/wake.h"
 #include "common/shmem/node_request.h"
 
@@ -29,7 +30,8 @@ public:
   // Adopts the later commands of other members.
   void merge_members();
   // Call it when the node table has been published. True if it must be published again.
-  bool settle(const config::Config& config, const std::optional<LastPrimary>& last_primary);
+  bool settle(const config::Config& config, const std::optional<LastPrimary>& last_primary,
+              const ReplicationLayout& layout, const StandbyNames& proven);
 
   // settle() is needed again shortly.
   bool waiting() const;
@@ -50,7 +52,8 @@ private:
   bool has_become_idle(int node, const config::Config& config);
   bool has_final_position(const config::Config& config);
   void watch_primary(const std::optional<LastPrimary>& last_primary);
-  bool try_answer(Command& command, const config::Config& config);
+  bool try_answer(Command& command, const config::Config& config, const ReplicationLayout& layout,
+                  const StandbyNames& proven);
 
   shmem::Mapping& mapping_;
   const Wake& health_;

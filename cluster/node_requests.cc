@@ -25,6 +25,12 @@ NodeDecision NodeRequests::judge(const shmem::NodeRequest& request) const {
     return {false, "another node is being promoted; try again when that has finished", false};
   if (request.action == NodeAction::Promote && cluster_.managed_by_patroni())
     return {false, "Patroni manages the servers: change the primary with patronictl", false};
+  if (request.action == NodeAction::Drain &&
+      cluster_.synchronous_mode() == SynchronousMode::Strict) {
+    const std::string hang = hang_without(cluster_.layout(), request.node);
+    if (!hang.empty())
+      return {false, "commits would wait while the node is stopped: " + hang, false};
+  }
   const bool streaming = cluster_.config().backend_clustering_mode == "streaming_replication";
   return decide(cluster_.view(), request, streaming, getpid());
 }

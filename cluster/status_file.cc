@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -28,6 +29,7 @@ constexpr std::string_view kStreaming = "# streaming:";
 constexpr std::string_view kStartedLine = "# started:";
 constexpr std::string_view kPauseLine = "# pause:";
 constexpr std::string_view kDrainLine = "# drain:";
+constexpr std::string_view kSynchronousLine = "# synchronous:";
 constexpr std::size_t kMostBytes = 65536;
 
 std::string server_of(std::string_view hostname, std::int64_t port) {
@@ -222,6 +224,19 @@ std::int64_t pause_stamp_in(std::string_view text) {
   return !words.empty() && parse_whole(words[0], stamp) && stamp > 0 ? stamp : 0;
 }
 
+std::string synchronous_text(const SynchronousRecord& record) {
+  if (record == SynchronousRecord{}) return {};
+  return fmt::format("{} {} {}\n", kSynchronousLine, record.local ? "local" : "shared",
+                     set_text(record.set));
+}
+
+SynchronousRecord synchronous_in(std::string_view text) {
+  const std::vector<std::string_view> words = words_behind(kSynchronousLine, text);
+  if (words.empty()) return {};
+  return {set_in(fmt::format("{}", fmt::join(words.begin() + 1, words.end(), " "))),
+          words[0] != "shared"};
+}
+
 bool may_describe(std::string_view text, const std::vector<config::BackendConfig>& backends) {
   const std::vector<std::string_view> servers = servers_in(text);
   for (std::size_t id = 0; id < backends.size(); ++id) {
@@ -250,21 +265,22 @@ std::string StatusFile::read() {
   return last_;
 }
 
-void StatusFile::write(const std::string& text) {
+bool StatusFile::write(const std::string& text) {
   const auto has = [&text](std::string_view part) { return text.find(part) != std::string::npos; };
-  if (text == last_ || (last_.empty() && !has("down\n") && !has(kOutdated) && !has(kPrimary) &&
-                        !has(kPauseLine) && !has(kDrainLine)))
-    return;
+  constexpr std::string_view kWorthAFile[] = {"down\n",   kOutdated,  kPrimary,
+                                              kPauseLine, kDrainLine, kSynchronousLine};
+  if (text == last_ || (last_.empty() && std::ranges::none_of(kWorthAFile, has))) return true;
   if (replace_file(path_, text)) {
     last_ = text;
     failed_ = false;
-    return;
+    return true;
   }
   if (!failed_)
     log::warning("could not write the status file \"{}\": {}; detached "
                  "nodes will not stay detached after a restart",
                  path_, std::strerror(errno));
   failed_ = true;
+  return false;
 }
 
 } // namespace weir::cluster

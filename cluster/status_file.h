@@ -10,6 +10,7 @@
 //   # started: EPOCH_MICROSECONDS        of the primary's postmaster
 //   # pause: STAMP
 //   # drain: LINE:STAMP ...              see shmem::Drain
+//   # synchronous: shared|local SET      see SynchronousRecord
 #pragma once
 
 #include <string>
@@ -43,6 +44,13 @@ std::vector<std::int64_t> drain_stamps_in(std::string_view text,
 std::string history_text(const std::optional<LastPrimary>& primary, std::int64_t pause_stamp);
 std::optional<LastPrimary> last_primary_in(std::string_view text);
 std::int64_t pause_stamp_in(std::string_view text);
+struct SynchronousRecord {
+  SynchronousSet set;
+  bool local = false; // a lone member of a pair has stored it, and it overrules the one in etcd
+  bool operator==(const SynchronousRecord&) const = default;
+};
+std::string synchronous_text(const SynchronousRecord& record);
+SynchronousRecord synchronous_in(std::string_view text);
 // The file names none of its servers, or one of BACKENDS.
 bool may_describe(std::string_view text, const std::vector<config::BackendConfig>& backends);
 
@@ -56,8 +64,8 @@ public:
   // Empty if there is none.
   std::string read();
   // Replaces it if its text is another; as long as there is nothing to remember there need be none.
-  // A failure is logged once.
-  void write(const std::string& text);
+  // A failure is logged once, and returns false.
+  bool write(const std::string& text);
 
 private:
   std::string path_;

@@ -13,7 +13,12 @@ void StoredState::restore(const config::Config& config, bool discard) {
   without_nodes_ = config.backends.empty();
   if (without_nodes_) return;
   const std::string text = file_.read();
-  if (discard) return save();
+  // The servers keep their lists, so this is not discarded.
+  if (may_describe(text, config.backends)) synchronous_ = synchronous_in(text);
+  if (discard) {
+    save();
+    return;
+  }
   for (const int id : fenced_in(text, config.backends)) nodes_.fence(id, file_.path());
   for (const int id : detached_in(text, config.backends)) {
     if (!nodes_.view().nodes.at(static_cast<std::size_t>(id)).fenced())
@@ -31,9 +36,17 @@ void StoredState::restore(const config::Config& config, bool discard) {
   nodes_.update(config);
 }
 
-void StoredState::save() {
+bool StoredState::save(const SynchronousRecord& record) {
+  if (record == synchronous_) return true;
+  const SynchronousRecord before = std::exchange(synchronous_, record);
+  if (save()) return true;
+  synchronous_ = before;
+  return false;
+}
+
+bool StoredState::save() {
   const shmem::NodeView& view = nodes_.view();
-  if (view.count == 0) return;
+  if (view.count == 0) return false;
   // The start creates the directory only if there are nodes, and a reload can add them.
   std::error_code ignored;
   if (std::exchange(without_nodes_, false))
@@ -42,7 +55,8 @@ void StoredState::save() {
     LastPrimary now = last_primary(view, nodes_.observations());
     if (now.timeline != 0) primary_ = std::move(now);
   }
-  file_.write(status_text(view) + history_text(primary_, pause_.stamp()));
+  return file_.write(status_text(view) + history_text(primary_, pause_.stamp()) +
+                     synchronous_text(synchronous_));
 }
 
 } // namespace weir::cluster

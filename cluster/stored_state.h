@@ -1,5 +1,5 @@
 // What the parent keeps over a restart, in the status file: detached and fenced nodes, the last
-// primary, and whether failover is paused.
+// primary, the synchronous standbys, and whether failover is paused.
 #pragma once
 
 #include <optional>
@@ -16,8 +16,11 @@ public:
 
   // At the start, when the node table has its nodes. `discard` drops what was stored.
   void restore(const config::Config& config, bool discard);
-  // Writes the file if its content changes.
-  void save();
+  // Writes the file if its content changes. Returns false if that fails.
+  bool save();
+  // If this returns false, synchronous() is unchanged.
+  bool save(const SynchronousRecord& record);
+  const SynchronousRecord& synchronous() const { return synchronous_; }
   const std::optional<LastPrimary>& primary() const { return primary_; }
 
 private:
@@ -25,6 +28,7 @@ private:
   NodeTableWriter& nodes_;
   FailoverPause& pause_;
   std::optional<LastPrimary> primary_;
+  SynchronousRecord synchronous_;
   bool without_nodes_ = false; // since the start
 };
 

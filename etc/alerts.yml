@@ -27,6 +27,11 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "A failed primary would not be replaced. SHOW POOL_FAILOVER has the reason."}
+      - alert: PgweirCommitsBlocked
+        expr: pgweir_commits_blocked == 1
+        for: 15s
+        labels: {severity: critical}
+        annotations: {summary: "Commits wait for a synchronous standby. Start or rejoin one; SHOW POOL_FAILOVER has the other remedy."}
       - alert: PgweirStandbyNotFollowing
         expr: pgweir_node_not_following == 1
         for: 1m

@@ -99,6 +99,11 @@ void write_process(const Snapshot& now, MetricsWriter& out) {
       .add(now.failover_mode == "armed");
   out.family("failover_blocked", "1 if automatic promotion is configured but could not succeed.")
       .add(now.failover_mode == "blocked");
+  out.family("failover_lossless", "1 if a failover now would keep every acknowledged commit.")
+      .add(now.failover_data_loss == "none");
+  out.family("commits_blocked",
+             "1 if commits wait for a synchronous standby that does not confirm them.")
+      .add(!now.blocked_commits.empty());
   if (now.members.empty()) return;
   out.family("watchdog_quorum", "1 if this member reaches etcd's majority.").add(now.quorum);
   out.family("watchdog_holds_vip", "1 if this member holds the virtual IP.").add(now.holds_vip);

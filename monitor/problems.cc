@@ -50,6 +50,16 @@ void check_service(const Snapshot& now, Problems& out) {
          fmt::format("Database \"{}\" is disabled. Logins fail until ENABLE.", database)});
 }
 
+void check_commits(const Snapshot& now, Problems& out) {
+  if (!now.blocked_commits.empty())
+    out.push_back(
+        {Critical, "commits_blocked", fmt::format("On the primary, {}.", now.blocked_commits)});
+  if (!now.synchronous_problem.empty())
+    out.push_back({Critical, "synchronous_mode", now.synchronous_problem + '.'});
+  if (!now.hang_risk.empty())
+    out.push_back({Warning, "failover_risk", fmt::format("In a failover, {}.", now.hang_risk)});
+}
+
 // Reports one problem at most, because each of these states explains the later ones.
 void check_node_state(const NodeState& node, Problems& out) {
   const auto add = [&](Urgency urgency, std::string_view code, std::string_view state) {
@@ -188,6 +198,7 @@ std::string_view urgency_name(Urgency urgency) {
 std::vector<Problem> find_problems(const Snapshot& now) {
   Problems out;
   check_service(now, out);
+  check_commits(now, out);
   for (const NodeState& node : now.nodes) {
     check_node_state(node, out);
     check_lag(now, node, out);

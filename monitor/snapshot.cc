@@ -152,6 +152,10 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
   status.failover.read(failover);
   out.failover_mode = admin::failover_mode_name(failover.mode);
   out.failover_obstacle = valid_utf8(failover.obstacle.view());
+  out.failover_data_loss = admin::failover_data_loss(failover);
+  out.blocked_commits = valid_utf8(failover.blocked_commits.view());
+  out.synchronous_problem = valid_utf8(failover.synchronous_problem.view());
+  out.hang_risk = valid_utf8(failover.hang_risk.view());
   add_budget(out);
   add_pooler_state(mapping_, out);
   out.at_client_limit = is_at_client_limit(config, mapping_);

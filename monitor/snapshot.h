@@ -94,6 +94,11 @@ struct Snapshot {
   bool holds_vip = false;
   std::string_view failover_mode;
   std::string failover_obstacle; // why the mode is "blocked"
+  std::string failover_data_loss = "unknown";
+  // As in shmem::FailoverStatus:
+  std::string blocked_commits;
+  std::string synchronous_problem;
+  std::string hang_risk;
   std::uint64_t primary_changes = 0;
   std::uint64_t reloads = 0;
   std::uint64_t client_state_bytes = 0;

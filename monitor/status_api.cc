@@ -169,6 +169,7 @@ std::string status_api(const Snapshot& now, json::object statements) {
                    {"clients", now.clients},
                    {"max_clients", known_or_null(now.max_clients > 0, now.max_clients)},
                    {"failover", now.failover_mode},
+                   {"failover_data_loss", now.failover_data_loss},
                    {"window_seconds", kWindowSeconds},
                    {"nodes", objects_of(now.nodes, node_object)},
                    {"read_split", read_split_object(now)},

@@ -295,6 +295,7 @@ private:
     board_.parent.read(word_);
     pgweir_->applied(word_.applied);
     pgweir_->pause(word_.pause_stamp);
+    pgweir_->offer(word_.synchronous);
     const bool no_clients = word_.stage == ParentWord::Stage::Leave;
     if (no_clients || (word_.stage == ParentWord::Stage::HandOver && vip_->drain()))
       pgweir_->hand_over();
@@ -395,6 +396,7 @@ private:
       next.alone =
           pair_ && (pgweir_->has_lost_quorum() || cluster.member(1 - next.self) == nullptr);
       next.pause_stamp = cluster.pause_stamp;
+      next.synchronous = shared_synchronous(cluster, next.self);
       next.drains = peer_drains(table_, cluster, next.self);
       tell_pgweirs(cluster, next);
       for (std::size_t id = 0; id < next.nodes.size(); ++id) {
@@ -405,7 +407,7 @@ private:
     const auto news = [](const WatchdogWord& word) {
       return std::tuple(word.state, word.known, word.left, word.leader, word.leads_until_ms != 0,
                         word.serial, word.known_by_all, word.wish_answered, word.alone,
-                        word.pause_stamp);
+                        word.pause_stamp, word.synchronous);
     };
     const bool is_news = news(next) != news(published_) || next.drains != published_.drains;
     if (next.alone != published_.alone)

@@ -32,15 +32,28 @@ std::string_view failover_detail(const shmem::FailoverStatus& status) {
   return "pgweir does not promote; it follows a promotion made by another tool";
 }
 
+std::string failover_data_loss(const shmem::FailoverStatus& status) {
+  if (status.lossless) return "none";
+  return status.loss_cause.view().empty() ? "unknown"
+                                          : "possible: " + valid_utf8(status.loss_cause.view());
+}
+
 std::vector<Column> failover_columns() {
-  return {{"automatic_promotion"}, {"detail"}};
+  return {{"automatic_promotion"}, {"detail"}, {"data_loss"}, {"warnings"}};
 }
 
 Rowset show_failover(const shmem::ServerStatus& server) {
   shmem::FailoverStatus status;
   server.failover.read(status);
+  std::string warnings;
+  for (const std::string_view text :
+       {status.blocked_commits.view(), status.synchronous_problem.view(), status.hang_risk.view(),
+        status.losses.view()}) {
+    if (!text.empty()) warnings += (warnings.empty() ? "" : "; ") + valid_utf8(text);
+  }
   return {failover_columns(),
-          {Row{std::string(failover_mode_name(status.mode)), valid_utf8(failover_detail(status))}}};
+          {Row{std::string(failover_mode_name(status.mode)), valid_utf8(failover_detail(status)),
+               failover_data_loss(status), warnings}}};
 }
 
 } // namespace weir::admin

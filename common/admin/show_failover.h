@@ -12,6 +12,8 @@ namespace weir::admin {
 std::string_view failover_mode_name(shmem::FailoverMode mode);
 // Points into `status` or to a constant.
 std::string_view failover_detail(const shmem::FailoverStatus& status);
+// Whether a failover now would lose acknowledged commits: "none", "possible: CAUSE" or "unknown".
+std::string failover_data_loss(const shmem::FailoverStatus& status);
 
 std::vector<Column> failover_columns();
 Rowset show_failover(const shmem::ServerStatus& server);

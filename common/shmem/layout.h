@@ -48,7 +48,14 @@ enum class FailoverMode : std::uint8_t { Off, Armed, Command, Paused, Patroni, A
 
 struct FailoverStatus {
   FailoverMode mode = FailoverMode::Off;
-  FixedText<400> obstacle; // why it is Blocked
+  FixedText<400> obstacle;   // why it is Blocked
+  bool lossless = false;     // a failover now would keep every acknowledged commit
+  FixedText<400> loss_cause; // why not; empty: unknown
+  // Empty if there is nothing to report:
+  FixedText<800> blocked_commits;
+  FixedText<400> synchronous_problem;
+  FixedText<800> hang_risk; // after a promotion
+  FixedText<1200> losses;   // other things that would not survive it
 };
 
 struct ServerStatus {

@@ -49,6 +49,7 @@ template <std::size_t N> struct FixedText {
     while (n < N && chars[n] != '\0') ++n;
     return {chars.data(), n};
   }
+  bool operator==(const FixedText&) const = default;
 };
 
 // DRAIN NODE. A drained node keeps its role, and the children start nothing new there.

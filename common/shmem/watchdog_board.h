@@ -39,6 +39,25 @@ enum class NodeWish : std::uint8_t {
 };
 BOOST_DESCRIBE_ENUM(NodeWish, None, Detach, Attach, Fence, Promote, Switch, Settle, Release)
 
+// The set of synchronous_mode, which the watchdog stores without reading it. See
+// cluster/synchronous_store.h.
+using SynchronousText = FixedText<768>;
+struct SynchronousOffer {
+  SynchronousText expected;
+  SynchronousText next;      // replaces `expected` in etcd; empty: there is no offer
+  std::int64_t version = -1; // of the set on this member's disk; -1: the mode is off here
+  bool overrules = false;    // this member has emptied the set while it was alone
+  bool operator==(const SynchronousOffer&) const = default;
+};
+struct SharedSynchronous {
+  bool known = false;
+  SynchronousText text;
+  // Over the other members that are present:
+  bool overruled = false;
+  std::int64_t least_version = INT64_MAX;
+  bool operator==(const SharedSynchronous&) const = default;
+};
+
 // Writer: the parent.
 struct ParentWord {
   enum class Stage : std::uint8_t { Run, HandOver, Leave }; // of this pgweir's life
@@ -50,6 +69,7 @@ struct ParentWord {
   FixedText<64> who;
   std::int64_t applied = 0;     // all decisions up to that serial are in effect here
   std::int64_t pause_stamp = 0; // cluster/failover_pause.h
+  SynchronousOffer synchronous;
 };
 
 struct AgreedNodeState {
@@ -99,6 +119,7 @@ struct WatchdogWord {
   std::array<AgreedNodeState, kMaxNodes> nodes{};
   std::array<PeerDrain, kMaxNodes> drains{};
   std::array<PgweirView, kMaxNodes> pgweirs{};
+  SharedSynchronous synchronous;
 };
 
 struct WatchdogBoard {

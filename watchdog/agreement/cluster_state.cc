@@ -40,6 +40,9 @@ private:
       state_.released = one.modified;
     } else if (one.key == keys_.pause()) {
       take_pause(one);
+    } else if (one.key == keys_.synchronous()) {
+      state_.synchronous.assign(one.value);
+      state_.synchronous_modified = one.modified;
     } else if (const auto id = number_behind(one.key, members_)) {
       take_member(*id, one);
     } else if (const auto gone = number_behind(one.key, left_)) {
@@ -101,6 +104,16 @@ private:
 bool has_legacy_member(const ClusterState& state) {
   return std::ranges::any_of(
       state.members, [](const auto& one) { return one.second.record.format < kMemberFormat; });
+}
+
+shmem::SharedSynchronous shared_synchronous(const ClusterState& state, int self) {
+  shmem::SharedSynchronous shared{state.revision != 0, state.synchronous};
+  for (const auto& [id, member] : state.members) {
+    if (id == self) continue;
+    shared.overruled = shared.overruled || member.record.overrules_synchronous;
+    shared.least_version = std::min(shared.least_version, member.record.synchronous_version);
+  }
+  return shared;
 }
 
 ClusterState read_cluster(const Keys& keys, const RangeAnswer& answer, const ClusterState& old) {

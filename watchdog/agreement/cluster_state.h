@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "common/etcd/kv.h"
+#include "common/shmem/watchdog_board.h"
 #include "watchdog/agreement/records.h"
 
 namespace weir::watchdog {
@@ -38,6 +39,8 @@ struct ClusterState {
   bool agreed_is_damaged = false; // then nobody decides anything
   std::int64_t pause_stamp = 0;
   Revision pause_modified = 0;
+  shmem::SynchronousText synchronous;
+  Revision synchronous_modified = 0;
   std::vector<std::string> damaged; // keys whose values nobody can have meant
 
   const Member* member(int id) const {
@@ -48,6 +51,8 @@ struct ClusterState {
 
 // A member of release 0.1.0 is present.
 bool has_legacy_member(const ClusterState& state);
+
+shmem::SharedSynchronous shared_synchronous(const ClusterState& state, int self);
 
 // ANSWER: of all keys under the prefix. OLD: what was read before; values that have not changed are
 // not parsed again.

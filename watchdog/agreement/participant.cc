@@ -234,7 +234,13 @@ std::optional<Transaction> Participant::next_write(Monotonic now) {
                        {{key, std::to_string(pause_stamp_), 0}},
                        {}};
   }
-  return decision(now);
+  if (auto decided = decision(now)) return decided;
+  if (synchronous_.next.view().empty() || synchronous_.expected != cluster_.synchronous)
+    return std::nullopt;
+  const std::string key = settings_.keys.synchronous();
+  return Transaction{{{key, Compare::What::Modified, cluster_.synchronous_modified}},
+                     {{key, std::string(synchronous_.next.view()), 0}},
+                     {}};
 }
 
 std::optional<Transaction> Participant::farewell() {
@@ -255,6 +261,8 @@ std::optional<Transaction> Participant::farewell() {
 MemberRecord Participant::record() const {
   MemberRecord made = own_;
   made.stands = !leaving_;
+  made.synchronous_version = synchronous_.version;
+  made.overrules_synchronous = synchronous_.overrules;
   if (!wishes_.empty()) made.wish = wishes_.front().wish;
   return made;
 }

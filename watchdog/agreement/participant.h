@@ -72,6 +72,7 @@ public:
   void etcd_works(bool works) { own_.etcd_works = works; }
   // Stores the stamp of PAUSE or RESUME FAILOVER unless etcd has a later one.
   void pause(std::int64_t stamp) { pause_stamp_ = stamp; }
+  void offer(const shmem::SynchronousOffer& synchronous) { synchronous_ = synchronous; }
   // Asks the leader, whoever that is, to decide. The decision has the token that is returned; one
   // that nobody has made WITHIN is not asked for any more, but may have been made all the same.
   std::string ask(Wish wish, Milliseconds within);
@@ -181,6 +182,7 @@ private:
   MemberRecord own_;             // the fields that the owner sets
   std::vector<Dissent> dissent_; // by node
   std::int64_t pause_stamp_ = 0;
+  shmem::SynchronousOffer synchronous_;
   std::deque<Asked> wishes_;
   std::uint64_t wish_count_ = 0;
   Agreed agreed_; // as it was delivered

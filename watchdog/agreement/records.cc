@@ -165,6 +165,8 @@ void write_format_2(const MemberRecord& member, json::object& out) {
     drains.push_back(
         json::object{{"node", drain.node}, {"stamp", drain.stamp}, {"idle", drain.idle}});
   if (!drains.empty()) out["drains"] = std::move(drains);
+  if (member.synchronous_version >= 0) out["synchronous"] = member.synchronous_version;
+  if (member.overrules_synchronous) out["overrules"] = true;
 }
 
 void read_format_2(RecordFields& fields, MemberRecord& member) {
@@ -175,6 +177,8 @@ void read_format_2(RecordFields& fields, MemberRecord& member) {
   fields.number("ping", member.vip.ping, 0, kMost);
   fields.number("pong", member.vip.pong, 0, kMost);
   fields.pids("pids", member.backend_pids);
+  fields.number("synchronous", member.synchronous_version, 0, kMost);
+  fields.flag("overrules", member.overrules_synchronous);
   fields.each("replies", kMaxMembers, [&](RecordFields& one) {
     PeerReply& reply = member.replies.emplace_back();
     one.text("id", reply.id);

@@ -8,6 +8,7 @@
 //   purpose
 //
 // PREFIX pause holds the stamp of the last PAUSE or RESUME FAILOVER, in decimal.
+// PREFIX synchronous holds the text of cluster/synchronous_set.h.
 // Release 0.1.0 ignores unknown keys and fields but rejects unknown words, so `What` must not grow.
 #pragma once
 
@@ -172,7 +173,9 @@ struct MemberRecord {
   std::vector<std::int32_t> backend_pids; // of the VIP holder's connections to the primary
   PeerCommand command;
   std::vector<PeerReply> replies;
-  std::vector<NodeDrain> drains; // of the nodes that were ever drained
+  std::vector<NodeDrain> drains;         // of the nodes that were ever drained
+  std::int64_t synchronous_version = -1; // see shmem::SynchronousOffer
+  bool overrules_synchronous = false;
   Seen sees(int node) const {
     return node >= 0 && static_cast<std::size_t>(node) < nodes.size()
                ? nodes[static_cast<std::size_t>(node)].seen
@@ -203,6 +206,7 @@ struct Keys {
   std::string released() const { return prefix + "released"; }
   std::string agreed() const { return prefix + "agreed"; }
   std::string pause() const { return prefix + "pause"; }
+  std::string synchronous() const { return prefix + "synchronous"; }
   std::string member(int id) const { return prefix + "members/" + std::to_string(id); }
   std::string left(int id) const { return prefix + "left/" + std::to_string(id); }
 };

@@ -1,0 +1,73 @@
+#include "cluster/synchronous_keeper.h"
+
+#include <algorithm>
+
+#include "cluster/server_setting.h"
+#include "common/base/log.h"
+
+namespace weir::cluster {
+
+void SynchronousKeeper::update(bool paused) {
+  const int primary = cluster_.view().primary;
+  const bool decides = cluster_.coordinator->leads() || cluster_.coordinator->alone();
+  const bool acts = decides && !paused && primary >= 0 && !cluster_.nodes.awaits_checks();
+  const bool is_on = cluster_.synchronous_mode() != SynchronousMode::Off;
+  const bool has_begun = cluster_.synchronous.state().set.timeline != 0;
+  // A list that is in place must be maintained, or commits would hang.
+  const bool is_refused = !has_begun && cluster_.synchronous.member_lacks_mode();
+  if (!acts || !is_on || is_refused) {
+    session_.reset();
+    problem_.clear();
+    if (acts && !is_on && has_begun) remove_lists();
+    return;
+  }
+  removals_.clear();
+  if (session_ != nullptr) {
+    problem_ = session_->problem().value_or(problem_);
+    const bool has_ended = monotonic_now() >= session_->retry_at().value_or(Monotonic::max());
+    if (!has_ended && session_->primary() == primary) return;
+  }
+  session_ = std::make_unique<SynchronousSession>(cluster_, primary);
+}
+
+// Standbys have lists too, from their time as the primary or from a copy of it.
+void SynchronousKeeper::remove_lists() {
+  const SynchronousSet set = cluster_.synchronous.state().set;
+  if (!set.names.empty()) return cluster_.synchronous.offer({set.version + 1, set.timeline, {}});
+  if (!removals_.empty()) {
+    if (std::ranges::none_of(removals_, &ServerQuery::busy))
+      cluster_.synchronous.offer({set.version + 1, 0, {}});
+    return;
+  }
+  for (int id = 0; id < cluster_.view().count; ++id) {
+    if (cluster_.view().at(id).status == shmem::NodeStatus::Unused) continue;
+    ServerQuery& server = removals_.emplace_back(cluster_.host.loop, cluster_.address(id).login);
+    const auto report = [&server, id](const Status& reset) {
+      server.close();
+      if (reset)
+        return log::info(
+            "node {}: reset synchronous_standby_names, because synchronous_mode is off", id);
+      log::warning(
+          "synchronous_mode is off, but node {} may keep its list. Run ALTER SYSTEM RESET synchronous_standby_names there: {}",
+          id, reset.error().one_line());
+    };
+    server.ask("SHOW synchronous_standby_names", kStatementLimit,
+               [&server, report](const Result<SqlRows>& rows) {
+                 if (!rows) return report(fail(rows.error()));
+                 if (!is_managed_list(first_row_text(rows)))
+                   return server.close(); // the operator's own
+                 alter_setting(server, "synchronous_standby_names", std::nullopt, report);
+               });
+  }
+}
+
+std::string SynchronousKeeper::problem() const {
+  if (synchronous_mode_of(cluster_.config().synchronous_mode) == SynchronousMode::Off) return {};
+  if (cluster_.managed_by_patroni())
+    return "it is refused, because Patroni manages the servers. Use Patroni's synchronous_mode instead";
+  if (cluster_.synchronous.member_lacks_mode())
+    return "another member runs an older release or has synchronous_mode = off, and could promote a standby that lacks commits";
+  return problem_;
+}
+
+} // namespace weir::cluster

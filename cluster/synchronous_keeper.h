@@ -1,0 +1,29 @@
+// Runs synchronous_mode on the pgweir that leads: a SynchronousSession for each primary, and the
+// removal of pgweir's lists when the mode is turned off.
+#pragma once
+
+#include <list>
+
+#include "cluster/synchronous_session.h"
+
+namespace weir::cluster {
+
+class SynchronousKeeper {
+public:
+  explicit SynchronousKeeper(ClusterContext& cluster) : cluster_(cluster) {}
+
+  // `paused`: a switchover has closed the primary.
+  void update(bool paused);
+  // Why the mode does not work as configured; empty if it does.
+  std::string problem() const;
+
+private:
+  void remove_lists();
+
+  ClusterContext& cluster_;
+  std::unique_ptr<SynchronousSession> session_;
+  std::string problem_; // of the last session that knew
+  std::list<ServerQuery> removals_;
+};
+
+} // namespace weir::cluster
