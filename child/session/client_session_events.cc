@@ -563,10 +563,19 @@ Monotonic ClientSession::check_times(Monotonic now) {
       notice.message = "waiting for the primary, or for a standby to catch up (causal_reads)";
     output_.notice(notice);
   } else if (over != TimeOver::Nothing) {
-    abort_work();
-    fail(time_error(over, timers_.limits(), identity().user));
+    time_out(time_error(over, timers_.limits(), identity().user));
   }
   return outdated || half_close_.active() ? std::min(next, now + HalfClose::kCheckInterval) : next;
+}
+
+// Canceling a commit's wait for a standby makes its rows visible, and a retry could rely on them.
+void ClientSession::time_out(Error error) {
+  const bool may_await_standby = client_.config().synchronous_mode != "off" && !exchange_.idle() &&
+                                 recovery_.may_commit(*connections_.active());
+  if (!may_await_standby) return kill(std::move(error));
+  error.sqlstate = sqlstate::kStatementCompletionUnknown;
+  error.hint = "The request was not canceled, because of synchronous_mode, and may still commit.";
+  fail(std::move(error));
 }
 
 // A server notices a closed connection only when it next writes.

@@ -36,6 +36,12 @@ bool is_farewell(Bytes notice) {
          (fields->sqlstate == sqlstate::kAdminShutdown || fields->sqlstate == "57P02");
 }
 
+// After this warning the server reports success for a commit that no standby has confirmed.
+bool ends_commit_wait(Bytes notice) {
+  const auto fields = wire::parse_error_fields(notice.subspan(5));
+  return fields && fields->routine == "SyncRepWaitForLSN";
+}
+
 bool resets_baseline(const parser::Statement& statement, const Baseline& baseline) {
   using parser::SetAction;
   if (baseline.kind == Baseline::Kind::Login) return false;
@@ -164,6 +170,14 @@ std::optional<ReplyRelay::Event> ReplyRelay::next_message(Backend& backend, Run&
     // Further rows reveal nothing.
   } else if (!is_one_of(tag, 'N', 'A', 'S', 'K', 'R', 'v')) {
     event = on_reply(backend, tag, message, run);
+  } else if (tag == 'N' && client_.config().synchronous_mode != "off" &&
+             ends_commit_wait(message)) {
+    run.drop();
+    event = stop(
+        Event::Lost,
+        make_error(
+            sqlstate::kConnectionFailure,
+            "the wait for a synchronous standby was canceled, so a failover may lose the commit"));
   } else if (!on_asynchronous(backend, tag, message)) {
     run.drop();
   } else if (tag == 'A' && size == header.total()) {

@@ -97,6 +97,7 @@ std::optional<ErrorFields> parse_error_fields(Bytes body) {
     case 'D': fields.detail = value; break;
     case 'H': fields.hint = value; break;
     case 'W': fields.where = value; break;
+    case 'R': fields.routine = value; break;
     default: break;
     }
   }

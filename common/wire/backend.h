@@ -35,7 +35,8 @@ struct ErrorFields {
   std::string_view message;
   std::string_view detail;
   std::string_view hint;
-  std::string_view where; // the CONTEXT: which code was running
+  std::string_view where;   // the CONTEXT: which code was running
+  std::string_view routine; // in the server's source; it is never translated
 
   // XX000 stands in for an SQLSTATE that is none, ERROR for a severity that is none.
   Error to_error() const;
