@@ -15,6 +15,7 @@ constexpr Milliseconds kObjectionLife = 5s;
 constexpr Milliseconds kFirstRetry = 10s; // doubles with each failure, five times
 constexpr Milliseconds kFailedCommandGrace = 10s;
 constexpr Milliseconds kSeenAfterPromote = 10s;
+constexpr Milliseconds kUnchangedFor = 1s; // longer than a promotion can go unnoticed
 
 void add_once(std::vector<int>& nodes, NodeId node) {
   if (node.known() && std::ranges::count(nodes, node.number()) == 0) nodes.push_back(node.number());
@@ -24,10 +25,10 @@ void add_once(std::vector<int>& nodes, NodeId node) {
 class Machine {
   using enum ChangeStep;
   static constexpr ChangeStep kFailoverSteps[] = {Choosing, Agreeing, Promoting, Verifying};
-  static constexpr ChangeStep kPromotionSteps[] = {Checking, Agreeing, Fencing, Promoting,
-                                                   Verifying};
-  static constexpr ChangeStep kSwitchoverSteps[] = {Checking, Probing,   Agreeing,  Draining,
-                                                    Fencing,  Following, Promoting, Verifying};
+  static constexpr ChangeStep kPromotionSteps[] = {Checking, Probing,   Agreeing,
+                                                   Fencing,  Promoting, Verifying};
+  static constexpr ChangeStep kSwitchoverSteps[] = {
+      Checking, Probing, Agreeing, Draining, Fencing, Following, Cascading, Promoting, Verifying};
 
 public:
   Machine(const ChangeState& state, const ChangeFacts& facts, const ChangeLimits& limits)
@@ -89,6 +90,7 @@ private:
       if (contender != node.number()) out_.fence.emplace_back(contender);
     }
     outage_ = {};
+    state_.floor = 0;
     if (node != state_.primary) state_.replaced = std::exchange(state_.primary, node);
     state_.target = {};
   }
@@ -138,14 +140,14 @@ private:
     if (state_.step == Checking) return finish_check();
     // Only a health check counts, whatever a command or pg_promote() has reported.
     if (facts_.primary.known()) {
-      out_.message = fmt::format("failover complete: node {} has replaced node {} as the primary",
-                                 facts_.primary, state_.primary);
       adopt(facts_.primary);
       return enter(Repointing);
     }
     if (facts_.mandate == Mandate::Elsewhere) return yield_to_leader();
     if (state_.step == Choosing) return choose();
+    if (state_.step == Rechecking) return recheck();
     const bool was_told = facts_.task == TaskState::Done || facts_.task == TaskState::Uncertain;
+    if (was_told && state_.step == Agreeing && facts_.needs_recheck) return enter(Rechecking);
     if (was_told && state_.step != Verifying) return enter_next_step();
     out_.check_nodes = true;
     outage_.command_ran ? await_command() : await_target();
@@ -176,7 +178,20 @@ private:
     enter_next_step();
   }
 
+  void recheck() {
+    out_.check_nodes = true;
+    if (facts_.plan.candidate == state_.target.number()) return enter_next_step();
+    if (facts_.plan.verdict != FailoverPlan::Verdict::Wait || !facts_.primary_lost) enter(Choosing);
+  }
+
   void await_command() {
+    if (state_.step != Verifying || !facts_.unchanged) {
+      outage_.unchanged_since.reset();
+    } else if (!outage_.unchanged_since) {
+      outage_.unchanged_since = facts_.now;
+    } else if (facts_.now - *outage_.unchanged_since >= kUnchangedFor) {
+      return give_up("the failover command has promoted nothing, and the primary is back");
+    }
     const bool failed =
         facts_.task == TaskState::Uncertain && facts_.now - state_.since >= kFailedCommandGrace;
     if (failed || timed_out())
@@ -265,6 +280,7 @@ private:
   void abort(ChangeFailure failure) {
     state_.failure = failure;
     state_.failed_step = state_.step;
+    state_.target_in_doubt = state_.step >= Promoting && facts_.task != TaskState::Failed;
     if (is(ChangeKind::Promotion)) {
       const bool unchanged = state_.step == Promoting && facts_.task == TaskState::Failed;
       if (unchanged) out_.release.push_back(state_.primary);
@@ -281,7 +297,7 @@ private:
     if (facts_.primary_lost) state_.failure = ChangeFailure::PrimaryLost;
     if (facts_.task == TaskState::Running && !facts_.primary_lost) return;
     // A target that was told to promote may have a timeline of its own.
-    if (state_.failed_step >= Promoting) out_.fence.push_back(state_.target);
+    if (state_.target_in_doubt) out_.fence.push_back(state_.target);
     enter(Idle);
   }
 

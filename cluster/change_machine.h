@@ -3,15 +3,17 @@
 //
 //   step        failover  PROMOTE  SWITCHOVER  what happens
 //   Checking       x         x         x       the standbys are asked about the primary and Patroni
-//   Probing                            x       both servers confirm their roles and privileges
-//   Choosing       x                           the old primary is fenced; the best standby is found
-//   Agreeing       x         x         x       the other members stop using the old primary
-//   Draining                           x       new writes wait, and open transactions finish
-//   Fencing                  x         x       the old primary is fenced, or made read-only
-//   Following                          x       the target replays the last WAL
+//   Probing                  x         x       roles, privileges and replication settings are
+//   checked Choosing       x                           the old primary is fenced; the best standby
+//   is found Agreeing       x         x         x       the other members stop using the old
+//   primary Rechecking     x                           their last commits are on the target
+//   (synchronous_mode) Draining                           x       new writes wait, and open
+//   transactions finish Fencing                  x         x       the old primary is fenced, or
+//   made read-only Following                          x       the target replays the last WAL
+//   Cascading                          x       the other standbys leave the old primary
 //   Promoting      x         x         x       pg_promote() or the failover command runs
 //   Verifying      x         x         x       a health check sees the new primary
-//   Repointing     x         x         x       the other standbys follow it
+//   Repointing     x         x         x       the other standbys follow it; a commit is tested
 //
 // After a failed step, a failover chooses another standby or gives up, PROMOTE reports the error,
 // and a switchover makes the old primary writable again (Reopening).
@@ -36,17 +38,19 @@ enum class ChangeStep : std::uint8_t {
   Probing,
   Choosing,
   Agreeing,
+  Rechecking,
   Draining,
   Fencing,
   Following,
+  Cascading,
   Promoting,
   Verifying,
   Repointing,
   Reopening
 };
 enum class ChangeFailure : std::uint8_t { None, TaskFailed, Timeout, PrimaryLost, TargetLost };
-BOOST_DESCRIBE_ENUM(ChangeStep, Idle, Checking, Probing, Choosing, Agreeing, Draining, Fencing,
-                    Following, Promoting, Verifying, Repointing, Reopening)
+BOOST_DESCRIBE_ENUM(ChangeStep, Idle, Checking, Probing, Choosing, Agreeing, Rechecking, Draining,
+                    Fencing, Following, Cascading, Promoting, Verifying, Repointing, Reopening)
 BOOST_DESCRIBE_ENUM(ChangeFailure, None, TaskFailed, Timeout, PrimaryLost, TargetLost)
 
 // Failed: the server is unchanged. Uncertain: a promotion failed, but may still take effect.
@@ -59,6 +63,8 @@ struct Outage {
   Monotonic checked_until{};            // the result of Checking is valid until then
   std::string objection;                // that result: why the primary may be alive
   Monotonic retry_at{};
+  std::optional<Monotonic>
+      unchanged_since; // of ChangeFacts::unchanged, after the command has ended
   int failures = 0;
   bool command_ran = false;  // its effect is unknown, so it never runs twice
   std::vector<int> excluded; // standbys that could not be promoted in this attempt
@@ -76,10 +82,11 @@ struct ChangeState {
   std::optional<Monotonic> deadline;
   ChangeFailure failure = ChangeFailure::None; // of an operator's command
   ChangeStep failed_step = ChangeStep::Idle;
-  std::uint64_t floor = 0; // the most WAL that any chosen standby had
+  bool target_in_doubt = false; // the failed command may have promoted it
+  std::uint64_t floor = 0;      // the most WAL that any standby had that was chosen in this outage
   Outage outage;
 
-  // An operator's command has not been answered yet.
+  // An operator's command has neither failed nor made its target the primary.
   bool runs_command() const;
   // Clients must wait for the primary as if there were none.
   bool holds_clients() const;
@@ -99,6 +106,8 @@ struct ChangeFacts {
   bool target_lost = false;
   bool target_writable = false;
   bool drained = false;
+  bool unchanged = false; // the old primary is back, and the target streams from it
+  bool needs_recheck = false;
   TaskState task = TaskState::Running; // of the current step
   std::string task_error;
   Mandate mandate = Mandate::Off;

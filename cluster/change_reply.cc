@@ -68,9 +68,11 @@ std::string_view step_text(ChangeStep step) {
   case ChangeStep::Probing: return "checking the roles and privileges on both servers";
   case ChangeStep::Choosing: return "choosing the standby to promote";
   case ChangeStep::Agreeing: return "waiting for any other watchdog members to agree";
+  case ChangeStep::Rechecking: return "reading the standbys' positions again";
   case ChangeStep::Draining: return "holding new writes until open transactions finish";
   case ChangeStep::Fencing: return "stopping writes on the old primary";
   case ChangeStep::Following: return "waiting for the standby to replay the remaining WAL";
+  case ChangeStep::Cascading: return "moving the other standbys behind the target";
   case ChangeStep::Promoting: return "promoting the standby";
   case ChangeStep::Verifying: return "waiting for a health check to confirm the new primary";
   case ChangeStep::Repointing: return "pointing the other standbys to the new primary";

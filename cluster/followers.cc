@@ -45,7 +45,11 @@ void Followers::start(int primary, const std::vector<int>& standbys) {
   const auto report = [this, primary](const std::vector<Repointing::Outcome>& outcomes) {
     for (const auto& [node, status] : outcomes) {
       if (status) {
-        log::info("node {} now follows node {}", node, primary);
+        shmem::Observation seen;
+        cluster_.host.mapping.observations().read(node, seen);
+        log::info("node {} {} node {}", node,
+                  seen.replication.is_delayed() ? "is delayed, and will follow" : "now follows",
+                  primary);
       } else {
         log::warning("could not make node {} follow node {}: {}", node, primary,
                      status.error().one_line());

@@ -7,6 +7,7 @@
 #include "cluster/change_reply.h"
 #include "cluster/drain_state.h"
 #include "cluster/node_decision.h"
+#include "cluster/server_setting.h"
 #include "common/base/log.h"
 #include "watchdog/watchdog_main.h"
 
@@ -71,7 +72,12 @@ std::string PrimaryChange::objection_to(const shmem::NodeRequest& request) const
 
 void PrimaryChange::update() {
   // From now on, a primary that has never answered is one with a new address.
-  if (cluster_.view().primary >= 0) stored_.reset();
+  if (cluster_.view().primary >= 0) {
+    stored_.reset();
+    logged_.clear();
+  }
+  if (state_.step == ChangeStep::Repointing) confirm();
+  if (state_.step == ChangeStep::Probing && state_.kind == ChangeKind::Promotion) require_proof();
   ChangeStep before = ChangeStep::Idle;
   do {
     before = state_.step;
@@ -105,8 +111,8 @@ FailoverPlan PrimaryChange::plan() const {
   const NodeProposal open = cluster_.coordinator->open_change();
   if (open.node >= 0 && open.other == state_.primary.number()) told.insert(told.begin(), open.node);
   // The choice needs positions from after the fence. Before it, any since the loss will do.
-  const Monotonic fresh_since =
-      state_.step == ChangeStep::Choosing ? state_.since : outage.down_since.value_or(Monotonic{});
+  const bool chooses = state_.step == ChangeStep::Choosing || state_.step == ChangeStep::Rechecking;
+  const Monotonic fresh_since = chooses ? state_.since : outage.down_since.value_or(Monotonic{});
   return plan_failover(cluster_.view(), cluster_.nodes.observations(),
                        {state_.primary.number(), monotonic_milliseconds(fresh_since), state_.floor,
                         outage.excluded, told, stored_},
@@ -139,8 +145,11 @@ ChangeFacts PrimaryChange::facts() const {
   facts.target_lost = is_lost(state_.target);
   facts.target_writable = target.belief == shmem::Belief::Up && target.in_recovery == 0;
   facts.drained = drain_state(cluster_.host.mapping, held_epoch_).drained;
+  facts.unchanged =
+      is_unchanged(cluster_.view(), seen, state_.target.number(), state_.primary.number());
+  facts.needs_recheck =
+      cluster_.coordinator->has_members() && cluster_.synchronous_mode() != SynchronousMode::Off;
   facts.task = task_;
-  if (state_.step == ChangeStep::Repointing && !followers_.busy()) facts.task = TaskState::Done;
   facts.task_error = task_error_;
   facts.mandate = mandate_of(cluster_);
   facts.plan = plan();
@@ -180,6 +189,7 @@ void PrimaryChange::apply(Transition transition) {
   if (switchover) by = "switchover";
   for (const NodeId node : transition.fence) cluster_.nodes.fence(node.number(), by);
   for (const NodeId node : transition.release) cluster_.nodes.release(node.number());
+  if (switchover && !state_.runs_command()) fence_strays();
   const bool hold_changes = before.holds_clients() != state_.holds_clients();
   if (hold_changes) cluster_.nodes.hold(state_.holds_clients());
   if (hold_changes || !transition.fence.empty() || !transition.release.empty()) cluster_.publish();
@@ -189,7 +199,8 @@ void PrimaryChange::apply(Transition transition) {
   log::print(switchover ? log::Level::Info : log::Level::Debug1, {}, "{}: {}",
              switchover ? fmt::format("switchover to node {}", before.target) : "failover",
              step_text(state_.step));
-  if (before.runs_command() && !state_.runs_command()) answer(!transition.fence.empty());
+  if (before.runs_command() && !state_.runs_command()) end_command(!transition.fence.empty());
+  if (before.step == ChangeStep::Repointing) report_outcome();
   start_task();
 }
 
@@ -211,17 +222,11 @@ void PrimaryChange::start_task() {
   const auto done = [end = task_end()](const std::string& error) {
     end(error.empty() ? TaskState::Done : TaskState::Failed, error);
   };
-  const int primary = state_.primary.number();
+  // A promotion that has not been requested yet must not be requested after its step.
+  if (promotion_ != nullptr) promotion_->cancel();
   switch (state_.step) {
   case Checking: return check();
-  case Probing:
-    log::info("starting a switchover from node {} to node {}, requested by {}", state_.primary,
-              state_.target, command_.request.asked_by.view());
-    servers_ = std::make_unique<SwitchoverServers>(
-        cluster_.host.loop, cluster_.address(primary).login,
-        cluster_.address(state_.target.number()).login,
-        [this, primary] { return cluster_.host.mapping.backend_pids(primary); });
-    return servers_->greet(done);
+  case Probing: return state_.kind == ChangeKind::Switchover ? probe() : require_proof();
   case Agreeing: return agree();
   case Draining:
     held_at_ = monotonic_now();
@@ -230,12 +235,25 @@ void PrimaryChange::start_task() {
   case Fencing:
     return state_.kind == ChangeKind::Switchover ? servers_->close_source(done) : done({});
   case Following: return servers_->follow(done);
-  case Promoting: return promote();
+  case Cascading:
+    // ALTER SYSTEM would override the file that such a script writes.
+    if (cluster_.has_script(NodeEvent::Follow)) return done({});
+    cascade_ =
+        std::make_unique<Cascade>(cluster_, state_.primary, state_.target, [done] { done({}); });
+    return;
+  case Promoting:
+    if (state_.kind == ChangeKind::Promotion)
+      log::warning("promoting node {} to replace node {}, requested by {}", state_.target,
+                   state_.primary, command_.request.asked_by.view());
+    promotion_ =
+        std::make_unique<TargetPromotion>(cluster_, state_, limits().promotion, task_end());
+    return;
   case Repointing:
     return followers_.repoint(state_.primary, state_.replaced, state_.kind != ChangeKind::Failover);
   case Reopening: return servers_->reopen_source(done);
   case Idle:
   case Choosing:
+  case Rechecking:
   case Verifying: return;
   }
 }
@@ -259,6 +277,43 @@ void PrimaryChange::check() {
                        });
 }
 
+// With synchronous_mode, PROMOTE NODE needs the same proof as a failover.
+void PrimaryChange::require_proof() {
+  const std::optional<SynchronousSet> set = cluster_.failover_policy().synchronous;
+  if (!set || command_.request.action != NodeAction::PromoteStandby)
+    return task_end()(TaskState::Done, {});
+  const std::vector<shmem::Observation> seen = cluster_.nodes.observations();
+  const CommitProof proof = proof_for(
+      seen, {state_.primary.number(), monotonic_milliseconds(state_.since), 0, {}, {}, stored_},
+      *set);
+  if (proof.is_pending && monotonic_now() - state_.since < kPositionsKnown)
+    return cluster_.check_all();
+  if (proof.covers(seen.at(state_.target.index()))) return task_end()(TaskState::Done, {});
+  task_end()(
+      TaskState::Failed,
+      fmt::format("{}. To accept the loss, run PROMOTE NODE {} FORCE",
+                  proof.gap.empty() ? "it lacks commits that another standby has" : proof.gap,
+                  state_.target));
+}
+
+void PrimaryChange::probe() {
+  log::info("starting a switchover from node {} to node {}, requested by {}", state_.primary,
+            state_.target, command_.request.asked_by.view());
+  const int primary = state_.primary.number();
+  servers_ = std::make_unique<SwitchoverServers>(
+      cluster_.host.loop, cluster_.address(primary).login,
+      cluster_.address(state_.target.number()).login,
+      [this, primary] { return cluster_.host.mapping.backend_pids(primary); });
+  servers_->greet([this, end = task_end()](const std::string& error) {
+    if (!error.empty()) return end(TaskState::Failed, error);
+    survey_ = std::make_unique<SwitchoverSurvey>(
+        cluster_, state_.primary, state_.target, limits().switchover,
+        [end](const std::string& objection) {
+          end(objection.empty() ? TaskState::Done : TaskState::Failed, objection);
+        });
+  });
+}
+
 void PrimaryChange::agree() {
   const bool failover = state_.kind == ChangeKind::Failover;
   const auto agreed = [failover, target = state_.target, end = task_end()](const Status& status) {
@@ -277,76 +332,76 @@ void PrimaryChange::agree() {
                 planned ? limits().switchover : kAgreementLimit, agreed);
 }
 
-void PrimaryChange::promote() {
-  if (state_.kind == ChangeKind::Failover && state_.outage.command_ran) {
-    return cluster_.script_calls.promote(
-        state_.primary, state_.target, cluster_.config(), [end = task_end()](const Status& ended) {
-          if (!ended) log::warning("the failover command failed: {}", ended.error().one_line());
-          end(ended ? TaskState::Done : TaskState::Uncertain, {});
-        });
+void PrimaryChange::confirm() {
+  if (followers_.busy() || cluster_.view().primary != state_.primary.number()) return;
+  if (confirmation_ == nullptr)
+    confirmation_ = std::make_unique<ChangeConfirmation>(cluster_, state_.primary);
+  if (const auto faults = confirmation_->verdict()) task_end()(TaskState::Done, *faults);
+}
+
+// If the command has also stopped the old primary, a standby that it promoted with every commit
+// becomes the primary. A failover would promote a second one.
+void PrimaryChange::fence_strays() {
+  if (promotion_ == nullptr) return;
+  for (const auto& [node, lsn] : promotion_->strays()) {
+    const bool takes_over =
+        state_.failure == ChangeFailure::PrimaryLost && lsn >= lsn_in(servers_->last_lsn());
+    if (!takes_over) cluster_.nodes.fence(node, "switchover");
   }
-  if (state_.kind == ChangeKind::Promotion)
-    log::warning("promoting node {} to replace node {}, requested by {}", state_.target,
-                 state_.primary, command_.request.asked_by.view());
-  if (state_.kind != ChangeKind::Switchover) return promote_by_sql();
-  // The command may promote the target, or only send an alert. A writable target is left alone.
-  cluster_.script_calls.promote(state_.primary, state_.target, cluster_.config(),
-                                [this, number = task_number_](const Status&) {
-                                  if (number == task_number_) promote_by_sql();
-                                });
 }
 
-void PrimaryChange::promote_by_sql() {
-  const int target = state_.target.number();
-  promotion_ = std::make_unique<Promotion>(
-      cluster_.host.loop, cluster_.address(target).login, limits().promotion,
-      [this, target, end = task_end()](const Status& ended) {
-        if (ended) return end(TaskState::Done, {});
-        log::warning("node {} could not be promoted: {}", target, ended.error().one_line());
-        end(promotion_->begun() ? TaskState::Uncertain : TaskState::Failed,
-            ended.error().one_line());
-      });
-}
-
-void PrimaryChange::answer(bool target_fenced) {
+void PrimaryChange::end_command(bool target_fenced) {
   cluster_.coordinator->end_change();
   promotion_.reset();
   cluster_.script_calls.end_switchover();
-  shmem::NodeOutcome outcome{state_.failure == ChangeFailure::None, {}};
-  if (!outcome.accepted) {
-    const FailedChange failed{state_, task_error_, open_transactions_,
-                              std::chrono::duration_cast<seconds>(limits().switchover),
-                              target_fenced};
-    outcome.reason.assign(failure_reply(failed));
+  const std::unique_ptr<SwitchoverSurvey> survey = std::move(survey_);
+  if (state_.failure != ChangeFailure::None) {
+    const std::string reply =
+        failure_reply({state_, task_error_, open_transactions_,
+                       std::chrono::duration_cast<seconds>(limits().switchover), target_fenced});
+    const bool has_cascaded =
+        state_.kind == ChangeKind::Switchover && state_.failed_step >= ChangeStep::Cascading;
+    if (has_cascaded && cascade_ != nullptr) cascade_->undo();
     servers_.reset();
     if (state_.kind == ChangeKind::Promotion) state_.primary = command_.known_primary;
-  } else if (state_.kind == ChangeKind::Switchover) {
-    outcome.reason.assign(switchover_reply(state_, monotonic_now() - held_at_,
-                                           cluster_.has_script(NodeEvent::Follow)));
-    finish_switchover();
+    return answer(false, reply);
   }
-  if (state_.kind == ChangeKind::Switchover)
-    log::print(outcome.accepted ? log::Level::Log : log::Level::Warning, {}, "switchover: {}",
-               outcome.reason.view());
-  std::exchange(command_, {}).answer(outcome);
+  const bool has_follow_command = cluster_.has_script(NodeEvent::Follow);
+  if (state_.kind == ChangeKind::Switchover) {
+    cascade_.reset();
+    command_.reply = switchover_reply(state_, monotonic_now() - held_at_, has_follow_command);
+    for (const std::string& warning : survey->warnings()) command_.reply += ". Note: " + warning;
+    servers_->keep_source_closed([node = state_.replaced](const std::string& error) {
+      if (!error.empty())
+        log::warning("could not keep node {}, the old primary, read-only; it "
+                     "may accept writes after its next reload: {}",
+                     node, error);
+    });
+  }
+  // A follow command can take hours, so only the log has its outcome.
+  if (has_follow_command || cluster_.config().switchover_checks == "warn")
+    answer(true, command_.reply);
 }
 
-void PrimaryChange::finish_switchover() {
-  const shmem::NodeView& view = cluster_.view();
-  const bool has_standby =
-      std::any_of(view.nodes.begin(), view.nodes.begin() + view.count, [](const shmem::Node& node) {
-        return node.status == shmem::NodeStatus::Up && node.role == shmem::NodeRole::Standby;
-      });
-  if (!has_standby && cluster_.nodes.observations().at(state_.primary.index()).synchronous)
-    log::warning("commits on node {} are blocked: synchronous_standby_names "
-                 "requires a standby, and there is none until node {} is rebuilt",
-                 state_.primary, state_.replaced);
-  servers_->keep_source_closed([node = state_.replaced](const std::string& error) {
-    if (!error.empty())
-      log::warning("could not keep node {}, the old primary, read-only; it "
-                   "may accept writes after its next reload: {}",
-                   node, error);
-  });
+void PrimaryChange::report_outcome() {
+  confirmation_.reset();
+  const std::string faults = task_ == TaskState::Done ? task_error_ : "it has failed since";
+  const std::string outcome =
+      fmt::format("node {} has replaced node {} as the primary{}{}", state_.primary,
+                  state_.replaced, faults.empty() ? "" : ", but ", faults);
+  const bool planned = state_.kind == ChangeKind::Switchover;
+  log::print(planned && faults.empty() ? log::Level::Log : log::Level::Warning, {}, "{} {}: {}",
+             planned ? "switchover" : "failover", faults.empty() ? "complete" : "incomplete",
+             outcome);
+  if (command_.answer) answer(faults.empty(), faults.empty() ? command_.reply : outcome);
+}
+
+void PrimaryChange::answer(bool accepted, const std::string& text) {
+  if (state_.kind == ChangeKind::Switchover)
+    log::print(accepted ? log::Level::Log : log::Level::Warning, {}, "switchover: {}", text);
+  shmem::NodeOutcome outcome{accepted, {}};
+  outcome.reason.assign(text);
+  std::exchange(command_, {}).answer(outcome);
 }
 
 } // namespace weir::cluster

@@ -6,11 +6,14 @@
 #include <optional>
 #include <string>
 
+#include "cluster/cascade.h"
+#include "cluster/change_confirmation.h"
 #include "cluster/change_machine.h"
 #include "cluster/cluster_context.h"
 #include "cluster/followers.h"
-#include "cluster/promote.h"
 #include "cluster/switchover_servers.h"
+#include "cluster/switchover_survey.h"
+#include "cluster/target_promotion.h"
 
 namespace weir::cluster {
 
@@ -36,7 +39,8 @@ private:
   struct Command {
     shmem::NodeRequest request;
     Answer answer;
-    NodeId known_primary; // PROMOTE guesses one if this is none; an automatic failover must not
+    NodeId known_primary;   // PROMOTE guesses one if this is none; an automatic failover must not
+    std::string reply = {}; // if it succeeds
   };
 
   std::string objection_to(const shmem::NodeRequest& request) const;
@@ -49,24 +53,30 @@ private:
   // Returns the callback that ends the current task. It does nothing once the step is left.
   std::function<void(TaskState, std::string)> task_end();
   void check();
+  void require_proof();
+  void probe();
   void agree();
-  void promote();
-  void promote_by_sql();
-  void answer(bool target_fenced);
-  void finish_switchover();
+  void confirm();
+  void fence_strays();
+  void end_command(bool target_fenced);
+  void report_outcome();
+  void answer(bool accepted, const std::string& text);
 
   ClusterContext& cluster_;
   Followers& followers_;
   ChangeState state_;
   std::optional<LastPrimary> stored_; // until a primary has answered in this run
-  Command command_;                   // while state_.runs_command()
+  Command command_;                   // until it is answered
   TaskState task_ = TaskState::Running;
   std::string task_error_;
   std::uint64_t task_number_ = 0;
   std::string logged_; // the last message of a transition
-  std::unique_ptr<Promotion> promotion_;
+  std::unique_ptr<TargetPromotion> promotion_;
+  std::unique_ptr<ChangeConfirmation> confirmation_;
   // Of the last switchover.
   std::unique_ptr<SwitchoverServers> servers_;
+  std::unique_ptr<SwitchoverSurvey> survey_;
+  std::unique_ptr<Cascade> cascade_;
   Monotonic held_at_{};
   Monotonic blockers_logged_at_{};
   std::uint64_t held_epoch_ = 0;

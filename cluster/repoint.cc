@@ -25,6 +25,13 @@ bool is_node(const SenderAddress& sender, const NodeAddress& node) {
 
 } // namespace
 
+std::string create_slot_sql(const std::string& slot) {
+  return fmt::format(
+      "SELECT pg_catalog.pg_create_physical_replication_slot({0}, true) WHERE NOT EXISTS "
+      "(SELECT FROM pg_catalog.pg_replication_slots WHERE slot_name = {0})",
+      sql_literal(slot));
+}
+
 Result<NewSender> new_sender(std::string_view now, const NodeAddress& standby,
                              const NodeAddress& primary, const std::vector<NodeAddress>& standbys) {
   const auto sender = sender_in(now);
@@ -82,21 +89,14 @@ private:
   }
 
   void make_slot(const std::string& slot) {
-    const std::string name = sql_literal(slot);
-    at_primary_.ask(
-        fmt::format(
-            "SELECT pg_catalog.pg_create_physical_replication_slot({0}, true) WHERE NOT EXISTS "
-            "(SELECT FROM pg_catalog.pg_replication_slots WHERE slot_name = {0})",
-            name),
-        left(), [this, slot](const Result<SqlRows>& rows) {
-          if (!rows)
-            return ended(
-                fmt::format("could not create its replication slot \"{}\" on the new primary",
-                            slot),
-                rows.error(),
-                "create the slot there, and give pgweir's role the REPLICATION attribute");
-          point();
-        });
+    at_primary_.ask(create_slot_sql(slot), left(), [this, slot](const Result<SqlRows>& rows) {
+      if (!rows)
+        return ended(
+            fmt::format("could not create its replication slot \"{}\" on the new primary", slot),
+            rows.error(),
+            "create the slot there, and give pgweir's role the REPLICATION attribute");
+      point();
+    });
   }
 
   void point() {
@@ -132,6 +132,12 @@ private:
                              ? standby.streams && standby.timeline == primary.timeline
                              : primary.lsn != 0 && standby.lsn == primary.lsn;
     if (read && primary.in_recovery == 0 && follows) return end({});
+    // It reconnects only when it has replayed the WAL that it has.
+    if (standby.replication.is_delayed()) return end({});
+    // A reload ends the pause of 5 s that follows a failed attempt to stream.
+    constexpr std::array kReloadAtLook{4, 10, 30};
+    if (std::ranges::count(kReloadAtLook, ++looks_) > 0 && !at_standby_.busy())
+      at_standby_.ask("SELECT pg_catalog.pg_reload_conf()", left(), [](const Result<SqlRows>&) {});
     if (monotonic_now() >= until_) {
       return end(
           fail(make_error(sqlstate::kConnectionFailure,
@@ -166,6 +172,7 @@ private:
   ServerQuery at_standby_;
   ServerQuery at_primary_;
   Timer next_;
+  int looks_ = 0;
   std::optional<std::string> conninfo_; // that it shall have
 };
 

@@ -57,6 +57,9 @@ private:
   Timer nobody_; // there is none to be re-pointed
 };
 
+// Returns a row if it has created the slot.
+std::string create_slot_sql(const std::string& slot);
+
 struct NewSender {
   bool is_primary = true;              // false: it follows another standby, and goes on so
   std::optional<std::string> conninfo; // nothing: what it has is right

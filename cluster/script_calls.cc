@@ -44,7 +44,6 @@ void ScriptCalls::promote(NodeId primary, NodeId target, const config::Config& c
   const int old = primary.number();
   int old_main = last_loss_.node == old ? last_loss_.old_main : old;
   if (view_.primary == old) { // a switchover: no node has left the service yet
-    switched_from_ = primary;
     old_main = 0;
     while (old_main < old && !view_.at(old_main).usable()) ++old_main;
   }

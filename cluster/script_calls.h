@@ -20,6 +20,7 @@ public:
   void promote(NodeId primary, NodeId target, const config::Config& config,
                NodeCommands::Ended ended);
   // The switchover for which promote() was called is over.
+  void begin_switchover(NodeId primary) { switched_from_ = primary; }
   void end_switchover() { switched_from_ = {}; }
 
 private:

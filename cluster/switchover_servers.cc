@@ -15,7 +15,9 @@ constexpr Milliseconds kPause{10};         // between two looks
 // What a session of the source has to be for its end not to be pgweir's own loss.
 std::string others(const std::vector<std::int32_t>& own) {
   std::string text =
-      "a.backend_type = 'client backend' AND a.pid <> pg_catalog.pg_backend_pid() AND a.application_name IS DISTINCT FROM 'pgweir service'";
+      "a.backend_type = 'client backend' AND a.pid <> pg_catalog.pg_backend_pid() AND a.application_name IS DISTINCT FROM 'pgweir service' "
+      // A standby's slot synchronization only reads, and may have a superuser's role.
+      "AND NOT (a.backend_xid IS NULL AND a.query LIKE 'SELECT %FROM pg_catalog.pg_replication_slots WHERE %')";
   for (std::size_t i = 0; i < own.size(); ++i)
     text += fmt::format("{}{}", i == 0 ? " AND a.pid NOT IN (" : ", ", own[i]);
   return own.empty() ? text : text + ")";
@@ -113,7 +115,9 @@ void SwitchoverServers::await_read_only() {
 // does not show them any more.
 void SwitchoverServers::end_others(const std::string& before) {
   std::string text = fmt::format(
-      "SELECT pg_catalog.count(pg_catalog.pg_terminate_backend(a.pid)) FROM pg_catalog.pg_stat_activity a WHERE a.backend_start <= '{}' AND {}",
+      // The worker of a subscription that was just disabled finishes its transaction.
+      "SELECT (SELECT pg_catalog.count(backend_xid) FROM pg_catalog.pg_stat_activity WHERE backend_type LIKE 'logical replication%') + "
+      "pg_catalog.count(pg_catalog.pg_terminate_backend(a.pid)) FROM pg_catalog.pg_stat_activity a WHERE a.backend_start <= '{}' AND {}",
       before, others(own_()));
   ask(source_, std::move(text), [this, before](const SqlRow& answer) {
     if (first(answer) != "0") return again([this, before] { end_others(before); });

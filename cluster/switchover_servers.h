@@ -32,6 +32,8 @@ public:
   void close_source(Done done);
   // The target has replayed it.
   void follow(Done done);
+  // In decimal: the end of the commits that close_source() has left.
+  const std::string& last_lsn() const { return last_lsn_; }
   // As before close_source().
   void reopen_source(Done done);
   // For good: also after its restart.

@@ -56,7 +56,7 @@ struct NodeOutcome {
   bool accepted = false;
   // why not, in words that the operator is shown; no capital letter at its start. Accepted: what
   // there is to say
-  FixedText<256> reason;
+  FixedText<1024> reason;
 };
 
 inline NodeOutcome refusal(std::string_view reason) {

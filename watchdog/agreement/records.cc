@@ -12,6 +12,7 @@ namespace json = boost::json;
 constexpr std::size_t kMaxText = std::size_t{1} << 20U; // of one value
 constexpr std::size_t kMaxWord = 256;                   // of a name or a reason in it
 constexpr std::int64_t kMaxReports = 1000000;
+constexpr std::size_t kMoreWords = 3;
 
 // What others take as a text in JSON: names come from anywhere.
 std::string short_text(std::string_view text) {
@@ -126,6 +127,18 @@ json::value to_json(const Decision& decision) {
   return made;
 }
 
+// Earlier releases reject a text beyond kMaxWord, so the rest follows in pieces.
+json::value to_json(const PeerReply& reply) {
+  json::object made{
+      {"id", short_text(reply.id)}, {"accepted", reply.accepted}, {"text", short_text(reply.text)}};
+  json::array more;
+  for (std::size_t at = kMaxWord; at < reply.text.size() && more.size() < kMoreWords;
+       at += kMaxWord)
+    more.push_back(json::object{{"text", short_text(reply.text.substr(at))}});
+  if (!more.empty()) made["more"] = std::move(more);
+  return made;
+}
+
 Decision decision_in(RecordFields& fields) {
   Decision decision;
   fields.number("serial", decision.serial, 1, kMost);
@@ -155,10 +168,7 @@ void write_format_2(const MemberRecord& member, json::object& out) {
                      {"timeout", command.timeout},          {"who", short_text(command.who)}};
   }
   json::array replies;
-  for (const PeerReply& reply : member.replies)
-    replies.push_back(json::object{{"id", short_text(reply.id)},
-                                   {"accepted", reply.accepted},
-                                   {"text", short_text(reply.text)}});
+  for (const PeerReply& reply : member.replies) replies.push_back(to_json(reply));
   if (!replies.empty()) out["replies"] = std::move(replies);
   json::array drains;
   for (const NodeDrain& drain : member.drains)
@@ -184,6 +194,11 @@ void read_format_2(RecordFields& fields, MemberRecord& member) {
     one.text("id", reply.id);
     one.flag("accepted", reply.accepted);
     one.text("text", reply.text);
+    one.each("more", kMoreWords, [&](RecordFields& piece) {
+      std::string text;
+      piece.text("text", text);
+      reply.text += text;
+    });
   });
   fields.each("drains", kMaxNodes, [&](RecordFields& one) {
     NodeDrain& drain = member.drains.emplace_back();

@@ -237,7 +237,10 @@ TEST(ChangeMachine, switchover) {
          {Fencing, {failed}, "Reopening TaskFailed"},
          {Fencing, {after(8s)}, "Reopening Timeout"},
          {Fencing, {old_lost}, "Idle PrimaryLost"},
-         {Following, {done}, "Promoting"},
+         {Following, {done}, "Cascading"},
+         {Cascading, {done}, "Promoting"},
+         {Cascading, {after(8s)}, "Reopening Timeout"},
+         {Cascading, {old_lost}, "Idle PrimaryLost"},
          {Following, {done, target_lost}, "Reopening TargetLost"},
          {Following, {after(8s)}, "Reopening Timeout"},
          {Following, {done, old_lost}, "Idle PrimaryLost"},
@@ -270,6 +273,38 @@ TEST(ChangeMachine, a_target_that_was_told_to_promote_is_fenced_when_the_switcho
   EXPECT_EQ(run.step(task(TaskState::Done)), "Idle Timeout");
   EXPECT_EQ(failure_reply({run.state, "", 0, 8s, false}),
             "node 1 did not replay all WAL of node 0 within 8 s; the switchover is canceled");
+}
+
+TEST(ChangeMachine, a_target_that_is_known_to_be_unchanged_stays_attached) {
+  Trial run = command_at(ChangeKind::Switchover, Promoting);
+  run.step(task(TaskState::Failed));
+  EXPECT_EQ(run.step(task(TaskState::Done)), "Idle TaskFailed");
+}
+
+TEST(ChangeMachine, the_choice_is_checked_again_after_the_members_have_agreed) {
+  Trial run = failover_at(Agreeing);
+  run.facts.needs_recheck = true;
+  EXPECT_EQ(run.step(task(TaskState::Done)), "Rechecking");
+  EXPECT_EQ(Trial(run).step(plan(Verdict::Wait)), "Rechecking");
+  EXPECT_EQ(Trial(run).step(plan(Verdict::Nothing)), "Choosing fence0");
+  EXPECT_EQ(Trial(run).step(plan(Verdict::Promote, 2)), "Choosing fence0");
+  EXPECT_EQ(run.step(), "Promoting");
+}
+
+TEST(ChangeMachine, a_primary_returns_only_after_the_command_has_ended) {
+  Trial run = failover_at(Promoting, Mandate::RunCommand);
+  run.step(set(&ChangeFacts::unchanged));
+  EXPECT_EQ(run.step(after(2s)), "Promoting");
+  run.step(task(TaskState::Done));
+  EXPECT_EQ(run.step(), "Verifying");
+  EXPECT_EQ(run.step(after(1s)), "Idle release0");
+}
+
+TEST(ChangeMachine, the_floor_ends_with_its_outage) {
+  Trial run = failover_at(Verifying);
+  EXPECT_EQ(run.state.floor, 77U);
+  run.step(primary_is(1));
+  EXPECT_EQ(run.state.floor, 0U);
 }
 
 TEST(ChangeMachine, promotion) {
