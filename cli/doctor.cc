@@ -10,6 +10,7 @@
 
 #include "cli/doctor_advice.h"
 #include "cli/doctor_catalog.h"
+#include "cli/doctor_failover.h"
 #include "cli/doctor_logins.h"
 #include "cli/doctor_rejoin.h"
 #include "cli/doctor_replication.h"
@@ -196,7 +197,8 @@ private:
             "SHOW POOL_NODES names the primary; run pgweir rejoin on the machines of the others");
     if (primaries_.empty() && unreached_ == 0)
       check(false, "every node is a standby", "add the primary as a node, or promote a standby");
-    if (primaries_.size() == 1 && !has_shared_address_ &&
+    if (primaries_.size() == 1) failover_.conclude();
+    if (primaries_.size() == 1 && !has_shared_address_ && config_.backend_discovery == "off" &&
         std::ssize(streaming_) > standbys_ + unreached_)
       warn(fmt::format(
           "{} standbys stream from the primary ({}), but the configuration has {}. "
@@ -226,6 +228,8 @@ private:
     if (streams()) check_weight(config_, id, standby);
     if (has_positions) check_inactive_slots(config_, id, *server, standby);
     if (has_positions) rejoin_.check_node(id, login, *server);
+    if (has_positions)
+      failover_.add_node(id, *server, standby, login_to(id, security::ServiceRole::Admin).user);
     check_health_queries(id, *server, standby);
     check_connections(id, *server, !standby);
     if (!standby) check_catalogs(login, *server);
@@ -324,6 +328,7 @@ private:
       const std::string label = "database " + database;
       const SetupConnection server(connector_.conninfo(login));
       if (server.ok()) {
+        failover_.check_database(database, server);
         check_catalog(label, server,
                       "reads stay on the primary, unless the clients' own roles can read it");
       } else {
@@ -434,6 +439,7 @@ private:
   DoctorConnector connector_{config_};
   DoctorLogins logins_{config_, credentials_, connector_, report_};
   DoctorRejoin rejoin_{config_, connector_};
+  DoctorFailover failover_{config_, report_};
   std::string cluster_;
   std::map<std::string, int> servers_; // node by start time and port
   std::vector<int> primaries_;

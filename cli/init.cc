@@ -16,6 +16,7 @@
 #include "common/base/cpu_count.h"
 #include "common/base/sqlstate.h"
 #include "common/base/unique_fd.h"
+#include "health/check_queries.h"
 
 namespace weir::cli {
 namespace {
@@ -50,6 +51,9 @@ Result<InitPlan> discover(const InitConninfo& conninfo, const SetupConnection& p
   plan.has_wal_positions = primary.test_wal_position(false) && primary.test_wal_position(true);
   plan.asks_for_password = PQconnectionUsedPassword(primary.get()) != 0;
   plan.wants_promotion = options.auto_promote;
+  const shmem::ReplicationFacts replication = health::read_replication_facts(primary.get());
+  plan.has_patroni = replication.has_patroni;
+  plan.synchronous_list = replication.synchronous_list.view();
   return plan;
 }
 
@@ -121,7 +125,9 @@ void print_existing_roles(const InitPlan& plan, const std::string& passwords) {
   if (plan.has_wal_positions)
     fmt::print(stderr, "With several proxies, set causal_reads = strict in each of them.\n");
   if (plan.promotes())
-    fmt::print(stderr, "Without use_watchdog, set auto_promote = off in all proxies but one.\n");
+    fmt::print(
+        stderr,
+        "Without use_watchdog, set auto_promote = off in all proxies but one, and synchronous_mode too.\n");
 }
 
 } // namespace

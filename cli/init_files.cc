@@ -6,6 +6,7 @@
 
 #include "cli/init_rejoin.h"
 #include "cli/setup_connection.h"
+#include "cluster/synchronous_list.h"
 #include "common/base/sql_literal.h"
 
 namespace weir {
@@ -114,8 +115,13 @@ bool InitPlan::has_lookup() const {
 
 bool InitPlan::promotes() const {
   // Without WAL positions a failover cannot choose the standby that has lost nothing.
-  return wants_promotion && privileges.grant_promotion && privileges.grant_monitor &&
-         has_wal_positions;
+  const bool is_possible =
+      privileges.grant_promotion && privileges.grant_monitor && has_wal_positions;
+  return wants_promotion && is_possible && !has_patroni;
+}
+
+bool InitPlan::manages_standbys() const {
+  return promotes() && cluster::parse_synchronous_list(synchronous_list).required <= 1;
 }
 
 std::string promotion_sql(int server_version, std::string_view role) {
@@ -127,8 +133,9 @@ std::string promotion_sql(int server_version, std::string_view role) {
   return fmt::format(
       "ALTER ROLE {0} REPLICATION;\nGRANT pg_signal_backend TO {0};\n"
       "GRANT EXECUTE ON FUNCTION pg_promote(boolean, integer), pg_reload_conf() TO {0};\n"
-      "GRANT ALTER SYSTEM ON PARAMETER primary_conninfo, wal_receiver_timeout, default_transaction_read_only TO {0};\n",
-      role);
+      "GRANT ALTER SYSTEM ON PARAMETER primary_conninfo, wal_receiver_timeout, default_transaction_read_only TO {0};\n"
+      "GRANT ALTER SYSTEM ON PARAMETER synchronous_standby_names{1} TO {0};\n",
+      role, server_version >= 170000 ? ", synchronized_standby_slots" : "");
 }
 
 std::string init_config(const InitPlan& plan) {
@@ -144,6 +151,7 @@ pool_mode = transaction
 default_pool_size = 20            # server connections per database, user and node
 {causal_reads}
 auto_promote = {}                # on: promote a standby when the primary fails
+synchronous_mode = {}            # on: commits wait for a standby, so a failover loses none
 health_check_timeout = 3          # a server that is silent for this many seconds is down
 
 # The passwords of pgweir's own roles are in the file pool_passwd.
@@ -153,7 +161,7 @@ recovery_database = {database}
 {authentication}ssl_cert_match_dns_names = off    # only the common name of a client certificate names its user
 
 )",
-      plan.children, plan.promotes() ? "on " : "off",
+      plan.children, plan.promotes() ? "on " : "off", plan.manages_standbys() ? "on " : "off",
       conf_value(plan.has_monitor_role() ? "pgweir" : plan.user),
       // Without WAL positions, global would keep every read on the primary.
       fmt::arg(
@@ -217,7 +225,19 @@ std::vector<std::string> init_notes(const InitPlan& plan) {
       !plan.has_wal_positions,
       "The server does not report WAL positions, so causal_reads is session: a client that has written\n"
       "reads on the primary from then on. Other clients may miss its write while a standby lags.");
-  note(plan.wants_promotion && !plan.promotes(),
+  note(
+      plan.manages_standbys(),
+      "synchronous_mode is on, so a failover loses no acknowledged commit. pgweir will set synchronous_standby_names.\n"
+      "The cost: each commit waits for a round trip to a standby and for its disk, and up to 10 s when the last standby fails.");
+  note(
+      plan.manages_standbys() && !plan.synchronous_list.empty(),
+      "That replaces the primary's present list. If commits must wait while no standby is left, set synchronous_mode = strict.");
+  note(
+      plan.promotes() && !plan.manages_standbys(),
+      "synchronous_mode is off, because your synchronous_standby_names requires more than one standby.");
+  note(plan.has_patroni,
+       "Patroni manages the servers, so auto_promote is off. pgweir follows Patroni's leader.");
+  note(plan.wants_promotion && !plan.promotes() && !plan.has_patroni,
        plan.has_wal_positions
            ? "auto_promote is off, because the role {user} may not grant the privileges for it.\n"
              "A managed service promotes standbys itself, and pgweir follows the new primary."

@@ -55,7 +55,9 @@ struct InitPlan {
   bool has_wal_positions = true;
   bool asks_for_password = true; // the primary did, of `user`
   bool wants_promotion = false;
-  bool packaged = false; // use the directories of the systemd unit
+  bool has_patroni = false;
+  std::string synchronous_list; // the primary's synchronous_standby_names
+  bool packaged = false;        // use the directories of the systemd unit
 
   // The role pgweir checks the servers. Otherwise `user` does.
   bool has_monitor_role() const;
@@ -64,6 +66,8 @@ struct InitPlan {
   bool creates_monitor_role() const { return has_monitor_role() && !existing.monitor_role; }
   bool creates_lookup_role() const { return has_lookup() && !existing.lookup_role; }
   bool promotes() const;
+  // A list that requires several standbys promises more than synchronous_mode, and stays.
+  bool manages_standbys() const;
   // Only a primary that pgweir has replaced needs "pgweir rejoin".
   bool prepares_rejoin() const {
     return promotes() && privileges.create_roles && privileges.grant_rejoin;
