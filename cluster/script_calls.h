@@ -19,7 +19,7 @@ public:
   // Runs the command that promotes `target` in place of `primary`, if one is set.
   void promote(NodeId primary, NodeId target, const config::Config& config,
                NodeCommands::Ended ended);
-  // The switchover for which promote() was called is over.
+  // In between, the fence of the old primary runs no command.
   void begin_switchover(NodeId primary) { switched_from_ = primary; }
   void end_switchover() { switched_from_ = {}; }
 

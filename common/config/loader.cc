@@ -371,6 +371,12 @@ private:
     }
     check_nodes();
     check_budget();
+    const bool has_check_user =
+        !config_.sr_check_user.empty() || !config_.health_check_user.empty();
+    const bool streams = config_.backend_clustering_mode == "streaming_replication";
+    if (config_.synchronous_mode != "off" && !(has_check_user && streams))
+      error_in("synchronous_mode",
+               "it requires sr_check_user and backend_clustering_mode = streaming_replication");
   }
 
   void check_budget() {
