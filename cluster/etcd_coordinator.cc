@@ -36,6 +36,7 @@ EtcdCoordinator::EtcdCoordinator(EventLoop& loop, shmem::Mapping& mapping, const
   nodes_.agree_on(AgreedNodes{});
   mapping_.watchdog().passage = shmem::Passage::Held;
   mapping_.watchdog().in_touch_until_ms = 1;
+  mapping_.watchdog().parent.publish(own_); // its initial value is not all zeros
 }
 
 bool EtcdCoordinator::leads() const {
