@@ -133,7 +133,15 @@ private:
                              : primary.lsn != 0 && standby.lsn == primary.lsn;
     if (read && primary.in_recovery == 0 && follows) return end({});
     // It reconnects only when it has replayed the WAL that it has.
-    if (standby.replication.is_delayed()) return end({});
+    if (read && standby.replication.is_delayed()) {
+      const bool is_past_fork = primary.promoted_at_lsn != 0 &&
+                                standby.timeline < primary.timeline &&
+                                standby.lsn > primary.promoted_at_lsn;
+      if (!is_past_fork) return end({});
+      return end(fail(make_error(sqlstate::kObjectNotInPrerequisiteState,
+                                 "it has received WAL that the new primary lacks", {},
+                                 "run pgweir rejoin there if it does not follow after its delay")));
+    }
     // A reload ends the pause of 5 s that follows a failed attempt to stream.
     constexpr std::array kReloadAtLook{4, 10, 30};
     if (std::ranges::count(kReloadAtLook, ++looks_) > 0 && !at_standby_.busy())
