@@ -21,5 +21,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string again = history_text(last_primary_in(text), pause_stamp_in(text));
   WEIR_CHECK(pause_stamp_in(again) == pause_stamp_in(text));
   WEIR_CHECK(last_primary_in(again).has_value() == last_primary_in(text).has_value());
+  WEIR_CHECK(synchronous_in(synchronous_text(synchronous_in(text))) == synchronous_in(text));
+  // The same bytes as the value in etcd, and as a server's setting.
+  WEIR_CHECK(is_managed_list(list_text(set_in(text).names)));
+  WEIR_CHECK(parse_synchronous_list(text).required >= 0);
   return 0;
 }

@@ -7,6 +7,7 @@
 #include <sstream>
 
 #include "test/support/ini_fixture.h"
+#include "test/support/initialized.h"
 #include "test/support/paths.h"
 
 namespace weir::test {
@@ -49,20 +50,6 @@ bool changes_the_primary(const std::string& example) {
 // A cluster of its own, and a pgweir with init's configuration on ports of its own.
 class Installation {
 public:
-  Installation() {
-    const std::string login = " user=postgres dbname=app host=127.0.0.1 port=";
-    const Output set_up = shell(
-        R"(rm pgweir.conf; "$0" -f pgweir.conf init --auto-promote "$1" > roles.sql && "$2" -Xq -f roles.sql "$3")",
-        {login + port(0) + "," + port(1) + "," + port(2) + " host=127.0.0.1,127.0.0.1,127.0.0.1",
-         postgres_bin() + "/psql", login + port(0)});
-    EXPECT_EQ(set_up.code, 0) << set_up.out;
-    EXPECT_TRUE(contains(set_up.out, "pgweir console -f " + weir_.config_file())) << set_up.out;
-    cluster_.wait_replayed();
-    config_ = read_file(weir_.config_file()) + "port = " + std::to_string(weir_.port()) +
-              "\nhttp_port = 0\npcp_listen_addresses = ''\npcp_socket_dir = ''\nwork_dir = '" +
-              weir_.folder() + "'\nunix_socket_directories = '" + weir_.folder() + "'\n";
-  }
-
   // Starts pgweir without stored state, and with the settings that the page prescribes.
   void start_for(const std::string& page) {
     if (weir_.running()) weir_.stop();
@@ -95,10 +82,9 @@ public:
 private:
   std::string port(int node) const { return std::to_string(cluster_.port(node)); }
 
-  Output shell(const std::string& script, const std::vector<std::string>& arguments = {}) const {
+  Output shell(const std::string& script) const {
     SpawnOptions how;
     how.argv = {"/bin/sh", "-c", script, weir_.binary()};
-    how.argv.insert(how.argv.end(), arguments.begin(), arguments.end());
     how.folder = weir_.folder();
     return run(how);
   }
@@ -111,7 +97,7 @@ private:
 
   Cluster cluster_;
   Pgweir weir_{cluster_, {}, Pgweir::Unstarted{}};
-  std::string config_;
+  std::string config_ = initialize(cluster_, weir_);
 };
 
 TEST(ManualExamplesTest, run_in_the_order_of_their_page) {

@@ -1,5 +1,5 @@
 // Random faults and changes of the primary on a ProductionCluster. WEIR_FAULTS=SEED:COUNT sets the
-// seed and their number; by default each kind occurs once. It prints each fault's longest wait.
+// seed and their number; by default each kind occurs once. It prints the time without writes.
 #include <iostream>
 #include <random>
 
@@ -171,10 +171,10 @@ TEST_F(ProductionFaultsTest, no_acknowledged_row_is_lost) {
     standby_ = (primary_ + 1 + static_cast<int>(random() % 2)) % kNodes;
     make_background_work(primary_);
     await_health();
-    writers_->take_longest_pause();
+    writers_->take_longest_gap();
     (this->*fault)();
     writers_->expect_progress(name);
-    std::cout << name << ": " << writers_->take_longest_pause().count() << " ms" << std::endl;
+    std::cout << name << ": " << writers_->take_longest_gap().count() << " ms" << std::endl;
   }
   ASSERT_FALSE(HasFailure());
   writers_->stop();

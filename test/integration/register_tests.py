@@ -35,7 +35,7 @@ BUSY_FILES = {
     "interleaving_test": 2, "large_test": 2, "limits_test": 2,
     "pgbench_test": 2, "runtime_limits_test": 2, "session_state_test": 2,
     "client_limits_test": 2, "budget_test": 2, "frameworks_test": 2,
-    "read_pipelining_stress_test": 3,
+    "read_pipelining_stress_test": 3, "production_faults_test": 2,
 }
 
 # These tests have a deadline of about a second, so they run alone.
@@ -60,7 +60,8 @@ def list_tests(program):
 
 
 def properties_of(test, file):
-    is_very_slow = file == "failover_soak_test" or "among_a_million" in test
+    is_very_slow = (file in ("failover_soak_test", "production_faults_test")
+                    or "among_a_million" in test)
     return {
         "LABELS": f"integration;{file}",
         "FIXTURES_REQUIRED": "integration.cluster",

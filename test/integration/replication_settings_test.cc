@@ -118,9 +118,9 @@ TEST_F(ReplicationSettingsTest, failover_slots_keep_delivering) {
     configure(node, "primary_conninfo",
               cluster_.conninfo(0, "postgres") + " application_name=n" + std::to_string(node));
   sql(0,
-      "CREATE ROLE limited LOGIN REPLICATION IN ROLE pg_monitor, pg_signal_backend; "
-      "GRANT EXECUTE ON FUNCTION pg_promote, pg_reload_conf TO limited; GRANT ALTER SYSTEM ON PARAMETER "
-      "primary_conninfo, default_transaction_read_only, synchronized_standby_slots TO limited");
+      "CREATE ROLE promoter LOGIN REPLICATION IN ROLE pg_monitor, pg_signal_backend; "
+      "GRANT EXECUTE ON FUNCTION pg_promote, pg_reload_conf TO promoter; GRANT ALTER SYSTEM ON PARAMETER "
+      "primary_conninfo, default_transaction_read_only, synchronized_standby_slots TO promoter");
   sql(0, "SELECT pg_create_logical_replication_slot('cdc', 'test_decoding', failover => true)");
   configure_all("synchronized_standby_slots", "s1");
   configure_all("sync_replication_slots", "on");
@@ -129,7 +129,7 @@ TEST_F(ReplicationSettingsTest, failover_slots_keep_delivering) {
     return sql(1, "SELECT count(*) FROM pg_replication_slots WHERE synced AND NOT temporary") ==
            "1";
   });
-  start({{"recovery_user", "'limited'"}, {"recovery_database", "'app'"}});
+  start({{"recovery_user", "'promoter'"}, {"recovery_database", "'app'"}});
   ASSERT_TRUE(insert());
   EXPECT_FALSE(has_text(notice_of("SWITCHOVER TO 1"), "cdc"));
   ASSERT_TRUE(insert());

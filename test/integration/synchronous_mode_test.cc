@@ -164,8 +164,8 @@ TEST_F(SynchronousTest, namesakes_are_renamed_and_turning_the_mode_off_removes_t
 }
 
 TEST_F(SynchronousTest, a_missing_privilege_is_named_and_writes_go_on) {
-  sql(0, "CREATE ROLE limited LOGIN IN ROLE pg_monitor");
-  start({{"synchronous_mode", "on"}, {"recovery_user", "'limited'"}});
+  sql(0, "CREATE ROLE promoter LOGIN IN ROLE pg_monitor");
+  start({{"synchronous_mode", "on"}, {"recovery_user", "'promoter'"}});
   expect_status("warnings", "GRANT ALTER SYSTEM ON PARAMETER synchronous_standby_names");
   expect_status("data_loss", "possible");
   EXPECT_TRUE(has_text(doctor(), "PROBLEM  node 0: privileges for synchronous_mode"));

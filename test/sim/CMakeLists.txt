@@ -14,7 +14,7 @@ else()
   add_executable(unit_sim EXCLUDE_FROM_ALL ${sources})
   set_target_properties(unit_sim PROPERTIES UNITY_BUILD ${WEIR_UNITY})
 endif()
-target_link_libraries(unit_sim PRIVATE weir_watchdog weir_warnings GTest::gtest_main)
+target_link_libraries(unit_sim PRIVATE weir_cluster weir_watchdog weir_warnings GTest::gtest_main)
 
 include(GoogleTest)
 gtest_discover_tests(unit_sim TEST_PREFIX "${WEIR_TEST_PREFIX}unit." PROPERTIES LABELS unit TIMEOUT 300 DISCOVERY_TIMEOUT 60)

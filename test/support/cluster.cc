@@ -340,6 +340,8 @@ void Cluster::kill_hard(int node) {
   // Frozen first, so that nothing is forked between the look and the kill.
   server.signal(SIGSTOP);
   const std::vector<pid_t> tree = process_tree(server.pid());
+  // No process may react to the death of the postmaster.
+  for (const pid_t pid : tree) ::kill(pid, SIGSTOP);
   for (const pid_t pid : tree) ::kill(pid, SIGKILL);
   server.wait();
   wait_until([&] { return std::none_of(tree.begin(), tree.end(), process_exists); });

@@ -10,6 +10,7 @@
 #include <set>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "test/support/cluster.h"
@@ -49,6 +50,11 @@ public:
   std::chrono::milliseconds longest_pause() {
     const std::lock_guard lock(mutex_);
     return pause_;
+  }
+  // The longest time without a confirmed write since the last call.
+  std::chrono::milliseconds take_longest_gap() {
+    const std::lock_guard lock(mutex_);
+    return std::chrono::duration_cast<std::chrono::milliseconds>(std::exchange(gap_, {}));
   }
   // "SQLSTATE text" with their number.
   std::map<std::string, int> errors() {
@@ -123,6 +129,8 @@ private:
     if (answer.ok()) {
       written_ += static_cast<int>(rows.size());
       confirmed_.insert(rows.begin(), rows.end());
+      const auto now = std::chrono::steady_clock::now();
+      gap_ = std::max(gap_, now - std::exchange(confirmed_at_, now));
       return;
     }
     if (answer.sqlstate == "40001") refused_.insert(rows.begin(), rows.end());
@@ -140,6 +148,8 @@ private:
   std::set<std::string> refused_;
   std::map<std::string, int> errors_;
   std::chrono::milliseconds pause_{0};
+  std::chrono::steady_clock::time_point confirmed_at_ = std::chrono::steady_clock::now();
+  std::chrono::steady_clock::duration gap_{};
 };
 
 } // namespace weir::test
