@@ -40,6 +40,7 @@ void NodeUpkeep::update(const ChangeState& change) {
     cluster_.nodes.release(open.other);
   }
   cluster_.publish();
+  marker_.update(decides, seen);
 }
 
 // No fence may keep Patroni's leader out, because pcp_promote_node is refused.

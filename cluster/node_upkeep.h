@@ -8,6 +8,7 @@
 
 #include "cluster/change_machine.h"
 #include "cluster/cluster_context.h"
+#include "cluster/primary_mark.h"
 #include "cluster/rival_arbiter.h"
 
 namespace weir::cluster {
@@ -29,6 +30,7 @@ private:
 
   ClusterContext& cluster_;
   RivalArbiter rivals_;
+  PrimaryMarker marker_{cluster_};
   std::optional<Monotonic> abandoned_since_;
   std::array<std::optional<Monotonic>, shmem::kMaxNodes> failed_back_at_{};
 };

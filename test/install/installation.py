@@ -160,7 +160,8 @@ class Installation:
         return [f"{server.name}: {slot}" for server in self.servers
                 for slot in server.sql("SELECT slot_name FROM "
                                        "pg_replication_slots "
-                                       "WHERE NOT active").split()]
+                                       "WHERE NOT active AND "
+                                       "restart_lsn IS NOT NULL").split()]
 
     def print_logs(self):
         print((self.proxy.root / "var/log/pgweir/pgweir.log").read_text())
