@@ -11,13 +11,15 @@ CREATE ROLE pgweir_auth LOGIN;
 CREATE SCHEMA pgweir_auth;
 
 -- Remove "AND NOT rolsuper" if superusers must log in through pgweir.
+-- pgweir's own roles connect directly to the servers, and are not for clients.
 CREATE FUNCTION pgweir_auth.lookup(login name) RETURNS TABLE (username name, password text)
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
   RETURN QUERY
   SELECT rolname, CASE WHEN rolvaliduntil < now() THEN NULL ELSE rolpassword END
   FROM pg_authid
-  WHERE rolname = login AND rolcanlogin AND NOT rolsuper;
+  WHERE rolname = login AND rolcanlogin AND NOT rolsuper
+    AND rolname NOT IN ('pgweir', 'pgweir_auth', 'pgweir_rejoin');
 END
 $$;
 

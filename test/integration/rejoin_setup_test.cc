@@ -68,6 +68,10 @@ TEST_F(RejoinSetupTest, init_creates_the_role_once_and_also_for_an_earlier_insta
   EXPECT_EQ(admin.value("SELECT rolreplication AND NOT rolsuper FROM pg_roles "
                         "WHERE rolname = 'pgweir_rejoin'"),
             "t");
+  EXPECT_EQ(
+      admin.value("SELECT string_agg(username, ' ') FROM pg_roles, pgweir_auth.lookup(rolname) "
+                  "WHERE rolname ~ '^(pgweir|app$)'"),
+      "app");
 
   const std::string query = "SELECT string_agg(rolpassword, ' ' ORDER BY rolname) FROM pg_authid "
                             "WHERE rolname LIKE 'pgweir%'";
@@ -101,7 +105,8 @@ TEST_F(RejoinSetupTest, doctor_warns_about_each_missing_part) {
   change("REVOKE EXECUTE ON FUNCTION pg_read_binary_file(text) FROM pgweir_rejoin");
   expect_text(doctor(first),
               {"ok       node 1: pg_hba.conf admits", "ok       node 1: settings for pg_rewind",
-               "warning  node 2: pgweir_rejoin cannot log in", "fix: set wal_log_hints = on",
+               "warning  node 2: pgweir_rejoin cannot log in",
+               "warning  node 2: pg_rewind may not work",
                "warning  node 2: max_replication_slots leaves no room",
                "warning  pgweir_rejoin may not use pg_rewind"});
 
