@@ -38,6 +38,30 @@ std::string conninfo_line(std::string_view keyword, const std::string& value) {
   return fmt::format("{}={}\n", keyword, cluster::conninfo_value(on_one_line(value)));
 }
 
+// Where the database machines have a TLS file of the proxy. PostgreSQL reads it there as its own
+// user, which cannot enter the proxy's directory or a home directory.
+std::string on_database_machine(const std::string& file, const char* name) {
+  // libpq knows the value "system" only from version 16 on.
+  if (file == "system") return "/etc/ssl/certs/ca-certificates.crt";
+  constexpr std::array kPrivate{"/etc/pgweir/", "/var/lib/pgweir/", "/root/", "/home/"};
+  const bool is_private = std::ranges::any_of(
+      kPrivate, [&file](const char* prefix) { return file.starts_with(prefix); });
+  return is_private ? fmt::format("/etc/postgresql/pgweir-rejoin{}", name) : file;
+}
+
+struct RejoinTlsFile {
+  const char* keyword;
+  std::string on_proxy;
+  std::string on_server;
+  const char* mode;
+};
+
+std::vector<RejoinTlsFile> rejoin_tls_files(const InitTls& tls) {
+  return {{"sslrootcert", tls.ca_file, on_database_machine(tls.ca_file, "-ca.crt"), "0644"},
+          {"sslcert", tls.cert_file, on_database_machine(tls.cert_file, ".crt"), "0644"},
+          {"sslkey", tls.key_file, on_database_machine(tls.key_file, ".key"), "0600"}};
+}
+
 } // namespace
 
 std::string rewind_grant_sql(std::string_view role) {
@@ -78,17 +102,19 @@ std::string rejoin_file(const InitPlan& plan, std::string_view password) {
     hosts.push_back(node.host);
     ports.push_back(node.port);
   }
-  // libpq knows the value "system" only from version 16 on.
-  const std::string ca_file =
-      plan.tls.ca_file == "system" ? "/etc/ssl/certs/ca-certificates.crt" : plan.tls.ca_file;
+  // With one port for all, adding a server means adding only its host.
+  if (!ports.empty() && std::ranges::count(ports, ports.front()) == std::ssize(ports))
+    ports.resize(1);
+  std::string tls_lines;
+  for (const RejoinTlsFile& file : rejoin_tls_files(plan.tls))
+    tls_lines += conninfo_line(file.keyword, file.on_server);
   return "# Written by \"pgweir init\" for \"pgweir rejoin\". Copy it to /etc/pgweir on every database machine.\n"
          "# It is a libpq connection string. List all servers, with addresses that reach them from each other.\n" +
          conninfo_line("host", fmt::format("{}", fmt::join(hosts, ","))) +
          conninfo_line("port", fmt::format("{}", fmt::join(ports, ","))) +
          conninfo_line("user", kRejoinRole) + conninfo_line("password", std::string(password)) +
          conninfo_line("dbname", plan.database) + conninfo_line("sslmode", plan.tls.sslmode) +
-         conninfo_line("sslrootcert", ca_file) + conninfo_line("sslcert", plan.tls.cert_file) +
-         conninfo_line("sslkey", plan.tls.key_file);
+         tls_lines;
 }
 
 std::string rejoin_steps(const InitPlan& plan, const std::string& path) {
@@ -96,7 +122,13 @@ std::string rejoin_steps(const InitPlan& plan, const std::string& path) {
     return fmt::format("The role pgweir_rejoin already exists, and keeps its password.\n"
                        "To let doctor test it, copy rejoin.conf from a database machine to {}.\n",
                        path);
-  const bool names_files = !plan.tls.ca_file.empty() || !plan.tls.cert_file.empty();
+  std::string copies;
+  for (const RejoinTlsFile& file : rejoin_tls_files(plan.tls)) {
+    if (file.on_proxy.empty() || file.on_proxy == "system") continue;
+    copies +=
+        fmt::format("\n   Copy {} to {} with mode {}. The user postgres must be able to read it.",
+                    file.on_proxy, file.on_server, file.mode);
+  }
   return fmt::format(
       R"(After a failover, "sudo pgweir rejoin" makes the old primary a standby. Prepare every database machine:
 1. Install pgweir, and copy {} to /etc/pgweir/ with mode 0640.{}
@@ -105,10 +137,10 @@ std::string rejoin_steps(const InitPlan& plan, const std::string& path) {
 3. Add this to postgresql.conf, and restart the server. Without it, rejoin copies all data.
      wal_log_hints = on
      wal_keep_size = 1GB
-4. Optional: to rejoin at every start, see /usr/share/pgweir/postgresql-rejoin.conf.
+4. On a standby, test the setup: sudo pgweir rejoin --dry-run
+5. Optional: to rejoin at every start, see /usr/share/pgweir/postgresql-rejoin.conf.
 )",
-      path, names_files ? " Also copy the TLS files that it names." : "",
-      rejoin_hba_line(kRejoinRole, plan.database));
+      path, copies, rejoin_hba_line(kRejoinRole, plan.database));
 }
 
 } // namespace weir::cli
