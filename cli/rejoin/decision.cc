@@ -52,6 +52,12 @@ struct Survey {
       const bool ours = local.system_id.empty() || peer.system_id == local.system_id;
       (ours ? members : foreign).push_back(&peer);
     }
+    rejected = those(members, [](const Peer& peer) { return peer.is_rejected; });
+    for (const Peer* rival : rejected) {
+      std::erase_if(members, [rival](const Peer* peer) {
+        return peer == rival || (peer->state == State::Standby && peer->history == rival->history);
+      });
+    }
   }
   Verdict follow(const Peer* primary) const {
     return {Kind::Follow, static_cast<std::size_t>(primary - all.front()), {}};
@@ -62,6 +68,7 @@ struct Survey {
   Peers all;
   Peers members; // the other servers of this cluster that have answered
   Peers foreign;
+  Peers rejected; // neither these nor their standbys are members
 };
 
 Verdict other_cluster(const Survey& survey, const Peer& peer) {
@@ -84,6 +91,14 @@ Verdict as_chosen(const Survey& survey, const Peer& peer) {
   return survey.follow(&peer);
 }
 
+Verdict only_rejected(const Survey& survey) {
+  return verdict(
+      survey.local.role == Role::Primary ? Kind::IsPrimary : Kind::Refuse,
+      fmt::format("pgweir has rejected {} as the primary, so it may have been promoted by mistake",
+                  survey.rejected.front()->address.text()),
+      kChooseHint);
+}
+
 Verdict without_members(const Survey& survey) {
   if (!survey.foreign.empty()) return other_cluster(survey, *survey.foreign.front());
   const Peers refusing = in_state(survey.all, State::LoginFailed);
@@ -92,8 +107,9 @@ Verdict without_members(const Survey& survey) {
         Kind::Refuse,
         fmt::format("could not query {}: {}", refusing[0]->address.text(), refusing[0]->error),
         "The role needs LOGIN and REPLICATION, and pg_hba.conf lines for its database and for "
-        "replication.");
+        "replication. The server's user must be able to read the TLS files.");
   }
+  if (!survey.rejected.empty()) return only_rejected(survey);
   return verdict(Kind::NoAnswer, "no other server answers",
                  "The connection string must list all servers of the cluster.");
 }
@@ -113,6 +129,15 @@ const Peer* undisputed(const Peers& writable) {
   return nullptr;
 }
 
+// The server with the latest of pgweir's marks. Null if there is none, or a tie.
+const Peer* latest_marked(const Peers& writable) {
+  const Peers marked = those(writable, [](const Peer& peer) { return peer.is_marked(); });
+  if (marked.empty()) return nullptr;
+  const Peer* latest = std::ranges::max(marked, {}, &Peer::chosen_up_to);
+  return std::ranges::count(marked, latest->chosen_up_to, &Peer::chosen_up_to) == 1 ? latest
+                                                                                    : nullptr;
+}
+
 // The local server is a primary, and no server is on a later timeline.
 Verdict still_primary(const Survey& survey) {
   const Peers rivals = in_state(survey.members, State::Writable);
@@ -126,6 +151,7 @@ Verdict still_primary(const Survey& survey) {
                      kChooseHint);
     }
   }
+  if (!survey.rejected.empty()) return only_rejected(survey);
   return verdict(Kind::IsPrimary,
                  "this server is the current primary: no other server is on a later timeline",
                  rivals.empty() ? ""
@@ -150,8 +176,32 @@ bool keeps_the_standbys(const Survey& survey, const Peer& rival) {
          std::ranges::any_of(survey.members, followed_after_fork);
 }
 
+// Unattended, and without a mark on the `later` servers, the local primary's data stays as it is.
+// It may start unless the standbys suggest that it has been replaced.
+Verdict without_evidence(const Survey& survey, const Peers& later) {
+  const bool has_standby = std::ranges::any_of(survey.members, [&](const Peer* peer) {
+    return peer->state == State::Standby && peer->history == survey.local.history;
+  });
+  const Peers rivals = in_state(later, State::Writable);
+  const bool looks_replaced = std::ranges::any_of(later, [&](const Peer* peer) {
+    const bool primary_is_away = std::ranges::count(rivals, peer->history, &Peer::history) == 0;
+    return primary_is_away || (peer->followers > 0 && !has_standby);
+  });
+  const Peer& rival = *(rivals.empty() ? later : rivals).front();
+  return verdict(looks_replaced ? Kind::Refuse : Kind::Unconfirmed,
+                 fmt::format("{} is on the later timeline {}, but no server that answers has "
+                             "pgweir's mark as its primary",
+                             rival.address.text(), timeline_of(rival)),
+                 kChooseHint);
+}
+
 Verdict for_local_primary(const Survey& survey, const Peer& primary) {
   const std::string name = primary.address.text();
+  if (primary.is_marked() && survey.local.chosen_up_to >= primary.chosen_up_to) {
+    return verdict(Kind::Refuse,
+                   fmt::format("pgweir has marked both this server and {} as the primary", name),
+                   kChooseHint);
+  }
   if (!descends_from(primary.history, survey.local.history)) {
     return verdict(Kind::Refuse,
                    fmt::format("this server and {} are both primaries, and its timeline {} does "
@@ -191,14 +241,17 @@ Verdict choose_primary(const LocalFacts& local, const std::vector<Peer>& peers) 
   if (!chosen.empty()) return as_chosen(survey, *chosen.front());
   if (survey.members.empty()) return without_members(survey);
 
-  const auto is_later = [&](const Peer* peer) {
-    return timeline_of(*peer) > local.history.back().id;
-  };
-  if (local.role == Role::Primary && std::ranges::none_of(survey.members, is_later))
-    return still_primary(survey);
+  const Peers later = those(survey.members, [&](const Peer& peer) {
+    return timeline_of(peer) > local.history.back().id;
+  });
+  if (local.role == Role::Primary && later.empty()) return still_primary(survey);
+  const bool needs_mark = local.role == Role::Primary && local.unattended;
+  if (needs_mark && std::ranges::none_of(later, &Peer::is_marked))
+    return without_evidence(survey, later);
 
   const Peers writable = in_state(survey.members, State::Writable);
-  const Peer* primary = undisputed(writable);
+  const Peer* primary = needs_mark ? nullptr : undisputed(writable);
+  if (primary == nullptr) primary = latest_marked(writable);
   if (primary == nullptr && !writable.empty()) {
     return verdict(Kind::Refuse,
                    fmt::format("more than one server is writable: {} and {}",
@@ -223,15 +276,18 @@ Plan choose_method(const MethodFacts& facts) {
   const bool unique =
       facts.divergence == Divergence::Commits || facts.divergence == Divergence::Unrelated;
   const bool keep = facts.keep == Keep::Always || (facts.keep == Keep::IfUnique && unique);
-  if (facts.full_copy) return {Method::BaseBackup, keep, "--full-copy was given"};
+  const auto by = [&](Method method, std::string reason) {
+    return Plan{method, keep, std::move(reason), facts.keep == Keep::Wal && unique};
+  };
+  if (facts.full_copy) return by(Method::BaseBackup, "--full-copy was given");
   if (facts.divergence == Divergence::Unrelated)
-    return {Method::BaseBackup, keep, "the point at which the servers diverged is unknown"};
+    return by(Method::BaseBackup, "the point at which the servers diverged is unknown");
   if (!facts.primary_has_wal)
-    return {Method::BaseBackup, keep, "the primary has removed WAL that this server needs"};
+    return by(Method::BaseBackup, "the primary has removed WAL that this server needs");
   if (facts.divergence == Divergence::None)
-    return {Method::Follow, false, "this server has not diverged"};
-  if (!facts.rewind_obstacle.empty()) return {Method::BaseBackup, keep, facts.rewind_obstacle};
-  return {Method::Rewind, keep, "this server has diverged"};
+    return {Method::Follow, keep && facts.has_unlogged_rows, "this server has not diverged"};
+  if (!facts.rewind_obstacle.empty()) return by(Method::BaseBackup, facts.rewind_obstacle);
+  return by(Method::Rewind, "this server has diverged");
 }
 
 } // namespace weir::rejoin

@@ -32,6 +32,11 @@ struct Peer {
   bool read_only = false; // default_transaction_read_only, as after a switchover
   bool is_local = false;  // it is the server that is to rejoin
   bool is_chosen = false; // by --primary
+  // pgweir's marks on a writable server (cluster/primary_mark.h)
+  std::uint64_t chosen_up_to = 0;
+  bool is_rejected = false;
+
+  bool is_marked() const { return chosen_up_to >= history.back().id && !is_rejected; }
 };
 
 // The server that is to rejoin.
@@ -40,12 +45,15 @@ struct LocalFacts {
   Role role = Role::NoData;
   std::string system_id; // empty if unknown
   History history = History(1);
+  std::uint64_t chosen_up_to = 0; // as in Peer
+  bool unattended = false;        // no operator has asked for this server to become a standby
 };
 
 struct Verdict {
   enum class Kind {
     Follow,       // `primary` is the server to follow
     IsPrimary,    // nothing shows that the local primary has been replaced
+    Unconfirmed,  // a later timeline exists, but nothing shows that the cluster has chosen it
     NoAnswer,     // no other server of the cluster answers
     OtherCluster, // all servers that answer have another system identifier
     Refuse,       // the operator must decide, or wait
@@ -75,12 +83,16 @@ struct MethodFacts {
   std::string rewind_obstacle; // empty if pg_rewind may work
   bool full_copy = false;
   Keep keep = Keep::IfUnique;
+  bool has_unlogged_rows = false;
 };
 
 struct Plan {
   Method method = Method::Follow;
   bool keep = false;
   std::string reason; // for the method
+  bool keep_wal = false;
+
+  bool moves_data() const { return method != Method::Follow || keep; }
 };
 
 Plan choose_method(const MethodFacts& facts);

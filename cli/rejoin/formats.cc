@@ -3,6 +3,7 @@
 #include <libpq-fe.h>
 
 #include <algorithm>
+#include <array>
 #include <cctype>
 #include <charconv>
 #include <memory>
@@ -29,6 +30,14 @@ std::vector<std::string> comma_list(std::string_view text) {
     at = end + 1;
   }
   return items;
+}
+
+// Earlier releases of init repeated a common port for each host. It also applies to added hosts.
+std::vector<std::string> port_list(std::string_view text) {
+  std::vector<std::string> ports = comma_list(text);
+  if (!ports.empty() && std::ranges::count(ports, ports.front()) == std::ssize(ports))
+    ports.resize(1);
+  return ports;
 }
 
 struct Assignment {
@@ -99,7 +108,7 @@ std::string format_conninfo(const Settings& settings) {
 Result<std::vector<Address>> addresses_in(const Settings& conninfo) {
   const auto hosts = comma_list(value_of(conninfo, "host"));
   const auto numeric = comma_list(value_of(conninfo, "hostaddr"));
-  const auto ports = comma_list(value_of(conninfo, "port"));
+  const auto ports = port_list(value_of(conninfo, "port"));
   const std::size_t count = std::max(hosts.size(), numeric.size());
   const bool hosts_match = hosts.empty() || numeric.empty() || hosts.size() == numeric.size();
   if (!hosts_match || (ports.size() > 1 && ports.size() != count))
@@ -137,6 +146,65 @@ Address parse_address(std::string_view text, const std::vector<Address>& listed)
     if (address.host == host && (port.empty() || address.port == port)) return address;
   }
   return {std::string(host), port.empty() ? kDefaultPort : port};
+}
+
+std::string passfile_line(const Settings& conninfo) {
+  std::string line = "*:*:*";
+  for (const char* keyword : {"user", "password"}) {
+    line += ':';
+    for (const char c : value_of(conninfo, keyword)) {
+      if (c == ':' || c == '\\') line += '\\';
+      line += c;
+    }
+  }
+  return line + '\n';
+}
+
+bool is_network_error(std::string_view message) {
+  constexpr std::array kSigns{"timeout expired",
+                              "Connection timed out",
+                              "Connection refused",
+                              "Connection reset",
+                              "No route to host",
+                              "Host is down",
+                              "Network is ",
+                              "Cannot assign requested address",
+                              "could not translate host name",
+                              "failed: No such file or directory",
+                              "server closed the connection",
+                              "SSL SYSCALL error",
+                              "unexpected eof"};
+  // A host name with several addresses has a message for each, and one of them may have answered.
+  constexpr std::array kAnswers{"FATAL:", "fe_sendauth", "certificate ", "private key"};
+  const auto mentions = [message](const char* text) {
+    return message.find(text) != std::string_view::npos;
+  };
+  return std::ranges::any_of(kSigns, mentions) && std::ranges::none_of(kAnswers, mentions);
+}
+
+std::uint64_t mark_timeline(std::string_view slot, std::string_view kind) {
+  const std::uint64_t timeline = number_in(slot.substr(slot.rfind('_') + 1));
+  return slot == fmt::format("pgweir_{}_{}", kind, timeline) ? timeline : 0;
+}
+
+bool is_logical_slot(std::string_view state) {
+  constexpr std::size_t kDatabaseOid = 16 + 64; // after the header and the name
+  return state.size() > kDatabaseOid &&
+         state.substr(kDatabaseOid, 4).find_first_not_of('\0') != std::string_view::npos;
+}
+
+std::vector<std::string> without_recovery_targets(const std::vector<std::string>& arguments) {
+  std::vector<std::string> kept;
+  for (const std::string& word : arguments) {
+    std::string name = assignment_in(word).name;
+    std::ranges::replace(name, '-', '_');
+    if (name.starts_with("recovery_target") && !kept.empty() && kept.back() == "-c") {
+      kept.pop_back();
+    } else if (!name.starts_with("__recovery_target") && !name.starts_with("_crecovery_target")) {
+      kept.push_back(word);
+    }
+  }
+  return kept;
 }
 
 Settings parse_control_data(std::string_view text) {
@@ -186,6 +254,15 @@ std::string setting_line(std::string_view name, std::string_view value) {
   return line + "'\n";
 }
 
+std::string with_settings(std::string_view text, const Settings& settings) {
+  std::string out;
+  for (const std::string_view line : text_lines(text)) {
+    if (!settings.contains(assignment_in(line).name)) (out += line) += '\n';
+  }
+  for (const auto& [name, value] : settings) out += setting_line(name, value);
+  return out;
+}
+
 std::string standby_auto_conf(std::string_view text, const Settings& settings) {
   std::string out;
   for (const std::string_view line : text_lines(text)) {
@@ -193,10 +270,9 @@ std::string standby_auto_conf(std::string_view text, const Settings& settings) {
     const bool obstacle = name == "default_transaction_read_only" ||
                           name.starts_with("recovery_target") ||
                           (name == "wal_keep_size" && value == kKeepAllWal);
-    if (!obstacle && !settings.contains(name)) (out += line) += '\n';
+    if (!obstacle) (out += line) += '\n';
   }
-  for (const auto& [name, value] : settings) out += setting_line(name, value);
-  return out;
+  return with_settings(out, settings);
 }
 
 } // namespace weir::rejoin

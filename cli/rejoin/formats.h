@@ -28,6 +28,19 @@ Settings at_address(Settings conninfo, const Address& address);
 // HOST, HOST:PORT or [HOST]:PORT. Without a port, that of the same host in `listed` applies.
 Address parse_address(std::string_view text, const std::vector<Address>& listed);
 
+// The user and password of `conninfo` for any server, because the primary changes.
+std::string passfile_line(const Settings& conninfo);
+// Whether libpq's message means that the server is away. Any other error, such as an unreadable
+// certificate, says nothing about the server.
+bool is_network_error(std::string_view message);
+
+// N if `slot` is the mark pgweir_KIND_N (cluster/primary_mark.h), otherwise 0.
+std::uint64_t mark_timeline(std::string_view slot, std::string_view kind);
+// `state` is the content of pg_replslot/NAME/state.
+bool is_logical_slot(std::string_view state);
+// The arguments of postgres without those that set a recovery target.
+std::vector<std::string> without_recovery_targets(const std::vector<std::string>& arguments);
+
 // The lines of pg_controldata's output by their labels. Empty if the control file is damaged.
 Settings parse_control_data(std::string_view text);
 
@@ -37,7 +50,9 @@ std::vector<std::string> parse_postmaster_options(std::string_view text);
 // The last value of `name` in the text of postgresql.auto.conf. Empty if there is none.
 std::string setting_in(std::string_view text, std::string_view name);
 std::string setting_line(std::string_view name, std::string_view value);
-// postgresql.auto.conf with `settings`, and without what would keep a standby from following the
+// postgresql.auto.conf with `settings`.
+std::string with_settings(std::string_view text, const Settings& settings);
+// The same, and without what would keep a standby from following the
 // primary or from accepting writes after a promotion.
 std::string standby_auto_conf(std::string_view text, const Settings& settings);
 

@@ -56,4 +56,10 @@ std::string segment_name(std::uint32_t timeline, std::uint64_t lsn, std::uint64_
                      (lsn & 0xFFFFFFFFU) / segment_size);
 }
 
+std::string segment_to_replay(const History& history, std::uint64_t lsn,
+                              std::uint64_t segment_size) {
+  const std::uint64_t last_byte = lsn - lsn % segment_size + segment_size - 1;
+  return segment_name(timeline_at(history, last_byte), lsn, segment_size);
+}
+
 } // namespace weir::rejoin

@@ -32,4 +32,9 @@ std::uint32_t timeline_at(const History& history, std::uint64_t lsn);
 
 std::string segment_name(std::uint32_t timeline, std::uint64_t lsn, std::uint64_t segment_size);
 
+// The segment from which recovery reads `lsn`: that of the latest timeline that begins in or before
+// it.
+std::string segment_to_replay(const History& history, std::uint64_t lsn,
+                              std::uint64_t segment_size);
+
 } // namespace weir::rejoin

@@ -47,6 +47,22 @@ std::uint64_t LocalData::segment_size() const {
   return number_in(value_of(control_, "Bytes per WAL segment"));
 }
 
+std::vector<std::string> LocalData::logical_slots() const {
+  std::vector<std::string> names;
+  for (const fs::path& slot : entries_of(server_.directory() / "pg_replslot")) {
+    if (!slot.has_extension() && is_logical_slot(read_text(slot / "state")))
+      names.push_back(slot.filename());
+  }
+  return names;
+}
+
+std::uint64_t LocalData::chosen_up_to() const {
+  std::uint64_t timeline = 0;
+  for (const fs::path& slot : entries_of(server_.directory() / "pg_replslot"))
+    timeline = std::max(timeline, mark_timeline(slot.filename().string(), "primary"));
+  return timeline;
+}
+
 bool LocalData::ran_as_primary() const {
   // A base backup has the control file of its source until it is first started.
   return readable() && !has_backup_label_ && state() != "in archive recovery" &&

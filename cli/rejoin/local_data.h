@@ -21,6 +21,9 @@ public:
   // A postgresql.conf with which this data can be recovered, and which opens no TCP port.
   std::string private_configuration() const;
   std::uint64_t segment_size() const;
+  std::vector<std::string> logical_slots() const;
+  // The timeline in pgweir's mark of a chosen primary, or 0.
+  std::uint64_t chosen_up_to() const;
 
   struct Comparison {
     Divergence divergence = Divergence::Unrelated;

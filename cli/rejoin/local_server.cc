@@ -120,8 +120,9 @@ Status LocalServer::locate(const Options& options) {
 
 // Outside Debian, postmaster.opts is the only record of how the server is started.
 void LocalServer::read_start_options(const Options& options) {
-  const auto words = parse_postmaster_options(read_text(directory_ / "postmaster.opts"));
+  auto words = parse_postmaster_options(read_text(directory_ / "postmaster.opts"));
   last_program_ = words.front();
+  words = without_recovery_targets(words);
   fs::path config_file = options.config_file;
   if (config_file.empty() && !debian_name_.empty()) {
     config_file = fs::path(environment_value("PG_CLUSTER_CONF_ROOT", "/etc/postgresql")) /

@@ -12,7 +12,6 @@
 #include <csignal>
 #include <cstring>
 #include <fstream>
-#include <set>
 #include <sstream>
 
 #include "cli/rejoin/report.h"
@@ -81,7 +80,7 @@ private:
   const bool ready = (program.starts_daemon || ::setpgid(0, group) == 0) &&
                      ::dup2(nothing.get(), 0) == 0 && ::dup2(output, 1) == 1 &&
                      ::dup2(output, 2) == 2 && ::setresgid(gid, gid, gid) == 0 &&
-                     ::setresuid(uid, uid, uid) == 0;
+                     ::setresuid(uid, uid, uid) == 0 && ::chdir(program.directory.c_str()) == 0;
   ::signal(SIGPIPE, SIG_DFL);
   // The output of the programs is parsed, so it must not be translated.
   if (!program.starts_daemon) ::setenv("LC_ALL", "C", 1);
@@ -152,6 +151,11 @@ void make_own_directory(const fs::path& directory) {
   require(made, "could not create the directory", directory);
 }
 
+bool can_make_own_directory(const fs::path& directory) {
+  return ::eaccess(existing_part(directory).c_str(), W_OK | X_OK) == 0 ||
+         (::getuid() == 0 && only_root_can_have_chosen(directory));
+}
+
 std::string Finished::last_line() const {
   const auto lines = text_lines(output);
   return lines.empty() ? "" : std::string(lines.back());
@@ -198,7 +202,7 @@ std::string read_text(const fs::path& file) {
   return text.str();
 }
 
-void write_text(const fs::path& file, std::string_view text) {
+void write_text(const fs::path& file, std::string_view text, Readers readers) {
   const fs::path temporary = file.string() + ".tmp";
   const UniqueFd fd(::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
   require(fd.valid(), "could not create the file", temporary);
@@ -208,7 +212,7 @@ void write_text(const fs::path& file, std::string_view text) {
           "could not write the file", temporary);
   // A data directory may allow its group to read, for backups.
   const fs::perms group = fs::status(file.parent_path()).permissions() & fs::perms::group_read;
-  fs::permissions(temporary, group, fs::perm_options::add);
+  if (readers == Readers::AsDirectory) fs::permissions(temporary, group, fs::perm_options::add);
   rename_durably(temporary, file);
 }
 
@@ -230,30 +234,30 @@ std::vector<fs::path> entries_of(const fs::path& directory) {
   return {fs::directory_iterator(directory), fs::directory_iterator()};
 }
 
-std::uint64_t tree_size(const fs::path& directory) {
-  constexpr auto kOptions = fs::directory_options::follow_directory_symlink |
-                            fs::directory_options::skip_permission_denied;
-  std::uint64_t size = 0;
-  std::error_code error;
-  for (fs::recursive_directory_iterator at(directory, kOptions, error), end; !error && at != end;
-       at.increment(error)) {
-    std::error_code no_file;
-    const auto bytes = at->file_size(no_file);
-    if (!no_file) size += bytes;
-  }
-  return size;
+std::uint64_t size_or_zero(const fs::path& file) {
+  std::error_code no_file;
+  const auto size = fs::file_size(file, no_file);
+  return no_file ? 0 : size;
 }
 
-std::uint64_t free_space(const std::vector<fs::path>& paths) {
-  std::set<dev_t> seen;
-  std::uint64_t bytes = 0;
-  for (const fs::path& path : paths) {
-    const fs::path existing = existing_part(path);
-    struct stat status {};
-    if (::stat(existing.c_str(), &status) == 0 && seen.insert(status.st_dev).second)
-      bytes += fs::space(existing).available;
-  }
-  return bytes;
+bool is_within(const fs::path& path, const fs::path& directory) {
+  return (path.string() + "/").starts_with(directory.string() + "/");
+}
+
+Disk disk_of(const fs::path& path) {
+  const fs::path existing = existing_part(path);
+  struct stat status {};
+  require(::stat(existing.c_str(), &status) == 0, "could not examine the directory", existing);
+  return {path, status.st_dev, fs::space(existing).available};
+}
+
+Status check_disks(const std::vector<DiskStep>& steps, const char* hint) {
+  const auto shortage = first_shortage(steps);
+  if (!shortage) return {};
+  return failure(
+      fmt::format("not enough disk space in {}: {} MB are needed, and {} MB are available",
+                  shortage->path, shortage->needed >> 20U, shortage->available >> 20U),
+      hint);
 }
 
 bool on_same_mount(const fs::path& one, const fs::path& other) {
@@ -263,6 +267,22 @@ bool on_same_mount(const fs::path& one, const fs::path& other) {
     return std::tuple(status.stx_dev_major, status.stx_dev_minor, status.stx_mnt_id);
   };
   return mount_of(one) == mount_of(other);
+}
+
+TemporaryDirectory::TemporaryDirectory() {
+  std::string name = "/tmp/pgweir_rejoin.XXXXXX";
+  require(::mkdtemp(name.data()) != nullptr, "could not create the directory", name);
+  path_ = name;
+}
+
+TemporaryDirectory::TemporaryDirectory(fs::path path) : path_(std::move(path)) {
+  fs::remove_all(path_);
+  fs::create_directory(path_);
+}
+
+TemporaryDirectory::~TemporaryDirectory() {
+  std::error_code ignored;
+  fs::remove_all(path_, ignored);
 }
 
 } // namespace weir::rejoin

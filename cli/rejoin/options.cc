@@ -36,9 +36,10 @@ void declare_rejoin(CLI::App& app, Options& options, RejoinWords& words) {
   app.add_flag("-n,--dry-run", options.dry_run, "print the plan and change nothing");
   text("--primary", options.primary, "HOST[:PORT]",
        "follow this server, even if other servers are writable or on a later timeline");
-  text("--keep", words.keep, "WHEN",
-       "keep the old data: auto (if it has commits that the primary lacks), always or never")
-      ->check(CLI::IsMember({"auto", "always", "never"}).description(""));
+  text(
+      "--keep", words.keep, "WHEN",
+      "keep the old data: auto (if it has commits that the primary lacks), wal (then only its diverged WAL), always or never")
+      ->check(CLI::IsMember({"auto", "wal", "always", "never"}).description(""));
   text("--keep-in", options.keep_in, "DIR", "where to keep it; default: beside the data directory");
   app.add_flag("--full-copy", options.full_copy, "always use pg_basebackup");
   auto* before =
@@ -47,7 +48,7 @@ void declare_rejoin(CLI::App& app, Options& options, RejoinWords& words) {
   number("--wait", options.wait_seconds, "SECONDS", 0, kDay,
          "with --before-start: time to wait for another server to answer; default: 15");
   number("--timeout", options.timeout_seconds, "SECONDS", 1, kDay,
-         "time without progress to wait for streaming; default: 60");
+         "time without progress to wait for streaming or the archive; default: 60");
   auto* no_start = app.add_flag("--no-start", words.no_start, "leave the standby stopped");
   app.add_flag("--start-only", words.start_only, "only start the server")
       ->excludes(no_start->excludes(before))
@@ -104,7 +105,9 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments) {
   if (words.before_start) options.mode = Mode::BeforeStart;
   if (words.no_start) options.mode = Mode::NoStart;
   if (words.start_only) options.mode = Mode::StartOnly;
-  if (words.keep != "auto") options.keep = words.keep == "always" ? Keep::Always : Keep::Never;
+  if (words.keep == "always") options.keep = Keep::Always;
+  if (words.keep == "never") options.keep = Keep::Never;
+  if (words.keep == "wal") options.keep = Keep::Wal;
   if (words.node >= 0) options.node = words.node;
   parsed.error = take_positional(words.positional, options);
   return parsed;

@@ -16,8 +16,8 @@ enum class Mode {
   BeforeStart, // as a step of the server's own start
 };
 
-// When the old data is copied aside.
-enum class Keep { IfUnique, Always, Never };
+// When the old data is copied aside. Wal is IfUnique for the diverged WAL only.
+enum class Keep { IfUnique, Always, Never, Wal };
 
 struct Options {
   Mode mode = Mode::Whole;

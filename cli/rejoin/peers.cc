@@ -1,6 +1,7 @@
 #include "cli/rejoin/peers.h"
 
 #include <poll.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <future>
@@ -42,22 +43,59 @@ bool is_local_backend(const LocalServer& local, pid_t backend, const std::string
   return found != titles.end() && found->second.find(mark) != std::string::npos;
 }
 
+// libpq reports that such a file does not exist.
+std::string unreadable_files(const Settings& conninfo) {
+  std::string text;
+  for (const char* keyword : {"sslrootcert", "sslcert", "sslkey", "sslcrl", "passfile"}) {
+    const std::string file = value_of(conninfo, keyword);
+    if (::eaccess(file.c_str(), R_OK) != 0 && errno == EACCES)
+      text += fmt::format("the server's user may not read {}: move it to a directory such as "
+                          "/etc/postgresql, and correct {}; ",
+                          file, keyword);
+  }
+  return text;
+}
+
+Peer::State state_after_error(const Settings& conninfo, const std::string& error) {
+  const bool timed_out = error.find("timeout expired") != std::string::npos;
+  const PGPing ping = timed_out ? PQPING_NO_RESPONSE : PQping(format_conninfo(conninfo).c_str());
+  const bool was_starting = error.find("the database system is") != std::string::npos;
+  if (ping == PQPING_REJECT || was_starting) return Peer::State::Starting;
+  if (!is_network_error(error)) return Peer::State::LoginFailed;
+  // The server may have started between the two connections.
+  return ping == PQPING_OK ? Peer::State::Starting : Peer::State::Unreachable;
+}
+
+Status read_marks(const SetupConnection& server, Peer& peer) {
+  const auto slots =
+      server.rows("SELECT slot_name FROM pg_replication_slots WHERE NOT pg_is_in_recovery()");
+  if (!slots) return fail(slots.error());
+  for (const SqlRow& row : *slots) {
+    const std::string slot = row.at(0).value_or("");
+    peer.chosen_up_to = std::max(peer.chosen_up_to, mark_timeline(slot, "primary"));
+    if (mark_timeline(slot, "rejected") == peer.history.back().id) peer.is_rejected = true;
+  }
+  return {};
+}
+
 Probe probe(const Settings& login, const Address& address, const LocalServer& local) {
   Probe found;
   Peer& peer = found.peer;
   peer.address = address;
   const Settings conninfo = with_defaults(at_address(login, address));
+  // This login cannot succeed, and some releases of libpq build its error from undefined memory.
+  const std::string bad_ca = unreadable_files({{"sslrootcert", value_of(login, "sslrootcert")}});
+  if (!bad_ca.empty() && value_of(login, "sslmode").starts_with("verify-") &&
+      !address.host.starts_with('/')) {
+    peer.state = Peer::State::LoginFailed;
+    peer.error = bad_ca + "no connection was attempted";
+    return found;
+  }
   const SetupConnection server("", conninfo);
   if (!server.ok()) {
-    peer.error = server.error();
-    const bool timed_out = peer.error.find("timeout expired") != std::string::npos;
-    const PGPing ping = timed_out ? PQPING_NO_RESPONSE : PQping(format_conninfo(conninfo).c_str());
-    // The server may have finished starting between the two connections.
-    const bool was_starting = peer.error.find("the database system is") != std::string::npos ||
-                              peer.error.find("Connection refused") != std::string::npos;
-    if (ping == PQPING_OK)
-      peer.state = was_starting ? Peer::State::Starting : Peer::State::LoginFailed;
-    if (ping == PQPING_REJECT) peer.state = Peer::State::Starting;
+    peer.state = state_after_error(conninfo, server.error());
+    if (peer.state == Peer::State::LoginFailed) peer.error = unreadable_files(conninfo);
+    peer.error += server.error();
     return found;
   }
   const auto rows = server.rows(kPeerQuery);
@@ -67,7 +105,9 @@ Probe probe(const Settings& login, const Address& address, const LocalServer& lo
     peer.state = Peer::State::Proxy;
     return found;
   }
-  if (const Status known = rows ? identify(conninfo, peer) : fail(rows.error()); !known) {
+  Status known = rows ? identify(conninfo, peer) : fail(rows.error());
+  if (known) known = read_marks(server, peer);
+  if (!known) {
     peer.state = Peer::State::LoginFailed;
     peer.error = known.error().message;
     return found;
@@ -238,10 +278,12 @@ std::string describe(const Peer& peer) {
   const std::string name = peer.address.text() + (peer.is_local ? " (this server)" : "");
   const std::string position =
       fmt::format("timeline {} at {}", peer.history.back().id, format_lsn(peer.lsn));
+  const char* mark = peer.is_marked() ? ", chosen by pgweir" : "";
+  if (peer.is_rejected) mark = ", rejected by pgweir";
   switch (peer.state) {
   case Peer::State::Writable:
-    return fmt::format("{}: {}primary on {}, standbys: {}", name,
-                       peer.read_only ? "read-only " : "", position, peer.followers);
+    return fmt::format("{}: {}primary on {}, standbys: {}{}", name,
+                       peer.read_only ? "read-only " : "", position, peer.followers, mark);
   case Peer::State::Standby: return fmt::format("{}: standby on {}", name, position);
   case Peer::State::Proxy: return name + ": a proxy";
   default: return name + ": " + peer.error;

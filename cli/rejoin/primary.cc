@@ -32,11 +32,12 @@ std::string Primary::setting(const char* name) const {
   return server_->value(fmt::format("SELECT current_setting({})", sql_literal(name))).value_or("");
 }
 
-std::string Primary::standby_conninfo(const std::string& application_name) const {
+Settings Primary::standby_conninfo(const std::string& application_name) const {
   Settings conninfo = login_;
   conninfo.emplace("user", PQuser(server_->get()));
   conninfo["application_name"] = application_name;
-  return format_conninfo(conninfo);
+  conninfo["dbname"] = PQdb(server_->get()); // for sync_replication_slots
+  return conninfo;
 }
 
 Program Primary::client(std::vector<std::string> argv, const char* option) const {
@@ -86,7 +87,36 @@ Status Primary::advance_wal() const {
   return server_->run("BEGIN; SET LOCAL synchronous_commit = local; SELECT txid_current(); COMMIT");
 }
 
-std::uint64_t Primary::data_size() const {
+std::optional<std::uint64_t> Primary::tablespace_size(const std::string& oid) const {
+  // Every role may measure the tablespace of its own database, with all databases in it.
+  auto size = server_->value(
+      oid.empty() ? "SELECT pg_tablespace_size('pg_default')"
+                  : fmt::format("SELECT pg_tablespace_size({}::oid)", number_in(oid)));
+  if (!size) { // the grants for pg_rewind allow this
+    size = server_->value(fmt::format(
+        "WITH RECURSIVE files (path, size, isdir) AS (SELECT {}::text, 0::int8, true UNION ALL "
+        "SELECT path || '/' || name, s.size, s.isdir FROM files, "
+        "pg_ls_dir(CASE WHEN isdir THEN path END, true, false) name, "
+        "pg_stat_file(path || '/' || name, true) s WHERE name ~ '^([0-9]|PG_{}_[0-9]+$)') "
+        "SELECT sum(size) FROM files",
+        sql_literal(oid.empty() ? "base" : "pg_tblspc/" + oid), version()));
+  }
+  return size ? std::optional(number_in(*size)) : std::nullopt;
+}
+
+Status Primary::check_senders(int count, const std::string& name) const {
+  const auto in_use = server_->value(fmt::format(
+      "SELECT count(*) FROM pg_stat_replication WHERE application_name NOT IN ('pgweir rejoin', {})",
+      sql_literal(name)));
+  if (!in_use)
+    return failure("could not count the primary's WAL senders: " + in_use.error().message);
+  if (std::cmp_greater_equal(number_in(setting("max_wal_senders")) - number_in(*in_use), count))
+    return {};
+  return failure(fmt::format("the primary has fewer than {} free WAL senders", count),
+                 "See pg_stat_replication and max_wal_senders there.");
+}
+
+std::uint64_t Primary::visible_size() const {
   return number_in(server_
                        ->value("SELECT sum(pg_database_size(oid)) FROM pg_database "
                                "WHERE has_database_privilege(oid, 'CONNECT')")
@@ -116,7 +146,23 @@ Primary::Slot Primary::slot(const std::string& name) const {
                     name.c_str());
   if (!rows || rows->empty()) return {};
   const SqlRow& row = rows->front();
-  return {row[0].value_or(""), parse_lsn(row[1].value_or("")).value_or(0)};
+  return {row[0].value_or(""), parse_lsn(row[1].value_or("")).value_or(0), true};
+}
+
+Status Primary::check_slot(const std::string& name) const {
+  const auto possible = server_->value(fmt::format(
+      "SELECT coalesce(bool_or(slot_type = 'physical') FILTER (WHERE slot_name = {}), "
+      "count(*) < current_setting('max_replication_slots')::int) FROM pg_replication_slots",
+      sql_literal(name)));
+  if (possible == "t") return {};
+  return failure(fmt::format("cannot create slot \"{}\" on the primary: {}", name,
+                             possible ? "no slot is free, or a logical slot has that name"
+                                      : possible.error().message),
+                 "See pg_replication_slots and max_replication_slots there.");
+}
+
+Status Primary::drop_slot(const std::string& name) const {
+  return server_->run(fmt::format("SELECT pg_drop_replication_slot({})", sql_literal(name)));
 }
 
 Status Primary::ensure_slot(const std::string& name) const {

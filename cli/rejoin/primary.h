@@ -17,8 +17,8 @@ public:
   // Empty if it cannot be read.
   std::string setting(const char* name) const;
 
-  // For the standby's primary_conninfo.
-  std::string standby_conninfo(const std::string& application_name) const;
+  // For the standby's primary_conninfo, still with the password.
+  Settings standby_conninfo(const std::string& application_name) const;
   // A client program with `option` and the connection string added. The password goes into the
   // program's environment.
   Program client(std::vector<std::string> argv, const char* option) const;
@@ -30,7 +30,13 @@ public:
   Status checkpoint_after_promotion() const;
   // Writes a WAL record, which the primary flushes and streams with all that precede it.
   Status advance_wal() const;
-  std::uint64_t data_size() const;
+  // The size of a tablespace by its OID, or of the default one for "". Nothing if this role cannot
+  // find it out.
+  std::optional<std::uint64_t> tablespace_size(const std::string& oid) const;
+  // Of the databases that this role may connect to.
+  std::uint64_t visible_size() const;
+  // Whether `count` WAL senders are free, once the standby `name` has stopped.
+  Status check_senders(int count, const std::string& name) const;
   // The locations of the tablespaces outside the data directory, by OID.
   Result<Settings> tablespaces() const;
   // The names of the primary itself and of its connected standbys.
@@ -39,8 +45,12 @@ public:
   struct Slot {
     std::string sender; // process ID; empty if the slot is not in use
     std::uint64_t restart_lsn = 0;
+    bool exists = false;
   };
   Slot slot(const std::string& name) const;
+  // Whether ensure_slot() can succeed. Changes nothing.
+  Status check_slot(const std::string& name) const;
+  Status drop_slot(const std::string& name) const;
   // Creates the slot, or replaces one that retains no WAL.
   Status ensure_slot(const std::string& name) const;
 

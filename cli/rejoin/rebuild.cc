@@ -2,10 +2,8 @@
 
 #include <unistd.h>
 
-#include <array>
-#include <cstdlib>
-#include <ctime>
-
+#include "cli/rejoin/kept_files.h"
+#include "cli/rejoin/old_wal.h"
 #include "cli/rejoin/report.h"
 #include "common/base/lsn.h"
 #include "common/command/placeholders.h"
@@ -13,53 +11,10 @@
 namespace weir::rejoin {
 namespace {
 
-// Beside the data directory. The parent of a mount point is often root's, and then it is the
-// owner's home directory.
-fs::path name_for_old_data(const fs::path& directory, fs::path parent) {
-  if (parent.empty()) {
-    parent = directory.parent_path();
-    const char* home = std::getenv("HOME");
-    const bool home_is_outside =
-        home != nullptr && !(std::string(home) + "/").starts_with(directory.string() + "/");
-    if (::eaccess(parent.c_str(), W_OK) != 0 && home_is_outside) parent = home;
-  }
-  std::array<char, 32> date{};
-  const std::time_t now = std::time(nullptr);
-  std::tm fields{};
-  std::strftime(date.data(), date.size(), "%Y%m%d-%H%M%S", ::localtime_r(&now, &fields));
-  const std::string name = parent / (directory.filename().string() + ".replaced." + date.data());
-  fs::path unused = name;
-  for (int number = 2; fs::exists(unused); ++number) unused = fmt::format("{}-{}", name, number);
-  return unused;
-}
-
-tl::unexpected<Error> no_room(const fs::path& where, std::uint64_t needed, std::uint64_t available,
-                              const char* hint) {
-  return failure(
-      fmt::format("not enough disk space in {}: {} MB are needed, and {} MB are available",
-                  where.string(), needed >> 20U, available >> 20U),
-      hint);
-}
-
 Status copy_tree(const fs::path& from, const fs::path& to) {
   const Finished copied = run_program({.argv = {"cp", "-aT", "--reflink=auto", from, to}});
   if (!copied.ok) return failure("could not copy the old data: " + copied.last_line());
   return {};
-}
-
-// pg_rewind succeeds even if WAL that the server must replay first is gone from both servers.
-bool has_wal_to_replay(const fs::path& directory, const Peer& primary, std::uint64_t segment_size) {
-  const std::string label = read_text(directory / "backup_label");
-  constexpr std::string_view kStart = "START WAL LOCATION: ";
-  if (!label.starts_with(kStart)) return false;
-  const auto start =
-      parse_lsn(label.substr(kStart.size(), label.find(' ', kStart.size()) - kStart.size()));
-  if (!start) return false;
-  for (std::uint64_t at = *start - *start % segment_size; at < primary.lsn; at += segment_size) {
-    const std::uint32_t timeline = timeline_at(primary.history, at + segment_size - 1);
-    if (!fs::exists(directory / "pg_wal" / segment_name(timeline, at, segment_size))) return false;
-  }
-  return true;
 }
 
 std::string mapping_escaped(const std::string& path) {
@@ -70,52 +25,104 @@ std::string mapping_escaped(const std::string& path) {
 
 } // namespace
 
-Rebuild::Rebuild(const LocalServer& server, const LocalData* data, Primary& primary, Plan plan,
-                 const fs::path& keep_in)
-    : server_(server), data_(data), primary_(primary), plan_(std::move(plan)),
-      workspace_(server.directory()),
+Rebuild::Rebuild(const Options& options, const LocalServer& server, const LocalData* data,
+                 DataLayout layout, Primary& primary, Plan plan)
+    : options_(options), server_(server), data_(data), layout_(std::move(layout)),
+      primary_(primary), plan_(std::move(plan)), workspace_(server.directory()),
       places_(data != nullptr ? places_of(server.directory()) : workspace_.places()),
-      kept_(name_for_old_data(server.directory(), keep_in)) {}
+      kept_(kept_name(server.directory(), options.keep_in, "replaced")) {}
 
 bool Rebuild::can_keep_by_renaming() const {
   return plan_.method == Method::BaseBackup && places_.empty() &&
          on_same_mount(server_.directory(), kept_.parent_path());
 }
 
+fs::path Rebuild::place_of(const std::string& name, const fs::path& otherwise) const {
+  return places_.contains(name) ? fs::path(places_.at(name)) : otherwise;
+}
+
+Status Rebuild::check() const {
+  if (!layout_.obstacle.empty()) {
+    return refusal("cannot move the data, because " + layout_.obstacle,
+                   "Only pg_wal, pg_stat_tmp and tablespaces may be outside the data directory's "
+                   "mount. Correct that, or rebuild this server by hand.");
+  }
+  if (plan_.keep) WEIR_TRY(check_keeping_place(server_.directory(), kept_.parent_path()));
+  const std::string backup = server_.program("pg_basebackup");
+  if (plan_.method == Method::BaseBackup && ::eaccess(backup.c_str(), X_OK) != 0)
+    return failure(backup + " is not installed");
+  return check_space();
+}
+
+// What pg_basebackup writes to each file system.
+Result<std::vector<DiskStep>> Rebuild::backup_steps() const {
+  auto locations = primary_.tablespaces();
+  if (!locations) return fail(locations.error());
+  locations->emplace("", server_.directory());
+  std::vector<DiskStep> steps;
+  std::vector<DiskStep> estimates;
+  std::uint64_t measured = 0;
+  for (const auto& [oid, location] : *locations) {
+    const fs::path place = place_of(oid, location);
+    if (!can_make_own_directory(place))
+      return failure("cannot create " + place.string(),
+                     "Create it, and give it to the server's user.");
+    if (const auto size = primary_.tablespace_size(oid)) {
+      steps.push_back({disk_of(place), *size});
+      measured += *size;
+      continue;
+    }
+    say("warning: the size of the data for {} is unknown, so it may not fit; the grants for "
+        "pg_rewind let the role measure it",
+        place.string());
+    estimates.push_back({disk_of(place), layout_.bytes.contains(oid) ? layout_.bytes.at(oid) : 0});
+  }
+  if (estimates.size() == 1) {
+    const std::uint64_t rest = std::max(primary_.visible_size(), measured) - measured;
+    estimates[0].written = std::max(estimates[0].written, rest);
+  }
+  steps.insert(steps.end(), estimates.begin(), estimates.end());
+  // Even the backup of an idle server ends in another segment than it begins in.
+  if (data_ != nullptr)
+    steps.push_back({disk_of(place_of("pg_wal", server_.directory())), 2 * data_->segment_size()});
+  return steps;
+}
+
 Status Rebuild::check_space() const {
   constexpr const char* kKeepHint =
-      "Choose another place with --keep-in DIR, or discard the old data with --keep never.";
-  const fs::path& directory = server_.directory();
-  const std::uint64_t old_size = tree_size(directory);
-  const fs::path parent = kept_.parent_path();
-  if (plan_.keep && ::eaccess(parent.c_str(), W_OK) != 0)
-    return failure(fmt::format("cannot keep the old data in {}", parent.string()), kKeepHint);
-  if (plan_.keep && !can_keep_by_renaming() && free_space({parent}) < old_size)
-    return no_room(parent, old_size, free_space({parent}), kKeepHint);
-  if (plan_.method != Method::BaseBackup) return {};
-
-  std::vector<fs::path> paths{directory};
-  for (const auto& [oid, location] : primary_.tablespaces().value_or(Settings{}))
-    paths.emplace_back(places_.contains(oid) ? places_.at(oid) : location);
-  const bool old_data_stays = plan_.keep && on_same_mount(directory, parent);
-  const std::uint64_t available = free_space(paths) + (old_data_stays ? 0 : old_size);
-  const std::uint64_t needed = primary_.data_size();
-  if (available >= needed) return {};
-  return no_room(directory, needed, available, old_data_stays ? kKeepHint : "");
+      "Choose another place for the old data with --keep-in DIR, keep only the diverged WAL with "
+      "--keep wal, or nothing with --keep never.";
+  const bool renames = plan_.keep && can_keep_by_renaming();
+  std::vector<DiskStep> steps;
+  if (plan_.keep && !renames)
+    steps.push_back({disk_of(kept_.parent_path()), layout_.total_bytes()});
+  if (plan_.method == Method::BaseBackup) {
+    for (const auto& [name, bytes] : layout_.bytes)
+      steps.push_back({disk_of(place_of(name, server_.directory())), 0, renames ? 0 : bytes});
+    const auto backup = backup_steps();
+    if (!backup) return fail(backup.error());
+    steps.insert(steps.end(), backup->begin(), backup->end());
+  }
+  return check_disks(steps, plan_.keep ? kKeepHint : "");
 }
 
 Result<fs::path> Rebuild::run(const std::string& slot) {
   if (data_ != nullptr) {
-    workspace_.stage();
+    workspace_.stage(layout_);
     prepare_old_data();
     if (plan_.keep && !can_keep_by_renaming()) WEIR_TRY(keep_by_copying());
   }
+  if (plan_.method == Method::Follow) return workspace_.old_data();
   if (plan_.method == Method::Rewind) {
     WEIR_TRY(primary_.refresh());
     if (rewind()) return workspace_.scratch();
     say("pg_rewind did not produce a usable standby, so the primary is copied instead");
     plan_.method = Method::BaseBackup;
-    WEIR_TRY(check_space());
+    if (!fs::exists(workspace_.old_data())) {
+      workspace_.discard_data();
+      layout_ = {};
+    }
+    WEIR_TRY(check());
   }
   WEIR_TRY(base_backup(slot));
   return workspace_.new_data();
@@ -125,9 +132,12 @@ Result<fs::path> Rebuild::run(const std::string& slot) {
 // crash recovery would remove the WAL that it then reads.
 void Rebuild::prepare_old_data() const {
   const fs::path old = workspace_.old_data();
-  write_text(old / "postgresql.conf", data_->private_configuration());
+  write_text(old / "postgresql.conf",
+             data_->private_configuration() +
+                 setting_line("restore_command", server_.setting("restore_command")));
   const bool needs_recovery =
-      plan_.method == Method::Rewind || (plan_.keep && data_->ran_as_primary());
+      plan_.method == Method::Rewind ||
+      (plan_.method == Method::BaseBackup && plan_.keep && data_->ran_as_primary());
   if (!needs_recovery || data_->shut_down_cleanly()) return;
   say("running crash recovery");
   const Finished recovered =
@@ -135,7 +145,9 @@ void Rebuild::prepare_old_data() const {
   if (!recovered.ok) say("warning: crash recovery failed: {}", recovered.last_line());
 }
 
-// The copy starts as a standby without a primary, and only its owner can connect.
+// The copy starts as a standby without a primary, and only its owner can connect. A standby cannot
+// read unlogged tables and deletes their files, so a copy that has some is only read-only by
+// default.
 void Rebuild::seal(const fs::path& copy) const {
   write_text(copy / "standby.signal", "");
   write_text(copy / "pg_hba.conf", "local all all trust\n");
@@ -145,40 +157,29 @@ void Rebuild::seal(const fs::path& copy) const {
       setting_line("unix_socket_directories", cli::double_quoted(kept_.string())) +
       setting_line("unix_socket_permissions", "0700");
   if (!places_.empty()) settings += setting_line("allow_in_place_tablespaces", "on");
+  // A subscription of the copy would consume the changes that are meant for the primary.
+  settings += setting_line("max_logical_replication_workers", "0") +
+              setting_line("default_transaction_read_only", "on");
   write_text(copy / "postgresql.conf", settings);
+  if (layout_.has_unlogged_rows && data_->shut_down_cleanly()) fs::remove(copy / "standby.signal");
 }
 
 Status Rebuild::keep_by_copying() {
   say("copying the old data to {}", kept_.string());
   const fs::path old = workspace_.old_data();
-  const fs::path partial =
-      kept_.parent_path() / (server_.directory().filename() += ".partial_copy");
-  const auto copy_all = [&]() -> Status {
-    WEIR_TRY(copy_tree(old, partial));
-    for (const auto& [name, place] : places_) {
-      const fs::path link = name == "pg_wal" ? partial / name : partial / "pg_tblspc" / name;
-      fs::remove(link);
-      fs::create_directory(link);
-      for (const fs::path& entry :
-           name == "pg_wal" ? entries_of(place)
-                            : tablespace_contents(place, read_text(old / "PG_VERSION"))) {
-        if (entry.filename() != "lost+found") WEIR_TRY(copy_tree(entry, link / entry.filename()));
-      }
-    }
-    if (!run_program({.argv = {"sync", "-f", partial}}).ok)
-      return failure("could not flush the copy of the old data");
-    return {};
-  };
-  fs::remove_all(partial);
+  const PartialCopy partial(server_.directory(), kept_);
   // From its first moment the copy must not start writable, on the links of the original.
-  fs::create_directory(partial, old);
-  write_text(partial / "standby.signal", "");
-  if (Status copied = copy_all(); !copied) {
-    fs::remove_all(partial);
-    return copied;
+  write_text(partial.path() / "standby.signal", "");
+  WEIR_TRY(copy_tree(old, partial.path()));
+  for (const auto& [name, place] : places_of(old)) {
+    const fs::path link = link_to_place(partial.path(), name);
+    fs::remove(link);
+    fs::create_directory(link);
+    for (const fs::path& entry : place_contents(name, place, server_.version()))
+      WEIR_TRY(copy_tree(entry, link / entry.filename()));
   }
-  seal(partial);
-  rename_durably(partial, kept_);
+  seal(partial.path());
+  WEIR_TRY(partial.finish());
   report_kept();
   return {};
 }
@@ -196,13 +197,33 @@ bool Rebuild::rewind() {
     return false;
   }
   say("running pg_rewind");
-  const fs::path target = workspace_.scratch();
-  rename_durably(workspace_.old_data(), target);
-  const Program program = primary_.client(
-      {server_.program("pg_rewind"), "--progress", "--no-ensure-shutdown", "-D", target},
-      "--source-server");
-  return run_program(program).ok &&
-         has_wal_to_replay(target, primary_.peer(), data_->segment_size());
+  workspace_.begin_rewind();
+  Program program = primary_.client({server_.program("pg_rewind"), "--progress",
+                                     "--no-ensure-shutdown", "-D", workspace_.scratch()},
+                                    "--source-server");
+  if (!server_.setting("restore_command").empty())
+    program.argv.emplace_back("--restore-target-wal");
+  program.directory = server_.directory(); // restore_command may have relative paths
+  return run_program(program).ok && has_wal_to_replay();
+}
+
+// pg_rewind succeeds even if WAL that the server must replay first is gone from both servers.
+bool Rebuild::has_wal_to_replay() const {
+  const std::string label = read_text(workspace_.scratch() / "backup_label");
+  constexpr std::string_view kStart = "START WAL LOCATION: ";
+  if (!label.starts_with(kStart)) return false;
+  const auto start =
+      parse_lsn(label.substr(kStart.size(), label.find(' ', kStart.size()) - kStart.size()));
+  if (!start) return false;
+  const Peer& primary = primary_.peer();
+  const std::uint64_t size = data_->segment_size();
+  for (std::uint64_t at = *start - *start % size; at < primary.lsn; at += size) {
+    const std::string segment = segment_to_replay(primary.history, at, size);
+    if (!fs::exists(workspace_.scratch() / "pg_wal" / segment) &&
+        !archive_has(options_, server_, segment))
+      return false;
+  }
+  return true;
 }
 
 // pg_basebackup needs an empty directory. If `place` has other files, a subdirectory serves.
@@ -221,9 +242,9 @@ Status Rebuild::base_backup(const std::string& slot) {
   const auto tablespaces = primary_.tablespaces();
   if (!tablespaces) return fail(tablespaces.error());
   // If both fit, the old data stays until the new is complete, so that a failure loses nothing.
-  const bool both_fit = fs::exists(workspace_.old_data()) && places_.empty() &&
-                        tablespaces->empty() &&
-                        free_space({server_.directory()}) / 5 * 4 > primary_.data_size();
+  const bool both_fit =
+      fs::exists(workspace_.old_data()) && places_.empty() && tablespaces->empty() &&
+      disk_of(server_.directory()).available / 5 * 4 > primary_.tablespace_size("").value_or(0);
   const auto release_old_data = [this] {
     if (!plan_.keep) return;
     seal(workspace_.old_data());
@@ -241,15 +262,16 @@ Status Rebuild::base_backup(const std::string& slot) {
                                 "--wal-method=stream",
                                 "--slot=" + slot,
                                 "--pgdata=" + workspace_.new_data().string()};
-  Settings wanted = *tablespaces;
-  if (places_.contains("pg_wal")) wanted["pg_wal"] = "";
-  for (const auto& [name, location] : wanted) {
-    const auto place = empty_place(name, places_.contains(name) ? places_[name] : location, slot);
+  if (places_.contains("pg_wal")) {
+    if (entries_of(places_.at("pg_wal")).empty())
+      make_own_directory(places_.at("pg_wal")); // a new disk
+    argv.push_back("--waldir=" + Workspace::annex("pg_wal", places_.at("pg_wal")).string());
+  }
+  for (const auto& [oid, location] : *tablespaces) {
+    const auto place = empty_place(oid, place_of(oid, location), slot);
     if (!place) return fail(place.error());
-    argv.push_back(name == "pg_wal"
-                       ? "--waldir=" + place->string()
-                       : fmt::format("--tablespace-mapping={}={}", mapping_escaped(location),
-                                     mapping_escaped(*place)));
+    argv.push_back(fmt::format("--tablespace-mapping={}={}", mapping_escaped(location),
+                               mapping_escaped(*place)));
   }
   say("running pg_basebackup");
   if (!run_program(primary_.client(argv, "--dbname")).ok) return failure("pg_basebackup failed");

@@ -9,12 +9,12 @@ namespace weir::rejoin {
 
 class Rebuild {
 public:
-  // `data` is null if the server has none. `keep_in` may be empty.
-  Rebuild(const LocalServer& server, const LocalData* data, Primary& primary, Plan plan,
-          const fs::path& keep_in);
+  // `data` is null if the server has none.
+  Rebuild(const Options& options, const LocalServer& server, const LocalData* data,
+          DataLayout layout, Primary& primary, Plan plan);
 
-  // Changes nothing.
-  Status check_space() const;
+  // Whether run() can succeed, as far as that is foreseeable. Changes nothing.
+  Status check() const;
   const fs::path& kept_directory() const { return kept_; }
 
   // The workspace and the slot must exist. Returns the directory of the finished data, for
@@ -23,6 +23,10 @@ public:
 
 private:
   bool can_keep_by_renaming() const;
+  fs::path place_of(const std::string& name, const fs::path& otherwise) const;
+  Result<std::vector<DiskStep>> backup_steps() const;
+  Status check_space() const;
+  bool has_wal_to_replay() const;
   void prepare_old_data() const;
   void seal(const fs::path& copy) const;
   Status keep_by_copying();
@@ -32,8 +36,10 @@ private:
   Result<fs::path> empty_place(const std::string& name, fs::path place,
                                const std::string& slot) const;
 
+  const Options& options_;
   const LocalServer& server_;
   const LocalData* data_;
+  DataLayout layout_; // empty once the old data is gone
   Primary& primary_;
   Plan plan_; // `keep` is cleared once the old data is kept
   Workspace workspace_;

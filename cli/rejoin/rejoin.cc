@@ -11,6 +11,8 @@
 #include <cstring>
 #include <thread>
 
+#include "cli/rejoin/kept_files.h"
+#include "cli/rejoin/passfile.h"
 #include "cli/rejoin/report.h"
 #include "cli/rejoin/standby_setup.h"
 #include "common/base/clock.h"
@@ -44,6 +46,8 @@ private:
   bool is_standby() const { return fs::exists(server_.directory() / "standby.signal"); }
   Status start_only();
   Status before_start();
+  void refresh_password_before_start();
+  void maintain_standby() const;
   Status prepare();
   Status lock();
   Status inspect();
@@ -79,13 +83,46 @@ Status Rejoin::run() {
   if (verdict.kind != Verdict::Kind::Follow) return fail(verdict.why);
   const Peer& primary = peers_[verdict.primary];
   if (!options_.full_copy && already_streams(primary)) {
-    if (!options_.dry_run) workspace_.remove();
+    maintain_standby();
     say("this server is already a standby and streams on the timeline of {}; nothing to do",
         primary.address.text());
     return {};
   }
   WEIR_TRY(server_.find_unit(options_));
   return join(primary);
+}
+
+void Rejoin::maintain_standby() const {
+  const bool outdated = password_is_outdated(server_, login_);
+  if (!options_.dry_run) {
+    if (outdated) update_password(server_, login_);
+    return workspace_.remove();
+  }
+  if (outdated) say("would update the standby's password file");
+  // A dry run on a standby is the test of the setup, so it looks ahead to a real rejoin.
+  const DataLayout layout = read_layout(server_.directory(), server_.version());
+  if (!layout.obstacle.empty())
+    say("warning: a rejoin could not move the data, because {}", layout.obstacle);
+  const Disk disk = disk_of(keeping_place(server_.directory(), options_.keep_in));
+  if (disk.available < layout.total_bytes())
+    say("warning: {} has no room for a copy of the data; after a failover, rejoin would need "
+        "--keep-in DIR or --keep wal",
+        disk.path);
+}
+
+// Nothing here may keep a standby from starting.
+void Rejoin::refresh_password_before_start() {
+  if (options_.dry_run || !conninfo_ || conninfo_->empty() || !read_servers()) return;
+  try {
+    if (!password_is_outdated(server_, login_)) return;
+    survey();
+    if (std::ranges::count(peers_, Peer::State::LoginFailed, &Peer::state) == 0)
+      return update_password(server_, login_);
+    print_peers();
+    say("warning: the login failed, so the standby keeps its earlier password");
+  } catch (const fs::filesystem_error& error) {
+    say("warning: could not update the standby's password: {}", error.what());
+  }
 }
 
 Status Rejoin::start_only() {
@@ -104,7 +141,10 @@ Status Rejoin::before_start() {
   };
   // This comes before the lock, which a rejoin that is starting the unit still holds.
   if (!workspace_.exists()) {
-    if (is_standby()) return unchanged("this server is a standby");
+    if (is_standby()) {
+      refresh_password_before_start();
+      return unchanged("this server is a standby");
+    }
     if (server_.version() < kOldestVersion) return unchanged("there is no data to rejoin");
     if (fs::exists(server_.directory() / "recovery.signal"))
       return unchanged("this server is being restored from a backup");
@@ -119,6 +159,8 @@ Status Rejoin::before_start() {
       (facts_.role == LocalFacts::Role::Primary && verdict.kind != Verdict::Kind::Refuse);
   if (!safe) return fail(verdict.why);
   if (!options_.dry_run) workspace_.remove();
+  if (verdict.kind == Verdict::Kind::Unconfirmed)
+    say("warning: two servers will be writable. {}", verdict.why.hint);
   return unchanged(verdict.why.message);
 }
 
@@ -176,7 +218,7 @@ Status Rejoin::inspect() {
         "--full-copy.");
   }
   facts_ = {is_standby() ? LocalFacts::Role::Standby : LocalFacts::Role::Primary, data.system_id(),
-            data.history()};
+            data.history(), data.chosen_up_to(), options_.mode == Mode::BeforeStart};
   return {};
 }
 
@@ -196,6 +238,8 @@ Status Rejoin::read_servers() {
   for (const auto& [keyword, variable] : variables) {
     if (const char* value = std::getenv(variable.c_str())) login_.emplace(keyword, value);
   }
+  if (value_of(login_, "password").find_first_of("\r\n") != std::string::npos)
+    return refusal("the password has a line break, which a password file cannot hold");
   return {};
 }
 
@@ -220,7 +264,9 @@ Verdict Rejoin::survey_until_settled() {
     };
     const bool awaits_primary =
         verdict.kind == Verdict::Kind::Refuse && std::ranges::any_of(peers_, is_later);
-    const bool may_change = verdict.kind == Verdict::Kind::NoAnswer || incomplete || awaits_primary;
+    const bool awaits_mark = verdict.kind == Verdict::Kind::Unconfirmed;
+    const bool may_change =
+        verdict.kind == Verdict::Kind::NoAnswer || awaits_mark || incomplete || awaits_primary;
     if (!may_change || monotonic_now() >= limit) break;
     std::this_thread::sleep_for(Milliseconds(500));
   }
@@ -263,8 +309,13 @@ Status Rejoin::join(const Peer& peer) {
   }
   WEIR_TRY(server_.find_programs(primary.version()));
   StandbySetup setup(options_, server_, primary);
+  if (Status possible = setup.check(); !possible) {
+    const bool stays_writable = facts_.role == LocalFacts::Role::Primary;
+    say("nothing was changed{}",
+        stays_writable ? "; this server is still configured as a primary" : "");
+    return possible;
+  }
   if (options_.dry_run) {
-    WEIR_TRY(setup.print_plan());
     if (options_.mode == Mode::Whole) say("would start the server {}", server_.start_method());
     say("dry run: nothing was changed");
     return {};

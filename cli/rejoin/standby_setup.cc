@@ -5,6 +5,8 @@
 #include <array>
 #include <thread>
 
+#include "cli/rejoin/old_wal.h"
+#include "cli/rejoin/passfile.h"
 #include "cli/rejoin/report.h"
 #include "cli/rejoin/standby_names.h"
 #include "common/base/clock.h"
@@ -21,9 +23,10 @@ std::string host_name() {
   return name.data();
 }
 
-void print_method(const Plan& plan) {
+std::string method_line(const Plan& plan) {
   const char* method = plan.method == Method::Rewind ? "pg_rewind" : "pg_basebackup";
-  say("method: {}, because {}", plan.method == Method::Follow ? "no copy" : method, plan.reason);
+  return fmt::format("method: {}, because {}", plan.method == Method::Follow ? "no copy" : method,
+                     plan.reason);
 }
 
 } // namespace
@@ -31,34 +34,53 @@ void print_method(const Plan& plan) {
 StandbySetup::StandbySetup(const Options& options, const LocalServer& server, Primary& primary)
     : options_(options), server_(server), primary_(primary), workspace_(server.directory()) {}
 
+void StandbySetup::say_once(const std::string& line) const {
+  if (printed_.insert(line).second) say("{}", line);
+}
+
 void StandbySetup::read_data() {
   data_.reset();
   if (workspace_.directory_has_data()) data_.emplace(server_);
+  layout_ = data_ ? read_layout(server_.directory(), server_.version()) : DataLayout{};
+}
+
+// After a crash they are lost already.
+bool StandbySetup::loses_unlogged_rows() const {
+  return layout_.has_unlogged_rows && data_ && data_->ran_as_primary() &&
+         (server_.pid() != 0 || data_->shut_down_cleanly());
 }
 
 Plan StandbySetup::make_plan() const {
   MethodFacts facts;
   facts.full_copy = options_.full_copy;
   facts.keep = options_.keep;
+  facts.has_unlogged_rows = loses_unlogged_rows();
   facts.divergence = Divergence::NoData;
   if (!data_) return choose_method(facts);
   const auto [divergence, needed_from] = data_->compare_with(primary_.peer());
   facts.divergence = divergence;
   if (divergence == Divergence::Unrelated) return choose_method(facts);
   if (divergence != Divergence::None) {
-    say("this server diverged at {}, and {}", format_lsn(needed_from),
-        divergence == Divergence::NoCommits ? "committed nothing after that"
-                                            : "may have commits that the primary lacks");
+    say_once(fmt::format("this server diverged at {}, and {}", format_lsn(needed_from),
+                         divergence == Divergence::NoCommits
+                             ? "committed nothing after that"
+                             : "may have commits that the primary lacks"));
+  } else if (server_.pid() != 0 && data_->ran_as_primary()) {
+    say_once("note: the shutdown checkpoint will make this server diverge");
+    facts.divergence = Divergence::NoCommits;
   }
-  const bool has_archive =
-      divergence == Divergence::None && !server_.setting("restore_command").empty();
-  facts.primary_has_wal = has_archive || primary_.has_wal_from(needed_from, data_->segment_size());
+  const bool restores_itself =
+      facts.divergence == Divergence::None && !server_.setting("restore_command").empty();
+  const std::uint64_t size = data_->segment_size();
+  facts.primary_has_wal =
+      restores_itself || primary_.has_wal_from(needed_from, size) ||
+      archive_has(options_, server_, segment_to_replay(primary_.peer().history, needed_from, size));
   facts.rewind_obstacle = data_->rewind_obstacle();
   if (facts.rewind_obstacle.empty()) facts.rewind_obstacle = primary_.rewind_obstacle();
   return choose_method(facts);
 }
 
-Status StandbySetup::choose_names() {
+Status StandbySetup::choose_names(bool must_be_free) {
   std::string port = options_.port != 0 ? std::to_string(options_.port) : server_.setting("port");
   if (port.empty()) port = primary_.peer().address.port;
   const auto slots = options_.slot.empty() ? slot_candidates({server_.setting("primary_slot_name"),
@@ -67,7 +89,7 @@ Status StandbySetup::choose_names() {
   for (const std::string& slot : slots) {
     // The WAL sender of this server, or of an interrupted copy, may take a moment to exit.
     const Monotonic limit = monotonic_now() + std::chrono::seconds(5);
-    const auto in_use = [&] { return !options_.dry_run && !primary_.slot(slot).sender.empty(); };
+    const auto in_use = [&] { return must_be_free && !primary_.slot(slot).sender.empty(); };
     while (in_use() && monotonic_now() < limit) std::this_thread::sleep_for(kPollInterval);
     if (in_use()) continue;
     slot_ = slot;
@@ -82,24 +104,62 @@ Status StandbySetup::choose_names() {
   name_ = choose_name({options_.name.empty() ? value_of(own, "application_name") : options_.name,
                        server_.setting("cluster_name"), host_name(), synchronous,
                        primary_.names_in_use()});
-  say("slot: {}, application_name: {}", slot_, name_);
+  say_once(fmt::format("slot: {}, application_name: {}", slot_, name_));
   if (!synchronous.empty() && !has_name(synchronous, name_))
-    say("note: synchronous_standby_names on the primary does not list this name; see --name");
+    say_once("note: synchronous_standby_names on the primary does not list this name; see --name");
   return {};
 }
 
-Status StandbySetup::print_plan() {
+void StandbySetup::print_losses(const Plan& plan) const {
+  if (!data_ || (plan.method == Method::Follow && !data_->ran_as_primary())) return;
+  for (const std::string& slot : data_->logical_slots()) {
+    const bool survives = primary_.slot(slot).exists;
+    say_once(fmt::format("{}: rejoining deletes the logical slot \"{}\" on this server; {}",
+                         survives ? "note" : "warning", slot,
+                         survives
+                             ? "the primary has a slot of that name"
+                             : "the primary lacks it, so its consumer loses the unread changes"));
+  }
+  if (loses_unlogged_rows() && !plan.keep)
+    say_once("warning: rejoining deletes the rows of unlogged tables; --keep always keeps a copy");
+}
+
+Status StandbySetup::check_old_wal(const Plan& plan) const {
+  if (!data_) return {};
+  const OldWal wal(options_, server_, *data_, primary_.peer());
+  if (options_.dry_run && !wal.unarchived().empty()) {
+    const std::string obstacle = wal.archive_obstacle();
+    if (obstacle.empty())
+      say("would archive {} WAL files with archive_command", wal.unarchived().size());
+    else
+      say("would keep {} unarchived WAL files, because {}", wal.unarchived().size(), obstacle);
+  }
+  if (options_.dry_run && plan.keep_wal) say("would keep the diverged WAL");
+  return wal.check(plan.keep_wal);
+}
+
+Rebuild StandbySetup::rebuild(const Plan& plan) const {
+  return {options_, server_, data_ ? &*data_ : nullptr, layout_, primary_, plan};
+}
+
+Status StandbySetup::check() {
   read_data();
-  if (server_.pid() != 0) say("would stop the server");
-  WEIR_TRY(choose_names());
+  const bool runs = server_.pid() != 0;
+  if (runs && options_.dry_run) say("would stop the server");
+  const bool may_use_its_slot = runs && data_ && !data_->ran_as_primary();
+  WEIR_TRY(choose_names(!may_use_its_slot));
   const Plan plan = make_plan();
-  print_method(plan);
-  if (plan.method == Method::Follow && server_.pid() != 0 && data_ && data_->ran_as_primary())
-    say("note: the shutdown checkpoint will make it diverge, so it will be rewound or copied");
-  if (plan.method == Method::Follow) return {};
-  const Rebuild rebuild(server_, data_ ? &*data_ : nullptr, primary_, plan, options_.keep_in);
-  if (plan.keep) say("would keep the old data in {}", rebuild.kept_directory().string());
-  return rebuild.check_space();
+  say_once(method_line(plan));
+  print_losses(plan);
+  WEIR_TRY(primary_.check_slot(slot_));
+  if (plan.method == Method::BaseBackup) WEIR_TRY(primary_.check_senders(2, name_));
+  WEIR_TRY(check_old_wal(plan));
+  // The remains of an interrupted run still take up space. convert() checks without them.
+  if (!plan.moves_data() || (!data_ && workspace_.exists())) return {};
+  const Rebuild planned = rebuild(plan);
+  if (plan.keep && options_.dry_run)
+    say("would keep the old data in {}", planned.kept_directory().string());
+  return planned.check();
 }
 
 Status StandbySetup::convert() {
@@ -114,19 +174,49 @@ Status StandbySetup::convert() {
   fs::remove(directory / "recovery.signal");
   read_data();
   WEIR_TRY(primary_.refresh());
-  WEIR_TRY(choose_names());
+  WEIR_TRY(choose_names(true));
+  if (has_data) {
+    configure(directory);
+    adjust_settings();
+  } else {
+    workspace_.discard_data();
+  }
+  WEIR_TRY(carry_out_with_slot());
+  if (!has_data) adjust_settings();
+  workspace_.remove();
+  return {};
+}
+
+// The slot comes before the final plan, so that the primary keeps the WAL that the plan counts on.
+// After a failure, it would fill the disk of what may be the only good server.
+Status StandbySetup::carry_out_with_slot() {
+  const bool is_new = !primary_.slot(slot_).exists;
   WEIR_TRY(primary_.ensure_slot(slot_));
-  const Plan plan = make_plan();
-  print_method(plan);
-  if (has_data) configure(directory);
-  if (plan.method != Method::Follow) {
-    if (Status replaced = replace_data(plan); !replaced) {
-      workspace_.recover();
-      say("slot \"{}\" retains WAL on the primary until this server streams or the slot is dropped",
-          slot_);
-      return replaced;
-    }
-  } else if (data_ && data_->ran_as_primary()) {
+  Status done;
+  try {
+    done = carry_out(make_plan());
+  } catch (const fs::filesystem_error& error) {
+    done = failure(error.what());
+  }
+  if (done) return {};
+  if (!is_new || !primary_.drop_slot(slot_))
+    say("slot \"{}\" retains WAL on the primary until this server streams or the slot is dropped",
+        slot_);
+  workspace_.recover();
+  return done;
+}
+
+Status StandbySetup::carry_out(const Plan& plan) {
+  const fs::path& directory = server_.directory();
+  say_once(method_line(plan));
+  print_losses(plan);
+  if (data_) {
+    const OldWal wal(options_, server_, *data_, primary_.peer());
+    WEIR_TRY(wal.archive());
+    if (plan.keep_wal) WEIR_TRY(wal.keep_diverged());
+  }
+  if (plan.moves_data()) WEIR_TRY(replace_data(plan));
+  if (plan.method == Method::Follow && data_ && data_->ran_as_primary()) {
     // The slots of its former standbys would retain WAL here forever.
     for (const fs::path& slot : entries_of(directory / "pg_replslot")) {
       const fs::path unused = slot.string() + ".tmp"; // PostgreSQL deletes these when it starts
@@ -140,24 +230,25 @@ Status StandbySetup::convert() {
     if (const Status advanced = primary_.advance_wal(); !advanced)
       say("warning: could not write WAL on the primary: {}", advanced.error().message);
   }
-  raise_limits();
-  workspace_.remove();
   return {};
 }
 
 Status StandbySetup::replace_data(const Plan& plan) {
-  Rebuild rebuild(server_, data_ ? &*data_ : nullptr, primary_, plan, options_.keep_in);
-  WEIR_TRY(rebuild.check_space());
-  const auto finished = rebuild.run(slot_);
+  // archive_command may have written to the data directory.
+  if (data_) layout_ = read_layout(server_.directory(), server_.version());
+  Rebuild replacement = rebuild(plan);
+  WEIR_TRY(replacement.check());
+  const auto finished = replacement.run(slot_);
   if (!finished) return fail(finished.error());
-  configure(server_.version() == 0 ? *finished : server_.directory());
+  if (!data_) configure(server_.version() == 0 ? *finished : server_.directory());
   workspace_.install(*finished);
   return {};
 }
 
 void StandbySetup::configure(const fs::path& directory) const {
-  Settings settings{{"primary_conninfo", primary_.standby_conninfo(name_)},
-                    {"primary_slot_name", slot_}};
+  Settings settings{
+      {"primary_conninfo", store_password(primary_.standby_conninfo(name_), server_, directory)},
+      {"primary_slot_name", slot_}};
   const std::string port = std::to_string(options_.port);
   if (options_.port != 0 && server_.setting("port") != port) settings["port"] = port;
   const bool inherits_name = directory != server_.directory() &&
@@ -168,19 +259,33 @@ void StandbySetup::configure(const fs::path& directory) const {
   write_text(file, standby_auto_conf(read_text(file), settings));
 }
 
-// A standby does not start if one of these is lower than on its primary.
-void StandbySetup::raise_limits() const {
-  Settings raised;
+// Overrides what any configuration file sets against the work of a standby.
+void StandbySetup::adjust_settings() const {
+  // With these left from a restore, the server would stop following, or promote itself.
+  Settings needs{{"recovery_target", ""},      {"recovery_target_lsn", ""},
+                 {"recovery_target_name", ""}, {"recovery_target_time", ""},
+                 {"recovery_target_xid", ""},  {"recovery_target_timeline", "latest"}};
+  std::error_code unreadable;
+  if (fs::exists(server_.directory() / server_.setting("promote_trigger_file"), unreadable))
+    needs["promote_trigger_file"] = "";
+  Settings changed;
+  for (const auto& [name, needed] : needs) {
+    const std::string own = server_.setting(name);
+    if (own.empty() || own == needed) continue;
+    say("overriding {} = '{}', which would end replication", name, own);
+    changed[name] = needed;
+  }
+  // A standby does not start if one of these is lower than on its primary.
   for (const char* name : {"max_connections", "max_worker_processes", "max_wal_senders",
                            "max_prepared_transactions", "max_locks_per_transaction"}) {
     const std::string own = server_.setting(name);
     const std::string needed = primary_.setting(name);
     if (own.empty() || number_in(own) >= number_in(needed)) continue;
     say("raising {} from {} to the primary's {}", name, own, needed);
-    raised[name] = needed;
+    changed[name] = needed;
   }
   const fs::path file = server_.directory() / "postgresql.auto.conf";
-  if (!raised.empty()) write_text(file, standby_auto_conf(read_text(file), raised));
+  if (!changed.empty()) write_text(file, with_settings(read_text(file), changed));
 }
 
 // The slot advances as the standby confirms WAL. Unlike pg_stat_replication, every role can see it.

@@ -8,9 +8,13 @@
 //                        new -> ready      pg_basebackup writes new
 //
 // "moving" and "old" hold the intact old data, and "ready" holds data that may be installed.
+//
+// The user's files inside PostgreSQL's directories wait in "foreign". In a place (data_layout.h)
+// they stay, and the two programs get a subdirectory of it, the annex: pg_rewind deletes every file
+// that the primary lacks, and pg_basebackup needs an empty directory.
 #pragma once
 
-#include "cli/rejoin/machine.h"
+#include "cli/rejoin/data_layout.h"
 
 namespace weir::rejoin {
 
@@ -29,11 +33,14 @@ public:
   fs::path old_data() const { return root_ / "old"; }
   fs::path scratch() const { return root_ / "scratch"; }
   fs::path new_data() const { return root_ / "new"; }
+  static fs::path annex(const std::string& name, const fs::path& place);
 
   void create(const std::string& system_id) const;
   // Moves the data to old_data(), and records its places.
-  void stage() const;
-  // Moves the contents of scratch() or new_data() into the data directory.
+  void stage(const DataLayout& layout) const;
+  // Moves old_data() to scratch(), and the contents of its places to their annexes.
+  void begin_rewind() const;
+  // Moves the contents of one of the three directories into the data directory.
   void install(const fs::path& finished) const;
   // After an interruption or a failure, puts complete data back if there is any.
   void recover() const;
@@ -41,20 +48,17 @@ public:
   void discard_data() const;
   void remove() const;
 
-  // The directories outside the data directory, by tablespace OID or "pg_wal".
+  // The recorded places.
   Settings places() const;
   void set_place(const std::string& name, const fs::path& directory) const;
 
 private:
+  int version() const;
   void install_ready() const;
+  void restore_foreign() const;
 
   fs::path data_;
   fs::path root_;
 };
-
-// The symbolic links of the data in `directory`, named as in Workspace::places().
-Settings places_of(const fs::path& directory);
-// What belongs to a cluster in the directory of a tablespace. `version` is the text of PG_VERSION.
-std::vector<fs::path> tablespace_contents(const fs::path& place, const std::string& version);
 
 } // namespace weir::rejoin

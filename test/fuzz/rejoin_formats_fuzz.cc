@@ -4,6 +4,7 @@
 
 #include "cli/rejoin/formats.h"
 #include "cli/rejoin/standby_names.h"
+#include "cli/rejoin/wal_files.h"
 #include "common/base/check.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -11,6 +12,11 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string_view text(reinterpret_cast<const char*>(data), size);
   if (const auto history = parse_history(9, text)) WEIR_CHECK(history->back().id == 9);
   if (const auto conninfo = parse_conninfo(text)) (void)addresses_in(*conninfo);
+  parse_wal_name(text, 1U << 24U);
+  wal_command(text, "name", "path");
+  mark_timeline(text, "primary");
+  is_logical_slot(text);
+  without_recovery_targets(parse_postmaster_options(text));
   parse_address(text, {});
   parse_control_data(text);
   synchronous_names(text);

@@ -4,33 +4,12 @@
 #include <filesystem>
 #include <fstream>
 
-#include "test/support/pgweir.h"
+#include "test/support/rejoin_fixture.h"
 
 namespace weir::test {
 namespace {
 
-namespace fs = std::filesystem;
-using Words = std::vector<std::string>;
-
-testing::AssertionResult ends(const Output& output, int code, const std::string& text) {
-  if (output.code == code && output.out.find(text) != std::string::npos)
-    return testing::AssertionSuccess();
-  return testing::AssertionFailure() << "exit status " << output.code << ":\n" << output.out;
-}
-
-SpawnOptions rejoin_command(const std::string& directory, const std::string& conninfo,
-                            const Words& options = {}) {
-  SpawnOptions command;
-  command.argv = {program_under_test(), "rejoin", "-D", directory, conninfo};
-  command.argv.insert(command.argv.end(), options.begin(), options.end());
-  command.as_server_user = false;
-  return command;
-}
-
-std::string servers_of(const Cluster& cluster) {
-  return "host=127.0.0.1,127.0.0.1,127.0.0.1 port=" + std::to_string(cluster.port(0)) + "," +
-         std::to_string(cluster.port(1)) + "," + std::to_string(cluster.port(2));
-}
+using namespace rejoining;
 
 TEST(RejoinRefusalTest, leaves_a_healthy_cluster_and_other_directories_alone) {
   const Cluster& cluster = Cluster::shared();
@@ -57,97 +36,7 @@ TEST(RejoinRefusalTest, leaves_a_healthy_cluster_and_other_directories_alone) {
   remove_folder(folder);
 }
 
-class RejoinTest : public testing::Test {
-protected:
-  RejoinTest() {
-    sql(0,
-        "CREATE ROLE weir_rejoin LOGIN REPLICATION; CREATE TABLE events (v text); "
-        "GRANT EXECUTE ON FUNCTION pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean), "
-        "pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean) TO weir_rejoin");
-    cluster_.wait_replayed();
-  }
-
-  // A server that rejoin has started is not a child of the test.
-  void TearDown() override {
-    for (int node = 0; node < kNodes; ++node) stop_at_once(data(node));
-    for (const std::string& copy : kept()) stop_at_once(copy);
-  }
-  static Output pg_ctl(const std::string& directory, const Words& words) {
-    SpawnOptions command;
-    command.argv = {postgres_bin() + "/pg_ctl", "-D", directory};
-    command.argv.insert(command.argv.end(), words.begin(), words.end());
-    return run(command);
-  }
-  static void stop_at_once(const std::string& directory) {
-    const pid_t pid = std::atoi(read_file(directory + "/postmaster.pid").c_str());
-    if (pid <= 0 || command_line(pid).find(directory) == std::string::npos) return;
-    ::kill(pid, SIGQUIT);
-    wait_until([&] { return !process_exists(pid); });
-  }
-
-  std::string data(int node) const {
-    return cluster_.socket_folder() + "/n" + std::to_string(node);
-  }
-  std::string address(int node) const { return "127.0.0.1:" + std::to_string(cluster_.port(node)); }
-  std::string sql(int node, const std::string& text) const {
-    const Answer answer = Connection(cluster_.conninfo(node, "postgres", "postgres")).exec(text);
-    EXPECT_TRUE(answer.ok()) << text << ": " << answer.text();
-    return answer.value();
-  }
-  SpawnOptions command(int node, const Words& options = {}) const {
-    return rejoin_command(data(node), servers_of(cluster_) + " user=weir_rejoin password=s3cret",
-                          options);
-  }
-  Output rejoin(int node, const Words& options = {}) const {
-    Output output = run(command(node, options));
-    EXPECT_EQ(output.out.find("s3cret"), std::string::npos);
-    return output;
-  }
-  Words kept() const {
-    Words found;
-    for (const auto& entry : fs::directory_iterator(cluster_.socket_folder())) {
-      if (entry.path().string().find(".replaced.") != std::string::npos)
-        found.push_back(entry.path());
-    }
-    return found;
-  }
-
-  void allow_rewind() {
-    for (int node = 0; node < kNodes; ++node) {
-      sql(node, "ALTER SYSTEM SET full_page_writes = on");
-      sql(node, "SELECT pg_reload_conf()");
-    }
-    sql(0, "ALTER SYSTEM SET wal_log_hints = on");
-    cluster_.stop(0);
-    cluster_.start(0);
-    cluster_.wait_replayed();
-  }
-  // Node 1 replaces node 0, which has a row of its own and has crashed. Node 2 is stopped.
-  void fail_over() {
-    cluster_.stop(2);
-    cluster_.promote(1);
-    sql(0, "INSERT INTO events VALUES ('lost')");
-    cluster_.kill_hard(0);
-    sql(1, "INSERT INTO events VALUES ('new')");
-  }
-  void expect_follows(int node, const std::string& rows) const {
-    EXPECT_EQ(sql(node, "SELECT pg_is_in_recovery()"), "t");
-    EXPECT_EQ(sql(node, "SHOW default_transaction_read_only"), "off");
-    expect_soon("it has the primary's rows",
-                [&] { return sql(node, "SELECT string_agg(v, ',') FROM events") == rows; });
-    EXPECT_FALSE(fs::exists(data(node) + "/pgweir_rejoin"));
-  }
-  void expect_kept_row() const {
-    ASSERT_EQ(kept().size(), 1U);
-    const std::string copy = kept()[0];
-    ASSERT_EQ(pg_ctl(copy, {"start", "-l", copy + "/log"}).code, 0) << read_file(copy + "/log");
-    Connection old("host=" + copy + " port=5432 user=postgres dbname=postgres");
-    EXPECT_EQ(old.value("SELECT v FROM events"), "lost");
-    EXPECT_EQ(old.value("SELECT pg_is_in_recovery()"), "t");
-  }
-
-  Cluster cluster_;
-};
+class RejoinTest : public RejoinFixture {};
 
 TEST_F(RejoinTest, rewinds_a_running_primary_after_a_switchover) {
   allow_rewind();
@@ -212,7 +101,7 @@ TEST_F(RejoinTest, finishes_a_copy_that_was_killed) {
   const pid_t checkpointer =
       std::stoi(sql(1, "SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"));
   ::kill(checkpointer, SIGSTOP);
-  SpawnOptions first = command(0);
+  SpawnOptions first = command(0, {"--full-copy"});
   first.output = cluster_.socket_folder() + "/first";
   ChildProcess running(first);
   expect_soon("the copy begins", [&] { return fs::exists(data(0) + "/pgweir_rejoin/new"); });
@@ -223,7 +112,7 @@ TEST_F(RejoinTest, finishes_a_copy_that_was_killed) {
 
   ASSERT_TRUE(ends(rejoin(0), 0, "an earlier run was interrupted"));
   expect_follows(0, "new");
-  EXPECT_EQ(sql(1, "SELECT count(*) FROM pg_replication_slots"), "1");
+  EXPECT_EQ(sql(1, "SELECT count(*) FROM pg_replication_slots WHERE restart_lsn IS NOT NULL"), "1");
   expect_kept_row();
 }
 

@@ -163,6 +163,47 @@ TEST(RejoinDecisionTest, ChoosesThePrimary) {
   }
 }
 
+Peer marked(Peer peer, std::uint64_t up_to = 0) {
+  peer.chosen_up_to = up_to != 0 ? up_to : peer.history.back().id;
+  return peer;
+}
+
+TEST(RejoinDecisionTest, AnUnattendedPrimaryFollowsOnlyAMark) {
+  struct Case {
+    const char* name;
+    std::vector<Peer> peers; // the one to follow is the first
+    Kind unattended;
+    Kind attended;
+    std::uint64_t own_mark = 0;
+  };
+  using enum Verdict::Kind;
+  const Peer rejected = with(&Peer::is_rejected, writable(kSecond, 1));
+  const std::vector<Case> cases{
+      {"marked", {marked(writable(kSecond))}, Follow, Follow},
+      {"unmarked", {writable(kSecond)}, Unconfirmed, Follow},
+      {"marked in an earlier term", {marked(writable(kThird), 2)}, Unconfirmed, Follow},
+      {"the standby stayed", {writable(kSecond), standby(kFirst, 120)}, Unconfirmed, Refuse},
+      {"the standby left", {writable(kSecond, 1), standby(kSecond)}, Refuse, Follow},
+      {"only a later standby", {standby(kSecond)}, Refuse, Refuse},
+      {"rejected", {rejected}, IsPrimary, IsPrimary},
+      {"rejected, with a cascade", {rejected, standby(kSecond)}, IsPrimary, IsPrimary},
+      {"a mistake after a failover", {marked(writable(kSecond)), writable(kThird)}, Follow, Follow},
+      {"two failovers", {marked(writable(kThird)), marked(writable(kSecond))}, Follow, Follow},
+      {"equal marks", {marked(writable(kSecond)), marked(writable(kSecond))}, Refuse, Refuse},
+      {"the cluster came back", {marked(writable(kSecond))}, Refuse, Refuse, 2},
+      {"told", {chosen(rejected)}, Follow, Follow},
+  };
+  for (const Case& one : cases) {
+    for (const bool unattended : {true, false}) {
+      const Verdict verdict =
+          choose_primary({Role::Primary, "42", kFirst, one.own_mark, unattended}, one.peers);
+      EXPECT_EQ(verdict.kind, unattended ? one.unattended : one.attended) << one.name << unattended;
+      EXPECT_EQ(verdict.primary, 0U) << one.name;
+    }
+  }
+  EXPECT_EQ(choose_primary({Role::Standby, "42", kFirst}, {rejected}).kind, Refuse);
+}
+
 TEST(RejoinDecisionTest, ChoosesTheMethod) {
   struct Case {
     MethodFacts facts;
@@ -178,6 +219,9 @@ TEST(RejoinDecisionTest, ChoosesTheMethod) {
       {{Divergence::Commits, true, ""}, Method::Rewind, true},
       {{Divergence::Commits, false, ""}, Method::BaseBackup, true},
       {{Divergence::Commits, true, "", false, Keep::Never}, Method::Rewind, false},
+      {{Divergence::Commits, true, "", false, Keep::Wal}, Method::Rewind, false},
+      {{Divergence::None, true, "", false, Keep::Always}, Method::Follow, false},
+      {{Divergence::None, true, "", false, Keep::Always, true}, Method::Follow, true},
       {{Divergence::Unrelated, true, ""}, Method::BaseBackup, true},
       {{Divergence::NoData, true, "", false, Keep::Always}, Method::BaseBackup, false},
   };
