@@ -47,8 +47,9 @@ SynchronousList parse_synchronous_list(std::string_view setting) {
   return {std::max(required, 1), std::move(words), matches_all};
 }
 
+// The spaces inside the parentheses tell it from an operator's list.
 std::string list_text(const StandbyNames& names) {
-  return names.empty() ? "" : fmt::format("ANY 1 (\"{}\")", fmt::join(names, "\", \""));
+  return names.empty() ? "" : fmt::format("ANY 1 ( \"{}\" )", fmt::join(names, "\", \""));
 }
 
 bool is_managed_list(std::string_view setting) {

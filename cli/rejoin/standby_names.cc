@@ -48,6 +48,8 @@ std::vector<std::string> slot_candidates(const SlotFacts& facts) {
 }
 
 std::vector<std::string> synchronous_names(std::string_view setting) {
+  // synchronous_mode lists a standby under any name, and this one must not take another's.
+  if (cluster::is_managed_list(setting)) return {};
   return cluster::parse_synchronous_list(setting).names;
 }
 

@@ -135,7 +135,7 @@ void Workspace::restore_foreign() const {
 
 void Workspace::recover() const {
   for (const fs::path& intact : {root_ / "moving", old_data()}) {
-    // Releases up to 0.10.0 also staged the user's directories whose names begin with pg_.
+    // Releases up to 0.9.0 also staged the user's directories whose names begin with pg_.
     for (const fs::path& entry : entries_of(intact)) {
       if (!is_cluster_data(entry) && fs::is_directory(entry) &&
           !is_present(data_ / entry.filename()))

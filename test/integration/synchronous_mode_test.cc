@@ -31,7 +31,7 @@ TEST_F(SynchronousTest, a_failover_takes_the_standby_that_has_every_commit) {
   expect_logged("failover complete: node 2");
   EXPECT_EQ(sql(2, kCount), "1");
   expect_stored("n1");
-  EXPECT_EQ(list_of(2), "ANY 1 (\"n1\")");
+  EXPECT_EQ(list_of(2), "ANY 1 ( \"n1\" )");
 
   ASSERT_TRUE(insert());
   cluster_.kill_hard(2);
@@ -181,7 +181,7 @@ TEST_F(SynchronousTest, the_list_stays_while_the_set_cannot_be_stored) {
   });
   cluster_.kill_hard(1);
   expect_status("warnings", "the status file cannot be written");
-  EXPECT_EQ(list_of(0), "ANY 1 (\"n1\", \"n2\")");
+  EXPECT_EQ(list_of(0), "ANY 1 ( \"n1\", \"n2\" )");
   std::filesystem::remove(obstacle);
   expect_stored("n2");
 }
@@ -192,7 +192,7 @@ TEST_F(SynchronousTest, a_second_proxy_without_the_watchdog_leaves_the_list_alon
                                  {"recovery_user", "'postgres'"},
                                  {"backend_promote_priority1", "0"}});
   expect_soon("it reports the conflict", [&] { return second.logged("another pgweir manages"); });
-  EXPECT_EQ(list_of(0), "ANY 1 (\"n1\", \"n2\")");
+  EXPECT_EQ(list_of(0), "ANY 1 ( \"n1\", \"n2\" )");
 }
 
 class SynchronousMembersTest : public ReplicationFixture {
@@ -287,7 +287,7 @@ TEST_F(SynchronousMembersTest, a_lone_member_keeps_the_list_if_its_peer_could_pr
   members_[1]->stop();
   cluster_.kill_hard(1);
   one_that_logs("wd_fence_command lets it promote alone");
-  EXPECT_EQ(list_of(0), "ANY 1 (\"n1\", \"n2\")");
+  EXPECT_EQ(list_of(0), "ANY 1 ( \"n1\", \"n2\" )");
   Connection(members_[0]->conninfo()).must(kInsert);
   cluster_.kill_hard(0);
   cluster_.start(1);
