@@ -26,8 +26,8 @@ TEST(InitFilesTest, the_sql_needs_no_privilege_that_the_role_lacks) {
        {Case{&InitPrivileges::create_roles, "CREATE ROLE"},
         Case{&InitPrivileges::grant_monitor, "pg_monitor"},
         Case{&InitPrivileges::grant_promotion, "pg_promote"},
-        Case{&InitPrivileges::grant_promotion, "pgweir_rejoin"},
-        Case{&InitPrivileges::grant_rejoin, "pgweir_rejoin"},
+        Case{&InitPrivileges::grant_promotion, "ROLE pgweir_rejoin"},
+        Case{&InitPrivileges::grant_rejoin, "ROLE pgweir_rejoin"},
         Case{&InitPrivileges::read_passwords, "pg_authid"},
         Case{&InitPrivileges::create_schema, "CREATE SCHEMA"}}) {
     EXPECT_NE(init_sql(plan_without(nullptr), {}).find(statement), std::string::npos);
