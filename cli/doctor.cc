@@ -226,10 +226,11 @@ private:
     if (has_positions && standby && monitors) check_wal_receiver(id, *server);
     if (streams()) check_cluster(id, *server);
     if (streams()) check_weight(config_, id, standby);
-    if (has_positions) check_inactive_slots(config_, id, *server, standby);
-    if (has_positions) rejoin_.check_node(id, login, *server);
-    if (has_positions)
+    if (has_positions) {
+      check_inactive_slots(config_, id, *server, standby);
+      rejoin_.check_node(id, login, *server);
       failover_.add_node(id, *server, standby, login_to(id, security::ServiceRole::Admin).user);
+    }
     check_health_queries(id, *server, standby);
     check_connections(id, *server, !standby);
     if (!standby) check_catalogs(login, *server);
@@ -379,7 +380,7 @@ private:
     if (cluster_.empty()) cluster_ = *cluster;
     if (*cluster != cluster_)
       report_.problem(fmt::format("node {}: belongs to the same cluster", id),
-                      "correct its host and port");
+                      "correct its host and port, or rebuild it if the primary was upgraded");
   }
 
   // pgweir works without any of them, but knows less about the node.

@@ -98,8 +98,16 @@ struct ViewBuilder {
     if (before.overtaken() && !is_standby) node.exclusion = Exclusion::Overtaken;
   }
 
-  // The nodes vote on the cluster's system identifier. A primary outvotes two standbys, and the
-  // known primary outvotes another one. The losers have no role in this cluster.
+  // A primary outvotes two standbys, and the known primary outvotes another one.
+  int votes_of(int id) const {
+    if (view.at(id).role != NodeRole::Primary) return view.at(id).usable() ? 2 : 0;
+    // After pg_upgrade, all standbys still have the old identifier.
+    const bool is_settled = incumbent.may_be_upgraded || seen(id).system == incumbent.system;
+    if (id == incumbent.node && is_settled) return 6 * shmem::kMaxNodes;
+    return old.at(id).role == NodeRole::Primary ? 6 : 5;
+  }
+
+  // The nodes vote on the cluster's system identifier. The losers have no role in this cluster.
   void exclude_other_clusters() const {
     std::map<std::uint64_t, int> votes;
     int most = 0;
@@ -107,13 +115,7 @@ struct ViewBuilder {
       const shmem::Node& node = view.at(id);
       const bool may_vote = node.admin == NodeAdmin::Ready || node.fenced();
       if (seen(id).system == 0 || !may_vote) continue;
-      int vote = node.usable() ? 2 : 0;
-      if (node.role == NodeRole::Primary) vote = old.at(id).role == NodeRole::Primary ? 6 : 5;
-      // After pg_upgrade, all standbys still have the old identifier.
-      const bool is_settled = incumbent.may_be_upgraded || seen(id).system == incumbent.system;
-      if (id == incumbent.node && node.role == NodeRole::Primary && is_settled)
-        vote *= shmem::kMaxNodes;
-      most = std::max(most, votes[seen(id).system] += vote);
+      most = std::max(most, votes[seen(id).system] += votes_of(id));
     }
     for (int id = 0; id < view.count; ++id) {
       shmem::Node& node = view.at(id);

@@ -171,16 +171,18 @@ ChangeLimits PrimaryChange::limits() const {
           .site_recovery = seconds(config.promote_startup_delay)};
 }
 
-void PrimaryChange::apply(Transition transition) {
-  const ChangeState before = std::exchange(state_, std::move(transition.next));
-  const bool switchover = before.runs_command() && before.kind == ChangeKind::Switchover;
+void PrimaryChange::log_outage(const ChangeState& before, const std::string& message) {
   const bool outage_begins = !before.outage.down_since && state_.outage.down_since;
   if (outage_begins && limits().delay > Milliseconds(cluster_.config().promote_delay))
     log::info("node {}, the last primary, is down: waiting for promote_startup_delay ({} s)",
               state_.primary, cluster_.config().promote_startup_delay);
-  if (!transition.message.empty() &&
-      std::exchange(logged_, transition.message) != transition.message)
-    log::warning("{}", logged_);
+  if (!message.empty() && std::exchange(logged_, message) != message) log::warning("{}", logged_);
+}
+
+void PrimaryChange::apply(Transition transition) {
+  const ChangeState before = std::exchange(state_, std::move(transition.next));
+  const bool switchover = before.runs_command() && before.kind == ChangeKind::Switchover;
+  log_outage(before, transition.message);
   if (before.step == ChangeStep::Draining)
     open_transactions_ = drain_state(cluster_.host.mapping, held_epoch_).clients;
 

@@ -50,6 +50,7 @@ private:
   void apply(Transition transition);
   void start_task();
   void log_blockers();
+  void log_outage(const ChangeState& before, const std::string& message);
   // Returns the callback that ends the current task. It does nothing once the step is left.
   std::function<void(TaskState, std::string)> task_end();
   void check();

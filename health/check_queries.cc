@@ -148,6 +148,25 @@ private:
   int row_;
 };
 
+void read_facts(CheckQuery query, const ResultRow& row, shmem::ReplicationFacts& facts) {
+  if (query == CheckQuery::Settings) {
+    facts.synchronous_list.assign(row.text(2));
+    facts.commits_wait = row.is_true(3);
+    facts.apply_delay_ms = row.number<std::int64_t>(4);
+    facts.name.assign(lower(row.text(5)));
+  } else if (query == CheckQuery::Commits) {
+    facts.oldest_waiting_xid = row.number(0);
+    if (*row.text(1) != '\0') facts.confirming = row.number<std::int32_t>(1);
+  } else if (query == CheckQuery::Logical) {
+    facts.logical_slots.assign(row.text(0));
+    facts.subscriptions.assign(row.text(1));
+    facts.lazy_subscriptions.assign(row.text(2));
+  } else {
+    facts.has_patroni = row.is_true(0);
+    facts.patroni_idle_ms = row.duration(1);
+  }
+}
+
 } // namespace
 
 std::string check_sql(CheckQuery query, const ProbeTarget& target, int server_version) {
@@ -192,24 +211,10 @@ void read_check_result(CheckQuery query, const PGresult* result, ProbeAnswer& an
     answer.max_connections = first.number<int>(0);
     answer.reserved_connections = first.number<int>(1);
     answer.synchronous = *first.text(2) != '\0';
-    answer.facts.synchronous_list.assign(first.text(2));
-    answer.facts.commits_wait = first.is_true(3);
-    answer.facts.apply_delay_ms = first.number<std::int64_t>(4);
-    answer.facts.name.assign(lower(first.text(5)));
-    break;
+    [[fallthrough]];
   case CheckQuery::Commits:
-    answer.facts.oldest_waiting_xid = first.number(0);
-    if (PQntuples(result) > 0) answer.facts.confirming = first.number<std::int32_t>(1);
-    break;
   case CheckQuery::Logical:
-    answer.facts.logical_slots.assign(first.text(0));
-    answer.facts.subscriptions.assign(first.text(1));
-    answer.facts.lazy_subscriptions.assign(first.text(2));
-    break;
-  case CheckQuery::Patroni:
-    answer.facts.has_patroni = first.is_true(0);
-    answer.facts.patroni_idle_ms = first.duration(1);
-    break;
+  case CheckQuery::Patroni: read_facts(query, first, answer.facts); break;
   case CheckQuery::Archive:
     answer.restores = first.is_true(0);
     answer.segment_bytes = first.number(1);

@@ -99,7 +99,7 @@ std::int32_t service_connections(const config::Config& config, bool primary) {
   const bool samples_wal =
       config.backend_clustering_mode == "streaming_replication" && config.backends.size() > 1;
   const bool lists_senders = config.backend_discovery == "replication";
-  const bool manages_list = config.synchronous_mode != "off";
+  const bool manages_list = config.synchronous_mode == "on" || config.synchronous_mode == "strict";
   return static_cast<std::int32_t>(2 + (samples_wal ? 1 : 0) + (lists_senders ? 1 : 0) +
                                    (manages_list ? 1 : 0) +
                                    (primary ? config.max_service_connections + listeners : 0));

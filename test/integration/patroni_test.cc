@@ -8,6 +8,9 @@ namespace {
 
 class Patroni {
 public:
+  Patroni() = default;
+  Patroni(const Patroni&) = delete;
+  Patroni& operator=(const Patroni&) = delete;
   ~Patroni() {
     process_.kill_and_reap();
     stop_server();

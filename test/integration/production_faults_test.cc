@@ -100,6 +100,7 @@ private:
   }
   void stall(const std::vector<int>& standbys) const {
     std::vector<pid_t> senders;
+    senders.reserve(standbys.size());
     for (const int node : standbys)
       senders.push_back(std::stoi(
           sql(primary_, "SELECT pid FROM pg_stat_replication WHERE application_name = 'n" +

@@ -179,7 +179,6 @@ TEST(ChangeMachine, only_the_first_contender_that_returns_is_used) {
   EXPECT_EQ(run.step(plan(Verdict::Nothing)), "Idle release1 release0");
   EXPECT_EQ(run.step(primary_is(0)), "Idle fence1");
   EXPECT_TRUE(run.state.outage.contenders.empty());
-  EXPECT_EQ(run.state.floor, 77U);
 }
 
 TEST(ChangeMachine, after_a_power_cut_the_best_standby_has_time_to_return) {

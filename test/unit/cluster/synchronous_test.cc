@@ -73,7 +73,7 @@ TEST(SynchronousChoice, drops_a_stalled_standby_sooner_than_the_last_one) {
       report.flushed = primary;
       report.senders = {
           {"n1", true, true, n1}, {"n2", true, true, n2}, {"barman", true, true, primary}};
-      const StandbyNames names = choice.choose(report, {replica(1), replica(2)}, mode);
+      StandbyNames names = choice.choose(report, {replica(1), replica(2)}, mode);
       report.list = list_text(names);
       return names;
     };
