@@ -222,7 +222,7 @@ TEST_F(CacheReadsTest, its_size_is_limited) {
 }
 
 TEST_F(CacheReadsTest, commands_remove_results) {
-  start();
+  start({{"num_init_children", "1"}}); // a client that moves finds another cache
   Connection client = connect();
   cached(client, kIds);
   cached(client, "TABLE t");

@@ -83,7 +83,7 @@ TEST_F(CacheWritesTest, every_path_of_a_write) {
 
 TEST_F(CacheWritesTest, a_write_to_another_table_keeps_the_result) {
   direct_.must("CREATE TABLE other (id int)");
-  start();
+  start({{"num_init_children", "1"}}); // a client that moves finds another cache
   Connection client = connect();
   cached(client, "SELECT count(*) FROM other");
   cached(client, kCount);
