@@ -214,7 +214,8 @@ public:
   // What the server said before it ended this connection; empty: nothing, or it has not.
   Error farewell;
   Baseline baseline;
-  bool owes_baseline = false; // a RESET of its client has just removed a part of it
+  bool owes_baseline = false;   // a RESET of its client has just removed a part of it
+  bool commit_canceled = false; // a cancel request may end a commit's wait for a standby
   // Something may have been left that DISCARD ALL does not clear: close instead of reuse.
   bool tainted = false;
   // It may have settings that no probe shows: DISCARD ALL must run before another client uses it.

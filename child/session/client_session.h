@@ -236,6 +236,7 @@ private:
   void cancel_waiting();
   void cancel_batch();
   void enforce_limits();
+  bool may_await_standby() const;
   void time_out(Error error);
   void abort_work();
 

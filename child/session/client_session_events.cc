@@ -513,6 +513,7 @@ void ClientSession::cancel_batch() {
   if (closing()) return;
   if (waits() || phase_ == ClientState::Sharing) return cancel_waiting();
   sync_.on_cancel();
+  if (may_await_standby()) connections_.active()->commit_canceled = true;
   if (!cancel_.in_progress() && !exchange_.at_sync_point()) {
     cancel_.request([this] {
       release();
@@ -568,11 +569,14 @@ Monotonic ClientSession::check_times(Monotonic now) {
   return outdated || half_close_.active() ? std::min(next, now + HalfClose::kCheckInterval) : next;
 }
 
+bool ClientSession::may_await_standby() const {
+  return client_.config().synchronous_mode != "off" && !exchange_.idle() &&
+         recovery_.may_commit(*connections_.active());
+}
+
 // Canceling a commit's wait for a standby makes its rows visible, and a retry could rely on them.
 void ClientSession::time_out(Error error) {
-  const bool may_await_standby = client_.config().synchronous_mode != "off" && !exchange_.idle() &&
-                                 recovery_.may_commit(*connections_.active());
-  if (!may_await_standby) return kill(std::move(error));
+  if (!may_await_standby()) return kill(std::move(error));
   error.sqlstate = sqlstate::kStatementCompletionUnknown;
   error.hint = "The request was not canceled, because of synchronous_mode, and may still commit.";
   fail(std::move(error));

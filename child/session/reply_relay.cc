@@ -37,8 +37,9 @@ bool is_farewell(Bytes notice) {
 }
 
 // After this warning the server reports success for a commit that no standby has confirmed.
-bool ends_commit_wait(Bytes notice) {
-  const auto fields = wire::parse_error_fields(notice.subspan(5));
+bool ends_commit_wait(char tag, Bytes message, const config::Config& config) {
+  if (tag != 'N' || config.synchronous_mode == "off") return false;
+  const auto fields = wire::parse_error_fields(message.subspan(5));
   return fields && fields->routine == "SyncRepWaitForLSN";
 }
 
@@ -170,8 +171,7 @@ std::optional<ReplyRelay::Event> ReplyRelay::next_message(Backend& backend, Run&
     // Further rows reveal nothing.
   } else if (!is_one_of(tag, 'N', 'A', 'S', 'K', 'R', 'v')) {
     event = on_reply(backend, tag, message, run);
-  } else if (tag == 'N' && client_.config().synchronous_mode != "off" &&
-             ends_commit_wait(message)) {
+  } else if (ends_commit_wait(tag, message, client_.config())) {
     run.drop();
     event = stop(
         Event::Lost,
@@ -296,6 +296,7 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_error(Backend& backend, Bytes me
   if (const Bytes sync = exchange_.take_withheld_sync(); !sync.empty()) backend.send_soon(sync);
   auto fields = wire::parse_error_fields(message.subspan(5)).value_or(wire::ErrorFields{});
   const bool fatal = is_one_of(fields.severity, "FATAL", "PANIC");
+  if (fields.sqlstate == sqlstate::kQueryCanceled) backend.commit_canceled = false;
   const bool changed_type =
       types_.on_error(backend, progress) && fields.sqlstate == sqlstate::kInvalidSqlStatementName;
   if (changed_type) fields.sqlstate = sqlstate::kFeatureNotSupported;
@@ -358,12 +359,14 @@ ReplyRelay::Event ReplyRelay::on_ready_message(Backend& backend, char status, Ru
   if (!exchange_.discarding()) begin_reply();
   if (exchange_.discarding() || attempt_.aside()) {
     if (!attempt_.aside()) writes_.on_ready(false);
+    backend.commit_canceled = false;
     run.drop();
     return Event::Ready;
   }
   // Whatever the client does next, on any connection, must see these.
   if (status == 'I') effects_.publish();
   writes_.on_ready(status == 'I');
+  if (backend.commit_canceled) report_canceled_commit(backend, run);
   if (compare || listen_.active()) run.flush();
   if (compare) parameters_.report_all(backend);
   if (listen_.active()) listen_.on_ready(backend);
@@ -373,6 +376,18 @@ ReplyRelay::Event ReplyRelay::on_ready_message(Backend& backend, char status, Ru
       restores)
     run.drop();
   return restores ? Event::RestoreStartup : Event::Ready;
+}
+
+// client_min_messages can hide the warning of ends_commit_wait(). A cancel request that has caused
+// no error has either come too late or ended that wait, and nothing tells which.
+void ReplyRelay::report_canceled_commit(Backend& backend, Run& run) {
+  if (exchange_.idle()) backend.commit_canceled = false;
+  if (exchange_.failed()) return;
+  run.flush();
+  output_.error(make_error(
+      sqlstate::kStatementCompletionUnknown,
+      "the request was canceled while it may have been waiting for a synchronous standby",
+      "It has completed on the primary, but a failover may lose it."));
 }
 
 bool ReplyRelay::on_ready(Backend& backend) {

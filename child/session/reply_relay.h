@@ -92,6 +92,7 @@ private:
   bool ends_session(const Backend& backend) const;
   Event on_ready_message(Backend& backend, char status, Run& run);
   std::optional<Event> check_memory();
+  void report_canceled_commit(Backend& backend, Run& run);
   void forward(Bytes bytes);
   Event stop(Event event, Error error);
   Event violation(const Backend& backend, std::string_view what);

@@ -109,21 +109,28 @@ TEST_F(SynchronousTest, a_canceled_wait_is_no_success) {
       states += to_answer(result.get()).sqlstate;
     return states;
   };
-  PQsendQuery(client.raw(), kInsert);
-  EXPECT_EQ(cancel(), "40003");
-  PQsendQueryParams(client.raw(), kInsert, 0, nullptr, nullptr, nullptr, nullptr, 0);
-  EXPECT_EQ(cancel(), "40003");
-  client.must("BEGIN");
-  client.must(kInsert);
-  PQsendQuery(client.raw(), "COMMIT");
-  EXPECT_EQ(cancel(), "40003");
-  EXPECT_EQ(client.value(kCount), "3") << "none was repeated, and the session goes on";
+  for (const std::string level : {"notice", "error"}) {
+    client.must("SET client_min_messages = " + level);
+    PQsendQuery(client.raw(), kInsert);
+    EXPECT_EQ(cancel(), "40003") << level;
+    PQsendQueryParams(client.raw(), kInsert, 0, nullptr, nullptr, nullptr, nullptr, 0);
+    EXPECT_EQ(cancel(), "40003") << level;
+    client.must("BEGIN");
+    client.must(kInsert);
+    PQsendQuery(client.raw(), "COMMIT");
+    EXPECT_EQ(cancel(), "40003") << level;
+  }
+  const Pending slow(client, "INSERT INTO written(v) SELECT pg_sleep(60)::text");
+  expect_value(0, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'", "1");
+  PQrequestCancel(client.raw());
+  EXPECT_EQ(slow.answer().sqlstate, "57014");
+  EXPECT_EQ(client.value(kCount), "6") << "none was repeated, and the session goes on";
 
   weir_->set("query_timeout", "1");
   weir_->reload();
   Connection limited(weir_->conninfo());
   EXPECT_EQ(limited.exec_all(kInsert).at(0).sqlstate, "40003");
-  EXPECT_EQ(sql(0, kCount), "3") << "a retry must not find the unconfirmed row";
+  EXPECT_EQ(sql(0, kCount), "6") << "a retry must not find the unconfirmed row";
   EXPECT_EQ(sql(0, kWaiting), "1");
 }
 
