@@ -286,6 +286,8 @@ void ClientSession::on_backend_lost(Backend& backend, const Error& error) {
   const bool active = &backend == connections_.active();
   Recovery::Verdict verdict = recovery_.on_lost(backend, active, error);
   if (active && verdict.action != Recovery::Action::Retry) meter_.on_lost();
+  while (verdict.action == Recovery::Action::Completed && !names_.nothing_pending())
+    names_.succeeded(backend);
   close(backend);
   recover(std::move(verdict), Outcome::Lost);
 }
@@ -295,6 +297,7 @@ void ClientSession::recover(Recovery::Verdict verdict, Outcome answered) {
   switch (verdict.action) {
   case Action::Continue: return resume();
   case Action::Retry: return finish(Outcome::Retry);
+  case Action::Completed:
   case Action::Answered:
     finish(answered);
     while (auto rollback = setup_.roll_back_abandoned()) start(std::move(rollback));

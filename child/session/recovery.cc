@@ -228,7 +228,7 @@ Recovery::Verdict Recovery::answer_lost_exchanges(const Backend& backend, const 
   const std::vector<LostExchange> exchanges = outstanding();
   const LostAnswers lost = answer_lost(exchanges, effective_status());
   const bool single = exchanges.size() == 1 && exchanges[0].ended;
-  if (single && defer_lost_begin(exchanges[0])) return {Action::Answered};
+  if (single && defer_lost_begin(exchanges[0])) return {Action::Completed};
   client_.write_log(log::Level::Log,
                     "connection to node {} was lost in the middle of a request: {}", backend.node(),
                     cause_of_loss(backend, error));
@@ -265,9 +265,13 @@ void Recovery::end_lost_exchange(std::string& out, std::unique_ptr<Error> error,
 bool Recovery::defer_lost_begin(const LostExchange& lost) {
   if (effective_status() != 'I' || exchange_.failed() || client_.pool_mode == PoolMode::Statement ||
       client_.identity.is_replication() || lost.did != std::vector{LostExchange::Did::Begin} ||
-      exchange_.running().size() != 1 || lost.unanswered.empty() ||
-      std::ranges::count(lost.unanswered, Sent::Parse) > 0)
+      exchange_.running().size() != 1 || lost.unanswered.empty())
     return false;
+  // Only a server can check and describe another statement.
+  const bool prepares_more =
+      std::count(lost.unanswered.begin() + 1, lost.unanswered.end(), Sent::Parse) > 0 ||
+      std::ranges::count(lost.unanswered, Sent::DescribeStatement) > 0;
+  if (prepares_more) return false;
   const parser::Statement* begin = only_statement(exchange_.running()[0].facts);
   if (begin == nullptr || begin->opaque_effects || !begin->sets.empty()) return false;
   const std::string_view tag = begin->identifier.empty() ? "BEGIN" : "START TRANSACTION";

@@ -23,6 +23,7 @@ public:
     Continue,
     Retry,           // send the retained batch again
     Answered,        // the client has its replies
+    Completed,       // the same, but with success, so its Parse and Close count
     FailTransaction, // a read aside has failed; the transaction on the primary must fail too
     DropTransaction, // close the transaction's connection
     ResolveCommit,

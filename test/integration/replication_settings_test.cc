@@ -197,6 +197,23 @@ TEST_F(ReplicationSettingsTest, a_primary_that_the_command_did_not_replace_is_us
   }
 }
 
+// psycopg sends no ROLLBACK after a failed BEGIN, so it would get 25P02 forever.
+TEST_F(ReplicationSettingsTest, a_begin_in_the_extended_protocol_survives_a_failover) {
+  start({{"auto_promote", "on"}, {"load_balance_mode", "off"}, {"pool_mode", "transaction"}});
+  expect_status("automatic_promotion", "armed");
+  Connection client(weir_->conninfo());
+  client.must("SELECT 1");
+  cluster_.freeze(0);
+  PQsendQueryParams(client.raw(), "BEGIN /* lost */", 0, nullptr, nullptr, nullptr, nullptr, 0);
+  expect_soon("it is sent", [&] { return !weir_->nodes_of("/* lost */").empty(); });
+  cluster_.kill_hard(0);
+  while (const ResultPtr result{PQgetResult(client.raw())})
+    EXPECT_EQ(to_answer(result.get()).tag, "BEGIN");
+  client.must("INSERT INTO written(v) VALUES ('counted')");
+  client.must("ROLLBACK");
+  EXPECT_EQ(client.value(kCount), "0");
+}
+
 TEST_F(ReplicationSettingsTest, a_file_that_turns_failover_off_promotes_nothing) {
   start({{"auto_promote", ""}, {"health_check_period", ""}, {"failover_on_backend_error", "off"}});
   expect_logged("automatic promotion is off");
