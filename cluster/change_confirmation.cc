@@ -81,7 +81,7 @@ std::optional<std::string> ChangeConfirmation::verdict() {
   std::vector<std::string> faults = faults_;
   bool is_settled = true;
   for (const Replica& standby : layout.replicas) {
-    if (standby.facts.is_delayed() || !cluster_.view().at(standby.node).usable()) continue;
+    if (standby.facts.follows_late() || !cluster_.view().at(standby.node).usable()) continue;
     const bool follows = std::ranges::count(behind, standby.node) == 0;
     if (!follows)
       faults.push_back(fmt::format(

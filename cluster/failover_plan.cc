@@ -291,7 +291,8 @@ Replicas replicas_of(const shmem::NodeView& view, const std::vector<Observation>
     const Observation& seen = observations.at(static_cast<std::size_t>(id));
     const bool in_service = node.admin == NodeAdmin::Ready && !node.drain.active();
     all.push_back({id, node.status == NodeStatus::Up && !node.not_following(),
-                   in_service && standby_of(id, seen, policy).priority > 0, seen.replication});
+                   in_service && standby_of(id, seen, policy).priority > 0, seen.replication,
+                   node.drain.active()});
   }
   return all;
 }

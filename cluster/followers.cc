@@ -48,7 +48,9 @@ void Followers::start(int primary, const std::vector<int>& standbys) {
         shmem::Observation seen;
         cluster_.host.mapping.observations().read(node, seen);
         log::info("node {} {} node {}", node,
-                  seen.replication.is_delayed() ? "is delayed, and will follow" : "now follows",
+                  seen.replication.follows_late()
+                      ? "has its replay delayed or paused, and will later follow"
+                      : "now follows",
                   primary);
       } else {
         log::warning("could not make node {} follow node {}: {}", node, primary,

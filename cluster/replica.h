@@ -13,6 +13,7 @@ struct Replica {
   bool up = false;        // it answers and follows the primary
   bool candidate = false; // the operator allows its automatic promotion
   shmem::ReplicationFacts facts;
+  bool drained = false; // it may be stopped at any time
 
   std::string name() const { return std::string(facts.name.view()); }
 };

@@ -36,7 +36,8 @@ std::set<std::string> logical_slots_of(const shmem::ReplicationFacts& server) {
 
 } // namespace
 
-std::string hang_after_promotion(const ReplicationLayout& layout, const Replica& target) {
+std::string hang_after_promotion(ReplicationLayout layout, const Replica& target) {
+  std::erase_if(layout.replicas, [](const Replica& other) { return other.facts.follows_late(); });
   if (layout.mode == SynchronousMode::Strict && !has_candidate_without(layout, target.node))
     return fmt::format(
         "commits on node {} would wait after its promotion, because synchronous_mode is strict and no other standby would remain",
@@ -60,6 +61,12 @@ std::vector<std::string> losses_of_promotion(const ReplicationLayout& layout,
     losses.push_back(fmt::format(
         "a change of primary loses these logical replication slots with their unread changes: {}",
         fmt::join(slots, ", ")));
+  for (const Replica& standby : layout.replicas) {
+    if (standby.facts.replay_paused)
+      losses.push_back(fmt::format(
+          "replay is paused on node {}, so it cannot catch up or follow a new primary until pg_wal_replay_resume()",
+          standby.node));
+  }
   const bool ends_synchrony =
       list_in_effect(layout.primary).required > 0 && list_in_effect(target.facts).required == 0;
   if (layout.mode == SynchronousMode::Off ? ends_synchrony : !target.facts.commits_wait)
@@ -114,7 +121,9 @@ std::string data_loss_cause(const ReplicationLayout& layout, const StandbyNames&
   return {};
 }
 
-std::string hang_without(const ReplicationLayout& layout, int node) {
+std::string hang_without(ReplicationLayout layout, int node) {
+  std::erase_if(layout.replicas,
+                [node](const Replica& other) { return other.drained && other.node != node; });
   const auto replica = std::ranges::find(layout.replicas, node, &Replica::node);
   const SynchronousList list = list_in_effect(layout.primary);
   if (replica == layout.replicas.end() || !replica->up || !list.matches(replica->name())) return {};

@@ -17,7 +17,7 @@ struct ReplicationLayout {
 };
 
 // Why commits would hang with `target` as the primary.
-std::string hang_after_promotion(const ReplicationLayout& layout, const Replica& target);
+std::string hang_after_promotion(ReplicationLayout layout, const Replica& target);
 // What else would not survive that promotion.
 std::vector<std::string> losses_of_promotion(const ReplicationLayout& layout,
                                              const Replica& target);
@@ -35,7 +35,7 @@ FailoverRisks failover_risks(const ReplicationLayout& layout);
 std::string data_loss_cause(const ReplicationLayout& layout, const StandbyNames& proven);
 
 // Why commits would wait while `node` is stopped.
-std::string hang_without(const ReplicationLayout& layout, int node);
+std::string hang_without(ReplicationLayout layout, int node);
 
 // The primary's list requires more standbys than are connected.
 bool lacks_confirmers(const shmem::ReplicationFacts& primary);

@@ -132,8 +132,7 @@ private:
                              ? standby.streams && standby.timeline == primary.timeline
                              : primary.lsn != 0 && standby.lsn == primary.lsn;
     if (read && primary.in_recovery == 0 && follows) return end({});
-    // It reconnects only when it has replayed the WAL that it has.
-    if (read && standby.replication.is_delayed()) {
+    if (read && standby.replication.follows_late()) {
       const bool is_past_fork = primary.promoted_at_lsn != 0 &&
                                 standby.timeline < primary.timeline &&
                                 standby.lsn > primary.promoted_at_lsn;

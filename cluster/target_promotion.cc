@@ -21,7 +21,8 @@ StandbyNames first_list(const ClusterContext& cluster, const ChangeState& change
         change.kind == ChangeKind::Switchover ||
         seen.at(NodeId(other.node).index()).lsn <= seen.at(change.target.index()).lsn;
     const bool remains = other.node != change.target.number() && other.up && other.candidate;
-    if (remains && can_follow && stored.contains(other.name())) names.insert(other.name());
+    if (remains && can_follow && !other.facts.follows_late() && stored.contains(other.name()))
+      names.insert(other.name());
   }
   if (names.empty() && cluster.synchronous_mode() == SynchronousMode::Strict) return {kNoStandby};
   return names;

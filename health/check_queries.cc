@@ -36,9 +36,11 @@ constexpr std::array kQueryTexts{
               "SELECT pg_catalog.pg_last_wal_replay_lsn() - '0/0'::pg_catalog.pg_lsn"},
     QueryText{CheckQuery::ReceivePosition, "read the received WAL position",
               "SELECT pg_catalog.pg_last_wal_receive_lsn() - '0/0'::pg_catalog.pg_lsn"},
-    QueryText{CheckQuery::ReplayTime, "read the time of the last replayed commit",
-              "SELECT (EXTRACT(EPOCH FROM pg_catalog.clock_timestamp() - "
-              "pg_catalog.pg_last_xact_replay_timestamp()) * 1000000)::pg_catalog.int8"},
+    QueryText{
+        CheckQuery::ReplayTime, "read the time of the last replayed commit",
+        "SELECT (EXTRACT(EPOCH FROM pg_catalog.clock_timestamp() - "
+        "pg_catalog.pg_last_xact_replay_timestamp()) * 1000000)::pg_catalog.int8, "
+        "CASE WHEN pg_catalog.pg_is_in_recovery() THEN pg_catalog.pg_is_wal_replay_paused() END"},
     // a role without pg_read_all_stats sees only the pid
     QueryText{CheckQuery::Receiver, "read pg_stat_wal_receiver",
               "SELECT pid, received_tli FROM pg_catalog.pg_stat_wal_receiver "
@@ -202,7 +204,10 @@ void read_check_result(CheckQuery query, const PGresult* result, ProbeAnswer& an
     answer.lsn = std::max(answer.lsn, first.number(0));
     answer.facts.knows_wal_end = first.number(0) != 0;
     break;
-  case CheckQuery::ReplayTime: answer.commit_age = first.duration(0); break;
+  case CheckQuery::ReplayTime:
+    answer.commit_age = first.duration(0);
+    answer.facts.replay_paused = first.is_true(1);
+    break;
   case CheckQuery::Receiver:
     answer.receiver_pid = first.number<std::int32_t>(0);
     answer.timeline = first.number<std::uint32_t>(1);
@@ -267,7 +272,7 @@ try_check_queries(bool in_recovery, const std::function<Status(const std::string
 shmem::ReplicationFacts read_replication_facts(PGconn* connection) {
   using enum CheckQuery;
   ProbeAnswer answer;
-  for (const CheckQuery query : {Settings, Commits, Logical, Patroni}) {
+  for (const CheckQuery query : {Settings, ReplayTime, Commits, Logical, Patroni}) {
     const std::unique_ptr<PGresult, decltype(&PQclear)> result(
         PQexec(connection, check_sql(query, {}, PQserverVersion(connection)).c_str()), PQclear);
     read_check_result(query, result.get(), answer);

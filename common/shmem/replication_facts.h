@@ -19,6 +19,7 @@ struct ReplicationFacts {
   // Of a standby:
   FixedText<64> name; // its application_name, in lower case; empty: unknown
   std::int64_t apply_delay_ms = 0;
+  bool replay_paused = false;
   std::uint64_t replayed = 0;
   // After a restart, its position is too low until it has replayed the WAL on its disk.
   bool knows_wal_end = false;
@@ -31,6 +32,8 @@ struct ReplicationFacts {
 
   // A standby that is kept behind on purpose. A shorter delay is treated as lag.
   bool is_delayed() const { return apply_delay_ms >= 5000; }
+  // A standby connects to a new primary only when it has replayed the WAL that it has.
+  bool follows_late() const { return is_delayed() || replay_paused; }
 };
 
 } // namespace weir::shmem

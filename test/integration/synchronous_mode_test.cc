@@ -155,6 +155,17 @@ TEST_F(SynchronousTest, planned_work_changes_the_list_first) {
   EXPECT_EQ(writers.compare(cluster_.conninfo(2)), "");
 }
 
+TEST_F(SynchronousTest, commits_do_not_wait_for_a_paused_standby_after_a_switchover) {
+  sql(2, "SELECT pg_wal_replay_pause()");
+  start_mode("on");
+  ASSERT_TRUE(insert());
+  EXPECT_TRUE(has_text(notice_of("SWITCHOVER TO 1"), "replay is paused on node 2"));
+  EXPECT_FALSE(weir_->logged("commits are blocked"));
+  expect_status("automatic_promotion", "blocked");
+  sql(2, "SELECT pg_wal_replay_resume()");
+  expect_status("data_loss", "none");
+}
+
 TEST_F(SynchronousTest, namesakes_are_renamed_and_turning_the_mode_off_removes_the_list) {
   configure_all("primary_conninfo", cluster_.conninfo(0, "postgres") + " application_name=15/main");
   expect_value(0, "SELECT count(*) FROM pg_stat_replication WHERE application_name = '15/main'",
