@@ -84,7 +84,9 @@ std::string FailoverReporter::obstacle(bool by_command) {
   std::string of_standbys =
       readiness_.look(cluster_.view(), cluster_.nodes.observations(), state.primary.number(),
                       cluster_.failover_policy(), by_command);
-  if (!state.is_free()) return {}; // the primary is being replaced
+  const bool replaces_primary =
+      state.step > ChangeStep::Probing && state.step != ChangeStep::Repointing;
+  if (replaces_primary) return {};
   if (!cluster_.coordinator->has_quorum() && !cluster_.can_fence_peer())
     return "etcd has no quorum";
   const Outage& outage = state.outage;
