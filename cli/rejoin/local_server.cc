@@ -304,8 +304,9 @@ Status LocalServer::start() const {
   } else {
     std::string words;
     for (const std::string& word : start_options_) words += " " + command::quoted(word);
-    command.argv = {program("pg_ctl"), "start", "-s",           "-t", "30", "-D",
-                    directory_,        "-l",    log_location(), "-o", words};
+    // The variable would override the passfile in primary_conninfo.
+    command.argv = {"env", "-u",       "PGPASSWORD", program("pg_ctl"), "start", "-s", "-t", "30",
+                    "-D",  directory_, "-l",         log_location(),    "-o",    words};
   }
   if (!command.argv.empty()) run_program(command);
   // A unit of type simple is active before the server has written postmaster.pid.
