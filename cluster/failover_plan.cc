@@ -277,9 +277,13 @@ FailoverPlan choose_proven(const shmem::NodeView& view,
 
 CommitProof proof_for(const std::vector<Observation>& observations, const FailoverFacts& facts,
                       const SynchronousSet& set) {
-  std::uint32_t timeline = observations.at(static_cast<std::size_t>(facts.lost)).timeline;
-  if (timeline == 0 && facts.stored) timeline = facts.stored->timeline;
-  return prove_commits(set, timeline, observations, facts.fresh_since_ms);
+  const Observation& primary = observations.at(static_cast<std::size_t>(facts.lost));
+  const std::uint32_t timeline =
+      primary.timeline == 0 && facts.stored ? facts.stored->timeline : primary.timeline;
+  CommitProof proof = prove_commits(set, timeline, observations, facts.fresh_since_ms);
+  // A listed standby may have been restored from a backup since.
+  proof.lsn = std::max(proof.lsn, primary.replication.confirmed_lsn);
+  return proof;
 }
 
 Replicas replicas_of(const shmem::NodeView& view, const std::vector<Observation>& observations,

@@ -291,11 +291,10 @@ void PrimaryChange::require_proof() {
   if (proof.is_pending && monotonic_now() - state_.since < kPositionsKnown)
     return cluster_.check_all();
   if (proof.covers(seen.at(state_.target.index()))) return task_end()(TaskState::Done, {});
-  task_end()(
-      TaskState::Failed,
-      fmt::format("{}. To accept the loss, run PROMOTE NODE {} FORCE",
-                  proof.gap.empty() ? "it lacks commits that another standby has" : proof.gap,
-                  state_.target));
+  task_end()(TaskState::Failed,
+             fmt::format("{}. To accept the loss, run PROMOTE NODE {} FORCE",
+                         proof.gap.empty() ? "it may lack acknowledged commits" : proof.gap,
+                         state_.target));
 }
 
 void PrimaryChange::probe() {

@@ -22,11 +22,11 @@ constexpr const char* kTakeListLock =
     "SELECT pg_try_advisory_lock(2003134834, 48), pg_has_role('pg_read_all_stats', 'USAGE')";
 
 // One row for each WAL sender, and at least one. The join leaves out a sender that its standby has
-// replaced after losing the connection. Before 14, a checkpointer's pause has no wait event.
+// replaced after losing the connection.
 constexpr const char* kSenderReport =
     "SELECT ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int8, "
     "pg_current_wal_flush_lsn() - '0/0', current_setting('synchronous_standby_names'), "
-    "current_setting('server_version_num')::int < 140000 OR EXISTS (SELECT FROM pg_stat_activity "
+    "EXISTS (SELECT FROM pg_stat_activity "
     "WHERE wait_event IN ('CheckpointerMain', 'CheckpointWriteDelay')), "
     "r.application_name, r.state = 'streaming', r.sync_priority > 0, r.flush_lsn - '0/0' "
     "FROM (SELECT) one LEFT JOIN pg_stat_replication r ON r.flush_lsn IS NOT NULL AND NOT EXISTS ("

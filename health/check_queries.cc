@@ -84,7 +84,8 @@ constexpr std::array kQueryTexts{
     QueryText{
         CheckQuery::Commits, "look for commits that wait for a standby",
         "SELECT pg_catalog.min(backend_xid::text::int8), "
-        "(SELECT pg_catalog.count(*) FROM pg_catalog.pg_stat_replication WHERE sync_priority > 0) "
+        "(SELECT pg_catalog.count(*) FROM pg_catalog.pg_stat_replication WHERE sync_priority > 0), "
+        "(SELECT pg_catalog.max(replay_lsn - '0/0') FROM pg_catalog.pg_stat_replication WHERE sync_priority > 0 AND state = 'streaming') "
         "FROM pg_catalog.pg_stat_activity WHERE wait_event = 'SyncRep' "
         "HAVING pg_catalog.pg_has_role('pg_read_all_stats', 'USAGE')"},
     QueryText{
@@ -158,6 +159,7 @@ void read_facts(CheckQuery query, const ResultRow& row, shmem::ReplicationFacts&
     facts.name.assign(lower(row.text(5)));
   } else if (query == CheckQuery::Commits) {
     facts.oldest_waiting_xid = row.number(0);
+    facts.confirmed_lsn = row.number(2);
     if (*row.text(1) != '\0') facts.confirming = row.number<std::int32_t>(1);
   } else if (query == CheckQuery::Logical) {
     facts.logical_slots.assign(row.text(0));

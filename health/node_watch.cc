@@ -219,6 +219,9 @@ void NodeWatch::kept_answered(const ProbeAnswer& answer) {
 void NodeWatch::store_role_and_position(const ProbeAnswer& answer) {
   const bool writable = answer.in_recovery == 0;
   const bool same_role = answer.in_recovery == seen_.in_recovery;
+  const bool same_history = same_role && answer.timeline == seen_.timeline &&
+                            answer.lsn >= seen_.replication.confirmed_lsn;
+  const std::uint64_t confirmed_before = same_history ? seen_.replication.confirmed_lsn : 0;
   // A standby whose primary is gone reports no timeline, but has what it had.
   if (answer.timeline != 0 || !same_role) seen_.timeline = answer.timeline;
   if (seen_.timeline == 0) seen_.timeline = answer.least_timeline;
@@ -241,6 +244,7 @@ void NodeWatch::store_role_and_position(const ProbeAnswer& answer) {
     seen_.max_connections = answer.max_connections;
     seen_.synchronous = answer.synchronous;
     seen_.replication = answer.facts;
+    seen_.replication.confirmed_lsn = std::max(confirmed_before, answer.facts.confirmed_lsn);
   }
   seen_.observed_at = epoch_seconds(wall_now());
 }

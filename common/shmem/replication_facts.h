@@ -27,6 +27,8 @@ struct ReplicationFacts {
   // Of a primary:
   std::int32_t confirming = -1; // connected standbys that the list matches; -1: unknown
   std::uint64_t oldest_waiting_xid = 0;
+  std::uint64_t confirmed_lsn =
+      0; // the most that any of those standbys was seen to replay on this timeline
   FixedText<128> subscriptions;      // the enabled ones
   FixedText<128> lazy_subscriptions; // those whose commits do not wait for a standby
 

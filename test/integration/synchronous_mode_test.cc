@@ -96,6 +96,27 @@ TEST_F(SynchronousTest, strict_keeps_commits_waiting_and_says_so) {
   expect_logged("commits are no longer blocked");
 }
 
+TEST_F(SynchronousTest, a_stale_copy_under_the_listed_name_is_not_promoted) {
+  start_mode("strict");
+  cluster_.stop(1);
+  expect_stored("n2");
+  ASSERT_TRUE(insert());
+  const std::string position = sql(0, "SELECT pg_current_wal_flush_lsn()");
+  expect_value(0, "SELECT replay_lsn >= '" + position + "' FROM pg_stat_replication", "t");
+  sql(0, "SELECT pg_create_logical_replication_slot('checked_since', 'pgoutput')");
+  expect_status("warnings", "checked_since");
+  const std::string data = cluster_.socket_folder() + "/n";
+  kill_together(0, 2);
+  std::filesystem::rename(data + "2/postgresql.auto.conf", data + "1/postgresql.auto.conf");
+  remove_folder(data + "2");
+  std::filesystem::rename(data + "1", data + "2");
+  cluster_.start(2);
+  expect_soon("it is up, and refused", [&] {
+    return bool(has_text(console("PROMOTE NODE 2").message, "it may lack acknowledged commits"));
+  });
+  EXPECT_TRUE(is_standby(2));
+}
+
 TEST_F(SynchronousTest, a_canceled_wait_is_no_success) {
   start_mode("strict", {{"resolve_commit", "on"}});
   cluster_.stop(1);
