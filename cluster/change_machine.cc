@@ -146,6 +146,7 @@ private:
     if (facts_.mandate == Mandate::Elsewhere) return yield_to_leader();
     if (state_.step == Choosing) return choose();
     if (state_.step == Rechecking) return recheck();
+    if (state_.step == Agreeing && facts_.target_lost) return await_target();
     const bool was_told = facts_.task == TaskState::Done || facts_.task == TaskState::Uncertain;
     if (was_told && state_.step == Agreeing && facts_.needs_recheck) return enter(Rechecking);
     if (was_told && state_.step != Verifying) return enter_next_step();

@@ -121,7 +121,9 @@ FailoverPlan PrimaryChange::plan() const {
 
 // A failover needs the verdict. A switchover holds clients, so it reacts to the first evidence.
 bool PrimaryChange::is_lost(NodeId node) const {
-  if (!cluster_.view().has(node.number())) return false;
+  // A reload may have removed it.
+  if (!cluster_.view().has(node.number()))
+    return node.known() && (node == state_.target || state_.runs_command());
   if (state_.kind != ChangeKind::Switchover || !state_.runs_command())
     return cluster_.view().at(node.number()).status == shmem::NodeStatus::Down;
   const shmem::Observation seen = cluster_.nodes.observations().at(node.index());
@@ -284,6 +286,8 @@ void PrimaryChange::require_proof() {
   const std::optional<SynchronousSet> set = cluster_.failover_policy().synchronous;
   if (!set || command_.request.action != NodeAction::PromoteStandby)
     return task_end()(TaskState::Done, {});
+  if (!cluster_.view().has(state_.primary.number()) || !cluster_.view().has(state_.target.number()))
+    return task_end()(TaskState::Failed, "a reload has removed one of the nodes");
   const std::vector<shmem::Observation> seen = cluster_.nodes.observations();
   const CommitProof proof = proof_for(
       seen, {state_.primary.number(), monotonic_milliseconds(state_.since), 0, {}, {}, stored_},

@@ -126,6 +126,7 @@ TEST(ChangeMachine, failover) {
          {Choosing, {primary_is(2)}, "Repointing"},
          {Choosing, {mandate(Mandate::Elsewhere)}, "Idle"},
          {Agreeing, {}, "Agreeing"},
+         {Agreeing, {task(TaskState::Done), target_lost}, "Choosing fence0"},
          {Agreeing, {task(TaskState::Failed)}, "Choosing fence0"},
          {Agreeing, {after(5s)}, "Choosing fence0"},
          {Promoting, {}, "Promoting"},
