@@ -105,6 +105,12 @@ void TargetPromotion::look_for_strays() {
     cluster_.check_all();
     return pause_.arm(kStrayPause);
   }
+  if (const int slow = stopped_standby(); strays_.empty() && !target_is_promoted && slow >= 0)
+    return done_(
+        TaskState::Failed,
+        fmt::format(
+            "node {} has not streamed since the failover command ran, which may be promoting it",
+            slow));
   if (strays_.empty() || target_is_promoted) return promote();
   done_(
       TaskState::Failed,
@@ -112,6 +118,20 @@ void TargetPromotion::look_for_strays() {
           "the failover command has promoted node {} instead, which must be rebuilt with pgweir rejoin. "
           "Make the command promote node %m, or set switchover_runs_failover_command = off",
           strays_.begin()->first));
+}
+
+// A standby without a WAL receiver, although its upstream servers run; -1 if there is none.
+int TargetPromotion::stopped_standby() const {
+  if (cluster_.view().primary < 0) return -1;
+  const std::vector<shmem::Observation> seen = cluster_.nodes.observations();
+  for (const Replica& standby : standbys_) {
+    const bool should_stream =
+        standby.up && !standby.facts.follows_late() && standby.node != change_.target.number();
+    if (should_stream && cluster_.view().has(standby.node) &&
+        seen.at(NodeId(standby.node).index()).receiver == shmem::Receiver::None)
+      return standby.node;
+  }
+  return -1;
 }
 
 // A target that the command has promoted is left alone.

@@ -30,6 +30,7 @@ public:
 private:
   void run_command();
   void look_for_strays();
+  int stopped_standby() const;
   void promote();
 
   ClusterContext& cluster_;
