@@ -75,8 +75,11 @@ FailoverPolicy ClusterContext::failover_policy() const {
 }
 
 SynchronousMode ClusterContext::synchronous_mode() const {
-  return managed_by_patroni() ? SynchronousMode::Off
-                              : synchronous_mode_of(config().synchronous_mode);
+  // A list that is already in place must be maintained, or commits would hang.
+  const bool may_not_begin =
+      synchronous.member_lacks_mode() && synchronous.state().set.timeline == 0;
+  return managed_by_patroni() || may_not_begin ? SynchronousMode::Off
+                                               : synchronous_mode_of(config().synchronous_mode);
 }
 
 ReplicationLayout ClusterContext::layout() const {

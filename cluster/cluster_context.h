@@ -58,7 +58,7 @@ public:
   // Off, Paused, Patroni, Command or Armed.
   shmem::FailoverMode failover_mode() const;
   FailoverPolicy failover_policy() const;
-  // Off under Patroni, whatever the configuration says.
+  // Off under Patroni, and until every member has the mode.
   SynchronousMode synchronous_mode() const;
   ReplicationLayout layout() const;
   // The stored set, if it is about the current primary.

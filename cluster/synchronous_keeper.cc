@@ -13,12 +13,10 @@ void SynchronousKeeper::update(bool paused) {
   const bool acts = decides && !paused && primary >= 0 && !cluster_.nodes.awaits_checks();
   const bool is_on = cluster_.synchronous_mode() != SynchronousMode::Off;
   const bool has_begun = cluster_.synchronous.state().set.timeline != 0;
-  // A list that is in place must be maintained, or commits would hang.
-  const bool is_refused = !has_begun && cluster_.synchronous.member_lacks_mode();
-  if (!acts || !is_on || is_refused) {
+  if (!acts || !is_on) {
     session_.reset();
     problem_.clear();
-    if (acts && !is_on && has_begun) remove_lists();
+    acts&& has_begun ? remove_lists() : removals_.clear();
     return;
   }
   removals_.clear();
@@ -35,15 +33,19 @@ void SynchronousKeeper::remove_lists() {
   const SynchronousSet set = cluster_.synchronous.state().set;
   if (!set.names.empty()) return cluster_.synchronous.offer({set.version + 1, set.timeline, {}});
   if (!removals_.empty()) {
-    if (std::ranges::none_of(removals_, &ServerQuery::busy))
-      cluster_.synchronous.offer({set.version + 1, 0, {}});
-    return;
+    if (std::ranges::any_of(removals_, &ServerQuery::busy)) return;
+    if (!retry_removal_at_) return cluster_.synchronous.offer({set.version + 1, 0, {}});
+    if (monotonic_now() < *retry_removal_at_) return;
+    removals_.clear();
   }
+  retry_removal_at_.reset();
   for (int id = 0; id < cluster_.view().count; ++id) {
     if (cluster_.view().at(id).status == shmem::NodeStatus::Unused) continue;
     ServerQuery& server = removals_.emplace_back(cluster_.host.loop, cluster_.address(id).login);
-    const auto report = [&server, id](const Status& reset) {
+    const auto report = [this, &server, id](const Status& reset) {
       server.close();
+      if (!reset && id == cluster_.view().primary)
+        retry_removal_at_ = monotonic_now() + std::chrono::seconds(10);
       if (reset)
         return log::info(
             "node {}: reset synchronous_standby_names, because synchronous_mode is off", id);

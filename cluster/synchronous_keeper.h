@@ -24,6 +24,7 @@ private:
   std::unique_ptr<SynchronousSession> session_;
   std::string problem_; // of the last session that knew
   std::list<ServerQuery> removals_;
+  std::optional<Monotonic> retry_removal_at_; // it has failed on the primary
 };
 
 } // namespace weir::cluster

@@ -36,9 +36,7 @@ TargetPromotion::TargetPromotion(ClusterContext& cluster, const ChangeState& cha
       standbys_(cluster.layout().replicas), login_(cluster.address(change.target.number()).login),
       target_(cluster.host.loop, login_) {
   pause_.set(cluster.host.loop, [this] { look_for_strays(); });
-  const bool is_refused =
-      cluster.synchronous.state().set.timeline == 0 && cluster.synchronous.member_lacks_mode();
-  if (cluster.synchronous_mode() == SynchronousMode::Off || is_refused) {
+  if (cluster.synchronous_mode() == SynchronousMode::Off) {
     run_command();
     return;
   }
