@@ -74,22 +74,23 @@ void ChangeConfirmation::test_commit() {
   });
 }
 
-std::optional<std::string> ChangeConfirmation::verdict() {
+std::optional<std::string> ChangeConfirmation::verdict(const std::vector<int>& not_repointed) {
   if (server_.busy()) return std::nullopt;
   const ReplicationLayout layout = cluster_.layout();
   const std::vector<int> behind = left_behind(cluster_.view(), cluster_.nodes.observations());
   std::vector<std::string> faults = faults_;
   bool is_settled = true;
   for (const Replica& standby : layout.replicas) {
-    if (standby.facts.follows_late() || !cluster_.view().at(standby.node).usable()) continue;
-    const bool follows = std::ranges::count(behind, standby.node) == 0;
+    if (!cluster_.view().at(standby.node).usable()) continue;
+    const bool is_late = standby.facts.follows_late();
+    const bool follows = std::ranges::count(is_late ? not_repointed : behind, standby.node) == 0;
     if (!follows)
       faults.push_back(fmt::format(
           "node {} does not follow it: see the log, or run pgweir rejoin there", standby.node));
     // The next failover is blocked until the new primary has a stored set.
     const bool awaits_set = layout.mode != SynchronousMode::Off && standby.candidate &&
                             cluster_.proven_standbys().empty();
-    is_settled = is_settled && follows && !awaits_set;
+    if (!is_late) is_settled = is_settled && follows && !awaits_set;
   }
   if (!is_settled && monotonic_now() < began_ + kSettleLimit) return std::nullopt;
   return fmt::format("{}", fmt::join(faults, ", and "));

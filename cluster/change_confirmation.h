@@ -14,7 +14,8 @@ public:
   ChangeConfirmation(ClusterContext& cluster, NodeId primary);
 
   // Call repeatedly. No value yet, or what is wrong; empty after a success.
-  std::optional<std::string> verdict();
+  // `not_repointed` decides for the standbys that follow too late to be awaited.
+  std::optional<std::string> verdict(const std::vector<int>& not_repointed);
 
 private:
   void prune_slots();

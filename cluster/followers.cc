@@ -15,6 +15,7 @@ constexpr Monotonic::duration kLongestRepointPause = std::chrono::minutes(5);
 } // namespace
 
 void Followers::repoint(NodeId primary, NodeId replaced, bool requested) {
+  failed_.clear();
   if (cluster_.has_script(NodeEvent::Follow)) return run_script(primary, replaced);
   if (!requested && (!cluster_.config().auto_promote || cluster_.managed_by_patroni())) return;
   std::vector<int> standbys;
@@ -39,6 +40,7 @@ void Followers::run_script(NodeId primary, NodeId replaced) {
 }
 
 void Followers::start(int primary, const std::vector<int>& standbys) {
+  failed_.clear();
   std::vector<NodeAddress> addresses;
   addresses.reserve(standbys.size());
   for (const int id : standbys) addresses.push_back(cluster_.address(id));
@@ -53,6 +55,7 @@ void Followers::start(int primary, const std::vector<int>& standbys) {
                       : "now follows",
                   primary);
       } else {
+        failed_.push_back(node);
         log::warning("could not make node {} follow node {}: {}", node, primary,
                      status.error().one_line());
       }

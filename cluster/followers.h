@@ -20,6 +20,8 @@ public:
   // Runs follow_primary_command, if it is set, for every other node.
   void run_script(NodeId primary, NodeId replaced);
   bool busy() const { return repointing_ != nullptr || scripts_running_ > 0; }
+  // The standbys that the last re-pointing by SQL has failed for.
+  const std::vector<int>& failed() const { return failed_; }
   // Re-points the standbys that were away during the change. Call it about once a second.
   // `settled`: no change of the primary is running.
   void repoint_latecomers(bool settled);
@@ -34,6 +36,7 @@ private:
   ClusterContext& cluster_;
   std::unique_ptr<Repointing> repointing_;
   int scripts_running_ = 0;
+  std::vector<int> failed_;
   std::map<int, Latecomer> latecomers_;
 };
 

@@ -341,7 +341,8 @@ void PrimaryChange::confirm() {
   if (followers_.busy() || cluster_.view().primary != state_.primary.number()) return;
   if (confirmation_ == nullptr)
     confirmation_ = std::make_unique<ChangeConfirmation>(cluster_, state_.primary);
-  if (const auto faults = confirmation_->verdict()) task_end()(TaskState::Done, *faults);
+  if (const auto faults = confirmation_->verdict(followers_.failed()))
+    task_end()(TaskState::Done, *faults);
 }
 
 // If the command has also stopped the old primary, a standby that it promoted with every commit

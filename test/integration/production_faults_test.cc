@@ -116,7 +116,7 @@ private:
     notice_of("ATTACH NODE " + std::to_string(node));
   }
   void await_failover() {
-    await_log("failover complete");
+    await_log("has replaced node");
     ASSERT_NE(is_standby(standby_), is_standby(other())) << "exactly one is promoted";
     const int old = std::exchange(primary_, is_standby(standby_) ? other() : standby_);
     writers_->expect_progress("the failover");
