@@ -49,6 +49,11 @@ void Promotion::look() {
   if (monotonic_now() >= until_)
     return finish(fail(make_error(sqlstate::kConnectionFailure,
                                   "pg_promote() was called, but the server is still in recovery")));
+  // A standby that gets the request during an attempt to reconnect still pauses for
+  // wal_retrieve_retry_interval. A reload ends that pause.
+  if (++looks_ == 10 || looks_ == 50)
+    return server_.ask("SELECT pg_catalog.pg_reload_conf()", left(),
+                       [this](const Result<SqlRows>&) { look(); });
   server_.ask(kRole, left(), [this](const Result<SqlRows>& rows) {
     if (!rows) return finish(fail(rows.error()));
     is_true(*rows) ? next_.arm(kPromotionPause) : finish({});

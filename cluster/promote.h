@@ -39,6 +39,7 @@ private:
   Done done_;
   Timer next_;
   bool begun_ = false;
+  int looks_ = 0;
 };
 
 } // namespace weir::cluster

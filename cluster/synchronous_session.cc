@@ -88,6 +88,7 @@ void SynchronousSession::act(const PrimaryReport& report) {
   const ReplicationLayout layout = cluster_.layout();
   if (layout.mode == SynchronousMode::Off) return next_.arm(kSenderPeriod); // just reloaded
   for (const Replica& replica : layout.replicas) {
+    wake(replica, report);
     if (replica.up && replica.candidate && needs_new_name(replica, layout.replicas, report))
       rename(replica);
   }
@@ -130,6 +131,20 @@ void SynchronousSession::judge_progress(Monotonic now) {
     // The operator may have overwritten the value, so it is written again.
     if (step->kind == ListStep::Kind::SetList) change_ = ListChange();
   }
+}
+
+// After a restart of the primary, commits would wait up to 5 s for the standbys' next attempt to
+// connect. A reload makes them try at once.
+void SynchronousSession::wake(const Replica& replica, const PrimaryReport& report) {
+  const bool is_awaited = report.at - opened_at_ < SynchronousChoice::kLastStandbyPatience &&
+                          parse_synchronous_list(report.list).matches(replica.name()) &&
+                          std::ranges::count(report.senders, replica.name(), &WalSender::name) == 0;
+  if (!is_awaited || woken_.contains(replica.node)) return;
+  ServerQuery& standby =
+      woken_.try_emplace(replica.node, cluster_.host.loop, cluster_.address(replica.node).login)
+          .first->second;
+  standby.ask("SELECT pg_reload_conf()", kStatementLimit,
+              [&standby](const Result<SqlRows>&) { standby.close(); });
 }
 
 // By default all standbys have the same name, such as 15/main or walreceiver.

@@ -30,6 +30,7 @@ private:
   void poll();
   void act(const PrimaryReport& report);
   void judge_progress(Monotonic now);
+  void wake(const Replica& replica, const PrimaryReport& report);
   void rename(const Replica& replica);
   void end(const Error& error);
 
@@ -42,6 +43,7 @@ private:
   SynchronousChoice choice_;
   ListChange change_;
   std::map<int, Renaming> renamings_;
+  std::map<int, ServerQuery> woken_;
   std::optional<Monotonic> retry_at_;
   std::optional<std::string> problem_;
 };
