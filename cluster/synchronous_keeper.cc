@@ -40,27 +40,30 @@ void SynchronousKeeper::remove_lists() {
   }
   retry_removal_at_.reset();
   for (int id = 0; id < cluster_.view().count; ++id) {
-    if (cluster_.view().at(id).status == shmem::NodeStatus::Unused) continue;
-    ServerQuery& server = removals_.emplace_back(cluster_.host.loop, cluster_.address(id).login);
-    const auto report = [this, &server, id](const Status& reset) {
-      server.close();
-      if (!reset && id == cluster_.view().primary)
-        retry_removal_at_ = monotonic_now() + std::chrono::seconds(10);
-      if (reset)
-        return log::info(
-            "node {}: reset synchronous_standby_names, because synchronous_mode is off", id);
-      log::warning(
-          "synchronous_mode is off, but node {} may keep its list. Run ALTER SYSTEM RESET synchronous_standby_names there: {}",
-          id, reset.error().one_line());
-    };
-    server.ask("SHOW synchronous_standby_names", kStatementLimit,
-               [&server, report](const Result<SqlRows>& rows) {
-                 if (!rows) return report(fail(rows.error()));
-                 if (!is_managed_list(first_row_text(rows)))
-                   return server.close(); // the operator's own
-                 alter_setting(server, "synchronous_standby_names", std::nullopt, report);
-               });
+    if (cluster_.view().at(id).status != shmem::NodeStatus::Unused) remove_list(id);
   }
+}
+
+void SynchronousKeeper::remove_list(int id) {
+  ServerQuery& server = removals_.emplace_back(cluster_.host.loop, cluster_.address(id).login);
+  const auto report = [this, &server, id](const Status& reset) {
+    server.close();
+    if (!reset && id == cluster_.view().primary)
+      retry_removal_at_ = monotonic_now() + std::chrono::seconds(10);
+    if (reset)
+      return log::info("node {}: reset synchronous_standby_names, because synchronous_mode is off",
+                       id);
+    log::warning(
+        "synchronous_mode is off, but node {} may keep its list. Run ALTER SYSTEM RESET synchronous_standby_names there: {}",
+        id, reset.error().one_line());
+  };
+  server.ask("SHOW synchronous_standby_names", kStatementLimit,
+             [&server, report](const Result<SqlRows>& rows) {
+               if (!rows) return report(fail(rows.error()));
+               if (!is_managed_list(first_row_text(rows)))
+                 return server.close(); // the operator's own
+               alter_setting(server, "synchronous_standby_names", std::nullopt, report);
+             });
 }
 
 std::string SynchronousKeeper::problem() const {

@@ -19,6 +19,7 @@ public:
 
 private:
   void remove_lists();
+  void remove_list(int id);
 
   ClusterContext& cluster_;
   std::unique_ptr<SynchronousSession> session_;

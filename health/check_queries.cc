@@ -151,6 +151,31 @@ private:
   int row_;
 };
 
+void read_all_rows(CheckQuery query, const PGresult* result, ProbeAnswer& answer) {
+  switch (query) {
+  case CheckQuery::Replication:
+    answer.replication_told = true;
+    for (int i = 0; i < PQntuples(result); ++i) {
+      const ResultRow row(result, i);
+      answer.replication.push_back({row.text(0), row.text(1), row.text(2), row.duration(3)});
+    }
+    break;
+  case CheckQuery::InactiveSlots:
+    answer.inactive_slots.emplace();
+    for (int i = 0; i < PQntuples(result); ++i) {
+      const ResultRow row(result, i);
+      answer.inactive_slots->push_back({row.text(0), row.number(1)});
+    }
+    break;
+  case CheckQuery::LivingBackends:
+    answer.pids_told = true;
+    for (int i = 0; i < PQntuples(result); ++i)
+      answer.living.push_back(ResultRow(result, i).number<std::int32_t>(0));
+    break;
+  default: break;
+  }
+}
+
 void read_facts(CheckQuery query, const ResultRow& row, shmem::ReplicationFacts& facts) {
   if (query == CheckQuery::Settings) {
     facts.synchronous_list.assign(row.text(2));
@@ -227,24 +252,8 @@ void read_check_result(CheckQuery query, const PGresult* result, ProbeAnswer& an
     answer.segment_bytes = first.number(1);
     break;
   case CheckQuery::Replication:
-    answer.replication_told = true;
-    for (int i = 0; i < PQntuples(result); ++i) {
-      const ResultRow row(result, i);
-      answer.replication.push_back({row.text(0), row.text(1), row.text(2), row.duration(3)});
-    }
-    break;
   case CheckQuery::InactiveSlots:
-    answer.inactive_slots.emplace();
-    for (int i = 0; i < PQntuples(result); ++i) {
-      const ResultRow row(result, i);
-      answer.inactive_slots->push_back({row.text(0), row.number(1)});
-    }
-    break;
-  case CheckQuery::LivingBackends:
-    answer.pids_told = true;
-    for (int i = 0; i < PQntuples(result); ++i)
-      answer.living.push_back(ResultRow(result, i).number<std::int32_t>(0));
-    break;
+  case CheckQuery::LivingBackends: read_all_rows(query, result, answer); break;
   case CheckQuery::Clients:
     answer.clients = first.number<int>(0);
     answer.taken = first.number<int>(1);
