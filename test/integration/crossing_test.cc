@@ -192,6 +192,9 @@ TEST(Crossing, a_server_that_fails_while_a_connection_is_reset) {
     one.send(terminate());
     ASSERT_TRUE(wait_until([&] { return meddler.added() > 0; }));
     meddler.add_behind("", "");
+    // The cut follows the reply, and must not overtake the next client's query.
+    const pid_t server = weir.statements("'one'").back().backend_pid;
+    ASSERT_TRUE(wait_until([&] { return !addition.cut || !process_exists(server); }));
     RawClient two = login(weir);
     const auto answer = two.ask(query("SELECT 'two'"));
     ASSERT_EQ(shape(answer), "T D C:SELECT 1 Z:I");

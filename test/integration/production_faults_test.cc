@@ -99,13 +99,7 @@ private:
     expect_soon(text, [&] { return weir_->log().find(text, log_before_) != std::string::npos; });
   }
   void stall(const std::vector<int>& standbys) const {
-    std::vector<pid_t> senders;
-    senders.reserve(standbys.size());
-    for (const int node : standbys)
-      senders.push_back(std::stoi(
-          sql(primary_, "SELECT pid FROM pg_stat_replication WHERE application_name = 'n" +
-                            std::to_string(node) + "'")));
-    for (const pid_t pid : senders) ::kill(pid, SIGSTOP);
+    for (const int node : standbys) stall_sender("n" + std::to_string(node), primary_);
     // With both stalled, no commit may return.
     wait_until([this, before = writers_->written()] { return writers_->went_on(before); }, 500ms);
   }

@@ -35,11 +35,19 @@ protected:
   void configure_all(const std::string& name, const std::string& value) const {
     for (int node = 0; node < kNodes; ++node) configure(node, name, value);
   }
-  // The standby of this name gets no WAL from node 0, and stays connected.
-  void stall_sender(const std::string& name) const {
-    ::kill(std::stoi(sql(0, "SELECT pid FROM pg_stat_replication WHERE application_name = '" +
-                                name + "'")),
-           SIGSTOP);
+  // The standby of this name gets no WAL, and stays connected. A sender that is stopped while it
+  // holds a lock would block all commits, so it must be stopped in its sleep.
+  void stall_sender(const std::string& name, int primary = 0) const {
+    const std::string pid =
+        sql(primary, "SELECT pid FROM pg_stat_replication WHERE application_name = '" + name + "'");
+    expect_soon("the sender is stopped in its sleep", [&] {
+      ::kill(std::stoi(pid), SIGSTOP);
+      if (sql(primary, "SELECT wait_event FROM pg_stat_activity WHERE pid = " + pid) ==
+          "WalSenderMain")
+        return true;
+      ::kill(std::stoi(pid), SIGCONT);
+      return false;
+    });
   }
   // Neither gets to report the loss of the other.
   void kill_together(int first, int second) {
