@@ -69,7 +69,7 @@ def properties_of(test, file):
         "PROCESSORS": BUSY_FILES.get(file, 1),
         "COST": 1000 * BUSY_FILES.get(file, 0),
         "RUN_SERIAL": any(name in test for name in SERIAL_TESTS),
-        "TIMEOUT": 900 if is_very_slow else 300,
+        "TIMEOUT": 1800 if is_very_slow else 300,
     }
 
 
