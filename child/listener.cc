@@ -122,7 +122,9 @@ bool Listener::expects_session_clients() const {
   const Runtime& runtime = services_.runtime;
   if (!runtime.has_session_pools()) return false;
   shmem::Mapping& mapping = *runtime.context().mapping;
-  if (runtime.config().pool_mode == "session" || mapping.status().session_pool_used) return true;
+  if (runtime.modes().default_pool_mode == config::PoolMode::Session ||
+      mapping.status().session_pool_used)
+    return true;
   return mapping.total_clients() - services_.rows.authenticated_clients() >= kBurst;
 }
 

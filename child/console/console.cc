@@ -107,7 +107,7 @@ std::vector<std::int32_t> node_limits(const ConsoleServices& services) {
 
 // `by_node` has a row for each node number. A number that discovery has freed gets none.
 admin::Rowset without_freed_nodes(const ConsoleServices& services, admin::Rowset by_node) {
-  if (services.runtime.config().backend_discovery == "off") return by_node;
+  if (!services.runtime.modes().discovers_nodes) return by_node;
   for (std::size_t id = by_node.rows.size(); id-- > 0;) {
     if (services.cluster.nodes().nodes.at(id).status == shmem::NodeStatus::Unused)
       by_node.rows.erase(by_node.rows.begin() + static_cast<std::ptrdiff_t>(id));
@@ -117,8 +117,7 @@ admin::Rowset without_freed_nodes(const ConsoleServices& services, admin::Rowset
 
 admin::Rowset pool_rows(const ConsoleServices& services, admin::ShowCommand command,
                         admin::ShowForm form, int load_balance_node, bool administrator) {
-  const bool streaming =
-      services.runtime.config().backend_clustering_mode == "streaming_replication";
+  const bool streaming = services.runtime.modes().clustering == config::Clustering::Streaming;
   const auto processes = [&] { return admin::process_facts(*services.runtime.context().mapping); };
   switch (command) {
   case admin::ShowCommand::Nodes:

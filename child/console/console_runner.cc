@@ -45,7 +45,7 @@ Error silence(const std::vector<std::int32_t>& pids) {
 
 std::map<std::string, std::int32_t> clients_by_user(const Runtime& runtime) {
   std::map<std::string, std::int32_t> clients;
-  if (runtime.config().dialect == config::Dialect::PgBouncer) {
+  if (runtime.modes().pgbouncer.lists_users_without_clients) {
     for (const auto& [name, entry] : runtime.security().passwords.users) clients[name] = 0;
   }
   shmem::Mapping& mapping = *runtime.context().mapping;

@@ -104,7 +104,7 @@ void Survey::finish_round() {
   };
   // PgBouncer never repeats an id. The native one is the client's process id in BackendKeyData.
   for (auto* sockets : {&census_.clients, &census_.servers}) {
-    if (runtime_.config().dialect != config::Dialect::PgBouncer) break;
+    if (!runtime_.modes().pgbouncer.serial_ids) break;
     for (admin::SocketFacts& one : *sockets)
       one.id = static_cast<std::int32_t>(one.serial & INT32_MAX);
   }

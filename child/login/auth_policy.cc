@@ -14,14 +14,21 @@ tl::unexpected<Error> unauthorized(std::string message, std::string detail, std:
                          std::move(hint)));
 }
 
-auth::HbaRule rule_of_auth_type(std::string_view type, const security::Settings& settings) {
+auth::HbaRule rule_of_auth_type(AuthType type, const security::Settings& settings) {
   using enum auth::HbaMethod;
   auth::HbaRule rule;
-  for (const auth::HbaMethod method : {Trust, Md5, ScramSha256, Cert, Ldap, Pam}) {
-    if (type == auth::hba_method_name(method)) rule.method = method;
+  switch (type) {
+  case AuthType::Any:
+  case AuthType::Trust: rule.method = Trust; break;
+  case AuthType::Plain: rule.method = Password; break;
+  case AuthType::Md5: rule.method = Md5; break;
+  case AuthType::Scram: rule.method = ScramSha256; break;
+  case AuthType::Cert: rule.method = Cert; break;
+  case AuthType::Ldap: rule.method = Ldap; break;
+  case AuthType::Pam: rule.method = Pam; break;
+  case AuthType::Unset:
+  case AuthType::Hba: rule.method = Reject; break;
   }
-  if (type == "any") rule.method = Trust;
-  if (type == "plain") rule.method = Password;
   if (rule.method == Cert) rule.client_cert = auth::ClientCert::VerifyFull;
   if (settings.ldap) rule.ldap = *settings.ldap;
   return rule;
@@ -29,7 +36,7 @@ auth::HbaRule rule_of_auth_type(std::string_view type, const security::Settings&
 
 } // namespace
 
-Result<std::optional<auth::HbaRule>> select_auth_rule(const config::Config& config,
+Result<std::optional<auth::HbaRule>> select_auth_rule(const config::Config& config, AuthType type,
                                                       const security::Settings& settings,
                                                       const ClientIdentity& client, bool tls,
                                                       const auth::HostNetworks& hosts) {
@@ -37,8 +44,8 @@ Result<std::optional<auth::HbaRule>> select_auth_rule(const config::Config& conf
     return unauthorized("SSL required",
                         "client_tls_sslmode does not allow unencrypted connections.");
   if (!settings.hba) {
-    if (config.auth_type.empty()) return std::nullopt;
-    return rule_of_auth_type(config.auth_type, settings);
+    if (type == AuthType::Unset) return std::nullopt;
+    return rule_of_auth_type(type, settings);
   }
   const bool physical = client.key.replication == "true";
   const std::string_view address = client.is_local() ? std::string_view() : client.peer;
@@ -90,9 +97,9 @@ auth::Method password_exchange(auth::HbaMethod method, const std::optional<auth:
                                                      : auth::Method::ScramSha256;
 }
 
-bool trust_needs_known_user(const config::Config& config, bool has_auth_query) {
+bool trust_needs_known_user(const config::Config& config, AuthType type, bool has_auth_query) {
   const bool has_file = !config.pool_passwd.empty() && config.sources.contains("pool_passwd");
-  return !config.enable_pool_hba && config.auth_type != "any" && (has_file || has_auth_query);
+  return !config.enable_pool_hba && type != AuthType::Any && (has_file || has_auth_query);
 }
 
 Error no_password_for_server(const std::string& user) {
@@ -106,9 +113,10 @@ bool is_administrator(const config::Config& config, const std::string& user) {
   return std::ranges::count(config.admin_users, user) > 0;
 }
 
-Result<ConsoleAccess> console_access(const config::Config& config, const std::string& user) {
+Result<ConsoleAccess> console_access(const config::Config& config, AuthType type,
+                                     const std::string& user) {
   if (is_administrator(config, user)) return ConsoleAccess::Admin;
-  if (std::ranges::count(config.stats_users, user) > 0 || config.auth_type == "any")
+  if (std::ranges::count(config.stats_users, user) > 0 || type == AuthType::Any)
     return ConsoleAccess::Stats;
   return unauthorized("not allowed",
                       fmt::format("User \"{}\" may not use the admin console.", user),

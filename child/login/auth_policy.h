@@ -9,9 +9,11 @@
 
 namespace weir::child {
 
+using config::AuthType;
+
 // The rule from the HBA file or auth_type. Nothing if neither is configured: the client is then
 // asked for what the server asks of pgweir.
-Result<std::optional<auth::HbaRule>> select_auth_rule(const config::Config& config,
+Result<std::optional<auth::HbaRule>> select_auth_rule(const config::Config& config, AuthType type,
                                                       const security::Settings& settings,
                                                       const ClientIdentity& client, bool tls,
                                                       const auth::HostNetworks& hosts = {});
@@ -28,12 +30,13 @@ auth::Method password_exchange(auth::HbaMethod method, const std::optional<auth:
                                bool mostly_scram);
 
 // As in PgBouncer, trust under auth_type admits only known users, if there is a list of them.
-bool trust_needs_known_user(const config::Config& config, bool has_auth_query);
+bool trust_needs_known_user(const config::Config& config, AuthType type, bool has_auth_query);
 
 Error no_password_for_server(const std::string& user);
 
 // Whether `user` is in admin_users.
 bool is_administrator(const config::Config& config, const std::string& user);
-Result<ConsoleAccess> console_access(const config::Config& config, const std::string& user);
+Result<ConsoleAccess> console_access(const config::Config& config, AuthType type,
+                                     const std::string& user);
 
 } // namespace weir::child

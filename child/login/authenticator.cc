@@ -65,11 +65,11 @@ void Authenticator::start(std::function<void()> on_prompt) {
     result_.console = ConsoleAccess::Admin;
     return accept();
   }
-  if (!is_console()) route_ = config::database_route(services_.runtime.config(), client_.database);
+  if (!is_console()) route_ = services_.runtime.route(client_.database, client_.key.user)->server;
   const security::Settings& settings = services_.runtime.security();
   const TlsSession* tls = stream_.tls();
-  auto rule = select_auth_rule(services_.runtime.config(), settings, client_, tls != nullptr,
-                               services_.hba_hosts.networks());
+  auto rule = select_auth_rule(services_.runtime.config(), auth_type(), settings, client_,
+                               tls != nullptr, services_.hba_hosts.networks());
   if (!rule) return refuse(rule.error(), rule.error().hint);
   rule_ = std::move(*rule);
   if (rule_ && rule_->client_cert != auth::ClientCert::Off) {
@@ -88,7 +88,8 @@ void Authenticator::start(std::function<void()> on_prompt) {
 
 void Authenticator::start_without_rule() {
   if (!is_console()) return ask_server();
-  if (const auto access = console_access(services_.runtime.config(), client_.user); !access)
+  if (const auto access = console_access(services_.runtime.config(), auth_type(), client_.user);
+      !access)
     return refuse(access.error());
   // A console user in the password file needs no server, so the console works during an outage.
   if (services_.credentials.find(client_.user)) return look_up_secret();
@@ -101,7 +102,7 @@ void Authenticator::look_up_secret() {
                     {}};
   const config::Config& config = services_.runtime.config();
   // An unknown database goes through the same exchange, so that only users learn which ones exist.
-  if (stored.secret || is_external() || config.auth_type == "any" || (!route_ && !is_console()))
+  if (stored.secret || is_external() || auth_type() == AuthType::Any || (!route_ && !is_console()))
     return run_method(std::move(stored));
   // A physical replication connection has no database either.
   const bool no_database = is_console() || (client_.key.replication == "true" && !route_->direct());
@@ -139,7 +140,7 @@ std::optional<Error> Authenticator::check_auth_database(const std::string& name)
   if (admin::is_console(name))
     return unusable(
         fmt::format("cannot use the reserved \"{}\" database as an auth_dbname.", name));
-  if (!config::database_route(services_.runtime.config(), name))
+  if (!services_.runtime.route(name)->server)
     return unusable(fmt::format("authentication database \"{}\" is not configured.", name));
   if (!services_.control.state().of(name).disabled) return std::nullopt;
   return make_fatal(sqlstate::kCannotConnectNow,
@@ -153,10 +154,11 @@ void Authenticator::run_method(StoredUser stored) {
   switch (rule_->method) {
   case Reject: return refuse(make_fatal(sqlstate::kInvalidAuthorization, "login rejected"));
   case Trust:
-    if (services_.runtime.config().auth_type == "any" && route_ && !route_->user)
+    if (auth_type() == AuthType::Any && route_ && !route_->user)
       return refuse(make_fatal(sqlstate::kInvalidAuthorization, "bouncer config error"),
                     "auth_type=any requires forced user");
-    if (!stored_.exists && trust_needs_known_user(services_.runtime.config(), queried_))
+    if (!stored_.exists &&
+        trust_needs_known_user(services_.runtime.config(), auth_type(), queried_))
       return refuse(queried_ && services_.runtime.pgbouncer_errors()
                         ? make_fatal(sqlstate::kInvalidAuthorization, "no such user")
                         : method_failed("\"trust\"", client_.user),
@@ -354,7 +356,8 @@ void Authenticator::accept() {
     return refuse(make_fatal(sqlstate::kCannotConnectNow,
                              fmt::format("database \"{}\" is disabled", client_.database)));
   if (is_console() && result_.console == ConsoleAccess::None) {
-    const Result<ConsoleAccess> access = console_access(services_.runtime.config(), client_.user);
+    const Result<ConsoleAccess> access =
+        console_access(services_.runtime.config(), auth_type(), client_.user);
     if (!access) return refuse(access.error());
     result_.console = *access;
   }

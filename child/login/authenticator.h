@@ -42,6 +42,7 @@ public:
   void abandon();
 
 private:
+  config::AuthType auth_type() const { return services_.runtime.modes().auth_type; }
   bool is_console() const;
   bool is_external() const;
   bool server_checks_password() const;

@@ -258,10 +258,10 @@ bool ClientLogin::awaits_server() const {
 
 // In PgBouncer, query_timeout also ends a login that waits for a server.
 void ClientLogin::limit_wait() {
-  const config::Config& config = services_.runtime.config();
-  const std::chrono::seconds limit =
-      time_limits(config, identity_.database, identity_.key.user).query;
-  if (config.dialect != config::Dialect::PgBouncer || limit.count() == 0) return;
+  if (!services_.runtime.modes().pgbouncer.query_timeout_ends_logins) return;
+  const std::chrono::seconds limit(
+      services_.runtime.route(identity_.database, identity_.key.user)->pool.query_timeout);
+  if (limit.count() == 0) return;
   wait_limit_.set(services_.runtime.loop(), [this] {
     if (phase_ != Phase::Over && awaits_server())
       fail(make_fatal(sqlstate::kQueryCanceled, "query_timeout"));

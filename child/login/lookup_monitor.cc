@@ -24,8 +24,9 @@ constexpr int kFailedRoundsToReport = 2;
 // Stands for every database that has no entry of its own, as in [databases].
 constexpr const char* kOtherDatabases = "*";
 
-bool auth_type_uses_lookup(const config::Config& config) {
-  return config.auth_type != "any" && config.auth_type != "ldap" && config.auth_type != "pam";
+bool auth_type_uses_lookup(config::AuthType type) {
+  using enum config::AuthType;
+  return type != Any && type != Ldap && type != Pam;
 }
 
 // The error that the lookup would have for any user.
@@ -71,7 +72,8 @@ void LookupMonitor::start_round() {
   untried_.clear();
   problem_.clear();
   must_list_ = false;
-  if (!is_responsible() || !auth_type_uses_lookup(config)) return end_round({});
+  if (!is_responsible() || !auth_type_uses_lookup(services_.runtime.modes().auth_type))
+    return end_round({});
   for (const auto& [name, entry] : config.settings.databases) {
     if (name != kOtherDatabases) untried_.push_back(name);
   }

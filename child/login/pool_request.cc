@@ -11,8 +11,7 @@ namespace weir::child {
 PoolRequest::PoolRequest(const LoginServices& services, const BackendKey& key,
                          const std::optional<auth::Secret>& secret, bool fresh, Done done)
     : services_(services), key_(key), secret_(secret), fresh_(fresh), done_(std::move(done)),
-      timeout_(config::effective_client(services.runtime.config(), key.database, key.user)
-                   .query_wait_timeout),
+      timeout_(services.runtime.route(key.database, key.user)->client.query_wait_timeout),
       deadline_(services.runtime.loop().now() +
                 std::chrono::seconds(timeout_ > 0 ? timeout_ : 86400)) {
   retry_.set(services.runtime.loop(), [this] { start(); });
@@ -65,7 +64,7 @@ void PoolRequest::on_backend_failed(int node, const AcquireFailure& failure) {
   const LoginFailure& login = failure.login;
   // PgBouncer refuses only new clients. Those that wait go on until client_login_timeout.
   const bool stays = std::exchange(has_waited_, true) &&
-                     services_.runtime.config().dialect == config::Dialect::PgBouncer;
+                     services_.runtime.modes().pgbouncer.waiting_logins_outlast_outage;
   if (login.is_outage() && (!failure.give_up || stays)) return wait_for_node(login.error);
   std::exchange(done_, nullptr)(nullptr, login);
 }

@@ -25,8 +25,8 @@ std::string_view evident_reason(const Backend& backend) {
   if (!backend.alive()) return "server conn crashed?";
   if (BackendCache::is_out_of_date(backend)) return "database configuration changed";
   if (group.paused) return "pause mode";
-  if (group.times.use_once ||
-      lifetime_is_over(group.times, backend.connected_at, {}, monotonic_now()))
+  if (group.route->use_once ||
+      lifetime_is_over(group.route->pool, backend.connected_at, {}, monotonic_now()))
     return "server lifetime over";
   return backend.state() == BackendState::Idle ? "evicted" : "server connection is not reusable";
 }
@@ -99,11 +99,11 @@ BackendGroup& BackendCache::group(const BackendKey& key, int node) {
   if (!slot) {
     slot = std::make_unique<Group>();
     slot->key = std::move(group_key);
-    slot->times = connection_times(services_.runtime.config(), key.database, key.user);
     const LoginInfo& login = services_.logins.entry(slot->key.target);
+    slot->route = login.route;
     slot->oldest_change = login.oldest_change;
-    const int shared = node == shmem::kDirectNode && login.route
-                           ? config::node_of_route(services_.runtime.config(), *login.route)
+    const int shared = node == shmem::kDirectNode && login.route->server
+                           ? config::node_of_route(services_.runtime.config(), *login.route->server)
                            : -1;
     slot->counted_node = shared >= 0 ? shared : node;
     apply_control(*slot);
@@ -291,8 +291,9 @@ void BackendCache::give_back(std::unique_ptr<Backend> backend) {
 void BackendCache::reset(std::unique_ptr<Backend> backend) {
   std::string messages;
   int queries = 0;
+  const config::Route& route = *backend->home->route;
   std::vector<std::string> list =
-      reset_queries(services_.runtime.config(), backend->home->times, backend->status);
+      backend->status == 'I' ? route.reset_queries : route.abort_queries;
   if (std::exchange(backend->needs_reset, false) && std::ranges::count(list, "DISCARD ALL") == 0)
     list.emplace_back("DISCARD ALL");
   for (const std::string& query : list) {
@@ -300,7 +301,7 @@ void BackendCache::reset(std::unique_ptr<Backend> backend) {
     ++queries;
   }
   // What it has set is gone by DISCARD ALL, or may be changed.
-  if (const std::string& made_by = backend->home->times.connect_query; !made_by.empty()) {
+  if (const std::string& made_by = route.connect_query; !made_by.empty()) {
     wire::encode_query(messages, made_by);
     ++queries;
     if (std::ranges::count(list, "DISCARD ALL") > 0) backend->baseline = {Baseline::Kind::Unknown};

@@ -127,7 +127,7 @@ struct BackendGroup {
   // The hosts of a direct entry on which connect_query has failed since it last succeeded.
   std::set<std::string> failing_hosts;
   // Upkeep of its connections (backend_upkeep.cc).
-  ConnectionTimes times;
+  config::RoutePtr route;
   Monotonic last_aged{};        // when one was last closed for its age
   std::uint32_t generation = 1; // older connections are not used again
   // (login_defaults.h)

@@ -29,7 +29,8 @@ log::Context about(const BackendGroup& group) {
 
 bool BackendCache::retires(const Backend& backend, Monotonic now) {
   Group& group = *backend.home;
-  if (!lifetime_is_over(group.times, backend.connected_at, group.last_aged, now)) return false;
+  if (!lifetime_is_over(group.route->pool, backend.connected_at, group.last_aged, now))
+    return false;
   group.last_aged = now;
   return true;
 }
@@ -73,13 +74,11 @@ bool BackendCache::forget_pair(const DatabaseTarget& target) {
 }
 
 void BackendCache::config_changed(bool reconnect) {
-  const config::Config& config = services_.runtime.config();
   for (auto& [key, group] : groups_) {
-    ConnectionTimes times = connection_times(config, key.target.database, key.target.user);
-    const bool out_of_date = reconnect || times.connect_query != group->times.connect_query ||
-                             times.route != group->times.route;
-    group->times = std::move(times);
-    if (!out_of_date) continue;
+    const config::RoutePtr before =
+        std::exchange(group->route, services_.runtime.route(key.target.database, key.target.user));
+    if (!reconnect && config::compare(*before, *group->route) < config::RouteChange::Connections)
+      continue;
     ++group->generation;
     close_idle(*group);
     connector_.end_pause(key);
@@ -195,9 +194,7 @@ void BackendCache::open_spare(Group& group, const std::optional<auth::Secret>& s
 
 void BackendCache::drop_idle(const std::function<bool(std::string_view database)>& unwanted) {
   for (auto& [key, group] : groups_) {
-    if (group->idle.empty()) continue;
-    const auto route = config::database_route(services_.runtime.config(), key.target.database);
-    if (route && unwanted(route->dbname)) close_idle(*group);
+    if (group->route->server && unwanted(group->route->server->dbname)) close_idle(*group);
   }
 }
 
@@ -231,7 +228,7 @@ void BackendCache::keep_minimum(Monotonic now) {
   add_forced_pools();
   for (auto& [key, group] : groups_) {
     if (!group->secret_known || !group->waiters.empty() || now < group->saturated_until ||
-        group->held || group->times.route == 0 || !services_.cluster.node_accepts(key.node))
+        group->held || !group->route->server || !services_.cluster.node_accepts(key.node))
       continue;
     const std::int32_t minimum = leases_->minimum(*group);
     ledger::LeaseId lease = -1;

@@ -265,8 +265,7 @@ bool BackendCache::can_share_instead(const Connector::Job& job, const LoginFailu
   const bool takes_any = !request.fresh && key.is_default();
   if (job.waiting.waiter == nullptr || !takes_any || !request.may_wait || request.has_alternative)
     return false;
-  const auto route = config::database_route(services_.runtime.config(), key.database);
-  const bool forced = route && route->user;
+  const bool forced = job.backend->home->route->forces_user();
   const bool no_token = failure.kind == LoginFailure::Kind::NoToken;
   if (!no_token && !(forced && failure.is_wrong_password())) return false;
   // Another child cannot hand over a TLS connection.

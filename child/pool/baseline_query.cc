@@ -30,7 +30,7 @@ void query_baseline(const BackendServices& services, Backend& backend,
     backend.baseline = {.kind = Baseline::Kind::Unknown};
     if (findings && encoding != backend.parameters.end()) {
       backend.baseline = Baseline::of(*findings, asked, encoding->second);
-      backend.home->scanned_for = backend.home->times.connect_query;
+      backend.home->scanned_for = backend.home->route->connect_query;
       for (const auto& [name, value] : backend.baseline.values) {
         if (parser::is_custom_setting_name(name)) add_baseline_name(*backend.home, name);
       }
@@ -51,9 +51,10 @@ void query_baseline(const BackendServices& services, Backend& backend,
 
 void record_baseline(const BackendServices& services, Backend& backend, InternalQuery::Done done) {
   const BackendGroup& group = *backend.home;
-  std::vector<std::string> names = parser::named_settings(group.times.connect_query);
-  const bool calls_function = group.times.connect_query.find('(') != std::string::npos;
-  if (!calls_function || group.scanned_for == group.times.connect_query || group.warned_of_baseline)
+  std::vector<std::string> names = parser::named_settings(group.route->connect_query);
+  const bool calls_function = group.route->connect_query.find('(') != std::string::npos;
+  if (!calls_function || group.scanned_for == group.route->connect_query ||
+      group.warned_of_baseline)
     return query_baseline(services, backend, names, std::move(done));
   auto scanned = [&services, &backend, names,
                   done = std::move(done)](InternalResult& result) mutable {

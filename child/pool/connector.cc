@@ -49,7 +49,7 @@ void Connector::identify(Attempt& attempt) {
 // An error is only logged, unless there is another host to try. A transaction that the query leaves
 // open is rolled back.
 void Connector::run_connect_query(Attempt& attempt) {
-  const std::string& sql = attempt.backend->home->times.connect_query;
+  const std::string& sql = attempt.backend->home->route->connect_query;
   if (sql.empty() || !attempt.backend->key().replication.empty()) return compare_defaults(attempt);
   query(attempt, sql, [this, &attempt](const InternalResult& result) {
     if (result.lost) return query_lost(attempt, result, "connect_query");
@@ -78,7 +78,7 @@ void Connector::read_baseline(Attempt& attempt) {
 
 // Once connect_query has failed on every host, a connection is used in spite of the error.
 bool Connector::skip_host(Backend& backend) {
-  const auto route = config::database_route(services_.runtime.config(), backend.key().database);
+  const auto& route = backend.home->route->server;
   if (!backend.is_direct() || !route || route->hosts.size() < 2) return false;
   services_.hosts.failed(backend.key().database, *route, backend.server);
   std::set<std::string>& failing = backend.home->failing_hosts;
@@ -140,7 +140,7 @@ void Connector::query_lost(Attempt& attempt, const InternalResult& result, std::
   failure.error = make_error(sqlstate::kConnectionFailure,
                              fmt::format("{} {} {}", attempt.backend->name(), verb, what));
   const Backend& backend = *attempt.backend;
-  const auto route = config::database_route(services_.runtime.config(), backend.key().database);
+  const auto& route = backend.home->route->server;
   if (backend.is_direct() && route)
     services_.hosts.failed(backend.key().database, *route, backend.server);
   update_gate(backend.home->key, &failure);

@@ -57,7 +57,7 @@ bool HandOver::give(std::unique_ptr<Backend>& backend, const ledger::CallIn& cal
   parcel.host = backend->server.host;
   parcel.address = backend->server.address;
   parcel.port = backend->server.port;
-  parcel.route = backend->home->times.route;
+  parcel.route = backend->home->route->fingerprint;
   parcel.serial = backend->serial;
   parcel.server_id = backend->server_id;
   parcel.backend_pid = backend->pid;
@@ -140,7 +140,7 @@ bool HandOver::adopt(Arrived& arrived) {
   }
   BackendGroup& group = cache_.group_for(*backend);
   // One of both has not seen the reload or the RECONNECT yet.
-  if (parcel.route != group.times.route || parcel.connected_ms < group.reconnect_at / 1000)
+  if (parcel.route != group.route->fingerprint || parcel.connected_ms < group.reconnect_at / 1000)
     return true;
   switch (cache_.leases().adopt(parcel.giver, parcel.lease, group, backend->lease)) {
   case Leases::Answer::Wait: return false;

@@ -6,8 +6,6 @@
 #include <utility>
 
 #include "common/base/sqlstate.h"
-#include "common/config/database_route.h"
-#include "common/config/effective.h"
 
 namespace weir::child {
 namespace {
@@ -23,39 +21,13 @@ constexpr seconds kLongestAttempt{60};
 
 } // namespace
 
-ConnectionTimes connection_times(const config::Config& config, std::string_view database,
-                                 std::string_view user) {
-  const config::EffectivePool pool = config::effective_pool(config, database, user);
-  ConnectionTimes times;
-  times.lifetime = seconds(pool.server_lifetime);
+bool lifetime_is_over(const config::EffectivePool& pool, Monotonic connected_at,
+                      Monotonic last_closed, Monotonic now) {
+  const Milliseconds lifetime = seconds(pool.server_lifetime);
+  if (lifetime.count() <= 0 || now - connected_at < lifetime) return false;
   const std::int64_t size =
       pool.pool_size == config::kNoLimit ? kUsualSize : std::max<std::int64_t>(pool.pool_size, 1);
-  times.gap = Milliseconds(times.lifetime) / size;
-  const config::SectionSettings* line = config::database_settings(config, database);
-  if (line != nullptr) times.connect_query = line->connect_query.value_or("");
-  times.shared = pool.pool_mode != config::PoolMode::Session;
-  times.use_once = config.dialect == config::Dialect::PgBouncer && pool.server_lifetime == 0;
-  if (const auto route = config::database_route(config, database))
-    times.route = route->fingerprint();
-  return times;
-}
-
-bool lifetime_is_over(const ConnectionTimes& times, Monotonic connected_at, Monotonic last_closed,
-                      Monotonic now) {
-  if (times.lifetime.count() <= 0 || now - connected_at < times.lifetime) return false;
-  return last_closed == Monotonic{} || now - last_closed >= times.gap;
-}
-
-std::vector<std::string> reset_queries(const config::Config& config, const ConnectionTimes& pool,
-                                       char status) {
-  std::vector<std::string> queries = config.reset_query_list;
-  if (status == 'I') std::erase(queries, "ABORT");
-  if (config.dialect != config::Dialect::PgBouncer) return queries;
-  if (pool.shared && !config.server_reset_query_always) queries.clear();
-  if (pool.shared && std::ranges::count(queries, "DISCARD ALL") == 0)
-    queries.emplace_back("DISCARD ALL");
-  if (status != 'I') queries.insert(queries.begin(), "ABORT");
-  return queries;
+  return last_closed == Monotonic{} || now - last_closed >= lifetime / size;
 }
 
 std::string_view check_query(const config::Config& config) {

@@ -11,34 +11,15 @@
 
 #include "common/base/clock.h"
 #include "common/base/error.h"
-#include "common/config/config.h"
+#include "common/config/effective.h"
 
 namespace weir::child {
-
-// What the configuration says of the connections of one database and user.
-struct ConnectionTimes {
-  std::chrono::seconds lifetime{0}; // 0: for ever
-  Milliseconds gap{0};              // between two that are closed for their age
-  std::string connect_query;
-  bool use_once = false;   // PgBouncer's meaning of server_lifetime = 0
-  bool shared = false;     // transaction or statement pooling
-  std::uint64_t route = 0; // DatabaseRoute::fingerprint()
-  bool operator==(const ConnectionTimes&) const = default;
-};
-ConnectionTimes connection_times(const config::Config& config, std::string_view database,
-                                 std::string_view user);
 
 // Is the lifetime of a connection that is not in use over? Those that were opened together are not
 // closed together: LAST_CLOSED is when the last one was closed for its age; Monotonic{} if none
 // was.
-bool lifetime_is_over(const ConnectionTimes& times, Monotonic connected_at, Monotonic last_closed,
-                      Monotonic now);
-
-// What runs on a released connection with that transaction status. A pgbouncer.ini often has an
-// empty server_reset_query for transaction pooling, where PgBouncer does not use it. The state of
-// a pinned session must be cleared anyway.
-std::vector<std::string> reset_queries(const config::Config& config, const ConnectionTimes& pool,
-                                       char status);
+bool lifetime_is_over(const config::EffectivePool& pool, Monotonic connected_at,
+                      Monotonic last_closed, Monotonic now);
 
 // Is a connection that is taken at NOW looked at with server_check_query first?
 inline bool check_is_due(const config::Config& config, Monotonic released_at, Monotonic now) {

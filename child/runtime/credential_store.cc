@@ -81,17 +81,19 @@ std::optional<auth::Secret> CredentialStore::forced(const config::DatabaseRoute&
 
 // The same name on unrelated servers is not the same role, and must not get the other's password.
 std::string CredentialStore::account_of(const DatabaseTarget& target) const {
-  const auto route = config::database_route(runtime_.config(), target.database);
-  return route && !route->direct() && !route->password ? target.user
-                                                       : target.user + '\0' + target.database;
+  const config::RoutePtr route = runtime_.route(target.database, target.user);
+  const bool is_role_of_nodes =
+      route->server && !route->server->direct() && !route->server->password;
+  return is_role_of_nodes ? target.user : target.user + '\0' + target.database;
 }
 
 std::optional<auth::Secret>
 CredentialStore::for_server(const DatabaseTarget& target,
                             const std::optional<auth::Secret>& own) const {
   if (own && own->is_token()) return own;
-  const auto route = config::database_route(runtime_.config(), target.database);
-  if (route && route->user == target.user && route->password) return forced(*route);
+  const config::RoutePtr route = runtime_.route(target.database, target.user);
+  const auto& server = route->server;
+  if (server && server->user == target.user && server->password) return forced(*server);
   if (!own) return std::nullopt;
   return current_secret(*own, latest(target), runtime_.security().passwords.find(target.user));
 }

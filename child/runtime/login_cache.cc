@@ -5,7 +5,6 @@
 
 #include "common/auth/scram.h"
 #include "common/base/log.h"
-#include "common/config/effective.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
@@ -14,26 +13,19 @@ namespace {
 // 0: for ever.
 std::chrono::seconds unused_lifetime(const config::Config& config, const LoginInfo& info) {
   if (config.pool_idle_timeout > 0) return std::chrono::seconds(config.pool_idle_timeout);
-  return info.route && info.route->automatic ? std::chrono::seconds(config.autodb_idle_timeout)
-                                             : LoginCache::kUnusedLifetime;
+  return info.route->server && info.route->server->automatic
+             ? std::chrono::seconds(config.autodb_idle_timeout)
+             : LoginCache::kUnusedLifetime;
 }
 
-void configure(LoginInfo& info, const config::Config& config) {
-  info.route = config::database_route(config, info.target.database);
-  if (info.route) {
-    if (std::string name = info.route->catalog_name(); name != *info.catalog)
-      info.catalog = std::make_shared<const std::string>(std::move(name));
-    info.direct = info.route->direct();
-  }
-  info.limits = time_limits(config, info.target.database, info.target.user);
-  const auto client = config::effective_client(config, info.target.database, info.target.user);
-  info.causal_reads = client.causal_reads;
-  info.read_pipelining = client.read_pipelining;
-  info.caches_results = client.caches_results;
+void configure(LoginInfo& info, const Runtime& runtime) {
+  info.route = runtime.route(info.target.database, info.target.user);
+  info.limits = time_limits(*info.route);
+  if (!info.route->server) return;
+  if (info.route->catalog != *info.catalog)
+    info.catalog = std::make_shared<const std::string>(info.route->catalog);
+  info.direct = info.route->server->direct();
 }
-
-} // namespace
-namespace {
 
 // The key includes the change counter, so invalidate() hides all earlier records. No part but the
 // last contains a zero byte.
@@ -75,8 +67,8 @@ LoginInfo& LoginCache::entry(const DatabaseTarget& target) {
   if (slot == nullptr) {
     slot = LoginInfoPtr(new LoginInfo);
     slot->target = target;
-    configure(*slot, runtime_.config());
-    if (slot->route && slot->route->automatic && slot->direct)
+    configure(*slot, runtime_);
+    if (slot->route->server && slot->route->server->automatic && slot->direct)
       log::info("registered new auto-database: {}", target.database);
   }
   slot->used_at = runtime_.loop().now();
@@ -199,8 +191,8 @@ void LoginCache::expire(Monotonic now, const Release& release) {
     if (runtime_.config().pool_idle_timeout > 0)
       log::info("cleaning up idle pool for user {} on db {} because: pool idle timeout",
                 info.target.user, info.target.database);
-    const bool stays_listed =
-        runtime_.config().pool_idle_timeout == 0 && info.route && !info.route->automatic;
+    const bool stays_listed = runtime_.config().pool_idle_timeout == 0 && info.route->server &&
+                              !info.route->server->automatic;
     if (stays_listed && expired_.size() < kMaxEntries) expired_.insert(entry.first);
     return true;
   });
@@ -208,27 +200,24 @@ void LoginCache::expire(Monotonic now, const Release& release) {
 
 void LoginCache::each_used_pair(const std::function<void(const DatabaseTarget&)>& visit) const {
   for (const auto& [target, info] : logins_) {
-    if (info->route) visit(target);
+    if (info->route->server) visit(target);
   }
   for (const DatabaseTarget& target : expired_) visit(target);
 }
 
 void LoginCache::config_changed() {
-  const auto fingerprint = [](const LoginInfo& info) {
-    return info.route ? info.route->fingerprint() : 0;
-  };
   bool rerouted = false;
   for (auto& [target, info] : logins_) {
-    const std::uint64_t before = fingerprint(*info);
-    configure(*info, runtime_.config());
-    if (fingerprint(*info) == before) continue;
+    const config::RoutePtr before = info->route;
+    configure(*info, runtime_);
+    if (config::compare(*before, *info->route) != config::RouteChange::Server) continue;
     // Another server may have the same role settings, and still report other parameters.
     info->fingerprint.clear();
     rerouted = true;
   }
   if (rerouted) invalidate();
   std::erase_if(expired_, [this](const DatabaseTarget& target) {
-    return !config::database_route(runtime_.config(), target.database);
+    return !runtime_.route(target.database)->server;
   });
 }
 

@@ -18,6 +18,8 @@ void Runtime::configure(std::shared_ptr<const config::Config> config,
     ++server_tls_version_;
   security_ = std::move(security);
   config_ = std::move(config);
+  modes_ = config::modes_of(*config_);
+  routes_ = config::RouteTable(config_);
   log::configure(config::log_settings(*config_));
   if (auto policy = lb::compile_policy(*config_)) {
     policy_ = std::move(*policy);
@@ -28,10 +30,10 @@ void Runtime::configure(std::shared_ptr<const config::Config> config,
   has_session_pools_ = config::has_session_pools(*config_);
   smallest_pool_ = config::smallest_pool(*config_);
   checks_replay_ = policy_.load_balance() && config_->backends.size() > 1 &&
-                   config_->backend_clustering_mode == "streaming_replication";
+                   modes_.clustering == config::Clustering::Streaming;
   tells_statements_ = config_->log_statement || config_->log_per_node_statement ||
                       config_->notice_per_node_statement || config_->log_client_messages ||
-                      config_->log_backend_messages != "none";
+                      modes_.backend_messages != config::MessageLog::None;
   lets_reads_through_ = !config_->routing_dry_run &&
                         policy_.algorithm() != lb::Algorithm::LeastLatency &&
                         policy_.write_keeps() != lb::WriteKeeps::RecentTables;

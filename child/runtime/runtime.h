@@ -9,7 +9,8 @@
 
 #include "common/base/event_loop.h"
 #include "common/base/random.h"
-#include "common/config/config.h"
+#include "common/config/modes.h"
+#include "common/config/route.h"
 #include "common/process/role_context.h"
 #include "common/security/settings.h"
 #include "lb/policy.h"
@@ -28,6 +29,10 @@ public:
   void configure(std::shared_ptr<const config::Config> config,
                  std::shared_ptr<const security::Settings> security);
   const config::Config& config() const { return *config_; }
+  const config::Modes& modes() const { return modes_; }
+  config::RoutePtr route(std::string_view database, std::string_view user = {}) const {
+    return routes_.find(database, user);
+  }
   const security::Settings& security() const { return *security_; }
   // Increases whenever a reload changes the TLS settings for servers.
   std::uint32_t server_tls_version() const { return server_tls_version_; }
@@ -46,8 +51,8 @@ public:
   bool tells_statements() const { return tells_statements_; }
 
   // error_compatibility and log_format.
-  bool pgbouncer_errors() const { return config_->error_compatibility == "pgbouncer"; }
-  bool pgbouncer_log() const { return config_->log_format == "pgbouncer"; }
+  bool pgbouncer_errors() const { return modes_.pgbouncer.error_texts; }
+  bool pgbouncer_log() const { return modes_.pgbouncer.log_texts; }
   // For a new client or server connection. Unique over all children.
   std::uint64_t next_serial() const;
 
@@ -71,6 +76,8 @@ private:
   process::RoleContext& context_;
   EventLoop loop_;
   std::shared_ptr<const config::Config> config_;
+  config::Modes modes_;
+  mutable config::RouteTable routes_{nullptr};
   std::shared_ptr<const security::Settings> security_;
   std::uint32_t server_tls_version_ = 0;
   lb::Policy policy_;

@@ -82,7 +82,7 @@ std::string_view CacheAccess::objection() const {
 }
 
 std::string CacheAccess::explain(std::string_view text) const {
-  if (!client_.login->caches_results) return {};
+  if (!client_.route().client.caches_results) return {};
   const lb::Cacheability& statement = parsing_.resolve(parsing_.parse(text)).cacheability;
   const lb::CacheHint hint = lb::read_cache_hint(text);
   std::string why(objection());

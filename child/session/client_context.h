@@ -40,6 +40,10 @@ struct ClientContext {
   const config::Config& config() const {
     return overrides.config() != nullptr ? *overrides.config() : services.runtime.config();
   }
+  const config::Modes& modes() const {
+    return overrides.config() != nullptr ? overrides.modes() : services.runtime.modes();
+  }
+  const config::Route& route() const { return *login->route; }
   const lb::Policy& policy() const { return services.runtime.policy(); }
   const shmem::NodeView& nodes() const {
     return direct ? Cluster::direct_nodes() : services.cluster.nodes();
@@ -52,7 +56,7 @@ struct ClientContext {
   // The server of a host= entry may be the nodes' primary, whose clients know the database by its
   // dbname. The entry's own facts are kept apart, so its keys match none of theirs.
   std::string_view database_on_nodes() const {
-    return direct && login->route ? std::string_view(login->route->dbname) : catalog();
+    return direct && route().server ? std::string_view(route().server->dbname) : catalog();
   }
   bool is_rerouted() const { return catalog_name != login->catalog; }
   const shmem::Node& node(int id) const { return nodes().nodes[static_cast<std::size_t>(id)]; }
@@ -62,7 +66,7 @@ struct ClientContext {
   StatementRegistry& registry() const { return services.backends.statements(); }
 
   config::CausalMode causal_mode() const {
-    return overrides.causal_reads().value_or(login->causal_reads);
+    return overrides.causal_reads().value_or(route().client.causal_reads);
   }
   // If not, no setting asks for a log of this client's statements or messages.
   bool may_log_traffic() const {

@@ -342,7 +342,7 @@ void ClientSession::hold(std::unique_ptr<Backend> backend) {
     parsing_.refresh();
   }
   Backend& held = connections_.add(std::move(backend));
-  held.tainted |= held.home->times.use_once;
+  held.tainted |= held.home->route->use_once;
   held.set_user(this);
   held.resume_reading();
   held.poke(); // earlier messages must not pass for replies to the next batch

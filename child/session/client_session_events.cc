@@ -573,7 +573,7 @@ Monotonic ClientSession::check_times(Monotonic now) {
 }
 
 bool ClientSession::may_await_standby() const {
-  return client_.config().synchronous_mode != "off" && !exchange_.idle() &&
+  return client_.modes().synchronous_commits && !exchange_.idle() &&
          recovery_.may_commit(*connections_.active());
 }
 

@@ -115,10 +115,10 @@ void ClientSession::welcome(LoginResult& login) {
   if (login.console != ConsoleAccess::None) {
     const auto allowed =
         config::effective_client(client_.config(), identity().database, identity().user);
-    if (auto error = login.console == ConsoleAccess::Stats &&
-                             client_.config().dialect == config::Dialect::PgBouncer
-                         ? beyond_limits(client_.services, *this, allowed)
-                         : std::nullopt)
+    if (auto error =
+            login.console == ConsoleAccess::Stats && client_.modes().pgbouncer.limits_stats_users
+                ? beyond_limits(client_.services, *this, allowed)
+                : std::nullopt)
       return fail(std::move(*error));
     console_ = std::make_unique<ConsoleClient>(
         client_.services.console, static_cast<ClientConnection&>(*this), client_.traffic,
@@ -154,8 +154,7 @@ bool ClientSession::begin_session(LoginResult& login, std::string& out) {
   if (client_.direct == client_.login->direct) client_.catalog_name = client_.login->catalog;
   restrict_messages();
   if (!identity().is_replication()) {
-    client_.pool_mode =
-        config::effective_pool(client_.config(), database, identity().key.user).pool_mode;
+    client_.pool_mode = client_.route().pool.pool_mode;
     if (!client_.shares_connections())
       services.runtime.context().mapping->status().session_pool_used = true;
   }
@@ -212,7 +211,7 @@ void ClientSession::config_changed() {
   client_.overrides.rebase(client_.services.runtime.config(), client_.is_administrator());
   plain_.allow(false);
   if (client_.login == nullptr || closing()) return;
-  if (!client_.login->route) return kill("database removed");
+  if (!client_.route().server) return kill("database removed");
   restrict_messages();
   if (between_transactions()) follow_route();
 }

@@ -6,7 +6,7 @@ namespace weir::child {
 
 // Tries the cheapest way first: the cache, a plain read, and then a full plan.
 ClientSession::Step ClientSession::answer_or_route(Batch& batch, RoutePlan& plan) {
-  const Step step = client_.login->caches_results ? read_cached(batch) : Step::Next;
+  const Step step = client_.route().client.caches_results ? read_cached(batch) : Step::Next;
   return step == Step::Next && !plain_.route(batch) ? route(batch, plan) : step;
 }
 

@@ -8,9 +8,10 @@ namespace weir::child {
 
 std::uint64_t role_namespace(const LoginInfo& login) {
   if (!login.direct) return 0;
-  std::string servers = login.route ? std::to_string(login.route->port) : login.target.database;
-  if (login.route) {
-    for (const std::string& host : login.route->hosts) (servers += ',') += host;
+  std::string servers =
+      login.route->server ? std::to_string(login.route->server->port) : login.target.database;
+  if (login.route->server) {
+    for (const std::string& host : login.route->server->hosts) (servers += ',') += host;
   }
   return std::hash<std::string>()(servers) | 1U;
 }
@@ -58,10 +59,10 @@ SetupQueryPtr ClientSignal::check_on(Backend& backend) {
 void ClientSignal::check_outside_pool(const SessionState& state) {
   const BackendKey& key = client_.identity.key;
   const auto names_role = [](const auto& parameter) { return is_identity(parameter.first); };
-  const bool may_have_other_role =
-      state.has_set("role") || state.has_set("session_authorization") || state.has_local() ||
-      std::ranges::any_of(state.startup_parameters(), names_role) || !key.is_default() ||
-      !connection_times(client_.config(), key.database, key.user).connect_query.empty();
+  const bool may_have_other_role = state.has_set("role") ||
+                                   state.has_set("session_authorization") || state.has_local() ||
+                                   std::ranges::any_of(state.startup_parameters(), names_role) ||
+                                   !key.is_default() || !client_.route().connect_query.empty();
   if (may_have_other_role || std::exchange(checked_outside_pool_, true)) return;
   client_.services.service_client.run({.login = key,
                                        .sql = signal_permission_sql(request_.signal, target_.role),

@@ -297,7 +297,7 @@ void ClientStatements::update_portals(const BatchItem& item) {
 // PgBouncer counts only the named statements that it tracks.
 void ClientStatements::count(shmem::Traffic kind, const BatchItem& item) {
   const config::Config& config = client_.config();
-  if (config.dialect == config::Dialect::Native ||
+  if (!client_.modes().pgbouncer.counts_only_tracked_statements ||
       (item.statement != nullptr && !item.statement->name.empty() &&
        config.max_prepared_statements > 0))
     client_.traffic.count(kind);

@@ -186,7 +186,7 @@ admin::Rowset LocalExecutor::explain(const Batch& batch, std::string_view text) 
 LocalAnswer LocalExecutor::delete_cached(std::string_view text) const {
   Error notice = make_error(sqlstate::kSuccessfulCompletion, "query cache is not enabled");
   notice.severity = Severity::Notice;
-  if (client_.login->caches_results) {
+  if (client_.route().client.caches_results) {
     const std::array key{query_string_key(client_.catalog(), text)};
     client_.services.recent_tables.note(key, monotonic_milliseconds(monotonic_now()));
     notice.message = fmt::format("query cache deleted. query: \"{}\"", text);

@@ -42,11 +42,12 @@ void log_client_messages(const ClientContext& client, Bytes bytes) {
 }
 
 void log_server_messages(const ClientContext& client, int node, Bytes bytes) {
-  const std::string& mode = client.config().log_backend_messages;
-  if (mode == "none") return;
+  const config::MessageLog mode = client.modes().backend_messages;
+  if (mode == config::MessageLog::None) return;
   while (const auto header = take_frame(Direction::FromServer, bytes)) {
     int count = 1;
-    while (mode == "terse" && wire::peek_frame(Direction::FromServer, bytes).tag == header->tag &&
+    while (mode == config::MessageLog::Terse &&
+           wire::peek_frame(Direction::FromServer, bytes).tag == header->tag &&
            take_frame(Direction::FromServer, bytes))
       ++count;
     client.write_log(log::Level::Log, "{} message from backend {}{}",

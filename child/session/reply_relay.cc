@@ -37,8 +37,8 @@ bool is_farewell(Bytes notice) {
 }
 
 // After this warning the server reports success for a commit that no standby has confirmed.
-bool ends_commit_wait(char tag, Bytes message, const config::Config& config) {
-  if (tag != 'N' || config.synchronous_mode == "off") return false;
+bool ends_commit_wait(char tag, Bytes message, const config::Modes& modes) {
+  if (tag != 'N' || !modes.synchronous_commits) return false;
   const auto fields = wire::parse_error_fields(message.subspan(5));
   return fields && fields->routine == "SyncRepWaitForLSN";
 }
@@ -171,7 +171,7 @@ std::optional<ReplyRelay::Event> ReplyRelay::next_message(Backend& backend, Run&
     // Further rows reveal nothing.
   } else if (!is_one_of(tag, 'N', 'A', 'S', 'K', 'R', 'v')) {
     event = on_reply(backend, tag, message, run);
-  } else if (ends_commit_wait(tag, message, client_.config())) {
+  } else if (ends_commit_wait(tag, message, client_.modes())) {
     run.drop();
     event = stop(
         Event::Lost,

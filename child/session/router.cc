@@ -207,14 +207,14 @@ Router::TieVerdict Router::plan(const Batch& batch, RoutePlan& plan) {
 
 bool Router::is_predictable(const lb::Target& target) const {
   return target.reason == lb::Reason::BeginBalanced && !target.read_only &&
-         client_.config().predict_writes != std::string_view("off");
+         client_.modes().predict_writes != config::WritePrediction::Off;
 }
 
 bool Router::starts_on_primary(std::uint64_t opening) const {
   const WritePredictor& predictor = client_.services.write_predictor;
   return predictor.predicts_write(opening) &&
          (lb::costs_less_than_move(predictor.read_work(opening)) ||
-          client_.config().predict_writes == "on");
+          client_.modes().predict_writes == config::WritePrediction::On);
 }
 
 // The result waits if the batch should first wait for the standby of its transaction.

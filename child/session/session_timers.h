@@ -23,7 +23,7 @@ public:
       limits.query = limits.transaction = limits.idle_transaction = {};
     else
       limits.server = server_timeouts(state_, client_.login->timeouts);
-    if (limits.ignores_idle_session) limits.server.idle_session = {};
+    if (client_.route().ignores_idle_session) limits.server.idle_session = {};
     return limits;
   }
   // Call when the limits may have changed.

@@ -14,7 +14,7 @@ bool is_single(const Batch& batch) {
 } // namespace
 
 bool SharedReader::is_eligible() const {
-  const bool is_enabled = client_.login->read_pipelining && client_.shares_connections() &&
+  const bool is_enabled = client_.route().client.read_pipelining && client_.shares_connections() &&
                           client_.config().track_statements;
   const bool may_be_writable = client_.direct || attempt_.node() == client_.nodes().primary;
   const PlainRead& read = plain_.read();

@@ -100,8 +100,7 @@ void log_statements(const ClientContext& client, const Batch& batch, const Attem
       log::print(log::Level::Log, context, "DB node id: {} backend pid: {} statement: {}{} ({})",
                  node, backend.pid, prefix, safe,
                  describe_decision(attempt, actual_reason(client, attempt, node)));
-    if (!config.notice_per_node_statement || output.full() ||
-        is_one_of(config.client_min_messages, "warning", "error", "fatal", "panic"))
+    if (!config.notice_per_node_statement || output.full() || !client.modes().client_gets_notices)
       continue;
     Error notice = make_error(sqlstate::kSuccessfulCompletion,
                               fmt::format("DB node id: {} statement: {}{}", node, prefix, text));

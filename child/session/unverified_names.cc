@@ -114,7 +114,7 @@ UnverifiedNames::Unanswered UnverifiedNames::take_unanswered() {
 
 bool UnverifiedNames::looks_up_for_balancing() const {
   const bool balances = client_.policy().load_balance() && client_.has_other_nodes() &&
-                        client_.config().backend_clustering_mode != "raw";
+                        client_.modes().clustering != config::Clustering::Raw;
   return balances && !client_.services.catalog_lookup.has_service_login(client_.catalog()) &&
          may_look_up();
 }

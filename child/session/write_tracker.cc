@@ -237,7 +237,7 @@ void WriteTracker::publish() {
 // are kept apart and miss DDL through other entries, so the write counts for the whole database.
 void WriteTracker::publish_direct(std::int64_t now) const {
   const RecentTables& recent = client_.services.recent_tables;
-  const auto& route = client_.login->route;
+  const auto& route = client_.route().server;
   route ? recent.note(unknown_write_keys(route->dbname), now) : recent.note_everything(now);
 }
 

@@ -1,4 +1,4 @@
-// The key of a pool and of what is known about its logins. config::database_route() says which
+// The key of a pool and of what is known about its logins. Its config::Route says which
 // server and database the name stands for, so a reload can change that under connected clients.
 #pragma once
 

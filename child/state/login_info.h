@@ -17,7 +17,7 @@
 #include "child/state/database_target.h"
 #include "child/state/time_limits.h"
 #include "common/auth/backend_auth.h"
-#include "common/config/database_route.h"
+#include "common/config/route.h"
 
 namespace weir::child {
 
@@ -30,12 +30,8 @@ struct LoginInfo : boost::intrusive_ref_counter<LoginInfo, boost::thread_unsafe_
   Monotonic shared_at{};             // see LoginCache::share()
   Monotonic used_at{};               // see LoginCache::expire()
   std::vector<BackendGroup*> groups; // the cache's, by node, as far as they were asked for
-  TimeLimits limits;                 // of its clients; the configuration's
-  config::CausalMode causal_reads = config::CausalMode::Session; // likewise
-  bool read_pipelining = false;                                  // likewise
-  bool caches_results = false;                                   // likewise
-  std::optional<config::DatabaseRoute>
-      route; // likewise; empty if a reload has removed the database
+  config::RoutePtr route;
+  TimeLimits limits; // of the route
   // DatabaseRoute::catalog_name(). It is replaced only when the text changes.
   std::shared_ptr<const std::string> catalog = std::make_shared<const std::string>();
   bool direct = false; // DatabaseRoute::direct()

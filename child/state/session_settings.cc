@@ -45,6 +45,7 @@ Status SessionSettings::set(const config::Config& base, const config::Parameter&
     values_.emplace_back(&parameter, std::move(value));
   }
   config_ = std::make_unique<config::Config>(std::move(changed));
+  modes_ = config::modes_of(*config_);
   return {};
 }
 
@@ -70,6 +71,7 @@ void SessionSettings::rebase(const config::Config& base, bool administrator) {
     if (!administrator && config::logs_less(*config_, base))
       std::visit([&](auto field) { (*config_).*field = base.*field; }, parameter->field);
   }
+  modes_ = config::modes_of(*config_);
 }
 
 } // namespace weir::child

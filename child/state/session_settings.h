@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "common/base/result.h"
-#include "common/config/config.h"
+#include "common/config/modes.h"
 #include "common/config/parameter.h"
 
 namespace weir::child {
@@ -29,11 +29,11 @@ public:
 
   // As the session has it; null: as the configuration is.
   const config::Config* config() const { return config_.get(); }
+  const config::Modes& modes() const { return modes_; } // only if config() is not null
   // Nothing unless the session has set it. It may differ from the parameter by database and user.
   std::optional<config::CausalMode> causal_reads() const {
     for (const auto& [parameter, value] : values_) {
-      if (parameter->name == "causal_reads")
-        return config::parse_causal_mode(config_->causal_reads);
+      if (parameter->name == "causal_reads") return modes_.causal_reads;
     }
     return std::nullopt;
   }
@@ -41,6 +41,7 @@ public:
 private:
   std::vector<std::pair<const config::Parameter*, std::string>> values_;
   std::unique_ptr<config::Config> config_;
+  config::Modes modes_;
 };
 
 } // namespace weir::child

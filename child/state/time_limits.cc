@@ -6,7 +6,6 @@
 
 #include "common/base/check.h"
 #include "common/base/sqlstate.h"
-#include "common/config/effective.h"
 
 namespace weir::child {
 namespace {
@@ -73,20 +72,13 @@ std::string_view what_happened(TimeOver over) {
 
 } // namespace
 
-TimeLimits time_limits(const config::Config& config, std::string_view database,
-                       std::string_view user) {
-  const config::EffectivePool pool = config::effective_pool(config, database, user);
-  const config::EffectiveClient client = config::effective_client(config, database, user);
-  TimeLimits limits;
-  limits.query_wait = seconds(client.query_wait_timeout);
-  limits.query_notify = seconds(config.query_wait_notify);
-  limits.query = seconds(pool.query_timeout);
-  limits.transaction = seconds(pool.transaction_timeout);
-  limits.idle_transaction = seconds(pool.idle_transaction_timeout);
-  limits.client_idle = seconds(client.client_idle_timeout);
-  limits.ignores_idle_session =
-      config.dialect == config::Dialect::PgBouncer && pool.pool_mode != config::PoolMode::Session;
-  return limits;
+TimeLimits time_limits(const config::Route& route) {
+  return {.query_wait = seconds(route.client.query_wait_timeout),
+          .query_notify = seconds(route.query_wait_notify),
+          .query = seconds(route.pool.query_timeout),
+          .transaction = seconds(route.pool.transaction_timeout),
+          .idle_transaction = seconds(route.pool.idle_transaction_timeout),
+          .client_idle = seconds(route.client.client_idle_timeout)};
 }
 
 TimeVerdict judge_time(const TimeState& state, const TimeLimits& limits, Monotonic now) {

@@ -10,7 +10,7 @@
 #include "child/state/server_timeouts.h"
 #include "common/base/clock.h"
 #include "common/base/error.h"
-#include "common/config/config.h"
+#include "common/config/route.h"
 
 namespace weir::child {
 
@@ -23,13 +23,10 @@ struct TimeLimits {
   std::chrono::seconds idle_transaction{0};
   std::chrono::seconds client_idle{0};
   ServerTimeouts server{};
-  // Under PgBouncer's transaction pooling, idle_session_timeout ends only server connections.
-  bool ignores_idle_session = false;
   bool operator==(const TimeLimits&) const = default;
 };
 
-TimeLimits time_limits(const config::Config& config, std::string_view database,
-                       std::string_view user);
+TimeLimits time_limits(const config::Route& route);
 
 // The client as it is at one moment.
 struct TimeState {

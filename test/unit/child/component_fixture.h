@@ -22,7 +22,7 @@ struct ComponentFixture : SessionFixture, StreamHandler {
     view->nodes[1].weight = 1;
     publish_nodes();
     client.pool_mode = PoolMode::Transaction;
-    client.login = new LoginInfo;
+    client.login = &client.services.logins.entry({});
     client.login->defaults_known = true;
     client.login->unusual_isolation = client.login->serializable_default = false;
     client.login->parameters = {{"client_encoding", "UTF8"}, {"TimeZone", "UTC"}};

@@ -109,9 +109,12 @@ struct ConnectorTest : SessionFixture, BackendWaiter {
   const PoolServices services{backend_services, rows, logins, access, siblings, roles};
 
   const BackendKey key{"db", "ann", {}, {}};
-  BackendGroup group = [] {
+  std::shared_ptr<config::Route> route =
+      std::make_shared<config::Route>(*runtime.route("db", "ann"));
+  BackendGroup group = [this] {
     BackendGroup made;
     made.key.node = 0;
+    made.route = route;
     return made;
   }();
   Connector::Job job;
@@ -127,7 +130,7 @@ struct ConnectorTest : SessionFixture, BackendWaiter {
 };
 
 TEST_F(ConnectorTest, RollsBackATransactionThatConnectQueryLeftOpen) {
-  group.times.connect_query = "BEGIN";
+  route->connect_query = "BEGIN";
   open();
   EXPECT_EQ(play({login_ok(), ready('T'), ready(), ready()}), Opened);
   EXPECT_NE(server.received.find("ROLLBACK", server.received.find("BEGIN")), std::string::npos);
@@ -136,7 +139,7 @@ TEST_F(ConnectorTest, RollsBackATransactionThatConnectQueryLeftOpen) {
 }
 
 TEST_F(ConnectorTest, AnUnansweredConnectQueryTimesOut) {
-  group.times.connect_query = "SELECT 1";
+  route->connect_query = "SELECT 1";
   open();
   EXPECT_EQ(play({login_ok()}), LoginFailed);
   EXPECT_EQ(failure.kind, LoginFailure::Kind::Timeout);

@@ -33,10 +33,11 @@ TEST(AuthPolicy, AuthTypeSelectsTheMethodAndFailsClosed) {
       {"cert", Cert},   {"ldap", Ldap},      {"pam", Pam}, {"any", Trust},
       {"hba", Reject}};
   config::Config config;
-  EXPECT_FALSE(select_auth_rule(config, {}, {}, false).value());
+  EXPECT_FALSE(select_auth_rule(config, config::modes_of(config).auth_type, {}, {}, false).value());
   for (const auto& [type, method] : cases) {
     config.auth_type = type;
-    const auth::HbaRule rule = select_auth_rule(config, {}, {}, false).value().value();
+    const auth::HbaRule rule =
+        select_auth_rule(config, config::modes_of(config).auth_type, {}, {}, false).value().value();
     EXPECT_EQ(rule.method, method) << type;
     EXPECT_EQ(!check_client_certificate(rule, {}, std::nullopt, "ann", true), method == Cert)
         << type;

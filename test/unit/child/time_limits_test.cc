@@ -140,9 +140,9 @@ TEST(TimeLimits, of_the_configuration) {
         return text;
       }).config;
   ASSERT_NE(config, nullptr);
-  EXPECT_EQ(time_limits(*config, "x", "y"),
+  EXPECT_EQ(time_limits(config::make_route(*config, "x", "y")),
             (TimeLimits{seconds(8), seconds(2), seconds(60), seconds(9), seconds(5), seconds(7)}));
-  EXPECT_EQ(time_limits(*config, "d", "u"),
+  EXPECT_EQ(time_limits(config::make_route(*config, "d", "u")),
             (TimeLimits{seconds(4), seconds(2), seconds(1), seconds(2), seconds(3), seconds(0)}));
 }
 

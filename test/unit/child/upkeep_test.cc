@@ -22,33 +22,6 @@ std::shared_ptr<const config::Config> load(const std::string& text) {
       .config;
 }
 
-ConnectionTimes times_of(const std::string& text, const char* database = "d") {
-  ConnectionTimes times = connection_times(*load(text), database, "u");
-  times.route = 0;
-  return times;
-}
-
-TEST(Upkeep, a_shared_connection_is_discarded_whatever_the_ini_file_says) {
-  using Queries = std::vector<std::string>;
-  const auto config = load("[pgbouncer]\nserver_reset_query = RESET ALL");
-  ConnectionTimes pool;
-  EXPECT_EQ(reset_queries(*config, pool, 'T'), (Queries{"ABORT", "RESET ALL"}));
-  pool.shared = true;
-  EXPECT_EQ(reset_queries(*config, pool, 'I'), Queries{"DISCARD ALL"});
-}
-
-TEST(Upkeep, times_of_the_configuration) {
-  EXPECT_EQ(times_of("server_lifetime = 60\ndefault_pool_size = 6\n"),
-            (ConnectionTimes{seconds(60), seconds(10), ""}));
-  EXPECT_EQ(times_of("server_lifetime = 60\n").gap, seconds(3)) << "no limit: as if there were 20";
-  EXPECT_EQ(times_of("server_lifetime = 0\n").lifetime, seconds(0));
-  const std::string sections =
-      "server_lifetime = 60\n[databases]\nd = server_lifetime=30 connect_query='SELECT 1'\ne = server_lifetime=0\n";
-  EXPECT_EQ(times_of(sections).lifetime, seconds(30));
-  EXPECT_EQ(times_of(sections).connect_query, "SELECT 1");
-  EXPECT_EQ(times_of(sections, "e"), (ConnectionTimes{seconds(60), seconds(3), ""}));
-}
-
 struct Age {
   const char* what;
   int lifetime;
@@ -69,11 +42,15 @@ constexpr Age kAges[] = {
 
 TEST(Upkeep, lifetimes_are_spread) {
   for (const Age& row : kAges) {
-    const ConnectionTimes times{seconds(row.lifetime), seconds(row.gap), ""};
+    const config::EffectivePool times{.pool_size = row.gap > 0 ? row.lifetime / row.gap : 100000,
+                                      .server_lifetime = row.lifetime};
     const Monotonic last = row.last < 0 ? Monotonic{} : kStart - seconds(row.last);
     EXPECT_EQ(lifetime_is_over(times, kStart - seconds(row.age), last, kStart), row.over)
         << row.what;
   }
+  const config::EffectivePool unlimited{.server_lifetime = 60}; // as if there were 20
+  EXPECT_FALSE(lifetime_is_over(unlimited, {}, kStart - seconds(2), kStart));
+  EXPECT_TRUE(lifetime_is_over(unlimited, {}, kStart - seconds(3), kStart));
 }
 
 TEST(Upkeep, checks) {
