@@ -87,10 +87,10 @@ void SessionTable::suspend(std::unique_ptr<ClientSession>& session) {
     session->note_too_large();
     return;
   }
-  Sleepers::Asleep asleep{session->leave(),      std::make_unique<char[]>(snapshot->size()),
-                          snapshot->size(),      session->active_at(),
-                          session->idle_until(), session->login_info(),
-                          session->may_move()};
+  Sleepers::Asleep asleep{session->leave(),           std::make_unique<char[]>(snapshot->size()),
+                          snapshot->size(),           session->active_at(),
+                          session->idle_until(),      session->login_info(),
+                          session->identity().serial, session->may_move()};
   std::copy(snapshot->begin(), snapshot->end(), asleep.snapshot.get());
   const int slot = session->slot();
   runtime_.loop().destroy_later(std::move(session));
@@ -117,11 +117,12 @@ void SessionTable::resume(int slot) {
   services_.host.on_idle();
 }
 
-void SessionTable::resume_all() {
-  for (std::size_t slot = 0; sleepers_.count() > 0 && slot < sessions_.size(); ++slot) {
-    if (Sleepers::Asleep asleep = sleepers_.take(static_cast<int>(slot)); asleep.valid())
-      restore(static_cast<int>(slot), std::move(asleep));
-  }
+void SessionTable::resume_if(const std::function<bool(const Sleepers::Asleep&)>& is_affected) {
+  std::vector<int> slots;
+  sleepers_.for_each([&](int slot, const Sleepers::Asleep& asleep) {
+    if (is_affected(asleep)) slots.push_back(slot);
+  });
+  for (const int slot : slots) restore(slot, sleepers_.take(slot));
 }
 
 ClientSession& SessionTable::restore(int slot, Sleepers::Asleep asleep) {

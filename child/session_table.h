@@ -47,7 +47,10 @@ public:
   // To be called kSuspendCheck after a session became idle.
   static constexpr Milliseconds kSuspendCheck{100};
   void suspend_idle();
-  void resume_all();
+  void resume_if(const std::function<bool(const Sleepers::Asleep&)>& is_affected);
+  void resume_all() {
+    resume_if([](const auto&) { return true; });
+  }
   // Ends sessions that exceeded a time limit. Returns the next deadline.
   Monotonic check_times(Monotonic now);
 

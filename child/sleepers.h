@@ -27,7 +27,8 @@ public:
     Monotonic active_at{};              // the client's last sign of life
     Monotonic until = Monotonic::max(); // when its time is over (client_idle_timeout)
     LoginInfoPtr login;
-    bool movable = false; // ClientSession::may_move()
+    std::uint64_t serial = 0; // ClientIdentity::serial
+    bool movable = false;     // ClientSession::may_move()
     bool valid() const { return socket.valid(); }
     std::string_view bytes() const { return {snapshot.get(), size}; }
   };

@@ -8,9 +8,11 @@
 #include "child/peer_cancels.h"
 #include "child/pool/hand_over.h"
 #include "child/pool/leases.h"
+#include "child/reload_plan.h"
 #include "common/base/log.h"
 #include "common/process/stop_signals.h"
 #include "common/security/reload.h"
+#include "common/security/reload_channel.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
@@ -18,6 +20,12 @@ namespace {
 
 constexpr std::chrono::seconds kTick{1};
 constexpr std::chrono::seconds kEnding{2};
+
+bool has_pause(const shmem::PoolerState& state) {
+  const auto is_paused = [](const auto& one) { return one.paused != shmem::PauseCause::None; };
+  return state.suspended || is_paused(state.all) ||
+         std::ranges::any_of(state.databases(), is_paused);
+}
 
 } // namespace
 
@@ -84,17 +92,27 @@ void Worker::reload() {
       security::reload(*context_.reloads, runtime_.config(), runtime_.security());
   if (!next) return log::error("reload failed in this process: {}", next.error().one_line());
   const bool reconnect = security::server_tls_differs(runtime_.security(), *next->security);
-  if (next->config->session_safe_function_list != runtime_.config().session_safe_function_list)
-    resolver_.catalog_changed();
-  // Snapshots refer to the old password file, and their time limits may change.
-  sessions_.resume_all();
+  const std::uint64_t attempt = context_.reloads->next_attempt();
+  const ReloadPlan plan = plan_reload(runtime_.config(), *next->config,
+                                      std::exchange(next_file_reload_, attempt) != attempt);
+  // Snapshots refer to the old password file.
+  const bool new_passwords = runtime_.security().passwords.users != next->security->passwords.users;
+  config::RouteTable routes(next->config);
+  sessions_.resume_if([&](const Sleepers::Asleep& client) {
+    const config::Route& route = *client.login->route;
+    return new_passwords || config::compare(route, *routes.find(route.database, route.user)) !=
+                                config::RouteChange::Nothing;
+  });
   runtime_.configure(std::move(next->config), std::move(next->security));
   credentials_.reload();
   hosts_.config_changed();
-  service_client_.disconnect_entries();
-  access_.invalidate();
+  if (plan.checks_logins || reconnect) {
+    service_client_.disconnect_entries();
+    access_.invalidate();
+  }
+  if (plan.discards_catalog) resolver_.catalog_changed();
+  if (plan.discards_results) query_cache_.clear();
   resolver_.forget();
-  query_cache_.clear();
   logins_.config_changed();
   backends_.leases().limits_changed();
   backends_.config_changed(reconnect);
@@ -107,7 +125,7 @@ void Worker::reload() {
 }
 
 void Worker::apply_control() {
-  const bool was_paused = control_.state().all.paused != shmem::PauseCause::None;
+  const bool was_paused = has_pause(control_.state());
   const std::int64_t seen = control_.state().changed_at;
   const std::optional<Kills> kills = control_.refresh();
   if (!kills) return;
@@ -120,8 +138,9 @@ void Worker::apply_control() {
     service_client_.disconnect_entries();
     access_.invalidate();
     logins_.invalidate(); // the same address may lead to another server now
+    query_cache_.clear();
   }
-  query_cache_.clear(); // after PAUSE or RECONNECT, a database may have another server
+  if (was_paused || has_pause(state)) query_cache_.clear(); // likewise
   backends_.control_changed();
   service_client_.on_wake();
   if (kills->any()) disconnect(*kills);
@@ -135,7 +154,10 @@ void Worker::apply_control() {
 }
 
 void Worker::disconnect(const Kills& kills) {
-  sessions_.resume_all();
+  sessions_.resume_if([&kills](const Sleepers::Asleep& client) {
+    return kills.all || kills.clients.contains(client.serial) ||
+           kills.databases.contains(client.login->target.database);
+  });
   on_idle();
   sessions_.for_each([&kills](ClientSession& session) {
     const ClientIdentity& client = session.identity();
@@ -202,7 +224,7 @@ void Worker::on_session_removed() {
 }
 
 void Worker::keep_reported_parameters(const LoginInfo& info) {
-  sessions_.resume_all();
+  sessions_.resume_if([&](const Sleepers::Asleep& client) { return client.login == &info; });
   on_idle();
   sessions_.for_each([&](ClientSession& session) { session.keep_told(info); });
 }

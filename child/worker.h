@@ -163,6 +163,7 @@ private:
   Timer idle_timer_;
   Timer recall_timer_; // while a database is recalled
   std::uint64_t config_generation_ = context_.config_generation;
+  std::uint64_t next_file_reload_ = 1; // ReloadChannel::next_attempt() at the last reload
   Monotonic last_activity_ = monotonic_now();
   SpacedReports postponed_retirements_{std::chrono::hours(1)};
   Monotonic may_exit_at_{}; // what is being closed is waited for till then

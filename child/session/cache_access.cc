@@ -101,6 +101,7 @@ void CacheAccess::add_session(std::string& key) const {
   const BackendKey& login = client_.identity.key;
   add_key_field(key, login.database);
   add_key_field(key, login.user);
+  add_key_number(key, client_.route().results_key);
   add_key_number(key, client_.login->oldest_change); // stands for ALTER ROLE ... SET
   add_key_count(key, login.fixed.size());
   for (const auto& [name, value] : login.fixed) {

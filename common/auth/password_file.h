@@ -18,6 +18,7 @@ struct PasswordFile {
     std::optional<Secret> secret;
     std::optional<Secret> untrimmed;
     std::string error; // why the secret could not be decrypted
+    bool operator==(const Entry&) const = default;
   };
 
   std::string path;

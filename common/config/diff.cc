@@ -104,6 +104,13 @@ std::vector<Change> diff(const Config& before, const Config& after) {
   return changes;
 }
 
+bool differs_in(std::string_view group, const Config& before, const Config& after) {
+  return std::ranges::any_of(parameters(), [&](const Parameter& parameter) {
+    return parameter.group == group &&
+           std::visit([&](auto field) { return before.*field != after.*field; }, parameter.field);
+  });
+}
+
 Config keep_startup_parameters(const Config& before, Config after) {
   for (const Parameter& parameter : parameters()) {
     if (parameter.context != Context::Startup) continue;

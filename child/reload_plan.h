@@ -1,0 +1,31 @@
+// What a new configuration makes outdated in a child, beside the changes of its routes. Pure.
+#pragma once
+
+#include "common/config/diff.h"
+#include "common/config/route.h"
+
+namespace weir::child {
+
+struct ReloadPlan {
+  bool checks_logins = false; // verdicts and the service connections of [databases] entries
+  bool discards_results = false;
+  bool discards_catalog = false;
+};
+
+// `from_files`: not a console SET or a discovery. Operators also reload to apply what they have
+// changed on the servers.
+inline ReloadPlan plan_reload(const config::Config& before, const config::Config& after,
+                              bool from_files) {
+  const bool entries_differ = before.settings.databases != after.settings.databases ||
+                              config::has_nodes(before) != config::has_nodes(after);
+  const bool tracks_other_writes =
+      config::caches_results(before) != config::caches_results(after) ||
+      config::differs_in("Load balancing", before, after);
+  return {
+      .checks_logins = from_files || entries_differ,
+      .discards_results = (from_files && after.memqcache_clear_on_reload) || tracks_other_writes ||
+                          config::differs_in("Query cache", before, after),
+      .discards_catalog = before.session_safe_function_list != after.session_safe_function_list};
+}
+
+} // namespace weir::child
