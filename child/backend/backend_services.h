@@ -2,11 +2,11 @@
 #pragma once
 
 #include "child/backend/backend_rows.h"
-#include "child/runtime/cluster.h"
-#include "child/runtime/credential_store.h"
-#include "child/runtime/direct_hosts.h"
 #include "child/runtime/pooler_view.h"
 #include "child/runtime/runtime.h"
+#include "child/servers/cluster.h"
+#include "child/servers/credential_store.h"
+#include "child/servers/direct_hosts.h"
 
 namespace weir::child {
 

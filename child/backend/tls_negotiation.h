@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "child/runtime/cluster.h"
+#include "child/servers/cluster.h"
 #include "common/base/stream.h"
 #include "common/security/settings.h"
 

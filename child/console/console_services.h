@@ -1,9 +1,9 @@
 // The components that SHOW commands and the admin console use.
 #pragma once
 
-#include "child/runtime/cluster.h"
 #include "child/runtime/pooler_view.h"
 #include "child/runtime/runtime.h"
+#include "child/servers/cluster.h"
 
 namespace weir::child {
 

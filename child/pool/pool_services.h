@@ -4,9 +4,9 @@
 #include "child/backend/access_cache.h"
 #include "child/backend/backend_services.h"
 #include "child/backend/detached_cancels.h"
-#include "child/runtime/login_cache.h"
 #include "child/runtime/shared_rows.h"
 #include "child/runtime/siblings.h"
+#include "child/servers/login_cache.h"
 
 namespace weir::child {
 

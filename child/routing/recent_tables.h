@@ -4,7 +4,7 @@
 
 #include <boost/container/small_vector.hpp>
 
-#include "child/runtime/cluster.h"
+#include "child/servers/cluster.h"
 #include "common/shmem/pending_writes.h"
 #include "common/shmem/recent_writes.h"
 #include "lb/recent.h"

@@ -1,4 +1,4 @@
-#include "child/runtime/isolation.h"
+#include "child/servers/isolation.h"
 
 #include <gtest/gtest.h>
 

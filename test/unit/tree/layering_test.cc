@@ -26,8 +26,8 @@ struct Rule {
 // Each subfolder of child/ may include what child/ may, and the subfolders listed before it.
 std::map<std::string, Rule> with_child_folders(std::map<std::string, Rule> table) {
   Rule& child = table.at("child");
-  for (const std::string name : {"protocol", "state", "runtime", "backend", "pool", "routing",
-                                 "read", "notify", "console", "login", "session"}) {
+  for (const std::string name : {"protocol", "state", "runtime", "servers", "backend", "pool",
+                                 "routing", "read", "notify", "console", "login", "session"}) {
     table["child/" + name] = child;
     child.folders.push_back("child/" + name);
   }

@@ -8,10 +8,10 @@
 #include <span>
 #include <vector>
 
-#include "child/runtime/isolation.h"
-#include "child/runtime/primary_history.h"
 #include "child/runtime/runtime.h"
 #include "child/runtime/shared_rows.h"
+#include "child/servers/isolation.h"
+#include "child/servers/primary_history.h"
 #include "common/shmem/node_view.h"
 #include "common/shmem/replication_delay.h"
 #include "common/shmem/wal_positions.h"

@@ -1,4 +1,4 @@
-#include "child/runtime/credential_store.h"
+#include "child/servers/credential_store.h"
 
 #include <algorithm>
 

@@ -1,10 +1,10 @@
-#include "child/runtime/cluster.h"
+#include "child/servers/cluster.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 
-#include "child/runtime/drained_nodes.h"
+#include "child/servers/drained_nodes.h"
 #include "common/pgclient/service_login.h"
 #include "common/shmem/mapping.h"
 

@@ -7,7 +7,7 @@
 #include <map>
 #include <string>
 
-#include "child/runtime/cluster.h"
+#include "child/servers/cluster.h"
 #include "common/base/host_resolver.h"
 #include "common/config/database_route.h"
 

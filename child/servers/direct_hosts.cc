@@ -1,4 +1,4 @@
-#include "child/runtime/direct_hosts.h"
+#include "child/servers/direct_hosts.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "child/runtime/login_cache.h"
+#include "child/servers/login_cache.h"
 
 #include <algorithm>
 #include <cstring>
