@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "common/base/catalog_name.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
@@ -40,7 +41,7 @@ bool is_awaited(const BackendServices& services) {
 }
 
 bool is_left_to_sessions(const BackendServices& services, const std::string& database) {
-  return services.credentials.service_user().empty() || config::is_direct_catalog(database);
+  return services.credentials.service_user().empty() || is_on_host(database);
 }
 
 std::uint32_t fact_time(Monotonic now) {
@@ -55,9 +56,12 @@ std::string id_of(const lb::Missing& name) {
   return std::to_string(static_cast<int>(name.kind)) + ":" + name.name;
 }
 
-std::atomic<std::int64_t>& suspicion_of(const Runtime& runtime, const std::string& database) {
+// A comparison on the nodes must not clear a suspicion about another server.
+std::atomic<std::int64_t>& suspicion_of(const Runtime& runtime, std::string_view catalog,
+                                        bool on_hosts = false) {
   auto& all = runtime.context().mapping->status().ddl_suspected_until;
-  return all[std::hash<std::string>()(database) % all.size()];
+  return all[(std::hash<std::string_view>()(database_of(catalog)) + (on_hosts ? 1 : 0)) %
+             all.size()];
 }
 
 // Each call changes the value, so a comparison that began earlier does not clear it.
@@ -136,14 +140,15 @@ bool CatalogLookup::ask_again(const std::string& database, const lb::Missing& na
 }
 
 bool CatalogLookup::is_suspect(const std::string& database, std::int64_t now_ms) const {
-  return suspicion_of(services_.runtime, database) > now_ms * 1000;
+  return suspicion_of(services_.runtime, database) > now_ms * 1000 ||
+         suspicion_of(services_.runtime, database, true) > now_ms * 1000;
 }
 
 void CatalogLookup::suspect(const std::string& database) {
   if (is_left_to_sessions(services_, database)) {
     suspects_direct_ = true;
     if (services_.runtime.loop().now() < flush_at_)
-      extend_suspicion(suspicion_of(services_.runtime, database), flush_at_);
+      extend_suspicion(suspicion_of(services_.runtime, database, is_on_host(database)), flush_at_);
     return sweep_direct(services_.runtime.loop().now());
   }
   Database& state = entry(database);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/base/catalog_name.h"
 #include "common/shmem/mapping.h"
 #include "lb/table_name.h"
 
@@ -16,7 +17,7 @@ constexpr std::string_view kSomeTable = "\n";
 // Its lowest bit tells kSomeTable apart from other keys.
 std::uint64_t key_of(std::string_view database, std::string_view name) {
   constexpr std::uint64_t kHashBits = ~(shmem::PendingWrites::kDatabaseBits | 1U);
-  return (shmem::written_key(database, name) & kHashBits) | database_key(database) |
+  return (shmem::written_key(database_of(database), name) & kHashBits) | database_key(database) |
          (name == kSomeTable ? 1U : 0U);
 }
 
@@ -28,7 +29,7 @@ std::uint64_t some_schema_key(std::string_view database, std::string_view entry)
 } // namespace
 
 std::uint64_t database_key(std::string_view database) {
-  return shmem::written_key(database, {}) & shmem::PendingWrites::kDatabaseBits;
+  return shmem::written_key(database_of(database), {}) & shmem::PendingWrites::kDatabaseBits;
 }
 
 TableKeys read_keys(std::string_view database, const lb::Resolved& read) {

@@ -132,13 +132,11 @@ bool CacheAccess::make_key(const Batch& batch, std::string& key) const {
 std::int64_t CacheAccess::last_write(const Resolution& text) const {
   const RecentTables& recent = client_.services.recent_tables;
   const bool follows_tables = client_.config().memqcache_auto_cache_invalidation;
-  if (follows_tables && !client_.direct && !text.reads.empty())
+  if (follows_tables && !text.reads.empty())
     return recent.last_possible_write({text.reads.data(), text.reads.size()});
   // Of these two keys, only DDL and writes with unknown targets have the first.
-  const auto keys = unknown_write_keys(client_.database_on_nodes());
-  // A write through a host= entry counts for its whole database.
-  const bool counts_any_write = follows_tables && client_.direct;
-  return recent.last_possible_write(std::span(keys).first(counts_any_write ? 2 : 1));
+  const auto keys = unknown_write_keys(client_.catalog());
+  return recent.last_possible_write(std::span(keys).first(1));
 }
 
 Freshness CacheAccess::freshness(const Resolution& text) const {

@@ -37,7 +37,6 @@ void CatalogChanges::invalidate_facts() const {
   Resolver& resolver = client_.services.resolver;
   if (changed_anything_) return resolver.catalog_changed();
   resolver.objects_changed(client_.catalog(), objects_);
-  if (client_.direct) resolver.objects_changed(client_.database_on_nodes(), objects_);
 }
 
 void CatalogChanges::recheck_catalog() const {

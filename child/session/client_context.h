@@ -53,11 +53,6 @@ struct ClientContext {
   const std::string& catalog() const {
     return catalog_name != nullptr ? *catalog_name : *login->catalog;
   }
-  // The server of a host= entry may be the nodes' primary, whose clients know the database by its
-  // dbname. The entry's own facts are kept apart, so its keys match none of theirs.
-  std::string_view database_on_nodes() const {
-    return direct && route().server ? std::string_view(route().server->dbname) : catalog();
-  }
   bool is_rerouted() const { return catalog_name != login->catalog; }
   const shmem::Node& node(int id) const { return nodes().nodes[static_cast<std::size_t>(id)]; }
   EventLoop& loop() const { return services.runtime.loop(); }
@@ -76,6 +71,11 @@ struct ClientContext {
   bool is_administrator() const;
   // Transaction or statement pooling.
   bool shares_connections() const { return pool_mode != PoolMode::Session; }
+  // Catalog facts decide where a read runs, or which reads of any client a write affects.
+  bool reads_depend_on_facts() const {
+    return services.runtime.marks_writes() || (policy().load_balance() && has_other_nodes() &&
+                                               modes().clustering != config::Clustering::Raw);
+  }
   // Prepared statements get pgweir's own names on the servers.
   bool shares_statements() const {
     return shares_connections() && config().max_prepared_statements > 0;

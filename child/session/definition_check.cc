@@ -51,8 +51,7 @@ bool DefinitionCheck::may_be_due(const Backend& backend, const FactsPtr& facts) 
 
 bool DefinitionCheck::checks_periodically() const {
   // Otherwise facts affect neither the choice of a node, the cache nor the release of a connection.
-  const bool uses_facts = client_.shares_connections() || client_.route().client.caches_results ||
-                          (client_.has_other_nodes() && client_.policy().load_balance());
+  const bool uses_facts = client_.shares_connections() || client_.reads_depend_on_facts();
   return client_.config().catalog_check_period != 0 && uses_facts &&
          !client_.identity.is_replication();
 }

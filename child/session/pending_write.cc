@@ -10,7 +10,7 @@
 namespace weir::child {
 
 void note_notification(const ClientContext& client) {
-  client.services.write_marks.note_cue(client.database_on_nodes(), shmem::Cue::Explicit);
+  client.services.write_marks.note_cue(client.catalog(), shmem::Cue::Explicit);
 }
 
 bool PendingWrite::mark(const Backend& backend, std::span<const std::uint64_t> keys) {
@@ -18,16 +18,12 @@ bool PendingWrite::mark(const Backend& backend, std::span<const std::uint64_t> k
     return false;
   WriteMarks& marks = client_.services.write_marks;
   if (!mark_) mark_ = marks.open(backend.serial);
-  if (client_.direct) {
-    marks.add(*mark_, unknown_write_keys(client_.database_on_nodes()));
-  } else {
-    marks.add(*mark_, keys);
-  }
+  marks.add(*mark_, keys);
   return true;
 }
 
 void PendingWrite::describe(const Resolution& text, ContextId context) const {
-  const bool keys_are_guessed = !client_.direct && !text.resolved.missing.empty();
+  const bool keys_are_guessed = !text.resolved.missing.empty();
   if (mark_) client_.services.write_marks.describe(*mark_, text.facts, context, keys_are_guessed);
 }
 
@@ -39,8 +35,7 @@ void PendingWrite::abandon() {
 
 void PendingWrite::note_reply(const Backend& backend, std::span<const std::uint64_t> keys) const {
   if (!cue_ || !client_.services.runtime.checks_replay() || !client_.is_writable(backend)) return;
-  client_.services.write_marks.note_cue(client_.database_on_nodes(),
-                                        client_.direct ? shmem::Cue::Explicit : *cue_, keys);
+  client_.services.write_marks.note_cue(client_.catalog(), *cue_, keys);
 }
 
 void PendingWrite::on_all_answered(bool transaction_ended) {

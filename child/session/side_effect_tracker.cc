@@ -429,7 +429,7 @@ SideEffectTracker::Probe SideEffectTracker::next_probe() {
     if (!usable) on_lookup_failed();
     if (auto names = unanswered_lookups(); !names.empty())
       return {Probe::Kind::Catalog, std::move(names)};
-  } else if (awaits_catalog() && usable && names_.looks_up_for_balancing()) {
+  } else if (awaits_catalog() && usable && names_.needs_own_lookup()) {
     verify_names();
     if (auto names = names_.missing(); !names.empty())
       return {Probe::Kind::Catalog, std::move(names)};

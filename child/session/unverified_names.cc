@@ -112,11 +112,9 @@ UnverifiedNames::Unanswered UnverifiedNames::take_unanswered() {
   return result;
 }
 
-bool UnverifiedNames::looks_up_for_balancing() const {
-  const bool balances = client_.policy().load_balance() && client_.has_other_nodes() &&
-                        client_.modes().clustering != config::Clustering::Raw;
-  return balances && !client_.services.catalog_lookup.has_service_login(client_.catalog()) &&
-         may_look_up();
+bool UnverifiedNames::needs_own_lookup() const {
+  return client_.reads_depend_on_facts() &&
+         !client_.services.catalog_lookup.has_service_login(client_.catalog()) && may_look_up();
 }
 
 std::vector<lb::Missing> UnverifiedNames::missing() const {

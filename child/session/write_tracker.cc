@@ -218,7 +218,6 @@ void WriteTracker::publish() {
   const std::int64_t now = monotonic_milliseconds(monotonic_now());
   (has_known_write_ ? last_write_ : suspected_write_) = now;
   if (cluster_wide_) client_.services.recent_tables.note_everything(now);
-  if (client_.direct) return publish_direct(now);
   // The write may have waited for DDL that gave it more targets, such as CREATE TRIGGER.
   const bool had_known_write = has_known_write_;
   if (client_.catalog_epoch() != keys_epoch_ ||
@@ -226,19 +225,12 @@ void WriteTracker::publish() {
     add_unknown();
   has_known_write_ = had_known_write;
   client_.services.recent_tables.note(keys_, now);
-  if (client_.causal_mode() == config::CausalMode::Off || !client_.services.runtime.checks_replay())
+  if (client_.causal_mode() == config::CausalMode::Off ||
+      !client_.services.runtime.checks_replay() || client_.direct)
     return;
   client_.services.cluster.request_sample(now);
   client_.services.client_sampler.request(ClientSampler::Urgency::Soon, client_.identity.key,
                                           client_.secret);
-}
-
-// The server of a host= entry may be the nodes' primary under any name. The facts about its tables
-// are kept apart and miss DDL through other entries, so the write counts for the whole database.
-void WriteTracker::publish_direct(std::int64_t now) const {
-  const RecentTables& recent = client_.services.recent_tables;
-  const auto& route = client_.route().server;
-  route ? recent.note(unknown_write_keys(route->dbname), now) : recent.note_everything(now);
 }
 
 std::optional<lb::Reason> WriteTracker::objection(const Resolution& text) const {

@@ -86,7 +86,6 @@ private:
   void verify_suspects();
   void apply_mode(const Resolution& text, bool executed, const Batch* batch);
   void publish();
-  void publish_direct(std::int64_t now) const;
 
   const ClientContext& client_;
   const Transaction& transaction_;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "common/base/catalog_name.h"
 #include "common/config/discovered.h"
 #include "common/config/effective.h"
 #include "common/config/units.h"
@@ -28,7 +29,7 @@ std::uint64_t DatabaseRoute::fingerprint() const {
 }
 
 std::string DatabaseRoute::catalog_name() const {
-  return direct() ? fmt::format("\x01{:x}", std::hash<std::string>()(server_text(*this))) : dbname;
+  return direct() ? catalog_on_host(std::hash<std::string>()(server_text(*this)), dbname) : dbname;
 }
 
 bool has_nodes(const Config& config) {

@@ -32,11 +32,6 @@ struct DatabaseRoute {
 // Nothing if there is no such database.
 std::optional<DatabaseRoute> database_route(const Config& config, std::string_view name);
 
-// Whether `name` is the catalog_name() of a direct route.
-inline bool is_direct_catalog(std::string_view name) {
-  return name.starts_with('\x01');
-}
-
 bool has_nodes(const Config& config);
 // The node with the route's only host and port, or -1.
 int node_of_route(const Config& config, const DatabaseRoute& route);

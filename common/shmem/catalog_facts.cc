@@ -12,6 +12,7 @@
 //     effects have four bytes, other numbers two; padded likewise
 // Words 3 to the end of the key are compared as they are.
 #include "common/shmem/catalog_facts.h"
+#include "common/base/catalog_name.h"
 
 #include <algorithm>
 #include <array>
@@ -304,7 +305,7 @@ std::span<std::uint64_t> CatalogFacts::changes() const {
 }
 
 std::size_t CatalogFacts::change_index(std::string_view database, std::string_view name) const {
-  return make_key(0, database, FactKind::Relation, name.substr(0, kMaxNameBytes))[0] %
+  return make_key(0, database_of(database), FactKind::Relation, name.substr(0, kMaxNameBytes))[0] %
          header_->changes;
 }
 
